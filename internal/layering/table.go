@@ -42,10 +42,11 @@ var Table = []Row{
 	{Packages: []string{"objectstore"}, Only: []string{}},                                              // knows stores, but not what is in them
 	{Packages: []string{"objectstore/blobs"}, Only: []string{"objectstore"}},                           // separate because most programs do not need it
 	{Packages: []string{"internal/shipping"}, Only: []string{"internal/checkpoint", "objectstore"}},    // knows files, but not what is in them
-	{Packages: []string{"internal/drive"}, Only: []string{}},                                           // knows drivers, but not what they drive
+	{Packages: []string{"internal/drive"}, Only: []string{"model"}},                                    // knows drivers, but not what they drive
 	{Packages: []string{"internal/control"}, Only: []string{}},
-	{Packages: []string{"internal/fnapi"}, Only: []string{}}, // knows the protocol, but not what it carries
-	{Packages: []string{"runners"}, Only: []string{"model"}}, // knows runs, but not what runs them
+	{Packages: []string{"internal/fnapi"}, Only: []string{}},                                                                     // knows the protocol, but not what it carries
+	{Packages: []string{"runners"}, Only: []string{"model"}},                                                                     // knows runs, but not what runs them
+	{Packages: []string{"internal/reports"}, Only: []string{"model", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
 	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
 	{Packages: []string{"runners/direct", "runners/distributed"}},

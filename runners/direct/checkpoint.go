@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/control"
+	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/fit"
@@ -126,7 +127,7 @@ func openCheckpoints(r *run) (*checkpoints, error) {
 		tried: map[*model.Node]bool{}, ended: map[*model.Node][]source.Split{},
 		asked: make(chan question), over: make(chan struct{}),
 	}
-	driver := r.host.driver
+	driver := r.host.Driver
 	if c.cfg.fs == nil && driver != nil {
 		c.cfg.fs = driver.FS()
 	}
@@ -177,8 +178,8 @@ func (c *checkpoints) accept(in checkpoint.Inspection) error {
 				"what", change.What, "name", change.Name, "details", strings.Join(change.Details, "; "))
 		}
 	}
-	c.fit = fit.New(c.run.plan, in.Manifest, diff, c.run.cfg.clock.now())
-	if back := c.fit.Back(); back >= adjusted {
+	c.fit = fit.New(c.run.plan, in.Manifest, diff, c.run.cfg.clock.Now())
+	if back := c.fit.Back(); back >= drive.Adjusted {
 		log.Warn("the clock is behind that of the run which took the checkpoint; processing time goes back to it",
 			"by", back.Round(time.Millisecond), "checkpoint", c.fit.From.ID,
 			"to do", "find out which of the two clocks is wrong; timers and panes that go by processing time come as much earlier")

@@ -264,7 +264,7 @@ func (s *scheduler) onlySaves(t *task) bool { return t.saving && s.blocked(t) }
 
 // noteHeld notes, after a step of t, whether it holds back as much as it may.
 func (s *scheduler) noteHeld(t *task) {
-	full := t.Held() >= s.run.host.limits.Mailbox
+	full := t.Held() >= s.run.host.Limits.Mailbox
 	if full == t.holding {
 		return
 	}

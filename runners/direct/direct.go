@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -42,7 +43,7 @@ type Runner struct {
 	Restart Restart
 
 	job   *job                                          // made by Start, or nil
-	clock *clock                                        // set by Run
+	clock *drive.Clock                                  // set by Run
 	read  func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
 }
 

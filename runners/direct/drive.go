@@ -26,7 +26,7 @@ func (r *run) drive() error {
 			continue
 		}
 		m := drive.Moment{Ready: ready, Phase: r.phase(under)}
-		a, err := r.host.driver.Next(m)
+		a, err := r.host.Driver.Next(m)
 		if err != nil {
 			r.sched.fail(err)
 			continue
@@ -70,7 +70,7 @@ func (r *run) drivenTo(err error, under *crossing) error {
 	if err == nil && cut {
 		err = ErrStopped
 	}
-	if r.phase(under) == drive.Crossed && !r.host.dead() {
+	if r.phase(under) == drive.Crossed && !r.host.Dead() {
 		if saveErr := r.saves.finish(under); err == nil {
 			err = saveErr
 		}
@@ -96,7 +96,7 @@ func (r *run) phase(under *crossing) drive.Phase {
 // interleave lets a driver step tasks in the middle of a commit. In a real run, tasks and
 // commits are in different goroutines.
 func (r *run) interleave() error {
-	if r.host.driver == nil {
+	if r.host.Driver == nil {
 		return nil
 	}
 	for {
@@ -104,7 +104,7 @@ func (r *run) interleave() error {
 		if over {
 			return nil
 		}
-		a, err := r.host.driver.Next(drive.Moment{Ready: ready, Phase: drive.Committing})
+		a, err := r.host.Driver.Next(drive.Moment{Ready: ready, Phase: drive.Committing})
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/model"
 )
 
@@ -46,5 +47,5 @@ func (r Runner) By(read func() (wall time.Time, passed time.Duration)) Runner {
 
 // ProcessingTime returns the processing time of a call of Run with such a clock.
 func ProcessingTime(read func() (time.Time, time.Duration), log *slog.Logger) func() model.Timestamp {
-	return newClock(host{}, read, log).now
+	return drive.NewClock(drive.Host{}, read, log).Now
 }

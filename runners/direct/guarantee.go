@@ -1,12 +1,9 @@
 package direct
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -24,81 +21,31 @@ func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.guarantees(pl.Pipeline), nil
+	return reports.Guarantees(pl.Pipeline, r.guarantee), nil
 }
 
-func (r Runner) guarantees(p *model.Pipeline) (list []runners.Guarantee) {
-	for _, n := range p.Nodes() {
-		sink, isSink := n.Spec.(engine.SinkSpec)
-		if !isSink && len(n.Outputs) > 0 {
-			continue
-		}
-		sources := engine.SourcesOf(n)
-		g := runners.Guarantee{Sink: n.Name}
-		switch {
-		case r.Checkpoints.Dir != "":
-			g.Level, g.Why = saved(sink, sources)
-		case !isSink:
-			g.Level, g.Why = runners.AtMostOnce, "without a state directory, nothing goes on from where a failed run was"
-		case immediate(sink):
-			g.Level, g.Why = runners.AtLeastOnce, writtenAgain
-		case unbounded(sources):
-			g.Level, g.Why = runners.AtMostOnce, notBeforeTheEnd
-		case repeats(sink) != "":
-			g.Level, g.Why = runners.AtLeastOnce, repeats(sink)
-		default:
-			g.Level, g.Why = runners.ExactlyOnce, "all is committed when the input has ended, or nothing is"
-		}
-		list = append(list, g)
-	}
-	return list
-}
-
-// saved returns the guarantee of a run with checkpoints; sink is nil for ForEach.
-func saved(sink engine.SinkSpec, sources []*model.Node) (runners.Level, string) {
-	forgets, again := engine.ForgetsAny(sources), repeats(sink)
+func (r Runner) guarantee(o reports.Output) (runners.Level, string) {
 	switch {
-	case forgets != "" && again != "":
-		return runners.NoGuarantee, forgets + "; " + again
-	case forgets != "":
-		return runners.AtMostOnce, forgets
-	case again != "":
-		return runners.AtLeastOnce, again
+	case r.Checkpoints.Dir != "" && o.Sink == nil:
+		return reports.Saved(o, "what user code did since the last checkpoint is done again", "")
+	case r.Checkpoints.Dir != "":
+		return reports.Saved(o, o.Repeats(), "checkpoints have the positions of the sources and what the sink has prepared")
+	case o.Sink == nil:
+		return runners.AtMostOnce, "without a state directory, nothing goes on from where a failed run was"
+	case immediate(o.Sink):
+		return runners.AtLeastOnce, writtenAgain
+	case o.Endless():
+		return runners.AtMostOnce, notBeforeTheEnd
+	case o.Repeats() != "":
+		return runners.AtLeastOnce, o.Repeats()
 	}
-	return runners.ExactlyOnce, "checkpoints have the positions of the sources and what the sink has prepared"
-}
-
-// repeats says why an element may take effect twice in sink, or returns "".
-func repeats(sink engine.SinkSpec) string {
-	if sink == nil {
-		return "what user code did since the last checkpoint is done again"
-	}
-	if s, ok := sink.(interface{ Repeats() string }); ok {
-		return s.Repeats()
-	}
-	return ""
+	return runners.ExactlyOnce, "all is committed when the input has ended, or nothing is"
 }
 
 // immediate reports whether sink writes at once in a run without a state directory.
 func immediate(sink engine.SinkSpec) bool {
 	s, ok := sink.(interface{ Immediate() bool })
 	return ok && s.Immediate()
-}
-
-func neverEnds(p *model.Pipeline) bool {
-	return unbounded(slices.DeleteFunc(slices.Clone(p.Nodes()), func(n *model.Node) bool {
-		_, reads := n.Spec.(engine.SourceSpec)
-		return !reads
-	}))
-}
-
-func unbounded(sources []*model.Node) bool {
-	for _, n := range sources {
-		if !n.Spec.(engine.SourceSpec).Bounded() {
-			return true
-		}
-	}
-	return false
 }
 
 // Explain prints the stages that r makes of p, and the guarantees:
@@ -110,14 +57,5 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	list := r.guarantees(p)
-	if len(list) == 0 {
-		return pl.Explain(), nil
-	}
-	var b strings.Builder
-	b.WriteString(pl.Explain() + "\nguarantees\n")
-	for _, g := range list {
-		fmt.Fprintf(&b, "  %v\n", g)
-	}
-	return b.String(), nil
+	return reports.Explain(pl, reports.Guarantees(p, r.guarantee)), nil
 }

@@ -32,7 +32,7 @@ func (c *checkpoints) restore() error {
 	for _, s := range c.run.stages {
 		tasks = append(tasks, s.tasks...)
 	}
-	if c.run.host.driver != nil { // which wants everything in one goroutine
+	if c.run.host.Driver != nil { // which wants everything in one goroutine
 		for _, t := range tasks {
 			if err := c.load(t); err != nil {
 				return err

@@ -1,9 +1,11 @@
 package direct
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine"
 )
 
@@ -35,6 +37,24 @@ const (
 	firstRoom     = 16
 	firstElements = 16
 )
+
+const (
+	// batchSize is how many records travel together: enough that the cost of a
+	// message vanishes, few enough that a batch stays in the cache.
+	batchSize = 1024
+	// mailboxLimit is how many messages a mailbox holds before it stops the tasks that fill
+	// it. The messages of one step may go over it.
+	mailboxLimit = 16
+	// stepMessages is how many messages a task takes in one step.
+	stepMessages = 8
+	// saveCells is how many cells a task saves in one step.
+	saveCells = 2048
+)
+
+// hostOf returns the driver in ctx, or the machine.
+func hostOf(ctx context.Context) drive.Host {
+	return drive.HostOf(ctx, drive.Limits{Batch: batchSize, Mailbox: mailboxLimit, Messages: stepMessages, Cells: saveCells})
+}
 
 // A pace is what a row costs a stage: the time that it takes there, and the time that it
 // causes in later stages. All but room belongs to the scheduler.
@@ -172,7 +192,7 @@ func (s *scheduler) putBack(t *task) {
 	if t.work.left == 0 {
 		return
 	}
-	limit, was := s.run.host.limits.Mailbox, t.mailbox.len()
+	limit, was := s.run.host.Limits.Mailbox, t.mailbox.len()
 	t.mailbox.putBack(t.taken[len(t.taken)-t.work.left:])
 	if was < limit && t.mailbox.len() >= limit {
 		t.stage.full++
@@ -192,7 +212,7 @@ func (s *scheduler) elements(t *task) int {
 }
 
 // paced reports whether r's steps are bounded by time.
-func (r *run) paced() bool { return r.host.driver == nil && !r.scripted() }
+func (r *run) paced() bool { return r.host.Driver == nil && !r.scripted() }
 
 // scripted reports whether a script says what time it is.
 func (r *run) scripted() bool {

@@ -21,7 +21,7 @@ const commitLimit = 10 * time.Minute
 // cancelled, the context ends a little later, so that sinks can finish.
 func (c *checkpoints) lasting() (context.Context, context.CancelFunc) {
 	ctx := context.WithoutCancel(c.run.ctx)
-	if c.run.host.driver != nil {
+	if c.run.host.Driver != nil {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -43,7 +43,7 @@ func (c *checkpoints) lasting() (context.Context, context.CancelFunc) {
 // patiently calls commit, which makes a sink commit. Its context ends after the time that a
 // checkpoint may take. The log warns of a commit that takes long, like await.
 func (c *checkpoints) patiently(ctx context.Context, sink string, commit func(context.Context) error) error {
-	if c.run.host.driver != nil {
+	if c.run.host.Driver != nil {
 		return commit(ctx)
 	}
 	done, warned := make(chan struct{}), make(chan struct{})
@@ -60,7 +60,7 @@ func (c *checkpoints) patiently(ctx context.Context, sink string, commit func(co
 // finally calls f, by which a sink commits or aborts at the end of the run. Its context ends after limit.
 func (r *run) finally(limit time.Duration, f func(context.Context) error) error {
 	ctx := context.WithoutCancel(r.ctx)
-	if r.host.driver != nil {
+	if r.host.Driver != nil {
 		return f(ctx)
 	}
 	return within(ctx, limit, "", f)

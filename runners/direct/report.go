@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -19,8 +20,8 @@ func (r *run) report() runners.Report {
 		Checkpoints: r.saves.report(), Restart: r.restarts, Guarantees: r.guarantees,
 	}
 	counts := map[*model.Node]engine.Counts{}
-	watermarks := map[*model.Node]model.Timestamp{}
-	sources := map[*model.Node]runners.SourceReport{}
+	watermarks := map[string]model.Timestamp{} // by transform, like sources
+	sources := map[string]runners.SourceReport{}
 	for _, s := range r.stages {
 		for _, t := range s.tasks {
 			for _, c := range t.counts {
@@ -31,35 +32,25 @@ func (r *run) report() runners.Report {
 		}
 		stage := r.sched.stageReport(s)
 		rep.Stages = append(rep.Stages, stage)
-		watermarks[s.Head] = stage.Watermark
+		watermarks[s.Head.Name] = stage.Watermark
 		for to, elements := range s.sent {
 			if slices.Contains(r.sched.downstream[s], r.stages[to]) {
 				rep.Edges = append(rep.Edges, runners.EdgeReport{From: s.ID, To: to, Elements: elements})
 			}
 		}
 		if s.splits != nil {
-			sources[s.Head] = s.sourceReport()
+			sources[s.Head.Name] = s.sourceReport()
 		}
 	}
-	for _, n := range r.plan.Pipeline.Nodes() {
-		c := counts[n]
-		if c.Windowless > 0 {
-			rep.Windowless = append(rep.Windowless, runners.WindowlessReport{Name: n.Name, Elements: c.Windowless})
-		}
-		switch n.Spec.(type) {
-		case engine.SourceSpec:
-			src := sources[n]
-			src.Name, src.Elements, src.Watermark = n.Name, c.Read, watermarks[n]
-			rep.Sources = append(rep.Sources, src)
-		case engine.SinkSpec:
-			rep.Sinks = append(rep.Sinks, runners.SinkReport{Name: n.Name, Elements: c.Written})
-		case engine.ExchangeSpec:
-			if !engine.OnlyMoves(n) {
-				rep.Groupings = append(rep.Groupings, runners.GroupingReport{
-					Name: n.Name, OnTime: c.OnTime, Late: c.Late, Dropped: c.Dropped, Panes: c.Panes, Waiting: c.Waiting, Watermark: watermarks[n],
-				})
-			}
-		}
+	reports.Add(&rep, r.plan.Pipeline, func(n *model.Node) engine.Counts { return counts[n] })
+	for i := range rep.Sources {
+		src := &rep.Sources[i]
+		read := sources[src.Name]
+		read.Name, read.Elements, read.Watermark = src.Name, src.Elements, watermarks[src.Name]
+		*src = read
+	}
+	for i := range rep.Groupings {
+		rep.Groupings[i].Watermark = watermarks[rep.Groupings[i].Name]
 	}
 	return rep
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -81,7 +82,7 @@ func mendable(err error) bool {
 // call, which changes it only while no attempt is under way.
 type restarts struct {
 	cfg      Runner
-	host     host
+	host     drive.Host
 	decide   decider
 	count    int
 	began    bool // some attempt got so far that its failure may be an accident
@@ -102,10 +103,10 @@ type restarts struct {
 // checkpoint, and leaves nothing behind. So it behaves as if the process had been restarted.
 func (r Runner) runAttempts(ctx context.Context, pl *plan.Plan) (runners.Report, error) {
 	host := hostOf(ctx)
-	r.clock = newClock(host, r.read, r.Logger) // processing time goes on from attempt to attempt
-	s := &restarts{cfg: r, host: host, decide: r.Restart.begin(), failures: map[string]int{}, guarantees: r.guarantees(pl.Pipeline)}
+	r.clock = drive.NewClock(host, r.read, r.Logger) // processing time goes on from attempt to attempt
+	s := &restarts{cfg: r, host: host, decide: r.Restart.begin(), failures: map[string]int{}, guarantees: reports.Guarantees(pl.Pipeline, r.guarantee)}
 	for _, g := range s.guarantees {
-		if g.Why == notBeforeTheEnd || g.Why == writtenAgain && neverEnds(pl.Pipeline) {
+		if g.Why == notBeforeTheEnd || g.Why == writtenAgain && reports.Endless(pl.Pipeline) {
 			r.Logger.Warn("the input has no end: set a state directory", "sink", g.Sink, "why", g.Why)
 		}
 		if r.Checkpoints.Dir != "" && g.Level != runners.ExactlyOnce {
@@ -143,7 +144,7 @@ func (s *restarts) attempt(ctx context.Context, pl *plan.Plan) (runners.Report, 
 	if run.saves != nil {
 		s.lastID = run.saves.lastID
 	}
-	run.tellDropped(report, 1)
+	run.warnings.End(report)
 	s.began = s.began || run.began
 	s.stopped = run.stopped
 	return report, err
@@ -151,7 +152,7 @@ func (s *restarts) attempt(ctx context.Context, pl *plan.Plan) (runners.Report, 
 
 // over reports whether a run that ended with err was to end, or never began.
 func (s *restarts) over(ctx context.Context, err error) bool {
-	return s.stopped || ctx.Err() != nil || closed(s.cfg.Stop) || !s.began || s.host.dead()
+	return s.stopped || ctx.Err() != nil || closed(s.cfg.Stop) || !s.began || s.host.Dead()
 }
 
 // judge says how long to wait before the next attempt after err, or why there is none.
@@ -183,7 +184,7 @@ func (s *restarts) giveUp(err error, why string) error {
 
 // wait waits for d. It returns an error if the run is cancelled or stopped before.
 func (s *restarts) wait(ctx context.Context, d time.Duration) error {
-	if s.host.driver != nil {
+	if s.host.Driver != nil {
 		return s.drivenWait(d)
 	}
 	timer := time.NewTimer(d)
@@ -204,7 +205,7 @@ func (s *restarts) drivenWait(d time.Duration) error {
 	timer := s.host.AfterFunc(d, func() { over = true })
 	defer timer.Stop()
 	for !over {
-		a, err := s.host.driver.Next(drive.Moment{Phase: drive.Failed})
+		a, err := s.host.Driver.Next(drive.Moment{Phase: drive.Failed})
 		switch {
 		case err != nil:
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/fit"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -32,7 +33,7 @@ type run struct {
 	sched  *scheduler
 	start  time.Time
 	saves  *checkpoints // nil if all state is in memory only
-	host   host
+	host   drive.Host
 	// began says that the run got so far that its failure may be an accident.
 	began bool
 	// stopped says that the run ended as it was asked to.
@@ -41,8 +42,7 @@ type run struct {
 	lastID   uint64                // of the checkpoints before this run
 	// guarantees are the guarantees of the sinks.
 	guarantees []runners.Guarantee
-	// toldDropped is how many dropped elements the log has reported, by transform.
-	toldDropped map[string]int64
+	warnings   *reports.Warnings
 }
 
 // A stage is a stage of the plan, with its tasks.
@@ -144,11 +144,11 @@ func (p *batchPool) Put(b any) { p.Pool.Put(b) }
 func (p *batchPool) Get() any  { return p.Pool.Get() }
 
 func newRun(caller context.Context, cfg Runner, pl *plan.Plan) *run {
-	r := &run{caller: caller, cfg: cfg, plan: pl, pools: map[poolKey]*batchPool{}, toldDropped: map[string]int64{}, host: hostOf(caller)}
+	r := &run{caller: caller, cfg: cfg, plan: pl, pools: map[poolKey]*batchPool{}, host: hostOf(caller)}
 	r.ctx, r.cancel = context.WithCancelCause(caller)
 	r.start = r.host.Now()
 	if r.cfg.clock == nil {
-		r.cfg.clock = newClock(r.host, cfg.read, cfg.logger())
+		r.cfg.clock = drive.NewClock(r.host, cfg.read, cfg.logger())
 	}
 	for _, s := range pl.Stages {
 		rank := s.ID
@@ -160,6 +160,7 @@ func newRun(caller context.Context, cfg Runner, pl *plan.Plan) *run {
 		r.stages = append(r.stages, st)
 	}
 	r.sched = newScheduler(r)
+	r.warnings = reports.NewWarnings(pl.Pipeline, cfg.logger())
 	return r
 }
 
@@ -281,14 +282,14 @@ func (r *run) build() error {
 			if !scripted {
 				ready = func() { r.sched.settle(dt) }
 			}
-			after, random := r.host.outside(s.ID, i)
+			after, random := r.host.Outside(s.ID, i)
 			t, err := engine.NewTask(engine.Config{
 				Context:      r.ctx,
 				Stage:        s.Stage,
 				Index:        i,
 				Of:           r.cfg.Parallelism,
 				KeyGroups:    cells.DefaultKeyGroups,
-				BatchSize:    r.host.limits.Batch,
+				BatchSize:    r.host.Limits.Batch,
 				Room:         room,
 				Observe:      dt.observe,
 				Wake:         func() { r.sched.wake(dt) },
@@ -363,7 +364,7 @@ func (r *run) work() error {
 	defer stopRefreshing()
 	stopWatch := context.AfterFunc(r.ctx, func() { r.sched.fail(context.Cause(r.ctx)) })
 	defer stopWatch()
-	if r.host.driver != nil {
+	if r.host.Driver != nil {
 		return r.drive()
 	}
 	if r.saves != nil {
@@ -441,7 +442,7 @@ func (r *run) closeTasks() error {
 
 // settle commits what the sinks prepared, or aborts it.
 func (r *run) settle(err error, commit bool) error {
-	if r.host.dead() {
+	if r.host.Dead() {
 		return err
 	}
 	for _, n := range r.plan.Pipeline.Nodes() {

@@ -225,12 +225,12 @@ func (s *scheduler) stepAlone(t *task, messages []engine.Message, o orders) erro
 
 // takeMessages takes the messages for one step out of t's mailbox.
 func (s *scheduler) takeMessages(t *task) []engine.Message {
-	n := min(t.mailbox.len(), s.run.host.limits.Messages)
+	n := min(t.mailbox.len(), s.run.host.Limits.Messages)
 	if n == 0 || s.waits(t) || s.declines(t) || s.onlySaves(t) {
 		return nil
 	}
 	s.noteFed(t)
-	limit := s.run.host.limits.Mailbox
+	limit := s.run.host.Limits.Mailbox
 	wasFull := t.mailbox.len() >= limit
 	t.taken = t.mailbox.take(t.taken[:0], n)
 	if wasFull && t.mailbox.len() < limit {
@@ -252,7 +252,7 @@ func (s *scheduler) deliver(t *task) {
 		t.stage.sent[e.Stage] += int64(e.Message.Rows)
 		t.work.caused += float64(e.Message.Rows) * to.stage.pace.cost
 		to.mailbox.put(e.Message)
-		if to.mailbox.len() == s.run.host.limits.Mailbox {
+		if to.mailbox.len() == s.run.host.Limits.Mailbox {
 			to.stage.full++
 		}
 		s.enqueue(to)

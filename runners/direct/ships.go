@@ -68,7 +68,7 @@ func (r Runner) openShipping(ctx context.Context) (*ships, error) {
 		return nil, nil
 	case c.Dir == "":
 		return nil, errors.New("direct: shipping needs a state directory, whose checkpoints are shipped (-state-dir, or millrace.Options.StateDir)")
-	case hostOf(ctx).driver != nil:
+	case hostOf(ctx).Driver != nil:
 		return nil, errors.New("direct: a simulated run ships no checkpoints")
 	}
 	bucket, err := objectstore.Open(ctx, c.Ship)

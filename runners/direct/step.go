@@ -26,7 +26,7 @@ func (s *scheduler) orders(t *task) orders {
 	reads := t.toCross == 0 && !saves && (s.reads(t) || t.stage.splits != nil && t.wakeAt <= now && !s.waitsToRead(t))
 	t.march.slowed = reads && s.ahead(t)
 	return orders{
-		now: now, saves: saves, ahead: s.run.cfg.clock.ahead, stopping: s.stopping, draining: s.draining, barrier: t.toCross, cells: s.run.host.limits.Cells, elements: s.elements(t),
+		now: now, saves: saves, ahead: s.run.cfg.clock.Ahead(), stopping: s.stopping, draining: s.draining, barrier: t.toCross, cells: s.run.host.Limits.Cells, elements: s.elements(t),
 		read: reads,
 	}
 }
@@ -138,7 +138,7 @@ func (t *task) take() (taken bool, err error) {
 // time returns the processing time.
 func (s *scheduler) time() model.Timestamp {
 	if !s.scripted {
-		s.now = s.run.cfg.clock.now()
+		s.now = s.run.cfg.clock.Now()
 	}
 	return s.now
 }
@@ -235,7 +235,7 @@ func (s *scheduler) stopTimers() {
 // forward, or that the machine sleeps, so the clock is looked at in between.
 func (s *scheduler) setTimer(at model.Timestamp) {
 	s.timerAt = at
-	d := min(max(0, at.Sub(s.run.cfg.clock.now())), s.run.host.lookEvery())
+	d := min(max(0, at.Sub(s.run.cfg.clock.Now())), s.run.host.LookEvery())
 	if s.timer != nil {
 		s.timer.Stop()
 	}

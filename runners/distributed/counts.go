@@ -10,7 +10,6 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners"
 )
 
 // Counts travel as metrics of the engine, which adds up those of successful bundles. Their
@@ -68,26 +67,4 @@ func totals(m *jobpb.MetricResults) map[int]engine.Counts {
 		}
 	}
 	return counts
-}
-
-// addCounts adds the counts of the nodes to a report.
-func addCounts(rep *runners.Report, p *model.Pipeline, counts map[int]engine.Counts) {
-	for _, n := range p.Nodes() {
-		c := counts[n.ID]
-		if c.Windowless > 0 {
-			rep.Windowless = append(rep.Windowless, runners.WindowlessReport{Name: n.Name, Elements: c.Windowless})
-		}
-		switch n.Spec.(type) {
-		case engine.SourceSpec:
-			rep.Sources = append(rep.Sources, runners.SourceReport{Name: n.Name, Elements: c.Read})
-		case engine.SinkSpec:
-			rep.Sinks = append(rep.Sinks, runners.SinkReport{Name: n.Name, Elements: c.Written})
-		case engine.ExchangeSpec:
-			if !engine.OnlyMoves(n) {
-				rep.Groupings = append(rep.Groupings, runners.GroupingReport{
-					Name: n.Name, OnTime: c.OnTime, Late: c.Late, Dropped: c.Dropped, Panes: c.Panes, Waiting: c.Waiting,
-				})
-			}
-		}
-	}
 }

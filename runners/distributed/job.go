@@ -16,6 +16,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/reports"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -136,6 +139,7 @@ func (j *job) follow() {
 		err = cause
 	}
 	rep := j.report(err)
+	reports.NewWarnings(j.plan.Plan.Pipeline, j.runner.Logger).End(rep)
 	j.cancel(nil)
 	if closing := j.close(); closing != nil {
 		err = errors.Join(err, closing)
@@ -329,7 +333,8 @@ func (j *job) report(err error) runners.Report {
 	if e != nil {
 		j.runner.Logger.Warn("the engine does not tell the counts", "error", e)
 	}
-	addCounts(&rep, j.plan.Plan.Pipeline, totals(j.counted(m.GetMetrics())))
+	counts := totals(j.counted(m.GetMetrics()))
+	reports.Add(&rep, j.plan.Plan.Pipeline, func(n *model.Node) engine.Counts { return counts[n.ID] })
 	return rep
 }
 

@@ -1,4 +1,4 @@
-package direct
+package drive
 
 import (
 	"log/slog"
@@ -7,14 +7,14 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A clock gives the processing time of one call of Run. It follows the wall clock until
+// A Clock gives the processing time of one call of Run. It follows the wall clock until
 // that is set back. Then processing time goes on from where it was, by the time that
 // passes, and stays ahead of the wall clock until that is set forward again. So nothing
 // waits for the wall clock to catch up.
 //
 // Only one goroutine uses it at a time: the one that holds the scheduler's lock, or the one
 // that opens the run.
-type clock struct {
+type Clock struct {
 	// read returns the wall clock's time, and how much time has passed since some fixed
 	// instant. Setting the wall clock does not change the latter.
 	read func() (wall time.Time, passed time.Duration)
@@ -27,11 +27,11 @@ type clock struct {
 	last   model.Timestamp
 }
 
-// adjusted is the least change that is logged. Clocks are set by less again and again.
-const adjusted = 100 * time.Millisecond
+// Adjusted is the least change that is logged. Clocks are set by less again and again.
+const Adjusted = 100 * time.Millisecond
 
-// newClock returns a clock that reads h's time, or calls read if that is not nil.
-func newClock(h host, read func() (time.Time, time.Duration), log *slog.Logger) *clock {
+// NewClock returns a clock that reads h's time, or calls read if that is not nil.
+func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) *Clock {
 	if read == nil {
 		start := h.Now()
 		read = func() (time.Time, time.Duration) {
@@ -39,16 +39,16 @@ func newClock(h host, read func() (time.Time, time.Duration), log *slog.Logger) 
 			return now.Round(0), now.Sub(start) // by the monotonic clock, if there is one
 		}
 	}
-	return &clock{read: read, log: log, last: model.MinTimestamp}
+	return &Clock{read: read, log: log, last: model.MinTimestamp}
 }
 
-// now returns the processing time.
-func (c *clock) now() model.Timestamp {
+// Now returns the processing time.
+func (c *Clock) Now() model.Timestamp {
 	wall, passed := c.read()
 	if c.begun {
 		back := max(0, passed-c.passed) - wall.Sub(c.wall)
 		c.ahead = max(0, c.ahead+back)
-		if back >= adjusted {
+		if back >= Adjusted {
 			c.log.Warn("the clock was set back; processing time goes on from where it was, ahead of the clock",
 				"by", back.Round(time.Millisecond), "ahead", c.ahead.Round(time.Millisecond), "clock", wall,
 				"to do", "nothing; a run that is started anew goes by the clock again")
@@ -58,3 +58,6 @@ func (c *clock) now() model.Timestamp {
 	c.last = max(c.last, model.TimestampOf(wall.Add(c.ahead)))
 	return c.last
 }
+
+// Ahead returns how far processing time was ahead of the wall clock when it was last read.
+func (c *Clock) Ahead() time.Duration { return c.ahead }

@@ -1,0 +1,34 @@
+// Package reports says how a run is: the report that is made of its counts, what its sinks guarantee, and
+// the warnings in its log.
+//
+// All runners share it. Its invariant: it looks at plans and counts only, and does not know who runs the
+// pipeline.
+package reports
+
+import (
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// Add adds what the transforms of p have counted to rep, in the order of the pipeline.
+func Add(rep *runners.Report, p *model.Pipeline, counts func(*model.Node) engine.Counts) {
+	for _, n := range p.Nodes() {
+		c := counts(n)
+		if c.Windowless > 0 {
+			rep.Windowless = append(rep.Windowless, runners.WindowlessReport{Name: n.Name, Elements: c.Windowless})
+		}
+		switch n.Spec.(type) {
+		case engine.SourceSpec:
+			rep.Sources = append(rep.Sources, runners.SourceReport{Name: n.Name, Elements: c.Read})
+		case engine.SinkSpec:
+			rep.Sinks = append(rep.Sinks, runners.SinkReport{Name: n.Name, Elements: c.Written})
+		case engine.ExchangeSpec:
+			if !engine.OnlyMoves(n) {
+				rep.Groupings = append(rep.Groupings, runners.GroupingReport{
+					Name: n.Name, OnTime: c.OnTime, Late: c.Late, Dropped: c.Dropped, Panes: c.Panes, Waiting: c.Waiting,
+				})
+			}
+		}
+	}
+}

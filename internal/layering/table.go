@@ -49,6 +49,12 @@ var Table = []Row{
 	{Packages: []string{"internal/reports"}, Only: []string{"model", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
 	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
+	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                // knows sources, but not the scheduler
+	{ // knows tasks, but no disks, commits or requests
+		Packages: []string{"runners/direct/internal/steps"},
+		Only:     []string{"model", "model/source", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "runners/direct/internal/splits"},
+	},
+	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"io/compression"}, Only: []string{}},
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/triggers"
@@ -70,6 +71,22 @@ func (w *Warnings) drops(report runners.Report, times int64) {
 			}
 		}
 	}
+}
+
+// HotKey warns of a key that has a large part of the elements of n.
+func (w *Warnings) HotKey(n *model.Node, key string, part float64) {
+	w.log.Warn("one key has a large part of the elements, and a single task does all of its work",
+		"key", key, "part", fmt.Sprintf("%.0f%%", 100*part), "transform", n.Name, "at", n.Site.String(), "to do", coolDown(n))
+}
+
+// coolDown says what can be done about a hot key of n.
+func coolDown(n *model.Node) string {
+	several := func(c *model.Collection) bool { return !engine.OnePane(c.Windowing) }
+	if n.Traits.Pairs && !slices.ContainsFunc(n.Inputs, several) {
+		return "transforms.SpreadHotKeys in front of the join lets all tasks work on the key"
+	}
+	return "nothing, if the run keeps up; else drop elements that need no grouping, such as those with an empty key, or choose keys that say more, " +
+		"or use a combine where one is enough: it adds up elements before it sends them to the task of their key"
 }
 
 // keepsDropped reports whether the elements that n drops go to a LateData.

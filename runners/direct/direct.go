@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/millrace/millrace/internal/drive"
-	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
@@ -42,9 +40,7 @@ type Runner struct {
 	// the first failure ends the run.
 	Restart Restart
 
-	job   *job                                          // made by Start, or nil
-	clock *drive.Clock                                  // set by Run
-	read  func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
+	read func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
 }
 
 // ErrStopped is [runners.ErrStopped].
@@ -59,45 +55,32 @@ func Run(ctx context.Context, p *model.Pipeline) error {
 // Run runs p until its sources end, ctx is done, or something fails. It reports
 // construction mistakes before it starts anything. The report is valid after an error, too.
 func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+	j := newJob(r)
+	j.run(ctx, p)
+	return j.Wait()
+}
+
+// Start runs p as Run does, and does not wait for its end.
+func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
+	j := newJob(r)
+	j.takeOverStop()
+	go j.run(ctx, p)
+	return j
+}
+
+// withDefaults returns r with its defaults, or says what is wrong with it.
+func (r Runner) withDefaults() (Runner, error) {
 	if r.Parallelism < 0 {
-		return runners.Report{State: runners.Failed}, errors.New("direct: Parallelism is negative; it must be at least 1, or 0 for the number of cores")
+		return r, errors.New("direct: Parallelism is negative; it must be at least 1, or 0 for the number of cores")
 	}
-	if r.Parallelism == 0 {
-		r.Parallelism = runtime.GOMAXPROCS(0)
-	}
-	if r.SourceBatch <= 0 {
-		r.SourceBatch = 4096
-	}
-	if r.ProgressEvery <= 0 {
-		r.ProgressEvery = time.Second
-	}
-	if r.Logger == nil {
-		r.Logger = slog.Default()
-	}
+	r.Parallelism = positive(r.Parallelism, runtime.GOMAXPROCS(0))
+	r.SourceBatch = positive(r.SourceBatch, 4096)
+	r.ProgressEvery = positive(r.ProgressEvery, time.Second)
+	r.Logger = r.logger()
 	if r.Restart == nil {
 		r.Restart = NoRestart{}
 	}
-	if err := r.checkRestart(); err != nil {
-		return runners.Report{State: runners.Failed}, err
-	}
-	pl, err := plan.New(p)
-	if err != nil {
-		return runners.Report{State: runners.Failed}, err
-	}
-	if r.Checkpoints.ships, err = r.openShipping(ctx); err != nil {
-		return runners.Report{State: runners.Failed}, err
-	}
-	if r.Checkpoints.Restore != "" {
-		err = r.restore(ctx, pl)
-	}
-	if err != nil {
-		return runners.Report{State: runners.Failed}, errors.Join(err, r.Checkpoints.ships.close())
-	}
-	report, err := r.runAttempts(ctx, pl)
-	if closing := r.Checkpoints.ships.close(); closing != nil {
-		r.Logger.Warn("closing the object store", "failure", closing)
-	}
-	return report, err
+	return r, r.checkRestart()
 }
 
 func (r Runner) logger() *slog.Logger {

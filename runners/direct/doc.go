@@ -1,10 +1,13 @@
 // Package direct runs a pipeline in this process, on all its cores.
 //
-// It hosts the core of package internal/engine. Every stage of the plan becomes as many
-// tasks as the parallelism says. As many workers step the tasks that have something to do,
-// and room for their output. Each task has a bounded mailbox. A full one stops the tasks
-// that fill it, up to the source: that is the backpressure.
+// Every stage of the pipeline becomes as many tasks as the parallelism says. As many workers step the tasks that have
+// something to do, and room for their output. A task without room stops those that feed it, up to the source: that is
+// the backpressure.
 //
-// The invariant: a task is stepped by one worker at a time, and messages from one task to
-// another arrive in the order in which they were sent.
+// With a state directory ([Checkpoints]), results are exactly once through failures. An attempt that fails is thrown
+// away whole, and the next one opens the directory. So there is only one way to go on from a checkpoint, in the same
+// process or in a new one.
+//
+// This package has what users call, and the job: attempts, restarts and requests. Three internal packages do the work:
+// splits says which task reads what, steps steps the tasks, and saves makes their outcome durable.
 package direct

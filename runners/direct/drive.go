@@ -1,133 +1,73 @@
 package direct
 
 import (
-	"container/heap"
-	"errors"
+	"cmp"
+	"time"
 
 	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/runners"
 )
 
-// drive does what work does, with a driver. Everything happens in this goroutine, one thing
-// at a time: the steps of the tasks and the work for checkpoints.
-func (r *run) drive() error {
-	under := r.saves.beforeReading() // the checkpoint that was begun
-	var failed error                 // of a checkpoint, maybe after all tasks were finished
-	stopping := false
+// This file runs an attempt in a simulation. Everything happens in one goroutine, one thing at a time, as the driver
+// says. The code of steps and checkpoints is that of a real run.
+
+// drive takes the place of the workers, and of the goroutine that takes checkpoints.
+func (a *attempt) drive() error {
+	saver := a.saver.Driven()
+	var failed error // of a checkpoint, maybe after all tasks were finished
 	for {
-		ready, over, err := r.sched.moment()
+		ready, over := a.steps.Moment()
 		if over {
-			if err == nil {
-				err = failed
+			return cmp.Or(a.steps.Outcome(), failed, saver.Finish())
+		}
+		m := drive.Moment{Ready: ready, Phase: saver.Phase()}
+		next := drive.Action{Do: drive.Begin} // if all tasks wait for a checkpoint, a real run begins one in time
+		if ready > 0 || m.Phase != drive.Between || !a.steps.Awaited() {
+			var err error
+			if next, err = a.job.home.Host.Driver.Next(m); err != nil {
+				a.steps.Fail(err)
+				continue
 			}
-			return r.drivenTo(err, under)
 		}
-		if ready == 0 && under == nil && r.saves != nil && r.sched.awaited() { // a real run would begin one in time
-			under = r.saves.begin()
-			continue
-		}
-		m := drive.Moment{Ready: ready, Phase: r.phase(under)}
-		a, err := r.host.Driver.Next(m)
-		if err != nil {
-			r.sched.fail(err)
-			continue
-		}
-		switch {
-		case a.Do == drive.Step:
-			r.sched.stepReady(a.Task)
-		case a.Do == drive.Begin && m.Phase == drive.Between:
-			under = r.saves.begin()
-		case a.Do == drive.Commit && m.Phase == drive.Crossed:
-			err = r.saves.finish(under)
-			under = nil
-			switch {
-			case !stopping:
-				err = r.saves.tolerate(err)
-			case err == nil:
-				err = ErrStopped
-			}
-			if err != nil {
-				r.sched.fail(err)
-				failed = err
-			}
-		case a.Do == drive.Stop && r.saves == nil:
-			r.sched.stop()
-		case a.Do == drive.Stop:
-			stopping = true
-		}
-		if stopping && under == nil {
-			under = r.saves.begin()
+		if next.Do == drive.Step {
+			a.steps.Step(next.Task)
+		} else if failed = saver.Do(next.Do); failed != nil {
+			a.steps.Fail(failed)
 		}
 	}
 }
 
-// drivenTo ends a run whose tasks are finished, or failed with err. If all tasks are
-// through with a checkpoint, it still takes that.
-func (r *run) drivenTo(err error, under *crossing) error {
-	r.sched.mu.Lock()
-	r.sched.stopTimers()
-	cut := r.sched.cut
-	r.sched.mu.Unlock()
-	if err == nil && cut {
-		err = ErrStopped
-	}
-	if r.phase(under) == drive.Crossed && !r.host.Dead() {
-		if saveErr := r.saves.finish(under); err == nil {
-			err = saveErr
-		}
-	}
-	return err
-}
-
-func (r *run) phase(under *crossing) drive.Phase {
-	switch {
-	case r.saves == nil:
-		return drive.Unsaved
-	case under == nil:
-		return drive.Between
-	}
-	select {
-	case <-under.complete:
-		return drive.Crossed
-	default:
-		return drive.Crossing
-	}
-}
-
-// interleave lets a driver step tasks in the middle of a commit. In a real run, tasks and
-// commits are in different goroutines.
-func (r *run) interleave() error {
-	if r.host.Driver == nil {
-		return nil
-	}
-	for {
-		ready, over, _ := r.sched.moment()
+// interleave lets a driver step tasks in the middle of a commit. In a real run, tasks and commits are in different
+// goroutines.
+func (a *attempt) interleave() error {
+	driver := a.job.home.Host.Driver
+	for driver != nil {
+		ready, over := a.steps.Moment()
 		if over {
-			return nil
+			break
 		}
-		a, err := r.host.Driver.Next(drive.Moment{Ready: ready, Phase: drive.Committing})
-		if err != nil {
+		next, err := driver.Next(drive.Moment{Ready: ready, Phase: drive.Committing})
+		if err != nil || next.Do != drive.Step {
 			return err
 		}
-		if a.Do != drive.Step {
-			return nil
+		a.steps.Step(next.Task)
+	}
+	return nil
+}
+
+// drivenPause waits until a driver has let d pass.
+func drivenPause(host drive.Host, d time.Duration) error {
+	over := false
+	timer := host.AfterFunc(d, func() { over = true })
+	defer timer.Stop()
+	for !over {
+		next, err := host.Driver.Next(drive.Moment{Phase: drive.Failed})
+		switch {
+		case err != nil:
+			return err
+		case next.Do == drive.Stop:
+			return runners.ErrStopped
 		}
-		r.sched.stepReady(a.Task)
 	}
-}
-
-// moment returns how many tasks can be stepped, and whether the run is over.
-func (s *scheduler) moment() (ready int, over bool, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.err == nil && s.scripted {
-		s.err = errors.New("direct: a scripted source has a clock of its own, so it cannot be simulated; use simulate.Stream")
-	}
-	return len(s.ready), s.err != nil || s.open == 0, s.err
-}
-
-// stepReady steps the i'th of the ready tasks; the first one is next in turn.
-func (s *scheduler) stepReady(i int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.step(heap.Remove(&s.ready, i).(readyTask).task)
+	return nil
 }

@@ -8,13 +8,14 @@ import (
 
 	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct/internal/steps"
 )
 
 // These limits bound how far a source runs ahead.
 const (
-	BatchSize    = batchSize
-	MailboxLimit = mailboxLimit
-	StepMessages = stepMessages
+	BatchSize    = steps.BatchSize
+	MailboxLimit = steps.MailboxLimit
+	StepMessages = steps.StepMessages
 )
 
 // On returns c with the state directory in fs.

@@ -42,6 +42,18 @@ func (r Runner) guarantee(o reports.Output) (runners.Level, string) {
 	return runners.ExactlyOnce, "all is committed when the input has ended, or nothing is"
 }
 
+// tellGuarantees logs the guarantees that a user may not expect.
+func (r Runner) tellGuarantees(p *model.Pipeline, list []runners.Guarantee) {
+	for _, g := range list {
+		if g.Why == notBeforeTheEnd || g.Why == writtenAgain && reports.Endless(p) {
+			r.Logger.Warn("the input has no end: set a state directory", "sink", g.Sink, "why", g.Why)
+		}
+		if r.Checkpoints.Dir != "" && g.Level != runners.ExactlyOnce {
+			r.Logger.Info("not everything has its effect exactly once", "sink", g.Sink, "guarantee", string(g.Level), "why", g.Why)
+		}
+	}
+}
+
 // immediate reports whether sink writes at once in a run without a state directory.
 func immediate(sink engine.SinkSpec) bool {
 	s, ok := sink.(interface{ Immediate() bool })

@@ -1,7 +1,6 @@
 package direct
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,12 +12,11 @@ import (
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/drive"
-	"github.com/millrace/millrace/internal/plan"
-	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/saves"
 )
 
 // A RestartsError is the error of a run that failed again after restarts, and is not
@@ -54,17 +52,10 @@ func (e *RestartsError) Error() string {
 
 func (e *RestartsError) Unwrap() error { return e.Err }
 
-// A refusal is an error that no restart can mend.
-type refusal struct{ error }
-
-func (r refusal) Unwrap() error { return r.error }
-
-func refused(err error) bool { return errors.As(err, new(refusal)) }
-
 // mendable reports whether another attempt might not fail with err.
 func mendable(err error) bool {
 	var p model.PermanentError
-	if refused(err) || errors.As(err, &p) && p.Permanent() {
+	if saves.Refused(err) || errors.As(err, &p) && p.Permanent() {
 		return false
 	}
 	for _, refused := range []error{
@@ -78,155 +69,45 @@ func mendable(err error) bool {
 	return !shipping.Refused(err)
 }
 
-// restarts counts the restarts of one call of Run. It belongs to the goroutine of that
-// call, which changes it only while no attempt is under way.
-type restarts struct {
-	cfg      Runner
+// failures has the failures of one call of Run.
+type failures struct {
 	host     drive.Host
 	decide   decider
-	count    int
-	began    bool // some attempt got so far that its failure may be an accident
-	stopped  bool // the last attempt was asked to stop
+	restarts int
 	first    time.Time
-	failures map[string]int
-	last     error
-	// lastID is the last number that an attempt gave to a checkpoint. Sinks may have used it, though the
-	// checkpoint failed.
-	lastID uint64
-
-	guarantees []runners.Guarantee
-}
-
-// runAttempts runs pl, and runs it again after each failure as long as the strategy says so.
-//
-// Each attempt is a run of its own. It opens the state directory, goes on from the newest
-// checkpoint, and leaves nothing behind. So it behaves as if the process had been restarted.
-func (r Runner) runAttempts(ctx context.Context, pl *plan.Plan) (runners.Report, error) {
-	host := hostOf(ctx)
-	r.clock = drive.NewClock(host, r.read, r.Logger) // processing time goes on from attempt to attempt
-	s := &restarts{cfg: r, host: host, decide: r.Restart.begin(), failures: map[string]int{}, guarantees: reports.Guarantees(pl.Pipeline, r.guarantee)}
-	for _, g := range s.guarantees {
-		if g.Why == notBeforeTheEnd || g.Why == writtenAgain && reports.Endless(pl.Pipeline) {
-			r.Logger.Warn("the input has no end: set a state directory", "sink", g.Sink, "why", g.Why)
-		}
-		if r.Checkpoints.Dir != "" && g.Level != runners.ExactlyOnce {
-			r.Logger.Info("not everything has its effect exactly once", "sink", g.Sink, "guarantee", string(g.Level), "why", g.Why)
-		}
-	}
-	for {
-		begun := s.host.Now()
-		report, err := s.attempt(ctx, pl)
-		if err == nil || s.over(ctx, err) {
-			return report, err
-		}
-		delay, why := s.judge(err, s.host.Now().Sub(begun))
-		if why != "" {
-			return report, s.giveUp(err, why)
-		}
-		s.count++
-		s.last = err
-		r.Logger.Error("the run failed; it is started again from the last checkpoint", "failure", err, "restart", s.count,
-			"in", delay, "at", s.host.Now().Add(delay), "strategy", r.Restart.String())
-		report.State, report.Restart = runners.Restarting, s.report()
-		r.job.restarts(report)
-		if waited := s.wait(ctx, delay); waited != nil {
-			report.State = stateAfter(waited)
-			return report, fmt.Errorf("%w, while the run waited to start again after this failure: %w", waited, err)
-		}
-	}
-}
-
-func (s *restarts) attempt(ctx context.Context, pl *plan.Plan) (runners.Report, error) {
-	run := newRun(ctx, s.cfg, pl)
-	defer run.cancel(nil)
-	run.restarts, run.guarantees, run.lastID = s.report(), s.guarantees, s.lastID
-	report, err := run.run()
-	if run.saves != nil {
-		s.lastID = run.saves.lastID
-	}
-	run.warnings.End(report)
-	s.began = s.began || run.began
-	s.stopped = run.stopped
-	return report, err
-}
-
-// over reports whether a run that ended with err was to end, or never began.
-func (s *restarts) over(ctx context.Context, err error) bool {
-	return s.stopped || ctx.Err() != nil || closed(s.cfg.Stop) || !s.began || s.host.Dead()
+	counts   map[string]int // by first line
+	last     string         // of those that a restart followed
 }
 
 // judge says how long to wait before the next attempt after err, or why there is none.
-func (s *restarts) judge(err error, ran time.Duration) (delay time.Duration, why string) {
-	now := s.host.Now()
-	if s.first.IsZero() {
-		s.first = now
+func (f *failures) judge(err error, ran time.Duration) (delay time.Duration, why string) {
+	now := f.host.Now()
+	if f.first.IsZero() {
+		f.first = now
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
-	s.failures[text]++
+	f.counts[text]++
 	if !mendable(err) {
 		return 0, "no restart mends the last one"
 	}
-	return s.decide(now, ran)
+	return f.decide(now, ran)
 }
 
 // giveUp returns err, together with the failures before it.
-func (s *restarts) giveUp(err error, why string) error {
-	if s.count == 0 {
+func (f *failures) giveUp(err error, why string) error {
+	if f.restarts == 0 {
 		return err
 	}
-	e := &RestartsError{Restarts: s.count, Elapsed: s.host.Now().Sub(s.first), Why: why, Err: err}
-	for _, text := range slices.Sorted(maps.Keys(s.failures)) {
-		e.Failures = append(e.Failures, FailureCount{text, s.failures[text]})
+	e := &RestartsError{Restarts: f.restarts, Elapsed: f.host.Now().Sub(f.first), Why: why, Err: err}
+	for _, text := range slices.Sorted(maps.Keys(f.counts)) {
+		e.Failures = append(e.Failures, FailureCount{text, f.counts[text]})
 	}
 	slices.SortStableFunc(e.Failures, func(a, b FailureCount) int { return b.Count - a.Count })
 	return e
 }
 
-// wait waits for d. It returns an error if the run is cancelled or stopped before.
-func (s *restarts) wait(ctx context.Context, d time.Duration) error {
-	if s.host.Driver != nil {
-		return s.drivenWait(d)
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-s.cfg.Stop:
-		return ErrStopped
-	}
-}
-
-// drivenWait waits until a driver has let d pass.
-func (s *restarts) drivenWait(d time.Duration) error {
-	over := false
-	timer := s.host.AfterFunc(d, func() { over = true })
-	defer timer.Stop()
-	for !over {
-		a, err := s.host.Driver.Next(drive.Moment{Phase: drive.Failed})
-		switch {
-		case err != nil:
-			return err
-		case a.Do == drive.Stop:
-			return ErrStopped
-		}
-	}
-	return nil
-}
-
-func (s *restarts) report() runners.RestartReport {
-	return runners.RestartReport{Restarts: s.count, LastFailure: textOf(s.last)}
-}
-
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c: // never, if it is nil
-		return true
-	default:
-		return false
-	}
+func (f *failures) report() runners.RestartReport {
+	return runners.RestartReport{Restarts: f.restarts, LastFailure: f.last}
 }
 
 // A decider says after each failure how long to wait before the next attempt, or why there

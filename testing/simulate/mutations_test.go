@@ -14,9 +14,8 @@ var mutate = flag.Bool("mutate", false, "break what keeps results from being los
 const root = "../.."
 
 const (
-	runs       = "runners/direct/checkpoint.go"
-	givesUp    = "runners/direct/giveup.go"
-	crossing   = "runners/direct/crossing.go"
+	finishes   = "runners/direct/internal/saves/checkpoint.go"
+	outputs    = "runners/direct/internal/saves/sinks.go"
 	commits    = "internal/checkpoint/commit.go"
 	opens      = "internal/checkpoint/store.go"
 	barrier    = "internal/engine/barrier.go"
@@ -41,20 +40,18 @@ func bug(name, file, old, replaced string) mutant.Bug {
 // a change lands.
 var mutations = []mutant.Bug{
 	// Bugs in the order of commits.
-	bug("sinks commit before the checkpoint is durable", runs,
-		"	err := c.store.Commit(m)\n",
-		"	for _, s := range m.Sinks {\n		if err := c.node(s.Name).Spec.(engine.SinkSpec).Commit(c.run.ctx, s.Prepared); err != nil {\n			return err\n		}\n	}\n	err := c.store.Commit(m)\n"),
-	bug("what a checkpoint prepared is not committed again", runs, "if !c.store.SinksCommitted() {", "if false {"),
-	bug("it is noted that sinks have committed before they have", runs,
-		"	if err := c.run.interleave(); err != nil {\n		return err\n	}\n",
-		"	if err := c.store.NoteCommitted(m.ID); err != nil {\n		return err\n	}\n	if err := c.run.interleave(); err != nil {\n		return err\n	}\n"),
-	bug("what a durable checkpoint has is aborted", givesUp,
-		"c.owed[n] = append(c.owed[n], prepared...)\n	}\n	clear(c.carried)\n", "c.owed[n] = append(c.owed[n], prepared...)\n	}\n"),
-	bug("what a sink owes is not committed with the next checkpoint", givesUp,
-		"slices.Concat(c.owed[n], c.carried[n])", "slices.Clone(c.carried[n])"),
-	bug("what sinks prepared for a checkpoint that failed is not in the next", givesUp,
-		"!errors.Is(err, checkpoint.ErrInDoubt) {\n", "!errors.Is(err, checkpoint.ErrInDoubt) {\n		clear(c.carried)\n"),
-	bug("what finished tasks had prepared is not in the checkpoint", crossing,
+	bug("sinks commit before the checkpoint is durable", finishes,
+		"	err = d.store.Commit(m)\n",
+		"	for _, s := range m.Sinks {\n		if err := d.commitTo(d.Context, m, d.sink(s.Name), s.Prepared, false, nil); err != nil {\n			return err\n		}\n	}\n	err = d.store.Commit(m)\n"),
+	bug("what a checkpoint prepared is not committed again", "runners/direct/internal/saves/directory.go", "if !d.store.SinksCommitted() {", "if false {"),
+	bug("it is noted that sinks have committed before they have", finishes,
+		"	d.tally.durable()\n", "	d.tally.durable()\n	if err := d.store.NoteCommitted(m.ID); err != nil {\n		return err\n	}\n"),
+	bug("what a durable checkpoint has is aborted", outputs, "	}\n	clear(o.carried)\n", "	}\n"),
+	bug("what a sink owes is not committed with the next checkpoint", outputs,
+		"slices.Concat(o.owed[n], o.carried[n])", "slices.Clone(o.carried[n])"),
+	bug("what sinks prepared for a checkpoint that failed is not in the next", finishes,
+		"		d.owe()\n	}\n", "		d.owe()\n	}\n	clear(d.carried)\n"),
+	bug("what finished tasks had prepared is not in the checkpoint", "runners/direct/internal/steps/task.go",
 		"	t.part.Prepared = append(t.prepared, t.part.Prepared...)\n", ""),
 
 	// Bugs in writing to the disk.
@@ -71,7 +68,7 @@ var mutations = []mutant.Bug{
 		"r.stream.at(r.split, r.next) }", "r.stream.at(r.split, max(0, r.next-1)) }"),
 	bug("the position is that of the element behind", "testing/simulate/stream.go",
 		"r.stream.at(r.split, r.next) }", "r.stream.at(r.split, min(len(r.events), r.next+1)) }"),
-	bug("splits that nobody reads yet are not in the checkpoint", runs, "x.unread[s].with(s.Head.Name, left)", "unread{}.with(s.Head.Name, left)"),
+	bug("splits that nobody reads yet are not in the checkpoint", finishes, "unread := parts.Unread", "unread := splits.Unread{}"),
 	bug("what comes behind a barrier is taken before the others have sent theirs", barrier,
 		"	a.held = append(a.held, m)\n	return true\n", "	return false\n"),
 	bug("what is folded before an exchange stays behind when the barrier goes", exchange,
@@ -80,8 +77,8 @@ var mutations = []mutant.Bug{
 	bug("a restored watermark is not sent once more", barrier, "	if out > model.MinTimestamp {\n", "	if false {\n"),
 
 	// Bugs in processes that go on.
-	bug("a run that failed does not let go of its directory", "runners/direct/run.go",
-		"		err = also(err, r.saves.close(err))\n", "		if err == nil {\n			err = r.saves.close(nil)\n		}\n"),
+	bug("a run that failed does not let go of its directory", "runners/direct/attempt.go",
+		"	var closing error\n", "	if err != nil {\n		return err\n	}\n	var closing error\n"),
 	bug("values of an earlier version are read as those of the present one", forms,
 		"e.read[src[0]](src[1:], values, i)", "e.read[len(e.read)-1](src[1:], values, i)"),
 	bug("the schemas of earlier versions are forgotten", forms, "return e, schemas, nil", "return e, schemas[len(schemas)-1:], nil"),

@@ -1,0 +1,220 @@
+package saves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/splits"
+)
+
+// This file gives the tasks what the checkpoint has of them: splits, cells and times. No worker runs yet.
+
+// A loading is a task that is not loaded yet.
+type loading struct {
+	*engine.Task
+	index  int
+	paging *cells.Paging
+}
+
+func (d *directory) Splits(s *plan.Stage) (*splits.Dealer, error) {
+	n := s.Head
+	src, resumed := d.fit.Source(s)
+	if !resumed {
+		return splits.List(d.Context, n, d.Parallelism, d.Host.Now())
+	}
+	left, err := moved(n, src.Splits)
+	if err != nil {
+		return nil, refusal{err}
+	}
+	dealer := splits.Resume(n, d.Parallelism, splits.Saved{Splits: left, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
+	d.tellOfPassedOver(n, src.Listed)
+	if dealer.Growing() == nil || d.fit.From.Draining {
+		return dealer, nil
+	}
+	// Splits that were added meanwhile are read side by side with the rest.
+	added, err := dealer.Refresh(d.Context)
+	if len(added) > 0 {
+		d.Log.Info("a source has new splits since the checkpoint", "source", n.Name, "splits", added)
+	}
+	return dealer, err
+}
+
+// moved returns the splits that a checkpoint has of n, at the place where n looks for them.
+func moved(n *model.Node, list []source.Split) ([]source.Split, error) {
+	m := engine.Movable(n)
+	if m == nil {
+		return list, nil
+	}
+	list = slices.Clone(list)
+	for i, s := range list {
+		err := engine.Guarded(func() (err error) {
+			list[i], err = m.Moved(s)
+			return err
+		})
+		if err != nil {
+			return nil, &model.SourceError{Transform: n.Name, Site: n.Site, Split: s.ID, Err: err}
+		}
+	}
+	return list, nil
+}
+
+// tellOfPassedOver logs which input has come since a bounded source listed its splits. A run that goes on from a
+// checkpoint reads what was listed, and nothing else.
+func (d *directory) tellOfPassedOver(n *model.Node, listed time.Time) {
+	lister, ok := source.As[interface{ Newer(than time.Time) []string }](n.Spec.(engine.SourceSpec).Reads())
+	if !ok || listed.IsZero() {
+		return
+	}
+	if files := lister.Newer(listed); len(files) > 0 {
+		const few = 10
+		d.Log.Warn("files that came or changed after the first start are not read; to read them, take a new state directory",
+			"source", n.Name, "files", len(files), "such as", files[:min(len(files), few)])
+	}
+}
+
+func (d *directory) NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, error) {
+	store := cells.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
+	store.Upgrade(d.fit.Schemas)
+	store.DueAnew(d.fit.DueAnew)
+	paging := &cells.Paging{Backing: backing{d.store}, Bytes: d.Memory}
+	store.Page(paging)
+	cfg.Store, cfg.Resumed, cfg.Gone = store, d.fit.Knows, d.fit.Gone
+	cfg.FirstPrepare, cfg.Owner = d.peekID(), d.store.ID()
+	t, err := engine.NewTask(cfg)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := store.Err(); err != nil {
+		head := cfg.Stage.Head
+		return t, nil, refusal{fmt.Errorf("%v: %s: %w; or run without a state directory, which keeps all state in memory", head.Site, head.Name, err)}
+	}
+	store.Schemas(func(id uint32, schemas []string) {
+		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
+	})
+	d.loading = append(d.loading, loading{t, cfg.Index, paging})
+	return t, paging, nil
+}
+
+func (d *directory) Load(open func() error) error {
+	tasks := d.loading
+	d.loading = nil
+	if err := d.loadAll(tasks); err != nil {
+		return err
+	}
+	d.store.Begin()
+	if err := open(); err != nil {
+		return err
+	}
+	d.shareMemory(tasks)
+	return d.level(tasks)
+}
+
+// loadAll loads as many tasks at a time as there are workers.
+func (d *directory) loadAll(tasks []loading) error {
+	if d.fit.From == nil {
+		return nil
+	}
+	if d.Host.Driver != nil { // which wants everything in one goroutine
+		for _, t := range tasks {
+			if err := d.load(d.Context, t); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	loaders, ctx := errgroup.WithContext(d.Context)
+	loaders.SetLimit(d.Parallelism)
+	for _, t := range tasks {
+		loaders.Go(func() error { return d.load(ctx, t) })
+	}
+	return loaders.Wait()
+}
+
+// load loads the cells of a task's key groups, and sets its time and watermarks to those of the checkpoint.
+func (d *directory) load(ctx context.Context, t loading) (err error) {
+	stage := t.Stage()
+	place := func(err error) error {
+		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.fit.From.ID, err)
+	}
+	defer func() {
+		if r := recover(); r != nil { // in a user type's own decoder
+			err = place(fmt.Errorf("panic: %v", r))
+		}
+	}()
+	goOn := func() error {
+		if ctx.Err() == nil && d.StopRequested() {
+			return runners.ErrStopped // with nothing to save: its checkpoint is the one that it reads
+		}
+		return context.Cause(ctx)
+	}
+	err = t.Store().Load(func(start, end []byte) cells.Entries { return d.store.Entries(start, end) }, goOn)
+	switch {
+	case err == nil:
+	case errors.Is(err, runners.ErrStopped) || ctx.Err() != nil && errors.Is(err, context.Cause(ctx)):
+		return err
+	default:
+		return place(err)
+	}
+	at := d.fit.Place(stage)
+	least, _ := at.Marks(t.index, d.Parallelism)
+	t.Restore(least, at.Out, at.Now)
+	t.TurnBack(at.Now, at.Back)
+	// The stages behind the task may have a higher watermark than the task. What was late for them at the checkpoint
+	// must be late now, too.
+	for _, tail := range stage.Tails {
+		t.Raise(d.fit.Place(tail.To).Highest())
+	}
+	return nil
+}
+
+// level raises tasks whose key groups were at different watermarks to the highest. What another task had dropped as late
+// must not come back. Windows may fire, so the sinks must be open.
+func (d *directory) level(tasks []loading) error {
+	if d.fit.From == nil {
+		return nil
+	}
+	for _, t := range tasks {
+		at := d.fit.Place(t.Stage())
+		if least, most := at.Marks(t.index, d.Parallelism); most > least {
+			if err := t.Level(most, at.Mark); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// cacheBytes returns the share of the memory that the database's cache has.
+func (c Config) cacheBytes() int64 { return max(c.Memory/4, 1) }
+
+// shareMemory gives each task that can page its cells an equal part of the rest. It evicts what exceeds that.
+func (d *directory) shareMemory(tasks []loading) {
+	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t loading) bool { return !t.Store().Pages() })
+	for _, t := range pagers {
+		t.paging.Bytes = (d.Memory - d.cacheBytes()) / int64(len(pagers))
+	}
+}
+
+// backing is the store as the engine sees it: the place of evicted cells.
+type backing struct{ store *checkpoint.Store }
+
+func (b backing) Get(key, dst []byte) ([]byte, bool, error) { return b.store.Get(key, dst) }
+
+func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
+	return b.store.Scan(start, end)
+}
+
+func (b backing) Write(c *cells.Changes) error { return b.store.Write(c) }

@@ -1,0 +1,26 @@
+package splits
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/model/source"
+)
+
+// A run that goes on with as many tasks gives each of them the splits that it had. Some were read to their end before.
+func TestTasksGetTheirSplitsBack(t *testing.T) {
+	saved := Saved{Splits: []source.Split{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"}}, Tasks: []int{1, 2, 2, 2}, Of: 3}
+	again := func(tasks int) (*Dealer, bool) {
+		d := &Dealer{dealt: make([][]source.Split, tasks)}
+		return d, d.dealBack(saved)
+	}
+	d, ok := again(3)
+	if diff := cmp.Diff([][]source.Split{nil, {{ID: "a"}}, {{ID: "b"}, {ID: "c"}, {ID: "d"}}}, d.dealt); !ok || diff != "" {
+		t.Errorf("%t, (- before, + after):\n%s", ok, diff)
+	}
+	if d, ok := again(2); ok || fmt.Sprint(d.dealt) != "[[] []]" {
+		t.Errorf("two tasks have got %v", d.dealt)
+	}
+}

@@ -1,0 +1,184 @@
+package steps
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct/internal/splits"
+)
+
+// This file makes the tasks, and closes them. No worker runs meanwhile, so the tasks belong to the caller.
+
+// A Config says what a scheduler runs.
+type Config struct {
+	// Context is handed to user code. The scheduler calls Cancel with the first failure.
+	Context context.Context
+	Cancel  context.CancelCauseFunc
+	Plan    *plan.Plan
+	// Parallelism is the number of workers, and of the tasks of each stage.
+	Parallelism int
+	// SourceBatch is how many elements a task reads in a step at most.
+	SourceBatch int
+	// Stop is closed when the run is to stop. Scripted time stands still from then on.
+	Stop  <-chan struct{}
+	Host  drive.Host
+	Clock *drive.Clock
+	Log   *slog.Logger
+}
+
+// An Origin says what tasks begin with.
+type Origin interface {
+	// Splits returns what is to be read of the source at the head of s.
+	Splits(s *plan.Stage) (*splits.Dealer, error)
+	// NewTask adds to cfg where the task keeps its cells, and makes the task. Paging is nil if they stay in memory.
+	NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, error)
+}
+
+// New returns a scheduler without tasks. Its caller goes on with Build, Open, Start, Work and Close.
+func New(cfg Config) *Scheduler {
+	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, until: model.MinTimestamp, timerAt: model.MaxTimestamp}
+	s.cond.L = &s.mu
+	for _, planned := range cfg.Plan.Stages {
+		st := &stage{Stage: planned, rank: planned.ID, sent: make([]int64, len(cfg.Plan.Stages))}
+		if spec, ok := planned.Head.Spec.(engine.SourceSpec); ok {
+			st.rank = -1 // sources come last and take turns, so that none is read alone
+			st.bounded, st.lockstep = spec.Bounded(), spec.Lockstep()
+		}
+		st.pace.begin()
+		s.scripted = s.scripted || st.lockstep
+		s.stages = append(s.stages, st)
+	}
+	s.paced = cfg.Host.Driver == nil && !s.scripted
+	return s
+}
+
+// Build makes the tasks.
+func (s *Scheduler) Build(from Origin) (err error) {
+	pools := pools{}
+	for _, st := range s.stages {
+		if st.Head.Class == model.Source {
+			if st.splits, err = from.Splits(st.Stage); err != nil {
+				return err
+			}
+		}
+		for i := range s.cfg.Parallelism {
+			s.space(st)
+			t := &task{index: i, paced: s.paced, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, apart: s.cfg.Parallelism > 1}
+			seat := &seat{stage: st, index: i, task: t, wakeAt: model.MaxTimestamp}
+			cfg := s.configOf(seat)
+			cfg.Pool = pools.of
+			t.Task, t.paging, err = from.NewTask(cfg)
+			if t.Task != nil { // which is to be closed, also after an error
+				st.seats = append(st.seats, seat)
+				s.seats = append(s.seats, seat)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Scheduler) configOf(t *seat) engine.Config {
+	cfg := engine.Config{
+		Context:   s.cfg.Context,
+		Stage:     t.stage.Stage,
+		Index:     t.index,
+		Of:        s.cfg.Parallelism,
+		KeyGroups: cells.DefaultKeyGroups,
+		BatchSize: s.cfg.Host.Limits.Batch,
+		Observe:   t.task.observe,
+		Wake:      func() { s.wake(t) },
+		Loads:     !s.scripted,
+	}
+	cfg.After, cfg.Random = s.cfg.Host.Outside(t.stage.ID, t.index)
+	if s.paced {
+		cfg.Room = func(stage int) int { return int(s.stages[stage].pace.room.Load()) }
+	}
+	if !s.scripted {
+		cfg.Ready = func() { s.settle(t) }
+	}
+	return cfg
+}
+
+// space keeps what follows apart from the memory of the stage's other tasks.
+func (s *Scheduler) space(st *stage) {
+	if s.cfg.Parallelism > 1 {
+		st.spacings = append(st.spacings, newSpacing())
+	}
+}
+
+// Open opens what the tasks write to.
+func (s *Scheduler) Open() error {
+	for _, t := range s.seats {
+		s.space(t.stage)
+		if err := t.task.Begin(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Close closes the tasks. It returns what their sinks have prepared that is in no [Part].
+func (s *Scheduler) Close() (left []engine.Prepared, err error) {
+	var errs []error
+	for _, t := range s.seats {
+		errs = append(errs, t.task.Close())
+		left = append(left, t.task.prepared...)
+		if part := t.task.part; part != nil {
+			left = append(left, part.Prepared...)
+		}
+	}
+	return left, errors.Join(errs...)
+}
+
+// link notes which stages feed which.
+func (s *Scheduler) link() {
+	for _, st := range s.stages {
+		for _, tail := range st.Tails {
+			if to := s.stages[tail.To.ID]; !slices.Contains(st.downstream, to) {
+				st.downstream = append(st.downstream, to)
+				to.upstream = append(to.upstream, st)
+			}
+		}
+	}
+	for _, st := range slices.Backward(s.stages) { // they are in topological order
+		seen := map[*stage]bool{}
+		for _, d := range st.downstream {
+			for _, b := range append([]*stage{d}, d.behind...) {
+				if !seen[b] {
+					seen[b] = true
+					st.behind = append(st.behind, b)
+				}
+			}
+		}
+	}
+	s.linkSources()
+}
+
+// pools has a pool of batches for each port of an exchange. All tasks share it.
+type pools map[port]*batchPool
+
+type port struct {
+	node  *model.Node
+	index int
+}
+
+type batchPool struct{ sync.Pool }
+
+func (p pools) of(n *model.Node, index int) engine.Pool {
+	k := port{n, index}
+	if p[k] == nil {
+		p[k] = &batchPool{}
+	}
+	return p[k]
+}

@@ -1,0 +1,185 @@
+package steps
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/runners/direct/internal/splits"
+)
+
+// This file takes a checkpoint's barrier through the tasks. The barrier enters at the sources as soon as their tasks
+// can be stepped, whether or not there is room behind them. A source's tasks read on only after all of them have
+// crossed it. Otherwise a task that has crossed could give a split to one that has not. Behind the sources, messages
+// carry the barrier, and the core holds back what overtakes it.
+//
+// A task that has crossed saves its cells bit by bit, between its other work.
+
+// A Crossing is a checkpoint on its way through the tasks. The scheduler fills Stages. Others may read them once Done
+// is closed, or no worker is left.
+type Crossing struct {
+	ID     uint64
+	Begun  time.Time
+	Done   chan struct{}
+	Stages []Parts // by the ID of the stage
+
+	left int // tasks whose parts are missing
+}
+
+// Parts is what a checkpoint has of a stage.
+type Parts struct {
+	Tasks  []*Part
+	Unread splits.Unread // of a source
+}
+
+// A passage says how far a task is with the checkpoint under way.
+type passage struct {
+	ordered uint64 // the barrier that it is to cross, though no message brings it
+	crossed bool
+	saving  bool   // it has crossed, and has cells to save
+	ending  bool   // no barrier comes by messages any more
+	frozen  uint64 // the last barrier that it has crossed; 0 once it knows that this is durable
+}
+
+// Cross starts checkpoint id. It returns nil if the run is over.
+func (s *Scheduler) Cross(id uint64) *Crossing {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.over() {
+		return nil
+	}
+	c := s.newCrossing(id)
+	for _, t := range s.seats {
+		if t.stage.splits != nil && (t.state == running || !t.finished) {
+			t.passage.ordered = id
+			t.stage.uncrossed++
+		}
+	}
+	s.wakeCrowded()
+	for _, t := range s.seats {
+		switch {
+		case t.state == running: // it takes its part at the end of its step
+		case t.finished:
+			part, err := t.task.crossFinished(id)
+			if err != nil {
+				s.fail(err)
+				return nil
+			}
+			s.passed(t, &result{crossed: true, part: part})
+		default:
+			s.orderEnding(t)
+			s.enqueue(t)
+		}
+	}
+	for _, st := range s.stages {
+		if st.splits != nil && st.uncrossed == 0 {
+			c.Stages[st.ID].Unread = st.splits.Unread()
+		}
+	}
+	return c
+}
+
+// CrossLast returns the parts of all tasks, after they have finished. After an error, some are missing.
+func (s *Scheduler) CrossLast(id uint64) (c *Crossing, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c = s.newCrossing(id)
+	for _, t := range s.seats {
+		parts := &c.Stages[t.stage.ID]
+		if parts.Tasks[t.index], err = t.task.crossFinished(id); err != nil {
+			return c, err
+		}
+		if t.stage.splits != nil {
+			parts.Unread = t.stage.splits.Unread()
+		}
+	}
+	return c, nil
+}
+
+func (s *Scheduler) newCrossing(id uint64) *Crossing {
+	c := &Crossing{ID: id, Begun: s.cfg.Host.Now(), Done: make(chan struct{}), left: len(s.seats)}
+	for _, st := range s.stages {
+		c.Stages = append(c.Stages, Parts{Tasks: make([]*Part, len(st.seats))})
+	}
+	s.crossing = c
+	return c
+}
+
+// barrierComes reports whether a barrier is on its way to t.
+func (s *Scheduler) barrierComes(t *seat) bool { return s.crossing != nil && !t.passage.crossed }
+
+// orderEnding orders t to cross if its input has ended and only results of calls are still to come. All that feed it
+// are finished, so no message brings it the barrier.
+func (s *Scheduler) orderEnding(t *seat) {
+	if s.barrierComes(t) && t.stage.splits == nil && t.passage.ending {
+		t.passage.ordered = s.crossing.ID
+	}
+}
+
+// passed notes, after a step of t, how far the checkpoint is.
+func (s *Scheduler) passed(t *seat, r *result) {
+	c, p := s.crossing, &t.passage
+	p.ending = r.ending
+	if r.crossed {
+		ordered := p.ordered != 0
+		p.ordered, p.crossed, p.saving, p.frozen = 0, true, r.part == nil, c.ID
+		if ordered && t.stage.splits != nil {
+			s.sourceCrossed(t.stage)
+		}
+	}
+	if r.part == nil {
+		return
+	}
+	p.saving = false
+	c.Stages[t.stage.ID].Tasks[t.index] = r.part
+	if c.left--; c.left == 0 {
+		s.crossing = nil
+		for _, t := range s.seats {
+			t.passage.crossed = false
+		}
+		s.enqueueAll(s.stages...)
+		close(c.Done)
+	}
+}
+
+// sourceCrossed notes that one more task of a source has crossed. After the last one, it notes which splits nobody
+// reads, and all tasks of the source read on.
+func (s *Scheduler) sourceCrossed(st *stage) {
+	if st.uncrossed--; st.uncrossed == 0 {
+		s.crossing.Stages[st.ID].Unread = st.splits.Unread()
+		s.enqueueAll(st)
+	}
+}
+
+// Awaits lists the stages that c waits for, and how many of their tasks are not through.
+func (s *Scheduler) Awaits(c *Crossing) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var list []string
+	for _, st := range s.stages {
+		left, inStep, saving := 0, 0, 0
+		for _, t := range st.seats {
+			switch {
+			case c.Stages[st.ID].Tasks[t.index] != nil:
+				continue
+			case t.state == running:
+				inStep++
+			case t.passage.saving:
+				saving++
+			}
+			left++
+		}
+		if left == 0 {
+			continue
+		}
+		text := fmt.Sprintf("%s: %d of %d tasks", strings.Join(st.transforms(), " > "), left, len(st.seats))
+		if inStep > 0 {
+			text += fmt.Sprintf(", %d in a step", inStep)
+		}
+		if saving > 0 {
+			text += fmt.Sprintf(", %d saving state", saving)
+		}
+		list = append(list, text)
+	}
+	return strings.Join(list, "; ")
+}

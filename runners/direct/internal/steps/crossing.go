@@ -13,7 +13,8 @@ import (
 // crossed it. Otherwise a task that has crossed could give a split to one that has not. Behind the sources, messages
 // carry the barrier, and the core holds back what overtakes it.
 //
-// A task that has crossed saves its cells bit by bit, between its other work.
+// A task that has crossed saves its cells bit by bit, between its other work. A finished task still takes steps for
+// checkpoints, and does nothing else in them. So every part is made in the same way, those of the last checkpoint too.
 
 // A Crossing is a checkpoint on its way through the tasks. The scheduler fills Stages. Others may read them once Done
 // is closed, or no worker is left.
@@ -37,7 +38,7 @@ type passage struct {
 	ordered uint64 // the barrier that it is to cross, though no message brings it
 	crossed bool
 	saving  bool   // it has crossed, and has cells to save
-	ending  bool   // no barrier comes by messages any more
+	ending  bool   // its input has ended, so no barrier comes by messages any more
 	frozen  uint64 // the last barrier that it has crossed; 0 once it knows that this is durable
 }
 
@@ -48,70 +49,43 @@ func (s *Scheduler) Cross(id uint64) *Crossing {
 	if s.over() {
 		return nil
 	}
-	c := s.newCrossing(id)
-	for _, t := range s.seats {
-		if t.stage.splits != nil && (t.state == running || !t.finished) {
-			t.passage.ordered = id
-			t.stage.uncrossed++
-		}
-	}
-	s.wakeCrowded()
-	for _, t := range s.seats {
-		switch {
-		case t.state == running: // it takes its part at the end of its step
-		case t.finished:
-			part, err := t.task.crossFinished(id)
-			if err != nil {
-				s.fail(err)
-				return nil
-			}
-			s.passed(t, &result{crossed: true, part: part})
-		default:
-			s.orderEnding(t)
-			s.enqueue(t)
-		}
-	}
-	for _, st := range s.stages {
-		if st.splits != nil && st.uncrossed == 0 {
-			c.Stages[st.ID].Unread = st.splits.Unread()
-		}
-	}
-	return c
+	return s.cross(id)
 }
 
-// CrossLast returns the parts of all tasks, after they have finished. After an error, some are missing.
-func (s *Scheduler) CrossLast(id uint64) (c *Crossing, err error) {
+// CrossLast takes a barrier through the tasks after all have finished. After an error, some parts are missing.
+func (s *Scheduler) CrossLast(id uint64) (*Crossing, error) {
+	s.mu.Lock()
+	c := s.cross(id)
+	s.mu.Unlock()
+	s.workAll()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c = s.newCrossing(id)
-	for _, t := range s.seats {
-		parts := &c.Stages[t.stage.ID]
-		if parts.Tasks[t.index], err = t.task.crossFinished(id); err != nil {
-			return c, err
-		}
-		if t.stage.splits != nil {
-			parts.Unread = t.stage.splits.Unread()
-		}
-	}
-	return c, nil
+	return c, s.err
 }
 
-func (s *Scheduler) newCrossing(id uint64) *Crossing {
+func (s *Scheduler) cross(id uint64) *Crossing {
 	c := &Crossing{ID: id, Begun: s.cfg.Host.Now(), Done: make(chan struct{}), left: len(s.seats)}
+	s.crossing = c
 	for _, st := range s.stages {
 		c.Stages = append(c.Stages, Parts{Tasks: make([]*Part, len(st.seats))})
+		if st.splits != nil {
+			st.uncrossed = len(st.seats)
+		}
 	}
-	s.crossing = c
+	for _, t := range s.seats {
+		s.order(t)
+		s.enqueue(t)
+	}
+	s.endIfThrough() // a pipeline may be empty
 	return c
 }
 
 // barrierComes reports whether a barrier is on its way to t.
 func (s *Scheduler) barrierComes(t *seat) bool { return s.crossing != nil && !t.passage.crossed }
 
-// orderEnding orders t to cross if its input has ended and only results of calls are still to come. All that feed it
-// are finished, so no message brings it the barrier.
-func (s *Scheduler) orderEnding(t *seat) {
-	if s.barrierComes(t) && t.stage.splits == nil && t.passage.ending {
+// order orders t to cross if no message will bring it the barrier: it reads a source, or its input has ended.
+func (s *Scheduler) order(t *seat) {
+	if s.barrierComes(t) && (t.stage.splits != nil || t.passage.ending) {
 		t.passage.ordered = s.crossing.ID
 	}
 }
@@ -119,11 +93,10 @@ func (s *Scheduler) orderEnding(t *seat) {
 // passed notes, after a step of t, how far the checkpoint is.
 func (s *Scheduler) passed(t *seat, r *result) {
 	c, p := s.crossing, &t.passage
-	p.ending = r.ending
+	p.ending = r.ending || r.done
 	if r.crossed {
-		ordered := p.ordered != 0
 		p.ordered, p.crossed, p.saving, p.frozen = 0, true, r.part == nil, c.ID
-		if ordered && t.stage.splits != nil {
+		if t.stage.splits != nil {
 			s.sourceCrossed(t.stage)
 		}
 	}
@@ -132,7 +105,13 @@ func (s *Scheduler) passed(t *seat, r *result) {
 	}
 	p.saving = false
 	c.Stages[t.stage.ID].Tasks[t.index] = r.part
-	if c.left--; c.left == 0 {
+	c.left--
+	s.endIfThrough()
+}
+
+// endIfThrough ends the crossing if it has all parts.
+func (s *Scheduler) endIfThrough() {
+	if c := s.crossing; c.left == 0 {
 		s.crossing = nil
 		for _, t := range s.seats {
 			t.passage.crossed = false

@@ -137,12 +137,21 @@ func (s *Scheduler) seat() {
 
 // Work steps the tasks until all are finished or one fails. It returns what [Scheduler.Outcome] does.
 func (s *Scheduler) Work() error {
+	s.workAll()
+	return s.Outcome()
+}
+
+// workAll has the workers step tasks until none is to be stepped any more.
+func (s *Scheduler) workAll() {
+	if s.cfg.Host.Driver != nil { // which wants everything in one goroutine
+		s.work()
+		return
+	}
 	var workers sync.WaitGroup
 	for range s.cfg.Parallelism {
 		workers.Go(s.work)
 	}
 	workers.Wait()
-	return s.Outcome()
 }
 
 // Outcome returns how the tasks have ended, and stops their timers. If a source was stopped before its end, it
@@ -166,7 +175,7 @@ func (s *Scheduler) CutShort() bool {
 }
 
 // over reports whether no task is to be stepped any more.
-func (s *Scheduler) over() bool { return s.err != nil || s.open == 0 }
+func (s *Scheduler) over() bool { return s.err != nil || s.open == 0 && s.crossing == nil }
 
 // work is one worker.
 func (s *Scheduler) work() {
@@ -224,13 +233,8 @@ func (s *Scheduler) step(t *seat) {
 	o := s.orders(t)
 	var r result
 	s.unlocked(t, func() { r = t.task.step(o) })
-	t.finished = r.done
 	s.putBack(t, o.messages[len(o.messages)-r.work.left:])
 	caused := s.deliver(t, r.outbox)
-	if c := s.crossing; r.done && c != nil && r.part == nil && (!t.passage.crossed || t.passage.saving) {
-		s.unlocked(t, func() { r.part, r.err = t.task.crossFinished(c.ID) })
-		r.crossed = !t.passage.crossed
-	}
 	// Only now is it clear whether more messages have come. If so, the task goes on filling its batches.
 	if waits := t.mailbox.len() == 0 && (r.pauses || t.stage.lockstep); r.err == nil && !r.done && (waits || r.sated) {
 		s.unlocked(t, func() { r.outbox = t.task.flush() })
@@ -249,6 +253,9 @@ func (s *Scheduler) step(t *seat) {
 
 // orders returns what t is to do in its next step.
 func (s *Scheduler) orders(t *seat) orders {
+	if t.finished {
+		return orders{barrier: t.passage.ordered, cells: s.cfg.Host.Limits.Cells, account: t.books.blank()}
+	}
 	o := orders{messages: s.takeMessages(t), now: s.time(), saves: s.onlySaves(t), barrier: t.passage.ordered}
 	o.read = o.barrier == 0 && !o.saves && (s.reads(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.waitsToRead(t))
 	t.march.slowed = o.read && s.ahead(t)
@@ -282,7 +289,8 @@ func (s *Scheduler) unlocked(t *seat, f func()) {
 
 // note takes the result of a step that went well, and readies the tasks that can go on after it.
 func (s *Scheduler) note(t *seat, r *result) {
-	if r.done {
+	if r.done && !t.finished {
+		t.finished = true
 		s.open--
 		s.cut = s.cut || r.cut
 		s.cutShort = s.cutShort || r.cut && t.stage.bounded
@@ -292,7 +300,7 @@ func (s *Scheduler) note(t *seat, r *result) {
 	s.rest(t)
 	s.noteMemory(t, r)
 	s.passed(t, r)
-	s.orderEnding(t)
+	s.order(t)
 	s.noteHeld(t, r.held)
 	s.noteSated(t, r.sated)
 	s.enqueue(t)
@@ -317,13 +325,14 @@ func (s *Scheduler) deliver(t *seat, outbox []engine.Envelope) (caused float64) 
 	return caused
 }
 
-// enqueue makes t ready if it has something to do, and room for its output. To save its cells, it needs none.
+// enqueue makes t ready if it has something to do, and room for its output. To save its cells, it needs none,
+// and neither does a finished task.
 func (s *Scheduler) enqueue(t *seat) {
-	if t.state != idle || t.finished || !s.hasWork(t) || !t.passage.saving && s.blocked(t) {
+	if t.state != idle || !s.hasWork(t) || !t.finished && !t.passage.saving && s.blocked(t) {
 		return
 	}
 	t.state = queued
-	if t.stage.lockstep && !s.stopping {
+	if t.stage.lockstep && !s.stopping && !t.finished {
 		s.lockstep = append(s.lockstep, t)
 	} else {
 		s.seq++
@@ -345,7 +354,7 @@ func (s *Scheduler) hasWork(t *seat) bool {
 	if t.passage.ordered != 0 || t.passage.saving {
 		return true
 	}
-	if s.waitsForCommit(t) {
+	if t.finished || s.waitsForCommit(t) {
 		return false
 	}
 	due := t.wakeAt <= s.now && !t.room.sated && !s.waitsToRead(t)

@@ -127,6 +127,14 @@ func (t *task) step(o orders) (r result) {
 
 // obey does the work of a step. It reports whether the task's part is complete.
 func (t *task) obey(o orders, r *result) (saved bool, err error) {
+	if t.Done() { // no timer may run any more
+		if r.crossed = o.barrier != 0; r.crossed {
+			if err := t.capture(o.barrier); err != nil {
+				return false, err
+			}
+		}
+		return t.save(o.cells)
+	}
 	if o.thaw {
 		t.Store().Settle()
 	}
@@ -195,7 +203,7 @@ func (t *task) receive(messages []engine.Message, sample bool) error {
 // cross crosses the barrier of the orders, if there is one. It reports whether the task has crossed a barrier in this
 // step: messages bring some, too.
 func (t *task) cross(barrier uint64) (crossed bool, err error) {
-	if barrier != 0 && !t.Done() { // else crossFinished does it
+	if barrier != 0 && !t.Done() { // else the next step crosses it
 		if err := t.Barrier(barrier); err != nil {
 			return false, err
 		}
@@ -206,22 +214,6 @@ func (t *task) cross(barrier uint64) (crossed bool, err error) {
 	}
 	return snapshot != nil, nil
 }
-
-// crossFinished returns the whole part of a finished task, which no barrier reaches any more.
-func (t *task) crossFinished(id uint64) (part *Part, err error) {
-	if t.part == nil {
-		if err := t.capture(id); err != nil {
-			return nil, err
-		}
-	}
-	if _, err := t.save(allCells); err != nil {
-		return nil, err
-	}
-	part, t.part = t.part, nil
-	return part, nil
-}
-
-const allCells = 1 << 62 // a budget for all cells at once
 
 // capture begins the part of a finished task.
 func (t *task) capture(id uint64) error {

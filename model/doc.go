@@ -3,31 +3,37 @@
 // graph and checks it; it knows nothing of how a graph runs.
 //
 // All other packages may import this one, and it imports none of them.
-// Its invariant: a Node in [Pipeline.Nodes] is sound. A mistake made while
+// Its invariant: each node of the graph is sound. A mistake made while
 // building is recorded once, with the user's line, and makes no node. Nor do the
 // transforms that are applied to its result, and they report nothing: the mistake
 // is reported once.
 //
-// For programs:
+// # For programs
+//
+// Programs write these names as model.X:
 //
 //   - the graph: [Pipeline], [PCollection], [KV], and the options [Name], [FormerName]
-//     and [WithRetractions]
+//     and [WithRetractions]; [Pipeline.ScopeName] and [Pipeline.InScope] for a transform that is made of others
 //   - time: [Timestamp], [Window], [Pane], and [Meta], which has all three of an [Element]
 //   - windowing: [WindowingStrategy], with [PaneMode], [PaneBehavior] and
 //     [TimestampCombiner]; [LateData] for what is dropped
 //   - [Combiner], and [Inverter] for one that takes values out again
-//   - what goes wrong: [BuildError], [UserError], [SourceError]
+//   - what goes wrong: [BuildError], [UserError], [SourceError], each with its [Site]
 //
-// For authors of windows and triggers:
+// # For authors of windows and triggers
+//
+// These are the interfaces to implement:
 //
 //   - [WindowFn], and what one may be as well: [MergingWindowFn], [OverlapMerging],
 //     [SlicingWindowFn], [ElementWindowFn]
 //   - [Trigger], with [TriggerContext] and [TriggerCell]
 //
-// For verbs and runners:
+// # Not for users
 //
-//   - the graph: [Definition], [Node], [Collection] and [Windowing], with all that these
-//     are made of
-//   - [TriggerTree] and [Wakeups]: how the engine asks triggers
-//   - [Site] and [UserSite]: where in the user's code a mistake is
+// The other names are exported only because verbs and runners are in other packages. A
+// program needs none of them, and the doc of each says so. They are in the files internal_*.go:
+//
+//   - the graph: [Node], [Collection] and [Windowing], with all that these are made of
+//   - how verbs add to it: [Definition], [Pipeline.Add], [Request], [UserSite] and their helpers
+//   - how the engine asks triggers: [TriggerTree] and [Wakeups]
 package model

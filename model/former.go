@@ -23,19 +23,6 @@ func FormerName(name string) Option {
 	}
 }
 
-// A Renaming lists the former names of a transform.
-type Renaming struct {
-	Name string
-	// Was lists them, newest first.
-	Was []string
-	// Composite says that it is made of others, whose names begin with its own and a slash.
-	Composite bool
-}
-
-// Renamings returns the renamings of the pipeline in construction order: a transform that
-// is made of others comes before its parts.
-func (p *Pipeline) Renamings() []Renaming { return p.renamings }
-
 // noteFormer records the former names that d gives the transform name. They are in the same scope.
 func (p *Pipeline) noteFormer(d *Definition, name string, site Site, composite bool) error {
 	if len(d.former) == 0 {

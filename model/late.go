@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 )
 
 // A LateElement is an element that a grouping dropped, and why.
@@ -120,62 +119,4 @@ var errLateTaken = errors.New("another transform has this LateData already; decl
 
 func wrongLate(of, grouped reflect.Type) error {
 	return fmt.Errorf("the LateData is for elements %v, and the elements here are %v; declare a model.LateData[%[2]v]", of, grouped)
-}
-
-// PartLate separates the options of [LateData.To] from the others. A verb needs it if it is
-// made of others and groups its elements in another form: it hands the late ones to [GiveLate].
-func PartLate(opts []Option) (late, others []Option) {
-	for _, o := range opts {
-		var d Definition
-		if o != nil {
-			o(&d)
-		}
-		if len(d.late) > 0 {
-			late = append(late, o)
-		} else {
-			others = append(others, o)
-		}
-	}
-	return late, others
-}
-
-// GiveLate fills each LateData in late, which [PartLate] returned, with the collection that dropped
-// returns: the elements that the verb in scope drops. If a LateData is for another type than T, or
-// belongs to another grouping, GiveLate records a mistake and returns false, without a call of dropped.
-func GiveLate[T any](p *Pipeline, late []Option, dropped func() PCollection[LateElement[T]]) bool {
-	to, err := lateOutputs(late, reflect.TypeFor[T]())
-	if err != nil {
-		p.Fail(UserSite(), strings.TrimSuffix(p.prefix(), "/"), err)
-	}
-	var n *Node
-	var port int
-	if len(to) > 0 && err == nil {
-		if c := dropped().Collection(); c != nil {
-			n, port = c.Producer, c.Port
-		}
-	}
-	for _, l := range to {
-		l.attach(p, n, port)
-	}
-	return err == nil
-}
-
-// lateOutputs returns the LateData in late. Its error names those that are taken, or not
-// for elements of type t.
-func lateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
-	var d Definition
-	for _, o := range late {
-		o(&d)
-	}
-	for _, l := range d.late {
-		switch {
-		case l.taken:
-			err = errors.Join(err, errLateTaken)
-			continue // it stays the other's
-		case l.typ != t:
-			err = errors.Join(err, wrongLate(l.typ, t))
-		}
-		to = append(to, l)
-	}
-	return to, err
 }

@@ -3,7 +3,6 @@ package model
 import (
 	"fmt"
 	"path/filepath"
-	"runtime"
 	"strings"
 )
 
@@ -33,34 +32,3 @@ func (e *BuildError) Error() string {
 }
 
 func (e *BuildError) Unwrap() error { return e.Err }
-
-const modulePath = "github.com/millrace/millrace"
-
-// notLibrary lists the packages of this module that count as user code: a mistake in an
-// example is the example's.
-var notLibrary = []string{"/examples/", "/cmd/", "/testing/nexmark"}
-
-// UserSite returns the innermost caller outside this library.
-func UserSite() Site {
-	var pcs [32]uintptr
-	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
-	for {
-		f, more := frames.Next()
-		if !inLibrary(f.Function, f.File) || !more {
-			return Site{f.File, f.Line}
-		}
-	}
-}
-
-func inLibrary(function, file string) bool {
-	rest, ok := strings.CutPrefix(function, modulePath)
-	if !ok || strings.HasSuffix(file, "_test.go") {
-		return false
-	}
-	for _, p := range notLibrary {
-		if strings.HasPrefix(rest, p) {
-			return false
-		}
-	}
-	return rest != "" && (rest[0] == '/' || rest[0] == '.')
-}

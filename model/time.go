@@ -11,9 +11,8 @@ import (
 type Timestamp int64
 
 const (
-	// MinTimestamp is the start of time, some 290,000 years before the epoch: the
-	// event time of an element that has none, and the watermark of a source that
-	// has promised nothing yet.
+	// MinTimestamp is the start of time, some 290,000 years before the epoch. It is
+	// the watermark of a source that has promised nothing yet.
 	MinTimestamp Timestamp = math.MinInt64 / 1000 * 1000
 	// MaxTimestamp is the end of time: the watermark of a source that will never
 	// produce again. Both ends are whole milliseconds, so that they survive
@@ -23,6 +22,9 @@ const (
 	// that the global window, too, can close before time ends.
 	EndOfGlobalWindow Timestamp = MaxTimestamp - 24*3600*1_000_000
 )
+
+// NoTimestamp is the event time of an element that has none. It equals [MinTimestamp].
+const NoTimestamp = MinTimestamp
 
 // TimestampOf converts t, and drops fractions of a microsecond.
 func TimestampOf(t time.Time) Timestamp {

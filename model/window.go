@@ -118,7 +118,7 @@ const (
 	//
 	// The last pane is kept with its window. In the groupings that follow, a retraction costs
 	// a look through the values of its key and window, and a combine has to keep these values
-	// instead of an accumulator. A combiner that is a transforms.Inverter avoids both.
+	// instead of an accumulator. A combiner that is an [Inverter] avoids both.
 	Retracting
 )
 

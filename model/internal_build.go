@@ -1,0 +1,361 @@
+package model
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// This file has the means by which verbs add nodes to the graph. Nothing in it is for users.
+
+// An Input is any PCollection, whatever its element type.
+//
+// Not for users.
+type Input interface {
+	Pipeline() *Pipeline
+	Collection() *Collection
+}
+
+// A Definition describes a node to add.
+//
+// Not for users.
+type Definition struct {
+	Kind   string
+	Class  Class
+	Detail string
+	Spec   any
+	Inputs []Input
+	// Sides are the side inputs, in which elements of Inputs are looked up. They follow
+	// Inputs in the node's inputs. The outputs inherit nothing from them.
+	Sides   []Input
+	Outputs []reflect.Type
+	// Windowing of the outputs; nil inherits that of the first input.
+	Windowing *Windowing
+	Unbounded bool // of a source
+	// Err is what is wrong with the transform's arguments.
+	Err     error
+	Options []Option
+	// Name is set by the option [Name].
+	Name string
+	// TakesLate says that the transform drops elements that are too late.
+	TakesLate bool
+	Traits    Traits
+	Functions []any
+	// EachPane says that later transforms are meant to see each pane of the input.
+	EachPane bool
+	// Settles says that the transform takes retractions, and that none comes out of it.
+	Settles bool
+	// Appends says that the transform takes each element for a new one. It would do so
+	// with a retraction, too, so those are a mistake without the option [WithRetractions].
+	Appends bool
+	// Instead is what the user can do about that mistake; "" is to set other Panes or that option.
+	Instead  string
+	late     []lateOutput // set by the option LateData.To
+	former   []string     // set by the option FormerName
+	requests []Request    // set by Requesting, and not taken by the verb
+}
+
+// apply applies d's options.
+func (d *Definition) apply() {
+	for i, o := range d.Options {
+		if o == nil {
+			d.Err = errors.Join(d.Err, fmt.Errorf("option %d is nil; leave it out", i+1))
+			continue
+		}
+		o(d)
+	}
+}
+
+// Add records a transform and returns its node. It returns nil when d is
+// mistaken or builds on a mistake; only the first is recorded.
+//
+// Not for users.
+func (p *Pipeline) Add(d Definition) *Node {
+	if p == nil {
+		panic("millrace: " + p.Err().Error()) // there is nowhere to note it
+	}
+	site := UserSite()
+	d.apply()
+	d.refuseRequests(p)
+	n := &Node{ID: len(p.nodes), Kind: d.Kind, Class: d.Class, Detail: d.Detail, Spec: d.Spec, Site: site, Traits: d.Traits, Functions: d.Functions}
+	outputs := len(d.Outputs)
+	if !p.check(&d, n) {
+		for _, l := range d.late {
+			l.attach(p, nil, 0)
+		}
+		return nil
+	}
+	w := d.windowing(n)
+	for port, t := range d.Outputs {
+		c := &Collection{ID: len(p.collections), Producer: n, Port: port, Type: t, Windowing: w, Unbounded: d.Unbounded}
+		if port >= outputs {
+			c.Windowing, c.Late = &Windowing{Site: site, Assigned: true}, true
+		}
+		n.Outputs = append(n.Outputs, c)
+		p.collections = append(p.collections, c)
+	}
+	for i, l := range d.late {
+		l.attach(p, n, outputs+i)
+	}
+	for port, c := range n.Inputs {
+		c.Consumers = append(c.Consumers, Consumer{n, port})
+	}
+	p.nodes = append(p.nodes, n)
+	return n
+}
+
+// Add1 adds a node with one output.
+//
+// Not for users.
+func Add1[T any](p *Pipeline, d Definition) PCollection[T] {
+	d.Outputs = []reflect.Type{reflect.TypeFor[T]()}
+	return OutputOf[T](p, p.Add(d), 0)
+}
+
+// OutputOf returns an output of node n, by port. N comes from [Pipeline.Add], and may be nil.
+//
+// Not for users.
+func OutputOf[T any](p *Pipeline, n *Node, port int) PCollection[T] {
+	if n == nil {
+		return PCollection[T]{pipeline: p}
+	}
+	return PCollection[T]{pipeline: p, collection: n.Outputs[port]}
+}
+
+// check fills in n's inputs and name from d, and reports whether all is well. If not, it
+// records what is wrong, unless that is only an earlier mistake.
+func (p *Pipeline) check(d *Definition, n *Node) bool {
+	var other *Pipeline
+	for i, in := range slices.Concat(d.Inputs, d.Sides) {
+		if in.Pipeline() != p {
+			other = in.Pipeline()
+			d.Err = errors.Join(errors.New("its inputs belong to different pipelines; build all of them in one model.Pipeline"), d.Err)
+			break
+		}
+		c := in.Collection()
+		if c == nil {
+			return false // already reported
+		}
+		n.Inputs = append(n.Inputs, c)
+		d.Unbounded = d.Unbounded || c.Unbounded && i < len(d.Inputs)
+	}
+	name, nameErr := p.nameFor(*d, n.Site)
+	n.Name = name
+	nameErr = errors.Join(nameErr, p.noteFormer(d, name, n.Site, false))
+	if d.Err == nil && nameErr == nil {
+		d.Err = errors.Join(d.addLate(n), d.retracted(n))
+	}
+	if err := errors.Join(d.Err, nameErr); err != nil {
+		p.Fail(n.Site, name, err)
+		if other != nil { // neither of the two may run
+			other.Fail(n.Site, name, err)
+		}
+		return false
+	}
+	return true
+}
+
+// windowing returns the windowing of n's outputs.
+func (d *Definition) windowing(n *Node) *Windowing {
+	var w Windowing
+	switch {
+	case d.Windowing != nil:
+		w = *d.Windowing
+	case len(n.Inputs) > 0:
+		w = *n.Inputs[0].Windowing
+	default:
+		w.Assigned = true // sources emit into the global window
+	}
+	if w.Site == (Site{}) {
+		w.Site = n.Site
+	}
+	for _, c := range n.Inputs[:len(d.Inputs)] {
+		w.Retractions = w.Retractions || c.Windowing.Retractions
+		if w.Several == nil {
+			w.Several = c.Windowing.Several
+		}
+		if grouping := d.Class == Exchange && d.Windowing != nil; w.TakenBack == nil && !grouping {
+			w.TakenBack = c.Windowing.TakenBack
+		}
+	}
+	if d.EachPane {
+		w.Several = nil
+	}
+	if d.Settles {
+		w.Retractions, w.Several, w.TakenBack = false, nil, nil
+	}
+	return &w
+}
+
+// Fail records a mistake.
+//
+// Not for users.
+func (p *Pipeline) Fail(site Site, transform string, err error) {
+	p.errs = append(p.errs, &BuildError{Site: site, Transform: transform, Err: err})
+}
+
+// Beside returns the options for a helper of a transform that is about to be added with opts. Its names are those of that
+// transform, the present one and the former ones, with a suffix. So a user who renames the transform renames the helper, too.
+//
+// Not for users.
+func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
+	d := Definition{Kind: kind, Options: opts}
+	d.apply()
+	name := d.Name
+	if name == "" {
+		full := p.nextName(p.prefix() + kind)
+		if p.beside == nil {
+			p.beside = map[string]string{}
+		}
+		p.beside[full] = suffix
+		name = strings.TrimPrefix(full, p.prefix())
+	}
+	out := []Option{Name(name + suffix)}
+	for _, f := range d.former {
+		out = append(out, FormerName(f+suffix))
+	}
+	return out
+}
+
+// PartLate separates the options of [LateData.To] from the others. A verb needs it if it is
+// made of others and groups its elements in another form: it hands the late ones to [GiveLate].
+//
+// Not for users.
+func PartLate(opts []Option) (late, others []Option) {
+	for _, o := range opts {
+		var d Definition
+		if o != nil {
+			o(&d)
+		}
+		if len(d.late) > 0 {
+			late = append(late, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return late, others
+}
+
+// GiveLate fills each LateData in late, which [PartLate] returned, with the collection that dropped
+// returns: the elements that the verb in scope drops. If a LateData is for another type than T, or
+// belongs to another grouping, GiveLate records a mistake and returns false, without a call of dropped.
+//
+// Not for users.
+func GiveLate[T any](p *Pipeline, late []Option, dropped func() PCollection[LateElement[T]]) bool {
+	to, err := lateOutputs(late, reflect.TypeFor[T]())
+	if err != nil {
+		p.Fail(UserSite(), strings.TrimSuffix(p.prefix(), "/"), err)
+	}
+	var n *Node
+	var port int
+	if len(to) > 0 && err == nil {
+		if c := dropped().Collection(); c != nil {
+			n, port = c.Producer, c.Port
+		}
+	}
+	for _, l := range to {
+		l.attach(p, n, port)
+	}
+	return err == nil
+}
+
+// lateOutputs returns the LateData in late. Its error names those that are taken, or not
+// for elements of type t.
+func lateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
+	var d Definition
+	for _, o := range late {
+		o(&d)
+	}
+	for _, l := range d.late {
+		switch {
+		case l.taken:
+			err = errors.Join(err, errLateTaken)
+			continue // it stays the other's
+		case l.typ != t:
+			err = errors.Join(err, wrongLate(l.typ, t))
+		}
+		to = append(to, l)
+	}
+	return to, err
+}
+
+const modulePath = "github.com/millrace/millrace"
+
+// notLibrary lists the packages of this module that count as user code: a mistake in an
+// example is the example's.
+var notLibrary = []string{"/examples/", "/cmd/", "/testing/nexmark"}
+
+// UserSite returns the innermost caller outside this library.
+//
+// Not for users.
+func UserSite() Site {
+	var pcs [32]uintptr
+	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
+	for {
+		f, more := frames.Next()
+		if !inLibrary(f.Function, f.File) || !more {
+			return Site{f.File, f.Line}
+		}
+	}
+}
+
+func inLibrary(function, file string) bool {
+	rest, ok := strings.CutPrefix(function, modulePath)
+	if !ok || strings.HasSuffix(file, "_test.go") {
+		return false
+	}
+	for _, p := range notLibrary {
+		if strings.HasPrefix(rest, p) {
+			return false
+		}
+	}
+	return rest != "" && (rest[0] == '/' || rest[0] == '.')
+}
+
+// A Request is an option that only some verbs understand, such as that for dead letters. Such a verb
+// takes it out of its options with [PartRequests]. For any other verb it is a mistake.
+//
+// Not for users.
+type Request interface {
+	// Refuse is called if a transform of p got the request and did not take it. It returns the mistake.
+	Refuse(p *Pipeline) error
+}
+
+// Requesting returns the option that carries r.
+//
+// Not for users.
+func Requesting(r Request) Option { return func(d *Definition) { d.requests = append(d.requests, r) } }
+
+// PartRequests returns the requests of type R in opts, and the options without them.
+//
+// Not for users.
+func PartRequests[R Request](opts []Option) (taken []R, others []Option) {
+	for _, r := range requestsIn(opts) {
+		if r, ok := r.(R); ok {
+			taken = append(taken, r)
+		}
+	}
+	if len(taken) == 0 {
+		return nil, opts
+	}
+	// The options keep their places, since a mistake may name one by its number.
+	return taken, append(slices.Clip(opts), func(d *Definition) {
+		d.requests = slices.DeleteFunc(d.requests, func(r Request) bool { _, ok := r.(R); return ok })
+	})
+}
+
+func requestsIn(opts []Option) []Request {
+	d := Definition{Options: opts}
+	d.apply()
+	return d.requests
+}
+
+// refuseRequests makes a mistake of each request that the verb did not take.
+func (d *Definition) refuseRequests(p *Pipeline) {
+	for _, r := range d.requests {
+		d.Err = errors.Join(d.Err, r.Refuse(p))
+	}
+}

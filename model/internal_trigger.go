@@ -1,0 +1,67 @@
+package model
+
+// This file has the means by which the engine asks triggers. Nothing in it is for users.
+
+// Wakeups are the times at which a trigger wants to be asked again; zero fields are unset.
+//
+// Not for users.
+type Wakeups struct {
+	EventTime, ProcessingTime Timestamp
+	HasEvent, HasProcessing   bool
+}
+
+// A TriggerTree is a trigger laid out in preorder, so that its state for a key and window
+// is one slice of cells. It is immutable.
+//
+// Not for users.
+type TriggerTree struct {
+	nodes    []Trigger
+	children [][]int
+	end      []int // end[i] is past the last node below i
+}
+
+// NewTriggerTree lays out t.
+//
+// Not for users.
+func NewTriggerTree(t Trigger) *TriggerTree {
+	tree := &TriggerTree{}
+	tree.add(t)
+	return tree
+}
+
+func (tree *TriggerTree) add(t Trigger) int {
+	i := len(tree.nodes)
+	tree.nodes = append(tree.nodes, t)
+	tree.children = append(tree.children, nil)
+	tree.end = append(tree.end, 0)
+	for _, s := range t.Subtriggers() {
+		c := tree.add(s)
+		tree.children[i] = append(tree.children[i], c)
+	}
+	tree.end[i] = len(tree.nodes)
+	return i
+}
+
+// Size returns the number of cells that each key and window needs.
+func (tree *TriggerTree) Size() int { return len(tree.nodes) }
+
+// Root returns the context of the whole tree for one window. Cells must have length Size.
+// Triggers note in wake when to ask them again.
+func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) *TriggerContext {
+	all := make([]TriggerContext, tree.Size())
+	for i := range all {
+		all[i] = TriggerContext{tree: tree, node: i, all: all}
+	}
+	all[0].Set(w, watermark, now, cells, wake)
+	return &all[0]
+}
+
+// Set moves c, the context of a whole tree, to another window or time.
+//
+// Not for users.
+func (c *TriggerContext) Set(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) {
+	for i := range c.all {
+		s := &c.all[i]
+		s.Window, s.Watermark, s.Now, s.cells, s.wake = w, watermark, now, cells, wake
+	}
+}

@@ -6,52 +6,20 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math"
-	"strconv"
+	"io"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/distributed"
 )
+
+// This file runs a pipeline on an engine, or works for one.
 
 // distributedRunner is the name of the runner that uses an engine.
 const distributedRunner = "distributed"
-
-// addEngineFlags defines the flags about the engine.
-func (o *Options) addEngineFlags(fs *flag.FlagSet) {
-	fs.StringVar(&o.Engine.Endpoint, "endpoint", o.Engine.Endpoint, "with -runner=distributed: `address` of the engine's job service, such as localhost:8099")
-	fs.StringVar(&o.Engine.Flink, "flink", o.Engine.Flink, "with -runner=distributed: `address` of the REST of a Flink cluster, such as localhost:8081: a job that is stopped ends there, too, and leaves a savepoint if its input never ends")
-	fs.StringVar(&o.Engine.Listen, "listen", o.Engine.Listen, "with -runner=distributed: `address` of this process that the engine can reach (default a free port of localhost)")
-	fs.StringVar(&o.Engine.Workers, "workers", o.Engine.Workers, "with -runner=distributed: the `processes` that do the work: HOST:PORT of one that was started with -work; or process:PATH or docker:IMAGE, which the engine starts itself (default this process)")
-	fs.StringVar(&o.Engine.WorkerBinary, "worker-binary", o.Engine.WorkerBinary, "with -workers=process:PATH or docker:IMAGE: the `file` of the program that the engine gets for its workers, or none if they have it already (default this program)")
-	fs.BoolVar(&o.Work, "work", o.Work, "with -runner=distributed: do the work for jobs that are submitted with -workers=HOST:PORT, and wait for the engine at -listen")
-	countFlag(fs, &o.Engine.KeyGroups, "key-groups", "with -runner=distributed: how many groups the keys are divided into, the most cores that a stage can use (default 32)", 1)
-	fs.Func("engine-option", "with -runner=distributed: an option of the engine, as `name=value`, such as parallelism=4; may be repeated", func(s string) error {
-		name, value, ok := strings.Cut(s, "=")
-		if !ok || name == "" {
-			return errors.New("it must be name=value, such as parallelism=4")
-		}
-		if o.Engine.Options == nil {
-			o.Engine.Options = map[string]any{}
-		}
-		o.Engine.Options[name] = typed(value)
-		return nil
-	})
-	o.addSecurityFlags(fs)
-}
-
-// typed returns the value of an engine's option: a number, true or false, or text. A number that would lose
-// something, such as 2.10, stays text: it may be a name.
-func typed(s string) any {
-	if n, err := strconv.ParseFloat(s, 64); err == nil && !math.IsNaN(n) && !math.IsInf(n, 0) && strconv.FormatFloat(n, 'f', -1, 64) == s {
-		return n
-	}
-	if b, err := strconv.ParseBool(s); err == nil {
-		return b
-	}
-	return s
-}
 
 // A directOption is an option of the direct runner that an engine has no use for.
 type directOption struct {
@@ -104,7 +72,7 @@ func (o Options) checkEngine() error {
 }
 
 // startEngine starts p on the engine.
-func (o Options) startEngine(ctx context.Context, p *model.Pipeline) (Job, error) {
+func (o Options) startEngine(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
 	r := o.Engine
 	r.Logger, r.CheckpointEvery, r.Savepoint = o.Logger, o.CheckpointEvery, cmp.Or(o.Restore, r.Savepoint)
 	r.AllowDropped = r.AllowDropped || o.AllowDroppedState
@@ -126,7 +94,7 @@ func (o Options) startEngine(ctx context.Context, p *model.Pipeline) (Job, error
 }
 
 // attend stops job when o.Stop says so, and reports its progress.
-func (o Options) attend(job Job) {
+func (o Options) attend(job runners.Job) {
 	every := o.ProgressEvery
 	if every <= 0 {
 		every = time.Second
@@ -150,7 +118,7 @@ func (o Options) attend(job Job) {
 }
 
 // work does the work for other processes until o.Stop says to end.
-func (o Options) work(ctx context.Context, p *model.Pipeline) (Report, error) {
+func (o Options) work(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan struct{})
@@ -165,23 +133,61 @@ func (o Options) work(ctx context.Context, p *model.Pipeline) (Report, error) {
 	r := o.Engine
 	r.Logger, r.AllowDropped = o.Logger, r.AllowDropped || o.AllowDroppedState
 	if err := r.Work(ctx, p); err != nil {
-		return Report{State: runners.Failed}, err
+		return runners.Report{State: runners.Failed}, err
 	}
-	return Report{State: runners.Stopped}, nil
+	return runners.Report{State: runners.Stopped}, nil
 }
 
 // runEngine runs p on the engine.
-func (o Options) runEngine(ctx context.Context, p *model.Pipeline) (Report, error) {
+func (o Options) runEngine(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	if o.Work {
 		return o.work(ctx, p)
 	}
 	job, err := o.startEngine(ctx, p)
 	if err != nil {
-		return Report{State: runners.Failed}, err
+		return runners.Report{State: runners.Failed}, err
 	}
 	report, err := job.Wait()
 	if o.Progress != nil {
 		o.Progress(report)
 	}
 	return report, err
+}
+
+// launched is the program in a process that an engine has started as a worker. It has the arguments
+// of the process that submitted the job, and builds the same pipeline with them.
+func (p Program) launched(l *distributed.Launch, stdout, stderr io.Writer) int {
+	p.Options.Runner, p.Options.Work, p.Options.Engine.Launch = distributedRunner, true, l
+	var said beginning
+	stderr = io.MultiWriter(stderr, &said)
+	fs := cmp.Or(p.Flags, flag.CommandLine)
+	fs.Init(fs.Name(), flag.ContinueOnError) // the engine is told of wrong arguments, too
+	fs.SetOutput(stderr)
+	fs.Usage = func() {}
+	code := p.run(l.Arguments, notify, stdout, stderr)
+	if code != ExitOK {
+		if err := l.Refuse(context.Background(), errors.New(said.String())); err != nil {
+			fmt.Fprintln(stderr, err)
+		}
+	}
+	return code
+}
+
+// A beginning keeps the first 4 KiB that are written to it.
+type beginning struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (b *beginning) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text = append(b.text, p[:min(len(p), 4<<10-len(b.text))]...)
+	return len(p), nil
+}
+
+func (b *beginning) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return strings.TrimSpace(string(b.text))
 }

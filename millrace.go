@@ -2,6 +2,9 @@
 // signals, the log and the exit codes. The pipeline itself is built with packages model,
 // transforms, windowing and the connectors under io.
 //
+// Each name is written with the package that declares it: [model.Pipeline], [runners.Report],
+// [direct.Restart]. The aliases of such names in this package are deprecated.
+//
 // It is the top layer: it imports everything, and nothing of the module imports it. Its
 // invariant: a pipeline with a mistake never starts, and every way in which a run can end
 // has an exit code of its own.
@@ -9,11 +12,8 @@ package millrace
 
 import (
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,21 +22,6 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/distributed"
 )
-
-// A Report says how far a run is, or was when it ended.
-type Report = runners.Report
-
-// A GroupingReport says what a grouping did with its elements.
-type GroupingReport = runners.GroupingReport
-
-// A Restart is one of the strategies of package direct, such as [direct.FixedDelay].
-type Restart = direct.Restart
-
-// ErrStopped is what Run and [Job].Wait return after a graceful stop.
-var ErrStopped = runners.ErrStopped
-
-// A Job is a running pipeline.
-type Job = runners.Job
 
 // Options say how to run a pipeline. The zero Options run it in this process on all
 // cores.
@@ -58,7 +43,7 @@ type Options struct {
 	// runner choose. 1 decides exactly what is late, and costs more.
 	SourceBatch int
 	// Progress, if set, is called every ProgressEvery, and once at the end.
-	Progress      func(Report)
+	Progress      func(runners.Report)
 	ProgressEvery time.Duration
 	// Logger gets the events of the run, and at its end how many elements were dropped as
 	// too late. Nil is slog.Default.
@@ -94,7 +79,7 @@ type Options struct {
 	// Restart says whether and when a failed run is started again. With a state
 	// directory, nil is [direct.DefaultRestart]. Without one, the first failure ends the
 	// run.
-	Restart Restart
+	Restart direct.Restart
 	// AllowDroppedState lets a run start that loses state or output. State in StateDir is
 	// lost if no part of the pipeline has its name any more. Output is lost if somebody
 	// removed it before it was committed, or if a sink that has got another name replaces
@@ -110,39 +95,6 @@ type Options struct {
 	StateMemory int64
 }
 
-// AddFlags defines the flags that set o. Their defaults are the present values of o. It
-// panics, as package flag does, if fs already has a flag with one of their names.
-func (o *Options) AddFlags(fs *flag.FlagSet) {
-	if o.Runner == "" {
-		o.Runner = "direct"
-	}
-	fs.Func("runner", "what runs the pipeline: direct (this process) or distributed (an engine, see -endpoint) (default direct)", func(s string) error {
-		if err := checkRunner(s); err != nil {
-			return err
-		}
-		o.Runner = s
-		return nil
-	})
-	fs.Func("parallelism", "tasks per stage, at least 1 (default one per core; on an engine, what that decides)", func(s string) error {
-		n, err := strconv.Atoi(s)
-		if err != nil || n < 1 {
-			return errors.New("it must be a whole number, at least 1")
-		}
-		o.Parallelism = n
-		return nil
-	})
-	batch := "some thousand"
-	if o.SourceBatch > 0 {
-		batch = fmt.Sprint(o.SourceBatch)
-	}
-	countFlag(fs, &o.SourceBatch, "source-batch", "elements that are read before the watermark follows, at least 1, which is exact about what is late and costs more (default "+batch+")", 1)
-	fs.StringVar(&o.StateDir, "state-dir", o.StateDir, "`folder` for state and checkpoints; a run continues from the newest checkpoint there (default: state only in memory)")
-	fs.BoolVar(&o.AllowDroppedState, "allow-dropped-state", o.AllowDroppedState, "start even if state is lost that no transform uses any more, or output of a removed sink that was not committed")
-	fs.BoolVar(&o.AllowChangedIO, "allow-changed-io", o.AllowChangedIO, "start even if input or output has another place or format than in the checkpoint")
-	o.addCheckpointFlags(fs)
-	o.addEngineFlags(fs)
-}
-
 func checkRunner(name string) error {
 	if name != "" && name != "direct" && name != distributedRunner {
 		return fmt.Errorf("unknown runner %q, allowed: direct, distributed", name)
@@ -151,10 +103,11 @@ func checkRunner(name string) error {
 }
 
 // Run runs p until its sources end, ctx is done, or something fails.
-// Construction mistakes are reported before anything starts.
-func Run(ctx context.Context, p *model.Pipeline, o Options) (Report, error) {
+// Construction mistakes are reported before anything starts. After a graceful stop, the
+// error is [runners.ErrStopped].
+func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, error) {
 	if err := o.check(p); err != nil {
-		return Report{State: runners.Failed}, err
+		return runners.Report{State: runners.Failed}, err
 	}
 	if o.Runner == distributedRunner {
 		return o.runEngine(ctx, p)
@@ -167,7 +120,7 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (Report, error) {
 // has mistakes; it is not started then. The job's Wait returns all other errors. The job
 // ends when its sources do, when ctx is done, when it is stopped, or when something
 // fails.
-func Start(ctx context.Context, p *model.Pipeline, o Options) (Job, error) {
+func Start(ctx context.Context, p *model.Pipeline, o Options) (runners.Job, error) {
 	if err := o.check(p); err != nil {
 		return nil, err
 	}
@@ -231,3 +184,122 @@ func (o Options) Explain(p *model.Pipeline) (string, error) {
 	}
 	return o.direct().Explain(p)
 }
+
+// checkpoints returns the checkpoint settings of these options.
+func (o Options) checkpoints() direct.Checkpoints {
+	return direct.Checkpoints{
+		Dir: o.StateDir, Every: o.CheckpointEvery, MinPause: o.CheckpointPause, Timeout: o.CheckpointTimeout,
+		Tolerate: o.CheckpointFailures, Retain: o.CheckpointRetain, Restore: o.Restore, Ship: o.CheckpointShip, CommitShipped: o.CommitShipped, AllowDropped: o.AllowDroppedState,
+		AllowChangedIO: o.AllowChangedIO,
+		Memory:         o.StateMemory,
+	}
+}
+
+// restart returns the restart strategy of these options.
+func (o Options) restart() direct.Restart {
+	if o.Restart == nil && o.StateDir != "" {
+		return direct.DefaultRestart()
+	}
+	return o.Restart
+}
+
+// Diff says which state in o.StateDir, or o.Restore, would be kept, migrated, dropped or
+// refused if p were run with o. It runs nothing and changes nothing.
+func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff, error) {
+	if err := o.check(p); err != nil {
+		return nil, err
+	}
+	return direct.Runner{Logger: o.Logger, Checkpoints: o.checkpoints()}.Diff(ctx, p)
+}
+
+// These names keep older programs compiling. New code writes each name with the package that declares it.
+
+// Pipeline is another name for [model.Pipeline].
+//
+// Deprecated: Use model.Pipeline.
+type Pipeline = model.Pipeline
+
+// PCollection is another name for [model.PCollection].
+//
+// Deprecated: Use model.PCollection.
+type PCollection[T any] = model.PCollection[T]
+
+// KV is another name for [model.KV].
+//
+// Deprecated: Use model.KV.
+type KV[K comparable, V any] = model.KV[K, V]
+
+// Timestamp is another name for [model.Timestamp].
+//
+// Deprecated: Use model.Timestamp.
+type Timestamp = model.Timestamp
+
+// WindowingStrategy is another name for [model.WindowingStrategy].
+//
+// Deprecated: Use model.WindowingStrategy.
+type WindowingStrategy = model.WindowingStrategy
+
+// Discarding is another name for [model.Discarding].
+//
+// Deprecated: Use model.Discarding.
+const Discarding = model.Discarding
+
+// Accumulating is another name for [model.Accumulating].
+//
+// Deprecated: Use model.Accumulating.
+const Accumulating = model.Accumulating
+
+// Retracting is another name for [model.Retracting].
+//
+// Deprecated: Use model.Retracting.
+const Retracting = model.Retracting
+
+// NoTimestamp is another name for [model.NoTimestamp].
+//
+// Deprecated: Use model.NoTimestamp.
+const NoTimestamp = model.NoTimestamp
+
+// TimestampOf is another name for [model.TimestampOf].
+//
+// Deprecated: Use model.TimestampOf.
+func TimestampOf(t time.Time) model.Timestamp { return model.TimestampOf(t) }
+
+// KVOf is another name for [model.KVOf].
+//
+// Deprecated: Use model.KVOf.
+func KVOf[K comparable, V any](k K, v V) model.KV[K, V] { return model.KVOf(k, v) }
+
+// Job is another name for [runners.Job].
+//
+// Deprecated: Use runners.Job.
+type Job = runners.Job
+
+// Report is another name for [runners.Report].
+//
+// Deprecated: Use runners.Report.
+type Report = runners.Report
+
+// GroupingReport is another name for [runners.GroupingReport].
+//
+// Deprecated: Use runners.GroupingReport.
+type GroupingReport = runners.GroupingReport
+
+// PlanDiff is another name for [runners.PlanDiff].
+//
+// Deprecated: Use runners.PlanDiff.
+type PlanDiff = runners.PlanDiff
+
+// PlanChange is another name for [runners.PlanChange].
+//
+// Deprecated: Use runners.PlanChange.
+type PlanChange = runners.PlanChange
+
+// ErrStopped is another name for [runners.ErrStopped].
+//
+// Deprecated: Use runners.ErrStopped.
+var ErrStopped = runners.ErrStopped
+
+// Restart is another name for [direct.Restart].
+//
+// Deprecated: Use direct.Restart.
+type Restart = direct.Restart

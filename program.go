@@ -7,14 +7,19 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"os/signal"
-	"strings"
+	"sync"
 	"syscall"
+	"time"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
+	"github.com/millrace/millrace/runners/metrics"
 )
 
 // Exit codes of Main. If a signal stops a run before its bounded input has ended, the
@@ -68,7 +73,7 @@ type Program struct {
 	// the program with ExitFailed. A run is successful if its input has ended. If the
 	// input is unbounded, it is successful when it was asked to stop. Then is not called in a
 	// process that does the work for others.
-	Then func(Report) error
+	Then func(runners.Report) error
 	// Flags has the program's own flags; nil is [flag.CommandLine].
 	Flags *flag.FlagSet
 }
@@ -176,7 +181,7 @@ func (p Program) supervise(pl *model.Pipeline, o Options, metrics net.Listener, 
 	case errors.As(err, &mistakes):
 		fail(err)
 		return ExitUsage
-	case err == ErrStopped && (unbounded(pl) || sctx.signal() == nil): // as it was asked to
+	case err == runners.ErrStopped && (unbounded(pl) || sctx.signal() == nil): // as it was asked to
 		return p.then(report, fail)
 	}
 	fail(err)
@@ -186,7 +191,7 @@ func (p Program) supervise(pl *model.Pipeline, o Options, metrics net.Listener, 
 	return ExitFailed
 }
 
-func (p Program) then(report Report, fail func(error)) int {
+func (p Program) then(report runners.Report, fail func(error)) int {
 	if p.Then == nil {
 		return ExitOK
 	}
@@ -206,21 +211,126 @@ func unbounded(p *model.Pipeline) bool {
 	return false
 }
 
-// strayFlag returns an error if a flag comes after a word that is none. Package flag stops there, so the flag would have no
-// effect: in -verbose true -state-dir s, for example, there would be no state directory. What follows -- is no flag.
-func strayFlag(fs *flag.FlagSet, args []string) error {
-	const end = "--"
-	if n := len(args) - fs.NArg(); n > 0 && args[n-1] == end {
-		return nil
+// printDiff does the work of -plan-diff. It returns ExitFailed if a run would not start.
+func printDiff(p *model.Pipeline, o Options, stdout io.Writer, fail func(error)) int {
+	if o.StateDir == "" && o.Restore == "" {
+		fail(errors.New("-plan-diff compares the pipeline with a checkpoint; name the state directory with -state-dir, or a savepoint with -restore"))
+		return ExitUsage
 	}
-	for _, arg := range fs.Args() {
-		if arg == end {
-			return nil
+	diff, err := Diff(context.Background(), p, o)
+	if err != nil {
+		fail(err)
+		if mistakes := (*MistakesError)(nil); errors.As(err, &mistakes) {
+			return ExitUsage
 		}
-		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(arg, "-"), "-"), "=")
-		if strings.HasPrefix(arg, "-") && fs.Lookup(name) != nil {
-			return fmt.Errorf("the flag %s comes after %q and has no effect; put all flags first. Write -name=false for one that is true or false, quote a pattern such as '*.txt', and put -- before words of your own", arg, fs.Arg(0))
-		}
+		return ExitFailed
 	}
-	return nil
+	fmt.Fprint(stdout, diff)
+	if err := diff.Err(o.AllowDroppedState); err != nil {
+		fail(err)
+		return ExitFailed
+	}
+	return ExitOK
 }
+
+// listen opens the address for metrics, before anything runs. It returns nil if there is none. Works says that this
+// process works for others.
+func (m *mainFlags) listen(works bool) (net.Listener, error) {
+	switch {
+	case m.metrics == "":
+		return nil, nil
+	case works:
+		return nil, errors.New("-metrics: a process that works for others has no metrics of its own; ask the one that submits the job, or the engine")
+	}
+	l, err := net.Listen("tcp", m.metrics)
+	if err != nil {
+		return nil, fmt.Errorf("the address of -metrics: %w", err)
+	}
+	return l, nil
+}
+
+// runWith runs p, and serves its metrics at l meanwhile. L may be nil.
+func (o Options) runWith(ctx context.Context, p *model.Pipeline, l net.Listener) (runners.Report, error) {
+	if l == nil {
+		return Run(ctx, p, o)
+	}
+	mux := http.NewServeMux()
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	defer server.Close()
+	job, err := Start(ctx, p, o)
+	if err != nil {
+		return runners.Report{State: runners.Failed}, err
+	}
+	mux.Handle("GET /metrics", metrics.Handler(job.Report))
+	go server.Serve(l)
+	o.Logger.Info("metrics are served", "at", fmt.Sprintf("http://%v/metrics", l.Addr()))
+	report, err := job.Wait()
+	if o.Runner == distributedRunner && o.Progress != nil {
+		o.Progress(report)
+	}
+	return report, err
+}
+
+// together is how long signals count as one. The command timeout, for example, sends a signal to the process and
+// then to its group, and so twice.
+const together = 100 * time.Millisecond
+
+// signals turns the signals of a program into two ways to end: the first signal closes
+// stop, for a graceful end, and the second cancels ctx.
+type signals struct {
+	ctx    context.Context
+	stop   <-chan struct{}
+	cancel context.CancelCauseFunc
+
+	mu    sync.Mutex
+	first os.Signal
+}
+
+// watchSignals handles the signals that arrive on come, until it is released. The caller
+// has given come to [os/signal.Notify].
+func watchSignals(ctx context.Context, logger *slog.Logger, come <-chan os.Signal) *signals {
+	stop := make(chan struct{})
+	s := &signals{stop: stop}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	go func() {
+		var last time.Time
+		for n := 1; ; {
+			select {
+			case <-s.ctx.Done():
+				return
+			case sig := <-come:
+				if n > 1 && time.Since(last) < together {
+					continue
+				}
+				last = time.Now()
+				if n > 1 {
+					logger.Warn("second signal: ending at once; a third does not wait for user code", "signal", sig.String())
+					s.cancel(fmt.Errorf("ended by signal: %v", sig))
+					return
+				}
+				logger.Info("stopping gracefully; a second signal ends at once", "signal", sig.String())
+				s.mu.Lock()
+				s.first = sig
+				s.mu.Unlock()
+				close(stop)
+				n++
+			}
+		}
+	}()
+	return s
+}
+
+// afterSecond calls restore once the second signal is over, unless stop is called before.
+func (s *signals) afterSecond(restore func()) (stop func() bool) {
+	return context.AfterFunc(s.ctx, func() { time.AfterFunc(together, restore) })
+}
+
+// signal returns the first signal, or nil.
+func (s *signals) signal() os.Signal {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.first
+}
+
+// release stops watching.
+func (s *signals) release() { s.cancel(nil) }

@@ -59,7 +59,8 @@ var Table = []Row{
 	{Packages: []string{"testing/fnengine"}, Only: []string{}},
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},
-	{Packages: []string{"."}}, // package millrace
+	{Packages: []string{"."}},                      // package millrace
+	{Packages: []string{"testing/internal/lives"}}, // runs programs as their users do
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/..."}, Together: true},
 	{Packages: []string{"internal/layering"}, Only: []string{}},
 }

@@ -1,4 +1,4 @@
-package millrace_test
+package lives_test
 
 import (
 	"errors"

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/testing/fnengine"
 	"github.com/millrace/millrace/transforms"
 )
@@ -74,7 +75,7 @@ func counting(t *testing.T) Program {
 			transforms.Create(p, make([]int, *count)...)
 			return nil
 		},
-		Then: func(Report) error {
+		Then: func(runners.Report) error {
 			t.Error("a worker shows results")
 			return nil
 		},

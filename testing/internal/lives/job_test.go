@@ -1,4 +1,4 @@
-package millrace_test
+package lives_test
 
 import (
 	"encoding/json"
@@ -114,14 +114,5 @@ func TestAJobWithoutAStateDirectoryTakesNoCheckpoints(t *testing.T) {
 	job.Stop()
 	if _, err := job.Wait(); !errors.Is(err, millrace.ErrStopped) {
 		t.Errorf("it ended with %v", err)
-	}
-}
-
-func TestAPipelineWithMistakesIsNotStarted(t *testing.T) {
-	var p model.Pipeline
-	transforms.Map(transforms.Create(&p, 1), (func(int) int)(nil))
-	var mistakes *millrace.MistakesError
-	if job, err := millrace.Start(t.Context(), &p, millrace.Options{}); job != nil || !errors.As(err, &mistakes) {
-		t.Errorf("%v, %v", job, err)
 	}
 }

@@ -1,0 +1,162 @@
+package layering
+
+import (
+	"fmt"
+	"io/fs"
+	"net/url"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// snippet is a block of Go in a page, and the name of the file that it comes from.
+var snippet = regexp.MustCompile("(?s)(?:<!-- (\\S+) -->\n)?```go\n(.*?)\n```")
+
+// Code in the pages is compiled and tested. Each block names the file that it comes from,
+// and is found there word for word.
+func TestPagesShowCodeThatRuns(t *testing.T) {
+	pages, err := fs.Glob(module, "docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := 0
+	for _, page := range append(pages, "README.md", "CONTRIBUTING.md") {
+		text, err := fs.ReadFile(module, page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range snippet.FindAllStringSubmatch(string(text), -1) {
+			blocks++
+			file, block := m[1], m[2]
+			if file == "" {
+				t.Errorf("%s: put <!-- file --> in front of the code that begins with %q", page, firstLine(block))
+				continue
+			}
+			source, err := fs.ReadFile(module, file)
+			if err != nil {
+				t.Errorf("%s: %v", page, err)
+				continue
+			}
+			if !strings.Contains(flush(string(source)), flush(block)) {
+				t.Errorf("%s: %s has not, or not any more, the code that begins with %q", page, file, firstLine(block))
+			}
+		}
+	}
+	if blocks < 4 {
+		t.Errorf("found %d blocks of code; the README alone has 4", blocks)
+	}
+}
+
+// flush removes the indentation of code.
+func flush(code string) string {
+	lines := strings.Split(code, "\n")
+	for i, line := range lines {
+		lines[i] = strings.TrimLeft(line, "\t ")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func firstLine(s string) string {
+	line, _, _ := strings.Cut(s, "\n")
+	return line
+}
+
+func TestLinksOfPagesLeadSomewhere(t *testing.T) {
+	problems, err := brokenLinks(module)
+	wantNone(t, problems, err)
+}
+
+func TestPlantedLinksAreFound(t *testing.T) {
+	const other = "# State, and `-state-dir`\n## Twice\n## Twice\n## A [link](a.md)\n<a id=\"own\"></a>\n```\n# comment\n```\n"
+	for text, broken := range map[string]int{
+		"[a](b.md) [b](../docs) [c](/docs/b.md) [d](https://example.com/no.md#no)":        0,
+		"[a](b.md#state-and--state-dir) [b](b.md#twice-1) [c](b.md#a-link) [d](b.md#own)": 0,
+		"# Here\n[a](#here) `Map[int](c)`\n```go\nMap[int](c)\n```\n\n    Map[int](c)\n":  0,
+
+		"[a](c.md) ![b](c.png \"title\") [`c`](../../b.md)": 3,
+		"[a](b.md#comment) [b](b.md#twice-2) [c](#nowhere)": 3,
+		"[a]: c.md":                 1,
+		"- a\n  - b\n    [c](c.md)": 1,
+	} {
+		got, err := brokenLinks(fstest.MapFS{"docs/a.md": {Data: []byte(text)}, "docs/b.md": {Data: []byte(other)}})
+		if err != nil || len(got) != broken {
+			t.Errorf("%q\n got %q, %v; want %d", text, got, err, broken)
+		}
+	}
+}
+
+var (
+	codeBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```|\n(?:\n(?:    |\t)[^\n]*)+")
+	codeSpan  = regexp.MustCompile("`[^`\n]*`")
+	link      = regexp.MustCompile(`(?m)\]\(([^)\s]+)(?: "[^"]*")?\)|^\[[^\]^]+\]: +(\S+)`)
+	heading   = regexp.MustCompile(`(?m)^#+ +(.*?) *$`)
+	ownAnchor = regexp.MustCompile(`<a (?:id|name)="([^"]+)"`)
+	notInSlug = regexp.MustCompile(`\]\([^)]*\)|[^\pL\pN _-]`)
+)
+
+// brokenLinks lists the relative links in the module's pages whose file or anchor does not exist.
+func brokenLinks(module fs.FS) (problems []string, err error) {
+	err = fs.WalkDir(module, ".", func(page string, d fs.DirEntry, err error) error {
+		if err == nil && d.Name() == ".git" && d.IsDir() {
+			return fs.SkipDir
+		}
+		if err != nil || d.IsDir() || path.Ext(page) != ".md" {
+			return err
+		}
+		text, err := prose(module, page)
+		for _, m := range link.FindAllStringSubmatch(codeSpan.ReplaceAllString(text, ""), -1) {
+			if err := follow(module, page, m[1]+m[2]); err != nil {
+				problems = append(problems, fmt.Sprintf("%s: the link to %s is broken: %v", page, m[1]+m[2], err))
+			}
+		}
+		return err
+	})
+	return problems, err
+}
+
+// prose returns a page without its blocks of code, where brackets and # mean something else.
+func prose(module fs.FS, page string) (string, error) {
+	text, err := fs.ReadFile(module, page)
+	return codeBlock.ReplaceAllString(string(text), ""), err
+}
+
+// follow returns an error if a link of page leads nowhere. Links to other sites are not followed.
+func follow(module fs.FS, page, target string) error {
+	u, err := url.Parse(target)
+	if err != nil || u.Scheme != "" || u.Host != "" {
+		return err
+	}
+	file := page
+	if path.IsAbs(u.Path) {
+		file = path.Join(".", u.Path)
+	} else if u.Path != "" {
+		file = path.Join(path.Dir(page), u.Path)
+	}
+	if _, err := fs.Stat(module, file); err != nil || u.Fragment == "" || path.Ext(file) != ".md" {
+		return err
+	}
+	text, err := prose(module, file)
+	if err == nil && !anchors(text)[u.Fragment] {
+		return fmt.Errorf("%s has no such heading", file)
+	}
+	return err
+}
+
+// anchors returns the anchors of a page, as GitHub makes them of its headings.
+func anchors(text string) map[string]bool {
+	all := map[string]bool{}
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		slug := strings.ReplaceAll(notInSlug.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")
+		anchor := slug
+		for n := 1; all[anchor]; n++ {
+			anchor = fmt.Sprintf("%s-%d", slug, n)
+		}
+		all[anchor] = true
+	}
+	for _, m := range ownAnchor.FindAllStringSubmatch(text, -1) {
+		all[m[1]] = true
+	}
+	return all
+}

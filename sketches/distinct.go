@@ -3,11 +3,11 @@ package sketches
 import (
 	"github.com/axiomhq/hyperloglog"
 
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
-	"github.com/millrace/millrace/transforms"
 )
 
-// CountDistinct is the [transforms.Combiner] that counts different values. The result is off by some
+// CountDistinct is the [model.Combiner] that counts different values. The result is off by some
 // 0.8 %, as a standard deviation; small numbers are nearly exact:
 //
 //	visitors := transforms.CombinePerKey(visits, sketches.CountDistinct)
@@ -16,7 +16,7 @@ import (
 // retractions, all values are kept. For an exact number, count after [transforms.Distinct].
 //
 // It is a HyperLogLog: Flajolet, Fusy, Gandouet and Meunier, AofA 2007.
-func CountDistinct[T comparable]() transforms.Combiner[T, Registers, int64] {
+func CountDistinct[T comparable]() model.Combiner[T, Registers, int64] {
 	hash, err := coder.HashOf[T]()
 	return distinct[T]{hash, err}
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/DataDog/sketches-go/ddsketch"
 	"github.com/DataDog/sketches-go/ddsketch/store"
 
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
 
-// Quantiles makes the [transforms.Combiner] of quantiles, such as the median and the 99th
+// Quantiles makes the [model.Combiner] of quantiles, such as the median and the 99th
 // percentile:
 //
 //	latencies := transforms.CombinePerKey(millis, sketches.Quantiles[int](0.01, 0.5, 0.99))
@@ -26,8 +27,8 @@ import (
 // exact. Over an input with retractions, all values are kept.
 //
 // It is a DDSketch: Masson, Rim and Lee, VLDB 2019.
-func Quantiles[N transforms.Number](accuracy float64, quantiles ...float64) func() transforms.Combiner[N, Histogram, []float64] {
-	return func() transforms.Combiner[N, Histogram, []float64] { return quantilesOf[N]{accuracy, quantiles} }
+func Quantiles[N transforms.Number](accuracy float64, quantiles ...float64) func() model.Combiner[N, Histogram, []float64] {
+	return func() model.Combiner[N, Histogram, []float64] { return quantilesOf[N]{accuracy, quantiles} }
 }
 
 // mostBins is how many ranges of positive values a Histogram counts, and how many of negative ones.

@@ -42,7 +42,7 @@ func ExampleCountDistinct() {
 }
 
 // folded folds values into many accumulators, and merges them after they were stored.
-func folded[V, A, O any](t *testing.T, by transforms.Combiner[V, A, O], values []V) O {
+func folded[V, A, O any](t *testing.T, by model.Combiner[V, A, O], values []V) O {
 	t.Helper()
 	c, err := coder.For[A]()
 	if err != nil {

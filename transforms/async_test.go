@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -149,7 +150,7 @@ func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PColl
 		transforms.ForEach(transforms.CombineGlobally(verb(numbers), transforms.Sum), func(n int64) { sum = n })
 		_, err := direct.Runner{Stop: stop, SourceBatch: 10, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Millisecond}}.Run(t.Context(), &p)
 		switch {
-		case errors.Is(err, direct.ErrStopped):
+		case errors.Is(err, runners.ErrStopped):
 			continue
 		case err != nil:
 			t.Fatal(err)

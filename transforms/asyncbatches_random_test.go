@@ -74,7 +74,7 @@ func TestAsyncBatchesEmitWhatAMapDoes(t *testing.T) {
 
 // noteTimes notes the elements of a run with one task, with their timestamps.
 func noteTimes(c model.PCollection[int64], to *[]string) {
-	transforms.ForEach(transforms.MapElement(c, func(e transforms.Element[int64]) string {
+	transforms.ForEach(transforms.MapElement(c, func(e model.Element[int64]) string {
 		return fmt.Sprint(e.Value, " at ", e.Timestamp)
 	}), func(text string) { *to = append(*to, text) })
 }

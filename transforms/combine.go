@@ -9,15 +9,6 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Combiner folds values V into an accumulator A, and makes a result O of it. It has the
-// methods New() A, Add(A, V) A, Merge(A, A) A and Result(A) O. [model.Combiner] says what
-// they must do.
-type Combiner[V, A, O any] = model.Combiner[V, A, O]
-
-// An Inverter is a [Combiner] that can also take a value out of an accumulator, with the
-// method Subtract(A, V) A. See [model.Inverter].
-type Inverter[V, A any] = model.Inverter[V, A]
-
 // CombinePerKey combines the values of each key in each window into one result, such as
 // their sum: PCollection[KV[K, V]] -> PCollection[KV[K, O]].
 //
@@ -28,7 +19,7 @@ type Inverter[V, A any] = model.Inverter[V, A]
 // transforms.Sum[int].
 //
 // There are [Sum], [Mean], [Min], [Max], [Counting] and [Top]. For a function of two values,
-// use [Reduce], and for values at random [SamplePerKey]. For anything else write a [Combiner],
+// use [Reduce], and for values at random [SamplePerKey]. For anything else write a [model.Combiner],
 // and a function that returns it.
 //
 // The result comes when the window fires: at its end, unless a trigger says otherwise
@@ -40,11 +31,11 @@ type Inverter[V, A any] = model.Inverter[V, A]
 // lateness is over. Sliding windows share accumulators, one for each slice. Under the
 // default trigger, and in windows that do not merge, each task combines values before it
 // sends them on. So a key with very many values costs little more than any other.
-func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], by func() Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
+func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], by func() model.Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
 	return combine(c, "CombinePerKey", by, opts)
 }
 
-func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kind string, by func() Combiner[V, A, O], opts []model.Option) model.PCollection[model.KV[K, O]] {
+func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kind string, by func() model.Combiner[V, A, O], opts []model.Option) model.PCollection[model.KV[K, O]] {
 	d := model.Definition{
 		Kind:      kind,
 		Class:     model.Exchange,
@@ -56,7 +47,7 @@ func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kin
 		Options:   opts,
 	}
 	hash, err := hashOf[K]()
-	var combiner Combiner[V, A, O]
+	var combiner model.Combiner[V, A, O]
 	if by != nil {
 		combiner = by()
 	}
@@ -100,11 +91,11 @@ func constructed(missing bool, combiner any) error {
 //
 // State: one accumulator for each window, until the window has ended and its allowed
 // lateness is over.
-func CombineGlobally[T, A, O any](c model.PCollection[T], by func() Combiner[T, A, O], opts ...model.Option) model.PCollection[O] {
+func CombineGlobally[T, A, O any](c model.PCollection[T], by func() model.Combiner[T, A, O], opts ...model.Option) model.PCollection[O] {
 	return globally(c, "CombineGlobally", by, opts)
 }
 
-func globally[T, A, O any](c model.PCollection[T], kind string, by func() Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
+func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
 	late, opts := model.PartLate(opts)
 	inScope(c, kind, opts, func() {
 		keyed := mapKind(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, nil)
@@ -162,7 +153,7 @@ func Reduce[K comparable, V any](c model.PCollection[model.KV[K, V]], fn func(V,
 	if err := errors.Join(required(fn == nil), canEncode(reflect.TypeFor[V](), "value")); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "Reduce", Inputs: in(c), Err: err, Options: opts})
 	}
-	return combine(c, "Reduce", func() Combiner[V, reduced[V], V] { return &reducer[V]{fn} }, calls(fn, opts))
+	return combine(c, "Reduce", func() model.Combiner[V, reduced[V], V] { return &reducer[V]{fn} }, calls(fn, opts))
 }
 
 type reduced[V any] struct {
@@ -216,7 +207,7 @@ func Count[T comparable](c model.PCollection[T], opts ...model.Option) (out mode
 func Distinct[T comparable](c model.PCollection[T], opts ...model.Option) (out model.PCollection[T]) {
 	late, opts := model.PartLate(opts)
 	inScope(c, "Distinct", opts, func() {
-		out = firstPanes(Keys(keyedByItself(c, func() Combiner[struct{}, occurrences, struct{}] { return anything{} }, late)))
+		out = firstPanes(Keys(keyedByItself(c, func() model.Combiner[struct{}, occurrences, struct{}] { return anything{} }, late)))
 	})
 	return out
 }
@@ -249,7 +240,7 @@ func firstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 }
 
 // keyedByItself makes each element a key, and combines equal ones.
-func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
+func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
 	keyed := mapKind(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, nil)
 	var dropped model.LateData[model.KV[T, struct{}]]
 	out := combine(keyed, "CombinePerKey", by, droppedTo(&dropped, late))
@@ -259,7 +250,7 @@ func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() Com
 	return out
 }
 
-// anything is the combiner of Distinct. It is an [Inverter], so that behind a table, equal rows need one number and not
+// anything is the combiner of Distinct. It is an [model.Inverter], so that behind a table, equal rows need one number and not
 // an entry each.
 type anything struct{}
 

@@ -6,19 +6,19 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Field makes a [Combiner] of elements T from one of values V, which are a part of them:
+// Field makes a [model.Combiner] of elements T from one of values V, which are a part of them:
 //
 //	slowest := transforms.CombinePerKey(requests, transforms.Field(Request.Millis, transforms.Max[int]))
 //
-// If by is an [Inverter], so is the result. Over an input with retractions, any other combiner keeps all
+// If by is an [model.Inverter], so is the result. Over an input with retractions, any other combiner keeps all
 // elements. That is also so for a [Sum] or [Mean] of floats in a Field or a [Combine2].
-func Field[T, V, A, O any](value func(T) V, by func() Combiner[V, A, O]) func() Combiner[T, A, O] {
-	return func() Combiner[T, A, O] {
+func Field[T, V, A, O any](value func(T) V, by func() model.Combiner[V, A, O]) func() model.Combiner[T, A, O] {
+	return func() model.Combiner[T, A, O] {
 		o := field[T, V, A, O]{value: value}
 		if by != nil {
 			o.by = by()
 		}
-		if inverse, ok := o.by.(Inverter[V, A]); ok {
+		if inverse, ok := o.by.(model.Inverter[V, A]); ok {
 			return invertibleField[T, V, A, O]{o, inverse}
 		}
 		return o
@@ -27,7 +27,7 @@ func Field[T, V, A, O any](value func(T) V, by func() Combiner[V, A, O]) func() 
 
 type field[T, V, A, O any] struct {
 	value func(T) V
-	by    Combiner[V, A, O]
+	by    model.Combiner[V, A, O]
 }
 
 // Validate reports a missing function, and what is wrong with the combiner.
@@ -42,13 +42,13 @@ func (o field[T, V, A, O]) Result(a A) O   { return o.by.Result(a) }
 
 type invertibleField[T, V, A, O any] struct {
 	field[T, V, A, O]
-	inverse Inverter[V, A]
+	inverse model.Inverter[V, A]
 }
 
-// Subtract implements [Inverter].
+// Subtract implements [model.Inverter].
 func (o invertibleField[T, V, A, O]) Subtract(a A, v T) A { return o.inverse.Subtract(a, o.value(v)) }
 
-// Combine2 makes one [Combiner] of two, so that one grouping has both results. Result puts them
+// Combine2 makes one [model.Combiner] of two, so that one grouping has both results. Result puts them
 // together:
 //
 //	stats := transforms.CombinePerKey(millis, transforms.Combine2(
@@ -56,14 +56,14 @@ func (o invertibleField[T, V, A, O]) Subtract(a A, v T) A { return o.inverse.Sub
 //		func(mean float64, slowest int) Stats { return Stats{mean, slowest} }))
 //
 // For three, pass the result of Combine2 to another Combine2. Use [Field] where they look at different parts of an element.
-func Combine2[V, A1, O1, A2, O2, R any](first func() Combiner[V, A1, O1], second func() Combiner[V, A2, O2], result func(O1, O2) R) func() Combiner[V, Pair[A1, A2], R] {
-	return func() Combiner[V, Pair[A1, A2], R] {
+func Combine2[V, A1, O1, A2, O2, R any](first func() model.Combiner[V, A1, O1], second func() model.Combiner[V, A2, O2], result func(O1, O2) R) func() model.Combiner[V, Pair[A1, A2], R] {
+	return func() model.Combiner[V, Pair[A1, A2], R] {
 		c := combine2[V, A1, O1, A2, O2, R]{result: result}
 		if first != nil && second != nil {
 			c.first, c.second = first(), second()
 		}
-		inverse1, ok1 := c.first.(Inverter[V, A1])
-		inverse2, ok2 := c.second.(Inverter[V, A2])
+		inverse1, ok1 := c.first.(model.Inverter[V, A1])
+		inverse2, ok2 := c.second.(model.Inverter[V, A2])
 		if ok1 && ok2 {
 			return invertible2[V, A1, O1, A2, O2, R]{c, inverse1, inverse2}
 		}
@@ -100,11 +100,11 @@ func (c combine2[V, A1, O1, A2, O2, R]) Result(a Pair[A1, A2]) R {
 
 type invertible2[V, A1, O1, A2, O2, R any] struct {
 	combine2[V, A1, O1, A2, O2, R]
-	inverse1 Inverter[V, A1]
-	inverse2 Inverter[V, A2]
+	inverse1 model.Inverter[V, A1]
+	inverse2 model.Inverter[V, A2]
 }
 
-// Subtract implements [Inverter].
+// Subtract implements [model.Inverter].
 func (c invertible2[V, A1, O1, A2, O2, R]) Subtract(a Pair[A1, A2], v V) Pair[A1, A2] {
 	return Pair[A1, A2]{c.inverse1.Subtract(a.A, v), c.inverse2.Subtract(a.B, v)}
 }

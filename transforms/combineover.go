@@ -37,10 +37,10 @@ import (
 // no Lateness, it is one accumulator instead of the elements. With a Lateness, each element is kept with its result. If a later
 // version of the program reaches further back, what was forgotten before does not count.
 //
-// An [Inverter], and a [Sum] or [Mean] of any numbers, combines each element once and takes it out once. With a
+// An [model.Inverter], and a [Sum] or [Mean] of any numbers, combines each element once and takes it out once. With a
 // Time, other combiners such as [Max] combine all elements of that time anew whenever the watermark passes elements of the key.
-func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], over Preceding, by func() Combiner[V, A, O], opts ...model.Option) (out model.PCollection[model.KV[K, Pair[V, O]]]) {
-	var combiner Combiner[V, A, O]
+func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], over Preceding, by func() model.Combiner[V, A, O], opts ...model.Option) (out model.PCollection[model.KV[K, Pair[V, O]]]) {
+	var combiner model.Combiner[V, A, O]
 	if by != nil {
 		combiner = by()
 	}
@@ -72,7 +72,7 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 type combineOver[K comparable, V, A, O any] struct {
 	over    Preceding
 	results *byEncoding
-	by      Combiner[V, A, O]
+	by      model.Combiner[V, A, O]
 	// keys has one pointer for each key, so that a call looks up its key once and copies nothing. Go also
 	// compiles a cell of pointers only once for all types.
 	keys state.Value[*overKey[V, A, O]]

@@ -127,7 +127,7 @@ type overCase struct {
 	of   func(values []int) any
 }
 
-func overCaseOf[A, O any](name string, by func() transforms.Combiner[int, A, O], of func([]int) any) overCase {
+func overCaseOf[A, O any](name string, by func() model.Combiner[int, A, O], of func([]int) any) overCase {
 	return overCase{name, func(c orders, over transforms.Preceding) model.PCollection[string] {
 		return transforms.Map(transforms.CombineOver(c, over, by), func(kv model.KV[string, transforms.Pair[int, O]]) string {
 			return fmt.Sprint(kv.Key, " ", kv.Value.A, ": ", kv.Value.B)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/millrace/millrace/model"
 )
 
 // A Number is any integer or float.
@@ -14,8 +16,8 @@ type Number interface {
 		~float32 | ~float64
 }
 
-// Counting is the [Combiner] that counts values.
-func Counting[V any]() Combiner[V, int64, int64] { return counting[V]{} }
+// Counting is the [model.Combiner] that counts values.
+func Counting[V any]() model.Combiner[V, int64, int64] { return counting[V]{} }
 
 type counting[V any] struct{}
 
@@ -24,16 +26,16 @@ func (counting[V]) Add(a int64, _ V) int64 { return a + 1 }
 func (counting[V]) Merge(a, b int64) int64 { return a + b }
 func (counting[V]) Result(a int64) int64   { return a }
 
-// Subtract implements [Inverter].
+// Subtract implements [model.Inverter].
 func (counting[V]) Subtract(a int64, _ V) int64 { return a - 1 }
 
-// Sum is the [Combiner] that adds values up. Integers wrap on overflow. The last bits of a
+// Sum is the [model.Combiner] that adds values up. Integers wrap on overflow. The last bits of a
 // sum of floats depend on the order of the values.
 //
 // Over an input with retractions, a sum of floats is exact, and is rounded only for each
 // pane. So values that were taken back leave no error. That takes about a hundred bytes for
 // each key and window.
-func Sum[N Number]() Combiner[N, N, N] {
+func Sum[N Number]() model.Combiner[N, N, N] {
 	if isFloat[N]() {
 		return floatSum[N]{}
 	}
@@ -50,16 +52,16 @@ func (sum[N]) Add(a, v N) N   { return a + v }
 func (sum[N]) Merge(a, b N) N { return a + b }
 func (sum[N]) Result(a N) N   { return a }
 
-// Subtract implements [Inverter].
+// Subtract implements [model.Inverter].
 func (sum[N]) Subtract(a, v N) N { return a - v }
 
-// Mean is the [Combiner] of the arithmetic mean; [TimeWeightedMean] is that over time. It adds up in float64, so a sum of integers
+// Mean is the [model.Combiner] of the arithmetic mean; [TimeWeightedMean] is that over time. It adds up in float64, so a sum of integers
 // is exact below 2^53.
 //
 // Over an input with retractions, the sums of floats and of 64-bit integers are exact, as
 // those of [Sum] are. For smaller integers the limit is still 2^53, and values that were
 // taken back count, too.
-func Mean[N Number]() Combiner[N, MeanAccumulator, float64] {
+func Mean[N Number]() model.Combiner[N, MeanAccumulator, float64] {
 	switch {
 	case isFloat[N]():
 		return floatMean[N]{}
@@ -90,19 +92,19 @@ func (mean[N]) Merge(a, b MeanAccumulator) MeanAccumulator {
 // smallMean is the combiner of Mean for integers below 64 bits, whose sum is exact.
 type smallMean[N Number] struct{ mean[N] }
 
-// Subtract implements [Inverter].
+// Subtract implements [model.Inverter].
 func (smallMean[N]) Subtract(a MeanAccumulator, v N) MeanAccumulator {
 	return MeanAccumulator{a.Sum - float64(v), a.Count - 1}
 }
 
 func (mean[N]) Result(a MeanAccumulator) float64 { return a.Sum / float64(a.Count) }
 
-// Min is the [Combiner] of the smallest value. NaN counts as smaller than any other float,
+// Min is the [model.Combiner] of the smallest value. NaN counts as smaller than any other float,
 // as in [cmp.Compare].
-func Min[T cmp.Ordered]() Combiner[T, Extreme[T], T] { return extreme[T]{-1} }
+func Min[T cmp.Ordered]() model.Combiner[T, Extreme[T], T] { return extreme[T]{-1} }
 
-// Max is the [Combiner] of the largest value.
-func Max[T cmp.Ordered]() Combiner[T, Extreme[T], T] { return extreme[T]{1} }
+// Max is the [model.Combiner] of the largest value.
+func Max[T cmp.Ordered]() model.Combiner[T, Extreme[T], T] { return extreme[T]{1} }
 
 // An Extreme is the accumulator of [Min] and [Max].
 type Extreme[T any] struct {
@@ -130,14 +132,14 @@ func (e extreme[T]) Merge(a, b Extreme[T]) Extreme[T] {
 
 func (extreme[T]) Result(a Extreme[T]) T { return a.Value }
 
-// Top makes the [Combiner] of the n largest values, the largest first: Top(3,
+// Top makes the [model.Combiner] of the n largest values, the largest first: Top(3,
 // cmp.Compare[int]) of 5, 9, 1 and 7 is 9, 7, 5. Compare returns a negative number if a is
 // smaller, as for [slices.SortFunc]. Of values that it finds equal, the first ones that came are kept,
 // in the order in which they came.
 //
 // The accumulator has up to n values.
-func Top[T any](n int, compare func(a, b T) int) func() Combiner[T, []T, []T] {
-	return func() Combiner[T, []T, []T] { return top[T]{n, compare} }
+func Top[T any](n int, compare func(a, b T) int) func() model.Combiner[T, []T, []T] {
+	return func() model.Combiner[T, []T, []T] { return top[T]{n, compare} }
 }
 
 // top keeps up to n values, the largest first. Of equal ones, the first that came is in front.

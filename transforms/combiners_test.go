@@ -8,12 +8,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
 
 // folded combines values as a run may do it: in parts, which are merged in some order. It
 // also reads results in between.
-func folded[V, A, O any](t *rapid.T, c transforms.Combiner[V, A, O], values []V) O {
+func folded[V, A, O any](t *rapid.T, c model.Combiner[V, A, O], values []V) O {
 	values = slices.Clone(values)
 	accs := []A{c.New()}
 	for _, v := range rapid.Permutation(values).Draw(t, "order") {

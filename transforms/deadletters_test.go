@@ -24,7 +24,7 @@ func ExampleTryMapWithDeadLetters() {
 		return strconv.Atoi(line)
 	})
 	total := transforms.CombineGlobally(numbers, transforms.Sum)
-	transforms.ForEachElement(bad, func(_ context.Context, e transforms.Element[transforms.DeadLetter[string]]) error {
+	transforms.ForEachElement(bad, func(_ context.Context, e model.Element[transforms.DeadLetter[string]]) error {
 		fmt.Printf("%q: %s\n", e.Value.Element, e.Value.Cause)
 		return nil
 	})
@@ -123,7 +123,7 @@ func TestARunThatIsCalledOffMakesNoDeadLetters(t *testing.T) {
 		<-ctx.Done()
 		return 0, ctx.Err()
 	})
-	transforms.ForEachElement(bad, func(context.Context, transforms.Element[transforms.DeadLetter[int]]) error {
+	transforms.ForEachElement(bad, func(context.Context, model.Element[transforms.DeadLetter[int]]) error {
 		dead.Add(1)
 		return nil
 	})

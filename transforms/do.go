@@ -10,9 +10,6 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An Element is a value with its timestamp, window and pane.
-type Element[T any] = model.Element[T]
-
 // An Output takes the elements that a function emits. It is valid during the call only; for
 // Flush see [Flusher].
 type Output[T any] struct{ s *outputState[T] }
@@ -101,7 +98,7 @@ func (o Output[T]) EmitAt(t model.Timestamp, v T) {
 // them. A DoFn that holds elements back must be a [Flusher]. To remember something across
 // restarts, write a [KeyedDoFn], with cells.
 type DoFn[T, U any] interface {
-	Process(ctx context.Context, e Element[T], out Output[U]) error
+	Process(ctx context.Context, e model.Element[T], out Output[U]) error
 }
 
 // An Instancer makes a DoFn of the same type for each task.
@@ -134,12 +131,12 @@ type Flusher interface{ Flush(context.Context) error }
 // An element in several windows is processed once in each.
 //
 // State: none.
-func Do[T, U any](c model.PCollection[T], fn func(ctx context.Context, e Element[T], out Output[U]) error, opts ...model.Option) model.PCollection[U] {
+func Do[T, U any](c model.PCollection[T], fn func(ctx context.Context, e model.Element[T], out Output[U]) error, opts ...model.Option) model.PCollection[U] {
 	d := doDefinition(c, "Do", fn == nil, calls(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
-	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, Element[T]) error {
+	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error {
 		out := newOutput[U](op, in, outs[0])
-		return func(ctx context.Context, e Element[T]) error { return fn(ctx, e, out) }
+		return func(ctx context.Context, e model.Element[T]) error { return fn(ctx, e, out) }
 	})
 	return model.OutputOf[U](c.Pipeline(), c.Pipeline().Add(d), 0)
 }
@@ -147,20 +144,20 @@ func Do[T, U any](c model.PCollection[T], fn func(ctx context.Context, e Element
 // MapElement is [Map] for a function that also sees the element's timestamp, window and
 // pane: PCollection[T] -> PCollection[U]. This one puts the start of the window into a row:
 //
-//	rows := transforms.MapElement(counts, func(e transforms.Element[model.KV[string, int64]]) string {
+//	rows := transforms.MapElement(counts, func(e model.Element[model.KV[string, int64]]) string {
 //		return fmt.Sprint(e.Window.Start, e.Value.Key, e.Value.Value)
 //	})
 //
 // An element in several windows is mapped once in each.
 //
 // State: none.
-func MapElement[T, U any](c model.PCollection[T], fn func(Element[T]) U, opts ...model.Option) model.PCollection[U] {
+func MapElement[T, U any](c model.PCollection[T], fn func(model.Element[T]) U, opts ...model.Option) model.PCollection[U] {
 	d := doDefinition(c, "MapElement", fn == nil, calls(fn, opts))
 	d.Traits.KeepsAll = true
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
-	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, Element[T]) error {
+	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error {
 		out := newOutput[U](op, in, outs[0])
-		return func(_ context.Context, e Element[T]) error {
+		return func(_ context.Context, e model.Element[T]) error {
 			out.Emit(fn(e))
 			return nil
 		}
@@ -180,14 +177,14 @@ func MapElement[T, U any](c model.PCollection[T], fn func(Element[T]) U, opts ..
 func ParDo[T, U any](c model.PCollection[T], fn DoFn[T, U], opts ...model.Option) model.PCollection[U] {
 	d := doDefinition(c, "ParDo", fn == nil, calls(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
-	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, Element[T]) error {
+	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error {
 		fn := fn
 		if i, ok := fn.(Instancer[T, U]); ok {
 			fn = i.Instance()
 		}
 		lifecycle(op, fn, in)
 		out := newOutput[U](op, in, outs[0])
-		return func(ctx context.Context, e Element[T]) error {
+		return func(ctx context.Context, e model.Element[T]) error {
 			return fn.Process(ctx, e, out)
 		}
 	})
@@ -197,12 +194,12 @@ func ParDo[T, U any](c model.PCollection[T], fn DoFn[T, U], opts ...model.Option
 // Do2 is [Do] with two outputs: PCollection[T] -> PCollection[A], PCollection[B].
 //
 // State: none.
-func Do2[T, A, B any](c model.PCollection[T], fn func(ctx context.Context, e Element[T], a Output[A], b Output[B]) error, opts ...model.Option) (model.PCollection[A], model.PCollection[B]) {
+func Do2[T, A, B any](c model.PCollection[T], fn func(ctx context.Context, e model.Element[T], a Output[A], b Output[B]) error, opts ...model.Option) (model.PCollection[A], model.PCollection[B]) {
 	d := doDefinition(c, "Do2", fn == nil, calls(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B]()}
-	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, Element[T]) error {
+	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error {
 		a, b := newOutput[A](op, in, outs[0]), newOutput[B](op, in, outs[1])
-		return func(ctx context.Context, e Element[T]) error {
+		return func(ctx context.Context, e model.Element[T]) error {
 			return fn(ctx, e, a, b)
 		}
 	})
@@ -214,12 +211,12 @@ func Do2[T, A, B any](c model.PCollection[T], fn func(ctx context.Context, e Ele
 // Do3 is [Do] with three outputs: PCollection[T] -> PCollection[A], PCollection[B], PCollection[C].
 //
 // State: none.
-func Do3[T, A, B, C any](c model.PCollection[T], fn func(ctx context.Context, e Element[T], a Output[A], b Output[B], c Output[C]) error, opts ...model.Option) (model.PCollection[A], model.PCollection[B], model.PCollection[C]) {
+func Do3[T, A, B, C any](c model.PCollection[T], fn func(ctx context.Context, e model.Element[T], a Output[A], b Output[B], c Output[C]) error, opts ...model.Option) (model.PCollection[A], model.PCollection[B], model.PCollection[C]) {
 	d := doDefinition(c, "Do3", fn == nil, calls(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C]()}
-	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, Element[T]) error {
+	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error {
 		x, y, z := newOutput[A](op, in, outs[0]), newOutput[B](op, in, outs[1]), newOutput[C](op, in, outs[2])
-		return func(ctx context.Context, e Element[T]) error {
+		return func(ctx context.Context, e model.Element[T]) error {
 			return fn(ctx, e, x, y, z)
 		}
 	})
@@ -244,7 +241,7 @@ func doDefinition[T any](c model.PCollection[T], kind string, missing bool, opts
 }
 
 // A doSpec makes, for each task, the function that processes an element.
-type doSpec[T any] func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, Element[T]) error
+type doSpec[T any] func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error
 
 // Fuse implements engine.FusedSpec.
 func (s doSpec[T]) Fuse(op *engine.Op, outs [][]any) any {
@@ -256,7 +253,7 @@ func (s doSpec[T]) Fuse(op *engine.Op, outs [][]any) any {
 		}
 		in.take(m, v)
 		op.Enter(m, v)
-		err := process(op.Context(), Element[T]{Meta: *m, Value: *v})
+		err := process(op.Context(), model.Element[T]{Meta: *m, Value: *v})
 		if err == nil {
 			err = in.err
 		}
@@ -319,7 +316,7 @@ func ForEach[T any](c model.PCollection[T], fn func(T), opts ...model.Option) {
 		ForEachElement[T](c, nil, opts...)
 		return
 	}
-	forEach(c, "ForEach", func(_ context.Context, e Element[T]) error {
+	forEach(c, "ForEach", func(_ context.Context, e model.Element[T]) error {
 		fn(e.Value)
 		return nil
 	}, opts)
@@ -330,15 +327,15 @@ func ForEach[T any](c model.PCollection[T], fn func(T), opts ...model.Option) {
 // in each. An error ends the run.
 //
 // State: none.
-func ForEachElement[T any](c model.PCollection[T], fn func(context.Context, Element[T]) error, opts ...model.Option) {
+func ForEachElement[T any](c model.PCollection[T], fn func(context.Context, model.Element[T]) error, opts ...model.Option) {
 	forEach(c, "ForEach", fn, opts)
 }
 
-func forEach[T any](c model.PCollection[T], kind string, fn func(context.Context, Element[T]) error, opts []model.Option) {
+func forEach[T any](c model.PCollection[T], kind string, fn func(context.Context, model.Element[T]) error, opts []model.Option) {
 	d := doDefinition(c, kind, fn == nil, opts)
 	d.Appends = true
-	d.Spec = doSpec[T](func(*engine.Op, [][]any, *doInput) func(context.Context, Element[T]) error {
-		return func(ctx context.Context, e Element[T]) error { return fn(ctx, e) }
+	d.Spec = doSpec[T](func(*engine.Op, [][]any, *doInput) func(context.Context, model.Element[T]) error {
+		return func(ctx context.Context, e model.Element[T]) error { return fn(ctx, e) }
 	})
 	c.Pipeline().Add(d)
 }

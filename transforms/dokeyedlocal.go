@@ -9,8 +9,8 @@ import (
 // that call the methods of a DoFn directly. For those of a [KeyedDoFn], use it with a
 // state.Local. Elements from Emit have no timestamp, window or pane. Elements from EmitAt
 // have only a timestamp.
-func OutputTo[T any](take func(e Element[T])) Output[T] {
-	next := engine.Emit[T](func(m *model.Meta, v *T) { take(Element[T]{Meta: *m, Value: *v}) })
+func OutputTo[T any](take func(e model.Element[T])) Output[T] {
+	next := engine.Emit[T](func(m *model.Meta, v *T) { take(model.Element[T]{Meta: *m, Value: *v}) })
 	in := &doInput{meta: &model.Meta{Timestamp: model.MinTimestamp}}
 	return newOutput[T](engine.LooseOp(), in, []any{next})
 }

@@ -52,7 +52,7 @@ func TestWhatMayBeTakenBack(t *testing.T) {
 	counts := transforms.Count(transforms.Keys(intoPanes(pairs(&p), model.Retracting)))
 	perHour := transforms.Window(counts, model.WindowingStrategy{Windows: hours, Panes: model.Retracting})
 	sums := transforms.CombinePerKey(perHour, transforms.Sum)
-	nothing := func(context.Context, transforms.Element[model.KV[string, int64]]) error { return nil }
+	nothing := func(context.Context, model.Element[model.KV[string, int64]]) error { return nil }
 	transforms.ForEachElement(sums, nothing)
 	if err := p.Err(); err != nil {
 		t.Error(err)

@@ -15,7 +15,7 @@ import (
 )
 
 type (
-	element = transforms.Element[order]
+	element = model.Element[order]
 	ints    = transforms.Output[int]
 )
 

@@ -29,7 +29,7 @@ const (
 	exactCarry = 1 << 20 // the limit of a low part; a float32 counts up to 1<<24
 )
 
-// floatSum is the combiner of Sum for floats. It is no [Inverter], but an
+// floatSum is the combiner of Sum for floats. It is no [model.Inverter], but an
 // engine.Retractor.
 type floatSum[N Number] struct{}
 

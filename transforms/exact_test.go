@@ -43,7 +43,7 @@ func TestWhatIsTakenBackIsNotInASum(t *testing.T) {
 }
 
 // retracting returns the functions that c has for an input with retractions.
-func retracting[V, A, O any](c transforms.Combiner[V, A, O]) engine.Retracting[V, O] {
+func retracting[V, A, O any](c model.Combiner[V, A, O]) engine.Retracting[V, O] {
 	return c.(engine.Retractor[V, O]).Retracting()
 }
 

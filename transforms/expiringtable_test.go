@@ -24,7 +24,7 @@ func ExampleExpiringTable() {
 		End()
 
 	online := transforms.ExpiringTable(heartbeats, time.Minute)
-	transforms.ForEachElement(transforms.Changes(online), func(_ context.Context, e transforms.Element[transforms.Change[model.KV[string, string]]]) error {
+	transforms.ForEachElement(transforms.Changes(online), func(_ context.Context, e model.Element[transforms.Change[model.KV[string, string]]]) error {
 		_, err := fmt.Println(e.Value.Kind, e.Value.Old.Key+e.Value.New.Key)
 		return err
 	})

@@ -39,8 +39,8 @@ func inWindows(c orders, fn model.WindowFn) orders {
 
 type faultyCombiner struct{ new, add, merge, result func() }
 
-func by(c faultyCombiner) func() transforms.Combiner[int, int, int] {
-	return func() transforms.Combiner[int, int, int] { return c }
+func by(c faultyCombiner) func() model.Combiner[int, int, int] {
+	return func() model.Combiner[int, int, int] { return c }
 }
 
 func (c faultyCombiner) New() int         { call(c.new); return 0 }

@@ -23,7 +23,7 @@ func temperatures(p *model.Pipeline) model.PCollection[model.KV[string, float64]
 }
 
 func printTimes(c model.PCollection[model.KV[string, float64]]) {
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[model.KV[string, float64]]) error {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.KV[string, float64]]) error {
 		_, err := fmt.Println(e.Timestamp.Time().Format("15:04"), e.Value)
 		return err
 	})

@@ -122,7 +122,7 @@ func TestManyRowsOfAForeignKeyJoinHaveOneKey(t *testing.T) {
 	all := transforms.Map(transforms.Table(sales.Collection()), func(o order) order { return buy("all", o.Value) })
 	joined := transforms.JoinByForeignKey(all, transforms.Table(places.Collection()), byLastDigit, func(_ string, a, b int) int { return a + b })
 	var said, takenBack atomic.Int32
-	transforms.ForEachElement(joined, func(_ context.Context, e transforms.Element[order]) error {
+	transforms.ForEachElement(joined, func(_ context.Context, e model.Element[order]) error {
 		if e.Pane.Retraction {
 			takenBack.Add(1)
 		} else {

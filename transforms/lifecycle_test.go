@@ -65,7 +65,7 @@ func (d *diarist) Open(context.Context) error {
 	return d.failOpen
 }
 
-func (d *diarist) Process(_ context.Context, e transforms.Element[int], out transforms.Output[int]) error {
+func (d *diarist) Process(_ context.Context, e model.Element[int], out transforms.Output[int]) error {
 	d.diary.note(d.name, "process")
 	out.Emit(e.Value)
 	return d.failAny
@@ -158,7 +158,7 @@ type shared struct {
 	n  int
 }
 
-func (s *shared) Process(context.Context, transforms.Element[int], transforms.Output[int]) error {
+func (s *shared) Process(context.Context, model.Element[int], transforms.Output[int]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.n++

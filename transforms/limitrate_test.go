@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -101,7 +102,7 @@ func TestElementsThatWaitForTheirTurnCountOnce(t *testing.T) {
 		transforms.ForEach(transforms.CombineGlobally(counted, transforms.Sum), func(n int64) { sum = n })
 		_, err := direct.Runner{Parallelism: 1, Stop: stopped, SourceBatch: 10, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Millisecond}}.Run(t.Context(), &p)
 		switch {
-		case errors.Is(err, direct.ErrStopped):
+		case errors.Is(err, runners.ErrStopped):
 			continue
 		case err != nil:
 			t.Fatal(err)

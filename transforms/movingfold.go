@@ -5,7 +5,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A movingFold combines the elements of a range that moves on in time, for one key after another. An [Inverter]
+// A movingFold combines the elements of a range that moves on in time, for one key after another. An [model.Inverter]
 // and an engine.Retractor take out the elements that leave the range. For them, the key keeps the accumulator.
 //
 // Other combiners have two parts. Sum combines the newer elements, and older[i] the i+1 last ones of the older elements.
@@ -14,8 +14,8 @@ import (
 //
 // It is one type for all combiners, with no interface between. Go would compile each method several times.
 type movingFold[V, A, O any] struct {
-	by      Combiner[V, A, O]
-	inverse Inverter[V, A]          // nil if by is none
+	by      model.Combiner[V, A, O]
+	inverse model.Inverter[V, A]    // nil if by is none
 	exact   engine.Retracting[V, O] // empty if by is no engine.Retractor
 	keeps   foldMode                // what a key keeps; nothingFolded for other combiners
 	now     *V                      // the value that the combiner gets, for its errors
@@ -42,9 +42,9 @@ const (
 	windowFolded           // the elements of a window, which leave together
 )
 
-func newMovingFold[V, A, O any](by Combiner[V, A, O], over Preceding, now *V) movingFold[V, A, O] {
+func newMovingFold[V, A, O any](by model.Combiner[V, A, O], over Preceding, now *V) movingFold[V, A, O] {
 	f := movingFold[V, A, O]{by: by, now: now}
-	f.inverse, _ = by.(Inverter[V, A])
+	f.inverse, _ = by.(model.Inverter[V, A])
 	if r, ok := by.(engine.Retractor[V, O]); ok {
 		f.exact = r.Retracting()
 	}

@@ -35,7 +35,7 @@ var (
 
 // placed prints each element of c with its timestamp, window and pane.
 func placed[T any](c model.PCollection[T]) model.PCollection[string] {
-	return transforms.Do(c, func(_ context.Context, e transforms.Element[T], out transforms.Output[string]) error {
+	return transforms.Do(c, func(_ context.Context, e model.Element[T], out transforms.Output[string]) error {
 		out.Emit(fmt.Sprintf("%v at %d in %s, %v", e.Value, e.Timestamp/second, seconds(e.Window), e.Pane))
 		return nil
 	})
@@ -49,7 +49,7 @@ func seconds(w model.Window) string {
 }
 
 // passOn is a function for Do that emits its element.
-func passOn[T any](_ context.Context, e transforms.Element[T], out transforms.Output[T]) error {
+func passOn[T any](_ context.Context, e model.Element[T], out transforms.Output[T]) error {
 	out.Emit(e.Value)
 	return nil
 }
@@ -124,7 +124,7 @@ func TestElementsKeepTheirPlaceOnTheWay(t *testing.T) {
 	var p model.Pipeline
 	numbers := windowed(streamtest.NewStream[int](&p).Add(10*second, 7).End(), minutes)
 	same := func(n int) int { return n }
-	first, _ := transforms.Do2(numbers, func(_ context.Context, e transforms.Element[int], a, b transforms.Output[int]) error {
+	first, _ := transforms.Do2(numbers, func(_ context.Context, e model.Element[int], a, b transforms.Output[int]) error {
 		a.Emit(e.Value)
 		return nil
 	})
@@ -159,7 +159,7 @@ func secondsSinceEpoch(n int) model.Timestamp { return model.Timestamp(n) * 1_00
 
 // emitting emits each element with the timestamp that at returns.
 func emitting(c model.PCollection[string], at func(model.Timestamp) model.Timestamp) model.PCollection[string] {
-	return transforms.Do(c, func(_ context.Context, e transforms.Element[string], out transforms.Output[string]) error {
+	return transforms.Do(c, func(_ context.Context, e model.Element[string], out transforms.Output[string]) error {
 		out.EmitAt(at(e.Timestamp), strings.ToUpper(e.Value))
 		return nil
 	})

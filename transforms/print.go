@@ -22,7 +22,7 @@ import (
 //
 // State: none.
 func Print[T any](c model.PCollection[T], opts ...model.Option) {
-	forEach(c, "Print", func(_ context.Context, e Element[T]) error {
+	forEach(c, "Print", func(_ context.Context, e model.Element[T]) error {
 		_, err := os.Stdout.WriteString(printed(e.Meta, e.Value) + "\n")
 		return err
 	}, append([]model.Option{model.WithRetractions()}, opts...))

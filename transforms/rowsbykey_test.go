@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -387,7 +388,7 @@ func TestRowsAreAllWrittenThoughTheRunIsStopped(t *testing.T) {
 	for run, stopAt := range []int{100, 290, 310, 450, 599, -1} {
 		stop := make(chan struct{})
 		r := direct.Runner{Parallelism: 1 + run%3, SourceBatch: 1, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}
-		if _, err := r.Run(t.Context(), build(stopAt, stop)); err != nil && !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), build(stopAt, stop)); err != nil && !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}

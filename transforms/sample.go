@@ -152,10 +152,10 @@ func spread(x uint64) uint64 {
 }
 
 // sampling makes the combiner that keeps the n values with the highest ranks.
-func sampling[V any, K comparable](n int, c model.PCollection[model.KV[K, V]]) func() Combiner[ranked[V], []ranked[V], []V] {
+func sampling[V any, K comparable](n int, c model.PCollection[model.KV[K, V]]) func() model.Combiner[ranked[V], []ranked[V], []V] {
 	retractions := windowingOf(c).Retractions
 	encode, _ := encodeOf(reflect.TypeFor[V](), "value") // sampled has returned the error
-	return func() Combiner[ranked[V], []ranked[V], []V] {
+	return func() model.Combiner[ranked[V], []ranked[V], []V] {
 		s := sample[V]{best: top[ranked[V]]{n, func(a, b ranked[V]) int { return cmp.Compare(a.Rank, b.Rank) }}}
 		if retractions {
 			s.hash = hashing(encode)

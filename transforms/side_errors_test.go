@@ -89,13 +89,13 @@ var sideErrors = map[string]func(*model.Pipeline){
 		needed(p, transforms.Both(transforms.AsSingleton(transforms.Create[int](p)), transforms.AsSingleton(ones(p))))
 	},
 	"DoWith": func(p *model.Pipeline) {
-		transforms.DoWith(ones(p), transforms.AsSingleton(ones(p)), func(context.Context, transforms.Element[int], int, ints) error {
+		transforms.DoWith(ones(p), transforms.AsSingleton(ones(p)), func(context.Context, model.Element[int], int, ints) error {
 			return errors.New("the wheel is broken")
 		})
 	},
 	"EmitAt": func(p *model.Pipeline) {
 		timed := transforms.WithTimestamps(ones(p), func(int) model.Timestamp { return 30_000_000 })
-		transforms.DoWith(timed, transforms.AsSingleton(ones(p)), func(_ context.Context, e transforms.Element[int], _ int, out ints) error {
+		transforms.DoWith(timed, transforms.AsSingleton(ones(p)), func(_ context.Context, e model.Element[int], _ int, out ints) error {
 			out.EmitAt(e.Timestamp-1, 1)
 			return nil
 		})

@@ -195,7 +195,7 @@ func TestElementKeepsItsPlaceInTime(t *testing.T) {
 		Windows: windowing.Fixed{Size: time.Minute}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 1}}, Panes: model.Accumulating,
 	}))
 	side := transforms.AsSingleton(transforms.Create(&p, "side"))
-	out := transforms.DoWith(perMinute, side, func(_ context.Context, e transforms.Element[model.KV[string, int64]], s string, out transforms.Output[string]) error {
+	out := transforms.DoWith(perMinute, side, func(_ context.Context, e model.Element[model.KV[string, int64]], s string, out transforms.Output[string]) error {
 		out.Emit(fmt.Sprintf("%v %s", e.Value, s))
 		out.EmitAt(e.Timestamp+1, e.Timestamp.Time().Format("04:05"))
 		return nil

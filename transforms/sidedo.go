@@ -17,7 +17,7 @@ import (
 // timestamp, window and pane. An error ends the run.
 //
 // State: the side input, and the elements that wait for it.
-func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx context.Context, e Element[T], side S, out Output[U]) error, opts ...model.Option) model.PCollection[U] {
+func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx context.Context, e model.Element[T], side S, out Output[U]) error, opts ...model.Option) model.PCollection[U] {
 	return with[T, S, U](c, side, "DoWith", model.Traits{}, fn == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
 		in := &doInput{}
 		out := newOutput[U](op, in, outs[0])
@@ -25,7 +25,7 @@ func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx conte
 		return func(m *model.Meta, v *T, side *S) {
 			in.meta, in.v, in.err = m, v, nil
 			op.Enter(m, v)
-			err := fn(ctx, Element[T]{Meta: *m, Value: *v}, *side, out)
+			err := fn(ctx, model.Element[T]{Meta: *m, Value: *v}, *side, out)
 			if err == nil {
 				err = in.err
 			}

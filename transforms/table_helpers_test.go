@@ -19,7 +19,7 @@ func quotes(p *model.Pipeline) model.PCollection[model.KV[string, int]] {
 }
 
 // printUpdate prints an element of a table with a plus, and with a minus if it is taken back.
-func printUpdate(_ context.Context, e transforms.Element[model.KV[string, int]]) error {
+func printUpdate(_ context.Context, e model.Element[model.KV[string, int]]) error {
 	sign := "+"
 	if e.Pane.Retraction {
 		sign = "-"

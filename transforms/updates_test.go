@@ -110,7 +110,7 @@ func TestAnUpdateThatFailsDeletesNothing(t *testing.T) {
 		}
 		return v
 	})
-	transforms.ForEachElement(transforms.Changes(checked), func(_ context.Context, e transforms.Element[transforms.Change[model.KV[string, int]]]) error {
+	transforms.ForEachElement(transforms.Changes(checked), func(_ context.Context, e model.Element[transforms.Change[model.KV[string, int]]]) error {
 		if heard.Add(1); e.Value.Kind != transforms.Insert {
 			t.Errorf("there is a change: %+v", e.Value)
 		}

@@ -136,7 +136,7 @@ func TestAnEqualValueIsNoNewRow(t *testing.T) {
 			Add(15*second, buy("tea", 3)). // late
 			Add(30*second, buy("tea", 4)).
 			End()
-		transforms.ForEachElement(table(quotes), func(_ context.Context, e transforms.Element[order]) error {
+		transforms.ForEachElement(table(quotes), func(_ context.Context, e model.Element[order]) error {
 			rows = append(rows, fmt.Sprintf("%v taken back: %t", e.Value, e.Pane.Retraction))
 			return nil
 		}, model.WithRetractions())

@@ -81,7 +81,7 @@ func Example_ownSessions() {
 	byUser := transforms.KeyBy(visits, func(c Click) string { return c.User })
 	clicksPerVisit := transforms.CombinePerKey(byUser, transforms.Counting)
 
-	transforms.ForEachElement(clicksPerVisit, func(_ context.Context, e transforms.Element[model.KV[string, int64]]) error {
+	transforms.ForEachElement(clicksPerVisit, func(_ context.Context, e model.Element[model.KV[string, int64]]) error {
 		fmt.Printf("%s: %d clicks, %v to %v\n", e.Value.Key, e.Value.Value, clock(e.Window.Start), clock(e.Window.End))
 		return nil
 	})

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/runners"
 )
 
 // A savepoint is copied to an object store and back. A run can begin from both copies.
@@ -19,7 +20,7 @@ func TestASavepointGoesToAnObjectStore(t *testing.T) {
 	j.read(t, 1000)
 	millraceSays(t, exitOK, "savepoint", "-state-dir", state, "-name", "half", "-to", url)
 	millraceSays(t, exitOK, "stop", "-state-dir", state)
-	if err := <-j.ended; !errors.Is(err, millrace.ErrStopped) {
+	if err := <-j.ended; !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if list := millraceSays(t, exitOK, "checkpoints", "-state-dir", url); strings.Count(list, "\n") != 1 || !strings.HasPrefix(list, "000000000001-000000000001-half ") {

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -185,7 +186,7 @@ func TestARunBeginsFromASavepointOfAnother(t *testing.T) {
 		t.Errorf("the report is\n%s", got)
 	}
 	millraceSays(t, exitOK, "stop", "-state-dir", state, "-savepoint", "v2")
-	if err := <-j.ended; !errors.Is(err, millrace.ErrStopped) {
+	if err := <-j.ended; !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	list := millraceSays(t, exitOK, "checkpoints", "-state-dir", state)

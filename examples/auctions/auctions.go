@@ -20,7 +20,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/testing/nexmark"
@@ -30,7 +29,7 @@ import (
 )
 
 // Events are persons, auctions and bids.
-type Events = millrace.PCollection[nexmark.Event]
+type Events = model.PCollection[nexmark.Event]
 
 func of(events Events, kind nexmark.Kind) Events {
 	return transforms.Filter(events, func(e nexmark.Event) bool { return e.Kind == kind })
@@ -50,7 +49,7 @@ type Suggestion struct {
 
 // Suggestions returns the offers of the first category from three states. It finds the seller in a
 // table that grows with each new person.
-func Suggestions(events Events) millrace.PCollection[Suggestion] {
+func Suggestions(events Events) model.PCollection[Suggestion] {
 	offers := transforms.Filter(of(events, nexmark.Auction), func(e nexmark.Event) bool { return Category(e.ID) == 0 })
 	all := transforms.JoinAsOf(transforms.KeyBy(offers, seller), transforms.KeyBy(of(events, nexmark.Person), id),
 		func(_ int64, offer, seller nexmark.Event, _ bool) Suggestion {
@@ -67,26 +66,26 @@ const Open = 100 * time.Millisecond
 // A Sale is the end of an auction that somebody has won.
 type Sale struct {
 	Auction, Seller, Buyer, Price int64
-	Opened                        millrace.Timestamp
+	Opened                        model.Timestamp
 }
 
 // Sales returns the sales, each as soon as its auction has ended. Of equal bids, the one with the
 // lower buyer wins.
-func Sales(events Events) millrace.PCollection[Sale] {
-	return best(events, millrace.WindowingStrategy{Windows: wholeAuction{}})
+func Sales(events Events) model.PCollection[Sale] {
+	return best(events, model.WindowingStrategy{Windows: wholeAuction{}})
 }
 
 // Leaders returns a table with the best bid of each auction so far. When an auction has ended, that is its sale.
-func Leaders(events Events) millrace.PCollection[Sale] {
-	return best(events, millrace.WindowingStrategy{Windows: wholeAuction{}, Trigger: triggers.Always{}, Panes: millrace.Retracting})
+func Leaders(events Events) model.PCollection[Sale] {
+	return best(events, model.WindowingStrategy{Windows: wholeAuction{}, Trigger: triggers.Always{}, Panes: model.Retracting})
 }
 
 // best returns the best bid of each auction, as often as the windows say.
-func best(events Events, windows millrace.WindowingStrategy) millrace.PCollection[Sale] {
+func best(events Events, windows model.WindowingStrategy) model.PCollection[Sale] {
 	bids := transforms.JoinWithin(transforms.KeyBy(of(events, nexmark.Auction), id), transforms.KeyBy(of(events, nexmark.Bid), id),
 		transforms.Within{After: Open},
-		func(auction int64, offer, bid nexmark.Event) millrace.KV[int64, Sale] {
-			return millrace.KVOf(auction, Sale{auction, offer.Ref, bid.Ref, bid.Price, millrace.Timestamp(offer.Time * 1000)})
+		func(auction int64, offer, bid nexmark.Event) model.KV[int64, Sale] {
+			return model.KVOf(auction, Sale{auction, offer.Ref, bid.Ref, bid.Price, model.Timestamp(offer.Time * 1000)})
 		})
 	return transforms.Values(transforms.Reduce(transforms.Window(bids, windows), func(a, b Sale) Sale {
 		if a.Price > b.Price || a.Price == b.Price && a.Buyer <= b.Buyer {
@@ -99,13 +98,13 @@ func best(events Events, windows millrace.WindowingStrategy) millrace.PCollectio
 // wholeAuction has a window for each auction, from its beginning to its end.
 type wholeAuction struct{}
 
-func (wholeAuction) AssignElementWindows(dst []model.Window, bid millrace.KV[int64, Sale], _ millrace.Timestamp) []model.Window {
+func (wholeAuction) AssignElementWindows(dst []model.Window, bid model.KV[int64, Sale], _ model.Timestamp) []model.Window {
 	opened := bid.Value.Opened
 	return append(dst, model.Window{Start: opened, End: opened.Add(Open) + 1})
 }
 
 // AssignWindows is for elements without a look at them, and is not called.
-func (wholeAuction) AssignWindows(dst []model.Window, _ millrace.Timestamp) []model.Window {
+func (wholeAuction) AssignWindows(dst []model.Window, _ model.Timestamp) []model.Window {
 	return dst
 }
 func (wholeAuction) Validate() error { return nil }
@@ -113,18 +112,18 @@ func (wholeAuction) String() string  { return "whole auctions" }
 
 // AveragePrices returns a table with the average price of each category. It changes with each sale, and follows
 // sales that change themselves.
-func AveragePrices(sales millrace.PCollection[Sale]) millrace.PCollection[millrace.KV[int64, float64]] {
-	prices := transforms.Map(sales, func(s Sale) millrace.KV[int64, int64] { return millrace.KVOf(Category(s.Auction), s.Price) })
-	always := transforms.Window(prices, millrace.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: millrace.Retracting})
+func AveragePrices(sales model.PCollection[Sale]) model.PCollection[model.KV[int64, float64]] {
+	prices := transforms.Map(sales, func(s Sale) model.KV[int64, int64] { return model.KVOf(Category(s.Auction), s.Price) })
+	always := transforms.Window(prices, model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting})
 	return transforms.CombinePerKey(always, transforms.Mean)
 }
 
 // SellerPrices returns, with each sale, the average price of the seller's last ten.
-func SellerPrices(events Events) millrace.PCollection[millrace.KV[int64, int64]] {
-	sales := transforms.Window(Sales(events), millrace.WindowingStrategy{Windows: windowing.Global{}})
+func SellerPrices(events Events) model.PCollection[model.KV[int64, int64]] {
+	sales := transforms.Window(Sales(events), model.WindowingStrategy{Windows: windowing.Global{}})
 	inOrder := transforms.OrderByTime(transforms.KeyBy(sales, func(s Sale) int64 { return s.Seller }), func(a, b Sale) int { return cmp.Compare(a.Auction, b.Auction) })
 	last := state.NewValue[[]int64]("last ten")
-	return transforms.DoKeyed(inOrder, []state.Cell{last}, func(_ context.Context, e *transforms.Keyed[int64, Sale], out transforms.Output[millrace.KV[int64, int64]]) error {
+	return transforms.DoKeyed(inOrder, []state.Cell{last}, func(_ context.Context, e *transforms.Keyed[int64, Sale], out transforms.Output[model.KV[int64, int64]]) error {
 		prices := append(slices.Clone(last.Get(e)), e.Value.Price)
 		prices = prices[max(0, len(prices)-10):]
 		last.Set(e, prices)
@@ -132,24 +131,24 @@ func SellerPrices(events Events) millrace.PCollection[millrace.KV[int64, int64]]
 		for _, p := range prices {
 			sum += p
 		}
-		out.Emit(millrace.KVOf(e.Key, sum/int64(len(prices))))
+		out.Emit(model.KVOf(e.Key, sum/int64(len(prices))))
 		return nil
 	})
 }
 
 // HighestBids returns the highest bid of each ten seconds. It follows bids that are corrected.
-func HighestBids(events Events) millrace.PCollection[[]nexmark.Event] {
-	bids := transforms.Window(of(events, nexmark.Bid), millrace.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}, Panes: millrace.Retracting})
+func HighestBids(events Events) model.PCollection[[]nexmark.Event] {
+	bids := transforms.Window(of(events, nexmark.Bid), model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}, Panes: model.Retracting})
 	return transforms.CombineGlobally(bids, transforms.Top(1, func(a, b nexmark.Event) int {
 		return cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.ID, a.ID), cmp.Compare(b.Ref, a.Ref))
 	}))
 }
 
 // Named returns the prices that are bid for the things in names, with their names.
-func Named(events Events, names millrace.PCollection[millrace.KV[int64, string]]) millrace.PCollection[millrace.KV[string, int64]] {
-	return transforms.DoWith(of(events, nexmark.Bid), transforms.AsMap(names), func(_ context.Context, e transforms.Element[nexmark.Event], names transforms.MapView[int64, string], out transforms.Output[millrace.KV[string, int64]]) error {
+func Named(events Events, names model.PCollection[model.KV[int64, string]]) model.PCollection[model.KV[string, int64]] {
+	return transforms.DoWith(of(events, nexmark.Bid), transforms.AsMap(names), func(_ context.Context, e model.Element[nexmark.Event], names transforms.MapView[int64, string], out transforms.Output[model.KV[string, int64]]) error {
 		if name, ok := names.Get(e.Value.ID); ok {
-			out.Emit(millrace.KVOf(name, e.Value.Price))
+			out.Emit(model.KVOf(name, e.Value.Price))
 		}
 		return nil
 	})
@@ -162,7 +161,7 @@ type Offer struct {
 }
 
 // Offers returns the bids for things of the first category.
-func Offers(events Events) millrace.PCollection[Offer] {
+func Offers(events Events) model.PCollection[Offer] {
 	first := func(e nexmark.Event) bool { return Category(e.ID) == 0 }
 	bids := transforms.KeyBy(transforms.Filter(of(events, nexmark.Bid), first), id)
 	auctions := transforms.KeyBy(transforms.Filter(of(events, nexmark.Auction), first), id)

@@ -20,6 +20,7 @@ import (
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/testing/nexmark/pipeline"
@@ -165,7 +166,7 @@ func TestAnswersAreTheSameAfterARestart(t *testing.T) {
 				_, err := direct.Runner{Stop: src.paused, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, "state"), Every: 50 * time.Millisecond}}.Run(t.Context(), &p)
 				return err
 			}
-			if err := run(*most / 2); !errors.Is(err, direct.ErrStopped) {
+			if err := run(*most / 2); !errors.Is(err, runners.ErrStopped) {
 				t.Fatalf("the run was not stopped: %v", err)
 			}
 			if err := run(*most); err != nil {
@@ -217,7 +218,7 @@ func TestAveragePrices(t *testing.T) {
 	var p model.Pipeline
 	var mu sync.Mutex
 	table := map[int64]float64{}
-	transforms.ForEachElement(transforms.Changes(auctions.AveragePrices(auctions.Sales(read(&p, *most)))), func(_ context.Context, e transforms.Element[transforms.Change[model.KV[int64, float64]]]) error {
+	transforms.ForEachElement(transforms.Changes(auctions.AveragePrices(auctions.Sales(read(&p, *most)))), func(_ context.Context, e model.Element[transforms.Change[model.KV[int64, float64]]]) error {
 		mu.Lock()
 		defer mu.Unlock()
 		c := e.Value

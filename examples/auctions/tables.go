@@ -3,7 +3,7 @@ package auctions
 import (
 	"cmp"
 
-	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
@@ -12,7 +12,7 @@ import (
 
 // SuggestionTable is [Suggestions] of events that are corrected, such as those of a transforms.Table. If an offer
 // or its seller changes, so does the suggestion.
-func SuggestionTable(events Events) millrace.PCollection[Suggestion] {
+func SuggestionTable(events Events) model.PCollection[Suggestion] {
 	offers := transforms.Filter(of(events, nexmark.Auction), func(e nexmark.Event) bool { return Category(e.ID) == 0 })
 	all := transforms.JoinByForeignKey(transforms.KeyBy(offers, id), transforms.KeyBy(of(events, nexmark.Person), id),
 		func(_ int64, offer nexmark.Event) int64 { return offer.Ref },
@@ -23,7 +23,7 @@ func SuggestionTable(events Events) millrace.PCollection[Suggestion] {
 }
 
 // OfferTable is [Offers] of events that are corrected.
-func OfferTable(events Events) millrace.PCollection[Offer] {
+func OfferTable(events Events) model.PCollection[Offer] {
 	first := transforms.Filter(events, func(e nexmark.Event) bool { return Category(e.ID) == 0 })
 	bids := transforms.KeyBy(of(first, nexmark.Bid), func(e nexmark.Event) nexmark.Event { return e })
 	return transforms.Values(transforms.JoinByForeignKey(bids, transforms.KeyBy(of(first, nexmark.Auction), id),
@@ -32,16 +32,16 @@ func OfferTable(events Events) millrace.PCollection[Offer] {
 }
 
 // SellerTable has the average price of each seller's last ten things. It follows sales that change themselves.
-func SellerTable(sales millrace.PCollection[Sale]) millrace.PCollection[millrace.KV[int64, int64]] {
-	always := transforms.Window(sales, millrace.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: millrace.Retracting})
+func SellerTable(sales model.PCollection[Sale]) model.PCollection[model.KV[int64, int64]] {
+	always := transforms.Window(sales, model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Always{}, Panes: model.Retracting})
 	last := transforms.CombinePerKey(transforms.KeyBy(always, func(s Sale) int64 { return s.Seller }), transforms.Top(10, func(a, b Sale) int {
 		return cmp.Or(cmp.Compare(a.Opened, b.Opened), cmp.Compare(a.Auction, b.Auction))
 	}))
-	return transforms.Map(last, func(of millrace.KV[int64, []Sale]) millrace.KV[int64, int64] {
+	return transforms.Map(last, func(of model.KV[int64, []Sale]) model.KV[int64, int64] {
 		sum := int64(0)
 		for _, s := range of.Value {
 			sum += s.Price
 		}
-		return millrace.KVOf(of.Key, sum/int64(len(of.Value)))
+		return model.KVOf(of.Key, sum/int64(len(of.Value)))
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/transforms"
 )
 
 // Delays are those of an airline, a route or a kind of weather. The key is its name.
@@ -22,7 +21,7 @@ type Delay struct{ Flights, Sum, Worst int }
 func (d Delay) Mean() float64 { return float64(d.Sum) / float64(d.Flights) }
 
 // Stats is the combiner of delays.
-func Stats() transforms.Combiner[int, Delay, Delay] { return stats{} }
+func Stats() model.Combiner[int, Delay, Delay] { return stats{} }
 
 type stats struct{}
 

@@ -45,7 +45,7 @@ type pane struct {
 	Delay Delay
 }
 
-func number(_ context.Context, e transforms.Element[model.KV[string, Delay]], out transforms.Output[model.KV[hourKey, pane]]) error {
+func number(_ context.Context, e model.Element[model.KV[string, Delay]], out transforms.Output[model.KV[hourKey, pane]]) error {
 	out.Emit(model.KVOf(hourKey{e.Value.Key, e.Window.Start, e.Window.End}, pane{e.Pane.Index, e.Value.Value}))
 	return nil
 }

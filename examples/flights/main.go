@@ -29,6 +29,7 @@ import (
 	"github.com/millrace/millrace/examples/flights/data"
 	"github.com/millrace/millrace/examples/flights/report"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 )
 
 func main() { program(os.Stdout, os.Stderr).Main() }
@@ -50,7 +51,7 @@ func program(stdout, stderr io.Writer) millrace.Program {
 		Flags: fs,
 		Options: millrace.Options{
 			SourceBatch:   64, // the watermark moves after so many flights, so each run finds the same ones late
-			Progress:      func(r millrace.Report) { fmt.Fprintln(stderr, r) },
+			Progress:      func(r runners.Report) { fmt.Fprintln(stderr, r) },
 			ProgressEvery: 100 * time.Millisecond,
 		},
 		Build: func(p *model.Pipeline) error {
@@ -70,7 +71,7 @@ func program(stdout, stderr io.Writer) millrace.Program {
 			}
 			return err
 		},
-		Then: func(r millrace.Report) error {
+		Then: func(r runners.Report) error {
 			return present(stdout, *out, s, found, r.Grouping(grouping), r.Elapsed)
 		},
 	}
@@ -156,7 +157,7 @@ func means(w io.Writer, title string, rows []Delays) {
 	}
 }
 
-type groupingReport = millrace.GroupingReport
+type groupingReport = runners.GroupingReport
 
 // write writes a file completely, or not at all.
 func write(path string, content func(io.Writer) error) error {

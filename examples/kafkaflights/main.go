@@ -23,6 +23,8 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 )
 
@@ -67,7 +69,7 @@ func run(ctx context.Context, out io.Writer, s Settings, opts millrace.Options) 
 		defer os.RemoveAll(opts.StateDir)
 	}
 
-	var p millrace.Pipeline
+	var p model.Pipeline
 	Build(&p, cluster, topics)
 	job, err := millrace.Start(ctx, &p, opts)
 	if err != nil {
@@ -94,7 +96,7 @@ func run(ctx context.Context, out io.Writer, s Settings, opts millrace.Options) 
 
 // finish waits until the job has read all flights. Then it ends the input, so that the last month
 // is complete, too.
-func finish(ctx context.Context, job millrace.Job, sent int64) error {
+func finish(ctx context.Context, job runners.Job, sent int64) error {
 	for read := int64(0); read < sent; {
 		for _, s := range job.Report().Sources { // there is one, once the job has begun
 			read = s.Done // in all, also if the run has been started again
@@ -114,7 +116,7 @@ func finish(ctx context.Context, job millrace.Job, sent int64) error {
 
 // show prints what readers of the results find in their topic.
 func show(ctx context.Context, out io.Writer, cluster kafkaio.Cluster, topics Topics, sent int64) error {
-	var p millrace.Pipeline
+	var p model.Pipeline
 	rows, err := direct.Collect(ctx, Results(&p, cluster, topics))
 	if err != nil {
 		return err

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/io/kafkaio/payload"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -38,15 +38,15 @@ var newYork = time.FixedZone("EST", -5*60*60)
 type Topics struct{ Flights, Delays string }
 
 // Build makes the pipeline from one topic to the other.
-func Build(p *millrace.Pipeline, cluster kafkaio.Cluster, topics Topics) {
+func Build(p *model.Pipeline, cluster kafkaio.Cluster, topics Topics) {
 	in := kafkaio.Source(kafkaio.ReadOptions{Cluster: cluster, Topics: []string{topics.Flights}})
 	// Flights come in the order of their real departure. No flight left a day too late.
 	timed := source.WithWatermarks(in, source.BoundedOutOfOrderness(24*time.Hour))
 	left := transforms.TryMap(transforms.Read(p, timed), flights.Value)
-	byAirport := transforms.Map(left, func(f Flight) millrace.KV[string, int] { return millrace.KVOf(f.Airport, f.Delay) })
-	months := transforms.Window(byAirport, millrace.WindowingStrategy{Windows: windowing.Months{Zone: newYork}})
+	byAirport := transforms.Map(left, func(f Flight) model.KV[string, int] { return model.KVOf(f.Airport, f.Delay) })
+	months := transforms.Window(byAirport, model.WindowingStrategy{Windows: windowing.Months{Zone: newYork}})
 	means := transforms.CombinePerKey(months, transforms.Mean)
-	rows := transforms.MapElement(means, func(e transforms.Element[millrace.KV[string, float64]]) Delay {
+	rows := transforms.MapElement(means, func(e model.Element[model.KV[string, float64]]) Delay {
 		return Delay{e.Window.Start.Time().In(newYork).Format("2006-01"), e.Value.Key, e.Value.Value}
 	})
 	kafkaio.Write(transforms.TryMap(rows, encode), kafkaio.WriteOptions{Cluster: cluster, Topic: topics.Delays})
@@ -58,7 +58,7 @@ func encode(_ context.Context, d Delay) (kafkaio.Record, error) {
 }
 
 // Results reads what is in the second topic now.
-func Results(p *millrace.Pipeline, cluster kafkaio.Cluster, topics Topics) millrace.PCollection[Delay] {
+func Results(p *model.Pipeline, cluster kafkaio.Cluster, topics Topics) model.PCollection[Delay] {
 	records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: cluster, Topics: []string{topics.Delays}, ToEnd: true})
 	return transforms.TryMap(records, delays.Value)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // sums adds up orders in windows, under a name.
-func sums[T, A any](t *testing.T, groups int, name string, minutes int, value func(order) model.KV[string, T], by func() transforms.Combiner[T, A, T]) *blocks.Job {
+func sums[T, A any](t *testing.T, groups int, name string, minutes int, value func(order) model.KV[string, T], by func() model.Combiner[T, A, T]) *blocks.Job {
 	t.Helper()
 	var p model.Pipeline
 	orders := transforms.WithTimestamps(transforms.Create(&p, model.KVOf("ann", 1), model.KVOf("bob", 300)), func(o order) model.Timestamp {

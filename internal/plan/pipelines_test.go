@@ -136,7 +136,7 @@ var pipelines = map[string]func(*model.Pipeline){
 
 	// A Do sees each window of its own, so the count behind it has no slices.
 	"sliding-behind-do": func(p *model.Pipeline) {
-		seen := transforms.Do(transforms.Window(clicks(p), sliding), func(_ context.Context, e transforms.Element[string], out transforms.Output[string]) error { return nil })
+		seen := transforms.Do(transforms.Window(clicks(p), sliding), func(_ context.Context, e model.Element[string], out transforms.Output[string]) error { return nil })
 		write(transforms.Count(seen), 0)
 	},
 
@@ -174,11 +174,11 @@ var pipelines = map[string]func(*model.Pipeline){
 	},
 
 	"outputs": func(p *model.Pipeline) {
-		lengths, bad := transforms.Do2(lines(p), func(_ context.Context, e transforms.Element[string], lengths transforms.Output[int], bad transforms.Output[error]) error {
+		lengths, bad := transforms.Do2(lines(p), func(_ context.Context, e model.Element[string], lengths transforms.Output[int], bad transforms.Output[error]) error {
 			return nil
 		}, model.Name("parse"))
 		write(lengths, 0)
-		transforms.ForEachElement(bad, func(context.Context, transforms.Element[error]) error { return nil }, model.Name("log"))
+		transforms.ForEachElement(bad, func(context.Context, model.Element[error]) error { return nil }, model.Name("log"))
 	},
 
 	"composites": func(p *model.Pipeline) {
@@ -192,7 +192,7 @@ var pipelines = map[string]func(*model.Pipeline){
 		orders := transforms.Create(p, order{1})
 		byTime := transforms.KeyBy(orders, func(o order) [2]model.Timestamp { return [2]model.Timestamp{} })
 		groups := transforms.GroupByKey(byTime)
-		transforms.Map(groups, func(model.KV[[2]model.Timestamp, iter.Seq[order]]) map[string]*transforms.Element[order] { return nil })
+		transforms.Map(groups, func(model.KV[[2]model.Timestamp, iter.Seq[order]]) map[string]*model.Element[order] { return nil })
 	},
 
 	// The stage that keeps a DoFn's state says so.

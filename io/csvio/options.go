@@ -47,7 +47,7 @@ type Options[T any] struct {
 	// an hour old. If they must not be late, set OutOfOrderness to an hour.
 	Zone *time.Location
 	// EventTime returns the event time of a row; without it, rows have none. A row also has
-	// none if EventTime returns [model.MinTimestamp], or the time of a zero [time.Time], which
+	// none if EventTime returns [model.NoTimestamp], or the time of a zero [time.Time], which
 	// an empty optional column leaves. Such a row is not late, see [Source].
 	EventTime func(T) model.Timestamp
 	// OutOfOrderness is how far behind the latest event time of its split a row may be; see

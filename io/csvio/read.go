@@ -25,7 +25,7 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // ends the run.
 func ReadWithDeadLetters[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) (model.PCollection[T], model.PCollection[BadRow]) {
 	all := transforms.Read(p, outcomeSource(pattern, opts), more...)
-	return transforms.Do2(all, func(_ context.Context, e transforms.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {
+	return transforms.Do2(all, func(_ context.Context, e model.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {
 		if e.Value.Bad != nil {
 			bad.Emit(*e.Value.Bad)
 		} else {
@@ -68,7 +68,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 				if err := dec.next(); err != nil {
 					return advised(err)
 				}
-				emit(row, model.MinTimestamp)
+				emit(row, model.NoTimestamp)
 			}
 			return nil
 		}, nil
@@ -82,10 +82,10 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 // zeroTime is the event time of a [time.Time] that was never set.
 var zeroTime = model.TimestampOf(time.Time{})
 
-// orNone returns t, or MinTimestamp, which is no event time, for the zero time.
+// orNone returns t, or NoTimestamp for the zero time.
 func orNone(t model.Timestamp) model.Timestamp {
 	if t == zeroTime {
-		return model.MinTimestamp
+		return model.NoTimestamp
 	}
 	return t
 }
@@ -123,7 +123,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 					row := bad.badRow()
 					*o = outcome[T]{Bad: &row}
 				}
-				emit(o, model.MinTimestamp)
+				emit(o, model.NoTimestamp)
 			}
 			return nil
 		}, nil
@@ -133,7 +133,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 	}
 	return timed(src, opts, func(o outcome[T]) model.Timestamp {
 		if o.Bad != nil {
-			return model.MinTimestamp // it has none
+			return model.NoTimestamp
 		}
 		return orNone(opts.EventTime(o.Row))
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -52,7 +53,7 @@ func TestAPartitionThatIsIdleAndOneThatIsAnHourBehind(t *testing.T) {
 			}
 		})
 		report, err := direct.Runner{Parallelism: 1, SourceBatch: batch, Stop: stop, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), windows.Pipeline())
-		if !errors.Is(err, direct.ErrStopped) {
+		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if g := report.Groupings[0]; g.Late > 0 || g.Dropped > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -49,7 +50,7 @@ func startReading(t *testing.T, opts kafkaio.ReadOptions, dir string) *pipeline 
 	r := &pipeline{make(chan string, 1000), make(chan struct{}), make(chan error, 1)}
 	var p model.Pipeline
 	in := transforms.Read(&p, source.WithWatermarks(kafkaio.Source(opts), source.Monotonic()), model.Name("Topic"))
-	transforms.ForEachElement(in, func(_ context.Context, e transforms.Element[kafkaio.Record]) error {
+	transforms.ForEachElement(in, func(_ context.Context, e model.Element[kafkaio.Record]) error {
 		r.values <- string(e.Value.Value)
 		return nil
 	})
@@ -86,7 +87,7 @@ func (r *pipeline) reads(t *testing.T, wanted ...string) {
 func (r *pipeline) ends(t *testing.T) {
 	t.Helper()
 	close(r.stop)
-	if err := <-r.ended; !errors.Is(err, direct.ErrStopped) {
+	if err := <-r.ended; !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if n := len(r.values); n > 0 {

@@ -149,7 +149,7 @@ func countAndCopy(cluster kafkaio.Cluster, topic string) *model.Pipeline {
 	in := readAll(&p, cluster, topic)
 	minutes := transforms.Window(in, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
 	counts := transforms.Count(transforms.Map(minutes, func(r kafkaio.Record) string { return string(r.Key) }))
-	kafkaio.Write(transforms.MapElement(counts, func(e transforms.Element[model.KV[string, int64]]) kafkaio.Record {
+	kafkaio.Write(transforms.MapElement(counts, func(e model.Element[model.KV[string, int64]]) kafkaio.Record {
 		return kafkaio.Record{Key: []byte(e.Value.Key), Value: fmt.Appendf(nil, "%v %s %d", e.Window, e.Value.Key, e.Value.Value)}
 	}), kafkaio.WriteOptions{Cluster: cluster, Topic: topic + ".counts"})
 	kafkaio.Write(transforms.Filter(in, func(r kafkaio.Record) bool { return strings.HasSuffix(string(r.Value), "7") }),

@@ -137,7 +137,7 @@ func (s *steadyStream) count() *model.Pipeline {
 	}), source.BoundedOutOfOrderness(10*time.Second)))
 	keys := transforms.Map(records, func(r kafkaio.Record) string { return string(r.Key) })
 	minutes := transforms.Window(keys, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: 24 * time.Hour, Panes: model.Discarding})
-	kafkaio.Write(transforms.MapElement(transforms.Count(minutes), func(e transforms.Element[model.KV[string, int64]]) kafkaio.Record {
+	kafkaio.Write(transforms.MapElement(transforms.Count(minutes), func(e model.Element[model.KV[string, int64]]) kafkaio.Record {
 		return kafkaio.Record{Key: []byte(e.Value.Key), Value: fmt.Appendf(nil, "%d %s %d", e.Window.MaxTimestamp(), e.Value.Key, e.Value.Value)}
 	}), kafkaio.WriteOptions{Cluster: s.Cluster, Topic: s.topic + ".counts"})
 	return &p

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -43,7 +44,7 @@ func TestATopicIsReadBeforeItIsLookedUp(t *testing.T) {
 			_, ok := names.Get(product)
 			return ok
 		})
-		transforms.ForEachElement(named, func(_ context.Context, e transforms.Element[bool]) error {
+		transforms.ForEachElement(named, func(_ context.Context, e model.Element[bool]) error {
 			if e.Value {
 				found++
 			}
@@ -52,7 +53,7 @@ func TestATopicIsReadBeforeItIsLookedUp(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); !errors.Is(err, direct.ErrStopped) {
+		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if found != len(sold) {

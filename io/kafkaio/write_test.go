@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -361,10 +362,10 @@ func TestOlderShippedCheckpointsNeedNoCommit(t *testing.T) {
 		c.put(t, from, i%2, "a")
 	}
 	close(stop)
-	if err := <-ended; !errors.Is(err, direct.ErrStopped) {
+	if err := <-ended; !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if err := run(direct.Checkpoints{Restore: "file://" + filepath.ToSlash(shipped) + "#2"}, stop); !errors.Is(err, direct.ErrStopped) {
+	if err := run(direct.Checkpoints{Restore: "file://" + filepath.ToSlash(shipped) + "#2"}, stop); !errors.Is(err, runners.ErrStopped) {
 		t.Error(err)
 	}
 }
@@ -388,7 +389,7 @@ func TestRecordsHaveTheirPartitionHeadersAndTime(t *testing.T) {
 	var pipeline model.Pipeline
 	read := kafkaio.Read(&pipeline, kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, Start: kafkaio.Earliest(), ToEnd: true})
 	now := model.TimestampOf(time.Now())
-	got, err := direct.Collect(ctx, transforms.MapElement(read, func(e transforms.Element[kafkaio.Record]) string {
+	got, err := direct.Collect(ctx, transforms.MapElement(read, func(e model.Element[kafkaio.Record]) string {
 		when := "now"
 		if e.Timestamp < now.Add(-time.Hour) {
 			when = e.Timestamp.Time().UTC().Format(time.DateTime)

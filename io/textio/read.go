@@ -15,7 +15,7 @@ import (
 // Options say how files are read. The zero Options suit most.
 type Options struct {
 	// EventTime returns the event time of a line; without it, lines have none. A line for which it
-	// returns [model.MinTimestamp] has none of its own, and takes the watermark of its split.
+	// returns [model.NoTimestamp] has none of its own, and takes the watermark of its split.
 	EventTime func(line string) model.Timestamp
 	// OutOfOrderness is how far behind the latest event time of its split a line may be and
 	// still be on time; see [source.BoundedOutOfOrderness].
@@ -102,7 +102,7 @@ func Source(pattern string, opts Options) source.Source[string] {
 						return err
 					}
 					text = string(line)
-					emit(&text, model.MinTimestamp)
+					emit(&text, model.NoTimestamp)
 				}
 				return nil
 			}, nil
@@ -123,7 +123,7 @@ func LineSource(pattern string, opts Options) source.Source[Line] {
 						return err
 					}
 					l = Line{string(line), in.File.Path, in.Start()}
-					emit(&l, model.MinTimestamp)
+					emit(&l, model.NoTimestamp)
 				}
 				return nil
 			}, nil

@@ -14,7 +14,7 @@ import (
 // WithEventTime returns src with event times that at takes from the elements. w estimates
 // the watermark of each split from the event times seen in it.
 //
-// If at returns [model.MinTimestamp], the element has no event time of its own. It is
+// If at returns [model.NoTimestamp], the element has no event time of its own. It is
 // stamped with the split's watermark, so that it is not late, and does not move the
 // watermark. If it goes into windows by event time, and the split has had no event time yet, it
 // gets the watermark that the first event time brings. Until that has come, it waits.
@@ -38,7 +38,7 @@ func WithEventTime[T any](src Source[T], at func(T) model.Timestamp, w Watermark
 }
 
 // WithWatermarks is like [WithEventTime], but keeps the event times that src gives its
-// elements. An element with MinTimestamp has none. Only the watermarks are estimated anew.
+// elements. An element with NoTimestamp has none. Only the watermarks are estimated anew.
 func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
 	return &eventTime[T]{src: src, watermarks: w, first: firstTime{src: src}}
 }

@@ -88,7 +88,7 @@ func Example_unbounded() {
 	var p model.Pipeline
 	hourly := transforms.Window(transforms.Read(&p, departures(topic)), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
 	stop := make(chan struct{})
-	transforms.ForEachElement(transforms.CombineGlobally(hourly, transforms.Counting), func(_ context.Context, e transforms.Element[int64]) error {
+	transforms.ForEachElement(transforms.CombineGlobally(hourly, transforms.Counting), func(_ context.Context, e model.Element[int64]) error {
 		fmt.Println(e.Value, "departures from", e.Window.Start.Time().Format("15:04"), "on")
 		close(stop)
 		return nil

@@ -65,7 +65,7 @@ func mapAndFilter(t *testing.T, n int) {
 		c = transforms.Map(c, func(v int) int { return v + 1 })
 		c = transforms.Filter(c, func(v int) bool { return v%10 != 0 })
 	}
-	transforms.ForEachElement(transforms.Reshuffle(c), func(context.Context, transforms.Element[int]) error { return nil })
+	transforms.ForEachElement(transforms.Reshuffle(c), func(context.Context, model.Element[int]) error { return nil })
 	run(t, &p)
 }
 
@@ -73,7 +73,7 @@ func slidingCount(t *testing.T, n int) {
 	var p model.Pipeline
 	windows := transforms.Window((&numbers{n: n, splits: 2, promises: true}).read(&p), model.WindowingStrategy{Windows: windowing.Sliding{Size: 50_000 * micro, Every: 10_000 * micro}})
 	counts := transforms.Count(transforms.Map(windows, func(v int) int { return v % 1000 }))
-	transforms.ForEachElement(counts, func(context.Context, transforms.Element[model.KV[int, int64]]) error { return nil })
+	transforms.ForEachElement(counts, func(context.Context, model.Element[model.KV[int, int64]]) error { return nil })
 	run(t, &p)
 }
 
@@ -82,7 +82,7 @@ func fewKeys(t *testing.T, n int) {
 	keyed := transforms.KeyBy(transforms.Window((&numbers{n: n, splits: 2, promises: true}).read(&p), model.WindowingStrategy{Windows: windowing.Fixed{Size: 50_000 * micro}}), byUnits)
 	some := transforms.Filter(keyed, func(kv model.KV[int, int]) bool { return kv.Value%1000 == 0 })
 	pairs := transforms.Join(keyed, some, func(_, a, b int) int { return a + b })
-	transforms.ForEachElement(pairs, func(context.Context, transforms.Element[int]) error { return nil })
+	transforms.ForEachElement(pairs, func(context.Context, model.Element[int]) error { return nil })
 	run(t, &p)
 }
 

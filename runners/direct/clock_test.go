@@ -105,7 +105,7 @@ func (b *byTheClock) build(begun time.Time) *model.Pipeline {
 }
 
 func (b *byTheClock) told(c model.PCollection[int], what string, begun time.Time) {
-	transforms.ForEachElement(c, func(context.Context, transforms.Element[int]) error {
+	transforms.ForEachElement(c, func(context.Context, model.Element[int]) error {
 		b.say(what, begun)
 		return nil
 	})

@@ -125,7 +125,7 @@ func TestAPanicIsToldByItsTransform(t *testing.T) {
 		{"a combiner's Result", combinedBy("Result"), "CombineGlobally/CombinePerKey"},
 		{"what follows a grouping", func(c model.PCollection[int]) {
 			groups := transforms.GroupByKey(transforms.KeyBy(c, byUnits))
-			transforms.ForEachElement(groups, func(context.Context, transforms.Element[model.KV[int, iter.Seq[int]]]) error { panic("broken") })
+			transforms.ForEachElement(groups, func(context.Context, model.Element[model.KV[int, iter.Seq[int]]]) error { panic("broken") })
 		}, "ForEach"},
 		{"a join's function", func(c model.PCollection[int]) {
 			keyed := transforms.KeyBy(c, byUnits)
@@ -164,7 +164,7 @@ func counted(c model.PCollection[int]) { transforms.CombineGlobally(c, transform
 
 func combinedBy(panicAt string) func(model.PCollection[int]) {
 	return func(c model.PCollection[int]) {
-		transforms.CombineGlobally(c, func() transforms.Combiner[int, int, int] { return brokenSum{panicAt} })
+		transforms.CombineGlobally(c, func() model.Combiner[int, int, int] { return brokenSum{panicAt} })
 	}
 }
 

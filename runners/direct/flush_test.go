@@ -26,7 +26,7 @@ type hoarder struct {
 
 func (*hoarder) Instance() transforms.DoFn[int, int] { return &hoarder{} }
 
-func (h *hoarder) Process(ctx context.Context, e transforms.Element[int], out transforms.Output[int]) error {
+func (h *hoarder) Process(ctx context.Context, e model.Element[int], out transforms.Output[int]) error {
 	h.kept, h.out = append(h.kept, e.Value), out
 	if len(h.kept) < 50 {
 		return nil
@@ -50,7 +50,7 @@ func (*keyedHoarder) Cells() []state.Cell { return nil }
 func (*keyedHoarder) Instance() transforms.KeyedDoFn[int, int, int] { return &keyedHoarder{} }
 
 func (h *keyedHoarder) Process(ctx context.Context, e *transforms.Keyed[int, int], out transforms.Output[int]) error {
-	return h.hoarder.Process(ctx, transforms.Element[int]{Meta: e.Meta, Value: e.Value}, out)
+	return h.hoarder.Process(ctx, model.Element[int]{Meta: e.Meta, Value: e.Value}, out)
 }
 
 // hoarding has pipelines from c to b with a step that keeps elements back.

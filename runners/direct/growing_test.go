@@ -112,7 +112,7 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 			c := transforms.Read(&p, source.WithWatermarks(src, source.Monotonic()))
 			var mu sync.Mutex
 			came := map[int]time.Duration{}
-			transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[int]) error {
+			transforms.ForEachElement(c, func(_ context.Context, e model.Element[int]) error {
 				mu.Lock()
 				defer mu.Unlock()
 				if _, twice := came[e.Value]; twice {

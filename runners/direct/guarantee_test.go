@@ -31,7 +31,7 @@ func TestGuarantees(t *testing.T) {
 	lost := transforms.Read(&p, source.WithEventTime(source.Source[int](&socket{counter{n: 10}}),
 		func(int) model.Timestamp { return 0 }, source.Monotonic()), model.Name("Socket"))
 	endless := transforms.Read(&p, source.Source[int](&numbers{n: 10, unbounded: true}), model.Name("Queue"))
-	nothing := func(context.Context, transforms.Element[int]) error { return nil }
+	nothing := func(context.Context, model.Element[int]) error { return nil }
 	for name, c := range map[string]model.PCollection[int]{"kept": kept, "lost": lost} {
 		transforms.Write(transforms.Reshuffle(c), &book{}, model.Name(name+" in a book"))
 		transforms.Write(c, &mailer{}, model.Name(name+" by mail"))

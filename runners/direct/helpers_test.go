@@ -14,7 +14,7 @@ const micro = time.Microsecond
 // summed adds up the elements of c while the pipeline runs.
 func summed(c model.PCollection[int64]) *atomic.Int64 {
 	sum := new(atomic.Int64)
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[int64]) error {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[int64]) error {
 		sum.Add(e.Value)
 		return nil
 	})

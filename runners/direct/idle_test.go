@@ -53,7 +53,7 @@ var perMinute = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minu
 func watch(t *testing.T, c model.PCollection[int], d time.Duration, parallelism int) (reports []runners.Report, fired []time.Duration) {
 	begun := time.Now()
 	counts := transforms.CombineGlobally(transforms.Window(c, perMinute), transforms.Counting)
-	transforms.ForEachElement(counts, func(context.Context, transforms.Element[int64]) error {
+	transforms.ForEachElement(counts, func(context.Context, model.Element[int64]) error {
 		fired = append(fired, time.Since(begun))
 		return nil
 	})
@@ -127,7 +127,7 @@ func TestPeriodicInstantsComeWhenTheyAreDue(t *testing.T) {
 		start := begun.Add(-10 * time.Minute)
 		c := transforms.Read[model.Timestamp](&p, source.Periodic{Interval: 4 * time.Minute, Start: start, End: begun.Add(7 * time.Minute)})
 		var came []time.Duration
-		transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[model.Timestamp]) error {
+		transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.Timestamp]) error {
 			if e.Value != e.Timestamp {
 				t.Errorf("the instant %v is stamped %v", e.Value, e.Timestamp)
 			}

@@ -46,7 +46,7 @@ func groupWatched(src *untilStopped, each func(key int64, n int)) *model.Pipelin
 	var p model.Pipeline
 	in := transforms.Window(transforms.Read(&p, source.Source[int64](src)), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
 	kvs := transforms.Map(in, func(k int64) model.KV[int64, telltale] { return model.KVOf(k, telltale{k}) })
-	transforms.ForEachElement(transforms.GroupByKey(kvs), func(_ context.Context, e transforms.Element[model.KV[int64, iter.Seq[telltale]]]) error {
+	transforms.ForEachElement(transforms.GroupByKey(kvs), func(_ context.Context, e model.Element[model.KV[int64, iter.Seq[telltale]]]) error {
 		n := 0
 		for w := range e.Value.Value {
 			if w.n == e.Value.Key {

@@ -34,7 +34,7 @@ func arrivals(c model.PCollection[int]) *atomic.Int64 {
 	for range 3 {
 		c = transforms.Reshuffle(c)
 	}
-	transforms.ForEachElement(c, func(context.Context, transforms.Element[int]) error {
+	transforms.ForEachElement(c, func(context.Context, model.Element[int]) error {
 		n.Add(1)
 		return nil
 	})

@@ -33,7 +33,7 @@ func BenchmarkBytesPerKey(b *testing.B) {
 	}{
 		{"combine", in(hour, sum)},
 		{"group", in(hour, func(c pairs) {
-			transforms.ForEachElement(transforms.GroupByKey(c), func(context.Context, transforms.Element[model.KV[int64, iter.Seq[int64]]]) error { return nil })
+			transforms.ForEachElement(transforms.GroupByKey(c), func(context.Context, model.Element[model.KV[int64, iter.Seq[int64]]]) error { return nil })
 		})},
 		{"ParDoKeyed", in(hour, func(c pairs) { transforms.ParDoKeyed(c, newTally()) })},
 		{"sessions", in(windowing.Sessions{Gap: time.Hour}, sum)},

@@ -121,7 +121,7 @@ func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 		t.Run(fmt.Sprintf("%s, %d tasks", c.name, c.tasks), func(t *testing.T) {
 			var p model.Pipeline
 			read, lowest, count, ahead := make([]bool, n+1), 0, 0, 0
-			transforms.ForEachElement(transforms.Read(&p, c.src), func(_ context.Context, e transforms.Element[int]) error {
+			transforms.ForEachElement(transforms.Read(&p, c.src), func(_ context.Context, e model.Element[int]) error {
 				for read[e.Value] = true; read[lowest]; lowest++ {
 				}
 				count++
@@ -158,7 +158,7 @@ func TestTheWatermarkFollowsWhatIsSlow(t *testing.T) {
 					return v
 				})
 				hundreds := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Fixed{Size: 100 * time.Microsecond}})
-				transforms.ForEachElement(transforms.CombineGlobally(hundreds, transforms.Counting), func(context.Context, transforms.Element[int64]) error {
+				transforms.ForEachElement(transforms.CombineGlobally(hundreds, transforms.Counting), func(context.Context, model.Element[int64]) error {
 					if fired.Add(1); read.Load() < n {
 						inTime.Add(1)
 					}
@@ -191,7 +191,7 @@ func (s pipes) Open(ctx context.Context, x source.Split) (source.Reader[int], er
 func TestWhatForgetsIsOpenedOnce(t *testing.T) {
 	src := pipes{lanes{list: [][3]int{{0, 4, 1000}, {1, 4, 1000}, {2, 4, 1000}, {3, 4, 1000}}, whole: true}, new(atomic.Int64)}
 	var p model.Pipeline
-	transforms.ForEachElement(transforms.Read(&p, src), func(context.Context, transforms.Element[int]) error { return nil })
+	transforms.ForEachElement(transforms.Read(&p, src), func(context.Context, model.Element[int]) error { return nil })
 	report, err := direct.Runner{Parallelism: 1}.Run(t.Context(), &p)
 	if err != nil || report.Sources[0].Elements != 1000 || src.opened.Load() != 4 {
 		t.Errorf("%d elements were read by %d readers, want 1000 by 4: %v", report.Sources[0].Elements, src.opened.Load(), err)
@@ -210,7 +210,7 @@ func TestSlowSplitsAreReadSideBySide(t *testing.T) {
 		const n = 4000
 		var p model.Pipeline
 		read, lowest, count, ahead := make([]bool, n+1), 0, 0, 0
-		transforms.ForEachElement(transforms.Read(&p, sides{lanes{list: [][3]int{{0, 2, n}, {1, 2, n}}}}), func(_ context.Context, e transforms.Element[int]) error {
+		transforms.ForEachElement(transforms.Read(&p, sides{lanes{list: [][3]int{{0, 2, n}, {1, 2, n}}}}), func(_ context.Context, e model.Element[int]) error {
 			time.Sleep(time.Millisecond)
 			for read[e.Value] = true; read[lowest]; lowest++ {
 			}

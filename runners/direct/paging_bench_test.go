@@ -46,7 +46,7 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 				run := func(memory int64) (cpu, took time.Duration, r runners.CheckpointReport, grown int64) {
 					var p model.Pipeline
 					transforms.ForEachElement(kind.build(keyedDraws(&p, draws{n: 4_000_000, keys: 1_000_000, skew: skew.by})),
-						func(context.Context, transforms.Element[model.KV[int64, int64]]) error { return nil })
+						func(context.Context, model.Element[model.KV[int64, int64]]) error { return nil })
 					debug.FreeOSMemory()
 					stop := watchMemory()
 					begun, used := time.Now(), cpuTime()

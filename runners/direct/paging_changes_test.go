@@ -141,7 +141,7 @@ func TestStateThatIsPagedOutlastsAFullDisk(t *testing.T) {
 	want, told := d.want(), map[int64]int64{}
 	var mu sync.Mutex
 	tallied := transforms.ParDoKeyed(transforms.KeyBy(in, func(k int64) int64 { return k }), newTally())
-	transforms.ForEachElement(tallied, func(_ context.Context, e transforms.Element[model.KV[int64, int64]]) error {
+	transforms.ForEachElement(tallied, func(_ context.Context, e model.Element[model.KV[int64, int64]]) error {
 		mu.Lock()
 		defer mu.Unlock()
 		k, n := e.Value.Key, e.Value.Value

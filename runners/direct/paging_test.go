@@ -144,7 +144,7 @@ func keyedDraws(p *model.Pipeline, d draws) model.PCollection[model.KV[int64, in
 func sums(c model.PCollection[model.KV[int64, int64]]) map[int64]int64 {
 	var mu sync.Mutex
 	sum := map[int64]int64{}
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[model.KV[int64, int64]]) error {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.KV[int64, int64]]) error {
 		mu.Lock()
 		defer mu.Unlock()
 		sum[e.Value.Key] += e.Value.Value

@@ -65,7 +65,7 @@ func TestAPanicInProgressIsAnErrorOfTheRun(t *testing.T) {
 type brokenInstance struct{}
 
 func (brokenInstance) Instance() transforms.DoFn[int, int] { panic("no instance") }
-func (brokenInstance) Process(context.Context, transforms.Element[int], transforms.Output[int]) error {
+func (brokenInstance) Process(context.Context, model.Element[int], transforms.Output[int]) error {
 	return nil
 }
 

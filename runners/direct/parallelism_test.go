@@ -71,12 +71,12 @@ func varied(p *model.Pipeline) (lines func() []string) {
 		return transforms.KeyBy(transforms.Window(c, model.WindowingStrategy{Windows: fn}), byUnits)
 	}
 	sums := transforms.CombinePerKey(windowed(windowing.Sliding{Size: 50 * micro, Every: 20 * micro}), transforms.Sum)
-	transforms.ForEachElement(sums, func(_ context.Context, e transforms.Element[model.KV[int, int]]) error {
+	transforms.ForEachElement(sums, func(_ context.Context, e model.Element[model.KV[int, int]]) error {
 		say("sum %v %v %v", e.Window, e.Value, e.Pane)
 		return nil
 	})
 	groups := transforms.GroupByKey(windowed(windowing.Sessions{Gap: 30 * micro}))
-	transforms.ForEachElement(groups, func(_ context.Context, e transforms.Element[model.KV[int, iter.Seq[int]]]) error {
+	transforms.ForEachElement(groups, func(_ context.Context, e model.Element[model.KV[int, iter.Seq[int]]]) error {
 		say("session %v %v %v", e.Window, e.Value.Key, slices.Sorted(e.Value.Value))
 		return nil
 	})
@@ -84,7 +84,7 @@ func varied(p *model.Pipeline) (lines func() []string) {
 	pairs := transforms.Join(fixed, transforms.Reshuffle(fixed), func(k, a, b int) int { return a * b })
 	totals := transforms.CombineGlobally(pairs, transforms.Sum)
 	best := transforms.CombineGlobally(totals, transforms.Top(3, cmp.Compare[int]))
-	transforms.ForEachElement(best, func(_ context.Context, e transforms.Element[[]int]) error {
+	transforms.ForEachElement(best, func(_ context.Context, e model.Element[[]int]) error {
 		say("best %v %v", e.Window, e.Value)
 		return nil
 	})

@@ -16,7 +16,7 @@ import (
 // instants came, in order.
 func came(t *testing.T, c model.PCollection[model.Timestamp], opts ...streamtest.Option) (minutes []int) {
 	t.Helper()
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[model.Timestamp]) error {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.Timestamp]) error {
 		minutes = append(minutes, int(e.Value.Sub(0)/time.Minute))
 		return nil
 	})
@@ -53,7 +53,7 @@ func TestASequenceWithARateFollowsAScript(t *testing.T) {
 	numbers := transforms.Read[int64](&p, source.Sequence{From: 100, Endless: true, Count: 3, Per: time.Second})
 	var got []int64
 	var at []time.Duration
-	transforms.ForEachElement(numbers, func(_ context.Context, e transforms.Element[int64]) error {
+	transforms.ForEachElement(numbers, func(_ context.Context, e model.Element[int64]) error {
 		got, at = append(got, e.Value), append(at, e.Timestamp.Sub(0))
 		return nil
 	})

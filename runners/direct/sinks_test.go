@@ -47,7 +47,7 @@ func TestErrorOfAbort(t *testing.T) {
 	out := &ledger{abortErr: errSink}
 	c := (&numbers{n: 1000}).read(&p)
 	transforms.Write(c, out, model.Name("Books"))
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[int]) error { return errBroken })
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[int]) error { return errBroken })
 	err := direct.Run(t.Context(), &p)
 	if !errors.Is(err, errBroken) || !errors.Is(err, errSink) || !strings.Contains(err.Error(), "Books: ") {
 		t.Errorf("the run returned %v, want both errors", err)

@@ -156,7 +156,7 @@ func TestProcessingTimePassesWhileNothingArrives(t *testing.T) {
 		src := &numbers{n: 5, unbounded: true}
 		counts := transforms.CombineGlobally(transforms.Window(src.read(&p), strategy), transforms.Counting)
 		fired := 0
-		transforms.ForEachElement(counts, func(_ context.Context, e transforms.Element[int64]) error {
+		transforms.ForEachElement(counts, func(_ context.Context, e model.Element[int64]) error {
 			fired++
 			if at := time.Since(begun); at < time.Minute || at > time.Minute+time.Millisecond || e.Value != 5 {
 				t.Errorf("a pane of %d elements fired after %v, want 5 after a minute", e.Value, at)

@@ -144,7 +144,7 @@ func TestEndlessInputBesideATable(t *testing.T) {
 	var p model.Pipeline
 	names := transforms.Create(&p, model.KVOf(0, "even"), model.KVOf(1, "odd"))
 	numbers := transforms.Read(&p, source.Sequence{Endless: true, Count: 100, Per: time.Second})
-	named := transforms.DoWith(numbers, transforms.AsMap(names), func(_ context.Context, e transforms.Element[int64], names transforms.MapView[int, string], out transforms.Output[string]) error {
+	named := transforms.DoWith(numbers, transforms.AsMap(names), func(_ context.Context, e model.Element[int64], names transforms.MapView[int, string], out transforms.Output[string]) error {
 		name, ok := names.Get(int(e.Value % 2))
 		if !ok {
 			return fmt.Errorf("%d has no name", e.Value)
@@ -179,7 +179,7 @@ func TestWindowsDoNotWaitForCheckpoints(t *testing.T) {
 	numbers := transforms.Read(&p, source.Sequence{Endless: true, Count: perSecond, Per: time.Second, Start: time.Now().Add(-100 * time.Hour)})
 	digits := transforms.Map(numbers, func(n int64) model.KV[int64, int64] { return model.KVOf(n%10, n) })
 	seconds := transforms.Window(digits, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
-	transforms.ForEach(transforms.MapElement(transforms.CombinePerKey(seconds, transforms.Sum), func(e transforms.Element[model.KV[int64, int64]]) model.Timestamp {
+	transforms.ForEach(transforms.MapElement(transforms.CombinePerKey(seconds, transforms.Sum), func(e model.Element[model.KV[int64, int64]]) model.Timestamp {
 		return e.Window.End
 	}), func(end model.Timestamp) { ends.add(end) })
 	at := endpoint(t)

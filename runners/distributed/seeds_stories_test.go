@@ -52,7 +52,7 @@ var stories = []story{
 		f := events(luck, some(luck))
 		f.hasty = true
 		late := model.WindowingStrategy{Trigger: anyTime, Lateness: time.Hour, Panes: model.Accumulating}
-		return transforms.MapElement(transforms.CombinePerKey(byMinute(numbers(p, f), late), transforms.Sum), func(e transforms.Element[model.KV[string, int]]) string {
+		return transforms.MapElement(transforms.CombinePerKey(byMinute(numbers(p, f), late), transforms.Sum), func(e model.Element[model.KV[string, int]]) string {
 			return fmt.Sprintf("%v %s #%d %d", e.Window, e.Value.Key, e.Pane.Index, e.Value.Value)
 		})
 	}},
@@ -118,7 +118,7 @@ func byMinute[T any](c model.PCollection[T], s model.WindowingStrategy) model.PC
 
 // shown shows everything that there is to see of an element.
 func shown[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[string] {
-	return transforms.MapElement(c, func(e transforms.Element[model.KV[K, V]]) string {
+	return transforms.MapElement(c, func(e model.Element[model.KV[K, V]]) string {
 		return fmt.Sprint(e.Value, " at ", e.Timestamp, " in ", e.Window, " ", e.Pane)
 	})
 }
@@ -130,7 +130,7 @@ func corrections(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 	late := model.WindowingStrategy{Trigger: anyTime, Lateness: time.Hour, Panes: model.Retracting}
 	sums := transforms.CombinePerKey(byMinute(numbers(p, f), late), transforms.Sum)
 	parity := transforms.Map(sums, func(kv model.KV[string, int]) model.KV[int, int] { return model.KVOf(kv.Value%2, kv.Value) })
-	return transforms.MapElement(transforms.CombinePerKey(parity, transforms.Sum), func(e transforms.Element[model.KV[int, int]]) string {
+	return transforms.MapElement(transforms.CombinePerKey(parity, transforms.Sum), func(e model.Element[model.KV[int, int]]) string {
 		sign := ""
 		if e.Pane.Retraction {
 			sign = "-"
@@ -171,7 +171,7 @@ func endless(p *model.Pipeline, luck *rand.Rand) model.PCollection[string] {
 
 func endlessSums(p *model.Pipeline, f *feed) model.PCollection[string] {
 	f.endless = true
-	return transforms.MapElement(transforms.CombinePerKey(byMinute(numbers(p, f), model.WindowingStrategy{}), transforms.Sum), func(e transforms.Element[model.KV[string, int]]) string {
+	return transforms.MapElement(transforms.CombinePerKey(byMinute(numbers(p, f), model.WindowingStrategy{}), transforms.Sum), func(e model.Element[model.KV[string, int]]) string {
 		return sumLine(e.Window.Start, e.Value.Key, e.Value.Value)
 	})
 }

@@ -50,7 +50,7 @@ func line(second, digit, result int64) string {
 // sums adds up the numbers of each second and digit, in windows.
 func sums(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
 	seconds := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
-	return transforms.MapElement(transforms.CombinePerKey(seconds, transforms.Sum), func(e transforms.Element[model.KV[int64, int64]]) string {
+	return transforms.MapElement(transforms.CombinePerKey(seconds, transforms.Sum), func(e model.Element[model.KV[int64, int64]]) string {
 		return line(int64(e.Window.Start.Sub(began)/time.Second), e.Value.Key, e.Value.Value)
 	})
 }
@@ -82,7 +82,7 @@ func totalOf(second, digit int64) (total int64) {
 func hottest(numbers model.PCollection[model.KV[int64, int64]], began model.Timestamp) model.PCollection[string] {
 	windows := transforms.Window(numbers, model.WindowingStrategy{Windows: windowing.Sliding{Size: 3 * time.Second, Every: time.Second}})
 	ranked := transforms.CombineGlobally(transforms.CombinePerKey(windows, transforms.Sum), transforms.Top(10, func(a, b model.KV[int64, int64]) int { return cmp.Compare(a.Value, b.Value) }))
-	return transforms.Do(ranked, func(_ context.Context, e transforms.Element[[]model.KV[int64, int64]], out transforms.Output[string]) error {
+	return transforms.Do(ranked, func(_ context.Context, e model.Element[[]model.KV[int64, int64]], out transforms.Output[string]) error {
 		if e.Window.Start < began { // it has only a part of the numbers
 			return nil
 		}

@@ -28,7 +28,7 @@ func TestWindowsWithManyKeys(t *testing.T) {
 		byKey := transforms.Map(timed, func(i int) model.KV[int, int] { return model.KVOf(i%keys, i) })
 		sums := transforms.CombinePerKey(transforms.Window(byKey, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}), transforms.Sum)
 		got := map[model.KV[int, int]]int{}
-		transforms.ForEach(transforms.MapElement(sums, func(e transforms.Element[model.KV[int, int]]) model.KV[model.KV[int, int], int] {
+		transforms.ForEach(transforms.MapElement(sums, func(e model.Element[model.KV[int, int]]) model.KV[model.KV[int, int], int] {
 			return model.KVOf(model.KVOf(e.Window.Start.Time().Minute(), e.Value.Key), e.Value.Value)
 		}), func(kv model.KV[model.KV[int, int], int]) { got[kv.Key] += kv.Value })
 		if _, err := (blockengine.Engine{Seed: seed}).Run(t.Context(), &p); err != nil {

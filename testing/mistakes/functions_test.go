@@ -125,7 +125,7 @@ var functions = []mistake{
 		transforms.AsMultimap(transforms.MapWith(log, transforms.AsSingleton(someInts(p)), func(c transforms.Change[pair], _ int) pair { return c.New }))
 	}},
 	{"CombinePerKey with a constructor that returns nil", func(p *model.Pipeline) {
-		transforms.CombinePerKey(somePairs(p), func() transforms.Combiner[int, int, int] { return nil })
+		transforms.CombinePerKey(somePairs(p), func() model.Combiner[int, int, int] { return nil })
 	}},
 	{"Async without a number of calls", func(p *model.Pipeline) {
 		transforms.Async(someInts(p), transforms.Calls{}, func(_ context.Context, n int) (int, error) { return n, nil })

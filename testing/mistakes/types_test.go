@@ -41,7 +41,7 @@ var types = []mistake{
 	}},
 	{"Distinct of fields that cannot be compared", func(p *model.Pipeline) { transforms.Distinct(transforms.Create[route](p)) }},
 	{"CombinePerKey with an accumulator that cannot be encoded", func(p *model.Pipeline) {
-		transforms.CombinePerKey(somePairs(p), func() transforms.Combiner[int, func(), int] { return collector{} })
+		transforms.CombinePerKey(somePairs(p), func() model.Combiner[int, func(), int] { return collector{} })
 	}},
 	{"Join of values that cannot be encoded", func(p *model.Pipeline) {
 		left, right := transforms.Create[model.KV[string, any]](p), transforms.Create[model.KV[string, func()]](p)

@@ -101,7 +101,7 @@ var panes = []mistake{
 	}},
 	{"retractions for ForEach", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: day, Panes: model.Retracting}), transforms.Sum)
-		transforms.ForEachElement(sums, func(context.Context, transforms.Element[pair]) error { return nil })
+		transforms.ForEachElement(sums, func(context.Context, model.Element[pair]) error { return nil })
 	}},
 }
 

@@ -26,7 +26,7 @@ type recording struct {
 
 // record records the elements of c.
 func (r *recording) record(c model.PCollection[lists]) {
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[lists]) error {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[lists]) error {
 		r.outputs = append(r.outputs, output{*r.step, e.Value.Key, slices.Sorted(slices.Values(e.Value.Value)), e.Meta})
 		return nil
 	}, model.WithRetractions())
@@ -34,7 +34,7 @@ func (r *recording) record(c model.PCollection[lists]) {
 
 // recordDrops records the dropped elements.
 func (r *recording) recordDrops(late model.LateData[number]) {
-	transforms.ForEachElement(late.Collection(), func(_ context.Context, e transforms.Element[model.LateElement[number]]) error {
+	transforms.ForEachElement(late.Collection(), func(_ context.Context, e model.Element[model.LateElement[number]]) error {
 		l := e.Value
 		r.drops = append(r.drops, reference.Drop{
 			Step: *r.step, Key: l.Value.Key, Value: l.Value.Value, At: l.Timestamp,

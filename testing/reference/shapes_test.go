@@ -117,7 +117,7 @@ const (
 
 type bagging struct{}
 
-func bags() transforms.Combiner[int, bag, []int] { return bagging{} }
+func bags() model.Combiner[int, bag, []int] { return bagging{} }
 
 func (bagging) New() bag { return bag{sound} }
 

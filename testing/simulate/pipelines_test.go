@@ -107,7 +107,7 @@ var pipelines = []pipeline{
 		})
 		simulate.Output(transforms.Count(transforms.Window(answers, in(fixed))))
 		calls.Unordered = true
-		counts := transforms.MapElement(transforms.Count(transforms.Window(words(p, 60), in(fixed))), func(e transforms.Element[model.KV[string, int64]]) string {
+		counts := transforms.MapElement(transforms.Count(transforms.Window(words(p, 60), in(fixed))), func(e model.Element[model.KV[string, int64]]) string {
 			return fmt.Sprint(e.Value, " in ", e.Window)
 		})
 		simulate.Output(transforms.AsyncBatches(counts, calls, 3, func(_ context.Context, counts []string) ([]string, error) {
@@ -164,7 +164,7 @@ func counted(before, behind func(model.PCollection[string], ...model.Option) mod
 // latestSecond has a table with the second at which each word was there last. Each third second deletes its word.
 func latestSecond[V any](row func(int) V, second func(V) int) func(*model.Pipeline) {
 	return func(p *model.Pipeline) {
-		seconds := transforms.MapElement(words(p, 60), func(e transforms.Element[string]) model.KV[string, *V] {
+		seconds := transforms.MapElement(words(p, 60), func(e model.Element[string]) model.KV[string, *V] {
 			n := int(e.Timestamp / 1_000_000)
 			if n%3 == 0 {
 				return model.KV[string, *V]{Key: e.Value}
@@ -257,7 +257,7 @@ type hoarder struct {
 
 func (*hoarder) Instance() transforms.DoFn[string, string] { return &hoarder{} }
 
-func (h *hoarder) Process(ctx context.Context, e transforms.Element[string], out transforms.Output[string]) error {
+func (h *hoarder) Process(ctx context.Context, e model.Element[string], out transforms.Output[string]) error {
 	h.kept, h.out = append(h.kept, e.Value), out
 	if len(h.kept) < 8 {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners"
 )
 
 // An Option adjusts a [Run].
@@ -216,7 +216,7 @@ func (c *campaign) play(s schedule, t *trace, sum *tally) error {
 			ended++ // run it once more: a run after the end must change nothing
 		case !l.disturbed():
 			return fmt.Errorf("process %d failed, and the simulation did not cause it: %w", n, err)
-		case l.stopped && l.failed == 0 && !l.harmed() && !errors.Is(err, direct.ErrStopped):
+		case l.stopped && l.failed == 0 && !l.harmed() && !errors.Is(err, runners.ErrStopped):
 			return fmt.Errorf("process %d failed after it was asked to stop: %w", n, err)
 		}
 	}

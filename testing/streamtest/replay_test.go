@@ -89,7 +89,7 @@ func (forgetful) Merge(a, b int) int {
 func TestReplayFindsWhatDependsOnTheNumberOfTasks(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Bounded().Add(0, 1, 2, 3, 4, 5, 6, 7, 8).End()
-	sum := streamtest.Capture(transforms.CombineGlobally(transforms.Reshuffle(numbers), func() transforms.Combiner[int, int, int] { return forgetful{} }))
+	sum := streamtest.Capture(transforms.CombineGlobally(transforms.Reshuffle(numbers), func() model.Combiner[int, int, int] { return forgetful{} }))
 	streamtest.Run(t, &p, streamtest.Parallelism(1))
 	sum.Want(t, 36)
 	said := failure(t, func(t testing.TB) {

@@ -118,7 +118,7 @@ func (o *options) runs(t testing.TB, p *model.Pipeline, out *outcome) (err error
 	}
 	r := direct.Runner{Parallelism: o.parallelism, SourceBatch: o.sourceBatch, Stop: stopped, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	out.report, err = r.Run(t.Context(), p)
-	if err == direct.ErrStopped { // only this function stops the run
+	if err == runners.ErrStopped { // only this function stops the run
 		return nil
 	}
 	return err

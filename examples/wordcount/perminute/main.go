@@ -62,13 +62,13 @@ func parse(line string) (model.Timestamp, string) {
 	stamp, text, _ := strings.Cut(line, " ")
 	t, err := time.Parse(time.RFC3339Nano, stamp)
 	if err != nil {
-		return model.MinTimestamp, line
+		return model.NoTimestamp, line
 	}
 	return model.TimestampOf(t), text
 }
 
 // row formats a count with its minute. It also says whether the count is early, on time,
 // or corrected by a late line.
-func row(e transforms.Element[model.KV[string, int64]]) string {
+func row(e model.Element[model.KV[string, int64]]) string {
 	return fmt.Sprintf("%v %s %d %v", e.Window.Start, e.Value.Key, e.Value.Value, e.Pane.Timing)
 }

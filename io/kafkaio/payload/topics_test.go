@@ -73,7 +73,7 @@ func (s scenario[T]) run(t *testing.T) {
 	records := readAll(&p, cluster, "visits")
 	good, bad := transforms.TryMapWithDeadLetters(records, 1, format.Value)
 	hours := transforms.Window(transforms.Map(good, s.name), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
-	counts := transforms.MapElement(transforms.Count(hours), func(e transforms.Element[model.KV[string, int64]]) T {
+	counts := transforms.MapElement(transforms.Count(hours), func(e model.Element[model.KV[string, int64]]) T {
 		return s.make(e.Value.Key, fmt.Sprint(e.Window.Start.Time().UTC().Hour(), "h: ", e.Value.Value))
 	})
 	encoded := transforms.TryMap(counts, func(_ context.Context, count T) (kafkaio.Record, error) {

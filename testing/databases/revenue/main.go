@@ -35,7 +35,7 @@ type Revenue struct {
 func main() {
 	broker := flag.String("broker", "localhost:9092", "the `address` of a Kafka broker")
 	url := flag.String("db", "postgres://localhost/shop", "the `URL` of the database")
-	millrace.Main(func(p *millrace.Pipeline) error {
+	millrace.Main(func(p *model.Pipeline) error {
 		db, err := sql.Open("pgx", *url)
 		if err != nil {
 			return err
@@ -45,24 +45,24 @@ func main() {
 	})
 }
 
-func build(p *millrace.Pipeline, from kafkaio.ReadOptions, db *sql.DB) {
+func build(p *model.Pipeline, from kafkaio.ReadOptions, db *sql.DB) {
 	format := payload.JSON[Order]()
-	placed := func(r kafkaio.Record) millrace.Timestamp {
+	placed := func(r kafkaio.Record) model.Timestamp {
 		o, err := format.Value(context.Background(), r)
 		if err != nil {
 			return model.MinTimestamp // it becomes a dead letter
 		}
-		return millrace.TimestampOf(o.At)
+		return model.TimestampOf(o.At)
 	}
 	// Orders may come five minutes out of order. If none come, the hour ends all the same.
 	timed := source.WithEventTime(kafkaio.Source(from), placed, source.BoundedOutOfOrderness(5*time.Minute).FollowClock(10*time.Minute))
 	orders, bad := transforms.TryMapWithDeadLetters(transforms.Read(p, timed), 1, format.Value)
 
-	paid := transforms.Map(orders, func(o Order) millrace.KV[string, int64] { return millrace.KVOf(o.Customer, o.Cents) })
-	hours := transforms.Window(paid, millrace.WindowingStrategy{
-		Windows: windowing.Fixed{Size: time.Hour}, Lateness: 24 * time.Hour, Panes: millrace.Accumulating,
+	paid := transforms.Map(orders, func(o Order) model.KV[string, int64] { return model.KVOf(o.Customer, o.Cents) })
+	hours := transforms.Window(paid, model.WindowingStrategy{
+		Windows: windowing.Fixed{Size: time.Hour}, Lateness: 24 * time.Hour, Panes: model.Accumulating,
 	})
-	rows := transforms.MapElement(transforms.CombinePerKey(hours, transforms.Sum), func(e transforms.Element[millrace.KV[string, int64]]) Revenue {
+	rows := transforms.MapElement(transforms.CombinePerKey(hours, transforms.Sum), func(e model.Element[model.KV[string, int64]]) Revenue {
 		return Revenue{e.Window.Start.Time().UTC(), e.Value.Key, e.Value.Value}
 	})
 	sqlio.Write(rows, db, "revenue", keep, sqlio.WriteOptions{})

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	_ "modernc.org/sqlite"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 )
 
@@ -47,7 +47,7 @@ func TestOrdersOfATopicBecomeRows(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var p millrace.Pipeline
+	var p model.Pipeline
 	cluster := kafkaio.Cluster{Brokers: fake.ListenAddrs()}
 	build(&p, kafkaio.ReadOptions{Cluster: cluster, Topics: []string{"orders"}, ToEnd: true}, db)
 	if err := direct.Run(t.Context(), &p); err != nil {
@@ -57,7 +57,7 @@ func TestOrdersOfATopicBecomeRows(t *testing.T) {
 	if err := db.QueryRow(`SELECT group_concat(substr(hour, 12, 2) || ' ' || customer || ' ' || cents, ', ' ORDER BY hour) FROM revenue`).Scan(&got); err != nil || got != "12 ann 350, 13 bob 7" {
 		t.Errorf("the table has %q, %v", got, err)
 	}
-	var dead millrace.Pipeline
+	var dead model.Pipeline
 	records, err := direct.Collect(context.Background(), kafkaio.Read(&dead, kafkaio.ReadOptions{Cluster: cluster, Topics: []string{"orders-dead"}, ToEnd: true}))
 	if err != nil || len(records) != 1 || !strings.Contains(fmt.Sprintf("%s", records[0].Headers[0].Value), "unexpected end") {
 		t.Errorf("the dead letters are %v, %v", records, err)

@@ -5,7 +5,7 @@ import (
 	"database/sql"
 	"time"
 
-	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -18,11 +18,11 @@ type Total struct {
 }
 
 // Hourly has the totals of each hour. Sales that arrive up to a day late correct them.
-func Hourly(products millrace.PCollection[string]) millrace.PCollection[Total] {
-	hours := transforms.Window(products, millrace.WindowingStrategy{
-		Windows: windowing.Fixed{Size: time.Hour}, Lateness: 24 * time.Hour, Panes: millrace.Accumulating,
+func Hourly(products model.PCollection[string]) model.PCollection[Total] {
+	hours := transforms.Window(products, model.WindowingStrategy{
+		Windows: windowing.Fixed{Size: time.Hour}, Lateness: 24 * time.Hour, Panes: model.Accumulating,
 	})
-	return transforms.MapElement(transforms.Count(hours), func(e transforms.Element[millrace.KV[string, int64]]) Total {
+	return transforms.MapElement(transforms.Count(hours), func(e model.Element[model.KV[string, int64]]) Total {
 		return Total{e.Window.Start.Time().UTC(), e.Value.Key, e.Value.Value}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/sqlio"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -24,25 +25,25 @@ type Stock struct {
 func main() {
 	in := flag.String("in", "stock*.csv", "the `files` with what is in stock")
 	url := flag.String("db", "postgres://localhost/shop", "the `URL` of the database")
-	millrace.Main(func(p *millrace.Pipeline) error {
+	millrace.Main(func(p *model.Pipeline) error {
 		db, err := sql.Open("pgx", *url)
 		if err != nil {
 			return err
 		}
-		stock := csvio.Read(p, *in, csvio.Options[Stock]{EventTime: func(s Stock) millrace.Timestamp { return millrace.TimestampOf(s.At) }})
+		stock := csvio.Read(p, *in, csvio.Options[Stock]{EventTime: func(s Stock) model.Timestamp { return model.TimestampOf(s.At) }})
 		sqlio.Write(transforms.Changes(Shortages(stock)), db, "shortages", keep, sqlio.WriteOptions{})
 		return nil
 	})
 }
 
 // Shortages has the products of which fewer than ten pieces are left.
-func Shortages(stock millrace.PCollection[Stock]) millrace.PCollection[millrace.KV[string, int]] {
-	pieces := transforms.Map(stock, func(s Stock) millrace.KV[string, int] { return millrace.KVOf(s.Product, s.Pieces) })
-	return transforms.Filter(transforms.Table(pieces), func(p millrace.KV[string, int]) bool { return p.Value < 10 })
+func Shortages(stock model.PCollection[Stock]) model.PCollection[model.KV[string, int]] {
+	pieces := transforms.Map(stock, func(s Stock) model.KV[string, int] { return model.KVOf(s.Product, s.Pieces) })
+	return transforms.Filter(transforms.Table(pieces), func(p model.KV[string, int]) bool { return p.Value < 10 })
 }
 
 // keep does to the table of the database what has happened to the results.
-func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[millrace.KV[string, int]]) error {
+func keep(ctx context.Context, tx *sql.Tx, changes []transforms.Change[model.KV[string, int]]) error {
 	for _, c := range changes {
 		var err error
 		if c.Kind == transforms.Delete {

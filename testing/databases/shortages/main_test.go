@@ -12,8 +12,8 @@ import (
 
 	_ "modernc.org/sqlite"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/sqlio"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -51,7 +51,7 @@ func inFile(t *testing.T) *sql.DB {
 	return db
 }
 
-func follow(t *testing.T, db *sql.DB, keep sqlio.Apply[transforms.Change[millrace.KV[string, int]]]) {
+func follow(t *testing.T, db *sql.DB, keep sqlio.Apply[transforms.Change[model.KV[string, int]]]) {
 	if _, err := db.Exec(`CREATE TABLE shortages (product TEXT PRIMARY KEY, pieces INT)`); err != nil {
 		t.Fatal(err)
 	}
@@ -67,8 +67,8 @@ func follow(t *testing.T, db *sql.DB, keep sqlio.Apply[transforms.Change[millrac
 		}
 	}
 
-	var p millrace.Pipeline
-	timed := transforms.WithTimestamps(transforms.Create(&p, stock...), func(s Stock) millrace.Timestamp { return millrace.TimestampOf(s.At) })
+	var p model.Pipeline
+	timed := transforms.WithTimestamps(transforms.Create(&p, stock...), func(s Stock) model.Timestamp { return model.TimestampOf(s.At) })
 	sqlio.Write(transforms.Changes(Shortages(timed)), db, "shortages", keep, sqlio.WriteOptions{})
 	run := direct.Runner{Parallelism: 4, SourceBatch: 16, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Every: time.Millisecond}}
 	if _, err := run.Run(t.Context(), &p); err != nil {
@@ -99,9 +99,9 @@ func TestTotalsAreCorrected(t *testing.T) {
 	if _, err := db.Exec(`CREATE TABLE totals (hour TIMESTAMP, product TEXT, sold INT, PRIMARY KEY (hour, product))`); err != nil {
 		t.Fatal(err)
 	}
-	var p millrace.Pipeline
-	at := func(minutes int) millrace.Timestamp {
-		return millrace.TimestampOf(time.Date(2024, 2, 29, 12, minutes, 0, 0, time.UTC))
+	var p model.Pipeline
+	at := func(minutes int) model.Timestamp {
+		return model.TimestampOf(time.Date(2024, 2, 29, 12, minutes, 0, 0, time.UTC))
 	}
 	sold := streamtest.NewStream[string](&p).Add(at(1), "tea", "tea").Add(at(61), "tea").Watermark(at(62)).Add(at(2), "tea").End()
 	sqlio.Write(Hourly(sold), db, "totals", keepTotals, sqlio.WriteOptions{})

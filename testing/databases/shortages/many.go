@@ -4,13 +4,13 @@ import (
 	"context"
 	"database/sql"
 
-	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 )
 
 // keepMany does what keep does, with two statements for all changes.
-func keepMany(ctx context.Context, tx *sql.Tx, changes []transforms.Change[millrace.KV[string, int]]) error {
-	last := map[string]transforms.Change[millrace.KV[string, int]]{} // a statement must not change a row twice
+func keepMany(ctx context.Context, tx *sql.Tx, changes []transforms.Change[model.KV[string, int]]) error {
+	last := map[string]transforms.Change[model.KV[string, int]]{} // a statement must not change a row twice
 	for _, c := range changes {
 		if c.Kind == transforms.Delete {
 			last[c.Old.Key] = c

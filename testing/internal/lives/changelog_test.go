@@ -19,6 +19,7 @@ import (
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -43,7 +44,7 @@ func TestTheChangesInFilesMakeTheFinalTable(t *testing.T) {
 		t.Run(fmt.Sprint(shards, " shards"), func(t *testing.T) {
 			folder := t.TempDir()
 			want := writeDisorder(t, filepath.Join(folder, "in"), 20_000)
-			if err := countWithChanges(t, folder, shards, 2, 9_000); !errors.Is(err, millrace.ErrStopped) {
+			if err := countWithChanges(t, folder, shards, 2, 9_000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			if err := countWithChanges(t, folder, shards, 5, 0); err != nil {
@@ -99,7 +100,7 @@ func countWithChanges(t *testing.T, folder string, shards, parallelism int, unti
 	counts := transforms.Count(transforms.Window(words, model.WindowingStrategy{
 		Windows: windowing.Fixed{Size: 10 * time.Second}, Lateness: time.Hour, Panes: model.Retracting,
 	}))
-	rows := transforms.MapElement(counts, func(e transforms.Element[model.KV[string, int64]]) WordCount {
+	rows := transforms.MapElement(counts, func(e model.Element[model.KV[string, int64]]) WordCount {
 		return WordCount{e.Window.Start.Time().Unix(), e.Value.Key, e.Value.Value}
 	})
 	csvio.Write(rows, filepath.Join(folder, "out"), csvio.WriteOptions{Shards: shards, ChangeColumn: "change"})

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -87,7 +88,7 @@ func TestARunGoesOnFromWhereAStoppedOneWas(t *testing.T) {
 			}
 			break
 		}
-		if !errors.Is(err, millrace.ErrStopped) {
+		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}
@@ -194,7 +195,7 @@ func TestStateOfAnotherTypeIsRefused(t *testing.T) {
 	build(&p, false)
 	o := saved(folder)
 	o.Stop = stop
-	if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, millrace.ErrStopped) {
+	if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	build(&other, true)
@@ -215,7 +216,7 @@ func TestARunThatIsStoppedBeforehandReadsNothing(t *testing.T) {
 		put(folder, crashInput(&p, folder))
 		o := saved(folder)
 		o.Stop = stop
-		if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, millrace.ErrStopped) {
+		if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		var again model.Pipeline
@@ -271,12 +272,12 @@ func TestAProcessingTimeTimerSurvivesARestart(t *testing.T) {
 		r := until(sync.OnceFunc(func() { close(stop) }))
 		var p model.Pipeline
 		keyed := transforms.KeyBy(transforms.Read(&p, source), func(s string) string { return s })
-		transforms.ForEachElement(transforms.ParDoKeyed(keyed, r), func(context.Context, transforms.Element[string]) error {
+		transforms.ForEachElement(transforms.ParDoKeyed(keyed, r), func(context.Context, model.Element[string]) error {
 			r.fired()
 			return nil
 		})
 		o := millrace.Options{StateDir: filepath.Join(folder, "state"), CheckpointEvery: time.Hour, Stop: stop}
-		if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, millrace.ErrStopped) {
+		if _, err := millrace.Run(t.Context(), &p, o); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}
@@ -367,7 +368,7 @@ func TestCommittedFilesMayBeTakenAway(t *testing.T) {
 		o := saved(folder)
 		o.Stop = stop
 		_, err := millrace.Run(t.Context(), &p, o)
-		if err != nil && !errors.Is(err, millrace.ErrStopped) {
+		if err != nil && !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		ended = err == nil

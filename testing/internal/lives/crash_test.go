@@ -146,7 +146,7 @@ func timeOfLine(line string) model.Timestamp {
 func put[T any](folder string, c model.PCollection[T]) { putAs(folder, "out", c) }
 
 func putAs[T any](folder, name string, c model.PCollection[T]) {
-	lines := transforms.Do(c, func(_ context.Context, e transforms.Element[T], out transforms.Output[string]) error {
+	lines := transforms.Do(c, func(_ context.Context, e model.Element[T], out transforms.Output[string]) error {
 		mark := "+"
 		if e.Pane.Retraction {
 			mark = "-"

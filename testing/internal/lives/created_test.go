@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -50,7 +51,7 @@ func TestASourceWithoutANameDoesNotGetThePositionOfAnother(t *testing.T) {
 		_, err = job.Wait()
 		return err
 	}
-	if err := run(endless{"milk"}); !errors.Is(err, millrace.ErrStopped) {
+	if err := run(endless{"milk"}); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	err := run(endless{"bread"}, endless{"milk"})

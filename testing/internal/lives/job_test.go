@@ -21,7 +21,7 @@ import (
 func TestAJobIsLookedAtStoppedAndDrained(t *testing.T) {
 	folder := t.TempDir()
 	read := make(chan string, 1)
-	start := func() millrace.Job {
+	start := func() runners.Job {
 		var p model.Pipeline
 		words := transforms.Map(transforms.Read(&p, endless{"milk"}), func(w string) string { read <- w; return w })
 		hours := transforms.Window(words, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
@@ -49,7 +49,7 @@ func TestAJobIsLookedAtStoppedAndDrained(t *testing.T) {
 	}
 	job.Stop()
 	report, err = job.Wait()
-	if !errors.Is(err, millrace.ErrStopped) || report.State != runners.Stopped {
+	if !errors.Is(err, runners.ErrStopped) || report.State != runners.Stopped {
 		t.Fatalf("it ended as %s: %v", report.State, err)
 	}
 	<-job.Done()
@@ -84,7 +84,7 @@ func TestAReportGoesThroughJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got millrace.Report
+	var got runners.Report
 	if err := json.Unmarshal(text, &got); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func TestAJobWithoutAStateDirectoryTakesNoCheckpoints(t *testing.T) {
 	}
 	job.Stop()
 	job.Stop()
-	if _, err := job.Wait(); !errors.Is(err, millrace.ErrStopped) {
+	if _, err := job.Wait(); !errors.Is(err, runners.ErrStopped) {
 		t.Errorf("it ended with %v", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -50,7 +51,7 @@ func (a agedRun) run(t *testing.T, folder string, strategy model.WindowingStrate
 	o := saved(folder)
 	o.Parallelism, o.SourceBatch, o.Stop, o.CheckpointEvery = 1, 1, stop, time.Hour
 	report, err := millrace.Run(t.Context(), &p, o)
-	if a.until > 0 && !errors.Is(err, millrace.ErrStopped) || a.until == 0 && err != nil {
+	if a.until > 0 && !errors.Is(err, runners.ErrStopped) || a.until == 0 && err != nil {
 		t.Fatal(err)
 	}
 	return report.Dropped()
@@ -187,7 +188,7 @@ func TestALongerLatenessBringsNoSideWindowsBack(t *testing.T) {
 		o := saved(folder)
 		o.Parallelism, o.SourceBatch, o.Stop, o.CheckpointEvery = 1, 1, stop, time.Hour
 		report, err := millrace.Run(t.Context(), &p, o)
-		if r.until > 0 && !errors.Is(err, millrace.ErrStopped) || r.until == 0 && err != nil {
+		if r.until > 0 && !errors.Is(err, runners.ErrStopped) || r.until == 0 && err != nil {
 			t.Fatal(err)
 		}
 		dropped += report.Dropped()

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -89,7 +90,7 @@ func halfCopied(t *testing.T) (string, copying) {
 		}
 	}
 	c := copying{in: filepath.Join(folder, "a", "*.txt"), out: filepath.Join(folder, "out"), write: textio.WriteOptions{Shards: 1}}
-	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, millrace.ErrStopped) {
+	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	return folder, c
@@ -186,11 +187,11 @@ func TestAStateDirectoryIsNotGoneOnFromWithOtherInputOrOutput(t *testing.T) {
 // The diff predicts what the run does.
 func TestThePlanDiffShowsOtherInputAndOutput(t *testing.T) {
 	folder, c := halfCopied(t)
-	for _, verdict := range []direct.Verdict{direct.Refused, direct.Migrated} {
+	for _, verdict := range []runners.Verdict{runners.Refused, runners.Migrated} {
 		for _, x := range changedIO {
 			other := c
 			x.change(&other, folder)
-			other.allowed = verdict == direct.Migrated
+			other.allowed = verdict == runners.Migrated
 			o := other.options(folder)
 			diff, err := millrace.Diff(t.Context(), other.build(&o, -1), o)
 			if err != nil {
@@ -198,7 +199,7 @@ func TestThePlanDiffShowsOtherInputAndOutput(t *testing.T) {
 			}
 			what, says, _ := strings.Cut(strings.ReplaceAll(x.says, "D/", folder+"/"), " ")
 			_, says, _ = strings.Cut(says, ": ")
-			i := slices.IndexFunc(diff.Changes, func(c millrace.PlanChange) bool { return c.What == what })
+			i := slices.IndexFunc(diff.Changes, func(c runners.PlanChange) bool { return c.What == what })
 			if got := diff.Changes[i]; got.Verdict != verdict || got.Details[0] != says {
 				t.Errorf("%s: %v", x.what, got)
 			}
@@ -218,7 +219,7 @@ func TestTheSamePathsFromAnotherFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.in, c.out = "a/../a/*.txt", "./out"
-	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, millrace.ErrStopped) {
+	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir())
@@ -240,7 +241,7 @@ func TestFilesThatWereMovedAreReadOnIfThatIsAllowed(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	c.allowed = true
-	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, millrace.ErrStopped) {
+	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	c.allowed = false // the new checkpoint has the new places
@@ -266,7 +267,7 @@ func TestOutputThatIsNotCommittedIsNotLeftBehind(t *testing.T) {
 		}
 	}
 	c.out = old
-	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, millrace.ErrStopped) {
+	if err := c.run(t, folder, copiedLines/4); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	c.out = folder + "/d/out"
@@ -297,14 +298,14 @@ func TestNumbersAreNotTakenForOthersThatWereMoved(t *testing.T) {
 	o := millrace.Options{StateDir: filepath.Join(t.TempDir(), "state"), Restart: direct.NoRestart{}, AllowChangedIO: true}
 	run := func(to int64) error {
 		var p model.Pipeline
-		transforms.ForEachElement(transforms.GenerateSequence(&p, source.Sequence{To: to}, model.Name("Numbers")), func(context.Context, transforms.Element[int64]) error { return nil })
+		transforms.ForEachElement(transforms.GenerateSequence(&p, source.Sequence{To: to}, model.Name("Numbers")), func(context.Context, model.Element[int64]) error { return nil })
 		stop := make(chan struct{})
 		close(stop)
 		o.Stop = stop
 		_, err := millrace.Run(t.Context(), &p, o)
 		return err
 	}
-	if err := run(10); !errors.Is(err, millrace.ErrStopped) {
+	if err := run(10); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if err := run(20); err == nil || !strings.Contains(err.Error(), "source Numbers: the checkpoint was taken with 0 to 10, and this run has 0 to 20\n") {

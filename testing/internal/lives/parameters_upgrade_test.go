@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -72,7 +72,7 @@ func byTheMinute(of verb) version {
 		as := transforms.Filter(words, func(w string) bool { return strings.HasPrefix(w, "a") })
 		results := of(transforms.KeyBy(as, func(w string) string { return w[:1] }))
 		counts := transforms.Count(transforms.Window(results, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}))
-		put(folder, transforms.Do(counts, func(_ context.Context, e transforms.Element[model.KV[string, int64]], out transforms.Output[string]) error {
+		put(folder, transforms.Do(counts, func(_ context.Context, e model.Element[model.KV[string, int64]], out transforms.Output[string]) error {
 			out.Emit(fmt.Sprintf("%s@%d", e.Value.Key, e.Window.Start/60_000_000))
 			return nil
 		}))
@@ -116,7 +116,7 @@ func TestAnotherParameterGoesOnWithWhatIsKept(t *testing.T) {
 			}
 			o := saved(folder)
 			o.SourceBatch = 1
-			if err := byTheMinute(c.before).run(t, folder, o, 2); !errors.Is(err, millrace.ErrStopped) {
+			if err := byTheMinute(c.before).run(t, folder, o, 2); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			if err := byTheMinute(c.then).run(t, folder, o, -1); err != nil {

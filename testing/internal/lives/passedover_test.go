@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -45,7 +46,7 @@ func TestFilesThatCameAfterTheFirstStartAreMentioned(t *testing.T) {
 		return log.String(), err
 	}
 	for _, until := range []int64{1000, 1000} { // nothing has come before the second
-		if log, err := run(until); !errors.Is(err, millrace.ErrStopped) || strings.Contains(log, "not read") {
+		if log, err := run(until); !errors.Is(err, runners.ErrStopped) || strings.Contains(log, "not read") {
 			t.Fatalf("%v:\n%s", err, log)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -41,7 +41,7 @@ func TestAnotherPatternLooksAtWhatIsKept(t *testing.T) {
 			}
 			o := saved(folder)
 			o.SourceBatch = 1
-			if err := following("a", "c", "d").run(t, folder, o, 4); !errors.Is(err, millrace.ErrStopped) {
+			if err := following("a", "c", "d").run(t, folder, o, 4); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			if err := following(strings.Fields(next)...).run(t, folder, o, -1); err != nil {

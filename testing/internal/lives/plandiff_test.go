@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -55,7 +56,7 @@ type tally3 struct{ N int16 }
 
 type counting3 struct{}
 
-func narrow() transforms.Combiner[int, tally3, int64] { return counting3{} }
+func narrow() model.Combiner[int, tally3, int64] { return counting3{} }
 
 func (counting3) New() tally3                { return tally3{} }
 func (counting3) Add(a tally3, _ int) tally3 { return a }
@@ -77,7 +78,7 @@ func TestPlanDiff(t *testing.T) {
 		o := saved(folder)
 		switch d.Cmd {
 		case "run":
-			if err := v.run(t, folder, o, 1000); !errors.Is(err, millrace.ErrStopped) {
+			if err := v.run(t, folder, o, 1000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			return "stopped\n"

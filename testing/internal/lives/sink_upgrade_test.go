@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 )
 
@@ -40,7 +41,7 @@ func renameSink(t *testing.T, o textio.WriteOptions) {
 		_, err := millrace.Run(t.Context(), &p, o)
 		return err
 	}
-	if err := run(2); !errors.Is(err, millrace.ErrStopped) {
+	if err := run(2); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if err := run(0, model.Name("results")); err == nil || !strings.Contains(err.Error(), "say its former name with model.FormerName") {

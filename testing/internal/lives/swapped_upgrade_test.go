@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -77,7 +77,7 @@ func TestTransformsWithoutNamesThatChangePlacesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := fixture(t, 5000)
-			if err := counting(c.before...).run(t, folder, saved(folder), 2000); !errors.Is(err, millrace.ErrStopped) {
+			if err := counting(c.before...).run(t, folder, saved(folder), 2000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			err := counting(c.after...).run(t, folder, saved(folder), -1)
@@ -95,7 +95,7 @@ func TestTransformsWithoutNamesThatChangePlacesAreRefused(t *testing.T) {
 func TestStateThatDoesNotSayWhatLeadsToATransformIsKept(t *testing.T) {
 	folder := fixture(t, 5000)
 	first, last := by(firstDigit), by(lastDigit)
-	if err := counting(first, last).run(t, folder, saved(folder), 2000); !errors.Is(err, millrace.ErrStopped) {
+	if err := counting(first, last).run(t, folder, saved(folder), 2000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	forgetMarks(t, filepath.Join(folder, "state"))
@@ -165,7 +165,7 @@ func TestWritesWithoutNamesThatChangePlacesAreRefused(t *testing.T) {
 		}}
 	}
 	folder := fixture(t, 5000)
-	if err := writing(byFirst, byLast).run(t, folder, saved(folder), 2000); !errors.Is(err, millrace.ErrStopped) {
+	if err := writing(byFirst, byLast).run(t, folder, saved(folder), 2000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	err := writing(byLast, byFirst).run(t, folder, saved(folder), -1)

@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -32,7 +33,7 @@ type tally2 struct { // one field is removed, one is new, one is wider
 
 type counting1 struct{}
 
-func count1() transforms.Combiner[int, tally1, int64] { return counting1{} }
+func count1() model.Combiner[int, tally1, int64] { return counting1{} }
 
 func (counting1) New() tally1                { return tally1{} }
 func (counting1) Add(a tally1, _ int) tally1 { a.N++; a.Note = "seen"; return a }
@@ -41,7 +42,7 @@ func (counting1) Result(a tally1) int64      { return int64(a.N) }
 
 type counting2 struct{}
 
-func count2() transforms.Combiner[int, tally2, int64] { return counting2{} }
+func count2() model.Combiner[int, tally2, int64] { return counting2{} }
 
 func (counting2) New() tally2                { return tally2{} }
 func (counting2) Add(a tally2, _ int) tally2 { a.N++; return a }
@@ -106,12 +107,12 @@ func TestANewVersionGoesOnWhereTheOldOneStopped(t *testing.T) {
 	for _, v := range laterVersions {
 		t.Run(v.name, func(t *testing.T) {
 			folder := fixture(t, 40_000)
-			if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, millrace.ErrStopped) {
+			if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			// Stop once more, so that there is state of both versions side by side.
 			o := saved(folder)
-			if err := v.run(t, folder, o, 5000); !errors.Is(err, millrace.ErrStopped) {
+			if err := v.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			if err := v.run(t, folder, o, -1); err != nil {
@@ -133,7 +134,7 @@ func TestANewVersionGoesOnWhereTheOldOneStopped(t *testing.T) {
 // Dropped state is gone for good.
 func TestUnclaimedStateIsDroppedOnlyIfAllowed(t *testing.T) {
 	folder := fixture(t, 40_000)
-	if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, millrace.ErrStopped) {
+	if err := version1.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	renamed := version{"renamed", 2, func(folder string, words model.PCollection[string]) {
@@ -149,10 +150,10 @@ func TestUnclaimedStateIsDroppedOnlyIfAllowed(t *testing.T) {
 	}
 	o := saved(folder)
 	o.AllowDroppedState = true
-	if err := renamed.run(t, folder, o, 5000); !errors.Is(err, millrace.ErrStopped) {
+	if err := renamed.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if err := version1.run(t, folder, o, 5000); !errors.Is(err, millrace.ErrStopped) {
+	if err := version1.run(t, folder, o, 5000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if err := version1.run(t, folder, o, -1); err != nil {
@@ -187,7 +188,7 @@ func TestATransformWithoutANameDoesNotGetTheStateOfAnother(t *testing.T) {
 		}}
 	}
 	folder := fixture(t, 40_000)
-	if err := one.run(t, folder, saved(folder), 15_000); !errors.Is(err, millrace.ErrStopped) {
+	if err := one.run(t, folder, saved(folder), 15_000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	err := two(nil, nil).run(t, folder, saved(folder), -1)
@@ -195,7 +196,7 @@ func TestATransformWithoutANameDoesNotGetTheStateOfAnother(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	named := two([]model.Option{model.Name("few words")}, []model.Option{model.Name("all words"), model.FormerName("CombinePerKey")})
-	if err := named.run(t, folder, saved(folder), 5000); !errors.Is(err, millrace.ErrStopped) {
+	if err := named.run(t, folder, saved(folder), 5000); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if err := one.run(t, folder, saved(folder), -1); err == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -24,7 +25,7 @@ type tallyLonger struct { // a field is new
 
 type countingLonger struct{}
 
-func countLonger() transforms.Combiner[int, tallyLonger, int64] { return countingLonger{} }
+func countLonger() model.Combiner[int, tallyLonger, int64] { return countingLonger{} }
 
 func (countingLonger) New() tallyLonger { return tallyLonger{} }
 func (countingLonger) Add(a tallyLonger, length int) tallyLonger {
@@ -51,7 +52,7 @@ type yearly struct {
 var everySecond = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
 
 // yearlyVersion is a version whose accumulators have type A.
-func yearlyVersion[A any](name string, parallelism int, y yearly, count func() transforms.Combiner[int, A, int64]) version {
+func yearlyVersion[A any](name string, parallelism int, y yearly, count func() model.Combiner[int, A, int64]) version {
 	return version{name, parallelism, func(folder string, words model.PCollection[string]) {
 		if y.filter {
 			words = transforms.Filter(words, func(w string) bool { return strings.HasPrefix(w, "w") }) // all words begin with w
@@ -98,7 +99,7 @@ func TestAYearOfAProgram(t *testing.T) {
 	folder := fixture(t, 40_000)
 	o := saved(folder)
 	for _, v := range versions {
-		if err := v.run(t, folder, o, 4000); !errors.Is(err, millrace.ErrStopped) {
+		if err := v.run(t, folder, o, 4000); !errors.Is(err, runners.ErrStopped) {
 			t.Fatalf("%s: %v", v.name, err)
 		}
 	}

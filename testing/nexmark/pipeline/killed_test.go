@@ -66,7 +66,7 @@ func runQ5Files(folder string) error {
 		return model.Timestamp(ms * 1000)
 	}, source.Monotonic())
 	events := transforms.TryMap(transforms.Read(&p, lines), func(_ context.Context, line string) (nexmark.Event, error) { return eventOf(line) })
-	windows := transforms.Do(hottest(events), func(_ context.Context, e transforms.Element[[]bidCount], out transforms.Output[string]) error {
+	windows := transforms.Do(hottest(events), func(_ context.Context, e model.Element[[]bidCount], out transforms.Output[string]) error {
 		out.Emit(fmt.Sprint(e.Window, " ", e.Value))
 		return nil
 	})

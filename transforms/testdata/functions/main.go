@@ -80,7 +80,7 @@ func grouping(p *model.Pipeline) {
 	transforms.Reduce(reduced, func(a, b ReduceValue) ReduceValue { return ReduceValue{a.ReduceV + b.ReduceV} })
 
 	grouped := transforms.Create(p, model.KVOf(GroupKey{}, GroupValue{}))
-	transforms.ForEachElement(transforms.GroupByKey(grouped), func(context.Context, transforms.Element[model.KV[GroupKey, iter.Seq[GroupValue]]]) error {
+	transforms.ForEachElement(transforms.GroupByKey(grouped), func(context.Context, model.Element[model.KV[GroupKey, iter.Seq[GroupValue]]]) error {
 		return nil
 	})
 }

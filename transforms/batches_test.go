@@ -98,7 +98,7 @@ func TestBatchIsNotBehindTheWatermark(t *testing.T) {
 		Watermark(90*second).
 		Add(20*second, buy("ann", 2)).
 		End(), transforms.Batches{Values: 2})
-	streamtest.WantPanes(t, batches, streamtest.Unfired(everything, batchOf("ann", 1, 2)).AtStep(3).Stamped(90*second))
+	streamtest.Collect(t, batches).WantPanes(t, streamtest.Unfired(everything, batchOf("ann", 1, 2)).AtStep(3).Stamped(90*second))
 }
 
 // A short text takes a byte more than it has letters. A text that does not fit begins the next batch, and a
@@ -121,7 +121,7 @@ func TestBatchesAreNotLongerThanTheyMay(t *testing.T) {
 		}
 		return bytes
 	})
-	streamtest.WantPanes(t, lengths,
+	streamtest.Collect(t, lengths).WantPanes(t,
 		streamtest.Unfired(everything, "40 40 ").AtStep(2).Stamped(9*second), // when it was complete
 		streamtest.Unfired(everything, "21 79 ").AtStep(3).Stamped(9*second),
 		streamtest.Unfired(everything, "10 ", "500 ").AtStep(5),

@@ -119,7 +119,7 @@ func TestALateValueChangesATableNow(t *testing.T) {
 		Watermark(120 * second).
 		End()
 	changes := transforms.Window(transforms.Changes(transforms.Table(s)), model.WindowingStrategy{Windows: minutes})
-	streamtest.WantPanes(t, transforms.CombineGlobally(changes, transforms.Counting),
+	streamtest.Collect(t, transforms.CombineGlobally(changes, transforms.Counting)).WantPanes(t,
 		streamtest.OnTime(firstMinute, int64(1)).AtStep(2),
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(4))
 }
@@ -228,7 +228,7 @@ func TestARowWhoseKeyIsNoNumberIsDeleted(t *testing.T) {
 	s := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 1)).Add(20*second, gone("tea")).End()
 	rows := transforms.KeyBy(transforms.UpsertTable(s, time.Hour), func(order) float64 { return math.NaN() })
 	kinds := transforms.Map(transforms.Changes(rows), func(c transforms.Change[model.KV[float64, order]]) string { return c.Kind.String() })
-	streamtest.Want(t, kinds, "insert", "delete")
+	streamtest.Collect(t, kinds).Want(t, "insert", "delete")
 }
 
 // pricesOnly leaves out the deletions.

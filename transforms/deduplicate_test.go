@@ -58,7 +58,7 @@ func TestDeduplicateDropsRepeatsForATime(t *testing.T) {
 // If the first element is late, it is remembered from its arrival on.
 func TestDeduplicateRemembersALateElement(t *testing.T) {
 	var p model.Pipeline
-	streamtest.Want(t, firstOrders(orderScript(&p).
+	streamtest.Collect(t, firstOrders(orderScript(&p).
 		Watermark(200*second).
 		Add(10*second, buy("ann", 1)).
 		Add(10*second, buy("ann", 2)).
@@ -66,7 +66,7 @@ func TestDeduplicateRemembersALateElement(t *testing.T) {
 		Add(20*second, buy("ann", 3)).
 		Watermark(260*second).
 		Add(30*second, buy("ann", 4)).
-		End()), buy("ann", 1), buy("ann", 4))
+		End())).Want(t, buy("ann", 1), buy("ann", 4))
 }
 
 func TestDeduplicateInWindows(t *testing.T) {

@@ -200,7 +200,7 @@ func TestOneDoFnInSeveralPlaces(t *testing.T) {
 	for range 2 {
 		var p model.Pipeline
 		a, b := orderScript(&p).Add(0, buy("ann", 1)).End(), orderScript(&p).Add(0, buy("ann", 1)).End()
-		streamtest.WantEmpty(t, transforms.Flatten(transforms.ParDoKeyed(a, d), transforms.ParDoKeyed(b, d)))
+		streamtest.Collect(t, transforms.Flatten(transforms.ParDoKeyed(a, d), transforms.ParDoKeyed(b, d))).WantEmpty(t)
 	}
 }
 

@@ -215,7 +215,7 @@ func TestSessionsMergeBehindDoKeyed(t *testing.T) {
 	sessions := inWindows(orderScript(&p).Add(0, buy("ann", 1)).Add(15*second, buy("ann", 2)).Add(8*second, buy("ann", 3)).End(), windowing.Sessions{Gap: 10 * time.Second})
 	all := state.NewBag[int]("all")
 	passed := transforms.ParDoKeyed(sessions, rememberAll{all})
-	streamtest.WantPanes(t, transforms.CombinePerKey(passed, transforms.Sum), streamtest.OnTime(fromTo(0, 25), buy("ann", 6)))
+	streamtest.Collect(t, transforms.CombinePerKey(passed, transforms.Sum)).WantPanes(t, streamtest.OnTime(fromTo(0, 25), buy("ann", 6)))
 }
 
 // A key has one state, even if its elements come from two sources.
@@ -227,7 +227,7 @@ func TestKeysComeTogetherFromSeveralSources(t *testing.T) {
 	out := transforms.ParDoKeyed(transforms.Flatten(a, b), closing{remembering{[]state.Cell{total}, func(e *keyedOrder, _ lines) { total.Add(e, e.Value) }}, func(f *firing, out lines) {
 		out.Emit(fmt.Sprint(f.Key, total.Get(f)))
 	}})
-	streamtest.Want(t, out, "ann3")
+	streamtest.Collect(t, out).Want(t, "ann3")
 }
 
 // The first sum has expired long before the second begins. An element that connects their sessions does not bring it back.
@@ -239,8 +239,8 @@ func TestMergedSessionsKeepNoExpiredSum(t *testing.T) {
 		Add(55*minute, buy("ann", 100)).
 		End(), windowing.Sessions{Gap: time.Hour})
 	total := state.NewCombining("total", transforms.Sum[int](), state.ExpireAfterEventTime(10*time.Minute))
-	streamtest.Want(t, transforms.ParDoKeyed(sessions, remembering{[]state.Cell{total}, func(e *keyedOrder, out lines) {
+	streamtest.Collect(t, transforms.ParDoKeyed(sessions, remembering{[]state.Cell{total}, func(e *keyedOrder, out lines) {
 		total.Add(e, e.Value)
 		out.Emit(fmt.Sprint(total.Get(e)))
-	}}), "1", "10", "110")
+	}})).Want(t, "1", "10", "110")
 }

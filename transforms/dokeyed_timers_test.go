@@ -275,7 +275,7 @@ func TestOutputTimestampHoldsTheWatermark(t *testing.T) {
 				End(), batching{cells, held, tt.set})
 			// The only hold is that of the timer.
 			minutes := transforms.CombinePerKey(byMinute(batched, 0), transforms.Sum)
-			streamtest.WantPanes(t, minutes, tt.want...)
+			streamtest.Collect(t, minutes).WantPanes(t, tt.want...)
 		})
 	}
 }
@@ -323,7 +323,7 @@ func TestLateElementsDoNotHoldTheWatermark(t *testing.T) {
 		End(), 200*time.Second), batching{[]state.Cell{flush, held}, held, func(e *keyedOrder) {
 		flush.SetWithOutput(e, model.Timestamp(e.Value)*second, e.Timestamp)
 	}})
-	streamtest.WantPanes(t, transforms.CombinePerKey(batched, transforms.Sum),
+	streamtest.Collect(t, transforms.CombinePerKey(batched, transforms.Sum)).WantPanes(t,
 		streamtest.OnTime(fromTo(60, 120), buy("early", 100)).AtStep(5),
 		streamtest.Late(firstMinute, buy("late", 250)).AtStep(6))
 }

@@ -55,7 +55,7 @@ func TestJoinAsOfTakesTheLastOfTwoVersionsOfOneMoment(t *testing.T) {
 	prices.Add(10*second, buy("tea", 101))
 	sales.Add(10*second, buy("tea", 1), buy("tea", 2))
 	s.End()
-	streamtest.Want(t, asOf(sales.Collection(), prices.Collection()), "tea 1 for 101", "tea 2 for 101")
+	streamtest.Collect(t, asOf(sales.Collection(), prices.Collection())).Want(t, "tea 1 for 101", "tea 2 for 101")
 }
 
 func TestJoinAsOfOfLateElements(t *testing.T) {
@@ -128,7 +128,7 @@ func TestJoinAsOfOfDeletedRows(t *testing.T) {
 		}
 		return fmt.Sprintf("%d: for %d", at, *price)
 	})
-	streamtest.Want(t, joined, "15: for 100", "25: not for sale", "35: not for sale", "45: for 400")
+	streamtest.Collect(t, joined).Want(t, "15: for 100", "25: not for sale", "35: not for sale", "45: for 400")
 }
 
 // An element that waits is not overtaken by the watermark, so its result is not late.
@@ -143,7 +143,7 @@ func TestResultsOfJoinAsOfAreOnTime(t *testing.T) {
 	s.End()
 	joined := asOf(sales.Collection(), prices.Collection())
 	byMinute := transforms.Window(joined, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
-	streamtest.WantPanes(t, transforms.CombineGlobally(byMinute, transforms.Counting[string]),
+	streamtest.Collect(t, transforms.CombineGlobally(byMinute, transforms.Counting[string])).WantPanes(t,
 		streamtest.OnTime(firstMinute, int64(2)).AtStep(5),
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(6))
 }
@@ -152,7 +152,7 @@ func TestResultsOfJoinAsOfAreOnTime(t *testing.T) {
 func TestJoinAsOfAtTheEndOfTime(t *testing.T) {
 	var p model.Pipeline
 	totals := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 1), buy("tea", 2)), transforms.Sum)
-	streamtest.Want(t, asOf(totals, totals), "tea 3 for 3")
+	streamtest.Collect(t, asOf(totals, totals)).Want(t, "tea 3 for 3")
 }
 
 // TestJoinAsOfIsASearchThroughAll compares JoinAsOf with a search through all versions.

@@ -107,7 +107,7 @@ func TestFullJoinWithinAtTheEndOfTime(t *testing.T) {
 	var p model.Pipeline
 	left := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 1), buy("tea", 2), buy("salt", 4)), transforms.Sum)
 	right := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 5), buy("milk", 6)), transforms.Sum)
-	streamtest.Want(t, transforms.FullJoinWithin(left, right, transforms.Within{After: time.Hour}, bothOrOne),
+	streamtest.Collect(t, transforms.FullJoinWithin(left, right, transforms.Within{After: time.Hour}, bothOrOne)).Want(t,
 		"tea 3 5", "salt 4 alone", "milk 6 without")
 }
 
@@ -121,7 +121,7 @@ func TestResultsOfFullJoinWithinAreOnTime(t *testing.T) {
 	s.End()
 	joined := transforms.FullJoinWithin(a.Collection(), b.Collection(), transforms.Within{Before: 39 * time.Second, After: time.Minute}, bothOrOne)
 	byMinute := transforms.Window(joined, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
-	streamtest.WantPanes(t, transforms.CombineGlobally(byMinute, transforms.Counting[string]),
+	streamtest.Collect(t, transforms.CombineGlobally(byMinute, transforms.Counting[string])).WantPanes(t,
 		streamtest.OnTime(firstMinute, int64(1)).AtStep(3),
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(3))
 }

@@ -68,7 +68,7 @@ func TestLatestPerKeyWithRetractions(t *testing.T) {
 	some := transforms.Filter(sums, func(o order) bool { return o.Value != 0 })
 	retracting.Windows = hours
 	last := transforms.LatestPerKey(transforms.Window(some, retracting))
-	streamtest.Want(t, last, buy("ann", 1))
+	streamtest.Collect(t, last).Want(t, buy("ann", 1))
 }
 
 // LatestPerKey finds what a loop over all elements does.

@@ -228,6 +228,6 @@ func TestMatchPatternAtTheEndOfTime(t *testing.T) {
 	var p model.Pipeline
 	sums := transforms.CombinePerKey(transforms.Create(&p, buy("tea", 1), buy("tea", 2), buy("salt", 4)), transforms.Sum)
 	pattern := transforms.Pattern[int]{Within: time.Hour, Steps: []transforms.Step[int]{{Name: "sum"}, {Name: "other", Not: true}}}
-	streamtest.Want(t, transforms.MatchPattern(sums, pattern, func(k string, m transforms.Match[int]) order { return buy(k, m.Last("sum")) }),
+	streamtest.Collect(t, transforms.MatchPattern(sums, pattern, func(k string, m transforms.Match[int]) order { return buy(k, m.Last("sum")) })).Want(t,
 		buy("tea", 3), buy("salt", 4))
 }

@@ -78,7 +78,7 @@ func TestZeroPCollectionPanics(t *testing.T) {
 		"Flatten, second": func() { transforms.Flatten(transforms.Create(&model.Pipeline{}, 1), none) },
 		"Flatten of none": func() { transforms.Map(transforms.Flatten[int](), func(n int) int { return n }) },
 		"Collect":         func() { _, _ = direct.Collect(context.Background(), none) },
-		"Want":            func() { streamtest.Want(t, none) },
+		"Want":            func() { streamtest.Collect(t, none).Want(t) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer func() {

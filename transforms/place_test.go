@@ -74,13 +74,13 @@ func of(key string, values ...int) []model.KV[string, int] {
 func TestElementOfASourceIsInTheGlobalWindowAndOfNoPane(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Add(10*second, 1).End()
-	streamtest.Want(t, placed(numbers), "1 at 10 in global, unknown #0 last")
+	streamtest.Collect(t, placed(numbers)).Want(t, "1 at 10 in global, unknown #0 last")
 }
 
 func TestDoSeesTheWindowThatFollowsFromTheTimestamp(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Add(10*second, 1).Add(70*second, 2).End()
-	streamtest.Want(t, placed(windowed(numbers, minutes)),
+	streamtest.Collect(t, placed(windowed(numbers, minutes))).Want(t,
 		"1 at 10 in 0-60, unknown #0 last",
 		"2 at 70 in 60-120, unknown #0 last")
 }
@@ -88,7 +88,7 @@ func TestDoSeesTheWindowThatFollowsFromTheTimestamp(t *testing.T) {
 func TestDoProcessesAnElementOnceInEachOfItsWindows(t *testing.T) {
 	var p model.Pipeline
 	numbers := streamtest.NewStream[int](&p).Add(40*second, 1).End()
-	streamtest.Want(t, placed(windowed(numbers, sliding)),
+	streamtest.Collect(t, placed(windowed(numbers, sliding))).Want(t,
 		"1 at 40 in 0-60, unknown #0 last",
 		"1 at 40 in 30-90, unknown #0 last")
 }
@@ -115,7 +115,7 @@ func TestDoBehindAGroupingSeesItsWindowsAndPanes(t *testing.T) {
 		Watermark(180*second).
 		Add(30*second, of("a", 4)...). // dropped
 		End()
-	streamtest.Want(t, placed(gathered(windowed(numbers, minutes))),
+	streamtest.Collect(t, placed(gathered(windowed(numbers, minutes)))).Want(t,
 		"a[1 2] at 59 in 0-60, on-time #0",
 		"a[3] at 59 in 0-60, late #1")
 }
@@ -136,13 +136,13 @@ func TestElementsKeepTheirPlaceOnTheWay(t *testing.T) {
 		transforms.Reshuffle(numbers),
 		transforms.Values(transforms.KeyBy(numbers, same)),
 		first)
-	streamtest.Want(t, placed(all), slices.Repeat([]string{"7 at 10 in 0-60, unknown #0 last"}, 7)...)
+	streamtest.Collect(t, placed(all)).Want(t, slices.Repeat([]string{"7 at 10 in 0-60, unknown #0 last"}, 7)...)
 }
 
 func TestWithTimestampsBeforeWindowChoosesTheWindow(t *testing.T) {
 	var p model.Pipeline
 	numbers := transforms.WithTimestamps(transforms.Create(&p, 10, 70), secondsSinceEpoch)
-	streamtest.Want(t, placed(windowed(numbers, minutes)),
+	streamtest.Collect(t, placed(windowed(numbers, minutes))).Want(t,
 		"10 at 10 in 0-60, unknown #0 last",
 		"70 at 70 in 60-120, unknown #0 last")
 }
@@ -150,7 +150,7 @@ func TestWithTimestampsBeforeWindowChoosesTheWindow(t *testing.T) {
 func TestWithTimestampsBehindWindowKeepsTheWindow(t *testing.T) {
 	var p model.Pipeline
 	numbers := windowed(streamtest.NewStream[int](&p).Add(10*second, 20, 70).End(), minutes)
-	streamtest.Want(t, placed(transforms.WithTimestamps(numbers, secondsSinceEpoch)),
+	streamtest.Collect(t, placed(transforms.WithTimestamps(numbers, secondsSinceEpoch))).Want(t,
 		"20 at 20 in 0-60, unknown #0 last",
 		"70 at 70 in 0-60, unknown #0 last")
 }
@@ -177,7 +177,7 @@ func TestEmitAtMovesTheTimestampAndKeepsTheWindow(t *testing.T) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(10*second, "a").End()
 		moved := emitting(windowed(words, minutes), func(at model.Timestamp) model.Timestamp { return at + tt.by*second })
-		streamtest.Want(t, placed(moved), tt.want)
+		streamtest.Collect(t, placed(moved)).Want(t, tt.want)
 	}
 }
 

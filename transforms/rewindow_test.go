@@ -33,7 +33,7 @@ func TestGroupingAgainGoesByTheSameWindows(t *testing.T) {
 		Add(80*second, of("b", 4)...).
 		End()
 	perKey := transforms.Values(summed(windowed(sales, minutes)))
-	streamtest.WantPanes(t, transforms.CombineGlobally(perKey, transforms.Counting),
+	streamtest.Collect(t, transforms.CombineGlobally(perKey, transforms.Counting)).WantPanes(t,
 		streamtest.OnTime(between(0, 60), int64(1)),
 		streamtest.OnTime(between(60, 120), int64(2)))
 }
@@ -47,7 +47,7 @@ func TestWindowingAgainCutsPanesByTheEndOfTheirWindow(t *testing.T) {
 		End()
 	perMinute := summed(windowed(sales, minutes))
 	perTwo := windowed(perMinute, windowing.Fixed{Size: 2 * time.Minute})
-	streamtest.WantPanes(t, gathered(perTwo),
+	streamtest.Collect(t, gathered(perTwo)).WantPanes(t,
 		streamtest.OnTime(between(0, 120), "a[1 2]"),
 		streamtest.OnTime(between(120, 240), "a[4]"))
 }
@@ -61,7 +61,7 @@ func TestWindowingAgainMergesAgain(t *testing.T) {
 	// Sessions of 60 s end at 60 and 160: within 120 s of each other.
 	once := windowed(visits, sessions)
 	again := windowed(summed(once), windowing.Sessions{Gap: 120 * time.Second})
-	streamtest.Want(t, gathered(again), "a[1 2]")
+	streamtest.Collect(t, gathered(again)).Want(t, "a[1 2]")
 }
 
 func TestWindowIntoTheGlobalOneForgetsWindows(t *testing.T) {
@@ -71,7 +71,7 @@ func TestWindowIntoTheGlobalOneForgetsWindows(t *testing.T) {
 		Add(70*second, of("a", 2)...).
 		End()
 	all := transforms.Window(summed(windowed(sales, minutes)), model.WindowingStrategy{Windows: windowing.Global{}})
-	streamtest.WantPanes(t, gathered(all), streamtest.OnTime(model.GlobalWindow, "a[1 2]"))
+	streamtest.Collect(t, gathered(all)).WantPanes(t, streamtest.OnTime(model.GlobalWindow, "a[1 2]"))
 }
 
 // visits are two visits of key a, 30 s apart, and one of key b. Sessions of a minute merge
@@ -86,7 +86,7 @@ func visits(p *model.Pipeline) keyed {
 
 func TestSessionsMergeBehindADo(t *testing.T) {
 	var p model.Pipeline
-	streamtest.WantPanes(t, gathered(asIs(visits(&p))),
+	streamtest.Collect(t, gathered(asIs(visits(&p)))).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "a[1 2]"),
 		streamtest.OnTime(between(45, 105), "b[4]"))
 }
@@ -94,14 +94,14 @@ func TestSessionsMergeBehindADo(t *testing.T) {
 func TestSessionsMergeBehindADoAndNewKeys(t *testing.T) {
 	var p model.Pipeline
 	all := transforms.KeyBy(transforms.Values(asIs(visits(&p))), func(int) string { return "all" })
-	streamtest.WantPanes(t, gathered(all), streamtest.OnTime(between(0, 105), "all[1 2 4]"))
+	streamtest.Collect(t, gathered(all)).WantPanes(t, streamtest.OnTime(between(0, 105), "all[1 2 4]"))
 }
 
 func TestSessionsThatWereGroupedDoNotMergeAgain(t *testing.T) {
 	var p model.Pipeline
 	// The sessions of a and b overlap, but stay apart under their new key.
 	all := transforms.KeyBy(transforms.Values(summed(visits(&p))), func(int) string { return "all" })
-	streamtest.WantPanes(t, gathered(all),
+	streamtest.Collect(t, gathered(all)).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3]"),
 		streamtest.OnTime(between(45, 105), "all[4]"))
 }
@@ -109,7 +109,7 @@ func TestSessionsThatWereGroupedDoNotMergeAgain(t *testing.T) {
 func TestSessionsThatWereGroupedDoNotMergeAgainBehindADo(t *testing.T) {
 	var p model.Pipeline
 	all := transforms.KeyBy(transforms.Values(asIs(summed(visits(&p)))), func(int) string { return "all" })
-	streamtest.WantPanes(t, gathered(all),
+	streamtest.Collect(t, gathered(all)).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3]"),
 		streamtest.OnTime(between(45, 105), "all[4]"))
 }
@@ -123,7 +123,7 @@ func TestFlattenOfCarriedAndUncarriedWindows(t *testing.T) {
 				Add(70*second, of("a", 4)...).
 				End(), sliding)
 			both := order.flatten(sales, asIs(sales))
-			streamtest.WantPanes(t, gathered(both),
+			streamtest.Collect(t, gathered(both)).WantPanes(t,
 				streamtest.OnTime(between(-30, 30), "a[1 1 2 2]"),
 				streamtest.OnTime(between(0, 60), "a[1 1 2 2]"),
 				streamtest.OnTime(between(30, 90), "a[4 4]"),
@@ -139,7 +139,7 @@ func TestFlattenOfGroupedAndUngroupedWindows(t *testing.T) {
 			sales := windowed(streamtest.NewStream[model.KV[string, int]](&p).
 				Add(10*second, of("a", 1, 2)...).
 				End(), minutes)
-			streamtest.WantPanes(t, gathered(order.flatten(sales, summed(sales))),
+			streamtest.Collect(t, gathered(order.flatten(sales, summed(sales)))).WantPanes(t,
 				streamtest.OnTime(between(0, 60), "a[1 2 3]"))
 		})
 	}
@@ -150,7 +150,7 @@ func TestFlattenOfGroupedAndUngroupedSessionsMergesThem(t *testing.T) {
 	for _, order := range bothOrders {
 		t.Run(order.name, func(t *testing.T) {
 			var p model.Pipeline
-			streamtest.WantPanes(t, gathered(order.flatten(visits(&p), summed(visits(&p)))),
+			streamtest.Collect(t, gathered(order.flatten(visits(&p), summed(visits(&p))))).WantPanes(t,
 				streamtest.OnTime(between(0, 90), "a[1 2 3]"),
 				streamtest.OnTime(between(45, 105), "b[4 4]"))
 		})
@@ -162,7 +162,7 @@ func TestFlattenOfGroupedSessionsLeavesThemAlone(t *testing.T) {
 	all := func() keyed {
 		return transforms.KeyBy(transforms.Values(summed(visits(&p))), func(int) string { return "all" })
 	}
-	streamtest.WantPanes(t, gathered(transforms.Flatten(all(), all())),
+	streamtest.Collect(t, gathered(transforms.Flatten(all(), all()))).WantPanes(t,
 		streamtest.OnTime(between(0, 90), "all[3 3]"),
 		streamtest.OnTime(between(45, 105), "all[4 4]"))
 }
@@ -191,7 +191,7 @@ func TestJoinOfGroupedAndUngroupedWindows(t *testing.T) {
 				joined := transforms.CoGroup(left, right, func(_ string, a, b []int, emit func(string)) {
 					emit(fmt.Sprint(slices.Sorted(slices.Values(append(slices.Clone(a), b...)))))
 				})
-				streamtest.Want(t, joined, "[1 2 3]")
+				streamtest.Collect(t, joined).Want(t, "[1 2 3]")
 			})
 		}
 	}
@@ -225,7 +225,7 @@ func TestWindowsThatDependOnTheElementStayWithWhatBecomesOfIt(t *testing.T) {
 		End()
 	names := transforms.Map(windowed(all, trips{}), func(v trip) string { return v.Name })
 	perWindow := transforms.CombineGlobally(names, transforms.Counting)
-	streamtest.WantPanes(t, perWindow,
+	streamtest.Collect(t, perWindow).WantPanes(t,
 		streamtest.OnTime(between(0, 60), int64(2)).AtStep(2),
 		streamtest.OnTime(between(0, 120), int64(1)).AtStep(3))
 }

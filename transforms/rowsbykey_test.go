@@ -61,7 +61,7 @@ func TestALogHasAllRowsOfAKey(t *testing.T) {
 	s := streamtest.NewStream[order](&p).Add(10*second, buy("ann", 7)).Add(20*second, buy("bob", 7)).Add(30*second, buy("ann", 0)).End()
 	in := transforms.Filter(transforms.Table(s), func(o order) bool { return o.Value > 0 })
 	byCity := transforms.Map(in, func(o order) record { return model.KVOf(fmt.Sprint(o.Value), o.Key) })
-	streamtest.Want(t, transforms.Map(transforms.Changes(byCity), func(c transforms.Change[record]) string { return fmt.Sprint(c.Kind, c.Old.Value, c.New.Value) }),
+	streamtest.Collect(t, transforms.Map(transforms.Changes(byCity), func(c transforms.Change[record]) string { return fmt.Sprint(c.Kind, c.Old.Value, c.New.Value) })).Want(t,
 		"insertann", "insertbob", "deleteann")
 }
 

@@ -114,7 +114,7 @@ func TestSessionsOfValuesAtTheEndOfTime(t *testing.T) {
 		sessions := transforms.Map(transforms.GroupIntoSessions(sums, time.Hour, isZero), func(s model.KV[string, transforms.Session[int]]) batch {
 			return batchOf(s.Key, s.Value.Values...)
 		})
-		streamtest.WantPanes(t, sessions, streamtest.Unfired(everything, batchOf("a", n)).Stamped(everything.MaxTimestamp()))
+		streamtest.Collect(t, sessions).WantPanes(t, streamtest.Unfired(everything, batchOf("a", n)).Stamped(everything.MaxTimestamp()))
 	}
 }
 

@@ -70,7 +70,7 @@ func TestElementsWaitUntilTheirSideWindowIsReady(t *testing.T) {
 		Add(119*sec, "z"). // step 8
 		End()
 	out := beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, every(60))))
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(0, 60), "a sees x y", "b sees x y").AtStep(6),
 		streamtest.Unfired(span(60, 120), "c sees z").AtStep(9))
 }
@@ -113,7 +113,7 @@ func TestSideInputThatLagsHoldsNobodyBackWhoseWindowIsReady(t *testing.T) {
 		Watermark(60 * sec).
 		End()
 	joined := beside(transforms.Window(words, every(60)), transforms.AsSingleton(transforms.Window(limits, every(60))))
-	streamtest.WantPanes(t, transforms.Count(joined),
+	streamtest.Collect(t, transforms.Count(joined)).WantPanes(t,
 		streamtest.OnTime(span(0, 60), model.KVOf("a sees 7", int64(1))).AtStep(5))
 }
 
@@ -183,7 +183,7 @@ func TestWindowsOfTheSideInputGoWithThoseOfTheMainInput(t *testing.T) {
 			out := transforms.MapWith(transforms.Window(main, model.WindowingStrategy{Windows: tt.main}), side, func(n int, ticks []int) string {
 				return fmt.Sprint(n, " sees ", strings.Trim(fmt.Sprint(slices.Sorted(slices.Values(ticks))), "[]"))
 			})
-			streamtest.Want(t, out, tt.want...)
+			streamtest.Collect(t, out).Want(t, tt.want...)
 		})
 	}
 }
@@ -200,7 +200,7 @@ func TestElementKeepsItsPlaceInTime(t *testing.T) {
 		out.EmitAt(e.Timestamp+1, e.Timestamp.Time().Format("04:05"))
 		return nil
 	})
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Early(span(0, 60), "a: 1 side", "00:59").Index(0),
 		streamtest.Early(span(0, 60), "a: 2 side", "00:59").Index(1))
 }
@@ -226,7 +226,7 @@ func TestSideInputsTogetherGoEachByItsOwnWindows(t *testing.T) {
 	out := transforms.MapWith(transforms.Window(words, every(60)), side, func(v string, s shown) string {
 		return fmt.Sprint(v, s.A.A, s.A.B, len(s.B))
 	})
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(0, 60), "a1x2").AtStep(8),
 		streamtest.Unfired(span(60, 120), "b2x2").AtStep(8))
 }
@@ -239,7 +239,7 @@ func TestCollectionBesideItself(t *testing.T) {
 	out := transforms.MapWith(numbers, transforms.Both(mean, all), func(n int, s transforms.Pair[float64, []int]) string {
 		return fmt.Sprint(float64(n)-s.A, len(s.B))
 	})
-	streamtest.Want(t, out, "-2 3", "-1 3", "3 3")
+	streamtest.Collect(t, out).Want(t, "-2 3", "-1 3", "3 3")
 }
 
 func TestSideInputBehindASideInput(t *testing.T) {
@@ -248,5 +248,5 @@ func TestSideInputBehindASideInput(t *testing.T) {
 	add := func(a, b int) int { return a + b }
 	first := transforms.MapWith(numbers, transforms.AsSingleton(transforms.Create(&p, 10)), add)
 	total := transforms.AsSingleton(transforms.CombineGlobally(first, transforms.Sum))
-	streamtest.Want(t, transforms.MapWith(first, total, add), 34, 35)
+	streamtest.Collect(t, transforms.MapWith(first, total, add)).Want(t, 34, 35)
 }

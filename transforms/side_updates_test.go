@@ -29,7 +29,7 @@ func TestEachPaneReplacesASingleton(t *testing.T) {
 		Add(10, 8). // step 6
 		End()
 	out := beside(words, transforms.AsSingleton(transforms.Window(limits, updates(model.Discarding))))
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(model.GlobalWindow, "a sees 7", "b sees 7").AtStep(4),
 		streamtest.Unfired(model.GlobalWindow, "c sees 7").AtStep(5),
 		streamtest.Unfired(model.GlobalWindow, "d sees 8").AtStep(7))
@@ -72,7 +72,7 @@ func TestAccumulatingPanesShowAllOfTheWindow(t *testing.T) {
 	words := streamtest.NewStream[string](&p).Watermark(0).Add(0, "a").Add(0, "b").Add(0, "c").End()
 	notes := streamtest.NewStream[string](&p).Add(0, "x").Add(0, "y").End()
 	out := beside(words, transforms.AsIterable(transforms.Window(notes, updates(model.Accumulating))))
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(model.GlobalWindow, "a sees x").AtStep(3),
 		streamtest.Unfired(model.GlobalWindow, "b sees x y").AtStep(5),
 		streamtest.Unfired(model.GlobalWindow, "c sees x y").AtStep(7))
@@ -103,7 +103,7 @@ func TestRetractionsTakeOutOfAnIterable(t *testing.T) {
 	main := streamtest.NewStream[string](&p).Watermark(0).Add(0, "1").Add(0, "2").End()
 	words := streamtest.NewStream[string](&p).Add(0, "x").Add(0, "y", "x").End()
 	texts := transforms.Map(counts(words, updates(model.Retracting)), order.String)
-	streamtest.Want(t, beside(main, transforms.AsIterable(texts)), "1 sees x: 1", "2 sees x: 2 y: 1")
+	streamtest.Collect(t, beside(main, transforms.AsIterable(texts))).Want(t, "1 sees x: 1", "2 sees x: 2 y: 1")
 }
 
 // A row that is deleted leaves a side input at once, though no watermark moves.
@@ -116,7 +116,7 @@ func TestADeletedRowLeavesASideInput(t *testing.T) {
 	rows.Add(0, gone("ann"))
 	words.Add(0, "2")
 	s.End()
-	streamtest.Want(t, beside(words.Collection(), transforms.AsMap(transforms.UpsertTable(rows.Collection(), 0))),
+	streamtest.Collect(t, beside(words.Collection(), transforms.AsMap(transforms.UpsertTable(rows.Collection(), 0)))).Want(t,
 		"1 sees map[ann:1 bob:2]", "2 sees map[bob:2]")
 }
 
@@ -199,7 +199,7 @@ func TestWindowUnderATriggerThatDoesNotFireAtItsEnd(t *testing.T) {
 		Add(140*sec, "late").    // step 11
 		End()
 	out := beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, pairs)))
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(60, 120), "b sees y1 y2").AtStep(4),
 		streamtest.Unfired(span(0, 60), "a sees x").AtStep(9),
 		streamtest.Unfired(span(120, 180), "c sees late z").AtStep(11))
@@ -221,7 +221,7 @@ func TestEarlyPanesMakeAWindowReady(t *testing.T) {
 		End()
 	sum := transforms.CombineGlobally(transforms.Window(amounts, early), transforms.Sum)
 	out := beside(transforms.Window(words, every(60)), transforms.AsSingletonOr(sum, 9))
-	streamtest.WantPanes(t, out,
+	streamtest.Collect(t, out).WantPanes(t,
 		streamtest.Unfired(span(0, 60), "a sees 1").AtStep(2),
 		streamtest.Unfired(span(0, 60), "c sees 3").AtStep(5),
 		streamtest.Unfired(span(60, 120), "b sees 9").AtStep(6))
@@ -243,7 +243,7 @@ func TestGroupsOfOnTimePanesAreSeenTogether(t *testing.T) {
 		return order{}
 	})
 	out := transforms.MapWith(transforms.Window(words, every(60)), transforms.AsMap(firsts), func(_ string, m transforms.MapView[string, int]) int { return m.Len() })
-	streamtest.Want(t, out, 5000)
+	streamtest.Collect(t, out).Want(t, 5000)
 }
 
 func TestSideWindowsAreLetGo(t *testing.T) {
@@ -318,7 +318,7 @@ func TestAMapOfALogHasARowThatComesBack(t *testing.T) {
 	log := transforms.Changes(transforms.UpsertTable(rows.Collection(), time.Hour))
 	there := transforms.Filter(log, func(c transforms.Change[order]) bool { return c.Kind != transforms.Delete })
 	latest := transforms.Map(there, func(c transforms.Change[order]) order { return c.New })
-	streamtest.Want(t, beside(words.Collection(), transforms.AsMap(latest)), "1 sees map[ann:2]", "2 sees map[ann:3]", "3 sees map[ann:4]")
+	streamtest.Collect(t, beside(words.Collection(), transforms.AsMap(latest))).Want(t, "1 sees map[ann:2]", "2 sees map[ann:3]", "3 sees map[ann:4]")
 }
 
 // Later panes replace the one before, but the elements of a pane do not replace each other.
@@ -372,5 +372,5 @@ func TestResultsWithoutAPaneWaitForTheEnd(t *testing.T) {
 	alarm := state.NewEventTimer("alarm")
 	alarms := transforms.ParDoKeyed(log, timed{remembering{[]state.Cell{alarm}, func(e *keyedOrder, _ lines) { alarm.Set(e, model.Timestamp(e.Value)*second) }}, sayFiring})
 	byText := transforms.AsMap(transforms.KeyBy(alarms, func(text string) string { return text[:3] }))
-	streamtest.Want(t, transforms.MapWith(words.Collection(), byText, func(_ string, m transforms.MapView[string, string]) int { return m.Len() }), 2)
+	streamtest.Collect(t, transforms.MapWith(words.Collection(), byText, func(_ string, m transforms.MapView[string, string]) int { return m.Len() })).Want(t, 2)
 }

@@ -96,7 +96,7 @@ func TestOnePaneInSeveralWindowsIsOnTimeInEach(t *testing.T) {
 		Watermark(60 * second).Watermark(120 * second).Watermark(180 * second).End()
 	first := transforms.CombinePerKey(transforms.Window(s, model.WindowingStrategy{Windows: minutes, Panes: model.Retracting}), transforms.Sum)
 	again := transforms.Window(first, model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * time.Minute, Every: time.Minute}, Lateness: time.Hour, Panes: model.Accumulating})
-	streamtest.WantPanes(t, transforms.CombineGlobally(transforms.Values(again), transforms.Sum),
+	streamtest.Collect(t, transforms.CombineGlobally(transforms.Values(again), transforms.Sum)).WantPanes(t,
 		streamtest.OnTime(fromTo(-60, 60), 2), streamtest.OnTime(fromTo(0, 120), 2))
 }
 

@@ -122,7 +122,7 @@ func TestAFlightGetsTheRainOfTheHourInWhichItLeft(t *testing.T) {
 	weather.Add(model.TimestampOf(at(1, 0)), Weather{at(1, 0), "JFK", 1}, Weather{at(1, 0), "EWR", 0})
 	weather.Add(model.TimestampOf(at(2, 0)), Weather{at(2, 0), "JFK", 0})
 	s.End()
-	streamtest.Want(t, ByRain(flights.Collection(), weather.Collection()),
+	streamtest.Collect(t, ByRain(flights.Collection(), weather.Collection())).Want(t,
 		model.KVOf("heavy", Delay{1, 0, 0}),
 		model.KVOf("none", Delay{3, 30, 45}),
 		model.KVOf("not known", Delay{1, 0, 0}))

@@ -22,7 +22,7 @@ func TestVisits(t *testing.T) {
 		Add(at(20*minute), recipes.Click{User: "ann", Page: "/shoes"}, recipes.Click{User: "bob", Page: "/"}).
 		Add(at(90*minute), recipes.Click{User: "ann", Page: "/"}).
 		End()
-	streamtest.Want(t, recipes.Visits(clicks),
+	streamtest.Collect(t, recipes.Visits(clicks)).Want(t,
 		recipes.Visit{User: "ann", Pages: 2, Took: 20 * minute},
 		recipes.Visit{User: "bob", Pages: 1},
 		recipes.Visit{User: "ann", Pages: 1})
@@ -45,7 +45,7 @@ func TestVisitsUntilLogOut(t *testing.T) {
 	click(50, "ann", recipes.LogOut)
 	click(51, "ann", "/")
 	click(100, "ann", "/") // after a pause
-	streamtest.Want(t, recipes.VisitsUntilLogOut(clicks.End()),
+	streamtest.Collect(t, recipes.VisitsUntilLogOut(clicks.End())).Want(t,
 		recipes.Visit{User: "ann", Pages: 2, Took: 10 * minute},
 		recipes.Visit{User: "ann", Pages: 4, Took: 35 * minute},
 		recipes.Visit{User: "ann", Pages: 1},
@@ -72,7 +72,7 @@ func TestBreakIns(t *testing.T) {
 	logins.Watermark(at(hour))
 	try("joe", false, 22) // late
 	try("joe", false, 19) // makes it four, which is no news
-	streamtest.Want(t, recipes.BreakIns(logins.End()), "ann", "joe")
+	streamtest.Collect(t, recipes.BreakIns(logins.End())).Want(t, "ann", "joe")
 }
 
 func TestUnpaid(t *testing.T) {
@@ -88,7 +88,7 @@ func TestUnpaid(t *testing.T) {
 	payments.Add(at(90*minute), "paid at the last moment")
 	payments.Add(at(91*minute), "paid after more than an hour")
 	s.End()
-	streamtest.Want(t, recipes.Unpaid(orders.Collection(), payments.Collection()),
+	streamtest.Collect(t, recipes.Unpaid(orders.Collection(), payments.Collection())).Want(t,
 		order("paid before"), order("paid after more than an hour"), order("not paid"))
 }
 
@@ -104,7 +104,7 @@ func TestTurnover(t *testing.T) {
 	sales.Add(at(50*minute), recipes.Sale{Product: "tea", Pieces: 100})
 	sales.Add(at(50*minute), recipes.Sale{Product: "coffee", Pieces: 1}) // nobody knows its price
 	s.End()
-	streamtest.Want(t, recipes.Turnover(sales.Collection(), prices.Collection()),
+	streamtest.Collect(t, recipes.Turnover(sales.Collection(), prices.Collection())).Want(t,
 		recipes.Income{Cents: 3, Priced: true}, recipes.Income{Cents: 40, Priced: true}, recipes.Income{Cents: 400, Priced: true}, recipes.Income{})
 }
 
@@ -133,7 +133,7 @@ func TestBalances(t *testing.T) {
 		Add(at(0), booking("ann", -30)).
 		Add(at(0), booking("bob", 5)).
 		End()
-	streamtest.Want(t, recipes.Balances(bookings), booking("ann", 100), booking("ann", 70), booking("bob", 5))
+	streamtest.Collect(t, recipes.Balances(bookings)).Want(t, booking("ann", 100), booking("ann", 70), booking("bob", 5))
 }
 
 func TestPerMinute(t *testing.T) {
@@ -142,7 +142,7 @@ func TestPerMinute(t *testing.T) {
 	for i := range 200 {
 		took.Add(at(0), model.KVOf("/", time.Duration(200-i)*time.Millisecond))
 	}
-	streamtest.Want(t, recipes.PerMinute(took.End()),
+	streamtest.Collect(t, recipes.PerMinute(took.End())).Want(t,
 		recipes.Latencies{Route: "/", P50: 100 * time.Millisecond, P99: 198 * time.Millisecond})
 }
 
@@ -160,9 +160,9 @@ func TestSpending(t *testing.T) {
 		Add(at(65*minute), payment("ann", 4000)). // late
 		End()
 	changes := transforms.Changes(recipes.Spending(payments))
-	streamtest.Want(t, transforms.Map(changes, func(c transforms.Change[model.KV[string, transforms.Pair[int, int]]]) model.KV[string, transforms.Pair[int, int]] {
+	streamtest.Collect(t, transforms.Map(changes, func(c transforms.Change[model.KV[string, transforms.Pair[int, int]]]) model.KV[string, transforms.Pair[int, int]] {
 		return c.New
-	}), spent(1, 1), spent(20, 21), spent(300, 320), spent(4000, 4020), spent(300, 4320))
+	})).Want(t, spent(1, 1), spent(20, 21), spent(300, 320), spent(4000, 4020), spent(300, 4320))
 }
 
 func TestToday(t *testing.T) {
@@ -182,7 +182,7 @@ func TestToday(t *testing.T) {
 	sell(9, 7, 1)
 	sell(10, 6, 300)
 	sell(11, 5, 4000)
-	streamtest.Want(t, recipes.Today(sales.End(), zone), sold(1, 1), sold(20, 21), sold(300, 300), sold(4000, 4300))
+	streamtest.Collect(t, recipes.Today(sales.End(), zone)).Want(t, sold(1, 1), sold(20, 21), sold(300, 300), sold(4000, 4300))
 }
 
 func TestDaily(t *testing.T) {
@@ -201,5 +201,5 @@ func TestDaily(t *testing.T) {
 		Watermark(local(11, 0)).
 		Add(local(9, 12), 4000). // late
 		End()
-	streamtest.Want(t, recipes.Daily(cents, zone), 1, 320, 4001)
+	streamtest.Collect(t, recipes.Daily(cents, zone)).Want(t, 1, 320, 4001)
 }

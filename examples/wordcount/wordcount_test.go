@@ -50,7 +50,7 @@ func TestRunningCountEvery10Seconds(t *testing.T) {
 		Add(12*second, "be", "be"). // step 6
 		Elapse(10 * time.Second).   // step 7
 		End()                       // step 8: no words since the last pane
-	streamtest.WantPanes(t, wordcount.WordCount(lines),
+	streamtest.Collect(t, wordcount.WordCount(lines)).WantPanes(t,
 		streamtest.Early(minute, word("be", 2)).AtStep(4),
 		streamtest.Early(minute, word("be", 4)).AtStep(7))
 }
@@ -61,7 +61,7 @@ func TestEachMinuteIsCountedByItself(t *testing.T) {
 		Add(59*second, "the mill").
 		Add(60*second, "the race").
 		End()
-	streamtest.WantPanes(t, wordcount.WordCount(lines),
+	streamtest.Collect(t, wordcount.WordCount(lines)).WantPanes(t,
 		streamtest.OnTime(minute, word("the", 1), word("mill", 1)),
 		streamtest.OnTime(next, word("the", 1), word("race", 1)))
 }
@@ -69,5 +69,5 @@ func TestEachMinuteIsCountedByItself(t *testing.T) {
 func TestLineWithoutWordsCountsNothing(t *testing.T) {
 	var p model.Pipeline
 	lines := streamtest.NewStream[string](&p).Add(0, "", " \t").End()
-	streamtest.WantEmpty(t, wordcount.WordCount(lines))
+	streamtest.Collect(t, wordcount.WordCount(lines)).WantEmpty(t)
 }

@@ -147,9 +147,9 @@ func TestSourceThatGoesOnIsStoppedWithTheScript(t *testing.T) {
 	var p model.Pipeline
 	polled := transforms.Read(&p, poller{time.Hour})
 	words := streamtest.NewStream[int](&p).Add(10*second, 1, 2).Watermark(60 * second).End()
-	streamtest.WantPanes(t, transforms.CombineGlobally(transforms.Window(words, minutes(0, 0)), transforms.Sum),
+	streamtest.Collect(t, transforms.CombineGlobally(transforms.Window(words, minutes(0, 0)), transforms.Sum)).WantPanes(t,
 		streamtest.OnTime(between(0, 60), 3).AtStep(2))
-	streamtest.WantEmpty(t, polled)
+	streamtest.Collect(t, polled).WantEmpty(t)
 }
 
 func TestMisuseOfTheOptionsOfARun(t *testing.T) {

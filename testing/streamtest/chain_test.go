@@ -45,7 +45,7 @@ func TestWatermarkThatJumpsFiresASecondGroupingInOrder(t *testing.T) {
 		Add(130*second, "a").
 		Watermark(3600 * second).
 		End()
-	streamtest.WantPanes(t, total(count(words, minutes(0, 0))),
+	streamtest.Collect(t, total(count(words, minutes(0, 0)))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), int64(2)).AtStep(4),
 		streamtest.OnTime(between(60, 120), int64(1)).AtStep(4),
 		streamtest.OnTime(between(120, 180), int64(1)).AtStep(4))
@@ -57,7 +57,7 @@ func TestSlidingPanesStayInTheirWindowsInASecondGrouping(t *testing.T) {
 		Add(10*second, "a").
 		Add(40*second, "a", "b").
 		End()
-	streamtest.WantPanes(t, total(count(words, sliding(time.Minute, 30*time.Second, 0))),
+	streamtest.Collect(t, total(count(words, sliding(time.Minute, 30*time.Second, 0)))).WantPanes(t,
 		streamtest.OnTime(between(-30, 30), int64(1)),
 		streamtest.OnTime(between(0, 60), int64(3)),
 		streamtest.OnTime(between(30, 90), int64(2)))
@@ -71,7 +71,7 @@ func TestSessionsStayApartInASecondGrouping(t *testing.T) {
 		Add(0, "ann", "cid").
 		Add(5*second, "bob").
 		End()
-	streamtest.WantPanes(t, total(count(visits, sessions(10*time.Second, 0, 0))),
+	streamtest.Collect(t, total(count(visits, sessions(10*time.Second, 0, 0)))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), int64(2)),
 		streamtest.OnTime(between(5, 15), int64(1)))
 }
@@ -89,7 +89,7 @@ func TestLatePanesAreOnTimeForLongerWindows(t *testing.T) {
 	perMinute := count(words, minutes(time.Hour, model.Discarding))
 	fives := model.WindowingStrategy{Windows: fixed(5 * time.Minute)}
 	inFive := transforms.CombinePerKey(transforms.Window(transforms.EachPane(perMinute), fives), transforms.Sum)
-	streamtest.WantPanes(t, inFive,
+	streamtest.Collect(t, inFive).WantPanes(t,
 		streamtest.OnTime(between(0, 300), of("a", 2)).First().Last().AtStep(4))
 }
 
@@ -101,7 +101,7 @@ func TestWindowingAgainMergesSessionsAgain(t *testing.T) {
 		End()
 	perVisitor := count(visits, sessions(10*time.Second, 0, 0)) // stamped 10 s and 15 s, less a µs
 	all := total(transforms.Window(perVisitor, sessions(20*time.Second, 0, 0)))
-	streamtest.WantPanes(t, all,
+	streamtest.Collect(t, all).WantPanes(t,
 		streamtest.OnTime(model.Window{Start: 10*second - tick, End: 35*second - tick}, int64(2)))
 }
 

@@ -11,14 +11,14 @@
 //		End()
 //	perMinute := transforms.Count(transforms.Window(clicks, minutes))
 //
-//	streamtest.WantPanes(t, perMinute,
+//	streamtest.Collect(t, perMinute).WantPanes(t,
 //		streamtest.OnTime(minute, count("a", 2), count("b", 1)),
 //		streamtest.Late(minute, count("a", 3)),
 //	)
 //
-// The functions that begin with Want run the pipeline and check one collection, or two.
-// To check several collections of one run, [Capture] each, [Run] the pipeline, and use
-// the methods of [Captured]. [WantError] runs a pipeline that has to fail. No test
+// [Collect] runs the pipeline, and the methods of [Captured] check what one collection
+// emitted. To check several collections of one run, [Capture] each, and then [Run] the
+// pipeline. [WantError] runs a pipeline that has to fail. No test
 // sleeps: the script is the clock.
 //
 // # Several inputs
@@ -59,10 +59,10 @@
 // ordered by window (by its end, then its start), and panes of one window by timing,
 // retractions first. A value that is emitted several times must be wanted as often. If
 // one of the wanted panes has a [Pane.Index], firings of different indices are different
-// panes, in the order of their indices. If keys fire at different times, [WantPanesOfKey]
+// panes, in the order of their indices. If keys fire at different times, [Captured.WantPanesOfKey]
 // checks the panes of one key.
 //
-// [Pane.Stamped] checks the timestamp of a pane, and [WantWatermarks] the watermark
+// [Pane.Stamped] checks the timestamp of a pane, and [CapturedWatermark.WantWatermarks] the watermark
 // behind a collection after each step. Together they decide what is late for a following
 // grouping.
 //

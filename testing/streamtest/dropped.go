@@ -38,15 +38,6 @@ func TooLate[T any](values ...T) Drop[T] {
 	return Drop[T]{model.GlobalWindow, model.TooLate, values}
 }
 
-// WantDropped runs the pipeline of late, the collection of a model.LateData. It wants
-// exactly these drops, in any order.
-func WantDropped[T any](t testing.TB, late model.PCollection[model.LateElement[T]], want ...Drop[T]) {
-	t.Helper()
-	k := CaptureDropped(late)
-	Run(t, late.Pipeline())
-	k.WantDropped(t, want...)
-}
-
 // A CapturedDrops has what one grouping dropped in a run. Its methods are assertions.
 type CapturedDrops[T any] struct {
 	*Captured[model.LateElement[T]]

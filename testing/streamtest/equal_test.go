@@ -15,7 +15,7 @@ import (
 func TestMessagesAreComparedByTheirFields(t *testing.T) {
 	var p model.Pipeline
 	mixins := streamtest.NewStream[*apipb.Mixin](&p).Add(0, &apipb.Mixin{Name: "a"}).End()
-	streamtest.Want(t, mixins, &apipb.Mixin{Name: "a"})
+	streamtest.Collect(t, mixins).Want(t, &apipb.Mixin{Name: "a"})
 }
 
 func TestExactlyTellsEmptyFromNil(t *testing.T) {

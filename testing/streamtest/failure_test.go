@@ -22,33 +22,33 @@ import (
 // failures are tests that fail. Their messages are in testdata/failures.
 var failures = map[string]func(testing.TB){
 	"a wrong count": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}),
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 2)),
 			streamtest.Late(between(0, 60), of("be", 3)))
 	},
 	"a dropped element": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}),
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)),
 			streamtest.Late(between(0, 60), of("be", 3)),
 			streamtest.Late(between(0, 60), of("be", 4)))
 	},
 	"panes in another order": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}),
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
 			streamtest.Late(between(0, 60), of("be", 3)),
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)))
 	},
 	"another window and timing": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}),
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(60, 120), of("to", 2), of("be", 2), of("or", 1), of("not", 1)),
 			streamtest.Early(between(0, 60), of("be", 3)))
 	},
 	"another step, index and place": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}),
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)).AtStep(2).First(),
 			streamtest.Late(between(0, 60), of("be", 3)).Index(2).First().Last())
 	},
 	"what is wanted of a pane beside its values": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}),
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t,
 			streamtest.OnTime(between(0, 60), of("to", 2), of("be", 2), of("or", 1), of("not", 1)).NotFirst().NonSpeculativeIndex(1),
 			streamtest.Late(between(0, 60), of("be", 3)).NotFirst().NotLast().Stamped(50*second))
 	},
@@ -58,29 +58,29 @@ var failures = map[string]func(testing.TB){
 		words := streamtest.Input[string](s, "words").Add(10*second, "a").Named("a word")
 		s.Watermark(60 * second).Named("the minute is over")
 		s.End()
-		streamtest.WantPanes(t, count(words.Collection(), minutes(0, 0)), streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
+		streamtest.Collect(t, count(words.Collection(), minutes(0, 0))).WantPanes(t, streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
 	},
 	"an error in a step with a name": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").End()
-		streamtest.WantEmpty(t, transforms.TryMap(words, func(context.Context, string) (string, error) { return "", errors.New("no words, please") }))
+		streamtest.Collect(t, transforms.TryMap(words, func(context.Context, string) (string, error) { return "", errors.New("no words, please") })).WantEmpty(t)
 	},
 	"a step that has no such name": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").Add(0, "b").Named("another").End()
-		streamtest.WantPanes(t, words, streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("b word"))
+		streamtest.Collect(t, words).WantPanes(t, streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("b word"))
 	},
 	"a name of steps that have none": func(t testing.TB) {
-		streamtest.WantPanes(t, story(&model.Pipeline{}), streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t, streamtest.OnTime(between(0, 60), of("a", 1)).AtStepNamed("a word"))
 	},
 	"a name of two steps": func(t testing.TB) {
 		var p model.Pipeline
 		a := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").End()
 		b := streamtest.NewStream[string](&p).Add(0, "a").Named("a word").End()
-		streamtest.WantPanes(t, transforms.Flatten(a, b), streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("a word"))
+		streamtest.Collect(t, transforms.Flatten(a, b)).WantPanes(t, streamtest.Unfired(model.GlobalWindow, "a").AtStepNamed("a word"))
 	},
 	"watermarks": func(t testing.TB) {
-		streamtest.WantWatermarks(t, behindMinutes(&model.Pipeline{}), model.MinTimestamp, 60*second, 60*second)
+		streamtest.CollectWatermark(t, behindMinutes(&model.Pipeline{})).WantWatermarks(t, model.MinTimestamp, 60*second, 60*second)
 	},
 	"a watermark after a step": func(t testing.TB) {
 		var p model.Pipeline
@@ -94,15 +94,15 @@ var failures = map[string]func(testing.TB){
 		streamtest.CaptureWatermark(story(&model.Pipeline{})).WantWatermarks(t)
 	},
 	"panes of a key": func(t testing.TB) {
-		streamtest.WantPanesOfKey(t, story(&model.Pipeline{}), "be",
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanesOfKey(t, "be",
 			streamtest.OnTime(between(0, 60), of("be", 2)),
 			streamtest.Late(between(0, 60), of("be", 4)))
 	},
 	"panes of a key of another type": func(t testing.TB) {
-		streamtest.WantPanesOfKey(t, story(&model.Pipeline{}), 'b')
+		streamtest.Collect(t, story(&model.Pipeline{})).WantPanesOfKey(t, 'b')
 	},
 	"panes of a key of what has none": func(t testing.TB) {
-		streamtest.WantPanesOfKey(t, transforms.Keys(story(&model.Pipeline{})), "be")
+		streamtest.Collect(t, transforms.Keys(story(&model.Pipeline{}))).WantPanesOfKey(t, "be")
 	},
 	"a retraction": func(t testing.TB) {
 		var p model.Pipeline
@@ -115,19 +115,19 @@ var failures = map[string]func(testing.TB){
 			streamtest.Late(between(0, 60), of("a", 2)))
 		counts.Want(t, of("a", 1), of("a", 2))
 	},
-	"no pane wanted": func(t testing.TB) { streamtest.WantPanes(t, story(&model.Pipeline{})) },
+	"no pane wanted": func(t testing.TB) { streamtest.Collect(t, story(&model.Pipeline{})).WantPanes(t) },
 	"no pane emitted": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Watermark(60*second).Add(0, "a").End()
-		streamtest.WantPanes(t, count(words, minutes(0, 0)), streamtest.Late(between(0, 60), of("a", 1)))
+		streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t, streamtest.Late(between(0, 60), of("a", 1)))
 	},
 	"values": func(t testing.TB) {
-		streamtest.Want(t, story(&model.Pipeline{}), of("to", 2), of("be", 2), of("or", 1), of("be", 2))
+		streamtest.Collect(t, story(&model.Pipeline{})).Want(t, of("to", 2), of("be", 2), of("or", 1), of("be", 2))
 	},
 	"values in a window": func(t testing.TB) {
-		streamtest.WantInWindow(t, story(&model.Pipeline{}), between(60, 120), of("to", 2))
+		streamtest.Collect(t, story(&model.Pipeline{})).WantInWindow(t, between(60, 120), of("to", 2))
 	},
-	"nothing wanted": func(t testing.TB) { streamtest.WantEmpty(t, story(&model.Pipeline{})) },
+	"nothing wanted": func(t testing.TB) { streamtest.Collect(t, story(&model.Pipeline{})).WantEmpty(t) },
 	"dropped": func(t testing.TB) {
 		var p model.Pipeline
 		c := streamtest.Capture(story(&p))
@@ -145,14 +145,14 @@ var failures = map[string]func(testing.TB){
 	},
 	"a difference that does not show": func(t testing.TB) {
 		var p model.Pipeline
-		streamtest.Want(t, streamtest.NewStream[secret](&p).Add(0, secret{"ann"}).End(), secret{"bob"})
+		streamtest.Collect(t, streamtest.NewStream[secret](&p).Add(0, secret{"ann"}).End()).Want(t, secret{"bob"})
 	},
 	"two streams": func(t testing.TB) {
 		var p model.Pipeline
 		a := streamtest.NewStream[string](&p, model.Name("Clicks")).Add(0, "a").Elapse(90 * time.Second).End()
 		b := streamtest.NewStream[string](&p, model.Name("Views")).Add(5*second, "b").End()
 		c := transforms.Create(&p, "c")
-		streamtest.Want(t, transforms.Flatten(a, b, c), "a", "b")
+		streamtest.Collect(t, transforms.Flatten(a, b, c)).Want(t, "a", "b")
 	},
 	"a long script": func(t testing.TB) {
 		var p model.Pipeline
@@ -161,23 +161,23 @@ var failures = map[string]func(testing.TB){
 			s.Add(model.Timestamp(i)*10*second, i, i, i, i, i, i, i, i, i, i)
 		}
 		sums := transforms.CombineGlobally(transforms.Window(s.End(), minutes(0, 0)), transforms.Sum)
-		streamtest.Want(t, sums, 150, 510, 870, 1230, 1590, 1950, 2310, 2670, 940)
+		streamtest.Collect(t, sums).Want(t, 150, 510, 870, 1230, 1590, 1950, 2310, 2670, 940)
 	},
 	"other times": func(t testing.TB) {
 		var p model.Pipeline
 		at := model.TimestampOf(time.Date(2024, 2, 29, 12, 30, 10, 5000, time.UTC))
 		words := streamtest.NewStream[string](&p).Add(at, "a", "b\nc").Add(-1, "d").Watermark(model.MaxTimestamp).End()
-		streamtest.WantEmpty(t, count(words, minutes(0, 0)))
+		streamtest.Collect(t, count(words, minutes(0, 0))).WantEmpty(t)
 	},
 	"an error": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, "a").Add(5*second, "b").End()
-		streamtest.WantEmpty(t, transforms.TryMap(words, func(_ context.Context, s string) (string, error) {
+		streamtest.Collect(t, transforms.TryMap(words, func(_ context.Context, s string) (string, error) {
 			if s == "b" {
 				return "", errors.New("no b, please")
 			}
 			return s, nil
-		}))
+		})).WantEmpty(t)
 	},
 	"another error than wanted": func(t testing.TB) {
 		streamtest.WantError(t, failing(&model.Pipeline{}), "no c")
@@ -218,7 +218,7 @@ var failures = map[string]func(testing.TB){
 		for i := range 300 {
 			hundreds = append(hundreds, 1000+i)
 		}
-		streamtest.Want(t, streamtest.NewStream[int](&p).Add(0, hundreds...).End(), 1000, 1001)
+		streamtest.Collect(t, streamtest.NewStream[int](&p).Add(0, hundreds...).End()).Want(t, 1000, 1001)
 	},
 	"several inputs": func(t testing.TB) {
 		var p model.Pipeline
@@ -232,8 +232,8 @@ var failures = map[string]func(testing.TB){
 		orders.Add(70*second, pay("eur", 6))
 		s.End()
 		w := minutes(0, 0)
-		streamtest.WantPanes(t, transforms.Join(transforms.Window(orders.Collection(), w), transforms.Window(rates.Collection(), w),
-			func(k string, n, rate int) amount { return pay(k, n*rate) }),
+		streamtest.Collect(t, transforms.Join(transforms.Window(orders.Collection(), w), transforms.Window(rates.Collection(), w),
+			func(k string, n, rate int) amount { return pay(k, n*rate) })).WantPanes(t,
 			streamtest.OnTime(between(0, 60), pay("eur", 10), pay("usd", 7)).AtStep(4),
 			streamtest.OnTime(between(60, 120), pay("eur", 12)))
 	},
@@ -246,13 +246,13 @@ var failures = map[string]func(testing.TB){
 		c.WantLate(t, between(60, 120), of("a", 3))
 	},
 	"final": func(t testing.TB) {
-		streamtest.WantFinal(t, fickle(&model.Pipeline{}), between(0, 60), of("a", 3), of("b", 1))
+		streamtest.Collect(t, fickle(&model.Pipeline{})).WantFinal(t, between(0, 60), of("a", 3), of("b", 1))
 	},
 	"final of what has no key": func(t testing.TB) {
-		streamtest.WantFinal(t, transforms.Values(fickle(&model.Pipeline{})), between(0, 60), 3)
+		streamtest.Collect(t, transforms.Values(fickle(&model.Pipeline{}))).WantFinal(t, between(0, 60), 3)
 	},
 	"retractions": func(t testing.TB) {
-		streamtest.WantPanes(t, fickle(&model.Pipeline{}),
+		streamtest.Collect(t, fickle(&model.Pipeline{})).WantPanes(t,
 			streamtest.Early(between(0, 60), of("a", 1)),
 			streamtest.OnTime(between(0, 60), of("a", 2)),
 			streamtest.Late(between(0, 60), of("a", 3)))
@@ -261,16 +261,16 @@ var failures = map[string]func(testing.TB){
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(10*second, "a", "b", "c").Watermark(60*second).Add(70*second, "c").Add(20*second, "d").End()
 		once := transforms.Distinct(transforms.Window(words, minutes(0, 0)), model.Name("Once"))
-		streamtest.WantSame(t, once, transforms.Filter(words, func(s string) bool { return s != "b" }, model.Name("Most")))
+		streamtest.Collect(t, once).WantSame(t, streamtest.Collect(t, transforms.Filter(words, func(s string) bool { return s != "b" }, model.Name("Most"))))
 	},
 	"two collections that look the same": func(t testing.TB) {
 		var p, q model.Pipeline
-		streamtest.WantSame(t, streamtest.NewStream[secret](&p, model.Name("P")).Add(0, secret{"ann"}).End(), streamtest.NewStream[secret](&q, model.Name("Q")).Add(0, secret{"bob"}).End())
+		streamtest.Collect(t, streamtest.NewStream[secret](&p, model.Name("P")).Add(0, secret{"ann"}).End()).WantSame(t, streamtest.Collect(t, streamtest.NewStream[secret](&q, model.Name("Q")).Add(0, secret{"bob"}).End()))
 	},
 	"drops": func(t testing.TB) {
 		var p model.Pipeline
 		late := drops(&p)
-		streamtest.WantDropped(t, late,
+		streamtest.CollectDropped(t, late).WantDropped(t,
 			streamtest.Expired(between(0, 60), pay("a", 2), pay("c", 3)),
 			streamtest.Finished(between(0, 60), pay("b", 4)),
 			streamtest.Expired(between(60, 120), pay("a", 5)))
@@ -280,21 +280,21 @@ var failures = map[string]func(testing.TB){
 		secrets := streamtest.NewStream[model.KV[string, secret]](&p).Watermark(60*second).Add(0, model.KVOf("a", secret{"ann"})).End()
 		var late model.LateData[model.KV[string, secret]]
 		transforms.GroupByKey(transforms.Window(secrets, minutes(0, 0)), late.To())
-		streamtest.WantDropped(t, late.Collection(), streamtest.Expired(between(0, 60), model.KVOf("a", secret{"bob"})))
+		streamtest.CollectDropped(t, late.Collection()).WantDropped(t, streamtest.Expired(between(0, 60), model.KVOf("a", secret{"bob"})))
 	},
 	"wide": func(t testing.TB) {
 		var p model.Pipeline
 		words := streamtest.NewStream[string](&p).Add(0, strings.Repeat("wide ", 15), "b", "a\nb").End()
-		streamtest.Want(t, words, strings.Repeat("wide ", 14), "b", "a\nb", "d\ne")
+		streamtest.Collect(t, words).Want(t, strings.Repeat("wide ", 14), "b", "a\nb", "d\ne")
 	},
 	"lines": func(t testing.TB) {
 		var p model.Pipeline
 		pages := streamtest.NewStream[page](&p).Add(0, page{"a\nb"}, page{"c\nd\ne"}).End()
-		streamtest.Want(t, pages, page{"a\nb"}, page{"c\nd"})
+		streamtest.Collect(t, pages).Want(t, page{"a\nb"}, page{"c\nd"})
 	},
 	"a script that goes on": func(t testing.TB) {
 		var p model.Pipeline
-		streamtest.WantEmpty(t, streamtest.Input[string](streamtest.NewScript(&p), "words").Collection())
+		streamtest.Collect(t, streamtest.Input[string](streamtest.NewScript(&p), "words").Collection()).WantEmpty(t)
 	},
 	"not run": func(t testing.TB) { streamtest.Capture(story(&model.Pipeline{})).WantEmpty(t) },
 }
@@ -408,11 +408,11 @@ func TestWhatIsEqualToBeWanted(t *testing.T) {
 	noon := time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)
 	var p model.Pipeline
 	readings := streamtest.NewStream[reading](&p).Add(0, reading{noon, math.NaN(), []string{}}, reading{at: noon}).End()
-	streamtest.Want(t, readings, reading{at: noon.In(time.FixedZone("east", 3600))}, reading{noon, math.NaN(), nil})
+	streamtest.Collect(t, readings).Want(t, reading{at: noon.In(time.FixedZone("east", 3600))}, reading{noon, math.NaN(), nil})
 	said := failure(t, func(t testing.TB) {
 		var p model.Pipeline
 		readings := streamtest.NewStream[reading](&p).Add(0, reading{at: noon}).End()
-		streamtest.Want(t, readings, reading{at: noon.Add(1)})
+		streamtest.Collect(t, readings).Want(t, reading{at: noon.Add(1)})
 	})
 	if said == "" {
 		t.Error("unexported fields are not compared")

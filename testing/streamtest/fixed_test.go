@@ -17,7 +17,7 @@ func TestWindowFiresAsTheWatermarkReachesItsEnd(t *testing.T) {
 		Watermark(60*second - tick). // does not fire yet
 		Watermark(60 * second).
 		End()
-	streamtest.WantPanes(t, count(words, minutes(0, 0)),
+	streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 2), of("b", 1)).AtStep(5))
 }
 
@@ -27,7 +27,7 @@ func TestElementAtTheEndOfAWindowBelongsToTheNext(t *testing.T) {
 		Add(60*second-tick, "before").
 		Add(60*second, "at").
 		End()
-	streamtest.WantPanes(t, count(words, minutes(0, 0)),
+	streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("before", 1)),
 		streamtest.OnTime(between(60, 120), of("at", 1)))
 }
@@ -38,7 +38,7 @@ func TestElementBehindTheWatermarkIsOnTimeWhileItsWindowIsOpen(t *testing.T) {
 		Watermark(60*second-tick).
 		Add(1*second, "a").
 		End()
-	streamtest.WantPanes(t, count(words, minutes(0, 0)),
+	streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 1)))
 }
 
@@ -48,7 +48,7 @@ func TestElementIsLateOnceTheWatermarkHasReachedTheEndOfItsWindow(t *testing.T) 
 		Watermark(60*second).
 		Add(59*second, "a").
 		End()
-	streamtest.WantPanes(t, count(words, minutes(time.Second, model.Accumulating)),
+	streamtest.Collect(t, count(words, minutes(time.Second, model.Accumulating))).WantPanes(t,
 		streamtest.Late(between(0, 60), of("a", 1)).AtStep(2))
 }
 
@@ -91,7 +91,7 @@ func TestAccumulatingPanesHoldAllThatTheWindowHasSeen(t *testing.T) {
 		Add(20*second, "a").
 		Add(30*second, "a").
 		End()
-	streamtest.WantPanes(t, count(words, minutes(time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(words, minutes(time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 2)).Index(0).First(),
 		streamtest.Late(between(0, 60), of("a", 3)).Index(1),
 		streamtest.Late(between(0, 60), of("a", 4)).Index(2))
@@ -105,7 +105,7 @@ func TestDiscardingPanesHoldWhatCameSinceTheLast(t *testing.T) {
 		Add(20*second, "a").
 		Add(30*second, "a").
 		End()
-	streamtest.WantPanes(t, count(words, minutes(time.Minute, model.Discarding)),
+	streamtest.Collect(t, count(words, minutes(time.Minute, model.Discarding))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 2)).Index(0).First(),
 		streamtest.Late(between(0, 60), of("a", 1)).Index(1),
 		streamtest.Late(between(0, 60), of("a", 1)).Index(2))
@@ -134,7 +134,7 @@ func TestLateElementOfAKeyThatHadNoneOnTime(t *testing.T) {
 		Add(10*second, "b").
 		Add(10*second, "b").
 		End()
-	streamtest.WantPanes(t, count(words, minutes(time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(words, minutes(time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 1)).First(),
 		streamtest.Late(between(0, 60), of("b", 1)).Index(0).First(),
 		streamtest.Late(between(0, 60), of("b", 2)).Index(1))
@@ -149,7 +149,7 @@ func TestWatermarkThatJumpsFiresWindowsInOrder(t *testing.T) {
 		Add(190*second, "d").
 		Watermark(180 * second).
 		End()
-	streamtest.WantPanes(t, count(words, minutes(0, 0)),
+	streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 1)).AtStep(5),
 		streamtest.OnTime(between(60, 120), of("b", 1)).AtStep(5),
 		streamtest.OnTime(between(120, 180), of("c", 1)).AtStep(5),
@@ -162,7 +162,7 @@ func TestWatermarkThatJumpsOverTheLatenessLosesNothing(t *testing.T) {
 		Add(10*second, "a").
 		Watermark(3600 * second).
 		End()
-	streamtest.WantPanes(t, count(words, minutes(30*time.Second, model.Accumulating)),
+	streamtest.Collect(t, count(words, minutes(30*time.Second, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 1)))
 }
 
@@ -173,7 +173,7 @@ func TestWindowsBeforeTheEpoch(t *testing.T) {
 		Add(-60*second, "a minute before").
 		Watermark(0).
 		End()
-	streamtest.WantPanes(t, count(words, minutes(0, 0)),
+	streamtest.Collect(t, count(words, minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(-60, 0), of("just before", 1), of("a minute before", 1)).AtStep(3))
 }
 
@@ -187,7 +187,7 @@ func TestProcessingTimeDoesNotFireTheDefaultTrigger(t *testing.T) {
 		Add(10*second, "a").
 		Elapse(24 * time.Hour).
 		End()
-	streamtest.WantPanes(t, count(words, minutes(time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(words, minutes(time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 1)).AtStep(3),
 		streamtest.Late(between(0, 60), of("a", 2)).AtStep(5))
 }

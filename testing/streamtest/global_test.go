@@ -17,7 +17,7 @@ func TestGlobalWindowOfABoundedStreamFiresAtItsEnd(t *testing.T) {
 		Watermark(3600*second).
 		Add(20*second, "a"). // no element is ever late for the global window
 		End()
-	streamtest.WantPanes(t, transforms.Count(words),
+	streamtest.Collect(t, transforms.Count(words)).WantPanes(t,
 		streamtest.OnTime(model.GlobalWindow, of("a", 2)).First().Last().AtStep(4))
 }
 

@@ -27,7 +27,7 @@ func TestJoinPairsWhatSharesAWindow(t *testing.T) {
 	w := minutes(0, 0)
 	joined := transforms.Join(transforms.Window(payments, w), transforms.Window(titles, w),
 		func(who string, n int, title string) model.KV[string, int] { return pay(title+" "+who, n) })
-	streamtest.WantPanes(t, joined,
+	streamtest.Collect(t, joined).WantPanes(t,
 		streamtest.OnTime(between(0, 60), pay("Dr ann", 3)),
 		streamtest.OnTime(between(60, 120), pay("Prof ann", 5)))
 }
@@ -47,7 +47,7 @@ func TestJoinWaitsForTheSlowerSide(t *testing.T) {
 	w := minutes(0, 0)
 	joined := transforms.Join(transforms.Window(payments, w), transforms.Window(titles, w),
 		func(who string, n int, title string) model.KV[string, int] { return pay(title+" "+who, n) })
-	streamtest.WantPanes(t, joined,
+	streamtest.Collect(t, joined).WantPanes(t,
 		streamtest.OnTime(between(0, 60), pay("Dr ann", 3)).AtStep(6))
 }
 
@@ -106,7 +106,7 @@ func TestOuterJoinsSayWhatHasNoMatchAtTheEndOfTheWindow(t *testing.T) {
 				want = append(want, streamtest.OnTime(between(0, 60), pay("? bob", 1)).Retracted().AtStep(4))
 			}
 			want = append(want, streamtest.Late(between(0, 60), pay("Sir bob", 1)).AtStep(4))
-			streamtest.WantPanes(t, joined, want...)
+			streamtest.Collect(t, joined).WantPanes(t, want...)
 		})
 	}
 }
@@ -125,7 +125,7 @@ func TestCoGroupSeesKeysOfEitherSide(t *testing.T) {
 			emit(model.KVOf(who, [2]int{len(payments), len(titles)}))
 		})
 	size := model.KVOf[string, [2]int]
-	streamtest.WantPanes(t, sizes,
+	streamtest.Collect(t, sizes).WantPanes(t,
 		streamtest.OnTime(between(0, 60), size("ann", [2]int{2, 1}), size("bob", [2]int{1, 0}), size("cid", [2]int{0, 1})))
 }
 
@@ -141,6 +141,6 @@ func TestJoinOfSessionsMergesBothSides(t *testing.T) {
 	w := sessions(10*time.Second, 0, 0)
 	joined := transforms.Join(transforms.Window(payments, w), transforms.Window(titles, w),
 		func(who string, n int, title string) model.KV[string, int] { return pay(title+" "+who, n) })
-	streamtest.WantPanes(t, joined,
+	streamtest.Collect(t, joined).WantPanes(t,
 		streamtest.OnTime(between(0, 26), pay("Dr ann", 3), pay("Dr ann", 4)))
 }

@@ -3,16 +3,7 @@ package streamtest
 import (
 	"reflect"
 	"testing"
-
-	"github.com/millrace/millrace/model"
 )
-
-// WantPanesOfKey runs the pipeline of c and wants c to emit exactly these panes for key,
-// in this order. The panes of other keys do not matter.
-func WantPanesOfKey[T any](t testing.TB, c model.PCollection[T], key any, want ...Pane[T]) {
-	t.Helper()
-	ran(t, c).WantPanesOfKey(t, key, want...)
-}
 
 // WantPanesOfKey wants the collection, of type [model.KV], to have emitted exactly these
 // panes for key, in this order. The panes of other keys do not matter. Here a pane is the

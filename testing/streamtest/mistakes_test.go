@@ -141,7 +141,7 @@ func TestFunctionsDeepInsideCannotBeCaptured(t *testing.T) {
 func TestMistakenPipelineDoesNotRun(t *testing.T) {
 	var p model.Pipeline
 	words := streamtest.NewStream[string](&p).Add(0).End()
-	said := failure(t, func(t testing.TB) { streamtest.WantEmpty(t, words) })
+	said := failure(t, func(t testing.TB) { streamtest.Collect(t, words).WantEmpty(t) })
 	want := "the pipeline has mistakes:\nmistakes_test.go:" + here(-2, "Stream: Add(00:00:00) adds nothing; give it at least one value") + "\n"
 	if said != want {
 		t.Errorf("\n got %s\nwant %s", said, want)
@@ -236,7 +236,7 @@ func TestScriptWithoutAnEnd(t *testing.T) {
 	s := streamtest.NewScript(&p)
 	words := streamtest.Input[string](s, "words").Add(0, "a").Collection()
 	want := "the script begun at mistakes_test.go:" + strings.TrimSuffix(here(-2, ""), ": ") + " was not ended; call End after its last step"
-	if said := failure(t, func(t testing.TB) { streamtest.WantEmpty(t, words) }); said != want+"\n" {
+	if said := failure(t, func(t testing.TB) { streamtest.Collect(t, words).WantEmpty(t) }); said != want+"\n" {
 		t.Errorf("\n got %s\nwant %s", said, want)
 	}
 	if err := direct.Run(t.Context(), &p); err == nil || !strings.Contains(err.Error(), want) {

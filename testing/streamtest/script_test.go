@@ -101,7 +101,7 @@ func TestOrderAcrossInputsDecidesWhatAPaneHolds(t *testing.T) {
 		if viewsFirst {
 			want = of("a", 2)
 		}
-		streamtest.WantEarly(t, counts, between(0, 60), want)
+		streamtest.Collect(t, counts).WantEarly(t, between(0, 60), want)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestInputThatIsNotUsed(t *testing.T) {
 	used.Add(0, "y")
 	s.Watermark(60 * second)
 	s.End()
-	streamtest.WantPanes(t, used.Collection(), streamtest.Unfired(model.GlobalWindow, "y").AtStep(2))
+	streamtest.Collect(t, used.Collection()).WantPanes(t, streamtest.Unfired(model.GlobalWindow, "y").AtStep(2))
 }
 
 func TestCollectionOfAStream(t *testing.T) {
@@ -158,7 +158,7 @@ func TestCollectionOfAStream(t *testing.T) {
 	if n := p.Nodes()[0]; n.Detail != "2 steps" {
 		t.Errorf("the stream's detail is %q", n.Detail)
 	}
-	streamtest.Want(t, before, "a")
+	streamtest.Collect(t, before).Want(t, "a")
 }
 
 func TestManyInputs(t *testing.T) {
@@ -184,5 +184,5 @@ func TestManyInputs(t *testing.T) {
 		all = append(all, in.Collection())
 	}
 	hour := model.WindowingStrategy{Windows: fixed(time.Hour)}
-	streamtest.WantOnTime(t, transforms.CombineGlobally(transforms.Window(transforms.Flatten(all...), hour), transforms.Sum), between(0, 3600), sum)
+	streamtest.Collect(t, transforms.CombineGlobally(transforms.Window(transforms.Flatten(all...), hour), transforms.Sum)).WantOnTime(t, between(0, 3600), sum)
 }

@@ -16,7 +16,7 @@ func TestSessionEndsAGapAfterItsLastElement(t *testing.T) {
 		Watermark(18*second - tick).
 		Watermark(18 * second).
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, 0, 0)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, 0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 18), of("ann", 2)).AtStep(4))
 }
 
@@ -27,7 +27,7 @@ func TestSessionsGoByKey(t *testing.T) {
 		Add(5*second, "bob").
 		Add(8*second, "ann").
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, 0, 0)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, 0, 0))).WantPanes(t,
 		streamtest.OnTime(between(5, 15), of("bob", 1)),
 		streamtest.OnTime(between(0, 18), of("ann", 2)))
 }
@@ -38,7 +38,7 @@ func TestElementsAGapApartAreTwoSessions(t *testing.T) {
 		Add(0, "ann").
 		Add(10*second, "ann"). // the first session ends exactly here
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, 0, 0)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, 0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("ann", 1)),
 		streamtest.OnTime(between(10, 20), of("ann", 1)))
 }
@@ -50,7 +50,7 @@ func TestElementThatFillsAGapMakesTwoSessionsOne(t *testing.T) {
 		Add(15*second, "ann").
 		Add(7*second, "ann").
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, 0, 0)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, 0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 25), of("ann", 3)))
 }
 
@@ -62,7 +62,7 @@ func TestLateElementInsideASession(t *testing.T) {
 		Watermark(20*second).
 		Add(3*second, "ann").
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 18), of("ann", 2)).Index(0),
 		streamtest.Late(between(0, 18), of("ann", 3)).Index(1))
 }
@@ -75,7 +75,7 @@ func TestLateElementThatExtendsASessionPastTheWatermarkReopensIt(t *testing.T) {
 		Add(5*second, "ann"). // the session now ends at 15 s
 		Watermark(15 * second).
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("ann", 1)).Index(0).AtStep(2),
 		streamtest.OnTime(between(0, 15), of("ann", 2)).Index(0).First().AtStep(4))
 }
@@ -87,7 +87,7 @@ func TestLateElementThatExtendsASessionShortOfTheWatermarkIsLate(t *testing.T) {
 		Watermark(30*second).
 		Add(5*second, "ann").
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("ann", 1)),
 		streamtest.Late(between(0, 15), of("ann", 2)).Index(0).AtStep(3)) // the first of a new window
 }
@@ -100,7 +100,7 @@ func TestLateElementThatMergesTwoSessionsThatFired(t *testing.T) {
 		Watermark(30*second).
 		Add(8*second, "ann").
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("ann", 1)),
 		streamtest.OnTime(between(15, 25), of("ann", 2)),
 		streamtest.Late(between(0, 25), of("ann", 4)).AtStep(4))
@@ -114,7 +114,7 @@ func TestDiscardingSessionsForgetWhatTheyFired(t *testing.T) {
 		Watermark(30*second).
 		Add(8*second, "ann").
 		End()
-	streamtest.WantPanes(t, count(visits, sessions(10*time.Second, time.Minute, model.Discarding)),
+	streamtest.Collect(t, count(visits, sessions(10*time.Second, time.Minute, model.Discarding))).WantPanes(t,
 		streamtest.OnTime(between(0, 10), of("ann", 1)),
 		streamtest.OnTime(between(15, 25), of("ann", 2)),
 		streamtest.Late(between(0, 25), of("ann", 1)))

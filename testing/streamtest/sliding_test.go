@@ -15,7 +15,7 @@ func TestSlidingWindowsShareElements(t *testing.T) {
 		Add(40*second, "a").
 		Watermark(60 * second).
 		End()
-	streamtest.WantPanes(t, count(words, sliding(time.Minute, 30*time.Second, 0)),
+	streamtest.Collect(t, count(words, sliding(time.Minute, 30*time.Second, 0))).WantPanes(t,
 		streamtest.OnTime(between(-30, 30), of("a", 1)).AtStep(3),
 		streamtest.OnTime(between(0, 60), of("a", 2)).AtStep(3),
 		streamtest.OnTime(between(30, 90), of("a", 1)).AtStep(4))
@@ -50,7 +50,7 @@ func TestElementCanBeLateForOneSlidingWindowAndOnTimeForAnother(t *testing.T) {
 		Watermark(90*second - tick).
 		Watermark(90 * second).
 		End()
-	streamtest.WantPanes(t, count(words, sliding(time.Minute, 30*time.Second, time.Minute)),
+	streamtest.Collect(t, count(words, sliding(time.Minute, 30*time.Second, time.Minute))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 1)).AtStep(2),
 		streamtest.Late(between(0, 60), of("a", 2)).AtStep(3),
 		streamtest.OnTime(between(30, 90), of("a", 2)).AtStep(5))
@@ -80,7 +80,7 @@ func TestSlidingWindowsOfUnevenSlices(t *testing.T) {
 		Add(20*second, "a").
 		Add(45*second, "a").
 		End()
-	streamtest.WantPanes(t, count(words, sliding(50*time.Second, 20*time.Second, 0)),
+	streamtest.Collect(t, count(words, sliding(50*time.Second, 20*time.Second, 0))).WantPanes(t,
 		streamtest.OnTime(between(-40, 10), of("a", 1)),
 		streamtest.OnTime(between(-20, 30), of("a", 3)),
 		streamtest.OnTime(between(0, 50), of("a", 4)),

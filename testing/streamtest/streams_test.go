@@ -46,7 +46,7 @@ func TestWatermarkOfFlattenedStreamsIsTheLower(t *testing.T) {
 		Watermark(59 * second). // step 6
 		Watermark(60 * second). // step 8
 		End()
-	streamtest.WantPanes(t, count(transforms.Flatten(fast, slow), minutes(time.Minute, model.Accumulating)),
+	streamtest.Collect(t, count(transforms.Flatten(fast, slow), minutes(time.Minute, model.Accumulating))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 2)).AtStep(8),
 		streamtest.Late(between(0, 60), of("a", 3)).AtStep(9))
 }
@@ -58,7 +58,7 @@ func TestStreamThatEndsHoldsNothingBack(t *testing.T) {
 		Add(0, "a").            // step 2
 		Watermark(60 * second). // step 4, after the end of the other
 		End()
-	streamtest.WantPanes(t, count(transforms.Flatten(short, long), minutes(0, 0)),
+	streamtest.Collect(t, count(transforms.Flatten(short, long), minutes(0, 0))).WantPanes(t,
 		streamtest.OnTime(between(0, 60), of("a", 2)).AtStep(4))
 }
 
@@ -75,7 +75,7 @@ func TestWhatOtherSourcesHoldIsReadBeforeTheScript(t *testing.T) {
 
 func TestPipelineWithoutAScript(t *testing.T) {
 	var p model.Pipeline
-	streamtest.Want(t, transforms.Count(transforms.Create(&p, "a", "b", "a")), of("a", 2), of("b", 1))
+	streamtest.Collect(t, transforms.Count(transforms.Create(&p, "a", "b", "a"))).Want(t, of("a", 2), of("b", 1))
 }
 
 func TestElapseMovesProcessingTimeForAllStreams(t *testing.T) {
@@ -92,7 +92,7 @@ func TestElapseMovesProcessingTimeForAllStreams(t *testing.T) {
 		Elapse(4 * time.Second). // step 4: the tenth second is over
 		End()
 	s := model.WindowingStrategy{Windows: fixed(time.Minute), Trigger: triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: 10 * time.Second}}, Panes: model.Accumulating}
-	streamtest.WantPanes(t, count(transforms.Flatten(words, other), s),
+	streamtest.Collect(t, count(transforms.Flatten(words, other), s)).WantPanes(t,
 		streamtest.Early(between(0, 60), of("a", 1), of("b", 1)).Index(0).AtStep(4),
 		streamtest.Early(between(0, 60), of("a", 2)).Index(1).AtStep(8))
 }
@@ -163,5 +163,5 @@ func TestManyElementsInOneStep(t *testing.T) {
 		Watermark(60 * second).
 		End()
 	sum := transforms.CombineGlobally(transforms.Window(numbers, minutes(0, 0)), transforms.Sum)
-	streamtest.WantPanes(t, sum, streamtest.OnTime(between(0, 60), n).AtStep(2))
+	streamtest.Collect(t, sum).WantPanes(t, streamtest.OnTime(between(0, 60), n).AtStep(2))
 }

@@ -103,7 +103,7 @@ func TestFinalPanesBehindRetractions(t *testing.T) {
 		End()
 	counts := count(words, minutes(time.Minute, model.Retracting))
 	times := model.KVOf[int64, int64]
-	streamtest.WantFinal(t, transforms.Count(transforms.Values(counts)), between(0, 60), times(2, 2))
+	streamtest.Collect(t, transforms.Count(transforms.Values(counts))).WantFinal(t, between(0, 60), times(2, 2))
 }
 
 func TestFinalPanesWithoutKeys(t *testing.T) {
@@ -133,19 +133,19 @@ func TestSameValuesOfTwoCollections(t *testing.T) {
 		End()
 	w := minutes(time.Minute, model.Retracting)
 	ones := transforms.Map(words, func(s string) model.KV[string, int64] { return of(s, 1) })
-	streamtest.WantSame(t, count(words, w), transforms.CombinePerKey(transforms.Window(ones, w), transforms.Sum))
+	streamtest.Collect(t, count(words, w)).WantSame(t, streamtest.Collect(t, transforms.CombinePerKey(transforms.Window(ones, w), transforms.Sum)))
 
 	var q model.Pipeline
-	streamtest.WantSame(t, words, transforms.Create(&q, "a", "a", "a", "b"))
+	streamtest.Collect(t, words).WantSame(t, streamtest.Collect(t, transforms.Create(&q, "a", "a", "a", "b")))
 }
 
 func TestSameAsOptionsSay(t *testing.T) {
 	var p model.Pipeline
 	a := streamtest.NewStream[float64](&p).Add(0, 1, math.NaN()).End()
 	b := transforms.Map(a, func(x float64) float64 { return x })
-	streamtest.WantSame(t, a, b)
+	streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, b))
 	c := transforms.Filter(a, func(x float64) bool { return x == 1 })
-	if said := failure(t, func(t testing.TB) { streamtest.WantSame(t, a, c) }); !strings.HasPrefix(said, "Stream and Filter emitted different values\n") {
+	if said := failure(t, func(t testing.TB) { streamtest.Collect(t, a).WantSame(t, streamtest.Collect(t, c)) }); !strings.HasPrefix(said, "Stream and Filter emitted different values\n") {
 		t.Errorf("said %s", said)
 	}
 }
@@ -171,7 +171,7 @@ func TestNothingDropped(t *testing.T) {
 	var late model.LateData[amount]
 	payments := streamtest.NewStream[amount](&p).Add(0, pay("ann", 1)).End()
 	transforms.GroupByKey(transforms.Window(payments, minutes(0, 0)), late.To())
-	streamtest.WantDropped(t, late.Collection())
+	streamtest.CollectDropped(t, late.Collection()).WantDropped(t)
 }
 
 // This checks what the doc of [streamtest.CaptureDropped] says about a LateData of the

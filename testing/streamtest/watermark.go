@@ -41,15 +41,6 @@ func CaptureWatermark[T any](c model.PCollection[T]) *CapturedWatermark {
 	return k
 }
 
-// WantWatermarks runs the pipeline of c and checks the watermark behind c, as
-// [CapturedWatermark.WantWatermarks] does.
-func WantWatermarks[T any](t testing.TB, c model.PCollection[T], want ...model.Timestamp) {
-	t.Helper()
-	k := CaptureWatermark(c)
-	Run(t, c.Pipeline())
-	k.WantWatermarks(t, want...)
-}
-
 // WantWatermarks wants the watermark behind the collection to be at the first of these
 // times after step 1 of the script, at the second time after step 2, and so on. The last
 // steps may be left out, because End always moves the watermark to the end of time.

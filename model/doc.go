@@ -14,7 +14,7 @@
 //
 //   - the graph: [Pipeline], [PCollection], [KV], and the options [Name], [FormerName]
 //     and [WithRetractions]; [Pipeline.ScopeName] and [Pipeline.InScope] for a transform that is made of others
-//   - time: [Timestamp], [Window], [Pane], and [Meta], which has all three of an [Element]
+//   - time: [Timestamp] and [NoTimestamp], [Window], [Pane], and [Meta], which has all three of an [Element]
 //   - windowing: [WindowingStrategy], with [PaneMode], [PaneBehavior] and
 //     [TimestampCombiner]; [LateData] for what is dropped
 //   - [Combiner], and [Inverter] for one that takes values out again
@@ -30,7 +30,7 @@
 //
 // # Not for users
 //
-// The other names are exported only because verbs and runners are in other packages. A
+// Some names are exported only because verbs and runners are in other packages. A
 // program needs none of them, and the doc of each says so. They are in the files internal_*.go:
 //
 //   - the graph: [Node], [Collection] and [Windowing], with all that these are made of

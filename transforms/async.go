@@ -45,7 +45,7 @@ func (c Calls) validate() error {
 //
 //	prices := transforms.Async(orders, transforms.Calls{AtOnce: 50, Timeout: time.Second, Attempts: 3}, askPrice)
 //
-// If the last attempt fails, the run ends with its error; [AsyncWithDeadLetters] goes on. Several
+// If the last attempt fails, the run ends with its error; with a [DeadLetters], it goes on. Several
 // goroutines call fn. While AtOnce calls are under way, as many elements wait, and the task takes no more.
 //
 // If the service can answer for several elements in one call, use [AsyncBatches]. If many elements ask for
@@ -85,31 +85,13 @@ func Async[T, U any](c model.PCollection[T], calls Calls, fn func(context.Contex
 // Timeout, Attempts and Pause are for a whole call. Order, timestamps, the watermark and checkpoints are as
 // for [Async]. To gather the values of a key, or to wait for more of them, use [GroupIntoBatches].
 //
+// With a [DeadLetters], if the last attempt for several elements fails, each of them gets a call of its own, with as many
+// attempts. So only those become dead letters that fail alone. If no element is to blame, since the service
+// does not answer, return a [NoDeadLetter]. Otherwise, there are as many calls as elements until it is back.
+//
 // State: as for [Async], with up to n elements for each call.
 func AsyncBatches[T, U any](c model.PCollection[T], calls Calls, n int, fn func(context.Context, []T) ([]U, error), opts ...model.Option) model.PCollection[U] {
 	return asynchronous(c, "AsyncBatches", calls, n, fn == nil, oneForEach(fn), opts)
-}
-
-// AsyncWithDeadLetters is [Async] with a second output, for elements whose last attempt has failed:
-// PCollection[T] -> PCollection[U], PCollection[DeadLetter[T]]. If the error is a [NoDeadLetter], the
-// run ends.
-//
-// State: as for Async, the elements whose results or dead letters are still to come, until these are emitted.
-func AsyncWithDeadLetters[T, U any](c model.PCollection[T], calls Calls, fn func(context.Context, T) (U, error), opts ...model.Option) (model.PCollection[U], model.PCollection[DeadLetter[T]]) {
-	return asyncWithDeadLetters(c, "AsyncWithDeadLetters", calls, 1, fn == nil, one(fn), opts)
-}
-
-// AsyncBatchesWithDeadLetters is [AsyncBatches] with a second output, for elements whose last attempt has
-// failed: PCollection[T] -> PCollection[U], PCollection[DeadLetter[T]]. If the error is a [NoDeadLetter], the
-// run ends.
-//
-// If the last attempt for several elements fails, each of them gets a call of its own, with as many
-// attempts. So only those become dead letters that fail alone. If no element is to blame, since the service
-// does not answer, return a NoDeadLetter. Otherwise, there are as many calls as elements until it is back.
-//
-// State: as for AsyncBatches, the elements whose results or dead letters are still to come, until these are emitted.
-func AsyncBatchesWithDeadLetters[T, U any](c model.PCollection[T], calls Calls, n int, fn func(context.Context, []T) ([]U, error), opts ...model.Option) (model.PCollection[U], model.PCollection[DeadLetter[T]]) {
-	return asyncWithDeadLetters(c, "AsyncBatchesWithDeadLetters", calls, n, fn == nil, oneForEach(fn), opts)
 }
 
 // one makes a function for a batch of one element.
@@ -139,21 +121,22 @@ func (m miscount) Error() string {
 }
 
 func asynchronous[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
+	asked, opts := model.PartRequests[lettersRequest](opts)
+	if len(asked) > 0 {
+		kind += "WithDeadLetters" // state directories have this name
+	}
 	d := asyncDefinition(c, kind, calls, n, missing, opts)
-	d.Spec = asyncResults{calls, fuse[T, U](func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
-		return newAsync(op, calls, n, asyncVerb[T, U]{op: op, fn: fn, next: next})
-	})}
-	return model.Add1[U](c.Pipeline(), d)
-}
-
-func asyncWithDeadLetters[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) (model.PCollection[U], model.PCollection[DeadLetter[T]]) {
-	d := asyncDefinition(c, kind, calls, n, missing, opts)
-	d.Traits.KeepsAll = false // letters go elsewhere
-	d.Spec = asyncLetters[T, U]{calls, n, fn}
-	d.Outputs = []reflect.Type{reflect.TypeFor[U](), reflect.TypeFor[DeadLetter[T]]()}
+	d.Spec = asyncSpec[T, U]{calls, n, fn}
+	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
+	if len(asked) > 0 {
+		d.Traits.KeepsAll = false // letters go elsewhere
+		d.Outputs = append(d.Outputs, reflect.TypeFor[DeadLetter[T]]())
+		if asked[0].attempts != 1 {
+			d.Err = errors.Join(d.Err, errors.New("DeadLetters.AfterAttempts is for TryMap; set Calls.Attempts here, and use DeadLetters.To"))
+		}
+	}
 	p := c.Pipeline()
-	node := p.Add(d)
-	return model.OutputOf[U](p, node, 0), model.OutputOf[DeadLetter[T]](p, node, 1)
+	return model.OutputOf[U](p, addWithLetters(p, d, reflect.TypeFor[T](), asked), 0)
 }
 
 func asyncDefinition(c model.Input, kind string, calls Calls, n int, missing bool, opts []model.Option) model.Definition {
@@ -175,20 +158,18 @@ func asyncDefinition(c model.Input, kind string, calls Calls, n int, missing boo
 // overtakes reports whether results may come in another order than their elements.
 func (c Calls) overtakes() bool { return c.Unordered }
 
-// asyncResults is the FusedSpec of the verbs without dead letters.
-type asyncResults struct {
-	Calls
-	engine.FusedSpec
-}
-
-// asyncLetters is the FusedSpec of the verbs with dead letters.
-type asyncLetters[T, U any] struct {
+// asyncSpec is the FusedSpec of Async and AsyncBatches. Its second output, if any, takes dead letters.
+type asyncSpec[T, U any] struct {
 	Calls
 	n  int
 	fn func(context.Context, []T) ([]U, error)
 }
 
 // Fuse implements engine.FusedSpec.
-func (a asyncLetters[T, U]) Fuse(op *engine.Op, outs [][]any) any {
-	return newAsync(op, a.Calls, a.n, asyncVerb[T, U]{op: op, fn: a.fn, next: engine.Tee[U](outs[0]), dead: engine.Tee[DeadLetter[T]](outs[1])})
+func (a asyncSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
+	verb := asyncVerb[T, U]{op: op, fn: a.fn, next: engine.Tee[U](outs[0])}
+	if len(outs) > 1 {
+		verb.dead = engine.Tee[DeadLetter[T]](outs[1])
+	}
+	return newAsync(op, a.Calls, a.n, verb)
 }

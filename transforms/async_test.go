@@ -159,7 +159,7 @@ func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PColl
 	}
 }
 
-func ExampleAsyncWithDeadLetters() {
+func ExampleDeadLetters_async() {
 	ask := func(_ context.Context, city string) (int, error) {
 		if city == "Atlantis" {
 			return 0, errors.New("no such city")
@@ -167,9 +167,10 @@ func ExampleAsyncWithDeadLetters() {
 		return len(city), nil
 	}
 	var p model.Pipeline
-	sizes, bad := transforms.AsyncWithDeadLetters(transforms.Create(&p, "Lima", "Atlantis"), transforms.Calls{AtOnce: 50}, ask)
+	var bad transforms.DeadLetters[string]
+	sizes := transforms.Async(transforms.Create(&p, "Lima", "Atlantis"), transforms.Calls{AtOnce: 50}, ask, bad.To())
 	transforms.ForEach(sizes, func(n int) { fmt.Println(n) })
-	transforms.ForEach(bad, func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
+	transforms.ForEach(bad.Collection(), func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
 	if err := direct.Run(context.Background(), &p); err != nil {
 		fmt.Println(err)
 	}

@@ -39,7 +39,7 @@ func ExampleAsyncBatches() {
 	// 5
 }
 
-func ExampleAsyncBatchesWithDeadLetters() {
+func ExampleDeadLetters_asyncBatches() {
 	ask := func(_ context.Context, cities []string) ([]int, error) {
 		sizes := make([]int, len(cities))
 		for i, city := range cities {
@@ -51,9 +51,10 @@ func ExampleAsyncBatchesWithDeadLetters() {
 		return sizes, nil
 	}
 	var p model.Pipeline
-	sizes, bad := transforms.AsyncBatchesWithDeadLetters(transforms.Create(&p, "Lima", "Atlantis", "Quito"), transforms.Calls{AtOnce: 4}, 100, ask)
+	var bad transforms.DeadLetters[string]
+	sizes := transforms.AsyncBatches(transforms.Create(&p, "Lima", "Atlantis", "Quito"), transforms.Calls{AtOnce: 4}, 100, ask, bad.To())
 	transforms.ForEach(sizes, func(n int) { fmt.Println(n) })
-	transforms.ForEach(bad, func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
+	transforms.ForEach(bad.Collection(), func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
 	if _, err := (direct.Runner{Parallelism: 1}).Run(context.Background(), &p); err != nil {
 		fmt.Println(err)
 	}
@@ -170,15 +171,16 @@ func TestOnlyBadElementsOfABatchBecomeDeadLetters(t *testing.T) {
 					var random atomic.Uint64
 					calls := transforms.Calls{AtOnce: atOnce, Attempts: 2, Pause: time.Second, Unordered: unordered}
 					numbers := noteOrder(transforms.GenerateSequence(&p, source.Sequence{To: all}), &came)
-					same, letters := transforms.AsyncBatchesWithDeadLetters(numbers, calls, n, func(_ context.Context, ns []int64) ([]int64, error) {
+					var letters transforms.DeadLetters[int64]
+					same := transforms.AsyncBatches(numbers, calls, n, func(_ context.Context, ns []int64) ([]int64, error) {
 						time.Sleep(time.Duration(rand.New(rand.NewPCG(1, random.Add(1))).Int64N(int64(time.Second))))
 						if i := slices.IndexFunc(ns, func(n int64) bool { return n%7 == 0 }); i >= 0 {
 							return nil, fmt.Errorf("%d is bad", ns[i])
 						}
 						return ns, nil
-					})
+					}, letters.To())
 					transforms.ForEach(same, func(n int64) { good = append(good, n) })
-					transforms.ForEach(letters, func(d transforms.DeadLetter[int64]) {
+					transforms.ForEach(letters.Collection(), func(d transforms.DeadLetter[int64]) {
 						bad = append(bad, d.Element)
 						if want := fmt.Sprintf("attempt 2: %d is bad", d.Element); d.Cause != want || d.Attempts < 2 || n == 1 && d.Attempts > 2 {
 							t.Errorf("%d has the cause %q after %d attempts, want %q", d.Element, d.Cause, d.Attempts, want)
@@ -241,12 +243,13 @@ func TestBatchesThatEndTheRun(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline
 			calls := 0
-			same, letters := transforms.AsyncBatchesWithDeadLetters(transforms.Create(&p, 7, 8), transforms.Calls{AtOnce: 1, Attempts: 3}, 10, func(_ context.Context, ns []int) ([]int, error) {
+			var letters transforms.DeadLetters[int]
+			same := transforms.AsyncBatches(transforms.Create(&p, 7, 8), transforms.Calls{AtOnce: 1, Attempts: 3}, 10, func(_ context.Context, ns []int) ([]int, error) {
 				calls++
 				return c.fn(ns)
-			})
+			}, letters.To())
 			transforms.ForEach(same, func(int) { t.Errorf("%s: there is a result", name) })
-			transforms.ForEach(letters, func(transforms.DeadLetter[int]) { t.Errorf("%s: there is a dead letter", name) })
+			transforms.ForEach(letters.Collection(), func(transforms.DeadLetter[int]) { t.Errorf("%s: there is a dead letter", name) })
 			_, err := (direct.Runner{Parallelism: 1}).Run(t.Context(), &p)
 			if err == nil {
 				t.Fatalf("%s: no error", name)

@@ -17,14 +17,15 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-func ExampleTryMapWithDeadLetters() {
+func ExampleDeadLetters() {
 	var p model.Pipeline
 	lines := transforms.Create(&p, "1", "two", "3")
-	numbers, bad := transforms.TryMapWithDeadLetters(lines, 1, func(_ context.Context, line string) (int, error) {
+	var bad transforms.DeadLetters[string]
+	numbers := transforms.TryMap(lines, func(_ context.Context, line string) (int, error) {
 		return strconv.Atoi(line)
-	})
+	}, bad.To())
 	total := transforms.CombineGlobally(numbers, transforms.Sum)
-	transforms.ForEachElement(bad, func(_ context.Context, e model.Element[transforms.DeadLetter[string]]) error {
+	transforms.ForEachElement(bad.Collection(), func(_ context.Context, e model.Element[transforms.DeadLetter[string]]) error {
 		fmt.Printf("%q: %s\n", e.Value.Element, e.Value.Cause)
 		return nil
 	})
@@ -37,16 +38,16 @@ func ExampleTryMapWithDeadLetters() {
 	// 4
 }
 
-// While a service is down, no product is to blame. So the run fails, and can be started again.
 // Nobody will ever find Atlantis, so it is not asked for again.
 func ExamplePermanent() {
 	var p model.Pipeline
 	asked := 0
-	_, bad := transforms.TryMapWithDeadLetters(transforms.Create(&p, "Atlantis"), 3, func(context.Context, string) (int, error) {
+	var bad transforms.DeadLetters[string]
+	transforms.TryMap(transforms.Create(&p, "Atlantis"), func(context.Context, string) (int, error) {
 		asked++
 		return 0, transforms.Permanent(errors.New("no such city"))
-	})
-	transforms.ForEach(bad, func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
+	}, bad.AfterAttempts(3))
+	transforms.ForEach(bad.Collection(), func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
 	runExample(&p)
 	fmt.Println("asked", asked, "time")
 	// Output:
@@ -54,13 +55,15 @@ func ExamplePermanent() {
 	// asked 1 time
 }
 
+// While a service is down, no product is to blame. So the run fails, and can be started again.
 func ExampleNoDeadLetter() {
 	outage := errors.New("the price service does not answer")
 	var p model.Pipeline
 	products := transforms.Create(&p, "milk", "bread")
-	prices, _ := transforms.TryMapWithDeadLetters(products, 3, func(context.Context, string) (int, error) {
+	var letters transforms.DeadLetters[string]
+	prices := transforms.TryMap(products, func(context.Context, string) (int, error) {
 		return 0, transforms.NoDeadLetter(outage)
-	})
+	}, letters.AfterAttempts(3))
 	_, err := direct.Collect(context.Background(), prices)
 	fmt.Println("the run failed:", errors.Is(err, outage))
 	// Output: the run failed: true
@@ -92,9 +95,10 @@ func TestElementsThatFailBecomeDeadLetters(t *testing.T) {
 		Add(minute(1).Start, "panics").
 		End()
 	windowed := transforms.Window(in, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
-	good, bad := transforms.TryMapWithDeadLetters(windowed, 3, try)
+	var bad transforms.DeadLetters[string]
+	good := transforms.TryMap(windowed, try, bad.AfterAttempts(3))
 	goods := streamtest.Capture(transforms.Count(good))
-	bads := streamtest.Capture(transforms.Count(bad))
+	bads := streamtest.Capture(transforms.Count(bad.Collection()))
 	streamtest.Run(t, &p)
 	count := model.KVOf[string, int64]
 	letter := model.KVOf[transforms.DeadLetter[string], int64]
@@ -117,13 +121,14 @@ func TestARunThatIsCalledOffMakesNoDeadLetters(t *testing.T) {
 	defer cancel()
 	var tries, dead atomic.Int64
 	var p model.Pipeline
-	_, bad := transforms.TryMapWithDeadLetters(transforms.Create(&p, 1, 2, 3), 5, func(ctx context.Context, v int) (int, error) {
+	var bad transforms.DeadLetters[int]
+	transforms.TryMap(transforms.Create(&p, 1, 2, 3), func(ctx context.Context, v int) (int, error) {
 		tries.Add(1)
 		cancel()
 		<-ctx.Done()
 		return 0, ctx.Err()
-	})
-	transforms.ForEachElement(bad, func(context.Context, model.Element[transforms.DeadLetter[int]]) error {
+	}, bad.AfterAttempts(5))
+	transforms.ForEachElement(bad.Collection(), func(context.Context, model.Element[transforms.DeadLetter[int]]) error {
 		dead.Add(1)
 		return nil
 	})
@@ -138,11 +143,12 @@ func TestAnErrorThatIsNotTheElementsFaultEndsTheRun(t *testing.T) {
 	down := errors.New("the service is down")
 	tries := 0
 	var p model.Pipeline
-	_, bad := transforms.TryMapWithDeadLetters(transforms.Create(&p, 1), 3, func(context.Context, int) (int, error) {
+	var bad transforms.DeadLetters[int]
+	transforms.TryMap(transforms.Create(&p, 1), func(context.Context, int) (int, error) {
 		tries++
 		return 0, fmt.Errorf("asking for a price: %w", transforms.NoDeadLetter(down))
-	})
-	letters, err := direct.Collect(t.Context(), bad)
+	}, bad.AfterAttempts(3))
+	letters, err := direct.Collect(t.Context(), bad.Collection())
 	if !errors.Is(err, down) || tries != 3 || len(letters) != 0 {
 		t.Errorf("after %d attempts there were %d dead letters, and the run returned %v", tries, len(letters), err)
 	}
@@ -153,7 +159,8 @@ func TestAnErrorThatIsNotTheElementsFaultEndsTheRun(t *testing.T) {
 
 func TestMistakesOfDeadLetters(t *testing.T) {
 	var p model.Pipeline
-	transforms.TryMapWithDeadLetters[int, int](transforms.Create(&p, 1), 0, nil)
+	var bad transforms.DeadLetters[int]
+	transforms.TryMap[int, int](transforms.Create(&p, 1), nil, bad.AfterAttempts(0))
 	err := p.Err()
 	if err == nil || !strings.Contains(err.Error(), "the function is nil") || !strings.Contains(err.Error(), "the number of attempts is 0") {
 		t.Errorf("the pipeline's mistakes are %v", err)
@@ -164,10 +171,11 @@ func TestMistakesOfDeadLetters(t *testing.T) {
 func TestDeadLettersOfATable(t *testing.T) {
 	var p model.Pipeline
 	raw := streamtest.NewStream[model.KV[string, string]](&p).Add(10*second, model.KVOf("tea", "x")).Add(20*second, model.KVOf("tea", "3")).End()
-	parsed, dead := transforms.TryMapWithDeadLetters(transforms.Table(raw), 1, func(_ context.Context, kv model.KV[string, string]) (int, error) {
+	var dead transforms.DeadLetters[model.KV[string, string]]
+	parsed := transforms.TryMap(transforms.Table(raw), func(_ context.Context, kv model.KV[string, string]) (int, error) {
 		return strconv.Atoi(kv.Value)
-	}, model.WithRetractions())
-	good, bad := streamtest.Capture(kinds(parsed)), streamtest.Capture(kinds(dead))
+	}, model.WithRetractions(), dead.To())
+	good, bad := streamtest.Capture(kinds(parsed)), streamtest.Capture(kinds(dead.Collection()))
 	streamtest.Run(t, &p)
 	good.Want(t, "insert")
 	bad.Want(t, "insert", "delete")
@@ -176,4 +184,13 @@ func TestDeadLettersOfATable(t *testing.T) {
 // kinds are what happens to the rows of a table.
 func kinds[T any](table model.PCollection[T]) model.PCollection[string] {
 	return transforms.Map(transforms.Changes(table), func(c transforms.Change[T]) string { return c.Kind.String() })
+}
+
+func TestDeadLettersThatNoTransformHasSayWhatToDo(t *testing.T) {
+	defer func() {
+		if said := fmt.Sprint(recover()); !strings.Contains(said, "give its To() to one") {
+			t.Errorf("the panic is %s", said)
+		}
+	}()
+	new(transforms.DeadLetters[int]).Collection()
 }

@@ -19,7 +19,7 @@ func TestEveryVerbHasAnExample(t *testing.T) {
 		if !strings.HasSuffix(f.Name(), ".go") {
 			continue
 		}
-		parsed, err := parser.ParseFile(token.NewFileSet(), f.Name(), nil, parser.SkipObjectResolution)
+		parsed, err := parser.ParseFile(token.NewFileSet(), f.Name(), nil, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestEveryVerbHasAnExample(t *testing.T) {
 			}
 			if name, ok := strings.CutPrefix(fn.Name.Name, "Example"); ok {
 				examples[name] = true
-			} else if fn.Name.IsExported() && !strings.HasSuffix(f.Name(), "_test.go") {
+			} else if fn.Name.IsExported() && !strings.HasSuffix(f.Name(), "_test.go") && !strings.Contains(fn.Doc.Text(), "\nDeprecated: ") {
 				verbs[fn.Name.Name] = true
 			}
 		}

@@ -31,10 +31,17 @@ func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts [
 
 // TryMap is [Map] for functions that can fail: PCollection[T] -> PCollection[U]. An error
 // ends the run. It names the transform, the element, its key, timestamp and window. To go on
-// without the element, use [TryMapWithDeadLetters].
+// without the element, give TryMap a [DeadLetters].
+//
+// For a retraction, fn is called again. With a DeadLetters, it must end as it did for the element. Otherwise results
+// stay for ever, or are taken back though they never came. So an input with retractions is then a build mistake
+// without the option [model.WithRetractions].
 //
 // State: none.
 func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, error), opts ...model.Option) model.PCollection[U] {
+	if asked, opts := model.PartRequests[lettersRequest](opts); len(asked) > 0 {
+		return tryMapLetters(c, asked, fn, opts)
+	}
 	return fused(c, "TryMap", model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var u U
 		return func(m *model.Meta, v *T) {

@@ -62,17 +62,18 @@ func Build(p *model.Pipeline, s Settings) *Found {
 // Read reads three collections: the flights that left, those that never did, and rows
 // that are no flights.
 func Read(p *model.Pipeline, s Settings) (departed, cancelled model.PCollection[Flight], bad model.PCollection[csvio.BadRow]) {
-	flights, bad := csvio.ReadWithDeadLetters(p, s.Input, csvio.Options[Flight]{
+	var rejected csvio.BadRows
+	flights := csvio.Read(p, s.Input, csvio.Options[Flight]{
 		EventTime:      Flight.eventTime,
 		OutOfOrderness: s.Bound,
-	}, model.Name("Flights"))
+	}, model.Name("Flights"), rejected.To())
 	parts := transforms.Partition(flights, 2, func(f Flight) int {
 		if f.Delay == nil {
 			return 0
 		}
 		return 1
 	})
-	return parts[1], parts[0], bad
+	return parts[1], parts[0], rejected.Collection()
 }
 
 // appendTo returns a function that appends to a list of f.

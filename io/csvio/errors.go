@@ -32,7 +32,7 @@ func (e *RowError) Error() string {
 
 func (e *RowError) Unwrap() error { return e.Err }
 
-// A BadRow is a [RowError] as an element. [ReadWithDeadLetters] collects them.
+// A BadRow is a [RowError] as an element. A [BadRows] collects them.
 type BadRow struct {
 	File         string
 	Line, Column int

@@ -14,7 +14,7 @@ var ShortFloat = shortFloat
 // An Outcome is a row or the report of a bad one.
 type Outcome[T any] = outcome[T]
 
-// OutcomeSource is the source of ReadWithDeadLetters.
+// OutcomeSource is the source of a Read with a BadRows.
 func OutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome[T]] {
 	return outcomeSource(pattern, opts)
 }

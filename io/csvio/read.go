@@ -14,25 +14,12 @@ import (
 )
 
 // Read reads the rows of the files that match pattern, as [Source] describes. A
-// row that cannot be read ends the run with a [RowError].
+// row that cannot be read ends the run with a [RowError], unless Read has a [BadRows].
 func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) model.PCollection[T] {
+	if asked, more := model.PartRequests[badRowsRequest](more); len(asked) > 0 {
+		return readWithBadRows(p, pattern, opts, asked, more)
+	}
 	return transforms.Read(p, Source(pattern, opts), more...)
-}
-
-// ReadWithDeadLetters is like [Read], but goes on after rows that cannot be read, and sets
-// them aside: pattern -> PCollection[T], PCollection[BadRow]. A bad row has the time of the
-// watermark. An error of a file as a whole, such as its header or its compression, still
-// ends the run.
-func ReadWithDeadLetters[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) (model.PCollection[T], model.PCollection[BadRow]) {
-	all := transforms.Read(p, outcomeSource(pattern, opts), more...)
-	return transforms.Do2(all, func(_ context.Context, e model.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {
-		if e.Value.Bad != nil {
-			bad.Emit(*e.Value.Bad)
-		} else {
-			rows.Emit(e.Value.Row)
-		}
-		return nil
-	})
 }
 
 // Source returns a source of the rows of the files that match pattern. For patterns, see
@@ -93,7 +80,7 @@ func orNone(t model.Timestamp) model.Timestamp {
 // advised adds to a *RowError what to do about it.
 func advised(err error) error {
 	if bad, ok := err.(*RowError); ok {
-		return fmt.Errorf("%w; correct the row, or have such rows set aside with csvio.ReadWithDeadLetters", bad)
+		return fmt.Errorf("%w; correct the row, or have such rows set aside with a csvio.BadRows", bad)
 	}
 	return err
 }

@@ -147,7 +147,7 @@ func TestABadRowEndsARun(t *testing.T) {
 	if *bad != want {
 		t.Errorf("got %+v", *bad)
 	}
-	if want := `csvio: ` + path + `:3:3: column "amount": "2x" is not a whole number; correct the row, or have such rows set aside with csvio.ReadWithDeadLetters`; err.Error() != want {
+	if want := `csvio: ` + path + `:3:3: column "amount": "2x" is not a whole number; correct the row, or have such rows set aside with a csvio.BadRows`; err.Error() != want {
 		t.Errorf("\n got %v\nwant %v", err, want)
 	}
 }

@@ -64,7 +64,7 @@ func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PColl
 
 // Source returns a source of the records of topics. Each partition is a split. The event
 // time of a record is its timestamp, which its producer or its broker gave it. If it has none,
-// that is [model.MinTimestamp].
+// that is [model.NoTimestamp].
 //
 // It has no watermark of its own, since it does not know in which order timestamps come.
 // Say that with [source.WithWatermarks], or with [source.WithEventTime] if event time is in

@@ -159,7 +159,8 @@ func TestAnotherVersionMakesTheCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 		close(s.up)
-		answers, _ := transforms.AsyncWithDeadLetters(numbers(&after), calls, s.ask, name)
+		var letters transforms.DeadLetters[int64]
+		answers := transforms.Async(numbers(&after), calls, s.ask, name, letters.To())
 		transforms.Write(answers, out, model.Name("book"))
 		if _, err := savedIn(fs).Run(t.Context(), &after); err != nil {
 			t.Fatal(err)

@@ -33,7 +33,6 @@ var verbs = []mistake{
 	{"Map named double", func(p *model.Pipeline) { transforms.Map[int, int](someInts(p), nil, model.Name("double")) }},
 	{"MapElement", func(p *model.Pipeline) { transforms.MapElement[int, int](someInts(p), nil) }},
 	{"TryMap", func(p *model.Pipeline) { transforms.TryMap[int, int](someInts(p), nil) }},
-	{"TryMapWithDeadLetters", func(p *model.Pipeline) { transforms.TryMapWithDeadLetters[int, int](someInts(p), 1, nil) }},
 	{"Filter", func(p *model.Pipeline) { transforms.Filter(someInts(p), nil) }},
 	{"FilterMap", func(p *model.Pipeline) { transforms.FilterMap[int, int](someInts(p), nil) }},
 	{"FlatMap", func(p *model.Pipeline) { transforms.FlatMap[int, int](someInts(p), nil) }},
@@ -110,12 +109,6 @@ var functions = []mistake{
 		transforms.ForEachElement(ints, nil)
 	}},
 	{"Partition into no parts", func(p *model.Pipeline) { transforms.Partition(someInts(p), 0, same) }},
-	{"TryMapWithDeadLetters without an attempt", func(p *model.Pipeline) {
-		transforms.TryMapWithDeadLetters(someInts(p), 0, func(_ context.Context, n int) (int, error) { return n, nil })
-	}},
-	{"TryMapWithDeadLetters behind a table", func(p *model.Pipeline) {
-		transforms.TryMapWithDeadLetters(transforms.Table(somePairs(p)), 1, func(_ context.Context, v pair) (pair, error) { return v, nil })
-	}},
 	{"AsMultimap of the log of a table", func(p *model.Pipeline) {
 		log := transforms.Changes(transforms.Table(somePairs(p)))
 		transforms.AsMultimap(transforms.Map(log, func(c transforms.Change[pair]) pair { return c.New }))

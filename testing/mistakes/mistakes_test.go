@@ -37,6 +37,7 @@ var topics = map[string][]mistake{
 	"ParDoKeyed":               keyed,
 	"cells":                    cells,
 	"late-data":                late,
+	"dead-letters":             letters,
 	"sources":                  sources,
 	"connectors":               connectors,
 	"rows-of-csv":              rows,

@@ -52,16 +52,18 @@ var samplePipelines = []pipeline{
 		calls := transforms.Calls{AtOnce: 6, Attempts: 2, Pause: 5 * time.Millisecond}
 		one, many := &service{}, &service{}
 		all := transforms.Values(seen(p, sightings(60, 24)))
-		answers, letters := transforms.AsyncWithDeadLetters(all, calls, func(_ context.Context, s sighting) (int, error) {
+		var letters transforms.DeadLetters[sighting]
+		answers := transforms.Async(all, calls, func(_ context.Context, s sighting) (int, error) {
 			return s.N, one.refuses(s)
-		})
+		}, letters.To())
 		simulate.Output(answers)
-		simulate.Output(letters)
-		same, alone := transforms.AsyncBatchesWithDeadLetters(all, calls, 3, func(_ context.Context, list []sighting) ([]sighting, error) {
+		simulate.Output(letters.Collection())
+		var alone transforms.DeadLetters[sighting]
+		same := transforms.AsyncBatches(all, calls, 3, func(_ context.Context, list []sighting) ([]sighting, error) {
 			return list, many.refuses(list...)
-		})
+		}, alone.To())
 		simulate.Output(same)
-		simulate.Output(transforms.Map(alone, func(d transforms.DeadLetter[sighting]) sighting { return d.Element })) // the attempts depend on the batch
+		simulate.Output(transforms.Map(alone.Collection(), func(d transforms.DeadLetter[sighting]) sighting { return d.Element })) // the attempts depend on the batch
 	}},
 }
 

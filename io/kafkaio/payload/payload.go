@@ -2,11 +2,12 @@
 // Protobuf, with or without a schema registry.
 //
 // A [Format] has functions for the verbs that exist already. With [transforms.TryMap], a record that
-// cannot be decoded ends the run. With [transforms.TryMapWithDeadLetters], it becomes a dead
+// cannot be decoded ends the run. With a [transforms.DeadLetters], it becomes a dead
 // letter:
 //
 //	orders := payload.JSON[Order]()
-//	good, bad := transforms.TryMapWithDeadLetters(records, 1, orders.Value)
+//	var bad transforms.DeadLetters[kafkaio.Record]
+//	good := transforms.TryMap(records, orders.Value, bad.To())
 //
 // The invariant: a value is decoded with the schema that it was written with, or there is an
 // error. If the registry does not answer, that is no fault of the record: the run fails, and
@@ -162,8 +163,8 @@ func (f Format[T]) Encode(v T) ([]byte, error) {
 	return f.registry.encode(v)
 }
 
-// Value decodes the value of r. It is a function for [transforms.TryMap] and
-// [transforms.TryMapWithDeadLetters]. An error names the topic, the partition and the
+// Value decodes the value of r. It is a function for [transforms.TryMap], with or without
+// a [transforms.DeadLetters]. An error names the topic, the partition and the
 // offset. A tombstone has no value, so it is an error: filter them out before, or use [Format.Row].
 // So is the JSON value null, unless T is a pointer, or another type that can hold it.
 func (f Format[T]) Value(ctx context.Context, r kafkaio.Record) (T, error) {

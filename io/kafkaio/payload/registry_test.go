@@ -90,8 +90,9 @@ func TestANewSchemaWhileTheRegistryIsDown(t *testing.T) {
 		for range 100 {
 			records = append(records, kafkaio.Record{Topic: "visits", Value: []byte("\x00\x00\x00\x00\x02\x0a\x02a")})
 		}
-		good, bad := transforms.TryMapWithDeadLetters(transforms.Create(&p, records...), 1, format.Value)
-		transforms.ForEach(bad, func(d transforms.DeadLetter[kafkaio.Record]) { t.Errorf("a dead letter: %s", d.Cause) })
+		var bad transforms.DeadLetters[kafkaio.Record]
+		good := transforms.TryMap(transforms.Create(&p, records...), format.Value, bad.To())
+		transforms.ForEach(bad.Collection(), func(d transforms.DeadLetter[kafkaio.Record]) { t.Errorf("a dead letter: %s", d.Cause) })
 		return direct.Collect(t.Context(), good)
 	}
 

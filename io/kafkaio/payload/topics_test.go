@@ -71,7 +71,8 @@ func (s scenario[T]) run(t *testing.T) {
 
 	var p model.Pipeline
 	records := readAll(&p, cluster, "visits")
-	good, bad := transforms.TryMapWithDeadLetters(records, 1, format.Value)
+	var bad transforms.DeadLetters[kafkaio.Record]
+	good := transforms.TryMap(records, format.Value, bad.To())
 	hours := transforms.Window(transforms.Map(good, s.name), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})
 	counts := transforms.MapElement(transforms.Count(hours), func(e model.Element[model.KV[string, int64]]) T {
 		return s.make(e.Value.Key, fmt.Sprint(e.Window.Start.Time().UTC().Hour(), "h: ", e.Value.Value))
@@ -81,7 +82,7 @@ func (s scenario[T]) run(t *testing.T) {
 		return kafkaio.Record{Value: value}, err
 	})
 	kafkaio.Write(encoded, kafkaio.WriteOptions{Cluster: cluster, Topic: "counts"})
-	letters := transforms.Map(bad, func(d transforms.DeadLetter[kafkaio.Record]) kafkaio.Record {
+	letters := transforms.Map(bad.Collection(), func(d transforms.DeadLetter[kafkaio.Record]) kafkaio.Record {
 		return kafkaio.Record{Key: []byte(d.Cause), Value: d.Element.Value}
 	})
 	kafkaio.Write(letters, kafkaio.WriteOptions{Cluster: cluster, Topic: "dead"})

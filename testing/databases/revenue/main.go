@@ -56,7 +56,8 @@ func build(p *model.Pipeline, from kafkaio.ReadOptions, db *sql.DB) {
 	}
 	// Orders may come five minutes out of order. If none come, the hour ends all the same.
 	timed := source.WithEventTime(kafkaio.Source(from), placed, source.BoundedOutOfOrderness(5*time.Minute).FollowClock(10*time.Minute))
-	orders, bad := transforms.TryMapWithDeadLetters(transforms.Read(p, timed), 1, format.Value)
+	var bad transforms.DeadLetters[kafkaio.Record]
+	orders := transforms.TryMap(transforms.Read(p, timed), format.Value, bad.To())
 
 	paid := transforms.Map(orders, func(o Order) model.KV[string, int64] { return model.KVOf(o.Customer, o.Cents) })
 	hours := transforms.Window(paid, model.WindowingStrategy{
@@ -67,7 +68,7 @@ func build(p *model.Pipeline, from kafkaio.ReadOptions, db *sql.DB) {
 	})
 	sqlio.Write(rows, db, "revenue", keep, sqlio.WriteOptions{})
 
-	letters := transforms.Map(bad, func(d transforms.DeadLetter[kafkaio.Record]) kafkaio.Record {
+	letters := transforms.Map(bad.Collection(), func(d transforms.DeadLetter[kafkaio.Record]) kafkaio.Record {
 		return kafkaio.Record{Key: d.Element.Key, Value: d.Element.Value, Headers: []kafkaio.Header{{Key: "cause", Value: []byte(d.Cause)}}}
 	})
 	kafkaio.Write(letters, kafkaio.WriteOptions{Cluster: from.Cluster, Topic: "orders-dead"})

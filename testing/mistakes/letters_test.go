@@ -1,0 +1,81 @@
+package mistakes_test
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+func succeed[T any](_ context.Context, v T) (T, error) { return v, nil }
+
+// Those that use the collection show that it adds no second mistake.
+var letters = []mistake{
+	{"DeadLetters without a function", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.TryMap[int, int](someInts(p), nil, bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"DeadLetters without an attempt", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.TryMap(someInts(p), succeed, bad.AfterAttempts(0))
+	}},
+	{"DeadLetters behind a table", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[pair]
+		transforms.TryMap(transforms.Table(somePairs(p)), succeed, bad.To())
+	}},
+	{"DeadLetters of Map", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.Map(someInts(p), same, bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"DeadLetters of Count, which is made of others", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.Count(someInts(p), bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"DeadLetters behind a mistake", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.Map(transforms.Filter(someInts(p), nil), same, bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"DeadLetters of other elements", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[string]
+		transforms.TryMap(someInts(p), succeed, bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"DeadLetters of two transforms", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.TryMap(someInts(p), succeed, bad.To())
+		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1}, succeed, bad.To())
+	}},
+	{"two DeadLetters", func(p *model.Pipeline) {
+		var one, bad transforms.DeadLetters[int]
+		transforms.TryMap(someInts(p), succeed, one.To(), bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"attempts of DeadLetters for Async", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[int]
+		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1}, succeed, bad.AfterAttempts(3))
+	}},
+	{"DeadLetters of csvio.Read", func(p *model.Pipeline) {
+		var bad transforms.DeadLetters[flight]
+		csvio.Read(p, "*.csv", csvio.Options[flight]{}, bad.To())
+	}},
+	{"BadRows of another source", func(p *model.Pipeline) {
+		var bad csvio.BadRows
+		transforms.Read(p, csvio.Source("*.csv", csvio.Options[flight]{}), bad.To())
+		transforms.Count(bad.Collection())
+	}},
+	{"BadRows of two sources", func(p *model.Pipeline) {
+		var bad csvio.BadRows
+		csvio.Read(p, "*.csv", csvio.Options[flight]{}, bad.To())
+		csvio.Read(p, "*.csv", csvio.Options[flight]{}, bad.To())
+	}},
+	{"two BadRows", func(p *model.Pipeline) {
+		var one, bad csvio.BadRows
+		csvio.Read(p, "*.csv", csvio.Options[flight]{}, one.To(), bad.To())
+		transforms.Count(bad.Collection())
+	}},
+}

@@ -37,7 +37,7 @@ var Table = []Row{
 	{Packages: []string{"internal/engine"}},
 	{Packages: []string{"internal/blocks"}}, // knows tasks, but no transforms
 	{Packages: []string{"transforms"}},
-	{Packages: []string{"sketches"}, Only: []string{"model/coder", "transforms"}},                      // separate because most programs need none of them
+	{Packages: []string{"sketches"}, Only: []string{"model", "model/coder", "transforms"}},             // separate because most programs need none of them
 	{Packages: []string{"internal/checkpoint"}, Only: []string{"model", "model/source", "model/sink"}}, // knows nothing of the engine
 	{Packages: []string{"objectstore"}, Only: []string{}},                                              // knows stores, but not what is in them
 	{Packages: []string{"objectstore/blobs"}, Only: []string{"objectstore"}},                           // separate because most programs do not need it

@@ -15,6 +15,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -149,7 +150,7 @@ func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PColl
 		transforms.ForEach(transforms.CombineGlobally(verb(numbers), transforms.Sum), func(n int64) { sum = n })
 		_, err := direct.Runner{Stop: stop, SourceBatch: 10, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Millisecond}}.Run(t.Context(), &p)
 		switch {
-		case errors.Is(err, direct.ErrStopped):
+		case errors.Is(err, runners.ErrStopped):
 			continue
 		case err != nil:
 			t.Fatal(err)
@@ -158,7 +159,7 @@ func sumAfterStops(t *testing.T, verb func(model.PCollection[int64]) model.PColl
 	}
 }
 
-func ExampleAsyncWithDeadLetters() {
+func ExampleDeadLetters_async() {
 	ask := func(_ context.Context, city string) (int, error) {
 		if city == "Atlantis" {
 			return 0, errors.New("no such city")
@@ -166,9 +167,10 @@ func ExampleAsyncWithDeadLetters() {
 		return len(city), nil
 	}
 	var p model.Pipeline
-	sizes, bad := transforms.AsyncWithDeadLetters(transforms.Create(&p, "Lima", "Atlantis"), transforms.Calls{AtOnce: 50}, ask)
+	var bad transforms.DeadLetters[string]
+	sizes := transforms.Async(transforms.Create(&p, "Lima", "Atlantis"), transforms.Calls{AtOnce: 50}, ask, bad.To())
 	transforms.ForEach(sizes, func(n int) { fmt.Println(n) })
-	transforms.ForEach(bad, func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
+	transforms.ForEach(bad.Collection(), func(d transforms.DeadLetter[string]) { fmt.Println(d.Element, "-", d.Cause) })
 	if err := direct.Run(context.Background(), &p); err != nil {
 		fmt.Println(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -60,7 +61,7 @@ func TestALogHasAllRowsOfAKey(t *testing.T) {
 	s := streamtest.NewStream[order](&p).Add(10*second, buy("ann", 7)).Add(20*second, buy("bob", 7)).Add(30*second, buy("ann", 0)).End()
 	in := transforms.Filter(transforms.Table(s), func(o order) bool { return o.Value > 0 })
 	byCity := transforms.Map(in, func(o order) record { return model.KVOf(fmt.Sprint(o.Value), o.Key) })
-	streamtest.Want(t, transforms.Map(transforms.Changes(byCity), func(c transforms.Change[record]) string { return fmt.Sprint(c.Kind, c.Old.Value, c.New.Value) }),
+	streamtest.Collect(t, transforms.Map(transforms.Changes(byCity), func(c transforms.Change[record]) string { return fmt.Sprint(c.Kind, c.Old.Value, c.New.Value) })).Want(t,
 		"insertann", "insertbob", "deleteann")
 }
 
@@ -387,7 +388,7 @@ func TestRowsAreAllWrittenThoughTheRunIsStopped(t *testing.T) {
 	for run, stopAt := range []int{100, 290, 310, 450, 599, -1} {
 		stop := make(chan struct{})
 		r := direct.Runner{Parallelism: 1 + run%3, SourceBatch: 1, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}
-		if _, err := r.Run(t.Context(), build(stopAt, stop)); err != nil && !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), build(stopAt, stop)); err != nil && !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}

@@ -14,25 +14,12 @@ import (
 )
 
 // Read reads the rows of the files that match pattern, as [Source] describes. A
-// row that cannot be read ends the run with a [RowError].
+// row that cannot be read ends the run with a [RowError], unless Read has a [BadRows].
 func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) model.PCollection[T] {
+	if asked, more := model.PartRequests[badRowsRequest](more); len(asked) > 0 {
+		return readWithBadRows(p, pattern, opts, asked, more)
+	}
 	return transforms.Read(p, Source(pattern, opts), more...)
-}
-
-// ReadWithDeadLetters is like [Read], but goes on after rows that cannot be read, and sets
-// them aside: pattern -> PCollection[T], PCollection[BadRow]. A bad row has the time of the
-// watermark. An error of a file as a whole, such as its header or its compression, still
-// ends the run.
-func ReadWithDeadLetters[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) (model.PCollection[T], model.PCollection[BadRow]) {
-	all := transforms.Read(p, outcomeSource(pattern, opts), more...)
-	return transforms.Do2(all, func(_ context.Context, e transforms.Element[outcome[T]], rows transforms.Output[T], bad transforms.Output[BadRow]) error {
-		if e.Value.Bad != nil {
-			bad.Emit(*e.Value.Bad)
-		} else {
-			rows.Emit(e.Value.Row)
-		}
-		return nil
-	})
 }
 
 // Source returns a source of the rows of the files that match pattern. For patterns, see
@@ -68,7 +55,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 				if err := dec.next(); err != nil {
 					return advised(err)
 				}
-				emit(row, model.MinTimestamp)
+				emit(row, model.NoTimestamp)
 			}
 			return nil
 		}, nil
@@ -82,10 +69,10 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 // zeroTime is the event time of a [time.Time] that was never set.
 var zeroTime = model.TimestampOf(time.Time{})
 
-// orNone returns t, or MinTimestamp, which is no event time, for the zero time.
+// orNone returns t, or NoTimestamp for the zero time.
 func orNone(t model.Timestamp) model.Timestamp {
 	if t == zeroTime {
-		return model.MinTimestamp
+		return model.NoTimestamp
 	}
 	return t
 }
@@ -93,7 +80,7 @@ func orNone(t model.Timestamp) model.Timestamp {
 // advised adds to a *RowError what to do about it.
 func advised(err error) error {
 	if bad, ok := err.(*RowError); ok {
-		return fmt.Errorf("%w; correct the row, or have such rows set aside with csvio.ReadWithDeadLetters", bad)
+		return fmt.Errorf("%w; correct the row, or have such rows set aside with a csvio.BadRows", bad)
 	}
 	return err
 }
@@ -123,7 +110,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 					row := bad.badRow()
 					*o = outcome[T]{Bad: &row}
 				}
-				emit(o, model.MinTimestamp)
+				emit(o, model.NoTimestamp)
 			}
 			return nil
 		}, nil
@@ -133,7 +120,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 	}
 	return timed(src, opts, func(o outcome[T]) model.Timestamp {
 		if o.Bad != nil {
-			return model.MinTimestamp // it has none
+			return model.NoTimestamp
 		}
 		return orNone(opts.EventTime(o.Row))
 	})

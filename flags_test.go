@@ -1,0 +1,230 @@
+package millrace
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"flag"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io"
+	"math/big"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+// flagsOfMain returns the names that -h lists.
+func flagsOfMain(t *testing.T) (names []string) {
+	t.Helper()
+	for line := range strings.Lines(main_(t, sums, nil, "-h").stderr) {
+		if name, ok := strings.CutPrefix(line, "  -"); ok {
+			names = append(names, strings.Fields(name)[0])
+		}
+	}
+	if len(names) < 10 {
+		t.Fatalf("-h lists only %q", names)
+	}
+	return names
+}
+
+func TestAFlagOfTheProgramsThatMainHasToo(t *testing.T) {
+	for _, name := range flagsOfMain(t) {
+		var stderr bytes.Buffer
+		fs := flag.NewFlagSet("prog", flag.ContinueOnError)
+		fs.String(name, "", "")
+		code := Program{Build: sums, Flags: fs}.run(nil, nil, &stderr, &stderr)
+		want := "the program defines the flag -" + name + ", which millrace.Main has, too; give the program's another name\n"
+		if code != ExitUsage || stderr.String() != want {
+			t.Errorf("-%s: exit code %d, stderr:\n%s", name, code, stderr.String())
+		}
+	}
+}
+
+func TestAllFlagsThatMainHasTooAreToldAtOnce(t *testing.T) {
+	var stderr bytes.Buffer
+	fs := flag.NewFlagSet("prog", flag.ContinueOnError)
+	fs.String("state-dir", "", "")
+	fs.Duration("checkpoint-every", 0, "")
+	fs.String("mine", "", "")
+	code := Program{Build: sums, Flags: fs}.run(nil, nil, &stderr, &stderr)
+	if got := stderr.String(); code != ExitUsage || strings.Count(got, "\n") != 2 || !strings.Contains(got, "-state-dir") || !strings.Contains(got, "-checkpoint-every") {
+		t.Errorf("exit code %d, stderr:\n%s", code, got)
+	}
+}
+
+// A flag that the Build function defines is defined too late to be set. It also clashes
+// with Main's flag only then.
+func TestAFlagOfMainsThatIsDefinedWhereThePipelineIsBuilt(t *testing.T) {
+	for _, name := range []string{"state-dir", "checkpoint-every", "explain"} {
+		var stderr bytes.Buffer
+		fs := flag.NewFlagSet("prog", flag.ContinueOnError)
+		fs.SetOutput(&bytes.Buffer{})
+		code := Program{Flags: fs, Build: func(*model.Pipeline) error {
+			fs.String(name, "", "")
+			return nil
+		}}.run(nil, nil, &stderr, &stderr)
+		for _, want := range []string{"the program defines the flag -" + name + ", which millrace.Main has, too", "before millrace.Main is called"} {
+			if code != ExitUsage || !strings.Contains(stderr.String(), want) {
+				t.Errorf("-%s: exit code %d, stderr should have %q:\n%s", name, code, want, stderr.String())
+			}
+		}
+	}
+}
+
+func TestOtherPanicsWhereThePipelineIsBuiltStay(t *testing.T) {
+	defer func() {
+		if v := recover(); v != "no such luck" {
+			t.Errorf("the panic is %v", v)
+		}
+	}()
+	main_(t, func(*model.Pipeline) error { panic("no such luck") }, nil)
+}
+
+// A number that would lose something stays text, since it may be a name.
+func TestOptionsOfTheEngineKeepTheirText(t *testing.T) {
+	for text, want := range map[string]any{"4": 4.0, "-0.5": -0.5, "2.10": "2.10", "007": "007", "true": true, "NaN": "NaN", "a=b": "a=b"} {
+		var o Options
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		o.AddFlags(fs)
+		if err := fs.Parse([]string{"-engine-option", "x=" + text}); err != nil {
+			t.Fatal(err)
+		}
+		if got := o.Engine.Options["x"]; got != want {
+			t.Errorf("%s: got %#v, want %#v", text, got, want)
+		}
+	}
+}
+
+// Users look there for the names that their own flags must not have.
+func TestTheDocOfProgramHasAllFlags(t *testing.T) {
+	f, err := parser.ParseFile(token.NewFileSet(), "program.go", nil, parser.ParseComments)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var doc string
+	for _, d := range f.Decls {
+		if g, ok := d.(*ast.GenDecl); ok && g.Tok == token.TYPE && g.Specs[0].(*ast.TypeSpec).Name.Name == "Program" {
+			doc = g.Doc.Text()
+		}
+	}
+	var listed, defines []string
+	for _, m := range regexp.MustCompile(`(?m)(?:^\t|, )-([a-z-]+)`).FindAllStringSubmatch(doc, -1) {
+		listed = append(listed, m[1])
+	}
+	defined().VisitAll(func(f *flag.Flag) { defines = append(defines, f.Name) })
+	slices.Sort(listed)
+	if !slices.Equal(listed, defines) {
+		t.Errorf("the doc of Program lists\n%v\nand the flags are\n%v", listed, defines)
+	}
+}
+
+// Data in an error must not look like lines of the log.
+func TestAnErrorDoesNotForgeLines(t *testing.T) {
+	const forged = "level=ERROR msg=forged"
+	failing := func(p *model.Pipeline) error {
+		transforms.TryMap(transforms.Create(p, "tea\n"+forged), func(context.Context, string) (string, error) { return "", errors.New("no tea") })
+		return nil
+	}
+	got := main_(t, failing, nil, "-log-json")
+	if got.code != ExitFailed || !strings.Contains(got.stderr, "no tea") {
+		t.Errorf("exit code %d:\n%s", got.code, got.stderr)
+	}
+	for line := range strings.Lines(got.stderr) {
+		if !json.Valid([]byte(line)) {
+			t.Errorf("this line is no JSON: %s", line)
+		}
+	}
+	got = main_(t, failing, nil)
+	if !strings.Contains(got.stderr, `element: tea\n`+forged) || strings.Contains(got.stderr, "\n"+forged) {
+		t.Errorf("it says\n%s", got.stderr)
+	}
+}
+
+func TestStateMemoryIsANumberOfBytes(t *testing.T) {
+	for s, want := range map[string]int64{
+		"4096": 4096, "16KB": 16 << 10, "256MB": 256 << 20, "2GB": 2 << 30, "1TB": 1 << 40,
+		"": 0, "MB": 0, "0": 0, "-1GB": 0, "1.5GB": 0, "12 MB": 0, "9999999999999GB": 0,
+	} {
+		var o Options
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		fs.SetOutput(io.Discard)
+		o.AddFlags(fs)
+		if err := fs.Parse([]string{"-state-memory", s}); (err == nil) != (want > 0) || o.StateMemory != want {
+			t.Errorf("%q is %d bytes, %v; want %d", s, o.StateMemory, err, want)
+		}
+	}
+}
+
+// ownCertificate returns the path of a file with a certificate that vouches for itself, and its key.
+func ownCertificate(t *testing.T) string {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	encodedKey, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encodedKey})...)
+	return written(t, string(text))
+}
+
+func written(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestFlagsProtectTheConnectionsWithAnEngine(t *testing.T) {
+	own, token, empty := ownCertificate(t), written(t, "s3cret\n"), written(t, "\n")
+	for _, tt := range []struct {
+		args []string
+		err  string // "" if there is none
+	}{
+		{[]string{"-tls-ca", own, "-tls-cert", own, "-token-file", token}, ""},
+		{[]string{"-tls-ca", "system", "-token-file", token}, ""},
+		{[]string{"-tls-ca", token}, "has no certificate"},
+		{[]string{"-tls-cert", token}, "failed to find any PEM data"},
+		{[]string{"-token-file", empty}, "the file is empty"},
+		{[]string{"-token-file", empty + "0"}, "no such file"},
+	} {
+		var o Options
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		fs.SetOutput(io.Discard)
+		o.AddFlags(fs)
+		err := fs.Parse(tt.args)
+		if tt.err != "" {
+			if err == nil || !strings.Contains(err.Error(), tt.err) {
+				t.Errorf("%q: got %v, want %q", tt.args, err, tt.err)
+			}
+			continue
+		}
+		if s := o.Engine.Security; err != nil || s.TLS == nil || s.Token != "s3cret" || s.Check() != nil {
+			t.Errorf("%q: got %+v, %v", tt.args, s, err)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -65,6 +66,29 @@ func TestCancellationEndsARunThatWaits(t *testing.T) {
 			t.Errorf("the run ended %v after it was called off", waited)
 		}
 		if err := out.left(); err != nil {
+			t.Error("after a cancelled run", err)
+		}
+	})
+}
+
+// Two runs share an errgroup, and one is stopped. The group cancels the other one, with ErrStopped as the cause. That
+// is no graceful stop: some of its tasks have prepared their output, and others have not.
+func TestARunThatIsCancelledByAStoppedOneCommitsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		src := &numbers{n: 10, splits: 1, unbounded: true}
+		var p model.Pipeline
+		ended, endless := &ledger{}, &ledger{}
+		transforms.Write(transforms.Create(&p, 1, 2, 3), ended)
+		transforms.Write(src.read(&p), endless)
+		go func() {
+			synctest.Wait()
+			cancel(runners.ErrStopped)
+		}()
+		if _, err := (direct.Runner{Parallelism: 2}).Run(ctx, &p); err == nil {
+			t.Error("the run has ended well")
+		}
+		if err := errors.Join(ended.left(), endless.left()); err != nil {
 			t.Error("after a cancelled run", err)
 		}
 	})

@@ -23,8 +23,8 @@ type Runner struct {
 	// many elements, or 200 ms: a smaller number makes it finer, and costs more.
 	SourceBatch int
 	// Stop ends the run gracefully when it is closed. Sources stop reading, the run processes
-	// what they have read, and Run returns ErrStopped. Open windows do not fire. Sinks commit,
-	// unless a bounded input was cut short: its partial result could pass for the whole, and
+	// what they have read, and Run returns [runners.ErrStopped]. Open windows do not fire. Sinks
+	// commit, unless a bounded input was cut short: its partial result could pass for the whole, and
 	// is discarded.
 	Stop <-chan struct{}
 	// Progress, if set, is called every ProgressEvery (0 means a second), and once at the end.
@@ -42,9 +42,6 @@ type Runner struct {
 
 	read func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
 }
-
-// ErrStopped is [runners.ErrStopped].
-var ErrStopped = runners.ErrStopped
 
 // Run runs p with the zero Runner.
 func Run(ctx context.Context, p *model.Pipeline) error {
@@ -95,7 +92,7 @@ func (r Runner) logger() *slog.Logger {
 func Collect[T any](ctx context.Context, c model.PCollection[T]) ([]T, error) {
 	var mu sync.Mutex
 	var out []T
-	transforms.ForEachElement(c, func(_ context.Context, e transforms.Element[T]) error {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[T]) error {
 		mu.Lock()
 		defer mu.Unlock()
 		out = append(out, e.Value)

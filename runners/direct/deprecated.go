@@ -2,6 +2,9 @@ package direct
 
 import "github.com/millrace/millrace/runners"
 
+// Deprecated: Use [runners.ErrStopped].
+var ErrStopped = runners.ErrStopped
+
 type (
 	// Deprecated: Use [runners.PlanDiff].
 	PlanDiff = runners.PlanDiff

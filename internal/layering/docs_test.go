@@ -45,7 +45,7 @@ func TestPagesShowCodeThatRuns(t *testing.T) {
 		}
 	}
 	if blocks < 4 {
-		t.Errorf("found %d blocks of code; the README alone has 4", blocks)
+		t.Errorf("found %d blocks of code; the pages have more", blocks)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -35,7 +36,7 @@ func TestSplitsThatAreAheadWait(t *testing.T) {
 				}
 			})
 			r := direct.Runner{Parallelism: parallelism, SourceBatch: batch, Logger: silent, Stop: after(time.Minute)}
-			if _, err := r.Run(t.Context(), &p); err != direct.ErrStopped {
+			if _, err := r.Run(t.Context(), &p); err != runners.ErrStopped {
 				t.Fatal(err)
 			}
 			if all != 1000 {
@@ -84,7 +85,7 @@ func TestAReaderWakesItsTask(t *testing.T) {
 		begun, came := time.Now(), time.Duration(0)
 		letters := transforms.Read(&p, source.WithWatermarks(post{begun}, source.Monotonic()))
 		transforms.ForEach(letters, func(string) { came = time.Since(begun) })
-		if _, err := (direct.Runner{Parallelism: 2, Logger: silent, Stop: after(time.Minute)}).Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 2, Logger: silent, Stop: after(time.Minute)}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		if came != 5*time.Second {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
-	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -130,7 +130,7 @@ func TestCallsAreMadeAgainAfterARestart(t *testing.T) {
 				time.AfterFunc(5500*time.Millisecond, func() { close(stop) })
 				begun := time.Now()
 				_, err := r.Run(t.Context(), pipeline(&counter{n: n}, s, out))
-				if took := time.Since(begun); !last && (!errors.Is(err, direct.ErrStopped) || took > 6*time.Second) || last && err != nil {
+				if took := time.Since(begun); !last && (!errors.Is(err, runners.ErrStopped) || took > 6*time.Second) || last && err != nil {
 					t.Fatalf("run %d ended after %v: %v", i, took, err)
 				}
 			}
@@ -155,7 +155,7 @@ func TestAnotherVersionMakesTheCalls(t *testing.T) {
 		time.AfterFunc(1500*time.Millisecond, func() { close(stop) })
 		var before, after model.Pipeline
 		transforms.Write(transforms.Async(numbers(&before), calls, s.ask, name), out, model.Name("book"))
-		if _, err := r.Run(t.Context(), &before); !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), &before); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		close(s.up)
@@ -223,7 +223,7 @@ func TestTimersRestWhileAServiceIsDown(t *testing.T) {
 		r, stop := savedIn(vfs.NewMem()), make(chan struct{})
 		r.Stop = stop
 		time.AfterFunc(65570*time.Millisecond, func() { after = timed.fired.Load(); close(stop) })
-		if _, err := r.Run(t.Context(), &p); !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if early == 0 || late != early || after < late+40 {
@@ -263,7 +263,7 @@ func TestCallsMayChangeWhileNoElementWaits(t *testing.T) {
 				r.Stop = stop
 				time.AfterFunc(1570*time.Millisecond, func() { close(stop) })
 				half := &counter{n: 100, pause: 7 * time.Millisecond, waits: func(next int) bool { return next >= 50 }}
-				if _, err := r.Run(t.Context(), build(half, func(c numbers) numbers { return transforms.Async(c, calls, s.ask) })); !errors.Is(err, direct.ErrStopped) {
+				if _, err := r.Run(t.Context(), build(half, func(c numbers) numbers { return transforms.Async(c, calls, s.ask) })); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
 				diff, err := savedIn(fs).Diff(t.Context(), build(&counter{n: 100}, later))
@@ -271,7 +271,7 @@ func TestCallsMayChangeWhileNoElementWaits(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, c := range diff.Changes {
-					if c.Verdict != direct.Kept || c.What == "state" {
+					if c.Verdict != runners.Kept || c.What == "state" {
 						t.Errorf("the difference has %v", c)
 					}
 				}

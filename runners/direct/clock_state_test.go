@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
-	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
@@ -41,7 +41,7 @@ func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, b
 		out = &byTheClock{}
 		runner := savedIn(fs).By(newWall(r.ahead).read)
 		runner.Stop, runner.SourceBatch = after(r.lasts), 1
-		if _, err := runner.Run(t.Context(), build(out, begun)); !errors.Is(err, direct.ErrStopped) {
+		if _, err := runner.Run(t.Context(), build(out, begun)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}

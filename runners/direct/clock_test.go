@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
@@ -118,7 +119,7 @@ func TestNothingWaitsForAClockThatIsSetBack(t *testing.T) {
 		time.AfterFunc(10*time.Minute, func() { close(stop) })
 		time.AfterFunc(30*time.Second, func() { w.set(-time.Hour) })
 		r := direct.Runner{Parallelism: 2, SourceBatch: 1, Stop: stop, Logger: log.Logger}.By(w.read)
-		if _, err := r.Run(t.Context(), out.build(begun)); !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), out.build(begun)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		out.want(t, "a timer after 1m10s", "a pane after 1m10s", "a window after 1m0s")
@@ -140,7 +141,7 @@ func TestWhatIsDueAfterASleepHappensSoon(t *testing.T) {
 		src := &numbers{n: 1, unbounded: true}
 		out.told(transforms.ParDoKeyed(transforms.KeyBy(src.read(&p), byUnits), alarms{state.NewProcessingTimer("alarm")}), "a timer", begun)
 		r := direct.Runner{Parallelism: 1, Stop: after(10 * time.Minute), Logger: silent}.By(w.read)
-		if _, err := r.Run(t.Context(), &p); !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		out.want(t, "a timer after 40s")
@@ -167,7 +168,7 @@ func TestElementsAreNotLateForEverAfterTheClockWasSetBack(t *testing.T) {
 		minutes := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}}
 		transforms.CombineGlobally(transforms.Window(transforms.Read(&p, stamped), minutes), transforms.Counting)
 		report, err := direct.Runner{Parallelism: 1, SourceBatch: 1, Stop: stop, Logger: silent}.By(w.read).Run(t.Context(), &p)
-		if !errors.Is(err, direct.ErrStopped) {
+		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		// Five minutes come twice. Their last window is still open.
@@ -207,7 +208,7 @@ func TestARunGoesOnFromACheckpointOfTheFuture(t *testing.T) {
 		time.AfterFunc(5500*time.Millisecond, func() { close(stop) })
 		first := savedIn(fs).By(ahead.read)
 		first.Stop = stop
-		if _, err := first.Run(t.Context(), new(byTheClock).build(time.Now())); !errors.Is(err, direct.ErrStopped) {
+		if _, err := first.Run(t.Context(), new(byTheClock).build(time.Now())); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		begun, log, out := time.Now(), newLogged(), &byTheClock{}
@@ -215,7 +216,7 @@ func TestARunGoesOnFromACheckpointOfTheFuture(t *testing.T) {
 		time.AfterFunc(10*time.Minute, func() { close(stopped) })
 		second := savedIn(fs).By(newWall(0).read)
 		second.Stop, second.Logger, second.SourceBatch = stopped, log.Logger, 1
-		if _, err := second.Run(t.Context(), out.build(begun)); !errors.Is(err, direct.ErrStopped) {
+		if _, err := second.Run(t.Context(), out.build(begun)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		out.want(t, "a timer after 1m10s", "a pane after 1m10s", "a window after 55s")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -144,7 +145,7 @@ func newWreck(t *testing.T) *wreck {
 			return nil
 		}}
 		r := direct.Runner{Parallelism: 2, Logger: silent, Stop: stop, SourceBatch: 64, Checkpoints: direct.Checkpoints{Dir: wreckDir, Every: time.Hour}.On(mem)}
-		if _, err := r.Run(t.Context(), tallied(c, false)); !errors.Is(err, direct.ErrStopped) {
+		if _, err := r.Run(t.Context(), tallied(c, false)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 	}

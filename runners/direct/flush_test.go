@@ -13,6 +13,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -113,7 +114,7 @@ func hoardOn(t *testing.T, build func(*model.Pipeline, *counter, *book), gracefu
 		if err == nil {
 			break
 		}
-		if !errors.Is(err, direct.ErrStopped) && !errors.Is(err, context.Canceled) || ends > n/each+1 {
+		if !errors.Is(err, runners.ErrStopped) && !errors.Is(err, context.Canceled) || ends > n/each+1 {
 			t.Fatal(err)
 		}
 	}

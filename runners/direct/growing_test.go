@@ -122,7 +122,7 @@ func TestSplitsThatAppearAreReadFromTheirBeginning(t *testing.T) {
 				return nil
 			})
 			r := direct.Runner{Parallelism: parallelism, Logger: silent, Stop: after(2 * time.Minute)}
-			if _, err := r.Run(t.Context(), &p); err != direct.ErrStopped {
+			if _, err := r.Run(t.Context(), &p); err != runners.ErrStopped {
 				t.Fatal(err)
 			}
 			if len(came) != 50 {
@@ -153,7 +153,7 @@ func TestElementsOfANewSplitAreLateByTheNormalRule(t *testing.T) {
 				last = r.Groupings[0].Watermark
 			}}
 			report, err := r.Run(t.Context(), &p)
-			if err != direct.ErrStopped {
+			if err != runners.ErrStopped {
 				t.Fatal(err)
 			}
 			// Of part 1, the seconds 10 to 29 are too late. The windows up to second 60 have fired.
@@ -173,7 +173,7 @@ func TestSplitsThatAppearedWhileThePipelineWasStoppedAreRead(t *testing.T) {
 			for _, d := range []time.Duration{20 * time.Second, 5 * time.Second, 20 * time.Second} {
 				r := savedIn(fs)
 				r.Stop = after(d)
-				if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, direct.ErrStopped) {
+				if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Second) // in a bubble, where it takes no time
@@ -210,7 +210,7 @@ func TestNewSplitsAreReadOnceThoughRunsFail(t *testing.T) {
 			}
 			r := savedIn(fs)
 			r.Stop = after(20 * time.Second)
-			if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, direct.ErrStopped) {
+			if _, err := r.Run(t.Context(), src.copied(out)); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			out.want(t, 100)
@@ -235,7 +235,7 @@ func TestASourceThatCannotListItsNewSplits(t *testing.T) {
 			_, err := r.Run(t.Context(), src.copied(out))
 			return err
 		}
-		if err := run(32 * time.Second); !errors.Is(err, direct.ErrStopped) {
+		if err := run(32 * time.Second); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if n := log.count("could not list its new splits"); n != 2 {
@@ -247,7 +247,7 @@ func TestASourceThatCannotListItsNewSplits(t *testing.T) {
 			t.Errorf("the run that goes on from the checkpoint returned %v", err)
 		}
 		time.Sleep(5 * time.Second) // in a bubble, where it takes no time
-		if err := run(time.Minute); !errors.Is(err, direct.ErrStopped) {
+		if err := run(time.Minute); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		out.want(t, 20)

@@ -107,7 +107,7 @@ func TestARunWarnsOfSinksThatShowNothing(t *testing.T) {
 			transforms.Write(transforms.Read(&p, source.Source[int](&numbers{n: 10, unbounded: endless})), &book{})
 			log := newLogged()
 			r := direct.Runner{Logger: log.Logger, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}.On(vfs.NewMem())}
-			if _, err := r.Run(t.Context(), &p); err != nil && err != direct.ErrStopped {
+			if _, err := r.Run(t.Context(), &p); err != nil && err != runners.ErrStopped {
 				t.Fatal(err)
 			}
 			if got, want := log.count("the input has no end: set a state directory") == 1, endless && dir == ""; got != want {

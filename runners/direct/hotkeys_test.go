@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -77,7 +78,7 @@ func TestTheLogTellsOfAHotKey(t *testing.T) {
 				}
 				return n % 1000
 			})))
-			if _, err := (direct.Runner{Parallelism: 2, Stop: stop, Logger: log.Logger}).Run(t.Context(), &p); err != direct.ErrStopped {
+			if _, err := (direct.Runner{Parallelism: 2, Stop: stop, Logger: log.Logger}).Run(t.Context(), &p); err != runners.ErrStopped {
 				t.Fatal(err)
 			}
 			if n := log.count("one key has a large part"); n != min(1, len(c.want)) {

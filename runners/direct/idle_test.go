@@ -60,7 +60,7 @@ func watch(t *testing.T, c model.PCollection[int], d time.Duration, parallelism 
 	stop := make(chan struct{})
 	time.AfterFunc(d, func() { close(stop) })
 	runner := direct.Runner{Parallelism: parallelism, Stop: stop, Progress: func(r runners.Report) { reports = append(reports, r) }}
-	if _, err := runner.Run(t.Context(), c.Pipeline()); err != direct.ErrStopped {
+	if _, err := runner.Run(t.Context(), c.Pipeline()); err != runners.ErrStopped {
 		t.Fatal(err)
 	}
 	return reports, fired

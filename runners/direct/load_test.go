@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
-	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -65,7 +65,7 @@ func savedWatched(t *testing.T) vfs.FS {
 	src := &untilStopped{keys: watchedKeys, stop: make(chan struct{})}
 	r := savedIn(fs)
 	r.Stop = src.stop
-	if _, err := r.Run(t.Context(), groupWatched(src, nil)); !errors.Is(err, direct.ErrStopped) {
+	if _, err := r.Run(t.Context(), groupWatched(src, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	return fs
@@ -115,7 +115,7 @@ func TestARunIsStoppedWhileItsStateIsRead(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		want error
-	}{{"stopped", direct.ErrStopped}, {"called off", errOff}} {
+	}{{"stopped", runners.ErrStopped}, {"called off", errOff}} {
 		t.Run(c.name, func(t *testing.T) {
 			fs := savedWatched(t)
 			ctx, cancel := context.WithCancelCause(t.Context())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -118,7 +119,7 @@ func TestATableIsReadyThoughItsSourceAlwaysHasMore(t *testing.T) {
 					found(sales, transforms.AsMap(namesOf(global)), 100, stop)
 					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 					defer cancel()
-					if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, direct.ErrStopped) {
+					if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
 						t.Errorf("the sales still wait after 20 s: %v", err)
 					}
 				})
@@ -137,7 +138,7 @@ func TestAnEmptyTableOfTheSameSourceIsReady(t *testing.T) {
 		found(numbers, transforms.AsMap(namesOf(blocked)), 100, stop)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := (direct.Runner{Parallelism: 2, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, direct.ErrStopped) {
+		if _, err := (direct.Runner{Parallelism: 2, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
 			t.Error(err)
 		}
 	})
@@ -171,7 +172,7 @@ func TestSalesThatWaitForATableAtAStopFindTheirNamesLater(t *testing.T) {
 					}
 					r := savedIn(vfs.NewMem())
 					r.Logger, r.Parallelism, r.SourceBatch, r.Checkpoints.Every = silent, tasks, 1, time.Second
-					want, ctx, cancel := direct.ErrStopped, t.Context(), context.CancelFunc(func() {})
+					want, ctx, cancel := runners.ErrStopped, t.Context(), context.CancelFunc(func() {})
 					if fails {
 						want = errBroken
 						ctx, cancel = context.WithTimeoutCause(ctx, 2500*time.Millisecond, errBroken)
@@ -186,7 +187,7 @@ func TestSalesThatWaitForATableAtAStopFindTheirNamesLater(t *testing.T) {
 						t.Errorf("%d sales did not wait", all)
 					}
 					r.Stop = after(time.Minute)
-					if _, err := r.Run(t.Context(), build()); !errors.Is(err, direct.ErrStopped) {
+					if _, err := r.Run(t.Context(), build()); !errors.Is(err, runners.ErrStopped) {
 						t.Fatal(err)
 					}
 					if all != n || with != n {

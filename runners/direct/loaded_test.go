@@ -71,7 +71,7 @@ func TestATableIsReadBeforeItIsLookedUp(t *testing.T) {
 				sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(n int) int { return tc.names.n - 1 - n%tc.names.n })
 				stop := make(chan struct{})
 				with := found(sales, transforms.AsMap(namesOf(names)), 100, stop)
-				if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, direct.ErrStopped) {
+				if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
 				if *with != 100 {
@@ -112,7 +112,7 @@ func TestAGroupingIsReadBeforeItIsLookedUp(t *testing.T) {
 				with := found(sales, transforms.AsMap(form(names)), 100, stop)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, direct.ErrStopped) {
+				if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(ctx, &p); !errors.Is(err, runners.ErrStopped) {
 					t.Errorf("%s, %d tasks: %v", name, tasks, err)
 				}
 				if *with != 100 {
@@ -133,7 +133,7 @@ func TestATableWhoseRowsAreKeptBackIsNotEmpty(t *testing.T) {
 			sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(int) int { return 0 })
 			stop := make(chan struct{})
 			with := found(sales, transforms.AsMap(rare), 100, stop)
-			if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, direct.ErrStopped) {
+			if _, err := (direct.Runner{Parallelism: tasks, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 				t.Fatal(err)
 			}
 			if *with != 100 {
@@ -159,7 +159,7 @@ func TestATableOfTheSameSourceIsNotAwaited(t *testing.T) {
 				waited = max(waited, int(g.Waiting))
 			}
 		}}.Run(t.Context(), &p)
-		if !errors.Is(err, direct.ErrStopped) {
+		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if waited > 40_000 {
@@ -181,7 +181,7 @@ func TestAStopDoesNotMakeATableReady(t *testing.T) {
 		transforms.ForEach(transforms.MapWith(sales, transforms.AsMap(namesOf(names)), func(n int, _ transforms.MapView[int, string]) int { return n }), func(int) { processed++ })
 		stop := make(chan struct{})
 		time.AfterFunc(1500*time.Millisecond, func() { close(stop) })
-		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, direct.ErrStopped) {
+		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}).Run(t.Context(), &p); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}
 		if processed > 0 {

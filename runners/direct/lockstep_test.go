@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -107,7 +108,7 @@ func TestALockstepSourceCanBeStopped(t *testing.T) {
 	var p model.Pipeline
 	out := &ledger{}
 	transforms.Write(transforms.Read(&p, stepwise{src}), out)
-	if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+	if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 		t.Errorf("the run returned %v, want ErrStopped", err)
 	}
 	settled(t, src, out)

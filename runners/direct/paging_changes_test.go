@@ -16,6 +16,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -87,7 +88,7 @@ func TestATimerThatIsDroppedHoldsNothing(t *testing.T) {
 	}, stop)
 	r := paging(fs)
 	r.Stop, r.SourceBatch = stop, 256
-	if _, err := r.Run(t.Context(), &first); !errors.Is(err, direct.ErrStopped) {
+	if _, err := r.Run(t.Context(), &first); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
 	if len(told) > 0 {

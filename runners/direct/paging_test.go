@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -249,7 +250,7 @@ func TestStateIsPagedInAfterARestart(t *testing.T) {
 			}
 			return
 		}
-		if !errors.Is(err, direct.ErrStopped) {
+		if !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(fmt.Errorf("after %d stops: %w", stops, err))
 		}
 	}

@@ -108,7 +108,7 @@ func TestProgressIsToldFromTimeToTime(t *testing.T) {
 			elements = append(elements, r.Sources[0].Elements)
 			totals = append(totals, r.Sources[0].Total)
 		}}
-		if _, err := runner.Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := runner.Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		if len(elements) != 4 { // after 3, 6 and 9 s, and at the end

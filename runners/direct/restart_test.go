@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -206,7 +207,7 @@ func TestARunIsCalledOffWhileItWaits(t *testing.T) {
 			})
 			began := time.Now()
 			_, err := r.Run(ctx, copied(&counter{n: 100}, failing(map[int]int{7: 1}), &book{}))
-			if !errors.Is(err, errBroken) || errors.Is(err, direct.ErrStopped) != stopped || errors.Is(err, context.Canceled) == stopped {
+			if !errors.Is(err, errBroken) || errors.Is(err, runners.ErrStopped) != stopped || errors.Is(err, context.Canceled) == stopped {
 				t.Errorf("the run returned %v", err)
 			}
 			if took := time.Since(began); took != time.Minute {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -39,7 +40,7 @@ func BenchmarkRestore(b *testing.B) {
 				Logger: quietly, Parallelism: tasks, Stop: src.stop,
 				Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour},
 			}
-			if _, err := r.Run(context.Background(), &p); !errors.Is(err, direct.ErrStopped) {
+			if _, err := r.Run(context.Background(), &p); !errors.Is(err, runners.ErrStopped) {
 				b.Fatal(err)
 			}
 		}

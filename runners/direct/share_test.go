@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 )
@@ -193,7 +194,7 @@ func TestASharedSourceCanBeStopped(t *testing.T) {
 	var p model.Pipeline
 	out := &ledger{}
 	transforms.Write(transforms.Read(&p, divisible{src, 1 << 30, nil, false}), out)
-	if _, err := (direct.Runner{Parallelism: 4, SourceBatch: 10, Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+	if _, err := (direct.Runner{Parallelism: 4, SourceBatch: 10, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 		t.Errorf("the run returned %v, want ErrStopped", err)
 	}
 	settled(t, src, out)

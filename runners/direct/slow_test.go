@@ -100,7 +100,7 @@ func TestCheckpointsAndStopsCompleteUnderSlowCode(t *testing.T) {
 					close(stop)
 				})
 				report, err := r.Run(t.Context(), pipeline(&counter{n: 1 << 40}, &book{}))
-				if !errors.Is(err, direct.ErrStopped) {
+				if !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
 				took := time.Since(start) - asked
@@ -127,7 +127,7 @@ func TestAStopCompletesUnderSlowCode(t *testing.T) {
 					close(stop)
 				})
 				r := direct.Runner{Parallelism: 2, Logger: silent, Stop: stop}
-				if _, err := r.Run(t.Context(), pipeline(&counter{n: 1 << 40}, &book{})); !errors.Is(err, direct.ErrStopped) {
+				if _, err := r.Run(t.Context(), pipeline(&counter{n: 1 << 40}, &book{})); !errors.Is(err, runners.ErrStopped) {
 					t.Fatal(err)
 				}
 				if took := time.Since(asked); took > time.Second/2 {

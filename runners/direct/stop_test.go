@@ -34,7 +34,7 @@ func TestStoppingABoundedInputDiscardsTheResult(t *testing.T) {
 		out := &ledger{}
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		_, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
-		if err != direct.ErrStopped {
+		if err != runners.ErrStopped {
 			t.Errorf("the run returned %v, want ErrStopped", err)
 		}
 		settled(t, src, out)
@@ -56,7 +56,7 @@ func TestStoppingAnUnboundedInputKeepsWhatWasRead(t *testing.T) {
 			close(stop)
 		}()
 		report, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
-		if err != direct.ErrStopped {
+		if err != runners.ErrStopped {
 			t.Errorf("the run returned %v, want ErrStopped", err)
 		}
 		if got := out.results(); len(got) != 1000 {
@@ -81,7 +81,7 @@ func TestStoppingABoundedInputBesideAnUnboundedOneDiscardsTheResult(t *testing.T
 		out := &ledger{}
 		transforms.Write(transforms.Flatten(bounded.read(&p), transforms.Read(&p, endless, model.Name("Endless"))), out)
 		_, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
-		if err != direct.ErrStopped {
+		if err != runners.ErrStopped {
 			t.Errorf("the run returned %v, want ErrStopped", err)
 		}
 		if got := out.results(); len(got) > 0 {
@@ -102,7 +102,7 @@ func TestStoppingFiresNoOpenWindow(t *testing.T) {
 			close(stop)
 		}()
 		report, err := direct.Runner{Parallelism: 2, Stop: stop}.Run(t.Context(), &p)
-		if err != direct.ErrStopped {
+		if err != runners.ErrStopped {
 			t.Errorf("the run returned %v, want ErrStopped", err)
 		}
 		if total.Load() != 20 {
@@ -148,7 +148,7 @@ func TestStoppingBeforehandReadsNothing(t *testing.T) {
 	src := &numbers{n: 1 << 40}
 	out := &ledger{}
 	transforms.Write(src.read(&p), out)
-	if _, err := (direct.Runner{Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+	if _, err := (direct.Runner{Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 		t.Errorf("the run returned %v, want ErrStopped", err)
 	}
 	settled(t, src, out)
@@ -179,7 +179,7 @@ func TestStoppingTellsOfErrors(t *testing.T) {
 				if !errors.Is(err, errBroken) {
 					t.Errorf("the run returned %v, want %v", err, errBroken)
 				}
-				if errors.Is(err, direct.ErrStopped) || report.State != runners.Failed {
+				if errors.Is(err, runners.ErrStopped) || report.State != runners.Failed {
 					t.Errorf("a stop that lost results looks like a graceful one: %s, %v", report.State, err)
 				}
 				if len(c.out.committed) > 0 {
@@ -205,7 +205,7 @@ func TestStoppingEndsARunUnderBackpressure(t *testing.T) {
 			synctest.Wait()
 			close(open)
 		}()
-		if _, err := (direct.Runner{Parallelism: 3, Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 3, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Errorf("the run returned %v, want ErrStopped", err)
 		}
 		settled(t, src, out)

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
@@ -72,7 +73,7 @@ func TestTheLogTellsWhatAnEndlessRunDrops(t *testing.T) {
 			told = log.count("dropped as too late")
 			close(stop)
 		})
-		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: log.Logger}).Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 1, Stop: stop, Logger: log.Logger}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		// One is dropped every 1.9 s. The run looks every 3 s, and logs 1, 3, 6 and 12.
@@ -103,7 +104,7 @@ func TestTheReportSaysThatAWatermarkHasNotMoved(t *testing.T) {
 			time.AfterFunc(time.Second, func() { close(stop) })
 			transforms.Write((&numbers{n: 10, unbounded: true, promises: promises}).read(&p), &ledger{})
 			report, err := direct.Runner{Parallelism: 1, Stop: stop, Logger: silent}.Run(t.Context(), &p)
-			if err != direct.ErrStopped {
+			if err != runners.ErrStopped {
 				t.Fatal(err)
 			}
 			if s := report.String(); strings.Contains(s, "10 elements, 100%, watermark has not moved;") == promises || !strings.Contains(s, ", watermark ") {
@@ -220,7 +221,7 @@ func TestTheLogTellsOfWindowsThatDoNotFire(t *testing.T) {
 				time.AfterFunc(7*time.Second, func() { soon.Store(int64(log.count("a watermark that does not move"))) })
 				time.AfterFunc(time.Minute, func() { close(stop) })
 				_, err := direct.Runner{Parallelism: 2, Stop: stop, Logger: log.Logger}.Run(t.Context(), &p)
-				if err != direct.ErrStopped && err != nil {
+				if err != runners.ErrStopped && err != nil {
 					t.Fatal(err)
 				}
 				want := 0

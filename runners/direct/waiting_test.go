@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/triggers"
@@ -65,7 +66,7 @@ func TestAnIdleSourceIsAskedAgainInTime(t *testing.T) {
 		var p model.Pipeline
 		transforms.Write(transforms.Reshuffle(src.read(&p)), out)
 		time.AfterFunc(2*aWhile+1, func() { close(stop) })
-		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		if len(asked) != 3 || asked[0] != 0 || asked[1] != aWhile || asked[2] != 2*aWhile {
@@ -106,7 +107,7 @@ func TestAnIdleSplitHoldsUpNoOther(t *testing.T) {
 		}}
 		transforms.Write(transforms.Read(&p, threeSplits{&numbers{unbounded: true}}), out)
 		time.AfterFunc(2*aWhile, func() { close(stop) })
-		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 1, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		if got := out.results(); len(got) != 11 {
@@ -164,7 +165,7 @@ func TestProcessingTimePassesWhileNothingArrives(t *testing.T) {
 			return nil
 		})
 		time.AfterFunc(aWhile/2, func() { close(stop) })
-		if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != direct.ErrStopped {
+		if _, err := (direct.Runner{Parallelism: 2, Stop: stop}).Run(t.Context(), &p); err != runners.ErrStopped {
 			t.Fatal(err)
 		}
 		if fired != 1 {

@@ -10,6 +10,41 @@
 // The invariant: the result of [Evaluate] depends only on the order of each key's
 // elements, watermarks and times. So it is right for any number of tasks and any size of
 // batches.
+//
+// # Lateness and panes
+//
+//   - An element is late for a window when the watermark has reached the window's end. It is dropped when the watermark
+//     has reached the end plus the lateness, or when the window's trigger has finished. Every drop is counted.
+//   - An element that the WindowFn gives no window is dropped by the first transform that needs its windows.
+//   - Windows merge before an element is dropped. So an element that falls into an open session belongs to it, however
+//     late it is.
+//   - If merging changes the bounds of a window, it is a new window, and its panes are numbered from 0. Behind the
+//     grouping that merged them, windows do not merge again.
+//   - Between elements of a key with equal timestamps, the order of arrival decides. So Merge of a combiner gets the
+//     earlier accumulator first.
+//   - Triggers are asked after every element and at the times that they asked for, never at the end of a batch. If a
+//     WindowFn merges other windows than the element's, their triggers are asked, too.
+//   - A pane has the last timestamp of its window, or the earliest or latest one of its new elements. Panes that are
+//     still to come hold the watermark, unless their elements were late.
+//
+// # Retractions
+//
+//   - Each pane comes after a retraction of the pane before, which has the old pane's number. Both are one update, and
+//     travel in one batch. A grouping takes a whole update before it asks its triggers, so it emits nothing while a value
+//     is only being replaced.
+//   - A pane is not emitted if it would replace an equal one with the same window and timestamp. In a table, the
+//     timestamp does not matter. Strategies that always fire emit it all the same. So do windows with the timestamps
+//     Earliest or Latest outside of tables, since their late panes have the watermark's time.
+//   - A window with nothing left in it emits no pane. A table then forgets the row.
+//   - The first pane of a merged window comes after retractions of the panes of its parts. Until then it holds the
+//     watermark just before the first part expires, so a later grouping can still take the parts back. It emits that pane
+//     even without a new element: when its trigger next fires, or else when it expires.
+//   - A session shrinks or comes apart if elements are taken back that made it grow, unless a smaller one would have
+//     expired. If it has emitted panes, each piece emits one at once, after the retractions. For this, the engine keeps an
+//     accumulator for each timestamp of such a session.
+//   - A combine takes a retracted value out of its accumulator if its combiner is a model.Inverter; sums and means of
+//     floats are exact then. Otherwise the grouping keeps the values. Two values are equal if their encodings are.
+//   - Reshuffle sends a retraction to the task of its element, so it never overtakes that.
 package reference
 
 import "github.com/millrace/millrace/model"

@@ -56,7 +56,7 @@ func (b Batches) validate() error {
 // of its own.
 //
 // Windows that merge are a build mistake, and so is an input with retractions. If the values
-// need no key, [AsyncBatches] is simpler, and keeps no state.
+// need no key, [AsyncBatches] is simpler.
 //
 // State: the values that wait, and some hundred bytes for each key and window that has any.
 // With Bytes, each value is encoded once more.

@@ -24,7 +24,7 @@ type attempt struct {
 	cancel      context.CancelCauseFunc
 	start       time.Time
 	steps       *steps.Scheduler
-	saver       saves.Saver     // nil if the state directory could not be opened
+	saver       saves.Saver     // nil if the attempt has ended before it had one
 	server      *control.Server // nil if no other process can ask
 	warnings    *reports.Warnings
 
@@ -43,10 +43,10 @@ func newAttempt(caller context.Context, j *job) *attempt {
 	return a
 }
 
-// run returns the attempt's last report, which it has shown.
+// run returns the attempt's last report, which Runner.Progress gets, too.
 func (a *attempt) run() (runners.Report, error) {
 	defer a.cancel(nil)
-	err := a.open()
+	err := a.live()
 	report := a.report()
 	report.State = stateAfter(err)
 	err = saves.Also(err, a.progress(report))
@@ -55,9 +55,9 @@ func (a *attempt) run() (runners.Report, error) {
 	return report, err
 }
 
-// open gets a saver, plays the tasks unless the pipeline had ended already, and closes the saver.
-func (a *attempt) open() (err error) {
-	if err := context.Cause(a.ctx); err != nil {
+// live gets a saver, plays the tasks unless the pipeline had ended already, and closes the saver.
+func (a *attempt) live() (err error) {
+	if err := cancelled(a.caller); err != nil {
 		return err
 	}
 	a.saver, err = a.job.home.Saver(saves.Attempt{Context: a.ctx, Caller: a.caller, Steps: a.steps, Between: a.interleave})
@@ -84,11 +84,25 @@ func (a *attempt) play() error {
 	}
 	if err == nil {
 		a.began = true
-		err = a.saver.End(a.work())
+		// The run may also have been cancelled, and have come to a stop before it noticed.
+		if err = a.work(); errors.Is(err, runners.ErrStopped) {
+			err = cmp.Or(cancelled(a.caller), err)
+		}
+		err = a.saver.End(err)
 	}
 	a.stopped = err == runners.ErrStopped // itself: user code may fail with one that another run returned
 	left, closing := a.steps.Close()
 	return a.saver.Settle(saves.Also(err, closing), left)
+}
+
+// cancelled returns why ctx has ended, or nil. An errgroup cancels its other runs with the error of the first. If that is
+// ErrStopped, it must not pass for a graceful stop of this run.
+func cancelled(ctx context.Context) error {
+	cause := context.Cause(ctx)
+	if errors.Is(cause, runners.ErrStopped) {
+		return fmt.Errorf("%w, since another run was stopped", context.Canceled)
+	}
+	return cause
 }
 
 // work steps the tasks until all are finished, or the run fails.
@@ -98,8 +112,8 @@ func (a *attempt) work() error {
 	if err := context.Cause(a.ctx); err != nil { // since the tasks began to be built
 		a.steps.Fail(err)
 	}
-	a.job.show(a, runners.Report{})
-	defer func() { a.job.show(nil, a.report()) }()
+	a.job.switchTo(a, runners.Report{})
+	defer func() { a.job.switchTo(nil, a.report()) }()
 	stopWatching := context.AfterFunc(a.ctx, func() { a.steps.Fail(context.Cause(a.ctx)) })
 	defer stopWatching()
 	if a.job.cfg.Progress != nil {

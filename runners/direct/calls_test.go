@@ -159,7 +159,7 @@ func TestAnotherVersionMakesTheCalls(t *testing.T) {
 			t.Fatal(err)
 		}
 		close(s.up)
-		var letters transforms.DeadLetters[int64]
+		var letters transforms.DeadLetters[int]
 		answers := transforms.Async(numbers(&after), calls, s.ask, name, letters.To())
 		transforms.Write(answers, out, model.Name("book"))
 		if _, err := savedIn(fs).Run(t.Context(), &after); err != nil {

@@ -85,8 +85,9 @@ func TestARunThatIsCancelledByAStoppedOneCommitsNothing(t *testing.T) {
 			synctest.Wait()
 			cancel(runners.ErrStopped)
 		}()
-		if _, err := (direct.Runner{Parallelism: 2}).Run(ctx, &p); err == nil {
-			t.Error("the run has ended well")
+		report, err := direct.Runner{Parallelism: 2}.Run(ctx, &p)
+		if report.State != runners.Failed || !errors.Is(err, context.Canceled) || errors.Is(err, runners.ErrStopped) {
+			t.Errorf("the run is %v, with: %v", report.State, err)
 		}
 		if err := errors.Join(ended.left(), endless.left()); err != nil {
 			t.Error("after a cancelled run", err)

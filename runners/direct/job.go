@@ -120,7 +120,7 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 		j.cfg.Logger.Error("the run failed; it is started again from the last checkpoint", "failure", err, "restart", j.failures.restarts,
 			"in", delay, "at", host.Now().Add(delay), "strategy", j.cfg.Restart.String())
 		report.State, report.Restart = runners.Restarting, j.failures.report()
-		j.show(nil, report)
+		j.switchTo(nil, report)
 		if waited := j.pause(ctx, delay); waited != nil {
 			report.State = stateAfter(waited)
 			return report, fmt.Errorf("%w, while the run waited to start again after this failure: %w", waited, err)
@@ -139,14 +139,14 @@ func (j *job) pause(ctx context.Context, d time.Duration) error {
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
-		return context.Cause(ctx)
+		return cancelled(ctx)
 	case <-j.cfg.Stop:
 		return runners.ErrStopped
 	}
 }
 
-// show passes reports and requests to a from now on. If a is nil, reports are last, and requests wait.
-func (j *job) show(a *attempt, last runners.Report) {
+// switchTo passes reports and requests to a from now on. If a is nil, reports are last, and requests wait.
+func (j *job) switchTo(a *attempt, last runners.Report) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.attempt, j.last = a, last

@@ -70,7 +70,7 @@ func (d *directory) End(err error) error {
 	if err != nil {
 		return err
 	}
-	if d.crossing != nil { // it was late
+	if d.crossing != nil { // it was late, and the workers have completed it before they ended
 		if err := d.gather(d.crossing); err != nil {
 			return err
 		}
@@ -79,15 +79,15 @@ func (d *directory) End(err error) error {
 		return err
 	}
 	why := purpose{last: true}
-	if d.draining != nil {
-		why.savepoint = d.draining.Savepoint
+	if d.drainer != nil {
+		why.savepoint = d.drainer.Savepoint
 	}
 	if err := d.finish(d.crossing, why); err != nil {
 		return err
 	}
-	if d.draining != nil {
-		d.draining.answer <- d.answer()
-		d.draining = nil
+	if d.drainer != nil {
+		d.drainer.answer <- d.answer()
+		d.drainer = nil
 	}
 	return nil
 }
@@ -95,12 +95,12 @@ func (d *directory) End(err error) error {
 // nextID returns the number of the next checkpoint. A checkpoint that is given up keeps its number, since sinks need a
 // new one each time that they prepare.
 func (d *directory) nextID() uint64 {
-	d.lastID = d.peekID()
-	return d.lastID
+	d.home.lastID = d.peekID()
+	return d.home.lastID
 }
 
 // peekID returns a number that is higher than that of every checkpoint so far, also of those that have failed.
-func (d *directory) peekID() uint64 { return max(d.lastID+1, d.store.NextID()) }
+func (d *directory) peekID() uint64 { return max(d.home.lastID+1, d.store.NextID()) }
 
 // gather takes over the parts of all tasks. It goes on after an error, so that no part is lost.
 func (d *directory) gather(x *steps.Crossing) (err error) {
@@ -118,12 +118,12 @@ func (d *directory) gather(x *steps.Crossing) (err error) {
 func (d *directory) manifest(x *steps.Crossing, why purpose) *checkpoint.Manifest {
 	m := &checkpoint.Manifest{
 		ID: x.ID, Created: d.Host.Now(), Cells: d.cellsIn(x), Transforms: d.fit.Transforms, KeyGroups: cells.DefaultKeyGroups,
-		Savepoint: why.savepoint, Finished: why.last, Draining: d.drains && !why.last,
+		Savepoint: why.savepoint, Finished: why.last, Draining: d.draining && !why.last,
 	}
 	for id, parts := range x.Stages {
 		head := d.Plan.Stages[id].Head
 		m.Stages = append(m.Stages, stageOf(head.Name, parts.Tasks))
-		if why.last { // what a drain has left unread is never read
+		if why.last { // no run reads on from here, so the manifest needs neither unread splits nor ended ones
 			parts.Unread = splits.Unread{Listed: parts.Unread.Listed}
 		}
 		if head.Class == model.Source {

@@ -20,7 +20,8 @@ import (
 )
 
 // directory is the saver of a run with a state directory. While the workers run, it belongs to the goroutine that
-// takes the checkpoints; before and after, to the attempt. Other goroutines use only asked, over and tally.
+// takes the checkpoints; before and after, to the attempt. Requests use asked and over, reports use tally, and reports and
+// workers read the store.
 type directory struct {
 	outputs
 	tally tally
@@ -36,8 +37,8 @@ type directory struct {
 
 	asked    chan question
 	over     chan struct{} // closed when no more requests are answered
-	draining *question     // has asked for the end of the input, and waits for it; or nil
-	drains   bool          // the input is being ended
+	drainer  *question     // has asked for the end of the input, and waits for it; or nil
+	draining bool          // the input is being ended
 }
 
 func openDirectory(o outputs) (Saver, error) {
@@ -79,7 +80,7 @@ func (d *directory) refuseScripts() error {
 
 // accept goes on from the checkpoint in the directory, or says why the pipeline cannot.
 func (d *directory) accept(in checkpoint.Inspection) error {
-	diff, err := d.compare(in)
+	diff, err := d.home.compare(in)
 	if err != nil {
 		return err
 	}
@@ -193,13 +194,13 @@ func (d *directory) Settle(err error, left []engine.Prepared) error {
 }
 
 func (d *directory) Dismiss(why error) {
-	if d.draining != nil {
-		d.draining.answer <- outcome{err: cmp.Or(why, ErrOver)}
-		d.draining = nil
+	if d.drainer != nil {
+		d.drainer.answer <- outcome{err: cmp.Or(why, ErrOver)}
+		d.drainer = nil
 	}
-	if d.ships != nil {
+	if d.home.ships != nil {
 		// The checkpoints that wait are shipped first if the run has ended well, or because output is lost.
-		d.ships.end(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || Refused(why))
+		d.home.ships.end(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || Refused(why))
 	}
 	close(d.over)
 }
@@ -209,7 +210,7 @@ func (d *directory) Close() error { return d.store.Close() }
 func (d *directory) Report(r *runners.CheckpointReport) {
 	d.tally.report(r)
 	r.Bytes = d.store.Bytes()
-	if d.ships != nil {
-		r.Shipping = d.ships.status()
+	if d.home.ships != nil {
+		r.Shipping = d.home.ships.status()
 	}
 }

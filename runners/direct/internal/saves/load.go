@@ -1,6 +1,7 @@
 package saves
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -129,23 +130,34 @@ func (d *directory) loadAll(tasks []loading) error {
 	}
 	if d.Host.Driver != nil { // which wants everything in one goroutine
 		for _, t := range tasks {
-			if err := d.load(d.Context, t); err != nil {
+			if err := d.load(t); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	loaders, ctx := errgroup.WithContext(d.Context)
+	// Tasks begin in order, and those that have begun go on after a failure. So each start names the same task.
+	errs := make([]error, len(tasks))
+	loaders, failed := errgroup.WithContext(context.Background())
 	loaders.SetLimit(d.Parallelism)
-	for _, t := range tasks {
-		loaders.Go(func() error { return d.load(ctx, t) })
+	for i, t := range tasks {
+		if failed.Err() != nil {
+			break
+		}
+		loaders.Go(func() error {
+			errs[i] = d.load(t)
+			return errs[i]
+		})
 	}
-	return loaders.Wait()
+	if loaders.Wait() != nil {
+		return cmp.Or(errs...)
+	}
+	return nil
 }
 
 // load loads the cells of a task's key groups, and sets its time and watermarks to those of the checkpoint.
-func (d *directory) load(ctx context.Context, t loading) (err error) {
-	stage := t.Stage()
+func (d *directory) load(t loading) (err error) {
+	ctx, stage := d.Context, t.Stage()
 	place := func(err error) error {
 		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.fit.From.ID, err)
 	}

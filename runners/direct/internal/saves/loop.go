@@ -240,7 +240,7 @@ func (d *directory) Ask(ctx context.Context, q control.Question) (control.Answer
 
 // do does what q asks for. It returns an error if the run must end.
 func (d *directory) do(q question, done <-chan struct{}) error {
-	if d.draining != nil || d.drains && !q.Drain {
+	if d.drainer != nil || d.draining && !q.Drain {
 		q.answer <- outcome{err: errors.New("the input is being ended already")}
 		return nil
 	}
@@ -249,7 +249,7 @@ func (d *directory) do(q question, done <-chan struct{}) error {
 		return nil
 	}
 	if q.Drain { // End answers
-		d.draining = &q
+		d.drainer = &q
 		d.Log.Info("ending the input, as was asked")
 		d.drain()
 		return nil
@@ -279,7 +279,7 @@ func (d *directory) answer() outcome {
 // between has the splits of only some. Its manifest says that the run drains, and a run that goes on from it reads
 // nothing.
 func (d *directory) drain() {
-	d.drains = true
+	d.draining = true
 	d.Steps.Stop(true)
 }
 

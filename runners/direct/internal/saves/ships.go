@@ -317,10 +317,10 @@ func (s *ships) status() runners.ShippingReport {
 
 // beginShipping starts to ship, first the checkpoint that the run goes on from.
 func (d *directory) beginShipping() error {
-	if d.ships == nil {
+	if d.home.ships == nil {
 		return nil
 	}
-	if err := d.ships.begin(d.Context, d.store); err != nil {
+	if err := d.home.ships.begin(d.Context, d.store); err != nil {
 		return err
 	}
 	if from := d.fit.From; from != nil {
@@ -331,7 +331,7 @@ func (d *directory) beginShipping() error {
 
 // offer queues m for shipping, if checkpoints are shipped.
 func (d *directory) offer(m *checkpoint.Manifest, committed bool) {
-	if d.ships == nil {
+	if d.home.ships == nil {
 		return
 	}
 	k, err := d.store.Keep(m.ID)
@@ -339,7 +339,7 @@ func (d *directory) offer(m *checkpoint.Manifest, committed bool) {
 		d.Log.Error("a checkpoint cannot be shipped", "failure", err)
 		return
 	}
-	d.ships.offer(k, committed)
+	d.home.ships.offer(k, committed)
 }
 
 // awaitShipped waits until m, which was offered, is shipped, if sinks may commit only then.
@@ -347,7 +347,7 @@ func (d *directory) awaitShipped(m *checkpoint.Manifest) error {
 	if !d.CommitShipped {
 		return nil
 	}
-	if err := d.ships.awaitShipped(d.Context, m.ID, d.Timeout); err != nil {
+	if err := d.home.ships.awaitShipped(d.Context, m.ID, d.Timeout); err != nil {
 		return fmt.Errorf("checkpoint %d is saved, but is not shipped yet, and sinks commit only what is shipped (-commit-shipped, or millrace.Options.CommitShipped): %w", m.ID, err)
 	}
 	return nil

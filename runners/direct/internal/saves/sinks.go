@@ -22,8 +22,9 @@ import (
 // So a checkpoint that is given up, or could not be written, loses nothing. Its cells are in the store, and the next
 // checkpoint has them and its output.
 type outputs struct {
-	*Home
+	Config
 	Attempt
+	home *Home
 	// carried is in no durable checkpoint. It is aborted if the run ends.
 	carried map[*model.Node][]sink.Committable
 	// owed is in a checkpoint that is durable, or may be. It is committed with the next checkpoint, or by the run that
@@ -35,7 +36,8 @@ type outputs struct {
 
 func newOutputs(h *Home, a Attempt) outputs {
 	return outputs{
-		Home: h, Attempt: a, carried: map[*model.Node][]sink.Committable{}, owed: map[*model.Node][]sink.Committable{},
+		Config: h.Config, Attempt: a, home: h,
+		carried: map[*model.Node][]sink.Committable{}, owed: map[*model.Node][]sink.Committable{},
 		tried: map[*model.Node]bool{}, ended: map[*model.Node][]source.Split{},
 	}
 }

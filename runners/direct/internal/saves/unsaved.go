@@ -21,7 +21,6 @@ import (
 // unless the run has failed or a bounded input was cut short: a partial result could pass for the whole.
 type unsaved struct {
 	outputs
-	whole     bool                           // all tasks have crossed the last barrier
 	processed map[*model.Node][]source.Split // of the sources that want to know
 }
 
@@ -70,7 +69,7 @@ func (u *unsaved) End(err error) error {
 	if failed != nil {
 		return failed
 	}
-	u.whole, u.processed = true, map[*model.Node][]source.Split{}
+	u.processed = map[*model.Node][]source.Split{}
 	for id, parts := range x.Stages {
 		n := u.Plan.Stages[id].Head
 		if acknowledging(n) == nil {
@@ -90,7 +89,7 @@ func (u *unsaved) End(err error) error {
 
 func (u *unsaved) Settle(err error, left []engine.Prepared) error {
 	u.carryPrepared(left)
-	if !u.whole || err != nil && (err != runners.ErrStopped || u.Steps.CutShort()) {
+	if err != nil && (err != runners.ErrStopped || u.Steps.CutShort()) {
 		return u.abort(err, u.sinks())
 	}
 	if u.Host.Dead() {

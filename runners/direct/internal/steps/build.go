@@ -27,7 +27,7 @@ type Config struct {
 	Parallelism int
 	// SourceBatch is how many elements a task reads in a step at most.
 	SourceBatch int
-	// Stop is closed when the run is to stop. Scripted time stands still from then on.
+	// Stop is closed before Scheduler.Stop is called. From then on, scripted time does not skip ahead.
 	Stop  <-chan struct{}
 	Host  drive.Host
 	Clock *drive.Clock
@@ -42,7 +42,7 @@ type Origin interface {
 	NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, error)
 }
 
-// New returns a scheduler without tasks. Its caller goes on with Build, Open, Start, Work and Close.
+// New returns a scheduler without tasks. Its caller goes on with Build, Open, Start, Work, CrossLast and Close.
 func New(cfg Config) *Scheduler {
 	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, until: model.MinTimestamp, timerAt: model.MaxTimestamp}
 	s.cond.L = &s.mu

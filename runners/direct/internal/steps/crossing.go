@@ -14,7 +14,7 @@ import (
 // carry the barrier, and the core holds back what overtakes it.
 //
 // A task that has crossed saves its cells bit by bit, between its other work. A finished task still takes steps for
-// checkpoints, and does nothing else in them. So every part is made in the same way, those of the last checkpoint too.
+// checkpoints, and does nothing else in them. So every part is made in a step, also those of the last checkpoint.
 
 // A Crossing is a checkpoint on its way through the tasks. The scheduler fills Stages. Others may read them once Done
 // is closed, or no worker is left.

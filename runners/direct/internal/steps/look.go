@@ -42,7 +42,7 @@ type books struct {
 	// The most time that a checkpoint took in one step, the longest alignment, and the most memory.
 	pause, alignment time.Duration
 	most             int64
-	over             int64 // how often it took more memory than it may
+	tooBig           int64 // how often it took more memory than it may
 
 	sample bool // its next orders ask for a common key
 	common *commonKey
@@ -118,7 +118,7 @@ func (v *View) add(b *books) {
 	c.Paging.Budget += m.budget
 	c.Paging.Resident += m.resident
 	c.Paging.Most += b.most
-	c.Paging.Over += b.over
+	c.Paging.Over += b.tooBig
 }
 
 func (s *Scheduler) stageReport(st *stage) runners.StageReport {

@@ -29,7 +29,7 @@ type room struct {
 	satedAt time.Time     // when rested was last raised, if it is sated
 	rested  time.Duration // time without room that its pace does not have yet
 	crowded bool
-	over    bool // it takes more memory than it may
+	tooBig  bool // it takes more memory than it may
 }
 
 // takeMessages takes the messages for one step out of t's mailbox.
@@ -129,15 +129,15 @@ func (s *Scheduler) noteSated(t *seat, sated bool) {
 // noteMemory notes whether t is crowded, and warns if it takes more memory than it may.
 func (s *Scheduler) noteMemory(t *seat, r *result) {
 	m := r.account.memory
-	over := m.resident > m.budget+m.budget/2
-	if over && !t.room.over {
-		t.books.over++
-		if n := t.books.over; n&(n-1) == 0 { // the first, and then ever more seldom
+	tooBig := m.resident > m.budget+m.budget/2
+	if tooBig && !t.room.tooBig {
+		t.books.tooBig++
+		if n := t.books.tooBig; n&(n-1) == 0 { // the first, and then ever more seldom
 			s.cfg.Log.Warn("state takes more memory than it may; until a checkpoint is durable the task waits",
 				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
 		}
 	}
-	t.room.crowded, t.room.over = r.crowded, over
+	t.room.crowded, t.room.tooBig = r.crowded, tooBig
 }
 
 // waitsForCommit reports whether t gets no work until a checkpoint is durable.

@@ -111,11 +111,11 @@ const (
 // Start readies the tasks. Before it, there is nothing to fail or to stop. Until the returned function is called,
 // growing sources are asked for new splits.
 func (s *Scheduler) Start() (stop func()) {
-	s.seat()
+	s.readyAll()
 	return s.refresh()
 }
 
-func (s *Scheduler) seat() {
+func (s *Scheduler) readyAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.link()
@@ -135,7 +135,8 @@ func (s *Scheduler) seat() {
 	}
 }
 
-// Work steps the tasks until all are finished or one fails. It returns what [Scheduler.Outcome] does.
+// Work steps the tasks until one fails, or until all are finished and through with the checkpoint under way. It returns
+// what [Scheduler.Outcome] does.
 func (s *Scheduler) Work() error {
 	s.workAll()
 	return s.Outcome()
@@ -161,8 +162,7 @@ func (s *Scheduler) Outcome() error {
 	defer s.mu.Unlock()
 	s.stopTimers()
 	if s.err == nil && s.cut {
-		// The run may also have been cancelled, and have ended before it noticed.
-		return cmp.Or(context.Cause(s.cfg.Context), runners.ErrStopped)
+		return runners.ErrStopped
 	}
 	return s.err
 }

@@ -89,7 +89,7 @@ type result struct {
 type Part struct {
 	*engine.Snapshot
 	Changes cells.Changes
-	// Unknown says why Splits is not complete. Only a task that saves no cells may go on after that.
+	// Unknown says why Splits is not complete. It is set only without a store; with one, the same error fails the run.
 	Unknown error
 }
 

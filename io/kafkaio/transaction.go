@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model/sink"
@@ -115,32 +115,29 @@ func (s *topics) endAll(ctx context.Context, prepared []sink.Committable, commit
 		return err
 	}
 	defer cl.Close()
-	errs := make([]error, len(all))
-	var ended sync.WaitGroup
+	// The group has no context, since a transaction that fails must not keep others open.
+	var ending errgroup.Group
+	errs, gone := make([]error, len(all)), make([]bool, len(all))
 	for i, t := range all {
-		ended.Go(func() { errs[i] = t.end(ctx, cl, commit) })
+		ending.Go(func() error {
+			err := t.end(ctx, cl, commit)
+			if gone[i] = wasAborted(err); err != nil && !gone[i] {
+				errs[i] = fmt.Errorf("ending transaction %s: %w", t.ID, s.explain(err))
+			}
+			return errs[i]
+		})
 	}
-	ended.Wait()
-	var over []transaction
-	for i, err := range errs {
+	// After a failure all are committed again, so none of their IDs may be used before.
+	again := ending.Wait() != nil && commit
+	for i, t := range all {
 		switch {
-		case err == nil:
-			over = append(over, all[i])
-		case wasAborted(err):
-			aborted(all[i])
-			errs[i] = nil
-		default:
-			errs[i] = fmt.Errorf("ending transaction %s: %w", all[i].ID, s.explain(err))
+		case gone[i]:
+			aborted(t)
+		case errs[i] == nil && !again:
+			s.ended(t, commit)
 		}
 	}
-	err = errors.Join(errs...)
-	if err != nil && commit {
-		return err // all are committed again, so none of their IDs may be used before
-	}
-	for _, t := range over {
-		s.ended(t, commit)
-	}
-	return err
+	return errors.Join(errs...)
 }
 
 // Sweep implements [sink.Sweeper]. It aborts the transactions that earlier attempts have left

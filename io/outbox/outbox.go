@@ -13,7 +13,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/millrace/millrace/io/internal/letters"
 	"github.com/millrace/millrace/model/sink"
@@ -106,20 +110,17 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 		}
 		shards[c.Shard.Index] = append(shards[c.Shard.Index], b)
 	}
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	var errs []error
-	for _, batches := range shards {
-		all.Go(func() {
-			err := o.deliverAll(ctx, batches)
-			mu.Lock()
-			defer mu.Unlock()
-			errs = append(errs, err)
+	// The group has no context, since a shard that fails must not end the deliveries of others.
+	var delivering errgroup.Group
+	errs := make([]error, len(shards))
+	for i, shard := range slices.Sorted(maps.Keys(shards)) {
+		delivering.Go(func() error {
+			errs[i] = o.deliverAll(ctx, shards[shard])
+			return errs[i]
 		})
 	}
-	all.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return err
+	if delivering.Wait() != nil {
+		return errors.Join(errs...) // Wait has only the first
 	}
 	o.forget(shards)
 	return nil

@@ -61,7 +61,7 @@ var Table = []Row{
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},
 	{Packages: []string{"."}}, // package millrace
-	{Packages: []string{"cmd/...", "examples/...", "testing/databases/..."}, Together: true},
+	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/layering"}, Only: []string{}},
 }
 

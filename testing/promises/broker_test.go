@@ -1,0 +1,151 @@
+package promises
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+const partitions = 2
+
+// A broker is a Kafka broker in this process, with the topics in and out.
+type broker struct {
+	*kfake.Cluster
+	p place
+}
+
+// A content is what the topic out has. A sample keeps it as broker.json.
+type content struct {
+	Committed []record
+	Open      []transaction
+}
+
+type record struct {
+	Partition  int32
+	Key, Value string
+}
+
+type transaction struct {
+	ID       string
+	Producer int64
+	Epoch    int16
+	Records  []record
+}
+
+// newBroker returns a broker with n records in the topic in.
+func (p place) newBroker(n int) *broker {
+	// A position has the ID of its topic. Only the files of kfake can give a topic the same ID each time.
+	data := place{T: p.T, dir: p.TempDir()}
+	type fields = map[string]any
+	data.writeJSON("meta.json", fields{"version": 1, "cluster_id": "promises"})
+	data.writeJSON("topics.json", fields{"version": 1, "topics": []fields{
+		{"name": "in", "id": []byte("the topic of in."), "partitions": partitions, "replicas": 1},
+		{"name": "out", "id": []byte("the topic of out"), "partitions": partitions, "replicas": 1},
+	}})
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.DataDir(data.dir))
+	p.must(err)
+	p.Cleanup(cluster.Close)
+	b := &broker{cluster, p}
+	var numbers []record
+	for i := range n {
+		numbers = append(numbers, record{int32(i % partitions), fmt.Sprint("k", i%37), fmt.Sprint(i)})
+	}
+	b.produce(b.client(), "in", numbers)
+	return b
+}
+
+// rebuildBroker returns a broker with all input, and with the output and the open transactions of the sample.
+func (p place) rebuildBroker() *broker {
+	var c content
+	p.readJSON("broker.json", &c)
+	b := p.newBroker(rows)
+	b.produce(b.client(), "out", c.Committed)
+	for _, t := range c.Open {
+		b.reopen(t)
+	}
+	return b
+}
+
+// reopen begins t again. The broker gives it a new producer, so requests with the stored one are passed on to that.
+func (b *broker) reopen(t transaction) {
+	cl := b.client(kgo.TransactionalID(t.ID), kgo.TransactionTimeout(10*time.Minute), kgo.MaxVersions(kversion.V3_7_0()))
+	b.p.must(cl.BeginTransaction())
+	b.produce(cl, "out", t.Records)
+	producer, epoch, err := cl.ProducerID(b.p.Context())
+	b.p.must(err)
+	b.ControlKey(kmsg.EndTxn.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		b.KeepControl()
+		if end := r.(*kmsg.EndTxnRequest); end.TransactionalID == t.ID && end.ProducerID == t.Producer && end.ProducerEpoch == t.Epoch {
+			end.ProducerID, end.ProducerEpoch = producer, epoch
+		}
+		return nil, nil, false
+	})
+}
+
+func (b *broker) client(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	b.p.must(err)
+	b.p.Cleanup(cl.Close)
+	return cl
+}
+
+func (b *broker) produce(cl *kgo.Client, topic string, records []record) {
+	var all []*kgo.Record
+	for _, r := range records {
+		all = append(all, &kgo.Record{Topic: topic, Partition: r.Partition, Key: []byte(r.Key), Value: []byte(r.Value), Timestamp: written})
+	}
+	b.p.must(cl.ProduceSync(b.p.Context(), all...).FirstErr())
+}
+
+// content follows the markers of transactions itself, since an open one would hold back a reader of what is committed.
+func (b *broker) content() (c content) {
+	ctx, cancel := context.WithTimeout(b.p.Context(), time.Minute)
+	defer cancel()
+	cl := b.client(kgo.ConsumeTopics("out"), kgo.KeepControlRecords(), kgo.FetchMaxWait(50*time.Millisecond))
+	admin := kadm.NewClient(cl)
+	ends, err := admin.ListEndOffsets(ctx, "out")
+	b.p.must(err)
+	var left int64
+	ends.Each(func(o kadm.ListedOffset) { left += o.Offset })
+	open := map[[2]int64][]record{} // by producer and partition
+	for left > 0 {
+		fetches := cl.PollFetches(ctx)
+		b.p.must(fetches.Err())
+		for _, r := range fetches.Records() {
+			left--
+			at, rec := [2]int64{r.ProducerID, int64(r.Partition)}, record{r.Partition, string(r.Key), string(r.Value)}
+			switch {
+			case r.Attrs.IsControl():
+				if commit := r.Key[3] == 1; commit {
+					c.Committed = append(c.Committed, open[at]...)
+				}
+				delete(open, at)
+			case r.Attrs.IsTransactional():
+				open[at] = append(open[at], rec)
+			default:
+				c.Committed = append(c.Committed, rec)
+			}
+		}
+	}
+	if len(open) == 0 {
+		return c
+	}
+	described, err := admin.DescribeTransactions(ctx)
+	b.p.must(err)
+	for _, d := range described.Sorted() {
+		t := transaction{ID: d.TxnID, Producer: d.ProducerID, Epoch: d.ProducerEpoch}
+		for partition := range int64(partitions) {
+			t.Records = append(t.Records, open[[2]int64{d.ProducerID, partition}]...)
+		}
+		if len(t.Records) > 0 {
+			c.Open = append(c.Open, t)
+		}
+	}
+	return c
+}

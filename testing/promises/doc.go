@@ -1,0 +1,28 @@
+// Package promises tests two promises to users: what commit 15d1c06 offered keeps compiling and doing the same, and
+// state that it stored opens whole. It is a module of its own, so that the tests of the library do not pay for it.
+//
+//	go test -count=1 ./...
+//
+// Go does not see that the tests build programs, so it must not take old results for them.
+//
+// Package declared has the names and their types, and testdata/flags.txt has the flags.
+//
+// # Samples
+//
+// A sample, testdata/VERSION/NAME.tar.zst, is the folder that a pipeline of ./program left after half of its input,
+// when that version ran it: input, state, and the output so far. The file want.json in it has the output of a run
+// of that version without a stop. A test goes on from the sample with this checkout, and compares.
+//
+// Those of 15d1c06 have manifests of formats 2 and 3, layout 1 of a state directory, and format 1 of shipping.
+//
+// The invariant: a sample is never recorded again or removed. If it does not open, the library is wrong.
+//
+// # Adding a sample
+//
+// For a new format, record the samples that have it with the first commit that writes it:
+//
+//	git worktree add ../../../then COMMIT
+//	go test -run 'Record/^(keyed|shipped)$' -record ../../../then -version COMMIT
+//
+// For a new kind of state, first add a pipeline to ./program and a line to the list samples. Recording needs Linux.
+package promises

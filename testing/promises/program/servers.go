@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"flag"
+	"fmt"
+	"time"
+
+	_ "modernc.org/sqlite"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/io/sqlio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+var broker = flag.String("broker", "", "the `address` of a Kafka broker")
+
+func cluster() kafkaio.Cluster { return kafkaio.Cluster{Brokers: []string{*broker}} }
+
+// numbers reads the topic in, whose records have a key and a number.
+func numbers(p *millrace.Pipeline, toEnd bool) millrace.PCollection[millrace.KV[string, int64]] {
+	records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: cluster(), Topics: []string{"in"}, Start: kafkaio.Earliest(), ToEnd: toEnd}, model.Name("numbers"))
+	return transforms.Map(records, func(r kafkaio.Record) millrace.KV[string, int64] {
+		var n int64
+		fmt.Sscan(string(r.Value), &n)
+		reached(n)
+		return millrace.KVOf(string(r.Key), n)
+	})
+}
+
+// kafka has positions in partitions, and transactions that are prepared and not yet committed.
+func kafka(p *millrace.Pipeline) {
+	record := func(kv millrace.KV[string, int64]) kafkaio.Record {
+		return kafkaio.Record{Key: []byte(kv.Key), Value: fmt.Append(nil, kv.Value)}
+	}
+	to := kafkaio.WriteOptions{Cluster: cluster(), Topic: "out"}
+	all := numbers(p, true)
+	kafkaio.Write(transforms.Map(all, record), to, model.Name("copies"))
+	write(transforms.CombinePerKey(all, transforms.Sum, model.Name("sums")), "sums")
+}
+
+// draining is asked to end its input, and cannot finish that: the results of its windows wait for a service.
+func draining(p *millrace.Pipeline) {
+	// Without a state directory it reads to the end, for the output of a run without a stop.
+	endless := flag.Lookup("state-dir").Value.String() != ""
+	days := transforms.Window(numbers(p, !endless), millrace.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}})
+	sums := transforms.CombinePerKey(days, transforms.Sum, model.Name("sums"))
+	write(transforms.Async(sums, transforms.Calls{AtOnce: 2}, func(ctx context.Context, kv millrace.KV[string, int64]) (string, error) {
+		if half > 0 {
+			<-ctx.Done()
+			return "", ctx.Err()
+		}
+		return fmt.Sprint(kv.Key, " ", kv.Value), nil
+	}, model.Name("service")), "sums")
+}
+
+// database has rows that are prepared and not yet committed. Its table has no key, so a row that is written
+// twice is there twice.
+func database(p *millrace.Pipeline) {
+	db, err := sql.Open("sqlite", "file:out.db?_txlock=immediate&_pragma=busy_timeout(60000)")
+	if err == nil {
+		_, err = db.Exec("CREATE TABLE IF NOT EXISTS lines (line TEXT)")
+	}
+	if err != nil {
+		panic(err)
+	}
+	sqlio.Write(read(p), db, "lines", func(ctx context.Context, tx *sql.Tx, rows []Row) error {
+		dieAfterHalf()
+		for _, r := range rows {
+			if _, err := tx.ExecContext(ctx, "INSERT INTO lines VALUES (?)", r.String()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, sqlio.WriteOptions{}, model.Name("rows"))
+}

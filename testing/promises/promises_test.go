@@ -1,0 +1,132 @@
+package promises
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestPromises(t *testing.T) {
+	now := buildOf(t, filepath.Join("..", ".."))
+	t.Run("the flags are still there", func(t *testing.T) { flagsAreThere(t, now) })
+	for _, s := range samples {
+		archives, _ := filepath.Glob(filepath.Join("testdata", "*", s.name+".tar.zst"))
+		if len(archives) == 0 {
+			t.Errorf("%s is not recorded", s.name)
+		}
+		for _, archive := range archives {
+			t.Run(s.name+" of "+filepath.Base(filepath.Dir(archive)), func(t *testing.T) {
+				t.Parallel()
+				opensWhole(place{T: t, build: now, sample: s, dir: t.TempDir()}, archive)
+			})
+		}
+	}
+}
+
+func flagsAreThere(t *testing.T, b build) {
+	var have []string
+	help := func(name, binary string, args ...string) {
+		out, err := exec.Command(binary, append(args, "-h")...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s -h: %v\n%s", name, err, out)
+		}
+		for line := range strings.Lines(string(out)) {
+			line, _, _ = strings.Cut(line, "\t")
+			have = append(have, name+" "+strings.TrimSpace(line))
+		}
+	}
+	help("program", b.program)
+	for _, command := range []string{"savepoint", "stop", "checkpoints", "report"} {
+		help("millrace "+command, b.millrace, command)
+	}
+	promised, err := os.ReadFile(filepath.Join("testdata", "flags.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(promised)) {
+		if line = strings.TrimSpace(line); !slices.Contains(have, line) {
+			t.Errorf("there is no longer %q", line)
+		}
+	}
+}
+
+func opensWhole(p place, archive string) {
+	p.must(unpack(archive, p.dir))
+	var w want
+	p.readJSON("want.json", &w)
+	if p.hasBroker() {
+		p.broker = p.rebuildBroker()
+	}
+	if len(differences(w.Output, p.output())) == 0 {
+		p.Fatal("the sample has all output already, so it shows nothing")
+	}
+
+	read := p.finish(append(p.wayBack(), p.flags...)...)
+
+	switch {
+	case p.ending == inDrain && read != 0:
+		p.Errorf("it read %d elements, though its input had been ended", read)
+	case read >= w.Read:
+		p.Errorf("it began afresh: it read %d elements, and a whole run reads %d", read, w.Read)
+	}
+	if d := differences(w.Output, p.output()); len(d) > 0 {
+		p.Errorf("%d lines differ from those of a run without a stop, such as\n%s", len(d), strings.Join(d[:min(len(d), 5)], "\n"))
+	}
+	if p.broker != nil && len(p.broker.content().Open) > 0 {
+		p.Error("it left transactions open, which hold readers back")
+	}
+}
+
+// wayBack does what an operator does before going on from the sample, and returns the flags for that.
+func (p place) wayBack() []string {
+	if p.ending == byLoss {
+		return []string{"-state-dir", "state", "-restore", p.shippedURL(), "-checkpoint-ship", p.shippedURL(), "-commit-shipped"}
+	}
+	p.run(p.program, p.args("-state-dir", "state", "-plan-diff")...)
+	switch {
+	case p.ending == bySavepoint:
+		listed := p.run(p.millrace, "checkpoints", "-state-dir", "state")
+		found, _ := filepath.Glob(p.path("state/checkpoints/*-half"))
+		if !bytes.Contains(listed, []byte("half")) || len(found) != 1 {
+			p.Fatalf("the savepoint is not listed:\n%s", listed)
+		}
+		return []string{"-state-dir", "new", "-restore", found[0]}
+	case p.copied:
+		p.run(p.millrace, "copy", "state", "copied")
+		return []string{"-state-dir", "copied"}
+	}
+	return []string{"-state-dir", "state"}
+}
+
+// finish runs the pipeline to its end, and returns how many elements it has read.
+func (p place) finish(flags ...string) int {
+	p.Helper()
+	if len(flags) > 0 { // a restart would hide a failure
+		flags = append(flags, "-restart", "none")
+	}
+	read, err := strconv.Atoi(string(bytes.TrimSpace(p.run(p.program, p.args(flags...)...))))
+	p.must(err)
+	return read
+}
+
+func differences(want, got map[string]int) []string {
+	var all []string
+	for line, n := range want {
+		if got[line] != n {
+			all = append(all, fmt.Sprintf("%d times, want %d: %.200s", got[line], n, line))
+		}
+	}
+	for line, n := range got {
+		if _, ok := want[line]; !ok {
+			all = append(all, fmt.Sprintf("%d times, want 0: %.200s", n, line))
+		}
+	}
+	slices.Sort(all)
+	return all
+}

@@ -1,0 +1,199 @@
+package promises
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/runners"
+)
+
+var (
+	checkout = flag.String("record", "", "record samples with the library in this `folder`")
+	version  = flag.String("version", "", "with -record: the `commit` that is checked out there")
+)
+
+// rows is the size of the input.
+const rows = 1000
+
+// TestRecord writes the samples that a version does not have yet.
+func TestRecord(t *testing.T) {
+	if *checkout == "" || *version == "" {
+		t.Skip("it needs -record and -version")
+	}
+	library, err := filepath.Abs(*checkout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	module := place{T: t, dir: t.TempDir()}
+	for _, name := range []string{"go.mod", "go.sum"} {
+		content, err := os.ReadFile(name)
+		module.must(errors.Join(err, writeFile(module.path(name), content)))
+	}
+	goIn(t, module.dir, "mod", "edit", "-replace", "github.com/millrace/millrace="+library)
+	then := buildOf(t, library, "-mod=mod", "-modfile", module.path("go.mod"))
+	for _, s := range samples {
+		t.Run(s.name, func(t *testing.T) {
+			archive := filepath.Join("testdata", *version, s.name+".tar.zst")
+			if _, err := os.Stat(archive); err == nil {
+				t.Skip("it is recorded already")
+			}
+			whole := freshPlace(t, then, s)
+			w := want{Read: whole.finish(), Output: whole.output()}
+			p := freshPlace(t, then, s)
+			p.runHalf()
+			p.forgetMachine()
+			p.writeJSON("want.json", w)
+			if p.broker != nil {
+				p.writeJSON("broker.json", p.broker.content())
+			}
+			p.must(pack(p.dir, archive))
+		})
+	}
+}
+
+// freshPlace returns a place that has only input.
+func freshPlace(t *testing.T, b build, s sample) place {
+	p := place{T: t, build: b, sample: s, dir: t.TempDir()}
+	switch {
+	case s.ending == inDrain: // the rest comes after the input was ended
+		p.broker = p.newBroker(rows / 2)
+	case s.hasBroker():
+		p.broker = p.newBroker(rows)
+	default:
+		for name, content := range input() {
+			p.must(writeFile(p.path("in/"+name), content))
+		}
+	}
+	return p
+}
+
+// input returns files by name. Events span ten minutes, all have different times, and are up to two seconds out of order.
+func input() map[string][]byte {
+	const users, header = 20, "id,user,ms,kind,amount,note\n"
+	r := rand.New(rand.NewPCG(7, 7))
+	files := map[string][]byte{"events-0.csv": []byte(header), "events-1.csv": []byte(header), "names.csv": []byte("key,value\n")}
+	add := func(name, format string, args ...any) { files[name] = fmt.Appendf(files[name], format, args...) }
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	order, comes := make([]int, rows), make([]float64, rows)
+	for i := range rows {
+		order[i], comes[i] = i, float64(i)+4*r.Float64()
+		add(fmt.Sprintf("numbers-%d.txt", i%2), "%d\n", i)
+		fmt.Fprintln(z, i)
+	}
+	z.Close()
+	files["numbers.gz"] = packed.Bytes()
+	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(comes[a], comes[b]) })
+	for _, i := range order {
+		user := r.IntN(users)
+		if r.IntN(10) < 3 { // some users are busy
+			user = r.IntN(2)
+		}
+		note := []string{"", "note", `"a ""quoted"", one"`}[r.IntN(3)]
+		add(fmt.Sprintf("events-%d.csv", i%2), "%d,u%d,%d,k%d,%d,%s\n", i, user, 1709208000000+int64(i)*600, r.IntN(7), r.IntN(1000)-200, note)
+	}
+	for i := range users {
+		add("names.csv", "u%d,name%d\n", i, i)
+	}
+	return files
+}
+
+// runHalf runs the pipeline until half of its input is read, and ends it as the sample says.
+func (p place) runHalf() {
+	const half = rows/2 - 50
+	args := p.args("-half", fmt.Sprint(half), "-state-dir", "state", "-checkpoint-every", "100ms", "-source-batch", "5", "-parallelism", "2")
+	if p.ending == byLoss {
+		args = append(args, "-checkpoint-ship", p.shippedURL(), "-commit-shipped")
+	}
+	cmd := p.command(p.program, append(args, p.flags...)...)
+	p.must(cmd.Start())
+	p.await("half of the input", func() bool { _, err := os.Stat(p.path("half")); return err == nil })
+	p.end(cmd)
+	p.Logf("it ended with %v\n%s", cmd.Wait(), cmd.Stderr)
+	if p.ending == byLoss {
+		p.must(os.RemoveAll(p.path("state")))
+	}
+}
+
+func (p place) end(cmd *exec.Cmd) {
+	switch p.ending {
+	case bySignal:
+		p.must(cmd.Process.Signal(syscall.SIGTERM))
+	case bySavepoint:
+		p.run(p.millrace, "stop", "-state-dir", "state", "-savepoint", "half")
+	case byLoss:
+		p.await("a second shipped checkpoint", func() bool { return p.has("shipped/checkpoints/*", `"checkpoint": ([2-9]|\d\d)`) })
+		p.must(cmd.Process.Kill())
+	case inTransaction:
+		p.broker.ControlKey(kmsg.EndTxn.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			p.broker.KeepControl()
+			cmd.Process.Kill()
+			return nil, errors.New("the process is gone"), true
+		})
+	case inDrain:
+		p.await("all input", func() bool {
+			var r runners.Report
+			p.must(json.Unmarshal(p.run(p.millrace, "report", "-state-dir", "state"), &r))
+			return len(r.Sources) == 1 && r.Sources[0].Elements == rows/2
+		})
+		stop := p.command(p.millrace, "stop", "-state-dir", "state", "-drain")
+		p.must(stop.Start())
+		p.await("a checkpoint of the drain", func() bool { return p.has("state/checkpoints/[0-9]*[0-9]/manifest.json", `"draining": true`) })
+		p.must(cmd.Process.Kill())
+		stop.Wait() // it fails, since the process is gone
+	}
+}
+
+// has reports whether a file that matches pattern has text that matches expr.
+func (p place) has(pattern, expr string) bool {
+	files, _ := filepath.Glob(p.path(pattern))
+	return slices.ContainsFunc(files, func(file string) bool {
+		content, err := os.ReadFile(file)
+		return err == nil && regexp.MustCompile(expr).Match(content)
+	})
+}
+
+// await polls, since another process tells by its files only.
+func (p place) await(what string, done func() bool) {
+	for began := time.Now(); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > 30*time.Second {
+			p.Fatalf("%s did not come", what)
+		}
+	}
+}
+
+// forgetMachine removes what belongs to the process, and the name of the machine from the notes of who owns the state.
+func (p place) forgetMachine() {
+	for _, name := range []string{"half", "state/CONTROL"} {
+		p.must(os.RemoveAll(p.path(name)))
+	}
+	const somebody = "process 1 on host"
+	if p.has("state/OWNER", "") {
+		p.must(writeFile(p.path("state/OWNER"), []byte(somebody+"\n")))
+	}
+	claims, _ := filepath.Glob(p.path("shipped/claims/*"))
+	for _, claim := range claims {
+		content, err := os.ReadFile(claim)
+		p.must(err)
+		content = content[:len(content)-2*sha256.Size-1] // its last line is a checksum
+		content = regexp.MustCompile(`process \d+ on [^"]*`).ReplaceAll(content, []byte(somebody))
+		p.must(writeFile(claim, fmt.Appendf(content, "%x\n", sha256.Sum256(content))))
+	}
+}

@@ -1,0 +1,146 @@
+package promises
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+	"time"
+)
+
+// An ending is how the run of a sample ended.
+type ending int
+
+const (
+	bySignal      ending = iota // gracefully
+	bySavepoint                 // millrace stop -savepoint
+	byLoss                      // killed, and only what was shipped is left
+	inCommit                    // it died after a checkpoint, before its sinks had committed
+	inTransaction               // killed when it asked the broker to commit
+	inDrain                     // killed after millrace stop -drain
+)
+
+// A sample says how a stored state is made, and how a run goes on from it.
+type sample struct {
+	name     string
+	pipeline string // of the program; "" is the name
+	ending   ending
+	flags    []string
+	copied   bool // it goes through millrace copy first
+}
+
+var samples = []sample{
+	{name: "windows"},
+	{name: "sessions", copied: true},
+	{name: "triggers"},
+	{name: "retractions"},
+	{name: "keyed"},
+	{name: "joins"},
+	{name: "tables"},
+	{name: "sides"},
+	{name: "services"},
+	{name: "sequences"},
+	{name: "sources"},
+	{name: "paged", flags: []string{"-state-memory", "256KB"}},
+	{name: "sinks", ending: inCommit},
+	{name: "sql", ending: inCommit},
+	{name: "kafka", ending: inTransaction},
+	{name: "draining", ending: inDrain},
+	{name: "savepoint", pipeline: "keyed", ending: bySavepoint},
+	{name: "shipped", pipeline: "joins", ending: byLoss},
+}
+
+func (s sample) hasBroker() bool { return s.ending == inTransaction || s.ending == inDrain }
+
+// A want is what a run without a stop did.
+type want struct {
+	Read   int            // elements
+	Output map[string]int // how often each line is there
+}
+
+// A build has the paths of the program and of the command millrace, both of one version.
+type build struct{ program, millrace string }
+
+// buildOf builds with the library in checkout. The flags are for the program.
+func buildOf(t *testing.T, checkout string, flags ...string) build {
+	t.Helper()
+	bin := t.TempDir() + string(filepath.Separator)
+	// Without tables for a debugger, linking is quicker.
+	common := []string{"build", "-ldflags=-s -w", "-o", bin}
+	goIn(t, ".", append(append(common, flags...), "./program")...)
+	goIn(t, filepath.Join(checkout, "cmd", "millrace"), common...)
+	return build{bin + "program", bin + "millrace"}
+}
+
+func goIn(t *testing.T, dir string, args ...string) {
+	t.Helper()
+	cmd := exec.Command("go", args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("go %v: %v\n%s", args, err, out)
+	}
+}
+
+// A place is a folder in which the pipeline of a sample runs.
+type place struct {
+	*testing.T
+	build
+	sample
+	dir    string
+	broker *broker // or nil
+}
+
+func (p place) path(name string) string { return filepath.Join(p.dir, name) }
+
+func (p place) must(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+// State knows its input and output by their absolute paths. On Linux, each process has this name for its own folder.
+// So the paths are the same wherever a sample is unpacked, and no stored byte has to be changed.
+const here = "/proc/self/cwd"
+
+func (p place) command(binary string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(p.Context(), 2*time.Minute)
+	p.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, binary, args...)
+	cmd.Dir, cmd.Stderr = p.dir, new(bytes.Buffer)
+	if runtime.GOOS == "linux" {
+		cmd.Env = append(os.Environ(), "PWD="+here)
+	}
+	return cmd
+}
+
+// run runs a binary to its end, and returns what it printed.
+func (p place) run(binary string, args ...string) []byte {
+	p.Helper()
+	cmd := p.command(binary, args...)
+	out, err := cmd.Output()
+	if err != nil {
+		p.Fatalf("%s %v: %v\n%s%s", filepath.Base(binary), args, err, out, cmd.Stderr)
+	}
+	return out
+}
+
+// args returns the arguments of the program for this sample, and more.
+func (p place) args(more ...string) []string {
+	args := []string{"-case", p.name, "-progress", "0"}
+	if p.pipeline != "" {
+		args[1] = p.pipeline
+	}
+	if p.broker != nil {
+		args = append(args, "-broker", p.broker.ListenAddrs()[0])
+	}
+	if runtime.GOOS != "linux" { // there the files have moved
+		args = append(args, "-allow-changed-io")
+	}
+	return append(args, more...)
+}
+
+func (p place) shippedURL() string { return "file://" + filepath.ToSlash(p.path("shipped")) }

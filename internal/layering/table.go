@@ -68,7 +68,7 @@ var Table = []Row{
 	{Packages: []string{"testing/..."}, Together: true},
 	{Packages: []string{"."}},                      // package millrace
 	{Packages: []string{"testing/internal/lives"}}, // runs programs as their users do
-	{Packages: []string{"cmd/...", "examples/...", "testing/databases/..."}, Together: true},
+	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/layering"}, Only: []string{}},
 }
 

@@ -48,7 +48,7 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 	if o.SourceBatch > 0 {
 		batch = fmt.Sprint(o.SourceBatch)
 	}
-	countFlag(fs, &o.SourceBatch, "source-batch", "elements that are read before the watermark follows, at least 1, which is exact about what is late and costs more (default "+batch+")", 1)
+	countFlag(fs, &o.SourceBatch, "source-batch", "elements that are read before the watermark follows; 1 is exact about what is late, and slower (default "+batch+")", 1)
 	fs.StringVar(&o.StateDir, "state-dir", o.StateDir, "`folder` for state and checkpoints; a run continues from the newest checkpoint there (default: state only in memory)")
 	fs.BoolVar(&o.AllowDroppedState, "allow-dropped-state", o.AllowDroppedState, "start even if state is lost that no transform uses any more, or output of a removed sink that was not committed")
 	fs.BoolVar(&o.AllowChangedIO, "allow-changed-io", o.AllowChangedIO, "start even if input or output has another place or format than in the checkpoint")

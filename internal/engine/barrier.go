@@ -214,9 +214,9 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 // Level raises the watermark of a task that has key groups of several earlier ones to the highest of theirs. Reached returns that
 // of a key group. It must be called after Restore, when the task may emit elements.
 func (t *Task) Level(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
-	if g, ok := t.receiver.(*grouping); ok && g.byWindow != nil {
-		g.byWindow.reached = func(hash uint64) model.Timestamp { return reached(cells.KeyGroup(hash, t.cfg.KeyGroups)) }
-		defer func() { g.byWindow.reached = nil }()
+	if g, ok := t.receiver.(*byWindow); ok {
+		g.reached = func(hash uint64) model.Timestamp { return reached(cells.KeyGroup(hash, t.cfg.KeyGroups)) }
+		defer func() { g.reached = nil }()
 	}
 	return t.Advance(0, watermark)
 }

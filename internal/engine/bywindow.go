@@ -20,6 +20,7 @@ type byWindow struct {
 	strategy lifetime
 	slicing  model.SlicingWindowFn // nil: a window is its own slice
 	acc      accumulate
+	ports    []intake
 
 	watermark model.Timestamp
 	// reached returns the watermark at which the task was that had the key with this hash. It is set only while a task is
@@ -108,7 +109,7 @@ func (c *closedValues) Clear(keep bool) {
 	}
 }
 
-func newByWindow(op *Op, w *model.Windowing, acc accumulate) *byWindow {
+func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *byWindow {
 	accs := func() (cells.Keys, cells.Values) { return acc.keys.Like(), acc.accs.Like() }
 	closed := func() (cells.Keys, cells.Values) { return acc.keys.Like(), &closedValues{accs: acc.accs.Like()} }
 	g := &byWindow{
@@ -116,6 +117,7 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate) *byWindow {
 		strategy:  lifetimeOf(op, w),
 		slicing:   slicing(w),
 		acc:       acc,
+		ports:     ports,
 		watermark: model.MinTimestamp,
 		pending:   cells.OpenWindows(op.store(), op.declare("pending", cells.Plain(acc.value)), accs),
 		closed:    cells.OpenWindows(op.store(), op.declare("closed", closedForm(acc.value)), closed),
@@ -126,6 +128,22 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate) *byWindow {
 	g.merged = cells.OpenTable(nil, cells.Declaration{}, keys, values)
 	return g
 }
+
+// Receive implements [Receiver].
+func (g *byWindow) Receive(port int, batch any) { g.ports[port].byWindow(g, batch) }
+
+// AdvanceProcessingTime implements [Receiver]. The default trigger does not look at the clock.
+func (*byWindow) AdvanceProcessingTime(model.Timestamp) {}
+
+// NextProcessingTime implements [Receiver].
+func (*byWindow) NextProcessingTime() model.Timestamp { return model.MaxTimestamp }
+
+// NextWatermark implements [Receiver].
+func (g *byWindow) NextWatermark() model.Timestamp { return min(g.due.next(), g.expiring.next()) }
+
+// Hold implements [Receiver]. No hold is needed: a pane has the timestamp of the last instant
+// of its window, and the watermark does not pass that before the pane has fired.
+func (*byWindow) Hold() model.Timestamp { return model.MaxTimestamp }
 
 // slot returns the table that n elements of slice s are folded into. It is nil if the
 // watermark has reached the end of s. Then some windows of s may have fired, and late must
@@ -240,8 +258,8 @@ func (g *byWindow) emit(w model.Window, pane model.Pane, keys cells.Keys, i cell
 	g.acc.out.fire(&g.meta, keys, i, accs, i)
 }
 
-// advance fires the windows that end at or before watermark, and drops those that expire by then.
-func (g *byWindow) advance(watermark model.Timestamp) {
+// Advance implements [Receiver]. It fires the windows that end at or before watermark, and drops those that expire by then.
+func (g *byWindow) Advance(_ int, watermark model.Timestamp) {
 	for !g.op.Failed() {
 		w, ok := g.due.due(watermark)
 		if !ok {

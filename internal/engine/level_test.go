@@ -22,7 +22,7 @@ func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 	task := &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 2}, in: &inputs{}}
 	op := &Op{Node: &model.Node{Name: "group"}, task: task}
 	g := newByWindow(op, &model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Sliding{Size: ticks(10), Every: ticks(5)}}}, acc)
-	g.advance(90)
+	g.Advance(0, 90)
 	const high = 1 << 63
 	for _, hash := range []uint64{1, high} {
 		key := fmt.Sprint("of ", hash/high)
@@ -32,9 +32,9 @@ func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 		*slice.Values.(*cells.Slab[string]).At(k) = key
 	}
 	g.reached = func(hash uint64) model.Timestamp { return []model.Timestamp{97, 90}[hash/high] }
-	g.advance(97)
+	g.Advance(0, 97)
 	g.reached = nil
-	g.advance(100)
+	g.Advance(0, 100)
 	slices.Sort(said)
 	if want := []string{"85-95 of 1", "90-100 of 0", "90-100 of 1"}; !slices.Equal(said, want) {
 		t.Errorf("got %q, want %q", said, want)

@@ -101,8 +101,8 @@ func change(acc *string, what string, n int64) {
 // wants checks the panes since its last call, and the time at which the watermark is held.
 func (m *merging) wants(t *testing.T, when string, hold model.Timestamp, said ...string) {
 	t.Helper()
-	if !slices.Equal(m.said, said) || m.hold() != hold {
-		t.Errorf("%s: it says %q and holds the watermark at %d; want %q and %d", when, m.said, m.hold(), said, hold)
+	if !slices.Equal(m.said, said) || m.Hold() != hold {
+		t.Errorf("%s: it says %q and holds the watermark at %d; want %q and %d", when, m.said, m.Hold(), said, hold)
 	}
 	m.said = nil
 }
@@ -126,7 +126,7 @@ func TestMergedWindowsAreTakenBackWithTheNextPane(t *testing.T) {
 	m.wants(t, "two sessions have said something", free, "+[0,10) ab", "+[15,25) cd")
 	m.add("e", 1, 8)
 	m.wants(t, "they are one that has nothing to say yet, and what they said expires at 20 and 35", 19)
-	m.advance(19)
+	m.Advance(0, 19)
 	m.wants(t, "time goes on", 19)
 	m.add("f", 1, 20)
 	m.wants(t, "the next pane takes back what it replaces", free, "-[0,10) ab", "-[15,25) cd", "+[0,30) abcdef")
@@ -138,9 +138,9 @@ func TestMergedWindowsAreTakenBackAtTheEndOfTheNew(t *testing.T) {
 	m.add("b", 1, 0)
 	m.add("c", 1, 8)
 	m.wants(t, "the session has grown since it said something", 9, "+[0,10) ab")
-	m.advance(17)
+	m.Advance(0, 17)
 	m.wants(t, "time goes on", 9)
-	m.advance(18)
+	m.Advance(0, 18)
 	m.wants(t, "the session ends", free, "-[0,10) ab", "+[0,18) abc last")
 }
 
@@ -157,9 +157,9 @@ func TestMergedWindowsWhoseTriggersHaveFinishedAreTakenBackAtExpiry(t *testing.T
 	if m.op.Counts.Dropped != 1 {
 		t.Errorf("%d elements were dropped, want 1", m.op.Counts.Dropped)
 	}
-	m.advance(34)
+	m.Advance(0, 34)
 	m.wants(t, "time goes on", 19)
-	m.advance(35)
+	m.Advance(0, 35)
 	m.wants(t, "they expire as one", free, "-[0,10) a last", "-[15,25) b last", "+[0,25) ab last")
 }
 
@@ -171,9 +171,9 @@ func TestWindowsThatADroppedElementMergedExpireInOrder(t *testing.T) {
 	for _, at := range []model.Timestamp{-30, -32, -5, -1} {
 		m.add("a", 1, at)
 	}
-	m.advance(-20)
+	m.Advance(0, -20)
 	m.wants(t, "the first session expires", -6+10, "+[-30,-20) a last", "+[-5,5) a last", "-[-30,-20) a last", "+[-32,-20) a last")
-	m.advance(9)
+	m.Advance(0, 9)
 	m.wants(t, "so does the second", free, "-[-5,5) a last", "+[-5,9) a last")
 }
 
@@ -185,7 +185,7 @@ func TestMergedWindowsOfWhichNothingIsLeftAreTakenBack(t *testing.T) {
 	m.wants(t, "a retraction makes the session grow", 12, "+[0,10) ab")
 	m.add("b", -1, 3)
 	m.wants(t, "nothing is left of it", free, "-[0,10) ab")
-	m.advance(23)
+	m.Advance(0, 23)
 	m.wants(t, "it expires", free)
 }
 
@@ -196,7 +196,7 @@ func TestAPaneThatLiesOutsideOfItsSessionIsTakenBackAtOnce(t *testing.T) {
 	m := mergingOf(&model.Windowing{Strategy: s, Retractions: true})
 	m.add("a", 1, 0)
 	m.add("b", 1, 15)
-	m.advanceProcessingTime(20)
+	m.AdvanceProcessingTime(20)
 	m.wants(t, "both have said something", free, "+[0,10) a", "+[15,25) b")
 	m.add("c", 1, 8)
 	m.add("a", -1, 0)
@@ -204,7 +204,7 @@ func TestAPaneThatLiesOutsideOfItsSessionIsTakenBackAtOnce(t *testing.T) {
 	m.add("c", -1, 8)
 	m.wants(t, "only the second session is left", free, "-[15,25) b", "-[0,10) a", "+[15,25) b")
 	m.add("d", 1, 0)
-	m.advanceProcessingTime(40)
+	m.AdvanceProcessingTime(40)
 	m.wants(t, "there is a new one in the place of the first", free, "+[0,10) d")
 }
 
@@ -230,7 +230,7 @@ func TestMergingDistantWindowsKeepsPendingElements(t *testing.T) {
 	m.add("c", 1, 5)
 	m.add("d", 1, 100)
 	m.wants(t, "a third window merges two, of which one has something to say", 14, "+[0,10) ab")
-	m.advance(15)
+	m.Advance(0, 15)
 	m.wants(t, "they end", 109, "+[0,15) c last")
 }
 
@@ -243,9 +243,9 @@ func TestWindowsThatMergeFarFromTheElementAreLookedAt(t *testing.T) {
 	m.wants(t, "two windows overlap", free, "+[0,10) a", "+[5,15) b")
 	m.add("c", 1, 100)
 	m.wants(t, "a third one merges them", 19, "+[100,110) c")
-	m.advance(14)
+	m.Advance(0, 14)
 	m.wants(t, "time goes on", 19)
-	m.advance(15)
+	m.Advance(0, 15)
 	m.wants(t, "they end as one", free, "-[0,10) a", "-[5,15) b", "+[0,15) ab")
 }
 
@@ -285,15 +285,15 @@ func TestHoldsAreQueuedByWindow(t *testing.T) {
 	const far = 100
 	for i := range model.Timestamp(1000) {
 		m.add("b", 1, far+i)
-		if at := m.hold(); at != 9 {
+		if at := m.Hold(); at != 9 {
 			t.Fatalf("the watermark is held at %d, want the end of the first session, 9", at)
 		}
 	}
 	if n := len(m.holds.items); n > 4 {
 		t.Errorf("two windows have %d entries", n)
 	}
-	m.advance(10)
+	m.Advance(0, 10)
 	m.wants(t, "the first session ends", far+999+9, "+[0,10) a last")
-	m.advance(free)
+	m.Advance(0, free)
 	m.wants(t, "the input ends", free, "+[100,1109) "+strings.Repeat("b", 1000)+" last")
 }

@@ -15,12 +15,9 @@ type emitter interface {
 	emitting() (keys cells.Keys, k cells.Entry)
 }
 
-func (g *grouping) emitting() (cells.Keys, cells.Entry) {
-	if g.byWindow != nil {
-		return g.byWindow.firing.keys, g.byWindow.firing.k
-	}
-	return g.panedOp.firing.keys, g.panedOp.firing.k
-}
+func (g *byWindow) emitting() (cells.Keys, cells.Entry) { return g.firing.keys, g.firing.k }
+
+func (g *paned) emitting() (cells.Keys, cells.Entry) { return g.firing.keys, g.firing.k }
 
 func (g *keyedOp) emitting() (cells.Keys, cells.Entry) { return g.keys.Keys, g.call.k }
 

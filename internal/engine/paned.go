@@ -24,6 +24,7 @@ type paned struct {
 	tree     *model.TriggerTree
 	trigger  uint32 // triggerID
 	acc      accumulate
+	ports    []intake
 
 	watermark, now model.Timestamp
 	keys           *cells.Table
@@ -55,7 +56,7 @@ type paned struct {
 	encoded         [2][]byte // scratch
 }
 
-func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate) *paned {
+func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate, ports ...intake) *paned {
 	g := &paned{
 		op:        op,
 		of:        w,
@@ -63,6 +64,7 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate)
 		tree:      model.NewTriggerTree(trigger),
 		trigger:   triggerID(trigger),
 		acc:       acc,
+		ports:     ports,
 		watermark: model.MinTimestamp,
 		now:       model.MinTimestamp,
 	}
@@ -93,6 +95,16 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate)
 		g.windows.cells = g.tree.Size()
 	}
 	return g
+}
+
+// Receive implements [Receiver]. When a run goes on, it first ends the windows that have expired under a smaller lateness.
+// Otherwise an element could be merged into them.
+func (g *paned) Receive(port int, batch any) {
+	if g.resumed {
+		g.resumed = false
+		g.Advance(0, g.watermark)
+	}
+	g.ports[port].paned(g, batch)
 }
 
 // take finds the window for an element of key k, which came in window w. It is a retraction
@@ -430,61 +442,4 @@ func (g *paned) heldTimestamp(o *openWindow) model.Timestamp {
 		return o.window.MaxTimestamp()
 	}
 	return o.at
-}
-
-// advance looks at every window that is due at or before watermark.
-func (g *paned) advance(watermark model.Timestamp) {
-	for !g.op.Failed() {
-		recall(&g.due, g.keys, cells.EventTime, watermark)
-		due, ok := g.due.due(watermark)
-		if !ok {
-			break
-		}
-		g.watermark = max(g.watermark, min(due.at, watermark))
-		g.wake(due, false)
-		g.relieve()
-	}
-	g.watermark = watermark
-}
-
-func (g *paned) advanceProcessingTime(now model.Timestamp) {
-	for !g.op.Failed() {
-		recall(&g.dueNow, g.keys, cells.ProcessingTime, now)
-		due, ok := g.dueNow.due(now)
-		if !ok {
-			break
-		}
-		g.now = max(g.now, due.at)
-		g.wake(due, true)
-		g.relieve()
-	}
-	g.now = now
-}
-
-// wake looks at the window that due was queued for, or at the one that this was merged
-// into. It skips a window that has been queued for another time since.
-func (g *paned) wake(due queued[cells.Entry], processing bool) {
-	lo, hi := g.heirs(due.of, due.window)
-	for i := hi - 1; i >= lo; i-- { // backwards, since a look may remove the window
-		o := g.windows.of(due.of, i)
-		at := &o.wake
-		if processing {
-			at = &o.wakeNow
-		}
-		if *at != due.at || !covers(o.window, due.window) {
-			continue
-		}
-		g.keys.Touch(due.of)
-		*at = never
-		if !processing && o.next > g.watermark {
-			o.wake = o.next
-			g.due.add(o.wake, o.window, due.of)
-			continue
-		}
-		last := len(g.windows.open(due.of)) == 1
-		g.look(due.of, i)
-		if last || g.op.Failed() {
-			return // the key may be gone
-		}
-	}
 }

@@ -10,6 +10,11 @@ import (
 // This file has how the windows of paned hold the watermark: behind a pane that is still to come, and
 // before the expiry of panes that are still to be taken back.
 
+// Hold implements [Receiver]. It is the time at which open windows hold the watermark.
+func (g *paned) Hold() model.Timestamp {
+	return min(g.queuedHold(), g.keys.NextDue(cells.Held))
+}
+
 // keepHold holds the watermark at the timestamp of o's next pane, as long as that will have
 // an element that was on time. If windows with panes were merged into o, those panes must
 // still be taken back downstream. So keepHold also holds the watermark before the expiry of

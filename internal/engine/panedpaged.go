@@ -74,8 +74,3 @@ func (o *Op) relieve(t *cells.Table) {
 		t.Relieve()
 	}
 }
-
-// hold returns the time at which open windows hold the watermark.
-func (g *paned) hold() model.Timestamp {
-	return min(g.queuedHold(), g.keys.NextDue(cells.Held))
-}

@@ -196,8 +196,10 @@ func TestWhatWindowsShareDoesNotChange(t *testing.T) {
 		}
 		m := newMerging(s)
 		t.Repeat(map[string]func(*rapid.T){
-			"add":     func(t *rapid.T) { m.add("a", 1, model.Timestamp(rapid.IntRange(0, 99).Draw(t, "at"))) },
-			"advance": func(t *rapid.T) { m.advance(max(m.watermark, 0) + model.Timestamp(rapid.IntRange(0, 9).Draw(t, "by"))) },
+			"add": func(t *rapid.T) { m.add("a", 1, model.Timestamp(rapid.IntRange(0, 99).Draw(t, "at"))) },
+			"advance": func(t *rapid.T) {
+				m.Advance(0, max(m.watermark, 0)+model.Timestamp(rapid.IntRange(0, 9).Draw(t, "by")))
+			},
 			"": func(t *rapid.T) {
 				if !reflect.DeepEqual(*m.windows.nothing, noExtra) {
 					t.Fatalf("it is %+v", *m.windows.nothing)

@@ -118,12 +118,12 @@ func TestOutdatedWakeupsGo(t *testing.T) {
 	node := &model.Node{Name: "combine", Class: model.Exchange, Outputs: make([]*model.Collection, 1)}
 	node.Inputs = []*model.Collection{{Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Trigger: trigger}}}}
 	op := &Op{Node: node, task: &Task{late: model.MinTimestamp, cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 4, Stage: &plan.Stage{Head: node}}}}
-	r := summing().Receiver(op, [][]any{{dropping[model.KV[int, int]]()}}).(*grouping)
+	r := summing().Receiver(op, [][]any{{dropping[model.KV[int, int]]()}}).(*paned)
 	most := 0
 	for now := range 10_000 {
 		r.AdvanceProcessingTime(model.Timestamp(now))
 		r.Receive(0, rowOf("combine", now%3))
-		most = max(most, len(r.panedOp.dueNow.items))
+		most = max(most, len(r.dueNow.items))
 	}
 	if op.Failed() || most < 3 || most > 100 {
 		t.Errorf("up to %d wakeups are queued for three windows: %v", most, op.task.err)

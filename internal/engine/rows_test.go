@@ -18,7 +18,7 @@ func TestAWindowThatHasExpiredIsForgotten(t *testing.T) {
 		watermark model.Timestamp
 		keys      int
 	}{{9, 1}, {10, 1}, {19, 1}, {20, 0}} {
-		m.advance(step.watermark)
+		m.Advance(0, step.watermark)
 		if kept := m.keys.Len(); kept != step.keys {
 			t.Errorf("at %d, it keeps %d keys, want %d", step.watermark, kept, step.keys)
 		}
@@ -58,11 +58,11 @@ func TestARowThatWasNeverSentIsForgotten(t *testing.T) {
 		{delay, 1},
 	} {
 		m := newMerging(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Repeatedly{Trigger: c.trigger}, Panes: model.Retracting, Timestamps: model.Latest})
-		m.advanceProcessingTime(0)
+		m.AdvanceProcessingTime(0)
 		m.add("a", 1, 10)
 		m.add("a", -1, 11)
 		kept := m.keys.Len()
-		m.advanceProcessingTime(10)
+		m.AdvanceProcessingTime(10)
 		if kept != c.kept || m.keys.Len() != 0 || len(m.said) > 0 {
 			t.Errorf("%v: it keeps %d keys, want %d, and %d in the end; it says %q", c.trigger, kept, c.kept, m.keys.Len(), m.said)
 		}

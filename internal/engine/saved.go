@@ -101,7 +101,7 @@ func (r framedReading) closed(src []byte, values cells.Values, i cells.Entry) ([
 }
 
 // restored fills the queues from the cells that were loaded. Watermark is that of the checkpoint.
-func (g *byWindow) restored(watermark model.Timestamp) {
+func (g *byWindow) restored(watermark, _ model.Timestamp) {
 	g.watermark = watermark
 	g.pending.EachSaved(g.schedule)
 	g.closed.EachSaved(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
@@ -320,15 +320,6 @@ func (g *paned) restored(watermark, now model.Timestamp) {
 		g.PageIn(k)
 		return true
 	})
-}
-
-// resume looks at the windows that are due already when a run goes on. There are some if a new version of the pipeline
-// has a smaller lateness. They must end before an element comes, since it would be merged into them.
-func (g *paned) resume() {
-	if g.resumed {
-		g.resumed = false
-		g.advance(g.watermark)
-	}
 }
 
 // A saidForm says how to save panes that may have to be taken back.

@@ -45,13 +45,6 @@ func back(t model.Timestamp, by time.Duration) model.Timestamp {
 	return t.Add(-by)
 }
 
-// turnBack implements [turner].
-func (g *grouping) turnBack(now model.Timestamp, by time.Duration) {
-	if g.panedOp != nil && mayKeepTime(g.panedOp.ctx.Trigger()) {
-		g.panedOp.turnBack(now, by)
-	}
-}
-
 // mayKeepTime reports whether a trigger may remember a processing time.
 func mayKeepTime(t model.Trigger) bool {
 	switch t.(type) {
@@ -63,7 +56,11 @@ func mayKeepTime(t model.Trigger) bool {
 	return true
 }
 
+// turnBack implements [turner].
 func (g *paned) turnBack(now model.Timestamp, by time.Duration) {
+	if !mayKeepTime(g.ctx.Trigger()) {
+		return
+	}
 	g.now, g.dueNow = now, keyQueue{}
 	g.keys.Revise(func(k cells.Entry) {
 		for _, n := range g.windows.open(k) {

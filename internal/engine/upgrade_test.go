@@ -188,9 +188,9 @@ func TestAnotherTriggerSendsWhatWaits(t *testing.T) {
 		return m
 	}
 	first := open(10)
-	first.advanceProcessingTime(0)
+	first.AdvanceProcessingTime(0)
 	first.add("a", 1, 5)
-	first.advanceProcessingTime(12)
+	first.AdvanceProcessingTime(12)
 	first.add("a", -1, 6)
 	saved.save(t, first.op.store())
 
@@ -198,7 +198,7 @@ func TestAnotherTriggerSendsWhatWaits(t *testing.T) {
 	second.restored(model.MinTimestamp, 12)
 	for _, at := range []model.Timestamp{61, 62} {
 		second.said = nil
-		second.advanceProcessingTime(at)
+		second.AdvanceProcessingTime(at)
 		if sent := len(second.said) == 1 && strings.HasPrefix(second.said[0], "-"); sent != (at == 62) || sent != (second.keys.Len() == 0) {
 			t.Errorf("at %d, it says %q and has %d keys", at, second.said, second.keys.Len())
 		}

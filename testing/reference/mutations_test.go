@@ -7,11 +7,11 @@ const (
 	edge       = "internal/engine/edge.go"
 	evict      = "internal/engine/cells/evict.go"
 	exchange   = "internal/engine/exchange.go"
-	grouping   = "internal/engine/grouping.go"
 	holds      = "internal/engine/panedholds.go"
 	lift       = "internal/engine/lift.go"
 	merge      = "internal/engine/merge.go"
 	paned      = "internal/engine/paned.go"
+	panedTime  = "internal/engine/panedtime.go"
 	parts      = "internal/engine/parts.go"
 	retracting = "internal/engine/retracting.go"
 	task       = "internal/engine/task.go"
@@ -27,8 +27,8 @@ var blockMutations = []mutation{
 		"				known[string(c.key)] = true\n				if c.kind == put {\n", "				if c.kind == put {\n					known[string(c.key)] = true\n"}}},
 	{"the watermark passes what a key group still holds", []change{{blockTask, "t.task.NextWatermark(), t.task.Hold()", "t.task.NextWatermark(), model.MaxTimestamp"}}},
 	{"a task that is opened again forgets its watermark", []change{{blockTask, "t.task.Restore(t.said.Watermark,", "t.task.Restore(model.MinTimestamp,"}}},
-	{"a task is not told the watermark at which a window ends", []change{{grouping,
-		"return min(g.byWindow.due.next(), g.byWindow.expiring.next())", "return g.byWindow.expiring.next()"}}},
+	{"a task is not told the watermark at which a window ends", []change{{byWindow,
+		"return min(g.due.next(), g.expiring.next())", "return g.expiring.next()"}}},
 }
 
 // partMutations are bugs in sessions that come apart, which TestRetractionsEndAsBatch must notice.
@@ -135,7 +135,7 @@ var mutations = []mutation{
 		"g.strategy.Timestamps == model.Earliest && at < pane", "false"}}},
 
 	// Bugs in watermarks and timers.
-	{"nothing holds the watermark", []change{{grouping, "return g.panedOp.hold()", "return model.MaxTimestamp"}}},
+	{"nothing holds the watermark", []change{{holds, "return min(g.queuedHold(), g.keys.NextDue(cells.Held))", "return model.MaxTimestamp"}}},
 	{"the watermark is held when all is said", []change{{holds,
 		"	if o.onTime {\n		at = g.heldTimestamp(o)", "	{\n		at = g.heldTimestamp(o)"}}},
 	{"the watermark is let go once it has passed what is held", []change{{holds,
@@ -146,15 +146,15 @@ var mutations = []mutation{
 		"o.fresh, o.onTime, o.at = 0, false, never", "o.fresh, o.onTime = 0, false"}}},
 	{"the timestamp of a window that merges is lost", []change{{"internal/engine/merge.go",
 		"	if o.at < never {\n		g.stamp(n, o.at)\n	}\n", ""}}},
-	{"windows see the watermark where it goes, not where it is", []change{{paned,
+	{"windows see the watermark where it goes, not where it is", []change{{panedTime,
 		"g.watermark = max(g.watermark, min(due.at, watermark))", "g.watermark = watermark"}}},
-	{"windows see processing time where it goes, not where it is", []change{{paned,
+	{"windows see processing time where it goes, not where it is", []change{{panedTime,
 		"g.now = max(g.now, due.at)", "g.now = now"}}},
-	{"nobody asks to be told the processing time", []change{{grouping,
-		"return min(g.panedOp.dueNow.next(), g.panedOp.keys.NextDue(cells.ProcessingTime))", "return model.MaxTimestamp"}}},
-	{"the processing time of keys that are not in memory is not asked for", []change{{grouping,
-		"return min(g.panedOp.dueNow.next(), g.panedOp.keys.NextDue(cells.ProcessingTime))", "return g.panedOp.dueNow.next()"}}},
-	{"keys that are not in memory do not hold the watermark", []change{{"internal/engine/panedpaged.go",
+	{"nobody asks to be told the processing time", []change{{panedTime,
+		"return min(g.dueNow.next(), g.keys.NextDue(cells.ProcessingTime))", "return model.MaxTimestamp"}}},
+	{"the processing time of keys that are not in memory is not asked for", []change{{panedTime,
+		"return min(g.dueNow.next(), g.keys.NextDue(cells.ProcessingTime))", "return g.dueNow.next()"}}},
+	{"keys that are not in memory do not hold the watermark", []change{{holds,
 		"return min(g.queuedHold(), g.keys.NextDue(cells.Held))", "return g.queuedHold()"}}},
 	{"a key that changed is evicted without being written", []change{{evict,
 		"	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i]&^savedMark != 0 && p.marks[i]&savedMark == 0 {\n"}}},
@@ -177,7 +177,7 @@ var mutations = []mutation{
 	{"whether an element is dropped is decided before merging", []change{{paned,
 		"	i, open := g.windowFor(k, w, n)\n",
 		"	if g.strategy.Expiry(w) <= g.watermark {\n		if !known {\n			g.keys.Remove(k)\n		}\n		g.op.Counts.Dropped += count\n		return nil, model.WindowExpired\n	}\n	i, open := g.windowFor(k, w, n)\n"}}},
-	{"a window that merged loses its wakeups", []change{{paned,
+	{"a window that merged loses its wakeups", []change{{panedTime,
 		"if *at != due.at || !covers(o.window, due.window) {", "if *at != due.at || o.window != due.window {"}}},
 	{"a window that merged loses its hold", []change{
 		{holds, "return o.held == t && covers(o.window, w)", "return o.held == t && o.window == w"},

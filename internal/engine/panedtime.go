@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file moves paned through event time and processing time.
+
+// Advance implements [Receiver]. It looks at every window that is due at or before watermark.
+func (g *paned) Advance(port int, watermark model.Timestamp) {
+	for !g.op.Failed() {
+		recall(&g.due, g.keys, cells.EventTime, watermark)
+		due, ok := g.due.due(watermark)
+		if !ok {
+			break
+		}
+		g.watermark = max(g.watermark, min(due.at, watermark))
+		g.wake(due, false)
+		g.relieve()
+	}
+	g.watermark = watermark
+}
+
+// AdvanceProcessingTime implements [Receiver]. It looks at every window that is due by now.
+func (g *paned) AdvanceProcessingTime(now model.Timestamp) {
+	for !g.op.Failed() {
+		recall(&g.dueNow, g.keys, cells.ProcessingTime, now)
+		due, ok := g.dueNow.due(now)
+		if !ok {
+			break
+		}
+		g.now = max(g.now, due.at)
+		g.wake(due, true)
+		g.relieve()
+	}
+	g.now = now
+}
+
+// NextProcessingTime implements [Receiver].
+func (g *paned) NextProcessingTime() model.Timestamp {
+	return min(g.dueNow.next(), g.keys.NextDue(cells.ProcessingTime))
+}
+
+// NextWatermark implements [Receiver].
+func (g *paned) NextWatermark() model.Timestamp {
+	return min(g.due.next(), g.keys.NextDue(cells.EventTime))
+}
+
+// wake looks at the window that due was queued for, or at the one that this was merged
+// into. It skips a window that has been queued for another time since.
+func (g *paned) wake(due queued[cells.Entry], processing bool) {
+	lo, hi := g.heirs(due.of, due.window)
+	for i := hi - 1; i >= lo; i-- { // backwards, since a look may remove the window
+		o := g.windows.of(due.of, i)
+		at := &o.wake
+		if processing {
+			at = &o.wakeNow
+		}
+		if *at != due.at || !covers(o.window, due.window) {
+			continue
+		}
+		g.keys.Touch(due.of)
+		*at = never
+		if !processing && o.next > g.watermark {
+			o.wake = o.next
+			g.due.add(o.wake, o.window, due.of)
+			continue
+		}
+		last := len(g.windows.open(due.of)) == 1
+		g.look(due.of, i)
+		if last || g.op.Failed() {
+			return // the key may be gone
+		}
+	}
+}

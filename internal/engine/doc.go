@@ -38,13 +38,14 @@
 //
 // # Reading the code
 //
-// Its files are in five groups. A file uses its own group and those before it, but keyed
+// Its files are in six groups. A file uses its own group and those before it, but keyed
 // and side do not use each other:
 //
 //   - queue: windows in the order in which they are due.
 //   - task, op, pending, element, exchange, updates, batch, reshuffle, dropped, watermark,
 //     inputs, barrier, source, reading, write: a stage and its edges.
-//   - grouping, group, edge, bywindow, paned, merge, assign, lift, saved: the groupings.
+//   - openwindows, merge, assign: the windows of an element, and the open windows of a key.
+//   - grouping, group, edge, bywindow, paned, parts, lift, saved: the groupings.
 //   - keyed, savedkeyed, upgradekeyed: a user's DoFn with state and timers.
 //   - side, savedside: side inputs.
 //
@@ -57,5 +58,6 @@
 // [Receiver] begins one. The Receivers of groupings are byWindow, for windows that all
 // keys share, and paned, for windows and triggers that differ between keys. They know keys
 // and accumulators only by number; the code that knows their types is in edge.go. Package
-// cells keeps their state.
+// cells keeps their state. Paned and keyedOp, which runs a DoFn, keep the open windows of a key in
+// the same way: in windowChunks and windowLists.
 package engine

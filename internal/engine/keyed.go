@@ -160,7 +160,6 @@ func newKeyedOp(op *Op, layout *cellhost.Layout, keys cells.Keys) *keyedOp {
 	g := &keyedOp{
 		op:        op,
 		layout:    layout,
-		of:        w,
 		strategy:  lifetimeOf(op, w),
 		watermark: model.MinTimestamp,
 		now:       model.MinTimestamp,
@@ -173,9 +172,7 @@ func newKeyedOp(op *Op, layout *cellhost.Layout, keys cells.Keys) *keyedOp {
 			g.expiring[spec.Clock] = true
 		}
 	}
-	if !w.Grouped {
-		g.merging, _ = w.Strategy.Windows.(model.MergingWindowFn)
-	}
+	g.windows.windowLists, g.windows.cells = newWindowLists(g, w, false), len(layout.Specs)
 	g.frame = cellhost.NewFrame(layout, (*keyedAccess)(g))
 	return g
 }

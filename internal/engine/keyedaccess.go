@@ -12,12 +12,12 @@ type keyedAccess keyedOp
 
 // Slot implements [cellhost.Access].
 func (a *keyedAccess) Slot(i int) cellhost.Slot {
-	return a.call.w.slots()[i]
+	return a.call.slots[i]
 }
 
 // Change implements [cellhost.Access].
 func (a *keyedAccess) Change(i int) cellhost.Slot {
-	slots := a.call.w.slots()
+	slots := a.call.slots
 	if slots[i] == nil {
 		if n := len(a.free[i]); n > 0 {
 			slots[i], a.free[i] = a.free[i][n-1], a.free[i][:n-1]
@@ -30,7 +30,7 @@ func (a *keyedAccess) Change(i int) cellhost.Slot {
 
 // Drop implements [cellhost.Access].
 func (a *keyedAccess) Drop(i int) {
-	if slots := a.call.w.slots(); slots[i] != nil {
+	if slots := a.call.slots; slots[i] != nil {
 		(*keyedOp)(a).recycle(i, slots[i])
 		slots[i] = nil
 	}

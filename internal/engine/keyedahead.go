@@ -26,12 +26,12 @@ func (g *keyedOp) lookAhead(keys []cells.Entry) {
 	var room [aheadKeys]*keyedWindow
 	windows := room[:0]
 	for _, k := range keys {
-		if w := g.byKey[k].one[0]; w != nil {
-			windows = append(windows, w)
+		if n := g.windows.only(k); n != 0 {
+			windows = append(windows, g.windows.at(n))
 		}
 	}
 	for _, w := range windows {
-		seen += int(w.window.Start) + int(w.at)
+		seen += int(w.window.Start) + int(w.number)
 	}
 	for _, w := range windows {
 		if r := w.rest; r != nil && len(r.timers[0].items) > 0 {
@@ -39,7 +39,7 @@ func (g *keyedOp) lookAhead(keys []cells.Entry) {
 		}
 	}
 	for _, w := range windows {
-		for _, s := range w.slots() {
+		for _, s := range g.slots(w) {
 			if s != nil && s.Empty() {
 				seen++
 			}

@@ -19,10 +19,8 @@ import (
 type keyedOp struct {
 	op       *Op
 	layout   *cellhost.Layout
-	of       *model.Windowing
 	strategy lifetime
-	merging  model.MergingWindowFn // nil if windows never merge
-	expiring [2]bool               // by clock, whether some cell expires
+	expiring [2]bool // by clock, whether some cell expires
 	onTimer  func(*model.Meta, *KeyedFiring) error
 	onExpiry func(*model.Meta, *KeyedFiring) error
 	frame    *cellhost.Frame
@@ -32,27 +30,23 @@ type keyedOp struct {
 	ending         bool // the watermark has passed the expiry of the global window
 	resumed        bool // no batch has come since restored
 	keys           *cells.Table
-	byKey          []keyedWindows // by entry of keys
-	open           int            // how many windows are open
-	beyond         int            // how many timers have fired beyond a horizon
-	due            [2]keyQueue    // by clock
+	windows        keyedWindows
+	open           int         // how many windows are open
+	beyond         int         // how many timers have fired beyond a horizon
+	due            [2]keyQueue // by clock
 	holds          keyedHolds
 
-	call    keyedCall
-	firing  KeyedFiring
-	free    [][]cellhost.Slot // for reuse, by cell
-	windows keyedChunks
-	rests   []*keyedRest // for reuse
+	call   keyedCall
+	firing KeyedFiring
+	free   [][]cellhost.Slot // for reuse, by cell
+	rests  []*keyedRest      // for reuse
 
 	ahead []cells.Entry // keys that are probably needed soon
 	seen  int           // see lookAhead
-
-	bounds, targets []model.Window // scratch
-	merged          []*keyedWindow // scratch
 }
 
-// A keyedWindow has what is kept for a key and window. It lies in a keyedChunk. It is
-// small, since many pipelines use most of their memory for these.
+// A keyedWindow has what is kept for a key and window. It is small, since many pipelines
+// use most of their memory for these.
 type keyedWindow struct {
 	window model.Window
 	// latest is the latest timestamp of an element.
@@ -64,9 +58,8 @@ type keyedWindow struct {
 	wake   [2]model.Timestamp
 	queued [2]uint32
 	rest   *keyedRest // nil as long as nothing of it is needed
-	chunk  *keyedChunk
-	at     uint8 // in the chunk
-	stored bool  // it is among the windows of its key
+	number cells.Entry
+	stored bool // it is among the windows of its key
 }
 
 // A keyedRest has the fields that only some windows need.
@@ -95,29 +88,27 @@ func (w *keyedWindow) look() *keyedRest {
 	return w.rest
 }
 
-// slots returns the contents of the window's cells. The slot of an empty cell is nil.
-func (w *keyedWindow) slots() []cellhost.Slot {
-	n := len(w.chunk.slots) / chunkWindows
-	return w.chunk.slots[int(w.at)*n:][:n]
-}
-
 // A keyedCall says for which key, window and time the user's code is called.
 type keyedCall struct {
-	k    cells.Entry
-	w    *keyedWindow
-	meta model.Meta
-	at   model.Timestamp // event time
-	last bool            // the window is expiring
+	k     cells.Entry
+	w     *keyedWindow
+	slots []cellhost.Slot // of w, so that no use of a cell has to find them
+	meta  model.Meta
+	at    model.Timestamp // event time
+	last  bool            // the window is expiring
 }
 
-// empty reports whether w has neither contents of cells nor timers.
-func (w *keyedWindow) empty() bool {
-	for _, s := range w.slots() {
+// enter makes w the call's window.
+func (g *keyedOp) enter(w *keyedWindow) { g.call.w, g.call.slots = w, g.windows.cellsOf(w.number) }
+
+// empty reports whether the call's window has neither contents of cells nor timers.
+func (c *keyedCall) empty() bool {
+	for _, s := range c.slots {
 		if s != nil {
 			return false
 		}
 	}
-	r := w.look()
+	r := c.w.look()
 	return len(r.timers[0].items)+len(r.timers[1].items) == 0
 }
 
@@ -148,7 +139,8 @@ func (g *keyedOp) take(m *model.Meta) *keyedWindow {
 		g.op.Counts.OnTime++
 	}
 	w.latest = max(w.latest, m.Timestamp)
-	c.w, c.at, c.last = w, m.Timestamp, false
+	g.enter(w)
+	c.at, c.last = m.Timestamp, false
 	c.meta.Window = w.window
 	g.frame.Begin()
 	return w
@@ -157,14 +149,13 @@ func (g *keyedOp) take(m *model.Meta) *keyedWindow {
 // place returns window w of the call's key, and opens it if it is not open. It returns nil
 // if w has expired.
 func (g *keyedOp) place(w model.Window) *keyedWindow {
-	ks := &g.byKey[g.call.k]
-	if g.merging != nil {
-		return g.placeMerging(ks, w)
+	if g.windows.merging != nil {
+		return g.placeMerging(w)
 	}
 	if g.strategy.Expiry(w) <= g.watermark {
 		return nil
 	}
-	if o := ks.find(w); o != nil {
+	if o := g.windows.find(g.call.k, w); o != nil {
 		return o
 	}
 	return g.newWindow(w)
@@ -179,7 +170,7 @@ const (
 	keyPatience = 1 << 10
 )
 
-// fire fires the timers of w that are due, one after another.
+// fire fires the timers of w, the call's window, that are due, one after another.
 func (g *keyedOp) fire(w *keyedWindow) {
 	r := w.rest
 	if r == nil {
@@ -208,7 +199,7 @@ func (g *keyedOp) fire(w *keyedWindow) {
 
 func (g *keyedOp) fireTimer(w *keyedWindow, clock cellhost.Clock, t timer) {
 	c := &g.call
-	c.w, c.last = w, false
+	c.last = false
 	c.meta = model.Meta{Timestamp: t.output, Window: w.window, Pane: model.NoPane}
 	c.at = t.at
 	if clock == cellhost.ProcessingTime {
@@ -249,7 +240,7 @@ func (g *keyedOp) callFiring(f func(*model.Meta, *KeyedFiring) error) {
 func (g *keyedOp) settle(w *keyedWindow) {
 	switch {
 	case g.op.Failed():
-	case !w.empty():
+	case !g.call.empty():
 		if !w.stored {
 			g.store(w)
 		}
@@ -264,7 +255,7 @@ func (g *keyedOp) settle(w *keyedWindow) {
 
 // leave removes a key that has no open windows.
 func (g *keyedOp) leave(k cells.Entry) {
-	if g.byKey[k].len() == 0 {
+	if len(g.windows.open(k)) == 0 {
 		g.keys.Remove(k)
 	}
 }

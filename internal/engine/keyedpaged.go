@@ -10,19 +10,15 @@ import (
 var keyedSize = cells.EntrySize{Memory: 110, Encoded: 76}
 
 // New implements [cells.Values], as do the next two.
-func (g *keyedOp) New(k cells.Entry) {
-	if int(k) == len(g.byKey) {
-		g.byKey = append(g.byKey, keyedWindows{})
-	}
-}
+func (g *keyedOp) New(k cells.Entry) { g.windows.newKey(k) }
 
-// Free implements [cells.Values]. The list of windows is kept for the next key.
+// Free implements [cells.Values].
 func (g *keyedOp) Free(k cells.Entry) {
-	ks := &g.byKey[k]
-	for _, w := range ks.open() {
-		g.let(w)
+	open := g.windows.open(k)
+	for _, n := range open {
+		g.let(g.windows.at(n))
 	}
-	ks.replace(0, ks.len())
+	g.windows.forget(k, 0, len(open))
 }
 
 // Clear implements [cells.Values].
@@ -31,7 +27,8 @@ func (g *keyedOp) Clear(bool) {}
 // DueAt implements [cells.Pager], as do the next three.
 func (g *keyedOp) DueAt(k cells.Entry) cells.DueTimes {
 	t := cells.NotDue
-	for _, w := range g.byKey[k].open() {
+	for _, n := range g.windows.open(k) {
+		w := g.windows.at(n)
 		timers := &w.look().timers
 		for c := range w.wake {
 			t[c] = min(t[c], w.wake[c])
@@ -47,10 +44,10 @@ func (g *keyedOp) DueAt(k cells.Entry) cells.DueTimes {
 
 // PageOut implements [cells.Pager].
 func (g *keyedOp) PageOut(k cells.Entry) {
-	open := g.byKey[k].open()
+	open := g.windows.open(k)
 	g.open -= len(open)
-	for _, w := range open {
-		g.holds.live -= w.holding()
+	for _, n := range open {
+		g.holds.live -= g.windows.at(n).holding()
 	}
 }
 

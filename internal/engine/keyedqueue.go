@@ -29,10 +29,6 @@ func (h *keyedHolds) add(k cells.Entry, w model.Window, clock int, t *timer) {
 // crowded reports whether far more than half of n entries are outdated, if live of them are not.
 func crowded(n, live int) bool { return n > 2*live+64 }
 
-// lookup returns an open window of a key for reading, or nil. The key is in memory, since
-// the queues have no entries of other keys.
-func (g *keyedOp) lookup(k cells.Entry, w model.Window) *keyedWindow { return g.byKey[k].find(w) }
-
 // schedule queues w for the times at which something is to be done there.
 func (g *keyedOp) schedule(w *keyedWindow) {
 	for c := range g.due {
@@ -49,7 +45,7 @@ func (g *keyedOp) schedule(w *keyedWindow) {
 		w.queued[c] = q.add(next, w.window, g.call.k)
 		if crowded(len(q.items), g.open) {
 			q.retain(func(u *queued[cells.Entry]) bool {
-				o := g.lookup(u.of, u.window)
+				o := g.windows.find(u.of, u.window)
 				return o != nil && o.wake[c] < never && o.queued[c] == u.number
 			})
 		}
@@ -67,7 +63,7 @@ func (g *keyedOp) holdAt(clock int, t *timer) {
 
 // holding reports whether e is the current entry of a timer that holds the watermark.
 func (g *keyedOp) holding(e *queued[heldBy]) bool {
-	w := g.lookup(e.of.k, e.window)
+	w := g.windows.find(e.of.k, e.window)
 	if w == nil && g.call.w != nil && e.of.k == g.call.k && g.call.w.window == e.window {
 		w = g.call.w // not stored yet
 	}

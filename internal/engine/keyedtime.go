@@ -61,14 +61,14 @@ func (g *keyedOp) NextWatermark() model.Timestamp {
 // look does everything that is due in the window of an entry. It skips a window that has
 // been queued for another time since.
 func (g *keyedOp) look(due *queued[cells.Entry], clock cellhost.Clock) {
-	w := g.lookup(due.of, due.window)
+	w := g.windows.find(due.of, due.window)
 	if w == nil || w.wake[clock] == never || w.queued[clock] != due.number {
 		return
 	}
 	g.keys.Touch(due.of)
 	w.wake[clock] = never
-	c := &g.call
-	c.k, c.w = due.of, w
+	g.call.k = due.of
+	g.enter(w)
 	g.end(w)
 	g.fire(w)
 	g.forget(w, false)
@@ -94,7 +94,7 @@ func (g *keyedOp) forget(w *keyedWindow, last bool) {
 		if !g.expiring[clock] || !last && w.look().expires[clock] > now {
 			continue
 		}
-		expires, slots := never, w.slots()
+		expires, slots := never, g.slots(w)
 		for i, spec := range g.layout.Specs {
 			if spec.TTL == 0 || int(spec.Clock) != clock || slots[i] == nil {
 				continue
@@ -118,9 +118,9 @@ func (g *keyedOp) forget(w *keyedWindow, last bool) {
 // expire removes the call's window. Before that, it calls the DoFn's OnWindowExpiration.
 func (g *keyedOp) expire(w *keyedWindow) {
 	g.forget(w, true)
-	if g.onExpiry != nil && !w.empty() {
+	if g.onExpiry != nil && !g.call.empty() {
 		c := &g.call
-		c.w, c.last = w, true
+		c.last = true
 		c.at = w.window.MaxTimestamp()
 		c.meta = model.Meta{Timestamp: c.at, Window: w.window, Pane: model.NoPane}
 		g.firing = KeyedFiring{keys: g.keys.Keys, k: c.k, At: g.strategy.Expiry(w.window), expiry: true}
@@ -138,10 +138,11 @@ func (g *keyedOp) endAll() {
 	for !g.op.Failed() && (g.keys.Len() > 0 || g.keys.RecallAny()) {
 		g.keys.Each(func(k cells.Entry) bool {
 			g.keys.Touch(k)
-			for open := g.byKey[k].open(); len(open) > 0 && !g.op.Failed(); open = g.byKey[k].open() {
+			for open := g.windows.open(k); len(open) > 0 && !g.op.Failed(); open = g.windows.open(k) {
 				c.k = k
-				g.end(open[0])
-				g.expire(open[0])
+				g.enter(g.windows.at(open[0]))
+				g.end(c.w)
+				g.expire(c.w)
 			}
 			return !g.op.Failed()
 		})

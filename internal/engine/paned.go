@@ -18,9 +18,7 @@ import (
 // that is still open belongs to it, however late the element is by itself.
 type paned struct {
 	op       *Op
-	of       *model.Windowing
 	strategy lifetime
-	merging  model.MergingWindowFn // nil if windows never merge
 	tree     *model.TriggerTree
 	trigger  uint32 // triggerID
 	acc      accumulate
@@ -43,23 +41,20 @@ type paned struct {
 	asked          model.Window    // the window that took the last element, or dropped it
 	updateAt       model.Timestamp // the event time of the update that the element belongs to
 
-	bounds, targets []model.Window      // scratch
-	merged          []*openWindow       // scratch
-	remembered      []model.TriggerCell // scratch
-	meta            model.Meta          // of the pane that fires
-	firing          firing
-	joint           bool // what is emitted belongs to one update, whatever window it is from
-	rows            bool // windows that never end are rows of a table; see isRow
-	renews          bool // the trigger begins anew after each pane; see isBare
-	compares        bool // panes can be compared, by their encodings
-	saying          cells.Value
-	encoded         [2][]byte // scratch
+	remembered []model.TriggerCell // scratch
+	meta       model.Meta          // of the pane that fires
+	firing     firing
+	joint      bool // what is emitted belongs to one update, whatever window it is from
+	rows       bool // windows that never end are rows of a table; see isRow
+	renews     bool // the trigger begins anew after each pane; see isBare
+	compares   bool // panes can be compared, by their encodings
+	saying     cells.Value
+	encoded    [2][]byte // scratch
 }
 
 func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate, ports ...intake) *paned {
 	g := &paned{
 		op:        op,
-		of:        w,
 		strategy:  lifetimeOf(op, w),
 		tree:      model.NewTriggerTree(trigger),
 		trigger:   triggerID(trigger),
@@ -78,17 +73,14 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate,
 	}
 	none := make([]model.TriggerCell, g.tree.Size())
 	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
-	if !w.Grouped {
-		g.merging, _ = w.Strategy.Windows.(model.MergingWindowFn)
-	}
+	g.windows = paneWindows{windowLists: newWindowLists(g, w, true), shared: none, nothing: new(windowExtra)}
+	*g.windows.nothing = noExtra
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
 	changes := w.Strategy.Panes == model.Retracting && !g.strategy.saysNothingNew()
 	g.rows, g.renews = always && changes, repeats && changes
 	_, plain := trigger.(triggers.Default)
-	g.holding = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.merging != nil && w.Strategy.Panes == model.Retracting
-	g.windows = paneWindows{lists: make([]windowList, 1), shared: none, nothing: new(windowExtra)}
-	*g.windows.nothing = noExtra
+	g.holding = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.merging != nil && w.Strategy.Panes == model.Retracting
 	g.windows.partAccs = newPartAccs(w, acc.accs)
 	g.windows.extra = g.holding || w.Strategy.Panes == model.Retracting
 	if !plain { // the default trigger remembers nothing
@@ -219,7 +211,7 @@ func (g *paned) awaitRest(k cells.Entry) {
 // updated looks at the windows that an update has changed.
 func (g *paned) updated() {
 	for _, a := range g.awaiting {
-		lo, hi := g.heirs(a.k, a.window)
+		lo, hi := g.windows.heirs(a.k, a.window)
 		for i := lo; i < hi && !g.op.Failed(); i++ {
 			if o := g.windows.of(a.k, i); o.awaits && covers(o.window, a.window) {
 				o.awaits = false
@@ -326,7 +318,7 @@ func (g *paned) forgetWakeups(q *keyQueue, last uint32, at func(*openWindow) mod
 		if u.number == last {
 			return true
 		}
-		lo, hi := g.heirs(u.of, u.window)
+		lo, hi := g.windows.heirs(u.of, u.window)
 		for i := lo; i < hi; i++ {
 			if o := g.windows.of(u.of, i); at(o) == u.at && covers(o.window, u.window) {
 				again := endless[u.of]

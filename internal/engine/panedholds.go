@@ -60,7 +60,7 @@ func (g *paned) queuedHold() model.Timestamp {
 // holdLater queues windows again whose entry in holds was h, if they now hold the watermark
 // at a later time.
 func (g *paned) holdLater(h queued[cells.Entry]) {
-	lo, hi := g.heirs(h.of, h.window)
+	lo, hi := g.windows.heirs(h.of, h.window)
 	for _, n := range g.windows.open(h.of)[lo:hi] {
 		o := g.windows.at(n)
 		if o.queuedHold == h.at && covers(o.window, h.window) {
@@ -73,7 +73,7 @@ func (g *paned) holdLater(h queued[cells.Entry]) {
 // holdsAt reports whether k's window w, or the one that w was merged into, holds the
 // watermark at t.
 func (g *paned) holdsAt(k cells.Entry, w model.Window, t model.Timestamp) bool {
-	lo, hi := g.heirs(k, w)
+	lo, hi := g.windows.heirs(k, w)
 	return slices.ContainsFunc(g.windows.open(k)[lo:hi], func(n cells.Entry) bool {
 		o := g.windows.at(n)
 		return o.held == t && covers(o.window, w)

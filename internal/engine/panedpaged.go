@@ -11,11 +11,7 @@ import (
 var panedSize = cells.EntrySize{Memory: 80, Encoded: 64}
 
 // New implements [cells.Values], as do the next two.
-func (g *paned) New(k cells.Entry) {
-	if int(k) == len(g.windows.byKey) {
-		g.windows.byKey = append(g.windows.byKey, openWindows{})
-	}
-}
+func (g *paned) New(k cells.Entry) { g.windows.newKey(k) }
 
 // Free implements [cells.Values].
 func (g *paned) Free(k cells.Entry) { g.windows.forgetKey(k, g.accs) }

@@ -50,7 +50,7 @@ func (g *paned) NextWatermark() model.Timestamp {
 // wake looks at the window that due was queued for, or at the one that this was merged
 // into. It skips a window that has been queued for another time since.
 func (g *paned) wake(due queued[cells.Entry], processing bool) {
-	lo, hi := g.heirs(due.of, due.window)
+	lo, hi := g.windows.heirs(due.of, due.window)
 	for i := hi - 1; i >= lo; i-- { // backwards, since a look may remove the window
 		o := g.windows.of(due.of, i)
 		at := &o.wake

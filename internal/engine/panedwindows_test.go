@@ -17,7 +17,7 @@ import (
 
 // The windows of a chunk fill 8 KiB almost completely. Go uses 8 bytes of that itself.
 func TestAChunkOfWindowsFillsItsRoom(t *testing.T) {
-	if size := unsafe.Sizeof(windowArray{}) + 8; size > 8192 || size <= 8192-unsafe.Sizeof(openWindow{}) {
+	if size := unsafe.Sizeof([windowsPerChunk]openWindow{}) + 8; size > 8192 || size <= 8192-unsafe.Sizeof(openWindow{}) {
 		t.Errorf("a chunk takes %d bytes of 8192, each window %d", size, unsafe.Sizeof(openWindow{}))
 	}
 }
@@ -31,9 +31,10 @@ func TestAWakeupHasNoGaps(t *testing.T) {
 // manyWindows has the open windows of some keys, and the ones that are expected.
 type manyWindows struct {
 	paneWindows
-	accs *cells.Slab[int]
-	want [4][]wantWindow
-	made int
+	windowOwner // only boundsOf is called
+	accs        *cells.Slab[int]
+	want        [4][]wantWindow
+	made        int
 }
 
 // A wantWindow has a different number for each thing that a window may keep.
@@ -47,9 +48,10 @@ func newManyWindows(size int, extra bool) *manyWindows {
 	m := &manyWindows{accs: cells.NewSlab[int](nil)}
 	m.accs.New(0)
 	m.paneWindows = paneWindows{
-		byKey: make([]openWindows, len(m.want)), lists: make([]windowList, 1), nothing: new(windowExtra),
-		cells: size, shared: make([]model.TriggerCell, max(size, 1)), extra: extra,
+		windowLists: newWindowLists(m, &model.Windowing{}, true), nothing: new(windowExtra),
+		shared: make([]model.TriggerCell, max(size, 1)), extra: extra,
 	}
+	m.byKey, m.cells = make([]keyWindows, len(m.want)), size
 	*m.nothing = noExtra
 	return m
 }
@@ -76,7 +78,7 @@ func (m *manyWindows) add(t *rapid.T, k cells.Entry, w model.Window) {
 		}
 		cells[0].Count, cells[len(cells)-1].At = int64(m.made), model.Timestamp(m.made)
 	}
-	m.insert(k, i, o)
+	m.insert(k, i, o.acc, w)
 	m.want[k] = slices.Insert(m.want[k], i, wantWindow{w, m.made, m.extra})
 	if m.extra {
 		m.say(k, i)
@@ -102,8 +104,10 @@ func (m *manyWindows) merge(k cells.Entry, lo, hi int) {
 	}
 	m.want[k][lo].Window = into.window
 	m.want[k] = slices.Delete(m.want[k], lo+1, hi)
-	m.replace(k, lo, hi, []*openWindow{into})
+	m.replace(k, lo, hi, []mergedWindow{{into.window, into.acc}})
 }
+
+func (m *manyWindows) boundsOf(n cells.Entry) model.Window { return m.at(n).window }
 
 func (m *manyWindows) check(t *rapid.T) {
 	open := 0
@@ -169,7 +173,7 @@ func TestOpenWindowsKeepWhatIsTheirs(t *testing.T) {
 				if k := key.Draw(t, "of"); len(m.want[k]) > 0 {
 					i := rapid.IntRange(0, len(m.want[k])-1).Draw(t, "i")
 					m.release(m.of(k, i), m.accs)
-					m.forget(k, i)
+					m.forget(k, i, i+1)
 					m.want[k] = slices.Delete(m.want[k], i, i+1)
 				}
 			},

@@ -19,8 +19,9 @@ import (
 // partAccs has the accumulators of the parts of all windows. The number 0 is no part's.
 type partAccs struct {
 	cells.Folds
-	numbers numbers
-	into    cells.Entry // of the part that take last found for an element; 0 if the window has no parts
+	free []cells.Entry // numbers to be used again, the next one last
+	last cells.Entry   // the highest number that was given out
+	into cells.Entry   // of the part that take last found for an element; 0 if the window has no parts
 }
 
 // newPartAccs returns nil if windows never come apart.
@@ -54,14 +55,22 @@ type part struct {
 
 // add adds a part at i. Its accumulator is not started yet.
 func (a *partAccs) add(p *parts, i int, w model.Window) *part {
-	p.list = slices.Insert(p.list, i, part{window: w, at: never, acc: a.numbers.take(a.Folds)})
+	n := a.last + 1
+	if last := len(a.free) - 1; last >= 0 {
+		n, a.free = a.free[last], a.free[:last]
+	} else {
+		a.last = n
+		a.New(n)
+	}
+	p.list = slices.Insert(p.list, i, part{window: w, at: never, acc: n})
 	return &p.list[i]
 }
 
 // release frees the accumulators of parts.
 func (a *partAccs) release(list ...part) {
 	for i := range list {
-		a.numbers.release(a.Folds, list[i].acc)
+		a.Free(list[i].acc)
+		a.free = append(a.free, list[i].acc)
 	}
 }
 
@@ -92,7 +101,7 @@ func (p *paneWindows) joinParts(n, o *openWindow) {
 
 // holder returns the index of k's window that w is in.
 func (g *paned) holder(k cells.Entry, w model.Window) (int, bool) {
-	lo, hi := g.heirs(k, w)
+	lo, hi := g.windows.heirs(k, w)
 	for i := lo; i < hi; i++ {
 		if covers(g.windows.of(k, i).window, w) {
 			return i, true
@@ -218,10 +227,11 @@ func (g *paned) comeApart(k cells.Entry, i int, spans []model.Window) (torn bool
 	for j, span := range spans {
 		n := o
 		if j == 0 {
-			g.windows.rebound(k, i, span)
+			o.window = span
+			g.windows.set(k, i, o.acc, span)
 		} else {
 			n = g.windows.newWindow(span, g.accs)
-			g.windows.insert(k, i+j, n)
+			g.windows.insert(k, i+j, n.acc, span)
 		}
 		if len(spans) > 1 {
 			left = g.takeOver(n, left)

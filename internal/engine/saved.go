@@ -244,7 +244,7 @@ func (f panedForm) decode(src []byte, k cells.Entry, r framedReading, said readS
 			return src, err
 		}
 		o := f.g.windows.newWindow(w.Window, f.g.accs)
-		f.g.windows.insert(k, int(i), o)
+		f.g.windows.insert(k, int(i), o.acc, o.window)
 		if w.Live {
 			if src, err = r.value(src, f.g.accs.Value(o.acc)); err != nil {
 				return src, err

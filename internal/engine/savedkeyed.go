@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
@@ -36,15 +35,17 @@ func (g *keyedOp) form() (cells.Form, error) {
 	return keyedForm{g, value}, err
 }
 
-func packKeyed(l *cellhost.Layout, ks *keyedWindows) ([]savedKeyedWindow, error) {
-	open := ks.open()
+// pack returns the saved form of the windows of key k.
+func (g *keyedOp) pack(k cells.Entry) ([]savedKeyedWindow, error) {
+	l, open := g.layout, g.windows.open(k)
 	out := make([]savedKeyedWindow, len(open))
 	bytes := make([]byte, 0, 24*len(l.Specs)) // of all slots
-	for i, w := range open {
+	for i, n := range open {
+		w := g.windows.at(n)
 		r := w.look()
 		s := savedKeyedWindow{Window: w.window, Latest: w.latest, Horizon: r.horizon, Wake: w.wake, Expires: r.expires}
 		s.Slots = make([][]byte, len(l.Specs))
-		for j, slot := range w.slots() {
+		for j, slot := range g.slots(w) {
 			if slot == nil {
 				continue
 			}
@@ -67,7 +68,6 @@ func packKeyed(l *cellhost.Layout, ks *keyedWindows) ([]savedKeyedWindow, error)
 
 // unpack opens the saved windows of key k.
 func (g *keyedOp) unpack(from *keyedCells, saved []savedKeyedWindow, k cells.Entry) error {
-	ks := &g.byKey[k]
 	for i := range saved {
 		s := &saved[i]
 		w := g.newWindow(s.Window)
@@ -75,7 +75,7 @@ func (g *keyedOp) unpack(from *keyedCells, saved []savedKeyedWindow, k cells.Ent
 		if !endless(s.Window) {
 			w.wake[0] = min(w.wake[0], g.strategy.Expiry(s.Window)) // which is earlier if the lateness was lowered
 		}
-		ks.replace(ks.len(), ks.len(), w)
+		g.windows.insert(k, len(g.windows.open(k)), w.number, w.window)
 		if s.Horizon != never {
 			g.rest(w).horizon = s.Horizon
 		}
@@ -85,7 +85,7 @@ func (g *keyedOp) unpack(from *keyedCells, saved []savedKeyedWindow, k cells.Ent
 		if len(s.Slots) > 0 && len(s.Slots) != len(from.cells) {
 			return fmt.Errorf("it has %d cells, and its schema %d", len(s.Slots), len(from.cells))
 		}
-		slots := w.slots()
+		slots := g.slots(w)
 		for j, b := range s.Slots {
 			to := &from.cells[j]
 			if b == nil || to.spec == nil {
@@ -132,7 +132,8 @@ func (g *keyedOp) restored(watermark, now model.Timestamp) {
 
 // PageIn implements [cells.Pager].
 func (g *keyedOp) PageIn(k cells.Entry) {
-	for _, w := range g.byKey[k].open() {
+	for _, n := range g.windows.open(k) {
+		w := g.windows.at(n)
 		g.open++
 		timers := &w.look().timers
 		for c := range w.wake {

@@ -124,8 +124,8 @@ func (g *keyedOp) turnBack(now model.Timestamp, by time.Duration) {
 		return
 	}
 	g.keys.Revise(func(k cells.Entry) {
-		for _, w := range g.byKey[k].open() {
-			g.turnWindow(w, by)
+		for _, n := range g.windows.open(k) {
+			g.turnWindow(g.windows.at(n), by)
 		}
 	})
 	q := &g.due[clock]
@@ -145,7 +145,7 @@ func (g *keyedOp) turnWindow(w *keyedWindow, by time.Duration) {
 			turn(&w.rest.timers[clock].items[i].at)
 		}
 	}
-	slots := w.slots()
+	slots := g.slots(w)
 	for i, spec := range g.layout.Specs {
 		if s, ok := slots[i].(cellhost.Expiring); ok && spec.Expires() && spec.Clock == clock {
 			s.EachExpiry(turn)

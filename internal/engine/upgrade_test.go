@@ -90,10 +90,10 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, _ := bag.Append([]byte{1}, &visit{5}) // a bag of one
-	if w.slots()[1], _, err = first.layout.Specs[1].Decode(b); err != nil {
+	if first.slots(w)[1], _, err = first.layout.Specs[1].Decode(b); err != nil {
 		t.Fatal(err)
 	}
-	if w.slots()[0], _, err = first.layout.Specs[0].Decode([]byte{14}); err != nil { // a value of 7
+	if first.slots(w)[0], _, err = first.layout.Specs[0].Decode([]byte{14}); err != nil { // a value of 7
 		t.Fatal(err)
 	}
 	first.rest(w).timers[cellhost.EventTime].set(timer{cell: 0, at: 10})
@@ -101,7 +101,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	key := "k"
 	k, fresh := first.keys.Keys.(*engcells.Index[string]).Place(hashSaved(key), &key)
 	first.keys.Came(k, fresh)
-	first.byKey[k].replace(0, 0, w)
+	first.windows.insert(k, 0, w.number, w.window)
 	saved.save(t, d)
 
 	d = saved.open()
@@ -111,9 +111,9 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	if got := fmt.Sprint(u.Changes, u.Added, u.Dropped, u.Refused); got != `[the bag "visits": the field At was an int32 and is now an int64 the bag "visits": the field Page (string) is new] [the set "new"] [the value "gone" the timer "old"] <nil>` {
 		t.Error(got)
 	}
-	got := second.byKey[0].open()[0]
+	got := second.windows.at(second.windows.only(0))
 	timers := got.look().timers[cellhost.EventTime].items
-	if got.slots()[0] != nil || len(timers) != 1 || timers[0].cell != 0 || timers[0].at != 20 {
+	if second.slots(got)[0] != nil || len(timers) != 1 || timers[0].cell != 0 || timers[0].at != 20 {
 		t.Errorf("%+v", got)
 	}
 	want, err := coder.For[visit2]()
@@ -121,7 +121,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantBag, _ := want.Append([]byte{1}, &visit2{At: 5})
-	if b, err := second.layout.Specs[1].Append(nil, got.slots()[1]); err != nil || !slices.Equal(b, wantBag) {
+	if b, err := second.layout.Specs[1].Append(nil, second.slots(got)[1]); err != nil || !slices.Equal(b, wantBag) {
 		t.Errorf("the bag is %x instead of %x: %v", b, wantBag, err)
 	}
 

@@ -19,7 +19,7 @@ type keyedForm struct {
 
 // Append implements [cells.Form], as do the next three.
 func (e keyedForm) Append(dst []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
-	saved, err := packKeyed(e.g.layout, &e.g.byKey[k])
+	saved, err := e.g.pack(k)
 	if err != nil {
 		return dst, err
 	}

@@ -11,6 +11,7 @@ const (
 	lift       = "internal/engine/lift.go"
 	merge      = "internal/engine/merge.go"
 	paned      = "internal/engine/paned.go"
+	panedMerge = "internal/engine/panedmerge.go"
 	panedTime  = "internal/engine/panedtime.go"
 	parts      = "internal/engine/parts.go"
 	retracting = "internal/engine/retracting.go"
@@ -38,7 +39,7 @@ var partMutations = []mutation{
 	{"a session that comes apart forgets what it said", []change{{parts, "			o.said = append(o.said, s)\n", ""}}},
 	{"the parts of a session take back each other's panes", []change{{parts, "			if covers(span, s.meta.Window) {\n", "			if j == 0 && len(spans) > 1 {\n"}}},
 	{"a session that comes apart has all its elements in each part", []change{{parts, "	g.accs.Start(n.acc)\n", ""}}},
-	{"a session forgets its parts when it joins another", []change{{merge, "	g.windows.joinParts(n, o)\n", ""}}},
+	{"a session forgets its parts when it joins another", []change{{panedMerge, "	g.windows.joinParts(n, o)\n", ""}}},
 	{"a session without elements keeps its bounds for those to come", []change{{parts,
 		"!p.wide || len(p.list) == 0 {\n", "!p.wide || len(p.list) == 0 {\n		p.wide = false\n"}}},
 	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "		if o.parts != nil {\n", "		if o.parts != nil && w.Net == 0 {\n"}}},
@@ -144,7 +145,7 @@ var mutations = []mutation{
 		"	if at >= g.watermark {\n		g.stamp(o, at)", "	{\n		g.stamp(o, at)"}}},
 	{"a pane has the timestamp of the one before", []change{{paned,
 		"o.fresh, o.onTime, o.at = 0, false, never", "o.fresh, o.onTime = 0, false"}}},
-	{"the timestamp of a window that merges is lost", []change{{"internal/engine/merge.go",
+	{"the timestamp of a window that merges is lost", []change{{panedMerge,
 		"	if o.at < never {\n		g.stamp(n, o.at)\n	}\n", ""}}},
 	{"windows see the watermark where it goes, not where it is", []change{{panedTime,
 		"g.watermark = max(g.watermark, min(due.at, watermark))", "g.watermark = watermark"}}},
@@ -170,10 +171,10 @@ var mutations = []mutation{
 	// Bugs in merging windows.
 	{"sessions that touch are one", []change{
 		{"windowing/sessions.go", "windows[j].Start < span.End", "windows[j].Start <= span.End"},
-		{merge, "bounds[lo-1].Overlaps(bounds[i])", "bounds[lo-1].End >= bounds[i].Start"},
-		{merge, "bounds[hi].Overlaps(bounds[i])", "bounds[hi].Start <= bounds[i].End"}}},
+		{merge, "p.boundsAt(l, lo-1).Overlaps(w)", "p.boundsAt(l, lo-1).End >= w.Start"},
+		{merge, "p.boundsAt(l, hi).Overlaps(w)", "p.boundsAt(l, hi).Start <= w.End"}}},
 	{"a session merges with one neighbour only", []change{{merge,
-		"for hi = i + 1; hi < len(bounds) &&", "for hi = i + 1; lo == i && hi < len(bounds) &&"}}},
+		"for hi = i; hi < len(l.open) &&", "for hi = i; lo == i && hi < len(l.open) &&"}}},
 	{"whether an element is dropped is decided before merging", []change{{paned,
 		"	i, open := g.windowFor(k, w, n)\n",
 		"	if g.strategy.Expiry(w) <= g.watermark {\n		if !known {\n			g.keys.Remove(k)\n		}\n		g.op.Counts.Dropped += count\n		return nil, model.WindowExpired\n	}\n	i, open := g.windowFor(k, w, n)\n"}}},
@@ -184,19 +185,19 @@ var mutations = []mutation{
 		{holds, "o.queuedHold == h.at && covers(o.window, h.window)", "o.queuedHold == h.at && o.window == h.window"}}},
 	{"a window whose hold has risen is not queued anew", []change{{holds,
 		"		g.holdLater(h)\n", ""}}},
-	{"a window that grows forgets what its trigger remembers", []change{{merge,
+	{"a window that grows forgets what its trigger remembers", []change{{panedMerge,
 		"		g.mergeCells(o, g.remembered)\n", ""}}},
-	{"a window that joins another forgets what its trigger remembers", []change{{merge,
+	{"a window that joins another forgets what its trigger remembers", []change{{panedMerge,
 		"		g.mergeCells(n, g.windows.remembered(o))\n", ""}}},
-	{"a window that nothing has fallen into has a say when windows merge", []change{{merge,
+	{"a window that nothing has fallen into has a say when windows merge", []change{{panedMerge,
 		"func (o *openWindow) seen() bool { return o.wake < never }", "func (o *openWindow) seen() bool { return true }"}}},
-	{"what a window said is not taken back when it joins another", []change{{merge,
+	{"what a window said is not taken back when it joins another", []change{{panedMerge,
 		"	n.said = append(n.said, o.said...)\n", ""}}},
-	{"what a window holds is lost when it joins another", []change{{merge,
+	{"what a window holds is lost when it joins another", []change{{panedMerge,
 		"		g.accs.Merge(n.acc, g.accs, o.acc)\n", ""}}},
-	{"what is on time is late when windows merge", []change{{merge,
+	{"what is on time is late when windows merge", []change{{panedMerge,
 		"	n.onTime = n.onTime || o.onTime || o.fresh > 0 && n.window.End > g.watermark\n", ""}}},
-	{"the panes of a window that grows are counted on", []change{{merge,
+	{"the panes of a window that grows are counted on", []change{{panedMerge,
 		"	o.window, o.closed, o.changed = target, false, true\n	if o.panes > 0 {\n		o.panes, o.settled = 0, 0\n	}\n", "	o.window, o.changed = target, true\n"}}},
 
 	// Bugs in triggers.

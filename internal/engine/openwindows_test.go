@@ -1,0 +1,106 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+	"unsafe"
+
+	"pgregory.net/rapid"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+func TestAKeyedWindowIsSmall(t *testing.T) {
+	if size := unsafe.Sizeof(keyedWindow{}); size > 64 {
+		t.Errorf("it takes %d bytes, want at most 64", size)
+	}
+}
+
+// Windows are taken and given back in any order. None is given out twice, new numbers leave no gaps, and
+// only chunks with open windows have memory.
+func TestChunksGiveOutEachWindowOnce(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		p := windowChunks[cells.Entry, cells.Entry]{cells: 2}
+		var out []cells.Entry
+		var last cells.Entry
+		for range rapid.IntRange(1, 20).Draw(t, "steps") {
+			for range rapid.IntRange(0, 3*windowsPerChunk).Draw(t, "take") {
+				n, w := p.take()
+				if n == 0 || n > last+1 || slices.Contains(out, n) || !slices.Equal(p.cellsOf(n), []cells.Entry{0, 0}) {
+					t.Fatalf("got %d with cells %v; the highest was %d, and %v are out", n, p.cellsOf(n), last, out)
+				}
+				*w, p.cellsOf(n)[0], p.cellsOf(n)[1] = n, n, n
+				out, last = append(out, n), max(last, n)
+			}
+			for range rapid.IntRange(0, len(out)).Draw(t, "give") {
+				i := rapid.IntRange(0, len(out)-1).Draw(t, "which")
+				p.give(out[i])
+				out = slices.Delete(out, i, i+1)
+			}
+			used := make([]bool, len(p.chunks))
+			for _, n := range out {
+				if used[n/windowsPerChunk] = true; *p.at(n) != n || !slices.Equal(p.cellsOf(n), []cells.Entry{n, n}) {
+					t.Fatalf("window %d has %d and %v", n, *p.at(n), p.cellsOf(n))
+				}
+			}
+			for i, c := range p.chunks {
+				if (c.windows != nil) != used[i] {
+					t.Fatalf("chunk %d is used: %t; it has memory: %t", i, used[i], !used[i])
+				}
+			}
+		}
+	})
+}
+
+// After many windows have gone in no order, a few new ones need only one chunk.
+func TestFewWindowsShareAChunk(t *testing.T) {
+	const many = 10 * windowsPerChunk
+	var p windowChunks[int, int]
+	for range many {
+		p.take()
+	}
+	for i := range cells.Entry(many) {
+		p.give(i*151%many + 1)
+	}
+	first, _ := p.take()
+	for range windowsPerChunk - 2 {
+		if n, _ := p.take(); n/windowsPerChunk != first/windowsPerChunk {
+			t.Fatalf("%d and %d are in different chunks", first, n)
+		}
+	}
+}
+
+// startsAtNumber owns windows that start at their numbers, and never merge.
+type startsAtNumber struct{ windowOwner }
+
+func (startsAtNumber) boundsOf(n cells.Entry) model.Window {
+	return model.Window{Start: model.Timestamp(n), End: 100}
+}
+
+// Windows are added and removed, with and without bounds in the lists, and compared with a sorted list.
+func TestTheWindowsOfAKeyAreInOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		p := newWindowLists(startsAtNumber{}, &model.Windowing{}, rapid.Bool().Draw(t, "bounded"))
+		p.newKey(0)
+		var want []cells.Entry
+		for range rapid.IntRange(0, 30).Draw(t, "steps") {
+			n := cells.Entry(rapid.IntRange(1, 6).Draw(t, "window"))
+			w := p.owner.boundsOf(n)
+			i, found := p.search(0, w)
+			if j, there := slices.BinarySearch(want, n); i != j || found != there {
+				t.Fatalf("%v is at %d, %t; want %d, %t", w, i, found, j, there)
+			}
+			if found {
+				p.forget(0, i, i+1)
+				want = slices.Delete(want, i, i+1)
+			} else {
+				p.insert(0, i, n, w)
+				want = slices.Insert(want, i, n)
+			}
+			if got := p.open(0); !slices.Equal(got, want) || (p.only(0) != 0) != (len(want) == 1) {
+				t.Fatalf("open are %v, the only one is %d; want %v", got, p.only(0), want)
+			}
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file has how paned finds, opens and merges the windows of a key. A window whose
+// bounds change by merging is a new window. Its panes are numbered from 0 again, and its
+// trigger starts over from what it remembers. Under retracting panes, its first pane takes
+// back the panes of the windows it was merged from. That pane comes at its expiry at the
+// latest, even if no element has come since.
+
+// windowFor returns the index of k's window for n elements that came in window w. It opens and
+// merges windows for new elements. There is none for a retraction whose element was dropped.
+func (g *paned) windowFor(k cells.Entry, w model.Window, n int64) (i int, ok bool) {
+	if n < 0 && g.windows.partAccs != nil {
+		return g.holder(k, w)
+	}
+	return g.place(k, w), true
+}
+
+// place finds or opens w among k's windows, and merges what must be merged. It returns the
+// index of the window that now holds w.
+func (g *paned) place(k cells.Entry, w model.Window) int {
+	if n := g.windows.only(k); n != 0 && g.windows.at(n).window == w { // the usual case
+		return 0
+	}
+	i, found := g.windows.search(k, w)
+	if found {
+		return i
+	}
+	o := g.windows.newWindow(w, g.accs)
+	if g.windows.merging == nil {
+		g.windows.insert(k, i, o.acc, w)
+		return i
+	}
+	i, _, err := g.windows.merge(k, i, o.acc, w)
+	if err != nil {
+		g.op.failHere(err)
+	}
+	if !g.windows.overlapping {
+		g.lookAtOthers(k, i)
+	}
+	return i
+}
+
+// lookAtOthers looks at the windows of k that merging has changed. It leaves out the i'th,
+// which gets the element.
+func (g *paned) lookAtOthers(k cells.Entry, i int) {
+	for j := 0; j < len(g.windows.open(k)); j++ { // a look may remove a window
+		o := g.windows.of(k, j)
+		if o.changed && j != i {
+			g.look(k, j)
+		}
+		o.changed = false
+	}
+}
+
+// remove removes k's i'th window.
+func (g *paned) remove(k cells.Entry, i int) {
+	g.release(g.windows.of(k, i))
+	g.windows.forget(k, i, i+1)
+}
+
+func (g *paned) release(o *openWindow) { g.windows.release(o, g.accs) }
+
+// boundsOf implements [windowOwner].
+func (g *paned) boundsOf(n cells.Entry) model.Window { return g.windows.at(n).window }
+
+// grow implements [windowOwner]. The window becomes a new one: its panes are numbered from 0
+// again, and its trigger starts over from what it remembers.
+func (g *paned) grow(n cells.Entry, target model.Window) {
+	o := g.windows.at(n)
+	o.window, o.closed, o.changed = target, false, true
+	if o.panes > 0 {
+		o.panes, o.settled = 0, 0
+	}
+	o.onTime = o.onTime || o.fresh > 0 && target.End > g.watermark
+	was := g.windows.remembered(o)
+	g.remembered = append(g.remembered[:0], was...)
+	clear(was)
+	if o.seen() {
+		g.mergeCells(o, g.remembered)
+	}
+}
+
+// join implements [windowOwner].
+func (g *paned) join(first, second cells.Entry) cells.Entry {
+	n, o := g.windows.at(first), g.windows.at(second)
+	if o.window == n.window { // o keeps its bounds, so the windows before it are merged into o
+		n, o = o, n
+	}
+	g.absorb(n, o)
+	g.release(o)
+	return n.acc
+}
+
+// absorb merges o into n. Afterwards the caller releases o.
+func (g *paned) absorb(n, o *openWindow) {
+	if o.live {
+		if !n.live {
+			g.accs.Start(n.acc)
+			n.live = true
+		}
+		g.accs.Merge(n.acc, g.accs, o.acc)
+	}
+	if g.windows.extra {
+		g.absorbExtra(n, o)
+	}
+	if o.awaits {
+		g.windows.ownExtra(n)
+		n.awaits = true
+	}
+	n.changed = true
+	n.fresh += o.fresh
+	n.onTime = n.onTime || o.onTime || o.fresh > 0 && n.window.End > g.watermark
+	n.wake = min(n.wake, o.wake)
+	if o.seen() {
+		g.mergeCells(n, g.windows.remembered(o))
+	}
+}
+
+// absorbExtra merges the windowExtra of o into that of n.
+func (g *paned) absorbExtra(n, o *openWindow) {
+	if o.at < never {
+		g.stamp(n, o.at)
+	}
+	g.windows.joinParts(n, o)
+	n.said = append(n.said, o.said...)
+	n.net += o.net
+	n.wakeNow = min(n.wakeNow, o.wakeNow)
+	n.held, n.queuedHold = min(n.held, o.held), min(n.queuedHold, o.queuedHold)
+}
+
+// seen reports whether o has had an element. Before that, its trigger has nothing to
+// remember in a merged window.
+func (o *openWindow) seen() bool { return o.wake < never }
+
+// mergeCells gives n's trigger what it remembered in another window.
+func (g *paned) mergeCells(n *openWindow, from []model.TriggerCell) {
+	ctx := g.context(n)
+	ctx.Trigger().OnMerge(ctx, from)
+}

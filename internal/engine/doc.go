@@ -5,7 +5,8 @@
 //
 // Its invariant: it is a deterministic state machine. Nothing here starts a
 // goroutine, reads a clock, or touches a disk or a socket, and nothing depends
-// on the order of a Go map. The same calls give the same outputs.
+// on the order of a Go map: tables are walked in the order of their entries'
+// numbers. The same calls give the same outputs.
 //
 // # What a host owes a task
 //

@@ -12,7 +12,11 @@ import (
 // accumulators, and makes panes of accumulators. The rest of a grouping is byWindow or
 // paned, which know only entries.
 
-// It uses plain functions instead of methods behind interfaces, since Go compiles two of
+// Go compiles generic code again for each set of a user's types. So code that does not touch a
+// key or a value for each element belongs on the untyped side. TestFunctions in package
+// transforms counts the functions of each verb against a table, in which a new verb gets a line.
+
+// This file uses plain functions instead of methods behind interfaces, since Go compiles two of
 // each such method.
 
 // An accumulate has what a grouping needs to work with keys and accumulators without

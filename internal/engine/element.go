@@ -9,8 +9,9 @@ import (
 )
 
 // An Emit takes one element. Both m and v belong to the caller, who may change them after
-// the call. An Emit neither keeps nor changes them. Values are passed by pointer because an
-// element goes through many transforms, and most of them only read it.
+// the call. An Emit neither keeps nor changes them: it would corrupt the element that other
+// transforms get. Values are passed by pointer because an element goes through many
+// transforms, and most of them only read it.
 type Emit[T any] func(m *model.Meta, v *T)
 
 // Tee is an Emit to each of outs, which must be Emit[T]s.

@@ -122,8 +122,8 @@ func (o *Op) failHere(err error) {
 func (o *Op) Failed() bool { return o.task.err != nil }
 
 // Enter notes that user code is about to get *v, so that the error of a panic can name the
-// element. After an Emit it must be called again before more user code runs, since the Emit
-// has noted other elements. It costs three stores.
+// element. It must be called before each stretch of user code, and again after an Emit if more
+// follows. Otherwise a panic is blamed on another transform. It costs three stores.
 func (o *Op) Enter(m *model.Meta, v any) {
 	c := &o.task.cursor
 	c.op, c.meta, c.v = o, m, v

@@ -119,7 +119,8 @@ func (q *queue[T]) retain(keep func(*queued[T]) bool) {
 	}
 }
 
-// A keyQueue has windows of single keys.
+// A keyQueue has windows of single keys. It may have numbers of keys that are gone, or that are
+// another key's by now. So code that takes an entry out asks the window whether it waits for that.
 type keyQueue = queue[cells.Entry]
 
 // recall loads keys that are not in memory and due by now. Then the first entry of q is the

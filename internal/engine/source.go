@@ -126,7 +126,8 @@ func (t *Task) addSplit(s Split, again bool) {
 // Readers is how many splits the task is reading.
 func (t *Task) Readers() int { return len(t.readers) }
 
-// SetFloor bounds the task's watermark by that of the splits that it may be given later.
+// SetFloor bounds the task's watermark by that of the splits that it may be given later. These
+// include parts of what other tasks read: their elements would be late in a task that is ahead.
 // MaxTimestamp is no bound. A floor below the watermark stops the watermark where it is.
 func (t *Task) SetFloor(floor model.Timestamp) { t.floor = floor }
 

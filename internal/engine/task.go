@@ -41,6 +41,10 @@ type SourceSpec interface {
 }
 
 // A Receiver is the operator at the head of a stage that an exchange feeds.
+//
+// What it remembers must be in cells, or be made anew from them when it is a [restorer]. Whatever
+// else it keeps is gone after a restart. Before it changes what is kept of an entry, it calls
+// [cells.Table.Touch].
 type Receiver interface {
 	// Receive processes a batch that a sender of the same spec made for port. The
 	// batch may be reused afterwards.
@@ -451,7 +455,8 @@ func (t *Task) forward() {
 	}
 }
 
-// watermark is a lower bound on the timestamps of what the task will still send.
+// watermark is a lower bound on the timestamps of what the task will still send. A watermark
+// may always be slower, never faster. So a record is sent before the watermark that could overtake it.
 func (t *Task) watermark() model.Timestamp {
 	w := t.headWatermark()
 	if !t.pends {

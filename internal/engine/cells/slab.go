@@ -21,7 +21,8 @@ type Slab[A any] struct {
 type Fold[A any] struct {
 	// Init makes into an empty accumulator.
 	Init func(into *A)
-	// Merge folds from into into, and does not change from.
+	// Merge folds from into into, and does not change from. A combiner may change its first
+	// argument, so an accumulator that is still needed as it is may only ever be from.
 	Merge func(into, from *A)
 }
 

@@ -123,7 +123,9 @@ func (t *Table) mark(i Entry, m mark) {
 	}
 }
 
-// Touch says that an entry is about to change.
+// Touch says that an entry is about to change. It must come before the change, so that a checkpoint
+// under way gets the entry as it was. It marks the entry as changed, so code that only looks does
+// not call it. After Place, [Table.Came] is called instead.
 func (t *Table) Touch(i Entry) {
 	if t.cell == nil {
 		return

@@ -18,12 +18,11 @@ import (
 // that is still open belongs to it, however late the element is by itself.
 type paned struct {
 	op       *Op
-	of       *model.Windowing
 	strategy lifetime
-	merging  model.MergingWindowFn // nil if windows never merge
 	tree     *model.TriggerTree
 	trigger  uint32 // triggerID
 	acc      accumulate
+	ports    []intake
 
 	watermark, now model.Timestamp
 	keys           *cells.Table
@@ -42,27 +41,25 @@ type paned struct {
 	asked          model.Window    // the window that took the last element, or dropped it
 	updateAt       model.Timestamp // the event time of the update that the element belongs to
 
-	bounds, targets []model.Window      // scratch
-	merged          []*openWindow       // scratch
-	remembered      []model.TriggerCell // scratch
-	meta            model.Meta          // of the pane that fires
-	firing          firing
-	joint           bool // what is emitted belongs to one update, whatever window it is from
-	rows            bool // windows that never end are rows of a table; see isRow
-	renews          bool // the trigger begins anew after each pane; see isBare
-	compares        bool // panes can be compared, by their encodings
-	saying          cells.Value
-	encoded         [2][]byte // scratch
+	remembered []model.TriggerCell // scratch
+	meta       model.Meta          // of the pane that fires
+	firing     firing
+	joint      bool // what is emitted belongs to one update, whatever window it is from
+	rows       bool // windows that never end are rows of a table; see isRow
+	renews     bool // the trigger begins anew after each pane; see isBare
+	compares   bool // panes can be compared, by their encodings
+	saying     cells.Value
+	encoded    [2][]byte // scratch
 }
 
-func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate) *paned {
+func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate, ports ...intake) *paned {
 	g := &paned{
 		op:        op,
-		of:        w,
 		strategy:  lifetimeOf(op, w),
 		tree:      model.NewTriggerTree(trigger),
 		trigger:   triggerID(trigger),
 		acc:       acc,
+		ports:     ports,
 		watermark: model.MinTimestamp,
 		now:       model.MinTimestamp,
 	}
@@ -76,23 +73,30 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate)
 	}
 	none := make([]model.TriggerCell, g.tree.Size())
 	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
-	if !w.Grouped {
-		g.merging, _ = w.Strategy.Windows.(model.MergingWindowFn)
-	}
+	g.windows = paneWindows{windowLists: newWindowLists(g, w, true), shared: none, nothing: new(windowExtra)}
+	*g.windows.nothing = noExtra
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
 	changes := w.Strategy.Panes == model.Retracting && !g.strategy.saysNothingNew()
 	g.rows, g.renews = always && changes, repeats && changes
 	_, plain := trigger.(triggers.Default)
-	g.holding = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.merging != nil && w.Strategy.Panes == model.Retracting
-	g.windows = paneWindows{lists: make([]windowList, 1), shared: none, nothing: new(windowExtra)}
-	*g.windows.nothing = noExtra
+	g.holding = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.merging != nil && w.Strategy.Panes == model.Retracting
 	g.windows.partAccs = newPartAccs(w, acc.accs)
 	g.windows.extra = g.holding || w.Strategy.Panes == model.Retracting
 	if !plain { // the default trigger remembers nothing
 		g.windows.cells = g.tree.Size()
 	}
 	return g
+}
+
+// Receive implements [Receiver]. When a run goes on, it first ends the windows that have expired under a smaller lateness.
+// Otherwise an element could be merged into them.
+func (g *paned) Receive(port int, batch any) {
+	if g.resumed {
+		g.resumed = false
+		g.Advance(0, g.watermark)
+	}
+	g.ports[port].paned(g, batch)
 }
 
 // take finds the window for an element of key k, which came in window w. It is a retraction
@@ -207,7 +211,7 @@ func (g *paned) awaitRest(k cells.Entry) {
 // updated looks at the windows that an update has changed.
 func (g *paned) updated() {
 	for _, a := range g.awaiting {
-		lo, hi := g.heirs(a.k, a.window)
+		lo, hi := g.windows.heirs(a.k, a.window)
 		for i := lo; i < hi && !g.op.Failed(); i++ {
 			if o := g.windows.of(a.k, i); o.awaits && covers(o.window, a.window) {
 				o.awaits = false
@@ -314,7 +318,7 @@ func (g *paned) forgetWakeups(q *keyQueue, last uint32, at func(*openWindow) mod
 		if u.number == last {
 			return true
 		}
-		lo, hi := g.heirs(u.of, u.window)
+		lo, hi := g.windows.heirs(u.of, u.window)
 		for i := lo; i < hi; i++ {
 			if o := g.windows.of(u.of, i); at(o) == u.at && covers(o.window, u.window) {
 				again := endless[u.of]
@@ -430,61 +434,4 @@ func (g *paned) heldTimestamp(o *openWindow) model.Timestamp {
 		return o.window.MaxTimestamp()
 	}
 	return o.at
-}
-
-// advance looks at every window that is due at or before watermark.
-func (g *paned) advance(watermark model.Timestamp) {
-	for !g.op.Failed() {
-		recall(&g.due, g.keys, cells.EventTime, watermark)
-		due, ok := g.due.due(watermark)
-		if !ok {
-			break
-		}
-		g.watermark = max(g.watermark, min(due.at, watermark))
-		g.wake(due, false)
-		g.relieve()
-	}
-	g.watermark = watermark
-}
-
-func (g *paned) advanceProcessingTime(now model.Timestamp) {
-	for !g.op.Failed() {
-		recall(&g.dueNow, g.keys, cells.ProcessingTime, now)
-		due, ok := g.dueNow.due(now)
-		if !ok {
-			break
-		}
-		g.now = max(g.now, due.at)
-		g.wake(due, true)
-		g.relieve()
-	}
-	g.now = now
-}
-
-// wake looks at the window that due was queued for, or at the one that this was merged
-// into. It skips a window that has been queued for another time since.
-func (g *paned) wake(due queued[cells.Entry], processing bool) {
-	lo, hi := g.heirs(due.of, due.window)
-	for i := hi - 1; i >= lo; i-- { // backwards, since a look may remove the window
-		o := g.windows.of(due.of, i)
-		at := &o.wake
-		if processing {
-			at = &o.wakeNow
-		}
-		if *at != due.at || !covers(o.window, due.window) {
-			continue
-		}
-		g.keys.Touch(due.of)
-		*at = never
-		if !processing && o.next > g.watermark {
-			o.wake = o.next
-			g.due.add(o.wake, o.window, due.of)
-			continue
-		}
-		last := len(g.windows.open(due.of)) == 1
-		g.look(due.of, i)
-		if last || g.op.Failed() {
-			return // the key may be gone
-		}
-	}
 }

@@ -10,6 +10,11 @@ import (
 // This file has how the windows of paned hold the watermark: behind a pane that is still to come, and
 // before the expiry of panes that are still to be taken back.
 
+// Hold implements [Receiver]. It is the time at which open windows hold the watermark.
+func (g *paned) Hold() model.Timestamp {
+	return min(g.queuedHold(), g.keys.NextDue(cells.Held))
+}
+
 // keepHold holds the watermark at the timestamp of o's next pane, as long as that will have
 // an element that was on time. If windows with panes were merged into o, those panes must
 // still be taken back downstream. So keepHold also holds the watermark before the expiry of
@@ -55,7 +60,7 @@ func (g *paned) queuedHold() model.Timestamp {
 // holdLater queues windows again whose entry in holds was h, if they now hold the watermark
 // at a later time.
 func (g *paned) holdLater(h queued[cells.Entry]) {
-	lo, hi := g.heirs(h.of, h.window)
+	lo, hi := g.windows.heirs(h.of, h.window)
 	for _, n := range g.windows.open(h.of)[lo:hi] {
 		o := g.windows.at(n)
 		if o.queuedHold == h.at && covers(o.window, h.window) {
@@ -68,7 +73,7 @@ func (g *paned) holdLater(h queued[cells.Entry]) {
 // holdsAt reports whether k's window w, or the one that w was merged into, holds the
 // watermark at t.
 func (g *paned) holdsAt(k cells.Entry, w model.Window, t model.Timestamp) bool {
-	lo, hi := g.heirs(k, w)
+	lo, hi := g.windows.heirs(k, w)
 	return slices.ContainsFunc(g.windows.open(k)[lo:hi], func(n cells.Entry) bool {
 		o := g.windows.at(n)
 		return o.held == t && covers(o.window, w)

@@ -45,13 +45,6 @@ func back(t model.Timestamp, by time.Duration) model.Timestamp {
 	return t.Add(-by)
 }
 
-// turnBack implements [turner].
-func (g *grouping) turnBack(now model.Timestamp, by time.Duration) {
-	if g.panedOp != nil && mayKeepTime(g.panedOp.ctx.Trigger()) {
-		g.panedOp.turnBack(now, by)
-	}
-}
-
 // mayKeepTime reports whether a trigger may remember a processing time.
 func mayKeepTime(t model.Trigger) bool {
 	switch t.(type) {
@@ -63,7 +56,11 @@ func mayKeepTime(t model.Trigger) bool {
 	return true
 }
 
+// turnBack implements [turner].
 func (g *paned) turnBack(now model.Timestamp, by time.Duration) {
+	if !mayKeepTime(g.ctx.Trigger()) {
+		return
+	}
 	g.now, g.dueNow = now, keyQueue{}
 	g.keys.Revise(func(k cells.Entry) {
 		for _, n := range g.windows.open(k) {
@@ -127,8 +124,8 @@ func (g *keyedOp) turnBack(now model.Timestamp, by time.Duration) {
 		return
 	}
 	g.keys.Revise(func(k cells.Entry) {
-		for _, w := range g.byKey[k].open() {
-			g.turnWindow(w, by)
+		for _, n := range g.windows.open(k) {
+			g.turnWindow(g.windows.at(n), by)
 		}
 	})
 	q := &g.due[clock]
@@ -148,7 +145,7 @@ func (g *keyedOp) turnWindow(w *keyedWindow, by time.Duration) {
 			turn(&w.rest.timers[clock].items[i].at)
 		}
 	}
-	slots := w.slots()
+	slots := g.slots(w)
 	for i, spec := range g.layout.Specs {
 		if s, ok := slots[i].(cellhost.Expiring); ok && spec.Expires() && spec.Clock == clock {
 			s.EachExpiry(turn)

@@ -7,11 +7,12 @@ const (
 	edge       = "internal/engine/edge.go"
 	evict      = "internal/engine/cells/evict.go"
 	exchange   = "internal/engine/exchange.go"
-	grouping   = "internal/engine/grouping.go"
 	holds      = "internal/engine/panedholds.go"
 	lift       = "internal/engine/lift.go"
 	merge      = "internal/engine/merge.go"
 	paned      = "internal/engine/paned.go"
+	panedMerge = "internal/engine/panedmerge.go"
+	panedTime  = "internal/engine/panedtime.go"
 	parts      = "internal/engine/parts.go"
 	retracting = "internal/engine/retracting.go"
 	task       = "internal/engine/task.go"
@@ -27,8 +28,8 @@ var blockMutations = []mutation{
 		"				known[string(c.key)] = true\n				if c.kind == put {\n", "				if c.kind == put {\n					known[string(c.key)] = true\n"}}},
 	{"the watermark passes what a key group still holds", []change{{blockTask, "t.task.NextWatermark(), t.task.Hold()", "t.task.NextWatermark(), model.MaxTimestamp"}}},
 	{"a task that is opened again forgets its watermark", []change{{blockTask, "t.task.Restore(t.said.Watermark,", "t.task.Restore(model.MinTimestamp,"}}},
-	{"a task is not told the watermark at which a window ends", []change{{grouping,
-		"return min(g.byWindow.due.next(), g.byWindow.expiring.next())", "return g.byWindow.expiring.next()"}}},
+	{"a task is not told the watermark at which a window ends", []change{{byWindow,
+		"return min(g.due.next(), g.expiring.next())", "return g.expiring.next()"}}},
 }
 
 // partMutations are bugs in sessions that come apart, which TestRetractionsEndAsBatch must notice.
@@ -38,7 +39,7 @@ var partMutations = []mutation{
 	{"a session that comes apart forgets what it said", []change{{parts, "			o.said = append(o.said, s)\n", ""}}},
 	{"the parts of a session take back each other's panes", []change{{parts, "			if covers(span, s.meta.Window) {\n", "			if j == 0 && len(spans) > 1 {\n"}}},
 	{"a session that comes apart has all its elements in each part", []change{{parts, "	g.accs.Start(n.acc)\n", ""}}},
-	{"a session forgets its parts when it joins another", []change{{merge, "	g.windows.joinParts(n, o)\n", ""}}},
+	{"a session forgets its parts when it joins another", []change{{panedMerge, "	g.windows.joinParts(n, o)\n", ""}}},
 	{"a session without elements keeps its bounds for those to come", []change{{parts,
 		"!p.wide || len(p.list) == 0 {\n", "!p.wide || len(p.list) == 0 {\n		p.wide = false\n"}}},
 	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "		if o.parts != nil {\n", "		if o.parts != nil && w.Net == 0 {\n"}}},
@@ -135,7 +136,7 @@ var mutations = []mutation{
 		"g.strategy.Timestamps == model.Earliest && at < pane", "false"}}},
 
 	// Bugs in watermarks and timers.
-	{"nothing holds the watermark", []change{{grouping, "return g.panedOp.hold()", "return model.MaxTimestamp"}}},
+	{"nothing holds the watermark", []change{{holds, "return min(g.queuedHold(), g.keys.NextDue(cells.Held))", "return model.MaxTimestamp"}}},
 	{"the watermark is held when all is said", []change{{holds,
 		"	if o.onTime {\n		at = g.heldTimestamp(o)", "	{\n		at = g.heldTimestamp(o)"}}},
 	{"the watermark is let go once it has passed what is held", []change{{holds,
@@ -144,17 +145,17 @@ var mutations = []mutation{
 		"	if at >= g.watermark {\n		g.stamp(o, at)", "	{\n		g.stamp(o, at)"}}},
 	{"a pane has the timestamp of the one before", []change{{paned,
 		"o.fresh, o.onTime, o.at = 0, false, never", "o.fresh, o.onTime = 0, false"}}},
-	{"the timestamp of a window that merges is lost", []change{{"internal/engine/merge.go",
+	{"the timestamp of a window that merges is lost", []change{{panedMerge,
 		"	if o.at < never {\n		g.stamp(n, o.at)\n	}\n", ""}}},
-	{"windows see the watermark where it goes, not where it is", []change{{paned,
+	{"windows see the watermark where it goes, not where it is", []change{{panedTime,
 		"g.watermark = max(g.watermark, min(due.at, watermark))", "g.watermark = watermark"}}},
-	{"windows see processing time where it goes, not where it is", []change{{paned,
+	{"windows see processing time where it goes, not where it is", []change{{panedTime,
 		"g.now = max(g.now, due.at)", "g.now = now"}}},
-	{"nobody asks to be told the processing time", []change{{grouping,
-		"return min(g.panedOp.dueNow.next(), g.panedOp.keys.NextDue(cells.ProcessingTime))", "return model.MaxTimestamp"}}},
-	{"the processing time of keys that are not in memory is not asked for", []change{{grouping,
-		"return min(g.panedOp.dueNow.next(), g.panedOp.keys.NextDue(cells.ProcessingTime))", "return g.panedOp.dueNow.next()"}}},
-	{"keys that are not in memory do not hold the watermark", []change{{"internal/engine/panedpaged.go",
+	{"nobody asks to be told the processing time", []change{{panedTime,
+		"return min(g.dueNow.next(), g.keys.NextDue(cells.ProcessingTime))", "return model.MaxTimestamp"}}},
+	{"the processing time of keys that are not in memory is not asked for", []change{{panedTime,
+		"return min(g.dueNow.next(), g.keys.NextDue(cells.ProcessingTime))", "return g.dueNow.next()"}}},
+	{"keys that are not in memory do not hold the watermark", []change{{holds,
 		"return min(g.queuedHold(), g.keys.NextDue(cells.Held))", "return g.queuedHold()"}}},
 	{"a key that changed is evicted without being written", []change{{evict,
 		"	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i]&^savedMark != 0 && p.marks[i]&savedMark == 0 {\n"}}},
@@ -170,33 +171,33 @@ var mutations = []mutation{
 	// Bugs in merging windows.
 	{"sessions that touch are one", []change{
 		{"windowing/sessions.go", "windows[j].Start < span.End", "windows[j].Start <= span.End"},
-		{merge, "bounds[lo-1].Overlaps(bounds[i])", "bounds[lo-1].End >= bounds[i].Start"},
-		{merge, "bounds[hi].Overlaps(bounds[i])", "bounds[hi].Start <= bounds[i].End"}}},
+		{merge, "p.boundsAt(l, lo-1).Overlaps(w)", "p.boundsAt(l, lo-1).End >= w.Start"},
+		{merge, "p.boundsAt(l, hi).Overlaps(w)", "p.boundsAt(l, hi).Start <= w.End"}}},
 	{"a session merges with one neighbour only", []change{{merge,
-		"for hi = i + 1; hi < len(bounds) &&", "for hi = i + 1; lo == i && hi < len(bounds) &&"}}},
+		"for hi = i; hi < len(l.open) &&", "for hi = i; lo == i && hi < len(l.open) &&"}}},
 	{"whether an element is dropped is decided before merging", []change{{paned,
 		"	i, open := g.windowFor(k, w, n)\n",
 		"	if g.strategy.Expiry(w) <= g.watermark {\n		if !known {\n			g.keys.Remove(k)\n		}\n		g.op.Counts.Dropped += count\n		return nil, model.WindowExpired\n	}\n	i, open := g.windowFor(k, w, n)\n"}}},
-	{"a window that merged loses its wakeups", []change{{paned,
+	{"a window that merged loses its wakeups", []change{{panedTime,
 		"if *at != due.at || !covers(o.window, due.window) {", "if *at != due.at || o.window != due.window {"}}},
 	{"a window that merged loses its hold", []change{
 		{holds, "return o.held == t && covers(o.window, w)", "return o.held == t && o.window == w"},
 		{holds, "o.queuedHold == h.at && covers(o.window, h.window)", "o.queuedHold == h.at && o.window == h.window"}}},
 	{"a window whose hold has risen is not queued anew", []change{{holds,
 		"		g.holdLater(h)\n", ""}}},
-	{"a window that grows forgets what its trigger remembers", []change{{merge,
+	{"a window that grows forgets what its trigger remembers", []change{{panedMerge,
 		"		g.mergeCells(o, g.remembered)\n", ""}}},
-	{"a window that joins another forgets what its trigger remembers", []change{{merge,
+	{"a window that joins another forgets what its trigger remembers", []change{{panedMerge,
 		"		g.mergeCells(n, g.windows.remembered(o))\n", ""}}},
-	{"a window that nothing has fallen into has a say when windows merge", []change{{merge,
+	{"a window that nothing has fallen into has a say when windows merge", []change{{panedMerge,
 		"func (o *openWindow) seen() bool { return o.wake < never }", "func (o *openWindow) seen() bool { return true }"}}},
-	{"what a window said is not taken back when it joins another", []change{{merge,
+	{"what a window said is not taken back when it joins another", []change{{panedMerge,
 		"	n.said = append(n.said, o.said...)\n", ""}}},
-	{"what a window holds is lost when it joins another", []change{{merge,
+	{"what a window holds is lost when it joins another", []change{{panedMerge,
 		"		g.accs.Merge(n.acc, g.accs, o.acc)\n", ""}}},
-	{"what is on time is late when windows merge", []change{{merge,
+	{"what is on time is late when windows merge", []change{{panedMerge,
 		"	n.onTime = n.onTime || o.onTime || o.fresh > 0 && n.window.End > g.watermark\n", ""}}},
-	{"the panes of a window that grows are counted on", []change{{merge,
+	{"the panes of a window that grows are counted on", []change{{panedMerge,
 		"	o.window, o.closed, o.changed = target, false, true\n	if o.panes > 0 {\n		o.panes, o.settled = 0, 0\n	}\n", "	o.window, o.changed = target, true\n"}}},
 
 	// Bugs in triggers.

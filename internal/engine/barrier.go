@@ -162,9 +162,6 @@ func (t *Task) Snapshot() *Snapshot {
 	return s
 }
 
-// HasSnapshot reports whether Snapshot would return one.
-func (t *Task) HasSnapshot() bool { return t.snapshot != nil }
-
 // Store returns the store of the task's cells, or nil.
 func (t *Task) Store() *cells.Store { return t.cfg.Store }
 

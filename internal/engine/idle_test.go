@@ -155,7 +155,7 @@ func newIdleBench(t *testing.T, d *datadriven.TestData) *idleBench {
 	}
 	c := transforms.Flatten(inputs...)
 	c = transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: us(10)}, Lateness: us(20), Panes: model.Discarding})
-	transforms.ForEachElement(transforms.CombinePerKey(c, bags), func(_ context.Context, e transforms.Element[lists]) error {
+	transforms.ForEachElement(transforms.CombinePerKey(c, bags), func(_ context.Context, e model.Element[lists]) error {
 		w := e.Meta.Window
 		b.fired = append(b.fired, fmt.Sprintf("[%d,%d) %v %v", w.Start, w.End, e.Meta.Pane.Timing, slices.Sorted(slices.Values(e.Value.Value))))
 		return nil

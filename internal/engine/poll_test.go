@@ -51,7 +51,7 @@ func pollAll(t *rapid.T, splits [][]event, batch int, limit func() int) (panes [
 	c := transforms.Window(transforms.Read(&p, &script{splits: splits}), model.WindowingStrategy{
 		Windows: windowing.Fixed{Size: us(5)}, Lateness: us(5), Panes: model.Discarding,
 	})
-	transforms.ForEachElement(transforms.CombinePerKey(c, bags), func(_ context.Context, e transforms.Element[lists]) error {
+	transforms.ForEachElement(transforms.CombinePerKey(c, bags), func(_ context.Context, e model.Element[lists]) error {
 		panes = append(panes, fmt.Sprint(e.Meta.Window, e.Meta.Pane, e.Value.Key, slices.Sorted(slices.Values(e.Value.Value))))
 		return nil
 	})

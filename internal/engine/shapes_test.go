@@ -47,7 +47,7 @@ type output struct {
 
 // build builds c's pipeline, which appends its output to out.
 func (c testCase) build(p *model.Pipeline, out *[]output) {
-	transforms.ForEachElement(c.shape.of(c.input(p)), func(_ context.Context, e transforms.Element[lists]) error {
+	transforms.ForEachElement(c.shape.of(c.input(p)), func(_ context.Context, e model.Element[lists]) error {
 		*out = append(*out, output{e.Value.Key, slices.Sorted(slices.Values(e.Value.Value)), e.Meta})
 		return nil
 	}, model.WithRetractions())
@@ -79,7 +79,7 @@ func (s shape) of(c model.PCollection[number]) model.PCollection[lists] {
 		odd := transforms.Filter(c, func(n number) bool { return n.Value%2 != 0 })
 		return transforms.CoGroup(even, odd, joinSides)
 	case carried:
-		c = transforms.Do(c, func(_ context.Context, e transforms.Element[number], out transforms.Output[number]) error {
+		c = transforms.Do(c, func(_ context.Context, e model.Element[number], out transforms.Output[number]) error {
 			out.Emit(e.Value)
 			return nil
 		})
@@ -126,7 +126,7 @@ func renewed(a bag) bag {
 
 type bagging struct{}
 
-func bags() transforms.Combiner[int, bag, []int] { return bagging{} }
+func bags() model.Combiner[int, bag, []int] { return bagging{} }
 
 func (bagging) New() bag { return bag{} }
 
@@ -158,7 +158,7 @@ func (bagging) Result(a bag) (values []int) {
 }
 
 // bagsOfLists returns a combiner that puts the elements of lists into bags.
-func bagsOfLists() transforms.Combiner[[]int, bag, []int] { return listBagging{} }
+func bagsOfLists() model.Combiner[[]int, bag, []int] { return listBagging{} }
 
 type listBagging struct{ bagging }
 

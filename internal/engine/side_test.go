@@ -97,7 +97,7 @@ func (c sideCase) check() error {
 	main := transforms.Window(transforms.Read(&p, &script{splits: c.mainSplits}), model.WindowingStrategy{Windows: c.main})
 	side := transforms.Window(transforms.Read(&p, &script{splits: c.sideSplits}), model.WindowingStrategy{Windows: c.side})
 	type seen = transforms.Pair[[]number, transforms.MultimapView[int, int]]
-	out := transforms.DoWith(main, transforms.Both(transforms.AsIterable(side), transforms.AsMultimap(side)), func(_ context.Context, e transforms.Element[number], s seen, out transforms.Output[number]) error {
+	out := transforms.DoWith(main, transforms.Both(transforms.AsIterable(side), transforms.AsMultimap(side)), func(_ context.Context, e model.Element[number], s seen, out transforms.Output[number]) error {
 		var all, values []int
 		for _, n := range s.A {
 			all = append(all, n.Value)

@@ -149,7 +149,7 @@ func checkUpdates[S any](seed uint64, view func(model.PCollection[number]) trans
 		got[n.Value] = read(s)
 		return n.Value
 	})
-	transforms.ForEachElement(out, func(context.Context, transforms.Element[int]) error { return nil })
+	transforms.ForEachElement(out, func(context.Context, model.Element[int]) error { return nil })
 	l := layout{parallelism: 1 + rng.IntN(4), batch: 1 + rng.IntN(6), groups: 128, limit: 1, pulled: rng.IntN(2) == 0}
 	h, err := newHarness(&p, l, rng)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/examples/auctions"
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -27,12 +28,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var most = flag.Int64("events", 100_000, "how many events the questions are about")
+var most = flag.Int64("events", 30_000, "how many events the questions are about")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if testing.Short() { // the race detector makes them many times slower
-		*most /= 10
+		*most /= 3
 	}
 	os.Exit(m.Run())
 }

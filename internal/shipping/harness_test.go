@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"gocloud.dev/blob/memblob"
 
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/model/sink"

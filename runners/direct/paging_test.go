@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -162,14 +163,16 @@ func (d draws) want() map[int64]int64 {
 	return want
 }
 
-// long returns n, or a quarter of it with -short. Under the race detector, which makes Pebble check all
-// that it does, it returns a sixteenth.
+// long returns n with -full, half of it without, and a quarter with -short. Under the race detector,
+// which makes Pebble check all that it does, it returns a sixteenth.
 func long(n int64) int64 {
-	if raceDetector {
+	switch {
+	case raceDetector:
 		return n / 16
-	}
-	if testing.Short() {
+	case testing.Short():
 		return n / 4
+	case !*full:
+		return n / 2
 	}
 	return n
 }

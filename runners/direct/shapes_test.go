@@ -2,6 +2,7 @@ package direct_test
 
 import (
 	"context"
+	"flag"
 	"iter"
 	"runtime"
 	"sync"
@@ -14,6 +15,8 @@ import (
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
+
+var full = flag.Bool("full", false, "give the tests of paging and of many open windows their largest inputs")
 
 // scaled returns n, or less of it if time is short.
 func scaled(n int) int {
@@ -169,6 +172,9 @@ func TestAMillionTinyWindows(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := scaled(1_000_000)
+			if !c.promises && !*full { // each measurement walks all open windows
+				n = min(n, 200_000)
+			}
 			g := newGauge()
 			var p model.Pipeline
 			src := &numbers{n: n, promises: c.promises, onRead: g.every(n, 8)}

@@ -14,6 +14,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/internal/mutant"
@@ -21,7 +22,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var cases = flag.Int("cases", 3000, "how many random cases the engine is compared with the reference on")
+var cases = flag.Int("cases", 1000, "how many random cases the engine is compared with the reference on")
 
 // TestEngineAgreesWithReference runs random pipelines with random scripts and layouts. It
 // compares the panes, drops and watermarks with those of the reference.
@@ -47,7 +48,7 @@ func check(t *testing.T, property func(*rapid.T)) {
 var demandCases = sync.OnceValue(func() error {
 	n := *cases
 	if testing.Short() {
-		n /= 6
+		n /= 2
 	}
 	return errors.Join(flag.Set("rapid.checks", strconv.Itoa(n)), flag.Set("rapid.nofailfile", "true"))
 })

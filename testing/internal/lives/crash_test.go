@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace"
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -264,7 +265,8 @@ func killUntilDone(t *testing.T, name, folder string) (killed, resumed int) {
 }
 
 // linesForKills returns how many lines outlast all kills: each process gets some 10,000 lines further.
-func linesForKills() int { return 200_000 + 16_000**kills }
+// The fewer the kills, the less their luck evens out, so each of a few gets as many lines as it can read.
+func linesForKills() int { return min(200_000+16_000**kills, 3*gateElements*(*kills+1)) }
 
 func writeCrashInput(t *testing.T, path string, n int) {
 	t.Helper()

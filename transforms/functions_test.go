@@ -49,7 +49,8 @@ func TestFunctions(t *testing.T) {
 // field of a verb's types.
 func functionsByVerb(t *testing.T) map[string]int {
 	program := filepath.Join(t.TempDir(), "functions")
-	goTool(t, "build", "-o", program, "./testdata/functions")
+	// Debug information takes time, and changes no count. The flag is for this package only.
+	goTool(t, "build", "-gcflags=-dwarf=false", "-ldflags=-w", "-o", program, "./testdata/functions")
 	field := regexp.MustCompile(`\b(\w+)(?:K|V|L|R|S|T|O|Key|Value|Left|Right|Side|To|Out)\b`)
 	counts := map[string]int{}
 	for line := range strings.Lines(goTool(t, "tool", "nm", program)) {

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"testing"
 
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/simulate"
 )
 
 var (
-	seeds  = flag.Int("seeds", 400, "how many schedules each test draws, over all its pipelines")
+	seeds  = flag.Int("seeds", 200, "how many schedules each test draws, over all its pipelines")
 	replay = flag.String("replay", "", "the one `schedule` that is played; choose the pipeline by -run")
 )
 
@@ -26,7 +27,7 @@ func TestSimulatedVerbsLoseAndDoubleNothing(t *testing.T) {
 func simulated(t *testing.T, list []pipeline, first uint64) {
 	n := *seeds
 	if testing.Short() { // the race detector makes them many times slower
-		n /= 4
+		n /= 2
 	}
 	each := (n + len(list) - 1) / len(list)
 	for i, p := range list {

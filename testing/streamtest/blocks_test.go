@@ -3,6 +3,7 @@ package streamtest_test
 import (
 	"testing"
 
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/testing/blockengine"
 	"github.com/millrace/millrace/testing/otherengine"
 )

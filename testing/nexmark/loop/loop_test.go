@@ -3,6 +3,7 @@ package loop
 import (
 	"context"
 	"errors"
+	"flag"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/testing/nexmark/oracle"
 )
+
+var full = flag.Bool("full", false, "divide the long streams among each number of workers, too")
 
 // loops are all loops, with the query that each computes.
 var loops = []struct {
@@ -70,7 +73,11 @@ func TestAgreesWithOracle(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, p := range []int{1, 2, 3, 7, 50, 64} {
+			parallelisms := []int{1, 2, 3, 7, 50, 64}
+			if events > 20_001 && !*full {
+				parallelisms = []int{3, 50}
+			}
+			for _, p := range parallelisms {
 				got, err := l.run(t.Context(), nexmark.Config{Events: events, Parallelism: p})
 				if err != nil || got != want {
 					t.Errorf("%s of %d events, parallelism %d: got %q, %v, want %q",

@@ -13,7 +13,6 @@ import (
 	"github.com/millrace/millrace"
 	"github.com/millrace/millrace/examples/flights/data"
 	"github.com/millrace/millrace/examples/flights/report"
-	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"

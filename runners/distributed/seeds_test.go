@@ -15,7 +15,6 @@ import (
 	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
 	"github.com/google/go-cmp/cmp"
 
-	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/fnapi"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"

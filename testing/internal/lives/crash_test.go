@@ -265,7 +265,7 @@ func killUntilDone(t *testing.T, name, folder string) (killed, resumed int) {
 }
 
 // linesForKills returns how many lines outlast all kills: each process gets some 10,000 lines further.
-// The fewer the kills, the less their luck evens out, so each of a few gets as many lines as it can read.
+// A few kills need fewer, even if each process gets three times as far.
 func linesForKills() int { return min(200_000+16_000**kills, 3*gateElements*(*kills+1)) }
 
 func writeCrashInput(t *testing.T, path string, n int) {

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"

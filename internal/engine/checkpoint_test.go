@@ -30,7 +30,7 @@ func TestARestoredRunEndsAsIfUndisturbed(t *testing.T) {
 func liveThrough(t *testing.T, prepare func(l *life)) {
 	n := *cases / 2
 	if testing.Short() {
-		n /= 6
+		n /= 2
 	}
 	runs, crashes := 0, 0
 	for i := range n {

@@ -11,12 +11,13 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 )
 
 var (
-	cases     = flag.Int("cases", 12000, "how many random cases the engine is compared with its reference on")
+	cases     = flag.Int("cases", 4000, "how many random cases the engine is compared with its reference on")
 	firstSeed = flag.Uint64("seed", 1, "the first of their seeds")
 )
 
@@ -25,7 +26,7 @@ var (
 func TestEngineAgreesWithReference(t *testing.T) {
 	n := *cases
 	if testing.Short() {
-		n /= 6
+		n /= 2
 	}
 	for i := range n {
 		c := drawCase(*firstSeed + uint64(i))

@@ -81,7 +81,7 @@ type sight struct {
 func TestSideInputsAgreeWithReference(t *testing.T) {
 	n := *cases / 4
 	if testing.Short() {
-		n /= 6
+		n /= 2
 	}
 	for i := range n {
 		c := drawSideCase(*firstSeed + uint64(i))

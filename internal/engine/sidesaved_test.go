@@ -19,7 +19,7 @@ import (
 func TestARestoredRunSeesItsSideInputs(t *testing.T) {
 	n := *cases / 4
 	if testing.Short() {
-		n /= 6
+		n /= 2
 	}
 	runs, crashes := 0, 0
 	for i := range n {

@@ -29,7 +29,8 @@ type severedConn struct {
 }
 
 func (c severedConn) Begin() (driver.Tx, error) {
-	tx, err := c.Conn.Begin() //nolint:staticcheck // what drivers must have
+	//lint:ignore SA1019 every driver must have this method
+	tx, err := c.Conn.Begin()
 	return severedTx{tx, c.of}, err
 }
 

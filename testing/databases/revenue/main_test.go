@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"database/sql"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -59,7 +58,7 @@ func TestOrdersOfATopicBecomeRows(t *testing.T) {
 	}
 	var dead model.Pipeline
 	records, err := direct.Collect(context.Background(), kafkaio.Read(&dead, kafkaio.ReadOptions{Cluster: cluster, Topics: []string{"orders-dead"}, ToEnd: true}))
-	if err != nil || len(records) != 1 || !strings.Contains(fmt.Sprintf("%s", records[0].Headers[0].Value), "unexpected end") {
+	if err != nil || len(records) != 1 || !strings.Contains(string(records[0].Headers[0].Value), "unexpected end") {
 		t.Errorf("the dead letters are %v, %v", records, err)
 	}
 }

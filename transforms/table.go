@@ -2,7 +2,7 @@ package transforms
 
 import "github.com/millrace/millrace/model"
 
-// Table keeps the latest value of each key, and sends it on each time that one comes:
+// Table keeps the latest value of each key, and sends it on each time that it changes:
 // PCollection[KV[K, V]] -> PCollection[KV[K, V]].
 //
 //	prices := transforms.Table(quotes)

@@ -52,7 +52,7 @@ var mutations = []mutant.Bug{
 	bug("what sinks prepared for a checkpoint that failed is not in the next", finishes,
 		"		d.owe()\n	}\n", "		d.owe()\n	}\n	clear(d.carried)\n"),
 	bug("what finished tasks had prepared is not in the checkpoint", "runners/direct/internal/steps/task.go",
-		"	t.part.Prepared = append(t.prepared, t.part.Prepared...)\n", ""),
+		"	t.part.Prepared = append(t.prepared, t.part.Prepared...)\n", "	if t.Store() == nil {\n		t.part.Prepared = t.prepared\n	}\n"),
 
 	// Bugs in writing to the disk.
 	bug("the manifest is not synced", commits, "manifestName), b, true)", "manifestName), b, false)"),

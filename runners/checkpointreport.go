@@ -25,6 +25,13 @@ type CheckpointReport struct {
 	LongestAlignment time.Duration `json:"longestAlignmentNanos"`
 	// Bytes is the size of the newest one.
 	Bytes int64 `json:"bytes"`
+	// Newest is the number of the newest one, At when it was taken, and Every the time between two.
+	Newest uint64        `json:"newest"`
+	At     time.Time     `json:"at,omitzero"`
+	Every  time.Duration `json:"everyNanos"`
+	// UnderWay is when the checkpoint began that is not finished, or zero. WaitsFor says what is missing.
+	UnderWay time.Time `json:"underWay,omitzero"`
+	WaitsFor string    `json:"waitsFor,omitempty"`
 	// Paging is what became of the cells that are not all kept in memory.
 	Paging PagingReport `json:"paging"`
 	// Shipping is how far they were shipped.

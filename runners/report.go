@@ -31,6 +31,31 @@ type Report struct {
 	Restart RestartReport `json:"restart"`
 	// Guarantees are those of sinks and of ForEach.
 	Guarantees []Guarantee `json:"guarantees,omitempty"`
+
+	// An engine does not tell what follows, so the distributed runner leaves it zero.
+
+	// Now is when the report was made.
+	Now time.Time `json:"now,omitzero"`
+	// Endless says that some source has no end. Only then is it of interest how far a watermark is behind Now.
+	Endless bool `json:"endless,omitempty"`
+	// CatchingUp says that the run has not yet processed all that its sources had when the attempt began.
+	CatchingUp bool `json:"catchingUp,omitempty"`
+	// Findings say what is wrong now, the worst first. Holds say who holds results back, in pipeline order. Both are
+	// renewed each second, as are the figures of the last ten seconds in other fields.
+	Findings []Finding `json:"findings,omitempty"`
+	Holds    []Hold    `json:"holds,omitempty"`
+	// Commits are those of the sinks, in pipeline order.
+	Commits []CommitReport `json:"commits,omitempty"`
+	// Latency has, for each element, the time from when it was read to the commit of the checkpoint that has its effect.
+	// It does not have the time that a result waits for the end of its window. It is nil without a state directory.
+	Latency *Histogram `json:"latency,omitempty"`
+	// LastDropped has up to three elements of each grouping, the newest first.
+	LastDropped []DroppedElement `json:"lastDropped,omitempty"`
+	// Failures are those of all attempts, the newest first: ten at most.
+	Failures []Failure `json:"failures,omitempty"`
+	// SetAside is how many elements were set aside by all attempts.
+	SetAside int64         `json:"setAside,omitempty"`
+	Tables   []TableReport `json:"tables,omitempty"`
 }
 
 // A State says how far a run has come.
@@ -63,6 +88,34 @@ type StageReport struct {
 	Queued int64 `json:"queued"`
 	// Watermark is the lowest of the tasks.
 	Watermark model.Timestamp `json:"watermark"`
+	// Elements is how many the stage has read or received, and PerSecond their rate in the last ten seconds.
+	Elements  int64   `json:"elements"`
+	PerSecond float64 `json:"perSecond"`
+	// Busiest is the part of the last ten seconds in which its busiest task worked, from 0 to 1. Limits marks the stage
+	// where that is highest: it limits the run, or would.
+	Busiest float64 `json:"busiest"`
+	Limits  bool    `json:"limits,omitempty"`
+	// StateBytes is about how much of the newest checkpoint is its state.
+	StateBytes int64 `json:"stateBytes"`
+	// Calls are those of a service that are under way, or nil.
+	Calls *CallsReport `json:"calls,omitempty"`
+	// HotKey is nil unless one key has so many elements that its task gets twice as many as the others.
+	HotKey *HotKeyReport `json:"hotKey,omitempty"`
+}
+
+// A CallsReport is about the calls for whose results a stage waits.
+type CallsReport struct {
+	// Name is the transform with the oldest call, and Oldest how long that call has been the oldest.
+	Name   string        `json:"name"`
+	Oldest time.Duration `json:"oldestNanos"`
+	// Waiting is how many calls are under way, or wait for their turn.
+	Waiting int64 `json:"waiting"`
+}
+
+// A HotKeyReport names a key, and its share of the elements of a stage in the last ten seconds, from 0 to 1.
+type HotKeyReport struct {
+	Key   string  `json:"key"`
+	Share float64 `json:"share"`
 }
 
 // An EdgeReport is about the elements that go from one stage to another.
@@ -71,8 +124,9 @@ type EdgeReport struct {
 	From int `json:"from"`
 	To   int `json:"to"`
 	// Elements is how many were sent. Where a grouping adds up elements before it sends
-	// them, these sums are counted.
-	Elements int64 `json:"elements"`
+	// them, these sums are counted. PerSecond is their rate in the last ten seconds.
+	Elements  int64   `json:"elements"`
+	PerSecond float64 `json:"perSecond"`
 }
 
 // A SourceReport is how far a source was read.
@@ -100,6 +154,13 @@ type SplitReport struct {
 	// Idle says that the split has had nothing for so long that the watermark goes on
 	// without it.
 	Idle bool `json:"idle"`
+	// Elements is how many were read since a task took the split, and PerSecond their rate in the last ten seconds.
+	Elements  int64   `json:"elements"`
+	PerSecond float64 `json:"perSecond"`
+	// Last is when the last of them came, to the second, or when the task took the split.
+	Last time.Time `json:"last,omitzero"`
+	// Silent says that it has had nothing for long, is not idle, and so holds the watermark back.
+	Silent bool `json:"silent,omitempty"`
 }
 
 // A GroupingReport is what a grouping made of its elements. One that belongs to
@@ -136,6 +197,8 @@ type RestartReport struct {
 	Restarts int `json:"restarts"`
 	// LastFailure is what the last of them was for.
 	LastFailure string `json:"lastFailure,omitempty"`
+	// Next is when the run starts again. It is zero unless the state is Restarting.
+	Next time.Time `json:"next,omitzero"`
 }
 
 // Dropped is how many elements were dropped in all, as too late or without a window.

@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Finding is something that is wrong with a run now. The log, the status page and the health check say it in the same
-// words. Text between backticks is code or a command.
+// A Finding is something that is wrong with a run now. The status page, the health check and the progress line say it in
+// the same words. Text between backticks is code or a command.
 type Finding struct {
 	Kind     FindingKind `json:"kind"`
 	Severity Severity    `json:"level"`

@@ -36,7 +36,7 @@ const (
 	MaxRows     = 10_000
 )
 
-// A KeyText is a key as a person types it: a string as it is, a number, a time in RFC 3339, and any other key as JSON.
+// A KeyText is a key as a person types it: a string as it is, the text of a type that has UnmarshalText, and any other key as JSON.
 type KeyText string
 
 // An Answer has the rows that a query has found.
@@ -48,6 +48,8 @@ type Answer struct {
 	Rows []Row `json:"rows"`
 	// Next is the From of a query for the rows that were beyond the limit. It is nil if there are none.
 	Next *KeyText `json:"next,omitempty"`
+	// NextKey is the same as a key of the table's type.
+	NextKey any `json:"-"`
 }
 
 // A Row is the latest result of a key. Key and Value are copies.

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// String is a line about the sources, what was dropped, what waits, and the time.
+// String is a line about the sources, what was dropped, what waits or hangs, and the time.
 func (r Report) String() string {
 	var b strings.Builder
 	for _, s := range r.Sources {
@@ -58,6 +58,15 @@ func (r Report) String() string {
 	}
 	if n := r.Restart.Restarts; n > 0 {
 		fmt.Fprintf(&b, "; started again %d times", n)
+	}
+	if r.SetAside > 0 {
+		fmt.Fprintf(&b, "; %d set aside", r.SetAside)
+	}
+	for _, f := range r.Findings {
+		switch f.Kind {
+		case CommitHangs, StepHangs, CallHangs, WatermarkStands, FallsBehind: // the others are above
+			fmt.Fprintf(&b, "; for %v: %s", r.Now.Sub(f.Since).Round(time.Second), f.What)
+		}
 	}
 	fmt.Fprintf(&b, "; %v", r.Elapsed.Round(time.Millisecond))
 	return b.String()

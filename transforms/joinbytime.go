@@ -173,6 +173,9 @@ func droppedByTime[K comparable, V any](op *engine.Op, outs [][]any) func(at mod
 	return func(at model.Timestamp, kv model.KV[K, V]) {
 		op.Counts.OnTime-- // it was counted as on time, since the global window has not ended
 		op.Counts.Dropped++
+		if op.SamplesDropped() {
+			op.NoteDropped(kv.Key, kv.Value, at, op.Received())
+		}
 		if next == nil {
 			return
 		}

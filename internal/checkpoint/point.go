@@ -46,3 +46,17 @@ func (s *Store) Get(key, dst []byte) (value []byte, found bool, err error) {
 	dst = append(dst, v...)
 	return dst, true, s.wrap("reading", closer.Close())
 }
+
+// Size estimates how many bytes the keys from start up to end take on the disk. It waits for nothing but the disk: known is
+// false while the database is being changed.
+func (s *Store) Size(start, end []byte) (bytes int64, known bool) {
+	if !s.reading.TryRLock() {
+		return 0, false
+	}
+	defer s.reading.RUnlock()
+	if s.live == nil {
+		return 0, false
+	}
+	n, err := s.live.db.EstimateDiskUsage(start, end)
+	return int64(n), err == nil
+}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +32,8 @@ type Options struct {
 	// Wait is how long Open waits for another process that has the directory. One that was killed
 	// may take a moment to end.
 	Wait time.Duration
+	// Lease, if set, keeps the directory locked after the Store is closed, or could not be opened.
+	Lease *Lease
 }
 
 // A Store is an open state directory. Its methods may be called from several goroutines;
@@ -117,7 +118,7 @@ func (s *Store) open() error {
 		return err
 	}
 	var err error
-	if s.lock, err = s.directory.lockWithin(s.o.Wait); err != nil {
+	if s.lock, err = s.o.Lease.take(s.directory, s.o.Wait); err != nil {
 		return err
 	}
 	used, err := s.inspect() // again: another may have been at work until now
@@ -368,7 +369,7 @@ func (s *Store) Stats() Stats {
 // Bytes returns Stats.Bytes at once, whatever else is going on.
 func (s *Store) Bytes() int64 { return s.bytes.Load() }
 
-// Close releases the directory. Changes since the last checkpoint are lost.
+// Close releases the directory, unless it is leased. Changes since the last checkpoint are lost.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -389,7 +390,9 @@ func (s *Store) Close() error {
 		}
 		s.live = nil
 	}
-	if removing := s.fs.Remove(s.join(ownerName)); removing != nil && !errors.Is(removing, os.ErrNotExist) {
+	if s.o.Lease != nil {
+		s.o.Lease.owned = true
+	} else if removing := s.disown(); removing != nil {
 		s.log.Debug("removing the owner's name", "error", removing)
 	}
 	return s.wrap("closing", errors.Join(err, s.lock.Close()))

@@ -1,6 +1,6 @@
 // Package control lets a process send a question to another one, which runs a pipeline
 // with a state directory. The question can ask for a checkpoint, a savepoint, the end of
-// the run, or a report.
+// the run, a report, or rows of a table.
 //
 // The asked process listens on a socket in a folder that only its user can enter. It
 // writes the socket's path to the file CONTROL of the state directory. The socket is not
@@ -37,14 +37,25 @@ type Question struct {
 	Stop, Drain bool
 	// Report asks only how far the run is.
 	Report bool
+	// Query, if set, asks only for rows of a table. Set Report, too: an older program would take a checkpoint.
+	Query *Query
+}
+
+// A Query is a runners.Query whose keys are text.
+type Query struct {
+	Table         string
+	Key, From, To *string
+	Prefix        string
+	Limit         int
 }
 
 // An Answer is the result of a Question.
 type Answer struct {
 	Checkpoint uint64
-	Dir        string // of the checkpoint, below the state directory
+	Dir        string // of the checkpoint, below the state directory; "" after a stop that took none
 	Error      string
 	Report     json.RawMessage
+	Rows       json.RawMessage // a runners.Answer
 }
 
 // ErrNobody is the error of [Ask] if no process answers.

@@ -205,7 +205,7 @@ func (g *byWindow) slicesOf(w model.Window) []model.Window {
 // the slice if one of its windows has not fired yet. Each window that has fired emits them
 // in a late pane of their own. Windows that have expired drop them.
 func (g *byWindow) late(s model.Window, n int64, row *lateRow) {
-	kept := false
+	kept, dropped := false, g.op.Counts.Dropped
 	for _, w := range g.windowsOf(s) {
 		switch {
 		case w.End > g.watermark:
@@ -219,6 +219,9 @@ func (g *byWindow) late(s model.Window, n int64, row *lateRow) {
 			g.op.Counts.Late += n
 			g.fireLate(w, row)
 		}
+	}
+	if g.op.Counts.Dropped > dropped {
+		g.op.noteDroppedRow(row.row, g.watermark)
 	}
 	if kept {
 		g.op.Counts.OnTime += n

@@ -39,16 +39,17 @@
 //
 // # Reading the code
 //
-// Its files are in six groups. A file uses its own group and those before it, but keyed
+// Its files are in groups. A file uses its own group and those before it, but keyed
 // and side do not use each other:
 //
 //   - queue: windows in the order in which they are due.
 //   - task, op, pending, element, exchange, updates, batch, reshuffle, dropped, watermark,
-//     inputs, barrier, source, reading, write: a stage and its edges.
+//     inputs, barrier, source, reading, write, standing: a stage and its edges.
 //   - openwindows, merge, assign: the windows of an element, and the open windows of a key.
 //   - grouping, group, edge, bywindow, paned, parts, lift, saved: the groupings.
 //   - keyed, savedkeyed, upgradekeyed: a user's DoFn with state and timers.
 //   - side, savedside: side inputs.
+//   - published, sortedentries: tables for queries.
 //
 // They are one package because operators use much of a task that nobody else should
 // reach: its cursor, its outlets, its checks of a WindowFn. In packages of their own they

@@ -212,6 +212,7 @@ func panedRows[K comparable, A, P any](add, remove func(into *A, part *P), drop 
 			g.op.enterRow(r.Window, r) // again: take may have fired a merged window
 			switch {
 			case o == nil:
+				g.op.noteDroppedRow(r, g.watermark)
 				if drop != nil {
 					drop(r, g.asked, g.watermark, reason)
 				}

@@ -22,6 +22,8 @@ type incomparable [0]func()
 
 func (r *Record[K, P]) told() (key, part any) { return r.Key, r.Part }
 
+func (r *Record[K, P]) when() (at, end model.Timestamp) { return r.At, r.Window.End }
+
 // A keyedElement is described in errors by its key and its other part.
 type keyedElement interface{ told() (key, part any) }
 

@@ -135,6 +135,9 @@ func (e *keyedEdge[K, V]) receive(batch any) {
 		}
 		if w == nil {
 			g.op.Counts.Dropped++
+			if g.op.SamplesDropped() {
+				g.op.NoteDropped(r.Key, r.Value, r.Meta.Timestamp, g.watermark)
+			}
 			if e.drop != nil {
 				e.drop(&Record[K, V]{Key: r.Key, At: r.Meta.Timestamp, Part: r.Value}, r.Meta.Window, g.watermark, model.WindowExpired)
 			}

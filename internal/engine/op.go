@@ -21,6 +21,7 @@ type Op struct {
 	Counts Counts
 
 	sends   bool // it is the upstream side of an exchange
+	folded  bool // its rows have accumulators, not elements
 	apart   bool // the ports of a stage's head have a watermark each
 	begin   func() error
 	flush   func()
@@ -51,6 +52,8 @@ type Counts struct {
 	Panes int64
 	// Waiting is how many elements wait for side inputs at the moment.
 	Waiting int64
+	// Rows is how many rows a published table has at the moment.
+	Rows int64
 }
 
 // Add adds o to c.
@@ -63,6 +66,7 @@ func (c *Counts) Add(o Counts) {
 	c.Windowless += o.Windowless
 	c.Panes += o.Panes
 	c.Waiting += o.Waiting
+	c.Rows += o.Rows
 }
 
 // Context is the context that user code is called with.

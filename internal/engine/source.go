@@ -305,13 +305,15 @@ type SplitProgress struct {
 	Watermark model.Timestamp
 	// Idle says that the split does not hold the watermark back.
 	Idle bool
+	// Read is how many elements the task has read of it.
+	Read int64
 }
 
 // AppendSplits appends the splits that the task reads to dst. Their progress is as of the
 // last call of Progress.
 func (t *Task) AppendSplits(dst []SplitProgress) []SplitProgress {
 	for _, r := range t.readers {
-		dst = append(dst, SplitProgress{r.id, r.progress, r.watermark, r.idle})
+		dst = append(dst, SplitProgress{r.id, r.progress, r.watermark, r.idle, r.read})
 	}
 	return dst
 }

@@ -212,6 +212,7 @@ type Task struct {
 	heard    model.Timestamp // headWatermark as of the last step, if pends is set
 
 	snapshot *Snapshot
+	dropped  []Dropped // until the host takes them
 }
 
 // A sender is the upstream side of an exchange.

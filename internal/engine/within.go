@@ -170,6 +170,7 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 			r = &rows[i]
 			if r.At < j.watermark {
 				j.op.Counts.Dropped++
+				j.op.noteDroppedRow(r, j.watermark)
 				if drop != nil {
 					drop(r, model.GlobalWindow, j.watermark, model.TooLate)
 				}

@@ -44,15 +44,17 @@ var Table = []Row{
 	{Packages: []string{"internal/shipping"}, Only: []string{"internal/checkpoint", "objectstore"}},    // knows files, but not what is in them
 	{Packages: []string{"internal/drive"}, Only: []string{"model"}},                                    // knows drivers, but not what they drive
 	{Packages: []string{"internal/control"}, Only: []string{}},
-	{Packages: []string{"internal/fnapi"}, Only: []string{}},                                                                     // knows the protocol, but not what it carries
-	{Packages: []string{"runners"}, Only: []string{"model"}},                                                                     // knows runs, but not what runs them
-	{Packages: []string{"internal/reports"}, Only: []string{"model", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
+	{Packages: []string{"internal/fnapi"}, Only: []string{}},                                                                            // knows the protocol, but not what it carries
+	{Packages: []string{"runners"}, Only: []string{"model"}},                                                                            // knows runs, but not what runs them
+	{Packages: []string{"internal/lookup"}, Except: []string{"transforms", "internal/blocks", "internal/checkpoint", "internal/drive"}}, // knows tasks, but not how they are reached
+	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/lookup", "runners"}},
+	{Packages: []string{"internal/reports"}, Only: []string{"model", "internal/typename", "triggers", "internal/plan", "internal/engine", "runners"}},                 // knows runs, but not who runs them
 	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
 	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                // knows sources, but not the scheduler
 	{ // knows tasks, but no disks, commits or requests
 		Packages: []string{"runners/direct/internal/steps"},
-		Only:     []string{"model", "model/source", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "runners/direct/internal/splits"},
+		Only:     []string{"model", "model/source", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "internal/reports", "runners/direct/internal/splits"},
 	},
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},

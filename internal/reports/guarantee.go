@@ -32,7 +32,7 @@ func (o Output) Endless() bool { return slices.ContainsFunc(o.Sources, endless) 
 func Guarantees(p *model.Pipeline, of func(Output) (runners.Level, string)) (list []runners.Guarantee) {
 	for _, n := range p.Nodes() {
 		sink, isSink := n.Spec.(engine.SinkSpec)
-		if !isSink && len(n.Outputs) > 0 {
+		if !isSink && len(n.Outputs) > 0 || engine.PublicationOf(n) != nil {
 			continue
 		}
 		g := runners.Guarantee{Sink: n.Name}

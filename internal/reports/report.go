@@ -1,5 +1,5 @@
-// Package reports says how a run is: the report that is made of its counts, what its sinks guarantee, and
-// the warnings in its log.
+// Package reports says how a run is: the report that is made of its counts, what its sinks guarantee, the
+// warnings in its log, and the findings of a [Judge].
 //
 // All runners share it. Its invariant: it looks at plans and counts only, and does not know who runs the
 // pipeline.
@@ -7,6 +7,7 @@ package reports
 
 import (
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/typename"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -24,7 +25,11 @@ func Add(rep *runners.Report, p *model.Pipeline, counts func(*model.Node) engine
 		case engine.SinkSpec:
 			rep.Sinks = append(rep.Sinks, runners.SinkReport{Name: n.Name, Elements: c.Written})
 		case engine.ExchangeSpec:
-			if !engine.OnlyMoves(n) {
+			if table := engine.PublicationOf(n); table != nil {
+				rep.Tables = append(rep.Tables, runners.TableReport{
+					Name: table.Table, Key: typename.Of(table.Keys.Type()), Value: typename.Of(table.Values.Type()), Rows: c.Rows,
+				})
+			} else if !engine.OnlyMoves(n) {
 				rep.Groupings = append(rep.Groupings, runners.GroupingReport{
 					Name: n.Name, OnTime: c.OnTime, Late: c.Late, Dropped: c.Dropped, Panes: c.Panes, Waiting: c.Waiting,
 				})

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/millrace/millrace/internal/control"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
@@ -24,9 +24,12 @@ type attempt struct {
 	cancel      context.CancelCauseFunc
 	start       time.Time
 	steps       *steps.Scheduler
-	saver       saves.Saver     // nil if the attempt has ended before it had one
-	server      *control.Server // nil if no other process can ask
-	warnings    *reports.Warnings
+	saver       saves.Saver // nil if the attempt has ended before it had one
+
+	// These belong to the job's watch while the tasks work.
+	warnings *reports.Warnings
+	looks    int
+	sizes    []int64
 
 	began   bool // it got so far that its failure may be an accident
 	stopped bool // it ended as it was asked to
@@ -47,7 +50,8 @@ func newAttempt(caller context.Context, j *job) *attempt {
 func (a *attempt) run() (runners.Report, error) {
 	defer a.cancel(nil)
 	err := a.live()
-	report := a.report()
+	report, _ := a.report()
+	a.job.complete(&report)
 	report.State = stateAfter(err)
 	err = saves.Also(err, a.progress(report))
 	report.State = stateAfter(err)
@@ -64,16 +68,13 @@ func (a *attempt) live() (err error) {
 	if err != nil {
 		return err
 	}
+	a.job.listen()
 	var ended bool
 	if a.began, ended, err = a.saver.Resume(); err == nil && !ended {
 		err = a.play()
 	}
 	a.saver.Dismiss(err)
-	var closing error
-	if a.server != nil { // before the directory is released, since the next process has its own
-		closing = a.server.Close()
-	}
-	return saves.Also(err, errors.Join(closing, a.saver.Close()))
+	return saves.Also(err, a.saver.Close())
 }
 
 // play makes the tasks, has them work, and closes them.
@@ -92,7 +93,11 @@ func (a *attempt) play() error {
 	}
 	a.stopped = err == runners.ErrStopped // itself: user code may fail with one that another run returned
 	left, closing := a.steps.Close()
-	return a.saver.Settle(saves.Also(err, closing), left)
+	err = a.saver.Settle(saves.Also(err, closing), left)
+	if err == nil || err == runners.ErrStopped {
+		a.job.keepRows(a.steps)
+	}
+	return err
 }
 
 // cancelled returns why ctx has ended, or nil. An errgroup cancels its other runs with the error of the first. If that is
@@ -113,12 +118,17 @@ func (a *attempt) work() error {
 		a.steps.Fail(err)
 	}
 	a.job.switchTo(a, runners.Report{})
-	defer func() { a.job.switchTo(nil, a.report()) }()
+	defer func() {
+		a.job.looking.Lock()
+		defer a.job.looking.Unlock()
+		last, _ := a.report()
+		a.job.switchTo(nil, last)
+	}()
 	stopWatching := context.AfterFunc(a.ctx, func() { a.steps.Fail(context.Cause(a.ctx)) })
 	defer stopWatching()
 	if a.job.cfg.Progress != nil {
 		defer every(a.job.cfg.ProgressEvery, func() {
-			if err := a.progress(a.report()); err != nil {
+			if err := a.progress(a.job.Report()); err != nil {
 				a.steps.Fail(err)
 			}
 		})()
@@ -126,21 +136,18 @@ func (a *attempt) work() error {
 	if a.job.home.Host.Driver != nil {
 		return a.drive()
 	}
-	if !a.steps.Scripted() {
-		defer every(warnEvery, a.warn)()
-	}
-	a.server = a.job.listen(a)
 	wait := a.saver.Beside()
 	err := a.steps.Work()
 	return cmp.Or(err, wait())
 }
 
-// report says how the attempt is. Any goroutine may call it while the tasks work.
-func (a *attempt) report() runners.Report {
+// report says how the attempt is, and how its tasks stand. Any goroutine may call it while the tasks work.
+func (a *attempt) report() (runners.Report, [][]reports.Task) {
 	view, home := a.steps.Look(), a.job.home
 	rep := runners.Report{
 		State: runners.Running, Elapsed: home.Host.Now().Sub(a.start), Stages: view.Stages, Edges: view.Edges,
 		Checkpoints: view.Checkpoints, Restart: a.job.failures.report(), Guarantees: a.job.guarantees,
+		Failures: a.job.failures.list(), LastDropped: view.Dropped,
 	}
 	if a.saver != nil {
 		a.saver.Report(&rep.Checkpoints)
@@ -158,7 +165,14 @@ func (a *attempt) report() runners.Report {
 	for i := range rep.Groupings {
 		rep.Groupings[i].Watermark = watermarks[rep.Groupings[i].Name]
 	}
-	return rep
+	tables := rep.Tables
+	for _, s := range home.Plan.Stages {
+		if engine.PublicationOf(s.Head) != nil {
+			tables[0].Watermark, tables = view.Stages[s.ID].Watermark, tables[1:]
+		}
+		rep.CatchingUp = rep.CatchingUp || slices.ContainsFunc(view.Tasks[s.ID], func(t reports.Task) bool { return !t.Loaded })
+	}
+	return rep, view.Tasks
 }
 
 // stateAfter returns the state of a run that ended with err.
@@ -182,19 +196,6 @@ func (a *attempt) progress(rep runners.Report) error {
 		return fmt.Errorf("direct: calling Runner.Progress: %w", err)
 	}
 	return nil
-}
-
-// warnEvery is the time between two looks for problems.
-const warnEvery = 3 * time.Second
-
-// warn logs hot keys and, if the run has no end, the problems that its report shows.
-func (a *attempt) warn() {
-	for _, hot := range a.steps.HotKeys() {
-		a.warnings.HotKey(hot.Transform, hot.Key, hot.Part)
-	}
-	if reports.Endless(a.job.home.Plan.Pipeline) {
-		a.warnings.Look(a.report())
-	}
 }
 
 // every calls f each d until the returned function is called, which waits for f.

@@ -27,6 +27,10 @@ type Runner struct {
 	// commit, unless a bounded input was cut short: its partial result could pass for the whole, and
 	// is discarded.
 	Stop <-chan struct{}
+	// StopTimeout, if not 0, is how long a stop may take. After that the run ends as after a kill, with
+	// [ErrStopTimeout]: the next one does again what came after the last checkpoint. User code that ignores the end of its
+	// context is left behind, and keeps the state directory locked until it returns.
+	StopTimeout time.Duration
 	// Progress, if set, is called every ProgressEvery (0 means a second), and once at the end.
 	Progress      func(runners.Report)
 	ProgressEvery time.Duration
@@ -52,14 +56,18 @@ func Run(ctx context.Context, p *model.Pipeline) error {
 // Run runs p until its sources end, ctx is done, or something fails. It reports
 // construction mistakes before it starts anything. The report is valid after an error, too.
 func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+	if r.StopTimeout > 0 { // the caller must not be in the goroutine that hangs
+		return r.Start(ctx, p).Wait()
+	}
 	j := newJob(r)
 	j.run(ctx, p)
 	return j.Wait()
 }
 
-// Start runs p as Run does, and does not wait for its end.
+// Start runs p as Run does, and does not wait for its end. The job is also a [runners.Querier].
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
 	j := newJob(r)
+	ctx, j.cancel = context.WithCancelCause(ctx)
 	j.takeOverStop()
 	go j.run(ctx, p)
 	return j
@@ -69,6 +77,9 @@ func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
 func (r Runner) withDefaults() (Runner, error) {
 	if r.Parallelism < 0 {
 		return r, errors.New("direct: Parallelism is negative; it must be at least 1, or 0 for the number of cores")
+	}
+	if r.StopTimeout < 0 {
+		return r, errors.New("direct: StopTimeout is negative; 0 means that a stop may take any time")
 	}
 	r.Parallelism = positive(r.Parallelism, runtime.GOMAXPROCS(0))
 	r.SourceBatch = positive(r.SourceBatch, 4096)

@@ -8,6 +8,6 @@
 // away whole, and the next one opens the directory. So there is only one way to go on from a checkpoint, in the same
 // process or in a new one.
 //
-// This package has what users call, and the job: attempts, restarts and requests. Three internal packages do the work:
+// This package has what users call, and the job: attempts, restarts, requests and reports. Three internal packages do the work:
 // splits says which task reads what, steps steps the tasks, and saves makes their outcome durable.
 package direct

@@ -2,14 +2,10 @@ package direct
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/control"
 	"github.com/millrace/millrace/internal/drive"
@@ -23,27 +19,41 @@ import (
 
 // A job is one call of Run or Start, through all its attempts.
 type job struct {
-	dir  string // of its state, or ""
-	stop func() // nil in Run, where nobody has the job
-	done chan struct{}
+	dir       string        // of its state, or ""
+	stopLimit time.Duration // Runner.StopTimeout
+	// These two are nil in Run, where nobody has the job.
+	stop   func()
+	cancel context.CancelCauseFunc
+	// Over is closed after the last attempt, and done when Wait has its result. A stop that takes too long closes done first.
+	over, done chan struct{}
+	quit       chan struct{} // ends the pause before a restart
 
 	// These belong to the goroutine that runs the job. It changes them only while no attempt is under way.
 	cfg        Runner
 	home       *saves.Home
 	guarantees []runners.Guarantee
 	failures   failures
+	server     *control.Server // nil if no other process can ask
 
-	mu sync.Mutex
+	// looking is held while the watch looks at an attempt, which does not end meanwhile.
+	looking sync.Mutex
+
+	mu     sync.Mutex
+	opened *saves.Home // home, for other goroutines
 	// attempt is set only while its tasks work, so that nobody sees one that is half built.
 	attempt *attempt
 	changed chan struct{} // closed when attempt changes
 	last    runners.Report
+	verdict *reports.Verdict
+	rows    *steps.Scheduler // of an attempt that has ended well, if it has tables
+	ended   bool
 	err     error // once done
 }
 
 func newJob(r Runner) *job {
 	return &job{
-		dir: r.Checkpoints.Dir, cfg: r, done: make(chan struct{}), changed: make(chan struct{}),
+		dir: r.Checkpoints.Dir, stopLimit: r.StopTimeout, cfg: r,
+		over: make(chan struct{}), done: make(chan struct{}), quit: make(chan struct{}), changed: make(chan struct{}),
 		last: runners.Report{State: runners.Starting},
 	}
 }
@@ -51,7 +61,10 @@ func newJob(r Runner) *job {
 // takeOverStop lets both the job's Stop and the runner's stop the run.
 func (j *job) takeOverStop() {
 	theirs, ours := j.cfg.Stop, make(chan struct{})
-	j.cfg.Stop, j.stop = ours, sync.OnceFunc(func() { close(ours) })
+	j.cfg.Stop, j.stop = ours, sync.OnceFunc(func() {
+		close(ours)
+		j.limitStop()
+	})
 	select {
 	case <-theirs:
 		j.stop()
@@ -68,18 +81,37 @@ func (j *job) takeOverStop() {
 
 // run runs p to its end.
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
-	defer close(j.done)
 	report := runners.Report{State: runners.Failed}
-	err := j.open(ctx, p)
-	if err == nil {
-		report, err = j.attempts(ctx)
-		if closing := j.home.Close(); closing != nil {
-			j.cfg.Logger.Warn("closing the object store", "failure", closing)
-		}
+	err := errors.New("direct: user code has ended the goroutine of the run")
+	defer func() { j.end(report, err) }()
+	if err = j.open(ctx, p); err != nil {
+		close(j.over)
+		return
 	}
+	stopWatching := j.watch()
+	report, err = j.attempts(ctx)
+	close(j.over)
+	stopWatching()
+	if j.server != nil { // before the directory is released, since the next process has its own
+		err = saves.Also(err, j.server.Close())
+	}
+	if closing := j.home.Close(); closing != nil {
+		j.cfg.Logger.Warn("closing the state directory and the object store", "failure", closing)
+	}
+}
+
+// end gives Wait its result, unless it has one.
+func (j *job) end(report runners.Report, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.last, j.err = report, err
+	if j.ended {
+		return
+	}
+	j.ended, j.last, j.err = true, report, err
+	close(j.done)
+	if j.cancel != nil {
+		j.cancel(nil)
+	}
 }
 
 // open makes what all attempts share.
@@ -98,6 +130,9 @@ func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
 	j.failures = failures{host: host, decide: j.cfg.Restart.begin(), counts: map[string]int{}}
 	j.guarantees = reports.Guarantees(pl.Pipeline, j.cfg.guarantee)
 	j.cfg.tellGuarantees(pl.Pipeline, j.guarantees)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.opened = j.home
 	return nil
 }
 
@@ -112,7 +147,7 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 			return report, err
 		}
 		delay, why := j.failures.judge(err, host.Now().Sub(a.start))
-		if why != "" {
+		if report.Failures = j.failures.list(); why != "" {
 			return report, j.failures.giveUp(err, why)
 		}
 		j.failures.restarts++
@@ -120,9 +155,10 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 		j.cfg.Logger.Error("the run failed; it is started again from the last checkpoint", "failure", err, "restart", j.failures.restarts,
 			"in", delay, "at", host.Now().Add(delay), "strategy", j.cfg.Restart.String())
 		report.State, report.Restart = runners.Restarting, j.failures.report()
+		report.Restart.Next = host.Now().Add(delay)
 		j.switchTo(nil, report)
 		if waited := j.pause(ctx, delay); waited != nil {
-			report.State = stateAfter(waited)
+			report.State, report.Restart.Next = stateAfter(waited), time.Time{}
 			return report, fmt.Errorf("%w, while the run waited to start again after this failure: %w", waited, err)
 		}
 	}
@@ -142,6 +178,8 @@ func (j *job) pause(ctx context.Context, d time.Duration) error {
 		return cancelled(ctx)
 	case <-j.cfg.Stop:
 		return runners.ErrStopped
+	case <-j.quit:
+		return runners.ErrStopped
 	}
 }
 
@@ -149,18 +187,11 @@ func (j *job) pause(ctx context.Context, d time.Duration) error {
 func (j *job) switchTo(a *attempt, last runners.Report) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.attempt, j.last = a, last
+	if j.attempt = a; !j.ended {
+		j.last = last
+	}
 	close(j.changed)
 	j.changed = make(chan struct{})
-}
-
-func (j *job) Report() runners.Report {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.attempt != nil {
-		return j.attempt.report()
-	}
-	return j.last
 }
 
 func (j *job) Stop() { j.stop() }
@@ -170,64 +201,4 @@ func (j *job) Done() <-chan struct{} { return j.done }
 func (j *job) Wait() (runners.Report, error) {
 	<-j.done
 	return j.last, j.err
-}
-
-func (j *job) Checkpoint(ctx context.Context, name string) (string, error) {
-	return j.ask(ctx, control.Question{Savepoint: name})
-}
-
-func (j *job) StopWithSavepoint(ctx context.Context, name string, drain bool) (string, error) {
-	return j.ask(ctx, control.Question{Savepoint: name, Stop: true, Drain: drain})
-}
-
-// ask passes q to the attempt under way, or to the next one.
-func (j *job) ask(ctx context.Context, q control.Question) (path string, err error) {
-	if j.dir == "" {
-		return "", saves.ErrNoDirectory
-	}
-	for {
-		j.mu.Lock()
-		a, changed := j.attempt, j.changed
-		j.mu.Unlock()
-		if a != nil {
-			answer, err := a.saver.Ask(ctx, q)
-			if err == nil {
-				return filepath.Join(j.dir, "checkpoints", answer.Dir), nil
-			}
-			if !errors.Is(err, saves.ErrOver) { // of this attempt
-				return "", err
-			}
-		}
-		select {
-		case <-changed:
-		case <-j.done:
-			return "", saves.ErrOver
-		case <-ctx.Done():
-			return "", context.Cause(ctx)
-		}
-	}
-}
-
-// listen lets other processes ask a, which has locked the state directory. It returns nil if they cannot. The run goes
-// on all the same.
-func (j *job) listen(a *attempt) *control.Server {
-	if j.dir == "" || j.home.FS != vfs.Default {
-		return nil
-	}
-	server, err := control.Listen(j.dir, func(q control.Question) (answer control.Answer) {
-		var err error
-		if q.Report {
-			answer.Report, err = json.Marshal(a.report())
-		} else {
-			answer, err = a.saver.Ask(context.Background(), q)
-		}
-		if err != nil {
-			return control.Answer{Error: err.Error()}
-		}
-		return answer
-	})
-	if err != nil {
-		j.cfg.Logger.Warn("no savepoints can be asked for", "error", err)
-	}
-	return server
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/drive"
@@ -75,8 +76,9 @@ type failures struct {
 	decide   decider
 	restarts int
 	first    time.Time
-	counts   map[string]int // by first line
-	last     string         // of those that a restart followed
+	counts   map[string]int    // by first line
+	last     string            // of those that a restart followed
+	recent   []runners.Failure // the newest first
 }
 
 // judge says how long to wait before the next attempt after err, or why there is none.
@@ -87,6 +89,7 @@ func (f *failures) judge(err error, ran time.Duration) (delay time.Duration, why
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	f.counts[text]++
+	f.note(err, now)
 	if !mendable(err) {
 		return 0, "no restart mends the last one"
 	}
@@ -105,6 +108,40 @@ func (f *failures) giveUp(err error, why string) error {
 	slices.SortStableFunc(e.Failures, func(a, b FailureCount) int { return b.Count - a.Count })
 	return e
 }
+
+// note adds a failure to those that reports have.
+func (f *failures) note(err error, now time.Time) {
+	x := runners.Failure{At: now, Times: 1, Error: err.Error()}
+	if user, ok := errors.AsType[*model.UserError](err); ok {
+		x.Transform, x.Line, x.Error, x.Element = user.Transform, user.Site.String(), fmt.Sprint(user.Err), user.Element
+		if user.Panic {
+			x.Error = "panic: " + x.Error
+		}
+		if user.Element != "" {
+			x.Time = user.Timestamp
+		}
+	} else if source, ok := errors.AsType[*model.SourceError](err); ok {
+		x.Transform, x.Line = source.Transform, source.Site.String()
+		x.Error = strings.TrimPrefix(source.Error(), x.Line+": "+x.Transform+": ")
+	}
+	x.Error, _, _ = strings.Cut(x.Error, "\n")
+	f.recent = slices.DeleteFunc(f.recent, func(was runners.Failure) bool {
+		same := was.Transform == x.Transform && withoutNumbers(was.Error) == withoutNumbers(x.Error)
+		if same {
+			x.Times += was.Times
+		}
+		return same
+	})
+	const kept = 10
+	f.recent = slices.Insert(f.recent[:min(len(f.recent), kept-1)], 0, x)
+}
+
+// withoutNumbers makes errors alike that differ in the number of a checkpoint, a file or a port.
+func withoutNumbers(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "#")
+}
+
+func (f *failures) list() []runners.Failure { return slices.Clone(f.recent) }
 
 func (f *failures) report() runners.RestartReport {
 	return runners.RestartReport{Restarts: f.restarts, LastFailure: f.last}

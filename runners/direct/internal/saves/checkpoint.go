@@ -42,6 +42,7 @@ func (d *directory) finish(x *steps.Crossing, why purpose) (err error) {
 	d.Steps.Durable(m.ID)
 	d.newest = m
 	d.tally.durable()
+	d.home.Commits.durable(m, d.completeness(x))
 	if err := d.Between(); err != nil {
 		return err
 	}
@@ -62,6 +63,8 @@ func (d *directory) finish(x *steps.Crossing, why purpose) (err error) {
 	if err != nil {
 		return err
 	}
+	d.home.Commits.visible(d.arrivals)
+	d.arrivals = nil
 	d.acknowledgeSources(ctx, m)
 	return d.store.NoteCommitted(m.ID)
 }
@@ -106,6 +109,9 @@ func (d *directory) peekID() uint64 { return max(d.home.lastID+1, d.store.NextID
 func (d *directory) gather(x *steps.Crossing) (err error) {
 	d.crossing = nil
 	d.carry(x)
+	for _, a := range x.Arrivals {
+		d.arrivals.Add(a)
+	}
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
 			err = errors.Join(err, d.store.Apply(&p.Changes))

@@ -34,6 +34,7 @@ type directory struct {
 
 	crossing *steps.Crossing      // under way, or late; nil once its parts are gathered
 	newest   *checkpoint.Manifest // the last checkpoint taken
+	arrivals steps.Arrivals       // of the elements whose effect is not committed yet
 
 	asked    chan question
 	over     chan struct{} // closed when no more requests are answered
@@ -49,11 +50,15 @@ func openDirectory(o outputs) (Saver, error) {
 	if err := d.refuseScripts(); err != nil {
 		return nil, refusal{err}
 	}
+	lease := &d.home.lease
+	if d.Host.Driver != nil { // its processes may die in the middle of an attempt, and do not release anything then
+		lease = nil
+	}
 	var err error
 	d.store, err = checkpoint.Open(d.FS, d.Dir, checkpoint.Options{
 		KeyGroups: cells.DefaultKeyGroups, Retain: d.Retain, Logger: d.Log, Synchronous: d.Host.Driver != nil,
 		CacheBytes: d.cacheBytes(), Wait: 3 * time.Second,
-		Accept: d.accept,
+		Accept: d.accept, Lease: lease,
 	})
 	if err != nil {
 		return nil, err
@@ -154,10 +159,12 @@ func (d *directory) Resume() (resumed, ended bool, err error) {
 	if from == nil {
 		return false, false, d.sweep()
 	}
+	d.home.Commits.durable(from, d.savedCompleteness())
 	if !d.store.SinksCommitted() {
 		err = d.commitAgain(from)
 	}
 	if err == nil {
+		d.home.Commits.resumed()
 		err = d.sweep()
 	}
 	if err == nil && from.Finished {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/control"
 	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine"
@@ -57,11 +58,15 @@ type Home struct {
 	// lastID is the last number that an attempt gave to a checkpoint. Sinks may have used it, though the checkpoint
 	// failed.
 	lastID uint64
+	lease  checkpoint.Lease
+	// Commits is what has become visible.
+	Commits Commits
 }
 
 // Open opens the object store, and fills the state directory with the checkpoint that is to be restored.
 func Open(ctx context.Context, cfg Config) (h *Home, err error) {
 	h = &Home{Config: cfg}
+	h.Commits.begin(cfg)
 	if h.ships, err = openShipping(ctx, cfg); err != nil {
 		return nil, err
 	}
@@ -73,12 +78,13 @@ func Open(ctx context.Context, cfg Config) (h *Home, err error) {
 	return h, nil
 }
 
-// Close closes the object store.
+// Close releases the state directory, and closes the object store.
 func (h *Home) Close() error {
+	err := h.lease.Close()
 	if h.ships == nil {
-		return nil
+		return err
 	}
-	return h.ships.bucket.Close()
+	return errors.Join(err, h.ships.bucket.Close())
 }
 
 // An Attempt is what a saver needs of the attempt that it serves.
@@ -90,7 +96,7 @@ type Attempt struct {
 	Between func() error
 }
 
-// Saver returns the saver of an attempt. If there is a state directory, the saver has it locked until Close.
+// Saver returns the saver of an attempt. If there is a state directory, it stays locked until the home is closed.
 func (h *Home) Saver(a Attempt) (Saver, error) {
 	o := newOutputs(h, a)
 	if h.Dir == "" {
@@ -99,8 +105,8 @@ func (h *Home) Saver(a Attempt) (Saver, error) {
 	return openDirectory(o)
 }
 
-// A Saver keeps the outcome of one attempt. The attempt calls its methods in this order. Ask and Report are for any
-// goroutine.
+// A Saver keeps the outcome of one attempt. The attempt calls its methods in this order. Ask, Report and Sizes are for
+// any goroutine.
 type Saver interface {
 	// Resume has sinks commit what they prepared for the checkpoint that the attempt goes on from: the process may have
 	// died before they did. It reports whether there is such a checkpoint, and whether the pipeline had ended there.
@@ -125,6 +131,8 @@ type Saver interface {
 	Ask(ctx context.Context, q control.Question) (control.Answer, error)
 	// Report adds the saver's figures to r.
 	Report(r *runners.CheckpointReport)
+	// Sizes estimates the bytes that each stage has on the disk, or returns nil. It may read from the disk.
+	Sizes() []int64
 }
 
 // Driven is a saver in a simulation. It does only what the driver says.

@@ -142,9 +142,11 @@ func (d *directory) commitSinks(ctx context.Context, m *checkpoint.Manifest) err
 // as committed before and taken away by its readers, unless lost says why it was not. elsewhere
 // says that it was prepared for another output, so this one cannot find it later.
 func (d *directory) commitTo(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, elsewhere bool, lost func() string) error {
+	d.home.Commits.commits(n.Name)
 	err := d.patiently(ctx, n.Name, func(ctx context.Context) error {
 		return engine.Guarded(func() error { return n.Spec.(engine.SinkSpec).Commit(ctx, prepared) })
 	})
+	d.home.Commits.committed(n.Name, err)
 	var gone *sink.Gone
 	if !errors.As(err, &gone) {
 		return err

@@ -119,6 +119,7 @@ func (*unsaved) Load(open func() error) error             { return open() }
 func (u *unsaved) Driven() Driven                         { return u }
 func (*unsaved) Phase() drive.Phase                       { return drive.Unsaved }
 func (*unsaved) Finish() error                            { return nil }
+func (*unsaved) Sizes() []int64                           { return nil }
 func (*unsaved) Dismiss(error)                            {}
 func (*unsaved) Close() error                             { return nil }
 func (*unsaved) Report(*runners.CheckpointReport)         {}

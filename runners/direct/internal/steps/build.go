@@ -71,7 +71,7 @@ func (s *Scheduler) Build(from Origin) (err error) {
 		}
 		for i := range s.cfg.Parallelism {
 			s.space(st)
-			t := &task{index: i, paced: s.paced, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, apart: s.cfg.Parallelism > 1}
+			t := &task{turn: newTurn(), index: i, paced: s.paced, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, apart: s.cfg.Parallelism > 1}
 			seat := &seat{stage: st, index: i, task: t, wakeAt: model.MaxTimestamp}
 			cfg := s.configOf(seat)
 			cfg.Pool = pools.of

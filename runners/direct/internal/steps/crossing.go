@@ -23,6 +23,8 @@ type Crossing struct {
 	Begun  time.Time
 	Done   chan struct{}
 	Stages []Parts // by the ID of the stage
+	// Arrivals are of the elements that were read since the barrier before.
+	Arrivals Arrivals
 
 	left int // tasks whose parts are missing
 }
@@ -65,7 +67,7 @@ func (s *Scheduler) CrossLast(id uint64) (*Crossing, error) {
 
 func (s *Scheduler) cross(id uint64) *Crossing {
 	c := &Crossing{ID: id, Begun: s.cfg.Host.Now(), Done: make(chan struct{}), left: len(s.seats)}
-	s.crossing = c
+	s.crossing, c.Arrivals, s.arrivals = c, s.arrivals, nil
 	for _, st := range s.stages {
 		c.Stages = append(c.Stages, Parts{Tasks: make([]*Part, len(st.seats))})
 		if st.splits != nil {
@@ -134,6 +136,10 @@ func (s *Scheduler) sourceCrossed(st *stage) {
 func (s *Scheduler) Awaits(c *Crossing) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.awaits(c)
+}
+
+func (s *Scheduler) awaits(c *Crossing) string {
 	var list []string
 	for _, st := range s.stages {
 		left, inStep, saving := 0, 0, 0

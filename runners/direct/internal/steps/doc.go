@@ -9,7 +9,8 @@
 //   - A worker steps a task without that lock. It gets orders, and returns a result. It sees no seat, and the scheduler
 //     does not look into a task.
 //
-// A third party, the saver, calls [Scheduler.Cross] and gets a [Part] of each task.
+// A third party, the saver, calls [Scheduler.Cross] and gets a [Part] of each task. Reports come from
+// [Scheduler.Look], which copies what the seats know. Queries read a task between two steps, by [Scheduler.Visit].
 //
 // Each task has a bounded mailbox. A full one stops the tasks that fill it, up to the source: that is the backpressure
 // (room.go). Steps and batches are bounded by time, so that slow user code delays no checkpoint (pace.go). Only the

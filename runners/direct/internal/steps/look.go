@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -17,6 +18,7 @@ type account struct {
 	counts    []nodeCounts
 	watermark model.Timestamp
 	awaits    bool // it has no split until its source gets more
+	standing  engine.Standing
 	read      reading
 	memory    memory
 }
@@ -39,11 +41,16 @@ type memory struct{ evicted, loaded, resident, budget int64 }
 type books struct {
 	last, spare *account // last is nil before the first step
 	rows        int64
+	busy        time.Duration
+	began       time.Time // the step under way, or the last one
 	// The most time that a checkpoint took in one step, the longest alignment, and the most memory.
 	pause, alignment time.Duration
 	most             int64
 	tooBig           int64 // how often it took more memory than it may
 
+	// For hot keys: its rows when they were last looked for, and those of the last seconds.
+	looked int64
+	lately float64
 	sample bool // its next orders ask for a common key
 	common *commonKey
 }
@@ -59,7 +66,7 @@ func (b *books) blank() *account {
 // enter takes over what a step has measured.
 func (b *books) enter(r *result) {
 	if r.err != nil && b.last != nil {
-		r.account.read = b.last.read // no step follows
+		r.account.read, r.account.standing = b.last.read, b.last.standing // no step follows
 	}
 	b.last, b.spare = r.account, b.last
 	b.rows += r.work.rows
@@ -78,6 +85,8 @@ type View struct {
 	Sources map[string]runners.SourceReport // by name; without name, elements and watermark
 	// Checkpoints has what checkpoints cost the tasks: paging, pauses and alignments.
 	Checkpoints runners.CheckpointReport
+	Dropped     []runners.DroppedElement
+	Tasks       [][]reports.Task // by the ID of their stage
 }
 
 // Look adds up the tasks' last accounts.
@@ -88,8 +97,13 @@ func (s *Scheduler) Look() View {
 	for _, t := range s.seats {
 		v.add(&t.books)
 	}
+	if c := s.crossing; c != nil {
+		v.Checkpoints.UnderWay, v.Checkpoints.WaitsFor = c.Begun, s.awaits(c)
+	}
+	now := time.Now()
 	for _, st := range s.stages {
-		v.Stages = append(v.Stages, s.stageReport(st))
+		v.Stages, v.Tasks = append(v.Stages, s.stageReport(st)), append(v.Tasks, s.inside(st, now))
+		v.Dropped = append(v.Dropped, st.dropped...)
 		for to, elements := range st.sent {
 			if slices.Contains(st.downstream, s.stages[to]) {
 				v.Edges = append(v.Edges, runners.EdgeReport{From: st.ID, To: to, Elements: elements})
@@ -122,7 +136,7 @@ func (v *View) add(b *books) {
 }
 
 func (s *Scheduler) stageReport(st *stage) runners.StageReport {
-	rep := runners.StageReport{Transforms: st.transforms(), Tasks: len(st.seats), Busy: st.busy, Watermark: model.MaxTimestamp}
+	rep := runners.StageReport{Transforms: st.transforms(), Tasks: len(st.seats), Watermark: model.MaxTimestamp, HotKey: st.hot}
 	awaiting, highest := 0, model.MinTimestamp // of tasks that hold no other back
 	for _, t := range st.seats {
 		switch {
@@ -132,6 +146,8 @@ func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 			rep.Blocked++
 		}
 		rep.Queued += t.mailbox.rows()
+		rep.Busy += t.books.busy
+		rep.Elements += t.books.rows
 		switch a := t.books.last; {
 		case a == nil:
 			rep.Watermark = model.MinTimestamp
@@ -168,74 +184,36 @@ func (st *stage) sourceReport() (rep runners.SourceReport) {
 		rep.Done += read.Done
 		rep.Total += read.Total
 		for _, x := range read.splits {
-			rep.Splits = append(rep.Splits, runners.SplitReport{ID: x.ID, Done: x.Done, Total: x.Total, Watermark: x.Watermark, Idle: x.Idle})
+			rep.Splits = append(rep.Splits, runners.SplitReport{ID: x.ID, Done: x.Done, Total: x.Total, Watermark: x.Watermark, Idle: x.Idle, Elements: x.Read})
 		}
 	}
 	return rep
 }
 
-// A HotKey has a large part of the elements of a stage. One task does all its work, and the others wait for that task.
-type HotKey struct {
-	Transform *model.Node
-	Key       string
-	Part      float64 // of the stage's rows
+// inside says how the tasks of st stand.
+func (s *Scheduler) inside(st *stage, now time.Time) []reports.Task {
+	tasks := make([]reports.Task, len(st.seats))
+	for i, t := range st.seats {
+		x := reports.Task{Busy: t.books.busy, Ended: t.finished, Out: model.MinTimestamp}
+		x.Standing = engine.Standing{In: model.MinTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp}
+		if a := t.books.last; a != nil {
+			x.Standing, x.Out = a.standing, a.watermark
+			x.Idle = x.Idle || a.awaits
+		}
+		if t.state == running && s.paced {
+			x.InStep = now.Sub(t.books.began)
+		}
+		tasks[i] = x
+	}
+	return tasks
 }
 
-// A commonKey is the key that most rows of a batch had.
-type commonKey struct {
-	key  string
-	part float64
-}
-
-const (
-	// sampledBatch is how many rows a batch must have to say something about keys.
-	sampledBatch = 16 // slow code gets short batches
-	// hotRows is how many rows a task must have received before its keys can count as hot.
-	hotRows = 100_000
-	// hotPart is the part of a batch that a hot key has at least.
-	hotPart = 0.25
-)
-
-// HotKeys returns the hot keys that were found since the last call, one for each stage at most. It has a task that gets
-// more rows than the others look at a single batch, for the next call.
-func (s *Scheduler) HotKeys() (found []HotKey) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, st := range s.stages {
-		if st.hotSeen || st.splits != nil || len(st.seats) < 2 || engine.OnlyMoves(st.Head) {
-			continue
-		}
-		hot, part := st.busiest()
-		if hot == nil {
-			continue
-		}
-		common := hot.books.common
-		hot.books.common = nil
-		switch {
-		case common == nil:
-			hot.books.sample = true
-		case common.key == "":
-			st.hotSeen = true // its rows have no keys
-		case common.part >= hotPart:
-			st.hotSeen = true
-			found = append(found, HotKey{st.Head, common.key, part})
-		}
+// noteDropped keeps the newest of the elements that a step has described.
+func (st *stage) noteDropped(list []engine.Dropped) {
+	const kept = 3
+	for _, d := range list {
+		st.dropped = slices.Insert(st.dropped[:min(len(st.dropped), kept-1)], 0, runners.DroppedElement{
+			Grouping: st.Head.Name, Key: d.Key, Element: d.Element, Time: d.At, Late: max(0, d.Watermark.Sub(d.At)),
+		})
 	}
-	return found
-}
-
-// busiest returns the task that has received at least twice as much as the others on average, and which part of the
-// stage's rows it has beyond its share. It returns nil if there is no such task.
-func (st *stage) busiest() (hot *seat, part float64) {
-	var all, most int64
-	for _, t := range st.seats {
-		if all += t.books.rows; t.books.rows > most {
-			hot, most = t, t.books.rows
-		}
-	}
-	others := (all - most) / int64(len(st.seats)-1)
-	if most < hotRows || most < 2*others {
-		return nil, 0
-	}
-	return hot, float64(most-others) / float64(all)
 }

@@ -48,6 +48,7 @@ type Scheduler struct {
 
 	crossing *Crossing // the checkpoint under way
 	durable  uint64    // the last checkpoint that is durable
+	arrivals Arrivals  // that are in no checkpoint yet
 }
 
 // A stage is a stage of the plan, with the seats of its tasks.
@@ -71,9 +72,10 @@ type stage struct {
 	full, overfed, holding int
 
 	// For reports:
-	busy    time.Duration // that its tasks spent in steps
-	sent    []int64       // elements sent to each stage
-	hotSeen bool          // no more hot keys are looked for
+	sent    []int64 // elements sent to each stage
+	dropped []runners.DroppedElement
+	hot     *runners.HotKeyReport
+	hotTold bool
 }
 
 // A seat is what the scheduler knows of a task.
@@ -244,6 +246,8 @@ func (s *Scheduler) step(t *seat) {
 	t.state = idle
 	s.keepPace(t, r.work, caused)
 	t.books.enter(&r)
+	t.stage.noteDropped(r.work.dropped)
+	s.arrived(t, &r)
 	if r.err != nil {
 		s.fail(r.err)
 		return
@@ -268,16 +272,19 @@ func (s *Scheduler) orders(t *seat) orders {
 // unlocked calls f, which works on the task of t, without the lock. If user code ends the worker's goroutine, it ends
 // the run.
 func (s *Scheduler) unlocked(t *seat, f func()) {
-	s.mu.Unlock()
 	returned, begun := false, time.Now()
+	t.books.began = begun
+	s.mu.Unlock()
+	t.task.turn.take()
 	defer func() {
 		took := time.Since(begun)
 		var exited error
 		if !returned {
 			exited = t.task.Exited()
 		}
+		t.task.turn.give()
 		s.mu.Lock()
-		t.stage.busy += took
+		t.books.busy += took
 		if !returned {
 			s.stepping--
 			s.fail(exited)

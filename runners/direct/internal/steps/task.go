@@ -12,9 +12,10 @@ import (
 
 // This file and read.go are the worker's side of a step. Nothing in them touches a seat, a stage or the scheduler.
 
-// A task is a task of the engine, and what its steps remember. It belongs to the worker that steps it.
+// A task is a task of the engine, and what its steps remember. It belongs to whoever has its turn.
 type task struct {
 	*engine.Task
+	turn     turn
 	index    int
 	paced    bool              // its steps are bounded by time
 	paging   *cells.Paging     // nil if its cells stay in memory
@@ -91,6 +92,8 @@ type Part struct {
 	Changes cells.Changes
 	// Unknown says why Splits is not complete. It is set only without a store; with one, the same error fails the run.
 	Unknown error
+	// Idle says that the task held no other back.
+	Idle bool
 }
 
 // A beginning is how a task is before its first step.
@@ -108,6 +111,7 @@ func (t *task) restored() beginning {
 func (t *task) step(o orders) (r result) {
 	t.work = work{}
 	saved, err := t.obey(o, &r)
+	t.work.dropped = t.TakeDropped()
 	r.err, r.outbox, r.work, r.account = err, t.Outbox(), t.work, o.account
 	t.fill(o.account, err == nil)
 	if err != nil {
@@ -115,6 +119,7 @@ func (t *task) step(o orders) (r result) {
 	}
 	if saved {
 		r.part, t.part = t.part, nil
+		r.part.Idle = o.account.standing.Idle || o.account.awaits
 	}
 	r.done, r.cut, r.ending = t.Done(), t.cut, t.Ending()
 	r.wakeAt, r.starved = t.NextProcessingTime(), t.starved
@@ -262,6 +267,7 @@ type work struct {
 	pause     time.Duration // that the checkpoint took
 	alignment time.Duration // from the barrier's first arrival to its last
 	common    *commonKey    // if the orders asked for it
+	dropped   []engine.Dropped
 	// When the reader handed over its first element, and when the crossing began.
 	emitting, crossing time.Time
 }
@@ -290,6 +296,9 @@ func (t *task) fill(a *account, sound bool) {
 	t.Counts(func(n *model.Node, c engine.Counts) { a.counts = append(a.counts, nodeCounts{n, c}) })
 	a.watermark = t.Watermark()
 	a.awaits = t.starved && t.splits.Growing() != nil
+	if sound {
+		a.standing = t.Standing()
+	}
 	if t.splits != nil && sound {
 		a.read = reading{t.progress, t.AppendSplits(a.read.splits[:0])}
 	}

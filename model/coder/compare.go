@@ -24,6 +24,8 @@ const (
 	Narrowed
 	// Incompatible means that the stored values cannot be read as the type.
 	Incompatible
+	// FieldRenamed means that a field takes over a stored one of another name, as its tag says.
+	FieldRenamed
 )
 
 func (k DifferenceKind) String() string {
@@ -40,6 +42,8 @@ func (k DifferenceKind) String() string {
 		return "narrowed"
 	case Incompatible:
 		return "incompatible"
+	case FieldRenamed:
+		return "field renamed"
 	default:
 		return fmt.Sprintf("DifferenceKind(%d)", uint8(k))
 	}
@@ -51,6 +55,7 @@ type Difference struct {
 	Kind    DifferenceKind
 	Stored  string // type, empty for a field added
 	Current string // type, empty for a field removed
+	Former  string // the stored name of a field renamed
 }
 
 // String is a sentence about a value, such as "the field N was an int32 and is now an int64".
@@ -84,6 +89,8 @@ func (d Difference) of(role string) string {
 		return fmt.Sprintf("%s (%s) is gone", place, d.Stored)
 	case FieldMoved:
 		return place + " has moved"
+	case FieldRenamed:
+		return place + " was called " + d.Former
 	default:
 		return fmt.Sprintf("%s was %s and is now %s", place, withArticle(d.Stored), withArticle(d.Current))
 	}
@@ -103,8 +110,8 @@ func withArticle(typ string) string {
 
 // Compare lists the differences between a stored schema and the current one. If there are
 // none, the current coder reads the stored data; otherwise it must not be used for it. If
-// all differences are fields added, removed or moved, and numbers widened, [Coder.From]
-// returns a decoder that reads it.
+// all differences are fields added, removed, renamed or moved, and numbers widened,
+// [Coder.From] returns a decoder that reads it.
 func Compare(stored, current *Schema) []Difference {
 	c := comparison{seen: map[compared]bool{}}
 	c.compare("", rootOf(stored), rootOf(current))
@@ -118,10 +125,38 @@ func rootOf(s *Schema) *node {
 	return s.root
 }
 
+// same reports whether two types are equal, also in their tags.
 func same(a, b *node) bool {
 	c := comparison{seen: map[compared]bool{}}
 	c.compare("", a, b)
-	return len(c.found) == 0
+	return len(c.found) == 0 && !c.retagged
+}
+
+// SameEncoding reports whether the current coder reads the stored data as it is: the schemas
+// differ at most in fields that were renamed, and kept their places.
+func SameEncoding(stored, current *Schema) bool {
+	return len(withoutRenamed(Compare(stored, current))) == 0
+}
+
+// CompareKeys is [Compare] for keys. They must keep their encoding, so it returns a
+// [*MigrationError] for all differences but fields renamed.
+func CompareKeys(stored, current *Schema) ([]Difference, error) {
+	changes := Compare(stored, current)
+	if bad := withoutRenamed(changes); len(bad) > 0 {
+		return changes, &MigrationError{Key: true, Refused: bad}
+	}
+	return changes, nil
+}
+
+func withoutRenamed(changes []Difference) []Difference {
+	return slices.DeleteFunc(slices.Clone(changes), func(d Difference) bool { return d.Kind == FieldRenamed })
+}
+
+// compareApart is Compare, but structs without a common field count as different types.
+func compareApart(stored, current *node) []Difference {
+	c := comparison{seen: map[compared]bool{}, apart: true}
+	c.compare("", stored, current)
+	return c.found
 }
 
 // A comparison walks two schemas in step. If it meets a pair of types again, it takes them
@@ -132,6 +167,10 @@ type comparison struct {
 	// apart makes structs without a common field count as different types.
 	apart bool
 	found []Difference
+	// retagged says that a field has other former names than the stored one.
+	retagged bool
+	// maybe gets the name that an added field may have had, by its path. It is nil if nobody asks.
+	maybe map[string]string
 }
 
 type compared struct {
@@ -169,37 +208,34 @@ func (c *comparison) compare(path string, stored, current *node) {
 func (n *node) composite() bool { return n.elem != nil || n.kind == kindStruct }
 
 func (c *comparison) compareFields(path string, stored, current *node) {
-	places := make(map[string]int, len(stored.fields))
-	for i, f := range stored.fields {
-		if !f.gone {
-			places[f.name] = i
-		}
-	}
-	if c.apart && len(places) > 0 && len(current.fields) > 0 && !slices.ContainsFunc(current.fields, func(f nodeField) bool {
-		_, ok := places[f.name]
-		return ok
-	}) {
+	from := sources(stored, current)
+	if c.apart && len(stored.fields) > 0 && len(from) > 0 && slices.Max(from) < 0 {
 		c.differ(path, Incompatible, stored, current)
 		return
 	}
+	if c.maybe != nil {
+		c.guess(path, stored, current, from)
+	}
 	last := -1
-	kept := make(map[string]bool, len(current.fields))
-	for _, f := range current.fields {
-		place := joinPath(path, f.name)
-		i, ok := places[f.name]
-		if !ok {
+	for at, f := range current.fields {
+		place, i := joinPath(path, f.name), from[at]
+		if i < 0 {
 			c.found = append(c.found, Difference{Path: place, Kind: FieldAdded, Current: mention(f.node)})
 			continue
 		}
-		kept[f.name] = true
+		old := stored.fields[i]
+		c.retagged = c.retagged || !slices.Equal(old.was, f.was)
+		if old.name != f.name {
+			c.found = append(c.found, Difference{Path: place, Kind: FieldRenamed, Stored: mention(old.node), Current: mention(f.node), Former: old.name})
+		}
 		if i < last {
-			c.differ(place, FieldMoved, stored.fields[i].node, f.node)
+			c.differ(place, FieldMoved, old.node, f.node)
 		}
 		last = max(last, i)
-		c.compare(place, stored.fields[i].node, f.node)
+		c.compare(place, old.node, f.node)
 	}
-	for _, f := range stored.fields {
-		if !kept[f.name] && !f.gone {
+	for i, f := range stored.fields {
+		if !f.gone && !slices.Contains(from, i) {
 			c.found = append(c.found, Difference{Path: joinPath(path, f.name), Kind: FieldRemoved, Stored: mention(f.node)})
 		}
 	}

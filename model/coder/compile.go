@@ -66,6 +66,7 @@ func codecOf(r request) (*codec, error) {
 type builder struct {
 	done    map[request]*codec
 	refused []Refusal
+	probe   bool // it asks only whether a type can be taken apart, which no tag decides
 }
 
 func (b *builder) refuse(path string, r reason) {
@@ -158,7 +159,7 @@ func opaque(t reflect.Type, m mode) bool {
 	if _, bad := structuralRefusal(t, m); bad {
 		return true // else refusal would have told
 	}
-	probe := builder{done: map[request]*codec{}}
+	probe := builder{done: map[request]*codec{}, probe: true}
 	probe.byKind(&codec{node: &node{}}, t, m, "")
 	return len(probe.refused) > 0 && t.Comparable()
 }

@@ -29,8 +29,9 @@ func (b *builder) structure(c *codec, t reflect.Type, m mode, path string) {
 			continue
 		}
 		inner := b.compile(f.Type, m, joinPath(path, f.Name))
+		was := b.former(f, c.node.fields, joinPath(path, f.Name))
 		least += uint64(inner.least)
-		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node})
+		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node, was: was})
 		if inner.flat {
 			for _, g := range inner.fields {
 				g.name, g.offset = joinPath(f.Name, g.name), f.Offset+g.offset

@@ -72,10 +72,22 @@
 //
 // [Coder.From] reads values that were stored with one schema as another type. New fields
 // are zero, and removed ones are skipped, at any depth. A widened number takes the stored
-// one. Everything else is refused before anything is read. A renamed field counts as one
-// removed and one added. A struct that has lost all its fields is another type. Keys are
-// read with their own schema only, since their bytes and hashes are their identity. The
-// keys of a map inside a value may be widened and get fields, but must lose none.
+// one. Everything else is refused before anything is read. A struct that has lost all its
+// fields is another type. Keys are read with their own encoding only, since their bytes and
+// hashes are their identity. The keys of a map inside a value may be widened and get fields,
+// but must lose none.
+//
+// # Renamed fields
+//
+// A field takes over the stored one that its tag names. Several names go newest first:
+//
+//	Sum int64 `millrace:"was=Total,N"`
+//
+// Without the tag, one field is removed and one added; [Losses] lists both. A former name
+// goes before a field's own, so two fields may swap names, and a new field may take an old name.
+// The schema keeps the tag, so it moves no value that was stored with it. A tag changes no
+// encoding and no hash. [For] refuses one that is misspelt, that has the field's own name, or
+// that has a name of another tag of the struct. It ignores unrelated tags.
 //
 // # Cost
 //

@@ -15,15 +15,16 @@ func (m *Migration[T]) Changes() []Difference { return m.of.changes }
 
 // From returns a decoder for values that were encoded with the schema stored. It skips
 // fields that T does not have, leaves those that only T has zero, and widens numbers. A
+// field whose tag gives a former name takes over the stored field of that name. A
 // struct that has none of the stored fields is another type. That, or any other difference,
 // is a [*MigrationError], before anything is decoded.
 //
 // later are the schemas that values of T had in between, oldest first. A field that one of
-// them lacks is gone, even if T has it again. So it makes no difference whether values were
-// written anew each time.
+// them lacks is gone, even if T has it again. One that they renamed has its new name. So it
+// makes no difference whether values were written anew each time.
 //
-// A coder of keys reads its own schema only: with any other, equal keys might become
-// different ones, or different ones equal.
+// A coder of keys reads its own encoding only: with any other, equal keys might become
+// different ones, or different ones equal. So its fields may be renamed, but nothing else.
 func (c *Coder[T]) From(stored *Schema, later ...*Schema) (*Migration[T], error) {
 	m, err := c.of.From(stored, later...)
 	if err != nil {
@@ -81,17 +82,15 @@ func migrate(stored *Schema, later []*Schema, r request) (decodeFunc, []Differen
 		return nil, nil, err
 	}
 	from := prune(stored, later)
-	changes := Compare(from, &Schema{root: c.node})
-	if r.mode == asKey && len(changes) > 0 {
-		return nil, changes, &MigrationError{Key: true, Refused: changes}
+	changes, notKey := CompareKeys(from, &Schema{root: c.node})
+	if r.mode == asKey && notKey != nil {
+		return nil, changes, notKey
 	}
 	last := stored
 	if len(later) > 0 {
 		last = later[len(later)-1]
 	}
-	apart := comparison{seen: map[compared]bool{}, apart: true}
-	apart.compare("", rootOf(last), c.node)
-	if err := refused(apart.found); err != nil {
+	if err := refused(compareApart(rootOf(last), c.node)); err != nil {
 		return nil, changes, err
 	}
 	if err := refused(changes); err != nil {
@@ -106,7 +105,8 @@ func migrate(stored *Schema, later []*Schema, r request) (decodeFunc, []Differen
 }
 
 // prune returns stored without the fields that one of the later schemas lacks. Their bytes
-// are still there, so these fields stay, but are marked.
+// are still there, so these fields stay, but are marked. The others get the names that
+// they had last.
 func prune(stored *Schema, later []*Schema) *Schema {
 	n := rootOf(stored)
 	for _, l := range later {
@@ -131,14 +131,17 @@ func (p pruning) prune(n, later *node) *node {
 	p.made[pair] = out
 	out.key, out.elem = p.prune(n.key, later.key), p.prune(n.elem, later.elem)
 	out.fields = slices.Clone(n.fields)
+	from := sources(n, later)
+	out.latest = later
 	for i := range out.fields {
 		f := &out.fields[i]
-		at := slices.IndexFunc(later.fields, func(l nodeField) bool { return l.name == f.name && !l.gone })
+		at := slices.Index(from, i)
 		if at < 0 {
 			f.gone = true
 			continue
 		}
-		f.node = p.prune(f.node, later.fields[at].node)
+		l := later.fields[at]
+		f.name, f.node = l.name, p.prune(f.node, l.node)
 	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
+	"slices"
 	"unsafe"
 
 	"github.com/millrace/millrace/internal/typename"
@@ -33,7 +34,7 @@ func (b *migrator) reader(stored *node, t reflect.Type, m mode, path string) dec
 	if err != nil { // it is part of a type that has a codec
 		panic(err)
 	}
-	if same(stored, c.node) && !holdsGone(stored, map[*node]bool{}) {
+	if SameEncoding(&Schema{root: stored}, &Schema{root: c.node}) && !holdsGone(stored, map[*node]bool{}) {
 		return c.dec
 	}
 	key := migration{stored, request{t, m}}
@@ -59,7 +60,7 @@ func deeper(read *decodeFunc) decodeFunc {
 func (b *migrator) byKind(stored *node, c *codec, t reflect.Type, m mode, path string) decodeFunc {
 	switch c.node.kind {
 	case kindStruct:
-		return b.structure(stored, t, m, path)
+		return b.structure(stored, c.node, t, m, path)
 	case kindPointer:
 		elem := &codec{dec: b.reader(stored.elem, t.Elem(), m, path), least: b.least(stored.elem)}
 		return decodePointer(elem, t.Elem())
@@ -74,7 +75,7 @@ func (b *migrator) byKind(stored *node, c *codec, t reflect.Type, m mode, path s
 	}
 }
 
-func (b *migrator) structure(stored *node, t reflect.Type, m mode, path string) decodeFunc {
+func (b *migrator) structure(stored, current *node, t reflect.Type, m mode, path string) decodeFunc {
 	type step struct {
 		name   string
 		offset uintptr
@@ -82,13 +83,15 @@ func (b *migrator) structure(stored *node, t reflect.Type, m mode, path string) 
 		skip   skipFunc
 	}
 	var steps []step
-	for _, f := range stored.fields {
-		into, ok := fieldNamed(t, f.name)
-		if f.gone || !ok {
+	from := sources(stored, current)
+	for i, f := range stored.fields {
+		to := slices.Index(from, i)
+		if to < 0 {
 			steps = append(steps, step{name: f.name, skip: b.skipper(f.node)})
 			continue
 		}
-		steps = append(steps, step{name: f.name, offset: into.Offset, read: b.reader(f.node, into.Type, m, joinPath(path, f.name))})
+		into, _ := t.FieldByName(current.fields[to].name) // t's own fields hide those of structs that it embeds
+		steps = append(steps, step{name: into.Name, offset: into.Offset, read: b.reader(f.node, into.Type, m, joinPath(path, into.Name))})
 	}
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		var err error
@@ -107,21 +110,11 @@ func (b *migrator) structure(stored *node, t reflect.Type, m mode, path string) 
 	}
 }
 
-// fieldNamed returns a field of t itself, not one of a struct that t embeds.
-func fieldNamed(t reflect.Type, name string) (reflect.StructField, bool) {
-	for i := range t.NumField() {
-		if f := t.Field(i); f.Name == name && name != "_" {
-			return f, true
-		}
-	}
-	return reflect.StructField{}, false
-}
-
 func (b *migrator) slice(stored *node, t reflect.Type, m mode, path string) decodeFunc {
 	elem := &codec{dec: b.reader(stored.elem, t.Elem(), m, path), least: b.least(stored.elem)}
 	if elem.least == 0 && t.Elem().Size() > 0 {
 		// Otherwise each byte of input could claim any amount of memory.
-		b.refused = append(b.refused, Difference{path, Incompatible, mention(stored.elem) + ", stored as nothing,", typename.Of(t.Elem())})
+		b.refused = append(b.refused, Difference{Path: path, Kind: Incompatible, Stored: mention(stored.elem) + ", stored as nothing,", Current: typename.Of(t.Elem())})
 	}
 	return decodeSlice(elem, t)
 }

@@ -8,6 +8,8 @@ package coder
 // another package, has an equal schema. The exceptions are types that marshal themselves,
 // and protobuf messages: the schema knows nothing but their name.
 //
+// It has the former names that tags give to fields, so that a tag moves values only once.
+//
 // The zero value describes nothing and equals no other schema. A Schema is immutable,
 // except for UnmarshalText.
 type Schema struct {
@@ -24,12 +26,14 @@ type node struct {
 	key    *node       // of a map
 	elem   *node       // of a pointer, slice, array or map
 	fields []nodeField // of a struct, in the order of their bytes
+	latest *node       // of a pruned struct: the struct in the last of the later schemas
 }
 
 type nodeField struct {
 	name string
 	node *node
-	gone bool // a field that is stored, and that a later schema lacked
+	was  []string // its former names, newest first
+	gone bool     // a field that is stored, and that a later schema lacked
 }
 
 type kind uint8
@@ -85,7 +89,9 @@ var kindNames = [...]string{
 
 // Equal reports whether both schemas describe the same encoding with the same
 // names of fields.
-func (s *Schema) Equal(other *Schema) bool { return len(Compare(s, other)) == 0 }
+func (s *Schema) Equal(other *Schema) bool {
+	return len(Compare(s, other)) == 0 && len(Compare(other, s)) == 0 // tags work in one direction
+}
 
 // String returns the text form.
 func (s *Schema) String() string {

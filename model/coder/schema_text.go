@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -25,12 +26,19 @@ import (
 //	  Maker binary "net/netip.Addr"
 //
 // The number is the version of the encodings and of this text.
+//
+// The former names of a struct's fields follow it. They have the form of a definition that
+// nothing mentions, so a reader that knows no tags passes over them:
+//
+//	main.Item#was struct
+//	  Price binary "Cents,Amount"
 const schemaHeader = "millrace schema 1"
 
 const (
 	rootMark   = "root "
 	structMark = " struct"
 	equalsMark = " = "
+	formerMark = "#was"
 	indent     = "  "
 )
 
@@ -67,6 +75,13 @@ func (w *schemaWriter) define(n *node) {
 	w.out.WriteString(structMark + "\n")
 	for _, f := range n.fields {
 		w.out.WriteString(indent + f.name + " " + w.typeText(f.node) + "\n")
+	}
+	head := "\n" + w.names[n] + formerMark + structMark + "\n"
+	for _, f := range n.fields {
+		if f.was != nil {
+			w.out.WriteString(head + indent + f.name + " " + w.structure(&node{kind: kindBinary, name: strings.Join(f.was, ",")}) + "\n")
+			head = ""
+		}
 	}
 }
 
@@ -197,8 +212,29 @@ func (r *schemaReader) read(text string) (*node, error) {
 		if r.nodes[name].kind == kindNone {
 			return nil, fmt.Errorf("type %q is not defined", name)
 		}
+		if err := r.former(name); err != nil {
+			return nil, err
+		}
 	}
 	return root, nil
+}
+
+// former gives the fields of a type their former names, if the text has any.
+func (r *schemaReader) former(name string) error {
+	list, ok := r.nodes[name+formerMark]
+	if !ok {
+		return nil
+	}
+	fields := r.nodes[name].fields
+	for _, f := range list.fields {
+		i := slices.IndexFunc(fields, func(g nodeField) bool { return g.name == f.name })
+		was, ok := parseNames(f.node.name)
+		if i < 0 || !ok {
+			return fmt.Errorf("type %q has no field %q that was called %q", name, f.name, f.node.name)
+		}
+		fields[i].was = was
+	}
+	return nil
 }
 
 func (r *schemaReader) definition(line string) (*node, error) {

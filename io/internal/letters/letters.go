@@ -80,10 +80,16 @@ func (b Box[T]) Open(data []byte) (batch Batch, err error) {
 	if err := stored.Decode("batch", data, batchVersion, &batch); err != nil {
 		return batch, err
 	}
-	if is := b.coder.Schema().String(); batch.Schema != is {
+	if is := b.coder.Schema().String(); batch.Schema != is && !b.reads(batch.Schema) {
 		return batch, fmt.Errorf("a batch that is still to be delivered was written as\n%s\nand would be read as\n%s\nrun the program that wrote it until it is delivered", batch.Schema, is)
 	}
 	return batch, nil
+}
+
+// reads reports whether elements of another schema are encoded as a T is: only names differ.
+func (b Box[T]) reads(schema string) bool {
+	var was coder.Schema
+	return was.UnmarshalText([]byte(schema)) == nil && coder.SameEncoding(&was, b.coder.Schema())
 }
 
 // Decode decodes an element of a batch into v.

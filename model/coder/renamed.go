@@ -1,0 +1,162 @@
+package coder
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// This file reads the tag that gives a field's former names, and says which stored field
+// each field takes over.
+
+const (
+	tagKey  = "millrace"
+	tagWord = "was"
+)
+
+// tagFor returns the tag of a field that was called name.
+func tagFor(name string) string { return fmt.Sprintf("`%s:\"%s=%s\"`", tagKey, tagWord, name) }
+
+// former returns the former names of f, newest first. Before are the fields in front of it.
+func (b *builder) former(f reflect.StructField, before []nodeField, path string) []string {
+	if b.probe {
+		return nil
+	}
+	names, ok := parseTag(f.Tag)
+	if !ok {
+		b.refuse(path, reason{
+			fmt.Sprintf("has a tag that cannot be read (%s)", f.Tag),
+			"write " + tagFor("OldName") + ", or several former names with commas, newest first",
+		})
+	}
+	for _, name := range names {
+		if name == f.Name {
+			b.refuse(path, reason{"has its own name as a former one", "remove " + name + " from its tag"})
+		}
+		if i := slices.IndexFunc(before, func(g nodeField) bool { return slices.Contains(g.was, name) }); i >= 0 {
+			b.refuse(path, reason{
+				fmt.Sprintf("has the former name %s, as the field %s has, and only one of them can take over the saved values", name, before[i].name),
+				"keep it in the tag of the field that had the name last",
+			})
+		}
+	}
+	return names
+}
+
+// parseTag returns the former names in a tag. It reports false for a tag that was meant to
+// give some, and fails to. Programs may use the key for tags of their own, so it lets others pass.
+func parseTag(tag reflect.StructTag) (names []string, ok bool) {
+	value, found := tag.Lookup(tagKey)
+	if !found { // the quotes may be missing
+		_, rest, _ := strings.Cut(" "+string(tag), " "+tagKey+":")
+		return nil, !strings.HasPrefix(strings.TrimLeft(rest, ` "'`), tagWord)
+	}
+	list, found := strings.CutPrefix(value, tagWord+"=")
+	if !found {
+		return nil, !misspelt(value)
+	}
+	return parseNames(list)
+}
+
+// parseNames reads names of fields with commas between them.
+func parseNames(list string) (names []string, ok bool) {
+	for name := range strings.SplitSeq(list, ",") {
+		name = strings.TrimSpace(name)
+		if !isFieldName(name) {
+			return nil, false
+		}
+		names = append(names, name)
+	}
+	return names, true
+}
+
+func isFieldName(name string) bool {
+	for i, r := range name {
+		if r != '_' && !unicode.IsLetter(r) && (i == 0 || !unicode.IsDigit(r)) {
+			return false
+		}
+	}
+	return name != "" && name != "_"
+}
+
+// misspelt reports whether a tag's value begins with "was", or with a slip of it before a "=":
+// a letter is missing, added or wrong, or the letters are in another order.
+func misspelt(value string) bool {
+	value = strings.ToLower(strings.TrimSpace(value))
+	rest := strings.TrimLeftFunc(value, unicode.IsLetter)
+	word := value[:len(value)-len(rest)]
+	common := 0
+	for _, r := range tagWord {
+		if strings.ContainsRune(word, r) {
+			common++
+		}
+	}
+	return word == tagWord || strings.HasPrefix(rest, "=") && common >= max(len(tagWord), len(word))-1
+}
+
+// sources returns, for each field of the struct current, the index of the stored field that it takes
+// over, or -1. No stored field is taken twice.
+func sources(stored, current *node) []int {
+	if stored.latest == nil {
+		return match(stored, current)
+	}
+	// A tag may mean a field that was added after these values were stored.
+	from := match(stored.latest, current)
+	for i, at := range from {
+		if at >= 0 {
+			from[i] = stored.place(stored.latest.fields[at].name)
+		}
+	}
+	return from
+}
+
+// place returns the index of a struct's field, or -1.
+func (n *node) place(name string) int {
+	return slices.IndexFunc(n.fields, func(f nodeField) bool { return f.name == name && !f.gone })
+}
+
+// match is sources for one version of a struct and the next.
+//
+// A former name goes before a field's own name, so fields can swap names, and a new field can
+// have an old one. A schema keeps its tags. So a tag that the stored field has, too, has done its
+// work, and moves no value a second time.
+func match(stored, current *node) []int {
+	from := slices.Repeat([]int{-1}, len(current.fields))
+	// own returns the stored field of the same name, unless a tag has taken it.
+	own := func(f nodeField) int {
+		if i := stored.place(f.name); !slices.Contains(from, i) {
+			return i
+		}
+		return -1
+	}
+	byTag := func(f nodeField) int {
+		mine := own(f)
+		for _, name := range f.was {
+			if mine >= 0 && slices.Contains(stored.fields[mine].was, name) {
+				break
+			}
+			if i := stored.place(name); i >= 0 && !slices.Contains(from, i) {
+				return i
+			}
+		}
+		return -1
+	}
+	// A field whose stored namesake goes to another one needs its tag again.
+	for more := true; more; {
+		more = false
+		for i, f := range current.fields {
+			if from[i] < 0 && f.was != nil {
+				from[i] = byTag(f)
+				more = more || from[i] >= 0
+			}
+		}
+	}
+	for i, f := range current.fields {
+		if from[i] < 0 {
+			from[i] = own(f)
+		}
+	}
+	return from
+}

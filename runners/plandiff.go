@@ -50,9 +50,11 @@ type PlanChange struct {
 	// transform, it is the line in the program that took the checkpoint.
 	Site    string
 	Details []string
+	// Lost lists the fields of migrated state whose values are not carried over.
+	Lost []Loss
 }
 
-// String returns a line for the change, and one for each detail.
+// String returns a line for the change, and one for each detail and each loss.
 func (c PlanChange) String() string {
 	s := fmt.Sprintf("%-8s%-7s %s", c.Verdict, c.What, c.Name)
 	if c.Site != "" {
@@ -61,10 +63,21 @@ func (c PlanChange) String() string {
 	for _, d := range c.Details {
 		s += "\n        " + d
 	}
+	for _, l := range c.Lost {
+		s += "\n        lost: " + l.String()
+	}
 	return s
 }
 
-// String lists the changes.
+// place begins the line of an error about c.
+func (c PlanChange) place() string {
+	if c.Site == "" {
+		return c.What + " " + c.Name
+	}
+	return c.Site + ": " + c.What + " " + c.Name
+}
+
+// String lists the changes. If something is lost, a last line counts it.
 func (d *PlanDiff) String() string {
 	var b strings.Builder
 	switch {
@@ -81,6 +94,9 @@ func (d *PlanDiff) String() string {
 	for _, c := range d.Changes {
 		b.WriteString(c.String() + "\n")
 	}
+	if lost := d.countLost().String(); lost != "" {
+		b.WriteString("lost: " + lost + "\n")
+	}
 	return b.String()
 }
 
@@ -88,10 +104,7 @@ func (d *PlanDiff) String() string {
 func (d *PlanDiff) Err(allowDropped bool) error {
 	var refused, other, dropped []string
 	for _, c := range d.Changes {
-		line := c.What + " " + c.Name
-		if c.Site != "" {
-			line = c.Site + ": " + line
-		}
+		line := c.place()
 		switch {
 		case c.Verdict == Refused && c.What != "state":
 			other = append(other, "\n\t"+line+": "+strings.Join(c.Details, "; "))

@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -156,6 +158,7 @@ func (m *matching) cells(s *plan.Stage, claimed map[string]bool) error {
 				details = append(details, a+" is new")
 			}
 			m.add(runners.Migrated, "state", n, u.Cell, details...)
+			m.diff.Changes[len(m.diff.Changes)-1].Lost = lost(u)
 		case len(u.Dropped) == 0:
 			m.add(runners.Kept, "state", n, u.Cell)
 		}
@@ -164,6 +167,16 @@ func (m *matching) cells(s *plan.Stage, claimed map[string]bool) error {
 		}
 	}
 	return nil
+}
+
+// lost returns the fields that an upgrade loses.
+func lost(u cells.Upgrade) (list []runners.Loss) {
+	for _, l := range u.Lost {
+		list = append(list, runners.Loss{
+			StartsAtZero: l.Kind == coder.FieldAdded, In: l.In, Field: l.Path, Type: cmp.Or(l.Current, l.Stored), Hint: l.Hint,
+		})
+	}
+	return list
 }
 
 // upgrades opens the cells of a stage, to see what becomes of their schemas.

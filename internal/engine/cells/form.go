@@ -69,12 +69,19 @@ func newVersioned(form Form, current *Schema, stored []string, u *Upgrade) (*ver
 		}
 		history = append(history, parsed)
 	}
+	if n := len(history); n > 0 { // the last one has the keys of all before it
+		renamed, err := coder.CompareKeys(history[n-1].Key, current.Key)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, d := range renamed {
+			u.Note(&u.Changes, "the key: "+d.String())
+		}
+		u.Lost = losses(history[n-1], current)
+	}
 	for i := range stored {
 		if i == len(schemas)-1 { // the present one
 			break
-		}
-		if diff := coder.Compare(history[i].Key, current.Key); len(diff) > 0 {
-			return nil, nil, &coder.MigrationError{Key: true, Refused: diff}
 		}
 		read, err := form.From(history[i:], u)
 		if err != nil {

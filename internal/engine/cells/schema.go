@@ -42,6 +42,8 @@ type Upgrade struct {
 	Fresh bool
 	// Changes lists the fields that are read differently from how they were saved.
 	Changes []string
+	// Lost lists the fields whose values this version is the first to lose.
+	Lost []Loss
 	// Added and Dropped are cells and timers of a DoFn. The contents of dropped ones are lost.
 	Added, Dropped []string
 	// Refused says why the cells cannot be read at all.

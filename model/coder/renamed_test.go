@@ -203,3 +203,16 @@ func TestLosses(t *testing.T) {
 		t.Errorf("got\n%s", strings.Join(got, "\n"))
 	}
 }
+
+// The text defines equal structs of one name once.
+func TestStructsThatDifferOnlyInTagsKeepTheirOwn(t *testing.T) {
+	type both struct {
+		Plain  struct{ A int }
+		Tagged struct {
+			A int `millrace:"was=B"`
+		}
+	}
+	if got := must(coder.For[both]()).Schema().String(); !strings.HasSuffix(got, "struct{…}#2#was struct\n  A binary \"B\"\n") {
+		t.Errorf("got\n%s", got)
+	}
+}

@@ -286,7 +286,7 @@ const modulePath = "github.com/millrace/millrace"
 
 // notLibrary lists the packages of this module that count as user code: a mistake in an
 // example is the example's.
-var notLibrary = []string{"/examples/", "/cmd/", "/testing/nexmark"}
+var notLibrary = []string{"/examples/", "/cmd/", "/testing/nexmark", "/internal/night"}
 
 // UserSite returns the innermost caller outside this library.
 //

@@ -4,7 +4,8 @@
 //	millrace savepoint -state-dir DIR [-name NAME] [-to TO] have the running process take a checkpoint
 //	millrace stop -state-dir DIR [-savepoint NAME] [-drain] stop the running process after a checkpoint
 //	millrace report -state-dir DIR                          print how far the running process is, as JSON
-//	millrace checkpoints -state-dir DIR                     list them
+//	millrace get -state-dir DIR [TABLE [KEY]]               print rows of a table that it has published
+//	millrace checkpoints -state-dir DIR                     list checkpoints
 //	millrace copy FROM TO                                   copy one to a new state directory, or an object store
 //	millrace plan diff PROGRAM [its flags]                  say what the program would make of its state
 //
@@ -14,8 +15,6 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -52,7 +51,9 @@ const usage = `millrace looks after pipelines that run with a state directory.
   millrace stop -state-dir DIR [-savepoint NAME] [-drain]   have it end with a checkpoint; -drain ends the input
                                                             first, so that all windows fire
   millrace report -state-dir DIR                            print how far the running process is, as JSON
-  millrace checkpoints -state-dir DIR                       list them; DIR may be a URL
+  millrace get -state-dir DIR [TABLE [KEY]]                 print its tables, or rows of one; in place of a key,
+                                                            -from, -to, -prefix and -limit choose several
+  millrace checkpoints -state-dir DIR                       list checkpoints; DIR may be a URL
   millrace copy FROM TO                                     copy a checkpoint, or the newest of a state directory
                                                             or URL, to a new state directory or URL
   millrace plan diff PROGRAM [flags of the program]         say what it would make of its state, without running it
@@ -65,7 +66,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return exitUsage
 	}
 	commands := map[string]func([]string, io.Writer, io.Writer) error{
-		"savepoint": savepoint, "stop": stop, "report": report, "checkpoints": list, "copy": copyTo, "plan": planDiff,
+		"savepoint": savepoint, "stop": stop, "report": report, "get": get, "checkpoints": list, "copy": copyTo, "plan": planDiff,
 	}
 	command, ok := commands[args[0]]
 	switch {
@@ -96,23 +97,29 @@ type wrongUsage struct{ error }
 
 // parse parses the flags of a command that needs -state-dir and takes no arguments.
 func parse(name string, args []string, stderr io.Writer, define func(*flag.FlagSet)) (dir string, err error) {
+	dir, words, err := parseWords(name, args, stderr, define)
+	if len(words) > 0 {
+		return "", wrongUsage{fmt.Errorf("millrace %s takes no %q", name, words[0])}
+	}
+	return dir, err
+}
+
+// parseWords is parse for a command that takes arguments. It returns them with an error, too.
+func parseWords(name string, args []string, stderr io.Writer, define func(*flag.FlagSet)) (dir string, words []string, err error) {
 	fs := flag.NewFlagSet("millrace "+name, flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.StringVar(&dir, "state-dir", "", "the pipeline's state `folder`")
 	define(fs)
 	if err := fs.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
-			return "", err
+			return "", nil, err
 		}
-		return "", wrongUsage{err}
+		return "", nil, wrongUsage{err}
 	}
-	switch {
-	case fs.NArg() > 0:
-		return "", wrongUsage{fmt.Errorf("millrace %s takes no %q", name, fs.Arg(0))}
-	case dir == "":
-		return "", wrongUsage{fmt.Errorf("millrace %s needs -state-dir", name)}
+	if dir == "" {
+		return "", fs.Args(), wrongUsage{fmt.Errorf("millrace %s needs -state-dir", name)}
 	}
-	return dir, nil
+	return dir, fs.Args(), nil
 }
 
 func savepoint(args []string, stdout, stderr io.Writer) error {
@@ -154,18 +161,17 @@ func report(args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	var b bytes.Buffer
-	if err := json.Indent(&b, a.Report, "", "  "); err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(stdout, b.String())
-	return err
+	return printJSON(a.Report, stdout)
 }
 
 // ask sends q to the running process, and prints the path of the checkpoint.
 func ask(dir string, q control.Question, stdout io.Writer) (path string, err error) {
 	a, err := control.Ask(dir, q)
 	if err != nil {
+		return "", err
+	}
+	if a.Dir == "" {
+		_, err = fmt.Fprintln(stdout, "the run had failed and waited to start again; it has ended without a new checkpoint")
 		return "", err
 	}
 	path = filepath.Join(dir, "checkpoints", a.Dir)

@@ -273,11 +273,13 @@ func (l *logged) Write(b []byte) (int, error) {
 	return l.lines.Write(b)
 }
 
-func (l *logged) count(text string) int {
+func (l *logged) text() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return strings.Count(l.lines.String(), text)
+	return l.lines.String()
 }
+
+func (l *logged) count(text string) int { return strings.Count(l.text(), text) }
 
 // A failingFS fails all changes while err is set.
 type failingFS struct {

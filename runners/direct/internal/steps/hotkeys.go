@@ -18,26 +18,26 @@ type HotKey struct {
 	Part      float64 // of the stage's rows
 }
 
-// A commonKey is the key that most rows of a batch had.
+// A commonKey is the key that most rows of a sample had.
 type commonKey struct {
 	key  string
 	part float64
 }
 
 const (
-	// sampledBatch is how many rows a batch must have to say something about keys.
-	sampledBatch = 16 // slow code gets short batches
+	// fewRows are too few to say something about keys.
+	fewRows = 16
 	// A task must have received hotRows, or have worked for hotWork, before its keys can count as hot.
 	hotRows = 100_000
 	hotWork = 10 * time.Second
-	// hotPart is the part of a batch that a hot key has at least.
+	// hotPart is the part of a sample that a hot key has at least.
 	hotPart = 0.25
 	// hotMemory is how much of the rows of earlier seconds still counts a second later.
 	hotMemory = 0.8
 )
 
 // HotKeys is to be called each second. It renews the hot keys that Look reports, and returns the first one of each
-// stage. It has a task that gets more rows than the others look at a single batch, for the next call.
+// stage. It has a task that gets more rows than the others look at a sample, for the next call.
 func (s *Scheduler) HotKeys() (first []HotKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,7 +54,7 @@ func (s *Scheduler) HotKeys() (first []HotKey) {
 		hot.books.common, hot.books.sample = nil, true
 		switch {
 		case common == nil:
-		case common.key == "" || common.part < hotPart:
+		case common.part < hotPart:
 			st.hot = nil
 		default:
 			st.hot = &runners.HotKeyReport{Key: common.key, Share: part}
@@ -78,7 +78,7 @@ func (st *stage) busiest() (hot *seat, part float64) {
 		}
 	}
 	others := (all - most) / float64(len(st.seats)-1)
-	if most < sampledBatch || most < 2*others || hot.books.rows < hotRows && hot.books.busy < hotWork {
+	if most < fewRows || most < 2*others || hot.books.rows < hotRows && hot.books.busy < hotWork {
 		return nil, 0
 	}
 	return hot, (most - others) / all

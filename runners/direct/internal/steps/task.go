@@ -20,6 +20,7 @@ type task struct {
 	paced    bool              // its steps are bounded by time
 	paging   *cells.Paging     // nil if its cells stay in memory
 	work     work              // of the step under way; the engine's events add to it
+	keys     engine.KeyTally   // of the sample under way
 	aligning time.Time         // when the barrier under way arrived on the first channel
 	part     *Part             // until its cells are saved
 	prepared []engine.Prepared // by its sinks at its end, until a part has it
@@ -56,7 +57,7 @@ type orders struct {
 	thaw    bool   // its frozen cells are durable, so it may evict again
 
 	account *account // to fill
-	sample  bool     // it is to find the most common key of a batch
+	sample  bool     // it is to find the most common key of its next rows
 }
 
 // A result is what has come of a step. After an error, only outbox, work and account say anything.
@@ -188,9 +189,9 @@ func (t *task) receive(messages []engine.Message, sample bool) error {
 	}
 	begun := time.Now()
 	for i, m := range messages {
-		if sample && m.Rows >= sampledBatch {
-			key, part := engine.CommonKey(m.Batch)
-			t.work.common, sample = &commonKey{key, part}, false
+		if sample && m.Batch != nil && t.keys.Add(m.Batch) {
+			key, part := t.keys.Common()
+			t.work.common, t.keys, sample = &commonKey{key, part}, engine.KeyTally{}, false
 		}
 		if err := t.Receive(m); err != nil {
 			return err

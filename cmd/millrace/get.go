@@ -1,0 +1,82 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"text/tabwriter"
+
+	"github.com/millrace/millrace/internal/control"
+	"github.com/millrace/millrace/runners"
+)
+
+// get prints rows of a table of the running process, or its tables. A key without a row is a failure, for scripts.
+func get(args []string, stdout, stderr io.Writer) error {
+	var q control.Query
+	dir, words, err := parseWords("get", args, stderr, func(fs *flag.FlagSet) {
+		fs.Func("from", "the lowest `key` that is wanted", func(s string) error { q.From = &s; return nil })
+		fs.Func("to", "the lowest `key` that is not wanted", func(s string) error { q.To = &s; return nil })
+		fs.StringVar(&q.Prefix, "prefix", "", "what keys begin with")
+		fs.IntVar(&q.Limit, "limit", 0, fmt.Sprintf("the most rows that are wanted, up to %d (default %d)", runners.MaxRows, runners.DefaultRows))
+	})
+	switch {
+	case err != nil:
+		return err
+	case len(words) == 0 && q == control.Query{}:
+		return listTables(dir, stdout)
+	case len(words) == 0 || len(words) > 2:
+		return wrongUsage{errors.New("millrace get takes a table, and a key or none; put the flags first, and quote a key with blanks")}
+	case len(words) == 2:
+		q.Key = &words[1]
+	}
+	q.Table = words[0]
+	a, err := control.Ask(dir, control.Question{Report: true, Query: &q})
+	if err != nil {
+		return err
+	}
+	if a.Rows == nil {
+		return errors.New("the process was built with a version of Millrace that has no queries")
+	}
+	var answer struct {
+		Watermark string
+		Rows      []json.RawMessage
+	}
+	if err := json.Unmarshal(a.Rows, &answer); err != nil {
+		return err
+	}
+	if q.Key != nil && len(answer.Rows) == 0 {
+		return fmt.Errorf("the table %s has no key %q; its watermark is %s", q.Table, *q.Key, answer.Watermark)
+	}
+	return printJSON(a.Rows, stdout)
+}
+
+func listTables(dir string, stdout io.Writer) error {
+	a, err := control.Ask(dir, control.Question{Report: true})
+	if err != nil {
+		return err
+	}
+	var r runners.Report
+	if err := json.Unmarshal(a.Report, &r); err != nil {
+		return err
+	}
+	if len(r.Tables) == 0 {
+		return fmt.Errorf("the run is %s, and has no tables; queries.Publish names one", r.State)
+	}
+	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
+	for _, t := range r.Tables {
+		fmt.Fprintf(w, "%s\t%s -> %s\t%d rows\twatermark %v\n", t.Name, t.Key, t.Value, t.Rows, t.Watermark)
+	}
+	return w.Flush()
+}
+
+func printJSON(text []byte, stdout io.Writer) error {
+	var b bytes.Buffer
+	if err := json.Indent(&b, text, "", "  "); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(stdout, b.String())
+	return err
+}

@@ -1,0 +1,379 @@
+package direct_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/night"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// A shop is a run in a world, by the clock of a bubble.
+type shop struct {
+	*night.World
+	runners.Job
+	t    *testing.T
+	log  *logged
+	disk *failingFS
+}
+
+// openShop starts the shop, and lets it run for half a minute.
+func openShop(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
+	s := &shop{World: night.NewWorld(30), t: t, log: newLogged(), disk: &failingFS{FS: vfs.NewMem()}}
+	var p model.Pipeline
+	s.Build(&p, idleAfter)
+	r.Parallelism, r.Logger, r.Checkpoints.Dir = 2, s.log.Logger, "/state"
+	r.Checkpoints = r.Checkpoints.On(s.disk)
+	s.Job = r.Start(t.Context(), &p)
+	t.Cleanup(func() {
+		s.Set(night.None)
+		<-s.Done()
+	})
+	time.Sleep(30*time.Second + 500*time.Millisecond) // the run looks at itself at full seconds
+	return s
+}
+
+// await returns the first report that is as wanted.
+func (s *shop) await(within time.Duration, what string, is func(runners.Report) bool) runners.Report {
+	s.t.Helper()
+	for begun := time.Now(); ; time.Sleep(time.Second) {
+		r := s.Report()
+		if is(r) {
+			s.t.Logf("after %v: %s", time.Since(begun), what)
+			return r
+		}
+		if time.Since(begun) >= within {
+			s.t.Fatalf("not within %v: %s\nfindings: %+v\nholds: %+v\nstages: %+v\nlog:\n%s", within, what, r.Findings, r.Holds, r.Stages, s.log.text())
+		}
+	}
+}
+
+// finds waits for a finding of that kind.
+func (s *shop) finds(kind runners.FindingKind, within time.Duration) runners.Report {
+	s.t.Helper()
+	return s.await(within, string(kind), func(r runners.Report) bool {
+		return slices.ContainsFunc(r.Findings, func(f runners.Finding) bool { return f.Kind == kind })
+	})
+}
+
+// closes lets the run read the rest, and wants each order once.
+func (s *shop) closes(missing int) {
+	s.t.Helper()
+	s.Set(night.QuietTopic)
+	s.await(2*time.Minute, "all is committed", func(runners.Report) bool { return s.Check(missing) == nil })
+	s.Stop()
+	if _, err := s.Wait(); err != runners.ErrStopped {
+		s.t.Error(err)
+	}
+}
+
+// heldBy writes who holds a grouping back.
+func heldBy(r runners.Report, name string) (links []string) {
+	for _, h := range r.Holds {
+		for _, l := range h.Links {
+			if h.Name == name {
+				links = append(links, l.Kind+" "+strings.Split(l.Name, ",")[0])
+			}
+		}
+	}
+	return links
+}
+
+func wantIn(t *testing.T, what, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%s lacks %q:\n%s", what, part, text)
+		}
+	}
+}
+
+func TestEachTroubleIsNamedInTimeAndNothingElseIs(t *testing.T) {
+	for _, c := range []struct {
+		trouble  night.Trouble
+		kind     runners.FindingKind
+		within   time.Duration
+		severity runners.Severity
+		words    []string // of the finding
+		logged   string
+		chain    []string // of Revenue
+	}{
+		{
+			night.SilentPartition, runners.WatermarkStands, 35 * time.Second, runners.Wrong,
+			[]string{"Revenue stands still: split orders-2 of Orders is silent", "since 00:00:31", "IdleAfter", "shop.go:"}, "orders-2 of Orders is silent",
+			[]string{"window Revenue", "transform Customers", "source Orders", "split orders-2"},
+		},
+		{
+			night.QuietTopic, runners.WatermarkStands, 35 * time.Second, runners.Watch,
+			[]string{"Revenue stands still: Orders sends nothing"}, "Orders sends nothing",
+			[]string{"window Revenue", "transform Customers", "source Orders", "split orders-0"},
+		},
+		{
+			night.HangingService, runners.CallHangs, 12 * time.Second, runners.Wrong,
+			[]string{"the service behind RiskScore does not answer", "Timeout"}, "RiskScore does not answer",
+			[]string{"window Revenue", "call RiskScore"},
+		},
+		{
+			night.HangingCode, runners.StepHangs, 12 * time.Second, runners.Wrong,
+			[]string{"code in the stage Orders does not return", "Orders, Check", "kill -QUIT"}, "Orders does not return",
+			[]string{"window Revenue", "transform Customers", "task Orders"},
+		},
+		{
+			night.HangingSink, runners.CommitHangs, 21 * time.Second, runners.Wrong,
+			[]string{"the sink Ledger does not answer", "checkpoint 4", "-checkpoint-failures"}, "a sink has been committing for long",
+			[]string{"result Revenue", "checkpoint Checkpoint 4", "sink Ledger"},
+		},
+		{
+			night.SlowSink, runners.FallsBehind, time.Minute, runners.Wrong,
+			[]string{"falls behind Orders: the stage Spread limits it", "Spread, Ledger"}, "falls behind Orders", nil,
+		},
+		{
+			night.HotKey, runners.HotKeyFound, 25 * time.Second, runners.Watch,
+			[]string{"of the elements of Customers", "“crawler”"}, "key=crawler", nil,
+		},
+		{
+			night.LateFlood, runners.ElementsDropped, 2 * time.Second, runners.Watch,
+			[]string{"too late for Revenue", "10 min late", "Lateness"}, "dropped as too late", nil,
+		},
+	} {
+		t.Run(string(c.trouble), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := openShop(t, direct.Runner{}, 0)
+				s.Set(c.trouble)
+				r := s.finds(c.kind, c.within)
+				if len(r.Findings) != 1 || r.Findings[0].Severity != c.severity {
+					t.Errorf("want one finding, of severity %s: %+v", c.severity, r.Findings)
+				}
+				wantIn(t, "the finding", fmt.Sprint(r.Findings[0]), c.words...)
+				if got := heldBy(r, "Revenue"); c.chain != nil && !slices.Equal(got, c.chain) {
+					t.Errorf("Revenue is held back by %q, want %q", got, c.chain)
+				}
+				time.Sleep(40 * time.Second)
+				wantIn(t, "the log", s.log.text(), c.logged)
+				if later := s.Report().Findings; len(later) != 1 || !later[0].Since.Equal(r.Findings[0].Since) {
+					t.Errorf("the trouble goes on, but the findings are %+v", later)
+				}
+				s.Set(night.None)
+				s.await(65*time.Second, "all is well", func(r runners.Report) bool { return len(r.Findings) == 0 })
+				s.closes(0)
+			})
+		})
+	}
+}
+
+func TestAHealthyRunHasFiguresAndNoFindings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{}, 0)
+		for range 90 {
+			if time.Sleep(time.Second); len(s.Report().Findings) > 0 {
+				t.Fatalf("%+v", s.Report().Findings)
+			}
+		}
+		r := s.Report()
+		near := func(what string, got, want float64) {
+			if got < 0.9*want || got > 1.1*want {
+				t.Errorf("%s is %v, want about %v", what, got, want)
+			}
+		}
+		near("the rate of the source", r.Stages[0].PerSecond, 30)
+		near("the rate of its edge", r.Edges[0].PerSecond, 30)
+		near("the rate of a split", r.Sources[0].Splits[0].PerSecond, 10)
+		near("how far the sink is behind", r.Now.Sub(r.Commits[0].Complete.Time()).Seconds(), 2.6)
+		var elements int64
+		for _, n := range r.Latency.Counts {
+			elements += n
+		}
+		near("the number of committed elements", float64(elements), 3600)
+		near("their mean latency", r.Latency.Seconds/float64(elements), 5) // half of the time between checkpoints
+		if r.CatchingUp || !r.Endless || r.Checkpoints.Newest != 12 || r.Stages[1].StateBytes == 0 || r.Stages[0].StateBytes != 0 {
+			t.Errorf("the report is %+v", r)
+		}
+		if want := []string{"window Revenue", "transform Customers", "source Orders"}; !slices.Equal(heldBy(r, "Revenue"), want) {
+			t.Errorf("Revenue waits for %q, want %q", heldBy(r, "Revenue"), want)
+		}
+		if text := s.log.text(); strings.Contains(text, "WARN") {
+			t.Error(text)
+		}
+		s.closes(0)
+	})
+}
+
+func TestAnIdlePartitionHoldsNothingBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{}, 10*time.Second)
+		s.Set(night.SilentPartition)
+		time.Sleep(time.Minute)
+		r := s.Report()
+		if behind := r.Now.Sub(r.Commits[0].Complete.Time()); len(r.Findings) > 0 || behind > 5*time.Second || slices.Contains(heldBy(r, "Revenue"), "split orders-2") {
+			t.Errorf("results are %v behind: %+v %+v", behind, r.Findings, r.Holds)
+		}
+		s.closes(0)
+	})
+}
+
+func TestWhatHangsShowsInTheProgressLineAndIsStuckInTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{}, 0)
+		s.Set(night.HangingSink)
+		r := s.finds(runners.CommitHangs, time.Minute)
+		wantIn(t, "the progress line", r.String(), "for 1", "the sink Ledger does not answer")
+		if r.Findings[0].Stuck {
+			t.Error("it is stuck at once")
+		}
+		s.await(5*time.Minute, "stuck", func(r runners.Report) bool { return r.Findings[0].Stuck })
+		s.closes(0)
+	})
+}
+
+func TestARunThatKeepsFailingSaysWhereAndWhenItStartsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{Restart: direct.FixedDelay{Delay: 20 * time.Second}}, 0)
+		s.Set(night.PoisonRecord)
+		time.Sleep(30 * time.Second)
+		r := s.Report()
+		if r.State != runners.Restarting || len(r.Failures) != 1 || len(r.Findings) != 1 || r.Restart.Next.Sub(r.Failures[0].At) != 20*time.Second {
+			t.Fatalf("%+v", r)
+		}
+		wantIn(t, "the failure", fmt.Sprintf("%+v", r.Failures[0]), "Times:2 Transform:Check Line:shop.go:", "panic: runtime error: integer divide", "Cents:0")
+		wantIn(t, "the finding", fmt.Sprint(r.Findings[0]), "fails again and again in Check", "checkpoint 3", "starts again at 00:01:10", "-set-aside")
+		if want := []string{"result Revenue", "run Restart 2", "transform Check"}; !slices.Equal(heldBy(r, "Revenue"), want) {
+			t.Errorf("Revenue waits for %q, want %q", heldBy(r, "Revenue"), want)
+		}
+	})
+}
+
+func TestAFullDiskIsNamed(t *testing.T) {
+	for tolerated, kind := range map[int]runners.FindingKind{0: runners.RunFails, 100: runners.CheckpointsFail} {
+		synctest.Test(t, func(t *testing.T) {
+			s := openShop(t, direct.Runner{Restart: direct.FixedDelay{Delay: 5 * time.Second}, Checkpoints: direct.Checkpoints{Tolerate: tolerated}}, 0)
+			s.disk.fail(syscall.ENOSPC)
+			r := s.finds(kind, 12*time.Second)
+			wantIn(t, "the finding", fmt.Sprint(r.Findings), "no space left", "Make room on the disk", "checkpoint 3")
+			time.Sleep(time.Minute)
+			if r = s.Report(); len(r.Findings) != 1 || r.Findings[0].Kind != kind || r.Findings[0].Severity != runners.Wrong {
+				t.Errorf("the disk is still full, but the findings are %+v", r.Findings)
+			}
+			s.disk.fail(nil)
+			s.await(30*time.Second, "nothing is wrong", func(r runners.Report) bool { return len(r.Findings) == 0 || r.Findings[0].Severity == runners.Watch })
+			s.closes(0)
+		})
+	}
+}
+
+// A timerHolder sets a timer by the clock that holds the watermark, for one key.
+type timerHolder struct{ timer state.ProcessingTimer }
+
+func (h timerHolder) Cells() []state.Cell { return []state.Cell{h.timer} }
+
+func (h timerHolder) Process(_ context.Context, e *transforms.Keyed[int64, int64], out transforms.Output[int64]) error {
+	if out.Emit(e.Value % 3); e.Key == 42 {
+		h.timer.SetWithOutput(e, state.Now(e).Add(time.Hour), e.Timestamp)
+	}
+	return nil
+}
+
+func (timerHolder) OnTimer(context.Context, *transforms.Firing[int64], transforms.Output[int64]) error {
+	return nil
+}
+
+func (timerHolder) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[int64]) error {
+	return nil
+}
+
+func TestWhatHoldsTheWatermarkInsideThePipelineIsNamed(t *testing.T) {
+	tenSeconds := model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}
+	for _, c := range []struct {
+		what     string
+		hold     func(numbers model.PCollection[int64]) model.PCollection[int64]
+		chain    []string
+		words    []string
+		findings int
+	}{
+		{"a timer", func(numbers model.PCollection[int64]) model.PCollection[int64] {
+			keyed := transforms.KeyBy(numbers, func(n int64) int64 { return n })
+			return transforms.ParDoKeyed(keyed, transforms.KeyedDoFn[int64, int64, int64](timerHolder{state.NewProcessingTimer("remind")}), model.Name("Holder"))
+		}, []string{"window Count", "timer Holder"}, []string{"Holder, remind", "key “42”, in key group ", "timestamp 00:00:04", "clock shows 01:00:04"}, 1},
+		{"a pane", func(numbers model.PCollection[int64]) model.PCollection[int64] {
+			hours := transforms.Window(transforms.KeyBy(numbers, func(int64) int64 { return 7 }), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}, Timestamps: model.Earliest})
+			return transforms.Values(transforms.CombinePerKey(hours, transforms.Sum[int64], model.Name("Hours")))
+		}, []string{"result Count", "pane Hours"}, []string{"key “7”", "00:00:00 to 01:00:00"}, 0},
+		{"a side input", func(numbers model.PCollection[int64]) model.PCollection[int64] {
+			quiet := transforms.GenerateSequence(numbers.Pipeline(), source.Sequence{Endless: true, Count: 1, Per: time.Hour}, model.Name("Quiet"))
+			days := model.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}}
+			side := transforms.AsIterable(transforms.Window(quiet, days))
+			return transforms.MapWith(transforms.Window(numbers, tenSeconds), side, func(n int64, _ []int64) int64 { return n }, model.Name("Lookup"))
+		}, []string{"result Count", "transform Lookup", "split 0"}, []string{"wait here for a side input"}, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var p model.Pipeline
+			numbers := transforms.GenerateSequence(&p, source.Sequence{Endless: true, Count: 10, Per: time.Second})
+			counts := transforms.Window(transforms.KeyBy(c.hold(numbers), func(n int64) int64 { return n }), tenSeconds)
+			transforms.CombinePerKey(counts, transforms.Counting[int64], model.Name("Count"))
+			job := direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
+			time.Sleep(time.Minute + 500*time.Millisecond)
+			r := job.Report()
+			if got := heldBy(r, "Count"); !slices.Equal(got, c.chain) || len(r.Findings) != c.findings {
+				t.Errorf("%s: Count waits for %q, want %q; the findings are %+v", c.what, got, c.chain, r.Findings)
+			}
+			wantIn(t, c.what, fmt.Sprint(r.Holds), c.words...)
+			job.Stop()
+			<-job.Done()
+		})
+	}
+}
+
+// Whatever hangs, the stop ends in its time, and the next run loses and doubles nothing.
+func TestAStopEndsInTime(t *testing.T) {
+	for trouble, waits := range map[night.Trouble]string{night.HangingSink: "the commit of Ledger", night.HangingCode: "Orders > Check: 2 of 2 tasks, 2 in a step"} {
+		synctest.Test(t, func(t *testing.T) {
+			world, r := night.NewWorld(30), direct.Runner{Parallelism: 2, StopTimeout: 15 * time.Second, Logger: silent}
+			r.Checkpoints = direct.Checkpoints{Dir: "/state"}.On(vfs.NewMem())
+			start := func() *shop {
+				var p model.Pipeline
+				world.Build(&p, 0)
+				return &shop{World: world, Job: r.Start(t.Context(), &p), t: t, log: newLogged()}
+			}
+			s := start()
+			time.Sleep(25 * time.Second)
+			world.Set(trouble)
+			time.Sleep(time.Second)
+			s.Stop()
+			asked := time.Now()
+			report, err := s.Wait()
+			if took := time.Since(asked); !errors.Is(err, direct.ErrStopTimeout) || errors.Is(err, runners.ErrStopped) || took > 16*time.Second || report.State != runners.Failed {
+				t.Fatalf("%s: %s after %v: %v", trouble, report.State, took, err)
+			}
+			wantIn(t, "the error", err.Error(), "-stop-timeout", waits, "goes on from checkpoint", "what came since 2000-01-01T00:00:2")
+			time.Sleep(15 * time.Second) // the context of a commit ends
+			world.Set(night.None)
+			synctest.Wait()
+			start().closes(0)
+		})
+	}
+}
+
+func TestAStopThatIsRefusedHasNoTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{StopTimeout: 5 * time.Second}, 0)
+		if _, err := s.StopWithSavepoint(t.Context(), "no/name", false); err == nil {
+			t.Fatal("the name was accepted")
+		}
+		time.Sleep(10 * time.Second)
+		s.closes(0)
+	})
+}

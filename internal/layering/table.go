@@ -49,6 +49,7 @@ var Table = []Row{
 	{Packages: []string{"internal/reports"}, Only: []string{"model", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
 	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
+	{Packages: []string{"runners/status"}, Only: []string{"model", "runners", "runners/metrics"}},                                                                     // knows reports and answers, but not who makes them
 	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                // knows sources, but not the scheduler
 	{ // knows tasks, but no disks, commits or requests
 		Packages: []string{"runners/direct/internal/steps"},
@@ -69,6 +70,7 @@ var Table = []Row{
 	{Packages: []string{"."}},                      // package millrace
 	{Packages: []string{"testing/internal/lives"}}, // runs programs as their users do
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
+	{Packages: []string{"internal/browser"}, Only: []string{}}, // for tests of pages
 	{Packages: []string{"internal/layering"}, Only: []string{}},
 }
 

@@ -1,0 +1,258 @@
+// Package browser drives a headless Chromium for tests of pages.
+//
+// It speaks the DevTools protocol over a pipe, so it needs no driver and no port. Each method fails the test if it
+// cannot do its job. Only the test's goroutine may call them.
+package browser
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// patience bounds each command, and each wait. It only ends a test that would hang.
+const patience = time.Minute
+
+// A Browser has one tab.
+type Browser struct {
+	t        testing.TB
+	commands *os.File
+	pipe     *os.File
+	answers  *bufio.Reader
+	id       int
+	session  string
+	loaded   bool
+	errors   []string
+}
+
+// Open starts Chromium, and ends it with the test. It skips the test unless MILLRACE_BROWSER is set, and Chromium is on
+// PATH or named by MILLRACE_CHROMIUM.
+func Open(t testing.TB) *Browser {
+	t.Helper()
+	program := find(t)
+	theirCommands, commands, err := os.Pipe()
+	must(t, err)
+	answers, theirAnswers, err := os.Pipe()
+	must(t, err)
+	profile, err := os.MkdirTemp("", "chromium") // not TempDir: Chromium's children may still write when it has ended
+	must(t, err)
+	cmd := exec.Command(program, "--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic", "--no-first-run",
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir="+profile)
+	if os.Geteuid() == 0 {
+		cmd.Args = append(cmd.Args, "--no-sandbox") // it does not start as root otherwise
+	}
+	cmd.ExtraFiles = []*os.File{theirCommands, theirAnswers}
+	must(t, cmd.Start())
+	theirCommands.Close()
+	theirAnswers.Close()
+	t.Cleanup(func() {
+		commands.Close() // Chromium ends with its pipe
+		kill := time.AfterFunc(5*time.Second, func() { cmd.Process.Kill() })
+		cmd.Wait()
+		kill.Stop()
+		answers.Close()
+		os.RemoveAll(profile)
+	})
+	b := &Browser{t: t, commands: commands, pipe: answers, answers: bufio.NewReader(answers)}
+	var tab struct{ TargetID, SessionID string }
+	b.Call("Target.createTarget", object{"url": "about:blank"}, &tab)
+	b.Call("Target.attachToTarget", object{"targetId": tab.TargetID, "flatten": true}, &tab)
+	b.session = tab.SessionID
+	for _, domain := range []string{"Page", "Runtime", "Log"} {
+		b.Call(domain+".enable", nil, nil)
+	}
+	return b
+}
+
+func find(t testing.TB) string {
+	t.Helper()
+	if os.Getenv("MILLRACE_BROWSER") == "" {
+		t.Skip("set MILLRACE_BROWSER=1 to test in Chromium")
+	}
+	if program := os.Getenv("MILLRACE_CHROMIUM"); program != "" {
+		return program
+	}
+	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
+		if program, err := exec.LookPath(name); err == nil {
+			return program
+		}
+	}
+	t.Skip("put chromium on PATH, or name it in MILLRACE_CHROMIUM")
+	return ""
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatalf("browser: %v", err)
+	}
+}
+
+type object = map[string]any
+
+type message struct {
+	ID             int
+	Method         string
+	Params, Result json.RawMessage
+	Error          *struct{ Message string }
+}
+
+// Call sends a command of the DevTools protocol, and decodes its result into result, unless that is nil.
+func (b *Browser) Call(method string, params map[string]any, result any) {
+	b.t.Helper()
+	b.id++
+	command, err := json.Marshal(struct {
+		ID      int    `json:"id"`
+		Method  string `json:"method"`
+		Params  object `json:"params,omitempty"`
+		Session string `json:"sessionId,omitempty"`
+	}{b.id, method, params, b.session})
+	must(b.t, err)
+	_, err = b.commands.Write(append(command, 0))
+	must(b.t, err)
+	m := b.next()
+	for m.ID != b.id {
+		m = b.next()
+	}
+	if m.Error != nil {
+		b.t.Fatalf("browser: %s: %s", method, m.Error.Message)
+	}
+	if result != nil {
+		must(b.t, json.Unmarshal(m.Result, result))
+	}
+}
+
+// next reads a message, and notes it if it is an event of interest.
+func (b *Browser) next() (m message) {
+	b.t.Helper()
+	b.pipe.SetReadDeadline(time.Now().Add(patience))
+	data, err := b.answers.ReadBytes(0)
+	must(b.t, err)
+	must(b.t, json.Unmarshal(data[:len(data)-1], &m))
+	var event struct {
+		Type  string
+		Entry struct{ Level string }
+	}
+	json.Unmarshal(m.Params, &event) // other events have other forms
+	switch {
+	case m.Method == "Page.loadEventFired":
+		b.loaded = true
+	case m.Method == "Runtime.exceptionThrown",
+		m.Method == "Runtime.consoleAPICalled" && event.Type == "error",
+		m.Method == "Log.entryAdded" && event.Entry.Level == "error":
+		b.errors = append(b.errors, string(m.Params))
+	}
+	return m
+}
+
+// Navigate loads a page.
+func (b *Browser) Navigate(url string) {
+	b.t.Helper()
+	b.loaded = false
+	var result struct{ ErrorText string }
+	b.Call("Page.navigate", object{"url": url}, &result)
+	if result.ErrorText != "" {
+		b.t.Fatalf("browser: %s: %s", url, result.ErrorText)
+	}
+	for !b.loaded {
+		b.next()
+	}
+}
+
+// Eval evaluates JavaScript in the page, and awaits it if it is a promise. It decodes the value into result, unless that is nil.
+func (b *Browser) Eval(expression string, result any) {
+	b.t.Helper()
+	var answer struct {
+		Result           struct{ Value json.RawMessage }
+		ExceptionDetails *struct{ Exception struct{ Description string } }
+	}
+	b.Call("Runtime.evaluate", object{"expression": expression, "returnByValue": true, "awaitPromise": true}, &answer)
+	if answer.ExceptionDetails != nil {
+		b.t.Fatalf("browser: %s\nerrors of the page: %v", answer.ExceptionDetails.Exception.Description, b.errors)
+	}
+	if result != nil {
+		must(b.t, json.Unmarshal(answer.Result.Value, result))
+	}
+}
+
+// Text is the text that the page shows.
+func (b *Browser) Text() (text string) {
+	b.t.Helper()
+	b.Eval("document.body.innerText", &text)
+	return text
+}
+
+// Wait waits until a condition in JavaScript holds.
+func (b *Browser) Wait(condition string) {
+	b.t.Helper()
+	b.Eval(fmt.Sprintf(`new Promise((resolve, reject) => {
+		const check = () => (%s) ? resolve() : requestAnimationFrame(check);
+		setTimeout(() => reject(new Error("waited in vain for " + %s + " in:\n" + document.body.innerText)), %d);
+		check();
+	})`, condition, quote(condition), (patience/2).Milliseconds()), nil)
+}
+
+// WaitForText waits until the page shows text.
+func (b *Browser) WaitForText(text string) {
+	b.t.Helper()
+	b.Wait("document.body.innerText.includes(" + quote(text) + ")")
+}
+
+func quote(s string) string {
+	quoted, _ := json.Marshal(s) // a string cannot fail
+	return string(quoted)
+}
+
+// Key presses "Tab", "Enter", or the key of one character.
+func (b *Browser) Key(key string) {
+	b.t.Helper()
+	down := object{"type": "keyDown", "key": key, "text": key}
+	switch key {
+	case "Tab":
+		down["text"], down["windowsVirtualKeyCode"] = "", 9
+	case "Enter":
+		down["text"], down["windowsVirtualKeyCode"] = "\r", 13
+	}
+	b.Call("Input.dispatchKeyEvent", down, nil)
+	b.Call("Input.dispatchKeyEvent", object{"type": "keyUp", "key": key}, nil)
+}
+
+// Resize sets the width in pixels and the colour scheme, "light" or "dark", and waits until the page has followed.
+func (b *Browser) Resize(width int, scheme string) {
+	b.t.Helper()
+	b.Call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": scheme}}}, nil)
+	b.viewport(width, 900)
+}
+
+func (b *Browser) viewport(width, height int) {
+	b.t.Helper()
+	b.Call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
+	b.Eval("new Promise(drawn => requestAnimationFrame(() => requestAnimationFrame(() => drawn())))", nil)
+}
+
+// Screenshot resizes, and writes the whole page to a PNG file.
+func (b *Browser) Screenshot(file string, width int, scheme string) {
+	b.t.Helper()
+	b.Resize(width, scheme)
+	var height int
+	b.Eval("document.documentElement.scrollHeight", &height)
+	b.viewport(width, height)
+	var picture struct{ Data []byte }
+	b.Call("Page.captureScreenshot", nil, &picture)
+	must(b.t, os.MkdirAll(filepath.Dir(file), 0o777))
+	must(b.t, os.WriteFile(file, picture.Data, 0o666))
+}
+
+// Errors returns what the console has had since the last call: exceptions, failed requests, and what a policy has blocked.
+func (b *Browser) Errors() []string {
+	b.t.Helper()
+	b.Eval("0", nil) // events are read while a command waits
+	errors := b.errors
+	b.errors = nil
+	return errors
+}

@@ -1,0 +1,184 @@
+package status
+
+import (
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// A history has a sample of each report of the last hour. It stands still once the run has ended.
+type history struct {
+	samples []sample
+	// last is the report of the newest sample.
+	last runners.Report
+}
+
+type sample struct {
+	at time.Time
+	// seconds is the time since the sample before. The counts are of that time.
+	seconds, read, dropped, restarts float64
+	// The rest is NaN where the report does not tell it. All but progress are in seconds.
+	behind, computedBehind, commitAge, checkpoint, progress float64
+}
+
+var unknown = math.NaN()
+
+func ended(s runners.State) bool {
+	return s == runners.Finished || s == runners.Stopped || s == runners.Failed
+}
+
+func (h *history) add(now time.Time, r runners.Report) {
+	if ended(h.last.State) {
+		return
+	}
+	s := sample{
+		at: now, behind: behind(now, complete(r)), computedBehind: behind(now, computed(r)),
+		commitAge: unknown, checkpoint: unknown, progress: progress(r),
+	}
+	if at := lastCommit(r); !at.IsZero() {
+		s.commitAge = now.Sub(at).Seconds()
+	}
+	if r.Checkpoints.Taken > 0 {
+		s.checkpoint = r.Checkpoints.Last.Seconds()
+	}
+	before := h.last
+	if n := len(h.samples); n > 0 {
+		s.seconds = now.Sub(h.samples[n-1].at).Seconds()
+	} else if r.Elapsed < time.Minute {
+		s.seconds = r.Elapsed.Seconds()
+	} else {
+		before = r // nobody knows when its counts came about
+	}
+	s.restarts = float64(max(0, r.Restart.Restarts-before.Restart.Restarts))
+	if newAttempt(before, r) {
+		before = runners.Report{}
+	}
+	s.read = float64(max(0, elementsRead(r)-elementsRead(before)))
+	s.dropped = float64(max(0, r.Dropped()-before.Dropped()))
+	h.last, h.samples = r, append(h.samples, s)
+	for now.Sub(h.samples[0].at) >= time.Hour {
+		h.samples = h.samples[1:]
+	}
+}
+
+// newAttempt reports whether counts have begun at zero between two reports. While a run waits for its restart, it still
+// has those of the attempt that failed.
+func newAttempt(before, r runners.Report) bool {
+	underWay := r.State == runners.Starting || r.State == runners.Running
+	restarted := before.State == runners.Restarting || r.Restart.Restarts > before.Restart.Restarts
+	return underWay && restarted || r.Restart.Restarts > 0 && r.Elapsed < before.Elapsed
+}
+
+// A summary is the history as the page draws it: some sixty points, the oldest first.
+type summary struct {
+	// Now is the time of the newest sample, and Since that of the oldest.
+	Now   time.Time `json:"now"`
+	Since time.Time `json:"since"`
+	// PerSecond is how many elements were read in each of the last ten seconds.
+	PerSecond number `json:"perSecond"`
+	// Elements is how many were read in all the time.
+	Elements number `json:"elements"`
+	// Age is how many seconds before Now each point ends.
+	Age []number `json:"age"`
+	// These are as at the end of a point.
+	Behind         []number `json:"behind"`
+	ComputedBehind []number `json:"computedBehind"`
+	Progress       []number `json:"progress"`
+	// These are the highest of a point.
+	MostBehind []number `json:"mostBehind"`
+	CommitAge  []number `json:"commitAge"`
+	Checkpoint []number `json:"checkpoint"`
+	// Read is a rate, and the other two are sums.
+	Read     []number `json:"read"`
+	Dropped  []number `json:"dropped"`
+	Restarts []number `json:"restarts"`
+}
+
+// A number is written with three decimals at most, and as null if it is unknown.
+type number float64
+
+// MarshalJSON implements [encoding/json.Marshaler].
+func (n number) MarshalJSON() ([]byte, error) {
+	if x := float64(n); !math.IsNaN(x) && !math.IsInf(x, 0) {
+		return strconv.AppendFloat(nil, math.Round(x*1000)/1000, 'f', -1, 64), nil
+	}
+	return []byte("null"), nil
+}
+
+func (h *history) summary(now time.Time) summary {
+	if len(h.samples) == 0 {
+		return summary{Now: now, Since: now}
+	}
+	out := summary{Now: h.samples[len(h.samples)-1].at, Since: h.samples[0].at}
+	step := stepFor(out.Now.Sub(out.Since))
+	// Points end at fixed times, so that a line does not wobble as it moves.
+	for rest := h.samples; len(rest) > 0; {
+		end, n := rest[0].at.Truncate(step).Add(step), 1
+		for n < len(rest) && rest[n].at.Before(end) {
+			n++
+		}
+		out.addPoint(rest[:n])
+		rest = rest[n:]
+	}
+	out.PerSecond = rate(h.samples[max(0, len(h.samples)-10):])
+	return out
+}
+
+// stepFor gives a young run finer points.
+func stepFor(age time.Duration) time.Duration {
+	for _, seconds := range []time.Duration{1, 2, 5, 10, 20, 30} {
+		if step := seconds * time.Second; age <= 60*step {
+			return step
+		}
+	}
+	return time.Minute
+}
+
+func (out *summary) addPoint(samples []sample) {
+	last := samples[len(samples)-1]
+	mostBehind, commitAge, checkpoint := unknown, unknown, unknown
+	var dropped, restarts float64
+	for _, s := range samples {
+		mostBehind, commitAge, checkpoint = higher(mostBehind, s.behind), higher(commitAge, s.commitAge), higher(checkpoint, s.checkpoint)
+		dropped += s.dropped
+		restarts += s.restarts
+		out.Elements += number(s.read)
+	}
+	out.Age = append(out.Age, number(out.Now.Sub(last.at).Seconds()))
+	out.Behind = append(out.Behind, number(last.behind))
+	out.ComputedBehind = append(out.ComputedBehind, number(last.computedBehind))
+	out.Progress = append(out.Progress, number(last.progress))
+	out.MostBehind = append(out.MostBehind, number(mostBehind))
+	out.CommitAge = append(out.CommitAge, number(commitAge))
+	out.Checkpoint = append(out.Checkpoint, number(checkpoint))
+	out.Read = append(out.Read, rate(samples))
+	out.Dropped = append(out.Dropped, number(dropped))
+	out.Restarts = append(out.Restarts, number(restarts))
+}
+
+// higher prefers a value that is known.
+func higher(a, b float64) float64 {
+	if math.IsNaN(a) || b > a {
+		return b
+	}
+	return a
+}
+
+func rate(samples []sample) number {
+	var read, seconds float64
+	for _, s := range samples {
+		read += s.read
+		seconds += s.seconds
+	}
+	return number(read / seconds) // unknown if no time has passed
+}
+
+func behind(now time.Time, watermark model.Timestamp) float64 {
+	if watermark <= model.MinTimestamp || watermark >= model.EndOfGlobalWindow {
+		return unknown
+	}
+	return (float64(now.UnixMicro()) - float64(watermark)) / 1e6
+}

@@ -1,0 +1,127 @@
+// Sources by split, sinks, checkpoints, what came late, and failures.
+
+import {bytes, count, counted, marks, nanos, none, percent, rate, roughly, short, shortName, timeOf} from "./format.js";
+import {lastCommit} from "./graph.js";
+import {html} from "./html.js";
+
+export function details(run) {
+  return html`<div class="columns">${[sources, sinks, late, failures].map(part => part(run) || html`<section hidden></section>`)}</div>`;
+}
+
+const section = (id, title, note, content) =>
+  html`<section aria-labelledby="${id}"><h2 id="${id}">${title} <small>${note}</small></h2>${content}</section>`;
+
+// A column is its title, its classes, and a function from a row to its cell. One that is false is left out.
+function table(rows, ...columns) {
+  const shown = columns.filter(Boolean);
+  return html`<table>
+    <thead><tr>${shown.map(([title, classes]) => html`<th scope="col" class="${classes}">${title}</th>`)}</tr></thead>
+    <tbody>${rows.map(row => html`<tr>${shown.map(([, classes, cell]) => html`<td class="${classes}">${cell(row)}</td>`)}</tr>`)}</tbody>
+  </table>`;
+}
+
+function sources(run) {
+  if (!run.sources.length) return;
+  const all = run.sources.map((source, i) => ({...source, splits: source.splits ?? [], counts: run.splitCounts[i]}));
+  if (run.countsOnly) {
+    return section("sources", "Sources", "", table(all, ["source", "", s => html`<b>${s.name}</b>`], ["read", "number", s => count(s.elements)]));
+  }
+  const rest = run.endless ? "left to read" : "done", watermark = run.endless ? "behind" : "watermark";
+  const splits = all.flatMap(source => source.splits), hidden = all.reduce((n, s) => n + s.counts.all - s.splits.length, 0);
+  return section("sources", "Sources", "", html`${table(all,
+    ["source", "long", source => html`<b>${source.name}</b><div class="soft">${splitsInWords(source)}</div>`],
+    ["splits", "wide-only", strip],
+    ["read", "number", source => rate(source.counts.perSecond)],
+    [rest, "number", source => amount(run, source)],
+    [watermark, "number", source => run.position(source.watermark)])}
+  <details><summary>Each split</summary>${table(splits,
+    ["split", "long", split => split.id],
+    ["position", "number wide-only", split => count(split.done)],
+    [rest, "number", split => amount(run, split)],
+    ["read", "number wide-only", split => rate(split.perSecond)],
+    [watermark, "number", split => run.position(split.watermark)],
+    ["state", "long", split => splitState(run, split)])}
+  <p class="after soft">${hidden > 0 && html`These are furthest behind. <a href="report">The report</a> has ${count(hidden)} more.`}</p></details>`);
+}
+
+function amount(run, {done, total}) {
+  if (total <= 0) return none;
+  return run.endless ? short(Math.max(0, total - done)) : percent(Math.min(1, done / total));
+}
+
+function splitsInWords({splits, counts, waiting}) {
+  const silent = splits.filter(split => split.silent).slice(0, 3).map(split => split.id), more = counts.silent - silent.length;
+  return [
+    counted(counts.all, "split"), counts.idle > 0 && `, ${count(counts.idle)} idle`, waiting > 0 && `, ${count(waiting)} not begun`,
+    counts.silent > 0 && html`; <span class="wrong">${marks.wrong} ${silent.join(", ")}${more > 0 && ` and ${count(more)} more`} silent</span>`,
+  ];
+}
+
+const strip = source => html`<span class="strip" aria-hidden="true">${source.splits.map(split =>
+  html`<i class="${split.silent ? "silent" : split.idle && "idle"}" title="${split.id}"></i>`)}</span>`;
+
+function splitState(run, split) {
+  const since = split.last ? ` since ${run.clock(split.last)}` : "";
+  if (split.silent) return html`<span class="wrong">${marks.wrong} silent${since}</span>`;
+  return html`<span class="soft">${split.idle ? `idle${since}` : "reads"}</span>`;
+}
+
+function sinks(run) {
+  // A ForEach has a guarantee, but is no sink.
+  const names = [...new Set([...run.sinks.map(sink => sink.name), ...run.guarantees.map(guarantee => guarantee.sink)])];
+  if (!names.length && !run.checkpointed) return;
+  const given = name => run.sinks.find(sink => sink.name === name)?.elements, commits = run.commits.length > 0;
+  return section("sinks", run.countsOnly ? "Sinks" : "Sinks and checkpoints", "", html`${names.length > 0 && table(names,
+    ["sink", "long", name => html`<b>${name}</b>`],
+    ["each result counts", "", name => run.guarantees.find(guarantee => guarantee.sink === name)?.level ?? none],
+    ["given", commits ? "number wide-only" : "number", name => given(name) === undefined ? none : short(given(name))],
+    commits && ["last commit", "number", name => run.commitOf(name) ? lastCommit(run, name) : none],
+    commits && ["complete up to", "number wide-only", name => run.commitOf(name)?.committed ? run.clock(run.commitOf(name).complete) : none])}
+  <details ${!run.guarantees.length && html`hidden`}><summary>What the guarantees rest on</summary>
+    ${run.guarantees.map(({sink, why}) => html`<p class="after"><b>${sink}:</b> ${why}</p>`)}</details>
+  ${!run.countsOnly && checkpoints(run)}`);
+}
+
+function checkpoints(run) {
+  if (!run.checkpointed) {
+    return run.state !== "starting" && html`<p class="after soft">The run has no state directory, so it takes no checkpoints. After a crash it begins anew.</p>`;
+  }
+  const c = run.checkpoints, {shipping, paging} = c;
+  return html`<p class="after">${c.newest > 0 ? html`<b>Checkpoint ${count(c.newest)}</b> is the newest${c.at && `, of ${run.clock(c.at)}`}${c.taken > 0 &&
+      `: ${bytes(c.bytes)} in ${nanos(c.lastNanos)}. No task stood still for longer than ${nanos(c.longestPauseNanos)}`}.` : "There is no checkpoint yet."}</p>
+    <p class="one-line soft" title="${c.waitsFor}">${c.underWay ? `One is under way for ${run.since(c.underWay)}${c.waitsFor ? `, and waits for ${c.waitsFor}` : ""}.` : "None is under way."}</p>
+    <p class="${c.inARow > 0 ? "wrong" : "soft"}">${c.inARow > 0 && `${marks.wrong} `}${c.failed > 0 ? `${count(c.failed)} failed, the last with: ${c.lastFailure ?? ""}` : "None has failed."}</p>
+    ${shipping.to && html`<p class="after">${shipping.checkpoint > 0 ? `Checkpoint ${count(shipping.checkpoint)} is shipped, ${nanos(shipping.lagNanos)} behind the newest.` : "None is shipped yet."}
+      ${shipping.inARow > 0 && html`<span class="wrong">${marks.wrong} Shipping failed ${counted(shipping.inARow, "time")}: ${shipping.lastFailure}</span>`}</p>`}
+    ${paging.budget > 0 && html`<p class="after soft">State that pages takes ${bytes(paging.resident)} of its ${bytes(paging.budget)} in memory.</p>`}`;
+}
+
+function late(run) {
+  if (!run.groupings.length && !run.windowless.length && !run.setAside) return;
+  const name = full => run.groupings.filter(other => shortName(other.name) === shortName(full)).length > 1 ? full : shortName(full);
+  return section("late", "Late and lost", `in the last ${nanos(run.elapsedNanos)}`, html`${run.groupings.length > 0 && table(run.groupings,
+    ["grouping", "long", grouping => html`<b>${name(grouping.name)}</b>`],
+    ["on time", "number", grouping => short(grouping.onTime)],
+    ["late, counted", "number", grouping => count(grouping.late)],
+    ["lost", "number", grouping => grouping.dropped ? html`<b>${count(grouping.dropped)}</b>` : 0])}
+  <div>${run.windowless.map(({name, elements}) => html`<p class="after"><b>${name}</b> lost ${counted(elements, "element")} without a window.</p>`)}
+    ${run.setAside > 0 && html`<p class="after">Set aside after failures: <b>${counted(run.setAside, "element")}</b>.</p>`}</div>
+  <details ${!run.lastDropped.length && html`hidden`}><summary>The last ones lost</summary>${run.lastDropped.map(dropped => html`<p class="after">
+    <b>${name(dropped.grouping)}</b>, key <code>${dropped.key}</code> of ${run.clock(dropped.time)}, ${nanos(dropped.lateNanos)} too late${dropped.element && html`: <code>${dropped.element}</code>`}</p>`)}</details>`);
+}
+
+function failures(run) {
+  if (run.countsOnly) return;
+  const {next, restarts, lastFailure} = run.restart;
+  const note = next ? `it starts again in ${roughly(timeOf(next) - run.now)}` : `${counted(restarts, "restart")} since the program started`;
+  if (!run.failures.length) {
+    return section("failures", "Failures", note, lastFailure ? html`<p class="error">${lastFailure}</p>`
+      : html`<p class="soft">None. After one, this says where in your code it was, with the element.</p>`);
+  }
+  return section("failures", "Failures", note, table(run.failures,
+    ["last", "number", failure => run.clock(failure.at)],
+    ["times", "number", failure => count(failure.times)],
+    ["where and what", "", ({transform, line, error, element, time}) => html`
+      <p><b>${transform}</b>${line && html` at <code>${line}</code>`}</p><p class="error">${error}</p>
+      ${element && html`<p class="soft">element <code>${element}</code>${Number.isFinite(timeOf(time)) && ` of ${run.clock(time)}`}</p>`}`]));
+}

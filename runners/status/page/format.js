@@ -1,0 +1,56 @@
+// Numbers and times as words. Times are milliseconds since the epoch, and are shown in UTC.
+
+export const second = 1000, minute = 60 * second, hour = 60 * minute, day = 24 * hour;
+export const none = "–";
+
+// timeOf reads a time or a watermark. One that is missing is at the start of time.
+export function timeOf(text) {
+  if (text === "+inf" || text === "end-of-global-window") return Infinity;
+  if (!text || text === "-inf" || text.startsWith("0001-01-01T00:00:00")) return -Infinity;
+  if (/^-?\d+$/.test(text)) return text.startsWith("-") ? -Infinity : Infinity; // beyond the year 9999, or before 0
+  return Date.parse(text);
+}
+
+// clock gives the date too, unless the time is near now.
+export function clock(time, now) {
+  if (!Number.isFinite(time)) return time > 0 ? "the end" : none;
+  const [date, rest] = new Date(time).toISOString().split("T");
+  return (Math.abs(now - time) < 12 * hour ? "" : date + " ") + rest.slice(0, 8);
+}
+
+export function duration(milliseconds) {
+  if (!Number.isFinite(milliseconds)) return none;
+  const span = Math.max(0, milliseconds);
+  if (span < 999.5) return Math.round(span) + " ms";
+  if (span < 9.95 * second) return (span / second).toFixed(1) + " s";
+  if (span < 99.5 * second) return Math.round(span / second) + " s";
+  if (span < 99.5 * minute) return Math.round(span / minute) + " min";
+  if (span < 2 * day) return (span / hour).toFixed(span < 10 * hour ? 1 : 0) + " h";
+  if (span < 730 * day) return Math.floor(span / day) + " days";
+  return Math.floor(span / (365.25 * day)) + " years";
+}
+
+// roughly is a duration in whole seconds, for what is looked at once a second.
+export const roughly = span => duration(Math.max(1, Math.round(span / second)) * second).replace(".0", "");
+
+export const nanos = nanoseconds => duration(nanoseconds / 1e6);
+export const count = n => n.toLocaleString("en");
+export const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
+export const percent = share => Math.round(100 * share) + " %";
+export const sum = numbers => numbers.reduce((a, b) => a + b, 0);
+
+function scaled(n) {
+  let power = 0;
+  while (n >= 999.5 && power < 5) [n, power] = [n / 1000, power + 1];
+  const whole = n >= 99.5 || power === 0 && (n >= 10 || Number.isInteger(n));
+  return [whole ? String(Math.round(n)) : n.toFixed(n < 0.1 ? 2 : 1), ["", "k", "M", "G", "T", "P"][power]];
+}
+
+export const short = n => scaled(n).join("");
+export const rate = n => short(n) + "/s";
+export const bytes = n => scaled(n).join(" ") + "B";
+
+// shortName is the name that the user gave, without those of the transforms inside.
+export const shortName = name => (name ?? "").split("/")[0] || name;
+
+export const marks = {ok: "●", watch: "▲", wrong: "■"};

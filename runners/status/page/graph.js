@@ -1,0 +1,94 @@
+// The graph of the stages. A stage is a list item that names its inputs, so a screen reader gets the same graph.
+
+import {bytes, counted, marks, nanos, percent, rate, short, shortName, timeOf} from "./format.js";
+import {html} from "./html.js";
+import {layout} from "./layout.js";
+
+export function graph(run, width) {
+  if (!run.stages.length) return html`<section hidden></section>`;
+  const {boxes, paths, height, form} = layout(run.stages.map(stage => sinksOf(run, stage).length), run.edges, width);
+  return html`<section aria-labelledby="plan">
+    <div class="heading"><h2 id="plan">The pipeline</h2>
+    <p class="note">Edges have their elements a second, and ${run.endless ? "how far the watermark is behind the clock" : "their watermark"}.
+      ${run.holds.length > 0 && "Click a stage to see who holds it back."}</p></div>
+    <div class="graph ${form}" style="height:${height}px">
+      <svg aria-hidden="true">${paths.map(({edge, path}) => html`<path class="flow ${held(run, edge) && "held"}" d="${path}"
+        stroke-width="${(1 + Math.log10(1 + edge.perSecond) / 1.6).toFixed(1)}"/>`)}</svg>
+      <ol>${boxes.map((box, i) => stage(run, i, box))}</ol>
+    </div>
+  </section>`;
+}
+
+const sinksOf = (run, stage) => run.sinks.filter(sink => stage.transforms?.includes(sink.name));
+
+// An edge is held if it lies on the way from results that stand still to their cause.
+function held(run, edge) {
+  return run.holds.some(hold => hold.stands && [edge.from, edge.to].every(i => hold.links.some(link => link.stage === i)));
+}
+
+function stage(run, i, box) {
+  const stage = run.stages[i], sinks = sinksOf(run, stage), hold = run.holdOf(i);
+  const [name, ...rest] = new Set((stage.transforms ?? []).map(shortName));
+  const then = rest.filter(other => !sinks.some(sink => shortName(sink.name) === other));
+  // Only the cause has a red border, not its victims.
+  const cause = run.findings.find(finding => finding.level === "wrong" && finding.stage >= 0)?.stage === i;
+  const [level, note] = remark(run, i);
+  return html`<li id="stage${i}" class="stage ${stage.limits && "limits"} ${cause && "cause"}" ${hold && html`data-pick="${hold.name}"`}
+    style="left:${box.x}px;top:${box.y}px;width:${box.width}px;height:${box.height}px">
+    <h3>${hold ? html`<button class="one-line" title="Who holds back ${hold.name}?">${name}</button>` : html`<b class="one-line">${name}</b>`}<span>${rate(stage.perSecond)}</span></h3>
+    <ul class="inputs">${box.inputs.map(({edge, y}) => input(run, edge, y - box.y))}</ul>
+    <p class="then one-line soft" title="${stage.transforms?.join(", ")}">${then.length ? `then ${then.join(", ")}` : counted(stage.tasks, "task")}</p>
+    <div class="meter"><b><i style="width:${100 * stage.busiest}%"></i></b><span>${percent(stage.busiest)} busy</span></div>
+    <p class="amounts"><span>${short(stage.queued)} queued</span><span>${stage.stateBytes > 0 && `${bytes(stage.stateBytes)} state`}</span></p>
+    <p class="remark one-line ${level}" title="${note}">${level in marks && `${marks[level]} `}${note}</p>
+    ${sinks.map(sink => output(run, sink))}
+  </li>`;
+}
+
+function input(run, edge, y) {
+  const from = run.stages[edge.from], stands = held(run, edge);
+  // A label has room for a date or a time, but not for both.
+  const position = run.position(from.watermark).replace(/^(\d+-\d+-\d+) .*/, "$1");
+  return html`<li style="top:${y - 19}px">
+    <span class="sender one-line"><i class="spoken">from ${shortName(from.transforms?.[0])}, </i>${rate(edge.perSecond)}</span>
+    <span class="lag ${stands && "wrong"}">${stands && `${marks.wrong} `}${position}${run.endless && Number.isFinite(timeOf(from.watermark)) && html`<i class="spoken"> behind</i>`}</span>
+  </li>`;
+}
+
+function output(run, sink) {
+  const own = run.holds.some(hold => hold.name === sink.name), name = `→ ${shortName(sink.name)}`;
+  return html`<p class="output">${own ? html`<button class="one-line" data-pick="${sink.name}">${name}</button>` : html`<b class="one-line">${name}</b>`}
+    ${run.commitOf(sink.name) ? lastCommit(run, sink.name) : html`<span class="soft">${short(sink.elements)} given</span>`}</p>`;
+}
+
+export function lastCommit(run, sink) {
+  const {committed, committing} = run.commitOf(sink);
+  if (committing && run.findings.some(finding => finding.kind === "commit-hangs" && finding.subject === sink)) {
+    return html`<span class="wrong">${marks.wrong} hangs for ${run.since(committing)}</span>`;
+  }
+  return html`<span class="soft">${committed ? html`<i class="spoken">committed </i>${run.since(committed)} ago` : "no commit yet"}</span>`;
+}
+
+// remark is the one thing most worth saying of a stage, and its class.
+function remark(run, i) {
+  const stage = run.stages[i], finding = run.findings.find(finding => finding.stage === i);
+  const source = run.sources.findIndex(source => source.name === stage.transforms?.[0]);
+  const silent = run.sources[source]?.splits?.find(split => split.silent);
+  const hotKey = stage.hotKey && `key ${stage.hotKey.key} has ${percent(stage.hotKey.share)}`;
+  const calls = stage.calls && `${counted(stage.calls.waiting, "call")}, the oldest ${nanos(stage.calls.oldestNanos)}`;
+  const silence = silent && `${silent.id} is silent`;
+  if (finding) {
+    const brief = {
+      "run-fails": `failed in ${finding.subject || "this stage"}`, "hot-key": hotKey, "call-hangs": calls, "watermark-stands": silence,
+      "step-hangs": `${finding.subject || "a step"} hangs`, "commit-hangs": "a commit hangs",
+      "elements-dropped": "drops late elements", "falls-behind": "falls behind", "set-aside": "has set elements aside",
+    }[finding.kind];
+    return [finding.level, brief || finding.what];
+  }
+  if (silence || hotKey) return ["", silence || hotKey];
+  if (stage.tasks > 0 && stage.ended === stage.tasks) return ["soft", "done"];
+  if (stage.blocked) return ["soft", `${stage.blocked} of ${stage.tasks} tasks wait for room`];
+  if (stage.limits && stage.busiest > 0) return ["", run.stages.some(other => other.blocked) ? "limits the run" : "the busiest stage"];
+  if (calls) return ["soft", calls];
+  return ["soft", source >= 0 ? counted(run.splitCounts[source].all, "split") : ""];
+}

@@ -1,0 +1,50 @@
+// Pages are functions from data to markup. Only the templates are markup: all that is put into them is text.
+
+class Markup {
+  constructor(source) {
+    this.source = source;
+  }
+}
+
+const entities = {"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#39;"};
+
+function sourceOf(value) {
+  if (value instanceof Markup) return value.source;
+  if (Array.isArray(value)) return value.map(sourceOf).join("");
+  if (value === false || value === null || value === undefined) return "";
+  return String(value).replace(/[&<>"']/g, character => entities[character]);
+}
+
+// html is the tag of templates. It escapes each value that is not itself the result of a template.
+export function html(parts, ...values) {
+  return new Markup(parts.reduce((source, part, i) => source + sourceOf(values[i - 1]) + part));
+}
+
+// withCode shows text between backticks as code.
+export function withCode(text) {
+  return (text ?? "").split(/`([^`]+)`/).map((part, i) => i % 2 ? html`<code>${part}</code>` : part);
+}
+
+// draw changes only what differs, so that focus, open details and selected text stay.
+export function draw(element, markup) {
+  const next = element.cloneNode(false);
+  next.innerHTML = sourceOf(markup);
+  morph(element, next);
+}
+
+function morph(old, next) {
+  if (old.nodeName !== next.nodeName) return old.replaceWith(next);
+  if (old.nodeType !== Node.ELEMENT_NODE) {
+    if (old.data !== next.data) old.data = next.data;
+    return;
+  }
+  for (const {name, value} of next.attributes) {
+    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  }
+  for (const {name} of [...old.attributes]) {
+    if (name !== "open" && !next.hasAttribute(name)) old.removeAttribute(name);
+  }
+  const olds = [...old.childNodes], nexts = [...next.childNodes];
+  nexts.forEach((child, i) => olds[i] ? morph(olds[i], child) : old.append(child));
+  olds.slice(nexts.length).forEach(child => child.remove());
+}

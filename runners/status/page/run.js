@@ -1,0 +1,73 @@
+// A Run is one event of the server, with the questions that several parts of the page ask. It judges nothing:
+// findings, standing watermarks and silent splits come from the runner.
+
+import {clock, duration, none, roughly, timeOf} from "./format.js";
+
+const lists = ["stages", "edges", "sources", "groupings", "sinks", "windowless", "guarantees", "findings", "holds",
+  "commits", "lastDropped", "failures", "tables"];
+const series = ["age", "behind", "computedBehind", "progress", "mostBehind", "commitAge", "checkpoint", "read", "dropped", "restarts"];
+
+export class Run {
+  // picked is the name of the hold that the viewer chose. gone says that no events come any more.
+  constructor(view, picked, gone) {
+    Object.assign(this, view.report);
+    for (const name of lists) this[name] ??= [];
+    for (const name of series) view.history[name] ??= [];
+    this.holds = this.holds.filter(hold => hold.links?.length);
+    this.program = view.program;
+    this.history = view.history;
+    this.splitCounts = view.splits ?? [];
+    this.progress = view.progress;
+    this.complete = timeOf(view.complete);
+    this.lastCommit = view.lastCommit;
+    this.now = timeOf(view.history.now);
+    this.gone = gone;
+    this.ended = ["finished", "stopped", "failed"].includes(this.state);
+    // An engine tells only counts.
+    this.countsOnly = !view.report.now && !this.stages.length;
+    this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
+    // The last hold is the default, so that the choice does not change while all is well.
+    this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands) ?? this.holds.at(-1);
+  }
+
+  clock(time) {
+    return clock(timeOf(time), this.now);
+  }
+
+  since(time) {
+    return roughly(this.now - timeOf(time));
+  }
+
+  // position says how far a watermark is: behind the clock if the input is endless, and otherwise where it is.
+  position(watermark) {
+    const time = timeOf(watermark);
+    if (time === Infinity) return "ended";
+    if (time === -Infinity || this.countsOnly) return none;
+    return this.endless ? duration(this.now - time) : clock(time, this.now);
+  }
+
+  // span names the time of which there is a history.
+  get span() {
+    const span = this.now - timeOf(this.history.since);
+    return span > 3540e3 ? "the hour" : roughly(span);
+  }
+
+  // finding is the worst one of these kinds.
+  finding(...kinds) {
+    return this.findings.find(finding => kinds.includes(finding.kind));
+  }
+
+  commitOf(sink) {
+    return this.commits.find(commit => commit.sink === sink);
+  }
+
+  // holdOf is the hold of a stage's own results, or else of the nearest results that wait for it.
+  holdOf(stage) {
+    const reached = new Set([stage]);
+    for (const i of reached) {
+      const own = this.holds.find(hold => this.stages[i]?.transforms?.includes(hold.name) || hold.links[0].stage === i);
+      if (own) return own;
+      for (const edge of this.edges) if (edge.from === i) reached.add(edge.to);
+    }
+  }
+}

@@ -1,0 +1,71 @@
+// The status page. It draws each event of the server, and notices by itself only that none comes.
+
+import {details} from "./details.js";
+import {figures} from "./figures.js";
+import {marks, second} from "./format.js";
+import {graph} from "./graph.js";
+import {holds} from "./holds.js";
+import {draw, html} from "./html.js";
+import {Run} from "./run.js";
+import {headline, verdict} from "./verdict.js";
+
+const main = document.querySelector("main");
+let view, picked, gone = false, silence;
+
+function show() {
+  if (!view) {
+    if (gone) draw(main, html`<h1>The program does not answer</h1><p>This page goes on trying.</p>`);
+    return;
+  }
+  const run = new Run(view, picked, gone), style = getComputedStyle(main);
+  const width = main.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
+  main.classList.toggle("gone", gone && !run.ended);
+  draw(main, [verdict(run, width), figures(run), holds(run), graph(run, width), details(run), footer]);
+  const {level, word} = headline(run);
+  document.title = `${marks[level]} ${word}: ${run.program.name}`;
+}
+
+const footer = html`<footer class="soft">The same for programs:
+  <a href="report">report</a>, <a href="metrics">metrics</a>, <a href="healthz">healthz</a>, <a href="readyz">readyz</a></footer>`;
+
+function giveUpIn(patience) {
+  clearTimeout(silence);
+  silence = setTimeout(() => {
+    gone = true;
+    show();
+  }, patience);
+}
+
+function listen() {
+  // A token in the page's URL must not be in that of a request.
+  const events = new EventSource(new URL("events", location.origin + location.pathname));
+  let broken = false;
+  events.onmessage = event => {
+    view = JSON.parse(event.data);
+    gone = broken = false;
+    giveUpIn(15 * second);
+    show();
+    if (!performance.getEntriesByName("shown").length) performance.mark("shown");
+  };
+  events.onerror = () => {
+    if (!broken && !gone) giveUpIn(3 * second); // time for one more try
+    broken = true;
+    // The browser tries again by itself, but not after an error of a proxy.
+    if (events.readyState === EventSource.CLOSED) setTimeout(listen, 2 * second);
+  };
+}
+
+main.addEventListener("click", event => {
+  const target = event.target.closest("[data-pick]");
+  if (!target?.dataset.pick) return;
+  const inGraph = target.closest(".graph");
+  picked = target.dataset.pick;
+  show();
+  if (inGraph) {
+    main.querySelector(".pick [aria-pressed=true]").focus({preventScroll: true});
+    main.querySelector("#holds").scrollIntoView({block: "nearest"});
+  }
+});
+addEventListener("resize", show);
+giveUpIn(15 * second);
+listen();

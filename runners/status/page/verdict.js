@@ -1,0 +1,99 @@
+// The top of the page: the state in a sentence, why, and what to do. The figure beside it shows how far results are.
+
+import {eventTime} from "./eventtime.js";
+import {clock, counted, marks, nanos, percent, short, sum, timeOf} from "./format.js";
+import {html, withCode} from "./html.js";
+
+const words = {watch: "Watch", wrong: "Trouble"};
+
+// headline has the form of a finding, and a word for it.
+export function headline(run) {
+  if (run.gone && !run.ended) return noAnswer(run);
+  if (run.ended) return {level: "ok", ...end(run)};
+  const [worst] = run.findings;
+  if (worst) return {...worst, word: words[worst.level], finding: worst};
+  return {level: "ok", ...withoutFinding(run)};
+}
+
+function noAnswer(run) {
+  return {
+    level: "wrong", word: "No answer", since: run.history.now, what: "The program does not answer",
+    why: `All below is its last report, of ${clock(run.now, run.now)} UTC. It has ended, or its machine cannot be reached. This page goes on trying.`,
+    todo: [
+      `See on ${run.program.host || "its machine"} whether it runs, and what its log says last.`,
+      ...run.checkpointed ? ["If it has ended, start it again with the same `-state-dir`. It goes on from its last checkpoint."] : [],
+    ],
+  };
+}
+
+function end(run) {
+  const read = `It has read ${counted(sum(run.sources.map(source => source.elements)), "element")} in ${nanos(run.elapsedNanos)}.`;
+  const next = run.checkpointed ? " The next start goes on from its last checkpoint." : "";
+  if (run.state === "finished") return {word: "Finished", what: "The input has come to its end", why: read};
+  if (run.state === "stopped") return {word: "Stopped", what: "The run was asked to stop, and did", why: read + next};
+  const error = run.failures[0]?.error ?? run.restart.lastFailure;
+  return {level: "wrong", word: "Failed", what: "The run has failed, and does not start again", why: error ?? "Its log says why."};
+}
+
+function withoutFinding(run) {
+  if (run.state === "starting") {
+    return {word: "Starting", what: "The run is starting", why: "It opens its sources, and restores its state if it has one. Nothing is read yet."};
+  }
+  if (run.state === "restarting") {
+    return {level: "wrong", word: "Trouble", what: "The run has failed, and waits to start again", why: run.restart.lastFailure};
+  }
+  if (run.countsOnly) {
+    return {word: "Running", what: "The job runs on an engine", why: "An engine tells only counts. Its own page has watermarks, checkpoints and failures."};
+  }
+  const why = "The runner finds nothing wrong. There is nothing to do.";
+  if (!run.endless) return {word: "Healthy", what: "The run works through its input", why};
+  if (run.catchingUp) return {word: "Catching up", what: "The run reads what came before it started", why};
+  const splits = sum(run.splitCounts.map(counts => counts.all));
+  if (splits > 0 && splits === sum(run.splitCounts.map(counts => counts.idle))) {
+    return {word: "Idle", what: "Nothing comes in", why: "All splits are idle. Windows that are open wait for the next element. The runner finds nothing wrong."};
+  }
+  const lost = sum(run.history.dropped);
+  const loss = lost ? `${counted(lost, "element")} ${lost === 1 ? "was" : "were"} lost in ${run.span}` : "nothing is lost";
+  return {word: "Healthy", what: `The run keeps up, and ${loss}`, why};
+}
+
+export function verdict(run, width) {
+  const head = headline(run), {name, host, version, started} = run.program;
+  const others = run.findings.filter(finding => finding !== head.finding);
+  return html`<div class="top">
+    <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago</span>
+    <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
+  </div>
+  <div class="verdict">
+    <div class="says">
+      <div role="status">
+        <p class="state ${head.level}">${marks[head.level]} ${head.word}${timeOf(head.since) > -Infinity && ` since ${run.clock(head.since)}`}</p>
+        <h1>${withCode(head.what)}</h1>
+      </div>
+      <p class="why">${withCode(head.why)}</p>
+      ${steps(head)}
+      <div>${others.map(also)}</div>
+    </div>
+    <figure>${run.endless ? eventTime(run, width) : progress(run)}</figure>
+  </div>`;
+}
+
+const steps = finding => html`<ol class="todo">${(finding.todo ?? []).map(step => html`<li>${withCode(step)}</li>`)}</ol>`;
+
+const also = finding => html`<details class="also">
+  <summary><b class="${finding.level}">${marks[finding.level]} Also:</b> ${withCode(finding.what)}</summary>
+  <p>${withCode(finding.why)}</p>${steps(finding)}
+</details>`;
+
+// A bounded input has nothing to do with the clock. What counts is how much of it is read.
+function progress(run) {
+  if (!run.sources.length) return "";
+  return html`<b>Read so far</b><ul class="bars">${run.sources.map(source => {
+    const done = run.state === "finished" || timeOf(source.watermark) === Infinity;
+    const share = done ? 1 : source.total > 0 ? Math.min(1, source.done / source.total) : null;
+    return html`<li>
+      <p><b class="one-line">${source.name}</b><span>${short(source.elements)} elements${share !== null && `, ${percent(share)}`}</span></p>
+      ${share !== null && html`<div class="meter"><b><i style="width:${100 * share}%"></i></b></div>`}
+    </li>`;
+  })}</ul>`;
+}

@@ -1,0 +1,287 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/browser"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// These tests need MILLRACE_BROWSER=1. If MILLRACE_PICTURES names a folder, they put pictures there.
+
+// wantSound checks what must hold of every page, narrow and wide.
+func wantSound(t *testing.T, b *browser.Browser, name string) {
+	t.Helper()
+	b.Eval(`document.querySelectorAll("details").forEach(d => d.open = true)`, nil)
+	for _, width := range []int{400, 800, 1600} {
+		b.Resize(width, "light")
+		var over int
+		if b.Eval("document.documentElement.scrollWidth - document.documentElement.clientWidth", &over); over > 0 {
+			t.Errorf("%s: at %d pixels, the page is %d too wide", name, width, over)
+		}
+	}
+	text := b.Text()
+	for _, slip := range []string{"NaN", "undefined", "null", "Infinity", "[object", "1970", "false"} {
+		if strings.Contains(text, slip) {
+			t.Errorf("%s: the page says %q:\n%s", name, slip, text)
+		}
+	}
+	var tree struct {
+		Nodes []struct{ Role, Name struct{ Value string } }
+	}
+	b.Call("Accessibility.getFullAXTree", nil, &tree)
+	for _, node := range tree.Nodes {
+		if slices.Contains([]string{"button", "link", "image", "heading", "region", "searchbox"}, node.Role.Value) && node.Name.Value == "" {
+			t.Errorf("%s: a %s has no name", name, node.Role.Value)
+		}
+	}
+	b.Eval(`document.querySelectorAll("details").forEach(d => d.open = false)`, nil)
+	if folder := os.Getenv("MILLRACE_PICTURES"); folder != "" {
+		for _, width := range []int{400, 1600} {
+			for _, scheme := range []string{"light", "dark"} {
+				b.Screenshot(filepath.Join(folder, fmt.Sprintf("%s-%d-%s.png", name, width, scheme)), width, scheme)
+			}
+		}
+	}
+	for _, e := range b.Errors() {
+		t.Errorf("%s: the console has %s", name, e)
+	}
+}
+
+// changed is a story with each report changed.
+func changed(story func(time.Time) runners.Report, change func(*runners.Report)) func(time.Time) runners.Report {
+	return func(now time.Time) runners.Report {
+		r := story(now)
+		change(&r)
+		return r
+	}
+}
+
+func in(state runners.State) func(*runners.Report) {
+	return func(r *runners.Report) { r.State = state }
+}
+
+func watermarks(mark model.Timestamp) func(*runners.Report) {
+	return func(r *runners.Report) {
+		each(reflect.ValueOf(r).Elem(), func(v reflect.Value) {
+			if v.Type() == reflect.TypeFor[model.Timestamp]() {
+				v.SetInt(int64(mark))
+			}
+		})
+	}
+}
+
+// each calls f with v and all that is in it.
+func each(v reflect.Value, f func(reflect.Value)) {
+	f(v)
+	switch v.Kind() {
+	case reflect.Pointer:
+		if !v.IsNil() {
+			each(v.Elem(), f)
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			each(v.Index(i), f)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if v.Field(i).CanSet() {
+				each(v.Field(i), f)
+			}
+		}
+	}
+}
+
+func TestBrowserShowsEachKindOfRun(t *testing.T) {
+	b := browser.Open(t)
+	for _, c := range []struct {
+		name         string
+		seconds      int
+		story        func(time.Time) runners.Report
+		says, spares string // each is a list, parted by |
+	}{
+		{"busy", 3604, busy, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
+		{"stalled", 3604, stalled, "Trouble since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stood still since 02:49:44", "Healthy"},
+		{"failing", 3590, failing, "failed in RiskScore|main.go:131|Items:0|starts again in 10 s", "Healthy"},
+		{"idle", 900, idle, "Nothing comes in|6 splits, 6 idle", "■"},
+		{"young", 24, busy, "Healthy|Lost in 24 s", "hour"},
+		{"starting", 0, nil, "The run is starting", "Healthy|no state directory"},
+		{"batch", 40, batch, "Progress|70 %|2013-05-01|no state directory", "behind|Behind"},
+		{"finished", 1, changed(changed(batch, watermarks(model.MaxTimestamp)), in(runners.Finished)), "Finished|100 %", "Healthy"},
+		{"stopped", 1, changed(busy, in(runners.Stopped)), "asked to stop", "Healthy"},
+		{"failed", 1, changed(busy, in(runners.Failed)), "does not start again", "Healthy"},
+		{"no-watermark", 15, changed(busy, watermarks(model.MinTimestamp)), "no watermark yet", "years"},
+		{"last-watermark", 15, changed(busy, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
+		{"replay", 15, changed(busy, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
+		{"engine", 30, onEngine, "on an engine|Orders|Revenue|RevenueFiles", "ehind|no state directory|Healthy"},
+		{"splits", 3, manySplits, "5,000 splits, 100 idle|orders-4321 silent", "orders-4999"},
+	} {
+		r := serving(t, Access{})
+		r.play(c.seconds, c.story)
+		b.Navigate(r.URL())
+		b.Wait(`document.querySelector("h1")`)
+		text := b.Text()
+		for want := range strings.SplitSeq(c.says, "|") {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s: the page does not say %q:\n%s", c.name, want, text)
+			}
+		}
+		for unwanted := range strings.SplitSeq(c.spares, "|") {
+			if strings.Contains(text, unwanted) {
+				t.Errorf("%s: the page says %q:\n%s", c.name, unwanted, text)
+			}
+		}
+		if c.name == "stalled" {
+			var weight, shown float64
+			b.Eval(`performance.getEntries().reduce((n, e) => n + (e.decodedBodySize ?? 0), 0)`, &weight)
+			b.Eval(`performance.getEntriesByName("shown")[0].startTime`, &shown)
+			t.Logf("the page weighs %.0f kB, and shows after %.0f ms", weight/1000, shown)
+			b.Wait(`[...document.querySelectorAll(".stage.cause")].map(s => s.id).join() === "stage1"`)
+		}
+		wantSound(t, b, c.name)
+	}
+}
+
+func TestBrowserFollowsTheRunAndTheKeyboard(t *testing.T) {
+	b, r := browser.Open(t), serving(t, Access{Token: "secret"})
+	r.play(20, busy)
+	b.Navigate(strings.Replace(r.URL(), "://", "://anna:secret@", 1))
+	b.WaitForText("40 keys wait")
+	tabTo := func(selector string) {
+		for range 30 {
+			b.Key("Tab")
+			var there bool
+			if b.Eval(fmt.Sprintf("document.activeElement.matches(%q)", selector), &there); there {
+				return
+			}
+		}
+		t.Fatalf("the keyboard does not reach %s", selector)
+	}
+	tabTo(`.pick [data-pick="Paid"]`)
+	b.Key("Enter")
+	b.WaitForText("Orders wait here")
+
+	r.play(1, busy)
+	b.WaitForText("02:13:05 UTC")
+	b.Wait(`document.activeElement.matches('[data-pick="Paid"][aria-pressed=true]')`)
+
+	tabTo("#stage3 button")
+	b.Key(" ")
+	b.WaitForText("40 keys wait")
+	b.Eval(`document.querySelector("#stage0 .meter").click()`, nil) // a source has no results: the nearest are shown
+	b.WaitForText("Orders wait here")
+	if errors := b.Errors(); len(errors) > 0 {
+		t.Error(errors)
+	}
+
+	r.Close()
+	b.WaitForText("The program does not answer")
+}
+
+// It ends an attribute and a tag, and would leave an element and a variable behind.
+const markup = `"'><img class=planted src=x onerror="planted=1"></script>&amp;` + "`<u class=planted>`\n\ndata: x" + "AVeryLongWordWithoutAnyBreakAVeryLongWordWithoutAnyBreak"
+
+func wantNoMarkup(t *testing.T, b *browser.Browser) {
+	t.Helper()
+	b.WaitForText(`<img class=planted src=x onerror="planted=1"></script>&amp;`)
+	var planted bool
+	if b.Eval(`!!(window.planted || document.querySelector(".planted, img, u"))`, &planted); planted {
+		t.Error("a user's text has become markup")
+	}
+}
+
+func TestBrowserKeepsMarkupAsText(t *testing.T) {
+	b, r := browser.Open(t), serving(t, Access{})
+	report := stalled(began.Add(time.Hour))
+	report.Failures, report.SetAside = failing(began.Add(time.Hour)).Failures, 2
+	report.LastDropped = []runners.DroppedElement{{Time: ago(began, 0)}}
+	report.Windowless = []runners.WindowlessReport{{Elements: 3}}
+	report.Stages[3].Calls = &runners.CallsReport{Waiting: 2}
+	c := &report.Checkpoints
+	c.Failed, c.InARow, c.UnderWay, c.Shipping.InARow = 1, 1, began, 1
+	each(reflect.ValueOf(&report).Elem(), func(v reflect.Value) {
+		if v.Type() == reflect.TypeFor[string]() {
+			v.SetString(markup + v.String())
+		}
+	})
+	r.elapsed.Store(int64(time.Hour))
+	r.tick(report)
+	b.Navigate(r.URL())
+	wantNoMarkup(t, b)
+	wantSound(t, b, "markup")
+
+	b.Navigate(r.URL() + "tables")
+	wantNoMarkup(t, b)
+	r.job.answers(func(_ context.Context, q runners.Query) (runners.Answer, error) {
+		if q.Table != report.Tables[0].Name {
+			return runners.Answer{}, runners.ErrNoTable
+		}
+		next := runners.KeyText(markup)
+		row := runners.Row{Key: markup, Value: map[string]string{markup: markup}, Window: model.GlobalWindow, Timestamp: model.NoTimestamp}
+		return runners.Answer{Rows: []runners.Row{row}, Next: &next, Watermark: model.MinTimestamp}, nil
+	})
+	var link string
+	b.Eval(`document.querySelector("td a").href`, &link)
+	b.Navigate(link)
+	b.WaitForText("The next rows")
+	wantNoMarkup(t, b)
+	wantSound(t, b, "markup-table")
+}
+
+func TestBrowserShowsTablesUnderAPrefix(t *testing.T) {
+	b, r := browser.Open(t), serving(t, Access{})
+	r.play(20, busy)
+	server := httptest.NewServer(http.StripPrefix("/ops", r.handler))
+	defer server.Close()
+	defer r.Close()
+	type entry struct {
+		Shop  string
+		Cents int64
+	}
+	window := model.Window{Start: ago(began, time.Minute), End: ago(began, 0)}
+	has := func(rows ...runners.Row) {
+		r.job.answers(func(_ context.Context, q runners.Query) (runners.Answer, error) {
+			found := slices.DeleteFunc(slices.Clone(rows), func(row runners.Row) bool { return !strings.HasPrefix(fmt.Sprint(row.Key), q.Prefix) })
+			return runners.Answer{Watermark: window.End, Rows: found}, nil
+		})
+	}
+	has(runners.Row{Key: "berlin", Value: 9007199254740993, Window: window}, runners.Row{Key: "oslo", Value: 7, Window: window})
+	follow := func(selector string) {
+		var link string
+		b.Wait(fmt.Sprintf("document.querySelector(%q)", selector))
+		b.Eval(fmt.Sprintf("document.querySelector(%q).href", selector), &link)
+		b.Navigate(link)
+	}
+	b.Navigate(server.URL + "/ops/")
+	follow(".top a")
+	follow("td a")
+	b.WaitForText("9007199254740993")
+	b.WaitForText("2 rows, complete up to")
+	wantSound(t, b, "table")
+
+	for range 3 {
+		b.Key("Tab")
+	}
+	b.Key("o")
+	b.WaitForText("1 row,")
+	b.Wait(`!document.body.innerText.includes("berlin") && location.search === "?prefix=o"`)
+
+	has(runners.Row{Key: "of all", Value: []entry{{"berlin", 912_000}, {"oslo", 4100}}, Window: window})
+	b.WaitForText("2\toslo\t4100")
+	wantSound(t, b, "ranking")
+
+	r.Close()
+	server.Close()
+	b.WaitForText("The program does not answer")
+}

@@ -1,0 +1,155 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+func fromBrowser(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "text/html") }
+
+func (h *Handler) tables(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case r.URL.RawQuery != "":
+		refuse(w, http.StatusBadRequest, "the list of tables has no parameters; ask /tables/NAME for rows")
+	case fromBrowser(r):
+		file(w, "tables.html", "")
+	default:
+		answer(w, http.StatusOK, struct {
+			Tables []runners.TableReport `json:"tables"`
+		}{append([]runners.TableReport{}, h.watcher.latest.Load().report.Tables...)})
+	}
+}
+
+// table serves NAME or NAME/KEY, which are still escaped.
+func (h *Handler) table(w http.ResponseWriter, r *http.Request, route string) {
+	q, err := parseQuery(route, r.URL.RawQuery)
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err.Error())
+		return
+	}
+	if q.Key == nil && fromBrowser(r) {
+		file(w, "tables.html", "../")
+		return
+	}
+	found, code, err := h.query(r.Context(), q)
+	switch {
+	case err != nil:
+		if code == http.StatusServiceUnavailable {
+			w.Header().Set("Retry-After", "1")
+		}
+		refuse(w, code, err.Error())
+	case q.Key != nil && len(found.Rows) == 0:
+		// The table and the watermark tell this from a table that does not exist, and say as of when.
+		answer(w, http.StatusNotFound, struct {
+			problem
+			Table     string          `json:"table"`
+			Watermark model.Timestamp `json:"watermark"`
+		}{problem{fmt.Sprintf("table %q has no row with the key %q", q.Table, q.Key)}, q.Table, found.Watermark})
+	default:
+		if found.Rows == nil {
+			found.Rows = []runners.Row{}
+		}
+		answer(w, http.StatusOK, found)
+	}
+}
+
+// query returns the status code that belongs to its error.
+func (h *Handler) query(ctx context.Context, q runners.Query) (runners.Answer, int, error) {
+	job := h.watcher.job.Load()
+	if job == nil {
+		return runners.Answer{}, http.StatusServiceUnavailable, errors.New("the job is starting; ask again")
+	}
+	querier, ok := (*job).(runners.Querier)
+	if !ok {
+		return runners.Answer{}, http.StatusNotImplemented, errors.New("the runner of this job answers no queries; the direct runner does")
+	}
+	patience := h.watcher.clock.queryPatience
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	defer context.AfterFunc(h.watcher.closing, cancel)()
+	found, err := querier.Query(ctx, q)
+	switch {
+	case err == nil:
+		return found, http.StatusOK, nil
+	case errors.Is(err, runners.ErrNoTable):
+		return found, http.StatusNotFound, err
+	case errors.Is(err, runners.ErrBadQuery):
+		return found, http.StatusBadRequest, err
+	case h.watcher.closing.Err() != nil:
+		return found, http.StatusServiceUnavailable, errors.New("the server is closing")
+	case ctx.Err() != nil:
+		return found, http.StatusServiceUnavailable, fmt.Errorf("no answer within %v: the job is starting, waits for a restart, or a task hangs; see the status page, and ask again", patience)
+	case ended(h.watcher.report().State):
+		return found, http.StatusServiceUnavailable, err
+	}
+	return found, http.StatusInternalServerError, err
+}
+
+func parseQuery(route, rawQuery string) (q runners.Query, err error) {
+	parameters, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return q, fmt.Errorf("the parameters cannot be read: %w; escape them, as %%3B for a semicolon", err)
+	}
+	name, key, hasKey := strings.Cut(route, "/")
+	if q.Table, err = url.PathUnescape(name); err != nil {
+		return q, err
+	}
+	if hasKey {
+		if key, err = url.PathUnescape(key); err != nil {
+			return q, err
+		}
+		if key == "" {
+			return q, errors.New("a key must follow the slash; leave the slash out for all rows, or write ?key= for the empty key")
+		}
+		parameters.Add("key", key)
+	}
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		if len(parameters[name]) > 1 {
+			return q, fmt.Errorf("%q is given more than once; give it once", name)
+		}
+		if err := setParameter(&q, name, parameters.Get(name)); err != nil {
+			return q, err
+		}
+	}
+	if q.Key != nil && len(parameters) > 1 {
+		return q, errors.New("a key asks for one row; leave out from, to, prefix and limit")
+	}
+	return q, nil
+}
+
+// setParameter takes an empty value for none, as a form sends it. Only a key may be empty.
+func setParameter(q *runners.Query, name, value string) error {
+	var bound any
+	if value != "" {
+		bound = runners.KeyText(value)
+	}
+	switch name {
+	case "key":
+		q.Key = runners.KeyText(value)
+	case "from":
+		q.From = bound
+	case "to":
+		q.To = bound
+	case "prefix":
+		q.Prefix = value
+	case "limit":
+		limit, err := strconv.Atoi(value)
+		if value != "" && (err != nil || limit < 1 || limit > runners.MaxRows) {
+			return fmt.Errorf("limit is %q; give a number from 1 to %d", value, runners.MaxRows)
+		}
+		q.Limit = limit
+	default:
+		return fmt.Errorf("there is no parameter %q; there are key, from, to, prefix and limit", name)
+	}
+	return nil
+}

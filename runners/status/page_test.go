@@ -103,7 +103,7 @@ func each(v reflect.Value, f func(reflect.Value)) {
 	}
 }
 
-func TestBrowserShowsEachKindOfRun(t *testing.T) {
+func TestChromiumShowsEachKindOfRun(t *testing.T) {
 	b := browser.Open(t)
 	for _, c := range []struct {
 		name         string
@@ -113,7 +113,7 @@ func TestBrowserShowsEachKindOfRun(t *testing.T) {
 	}{
 		{"busy", 3604, busy, "Healthy|complete up to 03:12:41|Lost in the hour|exactly once", "■|▲"},
 		{"stalled", 3604, stalled, "Trouble since 02:49:44|23 min behind|payments-2 is silent|Also: One key|stood still since 02:49:44", "Healthy"},
-		{"failing", 3590, failing, "failed in RiskScore|main.go:131|Items:0|starts again in 10 s", "Healthy"},
+		{"failing", 3590, failing, "failed in RiskScore|main.go:131|Items:0|starts again in 10 s", "Healthy|30.0k/s"},
 		{"idle", 900, idle, "Nothing comes in|6 splits, 6 idle", "■"},
 		{"young", 24, busy, "Healthy|Lost in 24 s", "hour"},
 		{"starting", 0, nil, "The run is starting", "Healthy|no state directory"},
@@ -125,6 +125,7 @@ func TestBrowserShowsEachKindOfRun(t *testing.T) {
 		{"last-watermark", 15, changed(busy, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
 		{"replay", 15, changed(busy, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
 		{"engine", 30, onEngine, "on an engine|Orders|Revenue|RevenueFiles", "ehind|no state directory|Healthy"},
+		{"long", 12, long, "Join21", "■"},
 		{"splits", 3, manySplits, "5,000 splits, 100 idle|orders-4321 silent", "orders-4999"},
 	} {
 		r := serving(t, Access{})
@@ -153,7 +154,7 @@ func TestBrowserShowsEachKindOfRun(t *testing.T) {
 	}
 }
 
-func TestBrowserFollowsTheRunAndTheKeyboard(t *testing.T) {
+func TestChromiumFollowsTheRunAndTheKeyboard(t *testing.T) {
 	b, r := browser.Open(t), serving(t, Access{Token: "secret"})
 	r.play(20, busy)
 	b.Navigate(strings.Replace(r.URL(), "://", "://anna:secret@", 1))
@@ -189,6 +190,30 @@ func TestBrowserFollowsTheRunAndTheKeyboard(t *testing.T) {
 	b.WaitForText("The program does not answer")
 }
 
+func TestChromiumMovesNoBoxWhileNumbersRun(t *testing.T) {
+	b, r := browser.Open(t), serving(t, Access{})
+	r.play(85, busy)
+	b.Navigate(r.URL())
+	boxes := func() (all []string) {
+		b.WaitForText(r.now().Format(time.TimeOnly) + " UTC")
+		b.Eval(`[...document.querySelectorAll("section, .stage, .figures > div, .chain li, button, th")].map(e => {
+			const {x, y, width, height} = e.getBoundingClientRect();
+			return [e.tagName, x, y, width, height].join();
+		})`, &all)
+		return all
+	}
+	for _, width := range []int{400, 1000, 1600} {
+		b.Resize(width, "light")
+		before := boxes()
+		for range 4 {
+			r.play(7, busy)
+			if after := boxes(); !slices.Equal(before, after) {
+				t.Fatalf("at %d pixels, boxes have moved:\n%v\n%v", width, before, after)
+			}
+		}
+	}
+}
+
 // It ends an attribute and a tag, and would leave an element and a variable behind.
 const markup = `"'><img class=planted src=x onerror="planted=1"></script>&amp;` + "`<u class=planted>`\n\ndata: x" + "AVeryLongWordWithoutAnyBreakAVeryLongWordWithoutAnyBreak"
 
@@ -201,7 +226,7 @@ func wantNoMarkup(t *testing.T, b *browser.Browser) {
 	}
 }
 
-func TestBrowserKeepsMarkupAsText(t *testing.T) {
+func TestChromiumKeepsMarkupAsText(t *testing.T) {
 	b, r := browser.Open(t), serving(t, Access{})
 	report := stalled(began.Add(time.Hour))
 	report.Failures, report.SetAside = failing(began.Add(time.Hour)).Failures, 2
@@ -239,7 +264,7 @@ func TestBrowserKeepsMarkupAsText(t *testing.T) {
 	wantSound(t, b, "markup-table")
 }
 
-func TestBrowserShowsTablesUnderAPrefix(t *testing.T) {
+func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {
 	b, r := browser.Open(t), serving(t, Access{})
 	r.play(20, busy)
 	server := httptest.NewServer(http.StripPrefix("/ops", r.handler))

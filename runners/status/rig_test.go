@@ -60,7 +60,7 @@ func (j *scriptedJob) answers(answer func(context.Context, runners.Query) (runne
 // A rig is a server on loopback, whose time passes only by tick.
 type rig struct {
 	*Server
-	t       *testing.T
+	t       testing.TB
 	job     *scriptedJob
 	client  *http.Client
 	elapsed atomic.Int64
@@ -68,7 +68,7 @@ type rig struct {
 }
 
 // listening returns a rig that has no job yet.
-func listening(t *testing.T, access Access, changes ...func(*clock)) *rig {
+func listening(t testing.TB, access Access, changes ...func(*clock)) *rig {
 	t.Helper()
 	r := &rig{t: t, ticks: make(chan time.Time), client: &http.Client{Transport: &http.Transport{}}}
 	r.job = &scriptedJob{done: make(chan struct{}), report: runners.Report{State: runners.Starting, Now: began}}
@@ -90,7 +90,7 @@ func listening(t *testing.T, access Access, changes ...func(*clock)) *rig {
 	return r
 }
 
-func serving(t *testing.T, access Access, changes ...func(*clock)) *rig {
+func serving(t testing.TB, access Access, changes ...func(*clock)) *rig {
 	t.Helper()
 	r := listening(t, access, changes...)
 	r.serve(r.job)
@@ -157,7 +157,7 @@ func (r *rig) want(route string, code int, part string, headers ...string) strin
 }
 
 type viewer struct {
-	t      *testing.T
+	t      testing.TB
 	events *bufio.Reader
 }
 

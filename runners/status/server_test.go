@@ -281,3 +281,26 @@ func BenchmarkSecond(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkViewers is a second with 200 viewers on loopback, with what it costs them to read.
+func BenchmarkViewers(b *testing.B) {
+	r := serving(b, Access{})
+	r.play(3600, busy)
+	var viewers []viewer
+	for range 200 {
+		v := r.viewer()
+		v.next()
+		viewers = append(viewers, v)
+	}
+	for b.Loop() {
+		r.play(1, busy)
+		for _, v := range viewers {
+			for line := ""; !strings.HasPrefix(line, "data: "); {
+				var err error
+				if line, err = v.events.ReadString('\n'); err != nil {
+					b.Fatal(err)
+				}
+			}
+		}
+	}
+}

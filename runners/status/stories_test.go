@@ -179,6 +179,16 @@ func onEngine(now time.Time) runners.Report {
 	}
 }
 
+// long has 22 stages, with edges that pass others.
+func long(now time.Time) runners.Report {
+	r := busy(now)
+	for i := len(r.Stages); i < 22; i++ {
+		r.Stages = append(r.Stages, runners.StageReport{Transforms: []string{fmt.Sprint("Join", i)}, Tasks: 2, Watermark: r.Stages[0].Watermark})
+		r.Edges = append(r.Edges, runners.EdgeReport{From: i - 1, To: i, PerSecond: 900}, runners.EdgeReport{From: i / 3, To: i, PerSecond: 0.3})
+	}
+	return r
+}
+
 // manySplits has 5,000, of which one is silent and one behind.
 func manySplits(now time.Time) runners.Report {
 	r := busy(now)

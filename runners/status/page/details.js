@@ -49,7 +49,8 @@ function amount(run, {done, total}) {
   return run.endless ? short(Math.max(0, total - done)) : percent(Math.min(1, done / total));
 }
 
-function splitsInWords({splits, counts, waiting}) {
+function splitsInWords({splits, counts, waiting, watermark}) {
+  if (timeOf(watermark) === Infinity) return "all is read";
   const silent = splits.filter(split => split.silent).slice(0, 3).map(split => split.id), more = counts.silent - silent.length;
   return [
     counted(counts.all, "split"), counts.idle > 0 && `, ${count(counts.idle)} idle`, waiting > 0 && `, ${count(waiting)} not begun`,
@@ -88,8 +89,9 @@ function checkpoints(run) {
   }
   const c = run.checkpoints, {shipping, paging} = c;
   return html`<p class="after">${c.newest > 0 ? html`<b>Checkpoint ${count(c.newest)}</b> is the newest${c.at && `, of ${run.clock(c.at)}`}${c.taken > 0 &&
-      `: ${bytes(c.bytes)} in ${nanos(c.lastNanos)}. No task stood still for longer than ${nanos(c.longestPauseNanos)}`}.` : "There is no checkpoint yet."}</p>
-    <p class="one-line soft" title="${c.waitsFor}">${c.underWay ? `One is under way for ${run.since(c.underWay)}${c.waitsFor ? `, and waits for ${c.waitsFor}` : ""}.` : "None is under way."}</p>
+      `: ${bytes(c.bytes)} in ${nanos(c.lastNanos)}`}.` : "There is no checkpoint yet."}</p>
+    <p class="one-line soft">${c.taken > 0 && `No task has paused for longer than ${nanos(c.longestPauseNanos)}.`}</p>
+    <p class="one-line soft" title="${c.waitsFor}">${c.underWay ? `A checkpoint has been under way for ${run.since(c.underWay)}${c.waitsFor ? `, and waits for ${c.waitsFor}` : ""}.` : "No checkpoint is under way."}</p>
     <p class="${c.inARow > 0 ? "wrong" : "soft"}">${c.inARow > 0 && `${marks.wrong} `}${c.failed > 0 ? `${count(c.failed)} failed, the last with: ${c.lastFailure ?? ""}` : "None has failed."}</p>
     ${shipping.to && html`<p class="after">${shipping.checkpoint > 0 ? `Checkpoint ${count(shipping.checkpoint)} is shipped, ${nanos(shipping.lagNanos)} behind the newest.` : "None is shipped yet."}
       ${shipping.inARow > 0 && html`<span class="wrong">${marks.wrong} Shipping failed ${counted(shipping.inARow, "time")}: ${shipping.lastFailure}</span>`}</p>`}

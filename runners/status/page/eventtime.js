@@ -4,7 +4,7 @@ import {clock, day, duration, hour, minute, second} from "./format.js";
 import {html} from "./html.js";
 
 const margin = {left: 58, right: 8, top: 24, bottom: 20};
-const steps = [2 * second, 5 * second, 15 * second, 30 * second, minute, 2 * minute, 5 * minute, 15 * minute, 30 * minute,
+const steps = [2 * second, 5 * second, 10 * second, 15 * second, 30 * second, minute, 2 * minute, 5 * minute, 15 * minute, 30 * minute,
   hour, 3 * hour, 6 * hour, 12 * hour, day, 2 * day, 7 * day, 30 * day, 90 * day, 365 * day];
 
 // ticks are at most five round times, with their labels.
@@ -33,7 +33,7 @@ function title(run) {
 }
 
 export function eventTime(run, pageWidth) {
-  const narrow = pageWidth < 900, width = narrow ? pageWidth : (pageWidth - 48) / 2, height = narrow ? 200 : 290;
+  const narrow = pageWidth < 900, width = narrow ? pageWidth : (pageWidth - 48) / 2, height = narrow ? 200 : 276;
   const right = width - margin.right, bottom = height - margin.bottom;
   const complete = points(run, run.history.behind), computed = points(run, run.history.computedBehind);
   const start = run.now - Math.max(10, run.history.age[0] ?? 0) * second;
@@ -60,5 +60,9 @@ export function eventTime(run, pageWidth) {
     <text class="say" x="${width < 480 ? 0 : margin.left}" y="12">${title(run)}</text>
     <text class="end" x="${right}" y="12">${width >= 560 && "event time, by the clock"}</text>
     ${flat.length > 1 && html`<text class="say wrong end" x="${right - 8}" y="${Math.min(bottom - 6, Number(y(run.complete)) + 17)}">■ ${behind}</text>`}
-  </svg>`;
+  </svg>
+  <figcaption aria-hidden="true">${key("now", "the clock")}${run.commits.length > 0
+    ? [key("line thin", "computed"), key("line", "committed")] : key("line", "results")}</figcaption>`;
 }
+
+const key = (classes, label) => html`<span><svg width="22" height="8"><path class="${classes}" d="M0,4H22"/></svg>${label}</span>`;

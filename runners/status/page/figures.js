@@ -4,6 +4,7 @@ import {bytes, count, duration, marks, nanos, none, percent, roughly, second, sh
 import {html} from "./html.js";
 
 export function figures(run) {
+  if (run.state === "starting" && !run.sources.length && !run.restart.restarts) return html`<dl hidden></dl>`;
   const all = run.countsOnly ? [read, lost] : [run.endless ? behind : progress, read, lost, commit, checkpoint, restarts];
   return html`<dl class="figures">${all.map(make => figure(run, make(run)))}</dl>`;
 }

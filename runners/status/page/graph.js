@@ -90,5 +90,5 @@ function remark(run, i) {
   if (stage.blocked) return ["soft", `${stage.blocked} of ${stage.tasks} tasks wait for room`];
   if (stage.limits && stage.busiest > 0) return ["", run.stages.some(other => other.blocked) ? "limits the run" : "the busiest stage"];
   if (calls) return ["soft", calls];
-  return ["soft", source >= 0 ? counted(run.splitCounts[source].all, "split") : ""];
+  return ["soft", source >= 0 && run.splitCounts[source].all > 0 ? counted(run.splitCounts[source].all, "split") : ""];
 }

@@ -23,11 +23,19 @@ export class Run {
     this.now = timeOf(view.history.now);
     this.gone = gone;
     this.ended = ["finished", "stopped", "failed"].includes(this.state);
+    if (this.state !== "running") this.#rest();
     // An engine tells only counts.
     this.countsOnly = !view.report.now && !this.stages.length;
     this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
     // The last hold is the default, so that the choice does not change while all is well.
     this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands) ?? this.holds.at(-1);
+  }
+
+  // The report of an attempt that is over still has its last rates.
+  #rest() {
+    const splits = this.sources.flatMap(source => source.splits ?? []);
+    for (const part of [...this.stages, ...this.edges, ...this.splitCounts, ...splits]) part.perSecond = 0;
+    for (const stage of this.stages) stage.busiest = 0;
   }
 
   clock(time) {

@@ -87,7 +87,7 @@ const address = () => location.origin + location.pathname + (String(parameters) 
 async function ask() {
   try {
     const response = await fetch(address(), {headers: {Accept: "application/json"}, signal: AbortSignal.timeout(10 * second)});
-    return parse(await response.text());
+    return {...parse(await response.text()), keepRows: response.status === 503};
   } catch {
     return {error: "The program does not answer. These are the last rows that it gave.", keepRows: true};
   }

@@ -50,11 +50,12 @@ function withoutFinding(run) {
   if (run.catchingUp) return {word: "Catching up", what: "The run reads what came before it started", why};
   const splits = sum(run.splitCounts.map(counts => counts.all));
   if (splits > 0 && splits === sum(run.splitCounts.map(counts => counts.idle))) {
-    return {word: "Idle", what: "Nothing comes in", why: "All splits are idle. Windows that are open wait for the next element. The runner finds nothing wrong."};
+    return {word: "Idle", what: "Nothing comes in", why: "All splits are idle. Windows that are open wait for the next element."};
   }
   const lost = sum(run.history.dropped);
-  const loss = lost ? `${counted(lost, "element")} ${lost === 1 ? "was" : "were"} lost in ${run.span}` : "nothing is lost";
-  return {word: "Healthy", what: `The run keeps up, and ${loss}`, why};
+  // A screen reader says each change of the sentence, so numbers stay out of it.
+  if (lost) return {word: "Healthy", what: "Nothing is wrong now", why: `The run has lost ${counted(lost, "element")} in ${run.span}. “Late and lost” says where.`};
+  return {word: "Healthy", what: "Nothing is wrong", why: `No element was lost in ${run.span}. There is nothing to do.`};
 }
 
 export function verdict(run, width) {
@@ -64,7 +65,7 @@ export function verdict(run, width) {
     <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago</span>
     <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
   </div>
-  <div class="verdict">
+  <div class="verdict ${!run.endless && "bounded"}">
     <div class="says">
       <div role="status">
         <p class="state ${head.level}">${marks[head.level]} ${head.word}${timeOf(head.since) > -Infinity && ` since ${run.clock(head.since)}`}</p>

@@ -39,6 +39,9 @@ func (o *Options) directOptions() []directOption {
 		{"-allow-changed-io", o.AllowChangedIO, func() { o.AllowChangedIO = false }},
 		{"-source-batch", o.SourceBatch != 0, func() { o.SourceBatch = 0 }},
 		{"-state-memory", o.StateMemory != 0, func() { o.StateMemory = 0 }},
+		{"-stop-timeout", o.StopTimeout != 0, func() { o.StopTimeout = 0 }},
+		{"-set-aside", o.SetAside != 0, func() { o.SetAside = 0 }},
+		{"-set-aside-dir", o.SetAsideDir != "", func() { o.SetAsideDir = "" }},
 	}
 }
 
@@ -49,7 +52,7 @@ func (o *Options) leaveDefaults(fs *flag.FlagSet) {
 		return
 	}
 	given := map[string]bool{}
-	fs.Visit(func(f *flag.Flag) { given["-"+f.Name] = true })
+	fs.Visit(func(f *flag.Flag) { given["-"+strings.TrimPrefix(f.Name, yieldPrefix)] = true })
 	for _, d := range o.directOptions() {
 		if !given[d.flag] {
 			d.clear()
@@ -147,11 +150,7 @@ func (o Options) runEngine(ctx context.Context, p *model.Pipeline) (runners.Repo
 	if err != nil {
 		return runners.Report{State: runners.Failed}, err
 	}
-	report, err := job.Wait()
-	if o.Progress != nil {
-		o.Progress(report)
-	}
-	return report, err
+	return o.wait(job)
 }
 
 // launched is the program in a process that an engine has started as a worker. It has the arguments

@@ -1,17 +1,14 @@
 package millrace
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
 	"math"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -23,7 +20,8 @@ import (
 
 // This file defines and checks the command line.
 
-// AddFlags defines the flags that set o. Their defaults are the present values of o. It
+// AddFlags defines the flags that set o. Their defaults are the present values of o. Only
+// [Program] has the flags for Status, StatusAccess, StopTimeout, SetAside and SetAsideDir. AddFlags
 // panics, as package flag does, if fs already has a flag with one of their names.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	if o.Runner == "" {
@@ -111,38 +109,22 @@ func typed(s string) any {
 
 // addSecurityFlags defines the flags that protect the connections with the engine.
 func (o *Options) addSecurityFlags(fs *flag.FlagSet) {
-	// define defines a flag with the path of a file. A process that the engine has started gets the same flags elsewhere,
-	// where there are no such files. It needs none.
-	define := func(name, usage string, read func(path string) error) {
-		fs.Func(name, usage, func(path string) error {
-			if o.Engine.Launch != nil {
-				return nil
-			}
-			return read(path)
-		})
-	}
 	encrypted := func() *tls.Config {
 		if o.Engine.Security.TLS == nil {
 			o.Engine.Security.TLS = new(tls.Config)
 		}
 		return o.Engine.Security.TLS
 	}
-	define("tls-ca", "with -runner=distributed: encrypt the connections, and trust those whom the certificates in this `file` vouch for; system stands for those of this machine", func(path string) error {
+	o.fileFlag(fs, "tls-ca", "with -runner=distributed: encrypt the connections, and trust those whom the certificates in this `file` vouch for; system stands for those of this machine", func(path string) error {
 		config := encrypted()
 		if path == "system" {
 			return nil
 		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return fmt.Errorf("%s has no certificate in PEM", path)
-		}
-		return nil
+		var err error
+		config.RootCAs, err = readAuthorities(path)
+		return err
 	})
-	define("tls-cert", "with -runner=distributed: encrypt the connections; this `file` has the certificate of this process and its key, for the engine's calls", func(path string) error {
+	o.fileFlag(fs, "tls-cert", "with -runner=distributed: encrypt the connections; this `file` has the certificate of this process and its key, for the engine's calls", func(path string) error {
 		cert, err := tls.LoadX509KeyPair(path, path)
 		if err != nil {
 			return err
@@ -150,12 +132,9 @@ func (o *Options) addSecurityFlags(fs *flag.FlagSet) {
 		encrypted().Certificates = []tls.Certificate{cert}
 		return nil
 	})
-	define("token-file", "with -runner=distributed: this `file` has a token that is sent with each call, and wanted of the engine; it needs -tls-ca or -tls-cert", func(path string) error {
-		token, err := os.ReadFile(path)
-		if token = bytes.TrimSpace(token); err == nil && len(token) == 0 {
-			err = errors.New("the file is empty")
-		}
-		o.Engine.Security.Token = string(token)
+	o.fileFlag(fs, "token-file", "with -runner=distributed: this `file` has a token that is sent with each call, and wanted of the engine; it needs -tls-ca or -tls-cert", func(path string) error {
+		var err error
+		o.Engine.Security.Token, err = readToken(path)
 		return err
 	})
 }
@@ -166,6 +145,8 @@ func (o Options) checkFlags() error {
 		return o.checkEngine()
 	}
 	switch {
+	case o.SetAside > 0 && o.StateDir == "":
+		return errors.New("-set-aside needs -state-dir: without a checkpoint, the run cannot go on after a failure")
 	case o.CheckpointShip != "" && o.StateDir == "":
 		return errors.New("-checkpoint-ship needs -state-dir, whose checkpoints are shipped")
 	case o.CommitShipped && o.CheckpointShip == "":
@@ -189,8 +170,7 @@ func strayFlag(fs *flag.FlagSet, args []string) error {
 		if arg == end {
 			return nil
 		}
-		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(arg, "-"), "-"), "=")
-		if strings.HasPrefix(arg, "-") && fs.Lookup(name) != nil {
+		if name := flagName(arg); fs.Lookup(name) != nil {
 			return fmt.Errorf("the flag %s comes after %q and has no effect; put all flags first. Write -name=false for one that is true or false, quote a pattern such as '*.txt', and put -- before words of your own", arg, fs.Arg(0))
 		}
 	}
@@ -199,10 +179,10 @@ func strayFlag(fs *flag.FlagSet, args []string) error {
 
 // mainFlags are the settings of Main's flags that are not in Options.
 type mainFlags struct {
-	explain, planDiff, logJSON bool
-	progress                   time.Duration
-	level                      slog.Level
-	metrics                    string
+	explain, planDiff, strict, logJSON bool
+	progress                           time.Duration
+	level                              slog.Level
+	metrics                            string
 }
 
 // mainDefaults returns the defaults of the flags.

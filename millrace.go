@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/distributed"
+	"github.com/millrace/millrace/runners/status"
 )
 
 // Options say how to run a pipeline. The zero Options run it in this process on all
@@ -29,7 +30,7 @@ type Options struct {
 	// Runner is "direct" or "", which mean the same: the pipeline runs in this process. With
 	// "distributed", it runs on an engine such as Apache Flink, and Engine says where. That
 	// engine keeps the state: of the options below, only Work, Parallelism, Progress, ProgressEvery,
-	// Logger, Stop, CheckpointEvery, CheckpointPause, CheckpointTimeout and Restore are for it. The others
+	// Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause, CheckpointTimeout and Restore are for it. The others
 	// are an error.
 	Runner string
 	Engine distributed.Runner
@@ -50,6 +51,13 @@ type Options struct {
 	Logger *slog.Logger
 	// Stop, when closed, ends the run gracefully, as [direct.Runner] says.
 	Stop <-chan struct{}
+	// StopTimeout, if not 0, is how long a stop may take. After that the run ends as after a kill, with
+	// [direct.ErrStopTimeout]. The next run does again what came after the last checkpoint.
+	StopTimeout time.Duration
+	// Status, if set, is the address at which the run serves a page, health checks, metrics and its tables, such as
+	// "localhost:8080". Beyond loopback, StatusAccess must have a token or ask for client certificates.
+	Status       string
+	StatusAccess status.Access
 	// StateDir is the folder for the run's checkpoints. If it has some, the run goes on
 	// from the newest. "" keeps everything in memory only.
 	StateDir string
@@ -80,6 +88,10 @@ type Options struct {
 	// directory, nil is [direct.DefaultRestart]. Without one, the first failure ends the
 	// run.
 	Restart direct.Restart
+	// SetAside, if not 0, is how often an element may fail the run. Then it is written to a file in SetAsideDir, and the
+	// run goes on without it. It needs StateDir. If SetAsideDir is "", it is the folder set-aside in StateDir.
+	SetAside    int
+	SetAsideDir string
 	// AllowDroppedState lets a run start that loses state or output. State in StateDir is
 	// lost if no part of the pipeline has its name any more. Output is lost if somebody
 	// removed it before it was committed, or if a sink that has got another name replaces
@@ -109,6 +121,13 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, err
 	if err := o.check(p); err != nil {
 		return runners.Report{State: runners.Failed}, err
 	}
+	if o.Status != "" && o.Engine.Launch == nil { // a worker of the engine has the flags of the process that serves
+		job, err := o.startServed(ctx, p)
+		if err != nil {
+			return runners.Report{State: runners.Failed}, err
+		}
+		return o.wait(job)
+	}
 	if o.Runner == distributedRunner {
 		return o.runEngine(ctx, p)
 	}
@@ -117,17 +136,33 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, err
 
 // Start starts p and returns at once. With the returned job, the caller can look at the
 // run, make it take checkpoints, and end it. Start returns an error only if the pipeline
-// has mistakes; it is not started then. The job's Wait returns all other errors. The job
+// has mistakes, or o.Status cannot be served; it is not started then. The job's Wait returns all other errors. The job
 // ends when its sources do, when ctx is done, when it is stopped, or when something
 // fails.
 func Start(ctx context.Context, p *model.Pipeline, o Options) (runners.Job, error) {
 	if err := o.check(p); err != nil {
 		return nil, err
 	}
+	if o.Status != "" {
+		return o.startServed(ctx, p)
+	}
+	return o.start(ctx, p)
+}
+
+func (o Options) start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
 	if o.Runner == distributedRunner {
 		return o.startEngine(ctx, p)
 	}
 	return o.direct().Start(ctx, p), nil
+}
+
+// wait waits for a job of these options. The direct runner gives Progress its last report itself.
+func (o Options) wait(job runners.Job) (runners.Report, error) {
+	report, err := job.Wait()
+	if o.Runner == distributedRunner && o.Progress != nil {
+		o.Progress(report)
+	}
+	return report, err
 }
 
 func (o Options) check(p *model.Pipeline) error {
@@ -152,6 +187,9 @@ func (o Options) direct() direct.Runner {
 		ProgressEvery: o.ProgressEvery,
 		Logger:        o.Logger,
 		Stop:          o.Stop,
+		StopTimeout:   o.StopTimeout,
+		SetAside:      o.SetAside,
+		SetAsideDir:   o.SetAsideDir,
 		Checkpoints:   o.checkpoints(),
 		Restart:       o.restart(),
 	}

@@ -60,6 +60,16 @@ func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 //	-log-level LEVEL   debug, info, warn or error
 //	-log-json          log as JSON, and the error of a failed run, too
 //
+// The program may have flags with the following names. Then it keeps them, and Program's begin with "millrace-", as in
+// -millrace-status.
+//
+//	-status ADDRESS    serve a page, health checks, metrics and tables there
+//	-status-token-file FILE, -status-cert FILE, -status-client-ca FILE
+//	-stop-timeout D    end a stop after this time, as a kill does
+//	-set-aside N       go on without an element that has failed the run so often
+//	-set-aside-dir DIR
+//	-strict            with -plan-diff: fail also if values are lost
+//
 // The first SIGINT or SIGTERM stops the run gracefully. The second cancels the context of
 // user code, and ends the run as soon as that returns. The third ends the process at
 // once. While Build runs, the first does. Signals within a tenth of a second count as one.
@@ -115,6 +125,7 @@ func (p Program) run(args []string, notify func() (<-chan os.Signal, func()), st
 	}
 	o, m := p.mainDefaults()
 	m.addTo(fs, &o)
+	addYielding(fs, m.yielding(&o), args)
 	if err := fs.Parse(args); err != nil { // a FlagSet that exits does not get here
 		if errors.Is(err, flag.ErrHelp) {
 			return ExitOK
@@ -129,6 +140,10 @@ func (p Program) run(args []string, notify func() (<-chan os.Signal, func()), st
 	o.leaveDefaults(fs)
 	if err := o.checkFlags(); err != nil {
 		fail(err)
+		return ExitUsage
+	}
+	if m.strict && !m.planDiff {
+		fail(errors.New("-strict is for -plan-diff; a run starts whether or not fields are lost"))
 		return ExitUsage
 	}
 	logger := m.logger(stderr)
@@ -148,7 +163,7 @@ func (p Program) run(args []string, notify func() (<-chan os.Signal, func()), st
 	}
 	o.Logger = logger
 	if m.planDiff {
-		return printDiff(&pl, o, stdout, fail)
+		return printDiff(&pl, o, m.strict, stdout, fail)
 	}
 	m.report(&o, logger)
 	o.Engine.Arguments = args
@@ -178,7 +193,7 @@ func (p Program) supervise(pl *model.Pipeline, o Options, metrics net.Listener, 
 	switch {
 	case err == nil:
 		return p.then(report, fail)
-	case errors.As(err, &mistakes):
+	case errors.As(err, &mistakes), errors.As(err, new(addressError)):
 		fail(err)
 		return ExitUsage
 	case err == runners.ErrStopped && (unbounded(pl) || sctx.signal() == nil): // as it was asked to
@@ -211,8 +226,9 @@ func unbounded(p *model.Pipeline) bool {
 	return false
 }
 
-// printDiff does the work of -plan-diff. It returns ExitFailed if a run would not start.
-func printDiff(p *model.Pipeline, o Options, stdout io.Writer, fail func(error)) int {
+// printDiff does the work of -plan-diff. It returns ExitFailed if a run would not start, or if strict is set
+// and values would be lost.
+func printDiff(p *model.Pipeline, o Options, strict bool, stdout io.Writer, fail func(error)) int {
 	if o.StateDir == "" && o.Restore == "" {
 		fail(errors.New("-plan-diff compares the pipeline with a checkpoint; name the state directory with -state-dir, or a savepoint with -restore"))
 		return ExitUsage
@@ -226,7 +242,10 @@ func printDiff(p *model.Pipeline, o Options, stdout io.Writer, fail func(error))
 		return ExitFailed
 	}
 	fmt.Fprint(stdout, diff)
-	if err := diff.Err(o.AllowDroppedState); err != nil {
+	if err = diff.Err(o.AllowDroppedState); err == nil && strict {
+		err = diff.Lost()
+	}
+	if err != nil {
 		fail(err)
 		return ExitFailed
 	}
@@ -254,6 +273,7 @@ func (o Options) runWith(ctx context.Context, p *model.Pipeline, l net.Listener)
 	if l == nil {
 		return Run(ctx, p, o)
 	}
+	defer l.Close()
 	mux := http.NewServeMux()
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	defer server.Close()
@@ -264,11 +284,7 @@ func (o Options) runWith(ctx context.Context, p *model.Pipeline, l net.Listener)
 	mux.Handle("GET /metrics", metrics.Handler(job.Report))
 	go server.Serve(l)
 	o.Logger.Info("metrics are served", "at", fmt.Sprintf("http://%v/metrics", l.Addr()))
-	report, err := job.Wait()
-	if o.Runner == distributedRunner && o.Progress != nil {
-		o.Progress(report)
-	}
-	return report, err
+	return o.wait(job)
 }
 
 // together is how long signals count as one. The command timeout, for example, sends a signal to the process and

@@ -72,7 +72,7 @@ type sample struct {
 	read            map[string][2]int64 // done and total, by source
 }
 
-// A mark is the watermark of a stage's input, or that of a source.
+// A mark is the watermark of a stage's input, or the one that a source or a lookup in side inputs sends.
 type mark struct {
 	at    model.Timestamp
 	since time.Time
@@ -241,7 +241,10 @@ func (t *trial) watchMarks() {
 	for id, s := range t.plan.Stages {
 		at := t.out(id)
 		if s.Head.Class != model.Source {
-			at = t.Tasks[id][t.lowestIn(id)].In
+			in := t.Tasks[id][t.lowestIn(id)].In
+			if !s.Head.Traits.LooksUp || at > in { // else its elements may wait for a side input
+				at = in
+			}
 		}
 		if m := &t.marks[id]; at != m.at || m.since.IsZero() {
 			*m = mark{at, t.now}

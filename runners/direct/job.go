@@ -123,6 +123,7 @@ func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
 	if err != nil {
 		return err
 	}
+	j.switchTo(nil, runners.Report{State: runners.Starting, Endless: reports.Endless(p)})
 	host := drive.HostOf(ctx, steps.Limits())
 	if j.home, err = saves.Open(ctx, j.cfg.saving(pl, host)); err != nil {
 		return err

@@ -317,7 +317,7 @@ func TestWhatHoldsTheWatermarkInsideThePipelineIsNamed(t *testing.T) {
 			days := model.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}}
 			side := transforms.AsIterable(transforms.Window(quiet, days))
 			return transforms.MapWith(transforms.Window(numbers, tenSeconds), side, func(n int64, _ []int64) int64 { return n }, model.Name("Lookup"))
-		}, []string{"result Count", "transform Lookup", "split 0"}, []string{"wait here for a side input"}, 1},
+		}, []string{"result Count", "transform Lookup", "split from 0"}, []string{"wait here for a side input"}, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline

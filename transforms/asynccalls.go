@@ -90,10 +90,11 @@ func newAsync[T, U any](op *engine.Op, calls Calls, n int, verb asyncVerb[T, U])
 		list := into.(*[]asyncElement[T])
 		*list = append(*list, asyncElement[T]{*m, elements.(*asking[T, U]).in[i]})
 	}
+	resume := op.Screened(engine.Emit[T](take)).(engine.Emit[T]) // saved elements do not come by the input
 	a.take = func(from any) {
 		list := *from.(*[]asyncElement[T])
 		for i := range list {
-			take(&list[i].Meta, &list[i].Value)
+			resume(&list[i].Meta, &list[i].Value)
 		}
 	}
 	return take
@@ -300,7 +301,7 @@ func (a *asyncCalls) hear(q *asyncCall) {
 	}
 	a.open--
 	q.answered = true
-	if q.err == nil || len(q.metas) == 1 || !a.letters || a.ends(q.err) {
+	if q.err == nil || len(q.metas) == 1 || !a.letters && !a.op.Screens() || a.ends(q.err) {
 		return
 	}
 	// One of the elements may be to blame, and nobody knows which.
@@ -376,7 +377,7 @@ func (a *asyncCalls) try(q *asyncCall) (err error) {
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
+			err = panicked{fmt.Errorf("panic: %v\n%s", r, debug.Stack())}
 		}
 	}()
 	return q.elements.ask(ctx)

@@ -132,6 +132,8 @@ type Snapshot struct {
 	// there are any.
 	Waiting map[string]bool
 	Done    bool
+	// Aside has the elements that were set aside since the last snapshot.
+	Aside []Aside
 }
 
 // capture takes the snapshot.
@@ -144,6 +146,7 @@ func (t *Task) capture(id uint64) {
 		s.Splits = append(s.Splits, r.Position())
 	}
 	s.Ended, t.ended = t.ended, nil
+	s.Aside, t.poison.aside = t.poison.aside, nil
 	var err error
 	if s.Prepared, err = t.Prepare(); err != nil {
 		t.err = err

@@ -188,6 +188,7 @@ func (t *Task) blame(cause error) *model.UserError {
 
 func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 	e := &model.UserError{Transform: o.Node.Name, Site: o.Node.Site, Timestamp: m.Timestamp, Window: m.Window, Err: err}
+	o.accuse(e, v)
 	if kv, ok := v.(interface{ AnyKey() any }); ok {
 		e.Key = bounded(kv.AnyKey())
 	}

@@ -46,7 +46,7 @@ func (t *Task) tellTime(r *reading) {
 func (t *Task) pollOne(r *reading, limit int) (source.Status, error) {
 	t.tellTime(r)
 	before := t.head.Counts.Read
-	st, err := r.Poll(t.cfg.Context, limit)
+	st, err := t.readFrom(r, limit)
 	r.read += t.head.Counts.Read - before
 	r.resumeAt, r.waits = model.MaxTimestamp, st.ResumeAfter > 0
 	if r.clocked != nil && st.ResumeAfter > 0 {

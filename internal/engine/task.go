@@ -139,6 +139,8 @@ type Config struct {
 	Owner        string
 	// Pool returns the pool of the batches that arrive at an exchange's port.
 	Pool func(n *model.Node, port int) Pool
+	// Screen, if set, lets the host set elements aside.
+	Screen Screen
 }
 
 // An Event is something that happens in the middle of a step.
@@ -212,6 +214,7 @@ type Task struct {
 	heard    model.Timestamp // headWatermark as of the last step, if pends is set
 
 	snapshot *Snapshot
+	poison   poison
 }
 
 // A sender is the upstream side of an exchange.
@@ -251,7 +254,7 @@ func (t *Task) build() error {
 		}
 		op, outs := t.op(n), t.outs(n, emits)
 		t.cursor.op = op
-		emits[n] = spec.Fuse(op, outs)
+		emits[n] = op.Screened(spec.Fuse(op, outs))
 	}
 	t.cursor.op = nil // nil stands for the head
 	switch spec := s.Head.Spec.(type) {
@@ -291,7 +294,7 @@ func (t *Task) outs(n *model.Node, emits map[*model.Node]any) [][]any {
 			if use.Node.Class == model.Exchange {
 				op := t.op(use.Node)
 				op.sends = true
-				outs[port] = append(outs[port], use.Node.Spec.(ExchangeSpec).Sender(op, use.Port))
+				outs[port] = append(outs[port], op.screened(use.Port, use.Node.Spec.(ExchangeSpec).Sender(op, use.Port)))
 				continue
 			}
 			outs[port] = append(outs[port], emits[use.Node])

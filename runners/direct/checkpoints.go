@@ -85,6 +85,7 @@ func (r Runner) saving(pl *plan.Plan, host drive.Host) saves.Config {
 		Tolerate: c.Tolerate, Retain: positive(c.Retain, 2), Memory: positive(c.Memory, DefaultMemory),
 		Restore: c.Restore, Ship: c.Ship, CommitShipped: c.CommitShipped, AllowDropped: c.AllowDropped, AllowChangedIO: c.AllowChangedIO,
 		FS: c.fs, ShippingPause: c.shippingPause,
+		Rules: r.rules(), SetAsideDir: r.SetAsideDir,
 		Plan: pl, Parallelism: r.Parallelism, Stop: r.Stop, Host: host, Log: log,
 		Clock: drive.NewClock(host, r.read, log), // processing time goes on from attempt to attempt
 	}

@@ -39,6 +39,12 @@ type Runner struct {
 	// Restart says what happens after a failure; it needs checkpoints. Nil means NoRestart:
 	// the first failure ends the run.
 	Restart Restart
+	// SetAside is after how many failures of user code at one element the run goes on without
+	// it; 0 means never. It needs checkpoints, and a Restart that allows SetAside-1 restarts.
+	// Each such element is written once, as a line of JSON, to a file in SetAsideDir; "" means
+	// the folder set-aside in the state directory. See docs/failures.md.
+	SetAside    int
+	SetAsideDir string
 
 	read func() (wall time.Time, passed time.Duration) // for tests; nil means the machine's clock
 }
@@ -77,7 +83,10 @@ func (r Runner) withDefaults() (Runner, error) {
 	if r.Restart == nil {
 		r.Restart = NoRestart{}
 	}
-	return r, r.checkRestart()
+	if err := r.checkRestart(); err != nil {
+		return r, err
+	}
+	return r, r.checkSetAside()
 }
 
 func (r Runner) logger() *slog.Logger {

@@ -32,6 +32,7 @@ type job struct {
 	home       *saves.Home
 	guarantees []runners.Guarantee
 	failures   failures
+	poison     poison
 
 	mu sync.Mutex
 	// attempt is set only while its tasks work, so that nobody sees one that is half built.
@@ -95,6 +96,7 @@ func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
 	if j.home, err = saves.Open(ctx, j.cfg.saving(pl, host)); err != nil {
 		return err
 	}
+	j.home.AsideTally = &j.poison.tally
 	j.failures = failures{host: host, decide: j.cfg.Restart.begin(), counts: map[string]int{}}
 	j.guarantees = reports.Guarantees(pl.Pipeline, j.cfg.guarantee)
 	j.cfg.tellGuarantees(pl.Pipeline, j.guarantees)
@@ -111,7 +113,7 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.home.StopRequested() || host.Dead() {
 			return report, err
 		}
-		delay, why := j.failures.judge(err, host.Now().Sub(a.start))
+		delay, why, err := j.judge(a, err)
 		if why != "" {
 			return report, j.failures.giveUp(err, why)
 		}

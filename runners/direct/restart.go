@@ -81,16 +81,20 @@ type failures struct {
 
 // judge says how long to wait before the next attempt after err, or why there is none.
 func (f *failures) judge(err error, ran time.Duration) (delay time.Duration, why string) {
-	now := f.host.Now()
-	if f.first.IsZero() {
-		f.first = now
-	}
-	text, _, _ := strings.Cut(err.Error(), "\n")
-	f.counts[text]++
+	f.count(err)
 	if !mendable(err) {
 		return 0, "no restart mends the last one"
 	}
-	return f.decide(now, ran)
+	return f.decide(f.host.Now(), ran)
+}
+
+// count notes a failure for the list that giveUp makes.
+func (f *failures) count(err error) {
+	if f.first.IsZero() {
+		f.first = f.host.Now()
+	}
+	text, _, _ := strings.Cut(err.Error(), "\n")
+	f.counts[text]++
 }
 
 // giveUp returns err, together with the failures before it.

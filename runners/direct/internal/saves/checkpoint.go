@@ -28,6 +28,9 @@ func (d *directory) finish(x *steps.Crossing, why purpose) (err error) {
 	if err := d.gather(x); err != nil {
 		return err
 	}
+	if err := d.writeAside(x.ID); err != nil {
+		return err
+	}
 	m := d.manifest(x, why)
 	if err := d.Between(); err != nil {
 		return err
@@ -63,7 +66,7 @@ func (d *directory) finish(x *steps.Crossing, why purpose) (err error) {
 		return err
 	}
 	d.acknowledgeSources(ctx, m)
-	return d.store.NoteCommitted(m.ID)
+	return errors.Join(d.store.NoteCommitted(m.ID), d.publishAside(m.ID))
 }
 
 func (d *directory) End(err error) error {

@@ -151,6 +151,9 @@ func (d *directory) cellID(name string) uint32 {
 
 func (d *directory) Resume() (resumed, ended bool, err error) {
 	from := d.fit.From
+	if err := d.resumeAside(); err != nil {
+		return from != nil, false, err
+	}
 	if from == nil {
 		return false, false, d.sweep()
 	}

@@ -48,6 +48,10 @@ type Config struct {
 	Host        drive.Host
 	Clock       *drive.Clock
 	Log         *slog.Logger
+
+	Rules       *steps.Rules // nil if no element is set aside
+	SetAsideDir string
+	AsideTally  *AsideTally
 }
 
 // A Home is what the attempts of a run have in common. One attempt uses it at a time.
@@ -57,11 +61,12 @@ type Home struct {
 	// lastID is the last number that an attempt gave to a checkpoint. Sinks may have used it, though the checkpoint
 	// failed.
 	lastID uint64
+	hidden map[uint64][]engine.Aside // the elements in the files that are not visible yet, by number (aside.go)
 }
 
 // Open opens the object store, and fills the state directory with the checkpoint that is to be restored.
 func Open(ctx context.Context, cfg Config) (h *Home, err error) {
-	h = &Home{Config: cfg}
+	h = &Home{Config: cfg, hidden: map[uint64][]engine.Aside{}}
 	if h.ships, err = openShipping(ctx, cfg); err != nil {
 		return nil, err
 	}

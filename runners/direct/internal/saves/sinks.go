@@ -32,6 +32,8 @@ type outputs struct {
 	owed  map[*model.Node][]sink.Committable
 	tried map[*model.Node]bool           // sinks that failed to commit what is owed
 	ended map[*model.Node][]source.Split // that sources have not acknowledged yet
+
+	unwritten unwritten // elements that were set aside
 }
 
 func newOutputs(h *Home, a Attempt) outputs {
@@ -49,6 +51,7 @@ func (o *outputs) carry(x *steps.Crossing) {
 		for _, p := range parts.Tasks {
 			if p != nil {
 				o.carryPrepared(p.Prepared)
+				o.unwritten.elements = append(o.unwritten.elements, p.Aside...)
 				o.ended[head] = append(o.ended[head], p.Ended...)
 			}
 		}

@@ -32,6 +32,7 @@ type Config struct {
 	Host  drive.Host
 	Clock *drive.Clock
 	Log   *slog.Logger
+	Rules *Rules // nil if no element is set aside
 }
 
 // An Origin says what tasks begin with.
@@ -99,6 +100,7 @@ func (s *Scheduler) configOf(t *seat) engine.Config {
 		Observe:   t.task.observe,
 		Wake:      func() { s.wake(t) },
 		Loads:     !s.scripted,
+		Screen:    s.cfg.Rules.screen(),
 	}
 	cfg.After, cfg.Random = s.cfg.Host.Outside(t.stage.ID, t.index)
 	if s.paced {

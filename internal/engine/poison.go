@@ -39,9 +39,10 @@ type Aside struct {
 	Timestamp model.Timestamp
 	Window    model.Window // zero if it has several
 	// Source and Split are "" unless the element came directly from a reader. Position is how far the split was read
-	// before it, or -1 if that is not known.
+	// before it, or -1 if that is not known. Next is the reader's own position after it.
 	Source, Split string
 	Position      int64
+	Next          []byte
 }
 
 // poison is what a task knows of such elements.
@@ -177,7 +178,7 @@ func (t *Task) readFrom(r *reading, limit int) (st source.Status, err error) {
 func (t *Task) locate(elements []Aside, r *reading, position int64) {
 	for i := range elements {
 		a := &elements[i]
-		a.Source, a.Split = t.cfg.Stage.Head.Name, r.id
+		a.Source, a.Split, a.Next = t.cfg.Stage.Head.Name, r.id, r.Position().Position
 		if r.Progress().Done > position { // or else the reader does not count its elements
 			a.Position = position
 		}

@@ -45,7 +45,7 @@ func (r Runner) rules() *steps.Rules {
 	if r.SetAside == 0 {
 		return nil
 	}
-	return &steps.Rules{}
+	return steps.NewRules()
 }
 
 // setAside is how many elements all attempts have set aside. Any goroutine may call it.
@@ -92,7 +92,7 @@ type suspect struct {
 type charge struct {
 	now time.Time
 	ran time.Duration
-	of  *suspect // or nil
+	of  identity // zero if no element can be set aside for it
 }
 
 // longestHistory bounds the charges that are kept.
@@ -111,20 +111,22 @@ func (j *job) judge(a *attempt, err error) (delay time.Duration, why string, _ e
 		delay, why = j.failures.judge(err, ran)
 		return delay, why, err
 	}
-	var s *suspect
+	var id identity
 	if exempt == "" {
-		var armed bool
-		switch s, armed, exempt = j.accuse(c); {
+		s, armed, hopeless := j.accuse(c)
+		switch id, exempt = (identity{c.Node, c.Digest}), hopeless; {
 		case armed:
 			j.failures.count(err)
-			j.forgive(s)
+			j.forgive(id)
 			return 0, "", fmt.Errorf("%w\nthe next attempt sets this element aside", err)
 		case exempt == "" && p.keepsCompany(s, j.cfg.Parallelism):
 			j.failures.count(err)
 			return p.delay, "", err
+		case exempt != "":
+			id = identity{}
 		}
 	}
-	p.charges = append(p.charges[max(0, len(p.charges)-longestHistory):], charge{now, ran, s})
+	p.charges = append(p.charges[max(0, len(p.charges)-longestHistory):], charge{now, ran, id})
 	p.delay, why = j.failures.judge(err, ran)
 	if exempt != "" && (p.isNews(c, exempt) || why != "") {
 		err = fmt.Errorf("%w\n-set-aside does not apply: %s", err, exempt)
@@ -222,10 +224,10 @@ func (p *poison) keepsCompany(s *suspect, tasks int) bool {
 	return asOften && others < 2*tasks
 }
 
-// forgive puts the strategy where it would be without the failures of s.
-func (j *job) forgive(s *suspect) {
+// forgive puts the strategy where it would be without the failures of an element.
+func (j *job) forgive(id identity) {
 	p := &j.poison
-	p.charges = slices.DeleteFunc(p.charges, func(c charge) bool { return c.of == s })
+	p.charges = slices.DeleteFunc(p.charges, func(c charge) bool { return c.of == id })
 	j.failures.decide = j.cfg.Restart.begin()
 	for _, c := range p.charges {
 		j.failures.decide(c.now, c.ran)

@@ -34,6 +34,7 @@ type life struct {
 	failed   int   // how often the run was made to fail
 	again    int   // how often the run was restarted
 	memory   int64 // bytes for state by key; 0 is the default
+	setAside int   // as in direct.Runner
 	steps    int
 	passed   time.Duration // monotonic time since the first life began
 	wall     time.Duration // how much the wall clock is off
@@ -97,7 +98,7 @@ func (l *life) live(build func(*model.Pipeline), saved bool) (err error) {
 		var p model.Pipeline
 		build(&p)
 		l.outputs = outputsOf(&p)
-		r := direct.Runner{Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger()}
+		r := direct.Runner{Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger(), SetAside: l.setAside}
 		if saved {
 			r.Checkpoints = direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerate, Memory: l.memory}
 			if l.restarts > 0 {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -68,6 +69,7 @@ type asideRecord struct {
 	Source    string          `json:"source,omitempty"`
 	Split     string          `json:"split,omitempty"`
 	Position  *int64          `json:"position,omitempty"`
+	Next      string          `json:"next,omitempty"`
 	When      time.Time       `json:"when"`
 }
 
@@ -86,6 +88,9 @@ func recordOf(a engine.Aside, now time.Time) asideRecord {
 	}
 	if a.Position >= 0 {
 		r.Position = &a.Position
+	}
+	if r.Next = string(a.Next); !utf8.Valid(a.Next) {
+		r.Next = fmt.Sprintf("%#x", a.Next)
 	}
 	return r
 }

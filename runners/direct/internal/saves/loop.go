@@ -75,6 +75,8 @@ func (d *directory) loop(stopped bool, done <-chan struct{}) error {
 		case <-d.Stop:
 		case q := <-d.asked:
 			err = d.do(q, done)
+		case <-d.Rules.Met():
+			due.Reset(0)
 		case <-due.C:
 			begun := time.Now()
 			err = d.tolerate(d.take(purpose{}, done))

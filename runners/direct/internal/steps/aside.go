@@ -37,12 +37,39 @@ func (r *Rule) Covers(t model.Timestamp) bool { return r.AnyTime || r.Timestamp 
 const Patience = 10
 
 // Rules has the armed rules of a run. Any goroutine may use it. An attempt has filters only for the transforms that
-// had a rule when its tasks were built. The zero Rules has none.
+// had a rule when its tasks were built.
 type Rules struct {
 	mu          sync.Mutex
 	gates       map[*model.Node]*gate
 	checkpoints int
 	matches     atomic.Int64
+	met         chan struct{}
+}
+
+// NewRules returns Rules without any rule.
+func NewRules() *Rules {
+	return &Rules{gates: map[*model.Node]*gate{}, met: make(chan struct{}, 1)}
+}
+
+// Met has a value after a rule has met its first element. A checkpoint is due then. Otherwise a run whose elements fail
+// more often than it takes checkpoints would commit nothing, and read ever more again. Rs may be nil.
+func (rs *Rules) Met() <-chan struct{} {
+	if rs == nil {
+		return nil
+	}
+	return rs.met
+}
+
+// meet notes that r has met an element.
+func (rs *Rules) meet(r *Rule) {
+	if r.matched.Swap(true) {
+		return
+	}
+	rs.matches.Add(1)
+	select {
+	case rs.met <- struct{}{}:
+	default:
+	}
 }
 
 // A gate has the rules of one transform, or nil. A list is replaced, and never changed.
@@ -67,9 +94,6 @@ func (rs *Rules) gate(n *model.Node) *gate {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.gates[n] == nil {
-		if rs.gates == nil {
-			rs.gates = map[*model.Node]*gate{}
-		}
 		rs.gates[n] = &gate{}
 	}
 	return rs.gates[n]
@@ -180,9 +204,7 @@ func (s *screen) setsAside(op *engine.Op, rules []*Rule, m *model.Meta, element 
 			sum, _ = digest(element) // no rule has the digest that comes with an error
 		}
 		if sum == r.Digest {
-			if !r.matched.Swap(true) {
-				s.rules.matches.Add(1)
-			}
+			s.rules.meet(r)
 			op.SetAside(m, noteOf(r, element.Elem()))
 			return true
 		}

@@ -10,12 +10,17 @@ import (
 	"strings"
 	"time"
 	"unsafe"
+
+	"github.com/millrace/millrace/internal/engine"
 )
 
 // This file spells a value out as text. The text has all of the value and no address, so it is the same in each attempt.
 
-// longestSpelling bounds the text. Pointers may lead to all of a program's memory.
-const longestSpelling = 64 << 20
+// These bound the text, and the stack. Pointers may lead to all of a program's memory.
+const (
+	longestSpelling = 64 << 20
+	deepestSpelling = 10_000
+)
 
 // digest identifies the value that element points to.
 func digest(element reflect.Value) (string, error) {
@@ -30,8 +35,11 @@ func spell(v reflect.Value) ([]byte, error) {
 		return nil, fmt.Errorf("nothing tells one %v from another", v.Type())
 	}
 	var s speller
-	if s.value(v); s.full() {
-		return nil, errors.New("the element is larger than 64 MiB, with all that it points to")
+	if err := engine.Guarded(func() error { s.value(v); return nil }); err != nil { // reflection refuses some types of cgo
+		return nil, fmt.Errorf("the element cannot be read: %w", err)
+	}
+	if s.full() {
+		return nil, errors.New("the element, with all that it points to, is larger than 64 MiB or nested more than 10,000 times")
 	}
 	return s.text, nil
 }
@@ -39,6 +47,7 @@ func spell(v reflect.Value) ([]byte, error) {
 type speller struct {
 	text []byte
 	path map[reference]bool // that leads to the value at hand
+	deep bool               // the path got too long
 }
 
 type reference struct {
@@ -47,7 +56,7 @@ type reference struct {
 	len int
 }
 
-func (s *speller) full() bool        { return len(s.text) > longestSpelling }
+func (s *speller) full() bool        { return s.deep || len(s.text) > longestSpelling }
 func (s *speller) write(text string) { s.text = append(s.text, text...) }
 
 func (s *speller) value(v reflect.Value) {
@@ -99,7 +108,7 @@ func (s *speller) follow(v reflect.Value, n int, spell func(reflect.Value)) {
 	if s.path == nil {
 		s.path = map[reference]bool{}
 	}
-	s.path[r] = true
+	s.path[r], s.deep = true, len(s.path) >= deepestSpelling
 	spell(v)
 	delete(s.path, r)
 }

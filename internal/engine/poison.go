@@ -103,7 +103,7 @@ func (o *Op) accuse(e *model.UserError, v any) {
 // input returns a pointer to the element of o's first input that v stands for, or the zero Value. If v is a row of an
 // exchange, it corrects at.
 func (o *Op) input(v any, at *model.Timestamp) (none reflect.Value) {
-	if v == nil || len(o.Node.Inputs) == 0 {
+	if v == nil || len(o.Node.Inputs) == 0 || o.Node.Inputs[0].Type == nil {
 		return none
 	}
 	typ, value := o.Node.Inputs[0].Type, reflect.ValueOf(v)

@@ -161,7 +161,7 @@ func (o Options) checkFlags() error {
 
 // strayFlag returns an error if a flag comes after a word that is none. Package flag stops there, so the flag would have no
 // effect: in -verbose true -state-dir s, for example, there would be no state directory. What follows -- is no flag.
-func strayFlag(fs *flag.FlagSet, args []string) error {
+func strayFlag(fs *flag.FlagSet, args []string, counts func(name string) bool) error {
 	const end = "--"
 	if n := len(args) - fs.NArg(); n > 0 && args[n-1] == end {
 		return nil
@@ -170,7 +170,7 @@ func strayFlag(fs *flag.FlagSet, args []string) error {
 		if arg == end {
 			return nil
 		}
-		if name := flagName(arg); fs.Lookup(name) != nil {
+		if name := flagName(arg); fs.Lookup(name) != nil && counts(name) {
 			return fmt.Errorf("the flag %s comes after %q and has no effect; put all flags first. Write -name=false for one that is true or false, quote a pattern such as '*.txt', and put -- before words of your own", arg, fs.Arg(0))
 		}
 	}

@@ -127,7 +127,9 @@ func TestTheDocOfProgramHasAllFlags(t *testing.T) {
 		listed = append(listed, m[1])
 	}
 	defined().VisitAll(func(f *flag.Flag) { defines = append(defines, f.Name) })
+	new(mainFlags).yielding(new(Options)).VisitAll(func(f *flag.Flag) { defines = append(defines, f.Name) })
 	slices.Sort(listed)
+	slices.Sort(defines)
 	if !slices.Equal(listed, defines) {
 		t.Errorf("the doc of Program lists\n%v\nand the flags are\n%v", listed, defines)
 	}

@@ -113,39 +113,47 @@ func notify() (signals <-chan os.Signal, restore func()) {
 	return c, func() { signal.Stop(c) }
 }
 
+// parse parses and checks the command line. If the program is to end here, m is nil.
+func (p Program) parse(args []string, stderr io.Writer) (o Options, m *mainFlags, code int) {
+	fs := cmp.Or(p.Flags, flag.CommandLine)
+	if err := taken(fs); err != nil {
+		fmt.Fprintln(stderr, err)
+		return o, nil, ExitUsage
+	}
+	o, defaults := p.mainDefaults()
+	m = &defaults
+	m.addTo(fs, &o)
+	yielding := addYielding(fs, m.yielding(&o), args)
+	if err := fs.Parse(args); errors.Is(err, flag.ErrHelp) { // a FlagSet that exits does not get here
+		return o, nil, ExitOK
+	} else if err != nil {
+		return o, nil, ExitUsage
+	}
+	o.leaveDefaults(fs)
+	err := cmp.Or(strayFlag(fs, args, func(name string) bool { return !yielding[name] }), o.checkFlags())
+	if err == nil && m.strict && !m.planDiff {
+		err = errors.New("-strict is for -plan-diff; a run starts whether or not fields are lost")
+	}
+	if err != nil {
+		m.failing(stderr)(err)
+		return o, nil, ExitUsage
+	}
+	if err := strayFlag(fs, args, func(name string) bool { return yielding[name] }); err != nil { // the program may read it itself
+		m.logger(stderr).Warn(err.Error())
+	}
+	return o, m, ExitOK
+}
+
 func (p Program) run(args []string, notify func() (<-chan os.Signal, func()), stdout, stderr io.Writer) int {
 	if p.Build == nil {
 		fmt.Fprintln(stderr, "millrace.Main: the function that builds the pipeline is nil")
 		return ExitUsage
 	}
-	fs := cmp.Or(p.Flags, flag.CommandLine)
-	if err := taken(fs); err != nil {
-		fmt.Fprintln(stderr, err)
-		return ExitUsage
-	}
-	o, m := p.mainDefaults()
-	m.addTo(fs, &o)
-	addYielding(fs, m.yielding(&o), args)
-	if err := fs.Parse(args); err != nil { // a FlagSet that exits does not get here
-		if errors.Is(err, flag.ErrHelp) {
-			return ExitOK
-		}
-		return ExitUsage
+	o, m, code := p.parse(args, stderr)
+	if m == nil {
+		return code
 	}
 	fail := m.failing(stderr)
-	if err := strayFlag(fs, args); err != nil {
-		fail(err)
-		return ExitUsage
-	}
-	o.leaveDefaults(fs)
-	if err := o.checkFlags(); err != nil {
-		fail(err)
-		return ExitUsage
-	}
-	if m.strict && !m.planDiff {
-		fail(errors.New("-strict is for -plan-diff; a run starts whether or not fields are lost"))
-		return ExitUsage
-	}
 	logger := m.logger(stderr)
 	var pl model.Pipeline
 	if err := built(p.Build, &pl); err != nil {

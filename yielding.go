@@ -85,8 +85,9 @@ func readAuthorities(path string) (*x509.CertPool, error) {
 
 // addYielding defines the flags of from in fs. A flag whose name fs has gets yieldPrefix. Only those that args name are
 // defined at once, since the program may still define flags while it builds the pipeline. The others are defined when the
-// usage is printed.
-func addYielding(fs, from *flag.FlagSet, args []string) {
+// usage is printed. It returns the names that it has defined.
+func addYielding(fs, from *flag.FlagSet, args []string) (added map[string]bool) {
+	added = map[string]bool{}
 	var later []flag.Flag
 	from.VisitAll(func(f *flag.Flag) {
 		ours := *f
@@ -100,6 +101,7 @@ func addYielding(fs, from *flag.FlagSet, args []string) {
 		case fs.Lookup(ours.Name) != nil:
 		case named(ours.Name):
 			fs.Var(ours.Value, ours.Name, ours.Usage)
+			added[ours.Name] = true
 		default:
 			later = append(later, ours)
 		}
@@ -116,6 +118,7 @@ func addYielding(fs, from *flag.FlagSet, args []string) {
 		}
 		usage()
 	}
+	return added
 }
 
 // flagName returns the name in an argument that looks like a flag, or "".

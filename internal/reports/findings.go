@@ -65,6 +65,9 @@ func (t *trial) runFails() []runners.Finding {
 		return nil
 	}
 	last := r.Failures[0]
+	if r.State == runners.Running && !t.AsideAt.Before(last.At) {
+		return nil // its element is a finding of its own
+	}
 	f := runners.Finding{Kind: runners.RunFails, Severity: runners.Wrong, Subject: last.Transform, Stage: t.stageOf(last.Transform), Since: last.At}
 	in, who := "", "It"
 	if last.Transform != "" {
@@ -72,9 +75,6 @@ func (t *trial) runFails() []runners.Finding {
 	}
 	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoted(last.Error), some(last.Times, "time"), t.clock(last.At))
 	if r.State == runners.Running && r.Checkpoints.Taken > 0 && t.now.Sub(last.At) >= hangsAfter {
-		if t.AsideAt.After(last.At) {
-			return nil // that is a finding of its own
-		}
 		f.Severity, f.What = runners.Watch, "The run has failed"+in+", and runs again"
 		f.Why += " Nothing is lost."
 		return []runners.Finding{f}

@@ -34,6 +34,7 @@ type job struct {
 	guarantees []runners.Guarantee
 	failures   failures
 	server     *control.Server // nil if no other process can ask
+	poison     poison
 
 	// looking is held while the watch looks at an attempt, which does not end meanwhile.
 	looking sync.Mutex
@@ -128,6 +129,7 @@ func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
 	if j.home, err = saves.Open(ctx, j.cfg.saving(pl, host)); err != nil {
 		return err
 	}
+	j.home.AsideTally = &j.poison.tally
 	j.failures = failures{host: host, decide: j.cfg.Restart.begin(), counts: map[string]int{}}
 	j.guarantees = reports.Guarantees(pl.Pipeline, j.cfg.guarantee)
 	j.cfg.tellGuarantees(pl.Pipeline, j.guarantees)
@@ -147,7 +149,7 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.home.StopRequested() || host.Dead() {
 			return report, err
 		}
-		delay, why := j.failures.judge(err, host.Now().Sub(a.start))
+		delay, why, err := j.judge(a, err)
 		if report.Failures = j.failures.list(); why != "" {
 			return report, j.failures.giveUp(err, why)
 		}

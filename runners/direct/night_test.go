@@ -257,6 +257,18 @@ func TestARunThatKeepsFailingSaysWhereAndWhenItStartsAgain(t *testing.T) {
 	})
 }
 
+func TestAnElementThatWasSetAsideIsAFinding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{Restart: direct.DefaultRestart(), SetAside: 3}, 0)
+		s.Set(night.PoisonRecord)
+		r := s.finds(runners.ElementSetAside, 10*time.Second)
+		if len(r.Findings) != 1 || r.SetAside != 1 || r.Findings[0].Subject != "Check" || !strings.Contains(r.String(), "1 set aside") {
+			t.Errorf("%v\n%+v", r, r.Findings)
+		}
+		s.closes(1)
+	})
+}
+
 func TestAFullDiskIsNamed(t *testing.T) {
 	for tolerated, kind := range map[int]runners.FindingKind{0: runners.RunFails, 100: runners.CheckpointsFail} {
 		synctest.Test(t, func(t *testing.T) {

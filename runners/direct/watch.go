@@ -54,12 +54,14 @@ func (j *job) sight() (s reports.Sight, a *attempt) {
 		s.Report, s.Tasks = a.report()
 	}
 	j.complete(&s.Report)
+	s.AsideIn, s.AsideAt = j.lastSetAside()
 	return s, a
 }
 
 // complete adds to r what outlasts attempts.
 func (j *job) complete(r *runners.Report) {
 	r.Now, r.Endless = j.home.Host.Now(), reports.Endless(j.home.Plan.Pipeline)
+	r.SetAside = j.setAside()
 	j.home.Commits.Report(r)
 }
 

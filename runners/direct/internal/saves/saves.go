@@ -49,6 +49,10 @@ type Config struct {
 	Host        drive.Host
 	Clock       *drive.Clock
 	Log         *slog.Logger
+
+	Rules       *steps.Rules // nil if no element is set aside
+	SetAsideDir string
+	AsideTally  *AsideTally
 }
 
 // A Home is what the attempts of a run have in common. One attempt uses it at a time.
@@ -61,11 +65,12 @@ type Home struct {
 	lease  checkpoint.Lease
 	// Commits is what has become visible.
 	Commits Commits
+	hidden  map[uint64][]engine.Aside // the elements in the files that are not visible yet, by number (aside.go)
 }
 
 // Open opens the object store, and fills the state directory with the checkpoint that is to be restored.
 func Open(ctx context.Context, cfg Config) (h *Home, err error) {
-	h = &Home{Config: cfg}
+	h = &Home{Config: cfg, hidden: map[uint64][]engine.Aside{}}
 	h.Commits.begin(cfg)
 	if h.ships, err = openShipping(ctx, cfg); err != nil {
 		return nil, err

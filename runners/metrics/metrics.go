@@ -1,15 +1,19 @@
 // Package metrics shows how a run is doing as metrics of Prometheus.
 //
 // It sits beside the runners, and knows only their reports. Its invariant: a scrape changes nothing in the run.
+//
+// Its folder has alarms for Prometheus and a dashboard for Grafana. See docs/monitoring.md.
 package metrics
 
 import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/millrace/millrace/model"
@@ -19,14 +23,17 @@ import (
 // Collector returns the metrics of a run, to be registered beside those of your program. Report is called for each
 // scrape: give it the method Report of a [runners.Job].
 //
-// Labels are names of transforms. So there are as many series as the pipeline has transforms, some eight for each. After a
-// restart, all counts but that of restarts begin at zero, as Prometheus expects.
-func Collector(report func() runners.Report) prometheus.Collector { return collector{report} }
+// Labels are names of transforms, tables and splits, and never keys or errors. A transform has some ten series. A split
+// has five, but at most 250 splits of a source have series within an hour. After a restart, the counts of an attempt
+// begin at zero, as Prometheus expects. Restarts, elements that were set aside and latencies count through all attempts.
+func Collector(report func() runners.Report) prometheus.Collector {
+	return collector{report, &listing{}}
+}
 
-// Handler serves the metrics of a run alone.
+// Handler serves the metrics of a run, and those of the Go runtime and the process.
 func Handler(report func() runners.Report) http.Handler {
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(Collector(report))
+	registry.MustRegister(Collector(report), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { // promhttp would make each binary a megabyte larger
 		families, err := registry.Gather()
 		if err != nil {
@@ -44,7 +51,10 @@ func Handler(report func() runners.Report) http.Handler {
 	})
 }
 
-type collector struct{ report func() runners.Report }
+type collector struct {
+	report  func() runners.Report
+	listing *listing
+}
 
 // Describe implements [prometheus.Collector].
 func (collector) Describe(to chan<- *prometheus.Desc) {
@@ -77,6 +87,13 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 	s.add(restarts, float64(r.Restart.Restarts))
 	s.checkpoints(r.Checkpoints)
+	if !r.Now.IsZero() { // an engine tells none of this, and a 0 would say that all is well
+		s.health(r)
+		s.commits(r)
+		for _, x := range r.Sources {
+			s.splits(x, c.listing, r.Now)
+		}
+	}
 }
 
 // samples sends values to a scrape.
@@ -112,10 +129,26 @@ func text(label string) string {
 }
 
 // at sends a watermark. One that has not begun, or is at the end, is no time.
-func (s samples) at(m metric, watermark model.Timestamp, name string) {
+func (s samples) at(m metric, watermark model.Timestamp, labels ...string) {
 	if watermark > model.MinTimestamp && watermark < model.EndOfGlobalWindow && watermark != 0 {
-		s.add(m, float64(watermark.Time().UnixMicro())/1e6, name)
+		s.when(m, watermark.Time(), labels...)
 	}
+}
+
+// when sends a time, unless it is zero.
+func (s samples) when(m metric, t time.Time, labels ...string) {
+	if !t.IsZero() {
+		s.add(m, float64(t.UnixMicro())/1e6, labels...)
+	}
+}
+
+// whether sends 1 or 0.
+func (s samples) whether(m metric, is bool, labels ...string) {
+	value := 0.0
+	if is {
+		value = 1
+	}
+	s.add(m, value, labels...)
 }
 
 func (s samples) source(x runners.SourceReport) {

@@ -2,13 +2,20 @@ package metrics_test
 
 import (
 	"flag"
+	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/millrace/millrace/model"
@@ -18,20 +25,85 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden file")
 
+var now = time.Date(2024, 2, 29, 12, 1, 0, 0, time.UTC)
+
+// scrape returns what h serves.
+func scrape(t *testing.T, h http.Handler) string {
+	t.Helper()
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	if w.Code != http.StatusOK {
+		t.Fatalf("the answer is %d: %s", w.Code, w.Body)
+	}
+	return w.Body.String()
+}
+
+// values returns the series of a scrape, by name and labels.
+func values(t *testing.T, h http.Handler) map[string]float64 {
+	t.Helper()
+	series := map[string]float64{}
+	for line := range strings.Lines(scrape(t, h)) {
+		if line[0] == '#' {
+			continue
+		}
+		i := strings.LastIndexByte(line, ' ')
+		v, err := strconv.ParseFloat(strings.TrimSpace(line[i:]), 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		series[line[:i]] = v
+	}
+	return series
+}
+
+// names returns those of the run's metrics that r has.
+func names(t *testing.T, r runners.Report) (list []string) {
+	t.Helper()
+	for _, m := range regexp.MustCompile(`(?m)^# TYPE millrace_(\w+)`).FindAllStringSubmatch(scrape(t, metrics.Handler(func() runners.Report { return r })), -1) {
+		list = append(list, m[1])
+	}
+	return list
+}
+
+// missing returns the names of the metrics that a full report has, and r has not.
+func missing(t *testing.T, r runners.Report) []string {
+	t.Helper()
+	has := names(t, r)
+	return slices.DeleteFunc(names(t, full()), func(name string) bool { return slices.Contains(has, name) })
+}
+
 // full is a report with something in each part.
 func full() runners.Report {
 	noon := model.TimestampOf(time.Date(2024, 2, 29, 12, 0, 0, 500e6, time.UTC))
 	return runners.Report{
-		State: runners.Running,
+		State: runners.Running, Now: now, CatchingUp: true, SetAside: 2,
+		Findings: []runners.Finding{
+			{Kind: runners.CallHangs, Severity: runners.Wrong, Subject: "parse"},
+			{Kind: runners.CallHangs, Severity: runners.Wrong, Subject: "count"},
+			{Kind: runners.HotKeyFound, Severity: runners.Watch, Why: "The key is secret."},
+		},
+		Commits: []runners.CommitReport{
+			{Sink: "totals", Committed: now.Add(-20 * time.Second), Complete: noon, Committing: now.Add(-11 * time.Second)},
+			{Sink: "not begun", Complete: model.MinTimestamp},
+		},
+		Latency: &runners.Histogram{Bounds: []time.Duration{500 * time.Millisecond, 10 * time.Second}, Counts: []int64{1, 2, 4}, Seconds: 99.5},
+		Tables:  []runners.TableReport{{Name: "top", Rows: 20}},
 		Sources: []runners.SourceReport{
-			{Name: "orders", Elements: 7, Done: 100, Total: 130, Watermark: noon, Splits: []runners.SplitReport{{ID: "orders/0", Idle: true}, {ID: "orders/1"}}},
+			{Name: "orders", Elements: 7, Done: 100, Total: 130, Watermark: noon, Splits: []runners.SplitReport{
+				{ID: "orders/0", Idle: true, Watermark: model.MinTimestamp},
+				{ID: "orders/1", Done: 100, Total: 130, Watermark: noon, Last: now.Add(-40 * time.Second), Silent: true},
+			}},
 			{Name: "not begun", Watermark: model.MinTimestamp},
 		},
 		Groupings:  []runners.GroupingReport{{Name: "count", OnTime: 5, Late: 2, Dropped: 1, Panes: 4, Waiting: 3, Watermark: noon}},
 		Windowless: []runners.WindowlessReport{{Name: "count", Elements: 6}},
 		Sinks:      []runners.SinkReport{{Name: "totals", Elements: 4}},
-		Stages:     []runners.StageReport{{Transforms: []string{"orders", "parse"}, Tasks: 4, Ended: 1, Blocked: 2, Busy: 1500 * time.Millisecond, Queued: 8}},
+		Stages: []runners.StageReport{{
+			Transforms: []string{"orders", "parse"}, Tasks: 4, Ended: 1, Blocked: 2, Busy: 1500 * time.Millisecond, Queued: 8,
+			Busiest: 0.75, StateBytes: 2048, Calls: &runners.CallsReport{Name: "parse", Oldest: 13 * time.Second, Waiting: 5}, HotKey: &runners.HotKeyReport{Key: "secret"},
+		}},
 		Checkpoints: runners.CheckpointReport{Taken: 9, Failed: 3, InARow: 1, Last: 20 * time.Millisecond, LongestPause: 4 * time.Millisecond, Bytes: 4096,
+			At: now.Add(-12 * time.Second), Every: 10 * time.Second,
 			Shipping: runners.ShippingReport{To: "s3://backups", Lag: 12 * time.Second, InARow: 2}},
 		Restart: runners.RestartReport{Restarts: 2},
 	}
@@ -39,11 +111,10 @@ func full() runners.Report {
 
 // The golden file has all metrics. Dashboards and alarms go by these names: do not change them without need.
 func TestAReportAsMetrics(t *testing.T) {
-	w := httptest.NewRecorder()
-	metrics.Handler(full).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	got := strings.Join(regexp.MustCompile(`(?m)^(# \w+ )?millrace_.*\n`).FindAllString(scrape(t, metrics.Handler(full)), -1), "")
 	const golden = "testdata/metrics"
 	if *rewrite {
-		if err := os.WriteFile(golden, w.Body.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -51,7 +122,7 @@ func TestAReportAsMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(string(want), w.Body.String()); diff != "" {
+	if diff := cmp.Diff(string(want), got); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -81,5 +152,48 @@ func TestNamesThatAreNotUTF8(t *testing.T) {
 	}
 	if want := "sink=\"caf\ufffde9\""; !strings.Contains(w.Body.String(), want) {
 		t.Errorf("there is no %s", want)
+	}
+}
+
+func TestOnlyTheHandlerHasTheRuntimeAndTheProcess(t *testing.T) {
+	got := values(t, metrics.Handler(full))
+	if got["go_goroutines"] == 0 || runtime.GOOS == "linux" && got["process_resident_memory_bytes"] == 0 {
+		t.Errorf("the handler serves only %v", got)
+	}
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), metrics.Collector(full))
+	if _, err := registry.Gather(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAReportOfAnEngineSaysNothingOfHealth(t *testing.T) {
+	got := names(t, runners.Report{State: runners.Running, Sources: []runners.SourceReport{{Name: "orders"}}, Tables: []runners.TableReport{{Name: "top"}}})
+	got = slices.DeleteFunc(got, func(name string) bool {
+		return strings.HasPrefix(name, "checkpoint") && !strings.Contains(name, "interval")
+	})
+	if diff := cmp.Diff([]string{"restarts_total", "run_state", "source_elements_total", "source_idle_splits"}, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestNothingIsMeasuredWhileARunWaitsForItsRestart(t *testing.T) {
+	r := full()
+	r.State = runners.Restarting
+	want := []string{"run_catching_up", "stage_busiest_ratio", "stage_oldest_call_seconds", "stage_state_bytes", "stage_waiting_calls"}
+	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestARunWithoutAStateDirectoryHasNoCommits(t *testing.T) {
+	r := full()
+	r.Commits, r.Latency, r.Checkpoints.At, r.Checkpoints.Every = nil, nil, time.Time{}, 0
+	want := []string{
+		"checkpoint_interval_seconds", "checkpoint_timestamp_seconds", "commit_latency_seconds",
+		"sink_committing_seconds", "sink_complete_timestamp_seconds", "sink_last_commit_timestamp_seconds", "stage_state_bytes",
+	}
+	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
+		t.Error(diff)
 	}
 }

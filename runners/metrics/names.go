@@ -18,13 +18,16 @@ func gauge(name, help string, labels ...string) metric {
 	return define(prometheus.GaugeValue, name, help, labels)
 }
 
+// A histogram has no kind of value.
+func histogram(name, help string) metric { return define(0, name, help, nil) }
+
 func define(kind prometheus.ValueType, name, help string, labels []string) metric {
 	m := metric{prometheus.NewDesc("millrace_"+name, help, labels, nil), kind}
 	all = append(all, m)
 	return m
 }
 
-// These are all metrics.
+// Each runner has these metrics.
 var (
 	state    = gauge("run_state", "1 for the state that the run is in.", "state")
 	restarts = counter("restarts", "How often the run was started again after a failure.")
@@ -56,4 +59,35 @@ var (
 
 	shippingLag      = gauge("shipping_lag_seconds", "How much older the newest shipped checkpoint is than the newest of all.")
 	shippingFailures = gauge("shipping_failures_in_a_row", "How often shipping has failed since it last succeeded.")
+)
+
+// Only the direct runner has these.
+var (
+	findings   = gauge("findings", "How many things of a kind are wrong now. The status page and the report say what.", "kind", "severity")
+	catchingUp = gauge("run_catching_up", "1 until the run has processed all that its sources had when it started, or started again.")
+	setAside   = counter("set_aside_elements", "Elements that were set aside, since user code fails at them.")
+	latency    = histogram("commit_latency_seconds", "Time from reading an element to the commit of its effect, without the wait for the end of its window.")
+
+	sourceSilent   = gauge("source_silent_splits", "Splits that have had nothing for long, and hold the watermark back.", "source")
+	sourceUnlisted = gauge("source_unlisted_splits", "Splits that are being read, and have no series of their own since there are too many.", "source")
+
+	splitWatermark = gauge("split_watermark_timestamp_seconds", "The watermark of the split.", "source", "split")
+	splitLag       = gauge("split_lag", "What is left to read: bytes of files, offsets of Kafka. As of the last read.", "source", "split")
+	splitIdle      = gauge("split_idle", "1 if the split has had nothing for long, and the watermark goes on without it.", "source", "split")
+	splitSilent    = gauge("split_silent", "1 if the split has had nothing for long, and holds the watermark back.", "source", "split")
+	splitLast      = gauge("split_last_element_timestamp_seconds", "When its last element was read, or else when a task took the split.", "source", "split")
+
+	sinkCommitted  = gauge("sink_last_commit_timestamp_seconds", "When the sink last had nothing left to commit of a checkpoint.", "sink")
+	sinkComplete   = gauge("sink_complete_timestamp_seconds", "The event time up to which its committed output is complete.", "sink")
+	sinkCommitting = gauge("sink_committing_seconds", "The age of the commit that is under way, or 0.", "sink")
+
+	stageBusiest    = gauge("stage_busiest_ratio", "The part of the last ten seconds in which the busiest task of the stage worked.", "stage")
+	stageState      = gauge("stage_state_bytes", "About how much of the newest checkpoint is the state of the stage.", "stage")
+	stageCalls      = gauge("stage_waiting_calls", "Calls of services that are under way, or wait for their turn.", "stage")
+	stageOldestCall = gauge("stage_oldest_call_seconds", "How long the oldest of these calls has been the oldest, or 0.", "stage")
+
+	tableRows = gauge("table_rows", "Rows of a table that can be queried.", "table")
+
+	checkpointTime     = gauge("checkpoint_timestamp_seconds", "When the newest one was taken.")
+	checkpointInterval = gauge("checkpoint_interval_seconds", "The time between two checkpoints, as it is set.")
 )

@@ -1,0 +1,86 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/millrace/millrace/runners"
+)
+
+// This file has what only the direct runner tells, but for splits.
+
+func (s samples) health(r runners.Report) {
+	s.findings(r.Findings)
+	s.add(setAside, float64(r.SetAside))
+	for _, x := range r.Tables {
+		s.add(tableRows, float64(x.Rows), x.Name)
+	}
+	if r.State != runners.Running {
+		return // nobody measures the rest
+	}
+	s.whether(catchingUp, r.CatchingUp)
+	for _, x := range r.Stages {
+		if len(x.Transforms) == 0 {
+			continue
+		}
+		name, calls := x.Transforms[0], runners.CallsReport{}
+		if x.Calls != nil {
+			calls = *x.Calls
+		}
+		s.add(stageBusiest, x.Busiest, name)
+		s.add(stageCalls, float64(calls.Waiting), name)
+		s.add(stageOldestCall, calls.Oldest.Seconds(), name)
+		if !r.Checkpoints.At.IsZero() {
+			s.add(stageState, float64(x.StateBytes), name)
+		}
+	}
+}
+
+// findings sends each kind with each severity, also at 0. So an alarm can tell a sound run from a wrong name.
+func (s samples) findings(list []runners.Finding) {
+	type class struct {
+		kind     runners.FindingKind
+		severity runners.Severity
+	}
+	counts := map[class]int{}
+	for _, kind := range runners.FindingKinds() {
+		counts[class{kind, runners.Watch}], counts[class{kind, runners.Wrong}] = 0, 0
+	}
+	for _, f := range list {
+		counts[class{f.Kind, f.Severity}]++
+	}
+	for c, n := range counts {
+		s.add(findings, float64(n), string(c.kind), string(c.severity))
+	}
+}
+
+// commits sends what only a run with a state directory has.
+func (s samples) commits(r runners.Report) {
+	s.when(checkpointTime, r.Checkpoints.At)
+	if every := r.Checkpoints.Every; every > 0 {
+		s.add(checkpointInterval, every.Seconds())
+	}
+	for _, x := range r.Commits {
+		var age time.Duration
+		if !x.Committing.IsZero() {
+			age = max(0, r.Now.Sub(x.Committing)) // it may have begun while the report was made
+		}
+		s.add(sinkCommitting, age.Seconds(), x.Sink)
+		s.when(sinkCommitted, x.Committed, x.Sink)
+		s.at(sinkComplete, x.Complete, x.Sink)
+	}
+	if r.Latency != nil {
+		s.histogram(latency, r.Latency)
+	}
+}
+
+func (s samples) histogram(m metric, h *runners.Histogram) {
+	count, upTo := uint64(0), map[float64]uint64{}
+	for i, n := range h.Counts {
+		if count += uint64(n); i < len(h.Bounds) {
+			upTo[h.Bounds[i].Seconds()] = count
+		}
+	}
+	s.to <- prometheus.MustNewConstHistogram(m.desc, count, h.Seconds, upTo)
+}

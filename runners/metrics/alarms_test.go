@@ -1,0 +1,195 @@
+package metrics_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/runners/direct"
+)
+
+// within has the alarms that fire, without the word Millrace, and how soon after the trouble has begun.
+type within = map[string]time.Duration
+
+const minute = time.Minute
+
+// In each night, exactly these alarms fire, and the run has exactly these findings.
+var nights = []struct {
+	name     string
+	trouble  trouble
+	lasts    time.Duration
+	alarms   within
+	findings []string
+}{
+	{"all is well", trouble{}, 11 * minute, nil, nil},
+	{"no state directory", trouble{runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Dir, r.Restart = "", nil }}, 5 * minute, nil, nil},
+	{"a partition is idle", trouble{silent: []string{"orders/1"}, idleAfter: 20 * time.Second}, 4 * minute, nil, nil},
+	{"one failure", trouble{hiccup: true}, 3 * minute, nil, []string{"run-fails watch", "run-fails wrong"}},
+	{
+		"a partition is silent", trouble{silent: []string{"orders/1"}}, 11 * minute,
+		within{"SomethingIsWrong": 2 * minute, "SplitSilent": 3 * minute, "WatermarkBehind": 11 * minute}, []string{"watermark-stands wrong"},
+	},
+	{
+		"the topic is silent", trouble{silent: []string{"orders/0", "orders/1"}}, 11 * minute,
+		within{"SplitSilent": 3 * minute, "WatermarkBehind": 11 * minute}, []string{"watermark-stands watch"},
+	},
+	{
+		"orders come too late", trouble{late: true}, 2 * minute,
+		within{"ElementsDropped": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"elements-dropped wrong"},
+	},
+	{
+		"an order is poison", trouble{poison: true}, 6 * minute,
+		within{"RunKeepsFailing": minute, "SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"run-fails wrong"},
+	},
+	{
+		"poison without restarts", trouble{poison: true, runner: func(_ *testing.T, r *direct.Runner) { r.Restart = nil }}, minute,
+		within{"RunFailed": minute / 2}, nil,
+	},
+	{
+		"poison is set aside", trouble{poison: true, runner: setAside}, 2 * minute,
+		within{"ElementSetAside": minute}, []string{"run-fails wrong", "set-aside watch"},
+	},
+	{
+		"commits fail", trouble{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
+		within{"CheckpointsFail": minute / 2, "SomethingIsWrong": 2 * minute}, []string{"checkpoints-fail wrong"},
+	},
+	{
+		"a commit hangs", trouble{commitTakes: forever}, 6 * minute,
+		within{"CommitHangs": 2 * minute, "SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"commit-hangs wrong"},
+	},
+	{
+		"commits are slow", trouble{commitTakes: 45 * time.Second}, 8 * minute,
+		within{"CommitsAreLate": 8 * minute}, []string{"commit-hangs wrong"},
+	},
+	{
+		"the code is too slow", trouble{parseTakes: 1700 * time.Millisecond}, 9 * minute,
+		within{"LagGrows": 9 * minute, "SomethingIsWrong": 2 * minute}, []string{"falls-behind wrong"},
+	},
+	{
+		"the code hangs", trouble{parseTakes: forever}, 6 * minute,
+		within{"SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"step-hangs wrong"},
+	},
+	{"a service hangs", trouble{callTakes: forever}, 6 * minute, within{"SomethingIsWrong": 2 * minute}, []string{"call-hangs wrong"}},
+	{"the process is killed", trouble{killed: true}, 2 * minute, within{"Down": 2 * minute}, nil},
+}
+
+func setAside(t *testing.T, r *direct.Runner) {
+	field := reflect.ValueOf(r).Elem().FieldByName("SetAside")
+	if !field.IsValid() {
+		t.Skip("direct.Runner has no SetAside")
+	}
+	field.SetInt(2)
+}
+
+func TestEachAlarmFiresInItsTroubleAndInNoOther(t *testing.T) {
+	needPromtool(t)
+	const fired = `group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))`
+	rules := alarms(t)
+	for _, n := range nights {
+		t.Run(n.name, func(t *testing.T) {
+			rec := record(t, n.trouble, n.lasts)
+			t.Parallel()
+			if diff := cmp.Diff(n.findings, rec.findings()); diff != "" {
+				t.Errorf("findings: %s", diff)
+			}
+			expected, all := []object{expect(calm, fired)}, []string{}
+			for _, a := range rules {
+				soon, fires := n.alarms[strings.TrimPrefix(a.name, "Millrace")]
+				if !fires {
+					continue
+				}
+				labels := fmt.Sprintf(`alertstate="firing",alertname=%q,%s`, a.name, target)
+				for _, used := range regexp.MustCompile(`\$labels\.(\w+)`).FindAllStringSubmatch(a.description, -1) {
+					labels += "," + used[1] + `!=""`
+				}
+				expected = append(expected, expect(calm+soon, "group(ALERTS{"+labels+"})", "{}"))
+				all = append(all, fmt.Sprintf("{alertname=%q}", a.name))
+			}
+			rec.check(t, append(expected, expect(calm+n.lasts, fired, all...)))
+		})
+	}
+}
+
+// findings returns the kinds and severities that any scrape had.
+func (rec recording) findings() []string {
+	found, series := map[string]bool{}, regexp.MustCompile(`^millrace_findings{kind="(.*)",severity="(.*)"}$`)
+	for _, scrape := range rec.scrapes {
+		for name, v := range scrape {
+			if m := series.FindStringSubmatch(name); m != nil && v > 0 {
+				found[m[1]+" "+m[2]] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}
+
+type alarm struct{ name, expr, lasts, severity, summary, description string }
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+// alarms returns those of the rules file.
+func alarms(t *testing.T) (list []alarm) {
+	t.Helper()
+	file := read(t, "alarms.yml")
+	rule := regexp.MustCompile(`- alert: (.+)\s+expr: (.+)\s+(?:for: (.+)\s+)?labels:\s+severity: (.+)\s+annotations:\s+summary: (.+)\s+description: (.+)`)
+	for _, m := range rule.FindAllStringSubmatch(file, -1) {
+		list = append(list, alarm{m[1], m[2], m[3], m[4], m[5], m[6]})
+	}
+	if n := strings.Count(file, "alert:"); n == 0 || n != len(list) {
+		t.Fatalf("only %d of %d alarms have the form %s", len(list), n, rule)
+	}
+	return list
+}
+
+func TestEachAlarmHasANight(t *testing.T) {
+	inFile, played := map[string]bool{}, map[string]bool{}
+	for _, a := range alarms(t) {
+		inFile[a.name] = true
+	}
+	for _, n := range nights {
+		for name := range n.alarms {
+			played["Millrace"+name] = true
+		}
+	}
+	if diff := cmp.Diff(inFile, played); diff != "" {
+		t.Error(diff)
+	}
+}
+
+const page = "../../docs/monitoring.md"
+
+func TestThePageHasTheAlarmsOfTheFile(t *testing.T) {
+	var want []string
+	for _, a := range alarms(t) {
+		row := fmt.Sprintf("| `%s` | %s | %s | `%s` | %s |", a.name, a.summary, a.severity, a.expr, a.lasts)
+		want = append(want, strings.Replace(row, "|  |", "| |", 1))
+	}
+	if diff := cmp.Diff(want, regexp.MustCompile("(?m)^\\| `Millrace.*").FindAllString(read(t, page), -1)); diff != "" {
+		t.Errorf("-alarms.yml +%s:\n%s", page, diff)
+	}
+}
+
+func TestThePageNamesMetricsThatExist(t *testing.T) {
+	exist := names(t, full())
+	for _, m := range regexp.MustCompile("`([a-z]+_[a-z_]*)(\\*?)`").FindAllStringSubmatch(read(t, page), -1) {
+		other := slices.Contains([]string{"go_", "process_", "millrace_", "rule_files"}, m[1])
+		if !other && !slices.ContainsFunc(exist, func(name string) bool { return name == m[1] || m[2] == "*" && strings.HasPrefix(name, m[1]) }) {
+			t.Errorf("there is no metric %s", m[0])
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package metrics_test
+
+import (
+	"encoding/json"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/runners/metrics"
+)
+
+type dashboard struct {
+	Templating struct {
+		List []struct{ Name, Query string }
+	}
+	Panels []struct {
+		Type, Title string
+		Targets     []struct{ Expr, LegendFormat string }
+	}
+}
+
+func readDashboard(t *testing.T) (d dashboard) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(read(t, "dashboard.json")), &d); err != nil || len(d.Panels) == 0 {
+		t.Fatalf("%d panels: %v", len(d.Panels), err)
+	}
+	return d
+}
+
+// elsewhere reports whether expr needs a metric of the process that this system may not have.
+func elsewhere(expr string) bool {
+	return runtime.GOOS != "linux" && strings.Contains(expr, "process_")
+}
+
+func TestTheDashboardNamesMetricsAndLabelsThatExist(t *testing.T) {
+	labels := map[string][]string{} // by metric
+	for series := range values(t, metrics.Handler(full)) {
+		name, _, _ := strings.Cut(series, "{")
+		labels[name] = []string{"job", "instance"}
+		for _, m := range regexp.MustCompile(`(\w+)="`).FindAllStringSubmatch(series, -1) {
+			labels[name] = append(labels[name], m[1])
+		}
+	}
+	metric, label := regexp.MustCompile(`\b(?:millrace|go|process)_\w+`), regexp.MustCompile(`{{(\w+)}}|(\w+)!?="`)
+	check := func(where, expr, legend string) {
+		for _, name := range metric.FindAllString(expr, -1) {
+			for _, m := range label.FindAllStringSubmatch(expr+legend, -1) {
+				if labels[name] != nil && !slices.Contains(labels[name], m[1]+m[2]) {
+					t.Errorf("%s: %s has no label %s", where, name, m[1]+m[2])
+				}
+			}
+			if labels[name] == nil && !elsewhere(name) {
+				t.Errorf("%s: there is no metric %s", where, name)
+			}
+		}
+	}
+	d := readDashboard(t)
+	for _, v := range d.Templating.List {
+		check(v.Name, v.Query, "")
+	}
+	for _, p := range d.Panels {
+		if p.Type != "row" && len(p.Targets) == 0 {
+			t.Errorf("%s shows nothing", p.Title)
+		}
+		for _, q := range p.Targets {
+			check(p.Title, q.Expr, q.LegendFormat)
+			if n := len(metric.FindAllString(q.Expr, -1)); n == 0 || n != strings.Count(q.Expr, `{job="$job", instance="$instance"`) {
+				t.Errorf("%s: not each metric is one of the chosen run: %s", p.Title, q.Expr)
+			}
+		}
+	}
+}
+
+// Each expression parses, and has a result in a run with a silent partition.
+func TestTheDashboardShowsARecordedRun(t *testing.T) {
+	needPromtool(t)
+	chosen := strings.NewReplacer("$job", "orders", "$instance", "host:9464", "$__rate_interval", "1m")
+	var expected []object
+	for _, p := range readDashboard(t).Panels {
+		for _, q := range p.Targets {
+			result := []string{"{}"}
+			if strings.Contains(q.Expr, "_shipping_") || strings.Contains(q.Expr, "_windowless_") { // this run has neither
+				result = nil
+			}
+			if !elsewhere(q.Expr) {
+				expected = append(expected, expect(calm+minute, "group("+chosen.Replace(q.Expr)+")", result...))
+			}
+		}
+	}
+	record(t, trouble{silent: []string{"orders/1"}}, minute).check(t, expected)
+}

@@ -1,0 +1,209 @@
+package metrics_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/queries"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/metrics"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// This file runs a real pipeline in fake time, brings trouble over it, and records its metrics.
+
+const (
+	scrapeEvery = 15 * time.Second
+	// calm is how long each night goes well before its trouble begins.
+	calm = 2 * time.Minute
+	// forever is longer than any night.
+	forever = 24 * time.Hour
+)
+
+// A trouble is what happens to the pipeline after the calm. The zero trouble is none.
+type trouble struct {
+	silent      []string      // these partitions get no more orders
+	late        bool          // each tenth order is an hour old
+	poison      bool          // parse fails at one order, each time
+	hiccup      bool          // parse fails once
+	parseTakes  time.Duration //
+	callTakes   time.Duration //
+	commitTakes time.Duration //
+	commitsFail bool          //
+	killed      bool          // nothing answers a scrape
+
+	// These are set from the start.
+	idleAfter time.Duration
+	runner    func(*testing.T, *direct.Runner)
+}
+
+// A night is a run with its trouble. It is the source and the sink of the run.
+type night struct {
+	trouble
+	start time.Time
+}
+
+func (n *night) troubled() bool { return time.Since(n.start) > calm }
+
+// take takes the time d if the trouble has begun.
+func (n *night) take(ctx context.Context, d time.Duration) error {
+	if d == 0 || !n.troubled() {
+		return nil
+	}
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// An order is the Number-th of its partition, which gets one each second.
+type order struct {
+	Partition string
+	Number    int64
+}
+
+func (n *night) pipeline() *model.Pipeline {
+	var p model.Pipeline
+	orders := transforms.Read(&p, source.Source[order](topic{n}), model.Name("orders"))
+	parsed := transforms.TryMap(orders, func(ctx context.Context, o order) (int64, error) {
+		if o == (order{"orders/0", int64(calm/time.Second) + 3}) && (n.poison || n.hiccup) {
+			n.hiccup = false
+			return 0, errors.New("not an order")
+		}
+		time.Sleep(20 * time.Millisecond) // so that the stage is a little busy, and takes small steps
+		return o.Number, n.take(ctx, n.parseTakes)
+	}, model.Name("parse"))
+	shops := transforms.Async(parsed, transforms.Calls{AtOnce: 8}, func(ctx context.Context, number int64) (int64, error) {
+		return number % 5, n.take(ctx, n.callTakes)
+	}, model.Name("shop"))
+	counts := transforms.Count(transforms.Window(shops, model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}), model.Name("count"))
+	transforms.Write(counts, ledger{n}, model.Name("totals"))
+	queries.Publish(counts, "latest")
+	return &p
+}
+
+type topic struct{ *night }
+
+func (topic) Bounded() bool              { return false }
+func (t topic) IdleAfter() time.Duration { return t.idleAfter }
+
+func (topic) Splits(context.Context, int) ([]source.Split, error) {
+	return []source.Split{{ID: "orders/0", Position: []byte("0")}, {ID: "orders/1", Position: []byte("0")}}, nil
+}
+
+func (t topic) Open(_ context.Context, s source.Split) (source.Reader[order], error) {
+	next, err := strconv.ParseInt(string(s.Position), 10, 64)
+	return &partition{night: t.night, id: s.ID, next: next, end: next}, err
+}
+
+type partition struct {
+	*night
+	id        string
+	next, end int64
+}
+
+func (p *partition) Read(_ context.Context, _ int, emit func(*order, model.Timestamp)) (source.Status, error) {
+	written := time.Since(p.start)
+	if slices.Contains(p.silent, p.id) {
+		written = min(written, calm+3*time.Second) // a window is open then
+	}
+	p.end = int64(written / time.Second)
+	if p.next == p.end {
+		// Checkpoints and scrapes are due at full seconds, and timers of one instant fire in any order.
+		return source.Status{ResumeAfter: time.Second - (time.Since(p.start)+700*time.Millisecond)%time.Second}, nil
+	}
+	at := p.Watermark()
+	if p.late && p.troubled() && p.next%10 == 0 {
+		at = at.Add(-time.Hour)
+	}
+	emit(&order{p.id, p.next}, at)
+	p.next++
+	return source.Status{}, nil
+}
+
+func (p *partition) Watermark() model.Timestamp {
+	return model.TimestampOf(p.start.Add(time.Duration(p.next) * time.Second))
+}
+
+func (p *partition) Position() source.Split {
+	return source.Split{ID: p.id, Position: fmt.Append(nil, p.next)}
+}
+func (p *partition) Progress() source.Progress { return source.Progress{Done: p.next, Total: p.end} }
+func (*partition) Close() error                { return nil }
+
+// A ledger is a sink that has something to commit at each checkpoint.
+type ledger struct{ *night }
+
+func (l ledger) Open(context.Context, sink.Shard) (sink.Writer[model.KV[int64, int64]], error) {
+	return l, nil
+}
+
+func (l ledger) Commit(ctx context.Context, _ []sink.Committable) error {
+	if l.commitsFail && l.troubled() {
+		return errors.New("the ledger refuses")
+	}
+	return l.take(ctx, l.commitTakes)
+}
+
+func (ledger) Abort(context.Context, []sink.Committable) error                   { return nil }
+func (ledger) Write(context.Context, *model.KV[int64, int64], *model.Meta) error { return nil }
+func (ledger) Prepare(context.Context) ([]byte, error)                           { return []byte("page"), nil }
+func (ledger) Close() error                                                      { return nil }
+
+// A recording has the series of each scrape. The first is at the start, and one that got no answer is nil.
+type recording struct {
+	start   time.Time
+	scrapes []map[string]float64
+}
+
+// record plays a night whose trouble lasts so long. No two calls may run at once.
+func record(t *testing.T, what trouble, lasts time.Duration) (rec recording) {
+	// The state directory is only in memory. In a real one, the run would listen at a socket, and fake time would stand still.
+	defer func(disk vfs.FS) { vfs.Default = disk }(vfs.Default)
+	vfs.Default = vfs.NewMem()
+	r := direct.Runner{
+		Parallelism: 2, Logger: slog.New(slog.DiscardHandler),
+		Checkpoints: direct.Checkpoints{Dir: filepath.Join(t.TempDir(), "state")}, Restart: direct.FixedDelay{Delay: 7 * time.Second},
+	}
+	if what.runner != nil {
+		what.runner(t, &r)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		n := &night{what, time.Now()}
+		ctx, kill := context.WithCancel(t.Context())
+		job := r.Start(ctx, n.pipeline())
+		defer func() {
+			kill()
+			if _, err := job.Wait(); !errors.Is(err, context.Canceled) && !what.poison {
+				t.Errorf("the run has ended with %v", err)
+			}
+		}()
+		h := metrics.Handler(job.Report)
+		for rec.start = n.start; time.Since(n.start) <= calm+lasts; time.Sleep(scrapeEvery) {
+			synctest.Wait()
+			if what.killed && n.troubled() {
+				kill()
+				rec.scrapes = append(rec.scrapes, nil)
+			} else {
+				rec.scrapes = append(rec.scrapes, values(t, h))
+			}
+		}
+	})
+	return rec
+}

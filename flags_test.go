@@ -28,11 +28,12 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// flagsOfMain returns the names that -h lists.
+// flagsOfMain returns the names that -h lists, but for those that yield.
 func flagsOfMain(t *testing.T) (names []string) {
 	t.Helper()
+	yielding := new(mainFlags).yielding(new(Options))
 	for line := range strings.Lines(main_(t, sums, nil, "-h").stderr) {
-		if name, ok := strings.CutPrefix(line, "  -"); ok {
+		if name, ok := strings.CutPrefix(line, "  -"); ok && yielding.Lookup(strings.Fields(name)[0]) == nil {
 			names = append(names, strings.Fields(name)[0])
 		}
 	}

@@ -271,16 +271,12 @@ func TestTheFirstAnswerAfterARestartHasTheRestoredRows(t *testing.T) {
 	dir := t.TempDir()
 	p, latest := counting(passes)
 	job := direct.Runner{Parallelism: 2, Logger: silent, Checkpoints: direct.Checkpoints{Dir: dir}}.Start(t.Context(), p)
-	for n := 0; n < 10; {
-		page, _ := latest.First(t.Context(), job, 0)
-		n = len(page.Rows)
+	var seen queries.Page[int64, int64]
+	for len(seen.Rows) < 10 {
+		seen, _ = latest.First(t.Context(), job, 0)
 	}
 	job.Stop()
 	<-job.Done()
-	saved, err := latest.First(t.Context(), job, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
 
 	// The next run has other tasks. Its first attempt fails, and its second hangs before it has changed anything.
 	var attempts atomic.Int64
@@ -301,9 +297,9 @@ func TestTheFirstAnswerAfterARestartHasTheRestoredRows(t *testing.T) {
 		default:
 		}
 		page, err := latest.First(t.Context(), job, 0)
-		want(t, "after the restart", text(page, err), text(saved, nil))
-		if page.Watermark != saved.Watermark {
-			t.Errorf("the watermark is %v, and was %v", page.Watermark, saved.Watermark)
+		older := func(a, b queries.Row[int64, int64]) bool { return a.Key == b.Key && a.Value <= b.Value }
+		if !slices.EqualFunc(seen.Rows, page.Rows, older) || page.Watermark < seen.Watermark {
+			t.Errorf("the rows are %s at %v, and were %s at %v", text(page, err), page.Watermark, text(seen, nil), seen.Watermark)
 		}
 	}
 	cancel()
@@ -320,10 +316,12 @@ func TestMistakes(t *testing.T) {
 	}
 	accumulating := model.WindowingStrategy{Panes: model.Accumulating}
 	for message, build := range map[string]func(*model.Pipeline){
-		"each with only what is new": func(p *model.Pipeline) { queries.Publish(counts(p, model.WindowingStrategy{}), "a") },
-		"may let a pane overtake":    func(p *model.Pipeline) { queries.Publish(transforms.Reshuffle(counts(p, accumulating)), "a") },
-		"part of URLs":               func(p *model.Pipeline) { queries.Publish(counts(p, accumulating), "a/b") },
-		`the name ""`:                func(p *model.Pipeline) { queries.Publish(counts(p, accumulating), "") },
+		"each with only what is new": func(p *model.Pipeline) {
+			queries.Publish(counts(p, model.WindowingStrategy{Panes: model.Discarding}), "a")
+		},
+		"may let a pane overtake": func(p *model.Pipeline) { queries.Publish(transforms.Reshuffle(counts(p, accumulating)), "a") },
+		"part of URLs":            func(p *model.Pipeline) { queries.Publish(counts(p, accumulating), "a/b") },
+		`the name ""`:             func(p *model.Pipeline) { queries.Publish(counts(p, accumulating), "") },
 		`is called "a", too`: func(p *model.Pipeline) {
 			queries.Publish(counts(p, accumulating), "a")
 			queries.Publish(counts(p, accumulating), "a", model.Name("Other"))

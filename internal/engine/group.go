@@ -106,7 +106,6 @@ func (s *CombineSpec[K, V, A, O]) Receiver(op *Op, outs [][]any) Receiver {
 	acc := folding[K](fold, firing1(next, func(acc *A) O { return c.Result(*acc) }))
 	acc.tables = tablesOf[K](fold)
 	if lifts(op.Node) {
-		op.lifted = true
 		return newGrouping(op, acc, intake{byWindow: byWindowRows[K](fold.Merge, nil)})
 	}
 	add := func(into *A, part *V) { *into = c.Add(*into, *part) }

@@ -21,7 +21,6 @@ type Op struct {
 	Counts Counts
 
 	sends   bool // it is the upstream side of an exchange
-	lifted  bool // its rows have accumulators, not elements
 	apart   bool // the ports of a stage's head have a watermark each
 	begin   func() error
 	flush   func()

@@ -156,7 +156,7 @@ func (o *Op) noteDroppedRow(row any, watermark model.Timestamp) {
 	})
 	key, value := r.told()
 	at, end := r.when()
-	if o.lifted {
+	if o.folded() {
 		value, at = nil, end
 	}
 	o.NoteDropped(key, value, at, watermark)

@@ -156,7 +156,7 @@ func (t *trial) stagesHang() (list []runners.Finding) {
 			}
 		} else {
 			age = slices.MaxFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
-			f.Kind, f.Subject, f.What = runners.StepHangs, s.Head.Name, "Results wait: code in the stage "+s.Head.Name+" does not return"
+			f.Kind, f.Subject, f.What = runners.StepHangs, s.Head.Name, "Results wait: code in the stage "+s.Head.Name+" does not return, or has become very slow"
 			f.Why = fmt.Sprintf("A task has been in one step since %s: in your code, a source or a sink of %s. No checkpoint gets past it. Nothing is lost.", t.clock(t.now.Add(-age)), strings.Join(stage.Transforms, ", "))
 			f.ToDo = []string{
 				"See whether a service, database or disk that this code uses answers. When it does, the run goes on by itself.",
@@ -284,6 +284,9 @@ func (t *trial) fallsBehind() (list []runners.Finding) {
 		a, known := was.read[src.Name]
 		b, left, passed := between.read[src.Name], src.Total-src.Done, t.now.Sub(was.at)
 		grows := known && passed >= standsAfter && a[1]-a[0] < b[1]-b[0] && b[1]-b[0] < left
+		if _, found := t.since[subject{runners.FallsBehind, src.Name}]; found { // a source that is slowed tells its backlog seldom
+			grows = known && left >= a[1]-a[0] && left >= b[1]-b[0]
+		}
 		if !grows || src.Done <= a[0] || !endless(t.plan.Stages[stage].Head) {
 			continue
 		}

@@ -71,7 +71,7 @@ func (t *trial) hold(s *plan.Stage, name string) runners.Hold {
 // hangs reports whether l is a task or a call that does not return. It has a finding of its own.
 func hangs(l runners.Link) bool { return l.Kind == "task" || l.Kind == "call" }
 
-// outside returns the links if results wait for a restart or a commit, and not for a watermark.
+// outside returns the links if results wait for a commit, a checkpoint or a restart, and not for a watermark.
 func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
 	r, at := &t.Report, model.MinTimestamp
 	if s.ID < len(r.Stages) {
@@ -88,6 +88,11 @@ func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since
 			{Kind: "checkpoint", Name: fmt.Sprint("Checkpoint ", r.Checkpoints.Newest), Stage: -1, Watermark: at, Text: "It is saved. Sinks commit one after the other, and no other checkpoint begins before all have."},
 			{Kind: "sink", Name: c.Sink, Stage: t.stageOf(c.Sink), Watermark: c.Complete, Text: fmt.Sprintf("Its `Commit` was called at %s, and has not returned.", t.clock(c.Committing))},
 		}, c.Committing
+	}
+	if c := r.Checkpoints; c.InARow > 0 && r.State == runners.Running {
+		first.Text = "Its results become visible with the next checkpoint."
+		return []runners.Link{first, {Kind: "checkpoint", Name: "The last checkpoint", Stage: -1, Watermark: at, Text: "It failed with " + quoted(c.LastFailure) + "."}},
+			cmp.Or(t.since[subject{runners.CheckpointsFail, ""}], t.now)
 	}
 	if r.State != runners.Restarting || len(r.Failures) == 0 {
 		return nil, since
@@ -245,7 +250,7 @@ func (t *trial) source(s *plan.Stage, stands bool) []runners.Link {
 		return []runners.Link{l}
 	case len(awake) == 1:
 		return []runners.Link{t.split(s, last)}
-	case !stands && front.Watermark.Sub(last.Watermark) <= 2*time.Second:
+	case !stands && !last.Silent && front.Watermark.Sub(last.Watermark) <= 2*time.Second:
 		l.Text = fmt.Sprintf("Its %d splits are level.", len(awake))
 		return []runners.Link{l}
 	}

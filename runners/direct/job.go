@@ -147,6 +147,10 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 		report, err := a.run()
 		began = began || a.began
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.home.StopRequested() || host.Dead() {
+			if err != nil && !a.stopped && ctx.Err() == nil {
+				j.failures.note(err, host.Now())
+				report.Failures = j.failures.list()
+			}
 			return report, err
 		}
 		delay, why, err := j.judge(a, err)

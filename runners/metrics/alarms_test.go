@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -55,7 +54,7 @@ var nights = []struct {
 	},
 	{
 		"poison is set aside", trouble{poison: true, runner: setAside}, 2 * minute,
-		within{"ElementSetAside": minute}, []string{"run-fails wrong", "set-aside watch"},
+		within{"ElementSetAside": minute}, []string{"set-aside watch"},
 	},
 	{
 		"commits fail", trouble{commitsFail: true, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Tolerate = 100 }}, 2 * minute,
@@ -81,13 +80,7 @@ var nights = []struct {
 	{"the process is killed", trouble{killed: true}, 2 * minute, within{"Down": 2 * minute}, nil},
 }
 
-func setAside(t *testing.T, r *direct.Runner) {
-	field := reflect.ValueOf(r).Elem().FieldByName("SetAside")
-	if !field.IsValid() {
-		t.Skip("direct.Runner has no SetAside")
-	}
-	field.SetInt(2)
-}
+func setAside(_ *testing.T, r *direct.Runner) { r.SetAside = 2 }
 
 func TestEachAlarmFiresInItsTroubleAndInNoOther(t *testing.T) {
 	needPromtool(t)

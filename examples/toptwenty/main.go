@@ -1,0 +1,67 @@
+// Toptwenty shows the twenty best-selling products of the hour, live. Start it, and open
+//
+//	http://localhost:8080/tables/top        the ranking, renewed each second
+//	http://localhost:8080/tables/sales      all products, with a search
+//	http://localhost:8080/                  the pipeline
+//
+// Programs get the same as JSON, such as by curl localhost:8080/tables/sales/product-7. With -state-dir, the ranking is
+// there at once after a restart. The orders are made up: read yours in their place.
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/queries"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
+)
+
+func main() {
+	millrace.Program{
+		Options: millrace.Options{Status: "localhost:8080"},
+		Build: func(p *model.Pipeline) error {
+			numbers := transforms.GenerateSequence(p, source.Sequence{Endless: true, Count: 2000, Per: time.Second}, model.Name("Orders"))
+			Rank(transforms.Map(numbers, madeUp))
+			return nil
+		},
+	}.Main()
+}
+
+// A Seller is a product with the pieces that it has sold.
+type Seller struct {
+	Product string
+	Sold    int64
+}
+
+// Rank publishes the sales of each product in the present hour, and the top twenty under the key "hour".
+func Rank(products model.PCollection[string]) queries.Table[string, []Seller] {
+	hours := transforms.Window(products, model.WindowingStrategy{
+		Windows: windowing.Fixed{Size: time.Hour},
+		Trigger: triggers.AfterWatermark{Early: triggers.AfterProcessingTime{Delay: 500 * time.Millisecond}},
+		Panes:   model.Retracting, // a new count takes the old one out of the ranking
+	})
+	sales := transforms.Count(hours, model.Name("Sales"))
+	queries.Publish(sales, "sales")
+
+	sellers := transforms.Map(sales, func(s model.KV[string, int64]) model.KV[string, Seller] {
+		return model.KVOf("hour", Seller{s.Key, s.Value})
+	})
+	return queries.Publish(transforms.CombinePerKey(sellers, transforms.Top(20, better), model.Name("Ranking")), "top")
+}
+
+func better(a, b Seller) int {
+	return cmp.Or(cmp.Compare(a.Sold, b.Sold), cmp.Compare(b.Product, a.Product))
+}
+
+// madeUp returns the product of order n. Few products have most orders.
+func madeUp(n int64) string {
+	return fmt.Sprint("product-", int(math.Pow(1000, rand.New(rand.NewPCG(uint64(n), 0)).Float64())))
+}

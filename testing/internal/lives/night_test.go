@@ -1,0 +1,240 @@
+package lives_test
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/browser"
+	"github.com/millrace/millrace/internal/control"
+	"github.com/millrace/millrace/internal/night"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// This file plays a bad night in real time, through the flags and the routes that an operator has. The tests of
+// runners/direct play the same troubles by a fake clock.
+
+var badNight = flag.Bool("night", false, "play a bad night; it takes three minutes")
+
+// A service is the shop as a program.
+type service struct {
+	*night.World
+	t        *testing.T
+	dir, url string
+	code     chan int
+
+	mu  sync.Mutex
+	log strings.Builder
+}
+
+func (s *service) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.log.Write(b)
+}
+
+// logged returns the last match in the log.
+func (s *service) logged(pattern string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := regexp.MustCompile(pattern).FindAllString(s.log.String(), -1)
+	return append([]string{""}, all...)[len(all)]
+}
+
+func (s *service) start(idleAfter time.Duration, args ...string) {
+	before := s.logged(`http://[0-9.:]+/`)
+	program := millrace.Program{Flags: flag.NewFlagSet("shop", flag.ContinueOnError), Build: func(p *model.Pipeline) error {
+		s.Build(p, idleAfter)
+		return nil
+	}}
+	args = append([]string{"-state-dir", s.dir, "-status", "127.0.0.1:0", "-parallelism", "2", "-stop-timeout", "20s"}, args...)
+	s.code = make(chan int, 1)
+	go func() { s.code <- program.Run(args, io.Discard, s) }()
+	s.within(time.Minute, "the status is served", func() bool { s.url = s.logged(`http://[0-9.:]+/`); return s.url != before })
+	s.within(3*time.Minute, "it is ready", func() bool { code, _ := s.get("readyz"); return code == http.StatusOK })
+}
+
+// stop does what millrace stop does.
+func (s *service) stop() {
+	if _, err := control.Ask(s.dir, control.Question{Stop: true}); err != nil {
+		s.t.Log("millrace stop:", err)
+	}
+	<-s.code
+}
+
+func (s *service) get(route string) (code int, body string) {
+	resp, err := http.Get(s.url + route)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	b, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(b)
+}
+
+func (s *service) findings() []runners.Finding {
+	var r runners.Report
+	if _, body := s.get("report"); json.Unmarshal([]byte(body), &r) != nil {
+		s.t.Fatal(body)
+	}
+	return r.Findings
+}
+
+func (s *service) within(limit time.Duration, what string, is func() bool) {
+	s.t.Helper()
+	for begun := time.Now(); !is(); time.Sleep(250 * time.Millisecond) {
+		if time.Since(begun) > limit {
+			s.t.Fatalf("not within %v: %s\n%s", limit, what, s.logged(`(?s).{0,1000}$`))
+		}
+	}
+}
+
+// oneBrowser lets the troubles take turns with Chromium.
+var oneBrowser sync.Mutex
+
+// looks opens the page, waits for a text, and takes pictures if they are wanted.
+func (s *service) looks(name, text string) {
+	oneBrowser.Lock()
+	defer oneBrowser.Unlock()
+	s.t.Run("page", func(t *testing.T) {
+		b := browser.Open(t)
+		b.Navigate(s.url)
+		b.WaitForText(text)
+		for _, view := range []struct {
+			width  int
+			scheme string
+		}{{1600, "light"}, {400, "dark"}} {
+			if dir := os.Getenv("MILLRACE_PICTURES"); dir != "" {
+				b.Screenshot(filepath.Join(dir, fmt.Sprintf("night-%s-%d.png", strings.ReplaceAll(name, " ", "-"), view.width)), view.width, view.scheme)
+			}
+		}
+		if errs := b.Errors(); len(errs) > 0 {
+			t.Error(errs)
+		}
+	})
+}
+
+// smallDisk returns a folder on a disk of its own, and a file that is to fill it.
+func smallDisk(t *testing.T) (dir, filler string) {
+	disk := t.TempDir()
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=16m", "tmpfs", disk).CombinedOutput(); err != nil {
+		t.Skipf("a full disk needs Linux and the rights of root: sudo .ci/soak night (%s)", strings.TrimSpace(string(out)))
+	}
+	t.Cleanup(func() { _ = exec.Command("umount", "-l", disk).Run() })
+	return filepath.Join(disk, "state"), filepath.Join(disk, "filler")
+}
+
+const fullDisk night.Trouble = "full disk"
+
+var troubles = []struct {
+	trouble night.Trouble
+	kind    runners.FindingKind
+	logged  string // a pattern
+	remedy  string
+	mend    func(s *service) // nil: the trouble passes
+	missing int
+}{
+	{night.SlowSink, runners.FallsBehind, `msg="The run falls behind[^"]*"`, "-parallelism 16", func(s *service) { s.stop(); s.start(0, "-parallelism", "16") }, 0},
+	{night.HangingSink, runners.CommitHangs, `msg="a sink has been committing for long" sink=\w+`, "the sink answers again", nil, 0},
+	{night.SilentPartition, runners.WatermarkStands, `msg="Revenue stands still[^"]*"`, "IdleAfter", func(s *service) { s.stop(); s.start(10 * time.Second) }, 0},
+	{night.QuietTopic, runners.WatermarkStands, `msg="Revenue stands still[^"]*"`, "orders come again", nil, 0},
+	{night.HotKey, runners.HotKeyFound, `msg="one key has a large part[^"]*" key=\w+`, "the crawler is shut out", nil, 0},
+	{fullDisk, runners.RunFails, `msg="the run failed;[^\n]*no space left on device`, "rm filler", nil, 0},
+	{night.PoisonRecord, runners.RunFails, `msg="the run failed;[^\n]*divide by zero`, "-set-aside 3", func(s *service) { s.stop(); s.start(0, "-set-aside", "3") }, 1},
+	{night.LateFlood, runners.ElementsDropped, `msg="elements were dropped as too late"`, "the producer's clock is set", nil, 0},
+	{night.HangingService, runners.CallHangs, `msg="Results wait: the service[^"]*"`, "the service answers again", nil, 0},
+}
+
+func TestABadNight(t *testing.T) {
+	if !*badNight {
+		t.Skip("it takes three minutes: .ci/soak night")
+	}
+	t.Run("busy", func(t *testing.T) {
+		t.Parallel()
+		s := &service{World: night.NewWorld(9000), t: t, dir: t.TempDir()}
+		s.start(0)
+		time.Sleep(100 * time.Second)
+		s.looks("busy", "Healthy")
+		s.closes(0)
+	})
+	for _, c := range troubles {
+		t.Run(string(c.trouble), func(t *testing.T) {
+			t.Parallel()
+			s, filler := &service{World: night.NewWorld(30), t: t, dir: t.TempDir()}, ""
+			if c.trouble == fullDisk {
+				s.dir, filler = smallDisk(t)
+			}
+			s.start(0)
+			time.Sleep(25 * time.Second)
+			if s.Set(c.trouble); filler != "" && os.WriteFile(filler, make([]byte, 17<<20), 0o600) == nil {
+				t.Fatal("the disk is not full")
+			}
+			found := s.tells(c.kind, c.logged)
+			s.looks(string(c.trouble), found.What[len(found.What)/2:])
+
+			begun := time.Now()
+			if err := os.Remove(filler); err != nil && !errors.Is(err, os.ErrNotExist) {
+				t.Fatal(err)
+			}
+			if c.mend == nil {
+				s.Set(night.None)
+			} else {
+				c.mend(s)
+			}
+			s.within(2*time.Minute, "it is mended", func() bool {
+				return !slices.ContainsFunc(s.findings(), func(f runners.Finding) bool { return f.Kind == c.kind && f.What == found.What })
+			})
+			t.Logf("mended by %s after %v", c.remedy, time.Since(begun).Round(time.Second))
+			s.closes(c.missing)
+		})
+	}
+}
+
+// tells waits until the report, the metrics and the log tell of a trouble that has just begun.
+func (s *service) tells(kind runners.FindingKind, logged string) (found runners.Finding) {
+	begun, told := time.Now(), map[string]bool{}
+	note := func(where, what string) {
+		if what != "" && !told[where] {
+			told[where] = true
+			s.t.Logf("%-7s after %2.0f s: %.150s", where, time.Since(begun).Seconds(), what)
+		}
+	}
+	alarming := regexp.MustCompile(`(?m)^millrace_findings\{kind="` + string(kind) + `".*\} 1$`)
+	s.within(time.Minute, "all tell of it", func() bool {
+		for _, f := range s.findings() {
+			if f.Kind == kind {
+				found = f
+			}
+		}
+		_, metrics := s.get("metrics")
+		note("page", found.What)
+		note("metrics", alarming.FindString(metrics))
+		note("log", s.logged(logged))
+		return len(told) == 3
+	})
+	if code, body := s.get("healthz"); code != http.StatusOK {
+		s.t.Errorf("a new process would do no better, but /healthz gives %d: %s", code, body)
+	}
+	return found
+}
+
+// closes lets the run read the rest, and wants each order once.
+func (s *service) closes(missing int) {
+	s.Set(night.QuietTopic)
+	s.within(2*time.Minute, "each order is committed once", func() bool { return s.Check(missing) == nil })
+	s.stop()
+}

@@ -71,15 +71,33 @@ type Hold struct {
 
 // A Link is one step from a result to what it waits for.
 type Link struct {
-	// Kind is window, result, transform, source, split, timer, pane, call, task, checkpoint, sink or run.
-	Kind string `json:"kind"`
-	Name string `json:"name"`
+	Kind LinkKind `json:"kind"`
+	Name string   `json:"name"`
 	// Stage is a place in Report.Stages, or -1.
 	Stage     int             `json:"stage"`
 	Watermark model.Timestamp `json:"watermark"`
 	// Text is one or two sentences. Text between backticks is code.
 	Text string `json:"text"`
 }
+
+// A LinkKind says what a link stands for.
+type LinkKind string
+
+// The kinds of links.
+const (
+	WindowLink     LinkKind = "window"
+	ResultLink     LinkKind = "result"
+	TransformLink  LinkKind = "transform"
+	SourceLink     LinkKind = "source"
+	SplitLink      LinkKind = "split"
+	TimerLink      LinkKind = "timer"
+	PaneLink       LinkKind = "pane"
+	CallLink       LinkKind = "call"
+	TaskLink       LinkKind = "task"
+	CheckpointLink LinkKind = "checkpoint"
+	SinkLink       LinkKind = "sink"
+	RunLink        LinkKind = "run"
+)
 
 // A DroppedElement is one of the last elements that a grouping dropped as too late.
 type DroppedElement struct {

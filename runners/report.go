@@ -86,7 +86,7 @@ type StageReport struct {
 	Busy time.Duration `json:"busyNanos"`
 	// Queued is how many elements wait for the stage.
 	Queued int64 `json:"queued"`
-	// Watermark is the lowest of the tasks.
+	// Watermark is the lowest of the tasks that are not idle.
 	Watermark model.Timestamp `json:"watermark"`
 	// Elements is how many the stage has read or received, and PerSecond their rate in the last ten seconds.
 	Elements  int64   `json:"elements"`

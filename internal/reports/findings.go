@@ -146,7 +146,7 @@ func (t *trial) stagesHang() (list []runners.Finding) {
 		}
 		f := runners.Finding{Severity: runners.Wrong, Stage: s.ID}
 		stage, age := t.Report.Stages[s.ID], time.Duration(0)
-		if l.Kind == "call" {
+		if l.Kind == runners.CallLink {
 			age = stage.Calls.Oldest
 			f.Kind, f.Subject, f.What = runners.CallHangs, l.Name, "Results wait: the service behind "+l.Name+" does not answer"
 			f.Why = fmt.Sprintf("%s The watermark waits for it, and so does reading when no more calls may begin. Nothing is lost.", l.Text)
@@ -179,15 +179,15 @@ func (t *trial) watermarksStand() (list []runners.Finding) {
 		f := runners.Finding{Kind: runners.WatermarkStands, Severity: runners.Watch, Stage: cause.Stage, Since: c.Since}
 		stands := verb(c.stage.Head) + " stands still: "
 		switch cause.Kind {
-		case "timer":
+		case runners.TimerLink:
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
 			f.What, f.Why = stands+"a timer of "+f.Subject+" holds the watermark", cause.Text
 			f.ToDo = []string{"Nothing, if the timer is meant to be so far off. Else set it for an earlier time, or with a later output timestamp, in " + t.where(f.Subject) + "."}
-		case "source", "split":
+		case runners.SourceLink, runners.SplitLink:
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
 			t.sourceStands(&f, cause)
 			f.What = stands + f.What
-		default: // it has a finding of its own, or is a pane, which comes in its time
+		default: // it has a finding of its own
 			continue
 		}
 		list = append(list, f)
@@ -199,7 +199,7 @@ func (t *trial) watermarksStand() (list []runners.Finding) {
 func (t *trial) sourceStands(f *runners.Finding, cause runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == f.Subject })]
 	where := t.where(src.Name)
-	at := slices.IndexFunc(src.Splits, func(x runners.SplitReport) bool { return cause.Kind == "split" && x.ID == cause.Name })
+	at := slices.IndexFunc(src.Splits, func(x runners.SplitReport) bool { return cause.Kind == runners.SplitLink && x.ID == cause.Name })
 	flows := slices.ContainsFunc(src.Splits, func(x runners.SplitReport) bool { return x.PerSecond > 0 })
 	others := slices.ContainsFunc(t.Report.Sources, func(x runners.SourceReport) bool {
 		return x.Name != src.Name && t.Report.Stages[t.stageOf(x.Name)].PerSecond > 0

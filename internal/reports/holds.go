@@ -37,6 +37,9 @@ func (t *trial) chains() []chain {
 		return t.held
 	}
 	for _, s := range t.plan.Stages {
+		if engine.PublicationOf(s.Head) != nil {
+			continue // it shows the results of another stage at once
+		}
 		name := s.Head.Name
 		if s.Head.Class == model.Source || engine.OnlyMoves(s.Head) {
 			i := slices.IndexFunc(s.Body, func(n *model.Node) bool { return len(n.Outputs) == 0 })
@@ -64,12 +67,13 @@ func (t *trial) hold(s *plan.Stage, name string) runners.Hold {
 	first, waits := t.firstLink(s, name)
 	h.Stands = waits && t.now.Sub(h.Since) >= standsAfter
 	h.Links = append([]runners.Link{first}, t.follow(s, true, h.Stands)...)
-	h.Stands = h.Stands || hangs(h.Links[len(h.Links)-1])
+	cause := h.Links[len(h.Links)-1]
+	h.Stands = h.Stands && cause.Kind != runners.PaneLink || hangs(cause) // a pane comes in its time
 	return h
 }
 
 // hangs reports whether l is a task or a call that does not return. It has a finding of its own.
-func hangs(l runners.Link) bool { return l.Kind == "task" || l.Kind == "call" }
+func hangs(l runners.Link) bool { return l.Kind == runners.TaskLink || l.Kind == runners.CallLink }
 
 // outside returns the links if results wait for a commit, a checkpoint or a restart, and not for a watermark.
 func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
@@ -77,7 +81,7 @@ func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since
 	if s.ID < len(r.Stages) {
 		at = r.Stages[s.ID].Watermark
 	}
-	first := runners.Link{Kind: "result", Name: name, Stage: s.ID, Watermark: at}
+	first := runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: at}
 	for _, c := range r.Commits {
 		if c.Committing.IsZero() || t.now.Sub(c.Committing) < hangsAfter {
 			continue
@@ -85,13 +89,13 @@ func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since
 		first.Text = "Its results become visible with the next checkpoint."
 		return []runners.Link{
 			first,
-			{Kind: "checkpoint", Name: fmt.Sprint("Checkpoint ", r.Checkpoints.Newest), Stage: -1, Watermark: at, Text: "It is saved. Sinks commit one after the other, and no other checkpoint begins before all have."},
-			{Kind: "sink", Name: c.Sink, Stage: t.stageOf(c.Sink), Watermark: c.Complete, Text: fmt.Sprintf("Its `Commit` was called at %s, and has not returned.", t.clock(c.Committing))},
+			{Kind: runners.CheckpointLink, Name: fmt.Sprint("Checkpoint ", r.Checkpoints.Newest), Stage: -1, Watermark: at, Text: "It is saved. Sinks commit one after the other, and no other checkpoint begins before all have."},
+			{Kind: runners.SinkLink, Name: c.Sink, Stage: t.stageOf(c.Sink), Watermark: c.Complete, Text: fmt.Sprintf("Its `Commit` was called at %s, and has not returned.", t.clock(c.Committing))},
 		}, c.Committing
 	}
 	if c := r.Checkpoints; c.InARow > 0 && r.State == runners.Running {
 		first.Text = "Its results become visible with the next checkpoint."
-		return []runners.Link{first, {Kind: "checkpoint", Name: "The last checkpoint", Stage: -1, Watermark: at, Text: "It failed with " + quoted(c.LastFailure) + "."}},
+		return []runners.Link{first, {Kind: runners.CheckpointLink, Name: "The last checkpoint", Stage: -1, Watermark: at, Text: "It failed with " + quoted(c.LastFailure) + "."}},
 			cmp.Or(t.since[subject{runners.CheckpointsFail, ""}], t.now)
 	}
 	if r.State != runners.Restarting || len(r.Failures) == 0 {
@@ -99,17 +103,17 @@ func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since
 	}
 	f := r.Failures[0]
 	first.Text = "It goes on from " + t.checkpoint() + "."
-	links = []runners.Link{first, {Kind: "run", Name: fmt.Sprint("Restart ", r.Restart.Restarts), Stage: -1, Watermark: at, Text: t.nextStart()}}
+	links = []runners.Link{first, {Kind: runners.RunLink, Name: fmt.Sprint("Restart ", r.Restart.Restarts), Stage: -1, Watermark: at, Text: t.nextStart()}}
 	if f.Transform == "" {
 		links[1].Text += " It failed with " + quoted(f.Error) + "."
 		return links, f.At
 	}
-	return append(links, runners.Link{Kind: "transform", Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoted(f.Error))}), f.At
+	return append(links, runners.Link{Kind: runners.TransformLink, Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoted(f.Error))}), f.At
 }
 
 // firstLink returns the first link, and whether results wait for a watermark that may stand still.
 func (t *trial) firstLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
-	l = runners.Link{Kind: "result", Name: name, Stage: s.ID, Watermark: t.marks[s.ID].at}
+	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.marks[s.ID].at}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.Due, b.Due) })
 	held := slices.ContainsFunc(t.Tasks[s.ID], func(x Task) bool { return x.Held < model.MaxTimestamp })
 	inputs := awaited(s.Head)
@@ -123,7 +127,7 @@ func (t *trial) firstLink(s *plan.Stage, name string) (l runners.Link, waits boo
 	case next.Window.IsZero():
 		l.Text = "It goes on when the watermark does."
 	default:
-		l.Kind, l.Name = "window", verb(s.Head)+", "+t.window(next.Window)
+		l.Kind, l.Name = runners.WindowLink, verb(s.Head)+", "+t.window(next.Window)
 		l.Text = fmt.Sprintf("It fires when the watermark reaches %s.", t.eventTime(next.Due))
 	}
 	if l.Watermark > model.MinTimestamp {
@@ -137,7 +141,7 @@ func (t *trial) firstLink(s *plan.Stage, name string) (l runners.Link, waits boo
 
 // follow returns the links from s to the cause. First says that the input of s is in question, and not its output.
 func (t *trial) follow(s *plan.Stage, first, stands bool) []runners.Link {
-	if l := t.hang(s.ID); l != nil && (!first || l.Kind == "task" || len(s.Feeds) == 0) {
+	if l := t.hang(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
 		return []runners.Link{*l}
 	}
 	if s.Head.Class == model.Source {
@@ -145,7 +149,7 @@ func (t *trial) follow(s *plan.Stage, first, stands bool) []runners.Link {
 	}
 	i := t.lowestOut(s.ID)
 	task, feeds := t.Tasks[s.ID][i], s.Feeds
-	link := runners.Link{Kind: "transform", Name: s.Head.Name, Stage: s.ID, Watermark: task.Out}
+	link := runners.Link{Kind: runners.TransformLink, Name: s.Head.Name, Stage: s.ID, Watermark: task.Out}
 	if s.Head.Traits.LooksUp {
 		// While elements wait, a side input is to blame. Otherwise only the main input has a say.
 		waits := task.Held < model.MaxTimestamp && (first || task.Held < task.In)
@@ -202,7 +206,7 @@ func (t *trial) holder(s *plan.Stage, task int) runners.Link {
 		h = t.Holder(s.ID, task)
 		t.holders[at] = h
 	}
-	l := runners.Link{Kind: "pane", Name: s.Head.Name, Stage: s.ID, Watermark: t.Tasks[s.ID][task].Held}
+	l := runners.Link{Kind: runners.PaneLink, Name: s.Head.Name, Stage: s.ID, Watermark: t.Tasks[s.ID][task].Held}
 	of, held := "", t.eventTime(l.Watermark)
 	if h.Key != "" {
 		of = fmt.Sprintf(" of the key %s, in key group %d,", quoted(h.Key), h.KeyGroup)
@@ -213,10 +217,10 @@ func (t *trial) holder(s *plan.Stage, task int) runners.Link {
 		if h.ByClock {
 			by = "when the clock shows"
 		}
-		l.Kind, l.Name = "timer", verb(s.Head)+", "+h.Timer
+		l.Kind, l.Name = runners.TimerLink, verb(s.Head)+", "+h.Timer
 		l.Text = fmt.Sprintf("The timer%s will emit with the timestamp %s. It fires %s %s.", of, held, by, t.eventTime(h.Due))
 	case h.Kind == engine.TimerHolds:
-		l.Kind, l.Text = "timer", fmt.Sprintf("A timer will emit with the timestamp %s.", held)
+		l.Kind, l.Text = runners.TimerLink, fmt.Sprintf("A timer will emit with the timestamp %s.", held)
 	case h.Key != "":
 		l.Text = fmt.Sprintf("The window%s %s, holds the watermark at %s until its pane is out.", of, t.window(h.Window), held)
 	default:
@@ -228,7 +232,7 @@ func (t *trial) holder(s *plan.Stage, task int) runners.Link {
 // source returns the last links of a chain.
 func (t *trial) source(s *plan.Stage, stands bool) []runners.Link {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == s.Head.Name })]
-	l := runners.Link{Kind: "source", Name: src.Name, Stage: s.ID, Watermark: t.out(s.ID)}
+	l := runners.Link{Kind: runners.SourceLink, Name: src.Name, Stage: s.ID, Watermark: t.out(s.ID)}
 	if cause := t.anyHang(); cause != nil && (stands || t.Report.Stages[s.ID].Blocked > 0) {
 		l.Text = "It cannot read on while another stage stands still."
 		return []runners.Link{l, *cause}
@@ -259,7 +263,7 @@ func (t *trial) source(s *plan.Stage, stands bool) []runners.Link {
 }
 
 func (t *trial) split(s *plan.Stage, x runners.SplitReport) runners.Link {
-	l := runners.Link{Kind: "split", Name: x.ID, Stage: s.ID, Watermark: x.Watermark}
+	l := runners.Link{Kind: runners.SplitLink, Name: x.ID, Stage: s.ID, Watermark: x.Watermark}
 	left := x.Total - x.Done
 	switch {
 	case x.Silent:
@@ -283,14 +287,14 @@ func (t *trial) hang(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
 		if task.InStep >= hangsAfter {
 			return &runners.Link{
-				Kind: "task", Name: fmt.Sprintf("%s, task %d", verb(t.plan.Stages[stage].Head), i), Stage: stage, Watermark: task.Out,
+				Kind: runners.TaskLink, Name: fmt.Sprintf("%s, task %d", verb(t.plan.Stages[stage].Head), i), Stage: stage, Watermark: task.Out,
 				Text: fmt.Sprintf("It has been in one step since %s.", t.clock(t.now.Add(-task.InStep))),
 			}
 		}
 	}
 	if c := t.Report.Stages[stage].Calls; c != nil && c.Oldest >= hangsAfter {
 		return &runners.Link{
-			Kind: "call", Name: c.Name, Stage: stage, Watermark: t.out(stage),
+			Kind: runners.CallLink, Name: c.Name, Stage: stage, Watermark: t.out(stage),
 			Text: fmt.Sprintf("Its oldest call has had no answer since %s.", t.clock(t.now.Add(-c.Oldest))),
 		}
 	}

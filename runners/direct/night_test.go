@@ -87,7 +87,7 @@ func heldBy(r runners.Report, name string) (links []string) {
 	for _, h := range r.Holds {
 		for _, l := range h.Links {
 			if h.Name == name {
-				links = append(links, l.Kind+" "+strings.Split(l.Name, ",")[0])
+				links = append(links, string(l.Kind)+" "+strings.Split(l.Name, ",")[0])
 			}
 		}
 	}

@@ -54,7 +54,7 @@ function splitsInWords({splits, counts, waiting, watermark}) {
   const silent = splits.filter(split => split.silent).slice(0, 3).map(split => split.id), more = counts.silent - silent.length;
   return [
     counted(counts.all, "split"), counts.idle > 0 && `, ${count(counts.idle)} idle`, waiting > 0 && `, ${count(waiting)} not begun`,
-    counts.silent > 0 && html`; <span class="wrong">${marks.wrong} ${silent.join(", ")}${more > 0 && ` and ${count(more)} more`} silent</span>`,
+    counts.silent > 0 && html`; <span class="wrong">${run.standsMark} ${silent.join(", ")}${more > 0 && ` and ${count(more)} more`} silent</span>`,
   ];
 }
 
@@ -63,7 +63,7 @@ const strip = source => html`<span class="strip" aria-hidden="true">${source.spl
 
 function splitState(run, split) {
   const since = split.last ? ` since ${run.clock(split.last)}` : "";
-  if (split.silent) return html`<span class="wrong">${marks.wrong} silent${since}</span>`;
+  if (split.silent) return html`<span class="wrong">${run.standsMark} silent${since}</span>`;
   return html`<span class="soft">${split.idle ? `idle${since}` : "reads"}</span>`;
 }
 
@@ -94,7 +94,7 @@ function checkpoints(run) {
     <p class="one-line soft" title="${c.waitsFor}">${c.underWay ? `A checkpoint has been under way for ${run.since(c.underWay)}${c.waitsFor ? `, and waits for ${c.waitsFor}` : ""}.` : "No checkpoint is under way."}</p>
     <p class="${c.inARow > 0 ? "wrong" : "soft"}">${c.inARow > 0 && `${marks.wrong} `}${c.failed > 0 ? `${count(c.failed)} failed, the last with: ${c.lastFailure ?? ""}` : "None has failed."}</p>
     ${shipping.to && html`<p class="after">${shipping.checkpoint > 0 ? `Checkpoint ${count(shipping.checkpoint)} is shipped, ${nanos(shipping.lagNanos)} behind the newest.` : "None is shipped yet."}
-      ${shipping.inARow > 0 && html`<span class="wrong">${marks.wrong} Shipping failed ${counted(shipping.inARow, "time")}: ${shipping.lastFailure}</span>`}</p>`}
+      ${shipping.inARow > 0 && html`<span class="wrong">${run.standsMark} Shipping failed ${counted(shipping.inARow, "time")}: ${shipping.lastFailure}</span>`}</p>`}
     ${paging.budget > 0 && html`<p class="after soft">State that pages takes ${bytes(paging.resident)} of its ${bytes(paging.budget)} in memory.</p>`}`;
 }
 

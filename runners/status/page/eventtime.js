@@ -59,7 +59,7 @@ export function eventTime(run, pageWidth) {
     <path class="line thin" d="${path(computed)}"/><path class="line" d="${path(moving)}"/><path class="line stands" d="${path(flat)}"/>
     <text class="say" x="${width < 480 ? 0 : margin.left}" y="12">${title(run)}</text>
     <text class="end" x="${right}" y="12">${width >= 560 && "event time, by the clock"}</text>
-    ${flat.length > 1 && html`<text class="say wrong end" x="${right - 8}" y="${Math.min(bottom - 6, Number(y(run.complete)) + 17)}">■ ${behind}</text>`}
+    ${flat.length > 1 && html`<text class="say wrong end" x="${right - 8}" y="${Math.min(bottom - 6, Number(y(run.complete)) + 17)}">${run.standsMark} ${behind}</text>`}
   </svg>
   <figcaption aria-hidden="true">${key("now", "the clock")}${run.commits.length > 0
     ? [key("line thin", "computed"), key("line", "committed")] : key("line", "results")}</figcaption>`;

@@ -75,11 +75,11 @@ function commit(run) {
 }
 
 function checkpoint(run) {
-  const {taken, failed, lastNanos, underWay, bytes: size} = run.checkpoints;
+  const {taken, newest, failed, lastNanos, underWay, bytes: size} = run.checkpoints;
   const overdue = underWay && run.now - timeOf(underWay) > Math.max(second, lastNanos / 1e6);
   return {
     name: "Checkpoint", value: overdue ? `${run.since(underWay)} so far` : taken ? nanos(lastNanos) : none,
-    note: run.checkpointed ? `${taken ? bytes(size) : "none yet"}, ${count(failed)} failed` : withoutState(run),
+    note: run.checkpointed ? `${taken || newest ? bytes(size) : "none yet"}, ${count(failed)} failed` : withoutState(run),
     line: run.history.checkpoint, floor: 5, finding: run.finding("checkpoints-fail", "shipping-fails"),
   };
 }

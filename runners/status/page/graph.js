@@ -51,7 +51,7 @@ function input(run, edge, y) {
   const position = run.position(from.watermark).replace(/^(\d+-\d+-\d+) .*/, "$1");
   return html`<li style="top:${y - 19}px">
     <span class="sender one-line"><i class="spoken">from ${shortName(from.transforms?.[0])}, </i>${rate(edge.perSecond)}</span>
-    <span class="lag ${stands && "wrong"}">${stands && `${marks.wrong} `}${position}${run.endless && Number.isFinite(timeOf(from.watermark)) && html`<i class="spoken"> behind</i>`}</span>
+    <span class="lag ${stands && "wrong"}">${stands && `${run.standsMark} `}${position}${run.endless && Number.isFinite(timeOf(from.watermark)) && html`<i class="spoken"> behind</i>`}</span>
   </li>`;
 }
 

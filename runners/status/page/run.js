@@ -1,7 +1,7 @@
 // A Run is one event of the server, with the questions that several parts of the page ask. It judges nothing:
 // findings, standing watermarks and silent splits come from the runner.
 
-import {clock, duration, none, roughly, timeOf} from "./format.js";
+import {clock, duration, marks, none, roughly, timeOf} from "./format.js";
 
 const lists = ["stages", "edges", "sources", "groupings", "sinks", "windowless", "guarantees", "findings", "holds",
   "commits", "lastDropped", "failures", "tables"];
@@ -27,8 +27,12 @@ export class Run {
     // An engine tells only counts.
     this.countsOnly = !view.report.now && !this.stages.length;
     this.checkpointed = this.checkpoints.everyNanos > 0 || this.checkpoints.taken > 0 || this.commits.length > 0;
-    // The last hold is the default, so that the choice does not change while all is well.
-    this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands) ?? this.holds.at(-1);
+    // The last window is the default, so that the choice does not change while all is well.
+    this.hold = this.holds.find(hold => hold.name === picked) ?? this.holds.find(hold => hold.stands)
+      ?? this.holds.findLast(hold => hold.links[0].kind === "window") ?? this.holds.at(-1);
+    // What stands still is no more alarming than the worst finding.
+    this.mild = this.state === "running" && !gone && !this.findings.some(finding => finding.level === "wrong");
+    this.standsMark = this.mild ? marks.watch : marks.wrong;
   }
 
   // The report of an attempt that is over still has its last rates.
@@ -36,6 +40,7 @@ export class Run {
     const splits = this.sources.flatMap(source => source.splits ?? []);
     for (const part of [...this.stages, ...this.edges, ...this.splitCounts, ...splits]) part.perSecond = 0;
     for (const stage of this.stages) stage.busiest = 0;
+    this.history.perSecond &&= 0;
   }
 
   clock(time) {

@@ -20,6 +20,7 @@ function show() {
   const run = new Run(view, picked, gone), style = getComputedStyle(main);
   const width = main.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
   main.classList.toggle("gone", gone && !run.ended);
+  main.classList.toggle("mild", run.mild);
   draw(main, [verdict(run, width), figures(run), holds(run), graph(run, width), details(run), footer]);
   const {level, word} = headline(run);
   document.title = `${marks[level]} ${word}: ${run.program.name}`;

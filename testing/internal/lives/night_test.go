@@ -86,12 +86,11 @@ func (s *service) get(route string) (code int, body string) {
 	return resp.StatusCode, string(b)
 }
 
-func (s *service) findings() []runners.Finding {
-	var r runners.Report
+func (s *service) report() (r runners.Report) {
 	if _, body := s.get("report"); json.Unmarshal([]byte(body), &r) != nil {
 		s.t.Fatal(body)
 	}
-	return r.Findings
+	return r
 }
 
 func (s *service) within(limit time.Duration, what string, is func() bool) {
@@ -196,7 +195,9 @@ func TestABadNight(t *testing.T) {
 				c.mend(s)
 			}
 			s.within(2*time.Minute, "it is mended", func() bool {
-				return !slices.ContainsFunc(s.findings(), func(f runners.Finding) bool { return f.Kind == c.kind && f.What == found.What })
+				r := s.report()
+				flows := len(r.Commits) > 0 && r.Commits[0].Complete.Time().After(begun)
+				return flows && !slices.ContainsFunc(r.Findings, func(f runners.Finding) bool { return f.Kind == c.kind && f.Severity == found.Severity })
 			})
 			t.Logf("mended by %s after %v", c.remedy, time.Since(begun).Round(time.Second))
 			s.closes(c.missing)
@@ -215,7 +216,7 @@ func (s *service) tells(kind runners.FindingKind, logged string) (found runners.
 	}
 	alarming := regexp.MustCompile(`(?m)^millrace_findings\{kind="` + string(kind) + `".*\} 1$`)
 	s.within(time.Minute, "all tell of it", func() bool {
-		for _, f := range s.findings() {
+		for _, f := range s.report().Findings {
 			if f.Kind == kind {
 				found = f
 			}

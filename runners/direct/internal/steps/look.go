@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -151,14 +152,14 @@ func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 		switch a := t.books.last; {
 		case a == nil:
 			rep.Watermark = model.MinTimestamp
-		case a.awaits:
+		case a.awaits || a.standing.Idle:
 			awaiting++
 			highest = max(highest, a.watermark)
 		default:
 			rep.Watermark = min(rep.Watermark, a.watermark)
 		}
 	}
-	if awaiting == len(st.seats) {
+	if awaiting > 0 && rep.Watermark == model.MaxTimestamp {
 		rep.Watermark = highest
 	}
 	return rep
@@ -187,6 +188,9 @@ func (st *stage) sourceReport() (rep runners.SourceReport) {
 			rep.Splits = append(rep.Splits, runners.SplitReport{ID: x.ID, Done: x.Done, Total: x.Total, Watermark: x.Watermark, Idle: x.Idle, Elements: x.Read})
 		}
 	}
+	slices.SortStableFunc(rep.Splits, func(a, b runners.SplitReport) int { // tasks read them by turns; orders-2 comes before orders-10
+		return cmp.Or(cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID))
+	})
 	return rep
 }
 

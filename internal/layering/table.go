@@ -49,7 +49,7 @@ var Table = []Row{
 	{Packages: []string{"internal/lookup"}, Except: []string{"transforms", "internal/blocks", "internal/checkpoint", "internal/drive"}}, // knows tasks, but not how they are reached
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/lookup", "runners"}},
 	{Packages: []string{"internal/night"}, Except: []string{"internal/engine", "internal/lookup"}},                                                                    // a pipeline for tests, written as users write them
-	{Packages: []string{"internal/reports"}, Only: []string{"model", "internal/typename", "triggers", "internal/plan", "internal/engine", "runners"}},                 // knows runs, but not who runs them
+	{Packages: []string{"internal/reports"}, Only: []string{"model", "model/source", "internal/typename", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
 	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
 	{Packages: []string{"runners/status"}, Only: []string{"model", "runners", "runners/metrics"}},                                                                     // knows reports and answers, but not who makes them

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -276,34 +277,48 @@ func (t *trial) hotKeys() (list []runners.Finding) {
 	return list
 }
 
-// fallsBehind tells of endless sources whose backlog has grown for half a minute, and would take ten seconds to read.
+// fallsBehind tells of endless sources that the run does not keep up with.
 func (t *trial) fallsBehind() (list []runners.Finding) {
-	was, between := t.ago(standsAfter), t.ago(standsAfter/2)
+	limits := slices.IndexFunc(t.Report.Stages, func(s runners.StageReport) bool { return s.Limits })
 	for _, src := range t.Report.Sources {
 		stage := t.stageOf(src.Name)
-		a, known := was.read[src.Name]
-		b, left, passed := between.read[src.Name], src.Total-src.Done, t.now.Sub(was.at)
-		grows := known && passed >= standsAfter && a[1]-a[0] < b[1]-b[0] && b[1]-b[0] < left
-		if _, found := t.since[subject{runners.FallsBehind, src.Name}]; found { // a source that is slowed tells its backlog seldom
-			grows = known && left >= a[1]-a[0] && left >= b[1]-b[0]
+		if why := t.backlog(src, stage); why != "" && limits >= 0 && endless(t.plan.Stages[stage].Head) {
+			f := runners.Finding{
+				Kind: runners.FallsBehind, Severity: runners.Wrong, Subject: src.Name, Stage: stage,
+				What: "The run falls behind " + src.Name, Why: why + " Nothing is lost as long as the source keeps it.",
+			}
+			t.blameSlow(&f, limits)
+			list = append(list, f)
 		}
-		if !grows || src.Done <= a[0] || !endless(t.plan.Stages[stage].Head) {
-			continue
-		}
-		takes := time.Duration(float64(passed) * min(float64(left)/float64(src.Done-a[0]), 1e6))
-		limits := slices.IndexFunc(t.Report.Stages, func(s runners.StageReport) bool { return s.Limits })
-		if takes < hangsAfter || limits < 0 {
-			continue
-		}
-		f := runners.Finding{
-			Kind: runners.FallsBehind, Severity: runners.Wrong, Subject: src.Name, Stage: stage,
-			What: "The run falls behind " + src.Name,
-			Why:  fmt.Sprintf("Its input grows faster than it is read. What is left would take %s to read. Nothing is lost as long as the source keeps it.", span(takes)),
-		}
-		t.blameSlow(&f, limits)
-		list = append(list, f)
 	}
 	return list
+}
+
+// backlog says how a source has fallen behind in the last half minute, or returns "".
+func (t *trial) backlog(src runners.SourceReport, stage int) string {
+	was := t.ago(standsAfter)
+	passed := t.now.Sub(was.at)
+	first, known := was.read[src.Name]
+	if !known || passed < standsAfter {
+		return ""
+	}
+	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.elements[stage] { // only a read tells what is left
+		return "It has had no room to read for " + span(passed) + "."
+	}
+	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.ago(standsAfter / 2).read[src.Name]
+	left := func(p source.Progress) int64 { return p.Total - p.Done }
+	grows := left(first) < left(between) && left(between) < left(now)
+	if _, found := t.since[subject{runners.FallsBehind, src.Name}]; found { // a source that is slowed reads in fits
+		grows = left(first) <= left(now)
+	}
+	if !grows || now.Done <= first.Done {
+		return ""
+	}
+	takes := time.Duration(float64(passed) * min(float64(left(now))/float64(now.Done-first.Done), 1e6))
+	if takes < hangsAfter {
+		return ""
+	}
+	return "Its input grows faster than it is read. What is left would take " + span(takes) + " to read."
 }
 
 // blameSlow adds to f what limits the run: the last stage that waits for calls, or else the busiest one.

@@ -115,15 +115,13 @@ func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since
 func (t *trial) firstLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
 	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.marks[s.ID].at}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.Due, b.Due) })
-	held := slices.ContainsFunc(t.Tasks[s.ID], func(x Task) bool { return x.Held < model.MaxTimestamp })
 	inputs := awaited(s.Head)
 	switch {
 	case len(inputs) == 0 && next.Due >= model.EndOfGlobalWindow:
 		l.Text = "Its results do not wait for the watermark."
 		return l, false
-	case next.Due >= model.EndOfGlobalWindow && next.Window.IsZero() && !held:
-		l.Text = "No window is open."
-		return l, false
+	case next.Window.IsZero() && s.Head.Traits.AwaitsWindows: // a combine gets its sums only just before they are due
+		l.Kind, l.Name, l.Text = runners.WindowLink, verb(s.Head)+", the next window", "It fires when the watermark reaches its end."
 	case next.Window.IsZero():
 		l.Text = "It goes on when the watermark does."
 	default:

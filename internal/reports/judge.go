@@ -9,6 +9,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -69,7 +70,7 @@ type sample struct {
 	elements, edges []int64
 	busy            [][]time.Duration
 	groupings       []runners.GroupingReport
-	read            map[string][2]int64 // done and total, by source
+	read            map[string]source.Progress
 }
 
 // A mark is the watermark of a stage's input, or the one that a source or a lookup in side inputs sends.
@@ -167,7 +168,7 @@ type trial struct {
 
 func (t *trial) sample() {
 	r := &t.Report
-	x := sample{at: t.now, groupings: r.Groupings, read: map[string][2]int64{}}
+	x := sample{at: t.now, groupings: r.Groupings, read: map[string]source.Progress{}}
 	for id, s := range r.Stages {
 		busy := make([]time.Duration, len(t.Tasks[id]))
 		for i, task := range t.Tasks[id] {
@@ -179,7 +180,7 @@ func (t *trial) sample() {
 		x.edges = append(x.edges, e.Elements)
 	}
 	for _, s := range r.Sources {
-		x.read[s.Name] = [2]int64{s.Done, s.Total}
+		x.read[s.Name] = source.Progress{Done: s.Done, Total: s.Total}
 	}
 	if t.past == nil {
 		t.past = []sample{x.zero(t.now.Add(-r.Elapsed))}

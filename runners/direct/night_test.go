@@ -213,6 +213,20 @@ func TestAHealthyRunHasFiguresAndNoFindings(t *testing.T) {
 	})
 }
 
+func TestASilentPartitionIsNamedWithoutAStateDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &shop{World: night.NewWorld(30), t: t, log: newLogged()}
+		var p model.Pipeline
+		s.Build(&p, 0)
+		s.Job = direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
+		time.Sleep(15*time.Second + 500*time.Millisecond)
+		s.Set(night.SilentPartition)
+		wantIn(t, "the finding", s.finds(runners.WatermarkStands, 35*time.Second).Findings[0].What, "orders-2")
+		s.Stop()
+		<-s.Done()
+	})
+}
+
 func TestAnIdlePartitionHoldsNothingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openShop(t, direct.Runner{}, 10*time.Second)
@@ -323,13 +337,13 @@ func TestWhatHoldsTheWatermarkInsideThePipelineIsNamed(t *testing.T) {
 		{"a pane", func(numbers model.PCollection[int64]) model.PCollection[int64] {
 			hours := transforms.Window(transforms.KeyBy(numbers, func(int64) int64 { return 7 }), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}, Timestamps: model.Earliest})
 			return transforms.Values(transforms.CombinePerKey(hours, transforms.Sum[int64], model.Name("Hours")))
-		}, []string{"result Count", "pane Hours"}, []string{"key “7”", "00:00:00 to 01:00:00"}, 0},
+		}, []string{"window Count", "pane Hours"}, []string{"key “7”", "00:00:00 to 01:00:00"}, 0},
 		{"a side input", func(numbers model.PCollection[int64]) model.PCollection[int64] {
 			quiet := transforms.GenerateSequence(numbers.Pipeline(), source.Sequence{Endless: true, Count: 1, Per: time.Hour}, model.Name("Quiet"))
 			days := model.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}}
 			side := transforms.AsIterable(transforms.Window(quiet, days))
 			return transforms.MapWith(transforms.Window(numbers, tenSeconds), side, func(n int64, _ []int64) int64 { return n }, model.Name("Lookup"))
-		}, []string{"result Count", "transform Lookup", "split from 0"}, []string{"wait here for a side input"}, 1},
+		}, []string{"window Count", "transform Lookup", "split from 0"}, []string{"wait here for a side input"}, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline

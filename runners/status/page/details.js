@@ -29,7 +29,7 @@ function sources(run) {
   const rest = run.endless ? "left to read" : "done", watermark = run.endless ? "behind" : "watermark";
   const splits = all.flatMap(source => source.splits), hidden = all.reduce((n, s) => n + s.counts.all - s.splits.length, 0);
   return section("sources", "Sources", "", html`${table(all,
-    ["source", "long", source => html`<b>${source.name}</b><div class="soft">${splitsInWords(source)}</div>`],
+    ["source", "long", source => html`<b>${source.name}</b><div class="soft">${splitsInWords(run, source)}</div>`],
     ["splits", "wide-only", strip],
     ["read", "number", source => rate(source.counts.perSecond)],
     [rest, "number", source => amount(run, source)],
@@ -49,7 +49,7 @@ function amount(run, {done, total}) {
   return run.endless ? short(Math.max(0, total - done)) : percent(Math.min(1, done / total));
 }
 
-function splitsInWords({splits, counts, waiting, watermark}) {
+function splitsInWords(run, {splits, counts, waiting, watermark}) {
   if (timeOf(watermark) === Infinity) return "all is read";
   const silent = splits.filter(split => split.silent).slice(0, 3).map(split => split.id), more = counts.silent - silent.length;
   return [

@@ -282,7 +282,16 @@ func (t *trial) fallsBehind() (list []runners.Finding) {
 	limits := slices.IndexFunc(t.Report.Stages, func(s runners.StageReport) bool { return s.Limits })
 	for _, src := range t.Report.Sources {
 		stage := t.stageOf(src.Name)
-		if why := t.backlog(src, stage); why != "" && limits >= 0 && endless(t.plan.Stages[stage].Head) {
+		if limits < 0 || !endless(t.plan.Stages[stage].Head) {
+			continue
+		}
+		why := t.backlog(src, stage)
+		// A source that is slowed reads in fits, and tells its backlog only then.
+		_, found := t.since[subject{runners.FallsBehind, src.Name}]
+		if lost := t.lostTime(limits); why == "" && (lost >= hangsAfter && src.Done < src.Total || lost > 0 && found) {
+			why = "Event time moves more slowly in the run than the clock does."
+		}
+		if why != "" {
 			f := runners.Finding{
 				Kind: runners.FallsBehind, Severity: runners.Wrong, Subject: src.Name, Stage: stage,
 				What: "The run falls behind " + src.Name, Why: why + " Nothing is lost as long as the source keeps it.",
@@ -308,9 +317,6 @@ func (t *trial) backlog(src runners.SourceReport, stage int) string {
 	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.ago(standsAfter / 2).read[src.Name]
 	left := func(p source.Progress) int64 { return p.Total - p.Done }
 	grows := left(first) < left(between) && left(between) < left(now)
-	if _, found := t.since[subject{runners.FallsBehind, src.Name}]; found { // a source that is slowed reads in fits
-		grows = left(first) <= left(now)
-	}
 	if !grows || now.Done <= first.Done {
 		return ""
 	}
@@ -319,6 +325,16 @@ func (t *trial) backlog(src runners.SourceReport, stage int) string {
 		return ""
 	}
 	return "Its input grows faster than it is read. What is left would take " + span(takes) + " to read."
+}
+
+// lostTime returns how much the watermark of a busy stage has lost against the clock in half a minute.
+func (t *trial) lostTime(stage int) time.Duration {
+	was, s := t.ago(standsAfter), t.Report.Stages[stage]
+	passed := t.now.Sub(was.at)
+	if s.Busiest < 0.8 || passed < standsAfter || was.watermarks[stage] == model.MinTimestamp {
+		return 0
+	}
+	return passed - min(passed, s.Watermark.Sub(was.watermarks[stage]))
 }
 
 // blameSlow adds to f what limits the run: the last stage that waits for calls, or else the busiest one.

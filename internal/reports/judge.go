@@ -68,6 +68,7 @@ type Judge struct {
 type sample struct {
 	at              time.Time
 	elements, edges []int64
+	watermarks      []model.Timestamp
 	busy            [][]time.Duration
 	groupings       []runners.GroupingReport
 	read            map[string]source.Progress
@@ -175,6 +176,7 @@ func (t *trial) sample() {
 			busy[i] = task.Busy + task.InStep
 		}
 		x.elements, x.busy = append(x.elements, s.Elements), append(x.busy, busy)
+		x.watermarks = append(x.watermarks, s.Watermark)
 	}
 	for _, e := range r.Edges {
 		x.edges = append(x.edges, e.Elements)
@@ -191,9 +193,9 @@ func (t *trial) sample() {
 	t.past = append(t.past, x)
 }
 
-// zero returns the sample of the attempt's beginning. How far sources were read then is not known.
+// zero returns the sample of the attempt's beginning. How far sources and watermarks were then is not known.
 func (x sample) zero(at time.Time) sample {
-	z := sample{at: at, elements: make([]int64, len(x.elements)), edges: make([]int64, len(x.edges)), groupings: make([]runners.GroupingReport, len(x.groupings))}
+	z := sample{at: at, watermarks: slices.Repeat([]model.Timestamp{model.MinTimestamp}, len(x.watermarks)), elements: make([]int64, len(x.elements)), edges: make([]int64, len(x.edges)), groupings: make([]runners.GroupingReport, len(x.groupings))}
 	for _, tasks := range x.busy {
 		z.busy = append(z.busy, make([]time.Duration, len(tasks)))
 	}

@@ -1,6 +1,7 @@
 package csvio
 
 import (
+	"bytes"
 	"encoding"
 	"errors"
 	"fmt"
@@ -21,6 +22,12 @@ type codec struct {
 	pointer bool
 	// zoneless says that cells are times without a zone.
 	zoneless bool
+	// yearless says that cells are dates without a year.
+	yearless bool
+	// verbatim says that a cell is taken as it is, whatever its characters.
+	verbatim bool
+	// number says that cells are numbers, and whole that they have no fraction.
+	number, whole bool
 }
 
 // A setter sets its field to the value of cell; nil is an empty cell without quotes. It
@@ -35,8 +42,8 @@ var (
 	durationType = reflect.TypeFor[time.Duration]()
 )
 
-// codecFor returns the codec of fields of type t. Layout and zone are for times.
-func codecFor(t reflect.Type, layout string, zone *time.Location) (codec, error) {
+// codecFor returns the codec of fields of type t. Layout and cal are for times.
+func codecFor(t reflect.Type, layout string, cal calendar) (codec, error) {
 	base, pointer := t, false
 	if t.Kind() == reflect.Pointer {
 		base, pointer = t.Elem(), true
@@ -48,7 +55,7 @@ func codecFor(t reflect.Type, layout string, zone *time.Location) (codec, error)
 		return textCodec(t, pointer), nil
 	}
 	if isTime(base) {
-		c, err := timeCodecs(layout, zone)
+		c, err := timeCodecs(layout, cal)
 		if pointer {
 			return c.pointer, err
 		}
@@ -58,10 +65,15 @@ func codecFor(t reflect.Type, layout string, zone *time.Location) (codec, error)
 	if !ok {
 		return codec{}, fmt.Errorf("%v cannot be in a column; use a string, bool, number, time.Time, time.Duration, a type with UnmarshalText and MarshalText, or a pointer to one of those", t)
 	}
+	plain := c.value
 	if pointer {
-		return c.pointer, nil
+		plain = c.pointer
 	}
-	return c.value, nil
+	zero := reflect.Zero(base)
+	plain.verbatim = base.Kind() == reflect.String
+	plain.whole = zero.CanInt() && base != durationType || zero.CanUint()
+	plain.number = plain.whole || zero.CanFloat()
+	return plain, nil
 }
 
 func isTime(t reflect.Type) bool {
@@ -174,7 +186,7 @@ func hasTextMethods(t reflect.Type) bool {
 // textCodec uses the methods of a type, or of what it points to. Only pointers need
 // reflection for each row, to make what they point to.
 func textCodec(t reflect.Type, pointer bool) codec {
-	c := codec{text: true, pointer: pointer}
+	c := codec{text: true, pointer: pointer, verbatim: true}
 	methods := reflect.PointerTo(t)
 	if pointer {
 		methods = t
@@ -254,6 +266,9 @@ func refusal[V any](cell []byte, kind string, err error) error {
 func parseBool(cell []byte) (bool, error) {
 	b, err := strconv.ParseBool(view(cell))
 	if err != nil {
+		if b, ok := boolWord(cell); ok {
+			return b, nil
+		}
 		return false, refusal[bool](cell, "true or false", err)
 	}
 	return b, nil
@@ -265,7 +280,7 @@ func signed[I int | int8 | int16 | int32 | int64]() codecs {
 		if n, ok := shortInt(cell); ok && int64(I(n)) == n {
 			return I(n), nil
 		}
-		n, err := strconv.ParseInt(view(cell), 10, bits)
+		n, err := strconv.ParseInt(view(withoutZeros(cell)), 10, bits)
 		if err != nil {
 			return 0, refusal[I](cell, "a whole number", err)
 		}
@@ -298,7 +313,10 @@ func shortInt(cell []byte) (n int64, ok bool) {
 func unsigned[U uint | uint8 | uint16 | uint32 | uint64]() codecs {
 	bits := reflect.TypeFor[U]().Bits()
 	parse := func(cell []byte) (U, error) {
-		n, err := strconv.ParseUint(view(cell), 10, bits)
+		if n, ok := shortInt(cell); ok && cell[0] != '-' && int64(U(n)) == n {
+			return U(n), nil
+		}
+		n, err := strconv.ParseUint(view(withoutZeros(cell)), 10, bits)
 		if err != nil {
 			return 0, refusal[U](cell, "a whole number of at least 0", err)
 		}
@@ -357,7 +375,11 @@ func shortFloat(cell []byte) (f float64, ok bool) {
 }
 
 func parseDuration(cell []byte) (time.Duration, error) {
-	d, err := time.ParseDuration(view(cell))
+	parse := clockDuration
+	if bytes.IndexByte(cell, ':') < 0 {
+		parse = func(cell []byte) (time.Duration, error) { return time.ParseDuration(view(cell)) }
+	}
+	d, err := parse(cell)
 	if err != nil {
 		return 0, refusal[time.Duration](cell, `a duration such as "1h30m"`, err)
 	}

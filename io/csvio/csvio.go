@@ -7,12 +7,14 @@
 //
 // Its invariants: a row is either read whole, or reported as a [RowError] with its place in
 // the file, and reading goes on with the next record; and [Read] reads what [Write] has
-// written as the same values.
+// written as the same values, if its texts are UTF-8 and it is not for spreadsheets.
+//
+// The page docs/csv.md lists the options by the habits of files, and the remedy for each message.
 //
 // # Structs
 //
-// Each exported field is a column. The column has the name of the field, in any case, or
-// exactly the name in the field's tag:
+// Each exported field is a column. The column has the name of the field, or the name in the
+// field's tag. If no column has exactly that name, case and blanks do not count:
 //
 //	type Order struct {
 //		ID     string
@@ -24,7 +26,7 @@
 //
 // A field is a string, a bool, a number, a [time.Time], a [time.Duration], has
 // UnmarshalText and MarshalText, or is a pointer to one of those. The fields of an embedded
-// struct are columns, too.
+// struct are columns, too. A name with a comma is put in apostrophes: `csv:"'a,b',optional"`.
 //
 // An empty cell is an error, except for text, and for pointers, which become nil. A pointer
 // to text is nil for an empty cell without quotes, and points to the empty text for one in
@@ -34,7 +36,7 @@
 // # Times
 //
 // Times are RFC 3339 unless the option "layout" says otherwise, which must come last. It is
-// a layout of [time.Parse], or one of "unix", "unixms" and "unixus", for whole seconds,
+// a layout of [time.Parse], or one of "unix", "unixms" and "unixus", for seconds,
 // milliseconds and microseconds since the epoch. A layout that would not read what it
 // writes is a mistake. Examples are a layout of another language, such as "%Y-%m-%d", an
 // hour of 12 without AM or PM, and the abbreviation of a zone (MST) without an offset
@@ -46,16 +48,19 @@
 // also converted to UTC if the layout cannot write its offset, such as one with seconds in RFC
 // 3339, or if the name of its zone could not be read again. Anything finer than the layout,
 // such as fractions of a second, is not written. A leap second is read as the second after
-// it.
+// it, and 24:00 as the beginning of the next day. For dates without a year, see [Options.LastDay].
 //
 // # Records
 //
 // Fields may be quoted, and then contain commas, line ends and doubled quotes. Lines end in
-// "\n" or "\r\n"; line ends in quotes are kept as they are. Empty lines are skipped. Every
+// "\n", "\r\n" or, see [Options.LineEnd], "\r"; line ends in quotes are kept as they are. Every
 // record has as many fields as the header.
 //
-// [Options] are for files with other habits: other separators, comments, lines before the
-// header, words for an empty cell, quotes in the middle of fields, and blanks around them.
+// Empty lines are skipped, and so are lines that have only commas. Such a line is a row only if it
+// makes a good one, and the file has no header or all fields are pointers to text.
+//
+// [Options] are for files with other habits: other separators, quotes, escapes and encodings, comments, lines
+// before the header, words for an empty cell, rows of other widths, decimal commas, and blanks around fields.
 //
 // A record whose quotes do not match is no CSV. It ends with its first line, and reading
 // goes on with the line after it.

@@ -28,7 +28,7 @@ func LayoutMistake(layout string) string {
 	}
 	got, err := f.parseTag(reflect.StructTag("csv:" + strconv.Quote(tag)).Get("csv"))
 	if err == nil {
-		_, err = codecFor(reflect.TypeFor[time.Time](), got, nil)
+		_, err = codecFor(reflect.TypeFor[time.Time](), got, calendar{})
 	}
 	if err == nil {
 		return ""

@@ -1,12 +1,14 @@
 package csvio
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"unicode/utf8"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
@@ -23,7 +25,7 @@ func (p *parser) header() ([]string, error) {
 		return p.columns, nil
 	}
 	nulls := p.nulls
-	p.nulls = nil
+	p.nulls, p.skipEmpty = nil, !p.keepEmpty
 	err := p.next()
 	p.nulls = nulls
 	switch {
@@ -31,9 +33,6 @@ func (p *parser) header() ([]string, error) {
 		return nil, err
 	case err != nil:
 		return nil, fmt.Errorf("the header: %w", err)
-	}
-	if bytes.HasPrefix(p.record, []byte{0xff, 0xfe}) || bytes.HasPrefix(p.record, []byte{0xfe, 0xff}) {
-		return nil, fmt.Errorf("%s is UTF-16, by its first bytes; convert it to UTF-8", p.in.File.Path)
 	}
 	names := make([]string, len(p.fields))
 	for i, field := range p.fields {
@@ -48,7 +47,7 @@ func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []strin
 	if d.columns != nil && d.skip == 0 {
 		return d.columns, 0, nil
 	}
-	in, err := filesource.Peek(ctx, f, d.limit)
+	in, err := filesource.Peek(ctx, f, d.text, d.limit)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -56,6 +55,33 @@ func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []strin
 	p := parser{dialect: d, in: in}
 	names, err = p.header()
 	return names, in.Offset(), err
+}
+
+// columnsOf matches s with the header of f, which was read as names and err. Its error names the cause.
+func (d dialect) columnsOf(ctx context.Context, s *schema, f filesource.File, names []string, err error) ([]int, error) {
+	var bad *RowError
+	if errors.As(err, &bad) {
+		return nil, d.explain(ctx, s, f, err)
+	} else if err != nil {
+		return nil, err
+	}
+	columns, err := s.match(names)
+	switch {
+	case d.columns != nil:
+		return columns, err
+	case err != nil:
+		return nil, d.explain(ctx, s, f, fmt.Errorf("%s: %w", f.Path, err))
+	case !d.trim && s.spaced(names, columns):
+		return nil, fmt.Errorf("%s: its header has blanks around the names, %s, and its cells may have them, too; set TrimSpace, or write the blanks in the tags of the fields to keep them", f.Path, quoteAll(names))
+	}
+	// An optional field would stay empty in silence if only the encoding hides its column.
+	garbled := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
+	for i, field := range s.fields {
+		if garbled >= 0 && columns[i] < 0 && d.text.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
+			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[garbled], notUTF8)
+		}
+	}
+	return columns, nil
 }
 
 // check checks that every file can be read as rows of s. Otherwise a run could fail at one
@@ -76,11 +102,8 @@ func (d dialect) check(ctx context.Context, s *schema, files []filesource.File) 
 			empty++
 			continue
 		}
-		if err != nil {
+		if _, err := d.columnsOf(ctx, s, f, names, err); err != nil {
 			return err
-		}
-		if _, err := s.match(names); err != nil {
-			return fmt.Errorf("%s: %w", f.Path, err)
 		}
 	}
 	if empty == 0 || empty < len(files) || d.allowEmpty {

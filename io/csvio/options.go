@@ -1,11 +1,9 @@
 package csvio
 
 import (
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
@@ -20,6 +18,9 @@ type Options[T any] struct {
 	Comma rune
 	// Comment, if not 0, begins lines that are skipped. It must be ASCII.
 	Comment rune
+	// InlineComments lets a Comment begin anywhere outside of quotes. It ends with its line, and the
+	// blanks in front of it are dropped.
+	InlineComments bool
 	// SkipLines is how many lines are skipped at the beginning of each file, before the header
 	// if there is one. Empty lines count, and quotes mean nothing.
 	SkipLines int
@@ -30,6 +31,33 @@ type Options[T any] struct {
 	// begin with a quote, and one in a quoted field without a comma or a line end behind it.
 	// Otherwise the row is bad.
 	LazyQuotes bool
+	// Quote is what fields are quoted with; 0 means '"'. It must be ASCII.
+	Quote rune
+	// NoQuotes says that quotes are text like any other, as in many files of tabs.
+	NoQuotes bool
+	// Escape, if not 0, makes text of the quote, Comma, Comment, Escape or line end behind it. It is
+	// usually a backslash. In front of other characters it is text itself.
+	Escape rune
+	// AllowShortRows accepts records with fewer fields than there are columns. The missing cells are
+	// empty, so their fields must be text, pointers or optional.
+	AllowShortRows bool
+	// AllowLongRows accepts records with more fields than there are columns, and drops the last ones.
+	// A comma that lacks its quotes then shifts the cells behind it unnoticed.
+	AllowLongRows bool
+	// KeepEmptyRows makes a row of a line that has only commas. Otherwise it is skipped, since
+	// spreadsheets write such lines for rows that only look used; see the package's Records.
+	KeepEmptyRows bool
+	// Decimal is the sign in front of the fraction of a number: '.' or ','; 0 means '.'.
+	Decimal rune
+	// Thousands, if not 0, is the sign between groups of digits: a comma, a point, a blank, an
+	// apostrophe or an underscore. A number need not have it. Groups of a wrong size make a bad row.
+	Thousands rune
+	// Encoding is how the files store text. With Auto, a text that is not UTF-8 makes a bad row,
+	// unless its file begins with the byte order mark of UTF-16.
+	Encoding charset.Encoding
+	// LineEnd is what ends lines. AutoEnd takes a "\r" by itself for one if it ends the header, or if
+	// no "\n" ends a line in the beginning of the file.
+	LineEnd charset.LineEnd
 	// TrimSpace drops blanks and tabs, unless they are the Comma, at both ends of a field
 	// without quotes, and around the quotes of one with. It also skips lines that have nothing
 	// else.
@@ -46,6 +74,9 @@ type Options[T any] struct {
 	// show twice, when they are set back, the first one counts. So rows of the second hour seem to be
 	// an hour old. If they must not be late, set OutOfOrderness to an hour.
 	Zone *time.Location
+	// LastDay gives a year to dates whose layout has none: they are in the twelve months that end with
+	// this day. Without it, those with an hour are in the twelve months before the last write to their file.
+	LastDay time.Time
 	// EventTime returns the event time of a row; without it, rows have none. A row also has
 	// none if EventTime returns [model.NoTimestamp], or the time of a zero [time.Time], which
 	// an empty optional column leaves. Such a row is not late, see [Source].
@@ -80,6 +111,10 @@ type WriteOptions struct {
 	// set back there, they show an hour twice, which the file cannot tell apart. If that matters, put
 	// the offset into the layout (-07:00).
 	Zone *time.Location
+	// Spreadsheet is for files that people open in a spreadsheet. A text that begins like a formula (= + - @),
+	// or with an apostrophe, gets an apostrophe in front. Each file begins with a byte order mark, by which
+	// Excel knows UTF-8. The price: programs that read the file get the apostrophe as part of the text.
+	Spreadsheet bool
 	// Suffix ends the names of the files, such as ".csv". There is none by default.
 	Suffix string
 	// Shards is the number of files that are written at the same time. With 1 the name
@@ -100,6 +135,9 @@ func (o Options[T]) untyped() Options[any] {
 		LazyQuotes: o.LazyQuotes, TrimSpace: o.TrimSpace, SingleLineRecords: o.SingleLineRecords, Zone: o.Zone,
 		OutOfOrderness: o.OutOfOrderness, Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
 		MaxRecordBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
+		InlineComments: o.InlineComments, Quote: o.Quote, NoQuotes: o.NoQuotes, Escape: o.Escape,
+		AllowShortRows: o.AllowShortRows, AllowLongRows: o.AllowLongRows, KeepEmptyRows: o.KeepEmptyRows,
+		Decimal: o.Decimal, Thousands: o.Thousands, Encoding: o.Encoding, LineEnd: o.LineEnd, LastDay: o.LastDay,
 	}
 	if o.EventTime != nil {
 		u.EventTime = func(any) model.Timestamp { return model.MinTimestamp } // only whether it is set matters
@@ -107,103 +145,10 @@ func (o Options[T]) untyped() Options[any] {
 	return u
 }
 
-func filesOf(o Options[any]) filesource.Options {
+func filesOf(o Options[any], text filesource.Text) filesource.Options {
 	return filesource.Options{
 		Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
 		MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
-		Whole: !o.SingleLineRecords,
+		Whole: !o.SingleLineRecords, Text: text,
 	}
-}
-
-// A dialect is the part of the options that is grammar.
-type dialect struct {
-	comma   byte
-	comment byte // 0 is none
-	oneLine bool
-	columns []string // nil if they are in a header
-	limit   int
-	skip    int            // lines before all
-	nulls   []string       // words for an empty cell
-	lazy    bool           // quotes may be anywhere
-	zone    *time.Location // of times without one; nil is UTC
-	trim    bool           // blanks around fields are dropped
-	// allowEmpty says that there may be no file with a header.
-	allowEmpty bool
-}
-
-func dialectOf(o Options[any]) (dialect, error) {
-	comma, err := commaOf(o.Comma)
-	d := dialect{
-		comma: comma, comment: byte(o.Comment), oneLine: o.SingleLineRecords, columns: o.Columns,
-		limit: o.MaxRecordBytes, allowEmpty: o.AllowNoFiles,
-		skip: o.SkipLines, nulls: o.Null, lazy: o.LazyQuotes, trim: o.TrimSpace, zone: o.Zone,
-	}
-	if d.limit == 0 {
-		d.limit = filesource.DefaultMaxLineBytes
-	}
-	errs := []error{err}
-	if o.Comment != 0 && (!separates(o.Comment) || o.Comment == rune(comma)) {
-		errs = append(errs, fmt.Errorf("Comment is %q; it must be an ASCII character that is no letter, digit or quote, and not the comma", o.Comment))
-	}
-	if o.EventTime == nil && o.OutOfOrderness != 0 {
-		errs = append(errs, errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too"))
-	}
-	if o.SkipLines < 0 {
-		errs = append(errs, fmt.Errorf("SkipLines is %d; it must not be negative", o.SkipLines))
-	}
-	for _, word := range o.Null {
-		if strings.ContainsAny(word, "\"\r\n"+string(rune(comma))) || word == "" || o.TrimSpace && len(d.trimmed([]byte(word))) < len(word) {
-			errs = append(errs, fmt.Errorf("Null has the word %q, which no cell can be; correct it, or take it out (an empty cell needs no word)", word))
-		}
-	}
-	return d, errors.Join(errs...)
-}
-
-// String lists the settings that change which rows a file has.
-func (d dialect) String() string {
-	text := "csv"
-	add := func(is bool, format string, args ...any) {
-		if is {
-			text += ", " + fmt.Sprintf(format, args...)
-		}
-	}
-	add(d.comma != ',', "comma %q", d.comma)
-	add(d.comment != 0, "comment %q", d.comment)
-	add(d.columns != nil, "columns %q", d.columns)
-	add(d.skip != 0, "%d lines skipped", d.skip)
-	add(len(d.nulls) > 0, "null %q", d.nulls)
-	add(d.lazy, "lazy quotes")
-	add(d.trim, "trimmed")
-	add(d.zone != nil, "times in %v", d.zone)
-	add(d.oneLine, "single-line records")
-	return text
-}
-
-// trimmed returns field without the blanks around it.
-func (d dialect) trimmed(field []byte) []byte {
-	for len(field) > 0 && d.blank(field[0]) {
-		field = field[1:]
-	}
-	for len(field) > 0 && d.blank(field[len(field)-1]) {
-		field = field[:len(field)-1]
-	}
-	return field
-}
-
-func (d dialect) blank(c byte) bool { return (c == ' ' || c == '\t') && c != d.comma }
-
-func commaOf(comma rune) (byte, error) {
-	if comma == 0 {
-		return ',', nil
-	}
-	if !separates(comma) {
-		return 0, fmt.Errorf("Comma is %q; it must be an ASCII character that is no letter, digit or quote, and not part of a number", comma)
-	}
-	return byte(comma), nil
-}
-
-// separates reports whether cells without quotes never contain c.
-func separates(c rune) bool {
-	return c == '\t' || c >= ' ' && c <= '~' && !strings.ContainsRune(`"+-.`, c) &&
-		(c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z')
 }

@@ -25,12 +25,17 @@ type parser struct {
 	spans  []span
 	// mended holds fields that had doubled quotes.
 	mended []byte
+	// width is how many fields a record has; 0 if that is not known yet.
+	width int
+	// skipEmpty says that lines of commas are skipped.
+	skipEmpty bool
 }
 
 // A span says where a field is, in record or in mended, if the record has quotes.
 type span struct {
 	from, to       int
 	quoted, mended bool
+	escaped        bool // it is text, even if it reads like a word for an empty cell
 }
 
 // next moves to the next record that is neither empty nor a comment. The error is io.EOF at
@@ -45,12 +50,23 @@ func (p *parser) next() error {
 		if len(line) == 0 || line[0] == p.comment && p.comment != 0 || p.trim && len(p.trimmed(line)) == 0 {
 			continue
 		}
-		p.record = line
-		if bytes.IndexByte(line, '"') < 0 {
-			p.plain()
-			return nil
+		if (line[0] == p.comma || p.trim) && p.skipEmpty && p.onlyCommas(line) {
+			continue
 		}
-		return p.quoted()
+		p.record = line
+		switch {
+		case p.escape != 0 || p.inline:
+			if p.commentAt(0) {
+				continue
+			}
+			if p.hasEscapes(line) {
+				return p.escaped()
+			}
+		case !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0:
+			return p.quoted()
+		}
+		p.plain()
+		return nil
 	}
 }
 
@@ -93,9 +109,9 @@ func (p *parser) failed(err error) error {
 // plain cuts a record without quotes.
 func (p *parser) plain() {
 	fields, starts := p.fields[:0], p.starts[:0]
-	record, from := p.record, 0
+	record, from, comma := p.record, 0, p.comma
 	for at, c := range record {
-		if c == p.comma {
+		if c == comma {
 			fields, starts = append(fields, orNil(record[from:at])), append(starts, from)
 			from = at + 1
 		}
@@ -135,11 +151,11 @@ func (p *parser) quoted() error {
 		p.starts = append(p.starts, at)
 		var err error
 		if p.trim {
-			if quote := p.pastBlanks(at); quote < len(p.record) && p.record[quote] == '"' {
+			if quote := p.pastBlanks(at); quote < len(p.record) && p.record[quote] == p.quote {
 				at = quote
 			}
 		}
-		if at < len(p.record) && p.record[at] == '"' {
+		if at < len(p.record) && p.record[at] == p.quote {
 			at, err = p.quotedField(at)
 		} else {
 			at, err = p.bareField(at)
@@ -148,9 +164,14 @@ func (p *parser) quoted() error {
 			return err
 		}
 		if at == len(p.record) {
-			break
+			p.cut()
+			return nil
 		}
 	}
+}
+
+// cut makes the fields of the spans.
+func (p *parser) cut() {
 	p.fields = p.fields[:0]
 	habits := p.trim || len(p.nulls) > 0
 	for _, s := range p.spans {
@@ -159,15 +180,20 @@ func (p *parser) quoted() error {
 			from = p.mended
 		}
 		field := from[s.from:s.to]
-		if !s.quoted {
-			field = orNil(field)
-			if habits {
-				field = p.bare(field)
+		switch {
+		case s.quoted:
+			if field == nil {
+				field = []byte{}
 			}
+		case !habits:
+			field = orNil(field)
+		case !s.escaped:
+			field = p.bare(field)
+		case p.trim:
+			field = p.trimmed(field)
 		}
 		p.fields = append(p.fields, field)
 	}
-	return nil
 }
 
 // bareField reads the field without quotes at at, and returns where it ends.
@@ -176,8 +202,10 @@ func (p *parser) bareField(at int) (int, error) {
 	if i := bytes.IndexByte(field, p.comma); i >= 0 {
 		field = field[:i]
 	}
-	if i := bytes.IndexByte(field, '"'); i >= 0 && !p.lazy {
-		return 0, p.giveUp(at+i, "a quote in a field that does not begin with one; put the field in quotes, and double those in it")
+	if i := bytes.IndexByte(field, p.quote); i >= 0 && !p.lazy {
+		return 0, p.strayQuote(at + i)
+	} else if i >= 0 && field[len(field)-1] == p.quote && bytes.Count(field, field[i:i+1]) == 1 && bytes.Contains(p.record[:at], []byte{'\\', p.quote, p.comma}) {
+		return 0, p.giveUp(at+i, `the quote seems to close a field that has \" and a comma in it; `+escapeAdvice)
 	}
 	p.spans = append(p.spans, span{from: at, to: at + len(field)})
 	return at + len(field), nil
@@ -188,17 +216,17 @@ func (p *parser) bareField(at int) (int, error) {
 func (p *parser) quotedField(at int) (int, error) {
 	mended := len(p.mended) // where the mended field starts, if it is one
 	from := at + 1          // what comes after the last doubled quote
-	for look := from; ; {
-		i := bytes.IndexByte(p.record[look:], '"')
+	for look, strays := from, false; ; {
+		i := bytes.IndexByte(p.record[look:], p.quote)
 		if i < 0 {
 			look = len(p.record)
-			if err := p.moreLines(at); err != nil {
+			if err := p.moreLines(at, strays); err != nil {
 				return 0, err
 			}
 			continue
 		}
 		i += look
-		if i+1 < len(p.record) && p.record[i+1] == '"' {
+		if i+1 < len(p.record) && p.record[i+1] == p.quote {
 			p.mended = append(p.mended, p.record[from:i+1]...)
 			from, look = i+2, i+2
 			continue
@@ -208,7 +236,7 @@ func (p *parser) quotedField(at int) (int, error) {
 			end = p.pastBlanks(end)
 		}
 		if stray := end < len(p.record) && p.record[end] != p.comma; stray && p.lazy {
-			look = i + 1
+			look, strays = i+1, true
 			continue
 		} else if stray {
 			return 0, p.strayText(at, i+1)
@@ -231,8 +259,12 @@ func (p *parser) pastBlanks(at int) int {
 	return at
 }
 
-// moreLines adds a line to the record, whose field at at has an open quote.
-func (p *parser) moreLines(at int) error {
+// moreLines adds a line to the record, whose field at at has an open quote. strays says that the
+// field has a misplaced quote, too.
+func (p *parser) moreLines(at int, strays bool) error {
+	if strays && p.width > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.width-1 {
+		return p.giveUp(at, "the quote would join this line with the next, though it has all fields by itself; if quotes are text in this file, set NoQuotes instead of LazyQuotes")
+	}
 	if p.oneLine {
 		return p.giveUp(at, "the quote is not closed on its line, as SingleLineRecords demands")
 	}
@@ -241,7 +273,7 @@ func (p *parser) moreLines(at int) error {
 	var long *filesource.TooLong
 	switch {
 	case err == io.EOF:
-		return p.giveUp(at, "the quote is never closed")
+		return p.giveUp(at, "the quote is never closed"+p.quoteAdvice(""))
 	case errors.As(err, &long):
 		return p.giveUp(at, fmt.Sprintf("the quote is not closed within the limit of %d bytes for a record", long.Limit))
 	}
@@ -251,11 +283,44 @@ func (p *parser) moreLines(at int) error {
 // strayText returns the error for text at stray, behind the closing quote of the field at
 // at.
 func (p *parser) strayText(at, stray int) error {
-	lines := bytes.Count(p.record[at:stray], []byte{'\n'})
+	lines, _ := p.in.Lines(p.record[at:stray])
 	if lines == 0 {
-		return p.giveUp(stray, "text behind the closing quote of a field; double the quotes that are part of it")
+		end := p.pastBlanks(stray)
+		advice := p.strayAdvice(end == len(p.record) || p.record[end] == p.comma)
+		return p.giveUp(stray, "text behind the closing quote of a field"+p.quoteAdvice("; double the quotes that are part of it"+advice))
 	}
 	return p.giveUp(at, fmt.Sprintf("the quote is not closed before its field ends, unless by the one %d lines further on, and that has text behind it", lines))
+}
+
+// strayQuote returns the error for the quote at at, in a field that does not begin with one.
+func (p *parser) strayQuote(at int) error {
+	blanks := p.pastBlanks(p.starts[len(p.starts)-1]) == at
+	return p.giveUp(at, "a quote in a field that does not begin with one"+p.quoteAdvice("; put the field in quotes, and double those in it"+p.strayAdvice(blanks)))
+}
+
+// strayAdvice names the options that accept a misplaced quote. blanks says that only they misplace it.
+func (p *parser) strayAdvice(blanks bool) string {
+	if blanks {
+		return ", or set TrimSpace to drop the blanks around quotes"
+	}
+	return ", or set LazyQuotes, or NoQuotes if quotes are text in this file"
+}
+
+const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '\\'`
+
+// quoteAdvice returns what to do about a record whose quotes do not match, if the record shows why. Otherwise it returns usual.
+func (p *parser) quoteAdvice(usual string) string {
+	if what := otherFormat(p.record); what != "" {
+		return "; the line looks like " + what + ", and not like CSV"
+	}
+	line := p.record[:min(len(p.record), rawBytes)]
+	if p.escape == 0 && bytes.Contains(line, []byte{'\\', p.quote}) {
+		return "; " + escapeAdvice
+	}
+	if advice := p.otherComma(line, p.width); advice != "" && bytes.Count(line, []byte{p.comma}) < p.width-1 {
+		return "; " + advice
+	}
+	return usual
 }
 
 // giveUp returns the error for a record whose quotes do not match at at. The lines after
@@ -276,11 +341,11 @@ func (p *parser) fault(at int, field string, cause error) error {
 	if err != nil {
 		return err
 	}
-	before := p.record[:at]
+	ends, last := p.in.Lines(p.record[:at])
 	return &RowError{
 		File:   p.in.File.Path,
-		Line:   line + bytes.Count(before, []byte{'\n'}),
-		Column: at - bytes.LastIndexByte(before, '\n'),
+		Line:   line + ends,
+		Column: at - last + 1,
 		Field:  field,
 		Raw:    bounded(p.record, rawBytes),
 		Err:    cause,

@@ -144,7 +144,7 @@ func newSource[T, E any](pattern string, opts Options[T], open func(context.Cont
 
 // plan says which files are read, and how their records become rows.
 func plan(row reflect.Type, pattern string, opts Options[any]) (*filesource.Files, *schema, dialect) {
-	s, err := schemaOf(row, opts.Zone)
+	s, err := schemaOf(row, calendar{zone: opts.Zone, lastDay: opts.LastDay})
 	if err == nil {
 		err = errors.Join(s.readable(), s.placeable())
 	}
@@ -153,7 +153,7 @@ func plan(row reflect.Type, pattern string, opts Options[any]) (*filesource.File
 		_, err = s.match(d.columns)
 	}
 	return &filesource.Files{
-		Name: "csvio", Pattern: pattern, Options: filesOf(opts), Format: d.String(), Err: errors.Join(err, dialectErr),
+		Name: "csvio", Pattern: pattern, Options: filesOf(opts, d.text), Format: d.String(), Err: errors.Join(err, dialectErr),
 		Check: func(ctx context.Context, files []filesource.File) error { return d.check(ctx, s, files) },
 	}, s, d
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/readtest"
@@ -82,6 +83,9 @@ func TestEachRowIsReadOnceHoweverItIsCutAndInterrupted(t *testing.T) {
 	})
 }
 
+// asBytes are the options that detect nothing, like encoding/csv.
+var asBytes = csvio.Options[triple]{Columns: abc, Compression: compression.None, Encoding: charset.Bytes, LineEnd: charset.LF}
+
 // compare reads content with the connector and with encoding/csv. They must agree if the
 // latter accepts all of it.
 func compare(t readtest.TB, path, content string) {
@@ -97,7 +101,7 @@ func compare(t readtest.TB, path, content string) {
 	for _, r := range records {
 		want = append(want, triple{r[0], r[1], r[2]})
 	}
-	got := readtest.All(t, csvio.Source(path, csvio.Options[triple]{Columns: abc, Compression: compression.None}), 1)
+	got := readtest.All(t, csvio.Source(path, asBytes), 1)
 	for i := range got { // encoding/csv turns line ends in fields into "\n"
 		for _, s := range []*string{&got[i].A, &got[i].B, &got[i].C} {
 			*s = strings.ReplaceAll(*s, "\r\n", "\n")
@@ -128,7 +132,7 @@ func FuzzRead(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "f")
 	f.Fuzz(func(t *testing.T, content string) {
 		compare(t, path, content)
-		for _, o := range readtest.All(t, csvio.OutcomeSource(path, csvio.Options[triple]{Columns: abc, Compression: compression.None}), 1) {
+		for _, o := range readtest.All(t, csvio.OutcomeSource(path, asBytes), 1) {
 			if o.Bad != nil && (o.Bad.Line < 1 || o.Bad.Column < 1 || o.Bad.Reason == "") {
 				t.Errorf("%q: %+v", content, o.Bad)
 			}

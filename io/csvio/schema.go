@@ -4,14 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
-	"time"
 )
 
 // A schema is the columns of a row type.
 type schema struct {
-	typ    reflect.Type
-	zone   *time.Location // of times without one
+	typ reflect.Type
+	calendar
 	fields []field
 }
 
@@ -19,19 +19,18 @@ type schema struct {
 type field struct {
 	path     string // "Order.Amount", for messages
 	name     string // of the column
-	tagged   bool   // the name is from the tag, and taken to the letter
+	tagged   bool   // the name is from the tag
 	optional bool
 	index    []int
 	codec    codec
 }
 
-// schemaOf works out the columns of t. Times without a zone are in the given one; nil is UTC. All mistakes are
-// reported together.
-func schemaOf(t reflect.Type, zone *time.Location) (*schema, error) {
+// schemaOf works out the columns of t. All mistakes are reported together.
+func schemaOf(t reflect.Type, cal calendar) (*schema, error) {
 	if t.Kind() != reflect.Struct {
 		return nil, fmt.Errorf("rows are %v; they must be structs, with a field for each column", t)
 	}
-	s := &schema{typ: t, zone: zone}
+	s := &schema{typ: t, calendar: cal}
 	err := s.add(t, t.Name(), nil)
 	names := map[string]field{}
 	for _, f := range s.fields {
@@ -68,7 +67,7 @@ func (s *schema) add(t reflect.Type, path string, index []int) error {
 		}
 		layout, err := f.parseTag(tag)
 		if err == nil {
-			f.codec, err = codecFor(sf.Type, layout, s.zone)
+			f.codec, err = codecFor(sf.Type, layout, s.calendar)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", f.path, err))
@@ -82,13 +81,13 @@ func (s *schema) add(t reflect.Type, path string, index []int) error {
 // embeds reports whether an embedded t has columns for its fields, and is not a column
 // itself.
 func embeds(t reflect.Type) bool {
-	_, err := codecFor(t, "", nil)
+	_, err := codecFor(t, "", calendar{})
 	return t.Kind() == reflect.Struct && err != nil
 }
 
 // parseTag takes a tag such as "name,optional,layout=2006-01-02" apart.
 func (f *field) parseTag(tag string) (layout string, err error) {
-	name, options, _ := strings.Cut(tag, ",")
+	name, options := cutName(tag)
 	if name != "" {
 		f.name, f.tagged = name, true
 	}
@@ -104,12 +103,40 @@ func (f *field) parseTag(tag string) (layout string, err error) {
 		}
 		var option string
 		option, options, _ = strings.Cut(options, ",")
+		if option != "optional" && strings.ContainsFunc(option, func(r rune) bool { return r < 'a' || r > 'z' }) {
+			return "", fmt.Errorf("its tag has the unknown option %q; there are \"optional\" and \"layout=\"; if it is part of the name, put the name in apostrophes: csv:\"'%s,%s'\"", option, name, option)
+		}
 		if option != "optional" {
 			return "", fmt.Errorf("its tag has the unknown option %q; there are \"optional\" and \"layout=\"", option)
 		}
 		f.optional = true
 	}
 	return "", nil
+}
+
+// cutName cuts a tag behind the name of the column. A name with a comma is in apostrophes. They are not
+// needed if a blank follows the comma, and then nothing that looks like an option.
+func cutName(tag string) (name, options string) {
+	if rest, ok := strings.CutPrefix(tag, "'"); ok {
+		if name, options, ok = strings.Cut(rest+",", "',"); ok && strings.Contains(name, ",") {
+			return name, strings.TrimSuffix(options, ",")
+		}
+	}
+	name, options, _ = strings.Cut(tag, ",")
+	for strings.HasPrefix(options, " ") {
+		part, rest, _ := strings.Cut(options, ",")
+		if word := strings.TrimSpace(part); word == "optional" || word == "omitempty" || strings.HasPrefix(word, "layout=") {
+			break
+		}
+		name, options = name+","+part, rest
+	}
+	return name, options
+}
+
+// onlyNilTexts reports whether all fields are pointers to text. If they are nil, a line of commas is
+// the only way to write them.
+func (s *schema) onlyNilTexts() bool {
+	return !slices.ContainsFunc(s.fields, func(f field) bool { return !f.codec.pointer || !f.codec.text })
 }
 
 // readable returns an error for each field that cannot be read.
@@ -149,61 +176,4 @@ func (s *schema) withoutColumn(name string) error {
 		}
 	}
 	return nil
-}
-
-// match finds the column of each field in the names of a header. It returns their indices,
-// and -1 for an optional field without a column.
-func (s *schema) match(names []string) ([]int, error) {
-	exact, folded := map[string][]int{}, map[string][]int{}
-	for i, name := range names {
-		exact[name] = append(exact[name], i)
-		folded[strings.ToLower(name)] = append(folded[strings.ToLower(name)], i)
-	}
-	columns := make([]int, len(s.fields))
-	var errs []error
-	for i, f := range s.fields {
-		found := exact[f.name]
-		if len(found) == 0 && !f.tagged {
-			found = folded[strings.ToLower(f.name)]
-		}
-		switch {
-		case len(found) > 1 && sameNames(names, found):
-			errs = append(errs, fmt.Errorf("%s could be any of %d columns, which all have the name %q; rename all but one, or leave the field out with the tag csv:\"-\"", f.path, len(found), names[found[0]]))
-		case len(found) > 1:
-			errs = append(errs, fmt.Errorf("%s could be any of %d columns; write the exact name of one in its tag", f.path, len(found)))
-		case len(found) == 1:
-			columns[i] = found[0]
-		case f.optional:
-			columns[i] = -1
-		default:
-			errs = append(errs, fmt.Errorf("there is no column %q for %s; the columns are %s; name the right one in the tag of the field, or make the field optional there", f.name, f.path, quoteAll(names)))
-		}
-	}
-	return columns, errors.Join(errs...)
-}
-
-// sameNames reports whether the columns all have the same name.
-func sameNames(names []string, columns []int) bool {
-	for _, c := range columns {
-		if names[c] != names[columns[0]] {
-			return false
-		}
-	}
-	return true
-}
-
-func quoteAll(names []string) string {
-	const limit = 30
-	var b strings.Builder
-	for i, name := range names {
-		if i == limit {
-			fmt.Fprintf(&b, " and %d more", len(names)-limit)
-			break
-		}
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		fmt.Fprintf(&b, "%q", name)
-	}
-	return b.String()
 }

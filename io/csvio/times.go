@@ -9,11 +9,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/millrace/millrace/io/internal/filesource"
 )
 
-// timeCodecs returns the codecs for times of a layout; "" is RFC 3339. Times without a zone are in
-// the given one; nil is UTC. It returns an error for a layout that does not read what it writes.
-func timeCodecs(layout string, zone *time.Location) (codecs, error) {
+// timeCodecs returns the codecs for times of a layout; "" is RFC 3339. It returns
+// an error for a layout that does not read what it writes.
+func timeCodecs(layout string, cal calendar) (codecs, error) {
 	switch layout {
 	case "":
 		return codecsOf(parseRFC3339, appendRFC3339, true), nil
@@ -24,22 +26,33 @@ func timeCodecs(layout string, zone *time.Location) (codecs, error) {
 	case "unixus":
 		return epoch(1_000_000), nil
 	}
+	millis := strings.HasSuffix(layout, "05:000") // package time takes the zeros for a literal
+	if millis {
+		layout = strings.TrimSuffix(layout, ":000")
+	}
 	elements := elementsOf(layout)
 	if err := checkLayout(layout, elements); err != nil {
 		return codecs{}, err
 	}
-	t := timeLayout{layout: layout, resolution: zoneResolution(elements), zone: time.UTC}
+	t := timeLayout{layout: layout, resolution: zoneResolution(elements), zone: time.UTC, millis: millis}
 	zoneless := t.resolution == 0 && !saysUTC(elements)
-	if zoneless && zone != nil {
-		t.zone, t.steady = zone, new(atomic.Pointer[period])
+	if zoneless && cal.zone != nil {
+		t.zone, t.steady = cal.zone, new(atomic.Pointer[period])
 	}
+	kinds := map[string]bool{}
 	for _, e := range elements {
+		kinds[e.kind] = true
 		t.shortYear = t.shortYear || e.text == "06"
 		t.longYear = t.longYear || e.text == "2006"
 		t.named = t.named || e.text == "MST"
 		t.clock = t.clock || strings.HasPrefix(e.kind, "hour")
 	}
+	yearless := kinds["month"] && kinds["day"] && !kinds["year"]
+	if yearless && (t.clock || !cal.byFile) {
+		t.lastDay = cal.lastDay
+	}
 	c := codecsOf(t.parse, t.append, true)
+	c.value.yearless, c.pointer.yearless = yearless, yearless
 	c.value.zoneless, c.pointer.zoneless = zoneless, zoneless
 	return c, nil
 }
@@ -55,13 +68,41 @@ type timeLayout struct {
 	steady *atomic.Pointer[period]
 	// What the layout has: a year of two digits, or of four, a zone's name, and the hour.
 	shortYear, longYear, named, clock bool
+	// millis says that a colon and a count of milliseconds follow the layout.
+	millis bool
+	// lastDay, unless it is zero, gives a year to dates without one.
+	lastDay time.Time
 }
 
 // parse does not know the machine's zone, so that a cell is the same time on each machine.
-func (l timeLayout) parse(cell []byte) (time.Time, error) {
-	t, err := time.ParseInLocation(l.layout, view(cell), time.UTC) // copies what it keeps, a zone's name
+func (l *timeLayout) parse(cell []byte) (time.Time, error) {
+	text, millis, whole := cell, int64(0), true
+	if l.millis {
+		text, millis, whole = cutMillis(cell)
+	}
+	t, err := time.ParseInLocation(l.layout, view(text), time.UTC) // copies what it keeps, a zone's name
+	nextDay := false
 	if err != nil {
-		return time.Time{}, badTime(cell, "a time like "+strconv.Quote(l.layout), err)
+		var ok bool
+		if t, nextDay, ok = rareTime(l.layout, text); ok && (!nextDay || millis == 0) {
+			err = nil
+		}
+	}
+	if err != nil || !whole {
+		layout := l.layout
+		if l.millis {
+			layout += ":000"
+		}
+		return time.Time{}, badTime(cell, "a time like "+strconv.Quote(layout), err)
+	}
+	if !l.lastDay.IsZero() {
+		t = filesource.Dated(t, l.lastDay)
+	}
+	if nextDay {
+		t = t.Add(24 * time.Hour)
+	}
+	if millis != 0 {
+		t = t.Add(time.Duration(millis) * time.Millisecond)
 	}
 	if l.zone != time.UTC {
 		return l.local(cell, t)
@@ -69,7 +110,7 @@ func (l timeLayout) parse(cell []byte) (time.Time, error) {
 	return t, nil
 }
 
-func (l timeLayout) append(dst []byte, t time.Time) ([]byte, error) {
+func (l *timeLayout) append(dst []byte, t time.Time) ([]byte, error) {
 	if l.resolution == 0 {
 		t = t.In(l.zone)
 	} else {
@@ -82,13 +123,53 @@ func (l timeLayout) append(dst []byte, t time.Time) ([]byte, error) {
 		return dst, fmt.Errorf("the year %d has no place in the four digits of the layout %q", year, l.layout)
 	}
 	from := len(dst)
-	dst = t.AppendFormat(dst, l.layout)
+	dst = l.format(dst, t)
 	if l.named {
 		if _, err := l.parse(dst[from:]); err != nil { // zones may have any name
-			dst = t.UTC().AppendFormat(dst[:from], l.layout)
+			dst = l.format(dst[:from], t.UTC())
 		}
 	}
 	return dst, nil
+}
+
+func (l *timeLayout) format(dst []byte, t time.Time) []byte {
+	dst = t.AppendFormat(dst, l.layout)
+	if l.millis {
+		dst = t.AppendFormat(dst, ".000")
+		dst[len(dst)-len(".000")] = ':'
+	}
+	return dst
+}
+
+// cutMillis takes a colon and a count of milliseconds from the end of cell.
+func cutMillis(cell []byte) (rest []byte, millis int64, ok bool) {
+	i := bytes.LastIndexByte(cell, ':')
+	if i < 0 || !allDigits(cell[i+1:]) || len(cell[i+1:]) > 3 {
+		return cell, 0, false
+	}
+	millis, _ = shortInt(cell[i+1:])
+	return cell[:i], millis, true
+}
+
+// rareTime reads what has one meaning, and package time does not accept: "pm" for "PM", the reverse, and
+// 24:00. That is the end of a day; rareTime returns its beginning, and nextDay.
+func rareTime(layout string, cell []byte) (t time.Time, nextDay, ok bool) {
+	for _, swap := range [][2]string{{"PM", "pm"}, {"pm", "PM"}} {
+		if strings.Contains(layout, swap[0]) {
+			t, err := time.ParseInLocation(strings.Replace(layout, swap[0], swap[1], 1), view(cell), time.UTC)
+			return t, false, err == nil
+		}
+	}
+	var wrong *time.ParseError
+	if _, err := time.ParseInLocation(layout, view(cell), time.UTC); !errors.As(err, &wrong) || wrong.LayoutElem != "15" {
+		return t, false, false
+	}
+	end := len(cell) - len(wrong.ValueElem) // of the hour
+	if end < 2 || string(cell[end-2:end]) != "24" {
+		return t, false, false
+	}
+	t, err := time.ParseInLocation(layout, string(cell[:end-2])+"00"+wrong.ValueElem, time.UTC)
+	return t, true, err == nil && t.Minute() == 0 && t.Second() == 0 && t.Nanosecond() == 0
 }
 
 // writable returns the instant t in a zone whose offset is written exactly: its own, or
@@ -113,6 +194,9 @@ func parseRFC3339(cell []byte) (time.Time, error) {
 	}
 	if t, ok := rareRFC3339(cell); ok {
 		return t, nil
+	}
+	if t, nextDay, ok := rareTime(time.RFC3339, bytes.Replace(cell, []byte{' '}, []byte{'T'}, 1)); ok && nextDay {
+		return t.Add(24 * time.Hour), nil
 	}
 	return time.Time{}, badTime(cell, notRFC3339, err)
 }
@@ -150,21 +234,51 @@ func rareRFC3339(cell []byte) (t time.Time, ok bool) {
 func badTime(cell []byte, kind string, err error) error {
 	var p *time.ParseError
 	if len(cell) > 0 && errors.As(err, &p) && strings.HasSuffix(p.Message, "out of range") {
-		return fmt.Errorf("%s is no time: %s", quoteCell(cell), strings.TrimPrefix(p.Message, ": "))
+		return fmt.Errorf("%s is no time: %s%s", quoteCell(cell), strings.TrimPrefix(p.Message, ": "), layoutAdviceFor(cell))
 	}
+	kind += layoutAdviceFor(cell)
 	return refusal[time.Time](cell, kind, err)
+}
+
+// The years 0 to 9999, and a day for zones. A count beyond them has another unit than its layout says.
+const firstSecond, lastSecond = -62167219200 - aDay, 253402300799 + aDay
+
+// wrongUnit returns the error for the count n, which is too large for its unit.
+func wrongUnit(cell []byte, n, perSecond int64) error {
+	for _, u := range []struct {
+		perSecond    int64
+		name, advice string
+	}{{1e3, "milliseconds", "write layout=unixms"}, {1e6, "microseconds", "write layout=unixus"}, {1e9, "nanoseconds", "make the field an int64"}} {
+		if seconds := n / u.perSecond; u.perSecond > perSecond && seconds <= lastSecond && seconds >= firstSecond {
+			return fmt.Errorf("%s is outside of the years 0 to 9999; if it counts %s, it is %s: %s", quoteCell(cell), u.name, time.Unix(seconds, 0).UTC().Format(time.RFC3339), u.advice)
+		}
+	}
+	return fmt.Errorf("%s is outside of the years 0 to 9999", quoteCell(cell))
 }
 
 // epoch returns codecs for times that count parts of a second, perSecond of them, since 1970.
 func epoch(perSecond int64) codecs {
 	part := int64(time.Second) / perSecond
 	parse := func(cell []byte) (time.Time, error) {
-		n, err := strconv.ParseInt(view(cell), 10, 64)
-		if err != nil {
-			return time.Time{}, refusal[time.Time](cell, "a whole number", err)
+		whole, fraction, point := bytes.Cut(cell, []byte{'.'})
+		n, err := strconv.ParseInt(view(whole), 10, 64)
+		if err != nil || point && !allDigits(fraction) {
+			if _, e := strconv.ParseFloat(view(cell), 64); e == nil && bytes.ContainsAny(cell, "eE") {
+				return time.Time{}, fmt.Errorf("%s has an exponent, and may have lost digits; write the count in full (in a spreadsheet, format the column as a number)", quoteCell(cell))
+			}
+			return time.Time{}, refusal[time.Time](cell, "a count since 1970", err)
 		}
-		seconds := n / perSecond
-		return time.Unix(seconds, (n-seconds*perSecond)*part).UTC(), nil
+		seconds, nanoseconds := n/perSecond, int64(0)
+		if seconds > lastSecond || seconds < firstSecond {
+			return time.Time{}, wrongUnit(cell, n, perSecond)
+		}
+		for i, worth := 0, part/10; i < len(fraction) && worth > 0; i, worth = i+1, worth/10 {
+			nanoseconds += int64(fraction[i]-'0') * worth
+		}
+		if cell[0] == '-' {
+			nanoseconds = -nanoseconds
+		}
+		return time.Unix(seconds, (n-seconds*perSecond)*part+nanoseconds).UTC(), nil
 	}
 	format := func(dst []byte, t time.Time) ([]byte, error) {
 		if s := t.Unix(); s > math.MaxInt64/perSecond-1 || s < math.MinInt64/perSecond+1 {

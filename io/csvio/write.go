@@ -23,9 +23,9 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 // in "\n". For the names of the files, and when they appear, see
 // [github.com/millrace/millrace/io/textio.Sink].
 //
-// A cell is quoted if it has to be, or if it begins with a blank or "#". An empty row of a
-// single column is written as "", in quotes, since an empty line would be skipped. So if
-// the column is a pointer to text, nil is read as a pointer to the empty text.
+// A cell is quoted if it has to be, or if it begins with a blank or "#". In a row of empty cells,
+// one is written as "", in quotes, since the line would be skipped otherwise. So if
+// the only column is a pointer to text, nil is read as a pointer to the empty text.
 //
 // # Tables
 //
@@ -44,12 +44,12 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 // file, the rows of a key and window are in order. Of the files with the same part number, only one has them.
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 	files, s, comma := planned(reflect.TypeFor[T](), path, opts)
-	return &filesink.Sink[T]{Files: files, Encoder: func() filesink.Encoder[T] { return newEncoder[T](s, comma) }}
+	return &filesink.Sink[T]{Files: files, Encoder: func() filesink.Encoder[T] { return newEncoder[T](s, comma, opts.Spreadsheet) }}
 }
 
 // planned says which files are written, and how rows become their records.
 func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Files, s *schema, comma byte) {
-	s, err := schemaOf(row, opts.Zone)
+	s, err := schemaOf(row, calendar{zone: opts.Zone})
 	if err == nil {
 		err = errors.Join(s.writable(), s.placeable())
 	}
@@ -58,7 +58,7 @@ func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Fi
 	}
 	comma, commaErr := commaOf(opts.Comma)
 	out = &filesink.Files{
-		Name: "csvio", Path: path, Format: dialect{comma: comma, zone: opts.Zone}.String(), Err: errors.Join(err, commaErr),
+		Name: "csvio", Path: path, Format: dialect{comma: comma, quote: '"', calendar: calendar{zone: opts.Zone}}.String(), Err: errors.Join(err, commaErr),
 		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite},
 	}
 	if out.Err != nil {
@@ -73,28 +73,36 @@ func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Fi
 	if opts.NoHeader {
 		out.Format += ", no header"
 	} else {
-		out.Header = header(names, comma)
+		out.Header = header(names, comma, opts.Spreadsheet)
+	}
+	if opts.Spreadsheet {
+		out.Format += ", for spreadsheets"
+		out.Header = append([]byte(byteOrderMark), out.Header...)
 	}
 	return out, s, comma
 }
 
-func header(names []string, comma byte) []byte {
+func header(names []string, comma byte, spreadsheet bool) []byte {
 	var line []byte
 	for i, name := range names {
 		if i > 0 {
 			line = append(line, comma)
 		}
 		from := len(line)
-		line = quoteFrom(append(line, name...), from, comma)
+		if line = append(line, name...); spreadsheet {
+			line = spreadsheetCell(line, from, comma, true)
+		} else {
+			line = quoteFrom(line, from, comma)
+		}
 	}
 	return append(line, '\n')
 }
 
 // newEncoder returns an encoder of rows. All rows go through one variable, to whose fields
 // it is bound.
-func newEncoder[T any](s *schema, comma byte) filesink.Encoder[T] {
+func newEncoder[T any](s *schema, comma byte, spreadsheet bool) filesink.Encoder[T] {
 	row := new(T)
-	r := recordOf(s, reflect.ValueOf(row).Elem(), comma)
+	r := recordOf(s, reflect.ValueOf(row).Elem(), comma, spreadsheet)
 	return func(dst []byte, from *T) ([]byte, error) {
 		*row = *from
 		return r.append(dst)
@@ -105,14 +113,24 @@ func newEncoder[T any](s *schema, comma byte) filesink.Encoder[T] {
 type record struct {
 	cells []outCell
 	comma byte
+	// marked is the cell that gets quotes in a row of empty cells; -1 if they would change each.
+	marked int
 }
 
-func recordOf(s *schema, row reflect.Value, comma byte) *record {
+func recordOf(s *schema, row reflect.Value, comma byte, spreadsheet bool) *record {
 	cells := make([]outCell, len(s.fields))
 	for i, f := range s.fields {
-		cells[i] = outCell{f.path, f.codec.text, f.codec.pointer, f.codec.get(row.FieldByIndex(f.index))}
+		cells[i] = outCell{f.path, f.codec.text, f.codec.pointer, spreadsheet, isString(row.FieldByIndex(f.index).Type()), f.codec.get(row.FieldByIndex(f.index))}
 	}
-	return &record{cells, comma}
+	marked := slices.IndexFunc(cells, func(c outCell) bool { return !c.text || !c.pointer })
+	if len(cells) == 1 {
+		marked = 0
+	}
+	return &record{cells, comma, marked}
+}
+
+func isString(t reflect.Type) bool {
+	return t.Kind() == reflect.String || t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.String
 }
 
 func (r *record) append(dst []byte) (_ []byte, err error) {
@@ -125,8 +143,8 @@ func (r *record) append(dst []byte) (_ []byte, err error) {
 			return dst, err
 		}
 	}
-	if len(dst) == start {
-		dst = append(dst, `""`...)
+	if len(dst)-start == len(r.cells)-1 && r.marked >= 0 { // a line of nothing but commas would be skipped
+		dst = slices.Insert(dst, start+r.marked, '"', '"')
 	}
 	return append(dst, '\n'), nil
 }
@@ -135,7 +153,9 @@ func (r *record) append(dst []byte) (_ []byte, err error) {
 type outCell struct {
 	path          string
 	text, pointer bool
-	get           appender
+	// spreadsheet says that the cell must not be a formula, and isString that it is text even if it reads like a number.
+	spreadsheet, isString bool
+	get                   appender
 }
 
 func (c *outCell) append(dst []byte, comma byte) ([]byte, error) {
@@ -144,6 +164,8 @@ func (c *outCell) append(dst []byte, comma byte) ([]byte, error) {
 	switch {
 	case err != nil:
 		return dst, fmt.Errorf("%s has no text: %w", c.path, err)
+	case c.spreadsheet && len(dst) > from:
+		return spreadsheetCell(dst, from, comma, c.isString), nil
 	case !c.text:
 		return dst, nil
 	case len(dst) == from && c.pointer && present:

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/model"
@@ -203,11 +204,11 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	}
 	readtest.SlowCheck(t, func(rt *rapid.T) {
 		rows := rapid.SliceOfN(wideRows(), 0, 10).Draw(rt, "rows")
-		comma := rapid.SampledFrom([]rune{0, ';', '\t', '|'}).Draw(rt, "comma")
+		comma := rapid.SampledFrom([]rune{0, ';', '\t', '|', 0x1e}).Draw(rt, "comma")
 		if _, err := output(rt, path, csvio.WriteOptions{Comma: comma}, rows...); err != nil {
 			rt.Fatalf("%v", err)
 		}
-		got := readtest.Interrupted(rt, csvio.Source(path, csvio.Options[wide]{Comma: comma}))
+		got := readtest.Interrupted(rt, csvio.Source(path, csvio.Options[wide]{Comma: comma, Encoding: charset.Bytes}))
 		if diff := cmp.Diff(rows, append([]wide{}, got...), same); diff != "" {
 			rt.Error(diff)
 		}

@@ -9,6 +9,21 @@ import (
 	"time"
 )
 
+// A calendar has what a layout may lack.
+type calendar struct {
+	zone *time.Location // nil is UTC
+	// lastDay ends the twelve months in which dates without a year are. If it is zero, they stay in the year 0.
+	lastDay time.Time
+	// byFile says that lastDay is from the time of a file. It then is only for dates with an hour: others may be
+	// birthdays or holidays.
+	byFile bool
+}
+
+// yearless reports whether a field has dates without a year.
+func (s *schema) yearless() bool {
+	return slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.yearless })
+}
+
 // A period is a time during which the clocks of a zone are not changed, and not on the days before and after. From and
 // to are what the clocks show, in seconds. They are ahead of UTC by offset.
 type period struct{ from, to, offset int64 }
@@ -17,7 +32,7 @@ const aDay = 24 * 60 * 60
 
 // local returns the instant at which clocks in l.zone show what clocks in UTC show at t. If there are two, it is the
 // first. The error is for a time that clocks in l.zone never show. Cell is what was read.
-func (l timeLayout) local(cell []byte, t time.Time) (time.Time, error) {
+func (l *timeLayout) local(cell []byte, t time.Time) (time.Time, error) {
 	shown := t.Unix()
 	if p := l.steady.Load(); p != nil && p.from <= shown && shown < p.to { // the rest takes several times as long
 		return time.Unix(shown-p.offset, int64(t.Nanosecond())).In(l.zone), nil
@@ -70,9 +85,11 @@ func saysUTC(all []element) bool {
 	return false
 }
 
-// placeable returns an error if the zone of s cannot be used, or has no use.
+// placeable returns an error if the calendar of s cannot be used, or has no use.
 func (s *schema) placeable() error {
 	switch {
+	case !s.lastDay.IsZero() && !s.yearless():
+		return errors.New("LastDay is set, and no field has dates without a year, which it is for; name their layout in the tag of the field, or leave LastDay out")
 	case s.zone == nil:
 		return nil
 	case s.zone.String() == "Local":

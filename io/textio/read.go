@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
@@ -20,6 +21,16 @@ type Options struct {
 	// OutOfOrderness is how far behind the latest event time of its split a line may be and
 	// still be on time; see [source.BoundedOutOfOrderness].
 	OutOfOrderness time.Duration
+	// LastDay gives a year to event times that have none, such as those of syslog; [time.Parse] leaves
+	// them in the year 0. They are put into the twelve months that end with this day, by their date in UTC.
+	// Without LastDay, a file whose times begin with a date in the year 0 is an error.
+	LastDay time.Time
+	// Encoding is how the files store text; lines are converted to UTF-8. Auto converts UTF-16 with a byte
+	// order mark, and leaves all other bytes as they are.
+	Encoding charset.Encoding
+	// LineEnd is charset.CR for files in which a "\r" by itself ends a line. That is not recognized
+	// without it, since a line may hold any bytes.
+	LineEnd charset.LineEnd
 	// Compression is how the files are compressed. Auto goes by the first bytes of each file,
 	// and fails if they contradict its name.
 	Compression compression.Format
@@ -38,16 +49,27 @@ func (o Options) files(pattern string) *filesource.Files {
 	return &filesource.Files{Name: "textio", Pattern: pattern, Options: filesource.Options{
 		Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
 		MaxLineBytes: o.MaxLineBytes, MinSplitBytes: o.MinSplitBytes,
+		Text: o.text(),
 	}}
+}
+
+func (o Options) text() filesource.Text {
+	return filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd}
 }
 
 // timed gives the elements of src the event times that o.EventTime returns for their lines.
 func timed[T any](src *filesource.Source[T], o Options, line func(T) string) source.Source[T] {
 	switch {
+	case o.EventTime != nil && !o.LastDay.IsZero():
+		src.Format = "last day " + o.LastDay.Format(time.DateOnly)
+		return source.WithEventTime(src, func(v T) model.Timestamp { return dated(o.EventTime(line(v)), o.LastDay) }, source.BoundedOutOfOrderness(o.OutOfOrderness))
 	case o.EventTime != nil:
+		src.Check = o.checkYears
 		return source.WithEventTime(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, source.BoundedOutOfOrderness(o.OutOfOrderness))
 	case o.OutOfOrderness != 0:
 		src.Err = errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too")
+	case !o.LastDay.IsZero():
+		src.Err = errors.New("LastDay is set and EventTime is not; set EventTime, too")
 	}
 	return src
 }
@@ -68,7 +90,7 @@ type Line struct {
 	// File is the path by which the file was found.
 	File string
 	// Offset is where the line starts, in bytes of content: for a compressed file,
-	// after decompression.
+	// after decompression. They are counted in the encoding of the file.
 	Offset int64
 }
 

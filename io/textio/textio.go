@@ -14,8 +14,9 @@
 // in the middle goes unnoticed if it leaves both the size and that time.
 //
 // A line ends in "\n" or "\r\n", or at the end of its file, and comes without its end. A
-// byte order mark at the beginning of a file is not part of its first line. Beyond that,
-// lines are bytes: nothing checks that they are UTF-8.
+// byte order mark at the beginning of a file is not part of its first line. If it is that of
+// UTF-16, the lines are converted to UTF-8. Beyond that, lines are bytes: nothing checks that
+// they are UTF-8. [Options] name other encodings, and "\r" as a line end.
 //
 // Plain text, gzip and zstd are read and written. Archives and other compressions, such as
 // bzip2 or xz, are errors. They are recognized by their first bytes or their names.

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"math"
+
+	"github.com/millrace/millrace/io/charset"
 )
 
 // A Cursor walks over content line by line. A line ends in "\n" or "\r\n", or
-// where the content does.
+// where the content does. A form adds "\r", and other encodings than UTF-8 (text.go).
 //
 // Its buffer grows to the longest line, and at most to a little over the limit.
 type Cursor struct {
@@ -27,7 +29,23 @@ type Cursor struct {
 	// lines counts the line ends that were passed.
 	lines int64
 	eof   bool
+
+	form form
+	// unusual says that form is not the zero one. The next four fields are in use only then.
+	unusual bool
+	// text has the first converted bytes of the current record, as UTF-8.
+	text      []byte
+	converted int
+	// What lines was before the current record, and after its first line.
+	linesBefore, linesAtFirst int64
+
+	// With checks, the content is UTF-8 up to the offset checked, unless it is doubtful.
+	checks, doubtful bool
+	checked          int64
 }
+
+// longestEnd is the size of "\r\n" in UTF-16. A buffer has room for it behind the longest line.
+const longestEnd = 4
 
 const bufferBytes = 256 << 10
 
@@ -41,8 +59,8 @@ func (e *TooLong) Error() string {
 // newCursor returns a cursor over in, whose first byte is at offset. buffer is the size of
 // its buffer at first.
 func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
-	limit = min(limit, math.MaxInt-1) // there is room for one more
-	room := max(min(buffer, int64(limit)+1), int64(len(byteOrderMark)))
+	limit = min(limit, math.MaxInt-longestEnd)
+	room := max(min(buffer, int64(limit)+1), longestEnd)
 	return &Cursor{in: in, buf: make([]byte, room), base: offset, stop: stop, limit: limit}
 }
 
@@ -53,6 +71,9 @@ func (c *Cursor) Line() ([]byte, error) {
 	c.start = c.pos
 	if c.base+int64(c.start) >= c.stop {
 		return nil, io.EOF
+	}
+	if c.unusual {
+		return c.convertedLine()
 	}
 	if i := bytes.IndexByte(c.buf[c.pos:c.end], '\n'); i >= 0 && i <= c.limit {
 		c.pos += i + 1
@@ -75,7 +96,11 @@ func (c *Cursor) More() error { return c.advance() }
 // Rewind goes back to the end of the first line of the current record, so that Line returns
 // the line after it.
 func (c *Cursor) Rewind() {
-	c.lines -= int64(bytes.Count(c.buf[c.first:c.pos], []byte{'\n'}))
+	if c.unusual {
+		c.lines = c.linesAtFirst
+	} else {
+		c.lines -= int64(bytes.Count(c.buf[c.first:c.pos], []byte{'\n'}))
+	}
 	c.pos = c.first
 }
 
@@ -83,6 +108,9 @@ func (c *Cursor) Rewind() {
 // of Line, More or Discard.
 func (c *Cursor) Raw() []byte {
 	raw := c.buf[c.start:c.pos]
+	if c.form.encoding != charset.Auto {
+		raw = c.convert(raw)
+	}
 	if n := len(raw); n > 0 && raw[n-1] == '\n' {
 		raw = raw[:n-1]
 	}
@@ -98,14 +126,15 @@ func (c *Cursor) Offset() int64 { return c.base + int64(c.pos) }
 // advance moves pos past the next line end, reading as needed.
 func (c *Cursor) advance() error {
 	for seen := c.pos; ; {
-		if i := bytes.IndexByte(c.buf[seen:c.end], '\n'); i >= 0 && seen+i-c.start <= c.limit {
-			c.pos = seen + i + 1
+		at, next := c.form.lineEnd(c.buf[seen:c.end], c.eof)
+		if seen+at-c.start > c.limit {
+			c.pos = max(c.pos, c.start+c.limit-c.limit%c.form.unit())
+			return &TooLong{c.limit}
+		}
+		if next >= 0 {
+			c.pos = seen + next
 			c.lines++
 			return nil
-		}
-		if c.end-c.start > c.limit {
-			c.pos = max(c.pos, c.start+c.limit)
-			return &TooLong{c.limit}
 		}
 		if c.eof {
 			if c.pos == c.end {
@@ -114,7 +143,7 @@ func (c *Cursor) advance() error {
 			c.pos = c.end
 			return nil
 		}
-		seen = c.end
+		seen += at
 		moved := c.start
 		if err := c.fill(); err != nil {
 			return err
@@ -131,8 +160,9 @@ func (c *Cursor) fill() error {
 	for tries := 0; tries < 100; tries++ {
 		n, err := c.in.Read(c.buf[c.end:])
 		c.end += n
-		if err == io.EOF {
-			c.eof = true
+		c.eof = err == io.EOF
+		c.check()
+		if c.eof {
 			return nil
 		}
 		if err != nil {
@@ -149,7 +179,7 @@ func (c *Cursor) fill() error {
 // half of the buffer, its size doubles, up to what the limit needs.
 func (c *Cursor) makeRoom() {
 	to := c.buf
-	if size := min(2*len(c.buf), c.limit+1); c.start < len(c.buf)/2 && size > len(c.buf) {
+	if size := min(2*len(c.buf), c.limit+longestEnd); c.start < len(c.buf)/2 && size > len(c.buf) {
 		to = make([]byte, size)
 	}
 	c.end = copy(to, c.buf[c.start:c.end])
@@ -163,13 +193,15 @@ func (c *Cursor) makeRoom() {
 // Discard moves past the next line end, and keeps nothing of what is before it.
 func (c *Cursor) Discard() error {
 	for {
-		if i := bytes.IndexByte(c.buf[c.pos:c.end], '\n'); i >= 0 {
-			c.pos += i + 1
+		at, next := c.form.lineEnd(c.buf[c.pos:c.end], c.eof)
+		if next >= 0 {
+			c.pos += next
 			c.lines++
 			return nil
 		}
-		c.base += int64(c.end)
-		c.start, c.pos, c.end, c.first = 0, 0, 0, 0
+		c.base += int64(c.pos + at)
+		c.end = copy(c.buf, c.buf[c.pos+at:c.end]) // what may be the beginning of a line end
+		c.start, c.pos, c.first = 0, 0, 0
 		if c.eof {
 			return nil
 		}

@@ -11,6 +11,9 @@
 // to the first line end at start-1 or later. It reads the last line that it owns to its end, beyond
 // the range.
 //
+// Offsets count the bytes of a file in its own encoding, and a line is converted to UTF-8 when it is
+// read. So files of every encoding and line end are cut and resumed alike (text.go).
+//
 // A compressed file is one split, since a place in its content can only be reached by decompressing
 // everything before it. Resuming in one costs the same. This also holds for Zstandard files of
 // several frames: a frame need not say how much content it has, nor begin where a line does.

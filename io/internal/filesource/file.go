@@ -86,6 +86,9 @@ func examine(f *os.File, as compression.Format) (File, error) {
 // The name counts if the bytes tell nothing, and for archives in a compressed file.
 func foreign(path string, head []byte, stored compression.Format) error {
 	const readable = "plain text, gzip and zstd can be read"
+	if err := workbook(path, head); err != nil {
+		return err
+	}
 	if name := compression.ForeignHead(head); name != "" && stored == compression.None {
 		return fmt.Errorf("%s is %s data, by its first bytes; %s: unpack it, or compress it anew; if it is plain text, say so with compression.None", path, name, readable)
 	}

@@ -5,10 +5,9 @@ import (
 	"context"
 	"math"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 )
-
-var byteOrderMark = []byte("\ufeff")
 
 // An Input is an open split: a cursor over its lines. Its position is where the cursor
 // stands.
@@ -23,34 +22,42 @@ type Input struct {
 }
 
 // Peek opens f for a look at its first lines.
-func Peek(ctx context.Context, f File, maxLine int) (*Input, error) {
+func Peek(ctx context.Context, f File, text Text, maxLine int) (*Input, error) {
 	const buffer = 4 << 10 // a buffer as large as a reader's would be a waste
-	return openInput(ctx, f.all(), maxLine, buffer)
+	return openInput(ctx, f.all(), text, maxLine, buffer)
 }
 
 // openInput opens the split at p. Its buffer has at most the given size, unless lines are
 // longer.
-func openInput(ctx context.Context, p position, maxLine int, buffer int64) (*Input, error) {
+func openInput(ctx context.Context, p position, text Text, maxLine int, buffer int64) (*Input, error) {
 	file, err := p.file()
 	if err != nil {
 		return nil, err
 	}
+	s, err := file.open(p.Offset)
+	if err != nil {
+		return nil, err
+	}
+	stored, mark, err := text.formOf(s)
+	if err != nil {
+		s.close()
+		return nil, err
+	}
+	unit := int64(stored.unit())
 	cut := p.Offset == p.Start && p.Start > 0 // where the first line starts is not known yet
 	from, stop, left := p.Offset, p.End, p.Size-p.Offset
 	if cut {
-		from--
+		from = (from - 1) / unit * unit
+		s.stored.at = from
 	}
 	if file.Format != compression.None {
 		stop, left = math.MaxInt64, buffer
-	}
-	s, err := file.open(from)
-	if err != nil {
-		return nil, err
 	}
 	in := &Input{
 		Cursor: newCursor(s, from, stop, min(left+1, buffer), maxLine),
 		File:   file, Fresh: p.Offset == 0, stream: s, position: p, counts: new(lineCounts),
 	}
+	in.form, in.unusual = stored, stored != form{}
 	if file.Format != compression.None {
 		err = s.skip(ctx, p.Offset, in.buf)
 	}
@@ -60,26 +67,28 @@ func openInput(ctx context.Context, p position, maxLine int, buffer int64) (*Inp
 		err = in.Discard()
 		in.lines, in.position.Line = 0, unknownLine
 	case in.Fresh:
-		err = in.skipMark()
+		err = in.pass(mark)
+	case from%unit != 0: // the position was stored while the file was read as bytes
+		err = in.pass(1)
 	}
 	if err != nil {
 		in.Close()
 		return nil, err
 	}
 	in.position.Offset = in.Offset()
+	in.checks, in.checked = text.CheckUTF8 && text.Encoding != charset.Bytes && stored.encoding == charset.Auto, in.Offset()
+	in.check()
 	return in, nil
 }
 
-// skipMark moves past a byte order mark.
-func (in *Input) skipMark() error {
-	for in.end < len(byteOrderMark) && !in.eof {
+// pass moves past the first n bytes, if there are as many.
+func (in *Input) pass(n int) error {
+	for in.end < max(n, 1) && !in.eof {
 		if err := in.fill(); err != nil {
 			return err
 		}
 	}
-	if bytes.HasPrefix(in.buf[:in.end], byteOrderMark) {
-		in.pos = len(byteOrderMark)
-	}
+	in.pos = min(n, in.end)
 	return nil
 }
 
@@ -88,11 +97,14 @@ func (in *Input) skipMark() error {
 // line number is known.
 func (in *Input) LineNumber() (int, error) {
 	if in.position.Line == unknownLine {
-		n, err := in.counts.before(in.File, in.position.Offset)
+		n, err := in.counts.before(in.File, in.form, in.position.Offset)
 		if err != nil {
 			return 0, err
 		}
 		in.position.Line = n
+	}
+	if in.unusual {
+		return int(in.position.Line+in.linesBefore) + 1, nil
 	}
 	inside := bytes.Count(in.buf[in.start:in.pos], []byte{'\n'})
 	return int(in.position.Line+in.lines) - inside + 1, nil

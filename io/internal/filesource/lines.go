@@ -20,9 +20,9 @@ type lineCounts struct {
 type linePlace struct{ offset, lines int64 }
 
 // before counts the line ends in front of offset. The file must not be compressed.
-func (c *lineCounts) before(f File, offset int64) (int64, error) {
+func (c *lineCounts) before(f File, form form, offset int64) (int64, error) {
 	from := c.nearest(f, offset)
-	n, err := f.countLines(from.offset, offset)
+	n, err := f.countLines(form, from.offset, offset)
 	if err != nil {
 		return 0, err
 	}
@@ -64,13 +64,16 @@ func byOffset(p linePlace, offset int64) int {
 }
 
 // countLines counts the line ends between two offsets of a file that is not compressed.
-func (f File) countLines(from, to int64) (n int64, err error) {
+func (f File) countLines(form form, from, to int64) (n int64, err error) {
 	file, err := os.Open(f.Path)
 	if err != nil {
 		return 0, err
 	}
 	defer file.Close()
 	in := io.NewSectionReader(file, from, to-from)
+	if form.cr || form.unit() > 1 {
+		return form.countLines(in)
+	}
 	buf := make([]byte, bufferBytes)
 	for {
 		k, err := in.Read(buf)

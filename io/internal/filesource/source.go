@@ -22,6 +22,7 @@ type Options struct {
 	MinSplitBytes int64 // 0 means DefaultMinSplitBytes
 	// Whole says that files must not be cut.
 	Whole bool
+	Text  Text
 }
 
 const (
@@ -72,6 +73,7 @@ func (s *Files) Validate() error {
 	if !s.Options.Compression.Valid() {
 		errs = append(errs, fmt.Errorf("Compression is %v; use a value of package compression, such as compression.Gzip", s.Options.Compression))
 	}
+	errs = append(errs, s.Options.Text.validate())
 	if s.Options.MaxLineBytes < 0 || s.Options.MinSplitBytes < 0 {
 		errs = append(errs, errors.New("a limit in bytes is negative; 0 means the default"))
 	}
@@ -84,7 +86,9 @@ func (s *Files) Validate() error {
 func (s *Files) String() string { return s.Pattern }
 
 // Describe implements [source.Described].
-func (s *Files) Describe() string { return describe(s.Pattern, s.Options.Compression, s.Format) }
+func (s *Files) Describe() string {
+	return s.Options.Text.after(describe(s.Pattern, s.Options.Compression, s.Format))
+}
 
 // Finds reports whether a wildcard of the pattern finds the file, if there is one. The transform Write asks, about the files
 // of its sink. A source that names a file may mean to have it replaced.
@@ -250,7 +254,7 @@ func (s *Files) open(ctx context.Context, split source.Split) (opened, error) {
 	if err != nil {
 		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
 	}
-	in, err := openInput(ctx, p, s.maxLine(), bufferBytes)
+	in, err := openInput(ctx, p, s.Options.Text, s.maxLine(), bufferBytes)
 	if err != nil {
 		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
 	}

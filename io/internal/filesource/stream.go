@@ -23,6 +23,9 @@ type stream struct {
 	stored  storedBytes
 	content io.Reader
 	release func() // releases the decoder
+	// ahead is content that head has read and Read has not, and aheadErr is what came behind it.
+	ahead    []byte
+	aheadErr error
 }
 
 // open opens the content of f. Compressed files are opened at their beginning,
@@ -76,6 +79,18 @@ func (s *stream) skip(ctx context.Context, n int64, buf []byte) error {
 }
 
 func (s *stream) Read(p []byte) (int, error) {
+	if len(s.ahead) > 0 {
+		n := copy(p, s.ahead)
+		s.ahead = s.ahead[n:]
+		return n, nil
+	}
+	if s.aheadErr != nil {
+		return 0, s.aheadErr
+	}
+	return s.read(p)
+}
+
+func (s *stream) read(p []byte) (int, error) {
 	n, err := s.content.Read(p)
 	if err != nil && err != io.EOF {
 		err = s.broken(err)

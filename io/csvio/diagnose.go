@@ -1,0 +1,254 @@
+package csvio
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/internal/filesource"
+)
+
+// sniff is the Sniff of [filesource.Text]. It refuses what is certainly no CSV, and recognizes CR.
+func (d dialect) sniff(head []byte) (cr bool, err error) {
+	switch text := string(head[:min(len(head), 8)]); {
+	case strings.HasPrefix(text, "PAR1\x15"):
+		return false, errors.New("is a Parquet file, and no CSV; read it as Parquet, or export it as CSV")
+	case text == "\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1":
+		return false, errors.New("is a file of Excel or another Office program (.xls), and no CSV; save its sheet as CSV")
+	case d.text.Encoding != charset.Auto || len(text) < 8:
+	case everyOtherIsZero(text, 1):
+		return false, errors.New("looks like UTF-16 without a byte order mark; set Encoding to charset.UTF16LE, or to charset.Bytes if the zero bytes are text")
+	case everyOtherIsZero(text, 0):
+		return false, errors.New("looks like UTF-16 without a byte order mark; set Encoding to charset.UTF16BE, or to charset.Bytes if the zero bytes are text")
+	}
+	return d.endsInCR(head), nil
+}
+
+func everyOtherIsZero(text string, first int) bool {
+	for i := range len(text) {
+		if (text[i] == 0) != (i%2 == first) {
+			return false
+		}
+	}
+	return true
+}
+
+// endsInCR reports whether a "\r" by itself ends lines in head: if it ends the header, or if no "\n"
+// ends a line. Those in quotes end none.
+func (d dialect) endsInCR(head []byte) bool {
+	if i := bytes.IndexByte(head, '\r'); bytes.IndexByte(head, '\n') < 0 { // quotes need not be in pairs, as in a comment
+		return i >= 0 && i+1 < len(head)
+	}
+	lines, quoted := 0, false
+	for i := 0; i < len(head); i++ {
+		switch c := head[i]; {
+		case c == d.quote && !d.noQuotes && lines >= d.skip:
+			quoted = !quoted
+		case quoted:
+		case c == '\n':
+			return false
+		case c != '\r' || i+1 == len(head) || head[i+1] == '\n':
+		case d.columns == nil && lines >= d.skip, bytes.HasPrefix(head[i:], []byte("\r\r\n")): // Python writes that on Windows
+			return true
+		default:
+			lines++
+		}
+	}
+	return lines > 0
+}
+
+// separators are those that files commonly have.
+const separators = ",;\t|\x01\x1e\x1f:~^ "
+
+// explain returns the error for a file whose header does not suit s, as err says. It looks for the
+// cause in the first lines, and names the option that helps.
+func (d dialect) explain(ctx context.Context, s *schema, f filesource.File, err error) error {
+	lines := d.firstLines(ctx, f)
+	if len(lines) == 0 {
+		return err
+	}
+	if what := otherFormat([]byte(lines[0])); what != "" {
+		return fmt.Errorf("%s looks like %s, and not like CSV: it begins with %s; read it in its own format, or export it as CSV", f.Path, what, quoteCell([]byte(lines[0])))
+	}
+	header := d.skip
+	for header < len(lines) && (d.onlyCommas([]byte(lines[header])) || d.comment != 0 && lines[header][0] == d.comment) {
+		header++
+	}
+	g := d.guess(s, lines, header)
+	var causes, options []string
+	if g.line != header {
+		cause := fmt.Sprintf("its header is in line %d", g.line+1)
+		if strings.HasPrefix(strings.ToLower(strings.Trim(lines[0], `"`)), "sep=") {
+			cause += fmt.Sprintf(", below Excel's %q", lines[0])
+		}
+		causes, options = append(causes, cause), append(options, fmt.Sprintf("SkipLines to %d", g.line))
+	}
+	if g.comma != d.comma {
+		causes, options = append(causes, fmt.Sprintf("its fields are separated by %q", g.comma)), append(options, fmt.Sprintf("Comma to %q", g.comma))
+	}
+	if g.apostrophes {
+		causes, options = append(causes, "its quotes are apostrophes"), append(options, `Quote to '\''`)
+	}
+	switch {
+	case causes != nil:
+		return fmt.Errorf("%s: %s; set %s", f.Path, strings.Join(causes, ", and "), strings.Join(options, " and "))
+	case header < len(lines) && !utf8.ValidString(lines[header]) && d.text.Encoding == charset.Auto:
+		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), notUTF8)
+	case g.known == 0 && header < len(lines) && strings.ContainsAny(lines[header], "0123456789"):
+		return fmt.Errorf("%w\nif the file has no header, name its columns in Options.Columns", err)
+	}
+	return err
+}
+
+const notUTF8 = "is not UTF-8; set Encoding to that of the file, such as charset.Windows1252 for Excel's in Western Europe and America, or to charset.Bytes to keep the bytes"
+
+// A guess is a way to read a header, and the number of fields that find their column in it.
+type guess struct {
+	line        int // from 0
+	comma       byte
+	apostrophes bool
+	known       int
+}
+
+// guess returns the way in which most fields find their column. It leaves the way of d, with the header in
+// the given line, only for one that finds more, and at least half of them.
+func (d dialect) guess(s *schema, lines []string, header int) guess {
+	best := guess{line: header, comma: d.comma}
+	if header < len(lines) {
+		best.known = best.count(s, lines[header], d.quote)
+	}
+	for i, line := range lines {
+		if i < header && i >= d.skip { // a comment, or empty
+			continue
+		}
+		for _, comma := range []byte(string(rune(d.comma)) + separators) {
+			if comma == ' ' && comma != d.comma && len(s.fields) == 1 { // any sentence may have the word
+				continue
+			}
+			for _, apostrophes := range []bool{false, true} {
+				g := guess{line: i, comma: comma, apostrophes: apostrophes}
+				g.known = g.count(s, line, d.quote)
+				if g.known > best.known && (2*g.known >= len(s.fields) || i == header) {
+					best = g
+				}
+			}
+		}
+	}
+	return best
+}
+
+// count returns how many fields of s have a column in line.
+func (g guess) count(s *schema, line string, quote byte) (known int) {
+	if g.apostrophes {
+		quote = '\''
+	}
+	names := strings.Split(line, string(rune(g.comma)))
+	for i, name := range names {
+		names[i] = folded(strings.Trim(name, " "+string(rune(quote))))
+	}
+	for _, f := range s.fields {
+		if slices.Contains(names, folded(f.name)) {
+			known++
+		}
+	}
+	return known
+}
+
+// firstLines returns the beginnings of the first lines of f, as far as they can be read.
+func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []string) {
+	const some, longest = 100, 16 << 10
+	in, err := filesource.Peek(ctx, f, d.text, d.limit)
+	if err != nil {
+		return nil
+	}
+	defer in.Close()
+	for len(lines) < some {
+		line, err := in.Line()
+		if err != nil {
+			break
+		}
+		lines = append(lines, bounded(line, longest))
+	}
+	return lines
+}
+
+// otherFormat returns the format that begins with line, or "".
+func otherFormat(line []byte) string {
+	text := strings.ToLower(strings.ReplaceAll(bounded(line, 40), " ", ""))
+	begins := func(prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
+	}
+	switch {
+	case text == "{", text == "[", begins(`{"`, `[{`, `[[`, `["`):
+		return "JSON"
+	case begins("<!doctypehtml", "<html", "<table"):
+		return "HTML"
+	case begins("<?xml"):
+		return "XML"
+	case begins("versionhttps://git-lfs"):
+		return "a pointer of Git LFS"
+	}
+	return ""
+}
+
+// otherComma returns advice if another separator would give record the right number of fields, or "".
+func (d *dialect) otherComma(record []byte, width int) string {
+	if bytes.HasPrefix(record, []byte("sep=")) {
+		return "it is Excel's line for the separator; set SkipLines to 1, and Comma to that separator"
+	}
+	for _, comma := range []byte(strings.TrimRight(separators, ":~^ ")) {
+		if comma != d.comma && width > 1 && bytes.Count(record, []byte{comma}) == width-1 {
+			return fmt.Sprintf("if %q separates its fields, set Comma to it", comma)
+		}
+	}
+	return ""
+}
+
+// spaced reports whether a header has a blank behind each comma, and a field of text finds its column only
+// without that blank. The cells would have the blank, too, and nothing else would tell.
+func (s *schema) spaced(names []string, columns []int) bool {
+	for _, name := range names[1:] {
+		if !strings.HasPrefix(name, " ") && !strings.HasSuffix(name, " ") {
+			return false
+		}
+	}
+	for i, f := range s.fields {
+		if c := columns[i]; c >= 0 && f.codec.verbatim && strings.Trim(names[c], " ") != names[c] && !strings.EqualFold(names[c], f.name) {
+			return len(names) > 1
+		}
+	}
+	return false
+}
+
+// timeLayouts are those that files commonly have. A fraction of a second needs no place in them.
+var timeLayouts = []string{
+	"2006-01-02 15:04:05", "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", "2006-01-02",
+	"2006-01-02 15:04:05Z07", "2006-01-02T15:04:05Z07", "2006-01-02 15:04:05Z0700", "2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05 Z0700",
+	"2006/1/2 15:04:05", "2006/1/2 15:04", "2006/1/2", "2.1.2006 15:04:05", "2.1.2006 15:04", "2.1.2006",
+	"1/2/2006 15:04:05", "2/1/2006 15:04:05", "1/2/2006 15:04", "2/1/2006 15:04", "1/2/2006", "2/1/2006",
+	"1/2/2006 3:04:05 PM", "2/1/2006 3:04:05 PM", "1/2/2006 3:04 PM", "2/1/2006 3:04 PM", "2/Jan/2006", "2-Jan-2006", "2 Jan 2006", "Jan 2, 2006",
+}
+
+// layoutAdviceFor names the common layouts that read cell, or returns "". Day and month may be in
+// either order; then it names both.
+func layoutAdviceFor(cell []byte) string {
+	var fit []string
+	for _, layout := range timeLayouts {
+		if _, err := time.ParseInLocation(layout, view(cell), time.UTC); err == nil {
+			fit = append(fit, "layout="+layout)
+		}
+	}
+	switch {
+	case len(fit) == 0:
+		return ""
+	case len(fit) == 2 && strings.HasPrefix(fit[0], "layout=1/2"):
+		return "; " + fit[0] + " reads it with the month first, and " + fit[1] + " with the day first"
+	}
+	return "; " + fit[0] + " reads it"
+}

@@ -1,0 +1,143 @@
+package csvio
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+)
+
+// A dialect is the part of the options that is grammar.
+type dialect struct {
+	comma    byte
+	quote    byte
+	noQuotes bool // quote means nothing
+	escape   byte // 0 is none
+	comment  byte // 0 is none
+	inline   bool // a comment may begin anywhere
+	oneLine  bool
+	columns  []string // nil if they are in a header
+	limit    int
+	skip     int      // lines before all
+	nulls    []string // words for an empty cell
+	lazy     bool     // quotes may be anywhere
+	trim     bool     // blanks around fields are dropped
+	// short and long say that a record may have fewer, or more, fields than there are columns.
+	short, long bool
+	keepEmpty   bool // a line of commas is a row
+	numbers     numbers
+	calendar
+	text filesource.Text
+	// allowEmpty says that there may be no file with a header.
+	allowEmpty bool
+}
+
+func dialectOf(o Options[any]) (dialect, error) {
+	comma, err := commaOf(o.Comma)
+	d := dialect{
+		comma: comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
+		comment: byte(o.Comment), inline: o.InlineComments, oneLine: o.SingleLineRecords, columns: o.Columns,
+		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmpty: o.AllowNoFiles,
+		skip: o.SkipLines, nulls: o.Null, lazy: o.LazyQuotes, trim: o.TrimSpace,
+		short: o.AllowShortRows, long: o.AllowLongRows, keepEmpty: o.KeepEmptyRows,
+		numbers: numbers{o.Decimal, o.Thousands}, calendar: calendar{zone: o.Zone, lastDay: o.LastDay},
+		text: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
+	}
+	d.text.Sniff = d.sniff
+	errs := []error{err, d.numbers.validate()}
+	refuse := func(is bool, format string, args ...any) {
+		if is {
+			errs = append(errs, fmt.Errorf(format, args...))
+		}
+	}
+	refuse(o.Comment != 0 && (!separates(o.Comment) || o.Comment == rune(comma)),
+		"Comment is %q; it must be an ASCII character that is no letter, digit or quote, and not the comma", o.Comment)
+	free := func(c rune) bool { return separates(c) && c != ' ' && c != '\t' && c != rune(comma) && c != o.Comment }
+	refuse(o.Quote != 0 && o.Quote != '"' && !free(o.Quote),
+		"Quote is %q; it must be an ASCII character that is no letter, digit or blank, not part of a number, and neither Comma nor Comment", o.Quote)
+	refuse(o.Escape != 0 && (!free(o.Escape) || o.Escape == rune(d.quote)),
+		"Escape is %q; it must be an ASCII character that is no letter, digit, blank or quote, and neither Comma nor Comment (doubled quotes need no Escape)", o.Escape)
+	refuse(o.NoQuotes && (o.Quote != 0 || o.LazyQuotes), "NoQuotes is set, and so is Quote or LazyQuotes, which are for files with quotes; leave one")
+	refuse(o.InlineComments && o.Comment == 0, "InlineComments is set and Comment is not; set Comment, too")
+	refuse(o.EventTime == nil && o.OutOfOrderness != 0, "OutOfOrderness is set and EventTime is not; set EventTime, too")
+	refuse(o.SkipLines < 0, "SkipLines is %d; it must not be negative", o.SkipLines)
+	for _, word := range o.Null {
+		refuse(strings.ContainsAny(word, "\r\n"+string(rune(comma))) || !d.noQuotes && strings.IndexByte(word, d.quote) >= 0 ||
+			word == "" || o.TrimSpace && len(d.trimmed([]byte(word))) < len(word),
+			"Null has the word %q, which no cell can be; correct it, or take it out (an empty cell needs no word)", word)
+	}
+	return d, errors.Join(errs...)
+}
+
+// String lists the settings that change which rows a file has. Package filesource adds those of text.
+func (d dialect) String() string {
+	text := "csv"
+	add := func(is bool, format string, args ...any) {
+		if is {
+			text += ", " + fmt.Sprintf(format, args...)
+		}
+	}
+	add(d.comma != ',', "comma %q", d.comma)
+	add(d.comment != 0, "comment %q", d.comment)
+	add(d.columns != nil, "columns %q", d.columns)
+	add(d.skip != 0, "%d lines skipped", d.skip)
+	add(len(d.nulls) > 0, "null %q", d.nulls)
+	add(d.lazy, "lazy quotes")
+	add(d.trim, "trimmed")
+	add(d.zone != nil, "times in %v", d.zone)
+	add(d.oneLine, "single-line records")
+	add(d.quote != '"', "quote %q", d.quote)
+	add(d.noQuotes, "no quotes")
+	add(d.escape != 0, "escape %q", d.escape)
+	add(d.inline, "inline comments")
+	add(d.short, "short rows")
+	add(d.long, "long rows")
+	add(d.keepEmpty, "empty rows")
+	add(d.numbers.decimal != 0, "decimal %q", d.numbers.decimal)
+	add(d.numbers.thousands != 0, "thousands %q", d.numbers.thousands)
+	add(!d.lastDay.IsZero(), "last day %s", d.lastDay.Format(time.DateOnly))
+	return text
+}
+
+// trimmed returns field without the blanks around it.
+func (d *dialect) trimmed(field []byte) []byte {
+	for len(field) > 0 && d.blank(field[0]) {
+		field = field[1:]
+	}
+	for len(field) > 0 && d.blank(field[len(field)-1]) {
+		field = field[:len(field)-1]
+	}
+	return field
+}
+
+func (d *dialect) blank(c byte) bool { return (c == ' ' || c == '\t') && c != d.comma }
+
+// onlyCommas reports whether line is what a spreadsheet writes for a row without cells.
+func (d *dialect) onlyCommas(line []byte) bool {
+	for _, c := range line {
+		if c != d.comma && !(d.trim && d.blank(c)) {
+			return false
+		}
+	}
+	return true
+}
+
+func commaOf(comma rune) (byte, error) {
+	if comma == 0 {
+		return ',', nil
+	}
+	if !separates(comma) {
+		return 0, fmt.Errorf("Comma is %q; it must be an ASCII character that is no letter, digit or quote, and not part of a number", comma)
+	}
+	return byte(comma), nil
+}
+
+// separates reports whether cells without quotes never contain c.
+func separates(c rune) bool {
+	return c > 0 && c <= '~' && !strings.ContainsRune("\"+-.\r\n", c) && !isDigit(byte(c)) && !isLetter(byte(c))
+}
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }

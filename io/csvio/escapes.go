@@ -1,0 +1,117 @@
+package csvio
+
+import "bytes"
+
+// escaped cuts a record that may have escapes, or a comment behind it. It looks at each byte, and
+// copies each field to mended, so other records take the quicker ways of parser.go.
+func (p *parser) escaped() error {
+	p.spans, p.starts, p.mended = p.spans[:0], p.starts[:0], p.mended[:0]
+	for at := 0; ; at++ { // past the comma
+		p.starts = append(p.starts, at)
+		if p.trim {
+			at = p.pastBlanks(at)
+		}
+		var err error
+		if !p.noQuotes && at < len(p.record) && p.record[at] == p.quote {
+			at, err = p.escapedQuoted(at)
+		} else {
+			at, err = p.escapedBare(at)
+		}
+		if err != nil {
+			return err
+		}
+		if at == len(p.record) || p.record[at] != p.comma {
+			p.cut()
+			return nil
+		}
+	}
+}
+
+// escapes reports whether an escape in front of c takes its meaning away. In front of other
+// characters it is text, as in C:\temp and \N.
+func (p *parser) escapes(c byte) bool {
+	return c == p.comma || c == p.quote || c == p.escape || c == p.comment && c != 0
+}
+
+// commentAt reports whether a comment begins at at, perhaps behind blanks.
+func (p *parser) commentAt(at int) bool {
+	if !p.inline {
+		return false
+	}
+	at = p.pastBlanks(at)
+	return at < len(p.record) && p.record[at] == p.comment
+}
+
+// escapedBare reads the field without quotes at at, and returns where it ends.
+func (p *parser) escapedBare(at int) (int, error) {
+	s := span{from: len(p.mended), mended: true}
+	for ; at < len(p.record) && p.record[at] != p.comma; at++ {
+		switch c := p.record[at]; {
+		case p.inline && c == p.comment:
+			for len(p.mended) > s.from && p.blank(p.mended[len(p.mended)-1]) {
+				p.mended = p.mended[:len(p.mended)-1]
+			}
+			return p.end(s, at)
+		case c == p.escape && c != 0 && at+1 == len(p.record):
+			if p.oneLine || p.in.More() != nil {
+				p.record = p.in.Raw()
+				return 0, p.giveUp(at, "the Escape ends the line, and no line can follow in this record; double it if it is text")
+			}
+			p.record = p.in.Raw()
+			continue
+		case c == p.escape && c != 0 && p.escapes(p.record[at+1]):
+			at++
+			s.escaped = true
+		case c == p.quote && !p.noQuotes && !p.lazy:
+			return 0, p.strayQuote(at)
+		}
+		p.mended = append(p.mended, p.record[at])
+	}
+	return p.end(s, at)
+}
+
+// escapedQuoted reads the field whose opening quote is at open, and returns where it ends.
+func (p *parser) escapedQuoted(open int) (int, error) {
+	s := span{from: len(p.mended), quoted: true, mended: true}
+	stray := false
+	for at := open + 1; ; at++ {
+		for at == len(p.record) {
+			if err := p.moreLines(open, stray); err != nil {
+				return 0, err
+			}
+		}
+		c, last := p.record[at], at+1 == len(p.record)
+		switch {
+		case c == p.escape && c != 0 && last: // the line end is text anyway
+			continue
+		case c == p.escape && c != 0 && p.escapes(p.record[at+1]), c == p.quote && !last && p.record[at+1] == c:
+			at++
+		case c == p.quote:
+			end := at + 1
+			if p.trim {
+				end = p.pastBlanks(end)
+			}
+			if end == len(p.record) || p.record[end] == p.comma || p.commentAt(end) {
+				return p.end(s, end)
+			}
+			if stray = true; !p.lazy {
+				return 0, p.strayText(open, at+1)
+			}
+		}
+		p.mended = append(p.mended, p.record[at])
+	}
+}
+
+// end adds s, which ends where mended does, to the spans. It returns at, where the field ends in the record.
+func (p *parser) end(s span, at int) (int, error) {
+	s.to = len(p.mended)
+	p.spans = append(p.spans, s)
+	return at, nil
+}
+
+// hasEscapes reports whether line needs [parser.escaped].
+func (p *parser) hasEscapes(line []byte) bool {
+	// With a quote, the record may go on in other lines.
+	return !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0 ||
+		p.escape != 0 && bytes.IndexByte(line, p.escape) >= 0 || p.inline && bytes.IndexByte(line, p.comment) >= 0
+}

@@ -1,0 +1,167 @@
+package csvio
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// numbers says how a file writes them. 0 is a sign that the options do not name.
+type numbers struct{ decimal, thousands rune }
+
+func (n numbers) validate() error {
+	switch {
+	case n.decimal != 0 && n.decimal != '.' && n.decimal != ',':
+		return fmt.Errorf("Decimal is %q; it must be '.' or ','", n.decimal)
+	case n.thousands != 0 && !strings.ContainsRune(",. '_", n.thousands):
+		return fmt.Errorf("Thousands is %q; it must be a comma, a point, a blank, an apostrophe or an underscore", n.thousands)
+	case n.thousands == cmp.Or(n.decimal, '.'):
+		return fmt.Errorf("Thousands is %q, and so is the decimal sign; set Decimal to the other one", n.thousands)
+	}
+	return nil
+}
+
+// setter returns a setter of numbers as n writes them. set takes them as Go does.
+func (n numbers) setter(set setter, whole bool) setter {
+	if n == (numbers{}) {
+		return set
+	}
+	var plain []byte
+	return func(cell []byte) error {
+		if len(cell) == 0 {
+			return set(cell)
+		}
+		var ok bool
+		if plain, ok = n.appendPlain(plain[:0], cell); !ok {
+			return fmt.Errorf("%s is not a number like %s, as Decimal and Thousands describe them", quoteCell(cell), n.example())
+		}
+		if digits, zeros, _ := bytes.Cut(plain, []byte{'.'}); whole && len(digits) > 0 && allZeros(zeros) {
+			plain = digits
+		}
+		return set(plain)
+	}
+}
+
+func (n numbers) example() string {
+	thousands := ""
+	if n.thousands != 0 {
+		thousands = string(n.thousands)
+	}
+	return "1" + thousands + "234" + string(cmp.Or(n.decimal, '.')) + "5"
+}
+
+// groups reports whether r separates thousands. Blanks and apostrophes have typographic forms.
+func (n numbers) groups(r rune) bool {
+	return n.thousands != 0 && r == n.thousands ||
+		n.thousands == ' ' && (r == '\u00a0' || r == '\u202f' || r == '\u2009') || n.thousands == '\'' && r == '’'
+}
+
+// appendPlain appends cell with a decimal point and without groups. It refuses groups of a wrong size:
+// with them, the sign likely means something else. The last one has three digits, and those before it
+// three or, as in India, two.
+func (n numbers) appendPlain(dst, cell []byte) (_ []byte, ok bool) {
+	if cell[0] == '-' || cell[0] == '+' {
+		dst, cell = append(dst, cell[0]), cell[1:]
+	}
+	first, digits, grouped := len(dst), 0, false
+	for len(cell) > 0 {
+		r, size := utf8.DecodeRune(cell)
+		if isDigit(cell[0]) {
+			dst, digits = append(dst, cell[0]), digits+1
+		} else if !n.groups(r) {
+			break
+		} else if digits < 1 || digits > 3 || grouped && digits < 2 || dst[first] == '0' {
+			return dst, false
+		} else {
+			digits, grouped = 0, true
+		}
+		cell = cell[size:]
+	}
+	if len(cell) > 0 && rune(cell[0]) == cmp.Or(n.decimal, '.') {
+		dst, cell = append(dst, '.'), cell[1:]
+	}
+	return append(dst, cell...), (!grouped || digits == 3) && !bytes.ContainsAny(cell, ".,")
+}
+
+func allZeros(b []byte) bool { return len(bytes.TrimLeft(b, "0")) == 0 }
+
+func allDigits(b []byte) bool { return len(b) > 0 && len(bytes.TrimLeft(b, "0123456789")) == 0 }
+
+// withoutZeros turns "12.0" into "12". It leaves "12.000", which is twelve thousand in much of Europe.
+func withoutZeros(cell []byte) []byte {
+	digits, zeros, _ := bytes.Cut(cell, []byte{'.'})
+	if len(zeros) == 0 || !allZeros(zeros) {
+		return cell
+	}
+	if _, grouped := (numbers{',', '.'}).groupsOf(cell); grouped {
+		return cell
+	}
+	return digits
+}
+
+// groupsOf reports whether cell is a number as n writes them, and whether it has groups.
+func (n numbers) groupsOf(cell []byte) (is, grouped bool) {
+	if len(cell) == 0 {
+		return false, false
+	}
+	var room [32]byte
+	plain, ok := n.appendPlain(room[:0], cell)
+	digits, fraction, point := bytes.Cut(bytes.TrimLeft(plain, "+-"), []byte{'.'})
+	is = ok && allDigits(digits) && (!point || allDigits(fraction))
+	return is, is && len(plain) < len(cell)
+}
+
+// numberAdvice names the options with which cell would be a number, or returns "".
+func numberAdvice(cell []byte, whole bool) string {
+	var ways []string
+	for _, n := range []numbers{{'.', 0}, {',', 0}, {0, ','}, {',', '.'}, {0, ' '}, {',', ' '}, {0, '\''}} {
+		is, grouped := n.groupsOf(cell)
+		if !is || n.thousands != 0 && !grouped {
+			continue
+		}
+		plain, _ := n.appendPlain(nil, cell)
+		_, fraction, point := bytes.Cut(plain, []byte{'.'})
+		if whole && !allZeros(fraction) || n == (numbers{',', ' '}) && !point || n.thousands == 0 && !point {
+			continue
+		}
+		var options []string
+		if n.decimal != 0 {
+			options = append(options, fmt.Sprintf("Decimal to %q", n.decimal))
+		}
+		if n.thousands != 0 {
+			options = append(options, fmt.Sprintf("Thousands to %q", n.thousands))
+		}
+		ways = append(ways, fmt.Sprintf("; if it is %s, set %s", plain, strings.Join(options, " and ")))
+	}
+	if comma, _ := (numbers{',', 0}).groupsOf(cell); whole && ways == nil && comma && bytes.IndexByte(cell, ',') >= 0 {
+		return "; if it has a decimal comma, make the field a float64, and set Decimal to ','"
+	}
+	return strings.Join(ways, "")
+}
+
+// boolWord reads the words for true and false that strconv does not.
+func boolWord(cell []byte) (value, ok bool) {
+	for i, word := range [...]string{"true", "false", "yes", "no", "y", "n", "on", "off"} {
+		if strings.EqualFold(view(cell), word) {
+			return i%2 == 0, true
+		}
+	}
+	return false, false
+}
+
+// clockDuration reads a duration as spreadsheets write it, such as 26:30:00. It does not read 26:30,
+// which may be hours or minutes.
+func clockDuration(cell []byte) (time.Duration, error) {
+	hours, rest, _ := bytes.Cut(cell, []byte{':'})
+	minutes, seconds, _ := bytes.Cut(rest, []byte{':'})
+	whole, fraction, point := bytes.Cut(seconds, []byte{'.'})
+	sixty := func(b []byte) bool { return len(b) == 2 && allDigits(b) && b[0] < '6' }
+	if !allDigits(bytes.TrimPrefix(hours, []byte{'-'})) || !sixty(minutes) || !sixty(whole) || point && !allDigits(fraction) {
+		return 0, errors.New("no hours, minutes and seconds")
+	}
+	return time.ParseDuration(string(hours) + "h" + string(minutes) + "m" + string(seconds) + "s")
+}

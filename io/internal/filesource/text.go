@@ -1,0 +1,233 @@
+package filesource
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/compression"
+)
+
+// Text says how the content of files becomes lines of UTF-8. The zero Text takes lines as bytes,
+// unless a file begins with the byte order mark of UTF-16.
+type Text struct {
+	Encoding charset.Encoding
+	LineEnd  charset.LineEnd
+	// Sniff, if set, looks at the beginning of each file, as UTF-8 and without a byte order mark.
+	// It reports whether lines end in CR, which counts if LineEnd is AutoEnd. Its error refuses the
+	// file, and follows the file's name: "is a picture". Each split of a file asks, and must get the same answer.
+	Sniff func(head []byte) (cr bool, err error)
+	// CheckUTF8 makes [Cursor.Doubtful] work.
+	CheckUTF8 bool
+}
+
+func (t Text) validate() error {
+	var errs []error
+	if !t.Encoding.Valid() {
+		errs = append(errs, fmt.Errorf("Encoding is %v; use a value of package charset, such as charset.Windows1252", t.Encoding))
+	}
+	if !t.LineEnd.Valid() {
+		errs = append(errs, fmt.Errorf("LineEnd is %v; use a value of package charset, such as charset.CR", t.LineEnd))
+	}
+	return errors.Join(errs...)
+}
+
+// after adds what is set in t to the description of a source.
+func (t Text) after(description string) string {
+	if description != "" && t.Encoding != charset.Auto {
+		description += ", encoding " + t.Encoding.String()
+	}
+	if description != "" && t.LineEnd != charset.AutoEnd {
+		description += ", line end " + t.LineEnd.String()
+	}
+	return description
+}
+
+// A form is how one file stores its lines. It follows from the Text and the beginning of the file,
+// so a position need not hold it. Offsets count the bytes before their conversion.
+type form struct {
+	encoding charset.Encoding // Auto if nothing is converted
+	cr       bool             // "\r" ends a line, too
+}
+
+// unit returns the number of bytes in a "\n". Lines start at its multiples.
+func (f form) unit() int {
+	if f.encoding == charset.UTF16LE || f.encoding == charset.UTF16BE {
+		return 2
+	}
+	return 1
+}
+
+// at returns the unit at the beginning of b.
+func (f form) at(b []byte) uint16 {
+	switch f.encoding {
+	case charset.UTF16LE:
+		return uint16(b[0]) | uint16(b[1])<<8
+	case charset.UTF16BE:
+		return uint16(b[1]) | uint16(b[0])<<8
+	}
+	return uint16(b[0])
+}
+
+// lineEnd returns where the first line end in b begins and ends. If there is none, next is -1, and
+// at is where the search must go on when there is more. last says that nothing follows b.
+func (f form) lineEnd(b []byte, last bool) (at, next int) {
+	unit := f.unit()
+	if unit == 1 && !f.cr {
+		if i := bytes.IndexByte(b, '\n'); i >= 0 {
+			return i, i + 1
+		}
+		return len(b), -1
+	}
+	for ; at+unit <= len(b); at += unit {
+		switch c := f.at(b[at:]); {
+		case c == '\n':
+			return at, at + unit
+		case c != '\r' || !f.cr:
+		case at+2*unit > len(b) && !last: // a "\n" may follow
+			return at, -1
+		case at+2*unit <= len(b) && f.at(b[at+unit:]) == '\n':
+			return at, at + 2*unit
+		default:
+			return at, at + unit
+		}
+	}
+	if last {
+		return len(b), -1
+	}
+	return at, -1
+}
+
+// formOf returns the form of the content of s, and the length of its byte order mark. Nothing of s may
+// have been read.
+func (t Text) formOf(s *stream) (f form, mark int, err error) {
+	const marks, some, most = 4, 4 << 10, 64 << 10
+	size := marks
+	if t.Sniff != nil {
+		size = some
+	}
+	head := s.head(size)
+	if len(head) == some && bytes.IndexByte(head, '\n') < 0 {
+		head = s.head(most)
+	}
+	f.encoding, mark = charset.OfHead(head)
+	switch {
+	case t.Encoding == charset.Bytes && f.encoding != charset.Auto:
+		f.encoding, mark = charset.Auto, 0
+	case t.Encoding == charset.Bytes:
+	case bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff}):
+		return f, 0, fmt.Errorf("%s is UTF-32, by its first bytes; convert it to UTF-8, or set Encoding to charset.Bytes if it is no text", s.file.Path)
+	case mark == 0:
+		f.encoding = t.Encoding
+	}
+	if t.Sniff != nil {
+		if f.cr, err = t.Sniff(f.encoding.AppendUTF8(nil, head[mark:])); err != nil {
+			return f, 0, fmt.Errorf("%s %w", s.file.Path, err)
+		}
+	}
+	if t.LineEnd != charset.AutoEnd {
+		f.cr = t.LineEnd == charset.CR
+	}
+	return f, mark, nil
+}
+
+// head returns the first n bytes of content, or all that can be read. Read returns them again,
+// and then reports the error, if there was one.
+func (s *stream) head(n int) []byte {
+	if s.file.Format == compression.None {
+		head := make([]byte, min(int64(n), s.file.Size))
+		n, _ = s.stored.file.ReadAt(head, 0)
+		return head[:n]
+	}
+	s.ahead = slices.Grow(s.ahead, n-len(s.ahead))
+	for len(s.ahead) < n && s.aheadErr == nil {
+		var k int
+		k, s.aheadErr = s.read(s.ahead[len(s.ahead):n])
+		s.ahead = s.ahead[:len(s.ahead)+k]
+	}
+	return s.ahead
+}
+
+// convertedLine is Line for a form that is not the zero one.
+func (c *Cursor) convertedLine() ([]byte, error) {
+	c.text, c.converted, c.linesBefore = c.text[:0], 0, c.lines
+	if err := c.advance(); err != nil {
+		return nil, err
+	}
+	c.first, c.linesAtFirst = c.pos, c.lines
+	return c.Raw(), nil
+}
+
+// convert returns raw, the current record, as UTF-8. It converts only the lines that were added.
+func (c *Cursor) convert(raw []byte) []byte {
+	if len(raw) < c.converted { // after Rewind
+		c.text, c.converted = c.text[:0], 0
+	}
+	c.text, c.converted = c.form.encoding.AppendUTF8(c.text, raw[c.converted:]), len(raw)
+	return c.text
+}
+
+// Doubtful reports whether the current record may be something else than UTF-8. If it does not,
+// the record needs no check. That is much quicker than a check of each record.
+func (c *Cursor) Doubtful() bool { return c.doubtful }
+
+// check looks whether what was read since the last check is UTF-8.
+func (c *Cursor) check() {
+	if !c.checks || c.doubtful {
+		return
+	}
+	b := c.buf[max(c.checked-c.base, 0):c.end]
+	n := len(b)
+	for i := n - 1; !c.eof && i >= max(len(b)-utf8.UTFMax, 0); i-- {
+		if utf8.RuneStart(b[i]) {
+			if !utf8.FullRune(b[i:]) { // its rest comes with the next read
+				n = i
+			}
+			break
+		}
+	}
+	c.doubtful, c.checked = !utf8.Valid(b[:n]), c.base+int64(c.end-len(b)+n)
+}
+
+// Lines returns the number of line ends in the beginning of a record, and where its last line starts.
+func (c *Cursor) Lines(text []byte) (ends, last int) {
+	for f := (form{cr: c.form.cr}); ; ends++ {
+		_, next := f.lineEnd(text[last:], true)
+		if next < 0 {
+			return ends, last
+		}
+		last += next
+	}
+}
+
+// countLines counts the line ends in what in has.
+func (f form) countLines(in io.Reader) (int64, error) {
+	c := newCursor(in, 0, 0, bufferBytes, bufferBytes)
+	for c.form = f; !c.eof || c.pos < c.end; {
+		if err := c.Discard(); err != nil {
+			return 0, err
+		}
+	}
+	return c.lines, nil
+}
+
+// workbook returns an error for the file of a spreadsheet. It is a zip archive, but unpacking it would not help.
+func workbook(path string, head []byte) error {
+	if compression.ForeignHead(head) != "zip" {
+		return nil
+	}
+	switch strings.ToLower(filepath.Ext(path)) {
+	case ".xlsx", ".xlsm", ".xlsb", ".ods":
+	default:
+		if !bytes.Contains(head, []byte("xl/workbook.")) && !bytes.Contains(head, []byte("xl/_rels/")) && !bytes.Contains(head, []byte("opendocument.spreadsheet")) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s is a workbook of Excel or another spreadsheet, and no text; save its sheet as CSV", path)
+}

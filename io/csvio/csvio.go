@@ -56,8 +56,8 @@
 // "\n", "\r\n" or, see [Options.LineEnd], "\r"; line ends in quotes are kept as they are. Every
 // record has as many fields as the header.
 //
-// Empty lines are skipped, and so are lines that have only commas. Such a line is a row only if it
-// makes a good one, and the file has no header or all fields are pointers to text.
+// Empty lines are skipped, and so are lines of blanks if there are several columns. A line of commas is a
+// row only if it makes a good one, and the file has no header or all fields are pointers to text.
 //
 // [Options] are for files with other habits: other separators, quotes, escapes and encodings, comments, lines
 // before the header, words for an empty cell, rows of other widths, decimal commas, and blanks around fields.

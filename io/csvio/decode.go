@@ -77,6 +77,9 @@ func (d *decoder) next() error {
 		if err := d.parser.next(); err != nil {
 			return err
 		}
+		if len(d.parser.fields) != d.parser.width && len(bytes.Trim(d.parser.record, " ")) == 0 {
+			continue // a line of blanks
+		}
 		err := d.fill()
 		if err == nil || d.parser.keepEmpty || !d.parser.onlyCommas(d.parser.record) {
 			return err

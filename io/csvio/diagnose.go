@@ -106,7 +106,7 @@ func (d dialect) explain(ctx context.Context, s *schema, f filesource.File, err 
 	return err
 }
 
-const notUTF8 = "is not UTF-8; set Encoding to that of the file, such as charset.Windows1252 for Excel's in Western Europe and America, or to charset.Bytes to keep the bytes"
+const notUTF8 = "is not UTF-8; set Encoding to that of the file, such as charset.Windows1252 for Excel's in Western Europe and America, or to charset.Bytes to keep the bytes; convert other encodings to UTF-8"
 
 // A guess is a way to read a header, and the number of fields that find their column in it.
 type guess struct {
@@ -214,12 +214,12 @@ func (d *dialect) otherComma(record []byte, width int) string {
 // without that blank. The cells would have the blank, too, and nothing else would tell.
 func (s *schema) spaced(names []string, columns []int) bool {
 	for _, name := range names[1:] {
-		if !strings.HasPrefix(name, " ") && !strings.HasSuffix(name, " ") {
+		if !strings.HasPrefix(name, " ") {
 			return false
 		}
 	}
 	for i, f := range s.fields {
-		if c := columns[i]; c >= 0 && f.codec.verbatim && strings.Trim(names[c], " ") != names[c] && !strings.EqualFold(names[c], f.name) {
+		if c := columns[i]; c >= 0 && f.codec.verbatim && strings.HasPrefix(names[c], " ") && !strings.EqualFold(names[c], f.name) {
 			return len(names) > 1
 		}
 	}
@@ -232,7 +232,7 @@ var timeLayouts = []string{
 	"2006-01-02 15:04:05Z07", "2006-01-02T15:04:05Z07", "2006-01-02 15:04:05Z0700", "2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05 Z0700",
 	"2006/1/2 15:04:05", "2006/1/2 15:04", "2006/1/2", "2.1.2006 15:04:05", "2.1.2006 15:04", "2.1.2006",
 	"1/2/2006 15:04:05", "2/1/2006 15:04:05", "1/2/2006 15:04", "2/1/2006 15:04", "1/2/2006", "2/1/2006",
-	"1/2/2006 3:04:05 PM", "2/1/2006 3:04:05 PM", "1/2/2006 3:04 PM", "2/1/2006 3:04 PM", "2/Jan/2006", "2-Jan-2006", "2 Jan 2006", "Jan 2, 2006",
+	"1/2/2006 3:04:05 PM", "2/1/2006 3:04:05 PM", "1/2/2006 3:04 PM", "2/1/2006 3:04 PM", "2/Jan/2006", "2-Jan-2006", "2 Jan 2006", "2 Jan 2006 15:04:05", "Jan 2, 2006",
 }
 
 // layoutAdviceFor names the common layouts that read cell, or returns "". Day and month may be in
@@ -244,7 +244,9 @@ func layoutAdviceFor(cell []byte) string {
 			fit = append(fit, "layout="+layout)
 		}
 	}
-	switch {
+	switch days, _, _ := bytes.Cut(cell, []byte{'.'}); {
+	case len(fit) == 0 && len(days) == 5 && allDigits(days):
+		return "; if it counts days as spreadsheets do, format its column as a date there, and save the file again"
 	case len(fit) == 0:
 		return ""
 	case len(fit) == 2 && strings.HasPrefix(fit[0], "layout=1/2"):

@@ -90,6 +90,7 @@ func TestNamesInAnotherCaseOrWithBlanks(t *testing.T) {
 	reads(t, "City,CITY\nBonn,Ulm\n", weathers{}, "!weather.City could be any of 2 columns")
 	reads(t, "town,heat\nUlm,12.5\n", weathers{}, "!no field of csvio_test.weather has a column")
 	reads(t, "Start\u00a0Time\nnow\n", csvio.Options[struct{ StartTime string }]{}, "{now}")
+	reads(t, "a ,b \n1,2\n", pairs{}, "{1 2}")
 	reads(t, "a, b\n1, 2\n", pairs{}, "!set TrimSpace")
 	type cased struct {
 		Small string `csv:"ab,optional"`
@@ -164,6 +165,7 @@ func TestEmptyRowsOfSpreadsheets(t *testing.T) {
 	reads(t, ",\na,b\n1,2\n,\n,,\n\"\",\n", pairs{}, "{1 2}", "{ }")
 	reads(t, "a,b\n1,2\n,\n", csvio.Options[numbers]{}, "{1 2}")
 	reads(t, "a;b\n ; \n1;2\n", pairs{Comma: ';', TrimSpace: true}, "{1 2}")
+	reads(t, "a,b\n  \n1,2\n", pairs{AllowShortRows: true}, "{1 2}")
 	reads(t, "a,b\n,\n", pairs{KeepEmptyRows: true}, "{ }")
 	reads(t, ",\n1,2\n", csvio.Options[numbers]{Columns: []string{"a", "b"}}, "{1 2}")
 	reads(t, ",\n", pairs{Columns: []string{"a", "b"}}, "{ }")
@@ -214,6 +216,7 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 	}
 	reads(t, "v\n2024-02-24 24:00:00\n2024-02-24 24:00:01\n03/04/2024\n", csvio.Options[plain]{}, "{2024-02-25 00:00:00}", "!hour out of range",
 		"!layout=1/2/2006 reads it with the month first, and layout=2/1/2006 with the day first")
+	reads(t, "v\n45352.34375\n", csvio.Options[plain]{}, "!if it counts days as spreadsheets do")
 	reads(t, "v\n2024-03-31 24:00:00\n", csvio.Options[plain]{Zone: zone(t, "Europe/Berlin")}, "{2024-04-01 00:00:00 +0200 CEST}")
 	reads(t, "v\n3/1/2024 1:04 pm\n", csvio.Options[struct {
 		V time.Time `csv:",layout=1/2/2006 3:04 PM"`

@@ -26,7 +26,7 @@ func timeCodecs(layout string, cal calendar) (codecs, error) {
 	case "unixus":
 		return epoch(1_000_000), nil
 	}
-	millis := strings.HasSuffix(layout, "05:000") // package time takes the zeros for a literal
+	millis := strings.HasSuffix(layout, "5:000") // package time takes the zeros for a literal
 	if millis {
 		layout = strings.TrimSuffix(layout, ":000")
 	}

@@ -46,7 +46,7 @@ func dialectOf(o Options[any]) (dialect, error) {
 		numbers: numbers{o.Decimal, o.Thousands}, calendar: calendar{zone: o.Zone, lastDay: o.LastDay},
 		text: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
 	}
-	d.text.Sniff = d.sniff
+	d.text.Sniff = func(head []byte) (bool, error) { return d.sniff(head) }
 	errs := []error{err, d.numbers.validate()}
 	refuse := func(is bool, format string, args ...any) {
 		if is {

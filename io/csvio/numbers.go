@@ -3,8 +3,8 @@ package csvio
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -161,7 +161,7 @@ func clockDuration(cell []byte) (time.Duration, error) {
 	whole, fraction, point := bytes.Cut(seconds, []byte{'.'})
 	sixty := func(b []byte) bool { return len(b) == 2 && allDigits(b) && b[0] < '6' }
 	if !allDigits(bytes.TrimPrefix(hours, []byte{'-'})) || !sixty(minutes) || !sixty(whole) || point && !allDigits(fraction) {
-		return 0, errors.New("no hours, minutes and seconds")
+		return 0, strconv.ErrSyntax
 	}
 	return time.ParseDuration(string(hours) + "h" + string(minutes) + "m" + string(seconds) + "s")
 }

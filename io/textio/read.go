@@ -64,7 +64,7 @@ func timed[T any](src *filesource.Source[T], o Options, line func(T) string) sou
 		src.Format = "last day " + o.LastDay.Format(time.DateOnly)
 		return source.WithEventTime(src, func(v T) model.Timestamp { return dated(o.EventTime(line(v)), o.LastDay) }, source.BoundedOutOfOrderness(o.OutOfOrderness))
 	case o.EventTime != nil:
-		src.Check = o.checkYears
+		src.Check = func(ctx context.Context, files []filesource.File) error { return o.checkYears(ctx, files) }
 		return source.WithEventTime(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, source.BoundedOutOfOrderness(o.OutOfOrderness))
 	case o.OutOfOrderness != 0:
 		src.Err = errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too")

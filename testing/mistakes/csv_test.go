@@ -33,6 +33,16 @@ func (r *onlyRead) UnmarshalText(b []byte) error { r.text = string(b); return ni
 
 type guest struct{ Name onlyRead }
 
+// alike has names that differ only in case.
+type alike struct {
+	Small string `csv:"ab,optional"`
+	Big   string `csv:"AB,optional"`
+}
+
+type windy struct {
+	Wind float64 `csv:"wind,m/s"`
+}
+
 // many has times whose layouts are mistakes.
 type many struct {
 	A time.Time `csv:"a,layout=%Y-%m-%d"`
@@ -57,11 +67,19 @@ var rows = []mistake{
 	{"columns twice", readRows(csvio.Options[flight]{Columns: []string{"From", "From", "To"}})},
 	{"a comma that is a letter", readRows(csvio.Options[flight]{Comma: 'x'})},
 	{"options out of range", readRows(csvio.Options[flight]{Comment: ',', SkipLines: -1, Null: []string{""}, OutOfOrderness: time.Second})},
+	{"columns for no field", readRows(csvio.Options[alike]{Columns: []string{"x"}})},
+	{"a column for two fields", readRows(csvio.Options[alike]{Columns: []string{"Ab"}})},
+	{"quotes that contradict each other", readRows(csvio.Options[flight]{Quote: ',', Escape: 'x', NoQuotes: true, InlineComments: true})},
+	{"a decimal sign that is none", readRows(csvio.Options[flight]{Decimal: ';'})},
+	{"a sign of thousands that is none", readRows(csvio.Options[flight]{Thousands: 'k'})},
+	{"one sign for thousands and fractions", readRows(csvio.Options[flight]{Thousands: '.'})},
+	{"a name with a comma", readRows(csvio.Options[windy]{})},
 	{"rows that cannot be written", func(p *model.Pipeline) { csvio.Write(transforms.Create[guest](p), "out", csvio.WriteOptions{}) }},
 }
 
 var times = []mistake{
 	{"times with wrong layouts", readRows(csvio.Options[many]{})},
 	{"a zone for no times", readRows(csvio.Options[flight]{Zone: time.UTC})},
+	{"a last day for no dates", readRows(csvio.Options[flight]{LastDay: time.Unix(0, 0)})},
 	{"the zone of the machine", readRows(csvio.Options[flight]{Zone: time.Local})},
 }

@@ -72,6 +72,8 @@ var connectors = []mistake{
 	{"a file to read without a pattern", read("", textio.Options{})},
 	{"a file to read in an unknown compression", read("*.txt", textio.Options{Compression: 99})},
 	{"a file to read with a disorder and no event time", read("*.txt", textio.Options{OutOfOrderness: time.Second})},
+	{"a file to read in an unknown encoding", read("*.txt", textio.Options{Encoding: 99, LineEnd: '\r'})},
+	{"a file to read with a last day and no event time", read("*.txt", textio.Options{LastDay: time.Unix(0, 0)})},
 	{"a file to read with a limit below 0", read("*.txt", textio.Options{MaxLineBytes: -1})},
 	{"a file to write that the next run would read", func(p *model.Pipeline) {
 		textio.Write(textio.Read(p, "data/*.txt", textio.Options{}), "data/counts", textio.WriteOptions{Suffix: ".txt", Overwrite: true})

@@ -60,7 +60,7 @@ var Table = []Row{
 	},
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},
-	{Packages: []string{"io/compression"}, Only: []string{}},
+	{Packages: []string{"io/compression", "io/folders"}, Only: []string{}},
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio"}}, // separate because most programs need none of its formats

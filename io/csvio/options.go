@@ -90,6 +90,12 @@ type WriteOptions struct {
 	// Overwrite replaces the output of an earlier run when the new run first commits.
 	// Otherwise it is an error if there is output already.
 	Overwrite bool
+	// MaxFileBytes ends a file with the row that brings it to this size, before compression. The next
+	// file has a further number: -part-00000_00001. With 0, a file may have any size.
+	MaxFileBytes int64
+	// MaxOpenFiles is how many files each writer of [WriteBy] has open; 0 means 32. The rows of further
+	// keys wait in one temporary file until the checkpoint. So it does not change which files are made.
+	MaxOpenFiles int
 }
 
 // untyped returns the options for rows of any type. So Go compiles what looks at them once, and

@@ -59,7 +59,7 @@ func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Fi
 	comma, commaErr := commaOf(opts.Comma)
 	out = &filesink.Files{
 		Name: "csvio", Path: path, Format: dialect{comma: comma, zone: opts.Zone}.String(), Err: errors.Join(err, commaErr),
-		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite},
+		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},
 	}
 	if out.Err != nil {
 		return out, s, comma

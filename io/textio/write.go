@@ -1,10 +1,12 @@
 package textio
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/io/internal/filesink"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -26,10 +28,16 @@ type WriteOptions struct {
 	// Overwrite replaces the output of an earlier run when the new run first commits.
 	// Otherwise it is an error if there is output already.
 	Overwrite bool
+	// MaxFileBytes ends a file with the line that brings it to this size, before compression. The next
+	// file has a further number: -part-00000_00001. With 0, a file may have any size.
+	MaxFileBytes int64
+	// MaxOpenFiles is how many files each writer of [WriteBy] has open; 0 means 32. The lines of further
+	// keys wait in one temporary file until the checkpoint. So it does not change which files are made.
+	MaxOpenFiles int
 }
 
 func (o WriteOptions) files() filesink.Options {
-	return filesink.Options{Suffix: o.Suffix, Shards: o.Shards, Compression: o.Compression, Overwrite: o.Overwrite}
+	return filesink.Options{Suffix: o.Suffix, Shards: o.Shards, Compression: o.Compression, Overwrite: o.Overwrite, MaxFileBytes: o.MaxFileBytes, MaxOpenFiles: o.MaxOpenFiles}
 }
 
 // Write writes each string as a line of files named after path, as [Sink]
@@ -56,10 +64,34 @@ func Write(c model.PCollection[string], path string, opts WriteOptions, more ...
 // With ChangeColumn, the sink takes results that correct themselves: those of windows with Retracting panes,
 // and tables. [github.com/millrace/millrace/io/csvio.Sink] says how to make the table of the files.
 func Sink(path string, opts WriteOptions) sink.Sink[string] {
-	s := &filesink.Sink[string]{
-		Files:   &filesink.Files{Name: "textio", Path: path, Options: opts.files()},
-		Encoder: func() filesink.Encoder[string] { return appendLine },
+	return &filesink.Sink[string]{Files: planned(path, opts), Encoder: func() filesink.Encoder[string] { return appendLine }}
+}
+
+// WriteBy writes a line for each element, in a folder for each day, customer or other key, as [SinkBy] describes.
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], line func(T) string, opts WriteOptions, more ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, line, opts), more...)
+}
+
+// SinkBy returns a sink that writes the line of each element to the folder that by gives it. The folders stand before the
+// last name of the path: out/log becomes out/day=2024-02-29/log-00000-of-00004. Several goroutines call line at once.
+//
+// The files are those of [Sink], with the same guarantee. A folder gets files at each checkpoint at which it has new
+// lines, late ones too. No file is empty.
+func SinkBy[T any](path string, by folders.By[T], line func(T) string, opts WriteOptions) sink.Sink[T] {
+	encode := func(dst []byte, v *T) ([]byte, error) {
+		text := line(*v)
+		return appendLine(dst, &text)
 	}
+	s := &filesink.Sink[T]{Files: planned(path, opts), Encoder: func() filesink.Encoder[T] { return encode }}
+	if line == nil {
+		s.Err = errors.New("the function that makes the line of an element is nil")
+	}
+	return s.By(by)
+}
+
+// planned says which files are written.
+func planned(path string, opts WriteOptions) *filesink.Files {
+	s := &filesink.Files{Name: "textio", Path: path, Options: opts.files()}
 	if opts.ChangeColumn {
 		s.Format = "changes"
 		s.Inserted, s.Deleted = transforms.Insert.String()+"\t", transforms.Delete.String()+"\t"

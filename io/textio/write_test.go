@@ -418,7 +418,7 @@ func TestCommittablesThatMakeNoSense(t *testing.T) {
 	s := textio.Sink(t.TempDir()+"/out", textio.WriteOptions{})
 	for _, c := range []struct{ data, want string }{
 		{`?`, "is not one of a connector of files"},
-		{`{"v":3}`, "is of version 3, and this program reads versions up to 2"},
+		{`{"v":4}`, "is of version 4, and this program reads versions up to 3"},
 		{`{"v":1,"files":[{"temporary":"a","final":"b"}]}`, `"a" was prepared, and this sink gives its files other names`},
 		{`{"v":1,"files":[{"temporary":".out-00000-of-00001.0123456789abcdef.tmp","final":"out-00001-of-00001"}]}`, "this sink gives its files other names: was its path, suffix or number of shards changed?"},
 		{`{"v":1,"files":[{"temporary":".out-00000-of-00001.0123456789abcdef.tmp","final":"../out-00000-of-00001"}]}`, "this sink gives its files other names: was its path, suffix or number of shards changed?"},

@@ -7,157 +7,146 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"os"
+	"slices"
 
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model/sink"
 )
 
-// committableVersion is the version of committables with the number of the folder. Those of version 1
-// have none.
-const committableVersion = 2
-
-// A committable is what one Prepare made. Names are within the folder of the
-// sink.
-type committable struct {
-	Version int            `json:"v"`
-	Files   []preparedFile `json:"files,omitempty"`
-	// Replaced is the output of an earlier run that Commit removes.
-	Replaced []replaced `json:"replaced,omitempty"`
-	// Folder is the folderID of the folder that the files were written to.
-	Folder uint64 `json:"folder,omitempty"`
-}
-
-// A preparedFile is a file with a hidden name, and the final name that it will get.
-type preparedFile struct {
-	Temporary stored.Path `json:"temporary"`
-	Final     stored.Path `json:"final"`
-	// Size and Checksum (CRC-32C) are those of the file as stored.
-	Size     int64  `json:"size"`
-	Checksum uint32 `json:"crc32c"`
-}
-
-// A replaced file is removed only if it still is the one that was found.
-type replaced struct {
-	Name     stored.Path `json:"name"`
-	Size     int64       `json:"size"`
-	Modified int64       `json:"modified"` // nanoseconds since the epoch
-}
-
-func (c committable) encode() []byte {
-	c.Version = committableVersion
-	return stored.Encode(c)
-}
-
-// ours reports whether committing c touches files only that the sink would make.
-func (c committable) ours(n names) bool {
-	for _, r := range c.Replaced {
-		if o, ok := n.parse(string(r.Name)); !ok || o.hidden {
-			return false
-		}
-	}
-	for _, f := range c.Files {
-		temporary, ok := n.parse(string(f.Temporary))
-		final, also := n.parse(string(f.Final))
-		if !ok || !also || !temporary.hidden || final.hidden || temporary.shard != final.shard || temporary.part != final.part {
-			return false
-		}
-	}
-	return true
+// A batch is the committables of one call, with their lists.
+type batch struct {
+	names *names
+	// all has what a list says before the committable that names the list.
+	all []committable
+	// foreign are the files that the sink would never make: it had another path, suffix or number of shards when
+	// they were prepared.
+	foreign []string
+	lists   []string // that are there
+	// repeated says that an earlier Commit has removed a list, and so what was to be replaced.
+	repeated bool
+	// unlisted are the committables whose list went before their commit. Nobody knows the names for their files.
+	unlisted []committable
 }
 
 // Commit gives the prepared files their final names.
-func (s *Files) Commit(_ context.Context, prepared []sink.Committable) error {
-	if err := s.commit(prepared); err != nil {
+func (s *Files) Commit(ctx context.Context, prepared []sink.Committable) error {
+	if err := s.commit(ctx, prepared); err != nil {
 		return fmt.Errorf("%s: committing %s: %w", s.Name, s, err)
 	}
 	return nil
 }
 
-func (s *Files) commit(prepared []sink.Committable) error {
-	names, all, foreign, err := s.decode(prepared)
-	if err != nil || len(all)+len(foreign) == 0 {
+func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
+	b, err := s.decode(ctx, prepared)
+	if err != nil || len(b.all)+len(b.foreign)+len(b.unlisted) == 0 {
 		return err
 	}
-	final := map[stored.Path]bool{}
-	for _, c := range all {
-		for _, f := range c.Files {
-			final[f.Final] = true
-		}
+	var files []preparedFile
+	for _, c := range b.all {
+		files = append(files, c.Files...)
 	}
-	for _, c := range all {
-		for _, r := range c.Replaced {
-			if final[r.Name] {
-				continue // the rename replaces it
-			}
-			if err := r.remove(names); err != nil {
-				return err
-			}
-		}
+	if err := b.replace(ctx, files); err != nil {
+		return err
 	}
-	var gone sink.Gone
-	other := false
-	for _, c := range all {
-		for _, f := range c.Files {
-			there, err := f.rename(names, s.Options.Overwrite)
-			if err != nil {
-				return err
-			}
-			if !there {
-				gone.Things = append(gone.Things, names.path(string(f.Final)))
-				other = other || c.elsewhere(names.dir)
-			}
-		}
+	gone, other, err := b.publish(ctx, s.Options.Overwrite)
+	if err != nil {
+		return err
 	}
-	switch err := syncDir(names.dir); {
+	switch err := b.names.at.sync(files); {
 	case len(gone.Things) > 0 && errors.Is(err, fs.ErrNotExist):
 		gone.Lost = true
-		return elsewhere{&gone, noFolder(&gone, names.dir)}
-	case len(all) > 0 && err != nil:
+		return elsewhere{gone, noFolder(gone, b.names.path(""))}
+	case len(b.all) > 0 && err != nil:
 		return err
 	}
-	if len(foreign) > 0 {
-		gone.Things, gone.Lost = append(gone.Things, foreign...), true
-		return elsewhere{&gone, otherNames(foreign)}
+	if len(b.foreign) > 0 {
+		gone.Things, gone.Lost = append(gone.Things, b.foreign...), true
+		return elsewhere{gone, otherNames(b.foreign)}
 	}
 	if other {
 		gone.Lost = true
-		return elsewhere{&gone, otherFolder(&gone, names.dir)}
+		return elsewhere{gone, otherFolder(gone, b.names.path(""))}
 	}
 	if len(gone.Things) > 0 {
-		return &gone
+		return gone // the lists stay until a sweep, so that another Commit says the same
 	}
-	return nil
+	return b.removeLists(ctx)
+}
+
+// replace removes the output of an earlier run, except what the files will replace.
+func (b *batch) replace(ctx context.Context, files []preparedFile) error {
+	var old []replaced
+	for _, c := range b.all {
+		old = append(old, c.Replaced...)
+	}
+	if len(old) == 0 || b.repeated {
+		return nil
+	}
+	final := map[stored.Path]bool{}
+	for _, f := range files {
+		final[f.Final] = true
+	}
+	old = slices.DeleteFunc(old, func(r replaced) bool { return final[r.Name] })
+	return each(len(old), atOnce, func(i int) error { return old[i].remove(ctx, b.names) })
+}
+
+// publish renames the files, and returns those that have neither name. Other says that some of these were written
+// to another folder.
+func (b *batch) publish(ctx context.Context, overwrite bool) (gone *sink.Gone, other bool, err error) {
+	gone = &sink.Gone{Lost: len(b.unlisted) > 0}
+	for _, c := range b.unlisted {
+		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %d files)", b.names.path(string(c.List.Name)), c.List.Files))
+	}
+	for _, c := range b.all {
+		there := make([]bool, len(c.Files))
+		err := each(len(c.Files), atOnce, func(i int) (err error) {
+			there[i], err = c.Files[i].rename(ctx, b.names, overwrite)
+			return err
+		})
+		if err != nil {
+			return nil, false, err
+		}
+		for i, f := range c.Files {
+			if !there[i] {
+				gone.Things = append(gone.Things, b.names.path(string(f.Final)))
+			}
+		}
+		other = other || slices.Contains(there, false) && c.elsewhere(b.names.at)
+	}
+	return gone, other, nil
+}
+
+func (b *batch) removeLists(ctx context.Context) error {
+	return each(len(b.lists), atOnce, func(i int) error { return b.names.at.remove(ctx, b.lists[i]) })
 }
 
 // Sweep implements [sink.Sweeper]. It removes the hidden files of the owner.
-func (s *Files) Sweep(_ context.Context, owner string) (removed int, err error) {
-	names := s.Options.names(s.Path)
-	found, err := names.list()
-	for _, o := range found {
-		if err != nil || !o.hidden || o.owner != owner || owner == "" {
-			continue
+func (s *Files) Sweep(ctx context.Context, owner string) (removed int, err error) {
+	names := s.names()
+	var left committable
+	err = names.list(ctx, true, func(o output) {
+		if o.owner == owner && owner != "" {
+			left.Files = append(left.Files, preparedFile{Temporary: stored.Path(o.name)})
 		}
-		err = os.Remove(names.path(o.name))
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
-		removed++
+	})
+	if err == nil {
+		err = left.removeTemporary(ctx, names)
 	}
 	if err != nil {
-		err = fmt.Errorf("%s: %w", s.Name, err)
+		return 0, fmt.Errorf("%s: %w", s.Name, err)
 	}
-	return removed, err
+	return len(left.Files), nil
 }
 
 // Abort removes what was prepared and not committed.
-func (s *Files) Abort(_ context.Context, prepared []sink.Committable) error {
-	names, all, foreign, err := s.decode(prepared)
-	for _, c := range all {
-		err = errors.Join(err, c.removeTemporary(names))
+func (s *Files) Abort(ctx context.Context, prepared []sink.Committable) error {
+	b, err := s.decode(ctx, prepared)
+	for _, c := range slices.Concat(b.all, b.unlisted) {
+		err = errors.Join(err, c.removeTemporary(ctx, b.names))
 	}
-	if len(foreign) > 0 {
-		err = errors.Join(err, errors.New(otherNames(foreign)))
+	err = errors.Join(err, b.removeLists(ctx))
+	if len(b.foreign) > 0 {
+		err = errors.Join(err, errors.New(otherNames(b.foreign)))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: removing what was prepared for %s: %w", s.Name, s, err)
@@ -165,97 +154,124 @@ func (s *Files) Abort(_ context.Context, prepared []sink.Committable) error {
 	return nil
 }
 
-func (c committable) removeTemporary(n names) error {
-	var errs []error
-	for _, f := range c.Files {
-		if err := os.Remove(n.path(string(f.Temporary))); !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// decode returns what the sink has prepared. Foreign are the files that it would never make: the sink had another
-// path, suffix or number of shards when they were prepared.
-func (s *Files) decode(prepared []sink.Committable) (n names, all []committable, foreign []string, err error) {
+// decode returns what the sink has prepared.
+func (s *Files) decode(ctx context.Context, prepared []sink.Committable) (b batch, err error) {
 	if err := s.Validate(); err != nil {
-		return n, nil, nil, err
+		return batch{}, err
 	}
-	n = s.Options.names(s.Path)
+	b.names = s.names()
 	for _, p := range prepared {
 		if p.Data == nil {
 			continue
 		}
 		var c committable
-		if err := stored.Decode("committable", p.Data, committableVersion, &c); err != nil {
-			return n, nil, nil, err
+		if err := stored.Decode("committable", p.Data, listVersion, &c); err != nil {
+			return batch{}, err
 		}
-		if c.ours(n) {
-			all = append(all, c)
-			continue
-		}
-		for _, f := range c.Files {
-			foreign = append(foreign, string(f.Temporary))
-		}
-		for _, r := range c.Replaced {
-			foreign = append(foreign, string(r.Name))
+		if c.List == nil || !c.ours(b.names) {
+			b.add(c)
+		} else if err := b.addListed(ctx, c); err != nil {
+			return batch{}, err
 		}
 	}
-	return n, all, foreign, nil
+	return b, nil
 }
 
-func (r replaced) remove(n names) error {
-	info, err := os.Stat(n.path(string(r.Name)))
+func (b *batch) add(c committable) {
+	if c.ours(b.names) {
+		b.all = append(b.all, c)
+		return
+	}
+	for _, f := range c.Files {
+		b.foreign = append(b.foreign, string(f.Temporary))
+	}
+	for _, r := range c.Replaced {
+		b.foreign = append(b.foreign, string(r.Name))
+	}
+	if c.List != nil {
+		b.foreign = append(b.foreign, string(c.List.Name))
+	}
+}
+
+func (b *batch) addListed(ctx context.Context, c committable) error {
+	listed, there, err := c.List.read(ctx, b.names)
+	if err != nil {
+		return err
+	}
+	if there {
+		listed.Folder = c.Folder
+		b.add(listed)
+		b.all, b.lists = append(b.all, c), append(b.lists, string(c.List.Name))
+		return nil
+	}
+	for _, f := range c.Files {
+		if _, _, err := b.names.at.stat(ctx, string(f.Temporary)); err == nil {
+			b.unlisted = append(b.unlisted, c)
+			return nil
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	b.all, b.repeated = append(b.all, c), true
+	return nil
+}
+
+func (r replaced) remove(ctx context.Context, n *names) error {
+	size, modified, err := n.at.stat(ctx, string(r.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if info.Size() != r.Size || info.ModTime().UnixNano() != r.Modified {
+	if size != r.Size || modified != r.Modified {
 		return nil // another by now, and not ours to remove
 	}
-	return os.Remove(n.path(string(r.Name)))
+	return n.at.remove(ctx, string(r.Name))
 }
 
 // rename gives the file its final name, unless it has it already. It returns false if the
 // file has neither name.
-func (f preparedFile) rename(n names, overwrite bool) (there bool, err error) {
-	temporary, final := n.path(string(f.Temporary)), n.path(string(f.Final))
-	info, err := os.Stat(temporary)
+func (f preparedFile) rename(ctx context.Context, n *names, overwrite bool) (there bool, err error) {
+	size, _, err := n.at.stat(ctx, string(f.Temporary))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return f.committed(temporary, final)
+		return f.committed(ctx, n.at)
 	case err != nil:
 		return false, err
-	case info.Size() != f.Size:
-		return false, fmt.Errorf("%s was prepared with %d bytes and has %d: it was changed by something else, or the disk lost some; go back to an earlier checkpoint", temporary, f.Size, info.Size())
+	case size != f.Size:
+		return false, fmt.Errorf("%s was prepared with %d bytes and has %d: it was changed by something else, or the disk lost some; go back to an earlier checkpoint", n.path(string(f.Temporary)), f.Size, size)
 	}
-	if !overwrite {
-		if _, err := os.Lstat(final); err == nil {
-			return false, fmt.Errorf("%s has appeared since the run began; move it away and resume, and it will be replaced by %s", final, temporary)
-		}
-	}
-	return true, os.Rename(temporary, final)
+	return true, n.at.publish(ctx, f, overwrite)
 }
 
-// committed checks that final is the prepared file, whose temporary name is gone.
-func (f preparedFile) committed(temporary, final string) (there bool, err error) {
-	file, err := os.Open(final)
+func appeared(final, temporary string) error {
+	return fmt.Errorf("%s has appeared since the run began; move it away and resume, and it will be replaced by %s", final, temporary)
+}
+
+// committed checks that the final file is the prepared one, whose temporary name is gone.
+func (f preparedFile) committed(ctx context.Context, at place) (there bool, err error) {
+	size, sum, err := checksum(ctx, at, string(f.Final))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	defer file.Close()
-	sum := crc32.New(castagnoli)
-	size, err := io.Copy(sum, file)
-	if err != nil {
-		return false, err
-	}
-	if size != f.Size || sum.Sum32() != f.Checksum {
-		return false, fmt.Errorf("%s was prepared and is gone, and %s has other content: %d bytes with checksum %08x instead of %d with %08x; restore it, or go back to an earlier checkpoint", temporary, final, size, sum.Sum32(), f.Size, f.Checksum)
+	if size != f.Size || sum != f.Checksum {
+		return false, fmt.Errorf("%s was prepared and is gone, and %s has other content: %d bytes with checksum %08x instead of %d with %08x; restore it, or go back to an earlier checkpoint",
+			at.path(string(f.Temporary)), at.path(string(f.Final)), size, sum, f.Size, f.Checksum)
 	}
 	return true, nil
+}
+
+func checksum(ctx context.Context, at place, name string) (size int64, sum uint32, err error) {
+	file, err := at.open(ctx, name)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer file.Close()
+	hash := crc32.New(castagnoli)
+	size, err = io.Copy(hash, file)
+	return size, hash.Sum32(), err
 }

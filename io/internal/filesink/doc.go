@@ -6,6 +6,9 @@
 // the folder of the output. Prepare makes the part durable, and says its name; Commit gives
 // it its final name. Each further Prepare of a writer makes another part.
 //
+// A connector fills in a [Sink]. [Sink.By] adds a folder for each key. A format with a footer
+// sets Files.Begin, and gets the encoded rows of each file in a [Body].
+//
 // The invariant: a file under a final name is complete and never changes. A prepared file
 // has exactly one name, the hidden or the final one, so that a repeated Commit sees what
 // the first one did.

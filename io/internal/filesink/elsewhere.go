@@ -41,8 +41,8 @@ func otherNames(files []string) string {
 	return fmt.Sprintf("%q%s was prepared, and this sink gives its files other names: was its path, suffix or number of shards changed? Start once with what it was, or %s", files[0], more, allowLoss)
 }
 
-// elsewhere reports whether the files of c were written to another folder than dir is now.
-func (c committable) elsewhere(dir string) bool {
-	now := folderID(dir)
+// elsewhere reports whether the files of c were written to another folder than the place is now.
+func (c committable) elsewhere(at place) bool {
+	now := at.id()
 	return c.Folder != 0 && now != 0 && c.Folder != now
 }

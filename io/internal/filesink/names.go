@@ -1,13 +1,12 @@
 package filesink
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
+	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -20,31 +19,43 @@ import (
 //	<base>[-part-<part>]<suffix>                      if Shards is 1
 //
 // The first part of a shard has no part number, so that an output written in one go looks
-// like one.
+// like one. If a part has several files, those after the first have -part-<part>_<file>. The folders
+// of a key stand before a final name, and never before a hidden one.
 type names struct {
-	dir, base, suffix string
-	single            bool
-	pattern           *regexp.Regexp
+	at           place
+	labels       []string // of the levels
+	base, suffix string
+	single       bool
+	pattern      *regexp.Regexp
 }
 
-func (o Options) names(path string) names {
-	n := names{dir: filepath.Dir(path), base: filepath.Base(path), suffix: o.Suffix, single: o.Shards == 1}
+func (s *Files) names() *names { return s.namesOf(s.Options.Shards == 1) }
+
+func (s *Files) namesOf(single bool) *names {
+	n := &names{suffix: s.Options.Suffix, single: single}
+	n.at, n.base = s.place()
+	for _, l := range s.levels {
+		n.labels = append(n.labels, l.label())
+	}
 	shard := `-(\d{5,9})-of-(\d{5,9})`
 	if n.single {
 		shard = `()()`
 	}
-	n.pattern = regexp.MustCompile(`^(\.?)` + regexp.QuoteMeta(n.base) + shard + `(?:-part-(\d{5,18}))?` +
+	n.pattern = regexp.MustCompile(`^(\.?)` + regexp.QuoteMeta(n.base) + shard + `(?:-part-(\d{5,18})(?:_\d{5,18})?)?` +
 		regexp.QuoteMeta(n.suffix) + `(?:\.(?:([0-9a-f]{16})-)?[0-9a-f]{16}(\.tmp))?$`)
 	return n
 }
 
-func (n names) final(shard, of, part int) string {
+func (n *names) final(shard, of, part, file int) string {
 	name := n.base
 	if !n.single {
 		name += fmt.Sprintf("-%05d-of-%05d", shard, of)
 	}
-	if part > 0 {
+	if part > 0 || file > 0 {
 		name += fmt.Sprintf("-part-%05d", part)
+	}
+	if file > 0 {
+		name += fmt.Sprintf("_%05d", file)
 	}
 	return name + n.suffix
 }
@@ -69,31 +80,45 @@ type output struct {
 }
 
 // parse takes a name apart; ok is false if the sink would not make it.
-func (n names) parse(name string) (o output, ok bool) {
-	m := n.pattern.FindStringSubmatch(name)
-	if m == nil || (m[1] == "") != (m[6] == "") {
+func (n *names) parse(name string) (o output, ok bool) {
+	in, file := path.Split(name)
+	m := n.pattern.FindStringSubmatch(file)
+	if m == nil || (m[1] == "") != (m[6] == "") || m[1] != "" && in != "" || m[1] == "" && !n.ofKey(in) {
 		return output{}, false
 	}
 	part, _ := strconv.Atoi(m[4]) // "" is the first
 	return output{name, m[1] != "", m[5], m[2] + "-of-" + m[3], part}, true
 }
 
-// list lists the sink's files that are there.
-func (n names) list() ([]output, error) {
-	entries, err := os.ReadDir(n.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var found []output
-	for _, entry := range entries {
-		if o, ok := n.parse(entry.Name()); ok {
-			found = append(found, o)
+// ofKey reports whether in has a folder of each level, and no others.
+func (n *names) ofKey(in string) bool {
+	for _, label := range n.labels {
+		name, rest, _ := strings.Cut(in, "/")
+		if in = rest; !ofLevel(name, label) {
+			return false
 		}
 	}
-	return found, nil
+	return in == ""
+}
+
+func ofLevel(folder, label string) bool {
+	return plain(folder) && folder[0] != '.' && strings.HasPrefix(folder, label)
+}
+
+// list calls found for the sink's hidden files that are there, or for the others.
+func (n *names) list(ctx context.Context, hidden bool, found func(output)) error {
+	labels, prefix := n.labels, n.base
+	if hidden {
+		labels, prefix = nil, "."+n.base
+	}
+	return n.at.list(ctx, labels, prefix, func(name string) {
+		if !strings.HasPrefix(path.Base(name), prefix) {
+			return
+		}
+		if o, ok := n.parse(name); ok && o.hidden == hidden {
+			found(o)
+		}
+	})
 }
 
 // parts knows which part numbers were there when the process opened its first writer that goes on from a
@@ -105,24 +130,23 @@ type parts struct {
 }
 
 // after returns the part number of the shard after the last one that was there.
-func (p *parts) after(n names, shard, of int) (int, error) {
+func (p *parts) after(ctx context.Context, n *names, shard, of int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next == nil {
-		found, err := n.list()
-		if err != nil {
-			return 0, err
+		next := map[string]int{}
+		for _, hidden := range []bool{true, false} { // in this order, a file that is renamed meanwhile is seen
+			if err := n.list(ctx, hidden, func(o output) { next[o.shard] = max(next[o.shard], o.part+1) }); err != nil {
+				return 0, err
+			}
 		}
-		p.next = map[string]int{}
-		for _, o := range found {
-			p.next[o.shard] = max(p.next[o.shard], o.part+1)
-		}
+		p.next = next
 	}
 	return p.next[n.shard(shard, of)], nil
 }
 
 // wrote notes that the shard has a part with that number.
-func (p *parts) wrote(n names, shard, of, part int) {
+func (p *parts) wrote(n *names, shard, of, part int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next != nil {
@@ -132,12 +156,14 @@ func (p *parts) wrote(n names, shard, of, part int) {
 }
 
 // shard returns the shard as the names of its files say it.
-func (n names) shard(shard, of int) string {
-	own, _ := n.parse(n.final(shard, of, 0))
-	return own.shard
+func (n *names) shard(shard, of int) string {
+	if n.single {
+		return "-of-"
+	}
+	return fmt.Sprintf("%05d-of-%05d", shard, of)
 }
 
-func (n names) path(name string) string { return filepath.Join(n.dir, name) }
+func (n *names) path(name string) string { return n.at.path(name) }
 
 // plain reports whether name is a file name and not a way out of the folder.
 func plain(name string) bool {

@@ -1,11 +1,14 @@
 package filesink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/millrace/millrace/io/compression"
@@ -19,6 +22,10 @@ type Options struct {
 	Shards      int
 	Compression compression.Format
 	Overwrite   bool
+	// MaxFileBytes is the size at which a file ends and the next begins; 0 is none.
+	MaxFileBytes int64
+	// MaxOpenFiles limits the files that a writer by key has open; 0 is defaultOpenFiles.
+	MaxOpenFiles int
 }
 
 // An Encoder appends the encoding of an element to dst.
@@ -29,6 +36,8 @@ type Sink[T any] struct {
 	*Files
 	// Encoder makes the encoder of one shard.
 	Encoder func() Encoder[T]
+
+	keys []func(T) string // of the levels; nil for those of times
 }
 
 // Files are what a sink writes. They do not know what elements look like, so Go compiles them once
@@ -42,13 +51,31 @@ type Files struct {
 	Format string
 	// Header is the beginning of each file.
 	Header []byte
+	// Begin, if not nil, begins each file, and returns what writes the rest of it. Header is then nil. Several
+	// goroutines call it at once.
+	Begin func(file io.Writer) (Body, error)
 	// Inserted and Deleted are what a row begins with, if the files say for each row whether it was
 	// inserted or deleted. Otherwise they are "", and the sink takes only appends.
 	Inserted, Deleted string
 	// Err says what is wrong with the connector's own options, or is nil.
 	Err error
 
-	parts parts
+	levels []level // see [Sink.By]
+	parts  parts
+}
+
+// place returns where the files are, and what their names begin with.
+func (s *Files) place() (at place, base string) {
+	cased := slices.ContainsFunc(s.levels, func(l level) bool { return l.keyed && l.keepCase })
+	return folder{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
+}
+
+// change returns what a row begins with.
+func (s *Files) change(deleted bool) string {
+	if deleted {
+		return s.Deleted
+	}
+	return s.Inserted
 }
 
 func (s *Files) Validate() error {
@@ -67,6 +94,12 @@ func (s *Files) Validate() error {
 	}
 	if o.Shards < 0 || o.Shards > maxShards {
 		errs = append(errs, fmt.Errorf("Shards is %d; it must be from 1 to %d, or 0 to leave the number to the runner", o.Shards, maxShards))
+	}
+	if o.MaxFileBytes < 0 {
+		errs = append(errs, fmt.Errorf("MaxFileBytes is %d; it must be positive, or 0 for files of any size", o.MaxFileBytes))
+	}
+	if o.MaxOpenFiles < 0 {
+		errs = append(errs, fmt.Errorf("MaxOpenFiles is %d; it must be positive, or 0 for %d", o.MaxOpenFiles, defaultOpenFiles))
 	}
 	if !o.Compression.Valid() {
 		errs = append(errs, fmt.Errorf("Compression is %v; use a value of package compression, such as compression.Gzip", o.Compression))
@@ -90,11 +123,14 @@ func (s *Files) Target() string {
 	if s.Path == "" {
 		return ""
 	}
-	path, err := filepath.Abs(s.Path)
-	if err != nil {
-		path = filepath.Clean(s.Path)
+	return s.absolute() + s.Options.Suffix
+}
+
+func (s *Files) absolute() string {
+	if path, err := filepath.Abs(s.Path); err == nil {
+		return path
 	}
-	return path + s.Options.Suffix
+	return filepath.Clean(s.Path)
 }
 
 // Replaces returns names of files that the next run may replace. A source that finds them would read what this run
@@ -103,8 +139,11 @@ func (s *Files) Replaces() []string {
 	if !s.Options.Overwrite {
 		return nil
 	}
-	n, shards := s.Options.names(s.Path), max(s.Options.Shards, 1)
-	return []string{n.path(n.final(0, shards, 0)), n.path(n.final(0, shards, 1))}
+	n, shards, in := s.names(), max(s.Options.Shards, 1), ""
+	for _, label := range n.labels {
+		in += label + "0/"
+	}
+	return []string{n.path(in + n.final(0, shards, 0, 0)), n.path(in + n.final(0, shards, 1, 0))}
 }
 
 // Describe implements [sink.Described]. It says where the files are, and of what kind.
@@ -112,10 +151,7 @@ func (s *Files) Describe() string {
 	if s.Path == "" {
 		return ""
 	}
-	path, err := filepath.Abs(s.Path)
-	if err != nil {
-		path = filepath.Clean(s.Path)
-	}
+	path := s.absolute()
 	switch s.Options.Shards {
 	case 0:
 		path += "-*" + s.Options.Suffix
@@ -129,6 +165,12 @@ func (s *Files) Describe() string {
 	}
 	if s.Format != "" {
 		path += ", " + s.Format
+	}
+	if len(s.levels) > 0 {
+		path += ", in folders "
+	}
+	for _, l := range s.levels {
+		path += l.String() + "/"
 	}
 	return path
 }
@@ -145,10 +187,13 @@ func (s *Files) Changelog() (takes sink.Changelog, option string) {
 }
 
 // Open implements [sink.Sink].
-func (s *Sink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T], error) {
-	files, err := s.open(shard)
+func (s *Sink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
+	files, err := s.open(ctx, shard)
 	if err != nil {
 		return nil, err
+	}
+	if len(s.levels) > 0 {
+		return &keyWriter[T]{byKey: newByKey(files), keys: s.keys, encoder: s.Encoder()}, nil
 	}
 	w := &writer[T]{shards: files}
 	for range files.list {
@@ -157,18 +202,18 @@ func (s *Sink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T], err
 	return w, nil
 }
 
-func (s *Files) open(shard sink.Shard) (shards, error) {
+func (s *Files) open(ctx context.Context, shard sink.Shard) (shards, error) {
 	if err := s.Validate(); err != nil {
 		return shards{}, err
 	}
-	w, err := s.shards(shard)
+	w, err := s.shards(ctx, shard)
 	if err != nil {
 		return shards{}, fmt.Errorf("%s: %w", s.Name, err)
 	}
 	return w, nil
 }
 
-func (s *Files) shards(shard sink.Shard) (w shards, err error) {
+func (s *Files) shards(ctx context.Context, shard sink.Shard) (w shards, err error) {
 	of := s.Options.Shards
 	if of == 0 {
 		of = shard.Of
@@ -176,15 +221,15 @@ func (s *Files) shards(shard sink.Shard) (w shards, err error) {
 	if shard.Index < 0 || shard.Index >= shard.Of || shard.Of > of {
 		return w, fmt.Errorf("the runner opened writer %d of %d for the %d shards of %s; it must open no more than sink.Sharded says", shard.Index, shard.Of, of, s)
 	}
-	names := s.Options.names(s.Path)
-	if err := makeDir(names.dir); err != nil {
+	names := s.names()
+	if err := names.at.ready(ctx, temporary(names.final(shard.Index, of, 0, 0), shard.Owner)); err != nil {
 		return w, err
 	}
 	w = shards{name: s.Name, names: names}
 	for i := shard.Index; i < of; i += shard.Of {
 		f := &shardFile{sink: s, names: names, shard: i, of: of, owner: shard.Owner}
 		if shard.Resumed {
-			there, err := s.parts.after(names, i, of)
+			there, err := s.parts.after(ctx, names, i, of)
 			if err != nil {
 				return w, err
 			}
@@ -195,7 +240,7 @@ func (s *Files) shards(shard sink.Shard) (w shards, err error) {
 	if shard.Resumed {
 		return w, nil
 	}
-	if w.replaced, err = s.inTheWay(names); shard.Index > 0 {
+	if w.replaced, err = s.inTheWay(ctx, names); shard.Index > 0 {
 		w.replaced = nil // the first writer removes it
 	}
 	return w, err
@@ -203,48 +248,32 @@ func (s *Files) shards(shard sink.Shard) (w shards, err error) {
 
 // inTheWay lists the output of an earlier run, which is to be replaced. Without Overwrite, such
 // output is an error.
-func (s *Files) inTheWay(names names) (list []replaced, err error) {
-	found, err := names.list()
-	if err != nil {
+func (s *Files) inTheWay(ctx context.Context, names *names) (list []replaced, err error) {
+	if err := names.list(ctx, false, func(o output) { list = append(list, replaced{Name: stored.Path(o.name)}) }); err != nil {
 		return nil, err
 	}
 	if names.single {
-		if err := s.besideShards(); err != nil {
+		if err := s.besideShards(ctx); err != nil {
 			return nil, err
 		}
 	}
-	for _, o := range found {
-		if o.hidden {
-			continue
-		}
-		if !s.Options.Overwrite {
-			return nil, fmt.Errorf("%s is there already; remove it, write somewhere else, or set Overwrite to replace it", names.path(o.name))
-		}
-		info, err := os.Stat(names.path(o.name))
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, replaced{stored.Path(o.name), info.Size(), info.ModTime().UnixNano()})
+	if len(list) > 0 && !s.Options.Overwrite {
+		return nil, fmt.Errorf("%s is there already; remove it, write somewhere else, or set Overwrite to replace it", names.path(string(list[0].Name)))
 	}
-	return list, nil
+	return list, each(len(list), atOnce, func(i int) (err error) {
+		list[i].Size, list[i].Modified, err = names.at.stat(ctx, string(list[i].Name))
+		return err
+	})
 }
 
 // besideShards returns an error if an earlier run has written the shards of an output to which this run writes a single
 // file. Who reads all files of the name would have both.
-func (s *Files) besideShards() error {
-	several := s.Options
-	several.Shards = 0
-	names := several.names(s.Path)
-	found, err := names.list()
-	if err != nil {
+func (s *Files) besideShards(ctx context.Context) error {
+	names, first := s.namesOf(false), ""
+	if err := names.list(ctx, false, func(o output) { first = cmp.Or(first, o.name) }); err != nil || first == "" {
 		return err
 	}
-	for _, o := range found {
-		if !o.hidden {
-			return fmt.Errorf("%s is there already, from a run that wrote several shards, and who reads all these files would have both results; remove it, or write somewhere else", names.path(o.name))
-		}
-	}
-	return nil
+	return fmt.Errorf("%s is there already, from a run that wrote several shards, and who reads all these files would have both results; remove it, or write somewhere else", names.path(first))
 }
 
 func (s *Files) compression() compression.Format {

@@ -4,24 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"runtime"
+	"time"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
-
-	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model"
 )
 
 const bufferBytes = 64 << 10
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A writer is a [sink.Writer].
 type writer[T any] struct {
@@ -29,13 +18,13 @@ type writer[T any] struct {
 	encoders []Encoder[T] // of the shards
 }
 
-func (w *writer[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
+func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
 	f, i := w.turn(m.Pane.Retraction)
 	if w.err != nil {
 		return w.err
 	}
-	if f.buf, err = w.encoders[i](f.buf, v); err != nil || len(f.buf) >= bufferBytes {
-		return w.flush(f, err)
+	if f.buf, err = w.encoders[i](f.buf, v); err != nil || len(f.buf) >= f.full {
+		return w.flush(ctx, f, err)
 	}
 	return nil
 }
@@ -44,7 +33,7 @@ func (w *writer[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
 // rows go to the first shard: the changes of a row are then in one file, in order.
 type shards struct {
 	name  string // of the sink
-	names names
+	names *names
 	list  []*shardFile
 	next  int // which shard's turn it is
 	// replaced are the files to remove at the first Commit.
@@ -68,20 +57,16 @@ func (w *shards) turn(deleted bool) (f *shardFile, i int) {
 			return nil, 0
 		}
 	}
-	if deleted {
-		f.buf = append(f.buf, f.sink.Deleted...)
-	} else {
-		f.buf = append(f.buf, f.sink.Inserted...)
-	}
+	f.buf = append(f.buf, f.sink.change(deleted)...)
 	return f, i
 }
 
 // flush writes what was encoded, unless the encoder has returned an error.
-func (w *shards) flush(f *shardFile, err error) error {
+func (w *shards) flush(ctx context.Context, f *shardFile, err error) error {
 	if err != nil {
 		err = unwritable{err}
 	} else {
-		err = f.flush()
+		err = f.flush(ctx)
 	}
 	if err != nil {
 		w.err = w.wrap(f, err)
@@ -93,68 +78,106 @@ func (w *shards) wrap(f *shardFile, err error) error {
 	return fmt.Errorf("%s: writing %s: %w", w.name, w.names.path(f.final()), err)
 }
 
-func (w *shards) Prepare(context.Context) ([]byte, error) {
-	c := committable{Replaced: w.replaced, Folder: folderID(w.names.dir)}
+func (w *shards) Prepare(ctx context.Context) ([]byte, error) {
 	for _, f := range w.list {
 		if w.err != nil {
 			break
 		}
-		p, err := f.prepare()
-		if err != nil {
+		if err := f.prepare(ctx); err != nil {
 			w.err = w.wrap(f, err)
-		} else if p != (preparedFile{}) {
-			c.Files = append(c.Files, p)
+		}
+	}
+	return w.note(ctx, w.list)
+}
+
+// note returns the committable of the files that have ended. The next ones belong to another part.
+func (w *shards) note(ctx context.Context, files []*shardFile) (data []byte, err error) {
+	c := committable{Replaced: w.replaced, Folder: w.names.at.id()}
+	for _, f := range files {
+		if len(f.ended) > 0 {
+			c.Files, f.ended = append(c.Files, f.ended...), nil
+			f.sink.parts.wrote(f.names, f.shard, f.of, f.part)
+			f.part++
 		}
 	}
 	if w.err == nil && len(c.Files)+len(c.Replaced) == 0 {
 		return nil, nil
 	}
 	if w.err == nil {
-		if err := syncDir(w.names.dir); err != nil {
+		if data, err = c.store(ctx, w.names, w.list[0].hidden()); err != nil {
 			w.err = fmt.Errorf("%s: %w", w.name, err)
 		}
 	}
 	if w.err != nil { // nobody will hear of these
-		return nil, errors.Join(w.err, c.removeTemporary(w.names))
+		return nil, errors.Join(w.err, c.removeTemporary(ctx, w.names))
 	}
 	w.replaced = nil
-	return c.encode(), nil
+	return data, nil
 }
 
-func (w *shards) Close() error {
-	var errs []error
-	for _, f := range w.list {
+func (w *shards) Close() error { return w.close(w.list) }
+
+// closeTime limits how long Close waits for a bucket. What it leaves is swept later.
+const closeTime = 30 * time.Second
+
+func (w *shards) close(files []*shardFile) error {
+	var unwanted committable
+	for _, f := range files {
+		unwanted.Files, f.ended = append(unwanted.Files, f.ended...), nil
 		if f.out != nil {
-			errs = append(errs, f.out.discard())
-			f.out = nil
+			f.out.stored.file.discard()
+			unwanted.Files, f.out = append(unwanted.Files, preparedFile{Temporary: stored.Path(f.out.name)}), nil
 		}
 	}
 	if w.err == nil {
 		w.err = fmt.Errorf("%s: the writer was closed", w.name)
 	}
-	if err := errors.Join(errs...); err != nil {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	defer cancel()
+	if err := unwanted.removeTemporary(ctx, w.names); err != nil {
 		return fmt.Errorf("%s: removing what was not prepared: %w", w.name, err)
 	}
 	return nil
 }
 
-// A shardFile writes the parts of one shard.
+// A shardFile writes the parts of one shard, in one folder. A part is several files if they reach MaxFileBytes.
 type shardFile struct {
 	sink      *Files
-	names     names
+	names     *names
+	in        string // the folders of a key, with a slash at the end; or ""
 	shard, of int
 	owner     string
-	buf       []byte // encoded and not written
-	out       *part  // nil between a prepare and the next write
-	part      int    // number of the part that out is, or will be
+	buf       []byte         // encoded and not written
+	full      int            // the length at which buf is written
+	out       *part          // nil between the end of a file and the next write
+	part      int            // number of the part that out belongs to, or will
+	ended     []preparedFile // of that part
 }
 
-func (f *shardFile) final() string { return f.names.final(f.shard, f.of, f.part) }
+func (f *shardFile) name() string { return f.names.final(f.shard, f.of, f.part, len(f.ended)) }
 
-func (f *shardFile) begin() (err error) {
-	f.out, err = create(f.names, temporary(f.final(), f.owner), f.sink.compression())
-	f.buf = append(f.buf[:0], f.sink.Header...)
-	return err
+func (f *shardFile) final() string { return f.in + f.name() }
+
+// hidden returns a new hidden name. Those of all keys are in one folder, so that a sweep lists only that.
+func (f *shardFile) hidden() string { return temporary(f.name(), f.owner) }
+
+func (f *shardFile) begin() error {
+	name := f.hidden()
+	file, err := f.names.at.create(name)
+	if err != nil {
+		return err
+	}
+	f.out = &part{name: name, stored: checksummed{file: file}}
+	f.buf, f.full = append(f.buf[:0], f.sink.Header...), f.room(0)
+	return f.out.begin(f.sink)
+}
+
+// room returns how many bytes are buffered for a file of that size. It is not positive if the file is large enough.
+func (f *shardFile) room(size int64) int {
+	if most := f.sink.Options.MaxFileBytes; most > 0 {
+		return int(max(0, min(bufferBytes, most-size)))
+	}
+	return bufferBytes
 }
 
 // unwritable is the error of a value that no file can have. It is a [model.PermanentError].
@@ -163,132 +186,48 @@ type unwritable struct{ error }
 func (e unwritable) Unwrap() error { return e.error }
 func (unwritable) Permanent() bool { return true }
 
-func (f *shardFile) flush() error {
-	_, err := f.out.content.Write(f.buf)
-	f.buf = f.buf[:0]
-	return err
-}
-
-// prepare ends the part. It returns the zero preparedFile if there is none.
-func (f *shardFile) prepare() (preparedFile, error) {
-	// If the number of files was set, each one is made, even if it has only a header.
-	if f.out == nil && f.part == 0 && f.sink.Options.Shards > 0 {
-		if err := f.begin(); err != nil {
-			return preparedFile{}, err
-		}
-	}
-	if f.out == nil {
-		return preparedFile{}, nil
-	}
-	if err := f.flush(); err != nil {
-		return preparedFile{}, err
-	}
-	if err := f.out.finish(); err != nil {
-		return preparedFile{}, err
-	}
-	p := preparedFile{stored.Path(f.out.name), stored.Path(f.final()), f.out.stored.size, f.out.stored.sum}
-	f.out = nil
-	f.sink.parts.wrote(f.names, f.shard, f.of, f.part)
-	f.part++
-	return p, nil
-}
-
-// A part is a file that is being written.
-type part struct {
-	name, path string
-	content    io.Writer
-	compressor io.Closer // nil if there is none
-	stored     checksummed
-}
-
-func create(n names, name string, format compression.Format) (*part, error) {
-	f, err := os.OpenFile(n.path(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
-	if err != nil {
-		return nil, err
-	}
-	p := &part{name: name, path: n.path(name), stored: checksummed{file: f}}
-	switch format {
-	case compression.Gzip:
-		z := gzip.NewWriter(&p.stored)
-		p.content, p.compressor = z, z
-	case compression.Zstd:
-		z, err := zstd.NewWriter(&p.stored, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
-		if err != nil {
-			return nil, errors.Join(err, p.discard())
-		}
-		p.content, p.compressor = z, z
-	default:
-		p.content = &p.stored
-	}
-	return p, nil
-}
-
-// finish makes the part durable under its hidden name.
-func (p *part) finish() error {
-	if p.compressor != nil {
-		if err := p.compressor.Close(); err != nil {
-			return err
-		}
-	}
-	if err := p.stored.file.Sync(); err != nil {
+// flush writes the buffer, and ends the file if it is large enough.
+func (f *shardFile) flush(ctx context.Context) error {
+	if err := f.write(); err != nil {
 		return err
 	}
-	return p.stored.file.Close()
-}
-
-// discard removes the part.
-func (p *part) discard() error {
-	p.stored.file.Close() // what it holds is not wanted
-	err := os.Remove(p.path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
-// A checksummed file knows the size and the checksum of what was written to it.
-type checksummed struct {
-	file *os.File
-	size int64
-	sum  uint32
-}
-
-func (c *checksummed) Write(b []byte) (int, error) {
-	n, err := c.file.Write(b)
-	c.size += int64(n)
-	c.sum = crc32.Update(c.sum, castagnoli, b[:n])
-	return n, err
-}
-
-// makeDir makes dir and those above it, durably.
-func makeDir(dir string) error {
-	var made []string
-	for d := dir; ; d = filepath.Dir(d) {
-		if _, err := os.Stat(d); !errors.Is(err, fs.ErrNotExist) || d == filepath.Dir(d) {
-			break
-		}
-		made = append(made, d)
-	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	for _, d := range made {
-		if err := syncDir(filepath.Dir(d)); err != nil {
-			return err
-		}
+	if f.full = f.room(f.out.body.Size()); f.full <= 0 {
+		return f.end(ctx)
 	}
 	return nil
 }
 
-// syncDir makes the names in dir durable, if the system can do that.
-func syncDir(dir string) error {
-	if runtime.GOOS == "windows" {
+func (f *shardFile) write() (err error) {
+	if len(f.buf) > 0 {
+		_, err = f.out.body.Write(f.buf)
+	}
+	f.buf = f.buf[:0]
+	return err
+}
+
+// end ends the file, if one was begun.
+func (f *shardFile) end(ctx context.Context) error {
+	if f.out == nil {
 		return nil
 	}
-	d, err := os.Open(dir)
-	if err != nil {
+	if err := f.write(); err != nil {
 		return err
 	}
-	defer d.Close()
-	return d.Sync()
+	if err := f.out.finish(ctx); err != nil {
+		return err
+	}
+	f.ended = append(f.ended, preparedFile{stored.Path(f.out.name), stored.Path(f.final()), f.out.stored.size, f.out.stored.sum})
+	f.out = nil
+	return nil
+}
+
+// prepare ends the part.
+func (f *shardFile) prepare(ctx context.Context) error {
+	// If the number of files was set, each one is made, even if it has only a header.
+	if f.out == nil && f.part == 0 && len(f.ended) == 0 && f.sink.Options.Shards > 0 {
+		if err := f.begin(); err != nil {
+			return err
+		}
+	}
+	return f.end(ctx)
 }

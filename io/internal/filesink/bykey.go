@@ -1,0 +1,223 @@
+package filesink
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+const (
+	defaultOpenFiles = 32
+	// waitingBytes is the memory of a writer for the rows of keys without an open file.
+	waitingBytes = 16 << 20
+)
+
+// A keyWriter is a [sink.Writer] with a folder for each key.
+type keyWriter[T any] struct {
+	byKey   *byKey
+	keys    []func(T) string
+	encoder Encoder[T]
+}
+
+func (w *keyWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
+	k := w.byKey
+	if k.err != nil {
+		return k.err
+	}
+	k.in = k.in[:0]
+	for i, key := range w.keys {
+		if key != nil {
+			k.in = appendFolder(k.in, &k.namers[i], key(*v))
+		} else if k.in, err = k.namers[i].appendTime(k.in, m); err != nil {
+			return k.fail(unwritable{err})
+		}
+	}
+	if k.row, err = w.encoder(append(k.row[:0], k.own.sink.change(m.Pane.Retraction)...), v); err != nil {
+		return k.fail(unwritable{err})
+	}
+	return k.fail(k.take(ctx))
+}
+
+func (w *keyWriter[T]) Prepare(ctx context.Context) ([]byte, error) { return w.byKey.prepare(ctx) }
+func (w *keyWriter[T]) Close() error                                { return w.byKey.close() }
+
+// byKey holds what a writer has got since its last Prepare, by folder.
+//
+// The first keys that have a buffer full of rows get an open file. The rows of the others wait, in memory and then in
+// a spill, until Prepare writes them key by key. A file that was closed could not be continued if it is compressed,
+// has a footer, or is in a bucket. This way, a key has one file in a part, in whatever order its rows come.
+type byKey struct {
+	shards
+	own     *shardFile // stands for the writer's shard; it writes nothing
+	namers  []namer
+	in, row []byte // the folder and the encoding of the element that is being written
+
+	folders  map[string]*keyFolder
+	open     int // folders that have a file
+	mostOpen int
+	held     int // bytes of memory that waiting rows take
+	mostHeld int
+	spill    spill
+}
+
+// A keyFolder has the rows of one key.
+type keyFolder struct {
+	file    *shardFile // nil while the rows wait
+	spilled chunk      // the last one
+	rows    []byte     // that came after it, each behind its length
+}
+
+func newByKey(files shards) *byKey {
+	own := files.list[0]
+	return &byKey{
+		shards: files, own: own, namers: namers(own.sink.levels), folders: map[string]*keyFolder{},
+		mostOpen: cmp.Or(own.sink.Options.MaxOpenFiles, defaultOpenFiles), mostHeld: waitingBytes,
+	}
+}
+
+// fail breaks the writer, unless err is nil.
+func (k *byKey) fail(err error) error {
+	if err != nil {
+		k.err = k.wrap(k.fileIn(string(k.in)), err)
+	}
+	return k.err
+}
+
+func (k *byKey) fileIn(in string) *shardFile {
+	f := *k.own
+	f.in = in
+	return &f
+}
+
+// take adds k.row to the folder k.in.
+func (k *byKey) take(ctx context.Context) error {
+	f := k.folders[string(k.in)]
+	if f == nil {
+		f = &keyFolder{}
+		k.folders[string(k.in)] = f
+	}
+	if f.file != nil {
+		return f.file.add(ctx, k.row)
+	}
+	k.held -= cap(f.rows)
+	f.rows = append(binary.AppendUvarint(f.rows, uint64(len(k.row))), k.row...)
+	if len(f.rows) >= bufferBytes && k.open < k.mostOpen {
+		k.open++
+		return k.pour(ctx, string(k.in), f)
+	}
+	if k.held += cap(f.rows); k.held > k.mostHeld {
+		return k.spillAll()
+	}
+	return nil
+}
+
+// add writes a row.
+func (f *shardFile) add(ctx context.Context, row []byte) error {
+	if f.out == nil {
+		if err := f.begin(); err != nil {
+			return err
+		}
+	}
+	if f.buf = append(f.buf, row...); len(f.buf) >= f.full {
+		return f.flush(ctx)
+	}
+	return nil
+}
+
+// pour gives the folder a file, and writes the rows that have waited.
+func (k *byKey) pour(ctx context.Context, in string, f *keyFolder) error {
+	f.file = k.fileIn(in)
+	add := func(rows []byte) error {
+		for len(rows) > 0 {
+			length, n := binary.Uvarint(rows)
+			if err := f.file.add(ctx, rows[n:][:length]); err != nil {
+				return err
+			}
+			rows = rows[n:][length:]
+		}
+		return nil
+	}
+	if err := k.spill.replay(f.spilled, add); err != nil {
+		return err
+	}
+	rows := f.rows
+	f.rows = nil
+	return add(rows)
+}
+
+func (k *byKey) spillAll() error {
+	if k.spill.file == nil {
+		file, err := k.names.at.scratch(k.own.hidden())
+		if err != nil {
+			return fmt.Errorf("making a file for the rows that wait: %w", err)
+		}
+		k.spill.begin(file)
+	}
+	for _, f := range k.folders {
+		if len(f.rows) > 0 {
+			f.spilled, f.rows = k.spill.add(f.spilled, f.rows), nil
+		}
+	}
+	k.held = 0
+	return k.spill.flush()
+}
+
+func (k *byKey) prepare(ctx context.Context) ([]byte, error) {
+	if k.err != nil {
+		return nil, k.err
+	}
+	all := slices.Sorted(maps.Keys(k.folders))
+	waiting := slices.DeleteFunc(slices.Clone(all), func(in string) bool { return k.folders[in].file != nil })
+	open := slices.DeleteFunc(slices.Clone(all), func(in string) bool { return k.folders[in].file == nil })
+	for _, list := range [][]string{open, waiting} { // the open ones first, which makes room
+		k.err = each(len(list), min(atOnce, k.mostOpen), func(i int) error { return k.end(ctx, list[i]) })
+		if k.err != nil {
+			return nil, k.err // Close removes the files
+		}
+	}
+	for _, in := range all {
+		k.own.ended = append(k.own.ended, k.folders[in].file.ended...)
+	}
+	k.reset()
+	return k.note(ctx, k.list[:1])
+}
+
+// end writes the rest of a folder's rows, and ends its file.
+func (k *byKey) end(ctx context.Context, in string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	var err error
+	f := k.folders[in]
+	if f.file == nil {
+		err = k.pour(ctx, in, f)
+	}
+	if err == nil {
+		err = f.file.end(ctx)
+	}
+	if f.file.buf = nil; err != nil {
+		return k.wrap(f.file, err)
+	}
+	return nil
+}
+
+func (k *byKey) reset() {
+	k.spill.discard()
+	k.folders, k.open, k.held = map[string]*keyFolder{}, 0, 0
+}
+
+func (k *byKey) close() error {
+	var files []*shardFile
+	for _, f := range k.folders {
+		if f.file != nil {
+			files = append(files, f.file)
+		}
+	}
+	k.reset()
+	return k.shards.close(files)
+}

@@ -1,0 +1,184 @@
+package filesink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+)
+
+// A folder is a [place] in a file system.
+type folder struct {
+	dir string
+	// cased says that names may differ only in case.
+	cased bool
+}
+
+func (d folder) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
+
+func (d folder) id() uint64 { return folderID(d.dir) }
+
+func (d folder) ready(_ context.Context, probe string) error {
+	if err := makeDir(d.dir); err != nil || !d.cased {
+		return err
+	}
+	if err := os.WriteFile(d.path(probe), nil, 0o666); err != nil {
+		return err
+	}
+	defer os.Remove(d.path(probe))
+	if _, err := os.Lstat(d.path(strings.TrimSuffix(probe, ".tmp") + ".TMP")); err == nil {
+		return fmt.Errorf("the file system of %s does not tell capitals from small letters, so two keys could share a folder; remove KeepCase", d.dir)
+	}
+	return nil
+}
+
+func (d folder) list(ctx context.Context, labels []string, _ string, found func(string)) error {
+	return d.walk(ctx, "", labels, found)
+}
+
+func (d folder) walk(ctx context.Context, in string, labels []string, found func(string)) error {
+	entries, err := os.ReadDir(d.path(in))
+	// Other things may lie beside the folders of keys, such as lost+found.
+	if errors.Is(err, fs.ErrNotExist) || in != "" && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if len(labels) == 0 {
+			found(in + e.Name())
+		} else if !e.Type().IsRegular() && ofLevel(e.Name(), labels[0]) {
+			if err := d.walk(ctx, in+e.Name()+"/", labels[1:], found); err != nil {
+				return err
+			}
+		}
+	}
+	if in == "" {
+		return nil
+	}
+	return ctx.Err()
+}
+
+func (d folder) createNew(name string, flag int) (*os.File, error) {
+	return os.OpenFile(d.path(name), flag|os.O_CREATE|os.O_EXCL, 0o666)
+}
+
+func (d folder) create(name string) (draft, error) {
+	f, err := d.createNew(name, os.O_WRONLY)
+	return fileDraft{f}, err
+}
+
+// scratch uses the disk of the output, which has room for it. The folder for temporary files may be in memory.
+func (d folder) scratch(name string) (*scratch, error) {
+	return scratchOf(d.createNew(name, os.O_RDWR))
+}
+
+type fileDraft struct{ *os.File }
+
+func (f fileDraft) finish(context.Context) error {
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+func (f fileDraft) discard() { f.Close() } // what it holds is not wanted
+
+func (d folder) stat(_ context.Context, name string) (size, modified int64, err error) {
+	info, err := os.Stat(d.path(name))
+	if err != nil {
+		return 0, 0, err
+	}
+	return info.Size(), info.ModTime().UnixNano(), nil
+}
+
+func (d folder) open(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(d.path(name))
+}
+
+// remove also removes the folders of keys that it has emptied.
+func (d folder) remove(_ context.Context, name string) error {
+	if err := os.Remove(d.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for in := path.Dir(name); in != "." && syscall.Rmdir(d.path(in)) == nil; {
+		in = path.Dir(in)
+	}
+	return nil
+}
+
+func (d folder) publish(_ context.Context, f preparedFile, overwrite bool) error {
+	temporary, final := d.path(string(f.Temporary)), d.path(string(f.Final))
+	if !overwrite {
+		if _, err := os.Lstat(final); err == nil {
+			return appeared(final, temporary)
+		}
+	}
+	if strings.Contains(string(f.Final), "/") {
+		if err := os.MkdirAll(filepath.Dir(final), 0o777); err != nil {
+			return err
+		}
+	}
+	return os.Rename(temporary, final)
+}
+
+func (d folder) sync(files []preparedFile) error {
+	var dirs []string
+	seen := map[string]bool{".": true}
+	for _, f := range files {
+		for in := path.Dir(string(f.Final)); !seen[in]; in = path.Dir(in) {
+			seen[in], dirs = true, append(dirs, in)
+		}
+	}
+	err := each(len(dirs), atOnce, func(i int) error {
+		if err := syncDir(d.path(dirs[i])); !errors.Is(err, fs.ErrNotExist) { // a reader may have taken it
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return syncDir(d.dir) // last: the hidden names go only after the final ones have come
+}
+
+// makeDir makes dir and those above it, durably.
+func makeDir(dir string) error {
+	var made []string
+	for d := dir; ; d = filepath.Dir(d) {
+		if _, err := os.Stat(d); !errors.Is(err, fs.ErrNotExist) || d == filepath.Dir(d) {
+			break
+		}
+		made = append(made, d)
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return err
+	}
+	for _, d := range made {
+		if err := syncDir(filepath.Dir(d)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// syncDir makes the names in dir durable, if the system can do that.
+func syncDir(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return d.Sync()
+}

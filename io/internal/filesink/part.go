@@ -1,0 +1,111 @@
+package filesink
+
+import (
+	"context"
+	"hash/crc32"
+	"io"
+	"sync"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/millrace/millrace/io/compression"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// A Body makes one file of encoded rows, for a format that is more than its rows: one with columns, or a footer.
+// One goroutine uses it at a time. If its file is given up, nothing is called.
+type Body interface {
+	// Write takes one or more whole rows, as the [Encoder] made them. It must not keep them.
+	io.Writer
+	// Size estimates the bytes of the file if it ended now. It is compared with MaxFileBytes.
+	Size() int64
+	// End writes the rest of the file.
+	End() error
+}
+
+// rows is the Body of a file that is nothing but its rows.
+type rows struct {
+	to   io.Writer
+	size int64
+}
+
+func (r *rows) Write(b []byte) (int, error) {
+	r.size += int64(len(b))
+	return r.to.Write(b)
+}
+
+func (r *rows) Size() int64 { return r.size }
+func (r *rows) End() error  { return nil }
+
+// A part is a file that is being written.
+type part struct {
+	name       string
+	body       Body
+	compressor compressor // nil if there is none
+	pool       *sync.Pool // of the compressor
+	stored     checksummed
+}
+
+type compressor interface {
+	io.WriteCloser
+	Reset(io.Writer)
+}
+
+// Compressors are reused, since each has a megabyte or more, and there may be a file for each of many keys.
+var compressors = map[compression.Format]*sync.Pool{
+	compression.Gzip: {New: func() any { return gzip.NewWriter(nil) }},
+	compression.Zstd: {New: func() any {
+		z, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true))
+		if err != nil {
+			panic(err) // the options are valid
+		}
+		return z
+	}},
+}
+
+// begin makes the part ready for rows.
+func (p *part) begin(s *Files) (err error) {
+	var to io.Writer = &p.stored
+	if p.pool = compressors[s.compression()]; p.pool != nil {
+		p.compressor = p.pool.Get().(compressor)
+		p.compressor.Reset(to)
+		to = p.compressor
+	}
+	if s.Begin == nil {
+		p.body = &rows{to: to}
+	} else if p.body, err = s.Begin(to); err != nil {
+		return err
+	}
+	return nil
+}
+
+// finish makes the part durable under its hidden name.
+func (p *part) finish(ctx context.Context) error {
+	if err := p.body.End(); err != nil {
+		return err
+	}
+	if p.compressor != nil {
+		if err := p.compressor.Close(); err != nil {
+			return err
+		}
+		p.pool.Put(p.compressor)
+		p.compressor = nil
+	}
+	return p.stored.file.finish(ctx)
+}
+
+// A checksummed file knows the size and the checksum of what was written to it.
+type checksummed struct {
+	file draft
+	size int64
+	sum  uint32
+}
+
+func (c *checksummed) Write(b []byte) (int, error) {
+	n, err := c.file.Write(b)
+	c.size += int64(n)
+	c.sum = crc32.Update(c.sum, castagnoli, b[:n])
+	return n, err
+}

@@ -51,7 +51,8 @@ func Write(c model.PCollection[string], path string, opts WriteOptions, more ...
 //	<path>-00000-of-00004<suffix>
 //
 // and so on for each shard, or in <path><suffix> if Shards is 1. It makes the folder if
-// need be.
+// need be. The path may be in a bucket, such as s3://bucket/out/words, if the program imports
+// [github.com/millrace/millrace/objectstore/blobs] and the driver.
 //
 // A file appears, complete, when the runner commits it. In a run with checkpoints, that is
 // after each checkpoint with new lines. From the second file of a shard on, names have a

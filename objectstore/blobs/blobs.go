@@ -1,5 +1,5 @@
 // Package blobs opens object stores through [gocloud.dev/blob]. With the driver of a store,
-// a program can keep checkpoints there.
+// a program can keep checkpoints there, and write files there.
 //
 //	import (
 //		_ "github.com/millrace/millrace/objectstore/blobs"
@@ -107,7 +107,7 @@ func (b inBucket) Create(ctx context.Context, name string, content []byte) error
 func (b inBucket) write(ctx context.Context, name string, r io.Reader, create bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	w, err := b.NewWriter(ctx, b.prefix+name, &blob.WriterOptions{ContentType: "application/octet-stream", IfNotExist: create})
+	w, err := b.NewWriter(ctx, b.prefix+name, &blob.WriterOptions{ContentType: "application/octet-stream", IfNotExist: create, BufferSize: pieceBytes(r)})
 	if err != nil {
 		return named(name, err)
 	}

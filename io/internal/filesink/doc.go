@@ -11,7 +11,7 @@
 //
 // The invariant: a file under a final name is complete and never changes. A prepared file
 // has exactly one name, the hidden or the final one, so that a repeated Commit sees what
-// the first one did.
+// the first one did. In a bucket it has both for a moment; see [bucket].
 //
 // A process that dies leaves the hidden files that it had not committed. Their names
 // contain the ID of the state directory. The next run with that directory commits the files

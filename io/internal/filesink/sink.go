@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -62,12 +64,23 @@ type Files struct {
 
 	levels []level // see [Sink.By]
 	parts  parts
+	// The place is made once, since a bucket keeps its connections.
+	placed sync.Once
+	at     place
+	base   string
 }
 
 // place returns where the files are, and what their names begin with.
 func (s *Files) place() (at place, base string) {
-	cased := slices.ContainsFunc(s.levels, func(l level) bool { return l.keyed && l.keepCase })
-	return folder{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
+	s.placed.Do(func() {
+		if u, ok := buckets.Parse(s.Path); ok {
+			s.at, s.base = bucketOf(u)
+			return
+		}
+		cased := slices.ContainsFunc(s.levels, func(l level) bool { return l.keyed && l.keepCase })
+		s.at, s.base = folder{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
+	})
+	return s.at, s.base
 }
 
 // change returns what a row begins with.
@@ -84,10 +97,14 @@ func (s *Files) Validate() error {
 	if s.Err != nil {
 		errs = append(errs, s.Err)
 	}
-	if base := filepath.Base(s.Path); s.Path == "" || !plain(base) || os.IsPathSeparator(s.Path[len(s.Path)-1]) {
-		errs = append(errs, fmt.Errorf("the path %q has no file name at its end; add one, as in out/words", s.Path))
+	path, name := s.Path, s.Path
+	if u, ok := buckets.Parse(s.Path); ok {
+		path, name, errs = u.String(), u.Name, append(errs, s.checkURL(u))
+	}
+	if base := filepath.Base(name); name == "" || !plain(base) || os.IsPathSeparator(name[len(name)-1]) {
+		errs = append(errs, fmt.Errorf("the path %q has no file name at its end; add one, as in out/words", path))
 	} else if strings.HasPrefix(base, ".") {
-		errs = append(errs, fmt.Errorf("the name at the end of the path %q begins with a dot, as those of unfinished files do; choose another", s.Path))
+		errs = append(errs, fmt.Errorf("the name at the end of the path %q begins with a dot, as those of unfinished files do; choose another", path))
 	}
 	if strings.ContainsAny(o.Suffix, "/\x00"+string(os.PathSeparator)) {
 		errs = append(errs, fmt.Errorf("the suffix %q cannot be part of a file name", o.Suffix))
@@ -115,7 +132,12 @@ func (s *Files) Validate() error {
 
 const maxShards = 99_999
 
-func (s *Files) String() string { return s.Path + s.Options.Suffix }
+func (s *Files) String() string {
+	if u, ok := buckets.Parse(s.Path); ok {
+		return u.String() + s.Options.Suffix
+	}
+	return s.Path + s.Options.Suffix
+}
 
 // Target implements [sink.Exclusive]. It returns the path of the files, as far as it is
 // known without looking at the disk.
@@ -123,14 +145,19 @@ func (s *Files) Target() string {
 	if s.Path == "" {
 		return ""
 	}
-	return s.absolute() + s.Options.Suffix
+	path, where := s.absolute()
+	return path + s.Options.Suffix + where
 }
 
-func (s *Files) absolute() string {
-	if path, err := filepath.Abs(s.Path); err == nil {
-		return path
+// absolute returns the path as every process has it. Where says which store has the bucket, or is "".
+func (s *Files) absolute() (path, where string) {
+	if u, ok := buckets.Parse(s.Path); ok {
+		return u.String(), u.Where()
 	}
-	return filepath.Clean(s.Path)
+	if path, err := filepath.Abs(s.Path); err == nil {
+		return path, ""
+	}
+	return filepath.Clean(s.Path), ""
 }
 
 // Replaces returns names of files that the next run may replace. A source that finds them would read what this run
@@ -151,7 +178,7 @@ func (s *Files) Describe() string {
 	if s.Path == "" {
 		return ""
 	}
-	path := s.absolute()
+	path, where := s.absolute()
 	switch s.Options.Shards {
 	case 0:
 		path += "-*" + s.Options.Suffix
@@ -160,6 +187,7 @@ func (s *Files) Describe() string {
 	default:
 		path += fmt.Sprintf("-*-of-%05d%s", s.Options.Shards, s.Options.Suffix)
 	}
+	path += where
 	if c := s.compression(); c != compression.None {
 		path += ", " + c.String()
 	}

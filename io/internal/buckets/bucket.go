@@ -1,0 +1,149 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"sync"
+
+	"github.com/millrace/millrace/objectstore"
+)
+
+// A Bucket is opened at its first use, and stays open: connectors have no end. Names are whole ones, from the top of
+// the bucket. Several goroutines may use it at once.
+type Bucket struct {
+	url   URL
+	mu    sync.Mutex
+	store objectstore.FileBucket
+}
+
+// Of returns the bucket that the URL is in. It does no I/O.
+func Of(u URL) *Bucket { return &Bucket{url: u} }
+
+func (b *Bucket) open(ctx context.Context) (objectstore.FileBucket, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.store != nil {
+		return b.store, nil
+	}
+	if err := b.url.Check(); err != nil {
+		return nil, err
+	}
+	// Drivers keep the context, to renew their credentials.
+	opened, err := objectstore.Open(context.WithoutCancel(ctx), b.url.Scheme+"://"+b.url.Bucket+"?"+b.url.Query)
+	if err != nil {
+		return nil, failure{err, fmt.Sprintf("%v; check the options in the URL, and the credentials of this process", err)}
+	}
+	store, ok := opened.(objectstore.FileBucket)
+	if !ok {
+		opened.Close()
+		return nil, fmt.Errorf("the driver of %s:// cannot hold files; give its buckets the methods of objectstore.FileBucket", b.url.Scheme)
+	}
+	b.store = store
+	return store, nil
+}
+
+// A failure is never an [fs.ErrNotExist], even if a file of credentials is missing.
+type failure struct {
+	cause error
+	text  string
+}
+
+func (f failure) Error() string        { return f.text }
+func (f failure) Is(target error) bool { return target != fs.ErrNotExist && errors.Is(f.cause, target) }
+
+// do calls the store, and explains its error.
+func (b *Bucket) do(ctx context.Context, doing, name string, call func(objectstore.FileBucket) error) error {
+	store, err := b.open(ctx)
+	if err != nil {
+		return err
+	}
+	if err = call(store); err == nil {
+		return nil
+	}
+	if advice := store.Advice(err); advice != "" {
+		return failure{err, fmt.Sprintf("%s %s: %s (%v)", doing, b.url.With(name), advice, err)}
+	}
+	return failure{err, fmt.Sprintf("%s %s: %v", doing, b.url.With(name), err)}
+}
+
+// List lists the objects whose names begin with prefix, at any depth and in any order. An error is the last thing.
+func (b *Bucket) List(ctx context.Context, prefix string) iter.Seq2[objectstore.File, error] {
+	return func(yield func(objectstore.File, error) bool) {
+		err := b.do(ctx, "listing", prefix+"*", func(s objectstore.FileBucket) error {
+			for f, err := range s.Files(ctx, prefix) {
+				if err != nil || !yield(f, nil) {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			yield(objectstore.File{}, err)
+		}
+	}
+}
+
+// Stat returns what List says of one object.
+func (b *Bucket) Stat(ctx context.Context, name string) (f objectstore.File, err error) {
+	there := false
+	err = b.do(ctx, "looking for", name, func(s objectstore.FileBucket) (err error) {
+		f, there, err = s.Stat(ctx, name)
+		return err
+	})
+	if err == nil && !there {
+		err = fmt.Errorf("%s: %w", b.url.With(name), fs.ErrNotExist)
+	}
+	return f, err
+}
+
+// Open reads length bytes of an object from offset on, or the rest if length is negative. Reads end with ctx.
+func (b *Bucket) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	r := &reader{ctx: ctx, bucket: b, name: name}
+	err := b.do(ctx, "reading", name, func(s objectstore.FileBucket) (err error) {
+		r.ReadCloser, err = s.OpenRange(ctx, name, offset, length)
+		return err
+	})
+	if err == nil {
+		return r, nil
+	}
+	if f := (failure{}); errors.As(err, &f) && errors.Is(f.cause, fs.ErrNotExist) {
+		if _, missing := b.Stat(ctx, name); errors.Is(missing, fs.ErrNotExist) {
+			return nil, missing
+		}
+	}
+	return nil, err
+}
+
+type reader struct {
+	io.ReadCloser
+	ctx    context.Context
+	bucket *Bucket
+	name   string
+}
+
+func (r *reader) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p)
+	if err == nil || err == io.EOF {
+		return n, err
+	}
+	return n, r.bucket.do(r.ctx, "reading", r.name, func(objectstore.FileBucket) error { return err })
+}
+
+// Put makes an object of everything in r, or none.
+func (b *Bucket) Put(ctx context.Context, name string, r io.Reader) error {
+	return b.do(ctx, "sending", name, func(s objectstore.FileBucket) error { return s.Put(ctx, name, r) })
+}
+
+// Copy makes an object with the content of another.
+func (b *Bucket) Copy(ctx context.Context, to string, from objectstore.Object) error {
+	return b.do(ctx, "copying to", to, func(s objectstore.FileBucket) error { return s.Copy(ctx, to, from) })
+}
+
+// Delete removes an object, if it is there.
+func (b *Bucket) Delete(ctx context.Context, name string) error {
+	return b.do(ctx, "deleting", name, func(s objectstore.FileBucket) error { return s.Delete(ctx, name) })
+}

@@ -1,0 +1,156 @@
+package filesink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/io/internal/buckets"
+	"github.com/millrace/millrace/objectstore"
+)
+
+// A bucket is a [place] in an object store.
+//
+// A store cannot rename. So publish copies the hidden object and then deletes it, and for a moment a file has both
+// names. If the process dies then, the next Commit finds both, and only deletes. But if a reader has taken the final one
+// away by then, nothing tells that from a file that was never copied. It is copied again: the same name and content
+// twice are better than a loss.
+type bucket struct {
+	store *buckets.Bucket
+	url   buckets.URL
+	dir   string // with a slash at the end, or ""
+	tried atomic.Bool
+}
+
+func bucketOf(u buckets.URL) (b *bucket, base string) {
+	dir, base := path.Split(u.Name)
+	return &bucket{store: buckets.Of(u), url: u, dir: dir}, base
+}
+
+// maxObjectBytes leaves room for the folders of a key and for numbers, within the 1024 bytes of a name.
+const maxObjectBytes = 1024 - 80
+
+// checkURL returns what is wrong with a path in a bucket.
+func (s *Files) checkURL(u buckets.URL) error {
+	most := maxObjectBytes
+	if len(s.levels) > 0 {
+		most -= maxLevelsBytes
+	}
+	name := u.Name + s.Options.Suffix
+	switch {
+	case !utf8.ValidString(name) || len(name) > most:
+		return fmt.Errorf("the path %q must be UTF-8, with at most %d bytes after the bucket", s, most)
+	case u.Name != "" && slices.ContainsFunc(strings.Split(strings.TrimSuffix(u.Name, "/"), "/"), func(f string) bool { return !plain(f) }):
+		return fmt.Errorf(`the path %q has "//", "." or "..", which stores take differently; remove it`, s)
+	}
+	return u.Check()
+}
+
+func (b *bucket) path(name string) string   { return b.url.With(b.dir + name).String() }
+func (b *bucket) id() uint64                { return 0 }
+func (b *bucket) sync([]preparedFile) error { return nil }
+
+// ready tries the rights once. Otherwise a run would learn at its first commit that it cannot delete.
+func (b *bucket) ready(ctx context.Context, probe string) error {
+	if b.tried.Load() {
+		return nil
+	}
+	if err := b.store.Put(ctx, b.dir+probe, strings.NewReader("")); err != nil {
+		return err
+	}
+	err := b.remove(ctx, probe)
+	b.tried.Store(err == nil)
+	return err
+}
+
+func (b *bucket) list(ctx context.Context, labels []string, prefix string, found func(string)) error {
+	if len(labels) > 0 {
+		prefix = labels[0]
+	}
+	for f, err := range b.store.List(ctx, b.dir+prefix) {
+		if err != nil {
+			return err
+		}
+		found(strings.TrimPrefix(f.Name, b.dir))
+	}
+	return nil
+}
+
+func (b *bucket) scratch(string) (*scratch, error) {
+	file, err := scratchOf(os.CreateTemp("", "millrace-"))
+	if err != nil {
+		return nil, fmt.Errorf("files for a bucket wait on the local disk: %w; set TMPDIR to a folder with room for them", err)
+	}
+	return file, nil
+}
+
+func (b *bucket) create(name string) (draft, error) {
+	file, err := b.scratch(name)
+	return &upload{scratch: file, to: b, name: name}, err
+}
+
+// An upload is sent when it is complete. An open connection for each file would take megabytes, and time out.
+type upload struct {
+	*scratch
+	to   *bucket
+	name string
+	size int64
+}
+
+func (u *upload) Write(p []byte) (int, error) {
+	n, err := u.scratch.Write(p)
+	if u.size += int64(n); err != nil {
+		err = fmt.Errorf("%w; set TMPDIR to a folder with more room, or set MaxFileBytes", err)
+	}
+	return n, err
+}
+
+func (u *upload) finish(ctx context.Context) error {
+	if err := u.to.store.Put(ctx, u.to.dir+u.name, io.NewSectionReader(u.File, 0, u.size)); err != nil {
+		return err
+	}
+	u.discard()
+	return nil
+}
+
+func (b *bucket) stat(ctx context.Context, name string) (size, modified int64, err error) {
+	f, err := b.store.Stat(ctx, b.dir+name)
+	return f.Size, f.Modified.UnixNano(), err
+}
+
+func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {
+	return b.store.Open(ctx, b.dir+name, 0, -1)
+}
+
+func (b *bucket) remove(ctx context.Context, name string) error {
+	return b.store.Delete(ctx, b.dir+name)
+}
+
+func (b *bucket) publish(ctx context.Context, f preparedFile, overwrite bool) error {
+	temporary, final := string(f.Temporary), string(f.Final)
+	size, _, err := b.stat(ctx, final)
+	var sum uint32
+	if err == nil && size == f.Size {
+		size, sum, err = checksum(ctx, b, final)
+	}
+	switch {
+	case err == nil && size == f.Size && sum == f.Checksum: // an earlier Commit has copied it
+		return b.remove(ctx, temporary)
+	case err == nil && !overwrite:
+		return appeared(b.path(final), b.path(temporary))
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	if err := b.store.Copy(ctx, b.dir+final, objectstore.Object{Name: b.dir + temporary, Size: f.Size}); err != nil {
+		return err
+	}
+	return b.remove(ctx, temporary)
+}

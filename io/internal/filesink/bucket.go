@@ -63,6 +63,10 @@ func (b *bucket) ready(ctx context.Context, probe string) error {
 	if b.tried.Load() {
 		return nil
 	}
+	// Listing comes first: some servers make a misspelt bucket when something is put there.
+	if _, _, err := b.stat(ctx, probe); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	if err := b.store.Put(ctx, b.dir+probe, strings.NewReader("")); err != nil {
 		return err
 	}

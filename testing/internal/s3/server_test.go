@@ -88,7 +88,8 @@ func ownCredentials(dir string) {
 	}
 	for name, value := range map[string]string{
 		"AWS_ACCESS_KEY_ID": "writer", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
-		"AWS_CONFIG_FILE": filepath.Join(dir, "none"), "AWS_SHARED_CREDENTIALS_FILE": filepath.Join(dir, "none"),
+		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // or the SDK warns at each read that the server sends none
+		"AWS_CONFIG_FILE":                  filepath.Join(dir, "none"), "AWS_SHARED_CREDENTIALS_FILE": filepath.Join(dir, "none"),
 	} {
 		os.Setenv(name, value)
 	}

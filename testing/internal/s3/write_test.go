@@ -121,7 +121,6 @@ func TestErrorsSayWhatToCheck(t *testing.T) {
 // The connection is lost at each request of a commit in turn. The server gets that request, and its answer is lost.
 func TestACommitOverALostConnection(t *testing.T) {
 	p := newPlace(t)
-	t.Setenv("AWS_MAX_ATTEMPTS", "1")
 	var left atomic.Int64 // requests until the loss
 	server := &url.URL{Scheme: "http", Host: address}
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server); r.Out.Host = r.In.Host }}

@@ -60,7 +60,7 @@ var Table = []Row{
 	},
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},
-	{Packages: []string{"io/compression", "io/charset"}, Only: []string{}},
+	{Packages: []string{"io/compression", "io/charset", "io/folders"}, Only: []string{}},
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio"}}, // separate because most programs need none of its formats
@@ -70,8 +70,8 @@ var Table = []Row{
 	{Packages: []string{"testing/fnengine"}, Only: []string{}},
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},
-	{Packages: []string{"."}},                      // package millrace
-	{Packages: []string{"testing/internal/lives"}}, // runs programs as their users do
+	{Packages: []string{"."}}, // package millrace
+	{Packages: []string{"testing/internal/lives", "testing/internal/s3"}}, // run programs as their users do
 	{Packages: []string{"cmd/...", "examples/...", "testing/databases/...", "testing/promises/..."}, Together: true},
 	{Packages: []string{"internal/browser"}, Only: []string{}}, // for tests of pages
 	{Packages: []string{"internal/layering"}, Only: []string{}},

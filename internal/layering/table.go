@@ -22,7 +22,7 @@ type Row struct {
 // engine, because they make instances of its generic operators. In Go, this is possible
 // only where the types are known.
 var Table = []Row{
-	{Packages: []string{"internal/oneline", "internal/ballast"}, Only: []string{}},
+	{Packages: []string{"internal/oneline", "internal/ballast", "internal/runlog"}, Only: []string{}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/typename"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/typename"}}, // knows nothing of graphs
@@ -61,6 +61,7 @@ var Table = []Row{
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"io/compression"}, Only: []string{}},
+	{Packages: []string{"io/files"}, Only: []string{}},
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},
 	{Packages: []string{"io/kafkaio/payload"}, Only: []string{"model", "transforms", "io/kafkaio"}}, // separate because most programs need none of its formats

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 )
@@ -65,6 +66,9 @@ type Options[T any] struct {
 	// MinSplitBytes is the least size of a piece of a file that gets a reader of its own. 0
 	// means 1 MiB.
 	MinSplitBytes int64
+	// Follow, if not nil, goes on reading files that come or grow, and the source has no end. See
+	// docs/files.md for rotation, damaged files and the watermark.
+	Follow *files.Follow
 }
 
 // WriteOptions say what files are written. The zero WriteOptions suit most.
@@ -99,7 +103,7 @@ func (o Options[T]) untyped() Options[any] {
 		Columns: o.Columns, Comma: o.Comma, Comment: o.Comment, SkipLines: o.SkipLines, Null: o.Null,
 		LazyQuotes: o.LazyQuotes, TrimSpace: o.TrimSpace, SingleLineRecords: o.SingleLineRecords, Zone: o.Zone,
 		OutOfOrderness: o.OutOfOrderness, Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
-		MaxRecordBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
+		MaxRecordBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes, Follow: o.Follow,
 	}
 	if o.EventTime != nil {
 		u.EventTime = func(any) model.Timestamp { return model.MinTimestamp } // only whether it is set matters
@@ -111,7 +115,7 @@ func filesOf(o Options[any]) filesource.Options {
 	return filesource.Options{
 		Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
 		MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
-		Whole: !o.SingleLineRecords,
+		Whole: !o.SingleLineRecords, Follow: o.Follow,
 	}
 }
 

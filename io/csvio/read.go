@@ -127,12 +127,12 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 }
 
 // timed gives the elements of src the event times that at returns.
-func timed[T, E any](src source.Source[E], opts Options[T], at func(E) model.Timestamp) source.Source[E] {
-	return source.WithEventTime(src, at, source.BoundedOutOfOrderness(opts.OutOfOrderness))
+func timed[T, E any](src *filesource.Source[E], opts Options[T], at func(E) model.Timestamp) source.Source[E] {
+	return filesource.Timed(src, at, opts.OutOfOrderness)
 }
 
 // newSource returns a source of the elements that open's decoders make of rows T.
-func newSource[T, E any](pattern string, opts Options[T], open func(context.Context, *schema, dialect, *filesource.Input) (filesource.Decoder[E], error)) source.Source[E] {
+func newSource[T, E any](pattern string, opts Options[T], open func(context.Context, *schema, dialect, *filesource.Input) (filesource.Decoder[E], error)) *filesource.Source[E] {
 	files, s, d := plan(reflect.TypeFor[T](), pattern, opts.untyped())
 	return &filesource.Source[E]{
 		Files: files,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -32,12 +33,15 @@ type Options struct {
 	// MinSplitBytes is the least size of a piece of a file that gets a reader of its own. 0
 	// means 1 MiB.
 	MinSplitBytes int64
+	// Follow, if not nil, goes on reading files that come or grow, and the source has no end. See
+	// docs/files.md for rotation, damaged files and the watermark.
+	Follow *files.Follow
 }
 
 func (o Options) files(pattern string) *filesource.Files {
 	return &filesource.Files{Name: "textio", Pattern: pattern, Options: filesource.Options{
 		Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
-		MaxLineBytes: o.MaxLineBytes, MinSplitBytes: o.MinSplitBytes,
+		MaxLineBytes: o.MaxLineBytes, MinSplitBytes: o.MinSplitBytes, Follow: o.Follow,
 	}}
 }
 
@@ -45,7 +49,7 @@ func (o Options) files(pattern string) *filesource.Files {
 func timed[T any](src *filesource.Source[T], o Options, line func(T) string) source.Source[T] {
 	switch {
 	case o.EventTime != nil:
-		return source.WithEventTime(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, source.BoundedOutOfOrderness(o.OutOfOrderness))
+		return filesource.Timed(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, o.OutOfOrderness)
 	case o.OutOfOrderness != 0:
 		src.Err = errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too")
 	}
@@ -86,7 +90,7 @@ type Line struct {
 // OutOfOrderness applies to each file as a whole. For other kinds of watermark, use
 // [source.WithEventTime].
 //
-// The files are listed once, at the first start. A run that goes on from a checkpoint does not read files that came
+// Without Options.Follow, the files are listed once, at the first start. A run that goes on from a checkpoint does not read files that came
 // later, and the log says so.
 //
 // Each line is a string of its own, one allocation.

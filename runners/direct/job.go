@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/reports"
+	"github.com/millrace/millrace/internal/runlog"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/saves"
@@ -81,6 +82,7 @@ func (j *job) takeOverStop() {
 
 // run runs p to its end.
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
+	ctx = runlog.With(ctx, j.cfg.Logger)
 	report := runners.Report{State: runners.Failed}
 	err := errors.New("direct: user code has ended the goroutine of the run")
 	defer func() { j.end(report, err) }()

@@ -14,4 +14,8 @@
 // A compressed file is one split, since a place in its content can only be reached by decompressing
 // everything before it. Resuming in one costs the same. This also holds for Zstandard files of
 // several frames: a frame need not say how much content it has, nor begin where a line does.
+//
+// Files that are followed are one split (follow.go). Its position is a ledger of the files, a look
+// (look.go) finds out what has become of them, and they are read in turns (turn.go). A store
+// (store.go) lists and opens files. A fold (fold.go) stands for many splits in a checkpoint.
 package filesource

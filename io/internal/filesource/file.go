@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -29,6 +28,8 @@ type File struct {
 	Modified int64
 	// Format is how the content is stored; never Auto.
 	Format compression.Format
+	// live is the open file, if it is followed. Size is then how much of it can be seen.
+	live *live
 }
 
 const sampleBytes = 4096
@@ -38,7 +39,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Examine looks at the file at path. Its compression is as or, if that is Auto, what its
 // bytes say.
 func Examine(path string, as compression.Format) (File, error) {
-	f, err := os.Open(path)
+	f, err := storeOf(path).open(path)
 	if err != nil {
 		return File{}, err
 	}
@@ -46,12 +47,12 @@ func Examine(path string, as compression.Format) (File, error) {
 	return examine(f, as)
 }
 
-func examine(f *os.File, as compression.Format) (File, error) {
-	info, err := f.Stat()
+func examine(f Handle, as compression.Format) (File, error) {
+	info, err := f.Info()
 	if err != nil {
 		return File{}, err
 	}
-	file := File{Path: f.Name(), Size: info.Size(), Modified: info.ModTime().UnixNano(), Format: as}
+	file := File{Path: f.Name(), Size: info.Size, Modified: info.Modified, Format: as}
 	head := make([]byte, min(file.Size, sampleBytes))
 	if err := readAt(f, head, 0); err != nil {
 		return File{}, err
@@ -61,25 +62,32 @@ func examine(f *os.File, as compression.Format) (File, error) {
 		return File{}, err
 	}
 	file.Head, file.Tail = crc32.Checksum(head, castagnoli), crc32.Checksum(tail, castagnoli)
-	if as == compression.None {
-		return file, nil
+	if file.Format, err = formatOf(file.Path, head, as); err != nil {
+		return File{}, err
 	}
-	stored, named := compression.OfHead(head), compression.OfName(file.Path)
+	return file, nil
+}
+
+// formatOf returns how the file at path is stored, which begins with head. It is as, unless that is Auto.
+func formatOf(path string, head []byte, as compression.Format) (compression.Format, error) {
+	if as == compression.None {
+		return as, nil
+	}
+	stored, named := compression.OfHead(head), compression.OfName(path)
 	if as == compression.Auto {
-		if err := foreign(file.Path, head, stored); err != nil {
-			return File{}, err
+		if err := foreign(path, head, stored); err != nil {
+			return as, err
 		}
 	}
 	switch {
 	case as != compression.Auto && stored != as:
-		return File{}, fmt.Errorf("%s does not begin like %v data; leave the compression to compression.Auto, or say what the file is", file.Path, as)
-	case as == compression.Auto && stored == compression.None && named != compression.None && file.Size == 0:
-		return File{}, fmt.Errorf("%s is empty, and %v data never is: the file is cut short; write it again", file.Path, named)
+		return as, fmt.Errorf("%s does not begin like %v data; leave the compression to compression.Auto, or say what the file is", path, as)
+	case as == compression.Auto && stored == compression.None && named != compression.None && len(head) == 0:
+		return as, fmt.Errorf("%s is empty, and %v data never is: the file is cut short; write it again", path, named)
 	case as == compression.Auto && stored == compression.None && named != compression.None:
-		return File{}, fmt.Errorf("%s is named like %v data but does not begin like it; if it is plain text, say so with compression.None", file.Path, named)
+		return as, fmt.Errorf("%s is named like %v data but does not begin like it; if it is plain text, say so with compression.None", path, named)
 	}
-	file.Format = stored
-	return file, nil
+	return stored, nil
 }
 
 // foreign returns an error for an archive, or for a file whose compression cannot be read.
@@ -109,7 +117,7 @@ func constant(f compression.Format) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-func readAt(f *os.File, p []byte, at int64) error {
+func readAt(f Handle, p []byte, at int64) error {
 	if len(p) == 0 {
 		return nil
 	}
@@ -120,17 +128,26 @@ func readAt(f *os.File, p []byte, at int64) error {
 	return err
 }
 
+// Open opens the stored bytes of f, for a format that has no lines.
+func (f File) Open() (Handle, error) {
+	file, _, err := f.reopen()
+	return file, err
+}
+
 // reopen opens the file at f.Path and checks that it still is f. It also returns when
 // the file was last written to.
-func (f File) reopen() (*os.File, time.Time, error) {
-	file, err := os.Open(f.Path)
+func (f File) reopen() (Handle, int64, error) {
+	if f.live != nil {
+		return f.live, f.Modified, nil
+	}
+	file, err := storeOf(f.Path).open(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w: it was there when its reading was planned, and is not read to its end; put it back, or start without the checkpoint", err)
 	}
 	if err != nil {
-		return nil, time.Time{}, err
+		return nil, 0, err
 	}
-	info, err := file.Stat()
+	info, err := file.Info()
 	if err == nil {
 		var now File
 		if now, err = examine(file, f.Format); err == nil {
@@ -139,27 +156,30 @@ func (f File) reopen() (*os.File, time.Time, error) {
 	}
 	if err != nil {
 		file.Close()
-		return nil, time.Time{}, err
+		return nil, 0, err
 	}
-	return file, info.ModTime(), nil
+	return file, info.Modified, nil
 }
 
 // unchanged checks, at the end of the reading, that file still is f. written is when it had
 // last been written to as it was opened. The path may lead to another file by now.
-func (f File) unchanged(file *os.File, written time.Time) error {
-	info, err := file.Stat()
+func (f File) unchanged(file Handle, written int64) error {
+	if f.live != nil {
+		return nil
+	}
+	info, err := file.Info()
 	if err != nil {
 		return err
 	}
-	if info.Size() != f.Size {
-		return f.same(File{Size: info.Size()})
+	if info.Size != f.Size {
+		return f.same(File{Size: info.Size})
 	}
 	now, err := examine(file, compression.None)
 	if err == nil {
 		now.Modified = f.Modified // a change since the opening is told below
 		err = f.same(now)
 	}
-	if err == nil && !info.ModTime().Equal(written) {
+	if err == nil && info.Modified != written {
 		err = changed("%s was written to while it was read, by the time of its last change; %s", f.Path, advice)
 	}
 	return err

@@ -19,28 +19,37 @@ const separator = string(os.PathSeparator)
 // does not match a leading dot, as in a shell; so files that are being written stay out of
 // sight. A folder that cannot be read is an error, and not silently empty. Folders that
 // match a wildcard are left out. So are links to files that the pattern finds without them.
-func Expand(pattern string) ([]string, error) {
+func Expand(pattern string) (paths []string, err error) {
+	found, err := expand(pattern, false)
+	for _, file := range found {
+		paths = append(paths, file.Path)
+	}
+	return paths, err
+}
+
+// expand is the list of the disk, as a store.
+func expand(pattern string, changing bool) ([]Info, error) {
 	if pattern == "" {
 		return nil, errors.New("the pattern of the files to read is empty")
 	}
 	if _, err := filepath.Match(pattern, ""); err != nil {
 		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as \\[", pattern, err)
 	}
-	g := globber{linked: map[string]bool{}}
+	g := globber{linked: map[string]bool{}, changing: changing}
 	root, segments := segmentsOf(pattern)
 	if err := g.walk(root, segments, false); err != nil {
 		return nil, err
 	}
-	slices.Sort(g.found)
-	g.found = slices.Compact(g.found)
-	if len(g.linked) == 0 {
+	slices.SortFunc(g.found, func(a, b Info) int { return strings.Compare(a.Path, b.Path) })
+	g.found = slices.CompactFunc(g.found, func(a, b Info) bool { return a.Path == b.Path })
+	if len(g.linked) == 0 || changing {
 		return g.found, nil
 	}
 	return g.withoutLinks(), nil
 }
 
 // withoutLinks returns what was found, without the links to files that were found by themselves.
-func (g *globber) withoutLinks() []string {
+func (g *globber) withoutLinks() []Info {
 	folders := map[string]string{} // where they really are
 	place := func(path string) string {
 		dir := filepath.Dir(path)
@@ -50,20 +59,20 @@ func (g *globber) withoutLinks() []string {
 		return filepath.Join(folders[dir], filepath.Base(path))
 	}
 	direct := map[string]bool{}
-	for _, path := range g.found {
-		if !g.linked[path] {
-			direct[place(path)] = true
+	for _, file := range g.found {
+		if !g.linked[file.Path] {
+			direct[place(file.Path)] = true
 		}
 	}
-	left, first := make([]string, 0, len(g.found)), ""
-	for _, path := range g.found {
-		if g.linked[path] {
+	left, first := make([]Info, 0, len(g.found)), ""
+	for _, file := range g.found {
+		if path := file.Path; g.linked[path] {
 			if at := place(path); direct[at] || direct[resolved(at)] {
 				first = cmp.Or(first, path)
 				continue
 			}
 		}
-		left = append(left, path)
+		left = append(left, file)
 	}
 	if n := len(g.found) - len(left); n > 0 {
 		slog.Warn("links are left out, since the pattern finds their files by themselves", "links", n, "first", first)
@@ -133,7 +142,9 @@ func matchName(segment, name string) bool {
 }
 
 type globber struct {
-	found []string
+	// changing says that files and folders may go away meanwhile.
+	changing bool
+	found    []Info
 	// linked has those of them to which a wildcard has led through a link.
 	linked map[string]bool
 }
@@ -162,7 +173,9 @@ func (g *globber) walk(dir string, segments []string, linked bool) error {
 			if len(rest) == 0 {
 				return g.add(path, true, linked)
 			}
-			if info, err := os.Stat(path); err != nil || !info.IsDir() {
+			if info, err := os.Stat(path); g.changing && absent(err) {
+				return nil
+			} else if err != nil || !info.IsDir() {
 				return err
 			}
 			return g.walk(path, rest, linked)
@@ -186,6 +199,9 @@ func (g *globber) each(dir, segment string, visit func(string, fs.DirEntry) erro
 		return nil
 	}
 	entries, err := os.ReadDir(name)
+	if g.changing && absent(err) {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("looking for the files to read: %w", err)
 	}
@@ -207,20 +223,20 @@ func (g *globber) each(dir, segment string, visit func(string, fs.DirEntry) erro
 
 // add adds the file at path, if there is one.
 func (g *globber) add(path string, wildcard, linked bool) error {
-	info, err := os.Stat(path)
+	info, kind, err := statPath(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && !wildcard:
+	case errors.Is(err, fs.ErrNotExist) && !wildcard, g.changing && absent(err):
 		return nil
 	case err != nil:
 		return fmt.Errorf("looking at a file to read: %w", err)
-	case info.IsDir() && wildcard:
+	case wildcard && (kind.IsDir() || g.changing && !kind.IsRegular()):
 		return nil
-	case info.IsDir():
+	case kind.IsDir():
 		return fmt.Errorf("%s is a folder; to read the files in it, say %s", path, join(path, "*"))
-	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is not a regular file (%v); only those can be read again from a position", path, info.Mode().Type())
+	case !kind.IsRegular():
+		return fmt.Errorf("%s is not a regular file (%v); only those can be read again from a position", path, kind)
 	}
-	g.found = append(g.found, path)
+	g.found = append(g.found, info)
 	if linked {
 		g.linked[path] = true
 	}

@@ -35,16 +35,18 @@ type position struct {
 	// Modified is when the file was last written to, in nanoseconds since 1970; 0 if that
 	// is not known.
 	Modified int64 `json:"modified,omitempty"`
+
+	live *live // as in File
 }
 
 // all returns the position at the beginning of f, with all of f to read.
 func (f File) all() position {
-	return position{Path: stored.Path(f.Path), Format: f.Format.String(), Size: f.Size, Head: f.Head, Tail: f.Tail, End: f.Size, Modified: f.Modified}
+	return position{Path: stored.Path(f.Path), Format: f.Format.String(), Size: f.Size, Head: f.Head, Tail: f.Tail, End: f.Size, Modified: f.Modified, live: f.live}
 }
 
 func (p position) file() (File, error) {
 	format, err := compression.Parse(p.Format)
-	return File{string(p.Path), p.Size, p.Head, p.Tail, p.Modified, format}, err
+	return File{string(p.Path), p.Size, p.Head, p.Tail, p.Modified, format, p.live}, err
 }
 
 func (p position) encode() []byte {

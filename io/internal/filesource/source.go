@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -22,6 +24,10 @@ type Options struct {
 	MinSplitBytes int64 // 0 means DefaultMinSplitBytes
 	// Whole says that files must not be cut.
 	Whole bool
+	// Follow, if set, makes the source go on reading (follow.go).
+	Follow *files.Follow
+	// OnlyComplete says that the format cannot be read in part. A followed file is then read once it has settled.
+	OnlyComplete bool
 }
 
 const (
@@ -42,6 +48,10 @@ type Source[T any] struct {
 	*Files
 	// Decoder makes the decoder of a split that was opened.
 	Decoder func(context.Context, *Input) (Decoder[T], error)
+
+	// Of followed files, see Timed:
+	eventTime func(T) model.Timestamp
+	slack     time.Duration
 }
 
 // Files are what a source reads. They do not know what elements look like, so Go compiles them once
@@ -59,6 +69,7 @@ type Files struct {
 	Err error
 
 	counts lineCounts
+	placed atomic.Int64 // the latest Info.Placed of the files that were listed
 }
 
 func (s *Files) Validate() error {
@@ -75,6 +86,7 @@ func (s *Files) Validate() error {
 	if s.Options.MaxLineBytes < 0 || s.Options.MinSplitBytes < 0 {
 		errs = append(errs, errors.New("a limit in bytes is negative; 0 means the default"))
 	}
+	errs = append(errs, validateFollow(s.Options.Follow))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}
@@ -84,7 +96,13 @@ func (s *Files) Validate() error {
 func (s *Files) String() string { return s.Pattern }
 
 // Describe implements [source.Described].
-func (s *Files) Describe() string { return describe(s.Pattern, s.Options.Compression, s.Format) }
+func (s *Files) Describe() string {
+	text := describe(s.Pattern, s.Options.Compression, s.Format)
+	if s.Options.Follow != nil && text != "" {
+		text += ", followed"
+	}
+	return text
+}
 
 // Finds reports whether a wildcard of the pattern finds the file, if there is one. The transform Write asks, about the files
 // of its sink. A source that names a file may mean to have it replaced.
@@ -105,7 +123,7 @@ func (s *Files) Finds(file string) bool {
 }
 
 // Moves implements [source.Movable].
-func (s *Files) Moves() bool { return true }
+func (s *Files) Moves() bool { return s.Bounded() }
 
 // Moved implements [source.Movable].
 func (s *Files) Moved(split source.Split) (source.Split, error) {
@@ -116,14 +134,17 @@ func (s *Files) Moved(split source.Split) (source.Split, error) {
 	return split, err
 }
 
-func (s *Files) Bounded() bool { return true }
+func (s *Files) Bounded() bool { return s.Options.Follow == nil }
 
 // Repeats says that a split may be opened while another reader has it. Package source asks, to look ahead for event times.
-func (s *Files) Repeats() bool { return true }
+func (s *Files) Repeats() bool { return s.Bounded() }
 
 func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
+	}
+	if !s.Bounded() {
+		return []source.Split{{ID: followedID, Position: stored.Encode(newLedger())}}, nil
 	}
 	files, err := s.list(ctx)
 	if err == nil && s.Check != nil {
@@ -147,35 +168,39 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 // Newer returns the files that match the pattern and were written to after a time. The direct runner asks, to say that it does not
 // read them.
 func (s *Files) Newer(than time.Time) (newer []string) {
-	paths, err := Expand(s.Pattern)
+	if !s.Bounded() {
+		return nil
+	}
+	found, err := storeOf(s.Pattern).list(context.Background(), s.Pattern, false)
 	if err != nil {
 		return nil // the files that are left to read may still be there
 	}
-	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil && info.ModTime().After(than) {
-			newer = append(newer, path)
+	for _, file := range found {
+		if time.Unix(0, file.Modified).After(than) {
+			newer = append(newer, file.Path)
 		}
 	}
 	return newer
 }
 
 func (s *Files) list(ctx context.Context) ([]File, error) {
-	paths, err := Expand(s.Pattern)
+	found, err := storeOf(s.Pattern).list(ctx, s.Pattern, false)
 	if err != nil {
 		return nil, err
 	}
-	if len(paths) == 0 && !s.Options.AllowNoFiles {
+	if len(found) == 0 && !s.Options.AllowNoFiles {
 		if _, err := os.Lstat(s.Pattern); err == nil {
 			return nil, fmt.Errorf("no file matches %q, but one has this very name; escape its special characters with a backslash", s.Pattern)
 		}
 		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if that is no mistake", s.Pattern)
 	}
-	files := make([]File, len(paths))
-	for i, path := range paths {
+	files := make([]File, len(found))
+	for i, file := range found {
+		s.placed.Store(max(s.placed.Load(), file.Placed))
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if files[i], err = Examine(path, s.Options.Compression); err != nil {
+		if files[i], err = Examine(file.Path, s.Options.Compression); err != nil {
 			return nil, err
 		}
 	}
@@ -230,6 +255,9 @@ func (s *Files) maxLine() int {
 
 // Open implements [source.Source].
 func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
+	if !s.Bounded() {
+		return s.openFollowing(ctx, split)
+	}
 	o, err := s.open(ctx, split)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -77,6 +76,9 @@ func (s *stream) skip(ctx context.Context, n int64, buf []byte) error {
 
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.content.Read(p)
+	if n > 0 && s.file.live != nil {
+		return n, nil // the lines before the damage count, and the error comes again
+	}
 	if err != nil && err != io.EOF {
 		err = s.broken(err)
 	}
@@ -114,7 +116,7 @@ func (s *stream) close() error {
 
 // storedBytes reads a file from byte at to byte size, and knows how far it is.
 type storedBytes struct {
-	file     *os.File
+	file     Handle
 	at, size int64
 	err      error
 	// check, if set, is called at the end, and its error replaces io.EOF. A line that is not

@@ -34,13 +34,20 @@ func (d *directory) Splits(s *plan.Stage) (*splits.Dealer, error) {
 	n := s.Head
 	src, resumed := d.fit.Source(s)
 	if !resumed {
-		return splits.List(d.Context, n, d.Parallelism, d.Host.Now())
+		dealer, err := splits.List(d.Context, n, d.Parallelism, d.Host.Now())
+		if err != nil {
+			return nil, err
+		}
+		return dealer, dealer.Fold()
 	}
-	left, err := moved(n, src.Splits)
+	left, folds, err := splits.Unfold(d.Context, n, src.Splits)
+	if err == nil {
+		left, err = moved(n, left)
+	}
 	if err != nil {
 		return nil, refusal{err}
 	}
-	dealer := splits.Resume(n, d.Parallelism, splits.Saved{Splits: left, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
+	dealer := splits.Resume(n, d.Parallelism, splits.Saved{Splits: left, Folds: folds, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
 	d.tellOfPassedOver(n, src.Listed)
 	if dealer.Growing() == nil || d.fit.From.Draining {
 		return dealer, nil

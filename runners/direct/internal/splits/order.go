@@ -57,6 +57,7 @@ func (b *begunSplits) Pop() any {
 // await makes a split wait for the next task that is free. again says that some of it was read.
 func (d *Dealer) await(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
+	d.size += x.Size
 	heap.Push(&d.begun, begunSplit{x, watermark, d.seq, again})
 }
 

@@ -37,6 +37,8 @@ type Dealer struct {
 	mu sync.Mutex
 	// Where tasks take one split at a time:
 	fresh   []source.Split // not read by any task so far
+	folds   []Fold         // of fresh, in order
+	size    int64          // of fresh and begun
 	begun   begunSplits    // other splits that no task reads now
 	seq     int            // of the last of them
 	readers []sharer       // by task
@@ -73,6 +75,8 @@ func List(ctx context.Context, n *model.Node, tasks int, now time.Time) (*Dealer
 // Saved is what a checkpoint has left to be read of a source.
 type Saved struct {
 	Splits []source.Split
+	// Folds are what [Unfold] has returned with Splits.
+	Folds []Fold
 	// Tasks has the task of each split, out of Of tasks. It is empty if splits do not stay with their tasks.
 	Tasks []int
 	Of    int
@@ -85,6 +89,7 @@ type Saved struct {
 // Resume deals the splits that a checkpoint has of the source n.
 func Resume(n *model.Node, tasks int, from Saved) *Dealer {
 	d := newDealer(n, tasks, from.Listed)
+	d.folds = from.Folds
 	if !d.dealBack(from) {
 		d.dealAll(from.Splits)
 	}
@@ -115,6 +120,9 @@ func newDealer(n *model.Node, tasks int, listed time.Time) *Dealer {
 func (d *Dealer) dealAll(list []source.Split) {
 	if d.each {
 		d.fresh = list
+		for _, x := range list {
+			d.size += x.Size
+		}
 		return
 	}
 	for _, x := range list {
@@ -202,11 +210,12 @@ func (d *Dealer) Take(task int) Hand {
 	switch {
 	case len(d.fresh) > 0:
 		next.Splits = d.fresh[:1:1]
-		d.fresh = d.fresh[1:]
+		d.fresh, d.size = d.fresh[1:], d.size-d.fresh[0].Size
 		next.Look = !d.lockstep && !d.forgets && d.waiting() > d.free(task)
 		*r = sharer{reads: true, mayShare: !d.lockstep, watermark: model.MinTimestamp, least: model.MinTimestamp}
 	case len(d.begun) > 0:
 		x := d.furthestBehind()
+		d.size -= x.Size
 		next.Splits, next.Again = []source.Split{x.Split}, x.again
 		*r = sharer{reads: true, mayShare: true, watermark: x.watermark, least: x.watermark}
 	default:
@@ -252,13 +261,7 @@ func (d *Dealer) floor(task int) model.Timestamp {
 func (d *Dealer) Left() (size int64, n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, x := range d.fresh {
-		size += x.Size
-	}
-	for _, x := range d.begun {
-		size += x.Size
-	}
-	return size, d.waiting()
+	return d.size, d.waiting()
 }
 
 // Unread is what a checkpoint has of a source, beside the splits that its tasks read.
@@ -273,7 +276,7 @@ type Unread struct {
 func (d *Dealer) Unread() Unread {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	u := Unread{Splits: slices.Clone(d.fresh), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listed}
+	u := Unread{Splits: d.folded(), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listed}
 	for _, x := range d.begun {
 		u.Splits = append(u.Splits, x.Split)
 	}

@@ -1,0 +1,366 @@
+package files_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/testing/sourcetest"
+)
+
+type row struct {
+	City string `csv:"city"`
+	Temp int    `csv:"temp"`
+}
+
+func (w *world) csv(pattern string) {
+	follow(w, csvio.Source(w.path(pattern), csvio.Options[row]{AllowNoFiles: true, Follow: &files.Follow{}}))
+}
+
+func TestFilesComeAndGrow(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("**/*.log", textio.Options{})
+		w.reads()
+		w.add("a.log", "1\n2\n3\n")
+		w.reads("1", "2", "3")
+		w.must(os.Mkdir(w.path("sub"), 0o777))
+		w.add("sub/b.log", "4\n")
+		w.add("a.log", "5\n")
+		w.add("other.txt", "no\n")
+		w.reads("5", "4")
+		w.settles()
+	})
+}
+
+func TestHalfALineIsWaitedFor(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{})
+		w.add("a", "one\ntw")
+		w.reads("one")
+		w.add("a", "o\nthree")
+		w.reads("two")
+		w.settles("three")
+		w.add("a", "\r\nfo") // its end makes no empty line
+		w.reads()
+		w.settles("fo")
+		w.warned()
+		w.add("a", "ur\n")
+		w.reads("ur")
+		w.warned("was taken for whole", w.path("a"), "line=4")
+	})
+}
+
+func TestHalfAHeaderAndHalfARecordAreWaitedFor(t *testing.T) {
+	both(t, func(w *world) {
+		w.csv("*")
+		w.add("a", "city,te")
+		w.reads()
+		w.add("a", "mp\n")
+		w.reads()
+		w.add("a", "Ulm,1\n\"New\n")
+		w.reads("{Ulm 1}")
+		w.add("a", "York\",2")
+		w.reads()
+		w.add("a", "3\n")
+		w.reads("{New\nYork 23}")
+		w.add("a", "\"never closed\n")
+		w.reads()
+		w.settles()
+		w.warned("set aside", "a:5", "never closed")
+	})
+}
+
+func TestCompressedDataIsWaitedForSetAsideAndRepaired(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{})
+		first, rest := gzipped("1\n2\nthr", "ee\n4\n")
+		w.add("a.gz", first[:1])
+		w.reads()
+		w.add("a.gz", first[1:])
+		w.reads("1", "2")
+		w.warned()
+		w.add("b", "5\n")
+		w.settles("5")
+		w.warned("set aside", "a.gz is truncated")
+		w.reads()
+		if w.restarts {
+			w.add("a.gz", rest)
+		} else { // compressed anew, in another file
+			w.add(".new", gz("1\n2\nthree\n4\n"))
+			w.move(".new", "a.gz")
+		}
+		w.reads("three", "4")
+		w.settles()
+	})
+}
+
+func TestDamagedFilesAreSetAside(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{MaxLineBytes: 10})
+		w.add("a", "1\nfar more than ten bytes\n2\n")
+		w.add("b", "3\n")
+		w.reads("1", "3")
+		w.warned("set aside", w.path("a"), "limit of 10 bytes")
+		w.add("a", "4\n")
+		w.reads()
+		w.add(".new", "1\nshort\n2\n4\n")
+		w.move(".new", "a")
+		w.reads("short", "2", "4")
+		w.add("c.gz", "no gzip\n")
+		w.reads()
+		w.settles()
+		w.warned("set aside", "c.gz is named like gzip")
+	})
+	both(t, func(w *world) {
+		w.csv("*")
+		w.add("a", "town,temp\nUlm,1\n")
+		w.add("b", "city,temp\nBonn,2\n")
+		w.reads("{Bonn 2}")
+		w.warned("set aside", w.path("a"), "city")
+		w.truncate("a")
+		w.add("a", "city,temp\nUlm,1\n")
+		w.reads("{Ulm 1}")
+		w.settles()
+	})
+}
+
+// sizes plays a scenario with files shorter and longer than what is compared of them.
+func sizes(t *testing.T, play func(w *world, lines []string, text string)) {
+	for _, pattern := range []string{"app.log", "app.log*"} {
+		for _, n := range []int{2, 2000} {
+			t.Run(fmt.Sprint(pattern, " ", n), func(t *testing.T) {
+				both(t, func(w *world) {
+					w.text(pattern, textio.Options{})
+					lines, text := numbered("old", n)
+					w.add("app.log", text)
+					w.reads(lines...)
+					play(w, lines, text)
+					w.settles()
+				})
+			})
+		}
+	}
+}
+
+func TestRotationByRenamingAndCompressing(t *testing.T) {
+	sizes(t, func(w *world, _ []string, _ string) {
+		w.add("app.log", "last\n")
+		w.move("app.log", "app.log.1")
+		w.add("app.log", "new\n")
+		w.reads("last", "new")
+		w.add("app.log.1", "its writer had it open\n")
+		w.reads("its writer had it open")
+		first, rest := gzipped(w.content("app.log.1"), "")
+		w.add("app.log.2.gz", first)
+		w.reads()
+		w.add("app.log.2.gz", rest)
+		w.reads()
+		w.remove("app.log.1")
+		w.reads()
+		w.move("app.log.2.gz", "app.log.3.gz")
+		w.reads()
+	})
+}
+
+func TestTwoRotationsBetweenTwoLooks(t *testing.T) {
+	sizes(t, func(w *world, _ []string, text string) {
+		w.add("app.log.2.gz", gz(text+"last\n"))
+		w.remove("app.log")
+		w.now = w.now.Add(time.Hour)
+		w.add("app.log.1", "never seen\n")
+		w.now = w.now.Add(time.Hour)
+		w.add("app.log", "new\n")
+		w.reads("last", "never seen", "new")
+	})
+}
+
+func TestCopyAndTruncate(t *testing.T) {
+	sizes(t, func(w *world, _ []string, text string) {
+		w.add("app.log.1", text[:8])
+		w.reads()
+		w.add("app.log", "last\n")
+		w.add("app.log.1", text[8:]+"last\n")
+		w.truncate("app.log")
+		lines, longer := numbered("new", 3000)
+		w.add("app.log", longer)
+		w.reads(append([]string{"last"}, lines...)...)
+	})
+}
+
+func TestACopyThatLacksTheLastLines(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{})
+		lines, text := numbered("old", 2000)
+		w.add("app.log", text+"between\n")
+		w.reads(append(lines, "between")...)
+		w.add("app.log.1", text)
+		w.truncate("app.log")
+		w.reads()
+		w.settles()
+		w.warned("lacks its end", "app.log.1")
+	})
+}
+
+func TestTruncationWithoutACopy(t *testing.T) {
+	sizes(t, func(w *world, _ []string, _ string) {
+		w.truncate("app.log") // as if its inode were used again
+		lines, longer := numbered("new", 3000)
+		w.add("app.log", longer)
+		w.reads(lines...)
+		w.settles()
+		w.warned("truncated or replaced", "app.log")
+	})
+}
+
+func TestTruncationWhileAFileIsRead(t *testing.T) {
+	w := newWorld(t)
+	w.text("*", textio.Options{})
+	old, text := numbered(strings.Repeat("old", 20), 10_000)
+	w.add("app.log", text)
+	w.step()
+	w.add("app.log.1", text)
+	w.truncate("app.log")
+	fresh, text := numbered(strings.Repeat("new", 20), 10_000)
+	w.add("app.log", text)
+	w.reads(append(old, fresh...)...)
+	w.warned()
+}
+
+func TestFilesThatBeginAlikeAreToldApart(t *testing.T) {
+	both(t, func(w *world) {
+		w.csv("*")
+		header := "city,temp," + strings.Repeat("x", 5000) + "\n"
+		w.add("day.csv", header+"Ulm,1,\n")
+		w.add("day-2.csv", header+"Ems,2,\n")
+		w.reads("{Ems 2}", "{Ulm 1}")
+		w.add("x.csv", "city,temp\nUlm,1\n")
+		w.add("y.csv", "city,temp\nUlm,1\n")
+		w.reads("{Ulm 1}", "{Ulm 1}")
+		w.add("z.csv", "city,temp\nUlm,1\n")
+		w.remove("x.csv")
+		w.reads("{Ulm 1}")
+		w.settles()
+	})
+}
+
+func TestACopyThatStaysIsReadWithAWarning(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{})
+		w.add("a", "1\n")
+		w.add("a.gz", gz("1\n"))
+		w.reads("1")
+		w.settles("1")
+		w.warned("begins like another one", "a.gz")
+	})
+}
+
+func TestRemovedFiles(t *testing.T) {
+	w := newWorld(t)
+	w.text("*", textio.Options{})
+	lines, text := numbered("open", 40_000)
+	w.add("a", text)
+	w.add("b", "never opened\n")
+	w.step()
+	w.remove("a")
+	w.remove("b")
+	w.reads(lines...)
+	w.settles()
+	w.warned("before it was read to its end", w.path("b"))
+	if at := string(w.reader.Position().Position); !strings.Contains(at, `"followed":[]`) {
+		t.Errorf("the position is %s", at)
+	}
+}
+
+func TestFilesAtRestAreNotOpen(t *testing.T) {
+	w := newWorld(t)
+	w.text("*", textio.Options{})
+	for i := range 100 {
+		w.add(fmt.Sprint(i), "line\nhalf")
+	}
+	w.after(time.Second)
+	open, err := os.ReadDir("/proc/self/fd")
+	if err != nil {
+		t.Skip("enable with: Linux, which lists the open files in /proc")
+	}
+	if len(w.got) != 100 || len(open) > 50 {
+		t.Errorf("%d lines, %d open files", len(w.got), len(open))
+	}
+	if status, _ := w.step(); status.ResumeAfter != time.Second {
+		t.Errorf("the next look is in %v", status.ResumeAfter)
+	}
+}
+
+func TestOldFilesAreForgotten(t *testing.T) {
+	both(t, func(w *world) {
+		w.now = time.Now().AddDate(1, 0, 0) // the file system has made all files long ago
+		w.text("*", textio.Options{Follow: &files.Follow{Forget: time.Hour}})
+		w.add("backlog", "1\n")
+		w.touch("backlog", noon)
+		w.add("a", "2\n")
+		w.reads("1", "2")
+		w.add("b", "3\n")
+		w.touch("b", w.now.Add(2*time.Hour))
+		w.reads("3")
+		w.log.Reset()
+		w.after(2 * time.Hour)
+		w.reads()
+		if at := string(w.reader.Position().Position); strings.Count(at, `"file"`) != 1 {
+			w.Errorf("the position is %s", at)
+		}
+		w.warned()
+		w.add("a", "4\n")
+		w.reads("2", "4")
+		if strings.Contains(string(w.reader.Position().Position), "@") { // the file system knows times of birth
+			w.warned("read before and forgotten", w.path("a"))
+		}
+	})
+	w := newWorld(t)
+	w.text("*", textio.Options{Follow: &files.Follow{Forget: time.Hour}})
+	w.reads()
+	w.add("late", "1\n")
+	w.touch("late", noon.Add(-2*time.Hour))
+	w.reads()
+	w.warned("older than Follow.Forget", "late")
+}
+
+func TestFollowingSourcesKeepTheirPromises(t *testing.T) {
+	w := newWorld(t)
+	w.add("a.log", "\ufeff10:00 a\r\n\n10:02 a\n10:04 a")
+	w.add("b.log.gz", gz("10:01 b\n10:03 b\n"))
+	w.add("a.csv", "city,temp\n\"New\nYork\",1\nUlm,2\n")
+	w.add("b.csv", "temp,city\n3,Bonn")
+	later := sourcetest.Now(noon.Add(time.Hour))
+	lines := []string{"10:00 a", "", "10:02 a", "10:04 a", "10:01 b", "10:03 b"}
+	sourcetest.Check(t, textio.Source(w.path("*.log*"), textio.Options{Follow: &files.Follow{}}), lines, later)
+	sourcetest.Check(t, textio.Source(w.path("*.log*"), textio.Options{Follow: &files.Follow{}, EventTime: clockTime}), lines, later)
+	sourcetest.Check(t, csvio.Source(w.path("*.csv"), csvio.Options[row]{Follow: &files.Follow{}}), []row{{"New\nYork", 1}, {"Ulm", 2}, {"Bonn", 3}}, later)
+}
+
+// The sample has read two lines of app.log, and one of old.gz. These files are copies, with other IDs.
+func TestAStoredPositionGoesOn(t *testing.T) {
+	w := newWorld(t)
+	w.add("app.log", "one\ntwo\nthree\n")
+	w.add("old.gz", gz("first\nsecond\n"))
+	w.text("*", textio.Options{})
+	sample, err := os.ReadFile("testdata/followed-1.json")
+	w.must(err)
+	w.reader, w.step = w.open(source.Split{ID: "files", Position: []byte(strings.ReplaceAll(string(sample), "/logs", w.dir))})
+	w.reads("second", "three")
+}
+
+func TestMistakesInFollow(t *testing.T) {
+	for want, f := range map[string]files.Follow{
+		"negative": {Every: -1}, "leave one out": {Delay: 1, IgnoreClock: true}, "Follow.Forget is 1s": {Forget: time.Second},
+	} {
+		v, _ := source.As[source.Validator](textio.Source("*", textio.Options{Follow: &f}))
+		if err := v.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v", f, err)
+		}
+	}
+}

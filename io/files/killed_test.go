@@ -1,0 +1,204 @@
+package files_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+)
+
+var kills = flag.Int("kills", 5, "how many processes are killed")
+
+const folderVariable = "MILLRACE_FOLLOWED_FOLDER"
+
+func TestMain(m *testing.M) {
+	if folder := os.Getenv(folderVariable); folder != "" {
+		fmt.Fprintln(os.Stderr, copyLines(folder))
+		os.Exit(1)
+	}
+	os.Exit(m.Run())
+}
+
+// copyLines is the program that is killed. Rotation takes the files of its second source out of the pattern.
+func copyLines(folder string) error {
+	var p model.Pipeline
+	for name, f := range map[string]struct {
+		pattern string
+		settle  time.Duration
+	}{"all": {"all/*", time.Hour}, "one": {"one/app.log", 500 * time.Millisecond}} {
+		lines := textio.Read(&p, filepath.Join(folder, f.pattern), textio.Options{Follow: &files.Follow{Every: 2 * time.Millisecond, Settle: f.settle}}, model.Name("read "+name))
+		textio.Write(lines, filepath.Join(folder, "out", name), textio.WriteOptions{}, model.Name("write "+name))
+	}
+	_, err := direct.Runner{Parallelism: 1 + rand.IntN(3), SourceBatch: 64, Checkpoints: direct.Checkpoints{
+		Dir: filepath.Join(folder, "state"), Every: 5 * time.Millisecond,
+	}}.Run(context.Background(), &p)
+	return err
+}
+
+// A filler fills the folder. It does one small thing at a time, so that looks and kills come in between.
+type filler struct {
+	*world
+	lines, files int
+	todo         []func()
+	cut          []func() // each repairs a truncated file
+	rotations    map[string]int
+}
+
+func (f *filler) next(n int) string {
+	var b strings.Builder
+	for range n {
+		f.lines++
+		fmt.Fprintln(&b, "line", f.lines)
+	}
+	return b.String()
+}
+
+func (f *filler) some() string { return f.next(1 + rand.IntN([]int{5, 1500}[rand.IntN(2)])) }
+
+func (f *filler) write(name, text string) { f.must(appendTo(f.path(name), text)) }
+
+// slowly writes text in two parts.
+func (f *filler) slowly(name, text string) []func() {
+	n := rand.IntN(len(text) + 1)
+	return []func(){func() { f.write(name, text[:n]) }, func() { f.write(name, text[n:]) }}
+}
+
+func (f *filler) step() {
+	if len(f.todo) == 0 {
+		f.todo = f.plan()
+	}
+	f.todo[0]()
+	f.todo = f.todo[1:]
+}
+
+func (f *filler) plan() []func() {
+	f.files++
+	name := fmt.Sprint("all/file", f.files)
+	switch rand.IntN(10) {
+	case 0:
+		return f.rotate([]string{"all/app.log", "one/app.log"}[rand.IntN(2)])
+	case 1:
+		copied := fmt.Sprint("all/copied.log-", f.files)
+		f.write("all/copied.log", f.some())
+		return append(f.slowly(copied, f.content("all/copied.log")), func() { f.truncate("all/copied.log") })
+	case 2:
+		return f.slowly(name+".gz", gz(f.some()))
+	case 3: // late, with an old time
+		f.write("hidden", f.some())
+		f.touch("hidden", noon)
+		return []func(){func() { f.move("hidden", name) }}
+	case 4: // truncated, and long at rest
+		first, rest := gzipped(f.some(), f.some())
+		f.write("hidden", first)
+		f.touch("hidden", noon)
+		f.cut = append(f.cut, func() { f.write(name+".gz", rest) })
+		return []func(){func() { f.move("hidden", name+".gz") }}
+	case 5, 6:
+		return []func(){func() { f.write("one/app.log", f.some()) }}
+	}
+	return f.slowly([]string{"all/app.log", "all/copied.log"}[rand.IntN(2)], f.some())
+}
+
+// rotate does what logrotate does with compress and delaycompress.
+func (f *filler) rotate(log string) (steps []func()) {
+	at := func(n int, suffix string) string { return fmt.Sprint(log, ".", n, suffix) }
+	f.write(log, f.some())
+	for n := f.rotations[log]; n >= 2; n-- {
+		steps = append(steps, func() { f.move(at(n, ".gz"), at(n+1, ".gz")) })
+	}
+	if f.rotations[log]++; f.rotations[log] > 1 {
+		steps = append(steps, f.slowly(at(2, ".gz"), gz(f.content(at(1, ""))))...)
+		steps = append(steps, func() { f.remove(at(1, "")) })
+	}
+	return append(steps, func() { f.move(log, at(1, "")) }, func() { f.write(log, f.some()) })
+}
+
+// committed counts how often each line is in the output.
+func (w *world) committed() map[string]int {
+	counts := map[string]int{}
+	paths, _ := filepath.Glob(w.path("out/[^.]*"))
+	for _, path := range paths {
+		b, _ := os.ReadFile(path)
+		for line := range strings.Lines(string(b)) {
+			counts[line]++
+		}
+	}
+	return counts
+}
+
+// life starts the program, and kills it after meanwhile. It returns its log.
+func (f *filler) life(meanwhile func()) string {
+	cmd := exec.Command(os.Args[0])
+	var log strings.Builder
+	cmd.Env, cmd.Stderr = append(os.Environ(), folderVariable+"="+f.dir), &log
+	f.must(cmd.Start())
+	defer cmd.Process.Kill()
+	meanwhile()
+	cmd.Process.Kill()
+	if cmd.Wait(); cmd.ProcessState.ExitCode() != -1 {
+		f.Fatalf("the program has ended by itself:\n%s", &log)
+	}
+	return log.String()
+}
+
+func (f *filler) untilAllIsCommitted() {
+	for end := time.Now().Add(30 * time.Second); len(f.committed()) < f.lines && time.Now().Before(end); {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+func TestKilledWhileAFolderFillsUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short; -kills=N says how many)")
+	}
+	f := &filler{world: newWorld(t), rotations: map[string]int{}}
+	f.must(os.Mkdir(f.path("all"), 0o777))
+	f.must(os.Mkdir(f.path("one"), 0o777))
+	f.write("one/app.log", f.some())
+	log := f.life(f.untilAllIsCommitted) // what is rotated before the first checkpoint is not the run's
+	for range *kills {
+		log += f.life(func() {
+			for range rand.IntN(60) {
+				f.step()
+				time.Sleep(rand.N(8 * time.Millisecond))
+			}
+		})
+		for range rand.IntN(20) {
+			f.step()
+		}
+	}
+	for _, step := range append(f.todo, f.cut...) {
+		step()
+	}
+	log += f.life(f.untilAllIsCommitted)
+	log += f.life(func() { // a line that came twice would come before this one
+		time.Sleep(time.Second)
+		f.write("one/app.log", f.next(1))
+		f.write("all/app.log", f.next(1))
+		f.untilAllIsCommitted()
+	})
+	counts, wrong := f.committed(), 0
+	for i := 1; i <= f.lines; i++ {
+		if n := counts[fmt.Sprintln("line", i)]; n != 1 {
+			if wrong++; wrong == 1 {
+				t.Errorf("line %d came %d times", i, n)
+			}
+		}
+	}
+	if wrong > 0 || len(counts) != f.lines {
+		t.Fatalf("%d of %d lines did not come once, and %d different ones came:\n%s", wrong, f.lines, len(counts), log)
+	}
+	t.Logf("%d kills, %d starts from a checkpoint, %d lines once each, rotations %v, %d truncated files, %d warnings, %d of them of files set aside",
+		*kills, strings.Count(log, "going on from a checkpoint"), f.lines, f.rotations, len(f.cut), strings.Count(log, "WARN a "), strings.Count(log, "file is set aside"))
+}

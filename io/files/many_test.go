@@ -1,0 +1,153 @@
+package files_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+)
+
+var many = flag.Int("files", 200_000, "how many files BenchmarkManyFiles reads, beside a tenth of that")
+
+// fill makes n files of one line in folder.
+func fill(t testing.TB, folder string, n int) {
+	for i := range n {
+		path := filepath.Join(folder, fmt.Sprintf("%03d/%06d.txt", i/1000, i))
+		if i%1000 == 0 {
+			os.MkdirAll(filepath.Dir(path), 0o777)
+		}
+		if err := errors.Join(os.WriteFile(path, fmt.Appendln(nil, "line", i), 0o666), os.Chtimes(path, noon, noon)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// largestManifest returns the size of the largest manifest that a state directory has now.
+func largestManifest(state string) (size int64) {
+	paths, _ := filepath.Glob(filepath.Join(state, "checkpoints", "*", "manifest.json"))
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			size = max(size, info.Size())
+		}
+	}
+	return size
+}
+
+func TestCheckpointsDoNotListManyFiles(t *testing.T) {
+	const n = 3000
+	for name, opts := range map[string]textio.Options{"plain": {}, "timed": {EventTime: func(string) model.Timestamp { return 1 }}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			fill(t, w.path("in"), n)
+			for life := 1; ; life++ {
+				var p model.Pipeline
+				var read atomic.Int64
+				stop := make(chan struct{})
+				if life == 1 {
+					close(stop)
+					read.Store(n)
+				}
+				textio.Write(transforms.Filter(textio.Read(&p, w.path("in/*/*"), opts), func(string) bool {
+					if read.Add(1) == 500 {
+						close(stop)
+					}
+					return true
+				}), w.path("out/lines"), textio.WriteOptions{})
+				_, err := direct.Runner{Parallelism: 1 + life%3, Stop: stop, Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: w.path("state")}}.Run(t.Context(), &p)
+				if !errors.Is(err, runners.ErrStopped) {
+					w.must(err)
+					break
+				}
+				if size := largestManifest(w.path("state")); size == 0 || size > 20*n {
+					t.Fatalf("the manifest has %d bytes", size)
+				}
+				w.add(fmt.Sprintf("in/002/00290%d-later.txt", life), "came later\n")
+				if w.committed()["line 0\n"] > 0 {
+					os.Remove(w.path("in/000/000000.txt"))
+				}
+			}
+			counts := w.committed()
+			for i := range n {
+				if line := fmt.Sprintln("line", i); counts[line] != 1 || len(counts) != n {
+					t.Fatalf("%q came %d times, among %d lines", line, counts[line], len(counts))
+				}
+			}
+		})
+	}
+}
+
+func TestFoldedSplits(t *testing.T) {
+	w := newWorld(t)
+	fill(t, w.path("in"), 20)
+	folding := func(folder string) (source.Folding, []source.Split) {
+		src := textio.Source(w.path(folder+"/*/*"), textio.Options{})
+		splits, err := src.Splits(w.ctx, 1)
+		w.must(err)
+		return src.(source.Folding), splits
+	}
+	f, splits := folding("in")
+	folded := f.Fold(splits)
+	sample, err := os.ReadFile("testdata/folded-1.json")
+	w.must(err)
+	stored := []source.Split{{Position: []byte(strings.ReplaceAll(string(sample), "/data", w.dir))}}
+
+	w.move("in", "moved")
+	f, splits = folding("moved")
+	for _, folded := range [][]source.Split{folded, stored} {
+		if got, err := f.Unfold(w.ctx, folded); err != nil || !reflect.DeepEqual(got, [][]source.Split{splits}) {
+			t.Errorf("%s became %d lists: %v", folded[0].Position, len(got), err)
+		}
+	}
+	w.truncate("moved/000/000007.txt")
+	w.add("moved/000/000007.txt", "line 8\n")
+	if _, err := f.Unfold(w.ctx, folded); !errors.Is(err, source.ErrChanged) {
+		t.Errorf("after a change: %v", err)
+	}
+	w.remove("moved/000/000007.txt")
+	if _, err := f.Unfold(w.ctx, folded); err == nil || !strings.Contains(err.Error(), "were 20 when their reading was planned and are 19 now") {
+		t.Errorf("after a removal: %v", err)
+	}
+}
+
+// BenchmarkManyFiles compares the time for each file with that for a tenth of the files.
+func BenchmarkManyFiles(b *testing.B) {
+	folder := b.TempDir()
+	fill(b, folder, *many/10)
+	few, _ := readMany(b, folder, *many/10)
+	fill(b, folder, *many)
+	for b.Loop() {
+		each, manifest := readMany(b, folder, *many)
+		b.ReportMetric(each, "µs/file")
+		b.ReportMetric(each/few, "ratio")
+		b.ReportMetric(float64(manifest), "manifest-bytes")
+	}
+}
+
+func readMany(b *testing.B, folder string, n int) (microsEach float64, manifest int64) {
+	var p model.Pipeline
+	transforms.ForEachElement(textio.Read(&p, filepath.Join(folder, "*/*"), textio.Options{}), func(context.Context, model.Element[string]) error { return nil })
+	state, began := b.TempDir(), time.Now()
+	_, err := direct.Runner{
+		Parallelism: 2, Logger: slog.New(slog.DiscardHandler), Checkpoints: direct.Checkpoints{Dir: state, Every: 200 * time.Millisecond},
+		ProgressEvery: 100 * time.Millisecond, Progress: func(runners.Report) { manifest = max(manifest, largestManifest(state)) },
+	}.Run(b.Context(), &p)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return float64(time.Since(began).Microseconds()) / float64(n), manifest
+}

@@ -1,0 +1,213 @@
+package files_test
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/runlog"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+var noon = time.Date(2024, 1, 31, 12, 0, 0, 0, time.UTC)
+
+// A world is a folder, a clock, and a reader that follows the folder.
+type world struct {
+	*testing.T
+	dir      string
+	now      time.Time
+	ctx      context.Context
+	log      bytes.Buffer
+	restarts bool // the reader is opened anew at its position whenever the test reads
+	open     func(source.Split) (reader, func() (source.Status, error))
+	reader   reader
+	step     func() (source.Status, error)
+	got      []string
+	late     []string
+}
+
+type reader interface {
+	Position() source.Split
+	Watermark() model.Timestamp
+	Close() error
+}
+
+// both plays a scenario with one reader, and with restarts.
+func both(t *testing.T, play func(w *world)) {
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts ", restarts), func(t *testing.T) {
+			w := newWorld(t)
+			w.restarts = restarts
+			play(w)
+			w.warned()
+			if len(w.late) > 0 {
+				t.Errorf("late: %q", w.late)
+			}
+		})
+	}
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{T: t, dir: t.TempDir(), now: noon}
+	w.ctx = runlog.With(t.Context(), slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	return w
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
+
+// text follows the lines of the files.
+func (w *world) text(pattern string, opts textio.Options) {
+	if opts.AllowNoFiles = true; opts.Follow == nil {
+		opts.Follow = &files.Follow{}
+	}
+	follow(w, textio.Source(w.path(pattern), opts))
+}
+
+func follow[T any](w *world, src source.Source[T]) {
+	w.open = func(split source.Split) (reader, func() (source.Status, error)) {
+		r, err := src.Open(w.ctx, split)
+		w.must(err)
+		return r, func() (source.Status, error) {
+			r.(source.Clocked).AdvanceProcessingTime(model.TimestampOf(w.now))
+			watermark := r.Watermark()
+			return r.Read(w.ctx, 2, func(v *T, at model.Timestamp) {
+				if w.got = append(w.got, fmt.Sprint(*v)); at < watermark && at > model.MinTimestamp {
+					w.late = append(w.late, fmt.Sprint(*v))
+				}
+			})
+		}
+	}
+	splits, err := src.Splits(w.ctx, 4)
+	w.must(err)
+	w.reader, w.step = w.open(splits[0])
+	w.Cleanup(func() { w.reader.Close() })
+}
+
+func (w *world) restart() {
+	at := w.reader.Position()
+	w.must(w.reader.Close())
+	w.reader, w.step = w.open(at)
+}
+
+// after lets time pass, and reads all there is.
+func (w *world) after(d time.Duration) {
+	w.Helper()
+	w.now = w.now.Add(d)
+	for range 100_000 {
+		status, err := w.step()
+		w.must(err)
+		if status.ResumeAfter > 0 {
+			return
+		}
+	}
+	w.Fatal("the reader does not come to rest")
+}
+
+// reads checks what the next three looks bring.
+func (w *world) reads(want ...string) {
+	w.Helper()
+	if w.restarts {
+		w.restart()
+	}
+	for range 3 {
+		w.after(time.Second)
+	}
+	w.has(want...)
+}
+
+// settles checks what comes while the files rest for two minutes.
+func (w *world) settles(want ...string) {
+	w.Helper()
+	for range 4 {
+		w.after(31 * time.Second)
+	}
+	w.has(want...)
+}
+
+func (w *world) has(want ...string) {
+	w.Helper()
+	if !slices.Equal(w.got, want) {
+		w.Fatalf("got %d: %.300q\nwant %d: %.300q\n%s", len(w.got), fmt.Sprint(w.got), len(want), fmt.Sprint(want), &w.log)
+	}
+	w.got = nil
+}
+
+// warned checks that the log has one warning with all the parts, or none if there are no parts.
+func (w *world) warned(parts ...string) {
+	w.Helper()
+	log := w.log.String()
+	if strings.Count(log, "\n") != min(len(parts), 1) || slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(log, p) }) {
+		w.Fatalf("want a warning with %q; the log has:\n%s", parts, log)
+	}
+	w.log.Reset()
+}
+
+func (w *world) add(name, text string) {
+	w.Helper()
+	w.must(appendTo(w.path(name), text))
+	w.touch(name, w.now)
+}
+
+func appendTo(path, text string) error {
+	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = f.WriteString(text)
+	return err
+}
+
+func (w *world) touch(name string, at time.Time) { w.must(os.Chtimes(w.path(name), at, at)) }
+func (w *world) move(from, to string)            { w.must(os.Rename(w.path(from), w.path(to))) }
+func (w *world) remove(name string)              { w.must(os.Remove(w.path(name))) }
+func (w *world) truncate(name string)            { w.must(os.Truncate(w.path(name), 0)) }
+
+func (w *world) content(name string) string {
+	b, err := os.ReadFile(w.path(name))
+	w.must(err)
+	return string(b)
+}
+
+// gzipped returns gzip data in two parts. The first has all of a, and nothing of b.
+func gzipped(a, b string) (first, rest string) {
+	var buf bytes.Buffer
+	z := gzip.NewWriter(&buf)
+	z.Write([]byte(a))
+	z.Flush()
+	n := buf.Len()
+	z.Write([]byte(b))
+	z.Close()
+	return buf.String()[:n], buf.String()[n:]
+}
+
+func gz(text string) string {
+	first, rest := gzipped(text, "")
+	return first + rest
+}
+
+// numbered returns n lines, and their text.
+func numbered(name string, n int) (lines []string, text string) {
+	for i := range n {
+		lines = append(lines, fmt.Sprint(name, " ", i))
+	}
+	return lines, strings.Join(lines, "\n") + "\n"
+}

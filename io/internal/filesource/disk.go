@@ -1,0 +1,76 @@
+package filesource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// disk is the store of the local file system.
+type disk struct{}
+
+func (disk) list(_ context.Context, pattern string, changing bool) ([]Info, error) {
+	return expand(pattern, changing)
+}
+
+func (d disk) within(_ context.Context, folder string, wanted func(string) bool) (found []Info, err error) {
+	entries, err := os.ReadDir(cmp.Or(folder, "."))
+	if absent(err) {
+		return nil, nil
+	}
+	for _, entry := range entries {
+		if path := folder + entry.Name(); entry.Type().IsRegular() && wanted(path) {
+			if info, err := d.stat(path); err == nil {
+				found = append(found, info)
+			}
+		}
+	}
+	return found, err
+}
+
+func (disk) stat(path string) (Info, error) {
+	info, _, err := statPath(path)
+	return info, err
+}
+
+func (disk) open(path string) (Handle, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return diskFile{f}, nil
+}
+
+type diskFile struct{ *os.File }
+
+func (f diskFile) Info() (Info, error) { return statFile(f.File) }
+
+// absent reports whether err says that there is nothing at a path.
+func absent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// plainStat is statPath by what package os knows.
+func plainStat(path string) (Info, fs.FileMode, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return Info{}, 0, err
+	}
+	return infoOf(path, info), info.Mode().Type(), nil
+}
+
+// plainStatFile is statFile by what package os knows.
+func plainStatFile(f *os.File) (Info, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return Info{}, err
+	}
+	return infoOf(f.Name(), info), nil
+}
+
+func infoOf(path string, info fs.FileInfo) Info {
+	return Info{Path: path, ID: cmp.Or(inodeOf(info), path), Size: info.Size(), Modified: info.ModTime().UnixNano()}
+}

@@ -1,0 +1,13 @@
+//go:build !linux
+
+package filesource
+
+import (
+	"io/fs"
+	"os"
+)
+
+// statPath describes the file at path, and returns its type.
+func statPath(path string) (Info, fs.FileMode, error) { return plainStat(path) }
+
+func statFile(f *os.File) (Info, error) { return plainStatFile(f) }

@@ -1,0 +1,160 @@
+package filesource
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/io/internal/stored"
+	"github.com/millrace/millrace/model/source"
+)
+
+const (
+	foldVersion = 1
+	// leastFolded is the least number of files for which a fold is worth it.
+	leastFolded = 8
+)
+
+var foldPrefix = []byte(`{"folded":`)
+
+// A fold is the position of a split that stands for the files between two names, none of which is begun.
+// It lets a checkpoint do without their list: the pattern finds them again.
+type fold struct {
+	Files   int         `json:"folded"`
+	Version int         `json:"v"`
+	Pattern stored.Path `json:"pattern"`
+	// First and Last are paths below the folder of the pattern.
+	First stored.Path `json:"first"`
+	Last  stored.Path `json:"last"`
+	// Sum is that of the digests of the files.
+	Sum uint64 `json:"sum"`
+	// Modified is the latest time of the files. Placed is the latest Info.Placed of all files of the pattern. They
+	// tell the files that came later.
+	Modified int64 `json:"modified"`
+	Placed   int64 `json:"placed"`
+}
+
+// digest stands for what File.same compares, and for the name.
+func digest(name string, f File) uint64 {
+	if f.Size <= 2*sampleBytes {
+		f.Modified = 0
+	}
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%d %d %d %d %s", f.Size, f.Head, f.Tail, f.Modified/1e9, name)
+	return h.Sum64()
+}
+
+// folderOf cuts a pattern before its first wildcard, or its last name. It also returns how the paths begin that it finds.
+func folderOf(pattern string) (folder, rest, prefix string) {
+	root, segments := segmentsOf(pattern)
+	folder, prefix = root, root
+	for len(segments) > 1 && !hasMeta(segments[0]) {
+		if segments[0] != "" {
+			folder, prefix = folder+segments[0]+separator, prefix+unescape(segments[0])+separator
+		}
+		segments = segments[1:]
+	}
+	return folder, strings.Join(segments, separator), prefix
+}
+
+// Fold implements [source.Folding]. Pieces of files stay as they are.
+func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
+	_, _, prefix := folderOf(s.Pattern)
+	for len(splits) > 0 {
+		f := fold{Version: foldVersion, Pattern: stored.Path(s.Pattern), Placed: s.placed.Load()}
+		var size int64
+		for _, split := range splits {
+			var p position
+			name, below := strings.CutPrefix(split.ID, prefix)
+			if !below || json.Unmarshal(split.Position, &p) != nil || string(p.Path) != split.ID || p.Offset != 0 || p.End != p.Size {
+				break
+			}
+			file, _ := p.file()
+			f.First, f.Last = cmp.Or(f.First, stored.Path(name)), stored.Path(name)
+			f.Files, f.Sum, f.Modified, size = f.Files+1, f.Sum+digest(name, file), max(f.Modified, p.Modified), size+p.Size
+		}
+		n := max(f.Files, 1)
+		if n < leastFolded {
+			folded = append(folded, splits[:n]...)
+		} else {
+			folded = append(folded, source.Split{ID: fmt.Sprintf("%s ... %s", splits[0].ID, f.Last), Position: stored.Encode(f), Size: size})
+		}
+		splits = splits[n:]
+	}
+	return folded
+}
+
+// Unfold implements [source.Folding].
+func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.Split, error) {
+	unfolded, listings := make([][]source.Split, len(splits)), map[string][]Info{}
+	for i, split := range splits {
+		if !bytes.HasPrefix(split.Position, foldPrefix) {
+			continue
+		}
+		var f fold
+		err := stored.Decode("position", split.Position, foldVersion, &f)
+		if err == nil {
+			unfolded[i], err = s.unfold(ctx, f, listings)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Name, err)
+		}
+	}
+	return unfolded, nil
+}
+
+// unfold returns the splits that f stands for. Listings has the files of the patterns that were listed so far.
+func (s *Files) unfold(ctx context.Context, f fold, listings map[string][]Info) (splits []source.Split, err error) {
+	folder, rest, prefix := folderOf(string(f.Pattern))
+	if !matches(s.Pattern, prefix+string(f.First)) { // the files have moved
+		folder, _, prefix = folderOf(s.Pattern)
+	}
+	listed, ok := listings[folder+rest]
+	if !ok {
+		if listed, err = storeOf(s.Pattern).list(ctx, folder+rest, false); err != nil {
+			return nil, err
+		}
+		listings[folder+rest] = listed
+	}
+	first, last := prefix+string(f.First), prefix+string(f.Last)
+	from, _ := slices.BinarySearchFunc(listed, first, func(file Info, path string) int { return strings.Compare(file.Path, path) })
+	var between []Info
+	for ; from < len(listed) && listed[from].Path <= last; from++ {
+		if listed[from].Size > 0 {
+			between = append(between, listed[from])
+		}
+	}
+	for _, later := range []func(Info) bool{
+		func(Info) bool { return false },
+		func(file Info) bool { return file.Modified > f.Modified },
+		func(file Info) bool { return file.Modified > f.Modified || file.Placed > f.Placed },
+	} {
+		left := slices.DeleteFunc(slices.Clone(between), later)
+		if len(left) != f.Files {
+			continue
+		}
+		sum := uint64(0)
+		splits = splits[:0]
+		for _, info := range left {
+			file, err := Examine(info.Path, s.Options.Compression)
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return nil, err
+			}
+			sum += digest(info.Path[len(prefix):], file)
+			splits = append(splits, source.Split{ID: file.Path, Position: file.all().encode(), Size: file.Size})
+		}
+		if sum == f.Sum {
+			return splits, nil
+		}
+	}
+	hint := ""
+	if i := slices.IndexFunc(between, func(file Info) bool { return file.Modified > f.Modified }); i >= 0 {
+		hint = ", and " + between[i].Path + " was written to since"
+	}
+	return nil, changed("the files from %s to %s have changed: they were %d when their reading was planned and are %d now%s; %s; a copy must keep the times of the files", first, last, f.Files, len(between), hint, advice)
+}

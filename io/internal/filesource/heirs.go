@@ -1,0 +1,170 @@
+package filesource
+
+import (
+	"bytes"
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"github.com/millrace/millrace/io/compression"
+)
+
+// An heir is a file that has the content of a lost one: its compressed form, or the copy that was made
+// before it was truncated. Reading goes on in it at the same offset.
+
+// inherit finds the heirs of the lost entries. It returns those without one, by the stems of their paths.
+func (l *look) inherit(lost []*entry) map[string][]*entry {
+	byHead := map[int]map[uint32][]*entry{} // by the length of the head, and its checksum
+	stems := map[string][]*entry{}
+	for _, e := range lost {
+		n := e.Mark.headBytes()
+		if s := l.byID[string(e.ID)]; n == 0 || s != nil && s.failed {
+			continue
+		}
+		if byHead[n] == nil {
+			byHead[n] = map[uint32][]*entry{}
+		}
+		byHead[n][e.Mark.Head] = append(byHead[n][e.Mark.Head], e)
+		stems[stem(string(e.Path))] = append(stems[stem(string(e.Path))], e)
+	}
+	lengths := slices.Sorted(maps.Keys(byHead))
+	found := map[*entry]bool{}
+	// A copy goes before the file that has taken the old name: that may begin with the same header.
+	for _, samePath := range []bool{false, true} {
+		for _, s := range l.all {
+			if len(lengths) == 0 || s.entry != nil || s.Modified < l.Forgotten || !s.matches && stems[stem(s.Path)] == nil || !l.examined(s) {
+				continue
+			}
+			for _, e := range alike(s.head, lengths, byHead) {
+				if !found[e] && samePath == (s.Path == string(e.Path)) && l.mayInherit(e, s) && l.inherits(e, s) {
+					found[e] = true
+					break
+				}
+			}
+		}
+	}
+	for key, entries := range stems {
+		stems[key] = slices.DeleteFunc(entries, func(e *entry) bool { return found[e] })
+	}
+	return stems
+}
+
+// alike returns the entries whose content begins like head, those with the longest heads first.
+func alike(head []byte, lengths []int, byHead map[int]map[uint32][]*entry) (entries []*entry) {
+	sum, from := uint32(0), 0
+	for _, n := range lengths {
+		if n > len(head) {
+			break
+		}
+		sum, from = crc32.Update(sum, castagnoli, head[from:n]), n
+		entries = append(entries, byHead[n][sum]...)
+	}
+	slices.Reverse(entries)
+	return entries
+}
+
+// mayInherit reports whether the name and the time of s allow it to be the heir of e. Small files have
+// the same content by chance, so their names must show that they belong together.
+func (l *look) mayInherit(e *entry, s *sighting) bool {
+	path := string(e.Path)
+	if s.Path == path {
+		return true
+	}
+	if s.Modified/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
+		return false
+	}
+	if e.Mark.Bytes >= sampleBytes || unpacked(s.Path) == unpacked(path) {
+		return true
+	}
+	from := copiedFrom(s.Path)
+	if slices.Contains(from, path) || slices.Contains(from, e.origin()) {
+		return true
+	}
+	// Two generations of one log: app.log.1 and app.log.2.gz.
+	a, b := rotatedFrom(s.Path), rotatedFrom(path)
+	return len(a) > 0 && len(b) > 0 && a[0] == b[0] && (l.names[a[0]] || s.format != e.Format)
+}
+
+func (l *look) inherits(e *entry, s *sighting) bool {
+	was, repaired := string(e.Path), e.Aside
+	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !repaired
+	if !l.recognize(e, s) {
+		return false
+	}
+	if doubtful {
+		l.log.Warn("a file was replaced by one with the same content; it is not read again", "file", was)
+	} else if s.Path != was {
+		l.log.Info("a file has the content of one that is gone; what was read of that is not read again", "file", s.Path, "was", was)
+	}
+	return true
+}
+
+// shortOf returns the lost entry of whose content s seems to have the first part only.
+func (l *look) shortOf(s *sighting, lost []*entry) *entry {
+	for _, e := range lost {
+		switch {
+		case l.hasFile(e) || len(s.head) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.begins(s.head):
+		case s.format != compression.None || s.Size < e.Mark.Bytes:
+			return e
+		}
+	}
+	return nil
+}
+
+// inheritShort goes on in s, which begins like the file of e but lacks its end. A copy does if
+// lines were added between the copying and the truncation.
+func (l *look) inheritShort(e *entry, s *sighting) {
+	l.with(s, func(c content) error {
+		m, err := c.mark(e.Mark.Bytes)
+		if err != nil || !e.Mark.begins(s.head) {
+			return err
+		}
+		l.log.Warn("a file begins like one that is gone, but lacks its end; it is taken for the same, and lines that it lacks are lost unless they were read", "file", s.Path, "was", string(e.Path), "lines read", e.Line)
+		e.Mark, e.Offset = m, min(e.Offset, m.Bytes)
+		return l.assign(e, s, c)
+	})
+}
+
+// originalOf returns the file of which s seems to be a copy, or nil. Such a copy may be an heir soon.
+func (l *look) originalOf(s *sighting) (original *sighting, sure bool) {
+	for _, path := range copiedFrom(s.Path) {
+		o := l.byPath[path]
+		if o == nil || o == s || o.entry == nil && !o.matches || !l.examined(o) && !l.unsure { // the last must not be opened
+			continue
+		}
+		copied := bytes.HasPrefix(o.head, s.head)
+		var whole mark // of s, if it is cheap to compare
+		if copied && s.format == compression.None && o.format == compression.None && s.Size <= o.Size {
+			if !l.with(s, func(c content) (err error) { whole, err = c.mark(s.Size); return err }) {
+				return nil, false
+			}
+		}
+		if !l.with(o, func(c content) (err error) {
+			if whole.Bytes > 0 {
+				if copied, err = c.has(whole); err != nil {
+					return err
+				}
+			}
+			return o.intact(c)
+		}) {
+			return nil, false
+		}
+		if copied {
+			return o, true
+		}
+	}
+	return nil, true
+}
+
+// intact returns errStale if the file was truncated since the look has examined it.
+func (s *sighting) intact(c content) error {
+	head, err := c.head()
+	same := bytes.HasPrefix(head, s.head)
+	if same && err == nil && s.entry != nil && s.format == compression.None {
+		same, err = c.has(s.entry.Mark)
+	}
+	if err == nil && !same {
+		return errStale
+	}
+	return err
+}

@@ -1,0 +1,344 @@
+package filesource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/stored"
+	"github.com/millrace/millrace/model"
+)
+
+// A look brings the ledger up to date with the files. It finds the file of each entry, in this order:
+//
+//  1. The file has its path, ID, size and time. It is not opened.
+//  2. A file has its ID and its mark: it has grown, or was renamed.
+//  3. Another file has its mark: it was compressed or copied (heirs.go).
+//
+// The other files are new, unless they are copies that are still being made.
+//
+// The invariant: files change during a look, so it decides nothing about a file that it could not open
+// as it was listed. The next look does.
+type look struct {
+	*follower
+	ctx    context.Context
+	byID   map[string]*sighting
+	byPath map[string]*sighting
+	all    []*sighting
+	// unsure says that some file is still to be judged, so that the watermark must wait.
+	unsure bool
+	err    error // of the store
+}
+
+// A sighting is a file that a look has found.
+type sighting struct {
+	Info
+	matches bool   // the pattern finds it
+	entry   *entry // whose file it is
+	// Once it was opened:
+	opened, failed bool
+	format         compression.Format
+	head           []byte // of its content
+	foreign        error  // why it cannot be read
+}
+
+// A stranger is a file without an entry, as it was at the last look.
+type stranger struct {
+	Info
+	still stillness
+}
+
+func (f *follower) look(ctx context.Context) error {
+	l := &look{follower: f, ctx: ctx, byID: map[string]*sighting{}, byPath: map[string]*sighting{}}
+	f.lookedAt, f.lookedWall = f.now, f.now.Add(-f.ahead)
+	if err := l.list(); err != nil {
+		return err
+	}
+	var lost []*entry
+	// An entry that has lost its file does not take it back from the one that has it now.
+	for _, e := range slices.SortedStableFunc(slices.Values(f.Files), func(a, b *entry) int { return min(a.missed, 1) - min(b.missed, 1) }) {
+		if s := l.byID[string(e.ID)]; s == nil || s.entry != nil || !l.recognize(e, s) {
+			lost = append(lost, e)
+		}
+	}
+	l.admit(l.inherit(lost))
+	if err := cmp.Or(l.err, ctx.Err()); err != nil {
+		return err
+	}
+	l.drop(lost)
+	f.Began, f.Looked = cmp.Or(f.Began, nanos(f.lookedWall)), nanos(f.lookedWall)
+	f.nextLook = f.now.Add(max(f.rules.Every, perFile*time.Duration(len(l.all))))
+	f.unsure = l.unsure
+	f.plan()
+	return nil
+}
+
+// list finds the files of the pattern, and those beside them that rotation may have made.
+func (l *look) list() error {
+	found, err := l.store.list(l.ctx, l.files.Pattern, true)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 && l.Began == 0 && !l.files.Options.AllowNoFiles {
+		l.log.Warn("no file matches the pattern yet; the source waits for one")
+	}
+	names, paths := map[string]bool{}, map[string]bool{}
+	folders := map[string]bool{} // true if a file is missing there
+	for _, file := range found {
+		l.add(file, true)
+		folder, _ := filepath.Split(file.Path)
+		names[file.Path], folders[folder] = true, false
+	}
+	for _, e := range l.Files {
+		folder, _ := filepath.Split(string(e.Path))
+		s := l.byID[string(e.ID)]
+		names[e.origin()], paths[string(e.Path)] = true, true
+		folders[folder] = folders[folder] || s == nil || !e.unchanged(s.Info)
+	}
+	for _, folder := range slices.Sorted(maps.Keys(folders)) {
+		beside, err := l.store.within(l.ctx, folder, func(path string) bool {
+			return l.byPath[path] == nil && (folders[folder] || paths[path] || rotated(path, names))
+		})
+		if err != nil && !errors.Is(err, fs.ErrPermission) { // a file may be readable in a folder that is not
+			return err
+		}
+		for _, file := range beside {
+			l.add(file, false)
+		}
+	}
+	l.names = names
+	slices.SortStableFunc(l.all, func(a, b *sighting) int { return cmp.Compare(a.Modified, b.Modified) })
+	return nil
+}
+
+// rotated reports whether rotation gives path to a file that had one of the names.
+func rotated(path string, names map[string]bool) bool {
+	return slices.ContainsFunc(rotatedFrom(path), func(from string) bool { return names[from] })
+}
+
+// add notes a file, unless it is known by another name.
+func (l *look) add(file Info, matches bool) {
+	s := l.byID[file.ID]
+	if s == nil {
+		s = &sighting{Info: file, matches: matches}
+		l.byID[file.ID], l.all = s, append(l.all, s)
+	}
+	l.byPath[file.Path] = s
+}
+
+// with calls use with the content of s, and reports whether all went well.
+func (l *look) with(s *sighting, use func(content) error) bool {
+	if s.failed || l.err != nil || l.ctx.Err() != nil {
+		return false
+	}
+	h, err := l.openAs(s.Path, s.ID)
+	if err == nil {
+		defer h.Close()
+		if err = s.examine(h, l.files.Options.Compression); err == nil {
+			err = use(content{h, s.Size, s.format})
+		}
+	}
+	switch s.failed = err != nil; {
+	case err == nil:
+	case errors.Is(err, errStale):
+		l.unsure = true
+	case errors.Is(err, fs.ErrPermission):
+		l.once(s.ID, "a file cannot be opened; it is read when it can be", "file", s.Path, "error", err)
+	default:
+		l.err = err
+	}
+	return !s.failed
+}
+
+// examine finds out the format and the head of s.
+func (s *sighting) examine(h Handle, as compression.Format) (err error) {
+	if s.opened {
+		return nil
+	}
+	s.format = compression.None
+	if s.head, err = (content{h, s.Size, s.format}).head(); err != nil {
+		return err
+	}
+	if int64(len(s.head)) < min(s.Size, sampleBytes) {
+		return errStale
+	}
+	s.opened = true
+	if s.format, s.foreign = formatOf(s.Path, s.head, as); s.foreign != nil {
+		s.format, s.head = compression.None, nil
+	} else if s.format != compression.None {
+		s.head, err = content{h, s.Size, s.format}.head()
+	}
+	return err
+}
+
+func (l *look) examined(s *sighting) bool {
+	return s.opened && !s.failed || l.with(s, func(content) error { return nil })
+}
+
+// recognize gives s to e if it has e's content.
+func (l *look) recognize(e *entry, s *sighting) bool {
+	if e.unchanged(s.Info) && s.Path == string(e.Path) {
+		s.entry, e.missed = e, 0
+		return true
+	}
+	l.with(s, func(c content) (err error) {
+		same := e.Mark.begins(s.head)
+		if same && (s.format == compression.None || !e.unchanged(s.Info)) {
+			same, err = c.has(e.Mark)
+		}
+		if same && err == nil {
+			return l.assign(e, s, c)
+		}
+		return err
+	})
+	return s.entry == e
+}
+
+// assign makes s the file of e.
+func (l *look) assign(e *entry, s *sighting, c content) error {
+	if !e.unchanged(s.Info) {
+		// The new mark counts only if the file has the old one afterwards: it may be truncated just now.
+		m := e.Mark
+		if s.format == compression.None && s.foreign == nil {
+			var err error
+			if m, err = c.mark(s.Size); err != nil {
+				return err
+			}
+			if same, err := c.has(e.Mark); err != nil || !same || m.Bytes != s.Size {
+				return cmp.Or(err, errStale)
+			}
+		} else if n := int64(len(s.head)); m.Bytes < n {
+			m = mark{n, checksum(s.head), checksum(s.head)}
+		}
+		if e.still.seen {
+			e.still = stillness{seen: true, written: s.ID == string(e.ID), since: l.now}
+		}
+		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
+		// Compressed data is read from its beginning each time. So that waits until the file rests.
+		e.waits = e.waits && s.format != compression.None
+		e.resting = false
+	}
+	if origin := e.origin(); origin != s.Path && e.Path != "" {
+		e.Origin = stored.Path(origin)
+	}
+	e.Path, e.ID, e.Size, e.Modified = stored.Path(s.Path), stored.Path(s.ID), s.Size, s.Modified
+	s.entry, e.missed = e, 0
+	return nil
+}
+
+// admit makes entries of the new files. Lost are the entries without a file, by the stems of their paths.
+func (l *look) admit(lost map[string][]*entry) {
+	before := l.strangers
+	l.strangers = map[string]stranger{}
+	for _, s := range l.all {
+		if s.entry != nil || s.Size == 0 || !l.wanted(s) {
+			continue
+		}
+		was, known := before[s.ID]
+		if !known || was.Size != s.Size || was.Modified != s.Modified {
+			was = stranger{s.Info, stillness{seen: true, written: known, since: l.now}}
+		}
+		if !l.examined(s) {
+			continue
+		}
+		if !l.isNew(s, lost[stem(s.Path)], was.still) {
+			l.strangers[s.ID] = was
+			continue
+		}
+		e := &entry{Latest: model.MinTimestamp}
+		if !l.with(s, func(c content) error { return l.assign(e, s, c) }) {
+			continue
+		}
+		e.still, l.Files = was.still, append(l.Files, e)
+		if !s.matches {
+			l.log.Info("a file was rotated before it was seen; it is read under its new name", "file", s.Path)
+		}
+		if s.Born != 0 && s.Born < l.Forgotten {
+			l.log.Warn("an old file was written to; if it was read before and forgotten, its lines come again; raise Follow.Forget", "file", s.Path)
+		}
+	}
+}
+
+// wanted reports whether a file without an entry is one to read.
+func (l *look) wanted(s *sighting) bool {
+	if l.Forgotten != 0 && s.Modified < l.Forgotten {
+		if s.matches && s.Placed >= l.Looked {
+			l.once(s.ID, "a file that has come, or was renamed, is older than Follow.Forget; it is not read", "file", s.Path)
+		}
+		return false
+	}
+	return s.matches || l.Began != 0 && s.Modified > l.Began && rotated(s.Path, l.names)
+}
+
+// isNew reports whether s is to be read from its beginning now.
+func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
+	if !l.settled(&still, s.Modified) && (len(s.head) == 0 || !s.matches) {
+		// A file outside of the pattern that is written to may be another log, which never settles.
+		l.unsure = l.unsure || s.matches || !still.written
+		return false
+	}
+	watched := l.now.Sub(still.since) >= l.rules.Settle // a copy may have an old time from the start
+	if len(s.head) == 0 {
+		return s.matches // reading it says what is wrong
+	}
+	if e := l.shortOf(s, lost); e != nil {
+		if l.unsure = true; watched {
+			l.inheritShort(e, s)
+		}
+		return false
+	}
+	original, sure := l.originalOf(s)
+	switch {
+	case !sure, original != nil && !watched:
+		l.unsure = true
+		return false
+	case original != nil && s.matches:
+		l.log.Warn("a file begins like another one, which is still there; both are read; if it is a copy, leave it out of the pattern", "file", s.Path, "like", original.Path)
+		return true
+	}
+	return original == nil
+}
+
+func (l *look) hasFile(e *entry) bool {
+	s := l.byID[string(e.ID)]
+	return s != nil && s.entry == e
+}
+
+// drop removes the entries of files that are gone, and of those to forget. A lost file stays for a
+// while, since a listing may miss one that is being renamed.
+func (l *look) drop(lost []*entry) {
+	for _, e := range lost {
+		if l.hasFile(e) {
+			continue
+		}
+		if e.missed++; e.missed == 1 {
+			e.missing = l.now
+			l.unsure = true // it may have grown before it went
+		}
+	}
+	if l.rules.Forget > 0 && !l.unsure {
+		l.Forgotten = max(l.Forgotten, nanos(l.lookedWall.Add(-l.rules.Forget)))
+	}
+	l.Files = slices.DeleteFunc(l.Files, func(e *entry) bool {
+		if e.missed < 3 || l.now.Sub(e.missing) < l.rules.Settle {
+			return e.Done && l.Forgotten != 0 && e.Modified < l.Forgotten
+		}
+		s := l.byID[string(e.ID)]
+		if s != nil && s.failed {
+			return false
+		}
+		switch path := string(e.Path); {
+		case !e.Done && e.Offset < max(e.Size, e.Mark.Bytes), !e.Done && e.Format != compression.None:
+			l.log.Warn("a file was removed or truncated before it was read to its end; the rest is lost", "file", path, "lines read", e.Line, "bytes read", e.Offset, "size", e.Size)
+		case l.byPath[path] != nil && e.origin() == path && e.Mark.Bytes > 0:
+			l.log.Warn("a file was truncated or replaced, and no copy of it was found; what was added to it at last may be lost, and its new content is read from the beginning", "file", path, "lines read", e.Line)
+		}
+		return true
+	})
+}

@@ -1,0 +1,172 @@
+package filesource
+
+import (
+	"bufio"
+	"errors"
+	"hash/crc32"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/millrace/millrace/io/compression"
+)
+
+// A mark stands for the first Bytes of some content, by the CRC-32C of the first and the last
+// sampleBytes of them. A file that has the mark goes on from that content, whatever its name and its
+// compression.
+type mark struct {
+	Bytes int64  `json:"bytes"`
+	Head  uint32 `json:"head"`
+	Tail  uint32 `json:"tail"`
+}
+
+func (m mark) headBytes() int { return int(min(m.Bytes, sampleBytes)) }
+
+// begins reports whether content with that head begins like the marked one.
+func (m mark) begins(head []byte) bool {
+	return len(head) >= m.headBytes() && checksum(head[:m.headBytes()]) == m.Head
+}
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+
+// A content is that of an open file, after decompression. It ends where compressed data stops making
+// sense: only reading the lines reports that.
+type content struct {
+	Handle
+	size   int64 // as stored
+	format compression.Format
+}
+
+// before returns the last n bytes of the first end bytes, and where they really end.
+func (c content) before(end int64, n int) (last []byte, reached int64, err error) {
+	if c.format == compression.None {
+		end = min(end, c.size)
+		last = make([]byte, min(end, int64(n)))
+		from := end - int64(len(last))
+		k, err := c.ReadAt(last, from)
+		if err == io.EOF {
+			err = nil
+		}
+		return last[:k], from + int64(k), err
+	}
+	stored := &storedBytes{file: c.Handle, size: c.size}
+	var z io.Reader
+	if c.format == compression.Gzip {
+		z, err = gzip.NewReader(stored)
+	} else {
+		var d *zstd.Decoder
+		if d, err = zstd.NewReader(bufio.NewReader(stored), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow)); err == nil {
+			defer d.Close()
+		}
+		z = d
+	}
+	buf := make([]byte, min(end, 64<<10))
+	for err == nil && reached < end {
+		var k int
+		k, err = z.Read(buf[:min(int64(len(buf)), end-reached)])
+		reached += int64(k)
+		last = append(last, buf[max(0, k-n):k]...)
+		last = last[:copy(last, last[max(0, len(last)-n):])]
+	}
+	return last, reached, stored.err
+}
+
+func (c content) head() ([]byte, error) {
+	head, _, err := c.before(sampleBytes, sampleBytes)
+	return head, err
+}
+
+// mark returns the mark of the first n bytes, or of all if there are fewer.
+func (c content) mark(n int64) (mark, error) {
+	tail, reached, err := c.before(n, sampleBytes)
+	head := tail
+	if err == nil && reached > sampleBytes {
+		head, err = c.head()
+	}
+	return mark{reached, checksum(head), checksum(tail)}, err
+}
+
+func (c content) has(m mark) (bool, error) {
+	now, err := c.mark(m.Bytes)
+	return now == m, err
+}
+
+// linesEnd returns where the last line end of a plain file ends, or from if there is none behind that.
+func (c content) linesEnd(from int64) (int64, error) {
+	for end := c.size; end > from; end -= sampleBytes {
+		b, reached, err := c.before(end, sampleBytes)
+		if err != nil {
+			return 0, err
+		}
+		if reached != end {
+			return 0, errStale
+		}
+		for i := len(b) - 1; i >= 0; i-- {
+			at := end - int64(len(b)-i) + 1
+			if b[i] != '\n' || at <= from {
+				continue
+			}
+			// In UTF-16 with the low byte first, a zero belongs to the line end.
+			if first, _, err := c.before(2, 2); string(first) != "\xff\xfe" || err != nil {
+				return at, err
+			}
+			if at%2 == 1 && at < c.size {
+				return at + 1, nil
+			}
+		}
+	}
+	return from, nil
+}
+
+// errStale says that a file is no longer what it was at the last look.
+var errStale = errors.New("the file has changed since it was looked at")
+
+// A live file is an open one that may change. Its bytes count only while it has its mark: a file
+// that was truncated may have grown again.
+type live struct {
+	content
+	known mark
+	// unfinished says that more may be written to it.
+	unfinished bool
+	// failure is the error of the store, as opposed to one of the content.
+	failure error
+}
+
+func (l *live) ReadAt(p []byte, at int64) (int, error) {
+	n, err := l.content.ReadAt(p, at)
+	if n == len(p) {
+		err = nil
+	}
+	if err == io.EOF && at+int64(n) < l.size {
+		err = errStale
+	}
+	if (err == nil || err == io.EOF) && l.format == compression.None {
+		if same, e := l.has(l.known); e != nil {
+			err = e
+		} else if !same {
+			err = errStale
+		}
+	}
+	if err != nil && err != io.EOF {
+		l.failure = err
+		return 0, err
+	}
+	return n, err
+}
+
+// Close does nothing: several streams read a live file, and the follower closes it.
+func (l *live) Close() error { return nil }
+
+// errUnfinished says that the rest of a record is still to be written.
+var errUnfinished = errors.New("the record is not finished")
+
+// More is that of the [Cursor]. In a file that is being written, the end of the content is not
+// yet that of the record.
+func (in *Input) More() error {
+	err := in.Cursor.More()
+	if err == io.EOF && in.File.live != nil && in.File.live.unfinished {
+		return errUnfinished
+	}
+	return err
+}

@@ -1,0 +1,74 @@
+package filesource
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/millrace/millrace/io/compression"
+)
+
+// This file knows the names that rotation gives to files. A name alone never decides that two files
+// are the same; it only says which ones to compare.
+
+const joints = ".-_"
+
+// unpacked returns path without the suffix of a compression.
+func unpacked(path string) string {
+	if compression.OfName(path) == compression.None {
+		return path
+	}
+	return strings.TrimSuffix(path, filepath.Ext(path))
+}
+
+// stem returns path up to the first joint of its name: "logs/app" for logs/app.log.1 and logs/app-7.log.
+func stem(path string) string {
+	folder, name := filepath.Split(path)
+	if name == "" {
+		return path
+	}
+	if i := strings.IndexAny(name[1:], joints); i >= 0 {
+		name = name[:i+1]
+	}
+	return folder + name
+}
+
+// rotatedFrom returns the paths that become path by a number or a date at their end, the longest first:
+// app.log for app.log.2.gz and for app.log-20240131.
+func rotatedFrom(path string) (from []string) {
+	folder, name := filepath.Split(unpacked(path))
+	digits := false
+	for i := len(name) - 1; i > 0; i-- {
+		switch c := name[i]; {
+		case c >= '0' && c <= '9':
+			digits = true
+		case strings.IndexByte(joints, c) < 0:
+			return from
+		case digits:
+			from = append(from, folder+name[:i])
+		}
+	}
+	return from
+}
+
+// copiedFrom returns the paths of which a file at path may be a copy.
+func copiedFrom(path string) (from []string) {
+	plain := unpacked(path)
+	if plain != path {
+		from = append(from, plain)
+	}
+	folder, name := filepath.Split(plain)
+	ext := filepath.Ext(name)
+	for i := 1; i < len(name); i++ {
+		if strings.IndexByte(joints, name[i]) < 0 {
+			continue
+		}
+		from = append(from, folder+name[:i])
+		if i < len(name)-len(ext) {
+			from = append(from, folder+name[:i]+ext)
+		}
+	}
+	if rotated := rotatedFrom(path); plain != path && len(rotated) > 0 { // compressed and counted up at once
+		from = append(from, rotated[0]+".1", rotated[0]+".0")
+	}
+	return from
+}

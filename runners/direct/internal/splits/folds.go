@@ -1,0 +1,89 @@
+package splits
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// This file keeps checkpoints small if a [source.Folding] source has many splits. Tasks take fresh splits
+// from the front. So a checkpoint has the first few one by one, and the others as they were folded once.
+
+// foldFrom is the least number of splits that are folded. Fewer are better listed: people can read that.
+const foldFrom = 1000
+
+// A Fold is a row of fresh splits, as a checkpoint has it.
+type Fold struct {
+	as []source.Split
+	// The row begins with from splits left to take, and has n of them.
+	from, n int
+}
+
+func folding(n *model.Node) (source.Folding, bool) {
+	spec := n.Spec.(engine.SourceSpec)
+	f, ok := source.As[source.Folding](spec.Reads())
+	return f, ok && !engine.Concurrent(spec)
+}
+
+// Fold folds the splits that [List] has found. No task reads yet.
+func (d *Dealer) Fold() error {
+	f, ok := folding(d.source)
+	left := len(d.fresh)
+	if !ok || left < foldFrom {
+		return nil
+	}
+	err := engine.Guarded(func() error {
+		for row := range slices.Chunk(d.fresh, int(math.Sqrt(float64(left)))) {
+			d.folds = append(d.folds, Fold{f.Fold(row), left, len(row)})
+			left -= len(row)
+		}
+		return nil
+	})
+	if err != nil {
+		return &model.SourceError{Transform: d.source.Name, Site: d.source.Site, Err: err}
+	}
+	return nil
+}
+
+// Unfold returns the splits that those of a checkpoint stand for, and their folds for [Saved].
+func Unfold(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []Fold, err error) {
+	f, ok := folding(n)
+	if !ok {
+		return saved, nil, nil
+	}
+	var unfolded [][]source.Split
+	if err := engine.Guarded(func() (err error) {
+		unfolded, err = f.Unfold(ctx, saved)
+		return err
+	}); err != nil {
+		return nil, nil, &model.SourceError{Transform: n.Name, Site: n.Site, Err: err}
+	}
+	for i, split := range saved {
+		if i >= len(unfolded) || unfolded[i] == nil {
+			all = append(all, split)
+			continue
+		}
+		folds = append(folds, Fold{saved[i : i+1], -len(all), len(unfolded[i])})
+		all = append(all, unfolded[i]...)
+	}
+	for i := range folds {
+		folds[i].from += len(all)
+	}
+	return all, folds, nil
+}
+
+// folded returns the fresh splits as a checkpoint has them.
+func (d *Dealer) folded() (list []source.Split) {
+	left := d.fresh
+	for _, f := range d.folds {
+		if before := len(left) - f.from; before >= 0 {
+			list = append(append(list, left[:before]...), f.as...)
+			left = left[before+f.n:]
+		}
+	}
+	return append(list, left...)
+}

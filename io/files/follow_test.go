@@ -1,6 +1,7 @@
 package files_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -9,7 +10,9 @@ import (
 
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/testing/sourcetest"
 )
@@ -352,6 +355,28 @@ func TestAStoredPositionGoesOn(t *testing.T) {
 	w.must(err)
 	w.reader, w.step = w.open(source.Split{ID: "files", Position: []byte(strings.ReplaceAll(string(sample), "/logs", w.dir))})
 	w.reads("second", "three")
+}
+
+func TestAFormatThatIsReadWholeWaitsUntilTheFileHasSettled(t *testing.T) {
+	both(t, func(w *world) {
+		follow(w, &filesource.Source[string]{
+			Files: &filesource.Files{Pattern: w.path("*"), Options: filesource.Options{AllowNoFiles: true, Follow: &files.Follow{}, OnlyComplete: true}},
+			Decoder: func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
+				return func(_ int, emit func(*string, model.Timestamp)) error {
+					line, err := in.Line()
+					if text := fmt.Sprintf("%s of %d bytes", line, in.File.Size); err == nil {
+						emit(&text, model.NoTimestamp)
+					}
+					return err
+				}, nil
+			},
+		})
+		w.add("a", "1\n")
+		w.reads()
+		w.add("a", "2")
+		w.reads()
+		w.settles("1 of 3 bytes", "2 of 3 bytes")
+	})
 }
 
 func TestMistakesInFollow(t *testing.T) {

@@ -102,6 +102,9 @@ func TestFoldedSplits(t *testing.T) {
 	}
 	f, splits := folding("in")
 	folded := f.Fold(splits)
+	if gapped := f.Fold(append(splits[:10:10], splits[11:]...)); len(folded) != 1 || len(gapped) != 2 {
+		t.Errorf("%d folds, and %d with a file left out", len(folded), len(gapped))
+	}
 	sample, err := os.ReadFile("testdata/folded-1.json")
 	w.must(err)
 	stored := []source.Split{{Position: []byte(strings.ReplaceAll(string(sample), "/data", w.dir))}}

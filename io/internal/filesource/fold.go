@@ -39,6 +39,22 @@ type fold struct {
 	Placed   int64 `json:"placed"`
 }
 
+// A listing is what Fold must know of the files that Splits has found.
+type listing struct {
+	paths  []string // of those that have splits, sorted
+	placed int64    // the latest Info.Placed
+}
+
+func listingOf(found []Info) *listing {
+	l := new(listing)
+	for _, file := range found {
+		if l.placed = max(l.placed, file.Placed); file.Size > 0 {
+			l.paths = append(l.paths, file.Path)
+		}
+	}
+	return l
+}
+
 // digest stands for what File.same compares, and for the name.
 func digest(name string, f File) uint64 {
 	if f.Size <= 2*sampleBytes {
@@ -62,13 +78,22 @@ func folderOf(pattern string) (folder, rest, prefix string) {
 	return folder, strings.Join(segments, separator), prefix
 }
 
-// Fold implements [source.Folding]. Pieces of files stay as they are.
+// Fold implements [source.Folding]. Pieces of files stay as they are. A fold has no gaps, though
+// a wrapper may have left splits out.
 func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
+	listed := s.listed.Load()
+	if listed == nil {
+		return splits
+	}
 	_, _, prefix := folderOf(s.Pattern)
 	for len(splits) > 0 {
-		f := fold{Version: foldVersion, Pattern: stored.Path(s.Pattern), Placed: s.placed.Load()}
+		f := fold{Version: foldVersion, Pattern: stored.Path(s.Pattern), Placed: listed.placed}
 		var size int64
-		for _, split := range splits {
+		at, _ := slices.BinarySearch(listed.paths, splits[0].ID)
+		for i, split := range splits {
+			if at+i >= len(listed.paths) || listed.paths[at+i] != split.ID {
+				break
+			}
 			var p position
 			name, below := strings.CutPrefix(split.ID, prefix)
 			if !below || json.Unmarshal(split.Position, &p) != nil || string(p.Path) != split.ID || p.Offset != 0 || p.End != p.Size {

@@ -69,7 +69,7 @@ type Files struct {
 	Err error
 
 	counts lineCounts
-	placed atomic.Int64 // the latest Info.Placed of the files that were listed
+	listed atomic.Pointer[listing] // nil before Splits
 }
 
 func (s *Files) Validate() error {
@@ -194,9 +194,9 @@ func (s *Files) list(ctx context.Context) ([]File, error) {
 		}
 		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if that is no mistake", s.Pattern)
 	}
+	s.listed.Store(listingOf(found))
 	files := make([]File, len(found))
 	for i, file := range found {
-		s.placed.Store(max(s.placed.Load(), file.Placed))
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}

@@ -263,6 +263,23 @@ func TestACopyThatStaysIsReadWithAWarning(t *testing.T) {
 	})
 }
 
+func TestAFileThatComesAgainIsNotReadAgain(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{})
+		lines, text := numbered("line", 2000)
+		w.add("a", text)
+		w.reads(lines...)
+		w.add("b", text)
+		w.remove("a")
+		w.reads()
+		w.warned("has the content of one that is gone", w.path("b"))
+		w.add(".new", text)
+		w.move(".new", "b")
+		w.reads()
+		w.warned("replaced by one with the same content")
+	})
+}
+
 func TestRemovedFiles(t *testing.T) {
 	w := newWorld(t)
 	w.text("*", textio.Options{})

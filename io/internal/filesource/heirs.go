@@ -3,6 +3,7 @@ package filesource
 import (
 	"bytes"
 	"hash/crc32"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -66,14 +67,19 @@ func alike(head []byte, lengths []int, byHead map[int]map[uint32][]*entry) (entr
 // mayInherit reports whether the name and the time of s allow it to be the heir of e. Small files have
 // the same content by chance, so their names must show that they belong together.
 func (l *look) mayInherit(e *entry, s *sighting) bool {
-	path := string(e.Path)
-	if s.Path == path {
+	if s.Path == string(e.Path) {
 		return true
 	}
 	if s.Modified/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
 		return false
 	}
-	if e.Mark.Bytes >= sampleBytes || unpacked(s.Path) == unpacked(path) {
+	return e.Mark.Bytes >= sampleBytes || l.related(e, s)
+}
+
+// related reports whether rotation makes the name of s of that of e.
+func (l *look) related(e *entry, s *sighting) bool {
+	path := string(e.Path)
+	if unpacked(s.Path) == unpacked(path) {
 		return true
 	}
 	from := copiedFrom(s.Path)
@@ -86,15 +92,18 @@ func (l *look) mayInherit(e *entry, s *sighting) bool {
 }
 
 func (l *look) inherits(e *entry, s *sighting) bool {
-	was, repaired := string(e.Path), e.Aside
-	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !repaired
+	was, level := string(e.Path), slog.LevelInfo
+	if !l.related(e, s) { // it may be another file with the same lines
+		level = slog.LevelWarn
+	}
+	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !e.Aside
 	if !l.recognize(e, s) {
 		return false
 	}
 	if doubtful {
 		l.log.Warn("a file was replaced by one with the same content; it is not read again", "file", was)
 	} else if s.Path != was {
-		l.log.Info("a file has the content of one that is gone; what was read of that is not read again", "file", s.Path, "was", was)
+		l.log.Log(l.ctx, level, "a file has the content of one that is gone; what was read of that is not read again", "file", s.Path, "was", was)
 	}
 	return true
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 )
@@ -96,6 +97,9 @@ type Options[T any] struct {
 	// MinSplitBytes is the least size of a piece of a file that gets a reader of its own. 0
 	// means 1 MiB.
 	MinSplitBytes int64
+	// Follow, if not nil, goes on reading files that come or grow, and the source has no end. See
+	// docs/files.md for rotation, damaged files and the watermark.
+	Follow *files.Follow
 }
 
 // WriteOptions say what files are written. The zero WriteOptions suit most.
@@ -140,7 +144,7 @@ func (o Options[T]) untyped() Options[any] {
 		Columns: o.Columns, Comma: o.Comma, Comment: o.Comment, SkipLines: o.SkipLines, Null: o.Null,
 		LazyQuotes: o.LazyQuotes, TrimSpace: o.TrimSpace, SingleLineRecords: o.SingleLineRecords, Zone: o.Zone,
 		OutOfOrderness: o.OutOfOrderness, Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
-		MaxRecordBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
+		MaxRecordBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes, Follow: o.Follow,
 		InlineComments: o.InlineComments, Quote: o.Quote, NoQuotes: o.NoQuotes, Escape: o.Escape,
 		AllowShortRows: o.AllowShortRows, AllowLongRows: o.AllowLongRows, KeepEmptyRows: o.KeepEmptyRows,
 		Decimal: o.Decimal, Thousands: o.Thousands, Encoding: o.Encoding, LineEnd: o.LineEnd, LastDay: o.LastDay,
@@ -155,6 +159,6 @@ func filesOf(o Options[any], text filesource.Text) filesource.Options {
 	return filesource.Options{
 		Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
 		MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
-		Whole: !o.SingleLineRecords, Text: text,
+		Whole: !o.SingleLineRecords, Text: text, Follow: o.Follow,
 	}
 }

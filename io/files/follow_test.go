@@ -2,12 +2,14 @@ package files_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -405,4 +407,34 @@ func TestMistakesInFollow(t *testing.T) {
 			t.Errorf("%+v: %v", f, err)
 		}
 	}
+}
+
+func TestHalfALineIsWaitedForInEveryEncoding(t *testing.T) {
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		utf16 := func(text string) string {
+			var b []byte
+			for _, r := range text {
+				b = order.AppendUint16(b, uint16(r))
+			}
+			return string(b)
+		}
+		both(t, func(w *world) {
+			w.text("*", textio.Options{})
+			w.add("a", utf16("\ufeffone\n上ਅ")) // each of the two has the byte of a "\n"
+			w.reads("one")
+			w.add("a", utf16("!\n")[:3])
+			w.reads()
+			w.add("a", utf16("!\n")[3:])
+			w.reads("上ਅ!")
+			w.settles()
+		})
+	}
+	both(t, func(w *world) {
+		w.text("*", textio.Options{LineEnd: charset.CR})
+		w.add("a", "one\rtwo\r")
+		w.reads("one")
+		w.add("a", "\nthree\rf")
+		w.reads("two", "three")
+		w.settles("f")
+	})
 }

@@ -78,7 +78,7 @@ var mutations = []mutant.Bug{
 
 	// Bugs in processes that go on.
 	bug("a run that failed does not let go of its directory", "runners/direct/attempt.go",
-		"	var closing error\n", "	if err != nil {\n		return err\n	}\n	var closing error\n"),
+		"	return saves.Also(err, a.saver.Close())\n", "	if err != nil {\n		return err\n	}\n	return a.saver.Close()\n"),
 	bug("values of an earlier version are read as those of the present one", forms,
 		"e.read[src[0]](src[1:], values, i)", "e.read[len(e.read)-1](src[1:], values, i)"),
 	bug("the schemas of earlier versions are forgotten", forms, "return e, schemas, nil", "return e, schemas[len(schemas)-1:], nil"),

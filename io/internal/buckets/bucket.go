@@ -46,14 +46,17 @@ func (b *Bucket) open(ctx context.Context) (objectstore.FileBucket, error) {
 	return store, nil
 }
 
-// A failure is never an [fs.ErrNotExist], even if a file of credentials is missing.
+// A failure is never an [fs.ErrNotExist], even if a file of credentials is missing. Nor is it an [io.EOF], even if the
+// connection has ended: readers would take it for the end of the file.
 type failure struct {
 	cause error
 	text  string
 }
 
-func (f failure) Error() string        { return f.text }
-func (f failure) Is(target error) bool { return target != fs.ErrNotExist && errors.Is(f.cause, target) }
+func (f failure) Error() string { return f.text }
+func (f failure) Is(target error) bool {
+	return target != fs.ErrNotExist && target != io.EOF && target != io.ErrUnexpectedEOF && errors.Is(f.cause, target)
+}
 
 // do calls the store, and explains its error.
 func (b *Bucket) do(ctx context.Context, doing, name string, call func(objectstore.FileBucket) error) error {

@@ -31,6 +31,8 @@ func (d disk) within(_ context.Context, folder string, wanted func(string) bool)
 	return found, err
 }
 
+func (disk) remote() bool { return false }
+
 func (disk) stat(path string) (Info, error) {
 	info, _, err := statPath(path)
 	return info, err

@@ -1,6 +1,8 @@
 package filesource
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -8,6 +10,8 @@ import (
 	"io/fs"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/model/source"
@@ -30,7 +34,11 @@ type File struct {
 	Format compression.Format
 	// live is the open file, if it is followed. Size is then how much of it can be seen.
 	live *live
+	// from is where it is; nil is the disk.
+	from store
 }
+
+func (f File) store() store { return cmp.Or(f.from, store(disk{})) }
 
 const sampleBytes = 4096
 
@@ -38,13 +46,39 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Examine looks at the file at path. Its compression is as or, if that is Auto, what its
 // bytes say.
-func Examine(path string, as compression.Format) (File, error) {
-	f, err := storeOf(path).open(path)
+func Examine(path string, as compression.Format) (File, error) { return examineIn(disk{}, path, as) }
+
+func examineIn(from store, path string, as compression.Format) (File, error) {
+	f, err := from.open(path)
 	if err != nil {
 		return File{}, err
 	}
 	defer f.Close()
-	return examine(f, as)
+	file, err := examine(f, as)
+	if from.remote() {
+		file.from = from
+	}
+	return file, err
+}
+
+// examineAll examines the files that were found. In a bucket, it looks at many at once.
+func (s *Files) examineAll(ctx context.Context, found []Info) ([]File, error) {
+	files, errs := make([]File, len(found)), make([]error, len(found))
+	lookers, failed := errgroup.WithContext(ctx)
+	lookers.SetLimit(32)
+	for i := 0; i < len(found) && failed.Err() == nil; i++ {
+		look := func() error {
+			files[i], errs[i] = examineIn(s.store(), found[i].Path, s.Options.Compression)
+			return errs[i]
+		}
+		if s.store().remote() {
+			lookers.Go(look)
+		} else if look() != nil {
+			break
+		}
+	}
+	_ = lookers.Wait() // the first in order counts, so that each start names the same file
+	return files, cmp.Or(cmp.Or(errs...), ctx.Err())
 }
 
 func examine(f Handle, as compression.Format) (File, error) {
@@ -143,7 +177,7 @@ func (f File) reopen() (Handle, int64, error) {
 	if f.live != nil {
 		return f.live, f.Modified, nil
 	}
-	file, err := storeOf(f.Path).open(f.Path)
+	file, err := f.store().open(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w: it was there when its reading was planned, and is not read to its end; put it back, or start without the checkpoint", err)
 	}
@@ -198,6 +232,8 @@ func (f File) same(now File) error {
 		return changed("%s has changed: its first bytes are others than when its reading was planned; %s", f.Path, advice)
 	case f.Tail != now.Tail:
 		return changed("%s has changed: its last bytes are others than when its reading was planned; %s", f.Path, advice)
+	case f.from != nil && f.Size > 2*sampleBytes && !sameTime(f.Modified, now.Modified):
+		return changed("%s was replaced at %s, after its reading was planned; %s", f.Path, stamp(now.Modified), advice)
 	case f.Size > 2*sampleBytes && !sameTime(f.Modified, now.Modified): // else the samples are all of it
 		return changed("%s has changed: it was last written to at %s when its reading was planned, and at %s since, at the same size; %s; if its content is the old one, as that of a copy, give it back its time: touch -d %s '%s'",
 			f.Path, stamp(f.Modified), stamp(now.Modified), advice, stamp(f.Modified), strings.ReplaceAll(f.Path, "'", `'\''`))

@@ -69,6 +69,7 @@ func digest(name string, f File) uint64 {
 func folderOf(pattern string) (folder, rest, prefix string) {
 	root, segments := segmentsOf(pattern)
 	folder, prefix = root, root
+	separator := separatorOf(pattern)
 	for len(segments) > 1 && !hasMeta(segments[0]) {
 		if segments[0] != "" {
 			folder, prefix = folder+segments[0]+separator, prefix+unescape(segments[0])+separator
@@ -85,9 +86,9 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	if listed == nil {
 		return splits
 	}
-	_, _, prefix := folderOf(s.Pattern)
+	_, _, prefix := folderOf(s.pattern())
 	for len(splits) > 0 {
-		f := fold{Version: foldVersion, Pattern: stored.Path(s.Pattern), Placed: listed.placed}
+		f := fold{Version: foldVersion, Pattern: stored.Path(s.pattern()), Placed: listed.placed}
 		var size int64
 		at, _ := slices.BinarySearch(listed.paths, splits[0].ID)
 		for i, split := range splits {
@@ -136,12 +137,12 @@ func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.S
 // unfold returns the splits that f stands for. Listings has the files of the patterns that were listed so far.
 func (s *Files) unfold(ctx context.Context, f fold, listings map[string][]Info) (splits []source.Split, err error) {
 	folder, rest, prefix := folderOf(string(f.Pattern))
-	if !matches(s.Pattern, prefix+string(f.First)) { // the files have moved
-		folder, _, prefix = folderOf(s.Pattern)
+	if !matches(s.pattern(), prefix+string(f.First)) { // the files have moved
+		folder, _, prefix = folderOf(s.pattern())
 	}
 	listed, ok := listings[folder+rest]
 	if !ok {
-		if listed, err = storeOf(s.Pattern).list(ctx, folder+rest, false); err != nil {
+		if listed, err = s.store().list(ctx, folder+rest, false); err != nil {
 			return nil, err
 		}
 		listings[folder+rest] = listed
@@ -165,12 +166,12 @@ func (s *Files) unfold(ctx context.Context, f fold, listings map[string][]Info) 
 		}
 		sum := uint64(0)
 		splits = splits[:0]
-		for _, info := range left {
-			file, err := Examine(info.Path, s.Options.Compression)
-			if err = cmp.Or(err, ctx.Err()); err != nil {
-				return nil, err
-			}
-			sum += digest(info.Path[len(prefix):], file)
+		files, err := s.examineAll(ctx, left)
+		if err != nil {
+			return nil, err
+		}
+		for _, file := range files {
+			sum += digest(file.Path[len(prefix):], file)
 			splits = append(splits, source.Split{ID: file.Path, Position: file.all().encode(), Size: file.Size})
 		}
 		if sum == f.Sum {

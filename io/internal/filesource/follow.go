@@ -88,9 +88,13 @@ func (s *Files) follower(ctx context.Context, split source.Split) (*follower, er
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name, err)
 	}
+	rules := *s.Options.Follow
+	if s.store().remote() { // each look costs money
+		rules.Every = cmp.Or(rules.Every, 10*time.Second)
+	}
 	return &follower{
-		ledger: l, files: s, store: storeOf(s.Pattern), rules: rulesOf(*s.Options.Follow),
-		log: runlog.Of(ctx).With("pattern", s.Pattern), told: map[string]bool{},
+		ledger: l, files: s, store: s.store(), rules: rulesOf(rules),
+		log: runlog.Of(ctx).With("pattern", s.pattern()), told: map[string]bool{},
 		now: model.MinTimestamp, nextLook: model.MinTimestamp, unsure: true,
 	}, nil
 }
@@ -129,12 +133,12 @@ type stillness struct {
 	since   model.Timestamp
 }
 
-// settled reports whether a file had not changed for Settle at the last look.
+// settled reports whether a file is complete: it had not changed for Settle at the last look, or is in a bucket.
 func (f *follower) settled(s *stillness, modified int64) bool {
 	if !s.seen {
 		*s = stillness{seen: true, since: f.lookedAt}
 	}
-	return f.lookedAt.Sub(s.since) >= f.rules.Settle || !s.written && f.lookedWall.Sub(model.Timestamp(modified/1e3)) >= f.rules.Settle
+	return f.store.remote() || f.lookedAt.Sub(s.since) >= f.rules.Settle || !s.written && f.lookedWall.Sub(model.Timestamp(modified/1e3)) >= f.rules.Settle
 }
 
 // plan queues the files that have something to read, after a look.

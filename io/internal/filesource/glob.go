@@ -10,9 +10,19 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/objectstore"
 )
 
 const separator = string(os.PathSeparator)
+
+// separatorOf returns what parts the names of a path. In a bucket it is the same on all systems.
+func separatorOf(path string) string {
+	if objectstore.IsURL(path) {
+		return "/"
+	}
+	return separator
+}
 
 // Expand returns the regular files that match pattern, sorted by path. It differs from
 // filepath.Glob in some things. "**" matches any number of folders, or none. A wildcard
@@ -94,6 +104,11 @@ func resolved(path string) string {
 
 // segmentsOf cuts a pattern, or a path, into its root and the names behind that.
 func segmentsOf(pattern string) (root string, segments []string) {
+	if objectstore.IsURL(pattern) {
+		scheme, rest, _ := strings.Cut(pattern, "://")
+		bucket, names, _ := strings.Cut(rest, "/")
+		return scheme + "://" + bucket + "/", strings.Split(names, "/")
+	}
 	volume := filepath.VolumeName(pattern)
 	root, rest := volume, pattern[len(volume):]
 	if strings.HasPrefix(rest, separator) {
@@ -260,8 +275,8 @@ func unescape(segment string) string {
 }
 
 func join(dir, name string) string {
-	if dir == "" || strings.HasSuffix(dir, separator) {
+	if dir == "" || strings.HasSuffix(dir, separatorOf(dir)) {
 		return dir + name
 	}
-	return dir + separator + name
+	return dir + separatorOf(dir) + name
 }

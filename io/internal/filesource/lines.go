@@ -3,7 +3,6 @@ package filesource
 import (
 	"bytes"
 	"io"
-	"os"
 	"slices"
 	"sync"
 )
@@ -65,7 +64,7 @@ func byOffset(p linePlace, offset int64) int {
 
 // countLines counts the line ends between two offsets of a file that is not compressed.
 func (f File) countLines(form form, from, to int64) (n int64, err error) {
-	file, err := os.Open(f.Path)
+	file, err := f.store().open(f.Path)
 	if err != nil {
 		return 0, err
 	}

@@ -81,7 +81,7 @@ func (f *follower) look(ctx context.Context) error {
 
 // list finds the files of the pattern, and those beside them that rotation may have made.
 func (l *look) list() error {
-	found, err := l.store.list(l.ctx, l.files.Pattern, true)
+	found, err := l.store.list(l.ctx, l.files.pattern(), true)
 	if err != nil {
 		return err
 	}

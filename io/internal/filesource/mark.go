@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 )
 
@@ -93,8 +94,15 @@ func (c content) has(m mark) (bool, error) {
 }
 
 // linesEnd returns where the last line end of a plain file ends, or from if there is none behind that.
-func (c content) linesEnd(from int64) (int64, error) {
-	for end := c.size; end > from; end -= sampleBytes {
+func (c content) linesEnd(from int64, text Text) (int64, error) {
+	const marks = 4
+	head, _, err := c.before(marks, marks)
+	if err != nil {
+		return 0, err
+	}
+	f, _ := text.marked(head)
+	unit := f.unit()
+	for end := c.size / int64(unit) * int64(unit); end > from; end -= sampleBytes {
 		b, reached, err := c.before(end, sampleBytes)
 		if err != nil {
 			return 0, err
@@ -102,17 +110,11 @@ func (c content) linesEnd(from int64) (int64, error) {
 		if reached != end {
 			return 0, errStale
 		}
-		for i := len(b) - 1; i >= 0; i-- {
-			at := end - int64(len(b)-i) + 1
-			if b[i] != '\n' || at <= from {
-				continue
-			}
-			// In UTF-16 with the low byte first, a zero belongs to the line end.
-			if first, _, err := c.before(2, 2); string(first) != "\xff\xfe" || err != nil {
-				return at, err
-			}
-			if at%2 == 1 && at < c.size {
-				return at + 1, nil
+		for i := len(b) - unit; i >= 0; i -= unit {
+			at := end - int64(len(b)-i-unit)
+			// A "\r" at the very end may get its "\n" yet.
+			if u := f.at(b[i:]); at > from && (u == '\n' || u == '\r' && text.LineEnd == charset.CR && at+int64(unit) <= c.size) {
+				return at, nil
 			}
 		}
 	}

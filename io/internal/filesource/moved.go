@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model/source"
 )
@@ -18,7 +19,9 @@ func describe(pattern string, format compression.Format, of string) string {
 		return ""
 	}
 	text := pattern
-	if path, err := filepath.Abs(pattern); err == nil {
+	if u, ok := buckets.Parse(pattern); ok {
+		text = u.String() + u.Where()
+	} else if path, err := filepath.Abs(pattern); err == nil {
 		text = path
 	}
 	if format != compression.Auto {
@@ -33,7 +36,7 @@ func describe(pattern string, format compression.Format, of string) string {
 // movedTo returns split as it is if pattern matches its file. Otherwise it takes the file
 // at the same place below the folder of the pattern. Opening that shows whether it is the
 // same file.
-func movedTo(pattern string, split source.Split) (source.Split, error) {
+func movedTo(in store, pattern string, split source.Split) (source.Split, error) {
 	p, err := decodePosition(split.Position)
 	if err != nil {
 		return source.Split{}, err
@@ -42,7 +45,7 @@ func movedTo(pattern string, split source.Split) (source.Split, error) {
 	if matches(pattern, was) {
 		return split, nil
 	}
-	path, ok := placeIn(pattern, was)
+	path, ok := placeIn(in, pattern, was)
 	if !ok {
 		return source.Split{}, fmt.Errorf("%s is not read to its end yet, and %q matches neither it nor a file in its place; put it back, or use the pattern that the checkpoint was taken with", was, pattern)
 	}
@@ -56,7 +59,7 @@ func movedTo(pattern string, split source.Split) (source.Split, error) {
 
 // placeIn finds the file that pattern matches and whose path has the longest end in common
 // with was. A pattern without wildcards matches one file, whatever its name.
-func placeIn(pattern, was string) (string, bool) {
+func placeIn(in store, pattern, was string) (string, bool) {
 	root, segments := segmentsOf(pattern)
 	folder := root
 	for i, s := range segments {
@@ -65,20 +68,24 @@ func placeIn(pattern, was string) (string, bool) {
 		}
 		folder = join(folder, unescape(s))
 		if i == len(segments)-1 {
-			return folder, exists(folder)
+			return folder, exists(in, folder)
 		}
 	}
 	_, names := segmentsOf(was)
 	for i := range names {
-		path := join(folder, strings.Join(names[i:], separator))
-		if matches(pattern, path) && exists(path) {
+		path := join(folder, strings.Join(names[i:], separatorOf(pattern)))
+		if matches(pattern, path) && exists(in, path) {
 			return path, true
 		}
 	}
 	return "", false
 }
 
-func exists(path string) bool {
+func exists(in store, path string) bool {
+	if in.remote() {
+		_, err := in.stat(path)
+		return err == nil
+	}
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
 }

@@ -36,17 +36,19 @@ type position struct {
 	// is not known.
 	Modified int64 `json:"modified,omitempty"`
 
-	live *live // as in File
+	// As in File:
+	live *live
+	from store
 }
 
 // all returns the position at the beginning of f, with all of f to read.
 func (f File) all() position {
-	return position{Path: stored.Path(f.Path), Format: f.Format.String(), Size: f.Size, Head: f.Head, Tail: f.Tail, End: f.Size, Modified: f.Modified, live: f.live}
+	return position{Path: stored.Path(f.Path), Format: f.Format.String(), Size: f.Size, Head: f.Head, Tail: f.Tail, End: f.Size, Modified: f.Modified, live: f.live, from: f.from}
 }
 
 func (p position) file() (File, error) {
 	format, err := compression.Parse(p.Format)
-	return File{string(p.Path), p.Size, p.Head, p.Tail, p.Modified, format, p.live}, err
+	return File{string(p.Path), p.Size, p.Head, p.Tail, p.Modified, format, p.live, p.from}, err
 }
 
 func (p position) encode() []byte {

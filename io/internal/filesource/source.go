@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/buckets"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -69,8 +71,10 @@ type Files struct {
 	// Err says what is wrong with the connector's own options, or is nil.
 	Err error
 
-	counts lineCounts
-	listed atomic.Pointer[listing] // nil before Splits
+	storing sync.Once
+	stored  store
+	counts  lineCounts
+	listed  atomic.Pointer[listing] // nil before Splits
 }
 
 func (s *Files) Validate() error {
@@ -80,6 +84,9 @@ func (s *Files) Validate() error {
 	}
 	if s.Pattern == "" {
 		errs = append(errs, errors.New("the pattern of the files to read is empty"))
+	}
+	if u, ok := buckets.Parse(s.Pattern); ok {
+		errs = append(errs, u.Check())
 	}
 	if !s.Options.Compression.Valid() {
 		errs = append(errs, fmt.Errorf("Compression is %v; use a value of package compression, such as compression.Gzip", s.Options.Compression))
@@ -95,7 +102,7 @@ func (s *Files) Validate() error {
 	return nil
 }
 
-func (s *Files) String() string { return s.Pattern }
+func (s *Files) String() string { return s.pattern() }
 
 // Describe implements [source.Described].
 func (s *Files) Describe() string {
@@ -109,6 +116,9 @@ func (s *Files) Describe() string {
 // Finds reports whether a wildcard of the pattern finds the file, if there is one. The transform Write asks, about the files
 // of its sink. A source that names a file may mean to have it replaced.
 func (s *Files) Finds(file string) bool {
+	if u, ok := buckets.Parse(file); ok || s.store().remote() {
+		return ok && unescape(s.pattern()) != u.String() && matches(s.pattern(), u.String())
+	}
 	pattern, path := filepath.Clean(s.Pattern), filepath.Clean(file)
 	if filepath.IsAbs(pattern) != filepath.IsAbs(path) {
 		here, err := os.Getwd()
@@ -129,7 +139,7 @@ func (s *Files) Moves() bool { return s.Bounded() }
 
 // Moved implements [source.Movable].
 func (s *Files) Moved(split source.Split) (source.Split, error) {
-	split, err := movedTo(s.Pattern, split)
+	split, err := movedTo(s.store(), s.pattern(), split)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", s.Name, err)
 	}
@@ -173,7 +183,7 @@ func (s *Files) Newer(than time.Time) (newer []string) {
 	if !s.Bounded() {
 		return nil
 	}
-	found, err := storeOf(s.Pattern).list(context.Background(), s.Pattern, false)
+	found, err := s.store().list(context.Background(), s.pattern(), false)
 	if err != nil {
 		return nil // the files that are left to read may still be there
 	}
@@ -186,7 +196,7 @@ func (s *Files) Newer(than time.Time) (newer []string) {
 }
 
 func (s *Files) list(ctx context.Context) ([]File, error) {
-	found, err := storeOf(s.Pattern).list(ctx, s.Pattern, false)
+	found, err := s.store().list(ctx, s.pattern(), false)
 	if err != nil {
 		return nil, err
 	}
@@ -194,19 +204,10 @@ func (s *Files) list(ctx context.Context) ([]File, error) {
 		if _, err := os.Lstat(s.Pattern); err == nil {
 			return nil, fmt.Errorf("no file matches %q, but one has this very name; escape its special characters with a backslash", s.Pattern)
 		}
-		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if that is no mistake", s.Pattern)
+		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if that is no mistake", s.pattern())
 	}
 	s.listed.Store(listingOf(found))
-	files := make([]File, len(found))
-	for i, file := range found {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		if files[i], err = Examine(file.Path, s.Options.Compression); err != nil {
-			return nil, err
-		}
-	}
-	return files, nil
+	return s.examineAll(ctx, found)
 }
 
 // cut cuts f into about equal ranges of at least share bytes.
@@ -279,6 +280,9 @@ func (s *Files) open(ctx context.Context, split source.Split) (opened, error) {
 	p, err := decodePosition(split.Position)
 	if err != nil {
 		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
+	}
+	if s.store().remote() {
+		p.from = s.store()
 	}
 	in, err := openInput(ctx, p, s.Options.Text, s.maxLine(), bufferBytes)
 	if err != nil {

@@ -3,6 +3,8 @@ package filesource
 import (
 	"context"
 	"io"
+
+	"github.com/millrace/millrace/io/internal/buckets"
 )
 
 // A store is where files are. Several goroutines use it at once. An error for a file that is not
@@ -15,10 +17,28 @@ type store interface {
 	within(ctx context.Context, folder string, wanted func(path string) bool) ([]Info, error)
 	stat(path string) (Info, error)
 	open(path string) (Handle, error)
+	// remote says that each use is a request, and that a file can be seen only when it is complete.
+	remote() bool
 }
 
-// storeOf returns the store of a path or a pattern.
-func storeOf(string) store { return disk{} }
+// store returns where the files are.
+func (s *Files) store() store {
+	s.storing.Do(func() {
+		s.stored = disk{}
+		if u, ok := buckets.Parse(s.Pattern); ok {
+			s.stored = &inBucket{buckets.Of(u), u.With("").String()}
+		}
+	})
+	return s.stored
+}
+
+// pattern is Pattern without the options of a bucket, which may change between runs.
+func (s *Files) pattern() string {
+	if u, ok := buckets.Parse(s.Pattern); ok {
+		return u.String()
+	}
+	return s.Pattern
+}
 
 // An Info is what a store says of a file. Times are in nanoseconds since 1970, and 0 if unknown.
 type Info struct {

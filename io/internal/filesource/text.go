@@ -116,16 +116,10 @@ func (t Text) formOf(s *stream) (f form, mark int, err error) {
 	if len(head) == some && bytes.IndexByte(head, '\n') < 0 {
 		head = s.head(most)
 	}
-	f.encoding, mark = charset.OfHead(head)
-	switch {
-	case t.Encoding == charset.Bytes && f.encoding != charset.Auto:
-		f.encoding, mark = charset.Auto, 0
-	case t.Encoding == charset.Bytes:
-	case bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff}):
+	if t.Encoding != charset.Bytes && (bytes.HasPrefix(head, []byte{0xff, 0xfe, 0, 0}) || bytes.HasPrefix(head, []byte{0, 0, 0xfe, 0xff})) {
 		return f, 0, fmt.Errorf("%s is UTF-32, by its first bytes; convert it to UTF-8, or set Encoding to charset.Bytes if it is no text", s.file.Path)
-	case mark == 0:
-		f.encoding = t.Encoding
 	}
+	f, mark = t.marked(head)
 	if t.Sniff != nil {
 		if f.cr, err = t.Sniff(f.encoding.AppendUTF8(nil, head[mark:])); err != nil {
 			return f, 0, fmt.Errorf("%s %w", s.file.Path, err)
@@ -135,6 +129,18 @@ func (t Text) formOf(s *stream) (f form, mark int, err error) {
 		f.cr = t.LineEnd == charset.CR
 	}
 	return f, mark, nil
+}
+
+// marked returns the encoding of content that begins with head, and the length of its byte order mark.
+func (t Text) marked(head []byte) (f form, mark int) {
+	f.encoding, mark = charset.OfHead(head)
+	switch {
+	case t.Encoding == charset.Bytes && f.encoding != charset.Auto:
+		return form{}, 0
+	case t.Encoding != charset.Bytes && mark == 0:
+		f.encoding = t.Encoding
+	}
+	return f, mark
 }
 
 // head returns the first n bytes of content, or all that can be read. Read returns them again,

@@ -202,7 +202,7 @@ func (f *follower) visibleEnd() (end int64, err error) {
 	if t.openEnd = -1; e.packed() {
 		return e.Size, nil
 	}
-	if end, err = c.linesEnd(e.Offset); err != nil || end == e.Size || t.file.unfinished {
+	if end, err = c.linesEnd(e.Offset, f.files.Options.Text); err != nil || end == e.Size || t.file.unfinished {
 		return end, err
 	}
 	t.openEnd = e.Size

@@ -29,7 +29,8 @@ const (
 
 const identities = `{"identities": [
 	{"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": "secret"}], "actions": ["Admin", "Read", "List", "Write"]},
-	{"name": "reader", "credentials": [{"accessKey": "reader", "secretKey": "secret"}], "actions": ["Read", "List"]}
+	{"name": "reader", "credentials": [{"accessKey": "reader", "secretKey": "secret"}], "actions": ["Read", "List"]},
+	{"name": "stranger", "credentials": [{"accessKey": "stranger", "secretKey": "secret"}], "actions": ["List"]}
 ]}`
 
 func TestMain(m *testing.M) {
@@ -147,7 +148,10 @@ func newPlace(t testing.TB) place {
 	if os.Getenv("MILLRACE_WEED") == "" {
 		t.Skip("enable with: .ci/soak buckets (it needs SeaweedFS)")
 	}
-	dir := "files/" + rand.Text()
+	return placeAt(t, "files/"+rand.Text())
+}
+
+func placeAt(t testing.TB, dir string) place {
 	b, err := objectstore.Open(t.Context(), at(address, dir))
 	check(t, err)
 	t.Cleanup(func() { b.Close() })

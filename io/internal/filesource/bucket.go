@@ -1,0 +1,188 @@
+package filesource
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/io/internal/buckets"
+	"github.com/millrace/millrace/objectstore"
+)
+
+// inBucket is the store of a bucket. Its paths are URLs without options: s3://bucket/name.
+type inBucket struct {
+	bucket *buckets.Bucket
+	root   string // s3://bucket/
+}
+
+func (b *inBucket) remote() bool { return true }
+
+// requestLimit ends a request whose answer does not come. The next attempt of the run makes it again.
+const requestLimit = 2 * time.Minute
+
+func (b *inBucket) infoOf(f objectstore.File) Info {
+	at, modified := b.root+f.Name, f.Modified.UnixNano()
+	return Info{Path: at, ID: at, Size: f.Size, Modified: modified, Placed: modified}
+}
+
+func (b *inBucket) list(ctx context.Context, pattern string, _ bool) (found []Info, err error) {
+	names := strings.TrimPrefix(pattern, b.root)
+	if _, err := path.Match(names, ""); err != nil {
+		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as \\[", pattern, err)
+	}
+	literal := names
+	if at := strings.IndexAny(names, `*?[\`); at >= 0 {
+		literal = names[:at]
+	}
+	segments, folder := strings.Split(names, "/"), false
+	for f, err := range b.bucket.List(ctx, literal) {
+		switch {
+		case err != nil:
+			return nil, err
+		case strings.HasSuffix(f.Name, "/"): // consoles mark folders so
+		case matchNames(segments, strings.Split(f.Name, "/")):
+			found = append(found, b.infoOf(f))
+		case literal == names && (names == "" || strings.HasPrefix(f.Name, strings.TrimSuffix(names, "/")+"/")):
+			folder = true
+		}
+	}
+	if found == nil && folder {
+		return nil, fmt.Errorf("%s is a folder; to read the files in it, say %s/*", pattern, strings.TrimSuffix(pattern, "/"))
+	}
+	slices.SortFunc(found, func(x, y Info) int { return strings.Compare(x.Path, y.Path) })
+	return found, nil
+}
+
+// within finds nothing, since no object is ever renamed.
+func (*inBucket) within(context.Context, string, func(string) bool) ([]Info, error) { return nil, nil }
+
+func (b *inBucket) describe(at string) (objectstore.File, error) {
+	name, inside := strings.CutPrefix(at, b.root)
+	if !inside {
+		return objectstore.File{}, fmt.Errorf("%s is not in %s: %w", at, b.root, fs.ErrNotExist)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
+	defer cancel()
+	return b.bucket.Stat(ctx, name)
+}
+
+func (b *inBucket) stat(at string) (Info, error) {
+	f, err := b.describe(at)
+	return b.infoOf(f), err
+}
+
+func (b *inBucket) open(at string) (Handle, error) {
+	f, err := b.describe(at)
+	if err != nil {
+		return nil, err
+	}
+	return &object{in: b, file: f}, nil
+}
+
+// An object is an open one. All its bytes are of the version that was opened.
+//
+// Each read is a request, so it keeps a few blocks, and fetches larger ones while it is read in order. The first block
+// stays, since each look at a file begins there.
+type object struct {
+	in   *inBucket
+	file objectstore.File
+
+	mu     sync.Mutex
+	first  block
+	recent []block // the last used comes first
+}
+
+type block struct {
+	at    int64
+	bytes []byte
+}
+
+func (b block) end() int64        { return b.at + int64(len(b.bytes)) }
+func (b block) has(at int64) bool { return b.at <= at && at < b.end() }
+
+const (
+	leastBlock   = 128 << 10
+	mostBlock    = 8 << 20
+	recentBlocks = 3
+)
+
+func (o *object) Name() string        { return o.in.root + o.file.Name }
+func (o *object) Info() (Info, error) { return o.in.infoOf(o.file), nil }
+func (o *object) Close() error        { return nil }
+
+func (o *object) ReadAt(p []byte, at int64) (n int, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for n < len(p) {
+		from := at + int64(n)
+		if from >= o.file.Size {
+			return n, io.EOF
+		}
+		b, err := o.blockAt(from, int64(len(p)-n))
+		if err != nil {
+			return 0, err // a reader would go on after some bytes, and might take them for the end
+		}
+		n += copy(p[n:], b.bytes[from-b.at:])
+	}
+	return n, nil
+}
+
+// blockAt returns a block with the byte at. The caller wants so many.
+func (o *object) blockAt(at, wanted int64) (b block, err error) {
+	if o.first.has(at) {
+		return o.first, nil
+	}
+	if at < leastBlock {
+		o.first, err = o.fetch(0, leastBlock)
+		return o.first, err
+	}
+	if i := slices.IndexFunc(o.recent, func(b block) bool { return b.has(at) }); i >= 0 {
+		b = o.recent[i]
+		o.recent = slices.Insert(slices.Delete(o.recent, i, i+1), 0, b)
+		return b, nil
+	}
+	size := max(wanted, leastBlock)
+	if i := slices.IndexFunc(o.recent, func(b block) bool { return b.end() == at }); i >= 0 {
+		size = max(wanted, min(4*int64(len(o.recent[i].bytes)), mostBlock))
+		o.recent = slices.Delete(o.recent, i, i+1)
+	}
+	if b, err = o.fetch(at, size); err == nil {
+		o.recent = slices.Insert(o.recent[:min(len(o.recent), recentBlocks-1)], 0, b)
+	}
+	return b, err
+}
+
+// fetch reads a block, and then makes sure that the object is still the same. The drivers cannot ask for one version.
+func (o *object) fetch(at, size int64) (block, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), requestLimit)
+	defer cancel()
+	b := block{at, make([]byte, min(size, o.file.Size-at))}
+	r, failed := o.in.bucket.Open(ctx, o.file.Name, at, int64(len(b.bytes)))
+	if failed == nil {
+		_, failed = io.ReadFull(r, b.bytes)
+		r.Close()
+	}
+	now, err := o.in.bucket.Stat(ctx, o.file.Name)
+	switch {
+	case absent(err), err == nil && (now.Version != o.file.Version || now.Size != o.file.Size || !now.Modified.Equal(o.file.Modified)):
+		return block{}, replaced{changed("%s was replaced or removed while it was read; %s", o.Name(), advice)}
+	case failed == io.EOF || failed == io.ErrUnexpectedEOF: // readers would take these for the end of the file
+		return block{}, fmt.Errorf("reading %s: the answer ended early; check the network", o.Name())
+	case failed != nil:
+		return block{}, failed
+	case err != nil:
+		return block{}, err
+	}
+	return b, nil
+}
+
+// replaced ends a run that reads its files once. One that follows them looks again.
+type replaced struct{ error }
+
+func (r replaced) Unwrap() []error { return []error{r.error, errStale} }

@@ -251,7 +251,9 @@ func printDiff(p *model.Pipeline, o Options, strict bool, stdout io.Writer, fail
 	}
 	fmt.Fprint(stdout, diff)
 	if err = diff.Err(o.AllowDroppedState); err == nil && strict {
-		err = diff.Lost()
+		if err = diff.Lost(); diff.Checkpoint == 0 {
+			err = errors.New("-strict: there is no checkpoint, so a run would start without any state; check the path")
+		}
 	}
 	if err != nil {
 		fail(err)

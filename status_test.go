@@ -107,6 +107,13 @@ func TestWrongFlagsOfOperationStartNothing(t *testing.T) {
 	}
 }
 
+func TestAStrictDiffWantsACheckpoint(t *testing.T) {
+	args := []string{"-plan-diff", "-state-dir", filepath.Join(t.TempDir(), "mistyped")}
+	if lax, strict := main_(t, sums, nil, args...), main_(t, sums, nil, append(args, "-strict")...); lax.code != ExitOK || strict.code != ExitFailed {
+		t.Errorf("%+v\n%+v", lax, strict)
+	}
+}
+
 func TestAProgramKeepsItsFlagsWhoseNamesMainGotLater(t *testing.T) {
 	run := func(args ...string) (status, strict, stderr string, code int) {
 		var out bytes.Buffer

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/millrace/millrace/model"
 )
@@ -38,6 +39,14 @@ const (
 
 // A KeyText is a key as a person types it: a string as it is, the text of a type that has UnmarshalText, and any other key as JSON.
 type KeyText string
+
+// MarshalJSON refuses a text that is not UTF-8. JSON would change it, and it would name another key.
+func (k KeyText) MarshalJSON() ([]byte, error) {
+	if !utf8.ValidString(string(k)) {
+		return nil, fmt.Errorf("the key %q is not UTF-8, so JSON cannot say that the next rows begin there; ask with another limit, or from Go", string(k))
+	}
+	return json.Marshal(string(k))
+}
 
 // An Answer has the rows that a query has found.
 type Answer struct {

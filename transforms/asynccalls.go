@@ -22,6 +22,7 @@ type asyncCalls struct {
 	op      *engine.Op
 	calls   Calls
 	letters bool // a failure makes dead letters, and does not end the run
+	paced   bool // see asyncVerb
 	ctx     context.Context
 	ready   func()
 	after   func(time.Duration, func()) (stop func() bool)
@@ -74,6 +75,7 @@ type asyncElements interface {
 // newAsync returns the Emit that takes the elements of a task. A call gets at most n of them.
 func newAsync[T, U any](op *engine.Op, calls Calls, n int, verb asyncVerb[T, U]) engine.Emit[T] {
 	a := newAsyncCalls(op, calls, n, verb.dead != nil, reflect.TypeFor[[]asyncElement[T]]())
+	a.paced = verb.paced
 	take := func(m *model.Meta, v *T) {
 		if op.Failed() {
 			return
@@ -214,6 +216,11 @@ func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
 		}
 	}
 	return oldest, newest
+}
+
+// Patience implements [engine.Pending].
+func (a *asyncCalls) Patience() engine.Patience {
+	return engine.Patience{Paced: a.paced, Timeout: a.calls.Timeout, Attempts: max(1, a.calls.Attempts)}
 }
 
 // Room implements [engine.Pending]. As many elements may wait as the next calls take. So these can begin as soon as
@@ -385,10 +392,11 @@ func (a *asyncCalls) try(q *asyncCall) (err error) {
 
 // An asyncVerb is what the calls of an operator share.
 type asyncVerb[T, U any] struct {
-	op   *engine.Op
-	fn   func(context.Context, []T) ([]U, error) // returns one result for each element
-	next engine.Emit[U]
-	dead engine.Emit[DeadLetter[T]] // nil if a failure ends the run
+	paced bool // its calls only wait for their turn
+	op    *engine.Op
+	fn    func(context.Context, []T) ([]U, error) // returns one result for each element
+	next  engine.Emit[U]
+	dead  engine.Emit[DeadLetter[T]] // nil if a failure ends the run
 }
 
 // asking is the asyncElements of an asyncVerb.

@@ -17,20 +17,20 @@ import (
 func get(args []string, stdout, stderr io.Writer) error {
 	var q control.Query
 	dir, words, err := parseWords("get", args, stderr, func(fs *flag.FlagSet) {
-		fs.Func("from", "the lowest `key` that is wanted", func(s string) error { q.From = &s; return nil })
-		fs.Func("to", "the lowest `key` that is not wanted", func(s string) error { q.To = &s; return nil })
-		fs.StringVar(&q.Prefix, "prefix", "", "what keys begin with")
+		fs.Func("from", "the lowest `key` that is wanted", func(s string) error { q.From = new([]byte(s)); return nil })
+		fs.Func("to", "the lowest `key` that is not wanted", func(s string) error { q.To = new([]byte(s)); return nil })
+		fs.Func("prefix", "the `text` that keys begin with", func(s string) error { q.Prefix = []byte(s); return nil })
 		fs.IntVar(&q.Limit, "limit", 0, fmt.Sprintf("the most rows that are wanted, up to %d (default %d)", runners.MaxRows, runners.DefaultRows))
 	})
 	switch {
 	case err != nil:
 		return err
-	case len(words) == 0 && q == control.Query{}:
+	case len(words) == 0 && q.From == nil && q.To == nil && q.Prefix == nil && q.Limit == 0:
 		return listTables(dir, stdout)
 	case len(words) == 0 || len(words) > 2:
 		return wrongUsage{errors.New("millrace get takes a table, and a key or none; put the flags first, and quote a key with blanks")}
 	case len(words) == 2:
-		q.Key = &words[1]
+		q.Key = new([]byte(words[1]))
 	}
 	q.Table = words[0]
 	a, err := control.Ask(dir, control.Question{Report: true, Query: &q})

@@ -41,11 +41,11 @@ type Question struct {
 	Query *Query
 }
 
-// A Query is a runners.Query whose keys are text.
+// A Query is a runners.Query whose keys are text. They are bytes here, since strings in JSON must be UTF-8.
 type Query struct {
 	Table         string
-	Key, From, To *string
-	Prefix        string
+	Key, From, To *[]byte
+	Prefix        []byte
 	Limit         int
 }
 

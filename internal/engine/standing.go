@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"time"
+
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
@@ -28,6 +30,18 @@ type Calls struct {
 	Oldest uint64
 	// Waiting is about how many calls there are, of all transforms.
 	Waiting int64
+	// Hold says that they keep the watermark behind that of the head.
+	Hold bool
+	Patience
+}
+
+// Patience says how long the calls of a transform are meant to take.
+type Patience struct {
+	// Paced says that they call nobody, and wait on purpose.
+	Paced bool
+	// Timeout is that of each of the Attempts; 0 is none.
+	Timeout  time.Duration
+	Attempts int
 }
 
 // Standing returns how the task stands. It costs less than a message does.
@@ -48,6 +62,7 @@ func (t *Task) Standing() Standing {
 	}
 	if t.pends {
 		s.Calls = t.calls()
+		s.Calls.Hold = s.Calls.Of != nil && t.holdPending() < t.heard
 	}
 	return s
 }
@@ -63,7 +78,7 @@ func (t *Task) calls() (c Calls) {
 			continue
 		}
 		if c.Waiting += int64(max(newest, oldest) - oldest + 1); c.Of == nil {
-			c.Of, c.Oldest = o.Node, oldest
+			c.Of, c.Oldest, c.Patience = o.Node, oldest, o.pending.Patience()
 		}
 	}
 	return c

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -87,8 +88,12 @@ func (t *trial) runFails() []runners.Finding {
 	if f.ToDo = diskFull(last.Error); r.State == runners.Restarting {
 		f.ToDo = append(f.ToDo, t.nextStart()+" It goes on by itself if the cause has passed.")
 	}
-	if last.Element != "" && last.Times > 1 {
-		f.ToDo = append(f.ToDo, "If the element is to blame, mend the code, or start the program with `-set-aside 3`: it then writes the element to a file, and goes on.")
+	switch {
+	case last.Element == "" || last.Times == 1:
+	case t.SetsAside:
+		f.ToDo = append(f.ToDo, "The element is set aside when it has failed as often as `-set-aside` says. If it cannot be, the log says why.")
+	default:
+		f.ToDo = append(f.ToDo, "If the element is to blame, mend the code. Or start the program with `-set-aside 3`: it then writes the element to a file, and goes on without it.")
 	}
 	return []runners.Finding{f}
 }
@@ -141,33 +146,45 @@ func (t *trial) shippingFails() []runners.Finding {
 
 func (t *trial) stagesHang() (list []runners.Finding) {
 	for _, s := range slices.Backward(t.plan.Stages) {
-		l := t.hang(s.ID)
-		if l == nil {
-			continue
+		switch l := t.hang(s.ID); {
+		case l == nil:
+		case l.Kind == runners.CallLink:
+			list = append(list, t.callHangs(l))
+		default:
+			list = append(list, t.stepHangs(s.ID))
 		}
-		f := runners.Finding{Severity: runners.Wrong, Stage: s.ID}
-		stage, age := t.Report.Stages[s.ID], time.Duration(0)
-		if l.Kind == runners.CallLink {
-			age = stage.Calls.Oldest
-			f.Kind, f.Subject, f.What = runners.CallHangs, l.Name, "Results wait: the service behind "+l.Name+" does not answer"
-			f.Why = fmt.Sprintf("%s The watermark waits for it, and so does reading when no more calls may begin. Nothing is lost.", l.Text)
-			f.ToDo = []string{
-				"See to the service that " + t.where(l.Name) + " calls. When it answers, all results follow by themselves.",
-				"So that one call cannot hang for ever, give its `transforms.Calls` a `Timeout` and `Attempts`.",
-			}
-		} else {
-			age = slices.MaxFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
-			f.Kind, f.Subject, f.What = runners.StepHangs, s.Head.Name, "Results wait: code in the stage "+s.Head.Name+" does not return, or has become very slow"
-			f.Why = fmt.Sprintf("A task has been in one step since %s: in your code, a source or a sink of %s. No checkpoint gets past it. Nothing is lost.", t.clock(t.now.Add(-age)), strings.Join(stage.Transforms, ", "))
-			f.ToDo = []string{
-				"See whether a service, database or disk that this code uses answers. When it does, the run goes on by itself.",
-				"`kill -QUIT PID` prints where the code is, and ends the process. The next start goes on from " + t.checkpoint() + ".",
-			}
-		}
-		f.Since, f.Stuck = t.now.Add(-age), age >= stuckAfter
-		list = append(list, f)
 	}
 	return list
+}
+
+func (t *trial) callHangs(l *runners.Link) runners.Finding {
+	age, patience := t.Report.Stages[l.Stage].Calls.Oldest, t.patience(l.Stage)
+	// Its own attempts may still end it. A pause between two takes a minute at most.
+	allowed := float64(patience.Attempts)*patience.Timeout.Seconds() + float64(patience.Attempts-1)*time.Minute.Seconds()
+	f := runners.Finding{
+		Kind: runners.CallHangs, Severity: runners.Wrong, Subject: l.Name, Stage: l.Stage, Since: t.now.Add(-age), Stuck: (age - stuckAfter).Seconds() >= allowed,
+		What: "Results wait: the service behind " + l.Name + " does not answer",
+		Why:  l.Text + " The watermark waits for it, and so does reading when no more calls may begin. Nothing is lost.",
+		ToDo: []string{"See to the service that " + t.where(l.Name) + " calls. When it answers, all results follow by themselves."},
+	}
+	if patience.Timeout == 0 {
+		f.ToDo = append(f.ToDo, "Give its `transforms.Calls` a `Timeout` and `Attempts`. Then no call hangs for ever, and one that is just slow is no finding.")
+	}
+	return f
+}
+
+func (t *trial) stepHangs(stage int) runners.Finding {
+	names := t.Report.Stages[stage].Transforms
+	age := slices.MaxFunc(t.Tasks[stage], func(a, b Task) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
+	return runners.Finding{
+		Kind: runners.StepHangs, Severity: runners.Wrong, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckAfter,
+		What: "Results wait: code in the stage " + names[0] + " does not return, or has become very slow",
+		Why:  fmt.Sprintf("A task has been in one step since %s: in your code, a source or a sink of %s. No checkpoint gets past it. Nothing is lost.", t.clock(t.now.Add(-age)), strings.Join(names, ", ")),
+		ToDo: []string{
+			"See whether a service, database or disk that this code uses answers. When it does, the run goes on by itself.",
+			"`kill -QUIT PID` prints where the code is, and ends the process. The next start goes on from " + t.checkpoint() + ".",
+		},
+	}
 }
 
 // watermarksStand returns a finding for each cause, with the first grouping that it holds back.
@@ -186,7 +203,7 @@ func (t *trial) watermarksStand() (list []runners.Finding) {
 			f.ToDo = []string{"Nothing, if the timer is meant to be so far off. Else set it for an earlier time, or with a later output timestamp, in " + t.where(f.Subject) + "."}
 		case runners.SourceLink, runners.SplitLink:
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
-			t.sourceStands(&f, cause)
+			t.sourceStands(&f, c.stage.Head, cause)
 			f.What = stands + f.What
 		default: // it has a finding of its own
 			continue
@@ -197,12 +214,12 @@ func (t *trial) watermarksStand() (list []runners.Finding) {
 }
 
 // sourceStands fills in the finding of a source whose watermark does not move.
-func (t *trial) sourceStands(f *runners.Finding, cause runners.Link) {
+func (t *trial) sourceStands(f *runners.Finding, waits *model.Node, cause runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == f.Subject })]
 	where := t.where(src.Name)
 	at := slices.IndexFunc(src.Splits, func(x runners.SplitReport) bool { return cause.Kind == runners.SplitLink && x.ID == cause.Name })
 	flows := slices.ContainsFunc(src.Splits, func(x runners.SplitReport) bool { return x.PerSecond > 0 })
-	others := slices.ContainsFunc(t.Report.Sources, func(x runners.SourceReport) bool {
+	others := slices.ContainsFunc(engine.SourcesOf(waits), func(x *model.Node) bool {
 		return x.Name != src.Name && t.Report.Stages[t.stageOf(x.Name)].PerSecond > 0
 	})
 	if flows || others {
@@ -344,6 +361,10 @@ func (t *trial) blameSlow(f *runners.Finding, busiest int) {
 		if x.Calls != nil && s.Busiest < 0.5 {
 			f.Stage, f.What = id, "The run falls behind "+f.Subject+": the calls of "+x.Calls.Name+" limit it"
 			f.ToDo = []string{"Let more calls run at once: raise `AtOnce` in " + t.where(x.Calls.Name) + ", if the service can take them."}
+			if t.patience(id).Paced {
+				f.What = "The run falls behind " + f.Subject + ": " + x.Calls.Name + " limits it"
+				f.ToDo = []string{"Nothing, if the input will be slower again. Else raise the rate of " + t.where(x.Calls.Name) + "."}
+			}
 		}
 	}
 	if f.ToDo != nil {

@@ -68,12 +68,16 @@ func (t *trial) hold(s *plan.Stage, name string) runners.Hold {
 	h.Stands = waits && t.now.Sub(h.Since) >= standsAfter
 	h.Links = append([]runners.Link{first}, t.follow(s, true, h.Stands)...)
 	cause := h.Links[len(h.Links)-1]
-	h.Stands = h.Stands && cause.Kind != runners.PaneLink || hangs(cause) // a pane comes in its time
+	switch cause.Kind {
+	case runners.TaskLink, runners.CallLink:
+		h.Stands = true
+	case runners.PaneLink, runners.TransformLink: // it comes in its time
+		h.Stands = false
+	case runners.SourceLink, runners.SplitLink: // if that moves, elements only wait for a window of a side input, or for their turn
+		h.Stands = h.Stands && t.now.Sub(t.markSince(cause.Stage)) >= standsAfter
+	}
 	return h
 }
-
-// hangs reports whether l is a task or a call that does not return. It has a finding of its own.
-func hangs(l runners.Link) bool { return l.Kind == runners.TaskLink || l.Kind == runners.CallLink }
 
 // outside returns the links if results wait for a commit, a checkpoint or a restart, and not for a watermark.
 func (t *trial) outside(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
@@ -141,6 +145,13 @@ func (t *trial) firstLink(s *plan.Stage, name string) (l runners.Link, waits boo
 func (t *trial) follow(s *plan.Stage, first, stands bool) []runners.Link {
 	if l := t.hang(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
 		return []runners.Link{*l}
+	}
+	if task := t.Tasks[s.ID][t.lowestOut(s.ID)]; stands && !first && task.Calls.Hold && t.anyHang() == nil {
+		l := runners.Link{Kind: runners.TransformLink, Name: task.Calls.Of.Name, Stage: s.ID, Watermark: task.Out, Text: "An element waits for its call, which is within its time."}
+		if task.Calls.Paced {
+			l.Text = "An element waits for its turn."
+		}
+		return []runners.Link{l}
 	}
 	if s.Head.Class == model.Source {
 		return t.source(s, stands)
@@ -251,7 +262,11 @@ func (t *trial) source(s *plan.Stage, stands bool) []runners.Link {
 		l.Text = fmt.Sprintf("No task has begun %s yet, which may have earlier elements.", some(src.Waiting, "split"))
 		return []runners.Link{l}
 	case len(awake) == 1:
-		return []runners.Link{t.split(s, last)}
+		l.Text = "It has one split that is not idle."
+		if len(src.Splits) == 1 {
+			l.Text = "It has one split."
+		}
+		return []runners.Link{l, t.split(s, last)}
 	case !stands && !last.Silent && front.Watermark.Sub(last.Watermark) <= 2*time.Second:
 		l.Text = fmt.Sprintf("Its %d splits are level.", len(awake))
 		return []runners.Link{l}
@@ -290,7 +305,7 @@ func (t *trial) hang(stage int) *runners.Link {
 			}
 		}
 	}
-	if c := t.Report.Stages[stage].Calls; c != nil && c.Oldest >= hangsAfter {
+	if c := t.Report.Stages[stage].Calls; c != nil && !t.patience(stage).Paced && c.Oldest >= max(hangsAfter, t.patience(stage).Timeout) {
 		return &runners.Link{
 			Kind: runners.CallLink, Name: c.Name, Stage: stage, Watermark: t.out(stage),
 			Text: fmt.Sprintf("Its oldest call has had no answer since %s.", t.clock(t.now.Add(-c.Oldest))),

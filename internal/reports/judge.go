@@ -43,6 +43,8 @@ type Sight struct {
 	Tasks [][]Task
 	// Holder asks a task what holds its watermark.
 	Holder func(stage, task int) engine.Holder
+	// SetsAside says that the run sets elements aside.
+	SetsAside bool
 	// AsideIn is the transform of the last element that was set aside, and AsideAt when that was.
 	AsideIn string
 	AsideAt time.Time
@@ -310,7 +312,25 @@ func (w *splitWatch) note(now time.Time, elements int64) float64 {
 	return 0
 }
 
-func (t *trial) markSince(stage int) time.Time { return t.marks[stage].since }
+// markSince returns since when the watermark of a stage stands. One that is ahead of the clock, as that of a source with
+// a schedule, has no reason to move before its time.
+func (t *trial) markSince(stage int) time.Time {
+	m := t.marks[stage]
+	if m.at < model.EndOfGlobalWindow && m.at > model.TimestampOf(m.since) {
+		return min(m.at, model.TimestampOf(t.now)).Time()
+	}
+	return m.since
+}
+
+// patience returns that of the transform which has the oldest call of a stage.
+func (t *trial) patience(stage int) engine.Patience {
+	for _, task := range t.Tasks[stage] {
+		if of := task.Calls.Of; of != nil && of.Name == t.Report.Stages[stage].Calls.Name {
+			return task.Calls.Patience
+		}
+	}
+	return engine.Patience{}
+}
 
 // stageOf returns the first stage that has the transform, or -1.
 func (t *trial) stageOf(name string) int {

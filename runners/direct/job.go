@@ -27,7 +27,10 @@ type job struct {
 	cancel context.CancelCauseFunc
 	// Over is closed after the last attempt, and done when Wait has its result. A stop that takes too long closes done first.
 	over, done chan struct{}
-	quit       chan struct{} // ends the pause before a restart
+	// overdue ends when a stop has taken too long.
+	overdue context.Context
+	giveUp  context.CancelCauseFunc
+	quit    chan struct{} // ends the pause before a restart
 
 	// These belong to the goroutine that runs the job. It changes them only while no attempt is under way.
 	cfg        Runner
@@ -53,7 +56,9 @@ type job struct {
 }
 
 func newJob(r Runner) *job {
+	overdue, giveUp := context.WithCancelCause(context.Background())
 	return &job{
+		overdue: overdue, giveUp: giveUp,
 		dir: r.Checkpoints.Dir, stopLimit: r.StopTimeout, cfg: r,
 		over: make(chan struct{}), done: make(chan struct{}), quit: make(chan struct{}), changed: make(chan struct{}),
 		last: runners.Report{State: runners.Starting},
@@ -85,23 +90,29 @@ func (j *job) takeOverStop() {
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	ctx = runlog.With(ctx, j.cfg.Logger)
 	report := runners.Report{State: runners.Failed}
-	err := errors.New("direct: user code has ended the goroutine of the run")
+	err := errExited
 	defer func() { j.end(report, err) }()
 	if err = j.open(ctx, p); err != nil {
 		close(j.over)
 		return
 	}
 	stopWatching := j.watch()
+	defer func() {
+		close(j.over)
+		stopWatching()
+		if j.server != nil { // before the directory is released, since the next process has its own
+			err = saves.Also(err, j.server.Close())
+		}
+		if closing := j.home.Close(); closing != nil {
+			j.cfg.Logger.Warn("closing the state directory and the object store", "failure", closing)
+		}
+	}()
+	err = errExited
 	report, err = j.attempts(ctx)
-	close(j.over)
-	stopWatching()
-	if j.server != nil { // before the directory is released, since the next process has its own
-		err = saves.Also(err, j.server.Close())
-	}
-	if closing := j.home.Close(); closing != nil {
-		j.cfg.Logger.Warn("closing the state directory and the object store", "failure", closing)
-	}
 }
+
+// errExited stays the job's error if its goroutine never returns.
+var errExited = errors.New("direct: user code has called runtime.Goexit in the goroutine of the run")
 
 // end gives Wait its result, unless it has one.
 func (j *job) end(report runners.Report, err error) {

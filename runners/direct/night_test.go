@@ -343,7 +343,7 @@ func TestWhatHoldsTheWatermarkInsideThePipelineIsNamed(t *testing.T) {
 			days := model.WindowingStrategy{Windows: windowing.Fixed{Size: 24 * time.Hour}}
 			side := transforms.AsIterable(transforms.Window(quiet, days))
 			return transforms.MapWith(transforms.Window(numbers, tenSeconds), side, func(n int64, _ []int64) int64 { return n }, model.Name("Lookup"))
-		}, []string{"window Count", "transform Lookup", "split from 0"}, []string{"wait here for a side input"}, 1},
+		}, []string{"window Count", "transform Lookup", "source Quiet", "split from 0"}, []string{"wait here for a side input"}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline
@@ -389,6 +389,69 @@ func TestAStopEndsInTime(t *testing.T) {
 			world.Set(night.None)
 			synctest.Wait()
 			start().closes(0)
+		})
+	}
+}
+
+func TestAStopThatNobodyGotHasNoTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{StopTimeout: 5 * time.Second, SetAside: 2, Restart: direct.FixedDelay{Delay: 3 * time.Second}}, 0)
+		s.Set(night.PoisonRecord)
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := s.StopWithSavepoint(ctx, "never", false); err != context.DeadlineExceeded {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		s.closes(1)
+	})
+}
+
+func TestWhoeverAskedForAStopHearsThatItTookTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openShop(t, direct.Runner{StopTimeout: 5 * time.Second}, 0)
+		s.Set(night.HangingCode)
+		time.Sleep(time.Second)
+		if _, err := s.StopWithSavepoint(t.Context(), "", false); !errors.Is(err, direct.ErrStopTimeout) {
+			t.Error(err)
+		}
+	})
+}
+
+func TestWhatIsSlowOnPurposeIsNoFinding(t *testing.T) {
+	every := func(p *model.Pipeline, d time.Duration) model.PCollection[int64] {
+		return transforms.GenerateSequence(p, source.Sequence{Endless: true, Count: 1, Per: d})
+	}
+	for what, build := range map[string]func(p *model.Pipeline) model.PCollection[int64]{
+		"a schedule": func(p *model.Pipeline) model.PCollection[int64] {
+			transforms.ForEach(every(p, time.Second), func(int64) {})
+			return every(p, 5*time.Minute)
+		},
+		"a limit of the rate": func(p *model.Pipeline) model.PCollection[int64] {
+			few := transforms.Filter(every(p, time.Second), func(n int64) bool { return n < 2 })
+			return transforms.LimitRate(few, 1, 6*time.Minute)
+		},
+		"calls within their time-out": func(p *model.Pipeline) model.PCollection[int64] {
+			return transforms.Async(every(p, 10*time.Second), transforms.Calls{AtOnce: 20, Timeout: time.Minute}, func(_ context.Context, n int64) (int64, error) {
+				time.Sleep(45 * time.Second)
+				return n, nil
+			})
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var p model.Pipeline
+			transforms.CombineGlobally(transforms.Window(build(&p), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), transforms.Sum[int64])
+			job := direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
+			for i := 0; i < 400 && !t.Failed(); i++ {
+				time.Sleep(time.Second)
+				r := job.Report()
+				if len(r.Findings) > 0 || slices.ContainsFunc(r.Sources[len(r.Sources)-1].Splits, func(s runners.SplitReport) bool { return s.Silent }) {
+					t.Errorf("%s, after %d s: %+v %+v", what, i, r.Findings, r.Sources)
+				}
+			}
+			job.Stop()
+			<-job.Done()
 		})
 	}
 }

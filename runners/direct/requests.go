@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,11 +48,16 @@ func (j *job) ask(ctx context.Context, q control.Question, quit chan<- struct{})
 	if q.Stop {
 		withdraw := j.limitStop()
 		defer func() {
-			if err != nil && ctx.Err() == nil { // the run goes on, or has ended
+			if saves.Begun(err) {
+				err = errors.Unwrap(err)
+			} else if err != nil { // the run goes on, or has ended
 				withdraw()
 			}
 		}()
 	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(j.overdue, func() { cancel(context.Cause(j.overdue)) })()
 	for {
 		a, changed := j.current()
 		if a != nil {
@@ -64,7 +70,7 @@ func (j *job) ask(ctx context.Context, q control.Question, quit chan<- struct{})
 		case quit <- struct{}{}:
 			return control.Answer{}, nil
 		case <-j.over:
-			return answer, saves.ErrOver
+			return answer, cmp.Or(context.Cause(j.overdue), saves.ErrOver)
 		case <-ctx.Done():
 			return answer, context.Cause(ctx)
 		}
@@ -163,7 +169,7 @@ func (j *job) answer(q control.Question) (answer control.Answer) {
 }
 
 func (j *job) rowsFor(q *control.Query) (rows []byte, err error) {
-	key := func(text *string) any {
+	key := func(text *[]byte) any {
 		if text == nil {
 			return nil
 		}
@@ -171,7 +177,7 @@ func (j *job) rowsFor(q *control.Query) (rows []byte, err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), queryLimit)
 	defer cancel()
-	a, err := j.Query(ctx, runners.Query{Table: q.Table, Key: key(q.Key), From: key(q.From), To: key(q.To), Prefix: q.Prefix, Limit: q.Limit})
+	a, err := j.Query(ctx, runners.Query{Table: q.Table, Key: key(q.Key), From: key(q.From), To: key(q.To), Prefix: string(q.Prefix), Limit: q.Limit})
 	if err != nil {
 		return nil, err
 	}

@@ -37,6 +37,7 @@ func (j *job) limitStop() (withdraw func()) {
 		}
 		report := j.Report()
 		err := stopTimeout(j.stopLimit, report)
+		j.giveUp(err)
 		j.cancel(err)
 		if outlasts(leaveAfter, nil) {
 			report.State = runners.Failed

@@ -26,21 +26,36 @@ func (j *job) watch() (stop func()) {
 		return func() {}
 	}
 	judge := reports.NewJudge(home.Plan, home.Log)
+	var fault error
 	return every(lookEvery, func() {
-		j.looking.Lock()
-		defer j.looking.Unlock()
-		sight, a := j.sight()
-		if a != nil && a.steps.Scripted() {
+		if fault != nil {
 			return
 		}
-		if a != nil {
-			a.attend(&sight)
+		// Looking must never end a run.
+		if fault = engine.Guarded(func() error { j.look(judge); return nil }); fault != nil {
+			home.Log.Error("the run no longer looks at itself, so it has no findings; this is a fault of Millrace", "error", fault)
+			j.setVerdict(nil)
 		}
-		verdict := judge.Look(sight)
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		j.verdict = verdict
 	})
+}
+
+func (j *job) look(judge *reports.Judge) {
+	j.looking.Lock()
+	defer j.looking.Unlock()
+	sight, a := j.sight()
+	if a != nil && a.steps.Scripted() {
+		return
+	}
+	if a != nil {
+		a.attend(&sight)
+	}
+	j.setVerdict(judge.Look(sight))
+}
+
+func (j *job) setVerdict(v *reports.Verdict) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.verdict = v
 }
 
 // sight returns how the job is now, without a verdict, and the attempt under way.
@@ -54,6 +69,7 @@ func (j *job) sight() (s reports.Sight, a *attempt) {
 		s.Report, s.Tasks = a.report()
 	}
 	j.complete(&s.Report)
+	s.SetsAside = j.home.Rules != nil
 	s.AsideIn, s.AsideAt = j.lastSetAside()
 	return s, a
 }

@@ -95,7 +95,7 @@ function checkpoints(run) {
     <p class="${c.inARow > 0 ? "wrong" : "soft"}">${c.inARow > 0 && `${marks.wrong} `}${c.failed > 0 ? `${count(c.failed)} failed, the last with: ${c.lastFailure ?? ""}` : "None has failed."}</p>
     ${shipping.to && html`<p class="after">${shipping.checkpoint > 0 ? `Checkpoint ${count(shipping.checkpoint)} is shipped, ${nanos(shipping.lagNanos)} behind the newest.` : "None is shipped yet."}
       ${shipping.inARow > 0 && html`<span class="wrong">${run.standsMark} Shipping failed ${counted(shipping.inARow, "time")}: ${shipping.lastFailure}</span>`}</p>`}
-    ${paging.budget > 0 && html`<p class="after soft">State that pages takes ${bytes(paging.resident)} of its ${bytes(paging.budget)} in memory.</p>`}`;
+    ${paging.budget > 0 && html`<p class="after soft">State by key takes ${bytes(paging.resident)} of memory. Beyond ${bytes(paging.budget)}, it goes to the disk.</p>`}`;
 }
 
 function late(run) {

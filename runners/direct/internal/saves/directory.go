@@ -97,6 +97,12 @@ func (d *directory) accept(in checkpoint.Inspection) error {
 			d.Log.Info("going on from another version of the pipeline", "verdict", change.Verdict.String(),
 				"what", change.What, "name", change.Name, "details", strings.Join(change.Details, "; "))
 		}
+		for _, loss := range change.Lost {
+			if !loss.StartsAtZero {
+				d.Log.Warn("saved values are lost with the next checkpoint", "name", change.Name, "what", loss.String(),
+					"to do", "nothing, if the field was removed on purpose; else go back to a savepoint, and check new versions with -plan-diff -strict")
+			}
+		}
 	}
 	d.fit = fit.New(d.Plan, in.Manifest, diff, d.Clock.Now())
 	if back := d.fit.Back(); back >= drive.Adjusted {

@@ -236,9 +236,19 @@ func (d *directory) Ask(ctx context.Context, q control.Question) (control.Answer
 	case a := <-asked.answer:
 		return a.Answer, a.err
 	case <-ctx.Done():
+		if q.Stop {
+			return control.Answer{}, begun{context.Cause(ctx)}
+		}
 		return control.Answer{}, context.Cause(ctx)
 	}
 }
+
+type begun struct{ error }
+
+func (b begun) Unwrap() error { return b.error }
+
+// Begun reports whether a stop goes on, though Ask has returned err.
+func Begun(err error) bool { return errors.As(err, new(begun)) }
 
 // do does what q asks for. It returns an error if the run must end.
 func (d *directory) do(q question, done <-chan struct{}) error {

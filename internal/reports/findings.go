@@ -235,7 +235,7 @@ func (t *trial) sourceStands(f *runners.Finding, waits *model.Node, cause runner
 		}
 	case !flows && (at < 0 || src.Splits[at].Silent):
 		f.What = src.Name + " sends nothing"
-		f.Why = "Its watermark follows the elements, and none come. The open windows fire when later ones do. Nothing is lost."
+		f.Why = "Its watermark follows the elements, and none come. The open windows fire when the watermark moves on. Nothing is lost."
 		f.ToDo = []string{"Nothing, if " + where + " is just quiet. Else see to its producers, and to the connection.", "For results without the watermark, give the windows an early trigger by processing time."}
 	case at >= 0 && src.Splits[at].Watermark == model.MinTimestamp && src.Splits[at].Elements > 0:
 		f.What, f.Why = src.Name+" has no watermark", cause.Name+" has sent elements, but nothing says how far event time is."

@@ -50,9 +50,6 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 		err = dec.parser.skipTo(rows)
 	}
 	columns, err := d.columnsOf(ctx, s, in.File, names, err)
-	if err == nil && s.yearless() && s.lastDay.IsZero() {
-		s, err = schemaOf(s.typ, calendar{s.zone, in.File.LastDay(), true})
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +74,8 @@ func (d *decoder) next() error {
 		if err := d.parser.next(); err != nil {
 			return err
 		}
-		if len(d.parser.fields) != d.parser.width && len(bytes.Trim(d.parser.record, " ")) == 0 {
-			continue // a line of blanks
+		if len(d.parser.fields) != d.parser.width && len(bytes.Trim(d.parser.record, " \x1a")) == 0 {
+			continue // a line of blanks, or the Ctrl-Z with which DOS ends a file
 		}
 		err := d.fill()
 		if err == nil || d.parser.keepEmpty || !d.parser.onlyCommas(d.parser.record) {

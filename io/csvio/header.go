@@ -16,9 +16,12 @@ import (
 // before them. p must be at the beginning of a file. The error is io.EOF if the file, or
 // its split, ends before.
 func (p *parser) header() ([]string, error) {
-	for range p.skip {
+	for skipped, before := 0, ""; skipped < p.skip; before = p.in.Ending() {
 		if err := p.skipLine(); err != nil {
 			return nil, err
+		}
+		if before != "\r" || p.in.Ending() != "\r\n" || len(p.in.Raw()) > 0 { // "\r\r\n" ends one line
+			skipped++
 		}
 	}
 	if p.columns != nil {

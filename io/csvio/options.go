@@ -76,7 +76,7 @@ type Options[T any] struct {
 	// an hour old. If they must not be late, set OutOfOrderness to an hour.
 	Zone *time.Location
 	// LastDay gives a year to dates whose layout has none: they are in the twelve months that end with
-	// this day. Without it, those with an hour are in the twelve months before the last write to their file.
+	// this day. Without it they are in the year 0, and an event time in that year is an error.
 	LastDay time.Time
 	// EventTime returns the event time of a row; without it, rows have none. A row also has
 	// none if EventTime returns [model.NoTimestamp], or the time of a zero [time.Time], which

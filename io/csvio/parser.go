@@ -236,7 +236,7 @@ func (p *parser) quotedField(at int) (int, error) {
 			end = p.pastBlanks(end)
 		}
 		if stray := end < len(p.record) && p.record[end] != p.comma; stray && p.lazy {
-			look, strays = i+1, true
+			look, strays = i+1, !strays
 			continue
 		} else if stray {
 			return 0, p.strayText(at, i+1)
@@ -260,7 +260,7 @@ func (p *parser) pastBlanks(at int) int {
 }
 
 // moreLines adds a line to the record, whose field at at has an open quote. strays says that the
-// field has a misplaced quote, too.
+// field has an odd number of misplaced quotes, so one of them may be meant to close it.
 func (p *parser) moreLines(at int, strays bool) error {
 	if strays && p.width > 1 && !bytes.ContainsAny(p.record, "\r\n") && bytes.Count(p.record, []byte{p.comma}) == p.width-1 {
 		return p.giveUp(at, "the quote would join this line with the next, though it has all fields by itself; if quotes are text in this file, set NoQuotes instead of LazyQuotes")

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/internal/readtest"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -78,6 +79,8 @@ func TestLinesThatEndInCR(t *testing.T) {
 	reads(t, "# 5\" pipes\r1,2\r", pairs{Columns: []string{"a", "b"}, Comment: '#'}, "{1 2}")
 	reads(t, "\"title\ra,b\r1,2\r", pairs{SkipLines: 1}, "{1 2}")
 	reads(t, "a,b\r\r\n1,2\r\r\n", pairs{}, "{1 2}")
+	reads(t, "Report\r\r\n\r\r\nof May\r\r\na,b\r\r\n1,2\r\r\n", pairs{SkipLines: 3}, "{1 2}")
+	reads(t, "a,b\r\n1,2\r\n\x1a", pairs{}, "{1 2}")
 	reads(t, "a,b\n1\r1,2\n", pairs{}, "{1\r1 2}")
 	reads(t, "a,b\n1,2\r3,4\n", pairs{}, "!set LineEnd to charset.CR")
 	reads(t, "a,b\n1,2\r3,4\n", pairs{LineEnd: charset.CR}, "{1 2}", "{3 4}")
@@ -231,13 +234,22 @@ func TestTimesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
+func TestALazyFieldWithAPairOfQuotesMayHaveSeveralLines(t *testing.T) {
+	reads(t, "a,b\nx,\"say \"hi\" and\nbye\"\n", pairs{LazyQuotes: true}, "{x say \"hi\" and\nbye}")
+}
+
 func TestTimesWithoutAYear(t *testing.T) {
 	type row struct {
 		V   time.Time `csv:",layout=Jan _2 15:04:05"`
 		Day time.Time `csv:",layout=01-02"`
 	}
 	const log = "v,day\nDec 31 23:59:59,05-01\nJan  3 09:00:00,05-01\n"
-	reads(t, log, csvio.Options[row]{}, "{2024-12-31 23:59:59 0000-05-01 00:00:00}", "{2025-01-03 09:00:00 0000-05-01 00:00:00}")
+	reads(t, log, csvio.Options[row]{}, "{0000-12-31 23:59:59 0000-05-01 00:00:00}", "{0000-01-03 09:00:00 0000-05-01 00:00:00}")
+	in := func(year int) func(row) model.Timestamp {
+		return func(r row) model.Timestamp { return model.TimestampOf(r.V.AddDate(year, 0, 0)) }
+	}
+	reads(t, log, csvio.Options[row]{EventTime: in(0)}, "!set LastDay to the last day that they can be from; by the time of the file, that is time.Date(2025, 1, 3,")
+	reads(t, log, csvio.Options[row]{EventTime: in(2024)}, "{0000-12-31 23:59:59 0000-05-01 00:00:00}", "{0000-01-03 09:00:00 0000-05-01 00:00:00}")
 	last := time.Date(2005, 12, 31, 0, 0, 0, 0, time.UTC)
 	reads(t, log, csvio.Options[row]{LastDay: last}, "{2005-12-31 23:59:59 2005-05-01 00:00:00}", "{2005-01-03 09:00:00 2005-05-01 00:00:00}")
 	reads(t, log, pairs{LastDay: last}, "!no field has dates without a year")

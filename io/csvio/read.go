@@ -49,11 +49,17 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 		if err != nil {
 			return nil, err
 		}
+		year := yearCheck(s, in.File, opts.EventTime)
 		return func(max int, emit func(*T, model.Timestamp)) error {
 			for range max {
 				*row = zero
 				if err := dec.next(); err != nil {
 					return advised(err)
+				}
+				if year != nil {
+					if err := year(row); err != nil {
+						return err
+					}
 				}
 				emit(row, model.NoTimestamp)
 			}
@@ -99,6 +105,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 		if err != nil {
 			return nil, err
 		}
+		year := yearCheck(s, in.File, opts.EventTime)
 		return func(max int, emit func(*outcome[T], model.Timestamp)) error {
 			for range max {
 				*o = zero
@@ -109,6 +116,10 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 					}
 					row := bad.badRow()
 					*o = outcome[T]{Bad: &row}
+				} else if year != nil {
+					if err := year(&o.Row); err != nil {
+						return err
+					}
 				}
 				emit(o, model.NoTimestamp)
 			}

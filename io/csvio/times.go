@@ -48,7 +48,7 @@ func timeCodecs(layout string, cal calendar) (codecs, error) {
 		t.clock = t.clock || strings.HasPrefix(e.kind, "hour")
 	}
 	yearless := kinds["month"] && kinds["day"] && !kinds["year"]
-	if yearless && (t.clock || !cal.byFile) {
+	if yearless {
 		t.lastDay = cal.lastDay
 	}
 	c := codecsOf(t.parse, t.append, true)

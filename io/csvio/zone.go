@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
 )
 
 // A calendar has what a layout may lack.
@@ -14,14 +17,28 @@ type calendar struct {
 	zone *time.Location // nil is UTC
 	// lastDay ends the twelve months in which dates without a year are. If it is zero, they stay in the year 0.
 	lastDay time.Time
-	// byFile says that lastDay is from the time of a file. It then is only for dates with an hour: others may be
-	// birthdays or holidays.
-	byFile bool
 }
 
 // yearless reports whether a field has dates without a year.
 func (s *schema) yearless() bool {
 	return slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.yearless })
+}
+
+// yearCheck returns a function that refuses a row of f whose event time is a date without a year. It
+// returns nil if rows have no such time.
+func yearCheck[T any](s *schema, f filesource.File, eventTime func(T) model.Timestamp) func(*T) error {
+	if eventTime == nil || !s.yearless() || !s.lastDay.IsZero() {
+		return nil
+	}
+	checked := false // one time is enough, since the same function makes all
+	return func(row *T) error {
+		if checked {
+			return nil
+		}
+		t := orNone(eventTime(*row))
+		checked = t != model.NoTimestamp
+		return f.NoYear(t)
+	}
 }
 
 // A period is a time during which the clocks of a zone are not changed, and not on the days before and after. From and

@@ -117,6 +117,15 @@ func (c *Cursor) Raw() []byte {
 	return chomp(raw)
 }
 
+// Ending returns the line end of the current record: "\n", "\r\n", "\r", or "" if it has none.
+func (c *Cursor) Ending() string {
+	raw := c.buf[c.start:c.pos]
+	if c.form.encoding != charset.Auto {
+		raw = c.convert(raw)
+	}
+	return string(raw[len(c.Raw()):])
+}
+
 // Start returns the offset of the current record.
 func (c *Cursor) Start() int64 { return c.base + int64(c.start) }
 

@@ -1,6 +1,11 @@
 package filesource
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/model"
+)
 
 // Dated gives t, which was read without a year, the last year in which its day is not after lastDay.
 // The 29th of February goes to a leap year.
@@ -16,6 +21,16 @@ func Dated(t, lastDay time.Time) time.Time {
 			return at
 		}
 	}
+}
+
+// NoYear returns an error that asks for LastDay if t, an event time of f, is a date in the year 0. Package
+// time leaves a date without a year there. The first day of that year has the times that have no date at all.
+func (f File) NoYear(t model.Timestamp) error {
+	if at := t.Time().UTC(); t == model.NoTimestamp || at.Year() != 0 || at.YearDay() == 1 {
+		return nil
+	}
+	year, month, day := f.LastDay().Date()
+	return fmt.Errorf("the times of %s have no year: EventTime returns %v; set LastDay to the last day that they can be from; by the time of the file, that is time.Date(%d, %d, %d, 0, 0, 0, 0, time.UTC)", f.Path, t, year, month, day)
 }
 
 // LastDay returns the last day that the clocks of any zone showed when f was last written to. It is

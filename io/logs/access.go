@@ -1,0 +1,184 @@
+package logs
+
+import (
+	"context"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/millrace/millrace/model"
+)
+
+// An Access is a line of a web server's log. A field that the line lacks, or has as "-", is zero.
+type Access struct {
+	// VirtualHost is what stands in front of the client, such as "example.com:443".
+	VirtualHost string
+	// Client is an address or a name, or a list of them with commas.
+	Client      string
+	Ident, User string
+	Time        time.Time
+	// Request is what the client sent first. Method, Target and Protocol are its parts, or "" if it is no request of HTTP.
+	Request                  string
+	Method, Target, Protocol string
+	Status                   int
+	Bytes                    int64
+	Referer, UserAgent       string
+	// Extra is the rest of the line, as it stands there.
+	Extra string
+}
+
+// AccessTime returns the time of a line that [ParseAccess] reads, or [model.NoTimestamp] if it finds none.
+func AccessTime(line string) model.Timestamp {
+	t, _, _, ok := accessTime(line)
+	return stamp(t, ok)
+}
+
+// accessTime finds the time, and returns what stands in front of it and behind it. Clients choose their user name,
+// which may look like a time. But servers escape quotes in it, so only the true time has a quote behind it.
+func accessTime(line string) (t time.Time, before, after string, ok bool) {
+	end := strings.Index(line, `] "`)
+	start := strings.LastIndexByte(line[:max(end, 0)], '[')
+	if start < 0 {
+		return t, "", "", false
+	}
+	before, s, after := line[:start], line[start+1:end], line[end+2:]
+	if len(s) < 26 || s[2] != '/' || s[6] != '/' || s[11] != ':' {
+		t, ok = rfc3339(s, nil)
+		return t, before, after, ok && strings.ContainsAny(s[19:], "Zz+-")
+	}
+	t, offset, ok := wall(number(s[7:11]), monthOf(s[3:6]), number(s[:2]), s[12:])
+	if ok {
+		t, ok = lessOffset(t, strings.TrimPrefix(offset, " "))
+	}
+	return t, before, after, ok
+}
+
+// ParseAccess reads a line in the common or the combined format of Apache, nginx and others:
+//
+//	203.0.113.7 - ada [29/Feb/2024:12:00:10 +0100] "GET / HTTP/1.1" 200 512 "https://example.com/" "curl/8.5"
+//
+// A virtual host may stand in front, and further fields behind. The server's escapes, such as \" and \x22, are
+// undone. A field keeps them if it would have control characters without, or bytes that are not UTF-8.
+func ParseAccess(_ context.Context, line string) (Access, error) {
+	const format = "in the common or combined format of web servers"
+	t, before, rest, ok := accessTime(line)
+	if !ok {
+		return Access{}, refuse(format, "it has no time like [29/Feb/2024:12:00:10 +0000] in front of a request in quotes")
+	}
+	a := Access{Time: t}
+	if !a.setClient(strings.TrimSuffix(before, " ")) {
+		return Access{}, refuse(format, "%.60q is not a client, an identity and a user", before)
+	}
+	if a.Request, rest, ok = quoted(rest); !ok {
+		return Access{}, refuse(format, "the quotes of its request do not end")
+	}
+	a.splitRequest()
+	status, rest, _ := strings.Cut(rest, " ")
+	size, rest, _ := strings.Cut(rest, " ")
+	if status != "-" && (len(status) != 3 || number(status) < 0) {
+		return Access{}, refuse(format, "%.20q is no status", status)
+	}
+	if size != "-" && number(size) < 0 {
+		return Access{}, refuse(format, "%.20q is no number of bytes", size)
+	}
+	a.Status, a.Bytes = int(max(number(status), 0)), max(number(size), 0)
+	if strings.HasPrefix(rest, `"`) {
+		referer, more, ok := quoted(rest)
+		if ok && strings.HasPrefix(more, `"`) {
+			a.Referer = referer
+			a.UserAgent, rest, ok = quoted(more)
+		}
+		if !ok {
+			return Access{}, refuse(format, "the quotes of its referer or user agent do not end")
+		}
+	}
+	a.Extra = rest
+	return a, nil
+}
+
+// setClient reads what stands in front of the time. A user may have blanks in the name.
+func (a *Access) setClient(s string) bool {
+	first, rest := cutList(s)
+	second, rest := cutList(rest)
+	if third, user, ok := strings.Cut(rest, " "); ok && second != "-" && (third == "-" || isAddress(second)) {
+		a.VirtualHost, first, second, rest = orNothing(first), second, third, user
+	}
+	if first == "" || second == "" || rest == "" || second != "-" && strings.Contains(rest, " ") {
+		return false
+	}
+	if rest == `""` { // Apache's empty name
+		rest = ""
+	}
+	a.Client, a.Ident, a.User = orNothing(first), orNothing(second), unescaped(orNothing(rest))
+	return true
+}
+
+// cutList cuts s at the first blank that has no comma in front.
+func cutList(s string) (list, rest string) {
+	for i := range len(s) {
+		if s[i] == ' ' && (i == 0 || s[i-1] != ',') {
+			return s[:i], s[i+1:]
+		}
+	}
+	return s, ""
+}
+
+func isAddress(s string) bool {
+	_, err := netip.ParseAddr(s)
+	return err == nil
+}
+
+func (a *Access) splitRequest() {
+	method, target, _ := strings.Cut(a.Request, " ")
+	if method == "" || strings.ContainsFunc(method, func(r rune) bool { return (r < 'A' || r > 'Z') && r != '-' && r != '_' }) {
+		return
+	}
+	if i := strings.LastIndexByte(target, ' '); i > 0 && strings.HasPrefix(target[i+1:], "HTTP/") {
+		a.Method, a.Target, a.Protocol = method, target[:i], target[i+1:]
+	} else if i < 0 && strings.HasPrefix(target, "/") { // HTTP/0.9 names no protocol
+		a.Method, a.Target = method, target
+	}
+}
+
+// quoted returns the field in quotes that s begins with, and what follows its blank.
+func quoted(s string) (field, rest string, ok bool) {
+	for i := 1; i < len(s); i++ {
+		if s[i] == '\\' {
+			i++
+		} else if s[i] == '"' && (i+1 == len(s) || s[i+1] == ' ') {
+			return unescaped(orNothing(s[1:i])), s[min(i+2, len(s)):], true
+		}
+	}
+	return "", s, false
+}
+
+// unescaped returns s without the escapes of a web server, if that leaves text.
+func unescaped(s string) string {
+	if !strings.Contains(s, `\`) {
+		return s
+	}
+	text := make([]byte, 0, len(s))
+	for i := 0; i < len(s); i++ {
+		switch rest := s[i+1:]; {
+		case s[i] != '\\':
+			text = append(text, s[i])
+		case strings.HasPrefix(rest, `"`), strings.HasPrefix(rest, `\`):
+			text, i = append(text, rest[0]), i+1
+		case len(rest) >= 3 && rest[0] == 'x':
+			b, err := strconv.ParseUint(rest[1:3], 16, 8)
+			if err != nil {
+				return s
+			}
+			text, i = append(text, byte(b)), i+3
+		default: // such as \n
+			return s
+		}
+	}
+	if plain := string(text); utf8.ValidString(plain) && !strings.ContainsFunc(plain, unicode.IsControl) {
+		return plain
+	}
+	return s
+}

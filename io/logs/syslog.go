@@ -1,0 +1,194 @@
+package logs
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
+)
+
+// Syslog reads the lines of RFC 3164, with or without a priority, those that rsyslog writes with a time as in
+// RFC 3339, and those of RFC 5424. They may be mixed:
+//
+//	Feb  9 12:00:10 gate sshd[812]: Accepted publickey for ada
+//	2024-02-09T12:00:10.123456+01:00 gate sshd[812]: Accepted publickey for ada
+//	<38>1 2024-02-09T11:00:10Z gate sshd 812 - [origin ip="203.0.113.7"] Accepted publickey for ada
+//
+// The zero Syslog suits the logs of the last twelve months from a machine in UTC.
+type Syslog struct {
+	// Zone is where times without an offset are from; nil is UTC. Of a time that clocks show twice there,
+	// the first one counts.
+	Zone *time.Location
+	// LastDay gives a year to times that have none: they are in the twelve months that end with this day. If it
+	// is zero, that is the day after the one on which the line is read. So a followed log passes New Year, also
+	// if the clock of its machine is ahead. Set it for older logs, and for results that never depend on the clock.
+	LastDay time.Time
+}
+
+// A Message is a line of syslog. A text that the line lacks, or has as "-", is "".
+type Message struct {
+	// Facility and Severity are the parts of the priority, or -1 if the line has none. Severity 0 is the worst.
+	Facility, Severity int
+	// Time is zero if a line of RFC 5424 has none.
+	Time               time.Time
+	Host, App, Process string
+	// ID and Data are the type and the structured data of a message of RFC 5424.
+	ID   string
+	Data []Element
+	Text string
+}
+
+// An Element is a part of structured data.
+type Element struct {
+	ID    string
+	Pairs []Pair
+}
+
+// Get returns the first value of a key in the element id of the structured data, or "".
+func (m Message) Get(id, key string) string {
+	for _, e := range m.Data {
+		if e.ID == id {
+			return Record{Pairs: e.Pairs}.Get(key)
+		}
+	}
+	return ""
+}
+
+// Time returns the time of a line, or [model.NoTimestamp] if it finds none.
+func (f Syslog) Time(line string) model.Timestamp {
+	h, ok := f.head(line)
+	return stamp(h.time, ok)
+}
+
+// A head is a line up to its time.
+type head struct {
+	priority int // or -1
+	rfc5424  bool
+	time     time.Time
+	rest     string
+}
+
+func (f Syslog) head(s string) (h head, ok bool) {
+	if h.priority = -1; strings.HasPrefix(s, "<") {
+		digits, rest, _ := strings.Cut(s[1:], ">")
+		if n := number(digits); n < 0 || n > 191 {
+			return h, false
+		}
+		h.priority, s = int(number(digits)), rest
+	}
+	if s, h.rfc5424 = strings.CutPrefix(s, "1 "); !h.rfc5424 && s != "" && s[0] >= 'A' {
+		h.time, h.rest, ok = f.oldTime(s)
+		return h, ok
+	}
+	word, rest, _ := strings.Cut(s, " ")
+	if h.rest = rest; h.rfc5424 && word == "-" {
+		return h, true
+	}
+	h.time, ok = rfc3339(word, f.Zone)
+	return h, ok
+}
+
+// oldTime reads "Feb  9 12:00:10". Some devices put a year in front of the hour, or a colon behind the second.
+func (f Syslog) oldTime(s string) (t time.Time, rest string, ok bool) {
+	month, s, _ := strings.Cut(s, " ")
+	day, s, _ := strings.Cut(strings.TrimPrefix(s, " "), " ")
+	var year int64
+	if len(s) > 4 && s[4] == ' ' {
+		year, s = number(s[:4]), s[5:]
+	}
+	t, rest, ok = wall(year, monthOf(month), number(day), s)
+	if rest = strings.TrimPrefix(rest, ":"); !ok || len(day) > 2 || rest != "" && rest[0] != ' ' {
+		return t, "", false
+	}
+	if last := f.LastDay; year == 0 {
+		if last.IsZero() {
+			last = time.Now().UTC()
+			if f.Zone != nil {
+				last = last.In(f.Zone)
+			}
+			last = last.Add(24 * time.Hour)
+		}
+		t = filesource.Dated(t, last)
+	}
+	return inZone(t, f.Zone), strings.TrimPrefix(rest, " "), true
+}
+
+// Parse reads a line.
+func (f Syslog) Parse(_ context.Context, line string) (Message, error) {
+	h, ok := f.head(line)
+	if !ok {
+		return Message{}, refuse("syslog", "it does not begin with a time like Feb 29 12:00:10 or 2024-02-29T12:00:10Z, with or without a priority from <0> to <191>")
+	}
+	m := Message{Facility: -1, Severity: -1, Time: h.time}
+	if h.priority >= 0 {
+		m.Facility, m.Severity = h.priority/8, h.priority%8
+	}
+	if !h.rfc5424 {
+		m.setOld(h.rest)
+		return m, nil
+	}
+	s := h.rest
+	for _, field := range [...]*string{&m.Host, &m.App, &m.Process, &m.ID} {
+		word, rest, ok := strings.Cut(s, " ")
+		if !ok || word == "" {
+			return Message{}, refuse("syslog of RFC 5424", "it lacks one of host, application, process, message ID and structured data")
+		}
+		*field, s = orNothing(word), rest
+	}
+	data, text, ok := structured(s)
+	if !ok || text != "" && text[0] != ' ' {
+		return Message{}, refuse("syslog of RFC 5424", `%.40q begins neither with "-" nor with structured data like [id key="value"]`, s)
+	}
+	m.Data, m.Text = data, strings.TrimPrefix(strings.TrimPrefix(text, " "), "\ufeff")
+	return m, nil
+}
+
+// setOld reads "host app[process]: text". Local messages lack the host, and some lack the application.
+func (m *Message) setOld(s string) {
+	if word, rest, _ := strings.Cut(s, " "); !strings.HasSuffix(word, ":") || isAddress(word) {
+		m.Host, s = orNothing(word), strings.TrimLeft(rest, " ")
+	}
+	word, text, _ := strings.Cut(s, " ")
+	tag, ok := strings.CutSuffix(word, ":")
+	if app, process, found := strings.Cut(tag, "["); found && app != "" && strings.HasSuffix(process, "]") {
+		m.App, m.Process, m.Text = app, process[:len(process)-1], text
+	} else if ok {
+		m.App, m.Text = tag, text
+	} else {
+		m.Text = s
+	}
+}
+
+// structured reads the structured data that s begins with.
+func structured(s string) (data []Element, rest string, ok bool) {
+	if rest, ok := strings.CutPrefix(s, "-"); ok {
+		return nil, rest, true
+	}
+	for strings.HasPrefix(s, "[") {
+		n := strings.IndexAny(s, " ]")
+		if n < 2 {
+			return nil, "", false
+		}
+		e := Element{ID: s[1:n]}
+		for s = s[n:]; strings.HasPrefix(s, " "); {
+			key, value, _ := strings.Cut(s[1:], "=")
+			if n = wordLen(value, false); n < 2 || value[0] != '"' || key == "" || strings.ContainsAny(key, ` ]"`) {
+				return nil, "", false
+			}
+			text := value[1 : n-1]
+			if strings.Contains(text, `\`) {
+				text = dataEscapes.Replace(text)
+			}
+			e.Pairs, s = append(e.Pairs, Pair{key, text}), value[n:]
+		}
+		if s, ok = strings.CutPrefix(s, "]"); !ok {
+			return nil, "", false
+		}
+		data = append(data, e)
+	}
+	return data, s, data != nil
+}
+
+var dataEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`, `\]`, `]`)

@@ -1,0 +1,103 @@
+package logs
+
+import (
+	"strings"
+	"time"
+)
+
+// Times are parsed here, since time.Parse allocates for errors and for some zones.
+
+// number returns the value of one to 18 digits, or -1.
+func number(s string) (n int64) {
+	if s == "" || len(s) > 18 {
+		return -1
+	}
+	for i := range len(s) {
+		if s[i]-'0' > 9 {
+			return -1
+		}
+		n = n*10 + int64(s[i]-'0')
+	}
+	return n
+}
+
+// monthOf returns the number of a month such as "Feb", or -1.
+func monthOf(s string) int64 {
+	if i := strings.Index("JanFebMarAprMayJunJulAugSepOctNovDec", s); len(s) == 3 && i%3 == 0 {
+		return int64(i/3 + 1)
+	}
+	return -1
+}
+
+// wall returns the time on a day that s begins with, as if it were in UTC. It is 15:04:05 with or without a fraction.
+func wall(year, month, day int64, s string) (t time.Time, rest string, ok bool) {
+	if len(s) < 8 || s[2] != ':' || s[5] != ':' {
+		return t, s, false
+	}
+	hour, minute, second := number(s[:2]), number(s[3:5]), number(s[6:8])
+	if min(year, month-1, day-1, hour, minute, second) < 0 || month > 12 || hour > 23 || minute > 59 || second > 60 {
+		return t, s, false
+	}
+	nanos, rest := fraction(s[8:])
+	t = time.Date(int(year), time.Month(month), int(day), int(hour), int(minute), int(min(second, 59)), nanos, time.UTC) // a leap second stays in its minute
+	return t, rest, day <= 28 || t.Day() == int(day)
+}
+
+// fraction returns the billionths that s begins with, behind a point or a comma.
+func fraction(s string) (nanos int, rest string) {
+	if len(s) < 2 || s[0] != '.' && s[0] != ',' || s[1]-'0' > 9 {
+		return 0, s
+	}
+	i := 1
+	for worth := 100_000_000; i < len(s) && s[i]-'0' <= 9; i, worth = i+1, worth/10 {
+		nanos += int(s[i]-'0') * worth
+	}
+	return nanos, s[i:]
+}
+
+// lessOffset returns the instant of the wall time t at an offset: Z, +01, +0100 or +01:00.
+func lessOffset(t time.Time, s string) (time.Time, bool) {
+	if s == "Z" || s == "z" {
+		return t, true
+	}
+	if len(s) < 3 || s[0] != '+' && s[0] != '-' {
+		return t, false
+	}
+	hours, minutes := number(s[1:3]), int64(0)
+	if len(s) > 3 {
+		m := strings.TrimPrefix(s[3:], ":")
+		if minutes = number(m); len(m) != 2 {
+			return t, false
+		}
+	}
+	offset := time.Duration(hours*60+minutes) * time.Minute
+	if s[0] == '+' {
+		offset = -offset
+	}
+	return t.Add(offset), hours >= 0 && hours < 24 && minutes >= 0 && minutes < 60
+}
+
+// inZone returns the instant at which the clocks of a zone show the wall time t. If they show it twice, it is the first.
+func inZone(t time.Time, zone *time.Location) time.Time {
+	if zone == nil {
+		return t
+	}
+	_, before := t.Add(-24 * time.Hour).In(zone).Zone()
+	at := t.Add(-time.Duration(before) * time.Second)
+	if _, then := at.In(zone).Zone(); then != before {
+		return t.Add(-time.Duration(then) * time.Second)
+	}
+	return at
+}
+
+// rfc3339 parses s. It also takes a blank for the T, and a time without an offset, which is in zone.
+func rfc3339(s string, zone *time.Location) (time.Time, bool) {
+	if len(s) < 19 || s[4] != '-' || s[7] != '-' || s[10] != 'T' && s[10] != 't' && s[10] != ' ' {
+		return time.Time{}, false
+	}
+	t, rest, ok := wall(number(s[:4]), number(s[5:7]), number(s[8:10]), s[11:])
+	if !ok || rest == "" {
+		return inZone(t, zone), ok
+	}
+	return lessOffset(t, strings.TrimPrefix(rest, " "))
+}

@@ -123,6 +123,17 @@ func (c *Cursor) Start() int64 { return c.base + int64(c.start) }
 // Offset returns where the next line starts.
 func (c *Cursor) Offset() int64 { return c.base + int64(c.pos) }
 
+// Ahead reads more, and returns the stored bytes from Offset on, and whether they are the last. It is for records that are no lines.
+func (c *Cursor) Ahead() (b []byte, last bool, err error) {
+	err = c.fill()
+	return c.buf[c.pos:c.end], c.eof, err
+}
+
+// Pass moves past n of the bytes that Ahead has returned, which have so many line ends.
+func (c *Cursor) Pass(n int, lines int64) {
+	c.start, c.pos, c.lines, c.linesBefore = c.pos+n, c.pos+n, c.lines+lines, c.lines+lines
+}
+
 // advance moves pos past the next line end, reading as needed.
 func (c *Cursor) advance() error {
 	for seen := c.pos; ; {

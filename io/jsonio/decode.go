@@ -1,0 +1,143 @@
+package jsonio
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"unicode/utf8"
+	"unsafe"
+
+	quick "github.com/goccy/go-json"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+)
+
+// A decoder reads the rows of one split into one variable. It does not know its type, so Go compiles it once.
+type decoder struct {
+	*plan
+	in     *filesource.Input
+	values *values // nil for Lines
+	// The variable:
+	pointer any
+	value   reflect.Value
+	address unsafe.Pointer
+}
+
+func (p *plan) decoder(ctx context.Context, in *filesource.Input, pointer any) (*decoder, error) {
+	layout, encoding, err := p.examine(ctx, in.File)
+	if err != nil {
+		return nil, err
+	}
+	v := reflect.ValueOf(pointer)
+	d := &decoder{plan: p, in: in, pointer: pointer, value: v.Elem(), address: v.UnsafePointer()}
+	if layout != Lines {
+		d.values = newValues(in, layout, encoding, p.limit)
+	}
+	return d, nil
+}
+
+// next reads a row into the variable, which must be zero. After a *RowError, it can go on.
+func (d *decoder) next() error {
+	if d.values != nil {
+		row, err := d.values.next()
+		if err != nil {
+			return err
+		}
+		if f := d.decode(row, true); f != nil {
+			err = d.bad(row, f)
+		}
+		d.values.done()
+		return err
+	}
+	for {
+		line, err := d.in.Line()
+		if err != nil {
+			return d.unread(err)
+		}
+		if line = trim(line); len(line) == 0 {
+			continue
+		}
+		if f := d.decode(line, d.in.Doubtful() || !d.checked); f != nil {
+			return d.bad(line, f)
+		}
+		return nil
+	}
+}
+
+// unread returns the error of the cursor, or a bad row for a line that is too long.
+func (d *decoder) unread(err error) error {
+	if _, long := errors.AsType[*filesource.TooLong](err); !long {
+		return err
+	}
+	bad := d.bad(d.in.Raw(), faultf("", "it is longer than %d bytes; raise MaxRecordBytes if it is meant to be", d.limit))
+	if err := d.in.Discard(); err != nil {
+		return err
+	}
+	return bad
+}
+
+func (d *decoder) bad(row []byte, f *fault) error {
+	line, err := d.in.LineNumber()
+	if err != nil {
+		return err
+	}
+	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, asText(string(row[:min(len(row), rawBytes)])), f.err}
+}
+
+// decode fills the variable. Unless b is doubtful, it is known to be UTF-8.
+func (d *decoder) decode(b []byte, doubtful bool) *fault {
+	if doubtful && !utf8.Valid(b) {
+		return faultf("", "it is not UTF-8; set Encoding, such as to charset.Windows1252")
+	}
+	if err := quick.Unmarshal(b, d.pointer); err != nil || len(b) == 0 {
+		return d.explain(b, err)
+	}
+	if b[0] == 'n' {
+		return faultf("", "it is null, and no %v", d.shape.typ)
+	}
+	// Only a row of zeros can have had no field, so most rows are parsed once.
+	if d.shape.kind == structure && reflect.Indirect(d.value).IsZero() {
+		if f := unmatched(d.shape, b); f != nil {
+			return f
+		}
+	}
+	if d.strict != (strictness{}) {
+		if f := d.strict.check(d.shape, b); f != nil {
+			return f
+		}
+	}
+	if d.time != nil {
+		return d.time.check(d.address, d.shape, b)
+	}
+	return nil
+}
+
+// explain says why b is no row. It asks the standard library, whose errors name fields as JSON does.
+func (d *decoder) explain(b []byte, cause error) *fault {
+	try := func(b []byte) error { return json.Unmarshal(b, reflect.New(d.value.Type()).Interface()) }
+	err := try(b)
+	if err == nil {
+		return &fault{err: cause}
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !json.Valid(b) {
+		hint := ""
+		if d.values == nil && len(b) > 0 && (b[len(b)-1] == '{' || b[len(b)-1] == '[') {
+			hint = "; if rows have several lines, set Layout to jsonio.Sequence or jsonio.Array"
+		}
+		return faultf("", "it is no JSON: %w, after %d of its bytes%s", err, syntax.Offset, hint)
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return faultf(wrong.Field, "the %s of JSON does not fit into %v", wrong.Value, wrong.Type)
+	}
+	if b[0] == '{' && d.shape.kind == structure { // a type that converts itself does not know its field
+		for key, value := range members(b) {
+			name, _ := json.Marshal(string(key))
+			if err := try(fmt.Appendf(nil, "{%s:%s}", name, value)); err != nil {
+				return &fault{string(key), err}
+			}
+		}
+	}
+	return &fault{err: err}
+}

@@ -1,0 +1,141 @@
+package jsonio
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"unsafe"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Read reads the rows of the files that match pattern, as [Source] describes. A
+// row that cannot be read ends the run with a [RowError], unless Read has a [BadRows].
+func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) model.PCollection[T] {
+	if asked, more := model.PartRequests[badRowsRequest](more); len(asked) > 0 {
+		return readWithBadRows(p, pattern, opts, asked, more)
+	}
+	return transforms.Read(p, Source(pattern, opts), more...)
+}
+
+// Source returns a source of the rows of the files that match pattern. For patterns, see
+// [github.com/millrace/millrace/io/textio.Source]. Each file has a [Layout] of its own.
+//
+// A row without an event time is stamped with the watermark of its split, so it is not late. If rows have
+// event times, files are read in their order, as far as the beginnings of the files tell it.
+//
+// Plain files of lines are cut into pieces that are read at the same time. Any other file is one piece. A reader
+// holds one row in memory, and resumes behind any row. Rows share no memory with each other.
+func Source[T any](pattern string, opts Options[T]) source.Source[T] {
+	p := planOf(pattern, opts)
+	return newSource(p, opts.eventTime(p), func(row *T) any { return row }, func(_ *T, bad *RowError) error {
+		return fmt.Errorf("%w; correct the row, or have such rows set aside with a jsonio.BadRows", bad)
+	})
+}
+
+// An outcome is a row, or the report of one that could not be read.
+type outcome[T any] struct {
+	Row T
+	Bad *BadRow
+}
+
+// outcomeSource is like [Source], with the bad rows among the good ones.
+func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
+	p := planOf(pattern, opts)
+	var at func(outcome[T]) model.Timestamp
+	if ofRow := opts.eventTime(p); ofRow != nil {
+		at = func(o outcome[T]) model.Timestamp {
+			if o.Bad != nil {
+				return model.NoTimestamp
+			}
+			return ofRow(o.Row)
+		}
+	}
+	return newSource(p, at, func(o *outcome[T]) any { return &o.Row }, func(o *outcome[T], bad *RowError) error {
+		*o = outcome[T]{Bad: bad.badRow()}
+		return nil
+	})
+}
+
+// eventTime returns the function of event times, or nil.
+func (o Options[T]) eventTime(p *plan) func(T) model.Timestamp {
+	if field := p.time; field != nil {
+		return func(row T) model.Timestamp { return field.at(unsafe.Pointer(&row)) }
+	}
+	if at := o.EventTime; at != nil {
+		return func(row T) model.Timestamp { return orNone(at(row)) }
+	}
+	return nil
+}
+
+// newSource returns a source of elements E. rowOf returns a pointer to the row in one. onBad makes one of a bad row, or an error.
+func newSource[E any](p *plan, at func(E) model.Timestamp, rowOf func(*E) any, onBad func(*E, *RowError) error) source.Source[E] {
+	decode := func(ctx context.Context, in *filesource.Input) (_ filesource.Decoder[E], whole bool, _ error) {
+		e, zero := new(E), *new(E)
+		d, err := p.decoder(ctx, in, rowOf(e))
+		if err != nil {
+			return nil, false, err
+		}
+		return func(max int, emit func(*E, model.Timestamp)) error {
+			for range max {
+				*e = zero
+				err := d.next()
+				if bad, ok := err.(*RowError); ok {
+					err = onBad(e, bad)
+				}
+				if err != nil {
+					return err
+				}
+				emit(e, model.NoTimestamp)
+			}
+			return nil
+		}, d.values != nil, nil
+	}
+	src := &mixedSource[E]{&filesource.Source[E]{Files: p.files}, p, decode}
+	src.Source = src.telling(nil)
+	switch {
+	case at == nil && p.files.Bounded():
+		return src
+	case at == nil:
+		return src.Source
+	case p.files.Bounded():
+		return source.WithEventTime(src, at, source.BoundedOutOfOrderness(p.slack))
+	}
+	return filesource.Timed(src.Source, at, p.slack)
+}
+
+func planOf[T any](pattern string, o Options[T]) *plan {
+	p := &plan{
+		layout: o.Layout, encoding: o.Encoding, strict: strictness{o.RefuseUnknown, o.RefuseMissing}, slack: o.OutOfOrderness,
+		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), checked: o.Encoding != charset.Bytes,
+	}
+	var shapeErr, timeErr, layoutErr error
+	p.shape, shapeErr = shapeOf(reflect.TypeFor[T](), false)
+	switch {
+	case o.TimeField != "" && o.EventTime != nil:
+		timeErr = errors.New("both TimeField and EventTime are set; leave one out")
+	case o.TimeField != "":
+		p.time, timeErr = timeFieldOf(reflect.TypeFor[T](), p.shape, o.TimeField, o.TimeUnit)
+	case o.TimeUnit != 0:
+		timeErr = errors.New("TimeUnit is set and TimeField is not; set TimeField, too")
+	case o.OutOfOrderness != 0 && o.EventTime == nil:
+		timeErr = errors.New("OutOfOrderness is set, and rows have no event time; set TimeField or EventTime, too")
+	}
+	if o.Layout > Sequence {
+		layoutErr = fmt.Errorf("Layout is %v; use a value of the package, such as jsonio.Lines", o.Layout)
+	}
+	p.files = &filesource.Files{
+		Name: "jsonio", Pattern: pattern, Format: p.format(), Err: errors.Join(shapeErr, timeErr, layoutErr), Check: p.noteWhole,
+		Options: filesource.Options{
+			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
+			Whole: o.Layout > Lines, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.sniff, CheckUTF8: true},
+		},
+	}
+	return p
+}

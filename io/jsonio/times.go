@@ -1,0 +1,178 @@
+package jsonio
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/millrace/millrace/model"
+)
+
+var (
+	timeType      = reflect.TypeFor[time.Time]()
+	timestampType = reflect.TypeFor[model.Timestamp]()
+
+	// zeroTime is the event time of a [time.Time] that was never set.
+	zeroTime  = model.TimestampOf(time.Time{})
+	year10000 = model.TimestampOf(time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC))
+)
+
+// orNone returns t, or NoTimestamp for the zero time.
+func orNone(t model.Timestamp) model.Timestamp {
+	if t == zeroTime {
+		return model.NoTimestamp
+	}
+	return t
+}
+
+// A timeField takes the event time from a field of rows. It goes by offsets, since reflection would
+// move each row to the heap.
+type timeField struct {
+	name     string
+	path     []int // numbers of the fields of shapes
+	optional bool
+	// zeroIsNone says that the field is an optional number, and no pointer. Then 0 cannot be told from a missing one.
+	zeroIsNone bool
+	// The field is at offset, behind the pointers at the offsets hops.
+	hops   []uintptr
+	offset uintptr
+	kind   reflect.Kind // Struct is time.Time
+	unit   time.Duration
+}
+
+func timeFieldOf(row reflect.Type, s *shape, name string, unit time.Duration) (*timeField, error) {
+	f := &timeField{name: name, unit: unit}
+	t := f.follow(row)
+	for rest := name; rest != ""; {
+		if s.kind != structure {
+			return nil, fmt.Errorf("TimeField is %q, but %v is no struct whose fields are read; set EventTime instead", name, s.typ)
+		}
+		i := slices.IndexFunc(s.fields, func(f field) bool { return f.name == rest })
+		if i < 0 {
+			i = slices.IndexFunc(s.fields, func(f field) bool { return strings.HasPrefix(rest, f.name+".") })
+		}
+		if i < 0 {
+			return nil, fmt.Errorf("TimeField is %q, but %v has no field %q; its fields in JSON are %s", name, s.typ, rest, s.names())
+		}
+		next := s.fields[i]
+		for _, j := range next.index {
+			f.offset += t.Field(j).Offset
+			t = f.follow(t.Field(j).Type)
+		}
+		f.path, f.optional = append(f.path, i), f.optional || next.optional
+		s, rest = next.shape, strings.TrimPrefix(rest[len(next.name):], ".")
+	}
+	f.zeroIsNone = f.optional && !s.nilable && unit != 0 && t.Kind() != reflect.String
+	return f, f.setKind(t)
+}
+
+// follow notes the pointers of t, and returns what they lead to.
+func (f *timeField) follow(t reflect.Type) reflect.Type {
+	for ; t.Kind() == reflect.Pointer; t = t.Elem() {
+		f.hops, f.offset = append(f.hops, f.offset), 0
+	}
+	return t
+}
+
+func (f *timeField) setKind(t reflect.Type) error {
+	const units = "time.Second, Millisecond, Microsecond or Nanosecond"
+	f.kind = t.Kind()
+	isTime := t == timestampType || f.kind == reflect.Struct && t.ConvertibleTo(timeType)
+	isNumber := slices.Contains([]reflect.Kind{reflect.Int, reflect.Int32, reflect.Int64, reflect.Uint32, reflect.Uint64, reflect.Float64}, f.kind)
+	switch {
+	case isTime && f.unit != 0:
+		return fmt.Errorf("TimeUnit is set, but the field %q is a %v, which is text in JSON; make it an int64 or a float64, or leave TimeUnit out", f.name, t)
+	case isTime:
+		f.unit = time.Microsecond
+	case !isNumber && f.kind != reflect.String:
+		return fmt.Errorf("the TimeField %q is a %v; make it a time.Time, a string, an int64 or a float64, or set EventTime instead", f.name, t)
+	case isNumber && f.unit == 0:
+		return fmt.Errorf("the TimeField %q is a number; set TimeUnit to %s", f.name, units)
+	case !slices.Contains([]time.Duration{0, time.Second, time.Millisecond, time.Microsecond, time.Nanosecond}, f.unit):
+		return fmt.Errorf("TimeUnit is %v; use %s", f.unit, units)
+	}
+	return nil
+}
+
+// of returns the time of a row, or NoTimestamp if its field is nil or empty. ok is false if the field has no time.
+func (f *timeField) of(row unsafe.Pointer) (t model.Timestamp, ok bool) {
+	for _, hop := range f.hops {
+		if row = *(*unsafe.Pointer)(unsafe.Add(row, hop)); row == nil {
+			return model.NoTimestamp, true
+		}
+	}
+	switch p := unsafe.Add(row, f.offset); f.kind {
+	case reflect.Struct:
+		return orNone(model.TimestampOf(*(*time.Time)(p))), true
+	case reflect.String:
+		return f.ofText(*(*string)(p))
+	case reflect.Float64:
+		return f.ofFloat(*(*float64)(p))
+	case reflect.Int:
+		return f.ofInt(int64(*(*int)(p)))
+	case reflect.Int32:
+		return f.ofInt(int64(*(*int32)(p)))
+	case reflect.Uint32:
+		return f.ofInt(int64(*(*uint32)(p)))
+	case reflect.Uint64:
+		return f.ofInt(int64(min(*(*uint64)(p), math.MaxInt64)))
+	default:
+		return f.ofInt(*(*int64)(p))
+	}
+}
+
+func (f *timeField) ofInt(n int64) (model.Timestamp, bool) {
+	if f.unit == time.Nanosecond {
+		return model.TimestampOf(time.Unix(0, n)), n < math.MaxInt64
+	}
+	micros := int64(f.unit / time.Microsecond)
+	return model.Timestamp(n * micros), n > int64(zeroTime)/micros && n < int64(year10000)/micros
+}
+
+func (f *timeField) ofFloat(x float64) (model.Timestamp, bool) {
+	micros := math.Round(x * (float64(f.unit) / 1e3))
+	return model.Timestamp(micros), micros > float64(zeroTime) && micros < float64(year10000)
+}
+
+func (f *timeField) ofText(s string) (model.Timestamp, bool) {
+	if s == "" {
+		return model.NoTimestamp, true
+	}
+	if f.unit == 0 {
+		t, err := time.Parse(time.RFC3339, s)
+		return orNone(model.TimestampOf(t)), err == nil
+	}
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
+		return f.ofInt(n)
+	}
+	x, err := strconv.ParseFloat(s, 64)
+	t, ok := f.ofFloat(x)
+	return t, ok && err == nil
+}
+
+// at returns the time of a row that has passed check.
+func (f *timeField) at(row unsafe.Pointer) model.Timestamp {
+	t, _ := f.of(row)
+	if t == 0 && f.zeroIsNone {
+		return model.NoTimestamp
+	}
+	return t
+}
+
+// check returns what is wrong with the time of a row that was made of b, or nil.
+func (f *timeField) check(row unsafe.Pointer, s *shape, b []byte) *fault {
+	switch t, ok := f.of(row); {
+	case !ok && f.unit == 0:
+		return faultf(f.name, "it is no time like 2024-02-29T12:00:10Z; set TimeUnit for a number, or EventTime for another layout")
+	case !ok:
+		return faultf(f.name, "it is no time in the years 1 to 9999 in units of %v; check TimeUnit", f.unit)
+	case !f.optional && (t == model.NoTimestamp || t == 0 && !has(s, b, f.path)):
+		return faultf(f.name, "the event time is missing; make the field a pointer if it may be")
+	}
+	return nil
+}

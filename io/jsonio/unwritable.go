@@ -1,0 +1,64 @@
+package jsonio
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"unicode/utf8"
+)
+
+// unwritable returns the first part of v that JSON cannot hold, or nil. v has the shape s, and is nested so deep.
+func (e *encoder) unwritable(s *shape, v reflect.Value, depth int) *fault {
+	const deepest = 100 // a value may refer to itself
+	for v.Kind() == reflect.Pointer {
+		v = v.Elem()
+	}
+	switch {
+	case !v.IsValid(), depth > deepest:
+	case v.Kind() == reflect.Interface && !v.IsNil():
+		inner, _ := shapeOf(v.Elem().Type(), true)
+		return e.unwritable(inner, v.Elem(), depth+1)
+	case s.kind == structure, s.kind == dictionary, s.kind == list:
+		return e.unwritablePart(s, v, depth+1)
+	case s.kind == scalar && v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)):
+		return faultf("", "it is %v, which JSON cannot hold; leave such rows out, or use a pointer that is nil for them", v.Float())
+	case s.kind == scalar && v.Kind() == reflect.String:
+		return e.unwritableText(v.String())
+	case v.CanInterface():
+		if _, err := json.Marshal(v.Interface()); err != nil {
+			return &fault{err: err}
+		}
+	}
+	return nil
+}
+
+func (e *encoder) unwritablePart(s *shape, v reflect.Value, depth int) *fault {
+	for _, field := range s.fields {
+		if part, err := v.FieldByIndexErr(field.index); err == nil {
+			if f := e.unwritable(field.shape, part, depth); f != nil {
+				return f.in(field.name)
+			}
+		}
+	}
+	if s.kind == structure {
+		return nil
+	}
+	for key, part := range v.Seq2() {
+		f := e.unwritable(s.elem, part, depth)
+		if f == nil && key.Kind() == reflect.String {
+			f = e.unwritableText(key.String())
+		}
+		if f != nil {
+			return f.in(fmt.Sprint(key))
+		}
+	}
+	return nil
+}
+
+func (e *encoder) unwritableText(text string) *fault {
+	if e.replace || utf8.ValidString(text) {
+		return nil
+	}
+	return faultf("", "%.40q is not UTF-8, which JSON cannot hold; read it with its Encoding, make it a []byte, or set ReplaceInvalidUTF8", text)
+}

@@ -1,0 +1,191 @@
+package jsonio
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/internal/filesource"
+)
+
+// A scanner finds the end of a value by its brackets and quotes. It goes on where it was when more bytes have come.
+type scanner struct {
+	unit, low int // the bytes of a unit of the encoding, and which of them has ASCII
+	// inArray says that a value ends in front of a comma or a "]".
+	inArray bool
+
+	at, depth       int
+	lines           int64
+	quoted, escaped bool
+	// broken says that the end cannot be found.
+	broken bool
+}
+
+// ascii returns the character at i, or a letter if it is none of ASCII.
+func (s *scanner) ascii(b []byte, i int) byte {
+	if s.unit == 2 && b[i+1-s.low] != 0 {
+		return 'x'
+	}
+	return b[i+s.low]
+}
+
+// value returns where the value ends that b begins with, if it does.
+func (s *scanner) value(b []byte) (end int, ok bool) {
+	i := s.at
+	for ; i+s.unit <= len(b) && !s.broken; i += s.unit {
+		for s.unit == 1 && !s.escaped && i < len(b)-1 && !special[b[i]] {
+			i++
+		}
+		switch c := s.ascii(b, i); {
+		case s.quoted:
+			s.quoted, s.escaped, s.broken = s.escaped || c != '"', !s.escaped && c == '\\', c == '\n'
+		case c == '"':
+			s.quoted = true
+		case s.depth == 0 && (s.inArray && (c == ',' || c == ']') || !s.inArray && blank(c)):
+			return i, true
+		case c == '{' || c == '[':
+			s.depth++
+		case c == '}' || c == ']':
+			s.depth--
+			if s.broken = s.depth < 0; s.depth == 0 && !s.inArray {
+				return i + s.unit, true
+			}
+		case c == '\n':
+			s.lines++
+		}
+	}
+	s.at = i
+	return 0, false
+}
+
+var special = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': true, '[': true, ']': true, ' ': true, '\t': true, '\r': true, '\n': true}
+
+// values reads the rows of an Array or a Sequence, one at a time.
+//
+// In an array, the cursor rests only in front of a "[", a comma or a "]", or at the end of a whole file. So a reader that
+// resumes needs nothing but the offset.
+type values struct {
+	in       *filesource.Input
+	encoding charset.Encoding
+	limit    int
+	fresh    scanner // for each value
+
+	ahead []byte // of the cursor
+	last  bool   // nothing follows ahead
+	// The size of the current row, and its line ends.
+	size  int
+	lines int64
+	text  []byte
+}
+
+func newValues(in *filesource.Input, layout Layout, encoding charset.Encoding, limit int) *values {
+	v := &values{in: in, encoding: encoding, limit: limit, fresh: scanner{unit: 1, inArray: layout == Array}}
+	switch encoding {
+	case charset.UTF16LE:
+		v.fresh.unit = 2
+	case charset.UTF16BE:
+		v.fresh.unit, v.fresh.low = 2, 1
+	}
+	return v
+}
+
+// next returns the next row, and leaves the cursor in front of it. The error is io.EOF behind the last.
+func (v *values) next() ([]byte, error) {
+	if !v.fresh.inArray {
+		if _, err := v.peek(); err != nil {
+			return nil, err
+		}
+		return v.row()
+	}
+	for closed := false; ; {
+		c, err := v.peek()
+		if err != nil {
+			return nil, err
+		}
+		if c != '[' && (closed || c != ',' && c != ']' || v.in.Fresh) {
+			return nil, v.damaged("an array should begin here, or the file should end; correct it, or set another Layout")
+		}
+		v.pass(v.fresh.unit, 0)
+		if v.in.Fresh, closed = false, c == ']'; closed {
+			continue
+		}
+		if c, err = v.peek(); err == io.EOF {
+			return nil, v.cutShort()
+		} else if err != nil {
+			return nil, err
+		} else if c != ']' {
+			return v.row()
+		}
+	}
+}
+
+// done moves the cursor past the row that next has returned.
+func (v *values) done() { v.pass(v.size, v.lines) }
+
+func (v *values) pass(n int, lines int64) {
+	v.in.Pass(n, lines)
+	v.ahead = v.ahead[n:]
+}
+
+// peek moves past blanks, and returns the character behind them.
+func (v *values) peek() (c byte, err error) {
+	for unit := v.fresh.unit; ; {
+		for len(v.ahead) >= unit {
+			if c = v.fresh.ascii(v.ahead, 0); !blank(c) {
+				return c, nil
+			} else if c == '\n' {
+				v.pass(unit, 1)
+			} else {
+				v.pass(unit, 0)
+			}
+		}
+		if v.last {
+			return 0, io.EOF
+		}
+		if v.ahead, v.last, err = v.in.Ahead(); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func (v *values) row() (_ []byte, err error) {
+	for s := v.fresh; ; {
+		end, ok := s.value(v.ahead)
+		if !ok && v.last && !s.inArray && s.depth == 0 && !s.quoted {
+			end, ok = len(v.ahead), true
+		}
+		switch {
+		case s.broken:
+			return nil, v.damaged("the quotes or brackets of this row do not match, so the next row cannot be found; correct it")
+		case ok && end <= v.limit:
+			if v.size, v.lines = end, s.lines; v.encoding == charset.Auto {
+				return trim(v.ahead[:end]), nil
+			}
+			v.text = v.encoding.AppendUTF8(v.text[:0], v.ahead[:end])
+			return trim(v.text), nil
+		case ok, s.at > v.limit:
+			return nil, v.damaged(fmt.Sprintf("this row is longer than %d bytes, or lacks its end; raise MaxRecordBytes if it is meant to be so long", v.limit))
+		case v.last:
+			return nil, v.cutShort()
+		}
+		if v.ahead, v.last, err = v.in.Ahead(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// cutShort returns the error of a file that ends too early. That of a file which is being written makes its reader wait.
+func (v *values) cutShort() error {
+	err := v.damaged("the file is cut short: this row, or the array around it, has no end; fetch or write the file again")
+	v.pass(len(v.ahead), 0)
+	if more := v.in.More(); more != nil && more != io.EOF {
+		return more
+	}
+	return err
+}
+
+func (v *values) damaged(what string) error {
+	line, err := v.in.LineNumber()
+	return errors.Join(fmt.Errorf("%s:%d: at byte %d: %s", v.in.File.Path, line, v.in.Offset(), what), err)
+}

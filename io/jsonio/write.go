@@ -1,0 +1,147 @@
+package jsonio
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+
+	quick "github.com/goccy/go-json"
+
+	"github.com/millrace/millrace/io/folders"
+	"github.com/millrace/millrace/io/internal/filesink"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Write writes each row to files named after path, as [Sink] describes.
+func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more ...model.Option) {
+	transforms.Write(c, Sink[T](path, opts), more...)
+}
+
+// Sink returns a sink that writes each row as a line of JSON, or each file as an array. For the names of
+// the files, and when they appear, see [github.com/millrace/millrace/io/textio.Sink].
+//
+// Texts are escaped only as far as JSON needs it. A row that JSON cannot hold, such as one with NaN, is a
+// permanent error that names the field.
+//
+// With WriteOptions.ChangeColumn, the sink takes results that correct themselves:
+//
+//	{"change":"delete","row":{"product":"tea","price":3}}
+//	{"change":"insert","row":{"product":"tea","price":4}}
+//
+// [github.com/millrace/millrace/io/csvio.Sink] says how to make the table of the files.
+func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
+	files, s := planned(reflect.TypeFor[T](), path, opts)
+	return &filesink.Sink[T]{Files: files, Encoder: func() filesink.Encoder[T] {
+		e := newEncoder(s, opts)
+		return func(dst []byte, row *T) ([]byte, error) { return e.append(dst, row) }
+	}}
+}
+
+// WriteBy writes each row to a folder for each day, customer or other key, as [SinkBy] describes.
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, more ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, opts), more...)
+}
+
+// SinkBy returns a sink that writes each row to the folder that by gives it. The folders stand before the last name of
+// the path: out/sales becomes out/day=2024-02-29/sales-00000-of-00004.
+//
+// The files are those of [Sink], with the same guarantee. A folder gets files at each checkpoint at which it has new
+// rows, late ones too. No file is without rows.
+func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T] {
+	return Sink[T](path, opts).(*filesink.Sink[T]).By(by)
+}
+
+// planned says which files are written.
+func planned(row reflect.Type, path string, opts WriteOptions) (*filesink.Files, *shape) {
+	s, err := shapeOf(row, true)
+	out := &filesink.Files{
+		Name: "jsonio", Path: path, Format: "JSON lines", Err: err,
+		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},
+	}
+	if opts.Array {
+		out.Format, out.Begin = "JSON array", func(file io.Writer) (filesink.Body, error) { return &array{to: file}, nil }
+	}
+	if opts.ChangeColumn != "" {
+		name, _ := json.Marshal(opts.ChangeColumn) // every string can be written
+		out.Format += fmt.Sprintf(", changes in %q", opts.ChangeColumn)
+		out.Inserted, out.Deleted = fmt.Sprintf(`{%s:"%v","row":`, name, transforms.Insert), fmt.Sprintf(`{%s:"%v","row":`, name, transforms.Delete)
+	}
+	if opts.ChangeColumn == "row" {
+		out.Err = errors.Join(err, errors.New(`ChangeColumn is "row", which is the field of the row itself; choose another name`))
+	}
+	return out, s
+}
+
+// An encoder makes lines of rows.
+type encoder struct {
+	shape   *shape
+	replace bool
+	end     string
+	line    bytes.Buffer
+	json    *quick.Encoder
+}
+
+func newEncoder(s *shape, opts WriteOptions) *encoder {
+	e := &encoder{shape: s, replace: opts.ReplaceInvalidUTF8, end: "\n"}
+	if opts.ChangeColumn != "" {
+		e.end = "}\n"
+	}
+	e.json = quick.NewEncoder(&e.line)
+	e.json.SetEscapeHTML(false)
+	return e
+}
+
+func (e *encoder) append(dst []byte, row any) ([]byte, error) {
+	e.line.Reset()
+	err := e.json.Encode(row)
+	line := bytes.TrimSuffix(e.line.Bytes(), []byte("\n"))
+	// The library replaces what is not UTF-8 in silence. So a row is looked at if its line has a replacement.
+	if err != nil || !e.replace && (bytes.Contains(line, []byte(`\ufffd`)) || bytes.Contains(line, []byte("\ufffd"))) {
+		if f := e.unwritable(e.shape, reflect.ValueOf(row), 0); f != nil && f.field != "" {
+			return dst, fmt.Errorf("field %q of %v: %w", f.field, e.shape.typ, f.err)
+		} else if f != nil {
+			err = f.err
+		}
+	}
+	if err != nil {
+		return dst, fmt.Errorf("a %v: %w", e.shape.typ, err)
+	}
+	return append(append(dst, line...), e.end...), nil
+}
+
+// An array is the body of a file that is one array, with a row in each line.
+type array struct {
+	to   io.Writer
+	size int64
+	buf  []byte
+}
+
+func (a *array) Write(rows []byte) (int, error) {
+	a.buf = a.buf[:0]
+	for row := range bytes.Lines(rows) {
+		before := ",\n"
+		if a.size == 0 && len(a.buf) == 0 {
+			before = "[\n"
+		}
+		a.buf = append(append(a.buf, before...), row[:len(row)-1]...)
+	}
+	a.size += int64(len(a.buf))
+	_, err := a.to.Write(a.buf)
+	return len(rows), err
+}
+
+func (a *array) Size() int64 { return a.size }
+
+func (a *array) End() error {
+	end := "\n]\n"
+	if a.size == 0 {
+		end = "[]\n"
+	}
+	_, err := io.WriteString(a.to, end)
+	return err
+}

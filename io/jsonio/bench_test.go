@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -77,6 +78,7 @@ func BenchmarkBesideALoop(b *testing.B) {
 	spent := map[string]float64{}
 	for b.Loop() {
 		for name, way := range ways {
+			runtime.GC() // no way pays for the garbage of another
 			before := cpuSeconds()
 			if failed := way(); failed != n/1000 {
 				b.Fatalf("%s finds %d failed requests", name, failed)

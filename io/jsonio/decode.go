@@ -23,6 +23,7 @@ type decoder struct {
 	pointer any
 	value   reflect.Value
 	address unsafe.Pointer
+	memory  []byte // nil if the variable is a pointer
 }
 
 func (p *plan) decoder(ctx context.Context, in *filesource.Input, pointer any) (*decoder, error) {
@@ -32,6 +33,9 @@ func (p *plan) decoder(ctx context.Context, in *filesource.Input, pointer any) (
 	}
 	v := reflect.ValueOf(pointer)
 	d := &decoder{plan: p, in: in, pointer: pointer, value: v.Elem(), address: v.UnsafePointer()}
+	if d.value.Kind() == reflect.Struct {
+		d.memory = unsafe.Slice((*byte)(d.address), d.value.Type().Size())
+	}
 	if layout != Lines {
 		d.values = newValues(in, layout, encoding, p.limit)
 	}
@@ -98,7 +102,7 @@ func (d *decoder) decode(b []byte, doubtful bool) *fault {
 		return faultf("", "it is null, and no %v", d.shape.typ)
 	}
 	// Only a row of zeros can have had no field, so most rows are parsed once.
-	if d.shape.kind == structure && reflect.Indirect(d.value).IsZero() {
+	if d.shape.kind == structure && d.isZero() {
 		if f := unmatched(d.shape, b); f != nil {
 			return f
 		}
@@ -112,6 +116,16 @@ func (d *decoder) decode(b []byte, doubtful bool) *fault {
 		return d.time.check(d.address, d.shape, b)
 	}
 	return nil
+}
+
+// isZero reports whether nothing was put into the struct. It looks at its bytes, which is quicker than reflection.
+func (d *decoder) isZero() bool {
+	for _, b := range d.memory {
+		if b != 0 {
+			return false
+		}
+	}
+	return d.memory != nil || reflect.Indirect(d.value).IsZero()
 }
 
 // explain says why b is no row. It asks the standard library, whose errors name fields as JSON does.

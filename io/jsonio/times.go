@@ -166,6 +166,9 @@ func (f *timeField) at(row unsafe.Pointer) model.Timestamp {
 
 // check returns what is wrong with the time of a row that was made of b, or nil.
 func (f *timeField) check(row unsafe.Pointer, s *shape, b []byte) *fault {
+	if f.kind == reflect.Struct && len(f.hops) == 0 && !(*time.Time)(unsafe.Add(row, f.offset)).IsZero() {
+		return nil // the usual case needs no conversion
+	}
 	switch t, ok := f.of(row); {
 	case !ok && f.unit == 0:
 		return faultf(f.name, "it is no time like 2024-02-29T12:00:10Z; set TimeUnit for a number, or EventTime for another layout")

@@ -29,6 +29,8 @@ type Options struct {
 	Follow *files.Follow
 	// OnlyComplete says that the format cannot be read in part. A followed file is then read once it has settled.
 	OnlyComplete bool
+	// Rows says that the files have no lines: the decoder reads them as it likes, and counts rows (rows.go).
+	Rows bool
 }
 
 const (
@@ -280,7 +282,7 @@ func (s *Files) open(ctx context.Context, split source.Split) (opened, error) {
 	if err != nil {
 		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
 	}
-	in, err := openInput(ctx, p, s.Options.Text, s.maxLine(), bufferBytes)
+	in, err := s.input(ctx, p)
 	if err != nil {
 		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
 	}

@@ -185,7 +185,7 @@ func (f *follower) begin(ctx context.Context) error {
 		}
 	}
 	p := position{Path: e.Path, Format: e.Format.String(), Size: end, End: end, Offset: e.Offset, Line: e.Line, Modified: e.Modified, live: t.file}
-	t.in, err = openInput(ctx, p, f.files.Options.Text, f.files.maxLine(), bufferBytes)
+	t.in, err = f.files.input(ctx, p)
 	return err
 }
 
@@ -199,7 +199,7 @@ func (f *follower) visibleEnd() (end int64, err error) {
 	if err := f.mendCut(e, c); err != nil {
 		return 0, err
 	}
-	if t.openEnd = -1; e.packed() {
+	if t.openEnd = -1; e.packed() || f.files.Options.Rows {
 		return e.Size, nil
 	}
 	if end, err = c.linesEnd(e.Offset); err != nil || end == e.Size || t.file.unfinished {
@@ -235,7 +235,7 @@ func (f *follower) mendCut(e *entry, c content) error {
 // by decompressing it again, is read to its end.
 func (f *follower) turnIsOver() bool {
 	e := f.turn.entry
-	if f.turn.elements%turnElements != 0 || e.packed() {
+	if f.turn.elements%turnElements != 0 || e.packed() || f.files.Options.Rows {
 		return false
 	}
 	now, err := f.store.stat(string(e.Path))
@@ -276,7 +276,8 @@ func (f *follower) end(ctx context.Context, cause error) (err error) {
 		f.setAside(e, cause)
 	}
 	// A repaired file must have what was read, but not the damage.
-	if e.Aside && e.Done || e.packed() && e.Offset > e.Mark.Bytes {
+	// The bytes before the place of a row do not stand for the rows before it.
+	if e.Aside && e.Done && (e.Offset == 0 || !f.files.Options.Rows) || e.packed() && e.Offset > e.Mark.Bytes {
 		m, err := t.file.mark(e.Offset)
 		if m.Bytes == e.Offset && err == nil {
 			e.Mark = m

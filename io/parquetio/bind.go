@@ -1,0 +1,279 @@
+package parquetio
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+	"unsafe"
+)
+
+// A filler takes the values of one field from its columns, and stores them at p. That must be zero before.
+type filler func(p unsafe.Pointer) error
+
+// A binding ties the fields of a struct to the columns of one file.
+type binding struct {
+	columns []*column // those that are read
+	// leaves has the column of each field that is neither struct, list nor map.
+	leaves map[*shape]*node
+}
+
+// bind returns the filler of s from n. If n is repeated, element says that one element is meant, and not the list.
+func (b *binding) bind(s *shape, n *node, element bool) (filler, error) {
+	first := len(b.columns)
+	fill, err := b.present(s, n, element)
+	if err != nil || !n.optional {
+		return fill, err
+	}
+	columns, allowed := b.columns[first:], s.nilable() || s.optional
+	lead := columns[0]
+	return func(p unsafe.Pointer) error {
+		v, err := lead.peek()
+		switch {
+		case err != nil:
+			return err
+		case v.DefinitionLevel() >= n.def:
+			return fill(p)
+		case !allowed:
+			return fmt.Errorf("column %q is null, and %s is a %v; make it a pointer, or give it the option optional", n.path, s.path, s.typ)
+		}
+		return passAbsent(columns)
+	}, nil
+}
+
+// passAbsent takes the one value by which each column says that something is null or empty.
+func passAbsent(columns []*column) error {
+	for _, c := range columns {
+		if _, err := c.peek(); err != nil {
+			return err
+		}
+		c.at++
+	}
+	return nil
+}
+
+// present is bind for a value that is not null.
+func (b *binding) present(s *shape, n *node, element bool) (filler, error) {
+	bare := n.repeated && !element // a list without a group around it
+	wrapped := len(n.children) == 1 && n.children[0].repeated
+	switch {
+	case s.form == pointerForm:
+		return b.pointer(s, n, element)
+	case bare && s.form == listForm:
+		return b.list(s, n, n)
+	case bare:
+		return nil, misfit(s, &node{path: n.path, class: lists})
+	case s.form == listForm && n.class == lists && wrapped:
+		return b.list(s, n.children[0], elementOf(n))
+	case s.form == listForm && n.class == mappings && wrapped:
+		return b.list(s, n.children[0], n.children[0])
+	case s.form == mapForm && n.class == mappings && wrapped && len(n.children[0].children) == 2:
+		return b.mapping(s, n.children[0])
+	case s.form == structForm && n.class == structs:
+		return b.record(s, n)
+	}
+	set := setterOf(s, n)
+	if set == nil || len(n.children) > 0 {
+		return nil, misfit(s, n)
+	}
+	c := &column{node: n}
+	b.columns, b.leaves[s] = append(b.columns, c), n
+	return func(p unsafe.Pointer) error {
+		v, err := c.peek()
+		if err != nil {
+			return err
+		}
+		if c.at++; v.IsNull() {
+			return damaged(fmt.Errorf("column %q has a null where none can be", n.path))
+		}
+		if err := set(v, p); err != nil {
+			return fmt.Errorf("column %q does not fit %s, a %v: %w", n.path, s.path, s.typ, err)
+		}
+		return nil
+	}, nil
+}
+
+// elementOf returns the element of a list, by the rules of the format for older writers.
+func elementOf(list *node) *node {
+	r := list.children[0]
+	if len(r.children) != 1 || r.children[0].repeated || r.name == "array" || r.name == list.name+"_tuple" {
+		return r
+	}
+	return r.children[0]
+}
+
+func (b *binding) pointer(s *shape, n *node, element bool) (filler, error) {
+	fill, err := b.present(s.elem, n, element)
+	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
+	switch form := s.elem.form; {
+	case s.elem.typ == timeType:
+		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(time.Time)) }
+	case form == stringForm:
+		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(string)) }
+	case form != structForm && form != arrayForm: // at most eight bytes, and no pointer
+		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(uint64)) }
+	}
+	return func(p unsafe.Pointer) error {
+		to := allocate()
+		*(*unsafe.Pointer)(p) = to
+		return fill(to)
+	}, err
+}
+
+func (b *binding) record(s *shape, n *node) (filler, error) {
+	type bound struct {
+		offset uintptr
+		fill   filler
+	}
+	var fields []bound
+	taken := map[*node]string{}
+	for _, f := range s.fields {
+		child, err := match(s, f, n)
+		if err != nil {
+			return nil, err
+		}
+		if child == nil {
+			continue
+		}
+		if other, ok := taken[child]; ok {
+			return nil, fmt.Errorf("column %q fits both %s and %s; put the exact names in their tags", child.path, other, f.path)
+		}
+		taken[child] = f.path
+		fill, err := b.bind(f.shape, child, false)
+		if err != nil {
+			return nil, err
+		}
+		fields = append(fields, bound{f.offset, fill})
+	}
+	if len(fields) == 0 {
+		return nil, fmt.Errorf("it has no column for any field of %s; there are %s", s.path, n.names())
+	}
+	return func(p unsafe.Pointer) error {
+		for _, f := range fields {
+			if err := f.fill(unsafe.Add(p, f.offset)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, nil
+}
+
+// match returns the column of a field of s, or nil if it is optional and has none.
+func match(s *shape, f field, group *node) (*node, error) {
+	var exact, alike []*node
+	for _, c := range group.children {
+		if c.name == f.name {
+			exact = append(exact, c)
+		} else if _, other := s.field(c.name); !other && folded(c.name) == folded(f.name) {
+			alike = append(alike, c)
+		}
+	}
+	if len(exact) > 0 {
+		alike = exact
+	}
+	switch {
+	case len(alike) == 1:
+		return alike[0], nil
+	case len(alike) > 1:
+		return nil, fmt.Errorf("the columns %q and %q both fit %s; put the exact name in its tag, or rename a column", alike[0].path, alike[1].path, f.path)
+	case f.optional:
+		return nil, nil
+	}
+	return nil, fmt.Errorf(`it has no column %q for %s; there are %s; name one in the tag, as in parquet:"name", or give the field the option optional`, f.name, f.path, group.names())
+}
+
+func folded(name string) string { return strings.ToLower(strings.Join(strings.Fields(name), "")) }
+
+func (n *node) names() string {
+	const most = 50
+	var names []string
+	for _, c := range n.children[:min(len(n.children), most)] {
+		names = append(names, fmt.Sprintf("%q", c.name))
+	}
+	if more := len(n.children) - most; more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+func (b *binding) list(s *shape, repeated, element *node) (filler, error) {
+	first := len(b.columns)
+	fill, err := b.bind(s.elem, element, true)
+	if err != nil {
+		return nil, err
+	}
+	columns, empty := b.columns[first:], reflect.MakeSlice(s.typ, 0, 0)
+	return func(p unsafe.Pointer) error {
+		list := reflect.NewAt(s.typ, p).Elem()
+		list.Set(empty)
+		return eachElement(columns, repeated, func() error {
+			n := list.Len()
+			list.Grow(1)
+			list.SetLen(n + 1)
+			return fill(unsafe.Add(list.UnsafePointer(), uintptr(n)*s.elem.typ.Size()))
+		})
+	}, nil
+}
+
+func (b *binding) mapping(s *shape, entry *node) (filler, error) {
+	first := len(b.columns)
+	fillKey, err := b.bind(s.key, entry.children[0], false)
+	if err != nil {
+		return nil, err
+	}
+	fillValue, err := b.bind(s.elem, entry.children[1], false)
+	if err != nil {
+		return nil, err
+	}
+	columns, key, value := b.columns[first:], reflect.New(s.key.typ), reflect.New(s.elem.typ)
+	return func(p unsafe.Pointer) error {
+		m := reflect.MakeMap(s.typ)
+		reflect.NewAt(s.typ, p).Elem().Set(m)
+		return eachElement(columns, entry, func() error {
+			key.Elem().SetZero()
+			value.Elem().SetZero()
+			if err := fillKey(key.UnsafePointer()); err != nil {
+				return err
+			}
+			err := fillValue(value.UnsafePointer())
+			m.SetMapIndex(key.Elem(), value.Elem()) // of a repeated key the last counts, as the format says
+			return err
+		})
+	}, nil
+}
+
+// eachElement calls take for each element of the list at which the columns stand.
+func eachElement(columns []*column, repeated *node, take func() error) error {
+	v, err := columns[0].peek()
+	if err != nil {
+		return err
+	}
+	if v.DefinitionLevel() < repeated.def {
+		return passAbsent(columns)
+	}
+	for more := true; more && err == nil; {
+		if err = take(); err == nil {
+			more, err = columns[0].continues(repeated.rep)
+		}
+	}
+	return err
+}
+
+// fitting says what a field must be for each class.
+var fitting = map[class]string{
+	booleans: "make it a bool", floats: "make it a float32 or a float64", doubles: "make it a float64",
+	integers: "make it an integer without a scale, or a time or a duration with the option unit=s, ms, us or ns",
+	texts:    "make it a string", binaries: "make it a []byte or a string", uuids: "make it a string or a [16]byte",
+	timestamps: "make it a time.Time", dates: "make it a time.Time", timesOfDay: "make it a time.Duration",
+	structs: "make it a struct", lists: "make it a slice", mappings: "make it a map",
+}
+
+func misfit(s *shape, n *node) error {
+	advice, ok := fitting[n.class]
+	if n.class == decimals {
+		advice = fmt.Sprintf("make it a string, a float64, or an int64 with the option scale=%d", n.scale)
+	} else if !ok {
+		advice = `leave it out with the tag parquet:"-"`
+	}
+	return fmt.Errorf("column %q has %s, and %s is a %v; %s", n.path, n.class, s.path, s.typ, advice)
+}

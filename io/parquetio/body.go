@@ -1,0 +1,80 @@
+package parquetio
+
+import (
+	"encoding/binary"
+	"io"
+	"math"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+)
+
+// dictionaryBytes is the size beyond which a column of text goes on without its dictionary.
+const dictionaryBytes = 1 << 20
+
+// A body makes one file of cells. It has one row group in memory.
+type body struct {
+	to     *parquet.Writer
+	leaves []leaf
+	values [][]parquet.Value // of each column, during a Write
+	// The row group began at the size groupBegin, and ends after groupBytes.
+	groupBegin, groupBytes int64
+}
+
+func newBody(to io.Writer, l *layout, codec compress.Codec, groupBytes int64) *body {
+	// Every reader knows pages of version 1.
+	w := parquet.NewWriter(to, l.schema, parquet.Compression(codec), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(dictionaryBytes))
+	return &body{to: w, leaves: l.leaves, values: make([][]parquet.Value, len(l.leaves)), groupBytes: groupBytes}
+}
+
+func (b *body) Write(cells []byte) (int, error) {
+	for rest := cells; len(rest) > 0; {
+		column, n := binary.Uvarint(rest)
+		rep, def := rest[n], rest[n+1]
+		var v parquet.Value
+		if rest = rest[n+2:]; def == b.leaves[column].def {
+			v, rest = valueOf(b.leaves[column].kind, rest)
+		}
+		b.values[column] = append(b.values[column], v.Level(int(rep), int(def), int(column)))
+	}
+	for i, column := range b.to.ColumnWriters() {
+		if _, err := column.WriteRowValues(b.values[i]); err != nil {
+			return 0, err
+		}
+		clear(b.values[i])
+		b.values[i] = b.values[i][:0]
+	}
+	if b.Size()-b.groupBegin >= b.groupBytes {
+		if err := b.to.Flush(); err != nil {
+			return 0, err
+		}
+		b.groupBegin = b.Size()
+	}
+	return len(cells), nil
+}
+
+func valueOf(kind parquet.Kind, b []byte) (v parquet.Value, rest []byte) {
+	if kind == parquet.ByteArray || kind == parquet.FixedLenByteArray {
+		length, n := binary.Uvarint(b)
+		if b = b[n:]; kind == parquet.ByteArray {
+			return parquet.ByteArrayValue(b[:length]), b[length:]
+		}
+		return parquet.FixedLenByteArrayValue(b[:length]), b[length:]
+	}
+	switch bits := binary.LittleEndian.Uint64(b); kind {
+	case parquet.Boolean:
+		v = parquet.BooleanValue(bits != 0)
+	case parquet.Int32:
+		v = parquet.Int32Value(int32(bits))
+	case parquet.Float:
+		v = parquet.FloatValue(math.Float32frombits(uint32(bits)))
+	case parquet.Double:
+		v = parquet.DoubleValue(math.Float64frombits(bits))
+	default:
+		v = parquet.Int64Value(int64(bits))
+	}
+	return v, b[8:]
+}
+
+func (b *body) Size() int64 { return b.to.Size() }
+func (b *body) End() error  { return b.to.Close() }

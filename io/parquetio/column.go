@@ -1,0 +1,117 @@
+package parquetio
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/parquet-go/parquet-go"
+)
+
+const batchValues = 512
+
+// A column walks over the values of one leaf in one row group. The bytes of a value are the library's, and
+// are valid until the next value is asked for.
+type column struct {
+	*node
+	stored *pieces
+	pages  parquet.Pages
+	page   parquet.Page
+	from   parquet.ValueReader // of page; nil at its end
+	// values[at:] were decoded and not taken.
+	values []parquet.Value
+	at     int
+}
+
+var errShort = damaged(errors.New("a column has fewer values than its row group has rows"))
+
+func (c *column) begin(pages parquet.Pages) {
+	if c.values == nil {
+		c.values = make([]parquet.Value, batchValues)
+	}
+	c.pages, c.from, c.values, c.at = pages, nil, c.values[:0], 0
+}
+
+// peek returns the next value. The error is errShort at the end of the row group.
+func (c *column) peek() (*parquet.Value, error) {
+	if c.at < len(c.values) {
+		return &c.values[c.at], nil
+	}
+	return c.refill()
+}
+
+func (c *column) refill() (*parquet.Value, error) {
+	if err := c.fill(); err != nil {
+		return nil, fmt.Errorf("column %q: %w", c.path, err)
+	}
+	if len(c.values) == 0 {
+		return nil, errShort
+	}
+	return &c.values[0], nil
+}
+
+// fill decodes more values, or none at the end.
+func (c *column) fill() (err error) {
+	defer c.stored.guard(&err)
+	for c.values, c.at = c.values[:0], 0; len(c.values) == 0 && c.pages != nil; {
+		if c.from == nil {
+			parquet.Release(c.page)
+			if c.page, err = c.pages.ReadPage(); err == io.EOF {
+				pages := c.pages
+				c.pages = nil
+				return pages.Close()
+			} else if err != nil {
+				return err
+			}
+			c.from = c.page.Values()
+		}
+		n, err := c.from.ReadValues(c.values[:batchValues])
+		switch c.values = c.values[:n]; {
+		case err == io.EOF:
+			c.from = nil
+		case err != nil:
+			return err
+		case n == 0:
+			return io.ErrNoProgress
+		}
+	}
+	return nil
+}
+
+// continues reports whether the next value is a further element of a list at level rep, or of one within it.
+func (c *column) continues(rep int) (bool, error) {
+	v, err := c.peek()
+	if err == errShort {
+		return false, nil
+	}
+	return err == nil && v.RepetitionLevel() >= rep, err
+}
+
+// skip passes n rows.
+func (c *column) skip(n int64) error {
+	for range n {
+		if _, err := c.peek(); err != nil {
+			return err
+		}
+		for more := true; more; {
+			var err error
+			c.at++
+			if more, err = c.continues(1); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// end checks that all values of the row group were taken.
+func (c *column) end() error {
+	_, err := c.peek()
+	switch err {
+	case errShort:
+		return nil
+	case nil:
+		return damaged(fmt.Errorf("column %q has more values than its row group has rows", c.path))
+	}
+	return err
+}

@@ -1,0 +1,211 @@
+package parquetio
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"sort"
+	"unsafe"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
+)
+
+// A table is a file whose columns are bound to the fields of a struct.
+type table struct {
+	*file
+	binding
+	plan *plan
+	fill filler
+}
+
+func (p *plan) open(from io.ReaderAt, size int64) (t *table, err error) {
+	t = &table{plan: p, binding: binding{leaves: map[*shape]*node{}}}
+	if t.file, err = openFile(from, size); err != nil {
+		return nil, err
+	}
+	if t.fill, err = t.record(p.row, t.root); err != nil {
+		return nil, err
+	}
+	if p.time != nil && t.leaves[p.time] == nil {
+		return nil, fmt.Errorf("it has no column for %s, which is the TimeColumn; there are %s", p.time.path, t.root.names())
+	}
+	for _, c := range t.columns {
+		c.stored = t.stored
+		for _, group := range t.Metadata().RowGroups {
+			if err := t.readable(c, group.Columns); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return t, nil
+}
+
+func (t *table) readable(c *column, chunks []format.ColumnChunk) error {
+	if c.index >= len(chunks) {
+		return damaged(fmt.Errorf("a row group lacks the column %q", c.path))
+	}
+	chunk := &chunks[c.index]
+	if chunk.FilePath != "" {
+		return fmt.Errorf("it only lists the rows of other files, such as %q; use a pattern that leaves it out", chunk.FilePath)
+	}
+	if s := spanOf(chunk); s.from < 0 || s.to < s.from || s.to > t.Size() {
+		return damaged(fmt.Errorf("column %q lies outside of the file", c.path))
+	}
+	switch codec := chunk.MetaData.Codec; codec {
+	case format.Uncompressed, format.Snappy, format.Gzip, format.Zstd, format.Brotli, format.Lz4Raw:
+		return nil
+	default:
+		return fmt.Errorf("column %q is compressed with %v (codec %d), which cannot be read; write the file again with Snappy, Zstandard, gzip, Brotli or LZ4_RAW", c.path, codec, int(codec))
+	}
+}
+
+func spanOf(chunk *format.ColumnChunk) span {
+	from := cmp.Or(chunk.MetaData.DictionaryPageOffset, chunk.MetaData.DataPageOffset)
+	return span{from, from + chunk.MetaData.TotalCompressedSize}
+}
+
+// outside reports whether the statistics of a row group show that it has no row in the range of event time.
+func (t *table) outside(group int) (outside bool, err error) {
+	n := t.leaves[t.plan.time]
+	if n == nil || !t.plan.ranged || n.physical == format.Int96 || n.class == nulls { // INT96 has no defined order
+		return false, nil
+	}
+	defer t.stored.guard(&err)
+	least, most, ok := t.RowGroups()[group].ColumnChunks()[n.index].(*parquet.FileColumnChunk).Bounds()
+	if !ok {
+		return false, nil
+	}
+	clock := clockOf(n, t.plan.time.unit)
+	first, badFirst := clock(&least)
+	last, badLast := clock(&most)
+	if badFirst != nil || badLast != nil || last.Before(first) {
+		return false, nil
+	}
+	return model.TimestampOf(last) < t.plan.from || model.TimestampOf(first) >= t.plan.until, nil
+}
+
+// begin makes the columns stand at a row of a row group.
+func (t *table) begin(group int, row int64) error {
+	if err := t.stored.hold(t.smallSpans(group)); err != nil {
+		return err
+	}
+	if err := t.beginPages(group); err != nil {
+		return err
+	}
+	for _, c := range t.columns {
+		if err := c.skip(row - t.firsts[group]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *table) beginPages(group int) (err error) {
+	defer t.stored.guard(&err)
+	chunks := t.RowGroups()[group].ColumnChunks()
+	for _, c := range t.columns {
+		c.begin(chunks[c.index].Pages())
+	}
+	return nil
+}
+
+// smallSpans returns where the small columns of a row group are. Neighbours are joined, and so are read at once.
+func (t *table) smallSpans(group int) (joined []span) {
+	var spans []span
+	for _, c := range t.columns {
+		if s := spanOf(&t.Metadata().RowGroups[group].Columns[c.index]); s.to-s.from < pieceBytes/2 {
+			spans = append(spans, s)
+		}
+	}
+	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	const gap = 4 << 10 // some writers put metadata between columns
+	for _, s := range spans {
+		if n := len(joined); n > 0 && s.from-joined[n-1].to <= gap {
+			joined[n-1].to = max(joined[n-1].to, s.to)
+		} else {
+			joined = append(joined, s)
+		}
+	}
+	return joined
+}
+
+func (t *table) end() error {
+	for _, c := range t.columns {
+		if err := c.end(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A decoder reads the rows of one split. It does not know their type, so Go compiles it once.
+type decoder struct {
+	*table
+	in *filesource.Input
+	// row is the next one. The open row group ends before groupEnd; none is open if they are equal.
+	row, groupEnd int64
+}
+
+func newDecoder(p *plan, in *filesource.Input) (d *decoder, err error) {
+	d = &decoder{in: in}
+	if d.table, err = p.open(in.Stored(), in.File.Size); err != nil {
+		return nil, d.named(err)
+	}
+	row, known := in.Row()
+	if !known {
+		row = d.firsts[sort.Search(len(d.firsts)-1, func(g int) bool { return d.place(d.firsts[g]) >= in.Offset() })]
+	}
+	if row > d.rows() {
+		return nil, d.named(fmt.Errorf("it has %d rows, and %d were read of it before; put the old file back, or give this one another name", d.rows(), row))
+	}
+	d.row, d.groupEnd = row, row
+	return d, nil
+}
+
+// named adds the name of the file to err. If the file has changed, that is the cause.
+func (d *decoder) named(err error) error {
+	return cmp.Or(d.in.Unchanged(), fmt.Errorf("%s: %w", d.in.File.Path, err))
+}
+
+// ready returns how many rows next may be called for, up to most. The error is io.EOF at the end of the split.
+func (d *decoder) ready(most int) (int, error) {
+	for d.row == d.groupEnd {
+		group := sort.Search(len(d.firsts), func(g int) bool { return d.firsts[g] > d.row }) - 1
+		if d.row == d.rows() || d.place(d.firsts[group]) >= d.in.Stop() {
+			d.in.Reach(d.in.Stop())
+			return 0, io.EOF
+		}
+		d.in.Reach(d.place(d.row) + 1)
+		d.groupEnd = d.firsts[group+1]
+		outside, err := d.outside(group)
+		if outside {
+			d.row = d.groupEnd
+		} else if err == nil {
+			err = d.begin(group, d.row)
+		}
+		if err != nil {
+			return 0, d.named(err)
+		}
+		d.in.SetRow(d.row)
+	}
+	d.in.Reach(d.place(d.row) + 1)
+	return int(min(int64(most), d.groupEnd-d.row)), nil
+}
+
+// next reads a row into the zero struct at p.
+func (d *decoder) next(p unsafe.Pointer) error {
+	err := d.fill(p)
+	if d.row++; err == nil && d.row == d.groupEnd {
+		err = d.end()
+	}
+	if err != nil {
+		return d.named(fmt.Errorf("row %d: %w", d.row, err))
+	}
+	d.in.SetRow(d.row)
+	return nil
+}

@@ -1,0 +1,314 @@
+package parquetio
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"reflect"
+	"time"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/millrace/millrace/model"
+)
+
+// Rows of many keys may wait on the disk, so they reach their file as bytes. These are cells: the number of a
+// column, a repetition level and a definition level. If the value is not null, eight bytes follow, or a
+// length and as many bytes. No cell outlives its process.
+
+// An encoder appends the cells of the value at p. Rep is the repetition level of each column's first cell.
+// It has no state.
+type encoder func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error)
+
+// A layout is the columns of the files that a sink writes. It does not change once it is made.
+type layout struct {
+	schema *parquet.Schema
+	leaves []leaf
+	encode encoder
+}
+
+type leaf struct {
+	kind parquet.Kind
+	def  byte // of a value that is not null
+}
+
+// levels are those of the place at which a value stands.
+type levels struct{ rep, def byte }
+
+func layoutOf(row reflect.Type, changeColumn string) (*layout, error) {
+	s, err := shapeOfRow(row)
+	if err != nil {
+		return nil, err
+	}
+	l, root := new(layout), ordered{Group: parquet.Group{}}
+	if changeColumn != "" {
+		for _, f := range s.fields {
+			if folded(f.name) == folded(changeColumn) {
+				return nil, fmt.Errorf("ChangeColumn is %q, and so is the column of %s; choose another name", changeColumn, f.path)
+			}
+		}
+		root.add(changeColumn, textNode())
+		l.leaves = append(l.leaves, leaf{kind: parquet.ByteArray})
+	}
+	if l.encode, err = l.record(s, &root, levels{}); err != nil {
+		return nil, err
+	}
+	l.schema = parquet.NewSchema("schema", root)
+	return l, nil
+}
+
+// change returns the cell of the ChangeColumn.
+func change(word string) string { return string(appendText(appendCell(nil, 0, 0, 0), word)) }
+
+func appendCell(dst []byte, column int, rep, def byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(column)), rep, def)
+}
+
+func appendText[S string | []byte](dst []byte, text S) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
+}
+
+func appendNumber(dst []byte, i int64) []byte {
+	return binary.LittleEndian.AppendUint64(dst, uint64(i))
+}
+
+// appendAbsent says in the columns from first up to end that something is null or empty.
+func appendAbsent(dst []byte, first, end int, rep, def byte) []byte {
+	for column := first; column < end; column++ {
+		dst = appendCell(dst, column, rep, def)
+	}
+	return dst
+}
+
+// ordered is a group that keeps the order of its fields. The library's sorts them by name.
+type ordered struct {
+	parquet.Group
+	fields []parquet.Field
+}
+
+func (o ordered) Fields() []parquet.Field { return o.fields }
+
+func (o *ordered) add(name string, n parquet.Node) {
+	o.Group[name] = n
+	o.fields = append(o.fields, parquet.Group{name: n}.Fields()...)
+}
+
+func (l *layout) record(s *shape, group *ordered, at levels) (encoder, error) {
+	encoders := make([]encoder, len(s.fields))
+	for i, f := range s.fields {
+		n, encode, err := l.add(f.shape, at)
+		if err != nil {
+			return nil, err
+		}
+		group.add(f.name, n)
+		encoders[i] = encode
+	}
+	return func(dst []byte, p unsafe.Pointer, rep byte) (_ []byte, err error) {
+		for i, encode := range encoders {
+			if dst, err = encode(dst, unsafe.Add(p, s.fields[i].offset), rep); err != nil {
+				break
+			}
+		}
+		return dst, err
+	}, nil
+}
+
+// add adds the columns of s.
+func (l *layout) add(s *shape, at levels) (parquet.Node, encoder, error) {
+	if !s.nilable() {
+		return l.present(s, at)
+	}
+	first := len(l.leaves)
+	n, encode, err := l.present(s, levels{at.rep, at.def + 1})
+	if err != nil {
+		return nil, nil, err
+	}
+	end := len(l.leaves)
+	return parquet.Optional(n), func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error) {
+		if *(*unsafe.Pointer)(p) == nil { // the first word of a pointer, a slice and a map
+			return appendAbsent(dst, first, end, rep, at.def), nil
+		}
+		return encode(dst, p, rep)
+	}, nil
+}
+
+// present is add for a value that is not nil.
+func (l *layout) present(s *shape, at levels) (parquet.Node, encoder, error) {
+	switch s.form {
+	case pointerForm:
+		n, encode, err := l.present(s.elem, at)
+		return n, func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error) {
+			return encode(dst, *(*unsafe.Pointer)(p), rep)
+		}, err
+	case structForm:
+		group := ordered{Group: parquet.Group{}}
+		encode, err := l.record(s, &group, at)
+		return group, encode, err
+	case listForm:
+		return l.list(s, at)
+	case mapForm:
+		return l.mapping(s, at)
+	case durationForm:
+		if s.unit == 0 {
+			return nil, nil, fmt.Errorf("%s is a duration, and its column has plain integers; say what they count with the option unit=s, ms, us or ns", s.path)
+		}
+	}
+	n, get := getterOf(s)
+	column := len(l.leaves)
+	l.leaves = append(l.leaves, leaf{n.Type().Kind(), at.def})
+	return n, func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error) {
+		return get(appendCell(dst, column, rep, at.def), p)
+	}, nil
+}
+
+func (l *layout) list(s *shape, at levels) (parquet.Node, encoder, error) {
+	first, inner := len(l.leaves), levels{at.rep + 1, at.def + 1}
+	n, encode, err := l.add(s.elem, inner)
+	if err != nil {
+		return nil, nil, err
+	}
+	end, size := len(l.leaves), s.elem.typ.Size()
+	return parquet.List(n), func(dst []byte, p unsafe.Pointer, rep byte) (_ []byte, err error) {
+		list := reflect.NewAt(s.typ, p).Elem()
+		if list.Len() == 0 {
+			return appendAbsent(dst, first, end, rep, at.def), nil
+		}
+		for i := 0; i < list.Len() && err == nil; i, rep = i+1, inner.rep {
+			dst, err = encode(dst, unsafe.Add(list.UnsafePointer(), uintptr(i)*size), rep)
+		}
+		return dst, err
+	}, nil
+}
+
+func (l *layout) mapping(s *shape, at levels) (parquet.Node, encoder, error) {
+	first, inner := len(l.leaves), levels{at.rep + 1, at.def + 1}
+	keys, encodeKey, err := l.add(s.key, inner)
+	if err != nil {
+		return nil, nil, err
+	}
+	values, encodeValue, err := l.add(s.elem, inner)
+	if err != nil {
+		return nil, nil, err
+	}
+	end := len(l.leaves)
+	return parquet.Map(keys, values), func(dst []byte, p unsafe.Pointer, rep byte) (_ []byte, err error) {
+		m := reflect.NewAt(s.typ, p).Elem()
+		if m.Len() == 0 {
+			return appendAbsent(dst, first, end, rep, at.def), nil
+		}
+		key, value := reflect.New(s.key.typ), reflect.New(s.elem.typ)
+		for entry := m.MapRange(); err == nil && entry.Next(); rep = inner.rep {
+			key.Elem().SetIterKey(entry)
+			value.Elem().SetIterValue(entry)
+			if dst, err = encodeKey(dst, key.UnsafePointer(), rep); err == nil {
+				dst, err = encodeValue(dst, value.UnsafePointer(), rep)
+			}
+		}
+		return dst, err
+	}, nil
+}
+
+// A getter appends the value of a cell.
+type getter func(dst []byte, p unsafe.Pointer) ([]byte, error)
+
+func textNode() parquet.Node { return parquet.Encoded(parquet.String(), &parquet.RLEDictionary) }
+
+func getterOf(s *shape) (parquet.Node, getter) {
+	switch s.form {
+	case boolForm:
+		return parquet.Leaf(parquet.BooleanType), bitsGetter(s)
+	case floatForm:
+		if s.typ.Kind() == reflect.Float32 {
+			return parquet.Leaf(parquet.FloatType), bitsGetter(s)
+		}
+		return parquet.Leaf(parquet.DoubleType), bitsGetter(s)
+	case stringForm:
+		return textNode(), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+			text := *(*string)(p)
+			if !utf8.ValidString(text) {
+				return dst, fmt.Errorf("%s is %.40q, which is not UTF-8, and other programs would refuse the file; convert it, or make the field a []byte", s.path, text)
+			}
+			return appendText(dst, text), nil
+		}
+	case bytesForm:
+		return parquet.Encoded(parquet.Leaf(parquet.ByteArrayType), &parquet.Plain), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+			return appendText(dst, *(*[]byte)(p)), nil
+		}
+	case arrayForm:
+		length := s.typ.Len()
+		return parquet.Leaf(parquet.FixedLenByteArrayType(length)), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+			return appendText(dst, unsafe.Slice((*byte)(p), length)), nil
+		}
+	case timeForm:
+		return timeGetter(s)
+	case durationForm:
+		return parquet.Int(64), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+			d := *(*time.Duration)(p)
+			if d%s.unit != 0 {
+				return dst, fmt.Errorf("%s is %v, which is no multiple of its unit; round it, or choose a finer unit", s.path, d)
+			}
+			return appendNumber(dst, int64(d/s.unit)), nil
+		}
+	}
+	return intGetter(s)
+}
+
+// bitsGetter appends a field as it is in memory.
+func bitsGetter(s *shape) getter {
+	from := intField{size: s.typ.Size(), unsigned: true}
+	return func(dst []byte, p unsafe.Pointer) ([]byte, error) { return appendNumber(dst, from.load(p)), nil }
+}
+
+func intGetter(s *shape) (parquet.Node, getter) {
+	const tooLarge = 1_000_000_000_000_000_000
+	from, n := intFieldOf(s.typ), parquet.Int(s.typ.Bits())
+	if s.scaled {
+		n = parquet.Decimal(s.scale, maxDigits, parquet.Int64Type)
+	} else if from.unsigned {
+		n = parquet.Uint(s.typ.Bits())
+	}
+	return n, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+		i := from.load(p)
+		if s.scaled && (i >= tooLarge || i <= -tooLarge) {
+			return dst, fmt.Errorf("%s is %d, and its decimal has at most %d digits; leave out the option scale", s.path, i, maxDigits)
+		}
+		return appendNumber(dst, i), nil
+	}
+}
+
+var firstInNanoseconds, lastInNanoseconds = time.Unix(0, math.MinInt64), time.Unix(0, math.MaxInt64)
+
+func timeGetter(s *shape) (parquet.Node, getter) {
+	n, count := parquet.Timestamp(parquet.Microsecond), time.Time.UnixMicro
+	switch unit := cmp.Or(s.unit, time.Microsecond); {
+	case s.date:
+		n, count = parquet.Date(), func(t time.Time) int64 {
+			year, month, day := t.Date()
+			return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix() / secondsPerDay
+		}
+	case unit == time.Second: // Parquet has no such unit
+		n, count = parquet.Timestamp(parquet.Millisecond), func(t time.Time) int64 { return t.Unix() * 1000 }
+	case unit == time.Millisecond:
+		n, count = parquet.Timestamp(parquet.Millisecond), time.Time.UnixMilli
+	case unit == time.Nanosecond:
+		n, count = parquet.Timestamp(parquet.Nanosecond), time.Time.UnixNano
+	}
+	return n, func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+		var t time.Time
+		if s.typ == timeType {
+			t = *(*time.Time)(p)
+		} else {
+			t = (*(*model.Timestamp)(p)).Time().UTC()
+		}
+		if second := t.Unix(); second < firstSecond || second >= endSecond {
+			return dst, fmt.Errorf("%s is %v, outside of the years 0 to 9999; for no time, use a pointer that is nil", s.path, t)
+		}
+		if s.unit == time.Nanosecond && (t.Before(firstInNanoseconds) || t.After(lastInNanoseconds)) {
+			return dst, fmt.Errorf("%s is %v, and nanoseconds reach only from 1677 to 2262; use unit=us, or for no time a pointer that is nil", s.path, t)
+		}
+		return appendNumber(dst, count(t)), nil
+	}
+}

@@ -1,0 +1,64 @@
+package parquetio
+
+import (
+	"io"
+	"reflect"
+)
+
+// Scan decodes the row groups that a source with these options would, and returns how many rows they have. It lets tests watch
+// the reads, and make them fail.
+func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (rows int, err error) {
+	_, p := planOf(row, "", false, opts)
+	t, err := p.open(from, size)
+	if err != nil {
+		return 0, err
+	}
+	for group, first := range t.firsts[:len(t.firsts)-1] {
+		if outside, err := t.outside(group); err != nil {
+			return rows, err
+		} else if outside {
+			continue
+		}
+		if err := t.begin(group, first); err != nil {
+			return rows, err
+		}
+		for range t.firsts[group+1] - first {
+			if err := t.fill(reflect.New(row).UnsafePointer()); err != nil {
+				return rows, err
+			}
+			rows++
+		}
+	}
+	return rows, nil
+}
+
+// Mistake returns what is wrong with reading rows of a type, or with writing them.
+func Mistake(row reflect.Type, opts Options[any], write *WriteOptions) error {
+	if write != nil {
+		files, _ := planned(row, "out", *write)
+		return files.Validate()
+	}
+	files, _ := planOf(row, "in", opts.EventTime != nil, opts)
+	return files.Validate()
+}
+
+// First returns the first n rows of a file.
+func First(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflect.Value, err error) {
+	_, p := planOf(row, "", false, Options[any]{})
+	t, err := p.open(from, size)
+	if err == nil {
+		err = t.begin(0, 0)
+	}
+	for ; n > 0 && err == nil; n-- {
+		v := reflect.New(row)
+		rows, err = append(rows, v.Elem()), t.fill(v.UnsafePointer())
+	}
+	return rows, err
+}
+
+// Encode returns the error of writing a row, given by its address.
+func Encode(row any) error {
+	_, encode := planned(reflect.TypeOf(row).Elem(), "out", WriteOptions{})
+	_, err := encode(nil, reflect.ValueOf(row).UnsafePointer(), 0)
+	return err
+}

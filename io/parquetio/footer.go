@@ -1,0 +1,326 @@
+package parquetio
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/deprecated"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+const (
+	// pieceBytes is how much of a column is read at once. In a bucket, each read is a request.
+	pieceBytes = 2 << 20
+	// tailBytes holds most footers.
+	tailBytes = 64 << 10
+)
+
+// A file is an open Parquet file. Its errors do not have its name.
+type file struct {
+	*parquet.File
+	stored *pieces
+	root   *node
+	// firsts has the number of the first row of each row group, and then that of all rows.
+	firsts []int64
+}
+
+func openFile(from io.ReaderAt, size int64) (f *file, err error) {
+	f = &file{stored: &pieces{from: from}, firsts: []int64{0}}
+	tail := span{max(0, size-tailBytes), size}
+	if err := f.stored.hold([]span{tail}); err != nil {
+		return nil, err
+	}
+	if last := f.stored.held[0].bytes; !bytes.HasSuffix(last, []byte("PAR1")) || size < 12 {
+		return nil, notParquet(f.stored, size)
+	}
+	defer f.stored.guard(&err)
+	f.File, err = parquet.OpenFile(f.stored, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
+		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(pieceBytes))
+	if err != nil {
+		return nil, err
+	}
+	f.root = (&tree{left: f.Metadata().Schema}).next(nil)
+	for _, group := range f.Metadata().RowGroups {
+		if group.NumRows < 0 || f.rows()+group.NumRows < 0 {
+			return nil, fmt.Errorf("a row group has %d rows", group.NumRows)
+		}
+		f.firsts = append(f.firsts, f.rows()+group.NumRows)
+	}
+	if f.rows() < f.NumRows() { // some writers leave the total at 0
+		return nil, fmt.Errorf("its row groups have %d of its %d rows", f.rows(), f.NumRows())
+	}
+	return f, nil
+}
+
+func (f *file) rows() int64 { return f.firsts[len(f.firsts)-1] }
+
+// place spreads the rows evenly over the bytes of the file. A split owns the row groups whose first row has its place in it.
+func (f *file) place(row int64) int64 {
+	if row >= f.rows() {
+		return f.Size()
+	}
+	hi, lo := bits.Mul64(uint64(f.Size()), uint64(row))
+	place, _ := bits.Div64(hi, lo, uint64(f.rows()))
+	return int64(place)
+}
+
+// notParquet says what a file is that does not end like Parquet.
+func notParquet(from io.ReaderAt, size int64) error {
+	head := make([]byte, min(size, 16))
+	if n, err := from.ReadAt(head, 0); n < len(head) {
+		return err
+	}
+	switch {
+	case size == 0:
+		return errors.New("it is empty, and a Parquet file never is; write it again, or remove it")
+	case bytes.HasPrefix(head, []byte("PARE")):
+		return errors.New("it is encrypted, and cannot be read; write it again without encryption")
+	case bytes.HasPrefix(head, []byte("PAR1")):
+		return errors.New("it begins like Parquet and has no footer: it is truncated, or still being written; fetch or write the file again")
+	case bytes.HasPrefix(head, []byte("\x1f\x8b")), bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")):
+		return errors.New("it is compressed as a whole, and Parquet compresses only its pages; unpack it")
+	}
+	return fmt.Errorf("it is no Parquet file: it begins with %q; use a pattern that leaves it out, such as *.parquet", head)
+}
+
+// A span is the bytes from one place of a file up to another.
+type span struct{ from, to int64 }
+
+// pieces reads a file, and holds some parts of it so that the library's small reads cost nothing.
+type pieces struct {
+	from io.ReaderAt
+	held []piece
+	// failure is the error of the store, as opposed to one of the content.
+	failure error
+}
+
+type piece struct {
+	span
+	bytes []byte
+}
+
+// hold reads the spans, and forgets those before.
+func (p *pieces) hold(spans []span) error {
+	old := p.held
+	p.held = nil
+	var held []piece
+	for _, s := range spans {
+		if i := slices.IndexFunc(old, func(o piece) bool { return o.from <= s.from && s.to <= o.to }); i >= 0 {
+			held = append(held, old[i])
+			continue
+		}
+		b := make([]byte, s.to-s.from)
+		if n, err := p.ReadAt(b, s.from); n < len(b) {
+			return fmt.Errorf("reading bytes %d to %d: %w", s.from, s.to, err)
+		}
+		held = append(held, piece{s, b})
+	}
+	p.held = held
+	return nil
+}
+
+func (p *pieces) ReadAt(b []byte, at int64) (int, error) {
+	if len(b) == 0 {
+		return 0, nil
+	}
+	for _, h := range p.held {
+		if h.from <= at && at+int64(len(b)) <= h.to {
+			return copy(b, h.bytes[at-h.from:]), nil
+		}
+	}
+	n, err := p.from.ReadAt(b, at)
+	if err != nil && err != io.EOF {
+		p.failure = err
+	}
+	return n, err
+}
+
+// guard is deferred around calls of the library, which panics on some damage.
+func (p *pieces) guard(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the Parquet library gave up: %v", cause)
+	}
+	if *err != nil {
+		*err = cmp.Or(p.failure, damaged(*err))
+	}
+}
+
+func damaged(cause error) error {
+	return fmt.Errorf("it is damaged, or uses a feature that cannot be read: %v; fetch or write the file again", cause)
+}
+
+// A node is a column of a file, or a group of them.
+type node struct {
+	name, path string
+	class      class
+	physical   format.Type
+	// Of some classes:
+	unsigned      bool
+	unit          time.Duration
+	scale, length int
+
+	optional, repeated bool
+	// def is the definition level of a value that has this node, and rep the repetition level of its further elements.
+	def, rep int
+	index    int // among the leaves
+	children []*node
+}
+
+// A class is what the values of a column mean. It is worded for messages.
+type class string
+
+const (
+	booleans   class = "booleans"
+	integers   class = "integers"
+	floats     class = "32-bit floats"
+	doubles    class = "64-bit floats"
+	decimals   class = "decimals"
+	texts      class = "text"
+	binaries   class = "bytes"
+	uuids      class = "UUIDs"
+	timestamps class = "timestamps"
+	dates      class = "dates"
+	timesOfDay class = "times of day"
+	nulls      class = "nulls"
+	structs    class = "structs"
+	lists      class = "lists"
+	mappings   class = "maps"
+	others     class = "values of a type that cannot be read"
+)
+
+// A tree makes nodes of the list in a footer. The library has checked that it is a tree.
+type tree struct {
+	left   []format.SchemaElement
+	leaves int
+}
+
+func (t *tree) next(parent *node) *node {
+	e := &t.left[0]
+	t.left = t.left[1:]
+	n := &node{physical: e.Type.V, length: int(e.TypeLength.V), class: structs}
+	if parent != nil {
+		n.name, n.path, n.def, n.rep = e.Name, e.Name, parent.def, parent.rep
+		if parent.path != "" {
+			n.path = parent.path + "." + e.Name
+		}
+		n.optional, n.repeated = e.RepetitionType.V == format.Optional, e.RepetitionType.V == format.Repeated
+		if e.Type.Valid && e.NumChildren.V == 0 {
+			n.index, n.class = t.leaves, physicalClasses[e.Type.V]
+			t.leaves++
+		}
+		n.annotate(e)
+	}
+	if n.optional || n.repeated {
+		n.def++
+	}
+	if n.repeated {
+		n.rep++
+	}
+	for range e.NumChildren.V {
+		n.children = append(n.children, t.next(n))
+	}
+	return n
+}
+
+var physicalClasses = map[format.Type]class{
+	format.Boolean: booleans, format.Int32: integers, format.Int64: integers, format.Int96: timestamps,
+	format.Float: floats, format.Double: doubles, format.ByteArray: binaries, format.FixedLenByteArray: binaries,
+}
+
+// refine gives n a class, if it is stored as that class needs.
+func (n *node) refine(to class, from ...class) {
+	if !slices.Contains(from, n.class) {
+		to = others
+	}
+	n.class = to
+}
+
+func (n *node) annotate(e *format.SchemaElement) {
+	switch l := e.LogicalType.Value.(type) {
+	case nil:
+		if e.ConvertedType.Valid {
+			n.annotateAsOfOld(e)
+		}
+	case *format.StringType, *format.EnumType, *format.JsonType:
+		n.refine(texts, binaries)
+	case *format.BsonType, *format.GeometryType, *format.GeographyType:
+	case *format.UUIDType:
+		if n.refine(uuids, binaries); n.length != 16 {
+			n.class = others
+		}
+	case *format.IntType:
+		n.refine(integers, integers)
+		n.unsigned = !l.IsSigned
+	case *format.DecimalType:
+		n.setDecimal(l.Scale)
+	case *format.DateType:
+		n.refine(dates, integers)
+	case *format.TimestampType:
+		n.setUnit(timestamps, l.Unit)
+	case *format.TimeType:
+		n.setUnit(timesOfDay, l.Unit)
+	case *format.NullType:
+		n.class = nulls
+	case *format.ListType:
+		n.refine(lists, structs)
+	case *format.MapType:
+		n.refine(mappings, structs)
+	default:
+		n.class = others
+	}
+}
+
+func (n *node) setUnit(to class, unit format.TimeUnit) {
+	if n.refine(to, integers); unit.Value == nil {
+		n.class = others
+	} else {
+		n.unit = unit.Value.Duration()
+	}
+}
+
+func (n *node) setDecimal(scale int32) {
+	const largest = 1000 // far beyond any writer's; a damaged footer must not ask for a huge number
+	if n.refine(decimals, integers, binaries); scale < 0 || scale > largest {
+		n.class = others
+	}
+	n.scale = int(scale)
+}
+
+// annotateAsOfOld reads the converted type, which is all that older writers set.
+func (n *node) annotateAsOfOld(e *format.SchemaElement) {
+	milli, micro := format.TimeUnit{Value: &format.MilliSeconds{}}, format.TimeUnit{Value: &format.MicroSeconds{}}
+	switch e.ConvertedType.V {
+	case deprecated.UTF8, deprecated.Enum, deprecated.Json:
+		n.refine(texts, binaries)
+	case deprecated.Bson, deprecated.Int8, deprecated.Int16, deprecated.Int32, deprecated.Int64:
+	case deprecated.Uint8, deprecated.Uint16, deprecated.Uint32, deprecated.Uint64:
+		n.unsigned = true
+	case deprecated.Decimal:
+		n.setDecimal(e.Scale.V)
+	case deprecated.Date:
+		n.refine(dates, integers)
+	case deprecated.TimestampMillis:
+		n.setUnit(timestamps, milli)
+	case deprecated.TimestampMicros:
+		n.setUnit(timestamps, micro)
+	case deprecated.TimeMillis:
+		n.setUnit(timesOfDay, milli)
+	case deprecated.TimeMicros:
+		n.setUnit(timesOfDay, micro)
+	case deprecated.List:
+		n.refine(lists, structs)
+	case deprecated.Map, deprecated.MapKeyValue:
+		if !n.repeated { // else it is the entry of a map
+			n.refine(mappings, structs)
+		}
+	default:
+		n.class = others
+	}
+}

@@ -1,0 +1,225 @@
+package parquetio
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+)
+
+// Options say how rows of type T are read. The zero value reads all rows once, without event times.
+type Options[T any] struct {
+	// TimeColumn names the column with the event time. T must have a field for it: a [time.Time], a
+	// [model.Timestamp], or a pointer to one. A null, like the zero [time.Time], is no event time.
+	TimeColumn string
+	// EventTime returns the event time of a row, or [model.NoTimestamp]. Set it or TimeColumn.
+	EventTime func(T) model.Timestamp
+	// OutOfOrderness is how far the event time of a row may be behind the latest one before it in its split.
+	OutOfOrderness time.Duration
+	// From and Until leave out the rows whose event time is before From, or not before Until. A zero time is
+	// no limit. With either, rows without an event time are left out, too. With TimeColumn, a row group is not
+	// read if its statistics show that all its rows are left out.
+	From, Until time.Time
+	// Follow, if set, makes the source go on reading files that come. Each is read once it has settled.
+	Follow *files.Follow
+	// AllowNoFiles says that a pattern without a match is no mistake.
+	AllowNoFiles bool
+	// MinSplitBytes is the size below which a file is not cut further. 0 means 1 MiB.
+	MinSplitBytes int64
+}
+
+// Read reads the rows of the files that match pattern, as [Source] describes.
+func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) model.PCollection[T] {
+	return transforms.Read(p, Source(pattern, opts), more...)
+}
+
+// Source returns a source of the rows of the files that match pattern. For patterns, see
+// [github.com/millrace/millrace/io/textio.Source]. What Spark leaves beside its files is passed over: names
+// that end in .crc, those that begin with _ and do not end in .parquet, and the folder _temporary.
+//
+// The footers of all files are read before anything else. Each file must have a column of a fitting type for
+// each field that is not optional. Beyond that they may differ. Columns without a field are not read. A value
+// that does not fit its field ends the run; a followed file is set aside instead.
+//
+// A split is one or more row groups. To resume, a reader decodes its row group again up to the row. It holds
+// up to 4 MiB, a page and a dictionary for each column. Rows cost an allocation for each text and pointer.
+//
+// A row without an event time is stamped with the watermark of its split, so it is not late.
+func Source[T any](pattern string, opts Options[T]) source.Source[T] {
+	all, p := planOf(reflect.TypeFor[T](), pattern, opts.EventTime != nil, Options[any]{
+		TimeColumn: opts.TimeColumn, OutOfOrderness: opts.OutOfOrderness, From: opts.From, Until: opts.Until,
+		Follow: opts.Follow, AllowNoFiles: opts.AllowNoFiles, MinSplitBytes: opts.MinSplitBytes,
+	})
+	var at func(T) model.Timestamp
+	if p.time != nil {
+		at = func(row T) model.Timestamp { return p.eventTime(unsafe.Pointer(&row)) }
+	} else if opts.EventTime != nil {
+		at = func(row T) model.Timestamp { return orNone(opts.EventTime(row)) }
+	}
+	src := &filesource.Source[T]{Files: all, Decoder: func(_ context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
+		if p.passesOver(in.File.Path) {
+			return func(int, func(*T, model.Timestamp)) error { in.Reach(in.Stop()); return io.EOF }, nil
+		}
+		d, err := newDecoder(p, in)
+		row, zero := new(T), *new(T)
+		return func(max int, emit func(*T, model.Timestamp)) error {
+			n, err := d.ready(max)
+			for range n {
+				*row = zero
+				if err := d.next(unsafe.Pointer(row)); err != nil {
+					return err
+				}
+				if !p.ranged || p.within(at(*row)) {
+					emit(row, model.NoTimestamp)
+				}
+			}
+			return err
+		}, err
+	}}
+	if at == nil {
+		return src
+	}
+	return filesource.Timed(src, at, opts.OutOfOrderness)
+}
+
+// A plan says how files become rows. It does not change.
+type plan struct {
+	pattern      string
+	allowNoFiles bool
+	row          *shape
+	// time is what timeField is or points to; nil without a TimeColumn.
+	time      *shape
+	timeField field
+	// The range of event time, if it is ranged.
+	ranged      bool
+	from, until model.Timestamp
+}
+
+// planOf plans the reading. Timed says that the options had an EventTime.
+func planOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*filesource.Files, *plan) {
+	p := &plan{pattern: pattern, allowNoFiles: o.AllowNoFiles, from: model.NoTimestamp + 1, until: model.MaxTimestamp + 1}
+	var err error
+	if p.row, err = shapeOfRow(row); err == nil && o.TimeColumn != "" {
+		err = p.findTime(o.TimeColumn)
+	}
+	text := "Parquet"
+	if !o.From.IsZero() {
+		p.ranged, p.from = true, model.TimestampOf(o.From)
+		text += ", from " + o.From.UTC().Format(time.RFC3339Nano)
+	}
+	if !o.Until.IsZero() {
+		p.ranged, p.until = true, model.TimestampOf(o.Until)
+		text += ", until " + o.Until.UTC().Format(time.RFC3339Nano)
+	}
+	switch {
+	case timed && o.TimeColumn != "":
+		err = errors.Join(err, errors.New("both TimeColumn and EventTime are set; leave one out"))
+	case !timed && o.TimeColumn == "" && (p.ranged || o.OutOfOrderness != 0):
+		err = errors.Join(err, errors.New("From, Until or OutOfOrderness is set, and rows have no event time; set TimeColumn or EventTime"))
+	case p.from >= p.until:
+		err = errors.Join(err, fmt.Errorf("From is %v and Until is %v, so no row would be read; From must be the earlier one", o.From, o.Until))
+	}
+	return &filesource.Files{
+		Name: "parquetio", Pattern: pattern, Format: text, Err: err, Check: p.check,
+		Options: filesource.Options{
+			Compression: compression.None, AllowNoFiles: o.AllowNoFiles, MinSplitBytes: o.MinSplitBytes,
+			Follow: o.Follow, OnlyComplete: true, Rows: true,
+		},
+	}, p
+}
+
+func (p *plan) findTime(column string) error {
+	f, found := p.row.field(column)
+	for _, other := range p.row.fields {
+		if !found && folded(other.name) == folded(column) {
+			f, found = other, true
+		}
+	}
+	if !found {
+		return fmt.Errorf("TimeColumn is %q, and %s has no field for that column; add a time.Time with the tag parquet:%[1]q", column, p.row.path)
+	}
+	s := f.shape
+	if s.form == pointerForm {
+		s = s.elem
+	}
+	if s.form != timeForm {
+		return fmt.Errorf("TimeColumn is %q, and %s is a %v; make it a time.Time, with the option unit if the column has plain integers, or use EventTime", column, f.path, f.typ)
+	}
+	if f.optional && f.typ == timestampType {
+		return fmt.Errorf("TimeColumn is %q, and a null would leave %s at the year 1970; make it a pointer, or a time.Time", column, f.path)
+	}
+	p.time, p.timeField = s, f
+	return nil
+}
+
+// eventTime returns the time in the TimeColumn of a row.
+func (p *plan) eventTime(row unsafe.Pointer) model.Timestamp {
+	at := unsafe.Add(row, p.timeField.offset)
+	if p.timeField.form == pointerForm {
+		if at = *(*unsafe.Pointer)(at); at == nil {
+			return model.NoTimestamp
+		}
+	}
+	if p.time.typ == timeType {
+		return orNone(model.TimestampOf(*(*time.Time)(at)))
+	}
+	return *(*model.Timestamp)(at)
+}
+
+func (p *plan) within(t model.Timestamp) bool { return p.from <= t && t < p.until }
+
+// zeroTime is the event time of a [time.Time] that was never set.
+var zeroTime = model.TimestampOf(time.Time{})
+
+func orNone(t model.Timestamp) model.Timestamp {
+	if t == zeroTime {
+		return model.NoTimestamp
+	}
+	return t
+}
+
+// passesOver reports whether a file is one that Spark and Hadoop keep beside their output.
+func (p *plan) passesOver(path string) bool {
+	const unfinished = "/_temporary/"
+	name := filepath.Base(path)
+	return strings.HasSuffix(name, ".crc") || strings.HasPrefix(name, "_") && !strings.HasSuffix(name, ".parquet") ||
+		strings.Count("/"+filepath.ToSlash(path), unfinished) > strings.Count("/"+filepath.ToSlash(p.pattern), unfinished)
+}
+
+// check reads the footers of all files.
+func (p *plan) check(ctx context.Context, all []filesource.File) error {
+	checked := 0
+	for _, f := range all {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if p.passesOver(f.Path) {
+			continue
+		}
+		stored, err := f.Open()
+		if err != nil {
+			return err
+		}
+		_, err = p.open(stored, f.Size)
+		if stored.Close(); err != nil {
+			return fmt.Errorf("%s: %w", f.Path, err)
+		}
+		checked++
+	}
+	if checked == 0 && len(all) > 0 && !p.allowNoFiles {
+		return fmt.Errorf("%q matches only files that Spark keeps beside its output, such as %s; correct the pattern (**/*.parquet looks in folders, too), or set AllowNoFiles if that is no mistake", p.pattern, all[0].Path)
+	}
+	return nil
+}

@@ -1,0 +1,220 @@
+package parquetio
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A shape is a Go type, as far as columns are concerned. It does not change, and knows no file.
+type shape struct {
+	typ  reflect.Type
+	form form
+	path string // in messages: Order.Items[].Price
+	tag
+	elem, key *shape // of a pointer, a list or a map
+	fields    []field
+}
+
+type form int
+
+const (
+	boolForm form = iota
+	intForm
+	floatForm
+	stringForm
+	bytesForm
+	arrayForm // of bytes
+	timeForm  // time.Time or model.Timestamp
+	durationForm
+	pointerForm
+	structForm
+	listForm
+	mapForm
+)
+
+type field struct {
+	name   string // of the column
+	offset uintptr
+	*shape
+}
+
+// A tag has the options of a field. They also hold for the elements of a list, and the values of a map.
+type tag struct {
+	optional, date, scaled bool
+	unit                   time.Duration // 0 if there is none
+	scale                  int
+}
+
+// maxDigits is how many decimal digits always fit in an int64.
+const maxDigits = 18
+
+var (
+	timeType      = reflect.TypeFor[time.Time]()
+	timestampType = reflect.TypeFor[model.Timestamp]()
+	units         = map[string]time.Duration{"s": time.Second, "ms": time.Millisecond, "us": time.Microsecond, "ns": time.Nanosecond}
+)
+
+func shapeOfRow(t reflect.Type) (*shape, error) {
+	if t.Kind() != reflect.Struct || t == timeType {
+		return nil, fmt.Errorf("rows are of type %v; they must be structs, with a field for each column", t)
+	}
+	name := t.Name()
+	if name == "" {
+		name = "row"
+	}
+	return shapeOf(t, name, tag{}, nil)
+}
+
+// shapeOf returns the shape of t, which is part of the types within.
+func shapeOf(t reflect.Type, path string, options tag, within []reflect.Type) (s *shape, err error) {
+	if slices.Contains(within, t) {
+		return nil, fmt.Errorf(`%s contains its own type %v, which columns cannot; leave the field out with the tag parquet:"-"`, path, t)
+	}
+	within = append(within, t)
+	s = &shape{typ: t, path: path, tag: options}
+	switch k := t.Kind(); {
+	case t == timeType || t == timestampType:
+		s.form = timeForm
+	case t == reflect.TypeFor[time.Duration]():
+		s.form = durationForm
+	case k == reflect.Bool:
+		s.form = boolForm
+	case k >= reflect.Int && k <= reflect.Uint64:
+		s.form = intForm
+	case k == reflect.Float32 || k == reflect.Float64:
+		s.form = floatForm
+	case k == reflect.String:
+		s.form = stringForm
+	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		s.form = bytesForm
+	case k == reflect.Array && t.Elem().Kind() == reflect.Uint8 && t.Len() > 0:
+		s.form = arrayForm
+	case k == reflect.Struct:
+		s.form = structForm
+		if err = s.addFields(t, 0, within); err == nil && len(s.fields) == 0 {
+			err = fmt.Errorf("%s is a %v, which has no exported field that is a column; use a type that has, or a string", path, t)
+		}
+	case k == reflect.Pointer || k == reflect.Slice || k == reflect.Map:
+		return s, s.addElements(within)
+	default:
+		err = fmt.Errorf(`%s is a %v, which no column can hold; use another type, or leave the field out with the tag parquet:"-"`, path, t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, s.checkTag()
+}
+
+func (s *shape) addElements(within []reflect.Type) (err error) {
+	path := s.path + "[]"
+	switch s.typ.Kind() {
+	case reflect.Pointer:
+		s.form, path = pointerForm, s.path
+	case reflect.Slice:
+		s.form = listForm
+	default:
+		s.form = mapForm
+		if s.key, err = shapeOf(s.typ.Key(), s.path+"[key]", tag{}, within); err != nil {
+			return err
+		}
+		if s.key.form >= pointerForm {
+			return fmt.Errorf("%s has keys of type %v; use strings or numbers, or a slice of structs", s.path, s.key.typ)
+		}
+	}
+	if s.elem, err = shapeOf(s.typ.Elem(), path, s.tag, within); err == nil && s.form == pointerForm && s.elem.nilable() {
+		err = fmt.Errorf("%s is a %v, and a column has only one kind of null; make it a %v", s.path, s.typ, s.elem.typ)
+	}
+	return err
+}
+
+func (s *shape) addFields(t reflect.Type, offset uintptr, within []reflect.Type) error {
+	for f := range t.Fields() {
+		text, path := f.Tag.Get("parquet"), s.path+"."+f.Name
+		name, options, err := parseTag(text)
+		switch embedded := f.Anonymous && name == "" && f.Type != timeType; {
+		case text == "-":
+			continue
+		case err != nil:
+			return fmt.Errorf("%s: %w", path, err)
+		case embedded && f.Type.Kind() == reflect.Pointer:
+			return fmt.Errorf("%s is an embedded pointer; embed the struct itself, or give the field a name", path)
+		case embedded && f.Type.Kind() == reflect.Struct:
+			if err := s.addFields(f.Type, offset+f.Offset, within); err != nil {
+				return err
+			}
+			continue
+		case !f.IsExported():
+			continue
+		case name == "":
+			name = f.Name
+		}
+		if other, ok := s.field(name); ok {
+			return fmt.Errorf("%s and %s are both the column %q; give one another name in its tag", other.path, path, name)
+		}
+		inner, err := shapeOf(f.Type, path, options, within)
+		if err != nil {
+			return err
+		}
+		s.fields = append(s.fields, field{name, offset + f.Offset, inner})
+	}
+	return nil
+}
+
+// field returns the field of the column with exactly that name.
+func (s *shape) field(name string) (field, bool) {
+	for _, f := range s.fields {
+		if f.name == name {
+			return f, true
+		}
+	}
+	return field{}, false
+}
+
+func (s *shape) nilable() bool {
+	return s.form == pointerForm || s.form == listForm || s.form == mapForm || s.form == bytesForm
+}
+
+func parseTag(text string) (name string, t tag, err error) {
+	parts := strings.Split(text, ",")
+	for _, option := range parts[1:] {
+		switch key, value, _ := strings.Cut(option, "="); {
+		case option == "optional":
+			t.optional = true
+		case option == "date":
+			t.date = true
+		case key == "unit" && units[value] != 0:
+			t.unit = units[value]
+		case key == "scale":
+			t.scaled = true
+			if t.scale, err = strconv.Atoi(value); err != nil || t.scale < 0 || t.scale > maxDigits {
+				return "", t, fmt.Errorf("its tag has the scale %q; it must be from 0 to %d", value, maxDigits)
+			}
+		default:
+			return "", t, fmt.Errorf("its tag has the option %q; there are optional, date, scale=N, and unit=s, ms, us or ns", option)
+		}
+	}
+	return parts[0], t, nil
+}
+
+func (s *shape) checkTag() error {
+	option := ""
+	switch {
+	case s.date && s.unit != 0:
+		return fmt.Errorf("%s has both the options date and unit; leave one out", s.path)
+	case s.date && s.form != timeForm:
+		option = "date, which is for times"
+	case s.unit != 0 && s.form != timeForm && s.form != durationForm:
+		option = "unit, which is for times and durations"
+	case s.scaled && s.typ.Kind() != reflect.Int64 && s.typ.Kind() != reflect.Int, s.scaled && s.form != intForm:
+		option = "scale, which is for int64 and int"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%s is a %v and has the option %s; leave it out", s.path, s.typ, option)
+}

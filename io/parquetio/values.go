@@ -1,0 +1,336 @@
+package parquetio
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A setter stores a value that is not null in the field at p. It copies the value's bytes.
+type setter func(v *parquet.Value, p unsafe.Pointer) error
+
+// setterOf returns nil if no value of n fits s.
+func setterOf(s *shape, n *node) setter {
+	raw := n.class == texts || n.class == binaries || n.class == uuids
+	switch {
+	case n.class == nulls:
+		return func(*parquet.Value, unsafe.Pointer) error {
+			return errors.New("it has a value, though its type has none")
+		}
+	case n.class == decimals:
+		return decimalSetter(s, n)
+	case s.form == boolForm && n.class == booleans:
+		return func(v *parquet.Value, p unsafe.Pointer) error { *(*bool)(p) = v.Boolean(); return nil }
+	case s.form == intForm && !s.scaled:
+		return intSetter(s, n)
+	case s.form == floatForm:
+		return floatSetter(s, n)
+	case s.form == timeForm:
+		return timeSetter(s, n)
+	case s.form == durationForm:
+		return durationSetter(s, n)
+	case s.form == stringForm && n.class == uuids:
+		return func(v *parquet.Value, p unsafe.Pointer) error {
+			h := hex.EncodeToString(v.ByteArray())
+			*(*string)(p) = h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+			return nil
+		}
+	case s.form == stringForm && raw:
+		return func(v *parquet.Value, p unsafe.Pointer) error { *(*string)(p) = string(v.ByteArray()); return nil }
+	case s.form == bytesForm && raw:
+		return func(v *parquet.Value, p unsafe.Pointer) error {
+			*(*[]byte)(p) = append([]byte{}, v.ByteArray()...)
+			return nil
+		}
+	case s.form == arrayForm && raw:
+		length := s.typ.Len()
+		return func(v *parquet.Value, p unsafe.Pointer) error {
+			if b := v.ByteArray(); len(b) != length {
+				return fmt.Errorf("it has %d bytes; make the field a []byte", len(b))
+			}
+			copy(unsafe.Slice((*byte)(p), length), v.ByteArray())
+			return nil
+		}
+	}
+	return nil
+}
+
+// integer returns the value of a column that is stored as integers. Huge says that it is uint64(i), and no int64.
+func (n *node) integer(v *parquet.Value) (i int64, huge bool) {
+	switch {
+	case n.physical == format.Int64:
+		i = v.Int64()
+		return i, n.unsigned && i < 0
+	case n.unsigned:
+		return int64(v.Uint32()), false
+	}
+	return int64(v.Int32()), false
+}
+
+func integerText(i int64, huge bool) string {
+	if huge {
+		return strconv.FormatUint(uint64(i), 10)
+	}
+	return strconv.FormatInt(i, 10)
+}
+
+// An intField is the kind of an integer field.
+type intField struct {
+	size     uintptr
+	unsigned bool
+}
+
+func intFieldOf(t reflect.Type) intField { return intField{t.Size(), t.Kind() >= reflect.Uint} }
+
+func (f intField) load(p unsafe.Pointer) int64 {
+	var u uint64
+	switch f.size {
+	case 8:
+		return *(*int64)(p)
+	case 4:
+		u = uint64(*(*uint32)(p))
+	case 2:
+		u = uint64(*(*uint16)(p))
+	default:
+		u = uint64(*(*uint8)(p))
+	}
+	if f.unsigned {
+		return int64(u)
+	}
+	shift := 64 - 8*f.size
+	return int64(u) << shift >> shift
+}
+
+func (f intField) store(p unsafe.Pointer, i int64, huge bool) error {
+	switch f.size {
+	case 8:
+		*(*int64)(p) = i
+	case 4:
+		*(*int32)(p) = int32(i)
+	case 2:
+		*(*int16)(p) = int16(i)
+	default:
+		*(*int8)(p) = int8(i)
+	}
+	if i < 0 && huge != f.unsigned || f.size < 8 && f.load(p) != i {
+		return fmt.Errorf("it has the value %s; give the field a type that holds it", integerText(i, huge))
+	}
+	return nil
+}
+
+func intSetter(s *shape, n *node) setter {
+	to := intFieldOf(s.typ)
+	switch n.class {
+	case integers:
+		return func(v *parquet.Value, p unsafe.Pointer) error {
+			i, huge := n.integer(v)
+			return to.store(p, i, huge)
+		}
+	case doubles: // pandas makes them of integers if one is missing
+		return func(v *parquet.Value, p unsafe.Pointer) error {
+			f := v.Double()
+			if f != math.Trunc(f) || math.Abs(f) > exactInFloat64 {
+				return fmt.Errorf("it has the value %v; make the field a float64", f)
+			}
+			return to.store(p, int64(f), false)
+		}
+	}
+	return nil
+}
+
+// exactInFloat64 is the number up to which a float64 holds every integer.
+const exactInFloat64 = 1 << 53
+
+func floatSetter(s *shape, n *node) setter {
+	switch wide := s.typ.Kind() == reflect.Float64; {
+	case n.class == floats && !wide:
+		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float32)(p) = v.Float(); return nil }
+	case n.class == floats:
+		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = float64(v.Float()); return nil }
+	case n.class == doubles && wide:
+		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = v.Double(); return nil }
+	case n.class == integers && wide:
+		return func(v *parquet.Value, p unsafe.Pointer) error {
+			i, huge := n.integer(v)
+			if huge || i > exactInFloat64 || i < -exactInFloat64 {
+				return fmt.Errorf("it has the value %s, which may lose digits; make the field an integer", integerText(i, huge))
+			}
+			*(*float64)(p) = float64(i)
+			return nil
+		}
+	}
+	return nil
+}
+
+const (
+	secondsPerDay = 24 * 60 * 60
+	// The seconds since 1970 at which the years 0 and 10000 begin. Beyond them, a unit is wrong, or a time stands for none.
+	firstSecond, endSecond = -62167219200, 253402300800
+	julianDayOf1970        = 2440588
+)
+
+// clockOf returns what makes times of the values of n, or nil. Unit is that of plain integers, or 0.
+func clockOf(n *node, unit time.Duration) func(*parquet.Value) (time.Time, error) {
+	switch {
+	case n.class == timestamps && n.physical == format.Int96:
+		return func(v *parquet.Value) (time.Time, error) {
+			i := v.Int96()
+			return timeOf((int64(i[2])-julianDayOf1970)*secondsPerDay, int64(i[1])<<32|int64(i[0]))
+		}
+	case n.class == dates && n.physical == format.Int32:
+		return func(v *parquet.Value) (time.Time, error) { return timeOf(int64(v.Int32())*secondsPerDay, 0) }
+	case n.class == timestamps:
+		unit = n.unit
+	case n.class != integers || unit == 0:
+		return nil
+	}
+	perSecond := int64(time.Second / unit)
+	return func(v *parquet.Value) (time.Time, error) {
+		i, huge := n.integer(v)
+		if huge {
+			return time.Time{}, errYears
+		}
+		return timeOf(i/perSecond, i%perSecond*int64(unit))
+	}
+}
+
+var errYears = errors.New("it has a time outside of the years 0 to 9999; correct the value, or the unit if the field's tag has one")
+
+func timeOf(seconds, nanoseconds int64) (time.Time, error) {
+	if seconds < firstSecond || seconds >= endSecond {
+		return time.Time{}, errYears
+	}
+	return time.Unix(seconds, nanoseconds).UTC(), nil
+}
+
+func timeSetter(s *shape, n *node) setter {
+	clock := clockOf(n, s.unit)
+	switch {
+	case clock == nil:
+		return nil
+	case s.typ == timeType:
+		return func(v *parquet.Value, p unsafe.Pointer) (err error) {
+			*(*time.Time)(p), err = clock(v)
+			return err
+		}
+	}
+	return func(v *parquet.Value, p unsafe.Pointer) error {
+		t, err := clock(v)
+		*(*model.Timestamp)(p) = model.TimestampOf(t)
+		return err
+	}
+}
+
+func durationSetter(s *shape, n *node) setter {
+	unit := int64(s.unit)
+	if n.class == timesOfDay {
+		unit = int64(n.unit)
+	} else if n.class != integers || unit == 0 {
+		return nil
+	}
+	return func(v *parquet.Value, p unsafe.Pointer) error {
+		i, huge := n.integer(v)
+		if huge || i*unit/unit != i {
+			return fmt.Errorf("it has the value %s, which is more than 292 years; correct the unit, or make the field an integer", integerText(i, huge))
+		}
+		*(*int64)(p) = i * unit
+		return nil
+	}
+}
+
+// unscaled returns the digits of a decimal as an int64 or, if they need more, as a big.Int.
+func (n *node) unscaled(v *parquet.Value) (int64, *big.Int) {
+	if n.physical == format.Int32 || n.physical == format.Int64 {
+		i, _ := n.integer(v)
+		return i, nil
+	}
+	var i int64
+	b := v.ByteArray()
+	negative := len(b) > 0 && b[0] >= 0x80
+	if negative {
+		i = -1
+	}
+	for _, c := range b {
+		if i<<8>>8 != i {
+			large := new(big.Int).SetBytes(b)
+			if negative {
+				large.Sub(large, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
+			}
+			return 0, large
+		}
+		i = i<<8 | int64(c)
+	}
+	return i, nil
+}
+
+func (n *node) decimalText(v *parquet.Value) string {
+	i, large := n.unscaled(v)
+	digits, sign := strconv.FormatInt(i, 10), ""
+	if large != nil {
+		digits = large.String()
+	}
+	if n.scale == 0 {
+		return digits
+	}
+	if digits[0] == '-' {
+		digits, sign = digits[1:], "-"
+	}
+	digits = strings.Repeat("0", max(0, n.scale+1-len(digits))) + digits
+	point := len(digits) - n.scale
+	return sign + digits[:point] + "." + digits[point:]
+}
+
+func decimalSetter(s *shape, n *node) setter {
+	switch {
+	case s.form == stringForm:
+		return func(v *parquet.Value, p unsafe.Pointer) error { *(*string)(p) = n.decimalText(v); return nil }
+	case s.typ.Kind() == reflect.Float64:
+		const exactPowers = 22
+		power := math.Pow10(n.scale)
+		return func(v *parquet.Value, p unsafe.Pointer) (err error) {
+			if i, large := n.unscaled(v); large == nil && -exactInFloat64 <= i && i <= exactInFloat64 && n.scale <= exactPowers {
+				*(*float64)(p) = float64(i) / power // both are exact, so this is the nearest
+			} else {
+				*(*float64)(p), err = strconv.ParseFloat(n.decimalText(v), 64)
+			}
+			return err
+		}
+	case s.form == intForm && (s.scaled || n.scale == 0):
+		return scaledSetter(s, n)
+	}
+	return nil
+}
+
+// scaledSetter stores decimals as integers of the field's scale.
+func scaledSetter(s *shape, n *node) setter {
+	power := func(exponent int) *big.Int {
+		return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(exponent)), nil)
+	}
+	to, up, down := intFieldOf(s.typ), power(s.scale), power(n.scale)
+	var x, rest big.Int
+	return func(v *parquet.Value, p unsafe.Pointer) error {
+		i, large := n.unscaled(v)
+		if large == nil && s.scale == n.scale {
+			return to.store(p, i, false)
+		}
+		if large == nil {
+			large = x.SetInt64(i)
+		}
+		if x.QuoRem(x.Mul(large, up), down, &rest); rest.Sign() != 0 || !x.IsInt64() {
+			return fmt.Errorf("it has the value %s, and the field has the scale %d; change the scale, or make the field a string", n.decimalText(v), s.scale)
+		}
+		return to.store(p, x.Int64(), false)
+	}
+}

@@ -1,0 +1,124 @@
+package parquetio
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"unsafe"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/folders"
+	"github.com/millrace/millrace/io/internal/filesink"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A Codec compresses the pages of a file.
+type Codec int
+
+// Snappy is the default, as it is in most other programs. Zstd makes smaller files.
+const (
+	Snappy Codec = iota
+	Zstd
+	Gzip
+	Uncompressed
+)
+
+var codecs = map[Codec]compress.Codec{Snappy: &parquet.Snappy, Zstd: &parquet.Zstd, Gzip: &parquet.Gzip, Uncompressed: &parquet.Uncompressed}
+
+// WriteOptions say what files are written.
+type WriteOptions struct {
+	// Suffix is the end of the names. "" means ".parquet".
+	Suffix string
+	// Shards is the number of files that are written at once. 0 leaves it to the runner.
+	Shards int
+	// Compression is that of the pages.
+	Compression Codec
+	// Overwrite lets the first commit replace the files of an earlier run.
+	Overwrite bool
+	// MaxFileBytes is about the size at which a file ends and the next begins. The last page of each column
+	// counts before compression, and the footer does not count. 0 means files of any size.
+	MaxFileBytes int64
+	// RowGroupBytes is the size at which a row group ends, counted in the same way. Each open file keeps its
+	// row group in memory. 0 means 64 MiB, or 8 MiB for [SinkBy].
+	RowGroupBytes int64
+	// MaxOpenFiles limits the files that each writer of [SinkBy] has open. 0 means 32.
+	MaxOpenFiles int
+	// ChangeColumn, if set, names a first column that says "insert" or "delete". The sink then takes
+	// retractions, as [github.com/millrace/millrace/io/csvio.Sink] describes.
+	ChangeColumn string
+}
+
+const (
+	defaultRowGroupBytes      = 64 << 20
+	defaultRowGroupBytesByKey = 8 << 20
+)
+
+// Write writes the rows to files named after path, as [Sink] describes.
+func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more ...model.Option) {
+	transforms.Write(c, Sink[T](path, opts), more...)
+}
+
+// Sink returns a sink that writes each row once to Parquet files. Each checkpoint ends the files, and makes
+// them visible. For their names, see [github.com/millrace/millrace/io/textio.Sink].
+//
+// The columns are in the order of the fields, and have statistics. Those of pointers, slices and maps may be
+// null. A value that its column cannot hold ends the run: a string that is not UTF-8, a time beyond the range
+// of its unit, a duration that is no multiple of its unit, or a decimal of more than 18 digits.
+func Sink[T any](path string, opts WriteOptions) sink.Sink[T] { return newSink[T](path, opts) }
+
+// WriteBy writes each row to a folder for each day, customer or other key, as [SinkBy] describes.
+func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts WriteOptions, more ...model.Option) {
+	transforms.Write(c, SinkBy(path, by, opts), more...)
+}
+
+// SinkBy returns a sink that writes each row to the folder that by gives it. The folders stand before the last
+// name of the path: out/sales becomes out/day=2024-02-29/sales-00000-of-00004.parquet.
+//
+// The files are those of [Sink], with the same guarantee. A folder gets files at each checkpoint at which it
+// has new rows, late ones too. No file is without rows.
+func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T] {
+	opts.RowGroupBytes = cmp.Or(opts.RowGroupBytes, defaultRowGroupBytesByKey)
+	return newSink[T](path, opts).By(by)
+}
+
+func newSink[T any](path string, opts WriteOptions) *filesink.Sink[T] {
+	out, encode := planned(reflect.TypeFor[T](), path, opts)
+	encoder := func(dst []byte, row *T) ([]byte, error) { return encode(dst, unsafe.Pointer(row), 0) }
+	return &filesink.Sink[T]{Files: out, Encoder: func() filesink.Encoder[T] { return encoder }}
+}
+
+// planned says which files are written, and how rows get there.
+func planned(row reflect.Type, path string, o WriteOptions) (*filesink.Files, encoder) {
+	out := &filesink.Files{
+		Name: "parquetio", Path: path, Format: "Parquet",
+		Options: filesink.Options{
+			Suffix: cmp.Or(o.Suffix, ".parquet"), Shards: o.Shards, Compression: compression.None,
+			Overwrite: o.Overwrite, MaxFileBytes: o.MaxFileBytes, MaxOpenFiles: o.MaxOpenFiles,
+		},
+	}
+	if codecs[o.Compression] == nil {
+		out.Err = fmt.Errorf("Compression is %d; use a Codec of package parquetio, such as parquetio.Zstd", o.Compression)
+	}
+	if o.RowGroupBytes < 0 {
+		out.Err = errors.Join(out.Err, fmt.Errorf("RowGroupBytes is %d; it must be positive, or 0 for the default", o.RowGroupBytes))
+	}
+	if o.ChangeColumn != "" {
+		out.Format += fmt.Sprintf(", changes in %q", o.ChangeColumn)
+		out.Inserted, out.Deleted = change(transforms.Insert.String()), change(transforms.Delete.String())
+	}
+	l, err := layoutOf(row, o.ChangeColumn)
+	if out.Err = errors.Join(out.Err, err); out.Err != nil {
+		return out, nil
+	}
+	out.Begin = func(to io.Writer) (filesink.Body, error) {
+		return newBody(to, l, codecs[o.Compression], cmp.Or(o.RowGroupBytes, defaultRowGroupBytes)), nil
+	}
+	return out, l.encode
+}

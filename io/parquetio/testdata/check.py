@@ -7,22 +7,34 @@ import duckdb
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+
+def plain(value):
+    """Evens out the case of names, and the order in maps."""
+    if isinstance(value, dict):
+        return {name.lower(): plain(v) for name, v in value.items()}
+    if isinstance(value, list):
+        return sorted(value) if value and isinstance(value[0], tuple) else [plain(v) for v in value]
+    return value
+
+
+def values(column):
+    if pa.types.is_timestamp(column.type):
+        column = column.cast(pa.timestamp("ns", column.type.tz)).cast(pa.int64())
+    return plain(column.to_pylist())
+
+
 three = pq.read_table(os.path.join(os.path.dirname(__file__), "kinds-arrow.parquet"))
-want = three.take([i % 3 for i in range(36000)])
-notes = ["%0150d" % i if i % 3 == 0 else note for i, note in enumerate(want["note"].to_pylist())]
-want = want.set_column(want.column_names.index("note"), "note", pa.array(notes))
-duckdb.sql("set timezone = 'UTC'")
+want = {name: values(three[name]) * 12000 for name in three.column_names}
+want["note"][::3] = ["%0150d" % i for i in range(0, 36000, 3)]
 paths = glob.glob(os.path.join(sys.argv[1], "*.parquet"))
 assert paths
 for path in paths:
-    assert [name.lower() for name in pq.read_schema(path).names] == want.column_names
     arrow = pq.read_table(path, page_checksum_verification=True)
-    for got in ["arrow", f"read_parquet('{path}')"]:
-        # DuckDB drops the nanoseconds of a time with a zone.
-        columns = "* replace (milli::timestamp as milli, null as nano, items::struct(name text, sizes int[])[] as items)"
-        for a, b in [(got, "want"), ("want", got)]:
-            others = duckdb.sql(f"select count(*) from (select {columns} from {a} except all select {columns} from {b})").fetchall()
-            assert others == [(0,)], (path, got, others)
-    assert arrow["Nano"].cast(pa.int64()).equals(want["nano"].cast(pa.int64()))
+    duck = pa.table(duckdb.read_parquet(path))
+    for reader, table in [("pyarrow", arrow), ("DuckDB", duck)]:
+        assert [name.lower() for name in table.column_names] == list(want)
+        for name in table.column_names:
+            if (reader, name) != ("DuckDB", "Nano"):  # it may drop the nanoseconds of a time with a zone
+                assert values(table[name]) == want[name.lower()], (path, reader, name)
     statistics = pq.read_metadata(path).row_group(0).column(3).statistics
     assert (statistics.min, statistics.max) == (0, 2**64 - 1), statistics

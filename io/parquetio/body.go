@@ -14,7 +14,7 @@ const dictionaryBytes = 1 << 20
 
 // A body makes one file of cells. It has one row group in memory.
 type body struct {
-	to     *parquet.Writer
+	to     *parquet.GenericWriter[any]
 	leaves []leaf
 	values [][]parquet.Value // of each column, during a Write
 	// The row group began at the size groupBegin, and ends after groupBytes.
@@ -23,7 +23,7 @@ type body struct {
 
 func newBody(to io.Writer, l *layout, codec compress.Codec, groupBytes int64) *body {
 	// Every reader knows pages of version 1.
-	w := parquet.NewWriter(to, l.schema, parquet.Compression(codec), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(dictionaryBytes))
+	w := parquet.NewGenericWriter[any](to, l.schema, parquet.Compression(codec), parquet.DataPageVersion(1), parquet.DictionaryMaxBytes(dictionaryBytes))
 	return &body{to: w, leaves: l.leaves, values: make([][]parquet.Value, len(l.leaves)), groupBytes: groupBytes}
 }
 

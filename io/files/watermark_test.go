@@ -2,6 +2,7 @@ package files_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -120,5 +121,54 @@ func TestTheLastWindowOfARunFiresAndItsLogHasTheWarnings(t *testing.T) {
 		if !strings.Contains(w.log.String(), "a file is set aside") {
 			t.Errorf("the log has:\n%s", &w.log)
 		}
+	})
+}
+
+func TestABusyFolderDoesNotStopTheWatermark(t *testing.T) {
+	for name, each := range map[string]func(w *world, i int, line string){
+		"a cleaner removes a file before each look": func(w *world, i int, line string) {
+			if w.add(fmt.Sprint("f", i), line+"\n"); i >= 3 {
+				w.remove(fmt.Sprint("f", i-3))
+			}
+		},
+		"each look finds the first byte of a compressed file": func(w *world, i int, line string) {
+			if w.add(fmt.Sprint("f", i, ".gz"), gz("")[:1]); i > 0 {
+				w.add(fmt.Sprint("f", i-1, ".gz"), gz(line + "\n")[1:])
+			}
+		},
+		"each look finds half a line": func(w *world, i int, line string) {
+			if w.add(fmt.Sprint("f", i), "?"); i > 0 {
+				w.add(fmt.Sprint("f", i-1), "\n")
+			}
+			w.add("log", line+"\n")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Forget: 5 * time.Minute}})
+			for i := range 60 {
+				each(w, i, fmt.Sprint(w.now.Format("15:04 "), i))
+				w.after(10 * time.Second)
+			}
+			if got := w.reader.Watermark(); got < clockTime("12:07") || len(w.late) > 0 {
+				t.Errorf("at %v the watermark is %v; late: %q", w.now, got, w.late)
+			}
+			if at := string(w.reader.Position().Position); strings.Count(at, `"file"`) > 40 {
+				t.Errorf("nothing is forgotten: %s", at)
+			}
+		})
+	}
+}
+
+func TestAFileInDoubtHoldsTheWatermarkWhereItWas(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Settle: time.Hour}})
+		w.add("a", "12:00\n")
+		w.reads("12:00")
+		w.add("b.gz", gz("12:00 b\n")[:1])
+		w.reads()
+		w.settles()
+		w.add("b.gz", gz("12:00 b\n")[1:])
+		w.reads("12:00 b") // and it is not late
 	})
 }

@@ -69,10 +69,13 @@ type follower struct {
 	ahead time.Duration   // of the wall clock
 	// The last look, in processing time and by the wall clock, and the next one.
 	lookedAt, lookedWall, nextLook model.Timestamp
-	unsure                         bool            // the last look was
 	names                          map[string]bool // that rotation starts from
 	strangers                      map[string]stranger
 	told                           map[string]bool
+
+	reached horizon            // by the last look
+	doubts  map[string]horizon // of the last look, by the IDs of files
+	sure    horizon            // before the oldest of them
 
 	queue queue
 	held  model.Timestamp // the lowest Latest of the files that are waited for
@@ -95,7 +98,7 @@ func (s *Files) follower(ctx context.Context, split source.Split) (*follower, er
 	return &follower{
 		ledger: l, files: s, store: s.store(), rules: rulesOf(rules),
 		log: runlog.Of(ctx).With("pattern", s.pattern()), told: map[string]bool{},
-		now: model.MinTimestamp, nextLook: model.MinTimestamp, unsure: true,
+		now: model.MinTimestamp, nextLook: model.MinTimestamp, reached: noHorizon, sure: noHorizon,
 	}, nil
 }
 
@@ -162,12 +165,18 @@ func (f *follower) plan() {
 }
 
 // hold keeps the watermark from passing what is still to come of e.
-func (f *follower) hold(e *entry) { f.held, f.waits = min(f.held, e.Latest), true }
+func (f *follower) hold(e *entry) {
+	at := e.Latest
+	if at == model.MinTimestamp && e.before != nil {
+		at = e.before.event
+	}
+	f.held, f.waits = min(f.held, at), true
+}
 
 // advance moves the watermark. It passes no file with something to read or to wait for, and no time
 // at which lines may still come.
 func (f *follower) advance() {
-	if !f.timed || f.unsure {
+	if !f.timed || f.reached.wall == model.MinTimestamp {
 		return
 	}
 	w := f.Latest
@@ -177,7 +186,8 @@ func (f *follower) advance() {
 			w = clock
 		}
 	}
-	w = min(w, f.held)
+	f.reached.event = w
+	w = min(w, f.held, f.sure.event)
 	if len(f.queue) > 0 {
 		w = min(w, f.queue[0].Latest)
 	}
@@ -195,7 +205,12 @@ func (f *follower) SetAhead(by time.Duration) { f.ahead = by }
 
 // CaughtUp implements [source.CaughtUp].
 func (f *follower) CaughtUp() (time.Duration, bool) {
-	return f.now.Sub(f.lookedAt), !f.unsure && !f.waits && len(f.queue) == 0 && f.turn.entry == nil
+	ago := f.now.Sub(f.lookedAt)
+	known := f.sure.wall > model.MinTimestamp
+	if known && f.sure.wall < f.lookedWall {
+		ago += f.lookedWall.Sub(f.sure.wall)
+	}
+	return ago, known && !f.waits && len(f.queue) == 0 && f.turn.entry == nil
 }
 
 func (f *follower) Watermark() model.Timestamp { return f.ledger.Watermark }

@@ -138,7 +138,7 @@ func (l *look) inheritShort(e *entry, s *sighting) {
 func (l *look) originalOf(s *sighting) (original *sighting, sure bool) {
 	for _, path := range copiedFrom(s.Path) {
 		o := l.byPath[path]
-		if o == nil || o == s || o.entry == nil && !o.matches || !l.examined(o) && !l.unsure { // the last must not be opened
+		if o == nil || o == s || o.entry == nil && !o.matches || !l.examined(o) && !l.unsure() { // the last must not be opened
 			continue
 		}
 		copied := bytes.HasPrefix(o.head, s.head)

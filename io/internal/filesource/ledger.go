@@ -61,6 +61,7 @@ type entry struct {
 
 	// What follows is found out again after a restart.
 	order   int
+	before  *horizon // the file came; nil if an earlier reader has found it
 	still   stillness
 	waits   bool // for the rest of a line, a record, or compressed data
 	sampled bool // its first event time was looked for

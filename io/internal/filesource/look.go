@@ -31,9 +31,8 @@ type look struct {
 	byID   map[string]*sighting
 	byPath map[string]*sighting
 	all    []*sighting
-	// unsure says that some file is still to be judged, so that the watermark must wait.
-	unsure bool
-	err    error // of the store
+	open   map[string]horizon // its doubts
+	err    error              // of the store
 }
 
 // A sighting is a file that a look has found.
@@ -55,7 +54,7 @@ type stranger struct {
 }
 
 func (f *follower) look(ctx context.Context) error {
-	l := &look{follower: f, ctx: ctx, byID: map[string]*sighting{}, byPath: map[string]*sighting{}}
+	l := &look{follower: f, ctx: ctx, byID: map[string]*sighting{}, byPath: map[string]*sighting{}, open: map[string]horizon{}}
 	f.lookedAt, f.lookedWall = f.now, f.now.Add(-f.ahead)
 	if err := l.list(); err != nil {
 		return err
@@ -74,7 +73,7 @@ func (f *follower) look(ctx context.Context) error {
 	l.drop(lost)
 	f.Began, f.Looked = cmp.Or(f.Began, nanos(f.lookedWall)), nanos(f.lookedWall)
 	f.nextLook = f.now.Add(max(f.rules.Every, perFile*time.Duration(len(l.all))))
-	f.unsure = l.unsure
+	f.doubts, f.sure, f.reached.wall = l.open, oldest(l.open), f.lookedWall
 	f.plan()
 	return nil
 }
@@ -147,7 +146,7 @@ func (l *look) with(s *sighting, use func(content) error) bool {
 	switch s.failed = err != nil; {
 	case err == nil:
 	case errors.Is(err, errStale):
-		l.unsure = true
+		l.doubt(s.ID)
 	case errors.Is(err, fs.ErrPermission):
 		l.once(s.ID, "a file cannot be opened; it is read when it can be", "file", s.Path, "error", err)
 	default:
@@ -251,7 +250,8 @@ func (l *look) admit(lost map[string][]*entry) {
 			l.strangers[s.ID] = was
 			continue
 		}
-		e := &entry{Latest: model.MinTimestamp}
+		came := l.horizonOf(s.ID)
+		e := &entry{Latest: model.MinTimestamp, before: &came}
 		if !l.with(s, func(c content) error { return l.assign(e, s, c) }) {
 			continue
 		}
@@ -280,7 +280,9 @@ func (l *look) wanted(s *sighting) bool {
 func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
 	if !l.settled(&still, s.Modified) && (len(s.head) == 0 || !s.matches) {
 		// A file outside of the pattern that is written to may be another log, which never settles.
-		l.unsure = l.unsure || s.matches || !still.written
+		if s.matches || !still.written {
+			l.doubt(s.ID)
+		}
 		return false
 	}
 	watched := l.now.Sub(still.since) >= l.rules.Settle // a copy may have an old time from the start
@@ -288,7 +290,7 @@ func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
 		return s.matches // reading it says what is wrong
 	}
 	if e := l.shortOf(s, lost); e != nil {
-		if l.unsure = true; watched {
+		if l.doubt(s.ID); watched {
 			l.inheritShort(e, s)
 		}
 		return false
@@ -296,7 +298,7 @@ func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
 	original, sure := l.originalOf(s)
 	switch {
 	case !sure, original != nil && !watched:
-		l.unsure = true
+		l.doubt(s.ID)
 		return false
 	case original != nil && s.matches:
 		l.log.Warn("a file begins like another one, which is still there; both are read; if it is a copy, leave it out of the pattern", "file", s.Path, "like", original.Path)
@@ -319,11 +321,13 @@ func (l *look) drop(lost []*entry) {
 		}
 		if e.missed++; e.missed == 1 {
 			e.missing = l.now
-			l.unsure = true // it may have grown before it went
+			if !e.Done || !l.settled(&e.still, e.Modified) {
+				l.doubt(string(e.ID)) // it may have grown before it went
+			}
 		}
 	}
-	if l.rules.Forget > 0 && !l.unsure {
-		l.Forgotten = max(l.Forgotten, nanos(l.lookedWall.Add(-l.rules.Forget)))
+	if sure := min(l.lookedWall, oldest(l.open).wall); l.rules.Forget > 0 && sure > model.MinTimestamp {
+		l.Forgotten = max(l.Forgotten, nanos(sure.Add(-l.rules.Forget)))
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(e *entry) bool {
 		if e.missed < 3 || l.now.Sub(e.missing) < l.rules.Settle {

@@ -120,6 +120,24 @@ func (l *look) shortOf(s *sighting, lost []*entry) *entry {
 	return nil
 }
 
+// rewritten returns the lost entry whose content may be coming again at its path, in s. Too little of it
+// is there for the mark to tell.
+func (l *look) rewritten(s *sighting, lost []*entry) *entry {
+	for _, e := range lost {
+		if !l.hasFile(e) && s.Path == string(e.Path) && len(s.head) < e.Mark.headBytes() && e.Start.allows(s.head) {
+			return e
+		}
+	}
+	return nil
+}
+
+// await leaves s to a later look. If it is at the path of e, e stays for as long as the copying takes.
+func (l *look) await(e *entry, s *sighting) {
+	if l.doubt(s.ID); s.Path == string(e.Path) {
+		e.awaited = l.now
+	}
+}
+
 // inheritShort goes on in s, which begins like the file of e but lacks its end. A copy does if
 // lines were added between the copying and the truncation.
 func (l *look) inheritShort(e *entry, s *sighting) {

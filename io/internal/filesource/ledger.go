@@ -46,6 +46,8 @@ type entry struct {
 	Modified int64              `json:"modified"`
 	Format   compression.Format `json:"compression,omitempty"`
 	Mark     mark               `json:"mark"`
+	// Start stands for the beginnings of the content that are too short for Mark. It may be missing.
+	Start start `json:"start,omitempty"`
 	// Offset is where the last element that was emitted ends in the content. Line is the number of
 	// line breaks before that.
 	Offset int64 `json:"offset"`
@@ -68,6 +70,7 @@ type entry struct {
 	resting bool // its compressed data was read as far as it goes
 	missed  int  // by so many looks in a row
 	missing model.Timestamp
+	awaited model.Timestamp // the last look that saw its content come again
 }
 
 func (e *entry) origin() string {

@@ -218,6 +218,7 @@ func (l *look) assign(e *entry, s *sighting, c content) error {
 		if e.still.seen {
 			e.still = stillness{seen: true, written: s.ID == string(e.ID), since: l.now}
 		}
+		e.Start = startOf(s.head)
 		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
 		// Compressed data is read from its beginning each time. So that waits until the file rests.
 		e.waits = e.waits && s.format != compression.None
@@ -290,9 +291,13 @@ func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
 		return s.matches // reading it says what is wrong
 	}
 	if e := l.shortOf(s, lost); e != nil {
-		if l.doubt(s.ID); watched {
+		if l.await(e, s); watched {
 			l.inheritShort(e, s)
 		}
+		return false
+	}
+	if e := l.rewritten(s, lost); e != nil && !watched && !l.store.remote() {
+		l.await(e, s)
 		return false
 	}
 	original, sure := l.originalOf(s)
@@ -334,7 +339,7 @@ func (l *look) drop(lost []*entry) {
 			return e.Done && l.Forgotten != 0 && e.Modified < l.Forgotten
 		}
 		s := l.byID[string(e.ID)]
-		if s != nil && s.failed {
+		if s != nil && s.failed || e.awaited == l.now {
 			return false
 		}
 		switch path := string(e.Path); {

@@ -2,6 +2,7 @@ package filesource
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"hash/crc32"
 	"io"
@@ -27,6 +28,24 @@ func (m mark) headBytes() int { return int(min(m.Bytes, sampleBytes)) }
 // begins reports whether content with that head begins like the marked one.
 func (m mark) begins(head []byte) bool {
 	return len(head) >= m.headBytes() && checksum(head[:m.headBytes()]) == m.Head
+}
+
+// A start has a byte of the checksum of the first 1, 2, 4, ... bytes of some content, below sampleBytes.
+// A match by chance only makes a new file wait.
+type start []byte
+
+func startOf(head []byte) (s start) {
+	for n := 1; n <= len(head) && n < sampleBytes; n *= 2 {
+		s = append(s, byte(checksum(head[:n])))
+	}
+	return s
+}
+
+// allows reports whether head may be the beginning of the content.
+func (s start) allows(head []byte) bool {
+	other := startOf(head)
+	n := min(len(s), len(other))
+	return bytes.Equal(s[:n], other[:n])
 }
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }

@@ -1,8 +1,12 @@
 package files_test
 
 import (
+	"os"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/millrace/millrace/io/textio"
 )
 
 func TestALongerVersionIsCopiedSlowlyOverAFile(t *testing.T) {
@@ -32,5 +36,69 @@ func TestAShortFileInPlaceOfALongOne(t *testing.T) {
 		w.reads()
 		w.settles(lines[0])
 		w.warned("truncated or replaced")
+	})
+}
+
+func (w *world) writeAt(name string, at int, text string) {
+	f, err := os.OpenFile(w.path(name), os.O_CREATE|os.O_WRONLY, 0o666)
+	w.must(err)
+	defer f.Close()
+	_, err = f.WriteAt([]byte(text), int64(at))
+	w.must(err)
+	w.touch(name, w.now)
+}
+
+// fills sets the size of a file, and then writes it in parts with looks between them.
+func (w *world) fills(name, text string, want []string) {
+	w.Helper()
+	w.writeAt(name, 0, strings.Repeat("\x00", len(text)))
+	for at := 0; at < len(text); {
+		if w.after(time.Second); w.restarts {
+			w.restart()
+		}
+		end := min(len(text), 2*at+7)
+		w.writeAt(name, at, text[at:end])
+		at = end
+	}
+	w.reads(want...)
+	w.settles()
+}
+
+func TestACopyWhoseSizeIsSetFirst(t *testing.T) {
+	lines, text := numbered("line", 5000)
+	little, big := "\xff\xfe"+strings.Join(strings.Split(text, ""), "\x00")+"\x00", "\xfe\xff\x00"+strings.Join(strings.Split(text, ""), "\x00")
+	for _, stored := range []string{text, little, big} {
+		both(t, func(w *world) {
+			w.text("*", textio.Options{})
+			w.fills("a", stored, lines)
+		})
+	}
+	sizes(t, func(w *world, _ []string, old string) {
+		w.truncate("app.log")
+		w.fills("app.log", old+text, lines)
+	})
+}
+
+func TestNULsAtTheEndOfASettledFileAreContent(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{})
+		w.add("a", "1\n2\x00\x00")
+		w.reads("1")
+		w.settles("2\x00\x00")
+		w.add("a", "\n3\n")
+		w.reads("3")
+	})
+}
+
+func TestTruncationUnderAWriterThatDoesNotAppend(t *testing.T) {
+	sizes(t, func(w *world, _ []string, text string) {
+		for _, name := range []string{"app.log.1", "app.log.2"} {
+			old := w.content("app.log")
+			w.add(name, old)
+			w.truncate("app.log")
+			w.writeAt("app.log", len(old), "after "+name+"\n")
+			w.reads("after " + name)
+			w.warned("begins with NUL bytes")
+		}
 	})
 }

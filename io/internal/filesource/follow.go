@@ -136,11 +136,15 @@ type stillness struct {
 	since   model.Timestamp
 }
 
+func (s *stillness) see(now model.Timestamp) {
+	if !s.seen {
+		*s = stillness{seen: true, since: now}
+	}
+}
+
 // settled reports whether a file is complete: it had not changed for Settle at the last look, or is in a bucket.
 func (f *follower) settled(s *stillness, modified int64) bool {
-	if !s.seen {
-		*s = stillness{seen: true, since: f.lookedAt}
-	}
+	s.see(f.lookedAt)
 	return f.store.remote() || f.lookedAt.Sub(s.since) >= f.rules.Settle || !s.written && f.lookedWall.Sub(model.Timestamp(modified/1e3)) >= f.rules.Settle
 }
 
@@ -149,6 +153,10 @@ func (f *follower) plan() {
 	f.queue, f.held, f.waits = f.queue[:0], model.MaxTimestamp, false
 	for i, e := range f.Files {
 		e.order = i
+		if e.NULs > 1 { // a copy under way may have the time of its original
+			e.still.see(f.lookedAt)
+			e.still.written = true
+		}
 		settled := f.settled(&e.still, e.Modified)
 		if e.waits && (settled || e.packed() && !e.resting && e.still.since < f.lookedAt) {
 			e.waits = false

@@ -112,8 +112,8 @@ func (l *look) inherits(e *entry, s *sighting) bool {
 func (l *look) shortOf(s *sighting, lost []*entry) *entry {
 	for _, e := range lost {
 		switch {
-		case l.hasFile(e) || len(s.head) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.begins(s.head):
-		case s.format != compression.None || s.Size < e.Mark.Bytes:
+		case l.hasFile(e) || len(s.begun()) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.begins(s.head):
+		case s.format != compression.None || s.written < e.Mark.Bytes:
 			return e
 		}
 	}
@@ -124,7 +124,7 @@ func (l *look) shortOf(s *sighting, lost []*entry) *entry {
 // is there for the mark to tell.
 func (l *look) rewritten(s *sighting, lost []*entry) *entry {
 	for _, e := range lost {
-		if !l.hasFile(e) && s.Path == string(e.Path) && len(s.head) < e.Mark.headBytes() && e.Start.allows(s.head) {
+		if !l.hasFile(e) && s.Path == string(e.Path) && len(s.begun()) < e.Mark.headBytes() && e.Start.allows(s.begun()) {
 			return e
 		}
 	}
@@ -159,10 +159,10 @@ func (l *look) originalOf(s *sighting) (original *sighting, sure bool) {
 		if o == nil || o == s || o.entry == nil && !o.matches || !l.examined(o) && !l.unsure() { // the last must not be opened
 			continue
 		}
-		copied := bytes.HasPrefix(o.head, s.head)
+		copied := bytes.HasPrefix(o.head, s.begun())
 		var whole mark // of s, if it is cheap to compare
 		if copied && s.format == compression.None && o.format == compression.None && s.Size <= o.Size {
-			if !l.with(s, func(c content) (err error) { whole, err = c.mark(s.Size); return err }) {
+			if !l.with(s, func(c content) (err error) { whole, err = c.mark(s.written); return err }) {
 				return nil, false
 			}
 		}

@@ -48,6 +48,8 @@ type entry struct {
 	Mark     mark               `json:"mark"`
 	// Start stands for the beginnings of the content that are too short for Mark. It may be missing.
 	Start start `json:"start,omitempty"`
+	// NULs is how many bytes at the end of a plain file may not be written yet. Mark leaves them out.
+	NULs int64 `json:"nuls,omitempty"`
 	// Offset is where the last element that was emitted ends in the content. Line is the number of
 	// line breaks before that.
 	Offset int64 `json:"offset"`
@@ -104,7 +106,7 @@ func decodeLedger(b []byte) (l ledger, err error) {
 		return ledger{}, fmt.Errorf("%w; if Follow was set since the checkpoint, take a new state directory", err)
 	}
 	impossible := func(e *entry) bool {
-		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || !e.Format.Valid()
+		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || e.NULs < 0 || e.NULs > e.Size || !e.Format.Valid()
 	}
 	if l.Files == nil || l.Current < 0 || l.Current > len(l.Files) || slices.ContainsFunc(l.Files, impossible) {
 		return ledger{}, stored.Damaged("position", b, errors.New("it is no list of files that are followed"))

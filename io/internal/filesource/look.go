@@ -44,6 +44,7 @@ type sighting struct {
 	opened, failed bool
 	format         compression.Format
 	head           []byte // of its content
+	written        int64  // its size without the NULs at its end, if it is plain
 	foreign        error  // why it cannot be read
 }
 
@@ -139,7 +140,7 @@ func (l *look) with(s *sighting, use func(content) error) bool {
 	h, err := l.openAs(s.Path, s.ID)
 	if err == nil {
 		defer h.Close()
-		if err = s.examine(h, l.files.Options.Compression); err == nil {
+		if err = s.examine(h, l.files.Options.Compression, l.store.remote()); err == nil {
 			err = use(content{h, s.Size, s.format})
 		}
 	}
@@ -156,11 +157,16 @@ func (l *look) with(s *sighting, use func(content) error) bool {
 }
 
 // examine finds out the format and the head of s.
-func (s *sighting) examine(h Handle, as compression.Format) (err error) {
+func (s *sighting) examine(h Handle, as compression.Format, complete bool) (err error) {
 	if s.opened {
 		return nil
 	}
-	s.format = compression.None
+	s.format, s.written = compression.None, s.Size
+	if !complete { // before the head is read, which must have all that counts as written
+		if s.written, err = (content{h, s.Size, s.format}).writtenEnd(); err != nil {
+			return err
+		}
+	}
 	if s.head, err = (content{h, s.Size, s.format}).head(); err != nil {
 		return err
 	}
@@ -174,6 +180,14 @@ func (s *sighting) examine(h Handle, as compression.Format) (err error) {
 		s.head, err = content{h, s.Size, s.format}.head()
 	}
 	return err
+}
+
+// begun returns as much of the head as is written.
+func (s *sighting) begun() []byte {
+	if s.format != compression.None {
+		return s.head
+	}
+	return s.head[:min(int64(len(s.head)), s.written)]
 }
 
 func (l *look) examined(s *sighting) bool {
@@ -203,22 +217,24 @@ func (l *look) recognize(e *entry, s *sighting) bool {
 func (l *look) assign(e *entry, s *sighting, c content) error {
 	if !e.unchanged(s.Info) {
 		// The new mark counts only if the file has the old one afterwards: it may be truncated just now.
-		m := e.Mark
+		m, nuls := e.Mark, int64(0)
 		if s.format == compression.None && s.foreign == nil {
 			var err error
-			if m, err = c.mark(s.Size); err != nil {
+			end := max(s.written, e.Mark.Bytes)
+			if m, err = c.mark(end); err != nil {
 				return err
 			}
-			if same, err := c.has(e.Mark); err != nil || !same || m.Bytes != s.Size {
+			if same, err := c.has(e.Mark); err != nil || !same || m.Bytes != end {
 				return cmp.Or(err, errStale)
 			}
+			nuls = s.Size - end
 		} else if n := int64(len(s.head)); m.Bytes < n {
 			m = mark{n, checksum(s.head), checksum(s.head)}
 		}
 		if e.still.seen {
 			e.still = stillness{seen: true, written: s.ID == string(e.ID), since: l.now}
 		}
-		e.Start = startOf(s.head)
+		e.Start, e.NULs = startOf(s.begun()), nuls
 		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
 		// Compressed data is read from its beginning each time. So that waits until the file rests.
 		e.waits = e.waits && s.format != compression.None
@@ -279,7 +295,7 @@ func (l *look) wanted(s *sighting) bool {
 
 // isNew reports whether s is to be read from its beginning now.
 func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
-	if !l.settled(&still, s.Modified) && (len(s.head) == 0 || !s.matches) {
+	if !l.settled(&still, s.Modified) && (len(s.begun()) == 0 || !s.matches) {
 		// A file outside of the pattern that is written to may be another log, which never settles.
 		if s.matches || !still.written {
 			l.doubt(s.ID)

@@ -193,14 +193,21 @@ func (f *follower) begin(ctx context.Context) error {
 func (f *follower) visibleEnd() (end int64, err error) {
 	t, e := &f.turn, f.turn.entry
 	c := t.file.content
-	if head, err := c.head(); err != nil || !e.Mark.begins(head) {
+	head, err := c.head()
+	if err != nil || !e.Mark.begins(head) {
 		return 0, cmp.Or(err, errStale)
+	}
+	if c, err = f.boundNULs(e, head); err != nil {
+		return 0, err
 	}
 	if err := f.mendCut(e, c); err != nil {
 		return 0, err
 	}
 	if t.openEnd = -1; e.packed() {
 		return e.Size, nil
+	}
+	if err := f.skipHole(e, c, head); err != nil {
+		return 0, err
 	}
 	if end, err = c.linesEnd(e.Offset, f.files.Options.Text); err != nil || end == e.Size || t.file.unfinished {
 		return end, err

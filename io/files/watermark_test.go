@@ -172,3 +172,31 @@ func TestAFileInDoubtHoldsTheWatermarkWhereItWas(t *testing.T) {
 		w.reads("12:00 b") // and it is not late
 	})
 }
+
+func TestDatesWithoutAYearGetItFromTheirFile(t *testing.T) {
+	latest := func(w *world, layout string) {
+		w.text("*", textio.Options{Follow: &files.Follow{IgnoreClock: true}, EventTime: func(line string) model.Timestamp {
+			at, err := time.Parse(layout, line)
+			w.must(err)
+			return model.TimestampOf(at)
+		}})
+	}
+	comes := func(w *world, line string, year int, month time.Month, day, hour int) {
+		w.Helper()
+		w.add("a", line+"\n")
+		w.reads(line)
+		w.watermarkIs(model.TimestampOf(time.Date(year, month, day, hour, 0, 0, 0, time.UTC)))
+	}
+	both(t, func(w *world) {
+		latest(w, time.Stamp)
+		comes(w, "Feb  1 13:00:00", 2023, 2, 1, 13)
+		comes(w, "Dec 31 23:00:00", 2023, 12, 31, 23)
+		comes(w, "Feb  1 11:00:00", 2024, 2, 1, 11)
+		w.now = time.Date(2025, 1, 1, 1, 0, 0, 0, time.UTC)
+		comes(w, "Jan  1 01:00:00", 2025, 1, 1, 1)
+	})
+	both(t, func(w *world) {
+		latest(w, time.TimeOnly)
+		comes(w, "11:00:00", 0, 1, 1, 11)
+	})
+}

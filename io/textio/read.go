@@ -24,7 +24,8 @@ type Options struct {
 	OutOfOrderness time.Duration
 	// LastDay gives a year to event times that have none, such as those of syslog; [time.Parse] leaves
 	// them in the year 0. They are put into the twelve months that end with this day, by their date in UTC.
-	// Without LastDay, a file whose times begin with a date in the year 0 is an error.
+	// Without LastDay, a file whose times begin with a date in the year 0 is an error. With Follow it is
+	// not: a date gets the latest year that does not put it more than a day after the time of its file.
 	LastDay time.Time
 	// Encoding is how the files store text; lines are converted to UTF-8. Auto converts UTF-16 with a byte
 	// order mark, and leaves all other bytes as they are.
@@ -68,6 +69,7 @@ func timed[T any](src *filesource.Source[T], o Options, line func(T) string) sou
 		src.Format = "last day " + o.LastDay.Format(time.DateOnly)
 		return filesource.Timed(src, func(v T) model.Timestamp { return dated(o.EventTime(line(v)), o.LastDay) }, o.OutOfOrderness)
 	case o.EventTime != nil:
+		src.DatesByFile = true
 		src.Check = func(ctx context.Context, files []filesource.File) error { return o.checkYears(ctx, files) }
 		return filesource.Timed(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, o.OutOfOrderness)
 	case o.OutOfOrderness != 0:

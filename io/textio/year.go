@@ -10,15 +10,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// The year 0, in which package time leaves a time without a year.
-var (
-	yearZero = model.TimestampOf(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
-	yearOne  = model.TimestampOf(time.Time{})
-)
-
 // dated gives t a year if it has none.
 func dated(t model.Timestamp, lastDay time.Time) model.Timestamp {
-	if t < yearZero || t >= yearOne {
+	if !filesource.InYearZero(t) {
 		return t
 	}
 	return model.TimestampOf(filesource.Dated(t.Time().UTC(), lastDay))
@@ -34,7 +28,7 @@ func (o Options) checkYears(ctx context.Context, files []filesource.File) error 
 			continue
 		}
 		// The first day of the year 0 has the times that have no date at all.
-		if t < yearZero || t >= yearOne || t.Time().UTC().YearDay() == 1 {
+		if !filesource.InYearZero(t) || t.Time().UTC().YearDay() == 1 {
 			return nil
 		}
 		year, month, day := f.LastDay().Date()

@@ -68,6 +68,8 @@ type Files struct {
 	Format string
 	// Check, if set, looks at all files before any is read.
 	Check func(context.Context, []File) error
+	// DatesByFile gives the event times of followed files a year if they have none. Check does not see such files.
+	DatesByFile bool
 	// Err says what is wrong with the connector's own options, or is nil.
 	Err error
 

@@ -135,12 +135,21 @@ func (r *followReader[T]) take(ctx context.Context, e *entry, elements int) erro
 	}
 	e.sampled = true
 	first := func(v *T, _ model.Timestamp) {
-		e.Latest = max(e.Latest, min(r.src.eventTime(*v), model.MaxTimestamp))
+		e.Latest = max(e.Latest, r.timeOf(v, e))
 	}
 	// An error comes again when the file is read.
 	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && r.decode(1, first) == nil; i++ {
 	}
 	return r.end(ctx, nil)
+}
+
+// timeOf returns the event time of an element of e.
+func (r *followReader[T]) timeOf(v *T, e *entry) model.Timestamp {
+	t := min(r.src.eventTime(*v), model.MaxTimestamp)
+	if r.files.DatesByFile && InYearZero(t) {
+		return r.datedBy(e, t)
+	}
+	return t
 }
 
 // stamp emits an element, and notes that it has.
@@ -156,7 +165,7 @@ func (r *followReader[T]) stamp(v *T, t model.Timestamp) {
 		r.log.Info("a file that was set aside is read on", "file", string(e.Path), "line", e.Line)
 	}
 	if r.timed {
-		if t = min(r.src.eventTime(*v), model.MaxTimestamp); t > model.MinTimestamp {
+		if t = r.timeOf(v, e); t > model.MinTimestamp {
 			e.Latest, r.Latest = max(e.Latest, t), max(r.Latest, t)
 		} else if t = max(e.Latest.Add(-r.slack), r.ledger.Watermark); t == model.MinTimestamp {
 			t = model.Timestamp(e.Modified / 1e3)

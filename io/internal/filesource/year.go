@@ -1,6 +1,36 @@
 package filesource
 
-import "time"
+import (
+	"time"
+
+	"github.com/millrace/millrace/model"
+)
+
+// The year 0, in which package time leaves a time without a year.
+var (
+	yearZero = model.TimestampOf(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
+	yearOne  = model.TimestampOf(time.Time{})
+)
+
+// InYearZero reports whether t was read without a year.
+func InYearZero(t model.Timestamp) bool { return t >= yearZero && t < yearOne }
+
+// datedBy gives t the latest year that does not put it more than a day after the time of its file.
+func (f *follower) datedBy(e *entry, t model.Timestamp) model.Timestamp {
+	const day = 24 * time.Hour
+	read, limit := t.Time().UTC(), time.Unix(0, e.Modified).UTC().Add(day)
+	at := Dated(read, limit)
+	if at.After(limit) {
+		at = Dated(read, limit.Add(-day))
+	}
+	// A time without a date looks like the 1st of January. It is that day if other times had dates,
+	// or if the first file is from about then.
+	newYear := f.Latest >= yearOne || f.Latest == model.MinTimestamp && limit.Sub(at) < 3*day
+	if read.YearDay() == 1 && !newYear {
+		return t
+	}
+	return model.TimestampOf(at)
+}
 
 // Dated gives t, which was read without a year, the last year in which its day is not after lastDay.
 // The 29th of February goes to a leap year.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -28,14 +29,30 @@ func (m *matching) addSame(what string, n *model.Node, details ...string) {
 		return
 	}
 	detail := fmt.Sprintf("the checkpoint was taken with %s, and this run has %s", was, now)
+	goesOn, why := continues(n, was)
 	switch {
-	case m.diff.Finished || what == "source" && engine.Movable(n) == nil:
+	case why != nil:
+		m.add(runners.Refused, what, n, n.Name, detail, why.Error())
+	case m.diff.Finished || what == "source" && !goesOn && engine.Movable(n) == nil:
 		m.add(runners.Refused, what, n, n.Name, detail)
 	case m.options.AllowChangedIO:
 		m.add(runners.Migrated, what, n, n.Name, append([]string{detail}, details...)...)
 	default:
 		m.add(runners.Refused, what, n, n.Name, detail, "if that is right, since files were moved for example, allow it (-allow-changed-io, or millrace.Options.AllowChangedIO)")
 	}
+}
+
+// continues asks a source whether its positions hold although its description was another. An error says
+// why they do not. A source may have no answer.
+func continues(n *model.Node, was string) (bool, error) {
+	if spec, ok := n.Spec.(interface{ Reads() any }); ok {
+		if c, ok := source.As[interface {
+			Continues(was string) (bool, error)
+		}](spec.Reads()); ok {
+			return c.Continues(was)
+		}
+	}
+	return false, nil
 }
 
 // Elsewhere returns where n wrote at the checkpoint, if it writes to another place now. Otherwise it

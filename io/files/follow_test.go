@@ -94,6 +94,7 @@ func TestCompressedDataIsWaitedForSetAsideAndRepaired(t *testing.T) {
 		w.settles("5")
 		w.warned("set aside", "a.gz is truncated")
 		w.reads()
+		w.warnedAtAStart("a.gz is truncated")
 		if w.restarts {
 			w.add("a.gz", rest)
 		} else { // compressed anew, in another file
@@ -114,6 +115,7 @@ func TestDamagedFilesAreSetAside(t *testing.T) {
 		w.warned("set aside", w.path("a"), "limit of 10 bytes")
 		w.add("a", "4\n")
 		w.reads()
+		w.warnedAtAStart("limit of 10 bytes")
 		w.add(".new", "1\nshort\n2\n4\n")
 		w.move(".new", "a")
 		w.reads("short", "2", "4")

@@ -91,6 +91,13 @@ func (s *Files) follower(ctx context.Context, split source.Split) (*follower, er
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name, err)
 	}
+	for _, e := range l.Files {
+		// The options may have changed, and the warning may be gone with an old log.
+		if e.Aside {
+			e.Modified-- // so the first look takes it for changed
+			e.retried = true
+		}
+	}
 	rules := *s.Options.Follow
 	if s.store().remote() { // each look costs money
 		rules.Every = cmp.Or(rules.Every, 10*time.Second)

@@ -70,6 +70,7 @@ type entry struct {
 	waits   bool // for the rest of a line, a record, or compressed data
 	sampled bool // its first event time was looked for
 	resting bool // its compressed data was read as far as it goes
+	retried bool // an earlier reader has set it aside, and this one has not warned of it
 	missed  int  // by so many looks in a row
 	missing model.Timestamp
 	awaited model.Timestamp // the last look that saw its content come again

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,9 +111,26 @@ func (s *Files) String() string { return s.pattern() }
 func (s *Files) Describe() string {
 	text := s.Options.Text.after(describe(s.Pattern, s.Options.Compression, s.Format))
 	if s.Options.Follow != nil && text != "" {
-		text += ", followed"
+		text += followed
 	}
 	return text
+}
+
+// followed ends the description of a source that follows its files.
+const followed = ", followed"
+
+// Continues reports whether the source follows the same files as one that was described as was, and only
+// reads them with other options. An error says why it cannot go on. Package fit asks.
+func (s *Files) Continues(was string) (bool, error) {
+	switch {
+	case strings.HasSuffix(was, followed) == s.Bounded():
+		return false, errors.New("Follow was switched on or off; switch it back, or take a new state directory")
+	case s.Bounded():
+		return false, nil
+	case !strings.HasPrefix(was, describe(s.Pattern, compression.Auto, "")+", "):
+		return false, errors.New("followed files cannot move to another folder or pattern; use the pattern of the checkpoint, or take a new state directory")
+	}
+	return true, nil
 }
 
 // Finds reports whether a wildcard of the pattern finds the file, if there is one. The transform Write asks, about the files

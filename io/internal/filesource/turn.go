@@ -302,8 +302,8 @@ func (f *follower) end(ctx context.Context, cause error) (err error) {
 }
 
 func (f *follower) setAside(e *entry, cause error) {
-	if !e.Aside {
+	if !e.Aside || e.retried {
 		f.log.Warn("a file is set aside; if it is repaired, it is read on behind the lines that were read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}
-	e.Aside, e.Done = true, true
+	e.Aside, e.Done, e.retried = true, true, false
 }

@@ -1,0 +1,81 @@
+package files_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/charset"
+	"github.com/millrace/millrace/io/csvio"
+	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+)
+
+// warnedAtAStart checks that a file is set aside again if the reader was opened anew, and only then.
+func (w *world) warnedAtAStart(cause string) {
+	w.Helper()
+	if w.restarts {
+		w.warned("set aside", cause)
+	}
+	w.warned()
+}
+
+func TestAStartTriesTheFilesThatWereSetAside(t *testing.T) {
+	w := newWorld(t)
+	w.text("*", textio.Options{MaxLineBytes: 5})
+	w.add("a", "1\ntoo long\n2\n")
+	w.settles("1")
+	w.warned("set aside")
+	w.restart()
+	w.settles()
+	w.warned("set aside")
+	at := w.reader.Position()
+	w.text("*", textio.Options{})
+	w.reader, w.step = w.open(at)
+	w.settles("too long", "2")
+	w.warned()
+}
+
+// runUntil runs with a state directory, and stops when a row comes. It returns that row.
+func (w *world) runUntil(pattern string, opts csvio.Options[row], allow bool) (row, error) {
+	var p model.Pipeline
+	rows, stop := make(chan row, 10), make(chan struct{})
+	transforms.ForEachElement(csvio.Read(&p, w.path(pattern), opts, model.Name("read")), func(_ context.Context, e model.Element[row]) error {
+		if rows <- e.Value; len(rows) == 1 {
+			close(stop)
+		}
+		return nil
+	}, model.Name("note"))
+	ctx, cancel := context.WithTimeout(w.Context(), 30*time.Second)
+	defer cancel()
+	_, err := direct.Runner{Parallelism: 1, Stop: stop, Checkpoints: direct.Checkpoints{Dir: w.path("state"), AllowChangedIO: allow}}.Run(ctx, &p)
+	if len(rows) > 0 {
+		return <-rows, nil
+	}
+	return row{}, err
+}
+
+func TestARunGoesOnWithAnotherEncodingButNotWithOtherFiles(t *testing.T) {
+	w := newWorld(t)
+	w.add("a.csv", "city,temp\nUlm,1\nK\xf6ln,2\n")
+	if got, err := w.runUntil("*.csv", csvio.Options[row]{Follow: &files.Follow{}}, false); got.City != "Ulm" {
+		t.Fatal(got, err)
+	}
+	opts := csvio.Options[row]{Follow: &files.Follow{}, Encoding: charset.Windows1252}
+	refused := func(pattern string, opts csvio.Options[row], allow bool, want string) {
+		t.Helper()
+		if _, err := w.runUntil(pattern, opts, allow); err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("want %q, got %v", want, err)
+		}
+	}
+	refused("*.csv", opts, false, "-allow-changed-io")
+	refused("other/*.csv", opts, true, "cannot move to another folder")
+	refused("*.csv", csvio.Options[row]{}, true, "Follow was switched")
+	if got, err := w.runUntil("*.csv", opts, true); got.City != "Köln" {
+		t.Fatal(got, err)
+	}
+}

@@ -102,3 +102,21 @@ func TestTruncationUnderAWriterThatDoesNotAppend(t *testing.T) {
 		}
 	})
 }
+
+func TestASmallFileThatBeginsLikeARemovedOne(t *testing.T) {
+	both(t, func(w *world) {
+		w.csv("*")
+		w.add("sales.csv", "city,temp\nUlm,1\n")
+		w.reads("{Ulm 1}")
+		w.remove("sales.csv")
+		w.reads()
+		w.add("sales-2.csv", "city,temp\nUlm,1\nEms,2\n")
+		if w.restarts { // the new reader cannot tell which was first
+			w.reads("{Ems 2}")
+			w.warned("has the content of one that is gone", "sales-2.csv")
+		} else {
+			w.reads("{Ulm 1}", "{Ems 2}")
+		}
+		w.settles()
+	})
+}

@@ -73,7 +73,14 @@ func (l *look) mayInherit(e *entry, s *sighting) bool {
 	if s.Modified/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
 		return false
 	}
-	return e.Mark.Bytes >= sampleBytes || l.related(e, s)
+	return e.Mark.Bytes >= sampleBytes || l.related(e, s) && (s.format != compression.None || !l.cameAfter(e, s))
+}
+
+// cameAfter reports whether s came when e was known to be gone. Rotation makes the copy first, but
+// the look that first misses a file may have listed the folder just before that.
+func (l *look) cameAfter(e *entry, s *sighting) bool {
+	was, known := l.strangers[s.ID]
+	return e.missed >= 2 && (!known || was.came > e.gone)
 }
 
 // related reports whether rotation makes the name of s of that of e.
@@ -93,7 +100,9 @@ func (l *look) related(e *entry, s *sighting) bool {
 
 func (l *look) inherits(e *entry, s *sighting) bool {
 	was, level := string(e.Path), slog.LevelInfo
-	if !l.related(e, s) { // it may be another file with the same lines
+	// Rotation does not copy a file as it is and then remove it.
+	odd := e.Mark.Bytes < sampleBytes && (e.missed >= 2 || s.format == compression.None && l.byPath[was] == nil)
+	if !l.related(e, s) || odd { // it may be another file with the same lines
 		level = slog.LevelWarn
 	}
 	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !e.Aside

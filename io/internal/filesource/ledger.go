@@ -73,6 +73,7 @@ type entry struct {
 	retried bool // an earlier reader has set it aside, and this one has not warned of it
 	missed  int  // by so many looks in a row
 	missing model.Timestamp
+	gone    model.Timestamp // the second of those looks
 	awaited model.Timestamp // the last look that saw its content come again
 }
 

@@ -52,6 +52,7 @@ type sighting struct {
 type stranger struct {
 	Info
 	still stillness
+	came  model.Timestamp // the look that first saw it
 }
 
 func (f *follower) look(ctx context.Context) error {
@@ -257,8 +258,11 @@ func (l *look) admit(lost map[string][]*entry) {
 			continue
 		}
 		was, known := before[s.ID]
+		if !known {
+			was.came = l.now
+		}
 		if !known || was.Size != s.Size || was.Modified != s.Modified {
-			was = stranger{s.Info, stillness{seen: true, written: known, since: l.now}}
+			was = stranger{s.Info, stillness{seen: true, written: known, since: l.now}, was.came}
 		}
 		if !l.examined(s) {
 			continue
@@ -340,7 +344,10 @@ func (l *look) drop(lost []*entry) {
 		if l.hasFile(e) {
 			continue
 		}
-		if e.missed++; e.missed == 1 {
+		switch e.missed++; e.missed {
+		case 2:
+			e.gone = l.now
+		case 1:
 			e.missing = l.now
 			if !e.Done || !l.settled(&e.still, e.Modified) {
 				l.doubt(string(e.ID)) // it may have grown before it went

@@ -49,7 +49,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 		if err != nil {
 			return nil, err
 		}
-		year := yearCheck(s, in.File, opts.EventTime)
+		year := yearCheck(s, in.File, opts)
 		return func(max int, emit func(*T, model.Timestamp)) error {
 			for range max {
 				*row = zero
@@ -105,7 +105,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 		if err != nil {
 			return nil, err
 		}
-		year := yearCheck(s, in.File, opts.EventTime)
+		year := yearCheck(s, in.File, opts)
 		return func(max int, emit func(*outcome[T], model.Timestamp)) error {
 			for range max {
 				*o = zero
@@ -165,6 +165,7 @@ func plan(row reflect.Type, pattern string, opts Options[any]) (*filesource.File
 	}
 	return &filesource.Files{
 		Name: "csvio", Pattern: pattern, Options: filesOf(opts, d.text), Format: d.String(), Err: errors.Join(err, dialectErr),
-		Check: func(ctx context.Context, files []filesource.File) error { return d.check(ctx, s, files) },
+		DatesByFile: opts.LastDay.IsZero(),
+		Check:       func(ctx context.Context, files []filesource.File) error { return d.check(ctx, s, files) },
 	}, s, d
 }

@@ -25,9 +25,9 @@ func (s *schema) yearless() bool {
 }
 
 // yearCheck returns a function that refuses a row of f whose event time is a date without a year. It
-// returns nil if rows have no such time.
-func yearCheck[T any](s *schema, f filesource.File, eventTime func(T) model.Timestamp) func(*T) error {
-	if eventTime == nil || !s.yearless() || !s.lastDay.IsZero() {
+// returns nil if rows have no such time, or if f is followed: its time then gives the year.
+func yearCheck[T any](s *schema, f filesource.File, opts Options[T]) func(*T) error {
+	if opts.EventTime == nil || opts.Follow != nil || !s.yearless() || !s.lastDay.IsZero() {
 		return nil
 	}
 	checked := false // one time is enough, since the same function makes all
@@ -35,7 +35,7 @@ func yearCheck[T any](s *schema, f filesource.File, eventTime func(T) model.Time
 		if checked {
 			return nil
 		}
-		t := orNone(eventTime(*row))
+		t := orNone(opts.EventTime(*row))
 		checked = t != model.NoTimestamp
 		return f.NoYear(t)
 	}

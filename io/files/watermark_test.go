@@ -2,12 +2,14 @@ package files_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -120,5 +122,94 @@ func TestTheLastWindowOfARunFiresAndItsLogHasTheWarnings(t *testing.T) {
 		if !strings.Contains(w.log.String(), "a file is set aside") {
 			t.Errorf("the log has:\n%s", &w.log)
 		}
+	})
+}
+
+func TestABusyFolderDoesNotStopTheWatermark(t *testing.T) {
+	for name, each := range map[string]func(w *world, i int, line string){
+		"a cleaner removes a file before each look": func(w *world, i int, line string) {
+			if w.add(fmt.Sprint("f", i), line+"\n"); i >= 3 {
+				w.remove(fmt.Sprint("f", i-3))
+			}
+		},
+		"each look finds the first byte of a compressed file": func(w *world, i int, line string) {
+			if w.add(fmt.Sprint("f", i, ".gz"), gz("")[:1]); i > 0 {
+				w.add(fmt.Sprint("f", i-1, ".gz"), gz(line + "\n")[1:])
+			}
+		},
+		"each look finds half a line": func(w *world, i int, line string) {
+			if w.add(fmt.Sprint("f", i), "?"); i > 0 {
+				w.add(fmt.Sprint("f", i-1), "\n")
+			}
+			w.add("log", line+"\n")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Forget: 5 * time.Minute}})
+			for i := range 60 {
+				each(w, i, fmt.Sprint(w.now.Format("15:04 "), i))
+				w.after(10 * time.Second)
+			}
+			if got := w.reader.Watermark(); got < clockTime("12:07") || len(w.late) > 0 {
+				t.Errorf("at %v the watermark is %v; late: %q", w.now, got, w.late)
+			}
+			if at := string(w.reader.Position().Position); strings.Count(at, `"file"`) > 40 {
+				t.Errorf("nothing is forgotten: %s", at)
+			}
+		})
+	}
+}
+
+func TestAFileInDoubtHoldsTheWatermarkWhereItWas(t *testing.T) {
+	both(t, func(w *world) {
+		w.text("*", textio.Options{EventTime: clockTime, Follow: &files.Follow{Settle: time.Hour}})
+		w.add("a", "12:00\n")
+		w.reads("12:00")
+		w.add("b.gz", gz("12:00 b\n")[:1])
+		w.reads()
+		w.settles()
+		w.add("b.gz", gz("12:00 b\n")[1:])
+		w.reads("12:00 b") // and it is not late
+	})
+}
+
+func TestDatesWithoutAYearGetItFromTheirFile(t *testing.T) {
+	latest := func(w *world, layout string) {
+		w.text("*", textio.Options{Follow: &files.Follow{IgnoreClock: true}, EventTime: func(line string) model.Timestamp {
+			at, err := time.Parse(layout, line)
+			w.must(err)
+			return model.TimestampOf(at)
+		}})
+	}
+	comes := func(w *world, line string, year int, month time.Month, day, hour int) {
+		w.Helper()
+		w.add("a", line+"\n")
+		w.reads(line)
+		w.watermarkIs(model.TimestampOf(time.Date(year, month, day, hour, 0, 0, 0, time.UTC)))
+	}
+	both(t, func(w *world) {
+		latest(w, time.Stamp)
+		comes(w, "Feb  1 13:00:00", 2023, 2, 1, 13)
+		comes(w, "Dec 31 23:00:00", 2023, 12, 31, 23)
+		comes(w, "Feb  1 11:00:00", 2024, 2, 1, 11)
+		w.now = time.Date(2025, 1, 1, 1, 0, 0, 0, time.UTC)
+		comes(w, "Jan  1 01:00:00", 2025, 1, 1, 1)
+	})
+	both(t, func(w *world) {
+		latest(w, time.TimeOnly)
+		comes(w, "11:00:00", 0, 1, 1, 11)
+	})
+	both(t, func(w *world) {
+		type entry struct {
+			At time.Time `csv:",layout=Jan _2 15:04"`
+		}
+		follow(w, csvio.Source(w.path("*"), csvio.Options[entry]{
+			AllowNoFiles: true, Follow: &files.Follow{IgnoreClock: true},
+			EventTime: func(e entry) model.Timestamp { return model.TimestampOf(e.At) },
+		}))
+		w.add("a", "at\nDec 31 23:00\n")
+		w.reads("{0000-12-31 23:00:00 +0000 UTC}")
+		w.watermarkIs(model.TimestampOf(time.Date(2023, 12, 31, 23, 0, 0, 0, time.UTC)))
 	})
 }

@@ -3,22 +3,15 @@ package textio
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 )
 
-// The year 0, in which package time leaves a time without a year.
-var (
-	yearZero = model.TimestampOf(time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC))
-	yearOne  = model.TimestampOf(time.Time{})
-)
-
 // dated gives t a year if it has none.
 func dated(t model.Timestamp, lastDay time.Time) model.Timestamp {
-	if t < yearZero || t >= yearOne {
+	if !filesource.InYearZero(t) {
 		return t
 	}
 	return model.TimestampOf(filesource.Dated(t.Time().UTC(), lastDay))
@@ -29,16 +22,9 @@ func dated(t model.Timestamp, lastDay time.Time) model.Timestamp {
 func (o Options) checkYears(ctx context.Context, files []filesource.File) error {
 	const someFiles = 10
 	for _, f := range files[:min(len(files), someFiles)] {
-		t := o.firstTime(ctx, f)
-		if t == model.NoTimestamp {
-			continue
+		if t := o.firstTime(ctx, f); t != model.NoTimestamp {
+			return f.NoYear(t)
 		}
-		// The first day of the year 0 has the times that have no date at all.
-		if t < yearZero || t >= yearOne || t.Time().UTC().YearDay() == 1 {
-			return nil
-		}
-		year, month, day := f.LastDay().Date()
-		return fmt.Errorf("the times of %s have no year: EventTime returns %v; set LastDay to the last day that they can be from; by the time of the file, that is time.Date(%d, %d, %d, 0, 0, 0, 0, time.UTC)", f.Path, t, year, month, day)
 	}
 	return nil
 }

@@ -73,7 +73,14 @@ func (l *look) mayInherit(e *entry, s *sighting) bool {
 	if s.Modified/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
 		return false
 	}
-	return e.Mark.Bytes >= sampleBytes || l.related(e, s)
+	return e.Mark.Bytes >= sampleBytes || l.related(e, s) && (s.format != compression.None || !l.cameAfter(e, s))
+}
+
+// cameAfter reports whether s came when e was known to be gone. Rotation makes the copy first, but
+// the look that first misses a file may have listed the folder just before that.
+func (l *look) cameAfter(e *entry, s *sighting) bool {
+	was, known := l.strangers[s.ID]
+	return e.missed >= 2 && (!known || was.came > e.gone)
 }
 
 // related reports whether rotation makes the name of s of that of e.
@@ -93,7 +100,9 @@ func (l *look) related(e *entry, s *sighting) bool {
 
 func (l *look) inherits(e *entry, s *sighting) bool {
 	was, level := string(e.Path), slog.LevelInfo
-	if !l.related(e, s) { // it may be another file with the same lines
+	// Rotation does not copy a file as it is and then remove it.
+	odd := e.Mark.Bytes < sampleBytes && (e.missed >= 2 || s.format == compression.None && l.byPath[was] == nil)
+	if !l.related(e, s) || odd { // it may be another file with the same lines
 		level = slog.LevelWarn
 	}
 	doubtful := s.Path == was && s.Size == e.Size && e.Offset > 0 && !e.Aside
@@ -112,12 +121,30 @@ func (l *look) inherits(e *entry, s *sighting) bool {
 func (l *look) shortOf(s *sighting, lost []*entry) *entry {
 	for _, e := range lost {
 		switch {
-		case l.hasFile(e) || len(s.head) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.begins(s.head):
-		case s.format != compression.None || s.Size < e.Mark.Bytes:
+		case l.hasFile(e) || len(s.begun()) < sampleBytes || e.Mark.Bytes <= sampleBytes || !e.Mark.begins(s.head):
+		case s.format != compression.None || s.written < e.Mark.Bytes:
 			return e
 		}
 	}
 	return nil
+}
+
+// rewritten returns the lost entry whose content may be coming again at its path, in s. Too little of it
+// is there for the mark to tell.
+func (l *look) rewritten(s *sighting, lost []*entry) *entry {
+	for _, e := range lost {
+		if !l.hasFile(e) && s.Path == string(e.Path) && len(s.begun()) < e.Mark.headBytes() && e.Start.allows(s.begun()) {
+			return e
+		}
+	}
+	return nil
+}
+
+// await leaves s to a later look. If it is at the path of e, e stays for as long as the copying takes.
+func (l *look) await(e *entry, s *sighting) {
+	if l.doubt(s.ID); s.Path == string(e.Path) {
+		e.awaited = l.now
+	}
 }
 
 // inheritShort goes on in s, which begins like the file of e but lacks its end. A copy does if
@@ -138,13 +165,13 @@ func (l *look) inheritShort(e *entry, s *sighting) {
 func (l *look) originalOf(s *sighting) (original *sighting, sure bool) {
 	for _, path := range copiedFrom(s.Path) {
 		o := l.byPath[path]
-		if o == nil || o == s || o.entry == nil && !o.matches || !l.examined(o) && !l.unsure { // the last must not be opened
+		if o == nil || o == s || o.entry == nil && !o.matches || !l.examined(o) && !l.unsure() { // the last must not be opened
 			continue
 		}
-		copied := bytes.HasPrefix(o.head, s.head)
+		copied := bytes.HasPrefix(o.head, s.begun())
 		var whole mark // of s, if it is cheap to compare
 		if copied && s.format == compression.None && o.format == compression.None && s.Size <= o.Size {
-			if !l.with(s, func(c content) (err error) { whole, err = c.mark(s.Size); return err }) {
+			if !l.with(s, func(c content) (err error) { whole, err = c.mark(s.written); return err }) {
 				return nil, false
 			}
 		}

@@ -46,6 +46,10 @@ type entry struct {
 	Modified int64              `json:"modified"`
 	Format   compression.Format `json:"compression,omitempty"`
 	Mark     mark               `json:"mark"`
+	// Start stands for the beginnings of the content that are too short for Mark. It may be missing.
+	Start start `json:"start,omitempty"`
+	// NULs is how many bytes at the end of a plain file may not be written yet. Mark leaves them out.
+	NULs int64 `json:"nuls,omitempty"`
 	// Offset is where the last element that was emitted ends in the content. Line is the number of
 	// line breaks before that.
 	Offset int64 `json:"offset"`
@@ -61,12 +65,16 @@ type entry struct {
 
 	// What follows is found out again after a restart.
 	order   int
+	before  *horizon // the file came; nil if an earlier reader has found it
 	still   stillness
 	waits   bool // for the rest of a line, a record, or compressed data
 	sampled bool // its first event time was looked for
 	resting bool // its compressed data was read as far as it goes
+	retried bool // an earlier reader has set it aside, and this one has not warned of it
 	missed  int  // by so many looks in a row
 	missing model.Timestamp
+	gone    model.Timestamp // the second of those looks
+	awaited model.Timestamp // the last look that saw its content come again
 }
 
 func (e *entry) origin() string {
@@ -100,7 +108,7 @@ func decodeLedger(b []byte) (l ledger, err error) {
 		return ledger{}, fmt.Errorf("%w; if Follow was set since the checkpoint, take a new state directory", err)
 	}
 	impossible := func(e *entry) bool {
-		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || !e.Format.Valid()
+		return e == nil || e.Path == "" || e.Offset < 0 || e.Line < 0 || e.Size < 0 || e.Mark.Bytes < 0 || e.NULs < 0 || e.NULs > e.Size || !e.Format.Valid()
 	}
 	if l.Files == nil || l.Current < 0 || l.Current > len(l.Files) || slices.ContainsFunc(l.Files, impossible) {
 		return ledger{}, stored.Damaged("position", b, errors.New("it is no list of files that are followed"))

@@ -31,9 +31,8 @@ type look struct {
 	byID   map[string]*sighting
 	byPath map[string]*sighting
 	all    []*sighting
-	// unsure says that some file is still to be judged, so that the watermark must wait.
-	unsure bool
-	err    error // of the store
+	open   map[string]horizon // its doubts
+	err    error              // of the store
 }
 
 // A sighting is a file that a look has found.
@@ -45,6 +44,7 @@ type sighting struct {
 	opened, failed bool
 	format         compression.Format
 	head           []byte // of its content
+	written        int64  // its size without the NULs at its end, if it is plain
 	foreign        error  // why it cannot be read
 }
 
@@ -52,10 +52,11 @@ type sighting struct {
 type stranger struct {
 	Info
 	still stillness
+	came  model.Timestamp // the look that first saw it
 }
 
 func (f *follower) look(ctx context.Context) error {
-	l := &look{follower: f, ctx: ctx, byID: map[string]*sighting{}, byPath: map[string]*sighting{}}
+	l := &look{follower: f, ctx: ctx, byID: map[string]*sighting{}, byPath: map[string]*sighting{}, open: map[string]horizon{}}
 	f.lookedAt, f.lookedWall = f.now, f.now.Add(-f.ahead)
 	if err := l.list(); err != nil {
 		return err
@@ -74,7 +75,7 @@ func (f *follower) look(ctx context.Context) error {
 	l.drop(lost)
 	f.Began, f.Looked = cmp.Or(f.Began, nanos(f.lookedWall)), nanos(f.lookedWall)
 	f.nextLook = f.now.Add(max(f.rules.Every, perFile*time.Duration(len(l.all))))
-	f.unsure = l.unsure
+	f.doubts, f.sure, f.reached.wall = l.open, oldest(l.open), f.lookedWall
 	f.plan()
 	return nil
 }
@@ -140,14 +141,14 @@ func (l *look) with(s *sighting, use func(content) error) bool {
 	h, err := l.openAs(s.Path, s.ID)
 	if err == nil {
 		defer h.Close()
-		if err = s.examine(h, l.files.Options.Compression); err == nil {
+		if err = s.examine(h, l.files.Options.Compression, l.store.remote()); err == nil {
 			err = use(content{h, s.Size, s.format})
 		}
 	}
 	switch s.failed = err != nil; {
 	case err == nil:
 	case errors.Is(err, errStale):
-		l.unsure = true
+		l.doubt(s.ID)
 	case errors.Is(err, fs.ErrPermission):
 		l.once(s.ID, "a file cannot be opened; it is read when it can be", "file", s.Path, "error", err)
 	default:
@@ -157,11 +158,16 @@ func (l *look) with(s *sighting, use func(content) error) bool {
 }
 
 // examine finds out the format and the head of s.
-func (s *sighting) examine(h Handle, as compression.Format) (err error) {
+func (s *sighting) examine(h Handle, as compression.Format, complete bool) (err error) {
 	if s.opened {
 		return nil
 	}
-	s.format = compression.None
+	s.format, s.written = compression.None, s.Size
+	if !complete { // before the head is read, which must have all that counts as written
+		if s.written, err = (content{h, s.Size, s.format}).writtenEnd(); err != nil {
+			return err
+		}
+	}
 	if s.head, err = (content{h, s.Size, s.format}).head(); err != nil {
 		return err
 	}
@@ -175,6 +181,14 @@ func (s *sighting) examine(h Handle, as compression.Format) (err error) {
 		s.head, err = content{h, s.Size, s.format}.head()
 	}
 	return err
+}
+
+// begun returns as much of the head as is written.
+func (s *sighting) begun() []byte {
+	if s.format != compression.None {
+		return s.head
+	}
+	return s.head[:min(int64(len(s.head)), s.written)]
 }
 
 func (l *look) examined(s *sighting) bool {
@@ -204,21 +218,24 @@ func (l *look) recognize(e *entry, s *sighting) bool {
 func (l *look) assign(e *entry, s *sighting, c content) error {
 	if !e.unchanged(s.Info) {
 		// The new mark counts only if the file has the old one afterwards: it may be truncated just now.
-		m := e.Mark
+		m, nuls := e.Mark, int64(0)
 		if s.format == compression.None && s.foreign == nil {
 			var err error
-			if m, err = c.mark(s.Size); err != nil {
+			end := max(s.written, e.Mark.Bytes)
+			if m, err = c.mark(end); err != nil {
 				return err
 			}
-			if same, err := c.has(e.Mark); err != nil || !same || m.Bytes != s.Size {
+			if same, err := c.has(e.Mark); err != nil || !same || m.Bytes != end {
 				return cmp.Or(err, errStale)
 			}
+			nuls = s.Size - end
 		} else if n := int64(len(s.head)); m.Bytes < n {
 			m = mark{n, checksum(s.head), checksum(s.head)}
 		}
 		if e.still.seen {
 			e.still = stillness{seen: true, written: s.ID == string(e.ID), since: l.now}
 		}
+		e.Start, e.NULs = startOf(s.begun()), nuls
 		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
 		// Compressed data is read from its beginning each time. So that waits until the file rests.
 		e.waits = e.waits && s.format != compression.None
@@ -241,8 +258,11 @@ func (l *look) admit(lost map[string][]*entry) {
 			continue
 		}
 		was, known := before[s.ID]
+		if !known {
+			was.came = l.now
+		}
 		if !known || was.Size != s.Size || was.Modified != s.Modified {
-			was = stranger{s.Info, stillness{seen: true, written: known, since: l.now}}
+			was = stranger{s.Info, stillness{seen: true, written: known, since: l.now}, was.came}
 		}
 		if !l.examined(s) {
 			continue
@@ -251,7 +271,8 @@ func (l *look) admit(lost map[string][]*entry) {
 			l.strangers[s.ID] = was
 			continue
 		}
-		e := &entry{Latest: model.MinTimestamp}
+		came := l.horizonOf(s.ID)
+		e := &entry{Latest: model.MinTimestamp, before: &came}
 		if !l.with(s, func(c content) error { return l.assign(e, s, c) }) {
 			continue
 		}
@@ -278,9 +299,11 @@ func (l *look) wanted(s *sighting) bool {
 
 // isNew reports whether s is to be read from its beginning now.
 func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
-	if !l.settled(&still, s.Modified) && (len(s.head) == 0 || !s.matches) {
+	if !l.settled(&still, s.Modified) && (len(s.begun()) == 0 || !s.matches) {
 		// A file outside of the pattern that is written to may be another log, which never settles.
-		l.unsure = l.unsure || s.matches || !still.written
+		if s.matches || !still.written {
+			l.doubt(s.ID)
+		}
 		return false
 	}
 	watched := l.now.Sub(still.since) >= l.rules.Settle // a copy may have an old time from the start
@@ -288,15 +311,19 @@ func (l *look) isNew(s *sighting, lost []*entry, still stillness) bool {
 		return s.matches // reading it says what is wrong
 	}
 	if e := l.shortOf(s, lost); e != nil {
-		if l.unsure = true; watched {
+		if l.await(e, s); watched {
 			l.inheritShort(e, s)
 		}
+		return false
+	}
+	if e := l.rewritten(s, lost); e != nil && !watched && !l.store.remote() {
+		l.await(e, s)
 		return false
 	}
 	original, sure := l.originalOf(s)
 	switch {
 	case !sure, original != nil && !watched:
-		l.unsure = true
+		l.doubt(s.ID)
 		return false
 	case original != nil && s.matches:
 		l.log.Warn("a file begins like another one, which is still there; both are read; if it is a copy, leave it out of the pattern", "file", s.Path, "like", original.Path)
@@ -317,20 +344,25 @@ func (l *look) drop(lost []*entry) {
 		if l.hasFile(e) {
 			continue
 		}
-		if e.missed++; e.missed == 1 {
+		switch e.missed++; e.missed {
+		case 2:
+			e.gone = l.now
+		case 1:
 			e.missing = l.now
-			l.unsure = true // it may have grown before it went
+			if !e.Done || !l.settled(&e.still, e.Modified) {
+				l.doubt(string(e.ID)) // it may have grown before it went
+			}
 		}
 	}
-	if l.rules.Forget > 0 && !l.unsure {
-		l.Forgotten = max(l.Forgotten, nanos(l.lookedWall.Add(-l.rules.Forget)))
+	if sure := min(l.lookedWall, oldest(l.open).wall); l.rules.Forget > 0 && sure > model.MinTimestamp {
+		l.Forgotten = max(l.Forgotten, nanos(sure.Add(-l.rules.Forget)))
 	}
 	l.Files = slices.DeleteFunc(l.Files, func(e *entry) bool {
 		if e.missed < 3 || l.now.Sub(e.missing) < l.rules.Settle {
 			return e.Done && l.Forgotten != 0 && e.Modified < l.Forgotten
 		}
 		s := l.byID[string(e.ID)]
-		if s != nil && s.failed {
+		if s != nil && s.failed || e.awaited == l.now {
 			return false
 		}
 		switch path := string(e.Path); {

@@ -135,12 +135,21 @@ func (r *followReader[T]) take(ctx context.Context, e *entry, elements int) erro
 	}
 	e.sampled = true
 	first := func(v *T, _ model.Timestamp) {
-		e.Latest = max(e.Latest, min(r.src.eventTime(*v), model.MaxTimestamp))
+		e.Latest = max(e.Latest, r.timeOf(v, e))
 	}
 	// An error comes again when the file is read.
 	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && r.decode(1, first) == nil; i++ {
 	}
 	return r.end(ctx, nil)
+}
+
+// timeOf returns the event time of an element of e.
+func (r *followReader[T]) timeOf(v *T, e *entry) model.Timestamp {
+	t := min(r.src.eventTime(*v), model.MaxTimestamp)
+	if r.files.DatesByFile && InYearZero(t) {
+		return r.datedBy(e, t)
+	}
+	return t
 }
 
 // stamp emits an element, and notes that it has.
@@ -156,7 +165,7 @@ func (r *followReader[T]) stamp(v *T, t model.Timestamp) {
 		r.log.Info("a file that was set aside is read on", "file", string(e.Path), "line", e.Line)
 	}
 	if r.timed {
-		if t = min(r.src.eventTime(*v), model.MaxTimestamp); t > model.MinTimestamp {
+		if t = r.timeOf(v, e); t > model.MinTimestamp {
 			e.Latest, r.Latest = max(e.Latest, t), max(r.Latest, t)
 		} else if t = max(e.Latest.Add(-r.slack), r.ledger.Watermark); t == model.MinTimestamp {
 			t = model.Timestamp(e.Modified / 1e3)
@@ -193,14 +202,21 @@ func (f *follower) begin(ctx context.Context) error {
 func (f *follower) visibleEnd() (end int64, err error) {
 	t, e := &f.turn, f.turn.entry
 	c := t.file.content
-	if head, err := c.head(); err != nil || !e.Mark.begins(head) {
+	head, err := c.head()
+	if err != nil || !e.Mark.begins(head) {
 		return 0, cmp.Or(err, errStale)
+	}
+	if c, err = f.boundNULs(e, head); err != nil {
+		return 0, err
 	}
 	if err := f.mendCut(e, c); err != nil {
 		return 0, err
 	}
 	if t.openEnd = -1; e.packed() || f.files.Options.Rows {
 		return e.Size, nil
+	}
+	if err := f.skipHole(e, c, head); err != nil {
+		return 0, err
 	}
 	if end, err = c.linesEnd(e.Offset, f.files.Options.Text); err != nil || end == e.Size || t.file.unfinished {
 		return end, err
@@ -287,8 +303,8 @@ func (f *follower) end(ctx context.Context, cause error) (err error) {
 }
 
 func (f *follower) setAside(e *entry, cause error) {
-	if !e.Aside {
+	if !e.Aside || e.retried {
 		f.log.Warn("a file is set aside; if it is repaired, it is read on behind the lines that were read", "file", string(e.Path), "lines read", e.Line, "error", cause)
 	}
-	e.Aside, e.Done = true, true
+	e.Aside, e.Done, e.retried = true, true, false
 }

@@ -133,6 +133,9 @@ func unmatched(s *shape, b []byte) *fault {
 	if keys == nil && !slices.ContainsFunc(s.fields, func(f field) bool { return !f.optional }) {
 		return nil // this is how its zero value is written
 	}
+	if keys == nil {
+		return faultf("", "it is empty, and has none of the fields of %v, which are %s", s.typ, s.names())
+	}
 	return faultf("", "it has none of the fields of %v, which are %s; it has %.40q; name the fields with tags such as `json:\"name\"`", s.typ, s.names(), keys)
 }
 

@@ -188,3 +188,29 @@ func FuzzLogfmt(f *testing.F) {
 		}
 	})
 }
+
+func TestAYearOrZoneBehindTheTimeOfSyslogCounts(t *testing.T) {
+	newYork, err := time.LoadLocation("America/New_York")
+	if err != nil {
+		t.Fatal(err)
+	}
+	format := logs.Syslog{Zone: newYork, LastDay: time.Date(2024, 12, 31, 0, 0, 0, 0, time.UTC)}
+	for line, want := range map[string]string{
+		"<189>Feb  9 12:00:10.123 UTC: %SYS-5-CONFIG_I: x": "2024-02-09 12:00:10 /%SYS-5-CONFIG_I",
+		"Feb  9 12:00:10 EST: %SYS-5-CONFIG_I: x":          "2024-02-09 17:00:10 /%SYS-5-CONFIG_I",
+		"Nov  3 01:30:00 EST: %SYS-5-CONFIG_I: x":          "2024-11-03 06:30:00 /%SYS-5-CONFIG_I",
+		"Feb  9 12:00:10 CET: %SYS-5-CONFIG_I: x":          "refused",
+		"Feb  9 12:00:10 2021 h a: x":                      "2021-02-09 17:00:10 h/a",
+		"Feb 29 12:00:10 2021 h a: x":                      "refused",
+		"2024-02-09T12:00:10 +0100 h a: x":                 "2024-02-09 11:00:10 h/a",
+		"Feb  9 12:00:10 ROOT: x":                          "2024-02-09 17:00:10 /ROOT",
+	} {
+		got := "refused"
+		if m, err := format.Parse(t.Context(), line); err == nil {
+			got = m.Time.Format(time.DateTime) + " " + m.Host + "/" + m.App
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", line, got, want)
+		}
+	}
+}

@@ -86,11 +86,15 @@ func (f Syslog) head(s string) (h head, ok bool) {
 	if h.rest = rest; h.rfc5424 && word == "-" {
 		return h, true
 	}
+	if t, zoneless := rfc3339(word, nil); zoneless && !h.rfc5424 && !strings.ContainsAny(word[len("2006-01-02"):], "Zz+-") {
+		h.time, h.rest, ok = f.zoned(t, rest)
+		return h, ok
+	}
 	h.time, ok = rfc3339(word, f.Zone)
 	return h, ok
 }
 
-// oldTime reads "Feb  9 12:00:10". Some devices put a year in front of the hour, or a colon behind the second.
+// oldTime reads "Feb  9 12:00:10". Some devices put a year in front of the hour or behind the second, or a colon there.
 func (f Syslog) oldTime(s string) (t time.Time, rest string, ok bool) {
 	month, s, _ := strings.Cut(s, " ")
 	day, s, _ := strings.Cut(strings.TrimPrefix(s, " "), " ")
@@ -102,6 +106,13 @@ func (f Syslog) oldTime(s string) (t time.Time, rest string, ok bool) {
 	if rest = strings.TrimPrefix(rest, ":"); !ok || len(day) > 2 || rest != "" && rest[0] != ' ' {
 		return t, "", false
 	}
+	if word, after, _ := strings.Cut(strings.TrimPrefix(rest, " "), " "); year == 0 && isYear(strings.TrimSuffix(word, ":")) {
+		year = number(word[:4])
+		if t, _, ok = wall(year, monthOf(month), number(day), s); !ok {
+			return t, "", false
+		}
+		rest = after
+	}
 	if last := f.LastDay; year == 0 {
 		if last.IsZero() {
 			last = time.Now().UTC()
@@ -112,14 +123,42 @@ func (f Syslog) oldTime(s string) (t time.Time, rest string, ok bool) {
 		}
 		t = filesource.Dated(t, last)
 	}
-	return inZone(t, f.Zone), strings.TrimPrefix(rest, " "), true
+	return f.zoned(t, strings.TrimPrefix(rest, " "))
+}
+
+func isYear(s string) bool { return len(s) == 4 && number(s) >= 1970 && number(s) < 2100 }
+
+// zoned returns the instant of the wall time t. Some devices name their zone in the word that s begins with.
+// A name such as CST stands for several zones, so it must be that of f.Zone.
+func (f Syslog) zoned(t time.Time, s string) (at time.Time, rest string, ok bool) {
+	word, rest, _ := strings.Cut(s, " ")
+	name := strings.TrimSuffix(word, ":")
+	if name == "UTC" || name == "GMT" {
+		return t, rest, true
+	}
+	if at, ok := lessOffset(t, name); ok && len(name) > 1 {
+		return at, rest, true
+	}
+	if at = inZone(t, f.Zone); name == word || !strings.HasPrefix(rest, "%") || !strings.HasSuffix(name, "T") || strings.ToUpper(name) != name {
+		return at, s, true
+	}
+	// Cisco's "CET: %SYS-5-CONFIG_I: text"
+	if f.Zone == nil {
+		return at, s, false
+	}
+	for _, at := range [...]time.Time{at, at.Add(time.Hour)} { // clocks may show t twice
+		if is, offset := at.In(f.Zone).Zone(); is == name {
+			return t.Add(-time.Duration(offset) * time.Second), rest, true
+		}
+	}
+	return at, s, false
 }
 
 // Parse reads a line.
 func (f Syslog) Parse(_ context.Context, line string) (Message, error) {
 	h, ok := f.head(line)
 	if !ok {
-		return Message{}, refuse("syslog", "it does not begin with a time like Feb 29 12:00:10 or 2024-02-29T12:00:10Z, with or without a priority from <0> to <191>")
+		return Message{}, refuse("syslog", "it does not begin with a time like Feb 29 12:00:10 or 2024-02-29T12:00:10Z, with or without a priority from <0> to <191>; or it names a zone that Zone is not in at that time")
 	}
 	m := Message{Facility: -1, Severity: -1, Time: h.time}
 	if h.priority >= 0 {

@@ -95,6 +95,23 @@ func TestFilesOfOtherProgramsAreRead(t *testing.T) {
 	}
 }
 
+func TestDuckDBsWideDeltasAreRefused(t *testing.T) {
+	const path = "testdata/deltas.parquet"
+	type near struct {
+		Near  int
+		Nulls *int
+	}
+	want := make([]near, 300)
+	for i := range want {
+		want[i].Near = i * i * 7
+	}
+	same(t, readtest.All(t, parquetio.Source(path, parquetio.Options[near]{}), 1), want)
+	_, err := readtest.Try(parquetio.Source(path, parquetio.Options[struct{ Far int }]{}), 1)
+	says(t, err, `column "far"`, "without parquet_version v2")
+	_, err = readtest.Try(parquetio.Source(path, parquetio.Options[struct{ High int }]{}), 1)
+	says(t, err, `column "high"`, "without parquet_version v2")
+}
+
 func rowOf(field any, tag string) reflect.Type {
 	return reflect.StructOf([]reflect.StructField{{Name: "F", Type: reflect.TypeOf(field), Tag: reflect.StructTag(fmt.Sprintf("parquet:%q", tag))}})
 }

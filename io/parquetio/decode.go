@@ -2,10 +2,13 @@ package parquetio
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sort"
+	"strings"
 	"unsafe"
 
 	"github.com/parquet-go/parquet-go"
@@ -56,12 +59,29 @@ func (t *table) readable(c *column, chunks []format.ColumnChunk) error {
 	if s := spanOf(chunk); s.from < 0 || s.to < s.from || s.to > t.Size() {
 		return damaged(fmt.Errorf("column %q lies outside of the file", c.path))
 	}
+	if strings.HasPrefix(t.Metadata().CreatedBy, "DuckDB") && c.wideDeltas(&chunk.MetaData) {
+		return fmt.Errorf("column %q has 32-bit integers that are far apart, and DuckDB packs those in a way that other readers get wrong; write the file again without parquet_version v2, or cast the column to BIGINT", c.path)
+	}
 	switch codec := chunk.MetaData.Codec; codec {
 	case format.Uncompressed, format.Snappy, format.Gzip, format.Zstd, format.Brotli, format.Lz4Raw:
 		return nil
 	default:
 		return fmt.Errorf("column %q is compressed with %v (codec %d), which cannot be read; write the file again with Snappy, Zstandard, gzip, Brotli or LZ4_RAW", c.path, codec, int(codec))
 	}
+}
+
+// wideDeltas reports whether a chunk of 32-bit integers may have differences that need 33 bits. The format wraps
+// them around. DuckDB does not, and the library then returns wrong values without an error.
+func (n *node) wideDeltas(chunk *format.ColumnMetaData) bool {
+	stats := &chunk.Statistics
+	if n.physical != format.Int32 || !slices.Contains(chunk.Encoding, format.DeltaBinaryPacked) || stats.NullCount == chunk.NumValues {
+		return false
+	}
+	if len(stats.MinValue) != 4 || len(stats.MaxValue) != 4 {
+		return true
+	}
+	least, most := int32(binary.LittleEndian.Uint32(stats.MinValue)), int32(binary.LittleEndian.Uint32(stats.MaxValue))
+	return n.unsigned && most < 0 || int64(most)-int64(least) > math.MaxInt32
 }
 
 func spanOf(chunk *format.ColumnChunk) span {

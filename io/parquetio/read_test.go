@@ -293,7 +293,8 @@ func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	after(time.Minute)
 	same(t, got, events[:10])
 
-	arrive("b.parquet", second[:len(second)/2])
+	// NULs at its end would make it look like a copy under way, for which each restart waits anew.
+	arrive("b.parquet", bytes.TrimRight(second[:len(second)/2], "\x00"))
 	after(2 * time.Minute)
 	says(t, errors.New(log.String()), "set aside", "b.parquet", "truncated")
 	arrive("b.parquet", second)

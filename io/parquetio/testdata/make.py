@@ -40,6 +40,8 @@ pq.write_table(kinds, "kinds-int96.parquet", use_deprecated_int96_timestamps=Tru
 pq.write_table(kinds, "kinds-v2.parquet", data_page_version="2.0", use_dictionary=False, store_decimal_as_integer=True,
                write_page_checksum=True, compression={"id": "zstd", "note": "brotli", "at": "lz4"}, **small)
 duckdb.sql("copy (from kinds) to 'kinds-duckdb.parquet'")
+duckdb.sql("""copy (select (i * i * 7)::int near, (2000000000 * (i % 3 - 1) + i)::int far, (3000000000 + i)::uinteger high, null::int nulls
+    from range(300) t(i)) to 'deltas.parquet' (parquet_version v2)""")
 
 pq.write_table(pa.table({
     "wide": pa.array([D("-12345678901234567890.1234"), D("1.5")], pa.decimal128(38, 4)),

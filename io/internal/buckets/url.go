@@ -51,16 +51,16 @@ func (u URL) Check() error {
 	switch {
 	case u.Scheme == "file":
 		return fmt.Errorf("%s is a URL of a local file; write its path without file://", u)
-	case !known && drivers[u.Scheme] != "":
-		return fmt.Errorf(`%s is in a bucket, and this program has no driver for it; %s and _ "gocloud.dev/blob/%s"`, u, blobs, drivers[u.Scheme])
-	case !known:
-		return fmt.Errorf("this program has no driver for %s://; buckets have the paths s3://, gs:// and azblob://, after %s and their driver", u.Scheme, blobs)
 	case u.Bucket == "":
 		return fmt.Errorf("%s names no bucket; write %s://bucket/name", u, u.Scheme)
 	case strings.Contains(u.Bucket, "@"):
 		return fmt.Errorf("%s has credentials before the bucket; give them to the driver in its own way, such as AWS_ACCESS_KEY_ID", u)
 	case err != nil:
 		return fmt.Errorf("the options after the ? of %s: %w", u, err)
+	case !known && drivers[u.Scheme] != "":
+		return fmt.Errorf(`%s is in a bucket, and this program has no driver for it; %s and _ "gocloud.dev/blob/%s"`, u, blobs, drivers[u.Scheme])
+	case !known:
+		return fmt.Errorf("this program has no driver for %s://; buckets have the paths s3://, gs:// and azblob://, after %s and their driver", u.Scheme, blobs)
 	}
 	return nil
 }

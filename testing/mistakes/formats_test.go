@@ -1,0 +1,101 @@
+package mistakes_test
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/io/jsonio"
+	"github.com/millrace/millrace/io/parquetio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+type sale struct {
+	At    time.Time       `json:"at" parquet:"at"`
+	Cents int64           `json:"cents" parquet:"cents"`
+	Paid  bool            `json:"paid" parquet:"paid"`
+	Sent  model.Timestamp `json:"sent" parquet:"sent,optional"`
+}
+
+func soldAt(s sale) model.Timestamp { return model.TimestampOf(s.At) }
+
+func readJSON[T any](o jsonio.Options[T]) func(*model.Pipeline) {
+	return func(p *model.Pipeline) { jsonio.Read(p, "*.json", o) }
+}
+
+type withChannel struct{ C chan int }
+
+var objects = []mistake{
+	{"rows without fields", readJSON(jsonio.Options[noFields]{})},
+	{"a field that JSON cannot hold", readJSON(jsonio.Options[withChannel]{})},
+	{"an unknown layout", readJSON(jsonio.Options[sale]{Layout: 9})},
+	{"disorder without times", readJSON(jsonio.Options[sale]{OutOfOrderness: time.Second})},
+	{"a unit without a field", readJSON(jsonio.Options[sale]{TimeUnit: time.Second})},
+	{"two event times", readJSON(jsonio.Options[sale]{TimeField: "at", EventTime: soldAt})},
+	{"an odd unit", readJSON(jsonio.Options[sale]{TimeField: "cents", TimeUnit: time.Hour})},
+	{"a unit for a text", readJSON(jsonio.Options[sale]{TimeField: "at", TimeUnit: time.Second})},
+	{"a number without a unit", readJSON(jsonio.Options[sale]{TimeField: "cents"})},
+	{"a time field that is no time", readJSON(jsonio.Options[sale]{TimeField: "paid"})},
+	{"a time field that there is not", readJSON(jsonio.Options[sale]{TimeField: "when"})},
+	{"a time field in a map", readJSON(jsonio.Options[map[string]int]{TimeField: "at"})},
+	{"changes in the field of the row", func(p *model.Pipeline) {
+		jsonio.Write(transforms.Create(p, sale{}), "out", jsonio.WriteOptions{ChangeColumn: "row"})
+	}},
+}
+
+func readParquet[T any](o parquetio.Options[T]) func(*model.Pipeline) {
+	return func(p *model.Pipeline) { parquetio.Read(p, "*.parquet", o) }
+}
+
+func writeParquet[T any](o parquetio.WriteOptions) func(*model.Pipeline) {
+	return func(p *model.Pipeline) { parquetio.Write(transforms.Create(p, *new(T)), "out", o) }
+}
+
+type (
+	oddOption struct {
+		A int `parquet:"a,snappy"`
+	}
+	oddScale struct {
+		A int64 `parquet:"a,scale=99"`
+	}
+	dateAndUnit struct {
+		A time.Time `parquet:"a,date,unit=s"`
+	}
+	datedText struct {
+		A string `parquet:"a,date"`
+	}
+	oneName struct {
+		A int
+		B int `parquet:"A"`
+	}
+	structKeys struct{ A map[flight]int }
+	twoNulls   struct{ A **int }
+	embedding  struct{ *flight }
+	chain      struct{ Next *chain }
+	hiding     struct{ A noFields }
+	waiting    struct{ A time.Duration }
+	noFields   struct{ _ int }
+)
+
+var columns = []mistake{
+	{"rows that are no structs", readParquet(parquetio.Options[int]{})},
+	{"an unknown option", readParquet(parquetio.Options[oddOption]{})},
+	{"a scale out of range", readParquet(parquetio.Options[oddScale]{})},
+	{"a date with a unit", readParquet(parquetio.Options[dateAndUnit]{})},
+	{"an option of another type", readParquet(parquetio.Options[datedText]{})},
+	{"two fields for a column", readParquet(parquetio.Options[oneName]{})},
+	{"a map with structs for keys", readParquet(parquetio.Options[structKeys]{})},
+	{"a pointer to a pointer", readParquet(parquetio.Options[twoNulls]{})},
+	{"an embedded pointer", readParquet(parquetio.Options[embedding]{})},
+	{"a type in itself", readParquet(parquetio.Options[chain]{})},
+	{"a field without columns", readParquet(parquetio.Options[hiding]{})},
+	{"a field that no column can hold", readParquet(parquetio.Options[withChannel]{})},
+	{"a time column without a field", readParquet(parquetio.Options[sale]{TimeColumn: "when"})},
+	{"a time column that is no time", readParquet(parquetio.Options[sale]{TimeColumn: "cents"})},
+	{"a time column whose null is a time", readParquet(parquetio.Options[sale]{TimeColumn: "sent"})},
+	{"two event times", readParquet(parquetio.Options[sale]{TimeColumn: "at", EventTime: soldAt})},
+	{"disorder without times", readParquet(parquetio.Options[sale]{OutOfOrderness: time.Second})},
+	{"an empty range", readParquet(parquetio.Options[sale]{TimeColumn: "at", From: time.Unix(60, 0).UTC(), Until: time.Unix(0, 0).UTC()})},
+	{"a duration without a unit", writeParquet[waiting](parquetio.WriteOptions{})},
+	{"a column for changes that a field has", writeParquet[sale](parquetio.WriteOptions{ChangeColumn: "paid"})},
+	{"options out of range", writeParquet[sale](parquetio.WriteOptions{Compression: 99, RowGroupBytes: -1})},
+}

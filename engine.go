@@ -45,33 +45,43 @@ func (o *Options) directOptions() []directOption {
 	}
 }
 
-// leaveDefaults clears what the program has set for the direct runner, if the pipeline runs on an engine. What
+// leaveDefaults clears what the program has set for the direct runner, if the pipeline runs on another. What
 // the command line says stays, and is an error.
 func (o *Options) leaveDefaults(fs *flag.FlagSet) {
-	if o.Runner != distributedRunner {
-		return
+	var unused []directOption
+	switch o.Runner {
+	case distributedRunner:
+		unused = o.directOptions()
+	case kafkaRunner:
+		unused = o.notForKafka()
 	}
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given["-"+strings.TrimPrefix(f.Name, yieldPrefix)] = true })
-	for _, d := range o.directOptions() {
+	for _, d := range unused {
 		if !given[d.flag] {
 			d.clear()
 		}
 	}
 }
 
-// checkEngine returns the error of options that promise what the engine does not do for them.
-func (o Options) checkEngine() error {
+// flagsSet names the options that are set, or returns "".
+func flagsSet(options []directOption) string {
 	var set []string
-	for _, d := range o.directOptions() {
+	for _, d := range options {
 		if d.isSet {
 			set = append(set, d.flag)
 		}
 	}
-	if len(set) == 0 {
+	return strings.Join(set, " or ")
+}
+
+// checkEngine returns the error of options that promise what the engine does not do for them.
+func (o Options) checkEngine() error {
+	set := flagsSet(o.directOptions())
+	if set == "" {
 		return nil
 	}
-	return fmt.Errorf("-runner=%s takes no %s: the engine keeps the state, takes the checkpoints and starts failed jobs again, and has settings of its own for that; leave it out, or see -engine-option", distributedRunner, strings.Join(set, " or "))
+	return fmt.Errorf("-runner=%s takes no %s: the engine keeps the state, takes the checkpoints and starts failed jobs again, and has settings of its own for that; leave it out, or see -engine-option", distributedRunner, set)
 }
 
 // startEngine starts p on the engine.

@@ -21,13 +21,13 @@ import (
 // This file defines and checks the command line.
 
 // AddFlags defines the flags that set o. Their defaults are the present values of o. Only
-// [Program] has the flags for Status, StatusAccess, StopTimeout, SetAside and SetAsideDir. AddFlags
+// [Program] has the flags for Kafka, Status, StatusAccess, StopTimeout, SetAside and SetAsideDir. AddFlags
 // panics, as package flag does, if fs already has a flag with one of their names.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	if o.Runner == "" {
 		o.Runner = "direct"
 	}
-	fs.Func("runner", "what runs the pipeline: direct (this process) or distributed (an engine, see -endpoint) (default direct)", func(s string) error {
+	fs.Func("runner", "what runs the pipeline: direct (this process), kafka (all processes with the same -app) or distributed (an engine, see -endpoint) (default direct)", func(s string) error {
 		if err := checkRunner(s); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (o *Options) addEngineFlags(fs *flag.FlagSet) {
 	fs.StringVar(&o.Engine.Workers, "workers", o.Engine.Workers, "with -runner=distributed: the `processes` that do the work: HOST:PORT of one that was started with -work; or process:PATH or docker:IMAGE, which the engine starts itself (default this process)")
 	fs.StringVar(&o.Engine.WorkerBinary, "worker-binary", o.Engine.WorkerBinary, "with -workers=process:PATH or docker:IMAGE: the `file` of the program that the engine gets for its workers, or none if they have it already (default this program)")
 	fs.BoolVar(&o.Work, "work", o.Work, "with -runner=distributed: do the work for jobs that are submitted with -workers=HOST:PORT, and wait for the engine at -listen")
-	countFlag(fs, &o.Engine.KeyGroups, "key-groups", "with -runner=distributed: how many groups the keys are divided into, the most cores that a stage can use (default 32)", 1)
+	countFlag(fs, &o.Engine.KeyGroups, "key-groups", "with -runner=distributed or kafka: how many groups the keys are divided into, the most cores that a stage can use (default 32)", 1)
 	fs.Func("engine-option", "with -runner=distributed: an option of the engine, as `name=value`, such as parallelism=4; may be repeated", func(s string) error {
 		name, value, ok := strings.Cut(s, "=")
 		if !ok || name == "" {
@@ -115,7 +115,7 @@ func (o *Options) addSecurityFlags(fs *flag.FlagSet) {
 		}
 		return o.Engine.Security.TLS
 	}
-	o.fileFlag(fs, "tls-ca", "with -runner=distributed: encrypt the connections, and trust those whom the certificates in this `file` vouch for; system stands for those of this machine", func(path string) error {
+	o.fileFlag(fs, "tls-ca", "with -runner=distributed or kafka: encrypt the connections, and trust those whom the certificates in this `file` vouch for; system stands for those of this machine", func(path string) error {
 		config := encrypted()
 		if path == "system" {
 			return nil
@@ -124,7 +124,7 @@ func (o *Options) addSecurityFlags(fs *flag.FlagSet) {
 		config.RootCAs, err = readAuthorities(path)
 		return err
 	})
-	o.fileFlag(fs, "tls-cert", "with -runner=distributed: encrypt the connections; this `file` has the certificate of this process and its key, for the engine's calls", func(path string) error {
+	o.fileFlag(fs, "tls-cert", "with -runner=distributed or kafka: encrypt the connections; this `file` has the certificate of this process and its key", func(path string) error {
 		cert, err := tls.LoadX509KeyPair(path, path)
 		if err != nil {
 			return err
@@ -141,10 +141,11 @@ func (o *Options) addSecurityFlags(fs *flag.FlagSet) {
 
 // checkFlags returns the error of flags that do not go together.
 func (o Options) checkFlags() error {
-	if o.Runner == distributedRunner {
-		return o.checkEngine()
-	}
 	switch {
+	case o.Runner == distributedRunner:
+		return o.checkEngine()
+	case o.Runner == kafkaRunner:
+		return o.checkKafka()
 	case o.SetAside > 0 && o.StateDir == "":
 		return errors.New("-set-aside needs -state-dir: without a checkpoint, the run cannot go on after a failure")
 	case o.CheckpointShip != "" && o.StateDir == "":

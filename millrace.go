@@ -21,6 +21,7 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/distributed"
+	"github.com/millrace/millrace/runners/kafka"
 	"github.com/millrace/millrace/runners/status"
 )
 
@@ -31,9 +32,11 @@ type Options struct {
 	// "distributed", it runs on an engine such as Apache Flink, and Engine says where. That
 	// engine keeps the state: of the options below, only Work, Parallelism, Progress, ProgressEvery,
 	// Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause, CheckpointTimeout and Restore are for it. The others
-	// are an error.
+	// are an error. With "kafka", the processes that are started with the same Kafka.App share the work. That runner takes
+	// Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, Restart, AllowDroppedState and AllowChangedIO.
 	Runner string
 	Engine distributed.Runner
+	Kafka  kafka.Runner
 	// Work makes Run do the work for jobs that other processes submit with Engine.Workers, until
 	// it is stopped. See [distributed.Runner.Work].
 	Work bool
@@ -108,8 +111,8 @@ type Options struct {
 }
 
 func checkRunner(name string) error {
-	if name != "" && name != "direct" && name != distributedRunner {
-		return fmt.Errorf("unknown runner %q, allowed: direct, distributed", name)
+	if name != "" && name != "direct" && name != distributedRunner && name != kafkaRunner {
+		return fmt.Errorf("unknown runner %q, allowed: direct, distributed, kafka", name)
 	}
 	return nil
 }
@@ -128,8 +131,11 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, err
 		}
 		return o.wait(job)
 	}
-	if o.Runner == distributedRunner {
+	switch o.Runner {
+	case distributedRunner:
 		return o.runEngine(ctx, p)
+	case kafkaRunner:
+		return o.wait(o.startKafka(ctx, p))
 	}
 	return o.direct().Run(ctx, p)
 }
@@ -150,8 +156,11 @@ func Start(ctx context.Context, p *model.Pipeline, o Options) (runners.Job, erro
 }
 
 func (o Options) start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
-	if o.Runner == distributedRunner {
+	switch o.Runner {
+	case distributedRunner:
 		return o.startEngine(ctx, p)
+	case kafkaRunner:
+		return o.startKafka(ctx, p), nil
 	}
 	return o.direct().Start(ctx, p), nil
 }
@@ -159,7 +168,7 @@ func (o Options) start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 // wait waits for a job of these options. The direct runner gives Progress its last report itself.
 func (o Options) wait(job runners.Job) (runners.Report, error) {
 	report, err := job.Wait()
-	if o.Runner == distributedRunner && o.Progress != nil {
+	if (o.Runner == distributedRunner || o.Runner == kafkaRunner) && o.Progress != nil {
 		o.Progress(report)
 	}
 	return report, err
@@ -172,8 +181,11 @@ func (o Options) check(p *model.Pipeline) error {
 	if err := p.Err(); err != nil {
 		return &MistakesError{err}
 	}
-	if o.Runner == distributedRunner {
+	switch o.Runner {
+	case distributedRunner:
 		return o.checkEngine()
+	case kafkaRunner:
+		return o.checkKafka()
 	}
 	return nil
 }
@@ -217,8 +229,11 @@ func (o Options) Explain(p *model.Pipeline) (string, error) {
 	if err := p.Err(); err != nil {
 		return "", &MistakesError{err}
 	}
-	if o.Runner == distributedRunner {
+	switch o.Runner {
+	case distributedRunner:
 		return o.Engine.Explain(p)
+	case kafkaRunner:
+		return o.kafka().Explain(p)
 	}
 	return o.direct().Explain(p)
 }
@@ -241,11 +256,14 @@ func (o Options) restart() direct.Restart {
 	return o.Restart
 }
 
-// Diff says which state in o.StateDir, or o.Restore, would be kept, migrated, dropped or
+// Diff says which state in o.StateDir, o.Restore or o.Kafka.App would be kept, migrated, dropped or
 // refused if p were run with o. It runs nothing and changes nothing.
 func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff, error) {
 	if err := o.check(p); err != nil {
 		return nil, err
+	}
+	if o.Runner == kafkaRunner {
+		return o.kafka().Diff(ctx, p)
 	}
 	return direct.Runner{Logger: o.Logger, Checkpoints: o.checkpoints()}.Diff(ctx, p)
 }

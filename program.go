@@ -68,6 +68,7 @@ func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 //	-stop-timeout D    end a stop after this time, as a kill does
 //	-set-aside N       go on without an element that has failed the run so often
 //	-set-aside-dir DIR
+//	-brokers ADDRESSES, -app NAME, -step-every D, -session-timeout D, -sasl-file FILE
 //	-strict            with -plan-diff: fail also if values are lost
 //
 // The first SIGINT or SIGTERM stops the run gracefully. The second cancels the context of
@@ -133,6 +134,9 @@ func (p Program) parse(args []string, stderr io.Writer) (o Options, m *mainFlags
 	err := cmp.Or(strayFlag(fs, args, func(name string) bool { return !yielding[name] }), o.checkFlags())
 	if err == nil && m.strict && !m.planDiff {
 		err = errors.New("-strict is for -plan-diff; a run starts whether or not fields are lost")
+	}
+	if err == nil && o.Runner != kafkaRunner && (yielding["app"] || yielding[yieldPrefix+"app"]) {
+		err = errors.New("-app is for -runner=kafka; without that, each process would do all the work")
 	}
 	if err != nil {
 		m.failing(stderr)(err)
@@ -237,7 +241,7 @@ func unbounded(p *model.Pipeline) bool {
 // printDiff does the work of -plan-diff. It returns ExitFailed if a run would not start, or if strict is set
 // and values would be lost.
 func printDiff(p *model.Pipeline, o Options, strict bool, stdout io.Writer, fail func(error)) int {
-	if o.StateDir == "" && o.Restore == "" {
+	if o.StateDir == "" && o.Restore == "" && o.Runner != kafkaRunner {
 		fail(errors.New("-plan-diff compares the pipeline with a checkpoint; name the state directory with -state-dir, or a savepoint with -restore"))
 		return ExitUsage
 	}

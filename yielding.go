@@ -26,6 +26,7 @@ func (m *mainFlags) yielding(o *Options) *flag.FlagSet {
 	countFlag(fs, &o.SetAside, "set-aside", "with -state-dir: write an element to a file and go on without it, after it has failed the run so often (default never)", 0)
 	fs.StringVar(&o.SetAsideDir, "set-aside-dir", o.SetAsideDir, "`folder` for the files of -set-aside (default set-aside in -state-dir)")
 	o.addStatusFlags(fs)
+	o.addKafkaFlags(fs)
 	return fs
 }
 

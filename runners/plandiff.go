@@ -33,6 +33,8 @@ type PlanDiff struct {
 	Checkpoint uint64
 	Savepoint  string
 	Created    time.Time
+	// App is the name of an app of the runner on Kafka, or "". Checkpoint is then the number of its last version.
+	App string
 	// Finished says that the pipeline had come to its end.
 	Finished bool
 	// Changes are in the order of the pipeline. What only the checkpoint has comes last.
@@ -81,6 +83,10 @@ func (c PlanChange) place() string {
 func (d *PlanDiff) String() string {
 	var b strings.Builder
 	switch {
+	case d.App != "" && d.Checkpoint == 0:
+		fmt.Fprintf(&b, "%s has not run yet: everything starts afresh\n", d.App)
+	case d.App != "":
+		b.WriteString(d.name() + "\n")
 	case d.Checkpoint == 0:
 		b.WriteString("no checkpoint: everything starts afresh\n")
 	case d.Savepoint != "":
@@ -98,6 +104,14 @@ func (d *PlanDiff) String() string {
 		b.WriteString("lost: " + lost + "\n")
 	}
 	return b.String()
+}
+
+// name says what the pipeline was compared with.
+func (d *PlanDiff) name() string {
+	if d.App != "" {
+		return fmt.Sprintf("version %d of %s", d.Checkpoint, d.App)
+	}
+	return fmt.Sprintf("checkpoint %d", d.Checkpoint)
 }
 
 // Err returns an error that says why a run would not start, or nil.
@@ -122,13 +136,16 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 	}
 	var errs []error
 	if refused != nil {
-		errs = append(errs, fmt.Errorf("this pipeline cannot read all of checkpoint %d:%s\ngo back to the types and windows that it was saved with, or give the transform another name (model.Name), to start it without that state: it then counts open windows anew, and their results replace those that are out",
-			d.Checkpoint, strings.Join(refused, "")))
+		errs = append(errs, fmt.Errorf("this pipeline cannot read all of %s:%s\ngo back to the types and windows that it was saved with, or give the transform another name (model.Name), to start it without that state: it then counts open windows anew, and their results replace those that are out",
+			d.name(), strings.Join(refused, "")))
 	}
 	if other != nil {
 		errs = append(errs, d.otherIO(strings.Join(other, "")))
 	}
-	if dropped != nil {
+	if dropped != nil && d.App != "" {
+		errs = append(errs, fmt.Errorf("no transform of this pipeline has the name of what %s has saved:%s\nif a transform was renamed, give it its former name again; if this may be lost, allow it (-allow-dropped-state)",
+			d.name(), strings.Join(dropped, "")))
+	} else if dropped != nil {
 		errs = append(errs, fmt.Errorf("no transform of this pipeline has the name of what checkpoint %d has saved:%s\nif a transform was renamed, say its former name with model.FormerName; if this may be lost, allow it (-allow-dropped-state, or millrace.Options.AllowDroppedState)",
 			d.Checkpoint, strings.Join(dropped, "")))
 	}
@@ -137,6 +154,9 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 
 // otherIO returns the error for sources and sinks whose input or output has changed.
 func (d *PlanDiff) otherIO(which string) error {
+	if d.App != "" {
+		return fmt.Errorf("%s had another input or output:%s\nuse the same ones again, or give the transform another name (model.Name), to read all its input from the beginning", d.name(), which)
+	}
 	if d.Finished {
 		return fmt.Errorf("checkpoint %d is the end of a run that had another input or output:%s\nuse the same ones again, or name a new state directory to start afresh", d.Checkpoint, which)
 	}

@@ -56,6 +56,9 @@ type Report struct {
 	// SetAside is how many elements were set aside by all attempts.
 	SetAside int64         `json:"setAside,omitempty"`
 	Tables   []TableReport `json:"tables,omitempty"`
+
+	// Member is nil except on the runner on Kafka. That runner has no findings, holds, edges, rates or checkpoints.
+	Member *MemberReport `json:"member,omitempty"`
 }
 
 // A State says how far a run has come.

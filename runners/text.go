@@ -11,6 +11,9 @@ import (
 // String is a line about the sources, what was dropped, what waits or hangs, and the time.
 func (r Report) String() string {
 	var b strings.Builder
+	if r.Member != nil {
+		b.WriteString(r.Member.String())
+	}
 	for _, s := range r.Sources {
 		if b.Len() > 0 {
 			b.WriteString("; ")

@@ -22,6 +22,8 @@ type Job struct {
 	Groups int
 	// AllowDropped lets tasks go on from a savepoint that has state which the pipeline no longer has.
 	AllowDropped bool
+	// Loads says that the host passes on which tasks are loaded; see [Mark].
+	Loads bool
 
 	alike map[*plan.Stage]alike
 	ports map[portKey]*port
@@ -146,6 +148,7 @@ func (j *Job) config(ctx context.Context, s *plan.Stage, group int, store *cells
 		KeyGroups: j.Groups,
 		BatchSize: batchSize,
 		Store:     store,
+		Loads:     j.Loads,
 		Pool:      func(n *model.Node, i int) engine.Pool { return j.ports[portKey{n, i}] },
 	}
 }

@@ -41,6 +41,8 @@ type Task struct {
 	// does not have yet.
 	of, unsaid []byte
 	out        []Block
+	floor      model.Timestamp // of a reader, while it finishes
+	firstIdle  bool            // the first of its senders is; see [Task.Hear]
 }
 
 // Times are the times of a task. A task that is opened again begins with them.
@@ -61,6 +63,8 @@ type Result struct {
 	// Splits are what is left to read, and Watermark bounds the times of their elements.
 	Splits    []source.Split
 	Watermark model.Timestamp
+	// Ended are the splits that were read to their end, if their source wants to be told.
+	Ended []source.Split
 	// Prepared is what sinks have written. It must be committed once the engine has made the
 	// bundle durable.
 	Prepared []engine.Prepared
@@ -77,19 +81,10 @@ func (j *Job) Open(ctx context.Context, stage, group int, log []byte) (*Task, er
 	if err != nil {
 		return nil, unreadable(err)
 	}
-	names := map[uint32]string{}
-	t := &Task{job: j, said: noTimes, store: cells.NewStore(func(cell string) uint32 {
-		id := cellID(cell)
-		names[id] = cell
-		return id
-	}, j.Groups, group, j.Groups)}
-	if saved.of != nil {
-		t.store.Upgrade(saved.of.schemas)
-	}
-	if err := t.make(j.config(ctx, s, group, t.store)); err != nil {
+	t, now, err := j.successor(ctx, s, group, saved.of)
+	if err != nil {
 		return nil, err
 	}
-	now := j.identify(s, t.store, names)
 	t.Live = saved.size()
 	t.of = appendIdentity(nil, now.encode(), nil)
 	if saved.of == nil {
@@ -104,6 +99,23 @@ func (j *Job) Open(ctx context.Context, stage, group int, log []byte) (*Task, er
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
+}
+
+// successor makes a task that can read state with that identity, which may be nil. It returns the task's own.
+func (j *Job) successor(ctx context.Context, s *plan.Stage, group int, of *identity) (*Task, *identity, error) {
+	names := map[uint32]string{}
+	t := &Task{job: j, said: noTimes, store: cells.NewStore(func(cell string) uint32 {
+		id := cellID(cell)
+		names[id] = cell
+		return id
+	}, j.Groups, group, j.Groups)}
+	if of != nil {
+		t.store.Upgrade(of.schemas)
+	}
+	if err := t.make(j.config(ctx, s, group, t.store)); err != nil {
+		return nil, nil, err
+	}
+	return t, j.identify(s, t.store, names), nil
 }
 
 // Write makes a task that writes to the sinks of a stage. It keeps no state: what it is given
@@ -127,11 +139,20 @@ var noTimes = Times{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
 // Read makes a task that reads splits of a source. Index tells the readers of a stage apart. Its
 // watermark rises only with Finish: if it rose with each Poll, that would send blocks that are nearly empty.
 func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
-	t := &Task{job: j, reads: true}
-	if err := t.make(j.config(ctx, j.Plan.Stages[stage], index%j.Groups, nil)); err != nil {
+	return j.ReadOn(ctx, stage, index, model.MinTimestamp, nil)
+}
+
+// ReadOn is Read for a task whose forerunner has reached a watermark. Wake, if not nil, is called from any goroutine
+// when a split has elements again.
+func (j *Job) ReadOn(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
+	t := &Task{job: j, reads: true, floor: model.MaxTimestamp}
+	c := j.config(ctx, j.Plan.Stages[stage], index%j.Groups, nil)
+	c.Wake = wake
+	if err := t.make(c); err != nil {
 		return nil, err
 	}
 	t.task.SetFloor(model.MinTimestamp)
+	t.task.Restore(model.MinTimestamp, watermark, model.MinTimestamp)
 	if err := t.task.Begin(); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
@@ -157,7 +178,10 @@ func (t *Task) load(s *plan.Stage, saved *saved, goesOn bool) error {
 }
 
 // Take takes the data of a block.
-func (t *Task) Take(data []byte) error {
+func (t *Task) Take(data []byte) error { return t.TakeBy(data, nil) }
+
+// TakeBy is Take for a block that another version of the pipeline may have made. If so, by has a coder for each port.
+func (t *Task) TakeBy(data []byte, by []engine.BatchCoder) error {
 	if len(data) == 0 {
 		return errors.New("blocks: an empty block")
 	}
@@ -166,12 +190,16 @@ func (t *Task) Take(data []byte) error {
 	if p == nil {
 		return fmt.Errorf("blocks: a block for input %d of %s, which does not exist", data[0], n.Name)
 	}
-	batch, rows, err := p.coder.Decode(data[1:])
+	c := p.coder
+	if by != nil {
+		c = by[data[0]]
+	}
+	batch, rows, err := c.Decode(data[1:])
 	if err != nil {
 		return fmt.Errorf("%v: %s: reading a block: %w", n.Site, n.Name, err)
 	}
 	out := t.task.Watermark()
-	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp}); err != nil {
+	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Idle: t.firstIdle}); err != nil {
 		return err
 	}
 	return t.collect(out)
@@ -278,7 +306,7 @@ func (t *Task) Finish() (r Result, err error) {
 	t.bundles++
 	out := t.task.Watermark()
 	if t.reads {
-		t.task.SetFloor(model.MaxTimestamp)
+		t.task.SetFloor(t.floor)
 		defer t.task.SetFloor(model.MinTimestamp)
 		if err := t.task.SendWatermark(); err != nil {
 			return r, err
@@ -291,7 +319,7 @@ func (t *Task) Finish() (r Result, err error) {
 		return r, err
 	}
 	s := t.task.Snapshot()
-	r = Result{Blocks: t.out, Splits: s.Splits, Watermark: s.Out, Prepared: s.Prepared, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
+	r = Result{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
 	t.out = nil
 	if t.reads {
 		return r, nil

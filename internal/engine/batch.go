@@ -14,6 +14,27 @@ type BatchCoder interface {
 	Append(dst []byte, batch any) ([]byte, error)
 	// Decode reads all of src, which is what Append appended.
 	Decode(src []byte) (batch any, rows int, err error)
+	// Schema describes the encoding of the rows.
+	Schema() *coder.Schema
+	// From returns a coder that decodes the batches of another version of the pipeline, which had that schema.
+	From(stored *coder.Schema) (BatchCoder, error)
+}
+
+// A decoder is the Decode of a coder, or of a migration.
+type decoder func(src []byte, v any) (rest []byte, err error)
+
+func migrated(by *coder.Untyped, stored *coder.Schema) (decoder, error) {
+	m, err := by.From(stored)
+	if err != nil {
+		return nil, err
+	}
+	return m.Decode, nil
+}
+
+// SendsAccumulators reports whether the batches of the exchange n have accumulators in place of elements.
+func SendsAccumulators(n *model.Node) bool {
+	_, combines := n.Spec.(interface{ combines() })
+	return combines && lifts(n)
 }
 
 // NewBatchCoder returns the coder for the batches of a port of the exchange n. Its error
@@ -29,13 +50,21 @@ func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rowCoder{records, rows}, nil
+	return &rowCoder{records, rows, rows.Decode}, nil
 }
 
 // A rowCoder encodes Records.
 type rowCoder struct {
 	records reflect.Type
 	rows    *coder.Untyped // of the slice
+	decode  decoder
+}
+
+func (c *rowCoder) Schema() *coder.Schema { return c.rows.Schema() }
+
+func (c *rowCoder) From(stored *coder.Schema) (BatchCoder, error) {
+	decode, err := migrated(c.rows, stored)
+	return &rowCoder{c.records, c.rows, decode}, err
 }
 
 func (c *rowCoder) Append(dst []byte, batch any) ([]byte, error) {
@@ -50,7 +79,7 @@ func (c *rowCoder) Append(dst []byte, batch any) ([]byte, error) {
 func (c *rowCoder) Decode(src []byte) (batch any, rows int, err error) {
 	v := reflect.New(c.records)
 	list := v.Elem().Field(0)
-	rest, err := c.rows.Decode(src, list.Addr().Interface())
+	rest, err := c.decode(src, list.Addr().Interface())
 	if err != nil {
 		return nil, 0, err
 	}
@@ -66,8 +95,16 @@ type sideBatch struct{ element reflect.Type }
 
 // A sideCoder encodes the Records of a side input.
 type sideCoder struct {
-	head  *coder.Untyped // of sideHead
-	value *coder.Untyped
+	head   *coder.Untyped // of sideHead
+	value  *coder.Untyped
+	decode decoder // of a value
+}
+
+func (c *sideCoder) Schema() *coder.Schema { return c.value.Schema() }
+
+func (c *sideCoder) From(stored *coder.Schema) (BatchCoder, error) {
+	decode, err := migrated(c.value, stored)
+	return &sideCoder{c.head, c.value, decode}, err
 }
 
 // A sideHead is a sideElement without its value, as it is sent.
@@ -86,7 +123,7 @@ func newSideCoder(element reflect.Type) (BatchCoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sideCoder{head, value}, nil
+	return &sideCoder{head, value, value.Decode}, nil
 }
 
 func (c *sideCoder) Append(dst []byte, batch any) (_ []byte, err error) {
@@ -144,6 +181,6 @@ func (c *sideCoder) Decode(src []byte) (batch any, n int, err error) {
 
 func (c *sideCoder) decodeValue(src []byte) (v any, rest []byte, err error) {
 	v = reflect.New(c.value.Type()).Interface()
-	rest, err = c.value.Decode(src, v)
+	rest, err = c.decode(src, v)
 	return v, rest, err
 }

@@ -24,12 +24,12 @@ type WriteSpec[T any] struct {
 }
 
 // Spread returns the spec of an exchange that hands the sink's elements to tasks of its own. It
-// is nil if there is one already.
-func (s *WriteSpec[T]) Spread() any {
+// is nil if there is one already. Tasks is how many of them get elements; 0 is all.
+func (s *WriteSpec[T]) Spread(tasks int) any {
 	if s.Shards > 0 {
 		return nil
 	}
-	return &ReshuffleSpec[T]{Ordered: takesUpserts(s.Sink), Turn: spreadTurn}
+	return &ReshuffleSpec[T]{Tasks: tasks, Ordered: takesUpserts(s.Sink), Turn: spreadTurn}
 }
 
 // spreadTurn is large, since engines have a cost for each batch.

@@ -60,6 +60,14 @@ var Table = []Row{
 	},
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},
+	{Packages: []string{"internal/brokers"}, Only: []string{}},               // knows Kafka, but no pipelines
+	{Packages: []string{"runners/kafka/internal/journal"}, Only: []string{}}, // knows logs, but not what is in them
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/engine", "internal/blocks", "runners"}},
+	{ // knows records, but no client
+		Packages: []string{"runners/kafka/internal/keygroup"},
+		Only:     []string{"model", "model/source", "internal/plan", "internal/engine", "internal/blocks", "runners/kafka/internal/journal", "runners/kafka/internal/versions"},
+	},
+	{Packages: []string{"runners/kafka"}, Except: []string{"transforms"}},
 	{Packages: []string{"io/compression", "io/charset", "io/files", "io/folders"}, Only: []string{}}, // options of the connectors of files
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},
 	{Packages: []string{"io/..."}, Except: []string{"runners/direct"}},

@@ -5,16 +5,15 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/millrace/millrace/internal/brokers"
 )
 
 // A Cluster says how a Kafka cluster is reached.
@@ -33,9 +32,6 @@ type Cluster struct {
 	more  []kgo.Opt     // set by tests
 	again time.Duration // replaces askAgain, set by tests
 }
-
-// answerLimit is how long a cluster may take to answer a question about its topics.
-const answerLimit = 10 * time.Second
 
 func (c Cluster) validate() error {
 	if len(c.Brokers) == 0 {
@@ -72,7 +68,7 @@ func (c Cluster) client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, erro
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 	defer cancel()
 	if err := cl.Ping(ctx); err != nil {
 		cl.Close()
@@ -81,45 +77,15 @@ func (c Cluster) client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, erro
 	return cl, nil
 }
 
-// retried calls ask, and repeats it while no broker answers, or one says that it may answer
-// later, for example because it must find a coordinator first.
-func retried(ctx context.Context, ask func() error) error {
-	const every = 50 * time.Millisecond
-	for {
-		err := ask()
-		if !passes(err) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(every):
-		}
-	}
-}
-
-// passes reports whether err may pass by itself. A topic that is unknown could be made, but
-// more often its name is wrong.
-func passes(err error) bool {
-	var network net.Error
-	switch {
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return false
-	case errors.Is(err, kerr.ConcurrentTransactions), errors.As(err, &network), errors.As(err, new(*kgo.ErrFirstReadEOF)), errors.Is(err, io.EOF):
-		return true
-	}
-	return kerr.IsRetriable(err)
-}
-
 // offsets lists offsets of partitions, and waits while one of them has no leader.
 func offsets(ctx context.Context, list func() (kadm.ListedOffsets, error)) (l kadm.ListedOffsets, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 	defer cancel()
-	err = retried(ctx, func() error {
+	err = brokers.Retried(ctx, func() error {
 		if l, err = list(); err != nil {
 			return err
 		}
-		if err := l.Error(); passes(err) {
+		if err := l.Error(); brokers.Passes(err) {
 			return err
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/brokers"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -54,9 +55,9 @@ func (s *records) Acknowledge(ctx context.Context, left []source.Split) error {
 // setOffsets sets the offsets of the group. If the group's broker does not know some partitions, it returns an
 // unknownError for the first one of a topic.
 func (s *records) setOffsets(ctx context.Context, admin *kadm.Client, offsets kadm.Offsets) error {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 	defer cancel()
-	return retried(ctx, func() error {
+	return brokers.Retried(ctx, func() error {
 		answers, err := admin.CommitOffsets(ctx, s.Group, offsets)
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/brokers"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -182,7 +183,7 @@ func (s *records) bounds(ctx context.Context, p place) (topicBounds, error) {
 }
 
 func (s *records) askBounds(ctx context.Context, admin *kadm.Client, topic string) (b topicBounds, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 	defer cancel()
 	b.asked = time.Now()
 	topics, err := admin.ListTopics(ctx, topic)

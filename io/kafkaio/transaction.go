@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/millrace/millrace/internal/brokers"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -63,11 +64,11 @@ func wasAborted(err error) bool {
 func (t transaction) end(ctx context.Context, cl *kgo.Client, commit bool) error {
 	limit := time.Minute
 	if !commit { // the cluster does it itself some time
-		limit = answerLimit
+		limit = brokers.AnswerLimit
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	return retried(ctx, func() error {
+	return brokers.Retried(ctx, func() error {
 		req := kmsg.NewPtrEndTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.ID, t.Producer, t.Epoch, commit
 		resp, err := req.RequestWith(ctx, cl)
@@ -168,7 +169,7 @@ func (s *topics) Sweep(ctx context.Context, owner string) (int, error) {
 		if !strings.HasPrefix(id, s.ownedBy(owner)) || t.State != "Ongoing" {
 			continue
 		}
-		limited, cancel := context.WithTimeout(ctx, answerLimit)
+		limited, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 		err := s.fence(limited, cl, id)
 		late := limited.Err() != nil && ctx.Err() == nil
 		cancel()
@@ -185,7 +186,7 @@ func (s *topics) Sweep(ctx context.Context, owner string) (int, error) {
 
 // fence aborts the open transaction of an ID. Its producer cannot write any more.
 func (s *topics) fence(ctx context.Context, cl *kgo.Client, id string) error {
-	return retried(ctx, func() error {
+	return brokers.Retried(ctx, func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(s.TransactionTimeout.Milliseconds())
 		req.ProducerID, req.ProducerEpoch = -1, -1

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/brokers"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/transforms"
@@ -59,7 +60,8 @@ func Write(c model.PCollection[Record], opts WriteOptions, more ...model.Option)
 // ends it, within TransactionTimeout. After that the cluster has aborted it. Then the run
 // does not go on, and says how to have the records made again.
 //
-// Without a state directory there are no transactions, as with AtLeastOnce.
+// Without a state directory there are no transactions, as with AtLeastOnce. The runner on Kafka writes to
+// topics of its own cluster in the transaction of each step, with its own credentials.
 //
 // With Upserts, the sink takes results that correct themselves: those of windows with Retracting panes, and
 // tables. A new result is a record with the key of the old one. A result that is taken back and not
@@ -143,6 +145,9 @@ func (s *topics) Immediate() bool { return true }
 
 // Open implements [sink.Sink]. It checks that the cluster can be reached and has the topic.
 func (s *topics) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Record], error) {
+	if to := brokers.OutletOf(ctx, s); to != nil {
+		return s.inStep(to), nil
+	}
 	if err := s.settled(ctx, s.goneNow, func() error { return s.reach(ctx) }); err != nil {
 		return nil, err
 	}
@@ -161,9 +166,9 @@ func (s *topics) reach(ctx context.Context) error {
 		return nil
 	}
 	admin := kadm.NewClient(cl)
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 	defer cancel()
-	return retried(ctx, func() error {
+	return brokers.Retried(ctx, func() error {
 		found, err := admin.ListTopics(ctx, s.Topic)
 		if err == nil {
 			err = found[s.Topic].Err
@@ -177,7 +182,7 @@ func (s *topics) reach(ctx context.Context) error {
 
 // producing are the options of all clients that write, for w.
 func (s *topics) producing(w *writer) []kgo.Opt {
-	opts := []kgo.Opt{kgo.DisableClientMetrics(), kgo.MaxBufferedRecords(10_000), kgo.MaxBufferedBytes(64 << 20), kgo.ProducerBatchMaxBytesFn(w.largest.of), s.Partitioner.option()}
+	opts := []kgo.Opt{kgo.DisableClientMetrics(), kgo.MaxBufferedRecords(10_000), kgo.MaxBufferedBytes(64 << 20), kgo.ProducerBatchMaxBytesFn(w.largest.Of), s.Partitioner.option()}
 	if s.Partition != nil {
 		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
 			return func(r *kgo.Record, n int) (partition int) {

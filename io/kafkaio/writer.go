@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/brokers"
 	"github.com/millrace/millrace/model"
 )
 
@@ -26,7 +27,7 @@ type writer struct {
 	began  time.Time             // without a monotonic clock, which may stand still while the machine sleeps
 	failed atomic.Pointer[error] // of the first record that could not be written
 
-	largest largest
+	largest brokers.Largest
 	topic   string // that was last written to, so its limit is known
 }
 
@@ -35,19 +36,9 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 	if err := w.failed.Load(); err != nil {
 		return w.explain(*err)
 	}
-	out := &kgo.Record{Topic: w.to.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: stamp(m.Timestamp)}
-	if out.Topic == "" {
-		if out.Topic = r.Topic; out.Topic == "" {
-			return errors.New("kafkaio: neither the record nor WriteOptions has a Topic; set one of them")
-		}
-	}
-	if w.to.Upserts {
-		if r.Key == nil {
-			return fmt.Errorf("kafkaio: a record for topic %s has no key, by which WriteOptions.Upserts replaces records; set its Key", out.Topic)
-		}
-		if m.Pane.Retraction {
-			out.Value = nil
-		}
+	out, err := w.to.record(r, m)
+	if err != nil {
+		return err
 	}
 	if w.client == nil {
 		if err := w.begin(ctx); err != nil {
@@ -55,14 +46,33 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 		}
 	}
 	if out.Topic != w.topic {
-		if !w.largest.knows(out.Topic) {
-			w.largest.learn(ctx, w.client, out.Topic)
+		if !w.largest.Knows(out.Topic) {
+			w.largest.Learn(ctx, w.client, out.Topic)
 		}
 		w.topic = out.Topic
 	}
 	w.open.Records++
 	w.client.Produce(ctx, out, w.written)
 	return nil
+}
+
+// record returns what is written for r.
+func (s *topics) record(r *Record, m *model.Meta) (*kgo.Record, error) {
+	out := &kgo.Record{Topic: s.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: stamp(m.Timestamp)}
+	if out.Topic == "" {
+		if out.Topic = r.Topic; out.Topic == "" {
+			return nil, errors.New("kafkaio: neither the record nor WriteOptions has a Topic; set one of them")
+		}
+	}
+	if s.Upserts {
+		if r.Key == nil {
+			return nil, fmt.Errorf("kafkaio: a record for topic %s has no key, by which WriteOptions.Upserts replaces records; set its Key", out.Topic)
+		}
+		if m.Pane.Retraction {
+			out.Value = nil
+		}
+	}
+	return out, nil
 }
 
 // stamp returns the timestamp of a record with event time t.
@@ -170,7 +180,7 @@ func (w *writer) Close() error {
 	if w.to.down.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), brokers.AnswerLimit)
 	defer cancel()
 	if w.plain {
 		err := w.client.Flush(ctx)

@@ -155,6 +155,13 @@ func (f *failures) report() runners.RestartReport {
 // is none. The attempt failed at now, after it had run for ran.
 type decider func(now time.Time, ran time.Duration) (delay time.Duration, why string)
 
+// Delays returns what r decides after each failure, or what is wrong with r. Why is "" if there is another attempt.
+//
+// Not for users.
+func Delays(r Restart) (decide func(now time.Time, ran time.Duration) (delay time.Duration, why string), err error) {
+	return r.begin(), r.validate()
+}
+
 func (NoRestart) begin() decider {
 	return func(time.Time, time.Duration) (time.Duration, string) {
 		return 0, "its strategy is " + NoRestart{}.String()

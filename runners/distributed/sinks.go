@@ -23,8 +23,8 @@ import (
 // spread puts each sink into a stage of its own.
 func spread(p *model.Pipeline) *model.Pipeline {
 	return p.Spread(func(n *model.Node) any {
-		if s, ok := n.Spec.(interface{ Spread() any }); ok {
-			return s.Spread()
+		if s, ok := n.Spec.(interface{ Spread(tasks int) any }); ok {
+			return s.Spread(0)
 		}
 		return nil
 	})

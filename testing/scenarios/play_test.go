@@ -32,6 +32,9 @@ func play(t *testing.T, story string) string {
 	if blocks := s.run(t, asked, streamtest.RunBy(blockengine.Engine{}.Run)); blocks != told {
 		t.Errorf("as blocks of key groups, this comes of it:\n%s\nand on the direct runner:\n%s", blocks, told)
 	}
+	if member := s.run(t, asked, streamtest.RunBy(onKafka)); member != told {
+		t.Errorf("on Kafka, this comes of it:\n%s\nand on the direct runner:\n%s", member, told)
+	}
 	if other := otherengine.Run(); other != nil {
 		if elsewhere := s.run(t, asked, streamtest.RunBy(other)); elsewhere != told {
 			t.Errorf("on the other engine, this comes of it:\n%s\nand on the direct runner:\n%s", elsewhere, told)

@@ -1,4 +1,4 @@
-package kafkaio
+package brokers
 
 import (
 	"context"
@@ -14,14 +14,14 @@ import (
 // by default.
 const usualLargest = 1_000_012
 
-// largest knows the largest batch that each topic takes. The client reads it from its own goroutines.
-type largest struct {
+// Largest knows the largest batch that each topic takes. The client reads it from its own goroutines.
+type Largest struct {
 	mu    sync.Mutex
 	bytes map[string]int32 // by topic
 }
 
-// of returns the largest batch of a topic, for the client.
-func (l *largest) of(topic string) int32 {
+// Of returns the largest batch of a topic, for the client.
+func (l *Largest) Of(topic string) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if bytes, ok := l.bytes[topic]; ok {
@@ -30,20 +30,21 @@ func (l *largest) of(topic string) int32 {
 	return usualLargest
 }
 
-func (l *largest) knows(topic string) bool {
+// Knows reports whether Learn was called for a topic.
+func (l *Largest) Knows(topic string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, ok := l.bytes[topic]
 	return ok
 }
 
-// learn asks the cluster for the limit of a topic. The client must not have written to the topic yet, since it asks of
+// Learn asks the cluster for the limit of a topic. The client must not have written to the topic yet, since it asks Of
 // only once. If the limit is a secret, or the cluster has none, the usual one counts.
-func (l *largest) learn(ctx context.Context, cl *kgo.Client, topic string) {
+func (l *Largest) Learn(ctx context.Context, cl *kgo.Client, topic string) {
 	bytes := int32(usualLargest)
-	limited, cancel := context.WithTimeout(ctx, answerLimit)
+	limited, cancel := context.WithTimeout(ctx, AnswerLimit)
 	defer cancel()
-	_ = retried(limited, func() error {
+	_ = Retried(limited, func() error {
 		configs, err := kadm.NewClient(cl).DescribeTopicConfigs(limited, topic)
 		if err != nil {
 			return err

@@ -1,0 +1,60 @@
+package blocks
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file lets a host compare two versions of a pipeline before it reads any log.
+
+// A Fit says what becomes of the state of a stage.
+type Fit struct {
+	// Identity is that of the state once this pipeline has gone on from it.
+	Identity []byte
+	// Refused says why the pipeline cannot go on from the state, or is "". An upgrade may be refused, too.
+	Refused  string
+	Upgrades []cells.Upgrade
+	// Gone are the cells that the pipeline no longer has.
+	Gone []string
+}
+
+// Fit compares a stage with the Identity that an earlier Fit has returned. That may be nil.
+func (j *Job) Fit(stage int, identified []byte) (f Fit, err error) {
+	var was *identity
+	if identified != nil {
+		if was, err = decodeIdentity(identified); err != nil {
+			return f, err
+		}
+	}
+	t, now, err := j.successor(context.Background(), j.Plan.Stages[stage], 0, was)
+	if err != nil {
+		return f, err
+	}
+	f.Identity, f.Upgrades = now.encode(), t.store.Upgrades()
+	switch {
+	case was == nil:
+	case was.Kind != now.Kind:
+		f.Refused = fmt.Sprintf("it was a %s, and is now a %s", was.Kind, now.Kind)
+	case was.Windows != now.Windows:
+		f.Refused = fmt.Sprintf("its windows were %s, and are now %s", was.Windows, now.Windows)
+	case was.mixed(now) != nil:
+		f.Refused = "it has no name, and the saved state may be that of another transform of its kind"
+	default:
+		f.Gone = was.without(now)
+	}
+	return f, t.Close()
+}
+
+// Coders returns the coder of each input of a stage. A source has none.
+func (j *Job) Coders(stage int) (list []engine.BatchCoder) {
+	if n := j.Plan.Stages[stage].Head; n.Class == model.Exchange {
+		for i := range n.Inputs {
+			list = append(list, j.ports[portKey{n, i}].coder)
+		}
+	}
+	return list
+}

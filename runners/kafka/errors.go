@@ -1,0 +1,76 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// A session ends with one of three kinds of errors. A permanent one ends the job. A failure of the pipeline is left to
+// Runner.Restart. All else is trouble with the cluster, after which the member joins again.
+
+// A failure comes from user code, a source or a sink.
+type failure struct{ error }
+
+func (e failure) Unwrap() error { return e.error }
+
+var (
+	errLost  = errors.New("the cluster has taken this member for dead, and given its key groups to others")
+	errEnded = errors.New("the job has ended")
+)
+
+func isPermanent(err error) bool {
+	var p model.PermanentError
+	return errors.As(err, &p) && p.Permanent() || errors.Is(err, source.ErrChanged)
+}
+
+func isAny(err error, of ...error) bool {
+	for _, e := range of {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// explain says what to do about an error of the cluster. It is permanent if somebody must do that first.
+func (r Runner) explain(err error) error {
+	if err == nil || isPermanent(err) || errors.As(err, new(failure)) {
+		return err
+	}
+	for _, e := range []struct {
+		errs []error
+		do   string
+	}{
+		{[]error{kerr.TopicAuthorizationFailed}, "the user needs CREATE, READ, WRITE, DELETE, DESCRIBE and DESCRIBE_CONFIGS on the topics that begin with " + r.App + "-"},
+		{[]error{kerr.TransactionalIDAuthorizationFailed}, "the user needs WRITE and DESCRIBE on the transactional IDs that begin with " + r.App + "-"},
+		{[]error{kerr.GroupAuthorizationFailed}, "the user needs READ and DESCRIBE on the group " + r.App},
+		{[]error{kerr.ClusterAuthorizationFailed}, "the user needs more rights on the cluster; docs/kafka-runner.md lists them"},
+		{[]error{kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState}, "the credentials were refused; check the mechanism, the user and the password (-sasl-file)"},
+		{[]error{kerr.InvalidSessionTimeout}, fmt.Sprintf("brokers do not allow a session timeout of %v; choose one from their group.min.session.timeout.ms to group.max.session.timeout.ms (-session-timeout)", r.SessionTimeout)},
+		{[]error{kerr.InvalidTransactionTimeout}, fmt.Sprintf("raise the brokers' transaction.max.timeout.ms to %d", transactionTimeout.Milliseconds())},
+		{[]error{kerr.OffsetOutOfRange}, "something has deleted records that were not taken yet, so elements are lost; to begin anew, " + r.anew()},
+	} {
+		if isAny(err, e.errs...) {
+			return keygroup.Permanent(fmt.Errorf("kafka: %w: %s", err, e.do))
+		}
+	}
+	switch {
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("kafka: the broker has closed the connection: %w: check whether it wants credentials (-sasl-file) or TLS (-tls-ca)", err)
+	case errors.As(err, new(net.Error)):
+		if !errors.Is(err, context.Canceled) {
+			return fmt.Errorf("kafka: no answer from %s: %w: check the addresses, whether this machine reaches them, and whether the port wants TLS (-tls-ca)", strings.Join(r.Brokers, ", "), err)
+		}
+	}
+	return fmt.Errorf("kafka: %w", err)
+}

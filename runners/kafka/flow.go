@@ -1,0 +1,115 @@
+package kafka
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A flow is the backpressure on the member's sources. They pause while some key group has not taken a window of this member's
+// blocks. Only sources pause, so all that was sent is taken in the end.
+//
+// The window grows while blocks are taken soon, and shrinks while they are not. So a slow stage has little waiting.
+type flow struct {
+	soon    time.Duration
+	closed  atomic.Bool
+	largest atomic.Int64 // of the windows
+
+	mu    sync.Mutex
+	lanes []lane // by key group
+}
+
+// A lane has the blocks that a key group has not taken yet.
+type lane struct {
+	window, bytes int
+	sent          []shipment
+	taken         int64
+}
+
+// A shipment is the blocks of one step.
+type shipment struct {
+	last  int64 // offset
+	bytes int
+	at    time.Time
+}
+
+const leastWindow, mostWindow = 64 << 10, 32 << 20
+
+func (f *flow) begin(groups int, step time.Duration) {
+	f.soon, f.lanes = 2*time.Second+2*step, make([]lane, groups)
+	for i := range f.lanes {
+		f.lanes[i].window = leastWindow
+	}
+	f.largest.Store(leastWindow)
+}
+
+// open reports whether sources may read.
+func (f *flow) open() bool { return !f.closed.Load() }
+
+// share is how many bytes the sources of a key group may cause in a step.
+func (f *flow) share() int { return int(min(f.largest.Load(), mostPart)) }
+
+// closes reports whether sources must pause once these bytes are sent, too.
+func (f *flow) closes(bytes []int) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for g, l := range f.lanes {
+		if l.bytes+bytes[g] >= l.window {
+			return true
+		}
+	}
+	return false
+}
+
+// sent notes the blocks of a committed step. The answer may have come already.
+func (f *flow) sent(last []*kgo.Record, bytes []int, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for g, r := range last {
+		if l := &f.lanes[g]; r != nil && r.Offset >= l.taken {
+			l.sent, l.bytes = append(l.sent, shipment{r.Offset, bytes[g], now}), l.bytes+bytes[g]
+		}
+	}
+	f.judge()
+}
+
+// take notes that a key group has taken the records before an offset. It reports whether sources may go on again.
+func (f *flow) take(group int, offset int64, now time.Time) (opened bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l := &f.lanes[group]
+	if offset <= l.taken {
+		return false
+	}
+	for l.taken = offset; len(l.sent) > 0 && l.sent[0].last < offset; l.sent = l.sent[1:] {
+		s := l.sent[0]
+		if l.bytes -= s.bytes; now.Sub(s.at) < f.soon {
+			l.window = min(l.window+3*s.bytes, mostWindow)
+		} else {
+			l.window = max(l.window/2, leastWindow)
+		}
+	}
+	was := f.closed.Load()
+	f.judge()
+	return was && !f.closed.Load()
+}
+
+func (f *flow) judge() {
+	closed, largest := false, 0
+	for _, l := range f.lanes {
+		closed, largest = closed || l.bytes >= l.window, max(largest, l.window)
+	}
+	f.closed.Store(closed)
+	f.largest.Store(int64(largest))
+}
+
+// taken implements [keygroup.Host].
+func (s *session) taken(group int, offset int64) {
+	if s.flow.take(group, offset, time.Now()) {
+		for _, u := range s.owned() {
+			u.wake.send()
+		}
+	}
+}

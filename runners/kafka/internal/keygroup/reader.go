@@ -1,0 +1,297 @@
+package keygroup
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+)
+
+// This file reads sources. Key group 0 alone lists the splits, since two listings may differ. It deals them to all key
+// groups in records, so each split is dealt once.
+
+// A reader reads the splits of one source that its key group was dealt.
+type reader struct {
+	spec    engine.SourceSpec
+	growing source.Growing // nil unless this key group must ask for new splits
+	deals   bool
+	saved   reading
+	splits  []source.Split // all that it was dealt
+	listed  []byte         // the same, as the log has them
+	open    int            // how many the task reads
+
+	// When it reads again, and lists new splits. MinTimestamp is at once.
+	resume, refresh model.Timestamp
+	// What the source has not heard yet, and when it last has.
+	ended        []source.Split
+	acknowledged model.Timestamp
+}
+
+// A reading is what the log has of a reader.
+type reading struct {
+	Dealt bool `json:"dealt,omitempty"`
+	// Begun is how many of its splits were opened. Left is what is left of them.
+	Begun int     `json:"begun,omitempty"`
+	Left  []split `json:"left,omitempty"`
+	// Watermark is a number, since the text of a timestamp has not all years.
+	Watermark int64 `json:"watermark"`
+	// Elements makes a step of reading, even if no position shows it.
+	Elements int64 `json:"elements,omitempty"`
+	// Of key group 0: how many splits it has dealt, if it has listed them; and their IDs, if there may be more.
+	Listed bool     `json:"listed,omitempty"`
+	Count  int      `json:"count,omitempty"`
+	Known  [][]byte `json:"known,omitempty"`
+}
+
+// A split has its ID as bytes, since that need not be UTF-8.
+type split struct {
+	ID       []byte `json:"id"`
+	Position []byte `json:"position"`
+	Size     int64  `json:"size,omitempty"`
+}
+
+func stored(list []source.Split) (out []split) {
+	for _, s := range list {
+		out = append(out, split{[]byte(s.ID), s.Position, s.Size})
+	}
+	return out
+}
+
+func unstored(list []split) (out []source.Split) {
+	for _, s := range list {
+		out = append(out, source.Split{ID: string(s.ID), Position: s.Position, Size: s.Size})
+	}
+	return out
+}
+
+func (g *Group) openReader(s *stage, spec engine.SourceSpec) (err error) {
+	r := &reader{spec: spec, deals: g.index == 0, resume: model.MinTimestamp, refresh: model.MinTimestamp, acknowledged: model.MinTimestamp}
+	r.saved.Watermark = int64(model.MinTimestamp)
+	if s.reader = r; r.deals {
+		r.growing = engine.Growing(spec)
+	}
+	if err := errors.Join(g.books.read(s.named("reader"), &r.saved), r.add(g.books.take(s.named("splits")))); err != nil {
+		return err
+	}
+	if r.saved.Begun > len(r.splits) {
+		return Permanent(fmt.Errorf("%w: splits of %s are missing", journal.ErrDamaged, s.Head.Name))
+	}
+	s.out.Watermark = model.Timestamp(r.saved.Watermark)
+	s.task, err = g.plan.ReadOn(g.host.Context, s.ID, g.index, s.out.Watermark, g.host.Wake)
+	for _, x := range unstored(r.saved.Left) {
+		if err == nil {
+			err = s.begin(x)
+		}
+	}
+	return err
+}
+
+// add adds lists of splits.
+func (r *reader) add(lists []byte) error {
+	r.listed = append(r.listed, lists...)
+	for d := json.NewDecoder(bytes.NewReader(lists)); d.More(); {
+		var list []split
+		if err := d.Decode(&list); err != nil {
+			return Permanent(fmt.Errorf("%w: splits: %w", journal.ErrDamaged, err))
+		}
+		r.splits = append(r.splits, unstored(list)...)
+	}
+	return nil
+}
+
+// begin opens a split. The input may have moved since it was listed.
+func (s *stage) begin(x source.Split) (err error) {
+	if m := engine.Movable(s.Head); m != nil {
+		id := x.ID
+		if x, err = m.Moved(x); err != nil {
+			return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Split: id, Err: err}
+		}
+	}
+	s.reader.open++
+	return s.task.Add(x)
+}
+
+func (g *Group) takeSplits(s *stage, list []byte) error {
+	g.books.entry.Append(s.named("splits"), list)
+	s.reader.saved.Dealt, s.reader.resume, s.touched = true, model.MinTimestamp, true
+	if err := s.reader.add(list); err != nil {
+		return err
+	}
+	g.urgent = g.urgent || len(s.reader.splits) == 0 // the watermark waits until it has said so
+	return nil
+}
+
+func (r *reader) waiting() []source.Split { return r.splits[r.saved.Begun:] }
+
+// expects reports whether splits are to come, about whose times nothing is known.
+func (r *reader) expects() bool { return !r.saved.Dealt || len(r.waiting()) > 0 }
+
+func (r *reader) done() bool { return r.open == 0 && len(r.waiting()) == 0 }
+
+func (r *reader) due() model.Timestamp {
+	due := model.MaxTimestamp
+	switch {
+	case r.deals && !r.saved.Listed:
+		return model.MinTimestamp
+	case r.growing != nil:
+		due = r.refresh
+	}
+	if r.done() || r.spec.Lockstep() {
+		return due
+	}
+	return min(due, r.resume)
+}
+
+// Woken says that a split has elements before it was due.
+func (g *Group) Woken() {
+	for _, s := range g.stages {
+		if s.reader != nil {
+			s.reader.resume = model.MinTimestamp
+		}
+	}
+}
+
+// Read reads some elements of each source that is due, except of those that [Group.Play] reads.
+func (g *Group) Read(now model.Timestamp) error {
+	g.now = max(g.now, now)
+	for _, s := range g.stages {
+		r := s.reader
+		if r == nil || r.due() > g.now || g.crowded() {
+			continue
+		}
+		err := engine.Guarded(func() error {
+			if err := g.deal(s); err != nil || r.done() || r.spec.Lockstep() || r.resume > g.now {
+				return err
+			}
+			return g.poll(s)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Play reads one step of a lockstep source. Until is the processing time that its script has reached.
+func (g *Group) Play(stage int, now model.Timestamp) (until model.Timestamp, done bool, err error) {
+	s := g.stages[stage]
+	if g.now = max(g.now, now); !s.reader.done() {
+		err = engine.Guarded(func() error { return g.poll(s) })
+	}
+	until, _ = s.task.Now()
+	return until, s.reader.done(), err
+}
+
+// pollElements is how many elements are read before the key group looks for other work.
+const pollElements = 2048
+
+func (g *Group) poll(s *stage) error {
+	r := s.reader
+	return g.use(s, func(t *blocks.Task) error {
+		for len(r.waiting()) > 0 && (r.open == 0 || engine.Concurrent(r.spec) || r.spec.Lockstep()) {
+			if err := s.begin(r.waiting()[0]); err != nil {
+				return err
+			}
+			r.saved.Begun++
+		}
+		before := t.Engine().ReadCount()
+		status, err := t.Poll(pollElements)
+		r.saved.Elements += t.Engine().ReadCount() - before
+		if r.open, r.resume = t.Engine().Readers(), model.MinTimestamp; status.ResumeAfter > 0 {
+			r.resume = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
+		}
+		g.urgent = g.urgent || r.done()
+		return err
+	})
+}
+
+// deal lists the splits of a source if that is due, and sends them to their key groups.
+func (g *Group) deal(s *stage) error {
+	r := s.reader
+	first := r.deals && !r.saved.Listed
+	if !first && (r.growing == nil || r.refresh > g.now) {
+		return nil
+	}
+	list, err := g.list(s, first)
+	if err != nil {
+		return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: fmt.Errorf("listing its splits: %w", err)}
+	}
+	hands := make([][]source.Split, g.plan.Groups)
+	for _, x := range list {
+		to := r.saved.Count % len(hands)
+		if r.spec.Lockstep() || engine.MaxDrift(r.spec) > 0 { // such splits wait for each other from element to element
+			to = 0
+		}
+		hands[to] = append(hands[to], x)
+		if r.saved.Count++; r.growing != nil {
+			r.saved.Known = append(r.saved.Known, []byte(x.ID))
+		}
+	}
+	for to, hand := range hands {
+		if first || hand != nil {
+			g.post(to, frame{kind: splitsFrame, stage: s.ID, body: append(encode(stored(hand)), '\n')})
+			r.saved.Listed, s.touched, g.dirty, g.urgent = true, true, true, true
+		}
+	}
+	return nil
+}
+
+// list returns the splits that are not dealt yet. A source that cannot say what is new is asked again later.
+func (g *Group) list(s *stage, first bool) (list []source.Split, err error) {
+	r := s.reader
+	if r.growing != nil {
+		r.refresh = g.now.Add(r.growing.RefreshEvery())
+	}
+	if first {
+		return r.spec.Splits(g.host.Context, g.plan.Groups)
+	}
+	known := map[string]bool{}
+	for _, id := range r.saved.Known {
+		known[string(id)] = true
+	}
+	found, err := r.growing.NewSplits(g.host.Context, func(id string) bool { return known[id] })
+	if err != nil {
+		if g.host.Context.Err() == nil {
+			g.plan.Log.Warn("a source could not list its new splits, so those are not read yet", "source", s.Head.Name, "error", err,
+				"to do", "nothing if this passes: the source is asked again", "in", r.growing.RefreshEvery())
+		}
+		return nil, nil
+	}
+	for _, x := range found {
+		if !known[x.ID] {
+			g.plan.Log.Info("a source has a new split", "source", s.Head.Name, "split", x.ID)
+			list = append(list, x)
+		}
+	}
+	return list, nil
+}
+
+func (g *Group) saveReader(s *stage, result blocks.Result) {
+	r := s.reader
+	r.saved.Left, r.saved.Watermark, r.ended = stored(result.Splits), int64(s.out.Watermark), append(r.ended, result.Ended...)
+	g.books.write(s.named("reader"), r.saved)
+}
+
+// acknowledgeEvery is longer than a step, since each key group makes a call of its own.
+const acknowledgeEvery = 5 * time.Second
+
+// acknowledge tells a source the positions that are committed.
+func (g *Group) acknowledge(s *stage, last bool) {
+	r, to := s.reader, engine.Acknowledging(s.reader.spec)
+	if to == nil || len(r.saved.Left)+len(r.ended) == 0 || !last && r.ended == nil && g.now < r.acknowledged.Add(acknowledgeEvery) {
+		return
+	}
+	r.acknowledged = g.now
+	if err := to.Acknowledge(g.host.Context, append(unstored(r.saved.Left), r.ended...)); err != nil {
+		g.plan.Log.Warn("a source could not be told how far it is processed; it is told again later", "source", s.Head.Name, "error", err)
+		return
+	}
+	r.ended = nil
+}

@@ -1,0 +1,216 @@
+package keygroup
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+)
+
+// This file writes to sinks in two phases. Their elements wait in the log, as blocks. From time to time the key group hands
+// them to a writer, and the part has what that has prepared. The sink commits it once the part is committed. If the member
+// dies in between, the next one finds it in the log.
+//
+// Key group 0 goes first: only its writer sees whether the output of another run is in the way, and replaces that.
+
+// A spool has the elements that wait for a sink.
+type spool struct {
+	sink   *model.Node
+	local  bool
+	blocks []byte // frames, each with the fingerprint of its version in front of its block
+	logged int    // how much of that the log has
+	saved  writing
+	due    model.Timestamp // MaxTimestamp until the next cut sets it
+	lost   error           // ends the key group, once the log says so
+	counts map[*model.Node]engine.Counts
+}
+
+// A writing is what the log has of a sink, beside its blocks.
+type writing struct {
+	Written bool `json:"written,omitempty"`
+	// Number is FirstPrepare of the last writer.
+	Number   uint64     `json:"number,omitempty"`
+	Prepared []prepared `json:"prepared,omitempty"`
+	// Lost says that some of it was gone at the first commit. At a later one, readers may have taken it.
+	Lost bool `json:"lost,omitempty"`
+}
+
+type prepared struct {
+	Index        int    `json:"index"`
+	Of           int    `json:"of"`
+	Resumed      bool   `json:"resumed,omitempty"`
+	FirstPrepare uint64 `json:"firstPrepare,omitempty"`
+	Owner        string `json:"owner"`
+	Data         []byte `json:"data"`
+}
+
+// A spool is written when it has fullSpool bytes. With mostSpool, it stops the sources of its key group.
+const fullSpool, mostSpool = 16 << 20, 32 << 20
+
+func (g *Group) openSpool(s *stage, n *model.Node, local bool) error {
+	sp := &spool{sink: n, local: local, blocks: bytes.Clone(g.books.take(s.named("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
+	if s.spool, sp.logged = sp, len(sp.blocks); sp.logged > 0 { // so that key groups which move often write all the same
+		sp.due = model.MinTimestamp
+	}
+	if err := g.books.read(s.named("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
+		return err
+	}
+	t, err := g.plan.Write(g.host.Context, s.ID, 0, blocks.Attempt{Owner: g.host.Owner}) // a wrong place is found before the work is done
+	if err != nil {
+		return err
+	}
+	return t.Close()
+}
+
+func (sp *spool) add(fingerprint uint64, f frame) {
+	sp.blocks = binary.BigEndian.AppendUint64(binary.AppendUvarint(sp.blocks, uint64(8+2+len(f.body))), fingerprint)
+	sp.blocks = append(binary.BigEndian.AppendUint16(sp.blocks, uint16(f.stage)), f.body...)
+}
+
+func (g *Group) crowded() bool {
+	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.spool != nil && len(s.spool.blocks) >= mostSpool })
+}
+
+// reached returns the watermark of the elements that have come for a sink.
+func (g *Group) reached(s *stage) model.Timestamp {
+	w := model.MaxTimestamp
+	for _, f := range s.Feeds {
+		from := g.stages[f.From.ID]
+		if s.spool.local {
+			w = min(w, from.out.Watermark)
+			continue
+		}
+		for _, m := range from.marks {
+			w = min(w, m.Watermark)
+		}
+	}
+	return w
+}
+
+func (g *Group) cutSpool(s *stage, last bool) error {
+	sp, over := s.spool, g.reached(s) == model.MaxTimestamp
+	wants := len(sp.blocks) > 0 || !sp.saved.Written
+	if wants && sp.due == model.MaxTimestamp {
+		sp.due = g.now.Add(g.plan.CommitEvery)
+	}
+	may := g.certain && sp.saved.Prepared == nil && (g.index == 0 || s.marks[0].begun)
+	if wants && may && (over || last || g.now >= sp.due || len(sp.blocks) >= fullSpool) {
+		if err := g.write(s); err != nil {
+			return err
+		}
+		g.books.entry.Set(s.named("spool"), nil)
+		sp.blocks, sp.logged, sp.due = nil, 0, model.MaxTimestamp
+	}
+	g.books.entry.Append(s.named("spool"), sp.blocks[sp.logged:])
+	g.books.write(s.named("sink"), sp.saved)
+	sp.logged = len(sp.blocks)
+	settled := sp.saved.Written && sp.saved.Prepared == nil
+	if settled && over && len(sp.blocks) == 0 {
+		s.out = s.out.then(endMark)
+	}
+	s.out.begun = s.out.begun || settled && g.index == 0
+	return nil
+}
+
+// write hands the blocks to a writer, which prepares them.
+func (g *Group) write(s *stage) (err error) {
+	sp := s.spool
+	if sp.saved.Written { // by the clock, so that it is also beyond those of writers whose part was not committed
+		sp.saved.Number = max(sp.saved.Number+1, uint64(max(0, g.now))/1000)
+	}
+	t, err := g.plan.Write(g.host.Context, s.ID, g.index, blocks.Attempt{Resumed: sp.saved.Written || g.index > 0, FirstPrepare: sp.saved.Number, Owner: g.host.Owner})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, t.Close()) }()
+	for rest := sp.blocks; len(rest) > 0; {
+		var b []byte
+		if b, rest, _ = journal.CutBytes(rest); len(b) < 8+2 {
+			return Permanent(fmt.Errorf("%w: elements for %s cannot be read", journal.ErrDamaged, sp.sink.Name))
+		}
+		version, err := g.version(binary.BigEndian.Uint64(b))
+		if err != nil {
+			return err
+		}
+		as := version[binary.BigEndian.Uint16(b[8:])]
+		if as.err != nil {
+			return as.err
+		}
+		if err := t.TakeBy(b[8+2:], as.coders); err != nil {
+			return err
+		}
+	}
+	result, err := t.Finish()
+	for _, p := range result.Prepared {
+		sp.saved.Prepared = append(sp.saved.Prepared, prepared{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
+	}
+	sp.saved.Written = true
+	count(sp.counts, t)
+	return err
+}
+
+// commit makes a sink commit what the log has for it. What earlier owners have left beside that is removed then. Both wait
+// for the first committed part: until then, the key group may be another member's.
+func (g *Group) commit(s *stage) error {
+	sp := s.spool
+	if sp.lost != nil {
+		return sp.lost
+	}
+	if sp.saved.Prepared != nil || !g.certain {
+		g.dirty, g.urgent = true, g.urgent || !g.certain || g.index == 0 && !s.out.begun || g.reached(s) == model.MaxTimestamp
+	}
+	var list []sink.Committable
+	for _, p := range sp.saved.Prepared {
+		list = append(list, sink.Committable{Shard: sink.Shard{Index: p.Index, Of: p.Of, Resumed: p.Resumed, FirstPrepare: p.FirstPrepare, Owner: p.Owner}, Data: p.Data})
+	}
+	if list != nil {
+		err := g.judge(sp, sp.sink.Spec.(engine.SinkSpec).Commit(g.host.Context, list))
+		if err != nil || sp.lost != nil {
+			return err
+		}
+		sp.saved.Prepared, sp.saved.Lost = nil, false
+	}
+	for _, owner := range g.owners {
+		if _, err := sp.sink.Spec.(sweeper).Sweep(g.host.Context, owner); err != nil {
+			return fmt.Errorf("%v: %s: removing what an earlier member has left: %w", sp.sink.Site, sp.sink.Name, err)
+		}
+	}
+	return nil
+}
+
+type sweeper interface {
+	Sweep(ctx context.Context, owner string) (int, error)
+}
+
+// judge says what an error of Commit means.
+func (g *Group) judge(sp *spool, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("%v: %s: committing: %w", sp.sink.Site, sp.sink.Name, err)
+	var gone *sink.Gone
+	var misplaced interface{ Misplaced() } // a later try may find the output
+	switch {
+	case !errors.As(err, &gone), errors.As(err, &misplaced) && !g.plan.AllowLost:
+		return err
+	case g.plan.AllowLost:
+		g.plan.Log.Warn("prepared output is gone, and allowed to be lost", "sink", sp.sink.Name, "what", gone)
+	case gone.Lost || g.certain || sp.saved.Lost:
+		sp.lost = Permanent(fmt.Errorf("%w; something removed it before it was committed, and it is lost: allow that (-allow-dropped-state), or begin anew under another -app", err))
+		if sp.saved.Lost {
+			return sp.lost
+		}
+		sp.saved.Lost, g.urgent = true, true
+	default:
+		g.plan.Log.Warn("prepared output is no longer there; it counts as committed, and as taken away by its readers", "sink", sp.sink.Name, "what", gone)
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+// Package versions describes the versions of a pipeline that have run under one name, and says whether the next one fits.
+//
+// Its invariant: two versions with the same fingerprint can work side by side. They have the same stages, and encode their
+// blocks and their state alike.
+package versions
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+	"github.com/millrace/millrace/runners"
+)
+
+const format = 1
+
+// A Version is a record in the topic of plans.
+type Version struct {
+	Format      int    `json:"format"`
+	Fingerprint uint64 `json:"fingerprint,string"`
+	// Topics are the IDs of the topics that have the blocks and the logs.
+	Topics string  `json:"topics"`
+	Stages []Stage `json:"stages"`
+	// Places says what each source reads and each sink writes, by name.
+	Places map[string]string `json:"places,omitempty"`
+}
+
+// A Stage has what must fit in the next version.
+type Stage struct {
+	Name     string          `json:"name"`
+	Identity json.RawMessage `json:"identity"`
+	// Inputs are the schemas of its blocks. Folded says that those have accumulators in place of elements.
+	Inputs []*coder.Schema `json:"inputs,omitempty"`
+	Folded bool            `json:"folded,omitempty"`
+	Feeds  []string        `json:"feeds,omitempty"`
+}
+
+// Encode returns the value of v's record.
+func (v *Version) Encode() []byte {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // it has nothing that JSON lacks
+	}
+	return b
+}
+
+// Decode reads what Encode has returned.
+func Decode(b []byte) (*Version, error) {
+	var v Version
+	switch err := json.Unmarshal(b, &v); {
+	case v.Format > format:
+		return nil, errors.New("a newer version of Millrace has written it; use that")
+	case err != nil || v.Format != format:
+		return nil, errors.New("something other than Millrace has written it; choose another name for the app")
+	}
+	return &v, nil
+}
+
+// Of describes the version that job is, as if there had been none before.
+func Of(job *blocks.Job) (*Version, error) {
+	v := &Version{Format: format}
+	for _, s := range job.Plan.Stages {
+		fit, err := job.Fit(s.ID, nil)
+		if err != nil {
+			return nil, err
+		}
+		stage := Stage{Name: s.Head.Name, Identity: fit.Identity, Folded: engine.SendsAccumulators(s.Head)}
+		for _, c := range job.Coders(s.ID) {
+			stage.Inputs = append(stage.Inputs, c.Schema())
+		}
+		for _, f := range s.Feeds {
+			stage.Feeds = append(stage.Feeds, fmt.Sprint(f.Port, " ", f.From.Head.Name))
+		}
+		v.Stages = append(v.Stages, stage)
+	}
+	h := fnv.New64a()
+	h.Write(v.Encode())
+	v.Fingerprint, v.Places = h.Sum64(), map[string]string{}
+	for _, n := range job.Plan.Pipeline.Nodes() {
+		if place := engine.Describe(n); place != "" {
+			v.Places[n.Name] = place
+		}
+	}
+	return v, nil
+}
+
+// Find returns the place of a stage in v, or -1.
+func (v *Version) Find(name string) int {
+	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
+}
+
+// Coders returns what reads the blocks that were sent to a stage when it was as was says.
+func Coders(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
+	list := job.Coders(stage)
+	if len(list) != len(was.Inputs) {
+		return nil, fmt.Errorf("it had %d inputs, and now has %d", len(was.Inputs), len(list))
+	}
+	if was.Folded != engine.SendsAccumulators(job.Plan.Stages[stage].Head) {
+		return nil, errors.New("only one of the two versions combines elements before it sends them; LateData decides that")
+	}
+	for i, c := range list {
+		var err error
+		if list[i], err = c.From(was.Inputs[i]); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// Next returns the version that job is after last, and what becomes of the state. Last may be nil.
+func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runners.PlanChange, error) {
+	v, err := Of(job)
+	if err != nil || last == nil {
+		return v, nil, err
+	}
+	var changes []runners.PlanChange
+	for _, s := range job.Plan.Stages {
+		c := runners.PlanChange{Verdict: runners.New, What: "state", Name: s.Head.Name, Site: s.Head.Site.String()}
+		if i := last.Find(c.Name); i >= 0 {
+			fit, err := job.Fit(s.ID, last.Stages[i].Identity)
+			if err != nil {
+				return nil, nil, err
+			}
+			v.Stages[s.ID].Identity = fit.Identity
+			_, unreadable := Coders(job, s.ID, last.Stages[i])
+			judge(&c, fit, unreadable)
+		}
+		if s.Head.Class == model.Source {
+			c.What = "source"
+			moved(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
+		}
+		changes = append(changes, c)
+	}
+	for _, n := range job.Plan.Pipeline.Nodes() {
+		if _, writes := n.Spec.(engine.SinkSpec); writes && last.Places[n.Name] != "" {
+			c := runners.PlanChange{Verdict: runners.Kept, What: "sink", Name: n.Name, Site: n.Site.String()}
+			moved(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
+			changes = append(changes, c)
+		}
+	}
+	for _, s := range last.Stages {
+		if v.Find(s.Name) < 0 {
+			changes = append(changes, runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: s.Name})
+		}
+	}
+	return v, changes, nil
+}
+
+// judge gives c the verdict on the state of a stage. Unreadable is the error of its blocks.
+func judge(c *runners.PlanChange, fit blocks.Fit, unreadable error) {
+	var refused, changed []string
+	dropped := fit.Gone
+	for _, u := range fit.Upgrades {
+		if u.Refused != nil {
+			refused = append(refused, u.Refused.Error())
+		}
+		dropped, changed = append(dropped, u.Dropped...), append(changed, u.Changes...)
+		for _, l := range u.Lost {
+			c.Lost = append(c.Lost, runners.Loss{
+				StartsAtZero: l.Kind == coder.FieldAdded, In: l.In, Field: l.Path, Type: cmp.Or(l.Current, l.Stored), Hint: l.Hint,
+			})
+		}
+	}
+	switch {
+	case fit.Refused != "":
+		c.Verdict, c.Details = runners.Refused, []string{fit.Refused}
+	case refused != nil:
+		c.Verdict, c.Details = runners.Refused, refused
+	case unreadable != nil:
+		c.Verdict, c.Details = runners.Refused, []string{"elements may be on their way to it, and cannot be read: " + unreadable.Error()}
+	case dropped != nil:
+		c.Verdict, c.Details = runners.Dropped, dropped
+	case changed != nil:
+		c.Verdict, c.Details = runners.Migrated, changed
+	default:
+		c.Verdict = runners.Kept
+	}
+}
+
+// moved notes in c that a source or a sink has another place than it had.
+func moved(c *runners.PlanChange, was, now string, allowed bool) {
+	if was == "" || now == "" || was == now || c.Verdict != runners.Kept {
+		return
+	}
+	c.Verdict, c.Details = runners.Migrated, []string{fmt.Sprintf("it was %s, and is now %s", was, now)}
+	if !allowed {
+		c.Verdict, c.Details = runners.Refused, append(c.Details, "if it has only moved, allow that (-allow-changed-io)")
+	}
+}

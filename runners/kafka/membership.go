@@ -1,0 +1,156 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/internal/brokers"
+)
+
+// This file is the member's place in the consumer group, which says who has which key group. Its client fetches nothing.
+
+type membership struct {
+	group  *kgo.Client
+	member atomic.Pointer[string] // the ID under which it got its first assignment
+}
+
+// A balancer has the fingerprint of the pipeline as its name. Brokers let only those into a group that share one, so
+// another version cannot join until this one has left.
+type balancer struct {
+	kgo.GroupBalancer
+	fingerprint uint64
+}
+
+func (b balancer) ProtocolName() string { return fmt.Sprintf("millrace-%016x", b.fingerprint) }
+
+// A groupErrors ends the session at each error of the consumer group. The client would join again, as if nothing had happened.
+type groupErrors struct{ *session }
+
+func (s groupErrors) OnGroupManageError(err error) {
+	if isAny(err, kerr.UnknownMemberID, kerr.IllegalGeneration) {
+		err = errLost
+	}
+	s.end(fmt.Errorf("the group %s: %w", s.App, err))
+}
+
+func (s *session) join() (err error) {
+	s.group, err = s.connect(
+		kgo.ClientID(s.name), kgo.ConsumerGroup(s.App), kgo.DisableAutoCommit(), kgo.Balancers(balancer{kgo.CooperativeStickyBalancer(), s.fingerprint}),
+		kgo.SessionTimeout(s.SessionTimeout), kgo.HeartbeatInterval(s.SessionTimeout/12), kgo.RebalanceTimeout(transactionTimeout),
+		kgo.OnPartitionsAssigned(s.assigned), kgo.OnPartitionsRevoked(s.revoked), kgo.WithHooks(groupErrors{s}),
+		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { s.member.Store(new(string)) }),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
+	)
+	if err == nil {
+		s.group.PauseFetchTopics(s.blocksTopic())
+		s.group.AddConsumeTopics(s.blocksTopic())
+	}
+	return err
+}
+
+// listen takes the errors that the client would give to a consumer.
+func (s *session) listen() error {
+	for s.ctx.Err() == nil {
+		if err := s.group.PollFetches(s.ctx).Err(); isAny(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *session) assigned(_ context.Context, cl *kgo.Client, added map[string][]int32) {
+	id, _ := cl.GroupMetadata()
+	s.member.CompareAndSwap(nil, &id)
+	if *s.member.Load() != id {
+		s.end(errLost)
+	}
+	s.job.wait("")
+	if groups := slices.Sorted(slices.Values(added[s.blocksTopic()])); len(groups) > 0 && s.ctx.Err() == nil {
+		if int(groups[len(groups)-1]) >= s.KeyGroups {
+			groups = slices.DeleteFunc(groups, func(g int32) bool { return int(g) >= s.KeyGroups })
+			s.Logger.Warn("somebody has added partitions; they are not used, and the next start refuses them", "topic", s.blocksTopic())
+		}
+		if err := s.take(groups); err != nil {
+			s.end(err)
+		}
+	}
+}
+
+// revoked returns only when the key groups can commit nothing more.
+func (s *session) revoked(_ context.Context, _ *kgo.Client, taken map[string][]int32) {
+	groups := slices.Sorted(slices.Values(taken[s.blocksTopic()]))
+	units := slices.DeleteFunc(s.owned(), func(u *unit) bool { return !slices.Contains(groups, int32(u.index)) })
+	if len(units) > 0 && s.ctx.Err() == nil {
+		s.Logger.Info("the member gives key groups up", "groups", fmt.Sprint(groups))
+		s.giveUp(units, false)
+	}
+	s.transaction.Lock() // a session that has ended may still be in one
+	defer s.transaction.Unlock()
+}
+
+// generation returns what proves to the cluster that the member still has its key groups (rule 2).
+func (s *session) generation() (member string, generation int32, err error) {
+	member, generation = s.group.GroupMetadata()
+	// Asked second, since the client may have joined again. Without an ID, the cluster would check nothing.
+	if pinned := s.member.Load(); pinned == nil || *pinned != member || member == "" || generation < 0 {
+		return "", 0, errLost
+	}
+	return member, generation, context.Cause(s.ctx)
+}
+
+// leave tells the others at once. If no broker answers, they notice after the session timeout.
+func (s *session) leave() {
+	if s.group == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), s.SessionTimeout)
+	defer cancel()
+	if err := s.group.LeaveGroupContext(ctx); errors.Is(err, context.DeadlineExceeded) {
+		go s.group.Close() // it would wait for the same answer
+		return
+	}
+	s.group.Close()
+}
+
+// bury aborts the transactions of members that are gone (rule 6).
+func (s *session) bury() error {
+	ctx, cancel := context.WithTimeout(s.ctx, brokers.AnswerLimit)
+	defer cancel()
+	open, err := s.admin.ListTransactions(ctx, nil, []string{"Ongoing"}) // first, or a member that joins in between would seem gone
+	if err != nil && len(open) == 0 {
+		return err
+	}
+	described, err := s.admin.DescribeGroups(ctx, s.App)
+	if err = errors.Join(err, described[s.App].Err); err != nil {
+		return err
+	}
+	delete(open, s.name)
+	for _, m := range described[s.App].Members {
+		delete(open, m.ClientID)
+	}
+	for name := range open {
+		if !strings.HasPrefix(name, s.names()) {
+			continue
+		}
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = &name, int32(transactionTimeout/time.Millisecond), -1, -1
+		resp, err := req.RequestWith(ctx, s.client)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) { // which says that it is being aborted
+			return fmt.Errorf("aborting the transaction of %s: %w", name, err)
+		}
+		s.Logger.Info("the transaction of a member that is gone is aborted", "member", name)
+	}
+	return nil
+}

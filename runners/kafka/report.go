@@ -1,0 +1,113 @@
+package kafka
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// figures are what a session keeps for reports, beside the looks of its units.
+type figures struct {
+	counts     map[*model.Node]engine.Counts // of the key groups that it had
+	last       [][]keygroup.Look             // of those that it had at its end
+	lastStep   time.Duration
+	lastStepAt time.Time
+}
+
+func (f *figures) retire(looks []keygroup.Look, last bool) {
+	if last {
+		f.last = append(f.last, looks)
+		return
+	}
+	if f.counts == nil {
+		f.counts = map[*model.Node]engine.Counts{}
+	}
+	for _, l := range looks {
+		for n, c := range l.Counts {
+			c.Waiting, c.Rows = 0, 0 // they are with the next owner
+			c.Add(f.counts[n])
+			f.counts[n] = c
+		}
+	}
+}
+
+func (s *session) report() runners.Report {
+	now, pl := time.Now(), s.blocks.Plan
+	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.steps.Load(), Paused: !s.flow.open()}
+	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: reports.Endless(pl.Pipeline), Member: m, Guarantees: guarantees(s.job.pipeline)}
+	if s.member.Load() != nil { // a spare has no key groups, and is well
+		r.State = runners.Running
+	}
+	units := s.owned()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m.LastStep, m.LastStepAt = s.figures.lastStep, s.figures.lastStepAt
+	groups := slices.Clone(s.figures.last)
+	for _, u := range units {
+		if s.units[u.index] != u { // it has retired meanwhile
+			continue
+		}
+		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.open, Restored: u.restored.Load(), LogBytes: u.logBytes, Lag: u.inbox.lag(now)})
+		groups = append(groups, u.looks)
+	}
+	groups = slices.DeleteFunc(groups, func(looks []keygroup.Look) bool { return looks == nil })
+	reports.Add(&r, pl.Pipeline, func(n *model.Node) engine.Counts {
+		sum := s.figures.counts[n]
+		for _, looks := range groups {
+			for _, l := range looks {
+				sum.Add(l.Counts[n])
+			}
+		}
+		return sum
+	})
+	for _, st := range pl.Stages {
+		addStage(&r, st, groups)
+	}
+	return r
+}
+
+// addStage adds a stage to r, and its watermark to the part of r that is about its head.
+func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look) {
+	stage := runners.StageReport{Transforms: []string{st.Head.Name}, Tasks: len(groups), Watermark: model.MaxTimestamp}
+	for _, n := range st.Body {
+		stage.Transforms = append(stage.Transforms, n.Name)
+	}
+	src, idle, highest := new(runners.SourceReport), len(groups) == 0, model.MinTimestamp
+	if i := slices.IndexFunc(r.Sources, func(s runners.SourceReport) bool { return s.Name == st.Head.Name }); i >= 0 {
+		src = &r.Sources[i]
+	}
+	for _, looks := range groups {
+		l := looks[st.ID]
+		switch {
+		case l.Watermark == model.MaxTimestamp:
+			stage.Ended++
+		case l.Idle:
+			idle, highest = true, max(highest, l.Watermark)
+		default:
+			stage.Watermark = min(stage.Watermark, l.Watermark)
+		}
+		c := l.Counts[st.Head]
+		stage.Elements += c.Read + c.OnTime + c.Late + c.Dropped
+		src.Done, src.Total, src.Waiting = src.Done+l.Done, src.Total+l.Total, src.Waiting+l.Waiting
+		for _, x := range l.Splits {
+			src.Splits = append(src.Splits, runners.SplitReport{ID: x.ID, Done: x.Done, Total: x.Total, Watermark: x.Watermark, Idle: x.Idle, Elements: x.Read})
+		}
+	}
+	if idle && stage.Watermark == model.MaxTimestamp {
+		stage.Watermark = highest
+	}
+	slices.SortFunc(src.Splits, func(a, b runners.SplitReport) int { return cmp.Or(len(a.ID)-len(b.ID), cmp.Compare(a.ID, b.ID)) })
+	r.Stages, src.Watermark = append(r.Stages, stage), stage.Watermark
+	for i := range r.Groupings {
+		if r.Groupings[i].Name == st.Head.Name {
+			r.Groupings[i].Watermark = stage.Watermark
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+)
+
+// A Runner runs a pipeline as a member of an app. Brokers and App must be set.
+type Runner struct {
+	// Brokers are the addresses, host:port, of some brokers of the cluster. TLS and SASL are as in kafkaio.Cluster.
+	Brokers []string
+	TLS     *tls.Config
+	SASL    []sasl.Mechanism
+	// Dial, if set, makes the connections in place of TLS, for example through a proxy.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// App is the same in all members. It names the consumer group, and begins the names of topics and transactions.
+	App string
+	// KeyGroups is how many parts the work has, and so the most cores that it can use. The first member fixes it for the life
+	// of the app. 0 is the number that the app has, or 32 for a new one.
+	KeyGroups int
+	// StepEvery is the time between two transactions; 0 is 500 ms. A result takes about one for each grouping on its way, and
+	// one more.
+	StepEvery time.Duration
+	// CommitEvery is the time between two commits of a sink; 0 is 10 s. Topics of the same cluster commit with each step.
+	CommitEvery time.Duration
+	// SessionTimeout is after how long a silent member has lost its key groups. 0 is 6 s, the least that brokers allow by default.
+	SessionTimeout time.Duration
+	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints].
+	AllowDropped, AllowChangedIO bool
+	// Restart says when a member joins again after user code, a source or a sink has failed; nil is [direct.DefaultRestart].
+	// After trouble with the cluster, it always does.
+	Restart direct.Restart
+	// Logger gets the events of the run; nil is slog.Default.
+	Logger *slog.Logger
+}
+
+const (
+	defaultKeyGroups = 32
+	// mostKeyGroups is low, since each key group sends to each other one.
+	mostKeyGroups = 256
+)
+
+var appName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,199}$`)
+
+// Check returns what is wrong with r. It asks no broker.
+func (r Runner) Check() error {
+	switch {
+	case len(r.Brokers) == 0 || slices.ContainsFunc(r.Brokers, func(b string) bool { return strings.TrimSpace(b) == "" }):
+		return errors.New("the runner on Kafka needs the address of a broker, such as localhost:9092 (-brokers, or kafka.Runner.Brokers)")
+	case r.App == "":
+		return errors.New("the runner on Kafka needs a name that all its processes share (-app, or kafka.Runner.App)")
+	case !appName.MatchString(r.App):
+		return fmt.Errorf("the name of the app, %q, cannot begin that of a topic; use up to 200 letters, digits, dots, hyphens and underscores", r.App)
+	case r.KeyGroups < 0 || r.KeyGroups > mostKeyGroups:
+		return fmt.Errorf("the runner on Kafka cannot have %d key groups; choose from 1 to %d", r.KeyGroups, mostKeyGroups)
+	case r.StepEvery < 0 || r.CommitEvery < 0 || r.SessionTimeout < 0:
+		return errors.New("kafka.Runner has a negative duration; 0 stands for the default")
+	}
+	_, err := direct.Delays(cmp.Or(r.Restart, direct.DefaultRestart()))
+	return err
+}
+
+func (r Runner) withDefaults() Runner {
+	r.StepEvery, r.CommitEvery = cmp.Or(r.StepEvery, 500*time.Millisecond), cmp.Or(r.CommitEvery, 10*time.Second)
+	r.SessionTimeout = cmp.Or(r.SessionTimeout, 6*time.Second)
+	r.Restart, r.Logger = cmp.Or(r.Restart, direct.DefaultRestart()), cmp.Or(r.Logger, slog.Default())
+	return r
+}
+
+// Run is a member until the input of p has ended and all results are committed, ctx is done, or something fails for good.
+func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+	return r.Start(ctx, p).Wait()
+}
+
+// Start runs p as Run does, and does not wait. The job's Stop makes this member leave; the others go on. Its report is
+// about its own key groups.
+func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
+	j := newJob(r.withDefaults(), p)
+	go j.run(ctx)
+	return j
+}
+
+// Diff says what would become of the app's state if p joined it. It changes nothing.
+func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
+	a, err := r.withDefaults().find(ctx, p, false)
+	if err != nil {
+		return nil, err
+	}
+	defer a.admin.Close()
+	_, diff, err := a.compare(ctx)
+	return diff, err
+}
+
+// Explain prints the stages of p, and the guarantees. It asks no broker.
+func (r Runner) Explain(p *model.Pipeline) (string, error) {
+	pl, err := plan.New(p)
+	if err != nil {
+		return "", err
+	}
+	return reports.Explain(pl, guarantees(p)), nil
+}
+
+func guarantees(p *model.Pipeline) []runners.Guarantee {
+	return reports.Guarantees(p, func(o reports.Output) (runners.Level, string) {
+		if o.Sink == nil {
+			return reports.Saved(o, "what user code did since the last step is done again", "")
+		}
+		return reports.Saved(o, o.Repeats(), "one transaction has the positions of the sources, and what the sink gets or has prepared")
+	})
+}

@@ -1,0 +1,229 @@
+package kafka
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/brokers"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// A session is a member under one name, from joining until the first error.
+type session struct {
+	*app
+	job         *job
+	ctx         context.Context
+	end         context.CancelCauseFunc
+	name        string // of the member, and of its transactions
+	fingerprint uint64
+	began       time.Time
+	running     sync.WaitGroup // all goroutines but those of units
+	working     sync.WaitGroup // those
+
+	membership
+	producer, fetcher *kgo.Client
+	largest           brokers.Largest
+	flow              flow
+	script            *script // nil unless the pipeline has a lockstep source
+
+	hurry    signal // a step is to begin now
+	answered signal // a unit has answered for the step
+	refetch  signal // the partitions to fetch have changed
+	funeral  signal // members may have died
+	ended    signal // the job has
+	// transaction is held from when a step takes its parts until they are committed.
+	transaction sync.Mutex
+	steps       atomic.Int64
+
+	mu      sync.Mutex
+	plan    *keygroup.Plan // nil until the first key groups come
+	units   map[int]*unit
+	gathers bool // a step waits for parts
+	closing bool // it opens no more key groups
+	figures figures
+}
+
+// A signal wakes a goroutine. Several count as one.
+type signal chan struct{}
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+func newSignal() signal { return make(signal, 1) }
+
+func randomHex(bytes int) string {
+	b := make([]byte, bytes)
+	rand.Read(b)
+	return hex.EncodeToString(b)
+}
+
+// names begins the names of all members of the app, and of no others.
+func (a *app) names() string { return a.App + "-" + a.id + "-" }
+
+func newSession(ctx context.Context, j *job, a *app, fingerprint uint64) *session {
+	s := &session{
+		app: a, job: j, name: a.names() + randomHex(6), fingerprint: fingerprint, began: time.Now(), units: map[int]*unit{},
+		hurry: newSignal(), answered: newSignal(), refetch: newSignal(), funeral: newSignal(), ended: newSignal(),
+	}
+	s.ctx, s.end = context.WithCancelCause(ctx)
+	s.flow.begin(a.KeyGroups, a.StepEvery)
+	s.script = scriptOf(a.blocks.Plan)
+	return s
+}
+
+// run returns nil if the job has ended.
+func (s *session) run() error {
+	defer s.close()
+	if err := s.open(); err != nil {
+		return err
+	}
+	for _, f := range []func() error{s.step, s.fetch, s.tidy, s.listen, s.conduct} {
+		s.background(f)
+	}
+	result := runners.ErrStopped
+	select {
+	case <-s.ctx.Done():
+		return context.Cause(s.ctx)
+	case <-s.ended:
+		result = nil
+	case <-s.job.stopping:
+	}
+	s.mu.Lock()
+	s.closing = true
+	s.mu.Unlock()
+	s.giveUp(s.owned(), true)
+	if result != nil && s.ctx.Err() != nil {
+		return context.Cause(s.ctx)
+	}
+	return result
+}
+
+// background runs f until the session ends. An error of f ends it.
+func (s *session) background(f func() error) {
+	s.running.Go(func() {
+		if err := f(); err != nil {
+			s.end(err)
+		}
+	})
+}
+
+func (s *session) open() (err error) {
+	if err := s.openProducer(); err != nil {
+		return err
+	}
+	if s.fetcher, err = s.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxBytes(16<<20),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{})); err != nil {
+		return err
+	}
+	return s.join()
+}
+
+// close leaves the group, after nothing of this session can commit any more (rule 4).
+func (s *session) close() {
+	s.end(errEnded)
+	s.mu.Lock()
+	s.closing = true
+	s.mu.Unlock()
+	s.running.Wait()
+	s.leave()
+	for _, cl := range []*kgo.Client{s.producer, s.fetcher} {
+		if cl != nil {
+			cl.Close()
+		}
+	}
+	closed := make(chan struct{})
+	go func() { s.working.Wait(); close(closed) }()
+	select {
+	case <-closed:
+	case <-time.After(handOverLimit):
+		s.Logger.Warn("user code has not returned though its context is cancelled; nothing that it still does is committed")
+	}
+}
+
+// owned returns the units, in the order of their key groups.
+func (s *session) owned() (list []*unit) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range slices.Sorted(maps.Keys(s.units)) {
+		list = append(list, s.units[g])
+	}
+	return list
+}
+
+// take opens key groups in the background, while the others go on.
+func (s *session) take(groups []int32) error {
+	if s.plan == nil { // only this goroutine sets it
+		plan, err := s.adopt(s.ctx)
+		if err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.plan = plan
+		s.mu.Unlock()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closing {
+		return nil
+	}
+	s.Logger.Info("the member gets key groups", "groups", fmt.Sprint(groups), "of", s.KeyGroups)
+	units := map[int32]*unit{}
+	for _, g := range groups {
+		u := newUnit(s, int(g))
+		units[g], s.units[u.index] = u, u
+		s.working.Go(u.run)
+	}
+	s.funeral.send()
+	s.background(func() error { return s.restore(units) })
+	return nil
+}
+
+// handOverLimit is how long a key group may take for its last part. After that, its next owner does that work again.
+const handOverLimit = 10 * time.Second
+
+// giveUp lets key groups commit what they have, and closes them. Last says that the member stops.
+func (s *session) giveUp(units []*unit, last bool) {
+	for _, u := range units {
+		u.leave(last)
+	}
+	limit, cancel := context.WithTimeout(s.ctx, handOverLimit)
+	defer cancel()
+	for _, u := range units {
+		select {
+		case <-u.done:
+		case <-limit.Done():
+		}
+		select {
+		case <-u.done:
+		default:
+			if s.ctx.Err() == nil {
+				s.Logger.Warn("a key group has not finished its step in time, so its next owner does that again", "group", u.index, "after", handOverLimit)
+			}
+		}
+	}
+	s.transaction.Lock() // rule 4
+	defer s.transaction.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range units {
+		if u.cancel(); s.units[u.index] == u {
+			delete(s.units, u.index)
+			s.figures.retire(u.looks, last)
+		}
+	}
+	s.refetch.send()
+}

@@ -1,0 +1,337 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millrace/millrace/internal/brokers"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// This file commits the parts of key groups. A transaction begins only when its parts are there, so user code never holds
+// one open.
+
+const (
+	transactionTimeout = time.Minute
+	// gatherLimit is how long a step waits for a key group. A later part goes into the next one.
+	gatherLimit = 100 * time.Millisecond
+	// snapshotRecords is how many records of a snapshot a step has at most.
+	snapshotRecords = 16
+)
+
+func (s *session) openProducer() (err error) {
+	// The requests of Kafka 3 work on all clusters, and tell in which order a transaction gets its offsets.
+	s.producer, err = s.connect(kgo.ClientID(s.name), kgo.MaxVersions(kversion.V3_7_0()), kgo.TransactionalID(s.name), kgo.TransactionTimeout(transactionTimeout),
+		kgo.RecordPartitioner(router{s}), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytesFn(s.largest.Of),
+		kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<30))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, transactionTimeout/2) // a new cluster must make its log of transactions first
+	defer cancel()
+	_, _, err = s.producer.ProducerID(ctx)
+	return err
+}
+
+// A router leaves the partition of a record to the sink that wrote it. Other records have theirs.
+type router struct{ *session }
+
+func (r router) ForTopic(string) kgo.TopicPartitioner { return r }
+
+func (router) RequiresConsistency(*kgo.Record) bool { return true }
+
+func (r router) Partition(rec *kgo.Record, n int) int {
+	route, ok := rec.Context.(*brokers.Route)
+	if !ok {
+		return int(rec.Partition)
+	}
+	partition, err := route.Partition(rec, n)
+	if err != nil {
+		r.end(failure{route.Explain(err)})
+		return -1
+	}
+	return partition
+}
+
+// step commits one step after another.
+func (s *session) step() error {
+	timer := time.NewTimer(s.StepEvery)
+	defer timer.Stop()
+	for {
+		select {
+		case <-s.ctx.Done():
+			return nil
+		case <-timer.C:
+		case <-s.hurry:
+		}
+		timer.Reset(s.StepEvery)
+		s.gather()
+		if err := s.commit(); err != nil {
+			return err
+		}
+	}
+}
+
+// gather asks the key groups for their parts.
+func (s *session) gather() {
+	var units []*unit
+	s.mu.Lock()
+	s.gathers = true
+	for _, u := range s.units {
+		if u.open && u.part == nil && !u.asked.Swap(true) { // one that has not answered the last step is not waited for again
+			units = append(units, u)
+			u.wake.send()
+		}
+	}
+	s.mu.Unlock()
+	limit := time.NewTimer(gatherLimit)
+	defer limit.Stop()
+	for slices.ContainsFunc(units, func(u *unit) bool { return u.asked.Load() }) {
+		select {
+		case <-s.answered:
+		case <-limit.C:
+			return
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// A transaction has what a step writes.
+type transaction struct {
+	*session
+	parts     []*part
+	snapshots map[*unit][]journal.Record
+	offsets   map[int32]int64 // of the next block, by key group
+	last      []*kgo.Record   // the last block for each key group
+	bytes     []int           // of its blocks
+	newest    []*kgo.Record   // its last record, of any kind
+
+	failing sync.Mutex
+	failed  error
+}
+
+// commit commits the parts that are there.
+func (s *session) commit() error {
+	s.transaction.Lock()
+	defer s.transaction.Unlock()
+	t := s.collect()
+	if len(t.offsets) == 0 {
+		return nil
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(s.ctx, transactionTimeout)
+	defer cancel()
+	if err := t.commit(ctx); err != nil {
+		s.end(err) // before anything else can begin
+		s.abort()
+		return err
+	}
+	s.flow.sent(t.last, t.bytes, time.Now())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.steps.Add(1)
+	s.figures.lastStep, s.figures.lastStepAt = time.Since(began), time.Now()
+	for g, r := range t.newest {
+		if r != nil && s.script != nil {
+			s.script.sent[g] = r.Offset + 1
+		}
+	}
+	for _, p := range t.parts {
+		p.unit.committed = p.Next
+		p.unit.durable.Store(true)
+		p.unit.wake.send()
+	}
+	for u, written := range t.snapshots {
+		if u.snapshot = u.snapshot[len(written):]; len(u.snapshot) > 0 {
+			s.hurry.send()
+		} else {
+			u.snapshot, u.logBegin = nil, u.begins
+		}
+	}
+	return nil
+}
+
+// collect takes the parts of the key groups that the member has.
+func (s *session) collect() *transaction {
+	t := &transaction{session: s, snapshots: map[*unit][]journal.Record{}, offsets: map[int32]int64{}, last: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups)}
+	t.newest = make([]*kgo.Record, s.KeyGroups)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gathers = false
+	for g := range s.KeyGroups {
+		u := s.units[g]
+		if u == nil || u.part == nil && u.snapshot == nil {
+			continue
+		}
+		t.offsets[int32(g)] = u.committed
+		if p := u.part; p != nil {
+			t.parts, t.offsets[int32(g)], u.part = append(t.parts, p), p.Next, nil
+			if p.Snapshot != nil {
+				u.snapshot, u.begins = p.Snapshot, -1
+			}
+		}
+		if u.snapshot != nil {
+			t.snapshots[u] = u.snapshot[:min(len(u.snapshot), snapshotRecords)]
+		}
+	}
+	return t
+}
+
+func (t *transaction) commit(ctx context.Context) error {
+	if err := t.producer.BeginTransaction(); err != nil {
+		return err
+	}
+	firsts := t.write(ctx)
+	if err := t.producer.Flush(ctx); err != nil { // rule 3
+		return fmt.Errorf("writing a step: %w", err)
+	}
+	t.failing.Lock()
+	err := t.failed
+	t.failing.Unlock()
+	if err != nil {
+		return err
+	}
+	if err := t.commitOffsets(ctx); err != nil {
+		return fmt.Errorf("committing the offsets of a step: %w", err)
+	}
+	if err := t.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		return fmt.Errorf("committing a step: %w", err)
+	}
+	for u, r := range firsts {
+		u.begins = r.Offset
+	}
+	return nil
+}
+
+// write hands all records to the client. It returns those that begin a snapshot.
+func (t *transaction) write(ctx context.Context) (firsts map[*unit]*kgo.Record) {
+	written, blocks, state := t.written, t.blocksTopic(), t.stateTopic()
+	put := func(topic string, group int, key, value []byte) *kgo.Record {
+		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value}
+		if t.producer.Produce(ctx, r, written); topic == blocks {
+			t.newest[group] = r
+		}
+		return r
+	}
+	var parts []*keygroup.Part
+	for _, p := range t.parts {
+		parts = append(parts, p.Part)
+		for _, r := range p.Log {
+			put(state, p.unit.index, r.Key, r.Value)
+		}
+		for to, values := range p.Sent {
+			for _, v := range values {
+				t.last[to], t.bytes[to] = put(blocks, to, nil, v), t.bytes[to]+len(v)
+			}
+		}
+		topic := ""
+		for _, r := range p.records {
+			if r.Topic != topic && !t.largest.Knows(r.Topic) {
+				t.largest.Learn(ctx, t.client, r.Topic)
+			}
+			topic = r.Topic
+			t.producer.Produce(ctx, r, written)
+		}
+	}
+	for _, v := range t.plan.News(parts, t.flow.closes(t.bytes)) { // rule 1
+		for to := range t.KeyGroups {
+			put(blocks, to, nil, v)
+		}
+	}
+	firsts = map[*unit]*kgo.Record{}
+	for u, records := range t.snapshots {
+		for i, r := range records {
+			if rec := put(state, u.index, r.Key, r.Value); i == 0 && u.begins < 0 {
+				firsts[u] = rec
+			}
+		}
+	}
+	return firsts
+}
+
+// written is called by the client, from any goroutine.
+func (t *transaction) written(r *kgo.Record, err error) {
+	if err == nil {
+		return
+	}
+	err = fmt.Errorf("writing to topic %s: %w", r.Topic, err)
+	if route, ok := r.Context.(*brokers.Route); ok && isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.TopicAuthorizationFailed, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException) {
+		err = failure{route.Explain(fmt.Errorf("the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
+	}
+	t.failing.Lock()
+	defer t.failing.Unlock()
+	if t.failed == nil {
+		t.failed = err
+	}
+}
+
+// commitOffsets is the fence against a member that has lost its key groups, and does not know it yet (rule 2).
+func (t *transaction) commitOffsets(ctx context.Context) error {
+	producer, epoch, err := t.producer.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	add := kmsg.NewPtrAddOffsetsToTxnRequest()
+	add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = t.name, producer, epoch, t.App
+	if err := brokers.Retried(ctx, func() error {
+		resp, err := add.RequestWith(ctx, t.producer)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}); err != nil {
+		return err
+	}
+	topic := kmsg.NewTxnOffsetCommitRequestTopic()
+	topic.Topic = t.blocksTopic()
+	for g, offset := range t.offsets {
+		p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
+		p.Partition, p.Offset = g, offset
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group, req.Topics = t.name, producer, epoch, t.App, append(req.Topics, topic)
+	return brokers.Retried(ctx, func() (err error) {
+		if req.MemberID, req.Generation, err = t.generation(); err != nil {
+			return err
+		}
+		resp, err := req.RequestWith(ctx, t.producer)
+		if err != nil {
+			return err
+		}
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if e := kerr.ErrorForCode(p.ErrorCode); e != nil {
+					err = e
+				}
+			}
+		}
+		switch {
+		case errors.Is(err, kerr.UnknownMemberID):
+			return errLost
+		case isAny(err, kerr.IllegalGeneration, kerr.RebalanceInProgress): // rule 5
+			return fmt.Errorf("%v: %w", err, kerr.CoordinatorLoadInProgress)
+		}
+		return err
+	})
+}
+
+// abort ends a failed transaction, so that readers need not wait until another member does.
+func (s *session) abort() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if s.producer.AbortBufferedRecords(ctx) == nil {
+		_ = s.producer.EndTransaction(ctx, kgo.TryAbort)
+	}
+}

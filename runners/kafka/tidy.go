@@ -1,0 +1,81 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/millrace/millrace/internal/brokers"
+)
+
+// tidy aborts the transactions of dead members, and deletes records that nobody needs. Only errors that do not pass end the
+// session: the next round does the same again.
+func (s *session) tidy() error {
+	tick := time.NewTicker(s.SessionTimeout / 2)
+	defer tick.Stop()
+	purged := kadm.Offsets{}
+	for {
+		var err error
+		select {
+		case <-s.ctx.Done():
+			return nil
+		case <-s.funeral:
+			err = s.bury()
+		case <-tick.C:
+			// A member may wake from a pause, begin a transaction, and die. One of the others looks for that.
+			if s.mourns() {
+				err = s.bury()
+			}
+			if err == nil {
+				err = s.purge(purged)
+			}
+		}
+		if err = s.explain(err); isPermanent(err) {
+			return err
+		} else if err != nil && s.ctx.Err() == nil {
+			s.Logger.Warn("the member could not tidy up; it tries again", "error", err)
+		}
+	}
+}
+
+// mourns reports whether the member has key group 0, or one whose log may wait for a transaction.
+func (s *session) mourns() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range s.units {
+		if u.index == 0 || !u.open {
+			return true
+		}
+	}
+	return false
+}
+
+// purge deletes the blocks that are taken, and what precedes the last snapshot (rule 7). Purged has what it did before.
+func (s *session) purge(purged kadm.Offsets) error {
+	old := kadm.Offsets{}
+	s.mu.Lock()
+	for _, u := range s.units {
+		for topic, offset := range map[string]int64{s.blocksTopic(): u.committed, s.stateTopic(): u.logBegin} {
+			if was, _ := purged.Lookup(topic, int32(u.index)); offset > was.At {
+				old.AddOffset(topic, int32(u.index), offset, -1)
+			}
+		}
+	}
+	s.mu.Unlock()
+	if len(old) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, brokers.AnswerLimit)
+	defer cancel()
+	answers, err := s.admin.DeleteRecords(ctx, old)
+	if err == nil {
+		err = answers.Error()
+	}
+	if err != nil {
+		return fmt.Errorf("deleting old records: %w", err)
+	}
+	old.Each(purged.Add)
+	return nil
+}

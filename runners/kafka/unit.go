@@ -1,0 +1,326 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/brokers"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// A unit is the goroutine of a key group. It works on while its last part is being committed.
+type unit struct {
+	s      *session
+	index  int
+	ctx    context.Context
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	// How others reach it.
+	log     chan journal.Saved
+	inbox   inbox
+	wake    signal
+	visits  chan func()
+	leaving chan struct{}
+	leave   func(last bool)
+	// asked says that a step waits for its part, and durable that this is committed. Woken is for its readers.
+	asked, durable, woken, last atomic.Bool
+	restored                    atomic.Int64 // bytes
+
+	// Under the session's lock.
+	open      bool
+	part      *part            // for the next step
+	snapshot  []journal.Record // what is left to write
+	committed int64            // the offset of its next block, as its log has it
+	logBegin  int64            // the offset of the log's first record that is needed
+	looks     []keygroup.Look
+	logBytes  int64
+
+	begins int64 // of the step's goroutine: the offset of the snapshot under way
+
+	// Its own.
+	group   *keygroup.Group
+	outlet  brokers.Outlet
+	pending bool // its last part is not committed yet
+	hurried bool
+	cuts    int // since it was told to leave
+}
+
+// A part is that of a key group, with its records for users' topics.
+type part struct {
+	*keygroup.Part
+	unit    *unit
+	records []*kgo.Record
+	urgent  bool
+}
+
+func newUnit(s *session, index int) *unit {
+	u := &unit{
+		s: s, index: index, done: make(chan struct{}), log: make(chan journal.Saved, 1), wake: newSignal(), visits: make(chan func()),
+		leaving: make(chan struct{}), outlet: brokers.Outlet{Sinks: s.inStep},
+	}
+	u.ctx, u.cancel = context.WithCancel(s.ctx)
+	var once sync.Once
+	u.leave = func(last bool) {
+		once.Do(func() { u.last.Store(last); close(u.leaving); u.wake.send() })
+	}
+	return u
+}
+
+func (u *unit) run() {
+	defer close(u.done)
+	var saved journal.Saved
+	select {
+	case saved = <-u.log:
+	case <-u.leaving:
+		return
+	case <-u.ctx.Done():
+		return
+	}
+	err := u.begin(saved)
+	if saved = (journal.Saved{}); err == nil { // which frees the log
+		err = u.work()
+		u.look()
+		err = errors.Join(err, u.group.Close())
+	}
+	if err != nil && u.ctx.Err() == nil {
+		u.s.end(failure{err})
+	}
+}
+
+func (u *unit) begin(saved journal.Saved) (err error) {
+	s := u.s
+	host := keygroup.Host{Context: brokers.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.taken, Wake: func() { u.woken.Store(true); u.wake.send() }}
+	if u.group, err = keygroup.Open(s.plan, host, u.index, saved); err != nil {
+		return err
+	}
+	if n := u.restored.Load(); n >= mostInbox {
+		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n)
+	}
+	u.look()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u.open, u.committed, u.logBegin = true, u.group.Next(), saved.Begin
+	s.refetch.send()
+	return nil
+}
+
+func (u *unit) leaves() bool {
+	select {
+	case <-u.leaving:
+		return true
+	default:
+		return false
+	}
+}
+
+// lastCuts is enough for a sink to write after the first part, and for the log to say that it has committed.
+const lastCuts = 3
+
+// work returns nil when the key group has left.
+func (u *unit) work() error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for u.ctx.Err() == nil {
+		if err := u.answer(); err != nil {
+			return err
+		}
+		if u.cuts >= lastCuts && !u.pending {
+			return nil
+		}
+		due, err := u.piece()
+		if err != nil {
+			return err
+		}
+		dirty, urgent := u.group.Dirty()
+		if !u.pending && !u.hurried && (urgent || u.leaves() || u.full(u.s.flow.share()) || dirty && u.s.script != nil) {
+			u.hurried = true
+			u.s.hurry.send()
+		}
+		if u.group.Ended() {
+			u.s.ended.send()
+		}
+		u.rest(timer, due)
+	}
+	return nil
+}
+
+// mostPart is how many bytes a key group sends in a step, unless one record causes more.
+const mostPart = 4 << 20
+
+func (u *unit) full(most int) bool { return u.group.Bytes() >= most || u.outlet.Bytes >= mostPart }
+
+// piece does a little of each kind of work. It returns when there is more; MinTimestamp is at once.
+func (u *unit) piece() (due model.Timestamp, err error) {
+	g, now := u.group, u.s.now()
+	if u.leaves() || u.full(mostPart) {
+		return model.MaxTimestamp, nil
+	}
+	if u.woken.Swap(false) {
+		g.Woken()
+	}
+	r, room := u.inbox.take()
+	if room {
+		u.s.refetch.send()
+	}
+	if r != nil {
+		err = g.Take(r.Offset, r.Value, now)
+	}
+	if err == nil {
+		err = g.Fire(now)
+	}
+	reads := !u.full(u.s.flow.share()) && u.s.flow.open()
+	if err == nil && reads {
+		err = g.Read(now)
+	}
+	if due = g.Due(reads); r != nil || due <= now {
+		due = model.MinTimestamp
+	}
+	return due, err
+}
+
+// rest waits until there is something to do. With work left, it only lets others have their turn: a step waits for all.
+func (u *unit) rest(timer *time.Timer, due model.Timestamp) {
+	if due == model.MinTimestamp {
+		select {
+		case visit := <-u.visits:
+			visit()
+		default:
+			runtime.Gosched()
+		}
+		return
+	}
+	if timer.Stop(); u.s.script != nil {
+		u.s.script.rests.send()
+	} else if due < model.MaxTimestamp {
+		timer.Reset(due.Sub(u.s.now()))
+	}
+	select {
+	case <-u.wake:
+	case <-timer.C:
+	case <-u.ctx.Done():
+	case visit := <-u.visits:
+		visit()
+	}
+}
+
+// visit calls f in the unit's goroutine, between two pieces of work. It reports whether it has.
+func (u *unit) visit(f func()) bool {
+	called := make(chan struct{})
+	select {
+	case u.visits <- func() { defer close(called); f() }:
+		<-called
+		return true
+	case <-u.done:
+		return false
+	case <-u.ctx.Done():
+		return false
+	}
+}
+
+// answer hears that the last part is committed, and cuts the next one if a step asks for it.
+func (u *unit) answer() (err error) {
+	s, asked := u.s, u.asked.Load() // before durable, which the step before has set earlier
+	if u.durable.Swap(false) {
+		u.pending, err = false, u.group.Committed(u.last.Load())
+	}
+	if err != nil || !asked {
+		return err
+	}
+	p := &part{unit: u}
+	if !u.pending {
+		s.mu.Lock()
+		cut := keygroup.Cut{Now: s.now(), Last: u.last.Load(), MaySnapshot: u.snapshot == nil && !u.leaves()}
+		s.mu.Unlock()
+		if p.urgent, u.hurried = u.hurried, false; u.leaves() {
+			u.cuts++
+		}
+		if p.Part, err = u.group.Cut(cut); err != nil {
+			return err
+		}
+		if u.pending = p.Part != nil; u.pending {
+			p.records = u.outlet.Take()
+		}
+		u.look()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p.Part != nil {
+		if u.part = p; !s.gathers && p.urgent {
+			s.hurry.send()
+		}
+	}
+	u.asked.Store(false)
+	s.answered.send()
+	return nil
+}
+
+// look notes for reports how the key group stands.
+func (u *unit) look() {
+	looks := u.group.Look()
+	for _, l := range looks {
+		for _, c := range l.Counts {
+			if c.Read+c.OnTime+c.Late+c.Written+c.Panes > 0 {
+				u.s.job.worked.Store(true)
+			}
+		}
+	}
+	u.s.mu.Lock()
+	defer u.s.mu.Unlock()
+	u.looks, u.logBytes = looks, u.group.LogBytes()
+}
+
+// An inbox has the records that were fetched for a key group.
+type inbox struct {
+	mu      sync.Mutex
+	records []*kgo.Record
+	bytes   int
+}
+
+// mostInbox is how many bytes may wait until no more are fetched.
+const mostInbox = 8 << 20
+
+func (b *inbox) put(records []*kgo.Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.records = append(b.records, records...)
+	for _, r := range records {
+		b.bytes += len(r.Value)
+	}
+}
+
+// take returns the next record, or nil. Room says that the inbox was full until now.
+func (b *inbox) take() (r *kgo.Record, room bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.records) == 0 {
+		return nil, false
+	}
+	r, b.records[0], b.records = b.records[0], nil, b.records[1:]
+	b.bytes -= len(r.Value)
+	return r, b.bytes < mostInbox && b.bytes+len(r.Value) >= mostInbox
+}
+
+func (b *inbox) full() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.bytes >= mostInbox
+}
+
+// lag returns how long ago the oldest record that waits was sent.
+func (b *inbox) lag(now time.Time) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.records) == 0 {
+		return 0
+	}
+	return max(0, now.Sub(b.records[0].Timestamp))
+}

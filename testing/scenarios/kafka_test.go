@@ -1,0 +1,25 @@
+package scenarios_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka"
+)
+
+// broker is in this process, and ends with it.
+var broker = sync.OnceValue(func() *kfake.Cluster { return kfake.MustCluster(kfake.NumBrokers(1)) })
+
+var apps atomic.Int64
+
+// onKafka runs p as the only member of a new app.
+func onKafka(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+	return kafka.Runner{Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", apps.Add(1)), KeyGroups: 3, Logger: slog.New(slog.DiscardHandler)}.Run(ctx, p)
+}

@@ -83,7 +83,7 @@ func (j *job) sessions(ctx context.Context) error {
 		delay := min(50*time.Millisecond<<min(troubles, 10), 5*time.Second)
 		switch why := ""; {
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
-			delay = j.SessionTimeout / 6
+			delay = 2 * j.heartbeat()
 			j.wait(fmt.Sprintf("members with another pipeline have the key groups of %s; this one takes over when they have all left", j.App))
 		case !errors.As(err, new(failure)):
 			j.again(err, delay)

@@ -45,7 +45,7 @@ func (s groupErrors) OnGroupManageError(err error) {
 func (s *session) join() (err error) {
 	s.group, err = s.connect(
 		kgo.ClientID(s.name), kgo.ConsumerGroup(s.App), kgo.DisableAutoCommit(), kgo.Balancers(balancer{kgo.CooperativeStickyBalancer(), s.fingerprint}),
-		kgo.SessionTimeout(s.SessionTimeout), kgo.HeartbeatInterval(s.SessionTimeout/12), kgo.RebalanceTimeout(transactionTimeout),
+		kgo.SessionTimeout(s.SessionTimeout), kgo.HeartbeatInterval(s.heartbeat()), kgo.RebalanceTimeout(transactionTimeout),
 		kgo.OnPartitionsAssigned(s.assigned), kgo.OnPartitionsRevoked(s.revoked), kgo.WithHooks(groupErrors{s}),
 		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { s.member.Store(new(string)) }),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
@@ -93,8 +93,10 @@ func (s *session) revoked(_ context.Context, _ *kgo.Client, taken map[string][]i
 		s.Logger.Info("the member gives key groups up", "groups", fmt.Sprint(groups))
 		s.giveUp(units, false)
 	}
-	s.transaction.Lock() // a session that has ended may still be in one
-	defer s.transaction.Unlock()
+	if s.ctx.Err() != nil { // a session that has ended may still be in a transaction
+		s.transaction.Lock()
+		defer s.transaction.Unlock()
+	}
 }
 
 // generation returns what proves to the cluster that the member still has its key groups (rule 2).
@@ -154,3 +156,6 @@ func (s *session) bury() error {
 	}
 	return nil
 }
+
+// heartbeat is how soon a member hears that another one has come or gone.
+func (r Runner) heartbeat() time.Duration { return min(r.SessionTimeout/6, 500*time.Millisecond) }

@@ -13,7 +13,7 @@ import (
 // tidy aborts the transactions of dead members, and deletes records that nobody needs. Only errors that do not pass end the
 // session: the next round does the same again.
 func (s *session) tidy() error {
-	tick := time.NewTicker(s.SessionTimeout / 2)
+	tick := time.NewTicker(min(s.SessionTimeout/2, 3*time.Second))
 	defer tick.Stop()
 	purged := kadm.Offsets{}
 	for {

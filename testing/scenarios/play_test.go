@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/blockengine"
+	"github.com/millrace/millrace/testing/internal/onkafka"
 	"github.com/millrace/millrace/testing/otherengine"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/windowing"
@@ -32,7 +33,7 @@ func play(t *testing.T, story string) string {
 	if blocks := s.run(t, asked, streamtest.RunBy(blockengine.Engine{}.Run)); blocks != told {
 		t.Errorf("as blocks of key groups, this comes of it:\n%s\nand on the direct runner:\n%s", blocks, told)
 	}
-	if member := s.run(t, asked, streamtest.RunBy(onKafka)); member != told {
+	if member := s.run(t, asked, streamtest.RunBy(onkafka.Run)); member != told {
 		t.Errorf("on Kafka, this comes of it:\n%s\nand on the direct runner:\n%s", member, told)
 	}
 	if other := otherengine.Run(); other != nil {

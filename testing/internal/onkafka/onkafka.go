@@ -1,4 +1,5 @@
-package scenarios_test
+// Package onkafka runs the pipelines of tests by the runner on Kafka, with a broker in the process.
+package onkafka
 
 import (
 	"context"
@@ -19,7 +20,7 @@ var broker = sync.OnceValue(func() *kfake.Cluster { return kfake.MustCluster(kfa
 
 var apps atomic.Int64
 
-// onKafka runs p as the only member of a new app.
-func onKafka(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
+// Run runs p as the only member of a new app.
+func Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	return kafka.Runner{Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", apps.Add(1)), KeyGroups: 3, Logger: slog.New(slog.DiscardHandler)}.Run(ctx, p)
 }

@@ -1,0 +1,112 @@
+package kafka_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+)
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// ran leaves an app that has some results.
+func (w *world) ran() {
+	m := w.start(nil)
+	w.reads(500)
+	m.stop()
+}
+
+func TestWhatGoesWrongIsSaid(t *testing.T) {
+	denies := func(key kmsg.Key, err *kerr.Error) func(*world) {
+		return func(w *world) { w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: err, Count: -1}) }
+	}
+	for name, c := range map[string]struct {
+		before func(*world)
+		change func(*kafka.Runner)
+		want   string
+	}{
+		"no broker":              {before: func(w *world) { w.build = func(p *model.Pipeline) { sums(p, w.feed) }; w.cluster.Close() }, want: "check the addresses"},
+		"no name":                {change: func(r *kafka.Runner) { r.App = "" }, want: "-app"},
+		"a bad name":             {change: func(r *kafka.Runner) { r.App = "a b" }, want: "cannot begin that of a topic"},
+		"no right to create":     {before: denies(kmsg.CreateTopics, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
+		"no right to write":      {before: denies(kmsg.Produce, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
+		"no right to transact":   {before: denies(kmsg.InitProducerID, kerr.TransactionalIDAuthorizationFailed), want: "transactional IDs that begin with app-"},
+		"no right to join":       {before: denies(kmsg.JoinGroup, kerr.GroupAuthorizationFailed), want: "on the group app"},
+		"a session that is long": {change: func(r *kafka.Runner) { r.SessionTimeout = 24 * time.Hour }, want: "-session-timeout"},
+		"a topic with retention": {before: func(w *world) { w.must(w.cluster.CreateTopic("app-state", groups, nil)) }, want: "topic app-state has retention.ms="},
+		"other key groups":       {before: (*world).ran, change: func(r *kafka.Runner) { r.KeyGroups = 8 }, want: "has 4 partitions, and the program has 8 key groups"},
+		"a deleted topic":        {before: func(w *world) { w.ran(); w.must(w.cluster.DeleteTopic("app-state")) }, want: "topic app-state is gone"},
+		"deleted plans":          {before: func(w *world) { w.ran(); w.must(w.cluster.DeleteTopic("app-plans")) }, want: "does not say of which pipeline"},
+		"a deleted beginning":    {before: func(w *world) { w.ran(); w.must(w.cluster.DeleteRecords("app-state", 1, 1)) }, want: "step 1 is missing"},
+		"a stranger's record": {before: func(w *world) {
+			w.ran()
+			w.must(w.client().ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-blocks", Value: []byte("hello, is anybody there?")}).FirstErr())
+		}, want: "something other than Millrace"},
+		"no topic for results": {before: func(w *world) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			if c.before != nil {
+				c.before(w)
+			}
+			w.start(c.change).fails(c.want)
+		})
+	}
+}
+
+func TestAClusterThatIsTooOld(t *testing.T) {
+	newWorld(t, kfake.MaxVersions(kversion.V2_8_0())).start(nil).fails("older than Kafka 3.0")
+}
+
+func TestUserCodeThatAlwaysFailsEndsTheMember(t *testing.T) {
+	w := newWorld(t)
+	w.runs(version1(func(context.Context) error { return errors.New("no good") }))
+	w.feed.release(100)
+	w.start(func(r *kafka.Runner) { r.Restart = direct.FixedDelay{Attempts: 2} }).fails("upgrade_test.go", "no good", "the 2 restarts")
+}
+
+func TestASlowKeyGroupStopsTheSourcesAndNotTheOthers(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 1 << 40
+	w.feed.release(w.feed.each)
+	var others atomic.Int64
+	w.build = func(p *model.Pipeline) {
+		keyed := transforms.KeyBy(transforms.Read(p, w.feed), func(n int64) int64 { return n % 64 })
+		transforms.DoKeyed(keyed, nil, func(ctx context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[int64]) error {
+			if e.Key == 0 {
+				<-ctx.Done()
+			}
+			others.Add(1)
+			return nil
+		})
+	}
+	m := w.start(nil)
+	w.until("the sources pause", func() bool { return m.about().Paused && others.Load() > 0 })
+	w.until("only one key group is behind", func() bool {
+		behind := slices.DeleteFunc(m.about().KeyGroups, func(g runners.KeyGroupReport) bool { return g.Lag == 0 })
+		return len(behind) == 1 && behind[0].Lag > time.Second
+	})
+	if line := m.Report().String(); !strings.Contains(line, "behind, sources pause") {
+		t.Errorf("the progress line is %q", line)
+	}
+}

@@ -1,0 +1,215 @@
+package kafka_test
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+)
+
+// The numbers are those of the rules in the package's doc.
+
+// aborts counts the transactions that members abort from now on.
+func (w *world) aborts() *kfake.FaultHandle {
+	return w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Count: -1, Observe: true, When: func(r kmsg.Request) bool { return !r.(*kmsg.EndTxnRequest).Commit }})
+}
+
+// noFunerals keeps members from aborting the transactions of others.
+func (w *world) noFunerals() {
+	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListTransactions}, TopLevel: true, Count: -1})
+}
+
+func TestRule1NoWatermarkOvertakesABlock(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.start(nil), w.start(nil)
+	b.has(groups / 2)
+	for n := int64(500); n < w.feed.each; n += 500 {
+		w.reads(n)
+	}
+	w.finish(a, b)
+}
+
+func TestRule2AMemberThatWakesFromAPauseCommitsNothing(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(mortal)
+	w.reads(500)
+	a.stalls(kmsg.EndTxn, 700)
+	a.hold(kmsg.AddPartitionsToTxn) // the first request of its next step, so there is no transaction that somebody could abort
+	a.release(kmsg.EndTxn)
+	a.stalls(kmsg.AddPartitionsToTxn, 1000)
+	w.noFunerals()
+	a.hold(kmsg.Heartbeat, kmsg.JoinGroup)
+	before := a.Report()
+	b := w.start(nil)
+	b.has(groups)
+	w.reads(1500)
+	aborts := w.aborts()
+	a.release(kmsg.AddPartitionsToTxn)
+	w.until("the old member ends its step", func() bool {
+		if a.about().Name == before.Member.Name && a.about().Steps > before.Member.Steps {
+			t.Fatal("it has committed")
+		}
+		return aborts.Hits() > 0
+	})
+	a.release()
+	w.finish(a, b)
+}
+
+func TestRule3ANewOwnerWaitsForTheLastTransactionOfTheOld(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(mortal)
+	w.reads(500)
+	a.stalls(kmsg.EndTxn, 1000)
+	w.noFunerals()
+	a.hold(kmsg.Heartbeat, kmsg.JoinGroup)
+	b := w.start(nil)
+	w.until("the new member has read what is committed", func() bool {
+		list := b.about().KeyGroups
+		return len(list) == groups && !slices.ContainsFunc(list, func(g runners.KeyGroupReport) bool { return g.Restored == 0 })
+	})
+	a.release(kmsg.EndTxn)
+	b.has(groups)
+	a.release()
+	w.reads(1500)
+	a.stop()
+	b.stop()
+	w.finish(w.start(nil)) // which would find a step twice in the log
+}
+
+func TestRule4MembersComeAndGoWithoutAnAbort(t *testing.T) {
+	w := newWorld(t)
+	aborts := w.aborts()
+	a := w.start(nil)
+	w.reads(500)
+	a.stalls(kmsg.EndTxn, 1000)
+	b := w.start(nil)
+	w.until("the first member is asked for key groups", func() bool { return strings.Contains(a.said(), "gives key groups up") })
+	beats := w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Heartbeat}, TopLevel: true, Count: -1, Observe: true})
+	w.until("a rebalance could have ended", func() bool { return beats.Hits() >= 4 })
+	if n := len(b.about().KeyGroups); n > 0 {
+		t.Errorf("the second member has %d key groups in the middle of a transaction of the first", n)
+	}
+	a.release()
+	b.has(groups / 2)
+	w.reads(1500)
+	w.feed.release(2000)
+	a.stop()
+	b.has(groups)
+	if n := aborts.Hits(); n > 0 || b.Report().Restart.Restarts > 0 {
+		t.Errorf("%d transactions were aborted; %v", n, b.Report().Restart)
+	}
+	w.finish(b)
+}
+
+func TestRule5TenMembersStartAtOnce(t *testing.T) {
+	w := newWorld(t)
+	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.TxnOffsetCommit}, Err: kerr.IllegalGeneration, Count: 3})
+	var members []*member
+	for range 10 {
+		members = append(members, w.start(nil))
+	}
+	w.reads(500)
+	w.finish(members...) // six are spares, and end all the same
+	for _, m := range members {
+		if r := m.Report().Restart; r.Restarts > 0 {
+			t.Errorf("a member has begun again: %s", r.LastFailure)
+		}
+	}
+}
+
+func TestRule6TheTransactionOfADeadMemberIsAborted(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(mortal)
+	w.reads(500)
+	a.stalls(kmsg.EndTxn, 1000)
+	a.kill()
+	b := w.start(nil)
+	w.finish(b)
+	if !strings.Contains(b.said(), "is aborted") {
+		t.Error("the log does not say so")
+	}
+}
+
+// hoard keeps a kilobyte for each number until the end. One block is larger than a record may be.
+func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
+	fat := transforms.Map(transforms.Read(p, f), func(n int64) model.KV[int64, string] {
+		return model.KVOf(n%3, strings.Repeat(fmt.Sprintf("%10d", n), 100))
+	})
+	return lines(transforms.Map(transforms.GroupByKey(fat), func(kv model.KV[int64, iter.Seq[string]]) model.KV[int64, int64] {
+		return model.KVOf(kv.Key, int64(len(slices.Collect(kv.Value))))
+	}))
+}
+
+func TestRule7APurgedLogHasAllThatWasSaved(t *testing.T) {
+	w := newWorld(t)
+	w.build = func(p *model.Pipeline) { w.write(hoard(p, w.feed)) }
+	a := w.start(func(r *kafka.Runner) { mortal(r); r.KeyGroups = 1 })
+	w.feed.release(2900) // the short split has ended
+	w.until("old records are deleted", func() bool {
+		state, blocks := w.cluster.PartitionInfo("app-state", 0), w.cluster.PartitionInfo("app-blocks", 0)
+		return state != nil && state.LogStartOffset > 0 && blocks.LogStartOffset > 0
+	})
+	a.stop()
+	w.finishAs(hoard, w.start(func(r *kafka.Runner) { r.KeyGroups = 0 }))
+}
+
+func TestRule8EachRequestOfAStepFailsInTurn(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 5000
+	a, n := w.start(nil), int64(300)
+	w.reads(n)
+	for _, key := range []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.Produce, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn} {
+		for _, err := range []*kerr.Error{kerr.InvalidTxnState, kerr.RequestTimedOut} { // the broker has done the second all the same
+			fault := w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: err})
+			n += 300
+			w.reads(n)
+			w.until(key.Name()+" fails", func() bool { return fault.Hits() > 0 })
+		}
+	}
+	w.finish(a)
+	if a.Report().Restart.Restarts == 0 {
+		t.Error("the member has never begun again")
+	}
+}
+
+func TestRule9TheNextOwnerCommitsWhatWasPreparedAndSweepsTheRest(t *testing.T) {
+	w := newWorld(t)
+	commits := 0
+	w.ledger.commit = func(*ledger) error {
+		if commits++; commits == 2 || commits == 6 {
+			return errors.New("the disk is away")
+		}
+		return nil
+	}
+	a := w.start(nil)
+	for n := int64(300); n < 2500; n += 300 {
+		w.reads(n)
+	}
+	w.finish(a)
+	if n := len(w.ledger.drafts); n > 0 || a.Report().Restart.Restarts == 0 {
+		t.Errorf("%d drafts are left after %d restarts", n, a.Report().Restart.Restarts)
+	}
+}
+
+func TestOutputThatIsGoneBeforeItsCommitStaysAnError(t *testing.T) {
+	w := newWorld(t)
+	w.ledger.commit = func(l *ledger) error { clear(l.drafts); return nil }
+	w.feed.release(500)
+	one := func(r *kafka.Runner) { r.KeyGroups = 1 }
+	w.start(one).fails("ledger: committing", "it is lost", "-allow-dropped-state")
+	w.start(one).fails("it is lost")
+	w.ledger.commit = nil
+	w.start(func(r *kafka.Runner) { one(r); r.AllowDropped = true })
+	w.reads(1000)
+}

@@ -1,0 +1,208 @@
+package kafka_test
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+type (
+	rowV1 struct{ N int64 }
+	rowV2 struct {
+		Note string
+		N    int64
+	}
+)
+
+// rows is a version of a pipeline whose state and blocks have rows of type R. Its grouping calls seen for each.
+func rows[R any](row func(int64) R, number func(R) int64, seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
+	return func(p *model.Pipeline, f *feed) model.PCollection[string] {
+		windowed := transforms.Window(transforms.Read(p, f, model.Name("numbers")), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
+		moved := transforms.Reshuffle(transforms.Map(windowed, func(n int64) model.KV[int64, R] { return model.KVOf(n%7, row(n)) }), model.Name("moved"))
+		transforms.ForEachElement(moved, func(ctx context.Context, _ model.Element[model.KV[int64, R]]) error { return seen(ctx) })
+		return lines(transforms.CombinePerKey(moved, func() model.Combiner[R, []R, int64] { return summed[R]{number} }, model.Name("sums")))
+	}
+}
+
+type summed[R any] struct{ number func(R) int64 }
+
+func (summed[R]) New() []R           { return nil }
+func (summed[R]) Add(a []R, r R) []R { return append(a, r) }
+func (summed[R]) Merge(a, b []R) []R { return append(a, b...) }
+func (s summed[R]) Result(a []R) (n int64) {
+	for _, r := range a {
+		n += s.number(r)
+	}
+	return n
+}
+
+func version1(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
+	return rows(func(n int64) rowV1 { return rowV1{n} }, func(r rowV1) int64 { return r.N }, seen)
+}
+
+func quickly(context.Context) error { return nil }
+
+var version2 = rows(func(n int64) rowV2 { return rowV2{"new", n} }, func(r rowV2) int64 { return r.N }, quickly)
+
+func (w *world) runs(build func(*model.Pipeline, *feed) model.PCollection[string]) {
+	w.build = func(p *model.Pipeline) { w.write(build(p, w.feed)) }
+}
+
+// leavesWork runs version 1 until it has state, and blocks on their way. Between is called while it hangs.
+func (w *world) leavesWork(between func()) {
+	hang, hangs := make(chan struct{}), make(chan struct{}, groups)
+	w.runs(version1(func(ctx context.Context) error {
+		select {
+		case <-hang:
+			hangs <- struct{}{}
+			<-ctx.Done()
+			return ctx.Err()
+		default:
+			return nil
+		}
+	}))
+	old := w.start(nil)
+	w.reads(900)
+	close(hang)
+	w.feed.release(1500)
+	<-hangs
+	between()
+	old.cancel()
+	<-old.Done()
+}
+
+func TestANewVersionWaitsForTheOldAndReadsWhatThatHasLeft(t *testing.T) {
+	w := newWorld(t)
+	var next *member
+	w.leavesWork(func() {
+		w.runs(version2)
+		diff, err := w.runner().Diff(t.Context(), w.pipeline())
+		if err != nil || !strings.Contains(diff.String(), "version 1 of app") || !strings.Contains(diff.String(), "migrate state   sums") {
+			t.Errorf("the diff is %v: %v", diff, err)
+		}
+		next = w.start(nil)
+		w.until("the new version says why it waits", func() bool { return strings.Contains(next.about().Waits, "another pipeline") })
+	})
+	w.finishAs(version2, next)
+}
+
+func TestAVersionThatDoesNotFitIsRefusedAndChangesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.leavesWork(func() {})
+	w.runs(sums)
+	w.start(nil).fails("version 1 of app", "state sums", "-allow-dropped-state", "give it another -app")
+	w.runs(rows(func(int64) string { return "" }, func(string) int64 { return 0 }, quickly))
+	w.start(func(r *kafka.Runner) { r.AllowDropped = true }).fails("cannot read all of version 1 of app", "upgrade_test.go", "sums")
+	w.runs(version1(quickly))
+	w.finishAs(version2, w.start(nil))
+}
+
+var store = flag.Bool("store", false, "write the sample of stored topics anew; only a new format may do that, to a new file")
+
+const sample = "testdata/format1.json"
+
+// Stored is what an app had in its topics and its outputs when it died.
+type stored struct {
+	Records []storedRecord
+	Drafts  []storedDraft
+}
+
+type storedRecord struct {
+	Topic      string
+	Partition  int32
+	Offset     int64
+	Key, Value []byte
+}
+
+type storedDraft struct {
+	Page      page
+	Lines     []string
+	Committed bool
+}
+
+func TestStoredTopicsOfFormat1(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 1600
+	if *store {
+		w.leavesWork(func() {})
+		w.store()
+		return
+	}
+	w.load()
+	w.runs(version2)
+	w.finishAs(version2, w.start(nil))
+}
+
+func (w *world) store() {
+	var s stored
+	for _, topic := range []string{"app-blocks", "app-state", "app-plans", "results"} {
+		w.each(topic, func(r *kgo.Record) {
+			s.Records = append(s.Records, storedRecord{topic, r.Partition, r.Offset, r.Key, r.Value})
+		})
+	}
+	for committed, pages := range map[bool]map[page][]string{false: w.ledger.drafts, true: w.ledger.pages} {
+		for p, lines := range pages {
+			s.Drafts = append(s.Drafts, storedDraft{p, lines, committed})
+		}
+	}
+	b, err := json.Marshal(s)
+	if err == nil {
+		err = os.WriteFile(sample, b, 0o644)
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// load puts each block at its offset. A record with only a header stands where a transaction had its marker.
+func (w *world) load() {
+	var s stored
+	b, err := os.ReadFile(sample)
+	if err == nil {
+		err = json.Unmarshal(b, &s)
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	for topic, n := range map[string]int32{"app-blocks": groups, "app-state": groups, "app-plans": 1} {
+		if err := w.cluster.CreateTopic(topic, n, map[string]string{"retention.ms": "-1"}); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	var records []*kgo.Record
+	next := map[int32]int64{}
+	for _, r := range s.Records {
+		switch r.Topic {
+		case "app-blocks":
+			for ; next[r.Partition] < r.Offset; next[r.Partition]++ {
+				records = append(records, &kgo.Record{Topic: r.Topic, Partition: r.Partition, Value: r.Value[:11]})
+			}
+			next[r.Partition]++
+		case "app-plans":
+			r.Value = topicIDs.ReplaceAll(r.Value, fmt.Appendf(nil, `"topics":"%x%x"`, w.cluster.TopicInfo("app-blocks").TopicID[:4], w.cluster.TopicInfo("app-state").TopicID[:4]))
+		}
+		records = append(records, &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value})
+	}
+	if err := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(w.t.Context(), records...).FirstErr(); err != nil {
+		w.t.Fatal(err)
+	}
+	w.ledger.drafts, w.ledger.pages, w.ledger.made = map[page][]string{}, map[page][]string{}, 1000
+	for _, d := range s.Drafts {
+		map[bool]map[page][]string{false: w.ledger.drafts, true: w.ledger.pages}[d.Committed][d.Page] = d.Lines
+	}
+}
+
+var topicIDs = regexp.MustCompile(`"topics":"\w+"`)

@@ -1,0 +1,337 @@
+package kafka_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+const groups = 4
+
+// A world is a cluster in this process, with the input and the outputs of one app.
+type world struct {
+	t       *testing.T
+	cluster *kfake.Cluster
+	brokers []string
+	feed    *feed
+	ledger  *ledger
+	build   func(*model.Pipeline)
+}
+
+func newWorld(t *testing.T, opts ...kfake.Opt) *world {
+	t.Parallel()
+	cluster := kfake.MustCluster(append([]kfake.Opt{kfake.NumBrokers(2), kfake.GroupMinSessionTimeout(time.Millisecond), kfake.SeedTopics(3, "results")}, opts...)...)
+	t.Cleanup(cluster.Close)
+	w := &world{t: t, cluster: cluster, brokers: cluster.ListenAddrs(), feed: &feed{each: 3000}, ledger: new(ledger)}
+	w.build = func(p *model.Pipeline) { w.write(sums(p, w.feed)) }
+	return w
+}
+
+// sums takes two shuffles to add up the numbers of each ten seconds.
+func sums(p *model.Pipeline, f *feed) model.PCollection[string] {
+	windowed := transforms.Window(transforms.Read(p, f, model.Name("numbers")), model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}})
+	fine := transforms.CombinePerKey(transforms.KeyBy(windowed, func(n int64) int64 { return n % 50 }), transforms.Sum, model.Name("fine"))
+	again := transforms.Map(fine, func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key%5, kv.Value) })
+	return lines(transforms.CombinePerKey(again, transforms.Sum, model.Name("coarse")))
+}
+
+func lines(c model.PCollection[model.KV[int64, int64]]) model.PCollection[string] {
+	return transforms.MapElement(c, func(e model.Element[model.KV[int64, int64]]) string {
+		return fmt.Sprint(e.Window, " ", e.Value.Key, " ", e.Value.Value)
+	})
+}
+
+// write writes to a sink of two phases, and to a topic.
+func (w *world) write(c model.PCollection[string]) {
+	transforms.Write(c, w.ledger, model.Name("ledger"))
+	records := transforms.Map(c, func(s string) kafkaio.Record { return kafkaio.Record{Key: []byte(s), Value: []byte(s)} })
+	kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topic: "results"}, model.Name("topic"))
+}
+
+// expected returns what the direct runner makes of all of the input.
+func (w *world) expected(build func(*model.Pipeline, *feed) model.PCollection[string]) []string {
+	var p model.Pipeline
+	all, into := &feed{each: w.feed.each}, new(ledger)
+	all.release(all.each)
+	transforms.Write(build(&p, all), into)
+	if _, err := (direct.Runner{}).Run(w.t.Context(), &p); err != nil {
+		w.t.Fatal(err)
+	}
+	return into.lines()
+}
+
+// finish lets the members read all, and compares both outputs with those of one process.
+func (w *world) finish(members ...*member) {
+	w.t.Helper()
+	w.finishAs(sums, members...)
+}
+
+func (w *world) finishAs(build func(*model.Pipeline, *feed) model.PCollection[string], members ...*member) {
+	w.t.Helper()
+	w.feed.release(w.feed.each)
+	for _, m := range members {
+		if r, err := m.wait(); err != nil || r.Dropped() > 0 {
+			w.t.Fatalf("a member has dropped %d elements, and ended with: %v", r.Dropped(), err)
+		}
+	}
+	want := w.expected(build)
+	for name, got := range map[string][]string{"ledger": w.ledger.lines(), "topic": w.results()} {
+		if !slices.Equal(got, want) {
+			w.t.Errorf("the %s has %d lines, which are not the %d of the direct runner", name, len(got), len(want))
+		}
+	}
+}
+
+// results returns the committed records of the topic.
+func (w *world) results() (list []string) {
+	w.each("results", func(r *kgo.Record) { list = append(list, string(r.Value)) })
+	return slices.Sorted(slices.Values(list))
+}
+
+func (w *world) each(topic string, take func(*kgo.Record)) {
+	cl := w.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(20*time.Millisecond))
+	ends := map[int32]int64{}
+	for _, p := range w.cluster.PartitionInfos(topic) {
+		if p.LastStableOffset > p.LogStartOffset {
+			ends[p.Partition] = p.LastStableOffset
+		}
+	}
+	for len(ends) > 0 {
+		for r := range cl.PollFetches(w.t.Context()).RecordsAll() {
+			if !r.Attrs.IsControl() {
+				take(r)
+			}
+			if r.Offset+1 >= ends[r.Partition] {
+				delete(ends, r.Partition)
+			}
+		}
+	}
+}
+
+func (w *world) client(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(w.brokers...))...)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(cl.Close)
+	return cl
+}
+
+// patience only ends a test that hangs. It is less than the timeout of a transaction.
+const patience = 50 * time.Second
+
+func (w *world) until(what string, holds func() bool) {
+	w.t.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			w.t.Fatalf("it never happens that %s", what)
+		}
+	}
+}
+
+// A member is a job with a network of its own.
+type member struct {
+	runners.Job
+	w *world
+	// A member that is cancelled still leaves its group. One that is killed sends nothing more.
+	cancel, kill func()
+
+	mu   sync.Mutex
+	log  bytes.Buffer
+	held map[kmsg.Key]chan struct{} // requests wait until that is closed
+	hits map[kmsg.Key]int           // how many have waited
+	dead bool
+}
+
+// mortal lets others take over soon after a member has fallen silent.
+func mortal(r *kafka.Runner) { r.SessionTimeout = 3 * time.Second }
+
+func (w *world) runner() kafka.Runner {
+	return kafka.Runner{
+		Brokers: w.brokers, App: "app", KeyGroups: groups, StepEvery: 20 * time.Millisecond, CommitEvery: 30 * time.Millisecond,
+		SessionTimeout: time.Minute, Restart: direct.FixedDelay{Attempts: 5},
+	}
+}
+
+func (w *world) pipeline() *model.Pipeline {
+	var p model.Pipeline
+	w.build(&p)
+	return &p
+}
+
+// start starts a member.
+func (w *world) start(change func(*kafka.Runner)) *member {
+	ctx, cancel := context.WithCancel(context.Background())
+	m := &member{w: w, cancel: cancel, held: map[kmsg.Key]chan struct{}{}, hits: map[kmsg.Key]int{}}
+	m.kill = func() {
+		m.mu.Lock()
+		m.dead = true
+		m.mu.Unlock()
+		cancel()
+		m.release()
+	}
+	r := w.runner()
+	r.Dial, r.Logger = m.dial, slog.New(slog.NewTextHandler(m, nil))
+	if change != nil {
+		change(&r)
+	}
+	m.Job = r.Start(ctx, w.pipeline())
+	w.t.Cleanup(func() {
+		m.release()
+		cancel()
+		if <-m.Done(); w.t.Failed() {
+			w.t.Logf("a member's log:\n%s", m.said())
+		}
+	})
+	return m
+}
+
+func (m *member) Write(p []byte) (int, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.log.Write(p)
+}
+
+func (m *member) said() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.log.String()
+}
+
+func (m *member) wait() (runners.Report, error) {
+	m.w.t.Helper()
+	select {
+	case <-m.Done():
+	case <-time.After(patience):
+		m.w.t.Fatalf("a member does not end: %v", m.Report())
+	}
+	return m.Wait()
+}
+
+func (m *member) stop() {
+	m.w.t.Helper()
+	m.Stop()
+	if _, err := m.wait(); err != runners.ErrStopped {
+		m.w.t.Fatalf("a member that was stopped has ended with: %v", err)
+	}
+}
+
+// fails wants the member to end with an error that has all of these texts.
+func (m *member) fails(texts ...string) {
+	m.w.t.Helper()
+	_, err := m.wait()
+	for _, text := range texts {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			m.w.t.Errorf("the error lacks %q: %v", text, err)
+		}
+	}
+}
+
+// about returns the member's part of its report, which is empty before it joins.
+func (m *member) about() runners.MemberReport {
+	if r := m.Report().Member; r != nil {
+		return *r
+	}
+	return runners.MemberReport{}
+}
+
+// has waits until the member works on n key groups.
+func (m *member) has(n int) {
+	m.w.t.Helper()
+	m.w.until(fmt.Sprint("a member has ", n, " key groups"), func() bool {
+		list := m.about().KeyGroups
+		return len(list) == n && !slices.ContainsFunc(list, func(g runners.KeyGroupReport) bool { return g.Restoring })
+	})
+}
+
+// reads lets each split be read up to n, and waits for results of that.
+func (w *world) reads(n int64) {
+	w.t.Helper()
+	before := len(w.ledger.lines())
+	w.feed.release(n)
+	w.until("more results are committed", func() bool { return len(w.ledger.lines()) > before })
+}
+
+func (m *member) hold(keys ...kmsg.Key) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, k := range keys {
+		if m.held[k] == nil {
+			m.held[k] = make(chan struct{})
+		}
+	}
+}
+
+// release lets held requests go on: of these kinds, or else of all.
+func (m *member) release(keys ...kmsg.Key) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for k, c := range m.held {
+		if keys == nil || slices.Contains(keys, k) {
+			close(c)
+			delete(m.held, k)
+		}
+	}
+}
+
+// stalls holds the next request of a kind that more input causes, and returns when that waits.
+func (m *member) stalls(key kmsg.Key, n int64) {
+	m.w.t.Helper()
+	m.hold(key)
+	m.w.feed.release(n)
+	m.w.until("a member sends "+key.Name(), func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.hits[key] > 0
+	})
+}
+
+func (m *member) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return conn{c, m}, nil
+}
+
+type conn struct {
+	net.Conn
+	m *member
+}
+
+// Write gets one request at a time.
+func (c conn) Write(p []byte) (int, error) {
+	m, key := c.m, kmsg.Key(binary.BigEndian.Uint16(p[4:]))
+	m.mu.Lock()
+	if held := m.held[key]; held != nil {
+		m.hits[key]++
+		m.mu.Unlock()
+		<-held
+		m.mu.Lock()
+	}
+	dead := m.dead
+	if m.mu.Unlock(); dead {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(p)
+}

@@ -54,8 +54,8 @@ func (g *Group) Cut(c Cut) (p *Part, err error) {
 	g.books.write("owners", append(slices.Clip(g.owners), g.host.Owner))
 	nothing := len(g.books.entry) == 0 && len(p.news) == 0 && g.bytes == 0
 	g.took, g.dirty, g.urgent, g.bytes = false, false, false, 0
-	if nothing {
-		return nil, nil
+	if nothing { // so all is committed
+		return nil, engine.Guarded(func() error { g.acknowledge(c.Last); return nil })
 	}
 	p.Sent, g.sent = g.sent, make([][][]byte, len(g.sent))
 	p.Log = g.books.endStep()
@@ -144,10 +144,8 @@ func (g *Group) snapshot() ([]journal.Record, error) {
 // Committed says that the last part is. Sinks commit then, and sources hear how far they are.
 func (g *Group) Committed(last bool) error {
 	return engine.Guarded(func() error {
+		g.acknowledge(last)
 		for _, s := range g.stages {
-			if s.reader != nil {
-				g.acknowledge(s, last)
-			}
 			if s.spool != nil {
 				if err := g.commit(s); err != nil {
 					return err
@@ -205,11 +203,13 @@ func (b *books) read(name string, into any) error {
 }
 
 // write saves a small value, unless the log has it.
-func (b *books) write(name string, value any) {
-	if v := encode(value); !bytes.Equal(v, b.said[name]) {
+func (b *books) write(name string, value any) (changed bool) {
+	v := encode(value)
+	if changed = !bytes.Equal(v, b.said[name]); changed {
 		b.said[name] = v
 		b.entry.Set(name, v)
 	}
+	return changed
 }
 
 func encode(value any) []byte {

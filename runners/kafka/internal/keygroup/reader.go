@@ -30,6 +30,7 @@ type reader struct {
 	// When it reads again, and lists new splits. MinTimestamp is at once.
 	resume, refresh model.Timestamp
 	// What the source has not heard yet, and when it last has.
+	moved        bool
 	ended        []source.Split
 	acknowledged model.Timestamp
 }
@@ -72,7 +73,7 @@ func unstored(list []split) (out []source.Split) {
 }
 
 func (g *Group) openReader(s *stage, spec engine.SourceSpec) (err error) {
-	r := &reader{spec: spec, deals: g.index == 0, resume: model.MinTimestamp, refresh: model.MinTimestamp, acknowledged: model.MinTimestamp}
+	r := &reader{spec: spec, deals: g.index == 0, moved: true, resume: model.MinTimestamp, refresh: model.MinTimestamp, acknowledged: model.MinTimestamp}
 	r.saved.Watermark = int64(model.MinTimestamp)
 	if s.reader = r; r.deals {
 		r.growing = engine.Growing(spec)
@@ -276,22 +277,26 @@ func (g *Group) list(s *stage, first bool) (list []source.Split, err error) {
 func (g *Group) saveReader(s *stage, result blocks.Result) {
 	r := s.reader
 	r.saved.Left, r.saved.Watermark, r.ended = stored(result.Splits), int64(s.out.Watermark), append(r.ended, result.Ended...)
-	g.books.write(s.named("reader"), r.saved)
+	r.moved = g.books.write(s.named("reader"), r.saved) || r.moved
 }
 
 // acknowledgeEvery is longer than a step, since each key group makes a call of its own.
 const acknowledgeEvery = 5 * time.Second
 
-// acknowledge tells a source the positions that are committed.
-func (g *Group) acknowledge(s *stage, last bool) {
-	r, to := s.reader, engine.Acknowledging(s.reader.spec)
-	if to == nil || len(r.saved.Left)+len(r.ended) == 0 || !last && r.ended == nil && g.now < r.acknowledged.Add(acknowledgeEvery) {
-		return
+// acknowledge tells sources the positions that are committed.
+func (g *Group) acknowledge(last bool) {
+	for _, s := range g.stages {
+		r := s.reader
+		if r == nil || !r.moved || !last && g.now < r.acknowledged.Add(acknowledgeEvery) {
+			continue
+		}
+		r.acknowledged = g.now
+		if to, left := engine.Acknowledging(r.spec), append(unstored(r.saved.Left), r.ended...); to != nil && left != nil {
+			if err := to.Acknowledge(g.host.Context, left); err != nil {
+				g.plan.Log.Warn("a source could not be told how far it is processed; it is told again later", "source", s.Head.Name, "error", err)
+				continue
+			}
+		}
+		r.moved, r.ended = false, nil
 	}
-	r.acknowledged = g.now
-	if err := to.Acknowledge(g.host.Context, append(unstored(r.saved.Left), r.ended...)); err != nil {
-		g.plan.Log.Warn("a source could not be told how far it is processed; it is told again later", "source", s.Head.Name, "error", err)
-		return
-	}
-	r.ended = nil
 }

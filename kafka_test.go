@@ -1,0 +1,68 @@
+package millrace
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/transforms"
+)
+
+func TestProgramsShareTheWorkOnKafka(t *testing.T) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "user", "two words"))
+	defer cluster.Close()
+	dir := t.TempDir()
+	write := func(name, text string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	for i := range 7 { // more files than key groups
+		write(fmt.Sprint(i, ".log"), "to\nbe\nor\nnot\nto\nbe\n")
+	}
+	count := func(p *model.Pipeline) error {
+		counts := transforms.Count(textio.Read(p, filepath.Join(dir, "*.log"), textio.Options{}))
+		lines := transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Key, "=", kv.Value) })
+		textio.Write(lines, filepath.Join(dir, "counts.txt"), textio.WriteOptions{Shards: 1})
+		return nil
+	}
+	common := []string{"-runner=kafka", "-brokers", cluster.ListenAddrs()[0], "-app=words", "-key-groups=3", "-checkpoint-every=1h", "-sasl-file", write("good", "scram-sha-256\r\nuser\r\ntwo words\r\n")}
+	run := func(code int, says string, args ...string) {
+		t.Helper()
+		if got := main_(t, count, nil, slices.Concat(common, args)...); got.code != code || !strings.Contains(got.stdout+got.stderr, says) {
+			t.Errorf("%v: exit code %d, want %d and %q:\n%s%s", args, got.code, code, says, got.stdout, got.stderr)
+		}
+	}
+
+	run(ExitOK, "words has not run yet", "-plan-diff")
+	var members sync.WaitGroup
+	for range 2 {
+		members.Go(func() { run(ExitOK, "the member gets key groups") })
+	}
+	members.Wait()
+	run(ExitOK, "Read: 0 elements") // it has ended, and stays so
+	files, _ := filepath.Glob(filepath.Join(dir, "*counts*"))
+	text, _ := os.ReadFile(filepath.Join(dir, "counts.txt"))
+	if got := slices.Sorted(strings.FieldsSeq(string(text))); len(files) != 1 || fmt.Sprint(got) != "[be=14 not=7 or=7 to=14]" {
+		t.Errorf("the files %v have %v", files, got)
+	}
+
+	run(ExitOK, "keep    state   Count", "-plan-diff")
+	run(ExitOK, "Write: exactly once", "-explain")
+	run(ExitFailed, "counts.txt is there already", "-app=other")
+	run(ExitFailed, "-sasl-file", "-sasl-file", write("wrong", "SCRAM-SHA-256\nuser\nthree\n"))
+	run(ExitUsage, "must have three", "-sasl-file", write("short", "user:password\n"))
+	run(ExitUsage, "takes no -state-dir or -parallelism", "-state-dir=s", "-parallelism=2")
+	run(ExitUsage, "needs a name", "-app=")
+	run(ExitUsage, "each process would do all the work", "-runner=direct")
+}

@@ -1,0 +1,92 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// A history is a log, with what it must say. Owners begin snapshots, and some die before they have written them.
+type history struct {
+	records []Record
+	values  Values
+	begins  []int // of the snapshots that are whole
+}
+
+func randomHistory(rng *rand.Rand) (h history) {
+	h.values = Values{}
+	var snapshot []Record
+	var begin int
+	for step := uint64(1); step <= 12; step++ {
+		var e Entry
+		name, value := string(rune('a'+rng.IntN(3))), bytes.Repeat([]byte{byte(step)}, rng.IntN(3)*MostBytes*2/3)
+		if rng.IntN(3) == 0 {
+			e.Set(name, value)
+			h.values[name] = value
+		} else {
+			e.Append(name, value)
+			h.values[name] = slices.Concat(h.values[name], value)
+		}
+		h.records = append(h.records, Step(step, e)...)
+		if rng.IntN(4) == 0 {
+			var whole Entry
+			for _, name := range slices.Sorted(maps.Keys(h.values)) {
+				whole.Set(name, h.values[name])
+			}
+			snapshot, begin = Snapshot(step, whole), len(h.records)
+		}
+		if n := min(len(snapshot), 2); n > 0 {
+			if h.records, snapshot = append(h.records, snapshot[:n]...), snapshot[n:]; len(snapshot) == 0 {
+				h.begins = append(h.begins, begin)
+			}
+		}
+	}
+	maps.DeleteFunc(h.values, func(_ string, v []byte) bool { return len(v) == 0 })
+	return h
+}
+
+func read(records []Record, from int) (Saved, error) {
+	var r Reader
+	for i := from; i < len(records); i++ {
+		if err := r.Take(int64(i), records[i]); err != nil {
+			return Saved{}, err
+		}
+	}
+	return r.Saved()
+}
+
+func TestALogSaysTheSameFromAnywhereBeforeItsLastSnapshotAndNothingFromBehindIt(t *testing.T) {
+	for seed := range uint64(8) {
+		h := randomHistory(rand.New(rand.NewPCG(seed, 0)))
+		last := slices.Max(append(h.begins, 0))
+		for from := range h.records {
+			saved, err := read(h.records, from)
+			switch {
+			case from > last && !errors.Is(err, ErrDamaged):
+				t.Fatalf("seed %d: records are missing before %d, and the error is %v", seed, from, err)
+			case from <= last && (err != nil || saved.Step != 12 || saved.Begin != int64(last) || !maps.EqualFunc(saved.Values, h.values, bytes.Equal)):
+				t.Fatalf("seed %d: from %d, it has other values, or step %d, or begins at %d in place of %d: %v", seed, from, saved.Step, saved.Begin, last, err)
+			}
+		}
+	}
+}
+
+func TestWhatIsNoLogIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		records []Record
+		want    error
+	}{
+		"a step twice":   {slices.Concat(Step(1, nil), Step(2, nil), Step(2, nil)), ErrDamaged},
+		"a missing step": {slices.Concat(Step(1, nil), Step(3, nil)), ErrDamaged},
+		"half an entry":  {Step(1, Entry{sets, 5}), ErrDamaged},
+		"a text":         {[]Record{{Key: []byte("hello")}}, ErrDamaged},
+		"a later format": {[]Record{{Key: []byte{Format + 1}}}, ErrNewer},
+	} {
+		if _, err := read(c.records, 0); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

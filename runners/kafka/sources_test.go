@@ -1,0 +1,61 @@
+package kafka_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+func (w *world) produce(partition int32, seconds ...int64) {
+	cl := w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	for _, s := range seconds {
+		w.must(cl.ProduceSync(w.t.Context(), &kgo.Record{Topic: "in", Partition: partition, Timestamp: time.Unix(s, 0)}).FirstErr())
+	}
+}
+
+// The topic has fewer partitions than there are key groups, and one of them stays empty.
+func TestATopicGrowsAndIdlesOverAHandOver(t *testing.T) {
+	w := newWorld(t, kfake.SeedTopics(2, "in"))
+	w.build = func(p *model.Pipeline) {
+		topic := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topics: []string{"in"}, Start: kafkaio.Earliest(), RefreshEvery: 50 * time.Millisecond, Group: "readers"})
+		records := transforms.Read(p, source.WithWatermarks(topic, source.Monotonic().IdleAfter(200*time.Millisecond)))
+		partitions := transforms.Map(records, func(r kafkaio.Record) int64 { return int64(r.Partition) })
+		w.write(lines(transforms.Count(transforms.Window(partitions, model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}}))))
+	}
+	var want []string
+	comes := func(second, partition, count int64) {
+		t.Helper()
+		want = append(want, fmt.Sprint(model.Window{Start: model.TimestampOf(time.Unix(second, 0)), End: model.TimestampOf(time.Unix(second+10, 0))}, " ", partition, " ", count))
+		w.until(fmt.Sprint("the results are ", want), func() bool { return slices.Equal(w.ledger.lines(), want) })
+	}
+	w.produce(0, 1, 2, 11)
+	first := w.start(nil)
+	comes(0, 0, 2)
+	first.stop()
+	admin := kadm.NewClient(w.client())
+	offsets, err := admin.FetchOffsets(t.Context(), "readers")
+	if at, _ := offsets.Lookup("in", 0); err != nil || at.At != 3 {
+		t.Errorf("the source's group is at offset %d: %v", at.At, err)
+	}
+
+	w.start(nil)
+	w.produce(0, 12, 21)
+	comes(10, 0, 2)
+	_, err = admin.CreatePartitions(t.Context(), 1, "in")
+	w.must(err)
+	w.produce(2, 31)
+	comes(20, 0, 1)
+	w.produce(2, 41)
+	comes(30, 2, 1)
+}

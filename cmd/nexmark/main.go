@@ -1,13 +1,14 @@
 // Command nexmark runs a query of the benchmark and measures it:
 //
 //	go run ./cmd/nexmark -query q5 -events 10000000 -runner direct -json
+//	go run ./cmd/nexmark -query all
 //
 // All measurements are made by this command, so that those of different runners are made
 // in the same way. Package testing/nexmark defines the queries, and says how to read the
 // results.
 //
 // Invariant: a measured process does nothing but the run. It compares the result with the
-// oracle's only after the measurement. With several runs (-repeat, -compare), each has
+// oracle's only after the measurement. With several runs (-query all, -repeat, -compare), each has
 // its own process.
 package main
 
@@ -56,6 +57,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	var out outcome
 	switch {
+	case o.query == allQueries:
+		out = each(ctx, o)
 	case o.compare != "":
 		out, err = compare(ctx, o)
 	case o.repeat > 1:

@@ -45,7 +45,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	var o options
 	flags := flag.NewFlagSet("nexmark", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	query := flags.String("query", string(nexmark.Q5), "the `query` to run: q1, q5, q8 or within")
+	query := flags.String("query", string(nexmark.Q5), "the `query` to run: q0 to q22, within, or all")
 	flags.Int64Var(&o.config.Events, "events", 10_000_000, "how many `events` to read")
 	flags.StringVar(&o.runner, "runner", "direct", "the `runner` to use: "+namesOf(runners))
 	flags.IntVar(&o.config.Parallelism, "parallelism", 2, "how many `cores` to use")
@@ -75,9 +75,9 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	if *brokers != "" {
 		o.brokers = strings.Split(*brokers, ",")
 	}
-	var err error
-	if o.query, err = nexmark.ParseQuery(*query); err != nil {
-		return o, fmt.Errorf("-query: %w", err)
+	o.query = nexmark.Query(*query)
+	if _, err := nexmark.ParseQuery(*query); err != nil && o.query != allQueries {
+		return o, fmt.Errorf("-query: %w, all", err)
 	}
 	return o, o.validate()
 }
@@ -128,7 +128,7 @@ func (o options) validate() error {
 	if (o.cpuProfile != "" || o.memProfile != "") && (o.compare != "" || o.repeat > 1) {
 		return errors.New("-cpuprofile and -memprofile are for a single run, allowed: neither -repeat nor -compare")
 	}
-	return nil
+	return o.checkQuery()
 }
 
 func (o options) checkSource() error {

@@ -21,6 +21,14 @@ var runners = runnersOf(pipeline.Generated)
 
 func init() { runners["loop"] = loop.Run }
 
+// queriesOf has the queries of runners, by their names. A runner that is not in it has all.
+var queriesOf = map[string][]nexmark.Query{"loop": nexmark.Queries()}
+
+func has(runner string, q nexmark.Query) bool {
+	some, listed := queriesOf[runner]
+	return !listed || slices.Contains(some, q)
+}
+
 // preparations has what must be done before some of them run, by their names.
 var preparations = map[string]func(context.Context) error{}
 

@@ -2,13 +2,29 @@
 // questions are those of the Nexmark benchmark, and so are their numbers there. The stream is that of
 // package testing/nexmark.
 //
-//	Suggestions   q3   which new offers are from my state?
-//	AveragePrices q4   what does a thing of each category cost on average?
-//	SellerPrices  q6   what did the last ten things of each seller cost on average?
-//	HighestBids   q7   what is the highest bid of each ten seconds?
-//	Sales         q9   who has won each auction?
-//	Named         q13  which bids are on things of a list?
-//	Offers        q20  what is each bid for?
+//	Bids           q0   what are the bids?
+//	Watched        q2   what is bid for some auctions?
+//	Suggestions    q3   which new offers are from my state?
+//	AveragePrices  q4   what does a thing of each category cost on average?
+//	SellerPrices   q6   what did the last ten things of each seller cost on average?
+//	HighestBids    q7   what is the highest bid of each ten seconds?
+//	Sales          q9   who has won each auction?
+//	Archive        q10  which bids came in each minute? (as files)
+//	BidsPerSession q11  how often does a bidder bid in one session?
+//	BidsSince      q12  how often in ten seconds of processing time?
+//	Named          q13  which bids are on things of a list?
+//	LargeBids      q14  which bids are large, and at what time of day?
+//	DailyTraffic   q15  how many bids, bidders and auctions has each day?
+//	ChannelTraffic q16  how many has each channel?
+//	DailyPrices    q17  what is bid for each auction on each day?
+//	LastBids       q18  what has each bidder last bid for each auction?
+//	TopBids        q19  what are the ten highest bids for each auction?
+//	Offers         q20  what is each bid for?
+//	Referrals      q21  what is the id of each bid's channel?
+//	Visits         q22  which folders are in each bid's URL?
+//
+// Package testing/nexmark/pipeline has q1, q5 and q8. It runs all of them as a benchmark, and compares
+// their results with those of naive programs.
 //
 // Leaders is q9 while the auctions are open, and AveragePrices can follow it: a table that changes with each
 // higher bid. File tables.go has more answers that change, for events that are corrected.

@@ -67,6 +67,7 @@ var Table = []Row{
 	// The packages that check results share no code with the ones that compute them.
 	{Packages: []string{"testing/nexmark"}, Only: []string{}},
 	{Packages: []string{"testing/nexmark/loop", "testing/nexmark/oracle"}, Only: []string{"testing/nexmark"}},
+	{Packages: []string{"examples/auctions"}, Except: []string{"testing/nexmark/oracle"}}, // the benchmark runs these pipelines
 	{Packages: []string{"testing/fnengine"}, Only: []string{}},
 	{Packages: []string{"testing/reference"}, Only: []string{"model", "windowing"}},
 	{Packages: []string{"testing/..."}, Together: true},

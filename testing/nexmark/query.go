@@ -3,14 +3,13 @@ package nexmark
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
 // Query names a query of the benchmark.
 type Query string
 
-// The queries.
+// The queries that every runner has. [Q0] begins the list of the others.
 const (
 	// Q1 converts currencies: it emits each bid with its price multiplied by 908/1000 in
 	// integer arithmetic. It measures the cost of an element that only passes through.
@@ -48,19 +47,15 @@ const WithinKeys = 1_000_000
 
 var queries = []Query{Q1, Q5, Q8, Within}
 
-// Queries returns all queries.
+// Queries returns the queries that every runner has. [AllQueries] has the others, too.
 func Queries() []Query { return slices.Clone(queries) }
 
-// ParseQuery returns the query with this name, or an error that lists all names.
+// ParseQuery returns the query with this name, or an error that says which names there are.
 func ParseQuery(name string) (Query, error) {
-	if q := Query(name); slices.Contains(queries, q) {
+	if q := Query(name); slices.Contains(all, q) {
 		return q, nil
 	}
-	allowed := make([]string, len(queries))
-	for i, q := range queries {
-		allowed[i] = string(q)
-	}
-	return "", fmt.Errorf("unknown query %q, allowed: %s", name, strings.Join(allowed, ", "))
+	return "", fmt.Errorf("unknown query %q, allowed: q0 to q22, within", name)
 }
 
 // Config says how much work a run of a query does, and on how many cores.
@@ -104,13 +99,14 @@ type Result struct {
 	Query Query
 
 	// Count is the number of results: bids for Q1, windows with a bid for Q5, pairs for
-	// Q8 and Within.
+	// Q8 and Within, rows for the others.
 	Count int64
 
 	SumPrice   int64 // Q1: the converted prices; Within: per pair both prices
 	SumCount   int64 // Q5: per window the number of bids on the hot item
 	SumAuction int64 // Q5: per window the id of the hot item
 	SumID      int64 // Q8: per pair the id of the person
+	SumRows    int64 // the others: per row a hash of all its columns; see [Result.Add]
 }
 
 // Checksum prints the fields that the query uses, in one line.
@@ -122,6 +118,9 @@ func (r Result) Checksum() string {
 		return fmt.Sprintf("count=%d sumCount=%d sumAuction=%d", r.Count, r.SumCount, r.SumAuction)
 	case Q8:
 		return fmt.Sprintf("count=%d sumId=%d", r.Count, r.SumID)
+	}
+	if slices.Contains(all, r.Query) {
+		return fmt.Sprintf("count=%d rows=%016x", r.Count, uint64(r.SumRows))
 	}
 	return fmt.Sprintf("no such query: %q", string(r.Query))
 }

@@ -6,14 +6,14 @@ import (
 )
 
 func TestParseQuery(t *testing.T) {
-	for _, q := range Queries() {
+	for _, q := range AllQueries() {
 		if got, err := ParseQuery(string(q)); got != q || err != nil {
 			t.Errorf("ParseQuery(%q) = %q, %v", q, got, err)
 		}
 	}
-	for _, name := range []string{"", "Q5", "q9"} {
+	for _, name := range []string{"", "Q5", "q23"} {
 		_, err := ParseQuery(name)
-		if err == nil || !strings.Contains(err.Error(), "allowed: q1, q5, q8, within") {
+		if err == nil || !strings.Contains(err.Error(), "allowed: q0 to q22, within") {
 			t.Errorf("ParseQuery(%q): error %v does not say what is allowed", name, err)
 		}
 	}
@@ -28,6 +28,7 @@ func TestChecksum(t *testing.T) {
 		{Result{Query: Q5, Count: 504, SumCount: 416672, SumAuction: 151655000}, "count=504 sumCount=416672 sumAuction=151655000"},
 		{Result{Query: Q8, Count: 3, SumID: 4}, "count=3 sumId=4"},
 		{Result{Query: Within, Count: 5, SumPrice: 6}, "count=5 sum=6"},
+		{Result{Query: Q9, Count: 7, SumRows: -2}, "count=7 rows=fffffffffffffffe"},
 		{Result{}, `no such query: ""`},
 	} {
 		if got := test.result.Checksum(); got != test.want {

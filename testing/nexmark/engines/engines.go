@@ -19,6 +19,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -34,11 +35,23 @@ type Engine struct {
 	Run     func(context.Context, nexmark.Query, nexmark.Config) (nexmark.Result, error)
 }
 
+// Queries returns the queries that the engine of this name has.
+func Queries(engine string) []nexmark.Query {
+	switch engine {
+	case "flink-datastream":
+		return nexmark.Queries()
+	case "flink-sql":
+		return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return slices.Contains(notInSQL, q) })
+	}
+	return nexmark.AllQueries()
+}
+
 // All returns the engines by their names.
 func All() map[string]Engine {
 	return map[string]Engine{
 		"flink":            {func(context.Context) error { return flink.Fetch() }, onFlink},
 		"flink-datastream": {func(context.Context) error { _, _, err := dataStreams(); return err }, onDataStreams},
+		"flink-sql":        {func(context.Context) error { _, _, err := flinkSQL(); return err }, onFlinkSQL},
 		"prism":            {func(context.Context) error { _, err := prism(); return err }, onPrism},
 	}
 }
@@ -63,7 +76,7 @@ func onFlink(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nex
 	return pipeline.Generated.RunDistributed(ctx, q, c)
 }
 
-//go:embed flink
+//go:embed flink flinksql
 var sources embed.FS
 
 const dataStreamVersion = "flink-2.3.0"
@@ -91,13 +104,18 @@ func onDataStreams(ctx context.Context, q nexmark.Query, c nexmark.Config) (resu
 	if err != nil {
 		return result, err
 	}
+	return runJava(ctx, classes+":"+jars+"/*", "Queries", q, c)
+}
+
+// runJava runs the query by a class that has a Flink within its process.
+func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
 	folder, remove, err := temporary()
 	if err != nil {
 		return result, err
 	}
 	defer remove()
-	args := append(flink.Options(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx6g", "-cp", classes+":"+jars+"/*",
-		"Queries", string(q), fmt.Sprint(c.Events), fmt.Sprint(c.Parallelism), fmt.Sprint(c.CheckpointEvery.Milliseconds()), folder)
+	args := append(flink.Options(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx6g", "-cp", classPath,
+		class, string(q), fmt.Sprint(c.Events), fmt.Sprint(c.Parallelism), fmt.Sprint(c.CheckpointEvery.Milliseconds()), folder)
 	cmd := exec.CommandContext(ctx, "java", args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -1,14 +1,14 @@
 // Package oracle computes the queries of package nexmark in the simplest way, to check
 // the other implementations.
 //
-// One goroutine reads the stream in order, and evaluates one window at a time from a list
+// One goroutine reads the stream in order, and evaluates one window or key at a time from a list
 // of its events: by sorting, or by comparing all with all. To check the oracle itself,
 // read it next to the definitions of the queries ([nexmark.Query]).
 //
-// Invariant: except for the generator, it shares no code with the engine or with package
-// loop. It does not share their ideas either: no state per key, no partial aggregates, no
-// watermark. It needs a few seconds for ten million events, and memory for one window. Within
-// needs memory for all bids.
+// Invariant: except for the generator and the hash of a row, it shares no code with the engine,
+// the pipelines or package loop. It does not share their ideas either: no partial aggregates, no
+// triggers, no watermark. It needs some seconds for ten million events. Q5 and Q8 need memory for one
+// window, and the other queries that group bids need it for all bids.
 package oracle
 
 import (
@@ -21,20 +21,33 @@ import (
 
 // Compute returns the right result of the query over events 0 to events-1.
 func Compute(q nexmark.Query, events int64) (nexmark.Result, error) {
+	return compute(q, stream{events, generated})
+}
+
+// ComputeOver is Compute for other events than the generator's. They must be in the order of their times,
+// from 0 on. No person or auction may be later than an event that refers to it.
+func ComputeOver(q nexmark.Query, events []nexmark.Event) (nexmark.Result, error) {
+	return compute(q, stream{int64(len(events)), func(i int64) nexmark.Event { return events[i] }})
+}
+
+func compute(q nexmark.Query, s stream) (nexmark.Result, error) {
+	if suite[q] != nil {
+		return sumRows(q, s), nil
+	}
 	switch q {
 	case nexmark.Q1:
-		return q1(events), nil
+		return q1(s.events, s.event), nil
 	case nexmark.Q5:
-		return q5(events), nil
+		return q5(s.events, s.event), nil
 	case nexmark.Q8:
-		return q8(events), nil
+		return q8(s.events, s.event), nil
 	case nexmark.Within:
-		return within(events), nil
+		return within(s.events, s.event), nil
 	}
 	return nexmark.Result{}, fmt.Errorf("oracle: no query %q", string(q))
 }
 
-func q1(events int64) nexmark.Result {
+func q1(events int64, event func(int64) nexmark.Event) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q1}
 	for i := range events {
 		if e := event(i); e.Kind == nexmark.Bid {
@@ -45,7 +58,7 @@ func q1(events int64) nexmark.Result {
 	return result
 }
 
-func q5(events int64) nexmark.Result {
+func q5(events int64, event func(int64) nexmark.Event) nexmark.Result {
 	const size, period = 10_000, 2_000
 	result := nexmark.Result{Query: nexmark.Q5}
 	if events == 0 {
@@ -95,7 +108,7 @@ func mostFrequent(list []int64) (value, count int64) {
 	return value, count
 }
 
-func q8(events int64) nexmark.Result {
+func q8(events int64, event func(int64) nexmark.Event) nexmark.Result {
 	const size = 10_000
 	result := nexmark.Result{Query: nexmark.Q8}
 	var next int64 // the first event not read
@@ -121,7 +134,7 @@ func q8(events int64) nexmark.Result {
 	return result
 }
 
-func within(events int64) nexmark.Result {
+func within(events int64, event func(int64) nexmark.Event) nexmark.Result {
 	type bid struct{ ending, time, price int64 }
 	var bids []bid
 	for i := range events {
@@ -146,7 +159,7 @@ func within(events int64) nexmark.Result {
 	return result
 }
 
-func event(i int64) nexmark.Event {
+func generated(i int64) nexmark.Event {
 	var e nexmark.Event
 	nexmark.At(i, &e)
 	return e

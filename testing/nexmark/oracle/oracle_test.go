@@ -38,7 +38,7 @@ func TestKnownResults(t *testing.T) {
 }
 
 func TestNoEvents(t *testing.T) {
-	for _, q := range nexmark.Queries() {
+	for _, q := range nexmark.AllQueries() {
 		if got, err := Compute(q, 0); got != (nexmark.Result{Query: q}) || err != nil {
 			t.Errorf("%s: got %+v, %v", q, got, err)
 		}
@@ -46,7 +46,7 @@ func TestNoEvents(t *testing.T) {
 }
 
 func TestUnknownQuery(t *testing.T) {
-	if _, err := Compute("q9", 1); err == nil {
+	if _, err := Compute("q23", 1); err == nil {
 		t.Error("no error")
 	}
 }

@@ -1,5 +1,6 @@
 // Package pipeline has the benchmark's queries as Millrace pipelines, written as a user
-// would write them.
+// would write them. It has Q1, Q5, Q8 and Within itself, and takes the others from package
+// examples/auctions.
 //
 // It is the only part of the benchmark that knows the library. The hand-written loop and
 // the oracle, which it is compared with, share no code with it.
@@ -36,8 +37,12 @@ func (in Input) RunInMemory(ctx context.Context, q nexmark.Query, c nexmark.Conf
 
 // Run computes q on the direct runner.
 func (in Input) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+	return runner(in.runDirect).withFiles(ctx, q, c)
+}
+
+func (in Input) runDirect(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
 	var p model.Pipeline
-	out, err := in.build(&p, q, c)
+	out, err := in.build(&p, q, c, folder)
 	if err != nil {
 		return nexmark.Result{}, err
 	}
@@ -58,8 +63,12 @@ func (in Input) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nex
 
 // RunDistributed computes q on the engine at c.Endpoint, with the workers in this process.
 func (in Input) RunDistributed(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+	return runner(in.runDistributed).withFiles(ctx, q, c)
+}
+
+func (in Input) runDistributed(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
 	var p model.Pipeline
-	out, err := in.build(&p, q, c)
+	out, err := in.build(&p, q, c, folder)
 	if err != nil {
 		return nexmark.Result{}, err
 	}
@@ -70,12 +79,12 @@ func (in Input) RunDistributed(ctx context.Context, q nexmark.Query, c nexmark.C
 	return out.result(), nil
 }
 
-// build adds q to p.
-func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config) (*totals, error) {
+// build adds q to p. Q10 writes its files to the folder.
+func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, folder string) (*totals, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	t := &totals{sum: nexmark.Result{Query: q}}
+	t := &totals{sum: nexmark.Result{Query: q}, folder: folder}
 	events := in(p, c.Events)
 	switch q {
 	case nexmark.Q1:
@@ -87,7 +96,11 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config) (*to
 	case nexmark.Within:
 		within(events, t)
 	default:
-		return nil, fmt.Errorf("no pipeline for query %q", q)
+		add := suite[q]
+		if add == nil {
+			return nil, fmt.Errorf("no pipeline for query %q", q)
+		}
+		add(events, t)
 	}
 	return t, nil
 }
@@ -173,6 +186,8 @@ func within(events model.PCollection[nexmark.Event], t *totals) {
 type totals struct {
 	mu  sync.Mutex
 	sum nexmark.Result
+
+	folder string // of results that are files
 }
 
 func (t *totals) result() nexmark.Result {
@@ -189,4 +204,5 @@ func (t *totals) add(r nexmark.Result) {
 	t.sum.SumCount += r.SumCount
 	t.sum.SumAuction += r.SumAuction
 	t.sum.SumID += r.SumID
+	t.sum.SumRows += r.SumRows
 }

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// allQueries is the value of -query for all queries that the runners have.
+const allQueries nexmark.Query = "all"
+
+// queries returns the queries that the runner has, and the runner to compare with, too.
+func (o options) queries() []nexmark.Query {
+	return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return !has(o.runner, q) || !has(o.compare, q) })
+}
+
+// checkQuery checks that the runners have the query.
+func (o options) checkQuery() error {
+	switch {
+	case o.query != allQueries && !slices.Contains(o.queries(), o.query):
+		runner := o.runner
+		if has(runner, o.query) {
+			runner = o.compare
+		}
+		return fmt.Errorf("-query: runner %s has no %s, allowed: %v", runner, o.query, o.queries())
+	case o.query != allQueries:
+		return nil
+	case o.cpuProfile != "" || o.memProfile != "":
+		return errors.New("-cpuprofile and -memprofile are for a single run, allowed: one query")
+	case o.config.StateDir != "":
+		return errors.New("-state-dir holds the state of one query, allowed: one query")
+	}
+	return nil
+}
+
+// each measures one query after another, each run in its own process. If one fails, the others still count.
+func each(ctx context.Context, o options) outcome {
+	var s survey
+	for _, o.query = range o.queries() {
+		measure := repeat
+		if o.compare != "" {
+			measure = compare
+		}
+		if out, err := measure(ctx, o); err != nil {
+			s.failures = append(s.failures, err)
+		} else {
+			s.outcomes = append(s.outcomes, out)
+		}
+	}
+	return s
+}
+
+// A survey has the outcomes of several queries.
+type survey struct {
+	outcomes []outcome // reports or comparisons
+	failures []error
+}
+
+func (s survey) wrong() error {
+	errs := slices.Clone(s.failures)
+	for _, out := range s.outcomes {
+		errs = append(errs, out.wrong())
+	}
+	return errors.Join(errs...)
+}
+
+// write prints the JSON of each query, or one table of all runs and one of all ratios.
+func (s survey) write(w io.Writer, asJSON bool) error {
+	var runs reports
+	var comparisons []comparison
+	for _, out := range s.outcomes {
+		if asJSON {
+			if err := out.write(w, true); err != nil {
+				return err
+			}
+			continue
+		}
+		switch out := out.(type) {
+		case reports:
+			runs = append(runs, out...)
+		case comparison:
+			runs, comparisons = append(runs, out.Runs...), append(comparisons, out)
+		}
+	}
+	if runs == nil {
+		return nil
+	}
+	if err := runs.writeTable(w); err != nil || comparisons == nil {
+		return err
+	}
+	fmt.Fprintf(w, "\n%s / %s, events per CPU-second:\n", comparisons[0].Runner, comparisons[0].Compare)
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "query\tmedian\tmin\tmax")
+	for _, c := range comparisons {
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\n", c.Query, c.RatioMedian, c.RatioMin, c.RatioMax)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,133 @@
+package auctions
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/testing/nexmark"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+var days = windowing.Fixed{Size: 24 * time.Hour}
+
+// ByRank has four counts: for all bids, and for those with a low, a middle and a high price.
+type ByRank [4]int64
+
+// ranks has a bit for each count of a ByRank.
+type ranks uint8
+
+// ranksOf returns the counts that a bid belongs to: the first, and one more.
+func ranksOf(bid nexmark.Event) ranks {
+	switch {
+	case bid.Price < 10_000:
+		return 0b0011
+	case bid.Price < 1_000_000:
+		return 0b0101
+	}
+	return 0b1001
+}
+
+func (c ByRank) with(r ranks) ByRank {
+	for i := range c {
+		c[i] += int64(r >> i & 1)
+	}
+	return c
+}
+
+func (c ByRank) plus(d ByRank) ByRank {
+	for i := range c {
+		c[i] += d[i]
+	}
+	return c
+}
+
+// Prices sum up bids.
+type Prices struct {
+	Bids                 ByRank
+	Lowest, Highest, Sum int64
+}
+
+// Average returns the average price, rounded down.
+func (p Prices) Average() int64 { return p.Sum / p.Bids[0] }
+
+// DailyPrices returns a table with the prices of each auction on each day. Rows change when refresh fires.
+func DailyPrices(events Events, refresh model.Trigger) model.PCollection[model.KV[int64, Prices]] {
+	prices := transforms.Map(tableOf(Bids(events), days, refresh), func(bid nexmark.Event) model.KV[int64, Prices] {
+		return model.KVOf(bid.ID, Prices{ByRank{}.with(ranksOf(bid)), bid.Price, bid.Price, bid.Price})
+	})
+	return transforms.Reduce(prices, func(a, b Prices) Prices {
+		return Prices{a.Bids.plus(b.Bids), min(a.Lowest, b.Lowest), max(a.Highest, b.Highest), a.Sum + b.Sum}
+	})
+}
+
+// Traffic counts bids, and their distinct bidders and auctions.
+type Traffic struct {
+	Bids, Bidders, Auctions ByRank
+	Last                    int64 // the time of the last bid
+}
+
+// DailyTraffic returns a table with the traffic of each day. Rows change when refresh fires.
+func DailyTraffic(events Events, refresh model.Trigger) model.PCollection[Traffic] {
+	return transforms.Values(trafficBy(events, refresh, func(nexmark.Event) string { return "" }))
+}
+
+// ChannelTraffic returns a table with the traffic of each channel on each day. Rows change when refresh fires.
+func ChannelTraffic(events Events, refresh model.Trigger) model.PCollection[model.KV[string, Traffic]] {
+	return trafficBy(events, refresh, func(bid nexmark.Event) string {
+		channel, _ := nexmark.Referrer(&bid)
+		return channel
+	})
+}
+
+func trafficBy(events Events, refresh model.Trigger, key func(nexmark.Event) string) model.PCollection[model.KV[string, Traffic]] {
+	bids := transforms.KeyBy(tableOf(Bids(events), days, refresh), key)
+	return transforms.CombinePerKey(bids, func() model.Combiner[nexmark.Event, tally, Traffic] { return tallying{} })
+}
+
+// tallying is the combiner of Traffic.
+type tallying struct{}
+
+// A tally is traffic so far. It knows in which counts each bidder and auction is already.
+type tally struct {
+	Traffic           Traffic
+	Bidders, Auctions map[int64]ranks
+}
+
+func (tallying) New() tally { return tally{} }
+
+func (tallying) Add(t tally, bid nexmark.Event) tally {
+	r := ranksOf(bid)
+	t.Traffic.Bids = t.Traffic.Bids.with(r)
+	t.Traffic.Last = max(t.Traffic.Last, bid.Time)
+	countOnce(&t.Traffic.Bidders, &t.Bidders, bid.Ref, r)
+	countOnce(&t.Traffic.Auctions, &t.Auctions, bid.ID, r)
+	return t
+}
+
+func (tallying) Merge(t, other tally) tally {
+	t.Traffic.Bids = t.Traffic.Bids.plus(other.Traffic.Bids)
+	t.Traffic.Last = max(t.Traffic.Last, other.Traffic.Last)
+	for bidder, r := range other.Bidders {
+		countOnce(&t.Traffic.Bidders, &t.Bidders, bidder, r)
+	}
+	for auction, r := range other.Auctions {
+		countOnce(&t.Traffic.Auctions, &t.Auctions, auction, r)
+	}
+	return t
+}
+
+func (tallying) Result(t tally) Traffic { return t.Traffic }
+
+// countOnce adds id to those of the counts r that do not have it yet.
+func countOnce(counts *ByRank, seen *map[int64]ranks, id int64, r ranks) {
+	had := (*seen)[id]
+	if r&^had == 0 {
+		return
+	}
+	if *seen == nil {
+		*seen = map[int64]ranks{}
+	}
+	(*seen)[id] = had | r
+	*counts = counts.with(r &^ had)
+}

@@ -1,0 +1,72 @@
+package oracle
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// A stream has events 0 to events-1, in the order of their times.
+type stream struct {
+	events int64
+	event  func(i int64) nexmark.Event
+}
+
+func (s stream) of(kind nexmark.Kind) iter.Seq[nexmark.Event] {
+	return func(yield func(nexmark.Event) bool) {
+		for i := range s.events {
+			if e := s.event(i); e.Kind == kind && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+func (s stream) byID(kind nexmark.Kind) map[int64]nexmark.Event {
+	all := map[int64]nexmark.Event{}
+	for e := range s.of(kind) {
+		all[e.ID] = e
+	}
+	return all
+}
+
+type bid struct{ auction, bidder, price, time int64 }
+
+// bidsBy returns all bids, in a list for each key. A list is in the order of time.
+func bidsBy[K comparable](s stream, key func(nexmark.Event) K) map[K][]bid {
+	lists := map[K][]bid{}
+	for e := range s.of(nexmark.Bid) {
+		k := key(e)
+		lists[k] = append(lists[k], bid{e.ID, e.Ref, e.Price, e.Time})
+	}
+	return lists
+}
+
+func highestFirst(a, b bid) int {
+	return cmp.Or(cmp.Compare(b.price, a.price), cmp.Compare(a.auction, b.auction), cmp.Compare(a.bidder, b.bidder))
+}
+
+func column(bids []bid, of func(bid) int64) []int64 {
+	list := make([]int64, len(bids))
+	for i, b := range bids {
+		list[i] = of(b)
+	}
+	return list
+}
+
+func length[T any](list []T) int64 { return int64(len(list)) }
+
+func sum(list []int64) (total int64) {
+	for _, n := range list {
+		total += n
+	}
+	return total
+}
+
+// distinct returns the number of different values. It spoils the list.
+func distinct(list []int64) int64 {
+	slices.Sort(list)
+	return length(slices.Compact(list))
+}

@@ -1,0 +1,55 @@
+package pipeline
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// A runner computes a query. Folder is where the query may write files.
+type runner func(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error)
+
+// withFiles runs q. Q10 gets a temporary folder, and its result is read from the files in it.
+func (run runner) withFiles(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+	if q != nexmark.Q10 {
+		return run(ctx, q, c, "")
+	}
+	folder, err := os.MkdirTemp("", "nexmark-q10-")
+	if err != nil {
+		return nexmark.Result{}, fmt.Errorf("making a folder for the bids: %w; set TMPDIR to one with room for them", err)
+	}
+	defer os.RemoveAll(folder)
+	result, err := run(ctx, q, c, folder)
+	if err != nil {
+		return nexmark.Result{}, err
+	}
+	files := os.DirFS(folder)
+	names, err := fs.Glob(files, "*/*/bids*")
+	for i := 0; err == nil && i < len(names); i++ {
+		err = addLines(&result, files, names[i])
+	}
+	if err != nil {
+		return nexmark.Result{}, fmt.Errorf("reading the bids in %s: %w", folder, err)
+	}
+	return result, nil
+}
+
+func addLines(result *nexmark.Result, files fs.FS, name string) error {
+	f, err := files.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	folder := row.Text(path.Dir(name))
+	lines := bufio.NewScanner(f)
+	lines.Buffer(make([]byte, 1<<16), 1<<16)
+	for lines.Scan() {
+		result.Add(folder.Text(lines.Text()), 1)
+	}
+	return lines.Err()
+}

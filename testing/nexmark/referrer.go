@@ -1,0 +1,45 @@
+package nexmark
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+)
+
+const smallChannels = 10_000
+
+// Referrer returns the channel by which a bid has come, and the URL. Half of the bids have the
+// channel of S1. The others have one of 10,000 small ones, and nine in ten of those have a channel_id in
+// their URL.
+//
+// It is a function of the bid's price and S1, so the queries that need no URL do not pay for one. It
+// allocates only at its first call.
+func Referrer(bid *Event) (channel, url string) {
+	r := mix(uint64(bid.Price))
+	n := int(r >> 1 % smallChannels)
+	if large := slices.Index(channels[:], bid.S1); r%2 == 0 && large >= 0 {
+		n = smallChannels + large
+	}
+	found := &referrers()[n]
+	return found.channel, found.url
+}
+
+type referrer struct{ channel, url string }
+
+// referrers has the small channels, and then the large ones.
+var referrers = sync.OnceValue(func() []referrer {
+	list := make([]referrer, smallChannels+len(channels))
+	for n := range list {
+		r := mix(uint64(n))
+		url := fmt.Sprintf("https://www.example.com/%05x/%05x/%05x/item.htm?query=1", r&0xfffff, r>>20&0xfffff, r>>40&0xfffff)
+		switch {
+		case n >= smallChannels:
+			list[n] = referrer{channels[n-smallChannels], url}
+		case n%10 == 0:
+			list[n] = referrer{fmt.Sprint("channel-", n), url}
+		default:
+			list[n] = referrer{fmt.Sprint("channel-", n), fmt.Sprint(url, "&channel_id=", 7*n)}
+		}
+	}
+	return list
+})

@@ -1,0 +1,36 @@
+package nexmark
+
+import "math/bits"
+
+// A Row is the hash of a row of a result. Begin with Row(0), and add the columns in their order:
+//
+//	nexmark.Row(0).Int(auction).Int(price).Text(channel)
+//
+// It is part of what is measured, so it costs one multiplication for each eight bytes.
+type Row uint64
+
+// Int adds a column with a number.
+func (r Row) Int(n int64) Row {
+	return Row((bits.RotateLeft64(uint64(r), 29)^uint64(n))*0x9E3779B97F4A7C15 + 1)
+}
+
+// Text adds a column with a text.
+func (r Row) Text(s string) Row {
+	r = r.Int(int64(len(s)))
+	for ; len(s) >= 8; s = s[8:] {
+		r = r.Int(int64(s[0]) | int64(s[1])<<8 | int64(s[2])<<16 | int64(s[3])<<24 |
+			int64(s[4])<<32 | int64(s[5])<<40 | int64(s[6])<<48 | int64(s[7])<<56)
+	}
+	var rest int64
+	for i := range len(s) {
+		rest |= int64(s[i]) << (8 * i)
+	}
+	return r.Int(rest)
+}
+
+// Add adds a row to the result so many times. With -1, it takes the row back. So the result of a table is
+// that of its last rows, whatever changes have led to them.
+func (r *Result) Add(row Row, times int64) {
+	r.Count += times
+	r.SumRows += int64(mix(uint64(row))) * times
+}

@@ -23,3 +23,20 @@ type Inverter[V, A any] interface {
 	// Subtract undoes Add.
 	Subtract(A, V) A
 }
+
+// An Unmerger is a [Combiner] that can take an accumulator out of another one again. Sliding
+// windows then keep a total for each key: a window merges its newest slice into the total, and
+// takes the oldest one out. Without an Unmerger, each window merges all of its slices.
+//
+// The total serves under the default trigger, if Size is more than twice Every. It takes an
+// accumulator for each key, and four bytes for each key and slice. It is not saved, so a
+// combiner may gain or lose the method between runs.
+//
+// Unmerge must be exact, or its error stays in all later windows of the key. Counts and sums of
+// integers are exact, even if they overflow. Sums of floats are not.
+type Unmerger[A any] interface {
+	// Unmerge returns a without the values of b. All of these are in a, but they may have come in
+	// any order, by Add or by Merge. Like Merge, it may change a and return it, and must not
+	// change or keep b.
+	Unmerge(a, b A) A
+}

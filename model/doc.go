@@ -17,7 +17,7 @@
 //   - time: [Timestamp] and [NoTimestamp], [Window], [Pane], and [Meta], which has all three of an [Element]
 //   - windowing: [WindowingStrategy], with [PaneMode], [PaneBehavior] and
 //     [TimestampCombiner]; [LateData] for what is dropped
-//   - [Combiner], and [Inverter] for one that takes values out again
+//   - [Combiner]; [Inverter] for one that takes values out again, and [Unmerger] for one that takes accumulators out
 //   - what goes wrong: [BuildError], [UserError], [SourceError], each with its [Site]
 //
 // # For authors of windows and triggers

@@ -31,6 +31,9 @@ import (
 // lateness is over. Sliding windows share accumulators, one for each slice. Under the
 // default trigger, and in windows that do not merge, each task combines values before it
 // sends them on. So a key with very many values costs little more than any other.
+//
+// A sliding window merges all of its slices when it fires. A [model.Unmerger], such as [Counting]
+// or a [Sum] of integers, saves most of that work. A [Field] or [Combine2] of one does not.
 func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], by func() model.Combiner[V, A, O], opts ...model.Option) model.PCollection[model.KV[K, O]] {
 	return combine(c, "CombinePerKey", by, opts)
 }

@@ -16,7 +16,7 @@ type Number interface {
 		~float32 | ~float64
 }
 
-// Counting is the [model.Combiner] that counts values.
+// Counting is the [model.Combiner] that counts values. It is a [model.Unmerger].
 func Counting[V any]() model.Combiner[V, int64, int64] { return counting[V]{} }
 
 type counting[V any] struct{}
@@ -29,8 +29,11 @@ func (counting[V]) Result(a int64) int64   { return a }
 // Subtract implements [model.Inverter].
 func (counting[V]) Subtract(a int64, _ V) int64 { return a - 1 }
 
+// Unmerge implements [model.Unmerger].
+func (counting[V]) Unmerge(a, b int64) int64 { return a - b }
+
 // Sum is the [model.Combiner] that adds values up. Integers wrap on overflow. The last bits of a
-// sum of floats depend on the order of the values.
+// sum of floats depend on the order of the values. So only a sum of integers is a [model.Unmerger].
 //
 // Over an input with retractions, a sum of floats is exact, and is rounded only for each
 // pane. So values that were taken back leave no error. That takes about a hundred bytes for
@@ -54,6 +57,9 @@ func (sum[N]) Result(a N) N   { return a }
 
 // Subtract implements [model.Inverter].
 func (sum[N]) Subtract(a, v N) N { return a - v }
+
+// Unmerge implements [model.Unmerger].
+func (sum[N]) Unmerge(a, b N) N { return a - b }
 
 // Mean is the [model.Combiner] of the arithmetic mean; [TimeWeightedMean] is that over time. It adds up in float64, so a sum of integers
 // is exact below 2^53.

@@ -200,3 +200,34 @@ func TestSumOfIntegersWraps(t *testing.T) {
 		t.Errorf("100 + 100 is %d in an int8, want -56", got)
 	}
 }
+
+// A total of floats would keep the rounding errors of slices that have left, and their infinities.
+func TestOnlyExactCombinersUnmerge(t *testing.T) {
+	type celsius float32
+	for name, c := range map[string]struct{ got, want bool }{
+		"Counting":         {unmerges(transforms.Counting[string]), true},
+		"Sum of int":       {unmerges(transforms.Sum[int]), true},
+		"Sum of uint8":     {unmerges(transforms.Sum[uint8]), true},
+		"Sum of float64":   {unmerges(transforms.Sum[float64]), false},
+		"Sum of own float": {unmerges(transforms.Sum[celsius]), false},
+		"Mean":             {unmerges(transforms.Mean[int32]), false},
+		"Max":              {unmerges(transforms.Max[int]), false},
+		"Top":              {unmerges(transforms.Top(1, cmp.Compare[int])), false},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s is an Unmerger: %t, want %t", name, c.got, c.want)
+		}
+	}
+}
+
+func unmerges[V, A, O any](by func() model.Combiner[V, A, O]) bool {
+	_, ok := by().(model.Unmerger[A])
+	return ok
+}
+
+func TestUnmergeUndoesAnOverflow(t *testing.T) {
+	sum := transforms.Sum[int8]()
+	if got := sum.(model.Unmerger[int8]).Unmerge(sum.Merge(100, 90), 100); got != 90 {
+		t.Errorf("got %d, want 90", got)
+	}
+}

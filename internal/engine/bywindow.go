@@ -15,6 +15,8 @@ import (
 // or a part that a slicing WindowFn shares between several windows. It is dropped when the
 // last of its windows has fired. A window that has fired is kept in closed until its
 // allowed lateness is over.
+//
+// A window that fires merges its slices, or moves a total to them.
 type byWindow struct {
 	op       *Op
 	strategy lifetime
@@ -32,6 +34,7 @@ type byWindow struct {
 	expiring windowQueue    // closed windows to drop at their expiry
 	queued   map[model.Window]struct{}
 	ending   map[model.Window][]model.Window // the slices to drop after a window has fired
+	total    *total                          // nil if the combiner cannot take a slice out
 
 	last      model.Window // of lastCells
 	lastCells *cells.Table
@@ -126,6 +129,7 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 	}
 	keys, values := accs()
 	g.merged = cells.OpenTable(nil, cells.Declaration{}, keys, values)
+	g.total = newTotal(&g.acc)
 	return g
 }
 
@@ -226,7 +230,10 @@ func (g *byWindow) late(s model.Window, n int64, row *lateRow) {
 	if kept {
 		g.op.Counts.OnTime += n
 		g.open(s)
-		row.add(g.lastCells, row.row, startOpen)
+		i := row.add(g.lastCells, row.row, startOpen)
+		if g.total != nil {
+			g.total.late(s, i, row)
+		}
 	}
 }
 
@@ -286,19 +293,40 @@ func (g *byWindow) fire(w model.Window) {
 	parts := g.slicesOf(w)
 	t := g.pending.Lookup(parts[0])
 	shared := len(parts) > 1 || g.lastOf(parts[0]) != w
+	var order *total
 	if shared { // a slice that other windows need keeps its accumulators
-		g.meta = model.Meta{Timestamp: w.MaxTimestamp(), Window: w}
-		g.op.Enter(&g.meta, nil)
-		t = g.mergeSlices(parts)
+		g.enter(w)
+		if g.totalPays(parts) {
+			g.total.moveTo(parts, g.pending)
+			t, order = g.total.lend(), g.total
+		} else {
+			t = g.mergeSlices(parts)
+		}
 	}
 	if t != nil && t.Len() > 0 {
-		g.fireTable(w, t, shared)
+		g.fireTable(w, t, order, shared)
+	}
+	if g.total != nil && len(g.total.slices) > 0 {
+		g.enter(w)
+		g.firing = firing{} // it would keep the keys of a total that is forgotten
+		g.total.fired(g.ending[w])
 	}
 	for _, s := range g.ending[w] {
 		g.drop(s)
 	}
 	delete(g.ending, w)
 	g.merged.Clear()
+}
+
+// enter notes that the combiner is about to work on the slices of w.
+func (g *byWindow) enter(w model.Window) {
+	g.meta = model.Meta{Timestamp: w.MaxTimestamp(), Window: w}
+	g.op.Enter(&g.meta, nil)
+}
+
+// totalPays reports whether the window with these slices is to use the total.
+func (g *byWindow) totalPays(parts []model.Window) bool {
+	return g.total != nil && len(g.windowsOf(parts[0])) >= totalFrom
 }
 
 // lastOf returns the window of slice s that fires last.
@@ -316,15 +344,15 @@ func (g *byWindow) drop(s model.Window) {
 func (g *byWindow) mergeSlices(parts []model.Window) *cells.Table {
 	for _, s := range parts {
 		if t := g.pending.Lookup(s); t != nil {
-			g.acc.tables.merge(g.merged, t)
+			g.acc.tables.merge(g.merged, t, nil)
 		}
 	}
 	return g.merged
 }
 
 // fireTable emits the on-time panes of w, and keeps what its late panes will need. Shared says that t has slices of other windows,
-// too. So it may have keys for which w has fired already.
-func (g *byWindow) fireTable(w model.Window, t *cells.Table, shared bool) {
+// too. So it may have keys for which w has fired already. Order is the total that has lent t, or nil.
+func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total, shared bool) {
 	expiry := g.strategy.Expiry(w)
 	var keep *cells.Table
 	var kept *closedValues
@@ -337,7 +365,7 @@ func (g *byWindow) fireTable(w model.Window, t *cells.Table, shared bool) {
 	}
 	accs := t.Values.(cells.Folds)
 	pane := model.Pane{Timing: model.OnTime, First: true, Last: keep == nil}
-	t.Each(func(i cells.Entry) bool {
+	fire := func(i cells.Entry) bool {
 		if shared && g.reached != nil && g.reached(cells.HashOf(t.Keys, i)) >= w.End {
 			return true
 		}
@@ -348,5 +376,10 @@ func (g *byWindow) fireTable(w model.Window, t *cells.Table, shared bool) {
 			g.settle(kept, j)
 		}
 		return !g.op.Failed()
-	})
+	}
+	if order != nil {
+		order.each(fire)
+	} else {
+		t.Each(fire)
+	}
 }

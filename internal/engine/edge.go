@@ -103,8 +103,11 @@ func firingMany[K comparable, A, O any](op *Op, next Emit[O], call func(k K, acc
 // tables has the operations that go through many keys and accumulators. They know the
 // types, since calls through interfaces would be slow.
 type tables struct {
-	// merge folds the accumulators of from into those of the same keys in into.
-	merge func(into, from *cells.Table)
+	// merge folds the accumulators of from into those of the same keys in into. It notes their entries there in
+	// placed, by entry of from, unless that is nil.
+	merge func(into, from *cells.Table, placed []cells.Entry)
+	// unmerge takes accumulator i of from out of accumulator j of into. It is nil if the combiner cannot do that.
+	unmerge func(into cells.Folds, j cells.Entry, from cells.Folds, i cells.Entry)
 	// carry copies the accumulator of entry i of from to accs. It returns its number there,
 	// which is the entry of the same key in to.
 	carry func(to *cells.Table, accs cells.Folds, from *cells.Table, i cells.Entry) cells.Entry
@@ -115,7 +118,7 @@ type tables struct {
 //go:noinline
 func tablesOf[K comparable, A any](fold *cells.Fold[A]) tables {
 	return tables{
-		merge: func(into, from *cells.Table) {
+		merge: func(into, from *cells.Table, placed []cells.Entry) {
 			keys, accs := into.Keys.(*cells.Index[K]), into.Values.(*cells.Slab[A])
 			fromKeys, fromAccs := from.Keys.(*cells.Index[K]), from.Values.(*cells.Slab[A])
 			for i := range cells.Entry(from.Len()) { // these tables never lose single entries
@@ -124,6 +127,9 @@ func tablesOf[K comparable, A any](fold *cells.Fold[A]) tables {
 					fold.Init(accs.At(j))
 				}
 				fold.Merge(accs.At(j), fromAccs.At(i))
+				if placed != nil {
+					placed[i] = j
+				}
 			}
 		},
 		carry: func(to *cells.Table, accs cells.Folds, from *cells.Table, i cells.Entry) cells.Entry {

@@ -105,6 +105,12 @@ func (s *CombineSpec[K, V, A, O]) Receiver(op *Op, outs [][]any) Receiver {
 	}
 	acc := folding[K](fold, firing1(next, func(acc *A) O { return c.Result(*acc) }))
 	acc.tables = tablesOf[K](fold)
+	if u, ok := c.(model.Unmerger[A]); ok {
+		acc.tables.unmerge = func(into cells.Folds, j cells.Entry, from cells.Folds, i cells.Entry) {
+			a := into.(*cells.Slab[A]).At(j)
+			*a = u.Unmerge(*a, *from.(*cells.Slab[A]).At(i))
+		}
+	}
 	if lifts(op.Node) {
 		return newGrouping(op, acc, intake{byWindow: byWindowRows[K](fold.Merge, nil)})
 	}

@@ -18,7 +18,8 @@ type testCase struct {
 	strategy model.WindowingStrategy
 	shape    shape
 	second   second
-	late     bool // the pipeline reads the dropped elements, so nothing is folded before the exchange
+	combiner combiner // of the shape combined
+	late     bool     // the pipeline reads the dropped elements, so nothing is folded before the exchange
 	steps    []reference.Step
 	layout   layout
 	seed     uint64
@@ -26,7 +27,7 @@ type testCase struct {
 
 func (c testCase) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%v may-finish=%t\nshape %d, second %d, late %t, %+v, seed %d\n", c.strategy, c.strategy.MayFinish, c.shape, c.second, c.late, c.layout, c.seed)
+	fmt.Fprintf(&b, "%v may-finish=%t\nshape %d, second %d, combiner %d, late %t, %+v, seed %d\n", c.strategy, c.strategy.MayFinish, c.shape, c.second, c.combiner, c.late, c.layout, c.seed)
 	now, wm := model.MinTimestamp, model.MinTimestamp
 	for i, s := range c.steps {
 		fmt.Fprintf(&b, "%3d", i)
@@ -67,9 +68,14 @@ func us(n int) time.Duration { return time.Duration(n) * time.Microsecond }
 // trigger, one task.
 func drawCase(t *rapid.T) testCase {
 	d := draw{t}
+	return d.around(d.strategy(), pick(d, "shape", grouped, combined, combined, joined, chained, chained))
+}
+
+// around draws the rest of a case.
+func (d draw) around(strategy model.WindowingStrategy, shape shape) testCase {
 	c := testCase{
-		strategy: d.strategy(),
-		shape:    pick(d, "shape", grouped, combined, combined, joined, chained, chained),
+		strategy: strategy,
+		shape:    shape,
 		second:   second(d.upTo(int(seconds)-1, "second")),
 		late:     d.upTo(2, "late") == 0,
 		layout: layout{
@@ -90,6 +96,9 @@ func drawCase(t *rapid.T) testCase {
 	c.layout.restart = d.upTo(len(c.steps), "restart")
 	c.layout.room = int64(d.upTo(3, "room")) * 1200
 	c.layout.rescales = c.exactOnly() && c.layout.drained
+	if c.shape == combined {
+		c.combiner = pick(d, "combiner", merging, unmerging)
+	}
 	return c
 }
 

@@ -34,7 +34,7 @@ func (m mutation) bug() mutant.Bug {
 // TestMutationsAreUpToDate checks that the source still has the text of every mutation.
 func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
-	for _, m := range slices.Concat(mutations, blockMutations, partMutations) {
+	for _, m := range slices.Concat(mutations, blockMutations, partMutations, totalMutations) {
 		t.Run(m.name, func(t *testing.T) {
 			if _, err := m.bug().Patched(root); err != nil {
 				t.Fatal(err)
@@ -54,7 +54,7 @@ func TestMutationsAreNoticed(t *testing.T) {
 		t.Skip("enable with: go test ./testing/reference -mutate (takes minutes: it runs the comparison once for each mutation)")
 	}
 	var bugs []mutant.Bug
-	for _, m := range slices.Concat(mutations, blockMutations, partMutations) {
+	for _, m := range slices.Concat(mutations, blockMutations, partMutations, totalMutations) {
 		bugs = append(bugs, m.bug())
 	}
 	tests, err := mutant.Compile(root, t.TempDir(), bugs)
@@ -63,6 +63,7 @@ func TestMutationsAreNoticed(t *testing.T) {
 	}
 	areNoticed(t, tests, "TestEngineAgreesWithReference", mutations)
 	areNoticed(t, tests, "TestRetractionsEndAsBatch", partMutations)
+	areNoticed(t, tests, "TestTotalsAgreeWithReference", totalMutations)
 	areNoticed(t, tests, "TestBlocksAgreeWithReference", blockMutations)
 }
 

@@ -16,11 +16,28 @@ const (
 	parts      = "internal/engine/parts.go"
 	retracting = "internal/engine/retracting.go"
 	task       = "internal/engine/task.go"
+	totals     = "internal/engine/total.go"
+	combiners  = "transforms/combiners.go"
 	composite  = "triggers/composite.go"
 	counting   = "triggers/count.go"
 	joining    = "triggers/triggers.go"
 	watermark  = "triggers/watermark.go"
 )
+
+// totalMutations are bugs in the totals of sliding windows, which TestTotalsAgreeWithReference must notice.
+var totalMutations = []mutation{
+	{"total: a slice is not taken out", []change{{totals, "t.acc.tables.unmerge(accs, j, from, cells.Entry(i))", "_, _, _ = accs, from, i"}}},
+	{"total: a key goes with its oldest slice", []change{{totals, "if t.shares[j]--; t.shares[j] == 0 {", "if t.shares[j]--; t.table.Has(j) {"}}},
+	{"total: a key that has left keeps its accumulator", []change{{totals, "			t.table.Remove(j)\n", ""}}},
+	{"total: a slice is taken out after it was dropped", []change{{byWindow, "g.total.fired(g.ending[w])", "g.total.fired(nil)"}}},
+	{"total: a late element is only in its slice", []change{{byWindow, "g.total.late(s, i, row)", "_ = i"}}},
+	{"total: a late key is not counted", []change{{totals, "if int(i) == len(s.entries) {", "if false {"}}},
+	{"total: a late element counts its key again", []change{{totals, "		t.share(j)\n	}\n}\n\n// fired", "	}\n	t.share(j)\n}\n\n// fired"}}},
+	{"total: late panes share its accumulators", []change{{totals, "if t.copies == nil {", "if true {"}}},
+	{"total: a key fires once for each slice", []change{{totals, "			seen[j/64] |= bit\n", ""}}},
+	{"total: a count adds what it is to take out", []change{{combiners, "Unmerge(a, b int64) int64 { return a - b }", "Unmerge(a, b int64) int64 { return a + b }"}}},
+	{"total: a sum takes out the wrong way round", []change{{combiners, "Unmerge(a, b N) N { return a - b }", "Unmerge(a, b N) N { return b - a }"}}},
+}
 
 // blockMutations are bugs of package blocks, which TestBlocksAgreeWithReference must notice.
 var blockMutations = []mutation{

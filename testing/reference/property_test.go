@@ -92,6 +92,9 @@ func (c testCase) agrees(got *recording, counts func(name string) engine.Counts,
 		}
 		errs = append(errs, c.sameCounts(want, counts(secondName)), nothingExpired(want))
 	}
+	for i := range want.Panes {
+		want.Panes[i].Values = c.combiner.values(want.Panes[i].Values)
+	}
 	if watermarks != nil {
 		errs = append(errs, same("watermarks", want.Watermarks, watermarks))
 	}

@@ -30,6 +30,16 @@ const (
 	seconds
 )
 
+// A combiner is that of the shape combined.
+type combiner uint8
+
+const (
+	merging   combiner = iota // keeps all values
+	unmerging                 // does so, too, and is a model.Unmerger
+	summing
+	tallying
+)
+
 type lists = model.KV[int, []int]
 
 const (
@@ -50,7 +60,7 @@ func (c testCase) build(p *model.Pipeline, rec *recording) {
 	case grouped, chained:
 		out = listed(transforms.GroupByKey(in, opts...))
 	case combined:
-		out = transforms.CombinePerKey(in, bags, opts...)
+		out = c.combiner.of(in, opts)
 	case joined:
 		even := transforms.Filter(in, func(n number) bool { return n.Value%2 == 0 })
 		odd := transforms.Filter(in, func(n number) bool { return n.Value%2 != 0 })
@@ -63,6 +73,30 @@ func (c testCase) build(p *model.Pipeline, rec *recording) {
 	if c.late {
 		rec.recordDrops(late)
 	}
+}
+
+func (c combiner) of(in model.PCollection[number], opts []model.Option) model.PCollection[lists] {
+	switch c {
+	case unmerging:
+		return transforms.CombinePerKey(in, func() model.Combiner[int, bag, []int] { return unbagging{} }, opts...)
+	case summing:
+		return transforms.Map(transforms.CombinePerKey(in, transforms.Sum, opts...), func(n number) lists { return model.KVOf(n.Key, []int{n.Value}) })
+	case tallying:
+		counts := transforms.CombinePerKey(in, transforms.Counting, opts...)
+		return transforms.Map(counts, func(n model.KV[int, int64]) lists { return model.KVOf(n.Key, []int{int(n.Value)}) })
+	}
+	return transforms.CombinePerKey(in, bags, opts...)
+}
+
+// values returns what the combiner makes of a pane with the values in.
+func (c combiner) values(in []int) []int {
+	switch c {
+	case summing:
+		return []int{total(in)}
+	case tallying:
+		return []int{len(in)}
+	}
+	return in
 }
 
 func (s second) of(in model.PCollection[number]) model.PCollection[lists] {
@@ -126,6 +160,21 @@ func (bagging) Add(a bag, v int) bag { return renewed(a, v) }
 func (bagging) Merge(a, b bag) bag { return renewed(a, read(b)...) }
 
 func (bagging) Result(a bag) []int { return slices.Clone(read(a)) }
+
+// unbagging takes bags out again. It panics if a value is not there.
+type unbagging struct{ bagging }
+
+func (unbagging) Unmerge(a, b bag) bag {
+	n := renewed(a)
+	for _, v := range read(b) {
+		i := slices.Index(read(n), v)
+		if i < 0 {
+			panic("a value was taken out of an accumulator that does not have it")
+		}
+		n = slices.Delete(n, i+1, i+2)
+	}
+	return n
+}
 
 func read(a bag) []int {
 	if a[0] == spoiled {

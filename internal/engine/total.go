@@ -1,0 +1,183 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// totalFrom is the number of windows that must share a slice for a total to pay. A total puts a slice in and takes it out
+// once. Without one, each of the windows merges it.
+const totalFrom = 3
+
+// A total has the merged accumulators of some slices of a byWindow, whose combiner is a [model.Unmerger]. It goes from
+// window to window by the slices in which they differ.
+//
+// It has a key exactly while one of its slices has. Its owner tells it of each change of these slices. It follows from
+// them alone, so it is not saved, and may be forgotten at any time.
+type total struct {
+	acc *accumulate
+	// copies has the accumulators that panes get. It is nil if accumulators share no memory when they are assigned.
+	copies cells.Folds
+
+	table  *cells.Table
+	shares []uint32 // by entry of table: how many slices have the key
+	slices map[model.Window]*totalSlice
+	order  []*totalSlice // of the last window; some may have been taken out since
+
+	former []*totalSlice // scratch
+	seen   []uint64      // scratch: a bit for each entry of table
+}
+
+// A totalSlice is a slice that was put into a total.
+type totalSlice struct {
+	window  model.Window
+	table   *cells.Table  // nil after it was taken out
+	entries []cells.Entry // by entry of table: that of the same key in the total
+	stays   bool          // during moveTo: the new window has it, too
+}
+
+// newTotal returns nil if the combiner cannot take a slice out.
+func newTotal(acc *accumulate) *total {
+	if acc.tables.unmerge == nil {
+		return nil
+	}
+	t := &total{acc: acc}
+	t.forget()
+	return t
+}
+
+// forget empties the total, and releases its memory.
+func (t *total) forget() {
+	*t = total{
+		acc:    t.acc,
+		table:  cells.OpenTable(nil, cells.Declaration{}, t.acc.keys.Like(), t.acc.accs.Like()),
+		slices: map[model.Window]*totalSlice{},
+	}
+	if !isPlain(t.acc.value) {
+		t.copies = t.acc.accs.Like()
+	}
+}
+
+// moveTo makes t the total of the window with these slices.
+func (t *total) moveTo(parts []model.Window, pending *cells.Windows) {
+	former := t.order
+	t.order = t.former[:0]
+	for _, w := range parts {
+		s := t.slices[w]
+		if s != nil {
+			s.stays = true
+		} else if from := pending.Lookup(w); from != nil {
+			s = t.putIn(w, from)
+		} else {
+			continue
+		}
+		t.order = append(t.order, s)
+	}
+	for _, s := range former {
+		if !s.stays && s.table != nil { // a later window needs it, but not this one
+			t.takeOut(s)
+		}
+		s.stays = false
+	}
+	clear(former)
+	t.former = former
+}
+
+func (t *total) putIn(w model.Window, from *cells.Table) *totalSlice {
+	s := &totalSlice{window: w, table: from, entries: make([]cells.Entry, from.Len())}
+	t.slices[w] = s
+	t.acc.tables.merge(t.table, from, s.entries)
+	for _, j := range s.entries {
+		t.share(j)
+	}
+	return s
+}
+
+// share notes that one more slice has the key of entry j.
+func (t *total) share(j cells.Entry) {
+	if int(j) == len(t.shares) {
+		t.shares = append(t.shares, 0)
+	}
+	t.shares[j]++
+}
+
+func (t *total) takeOut(s *totalSlice) {
+	accs, from := t.table.Values.(cells.Folds), s.table.Values.(cells.Folds)
+	for i, j := range s.entries {
+		if t.shares[j]--; t.shares[j] == 0 {
+			t.table.Remove(j)
+		} else {
+			t.acc.tables.unmerge(accs, j, from, cells.Entry(i))
+		}
+	}
+	delete(t.slices, s.window)
+	s.table, s.entries = nil, nil
+}
+
+// late follows a row that was added to entry i of slice w.
+func (t *total) late(w model.Window, i cells.Entry, row *lateRow) {
+	s := t.slices[w]
+	if s == nil {
+		return
+	}
+	j := row.add(t.table, row.row, startOpen)
+	if int(i) == len(s.entries) {
+		s.entries = append(s.entries, j)
+		t.share(j)
+	}
+}
+
+// fired ends the firing of a window. It takes out the slices that are about to be dropped.
+func (t *total) fired(ending []model.Window) {
+	if t.copies != nil {
+		t.copies.Clear(true)
+	}
+	for _, w := range ending {
+		if s := t.slices[w]; s != nil {
+			t.takeOut(s)
+		}
+	}
+	// A table does not shrink. If most of its keys have left, the next window makes a smaller one.
+	if room := len(t.shares); room > 64 && t.table.Len() < room/8 {
+		t.forget()
+	}
+}
+
+// lend returns the keys and accumulators for the panes of a window. These may be changed or kept, as
+// merged slices may: late panes go on from them.
+func (t *total) lend() *cells.Table {
+	if t.copies == nil {
+		return t.table
+	}
+	accs := t.table.Values.(cells.Folds)
+	for j := range cells.Entry(len(t.shares)) {
+		if t.copies.New(j); t.shares[j] > 0 {
+			t.copies.Start(j)
+			t.copies.Merge(j, accs, j)
+		}
+	}
+	return cells.OpenTable(nil, cells.Declaration{}, t.table.Keys, t.copies)
+}
+
+// each visits the entries in the order in which the window's slices have their keys first, until visit returns false.
+// Merged slices have that order, too. It may show downstream, as in the ties of Top.
+func (t *total) each(visit func(j cells.Entry) bool) {
+	words := (len(t.shares) + 63) / 64
+	t.seen = slices.Grow(t.seen[:0], words)[:words]
+	clear(t.seen)
+	seen, left := t.seen, t.table.Len()
+	for _, s := range t.order {
+		for _, j := range s.entries {
+			bit := uint64(1) << (j % 64)
+			if seen[j/64]&bit != 0 {
+				continue
+			}
+			seen[j/64] |= bit
+			if left--; !visit(j) || left == 0 {
+				return
+			}
+		}
+	}
+}

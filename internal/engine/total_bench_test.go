@@ -1,0 +1,74 @@
+//go:build unix
+
+package engine
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+)
+
+// BenchmarkTotals runs the receiving side of a sum over sliding windows, with and without a total by turns. It
+// takes in rows and fires panes; there is no source, sender or sink. It prints how many times the CPU time that takes
+// without the total. Each slice has the same keys, or a random half of them, or keys of its own.
+func BenchmarkTotals(b *testing.B) {
+	const keys = 5000
+	rng := rand.New(rand.NewPCG(1, 0))
+	streams := []struct {
+		name   string
+		slices int
+		keysOf func(slice int) []int
+	}{
+		{"same", 240, func(int) []int { return rng.Perm(keys) }},
+		{"half", 240, func(int) []int { return rng.Perm(2 * keys)[:keys] }},
+		{"own", 240, func(slice int) []int { return keysFrom(slice*keys, keys) }},
+		{"one", 20_000, func(int) []int { return []int{7} }},
+	}
+	for _, size := range []int{totalFrom, 5, 60} {
+		for _, s := range streams {
+			b.Run(fmt.Sprintf("slices=%d/keys=%s", size, s.name), func(b *testing.B) {
+				var stream [][]int
+				for slice := range s.slices {
+					stream = append(stream, s.keysOf(slice))
+				}
+				var with, without time.Duration
+				for b.Loop() {
+					took, got := slideOver(b, stream, size, true)
+					with += took
+					took, want := slideOver(b, stream, size, false)
+					if without += took; got != want {
+						b.Fatalf("the panes add up to %d with the total, and to %d without", got, want)
+					}
+				}
+				b.ReportMetric(without.Seconds()/with.Seconds(), "x_as_fast")
+				b.ReportMetric(float64(with.Nanoseconds())/float64(b.N*len(stream)*len(stream[0])), "CPU-ns/row")
+			})
+		}
+	}
+}
+
+// slideOver returns the CPU time for a stream, which has the keys of each slice, and the sum of its panes.
+func slideOver(b *testing.B, stream [][]int, size int, total bool) (took time.Duration, sum int64) {
+	used := cpuTime(b)
+	g := newSlider[int64](sliding(size, 1), exactSum{}, func(_ *model.Meta, kv *model.KV[int, int64]) { sum += kv.Value })
+	if !total {
+		g.total = nil // a wrapper that hides Unmerge would slow down Merge
+	}
+	for at, keys := range stream {
+		g.add(model.Timestamp(at), 1, keys...)
+		g.Advance(0, model.Timestamp(at+1))
+	}
+	return cpuTime(b) - used, sum
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}

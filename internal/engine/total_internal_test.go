@@ -1,0 +1,199 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/windowing"
+)
+
+// exactSum sums integers. It counts its calls of Merge and Unmerge, if calls is set.
+type exactSum struct{ calls *int }
+
+func (exactSum) New() int64           { return 0 }
+func (exactSum) Add(a, v int64) int64 { return a + v }
+func (exactSum) Result(a int64) int64 { return a }
+
+func (c exactSum) Merge(a, b int64) int64 {
+	if c.calls != nil {
+		*c.calls++
+	}
+	return a + b
+}
+
+func (c exactSum) Unmerge(a, b int64) int64 { return c.Merge(a, -b) }
+
+// boxing sums integers in place. Its Result spoils the accumulator, which a window that merges its slices survives.
+type boxing struct{}
+
+func (boxing) New() *int64                  { return new(int64) }
+func (boxing) Add(a *int64, v int64) *int64 { *a += v; return a }
+func (boxing) Merge(a, b *int64) *int64     { *a += *b; return a }
+func (boxing) Unmerge(a, b *int64) *int64   { *a -= *b; return a }
+func (boxing) Result(a *int64) int64        { *a *= 3; return *a }
+
+// withoutUnmerge hides all but the methods of a Combiner.
+type withoutUnmerge[A any] struct {
+	model.Combiner[int64, A, int64]
+}
+
+// A slider is the receiving side of a combine over windows with slices.
+type slider[A any] struct {
+	*byWindow
+	by   model.Combiner[int64, A, int64]
+	rows Records[Record[int, A]]
+}
+
+func newSlider[A any](s model.WindowingStrategy, by model.Combiner[int64, A, int64], out Emit[model.KV[int, int64]]) *slider[A] {
+	task := &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 1}, in: &inputs{}}
+	node := &model.Node{Name: "sum", Inputs: []*model.Collection{{Windowing: &model.Windowing{Strategy: s}}}, Outputs: []*model.Collection{{}}}
+	spec := &CombineSpec[int, int64, A, int64]{Combiner: by}
+	return &slider[A]{byWindow: spec.Receiver(&Op{Node: node, task: task}, [][]any{{out}}).(*byWindow), by: by}
+}
+
+// add sends a value for each of the keys.
+func (s *slider[A]) add(at model.Timestamp, v int64, keys ...int) {
+	slice := s.slicing.Slice(at)
+	if len(s.windowsOf(slice)) == 0 {
+		return
+	}
+	s.rows.Rows = s.rows.Rows[:0]
+	for _, k := range keys {
+		hash := uint64(k+1) * 0x9e3779b97f4a7c15
+		s.rows.Rows = append(s.rows.Rows, Record[int, A]{Key: k, Hash: hash ^ hash>>32, Window: slice, N: 1, Part: s.by.Add(s.by.New(), v)})
+	}
+	s.Receive(0, &s.rows)
+}
+
+func sliding(size, every int) model.WindowingStrategy {
+	return model.WindowingStrategy{Windows: windowing.Sliding{Size: ticks(model.Timestamp(size)), Every: ticks(model.Timestamp(every))}}
+}
+
+func keysFrom(first, n int) (keys []int) {
+	for k := range n {
+		keys = append(keys, first+k)
+	}
+	return keys
+}
+
+func ignorePane(*model.Meta, *model.KV[int, int64]) {}
+
+// twoSizes has a window of 2 and one of 7 at each instant. So a window lacks slices that a later one needs.
+type twoSizes struct{ windowing.Sliding }
+
+func (s twoSizes) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
+	for end := t + 1; end <= t+7; end++ {
+		if dst = append(dst, model.Window{Start: end - 7, End: end}); end <= t+2 {
+			dst = append(dst, model.Window{Start: end - 2, End: end})
+		}
+	}
+	return dst
+}
+
+func (s twoSizes) SliceWindows(dst []model.Window, slice model.Window) []model.Window {
+	return s.AssignWindows(dst, slice.Start)
+}
+
+// randomPanes returns the panes of a random stream. It has late elements, bursts of keys, and a watermark that jumps.
+func randomPanes[A any](seed uint64, by model.Combiner[int64, A, int64]) (panes []string) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	s := sliding(1+rng.IntN(16), 1+rng.IntN(4))
+	if rng.IntN(4) == 0 {
+		s.Windows = twoSizes{windowing.Sliding{Size: ticks(1), Every: ticks(1)}}
+	}
+	s.Lateness, s.Panes = ticks(model.Timestamp(5*rng.IntN(3))), []model.PaneMode{model.Discarding, model.Accumulating}[rng.IntN(2)]
+	g := newSlider(s, by, func(m *model.Meta, kv *model.KV[int, int64]) {
+		panes = append(panes, fmt.Sprint(int64(m.Window.Start), int64(m.Window.End), m.Pane.Index, *kv))
+	})
+	front := model.Timestamp(0)
+	for range 120 {
+		at := front + model.Timestamp(rng.IntN(14)-8)
+		switch kind := rng.IntN(100); {
+		case kind == 0:
+			g.add(at, 1, keysFrom(0, 100)...)
+		case kind < 70:
+			g.add(at, rng.Int64N(5)-2, rng.IntN(20)) // some sums are 0
+		case kind == 70:
+			front += 40
+			fallthrough
+		default:
+			front += model.Timestamp(rng.IntN(4))
+			g.Advance(0, front)
+		}
+	}
+	g.Advance(0, model.MaxTimestamp)
+	return panes
+}
+
+func samePanes[A any](t *testing.T, by model.Combiner[int64, A, int64]) {
+	for seed := range uint64(150) {
+		got, want := randomPanes(seed, by), randomPanes[A](seed, withoutUnmerge[A]{by})
+		if len(want) == 0 || !slices.Equal(got, want) {
+			t.Fatalf("seed %d: with a total, the panes are\n%q\nand without one\n%q", seed, got, want)
+		}
+	}
+}
+
+func TestTotalsChangeNeitherPanesNorTheirOrder(t *testing.T) {
+	t.Run("numbers", func(t *testing.T) { samePanes[int64](t, exactSum{}) })
+	t.Run("pointers", func(t *testing.T) { samePanes[*int64](t, boxing{}) })
+}
+
+func TestTotalsServeWhereManyWindowsShareASlice(t *testing.T) {
+	for _, c := range []struct{ size, every, want int }{{1, 1, 0}, {2, 1, 2}, {5, 3, 5}, {3, 1, 2}, {60, 1, 2}, {60, 7, 14}} {
+		calls := 0
+		g := newSlider[int64](sliding(c.size, c.every), exactSum{&calls}, ignorePane)
+		for at := range model.Timestamp(500) {
+			g.add(at, 1, 7)
+		}
+		g.Advance(0, 200)
+		g.add(199, 1, 7) // a late element costs the next window nothing
+		calls = 0
+		if g.Advance(0, model.Timestamp(200+c.every)); calls != c.want {
+			t.Errorf("%d every %d: a window has merged and unmerged %d times, want %d", c.size, c.every, calls, c.want)
+		}
+	}
+}
+
+func TestTotalsLetGoOfKeysThatHaveLeft(t *testing.T) {
+	g := newSlider[*int64](sliding(5, 1), boxing{}, ignorePane)
+	for at := range 100 { // each key comes once
+		g.add(model.Timestamp(at), 1, keysFrom(100*at, 100)...)
+		g.Advance(0, model.Timestamp(at+1))
+	}
+	if keys, room := g.total.table.Len(), len(g.total.shares); keys != 400 || room != 500 {
+		t.Errorf("the total has %d keys and room for %d, want 400 and 500", keys, room)
+	}
+	for at := range model.Timestamp(10) { // one key stays
+		g.add(100+at, 1, 7)
+		g.Advance(0, 101+at)
+	}
+	if keys, room := g.total.table.Len(), cap(g.total.shares); keys != 1 || room > 64 {
+		t.Errorf("the total has %d keys and room for %d, want one key and little room", keys, room)
+	}
+	if g.Advance(0, 200); g.total.table.Len()+len(g.total.slices) > 0 {
+		t.Errorf("after the last window, the total has %d keys and %d slices", g.total.table.Len(), len(g.total.slices))
+	}
+}
+
+type panicsToUnmerge struct{ exactSum }
+
+func (panicsToUnmerge) Unmerge(_, _ int64) int64 { panic("no") }
+
+func TestAPanicOfUnmergeIsBlamedOnTheCombine(t *testing.T) {
+	var next Op
+	g := newSlider[int64](sliding(5, 1), panicsToUnmerge{}, func(m *model.Meta, kv *model.KV[int, int64]) { next.Enter(m, kv) })
+	next.task = g.op.task
+	g.add(0, 1, 7)
+	g.add(1, 1, 7)
+	defer func() {
+		if r, c := recover(), g.op.task.cursor; r != "no" || c.op != g.op || c.meta.Window != (model.Window{Start: 0, End: 5}) {
+			t.Errorf("got the panic %v in %v, of the combine: %t", r, c.meta.Window, c.op == g.op)
+		}
+	}()
+	g.Advance(0, 5)
+}

@@ -1,0 +1,35 @@
+package reference_test
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/windowing"
+)
+
+// TestTotalsAgreeWithReference compares combines whose sliding windows may keep a total, on both hosts.
+// Few of the other tests' cases are such.
+func TestTotalsAgreeWithReference(t *testing.T) {
+	check(t, func(t *rapid.T) {
+		d := draw{t}
+		every := d.between(1, 4, "every")
+		c := d.around(model.WindowingStrategy{
+			Windows:  windowing.Sliding{Size: us(d.between(every, 6*every, "size")), Every: us(every), Offset: us(d.upTo(every-1, "offset"))},
+			Lateness: us(pick(d, "lateness", 0, 1, 3, 8, 30)),
+			Panes:    pick(d, "panes", model.Discarding, model.Accumulating),
+		}, combined)
+		c.combiner = pick(d, "unmerger", unmerging, unmerging, summing, tallying)
+		var err error
+		if d.upTo(3, "host") < 3 {
+			err = c.check()
+		} else {
+			c.layout.drained = true
+			err = c.checkByBlocks(t.Context())
+		}
+		if err != nil {
+			t.Fatalf("%v\n%v", c, err)
+		}
+	})
+}

@@ -28,7 +28,8 @@ type Inverter[V, A any] interface {
 // windows then keep a total for each key: a window merges its newest slice into the total, and
 // takes the oldest one out. Without an Unmerger, each window merges all of its slices.
 //
-// The total serves under the default trigger, if Size is more than twice Every. It takes an
+// A task keeps a total only where that saves work: under the default trigger, if Size is more
+// than twice Every, and if a window has more than a few keys or slices. The total takes an
 // accumulator for each key, and four bytes for each key and slice. It is not saved, so a
 // combiner may gain or lose the method between runs.
 //

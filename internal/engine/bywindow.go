@@ -35,6 +35,7 @@ type byWindow struct {
 	queued   map[model.Window]struct{}
 	ending   map[model.Window][]model.Window // the slices to drop after a window has fired
 	total    *total                          // nil if the combiner cannot take a slice out
+	load     int                             // how many accumulators the slices of the last window had, if it shared them
 
 	last      model.Window // of lastCells
 	lastCells *cells.Table
@@ -296,8 +297,8 @@ func (g *byWindow) fire(w model.Window) {
 	var order *total
 	if shared { // a slice that other windows need keeps its accumulators
 		g.enter(w)
-		if g.totalPays(parts) {
-			g.total.moveTo(parts, g.pending)
+		if g.chooseTotal(parts) {
+			g.load = g.total.moveTo(parts, g.pending)
 			t, order = g.total.lend(), g.total
 		} else {
 			t = g.mergeSlices(parts)
@@ -306,7 +307,7 @@ func (g *byWindow) fire(w model.Window) {
 	if t != nil && t.Len() > 0 {
 		g.fireTable(w, t, order, shared)
 	}
-	if g.total != nil && len(g.total.slices) > 0 {
+	if g.total != nil && g.total.inUse() {
 		g.enter(w)
 		g.firing = firing{} // it would keep the keys of a total that is forgotten
 		g.total.fired(g.ending[w])
@@ -324,9 +325,17 @@ func (g *byWindow) enter(w model.Window) {
 	g.op.Enter(&g.meta, nil)
 }
 
-// totalPays reports whether the window with these slices is to use the total.
-func (g *byWindow) totalPays(parts []model.Window) bool {
-	return g.total != nil && len(g.windowsOf(parts[0])) >= totalFrom
+// chooseTotal reports whether the window with these slices is to use the total. If not, it forgets the total. It goes
+// by the load of the window before. So a task that fires only one window makes no total.
+func (g *byWindow) chooseTotal(parts []model.Window) bool {
+	if g.total == nil {
+		return false
+	}
+	pays := g.load >= totalCost/2 && g.total.pays(g.load, max(1, len(g.windowsOf(parts[0]))))
+	if !pays && g.total.inUse() {
+		g.total.forget()
+	}
+	return pays
 }
 
 // lastOf returns the window of slice s that fires last.
@@ -342,9 +351,11 @@ func (g *byWindow) drop(s model.Window) {
 }
 
 func (g *byWindow) mergeSlices(parts []model.Window) *cells.Table {
+	g.load = 0
 	for _, s := range parts {
 		if t := g.pending.Lookup(s); t != nil {
 			g.acc.tables.merge(g.merged, t, nil)
+			g.load += t.Len()
 		}
 	}
 	return g.merged

@@ -7,9 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// totalFrom is the number of windows that must share a slice for a total to pay. A total puts a slice in and takes it out
-// once. Without one, each of the windows merges it.
-const totalFrom = 3
+// totalCost is what a total costs each window beside the work for its keys, in merges of an accumulator.
+const totalCost = 32
 
 // A total has the merged accumulators of some slices of a byWindow, whose combiner is a [model.Unmerger]. It goes from
 // window to window by the slices in which they differ.
@@ -60,8 +59,17 @@ func (t *total) forget() {
 	}
 }
 
-// moveTo makes t the total of the window with these slices.
-func (t *total) moveTo(parts []model.Window, pending *cells.Windows) {
+// pays reports whether the total saves a window work. Its slices have load accumulators, and each slice is in that many
+// windows. All of these would merge the slice. The total only puts it in and takes it out.
+func (t *total) pays(load, windows int) bool {
+	saved := load - 2*load/windows
+	return saved >= totalCost || t.inUse() && saved >= totalCost/2 // so that it is not made anew again and again
+}
+
+func (t *total) inUse() bool { return len(t.slices) > 0 }
+
+// moveTo makes t the total of the window with these slices. It returns how many accumulators they have.
+func (t *total) moveTo(parts []model.Window, pending *cells.Windows) (load int) {
 	former := t.order
 	t.order = t.former[:0]
 	for _, w := range parts {
@@ -74,6 +82,7 @@ func (t *total) moveTo(parts []model.Window, pending *cells.Windows) {
 			continue
 		}
 		t.order = append(t.order, s)
+		load += len(s.entries)
 	}
 	for _, s := range former {
 		if !s.stays && s.table != nil { // a later window needs it, but not this one
@@ -83,6 +92,7 @@ func (t *total) moveTo(parts []model.Window, pending *cells.Windows) {
 	}
 	clear(former)
 	t.former = former
+	return load
 }
 
 func (t *total) putIn(w model.Window, from *cells.Table) *totalSlice {

@@ -14,9 +14,9 @@ import (
 
 // BenchmarkTotals runs the receiving side of a sum over sliding windows, with and without a total by turns. It
 // takes in rows and fires panes; there is no source, sender or sink. It prints how many times the CPU time that takes
-// without the total. Each slice has the same keys, or a random half of them, or keys of its own.
+// without the total. Each slice has the same keys, or a random half of them, or keys of its own, or only a few.
 func BenchmarkTotals(b *testing.B) {
-	const keys = 5000
+	const keys = 2000
 	rng := rand.New(rand.NewPCG(1, 0))
 	streams := []struct {
 		name   string
@@ -26,9 +26,10 @@ func BenchmarkTotals(b *testing.B) {
 		{"same", 240, func(int) []int { return rng.Perm(keys) }},
 		{"half", 240, func(int) []int { return rng.Perm(2 * keys)[:keys] }},
 		{"own", 240, func(slice int) []int { return keysFrom(slice*keys, keys) }},
+		{"sixteen", 10_000, func(int) []int { return keysFrom(0, 16) }},
 		{"one", 20_000, func(int) []int { return []int{7} }},
 	}
-	for _, size := range []int{totalFrom, 5, 60} {
+	for _, size := range []int{3, 5, 60} {
 		for _, s := range streams {
 			b.Run(fmt.Sprintf("slices=%d/keys=%s", size, s.name), func(b *testing.B) {
 				var stream [][]int

@@ -109,14 +109,14 @@ func randomPanes[A any](seed uint64, by model.Combiner[int64, A, int64]) (panes 
 	g := newSlider(s, by, func(m *model.Meta, kv *model.KV[int, int64]) {
 		panes = append(panes, fmt.Sprint(int64(m.Window.Start), int64(m.Window.End), m.Pane.Index, *kv))
 	})
-	front := model.Timestamp(0)
+	front, crowd := model.Timestamp(0), 4+rng.IntN(30)
 	for range 120 {
 		at := front + model.Timestamp(rng.IntN(14)-8)
 		switch kind := rng.IntN(100); {
 		case kind == 0:
-			g.add(at, 1, keysFrom(0, 100)...)
+			g.add(at, 1, keysFrom(0, 400)...)
 		case kind < 70:
-			g.add(at, rng.Int64N(5)-2, rng.IntN(20)) // some sums are 0
+			g.add(at, rng.Int64N(5)-2, rng.Perm(40)[:1+rng.IntN(crowd)]...) // some sums are 0
 		case kind == 70:
 			front += 40
 			fallthrough
@@ -130,7 +130,7 @@ func randomPanes[A any](seed uint64, by model.Combiner[int64, A, int64]) (panes 
 }
 
 func samePanes[A any](t *testing.T, by model.Combiner[int64, A, int64]) {
-	for seed := range uint64(150) {
+	for seed := range uint64(60) {
 		got, want := randomPanes(seed, by), randomPanes[A](seed, withoutUnmerge[A]{by})
 		if len(want) == 0 || !slices.Equal(got, want) {
 			t.Fatalf("seed %d: with a total, the panes are\n%q\nand without one\n%q", seed, got, want)
@@ -143,18 +143,21 @@ func TestTotalsChangeNeitherPanesNorTheirOrder(t *testing.T) {
 	t.Run("pointers", func(t *testing.T) { samePanes[*int64](t, boxing{}) })
 }
 
-func TestTotalsServeWhereManyWindowsShareASlice(t *testing.T) {
-	for _, c := range []struct{ size, every, want int }{{1, 1, 0}, {2, 1, 2}, {5, 3, 5}, {3, 1, 2}, {60, 1, 2}, {60, 7, 14}} {
+func TestTotalsServeWhereTheySaveWork(t *testing.T) {
+	for _, c := range []struct{ size, every, keys, want int }{
+		{1, 1, 40, 0}, {2, 1, 40, 2}, {5, 3, 40, 5}, {5, 1, 2, 5}, // each slice is merged
+		{3, 1, 40, 2}, {5, 1, 40, 2}, {60, 1, 2, 2}, {60, 7, 40, 14},
+	} {
 		calls := 0
 		g := newSlider[int64](sliding(c.size, c.every), exactSum{&calls}, ignorePane)
 		for at := range model.Timestamp(500) {
-			g.add(at, 1, 7)
+			g.add(at, 1, keysFrom(0, c.keys)...)
 		}
 		g.Advance(0, 200)
-		g.add(199, 1, 7) // a late element costs the next window nothing
+		g.add(199, 1, 0) // a late element costs the next window nothing
 		calls = 0
-		if g.Advance(0, model.Timestamp(200+c.every)); calls != c.want {
-			t.Errorf("%d every %d: a window has merged and unmerged %d times, want %d", c.size, c.every, calls, c.want)
+		if g.Advance(0, model.Timestamp(200+c.every)); calls != c.want*c.keys {
+			t.Errorf("%d every %d: a window has merged and unmerged %d times, want %d for each of %d keys", c.size, c.every, calls, c.want, c.keys)
 		}
 	}
 }
@@ -168,12 +171,12 @@ func TestTotalsLetGoOfKeysThatHaveLeft(t *testing.T) {
 	if keys, room := g.total.table.Len(), len(g.total.shares); keys != 400 || room != 500 {
 		t.Errorf("the total has %d keys and room for %d, want 400 and 500", keys, room)
 	}
-	for at := range model.Timestamp(10) { // one key stays
-		g.add(100+at, 1, 7)
+	for at := range model.Timestamp(10) { // a few keys stay
+		g.add(100+at, 1, keysFrom(0, 20)...)
 		g.Advance(0, 101+at)
 	}
-	if keys, room := g.total.table.Len(), cap(g.total.shares); keys != 1 || room > 64 {
-		t.Errorf("the total has %d keys and room for %d, want one key and little room", keys, room)
+	if keys, room := g.total.table.Len(), cap(g.total.shares); keys != 20 || room > 64 {
+		t.Errorf("the total has %d keys and room for %d, want 20 keys and little room", keys, room)
 	}
 	if g.Advance(0, 200); g.total.table.Len()+len(g.total.slices) > 0 {
 		t.Errorf("after the last window, the total has %d keys and %d slices", g.total.table.Len(), len(g.total.slices))
@@ -188,7 +191,7 @@ func TestAPanicOfUnmergeIsBlamedOnTheCombine(t *testing.T) {
 	var next Op
 	g := newSlider[int64](sliding(5, 1), panicsToUnmerge{}, func(m *model.Meta, kv *model.KV[int, int64]) { next.Enter(m, kv) })
 	next.task = g.op.task
-	g.add(0, 1, 7)
+	g.add(0, 1, keysFrom(0, 100)...)
 	g.add(1, 1, 7)
 	defer func() {
 		if r, c := recover(), g.op.task.cursor; r != "no" || c.op != g.op || c.meta.Window != (model.Window{Start: 0, End: 5}) {

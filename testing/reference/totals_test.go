@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/testing/reference"
 	"github.com/millrace/millrace/windowing"
 )
 
@@ -21,6 +22,7 @@ func TestTotalsAgreeWithReference(t *testing.T) {
 			Panes:    pick(d, "panes", model.Discarding, model.Accumulating),
 		}, combined)
 		c.combiner = pick(d, "unmerger", unmerging, unmerging, summing, tallying)
+		crowd(c.steps, pick(d, "crowd", 6, 12, 24))
 		var err error
 		if d.upTo(3, "host") < 3 {
 			err = c.check()
@@ -32,4 +34,16 @@ func TestTotalsAgreeWithReference(t *testing.T) {
 			t.Fatalf("%v\n%v", c, err)
 		}
 	})
+}
+
+// crowd makes n keys of each key, since a task with only a few keeps no total.
+func crowd(steps []reference.Step, n int) {
+	for i, s := range steps {
+		steps[i].Elements = nil
+		for _, e := range s.Elements {
+			for j := range n {
+				steps[i].Elements = append(steps[i].Elements, reference.Element{Key: e.Key*n + j, Value: e.Value*n + j, At: e.At})
+			}
+		}
+	}
 }

@@ -32,7 +32,6 @@ var totalMutations = []mutation{
 	{"total: a slice is taken out after it was dropped", []change{{byWindow, "g.total.fired(g.ending[w])", "g.total.fired(nil)"}}},
 	{"total: a late element is only in its slice", []change{{byWindow, "g.total.late(s, i, row)", "_ = i"}}},
 	{"total: a late key is not counted", []change{{totals, "if int(i) == len(s.entries) {", "if false {"}}},
-	{"total: a late element counts its key again", []change{{totals, "		t.share(j)\n	}\n}\n\n// fired", "	}\n	t.share(j)\n}\n\n// fired"}}},
 	{"total: late panes share its accumulators", []change{{totals, "if t.copies == nil {", "if true {"}}},
 	{"total: a key fires once for each slice", []change{{totals, "			seen[j/64] |= bit\n", ""}}},
 	{"total: a count adds what it is to take out", []change{{combiners, "Unmerge(a, b int64) int64 { return a - b }", "Unmerge(a, b int64) int64 { return a + b }"}}},

@@ -107,7 +107,7 @@ func (d *decoder) decode(b []byte, doubtful bool) *fault {
 			return f
 		}
 	}
-	if d.strict != (strictness{}) {
+	if d.strict != (strictness{}) && !d.filled(b) {
 		if f := d.strict.check(d.shape, b); f != nil {
 			return f
 		}
@@ -120,12 +120,7 @@ func (d *decoder) decode(b []byte, doubtful bool) *fault {
 
 // isZero reports whether nothing was put into the struct. It looks at its bytes, which is quicker than reflection.
 func (d *decoder) isZero() bool {
-	for _, b := range d.memory {
-		if b != 0 {
-			return false
-		}
-	}
-	return d.memory != nil || reflect.Indirect(d.value).IsZero()
+	return allZero(d.memory) && (d.memory != nil || reflect.Indirect(d.value).IsZero())
 }
 
 // explain says why b is no row. It asks the standard library, whose errors name fields as JSON does.

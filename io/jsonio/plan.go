@@ -22,6 +22,7 @@ type plan struct {
 	checked  bool // the cursor says which lines may not be UTF-8
 	limit    int
 	strict   strictness
+	required []span     // nil if the memory of a row cannot tell that it passes strict
 	time     *timeField // or nil
 	slack    time.Duration
 	// whole says that a file was listed which is large enough to be cut, and must not be.

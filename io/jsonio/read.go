@@ -117,6 +117,9 @@ func planOf[T any](pattern string, o Options[T]) *plan {
 	}
 	var shapeErr, timeErr, layoutErr error
 	p.shape, shapeErr = shapeOf(reflect.TypeFor[T](), false)
+	if p.strict == (strictness{missing: true}) {
+		p.required, _ = requiredSpans(p.shape, 0)
+	}
 	switch {
 	case o.TimeField != "" && o.EventTime != nil:
 		timeErr = errors.New("both TimeField and EventTime are set; leave one out")

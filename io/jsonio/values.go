@@ -34,6 +34,9 @@ func (s *scanner) ascii(b []byte, i int) byte {
 func (s *scanner) value(b []byte) (end int, ok bool) {
 	i := s.at
 	for ; i+s.unit <= len(b) && !s.broken; i += s.unit {
+		if s.unit == 1 && s.depth > 0 && !s.quoted {
+			i = skipPlain(b, i)
+		}
 		for s.unit == 1 && !s.escaped && i < len(b)-1 && !special[b[i]] {
 			i++
 		}
@@ -58,6 +61,32 @@ func (s *scanner) value(b []byte) (end int, ok bool) {
 	s.at = i
 	return 0, false
 }
+
+// skipPlain moves from i, which is between brackets and in no string, past all that leaves a scanner as it is.
+// It stops at a bracket, a line end, a string that has an escape or no end, or the last byte.
+func skipPlain(b []byte, i int) int {
+	for ; i < len(b)-1; i++ {
+		if c := b[i]; !endsPlain[c] {
+			continue
+		} else if c != '"' {
+			break
+		}
+		end := i + 1
+		for end < len(b)-1 && !endsText[b[end]] {
+			end++
+		}
+		if end == len(b)-1 || b[end] != '"' {
+			break
+		}
+		i = end
+	}
+	return i
+}
+
+var (
+	endsPlain = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': true, '\n': true}
+	endsText  = [256]bool{'"': true, '\\': true, '\n': true}
+)
 
 var special = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': true, '[': true, ']': true, ' ': true, '\t': true, '\r': true, '\n': true}
 

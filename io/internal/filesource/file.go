@@ -61,17 +61,26 @@ func examineIn(from store, path string, as compression.Format) (File, error) {
 	return file, err
 }
 
-// examineAll examines the files that were found. In a bucket, it looks at many at once.
+// examineAll examines the files that were found. It looks at many at once, since each look may wait for a
+// server or a disk.
 func (s *Files) examineAll(ctx context.Context, found []Info) ([]File, error) {
 	files, errs := make([]File, len(found)), make([]error, len(found))
 	lookers, failed := errgroup.WithContext(ctx)
-	lookers.SetLimit(32)
-	for i := 0; i < len(found) && failed.Err() == nil; i++ {
+	atOnce, each := 8, 256 // a look at a cached file is too quick for a goroutine of its own
+	if s.store().remote() {
+		atOnce, each = 32, 1
+	}
+	lookers.SetLimit(atOnce)
+	for from := 0; from < len(found) && failed.Err() == nil; from += each {
 		look := func() error {
-			files[i], errs[i] = examineIn(s.store(), found[i].Path, s.Options.Compression)
-			return errs[i]
+			for i := from; i < min(from+each, len(found)); i++ {
+				if files[i], errs[i] = examineIn(s.store(), found[i].Path, s.Options.Compression); errs[i] != nil {
+					return errs[i]
+				}
+			}
+			return nil
 		}
-		if s.store().remote() {
+		if len(found) > each {
 			lookers.Go(look)
 		} else if look() != nil {
 			break
@@ -86,14 +95,22 @@ func examine(f Handle, as compression.Format) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
+	return sample(f, info, as)
+}
+
+// sample is examine for a caller that has the Info of f.
+func sample(f Handle, info Info, as compression.Format) (_ File, err error) {
 	file := File{Path: f.Name(), Size: info.Size, Modified: info.Modified, Format: as}
 	head := make([]byte, min(file.Size, sampleBytes))
 	if err := readAt(f, head, 0); err != nil {
 		return File{}, err
 	}
-	tail := make([]byte, len(head))
-	if err := readAt(f, tail, file.Size-int64(len(tail))); err != nil {
-		return File{}, err
+	tail := head
+	if file.Size > sampleBytes {
+		tail = make([]byte, sampleBytes)
+		if err := readAt(f, tail, file.Size-sampleBytes); err != nil {
+			return File{}, err
+		}
 	}
 	file.Head, file.Tail = crc32.Checksum(head, castagnoli), crc32.Checksum(tail, castagnoli)
 	if file.Format, err = formatOf(file.Path, head, as); err != nil {
@@ -187,7 +204,7 @@ func (f File) reopen() (Handle, int64, error) {
 	info, err := file.Info()
 	if err == nil {
 		var now File
-		if now, err = examine(file, f.Format); err == nil {
+		if now, err = sample(file, info, f.Format); err == nil {
 			err = f.same(now)
 		}
 	}
@@ -211,7 +228,7 @@ func (f File) unchanged(file Handle, written int64) error {
 	if info.Size != f.Size {
 		return f.same(File{Size: info.Size})
 	}
-	now, err := examine(file, compression.None)
+	now, err := sample(file, info, compression.None)
 	if err == nil {
 		now.Modified = f.Modified // a change since the opening is told below
 		err = f.same(now)

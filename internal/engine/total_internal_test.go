@@ -164,9 +164,10 @@ func TestTotalsServeWhereTheySaveWork(t *testing.T) {
 
 func TestTotalsLetGoOfKeysThatHaveLeft(t *testing.T) {
 	g := newSlider[*int64](sliding(5, 1), boxing{}, ignorePane)
-	for at := range 100 { // each key comes once
+	for at := range 100 { // each key is in one slice
 		g.add(model.Timestamp(at), 1, keysFrom(100*at, 100)...)
 		g.Advance(0, model.Timestamp(at+1))
+		g.add(model.Timestamp(at), 1, 100*at) // late, and its slice has the key: counted twice, it would never leave
 	}
 	if keys, room := g.total.table.Len(), len(g.total.shares); keys != 400 || room != 500 {
 		t.Errorf("the total has %d keys and room for %d, want 400 and 500", keys, room)

@@ -71,6 +71,9 @@ func (s *session) fetch() error {
 		cancel()
 		<-watched
 		for _, e := range fetches.Errors() {
+			if u := fetched[e.Partition]; u != nil && u.ctx.Err() != nil {
+				continue // it has moved on, and its next owner deletes blocks
+			}
 			if !errors.Is(e.Err, context.Canceled) {
 				return fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), e.Err)
 			}

@@ -97,7 +97,7 @@ func (s *session) run() error {
 	result := runners.ErrStopped
 	select {
 	case <-s.ctx.Done():
-		return context.Cause(s.ctx)
+		return s.doubt(context.Cause(s.ctx))
 	case <-s.ended:
 		result = nil
 	case <-s.job.stopping:
@@ -107,7 +107,7 @@ func (s *session) run() error {
 	s.mu.Unlock()
 	s.giveUp(s.owned(), true)
 	if result != nil && s.ctx.Err() != nil {
-		return context.Cause(s.ctx)
+		return s.doubt(context.Cause(s.ctx))
 	}
 	return result
 }

@@ -38,6 +38,7 @@ func runnersOf(in pipeline.Input) map[string]Runner {
 		"direct":           in.Run,
 		"direct-in-memory": in.RunInMemory,
 		"distributed":      in.RunDistributed,
+		"kafka":            in.RunOnKafka,
 	}
 }
 

@@ -13,9 +13,7 @@ import (
 func (s samples) health(r runners.Report) {
 	s.findings(r.Findings)
 	s.add(setAside, float64(r.SetAside))
-	for _, x := range r.Tables {
-		s.add(tableRows, float64(x.Rows), x.Name)
-	}
+	s.tables(r.Tables)
 	if r.State != runners.Running {
 		return // nobody measures the rest
 	}
@@ -34,6 +32,12 @@ func (s samples) health(r runners.Report) {
 		if !r.Checkpoints.At.IsZero() {
 			s.add(stageState, float64(x.StateBytes), name)
 		}
+	}
+}
+
+func (s samples) tables(list []runners.TableReport) {
+	for _, x := range list {
+		s.add(tableRows, float64(x.Rows), x.Name)
 	}
 }
 

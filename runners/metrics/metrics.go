@@ -24,8 +24,9 @@ import (
 // scrape: give it the method Report of a [runners.Job].
 //
 // Labels are names of transforms, tables and splits, and never keys or errors. A transform has some ten series. A split
-// has five, but at most 250 splits of a source have series within an hour. After a restart, the counts of an attempt
-// begin at zero, as Prometheus expects. Restarts, elements that were set aside and latencies count through all attempts.
+// has five, but at most 250 splits of a source have series within an hour. On Kafka, a key group has four. After a restart,
+// the counts of an attempt begin at zero, as Prometheus expects. Restarts, elements that were set aside and latencies count
+// through all attempts.
 func Collector(report func() runners.Report) prometheus.Collector {
 	return collector{report, &listing{}}
 }
@@ -80,12 +81,16 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, x := range r.Sinks {
 		s.add(sinkElements, float64(x.Elements), x.Name)
 	}
+	s.add(restarts, float64(r.Restart.Restarts))
+	if r.Member != nil {
+		s.member(r, c.listing)
+		return
+	}
 	for _, x := range r.Stages {
 		if len(x.Transforms) > 0 {
 			s.stage(x)
 		}
 	}
-	s.add(restarts, float64(r.Restart.Restarts))
 	s.checkpoints(r.Checkpoints)
 	if !r.Now.IsZero() { // an engine tells none of this, and a 0 would say that all is well
 		s.health(r)

@@ -109,10 +109,12 @@ func full() runners.Report {
 	}
 }
 
-// The golden file has all metrics. Dashboards and alarms go by these names: do not change them without need.
-func TestAReportAsMetrics(t *testing.T) {
-	got := strings.Join(regexp.MustCompile(`(?m)^(# \w+ )?millrace_.*\n`).FindAllString(scrape(t, metrics.Handler(full)), -1), "")
-	const golden = "testdata/metrics"
+func TestAReportAsMetrics(t *testing.T) { wantGolden(t, "testdata/metrics", full) }
+
+// The golden files have all metrics. Dashboards and alarms go by these names: do not change them without need.
+func wantGolden(t *testing.T, golden string, report func() runners.Report) {
+	t.Helper()
+	got := strings.Join(regexp.MustCompile(`(?m)^(# \w+ )?millrace_.*\n`).FindAllString(scrape(t, metrics.Handler(report)), -1), "")
 	if *rewrite {
 		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)

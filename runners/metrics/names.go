@@ -27,7 +27,7 @@ func define(kind prometheus.ValueType, name, help string, labels []string) metri
 	return m
 }
 
-// Each runner has these metrics.
+// Each runner has these metrics. That on Kafka has no checkpoints, and of a stage only its tasks.
 var (
 	state    = gauge("run_state", "1 for the state that the run is in.", "state")
 	restarts = counter("restarts", "How often the run was started again after a failure.")
@@ -61,7 +61,7 @@ var (
 	shippingFailures = gauge("shipping_failures_in_a_row", "How often shipping has failed since it last succeeded.")
 )
 
-// Only the direct runner has these.
+// The direct runner has these. That on Kafka has only the rows of tables, and how far splits are.
 var (
 	findings   = gauge("findings", "How many things of a kind are wrong now. The status page and the report say what.", "kind", "severity")
 	catchingUp = gauge("run_catching_up", "1 until the run has processed all that its sources had when it started, or started again.")
@@ -90,4 +90,21 @@ var (
 
 	checkpointTime     = gauge("checkpoint_timestamp_seconds", "When the newest one was taken.")
 	checkpointInterval = gauge("checkpoint_interval_seconds", "The time between two checkpoints, as it is set.")
+)
+
+// Only the runner on Kafka has these.
+var (
+	appKeyGroups    = gauge("app_key_groups", "Key groups that all members of the app share.", "app_name")
+	memberKeyGroups = gauge("member_key_groups", "Key groups that this process has. A spare has none.")
+	memberWaits     = gauge("member_waiting", "1 while the process cannot join, since members with another pipeline have the key groups.")
+	memberPaused    = gauge("member_sources_paused", "1 while its sources wait for a key group that is behind.")
+
+	memberSteps  = counter("member_steps", "Transactions that it has committed since it last joined.")
+	stepDuration = gauge("member_last_step_duration_seconds", "How long the last transaction took.")
+	stepTime     = gauge("member_last_step_timestamp_seconds", "When the last transaction was committed. A member with nothing to do commits none.")
+
+	keyGroupLag       = gauge("key_group_lag_seconds", "How long ago the oldest record that waits for the key group was sent, or 0.", "key_group")
+	keyGroupLog       = gauge("key_group_log_bytes", "How much the next owner of the key group must read.", "key_group")
+	keyGroupRestoring = gauge("key_group_restoring", "1 while the log of the key group is being read.", "key_group")
+	keyGroupRestored  = gauge("key_group_restored_bytes", "How much of its log this process has read.", "key_group")
 )

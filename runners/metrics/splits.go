@@ -71,7 +71,8 @@ func distinct(splits []runners.SplitReport) (list []runners.SplitReport) {
 	return list
 }
 
-func (s samples) splits(src runners.SourceReport, l *listing, now time.Time) {
+// positions sends how far the splits are that have a place, and returns these.
+func (s samples) positions(src runners.SourceReport, l *listing, now time.Time) []runners.SplitReport {
 	splits := distinct(src.Splits)
 	listed := l.choose(src.Name, splits, now)
 	for _, x := range listed {
@@ -80,6 +81,13 @@ func (s samples) splits(src runners.SourceReport, l *listing, now time.Time) {
 			s.add(splitLag, float64(max(0, x.Total-x.Done)), src.Name, x.ID)
 		}
 		s.whether(splitIdle, x.Idle, src.Name, x.ID)
+	}
+	s.add(sourceUnlisted, float64(len(splits)-len(listed)), src.Name)
+	return listed
+}
+
+func (s samples) splits(src runners.SourceReport, l *listing, now time.Time) {
+	for _, x := range s.positions(src, l, now) {
 		s.whether(splitSilent, x.Silent, src.Name, x.ID)
 		s.when(splitLast, x.Last, src.Name, x.ID)
 	}
@@ -90,5 +98,4 @@ func (s samples) splits(src runners.SourceReport, l *listing, now time.Time) {
 		}
 	}
 	s.add(sourceSilent, float64(silent), src.Name)
-	s.add(sourceUnlisted, float64(len(splits)-len(listed)), src.Name)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -151,6 +152,9 @@ func (h *Handler) health(w http.ResponseWriter, objection func(runners.Report) s
 		w.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprintf(w, "not ok: %s\n", why)
 	}
+	if waits(m.report) {
+		fmt.Fprintln(w, "It waits for members with another pipeline to leave")
+	}
 	for _, f := range m.report.Findings {
 		fmt.Fprintln(w, f.What)
 	}
@@ -173,8 +177,12 @@ func unhealthy(r runners.Report) string {
 
 func unready(r runners.Report) string {
 	switch {
+	case waits(r): // a rolling deployment stops the old members only when the new ones are ready
+		return ""
 	case r.State != runners.Running:
 		return string(r.State)
+	case slices.ContainsFunc(keyGroups(r), func(g runners.KeyGroupReport) bool { return g.Restoring }):
+		return "restoring"
 	case r.CatchingUp:
 		return "catching up"
 	}

@@ -22,6 +22,8 @@ type sample struct {
 	seconds, read, dropped, restarts float64
 	// The rest is NaN where the report does not tell it. All but progress are in seconds.
 	behind, computedBehind, commitAge, checkpoint, progress float64
+	// keyGroups is how many a member has.
+	keyGroups int
 }
 
 var unknown = math.NaN()
@@ -36,7 +38,7 @@ func (h *history) add(now time.Time, r runners.Report) {
 	}
 	s := sample{
 		at: now, behind: behind(now, complete(r)), computedBehind: behind(now, computed(r)),
-		commitAge: unknown, checkpoint: unknown, progress: progress(r),
+		commitAge: unknown, checkpoint: unknown, progress: progress(r), keyGroups: len(keyGroups(r)),
 	}
 	if at := lastCommit(r); !at.IsZero() {
 		s.commitAge = now.Sub(at).Seconds()
@@ -87,6 +89,7 @@ type summary struct {
 	Behind         []number `json:"behind"`
 	ComputedBehind []number `json:"computedBehind"`
 	Progress       []number `json:"progress"`
+	KeyGroups      []number `json:"keyGroups"`
 	// These are the highest of a point.
 	MostBehind []number `json:"mostBehind"`
 	CommitAge  []number `json:"commitAge"`
@@ -151,6 +154,7 @@ func (out *summary) addPoint(samples []sample) {
 	out.Behind = append(out.Behind, number(last.behind))
 	out.ComputedBehind = append(out.ComputedBehind, number(last.computedBehind))
 	out.Progress = append(out.Progress, number(last.progress))
+	out.KeyGroups = append(out.KeyGroups, number(last.keyGroups))
 	out.MostBehind = append(out.MostBehind, number(mostBehind))
 	out.CommitAge = append(out.CommitAge, number(commitAge))
 	out.Checkpoint = append(out.Checkpoint, number(checkpoint))

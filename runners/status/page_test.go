@@ -125,6 +125,13 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		{"last-watermark", 15, changed(busy, watermarks(model.EndOfGlobalWindow)), "All results are complete", "years"},
 		{"replay", 15, changed(busy, watermarks(ago(began, 40*24*time.Hour))), "40 days|complete up to 2026-02-02", "years"},
 		{"engine", 30, onEngine, "on an engine|Orders|Revenue|RevenueFiles", "ehind|no state directory|Healthy"},
+		{"member", 30, member, "shares the work of orders|2 of 32|lag at most 1.5 s|4.2 MB|2 s ago|took 25 ms; 60 steps|Orders, Parse|no split is open here|have reached 02:13:11", "Healthy|state directory|heckpoint|busy|/s|all is read|1 table"},
+		{"member-spare", 5, spare, "has no key groups|0 of 32|none yet", "Paused|▲|■|state directory|complete"},
+		{"member-waiting", 5, waiting, "▲ Waiting|another pipeline|stop the members of the old version", "Spare|■"},
+		{"member-restoring", 5, restoring, "restores 1 of its 2 key groups|restoring, 31.0 MB read|1 being restored", "▲|■"},
+		{"member-paused", 5, paused, "Paused|wait for a key group", "Running"},
+		{"member-restarting", 5, changed(member, in(runners.Restarting)), "waits to start again|0 of 32", "4.2 MB"},
+		{"member-stopped", 1, changed(member, in(runners.Stopped)), "from its last step", "heckpoint"},
 		{"long", 12, long, "Join21", "■"},
 		{"splits", 3, manySplits, "5,000 splits, 100 idle|orders-4321 silent", "orders-4999"},
 	} {
@@ -262,6 +269,16 @@ func TestChromiumKeepsMarkupAsText(t *testing.T) {
 	b.WaitForText("The next rows")
 	wantNoMarkup(t, b)
 	wantSound(t, b, "markup-table")
+}
+
+func TestChromiumKeepsTheNamesOfAMemberAsText(t *testing.T) {
+	b, r := browser.Open(t), serving(t, Access{})
+	r.play(1, changed(member, func(r *runners.Report) {
+		r.Member.App, r.Member.Name, r.Member.Waits, r.Stages[0].Transforms[1] = markup, markup, markup, markup
+	}))
+	b.Navigate(r.URL())
+	wantNoMarkup(t, b)
+	wantSound(t, b, "markup-member")
 }
 
 func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {

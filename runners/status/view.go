@@ -40,6 +40,10 @@ const (
 
 func newView(p program, r runners.Report, past summary) view {
 	v := view{Program: p, Report: r, Complete: complete(r), LastCommit: lastCommit(r), Progress: number(progress(r)), History: past}
+	if r.Member != nil {
+		member := *r.Member
+		member.KeyGroups, v.Report.Member = keyGroups(r), &member
+	}
 	v.Report.Sources = slices.Clone(r.Sources)
 	for i, source := range r.Sources {
 		v.Splits = append(v.Splits, countSplits(source.Splits))
@@ -130,8 +134,11 @@ func computed(r runners.Report) model.Timestamp {
 	return lowest
 }
 
-// lastCommit is that of the sink that has waited longest. It is zero until all have committed.
+// lastCommit is that of the sink that has waited longest. It is zero until all have committed. A member commits in steps.
 func lastCommit(r runners.Report) time.Time {
+	if r.Member != nil {
+		return r.Member.LastStepAt
+	}
 	if len(r.Commits) == 0 {
 		return time.Time{}
 	}
@@ -155,6 +162,19 @@ func progress(r runners.Report) float64 {
 		}
 	}
 	return sum / float64(len(r.Sources))
+}
+
+// waits reports whether r is of a member that tries to join, while another version has the key groups.
+func waits(r runners.Report) bool {
+	return r.Member != nil && r.Member.Waits != "" && (r.State == runners.Starting || r.State == runners.Running)
+}
+
+// keyGroups are those that a member has now. While it does not run, its report has those that it had last.
+func keyGroups(r runners.Report) []runners.KeyGroupReport {
+	if r.Member == nil || r.State != runners.Running {
+		return nil
+	}
+	return r.Member.KeyGroups
 }
 
 func elementsRead(r runners.Report) (n int64) {

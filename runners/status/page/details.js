@@ -2,22 +2,12 @@
 
 import {bytes, count, counted, marks, nanos, none, percent, rate, roughly, short, shortName, timeOf} from "./format.js";
 import {lastCommit} from "./graph.js";
-import {html} from "./html.js";
+import {html, section, table} from "./html.js";
+import {keyGroups, stages} from "./member.js";
 
 export function details(run) {
-  return html`<div class="columns">${[sources, sinks, late, failures].map(part => part(run) || html`<section hidden></section>`)}</div>`;
-}
-
-const section = (id, title, note, content) =>
-  html`<section aria-labelledby="${id}"><h2 id="${id}">${title} <small>${note}</small></h2>${content}</section>`;
-
-// A column is its title, its classes, and a function from a row to its cell. One that is false is left out.
-function table(rows, ...columns) {
-  const shown = columns.filter(Boolean);
-  return html`<table>
-    <thead><tr>${shown.map(([title, classes]) => html`<th scope="col" class="${classes}">${title}</th>`)}</tr></thead>
-    <tbody>${rows.map(row => html`<tr>${shown.map(([, classes, cell]) => html`<td class="${classes}">${cell(row)}</td>`)}</tr>`)}</tbody>
-  </table>`;
+  const parts = [...run.member ? [keyGroups, stages] : [], sources, sinks, late, failures];
+  return html`<div class="columns">${parts.map(part => part(run) || html`<section hidden></section>`)}</div>`;
 }
 
 function sources(run) {
@@ -31,14 +21,14 @@ function sources(run) {
   return section("sources", "Sources", "", html`${table(all,
     ["source", "long", source => html`<b>${source.name}</b><div class="soft">${splitsInWords(run, source)}</div>`],
     ["splits", "wide-only", strip],
-    ["read", "number", source => rate(source.counts.perSecond)],
+    ["read", "number", source => run.member ? short(source.elements) : rate(source.counts.perSecond)],
     [rest, "number", source => amount(run, source)],
     [watermark, "number", source => run.position(source.watermark)])}
   <details><summary>Each split</summary>${table(splits,
     ["split", "long", split => split.id],
     ["position", "number wide-only", split => count(split.done)],
     [rest, "number", split => amount(run, split)],
-    ["read", "number wide-only", split => rate(split.perSecond)],
+    !run.member && ["read", "number wide-only", split => rate(split.perSecond)],
     [watermark, "number", split => run.position(split.watermark)],
     ["state", "long", split => splitState(run, split)])}
   <p class="after soft">${hidden > 0 && html`These are furthest behind. <a href="report">The report</a> has ${count(hidden)} more.`}</p></details>`);
@@ -50,6 +40,7 @@ function amount(run, {done, total}) {
 }
 
 function splitsInWords(run, {splits, counts, waiting, watermark}) {
+  if (run.member && !counts.all && !waiting) return "no split is open here";
   if (timeOf(watermark) === Infinity) return "all is read";
   const silent = splits.filter(split => split.silent).slice(0, 3).map(split => split.id), more = counts.silent - silent.length;
   return [
@@ -72,7 +63,8 @@ function sinks(run) {
   const names = [...new Set([...run.sinks.map(sink => sink.name), ...run.guarantees.map(guarantee => guarantee.sink)])];
   if (!names.length && !run.checkpointed) return;
   const given = name => run.sinks.find(sink => sink.name === name)?.elements, commits = run.commits.length > 0;
-  return section("sinks", run.countsOnly ? "Sinks" : "Sinks and checkpoints", "", html`${names.length > 0 && table(names,
+  const plain = run.countsOnly || run.member;
+  return section("sinks", plain ? "Sinks" : "Sinks and checkpoints", "", html`${names.length > 0 && table(names,
     ["sink", "long", name => html`<b>${name}</b>`],
     ["each result counts", "", name => run.guarantees.find(guarantee => guarantee.sink === name)?.level ?? none],
     ["given", commits ? "number wide-only" : "number", name => given(name) === undefined ? none : short(given(name))],
@@ -80,7 +72,7 @@ function sinks(run) {
     commits && ["complete up to", "number wide-only", name => run.commitOf(name)?.committed ? run.clock(run.commitOf(name).complete) : none])}
   <details ${!run.guarantees.length && html`hidden`}><summary>What the guarantees rest on</summary>
     ${run.guarantees.map(({sink, why}) => html`<p class="after"><b>${sink}:</b> ${why}</p>`)}</details>
-  ${!run.countsOnly && checkpoints(run)}`);
+  ${!plain && checkpoints(run)}`);
 }
 
 function checkpoints(run) {
@@ -118,7 +110,7 @@ function failures(run) {
   const note = next ? `it starts again in ${roughly(timeOf(next) - run.now)}` : `${counted(restarts, "restart")} since the program started`;
   if (!run.failures.length) {
     return section("failures", "Failures", note, lastFailure ? html`<p class="error">${lastFailure}</p>`
-      : html`<p class="soft">None. After one, this says where in your code it was, with the element.</p>`);
+      : html`<p class="soft">None.${!run.member && " After one, this says where in your code it was, with the element."}</p>`);
   }
   return section("failures", "Failures", note, table(run.failures,
     ["last", "number", failure => run.clock(failure.at)],

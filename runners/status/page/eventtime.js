@@ -27,6 +27,9 @@ function points(run, lags) {
 }
 
 function title(run) {
+  // A member knows only its own key groups, and not what their sinks have committed.
+  if (run.member && run.complete === Infinity) return "Its key groups have come to their end";
+  if (run.member && run.complete > -Infinity) return `Its key groups have reached ${clock(run.complete, run.now)}`;
   if (run.complete === Infinity) return "All results are complete";
   if (run.complete > -Infinity) return `Results are complete up to ${clock(run.complete, run.now)}`;
   return run.commits.length && !run.lastCommit ? "No results are committed yet" : "There is no watermark yet";

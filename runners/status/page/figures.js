@@ -2,10 +2,12 @@
 
 import {bytes, count, duration, marks, nanos, none, percent, roughly, second, short, sum, timeOf} from "./format.js";
 import {html} from "./html.js";
+import {keyGroupsFigure, stepFigure} from "./member.js";
 
 export function figures(run) {
   if (run.state === "starting" && !run.sources.length && !run.restart.restarts) return html`<dl hidden></dl>`;
-  const all = run.countsOnly ? [read, lost] : [run.endless ? behind : progress, read, lost, commit, checkpoint, restarts];
+  const saved = run.member ? [stepFigure, keyGroupsFigure] : [commit, checkpoint];
+  const all = run.countsOnly ? [read, lost] : [run.endless ? behind : progress, read, lost, ...saved, restarts];
   return html`<dl class="figures">${all.map(make => figure(run, make(run)))}</dl>`;
 }
 
@@ -40,7 +42,7 @@ function behind(run) {
 function progress(run) {
   return {
     name: "Progress", value: run.progress === null ? none : percent(run.progress), line: run.history.progress, floor: 1,
-    note: run.progress === null ? "the size is not known" : `of the input, in ${nanos(run.elapsedNanos)}`,
+    note: run.progress === null ? "the size is not known" : `of ${run.member ? "its splits" : "the input"}, in ${nanos(run.elapsedNanos)}`,
     finding: run.finding("watermark-stands", "step-hangs", "call-hangs"),
   };
 }

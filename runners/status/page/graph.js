@@ -5,7 +5,7 @@ import {html} from "./html.js";
 import {layout} from "./layout.js";
 
 export function graph(run, width) {
-  if (!run.stages.length) return html`<section hidden></section>`;
+  if (!run.stages.length || run.member) return html`<section hidden></section>`;
   const {boxes, paths, height, form} = layout(run.stages.map(stage => sinksOf(run, stage).length), run.edges, width);
   return html`<section aria-labelledby="plan">
     <div class="heading"><h2 id="plan">The pipeline</h2>

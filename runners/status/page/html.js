@@ -25,6 +25,18 @@ export function withCode(text) {
   return (text ?? "").split(/`([^`]+)`/).map((part, i) => i % 2 ? html`<code>${part}</code>` : part);
 }
 
+export const section = (id, title, note, content) =>
+  html`<section aria-labelledby="${id}"><h2 id="${id}">${title} <small>${note}</small></h2>${content}</section>`;
+
+// A column is its title, its classes, and a function from a row to its cell. One that is false is left out.
+export function table(rows, ...columns) {
+  const shown = columns.filter(Boolean);
+  return html`<table>
+    <thead><tr>${shown.map(([title, classes]) => html`<th scope="col" class="${classes}">${title}</th>`)}</tr></thead>
+    <tbody>${rows.map(row => html`<tr>${shown.map(([, classes, cell]) => html`<td class="${classes}">${cell(row)}</td>`)}</tr>`)}</tbody>
+  </table>`;
+}
+
 // draw changes only what differs, so that focus, open details and selected text stay.
 export function draw(element, markup) {
   const next = element.cloneNode(false);

@@ -5,7 +5,7 @@ import {clock, duration, marks, none, roughly, timeOf} from "./format.js";
 
 const lists = ["stages", "edges", "sources", "groupings", "sinks", "windowless", "guarantees", "findings", "holds",
   "commits", "lastDropped", "failures", "tables"];
-const series = ["age", "behind", "computedBehind", "progress", "mostBehind", "commitAge", "checkpoint", "read", "dropped", "restarts"];
+const series = ["age", "behind", "computedBehind", "progress", "keyGroups", "mostBehind", "commitAge", "checkpoint", "read", "dropped", "restarts"];
 
 export class Run {
   // picked is the name of the hold that the viewer chose. gone says that no events come any more.
@@ -14,6 +14,7 @@ export class Run {
     for (const name of lists) this[name] ??= [];
     for (const name of series) view.history[name] ??= [];
     this.holds = this.holds.filter(hold => hold.links?.length);
+    if (this.member) this.member.keyGroups ??= [];
     this.program = view.program;
     this.history = view.history;
     this.splitCounts = view.splits ?? [];

@@ -3,6 +3,7 @@
 import {eventTime} from "./eventtime.js";
 import {clock, counted, marks, nanos, percent, short, sum, timeOf} from "./format.js";
 import {html, withCode} from "./html.js";
+import {memberHeadline} from "./member.js";
 
 const words = {watch: "Watch", wrong: "Trouble"};
 
@@ -22,13 +23,14 @@ function noAnswer(run) {
     todo: [
       `See on ${run.program.host || "its machine"} whether it runs, and what its log says last.`,
       ...run.checkpointed ? ["If it has ended, start it again with the same `-state-dir`. It goes on from its last checkpoint."] : [],
+      ...run.member ? ["If it has ended, the other members take its key groups. If there are none, start it again with the same `-app`."] : [],
     ],
   };
 }
 
 function end(run) {
   const read = `It has read ${counted(sum(run.sources.map(source => source.elements)), "element")} in ${nanos(run.elapsedNanos)}.`;
-  const next = run.checkpointed ? " The next start goes on from its last checkpoint." : "";
+  const next = run.member ? " Other members, or the next start, go on from its last step." : run.checkpointed ? " The next start goes on from its last checkpoint." : "";
   if (run.state === "finished") return {word: "Finished", what: "The input has come to its end", why: read};
   if (run.state === "stopped") return {word: "Stopped", what: "The run was asked to stop, and did", why: read + next};
   const error = run.failures[0]?.error ?? run.restart.lastFailure;
@@ -36,6 +38,7 @@ function end(run) {
 }
 
 function withoutFinding(run) {
+  if (run.member && run.state !== "restarting") return memberHeadline(run);
   if (run.state === "starting") {
     return {word: "Starting", what: "The run is starting", why: "It opens its sources, and restores its state if it has one. Nothing is read yet."};
   }
@@ -63,7 +66,7 @@ export function verdict(run, width) {
   const others = run.findings.filter(finding => finding !== head.finding);
   return html`<div class="top">
     <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago</span>
-    <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
+    <span>${run.tables.length > 0 && !run.member && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
   </div>
   <div class="verdict ${!run.endless && "bounded"}">
     <div class="says">

@@ -1,0 +1,99 @@
+package metrics_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/metrics"
+)
+
+// member is the report of a process of the runner on Kafka. It has one key group that is behind, and restores another.
+func member() runners.Report {
+	mark := model.TimestampOf(now.Add(-time.Minute))
+	return runners.Report{
+		State: runners.Running, Now: now, Endless: true,
+		Member: &runners.MemberReport{
+			App: "orders", Name: "orders-1a2b", Of: 32, Paused: true, Steps: 70, LastStep: 25 * time.Millisecond, LastStepAt: now.Add(-time.Second),
+			KeyGroups: []runners.KeyGroupReport{
+				{Group: 0, Restored: 1000, LogBytes: 4096, Lag: 2500 * time.Millisecond},
+				{Group: 17, Restoring: true, Restored: 512},
+			},
+		},
+		Sources: []runners.SourceReport{{Name: "orders", Elements: 7, Done: 100, Total: 130, Watermark: mark, Splits: []runners.SplitReport{
+			{ID: "orders/0", Done: 100, Total: 130, Watermark: mark},
+		}}},
+		Groupings: []runners.GroupingReport{{Name: "count", OnTime: 5, Panes: 4, Watermark: mark}},
+		Sinks:     []runners.SinkReport{{Name: "totals", Elements: 4}},
+		Tables:    []runners.TableReport{{Name: "top", Rows: 20}},
+		Stages:    []runners.StageReport{{Transforms: []string{"orders"}, Tasks: 1, Watermark: mark}},
+	}
+}
+
+func TestAMemberAsMetrics(t *testing.T) {
+	wantGolden(t, "testdata/member", member)
+	problems, err := testutil.CollectAndLint(metrics.Collector(member))
+	if err != nil || len(problems) > 0 {
+		t.Error(problems, err)
+	}
+}
+
+func TestAMemberSaysNothingOfWhatItDoesNotMeasure(t *testing.T) {
+	for _, name := range names(t, member()) {
+		for _, unknown := range []string{"checkpoint", "findings", "silent", "catching_up", "set_aside", "busy", "busiest", "queued", "blocked", "call"} {
+			if strings.Contains(name, unknown) {
+				t.Errorf("it has %s", name)
+			}
+		}
+	}
+}
+
+func TestAMemberWithoutKeyGroups(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*runners.Report)
+		want   []string
+	}{
+		"a spare": {
+			func(r *runners.Report) { r.Member.KeyGroups = nil },
+			[]string{"member_key_groups 0", "member_sources_paused 0", "member_waiting 0"},
+		},
+		"one that waits for another version": {
+			func(r *runners.Report) {
+				r.State, r.Member.KeyGroups, r.Member.Waits = runners.Starting, nil, "others have the key groups"
+			},
+			[]string{"member_key_groups 0", "member_waiting 1"},
+		},
+		"one that has dropped them": {
+			func(r *runners.Report) { r.State = runners.Restarting },
+			[]string{"member_key_groups 0", "member_waiting 0"},
+		},
+	} {
+		r := member()
+		c.change(&r)
+		var got []string
+		for line := range strings.Lines(scrape(t, metrics.Handler(func() runners.Report { return r }))) {
+			line, ours := strings.CutPrefix(strings.TrimSpace(line), "millrace_")
+			if ours && (strings.HasPrefix(line, "member_") || strings.HasPrefix(line, "key_group_")) && !strings.Contains(line, "step") {
+				got = append(got, line)
+			}
+		}
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}
+
+func TestAMemberHasNoLastStepBeforeItsFirst(t *testing.T) {
+	r := member()
+	r.Member.Steps, r.Member.LastStep, r.Member.LastStepAt = 0, 0, time.Time{}
+	got := slices.DeleteFunc(names(t, r), func(name string) bool { return !strings.Contains(name, "step") })
+	if diff := cmp.Diff([]string{"member_steps_total"}, got); diff != "" {
+		t.Error(diff)
+	}
+}

@@ -1,0 +1,98 @@
+package status
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// member is the story of a process of the runner on Kafka. It has only what that runner tells.
+func member(now time.Time) runners.Report {
+	age, mark := now.Sub(began), ago(now, 3*time.Second)
+	read := int64(1000 * age.Seconds())
+	return runners.Report{
+		State: runners.Running, Elapsed: age, Now: now, Endless: true,
+		Member: &runners.MemberReport{
+			App: "orders", Name: "orders-5e1f09aa7c3b2d10-9f8e7d6c5b4a", Of: 32, Steps: int64(2 * age.Seconds()), LastStep: 25 * time.Millisecond, LastStepAt: now.Add(-2 * time.Second),
+			KeyGroups: []runners.KeyGroupReport{{Group: 0, LogBytes: 4_200_000, Lag: 1500 * time.Millisecond}, {Group: 17, Restored: 900, LogBytes: 900}},
+		},
+		Sources: []runners.SourceReport{
+			{Name: "Orders", Elements: read, Done: read, Total: read + 40, Watermark: mark, Splits: []runners.SplitReport{{ID: "orders/0", Done: read, Total: read + 40, Watermark: mark}}},
+			{Name: "Prices", Watermark: model.MaxTimestamp}, // other members have its splits
+		},
+		Stages: []runners.StageReport{
+			{Transforms: []string{"Orders", "Parse"}, Tasks: 2, Watermark: mark},
+			{Transforms: []string{"Prices"}, Tasks: 2, Ended: 2, Watermark: model.MaxTimestamp},
+			{Transforms: []string{"Revenue", "Totals"}, Tasks: 2, Watermark: mark},
+		},
+		Groupings:  []runners.GroupingReport{{Name: "Revenue", OnTime: read, Watermark: mark}},
+		Sinks:      []runners.SinkReport{{Name: "Totals", Elements: read / 100}},
+		Tables:     []runners.TableReport{{Name: "top"}},
+		Guarantees: []runners.Guarantee{{Sink: "Totals", Level: runners.ExactlyOnce, Why: "one transaction has all"}},
+	}
+}
+
+func spare(now time.Time) runners.Report {
+	r := changed(member, watermarks(model.MinTimestamp))(now)
+	r.Member = &runners.MemberReport{App: "orders", Of: 32, Paused: true}
+	r.Sources[0] = runners.SourceReport{Name: "Orders", Watermark: model.MinTimestamp}
+	return r
+}
+
+var (
+	waiting = changed(spare, func(r *runners.Report) {
+		r.State, r.Member.Waits = runners.Starting, "members with another pipeline have the key groups of orders"
+	})
+	restoring = changed(member, func(r *runners.Report) {
+		r.Member.KeyGroups[1] = runners.KeyGroupReport{Group: 17, Restoring: true, Restored: 31_000_000}
+	})
+	paused = changed(member, func(r *runners.Report) { r.Member.Paused = true })
+)
+
+func TestTheHealthOfAMember(t *testing.T) {
+	const yes, no = http.StatusOK, http.StatusServiceUnavailable
+	for _, c := range []struct {
+		name           string
+		story          func(time.Time) runners.Report
+		healthy, ready int
+		says           string
+	}{
+		{"at work", member, yes, yes, "ok: running"},
+		{"paused", paused, yes, yes, "ok: running"},
+		{"spare", spare, yes, yes, "ok: running"},
+		{"joining", changed(spare, in(runners.Starting)), yes, no, "starting"},
+		{"restoring", restoring, yes, no, "restoring"},
+		{"joining again", changed(member, in(runners.Restarting)), yes, no, "restarting"},
+		{"waiting for the old version to leave", waiting, yes, yes, "waits for members with another pipeline"},
+		{"without a broker after it has waited", changed(waiting, in(runners.Restarting)), yes, no, "restarting"},
+		{"stopped while it waited", changed(waiting, in(runners.Stopped)), yes, no, "stopped"},
+		{"refused after it has waited", changed(waiting, in(runners.Failed)), no, no, "failed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := serving(t, Access{})
+			r.play(1, c.story)
+			r.want("healthz", c.healthy, "")
+			r.want("readyz", c.ready, c.says)
+		})
+	}
+}
+
+func TestTheHistoryOfAMember(t *testing.T) {
+	var h history
+	now := began
+	for _, story := range []func(time.Time) runners.Report{spare, member, changed(member, in(runners.Restarting))} {
+		now = now.Add(time.Second)
+		h.add(now, story(now))
+	}
+	got := h.summary(now)
+	if want := []number{0, 2, 0}; !slices.Equal(got.KeyGroups, want) {
+		t.Errorf("it had %v key groups, and not %v", got.KeyGroups, want)
+	}
+	if age := got.CommitAge[1]; age != 2 {
+		t.Errorf("its last step was %v s old", age)
+	}
+}

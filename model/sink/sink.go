@@ -41,6 +41,12 @@ type Shard struct {
 	// Owner is the same for all attempts with one state directory, and for no others: 16
 	// hexadecimal digits. It is "" for a run that cannot be continued. A [Sweeper] uses it to
 	// find what earlier attempts have left.
+	//
+	// On the runner on Kafka, a shard is in a key group, and each opening of a key group has an
+	// Owner of its own. Shards commit one by one there, and in several processes at once: Commit
+	// gets the committables of one shard, and FirstPrepare is in order only within a shard. That
+	// runner opens a writer for each commit, and never calls Abort: it sweeps earlier owners.
+	// A process that has lost its key group may still write, or repeat a commit, until it notices.
 	Owner string
 }
 

@@ -16,5 +16,10 @@ type Acknowledging interface {
 	// The direct runner calls Acknowledge after each checkpoint, and the next one waits for it.
 	// Without a state directory, it calls it at the end of the run. The log has its errors; the
 	// next checkpoint tells the same again.
+	//
+	// On the runner on Kafka, each key group calls it for its own splits, so calls run at the same
+	// time, and in several processes. A call follows a committed step, at most every five seconds
+	// unless a split has ended or the process stops. The elements are then safe in the runner's
+	// topics and are not read again, but their results may still be on their way.
 	Acknowledge(ctx context.Context, left []Split) error
 }

@@ -40,6 +40,16 @@ func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
 	})
 }
 
+// strayKafkaFlag returns an error if the command line names an app, and another runner. Ours are the flags that are not the program's.
+func (o Options) strayKafkaFlag(fs *flag.FlagSet, ours map[string]bool) (err error) {
+	fs.Visit(func(f *flag.Flag) {
+		if name := strings.TrimPrefix(f.Name, yieldPrefix); o.Runner != kafkaRunner && ours[f.Name] && (name == "app" || name == "brokers") {
+			err = fmt.Errorf("-%s is for -runner=kafka; without that, each process would do all the work", f.Name)
+		}
+	})
+	return err
+}
+
 // readSASL repeats nothing of the file in its errors: any line may be the password.
 func readSASL(path string) (sasl.Mechanism, error) {
 	text, err := os.ReadFile(path)

@@ -135,9 +135,7 @@ func (p Program) parse(args []string, stderr io.Writer) (o Options, m *mainFlags
 	if err == nil && m.strict && !m.planDiff {
 		err = errors.New("-strict is for -plan-diff; a run starts whether or not fields are lost")
 	}
-	if err == nil && o.Runner != kafkaRunner && (yielding["app"] || yielding[yieldPrefix+"app"]) {
-		err = errors.New("-app is for -runner=kafka; without that, each process would do all the work")
-	}
+	err = cmp.Or(err, o.strayKafkaFlag(fs, yielding))
 	if err != nil {
 		m.failing(stderr)(err)
 		return o, nil, ExitUsage

@@ -11,7 +11,7 @@ import (
 // String is a line about the sources, what was dropped, what waits or hangs, and the time.
 func (r Report) String() string {
 	var b strings.Builder
-	if r.Member != nil {
+	if r.Member != nil && r.State != Finished && r.State != Stopped {
 		b.WriteString(r.Member.String())
 	}
 	for _, s := range r.Sources {

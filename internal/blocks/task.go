@@ -300,6 +300,15 @@ func (t *Task) Rewrite() {
 	t.whole = true
 }
 
+// Whole returns a log that has the whole state. It must follow Finish at once. It calls no user code, and the
+// logs of later bundles follow the earlier ones as well as this.
+func (t *Task) Whole() ([]byte, error) {
+	defer func(unsaid []byte) { t.unsaid = unsaid }(t.unsaid)
+	t.Rewrite()
+	t.store.Freeze()
+	return t.changes(t.said)
+}
+
 // Finish ends a bundle. The result has everything that came of the blocks and times since
 // the last one.
 func (t *Task) Finish() (r Result, err error) {

@@ -96,6 +96,16 @@ func (f *flow) take(group int, offset int64, now time.Time) (opened bool) {
 	return was && !f.closed.Load()
 }
 
+// forget forgets what is on its way. The answer may have come to a key group that the member no longer has.
+func (f *flow) forget() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for g := range f.lanes {
+		f.lanes[g].sent, f.lanes[g].bytes = nil, 0
+	}
+	f.judge()
+}
+
 func (f *flow) judge() {
 	closed, largest := false, 0
 	for _, l := range f.lanes {

@@ -90,7 +90,9 @@ func (j *job) sessions(ctx context.Context) error {
 		case !j.worked.Load():
 			return err
 		default:
-			if delay, why = decide(time.Now(), time.Since(s.began)); why != "" {
+			if delay, why = decide(time.Now(), time.Since(s.began)); why != "" && j.Report().Restart.Restarts == 0 {
+				return err
+			} else if why != "" {
 				return fmt.Errorf("%w\nthe member does not join again: %s", err, why)
 			}
 			j.again(err, delay)
@@ -112,6 +114,7 @@ func (j *job) attempt(s *session) error {
 	j.mu.Unlock()
 	err := s.run()
 	last := s.report()
+	last.Member.KeyGroups = nil
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.session, j.last = nil, last

@@ -42,7 +42,7 @@ func (s *session) report() runners.Report {
 	now, pl := time.Now(), s.blocks.Plan
 	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.steps.Load(), Paused: !s.flow.open()}
 	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: reports.Endless(pl.Pipeline), Member: m, Guarantees: guarantees(s.job.pipeline)}
-	if s.member.Load() != nil { // a spare has no key groups, and is well
+	if id := s.member.Load(); id != nil && *id != "" { // a spare has no key groups, and is well
 		r.State = runners.Running
 	}
 	units := s.owned()

@@ -202,6 +202,29 @@ func TestRule9TheNextOwnerCommitsWhatWasPreparedAndSweepsTheRest(t *testing.T) {
 	}
 }
 
+// Both sinks write to one ledger, so the sweep of each finds the drafts of the other.
+func TestAllSinksCommitBeforeAnySweeps(t *testing.T) {
+	w := newWorld(t)
+	w.build = func(p *model.Pipeline) {
+		all := sums(p, w.feed)
+		transforms.Write(all, w.ledger)
+		transforms.Write(all, w.ledger)
+	}
+	failed := false
+	w.ledger.commit = func(*ledger) error {
+		if failed {
+			return nil
+		}
+		failed = true
+		return errors.New("the disk is away")
+	}
+	w.feed.release(w.feed.each)
+	_, err := w.start(func(r *kafka.Runner) { r.KeyGroups = 1 }).wait()
+	if got, want := len(w.ledger.lines()), 2*len(w.expected(sums)); err != nil || got != want {
+		t.Errorf("%d of %d lines are there: %v", got, want, err)
+	}
+}
+
 func TestOutputThatIsGoneBeforeItsCommitStaysAnError(t *testing.T) {
 	w := newWorld(t)
 	w.ledger.commit = func(l *ledger) error { clear(l.drafts); return nil }

@@ -167,6 +167,9 @@ func (s *session) owned() (list []*unit) {
 // take opens key groups in the background, while the others go on.
 func (s *session) take(groups []int32) error {
 	if s.plan == nil { // only this goroutine sets it
+		if err := s.register(); err != nil {
+			return err
+		}
 		plan, err := s.adopt(s.ctx)
 		if err != nil {
 			return err
@@ -224,6 +227,10 @@ func (s *session) giveUp(units []*unit, last bool) {
 			delete(s.units, u.index)
 			s.figures.retire(u.looks, last)
 		}
+	}
+	s.flow.forget()
+	for _, u := range s.units {
+		u.wake.send()
 	}
 	s.refetch.send()
 }

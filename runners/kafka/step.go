@@ -34,12 +34,14 @@ func (s *session) openProducer() (err error) {
 	s.producer, err = s.connect(kgo.ClientID(s.name), kgo.MaxVersions(kversion.V3_7_0()), kgo.TransactionalID(s.name), kgo.TransactionTimeout(transactionTimeout),
 		kgo.RecordPartitioner(router{s}), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytesFn(s.largest.Of),
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<30))
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+// register tells the cluster of the member's transactions. That keeps the name for a week, so a member that only waits does not.
+func (s *session) register() error {
 	ctx, cancel := context.WithTimeout(s.ctx, transactionTimeout/2) // a new cluster must make its log of transactions first
 	defer cancel()
-	_, _, err = s.producer.ProducerID(ctx)
+	_, _, err := s.producer.ProducerID(ctx)
 	return err
 }
 

@@ -106,6 +106,10 @@ func TestAVersionThatDoesNotFitIsRefusedAndChangesNothing(t *testing.T) {
 	w.start(nil).fails("version 1 of app", "state sums", "-allow-dropped-state", "give it another -app")
 	w.runs(rows(func(int64) string { return "" }, func(string) int64 { return 0 }, quickly))
 	w.start(func(r *kafka.Runner) { r.AllowDropped = true }).fails("cannot read all of version 1 of app", "upgrade_test.go", "sums")
+	w.build = func(p *model.Pipeline) {
+		transforms.Read(p, w.feed, model.Name("figures"), model.FormerName("numbers"))
+	}
+	w.start(func(r *kafka.Runner) { r.AllowDropped = true }).fails("does not follow model.FormerName")
 	w.runs(version1(quickly))
 	w.finishAs(version2, w.start(nil))
 }

@@ -7,11 +7,13 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
 )
 
@@ -22,5 +24,8 @@ var apps atomic.Int64
 
 // Run runs p as the only member of a new app.
 func Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
-	return kafka.Runner{Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", apps.Add(1)), KeyGroups: 3, Logger: slog.New(slog.DiscardHandler)}.Run(ctx, p)
+	return kafka.Runner{
+		Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", apps.Add(1)), KeyGroups: 3,
+		SessionTimeout: time.Minute, Restart: direct.NoRestart{}, Logger: slog.New(slog.DiscardHandler),
+	}.Run(ctx, p)
 }

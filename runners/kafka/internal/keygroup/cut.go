@@ -60,7 +60,10 @@ func (g *Group) Cut(c Cut) (p *Part, err error) {
 	p.Sent, g.sent = g.sent, make([][][]byte, len(g.sent))
 	p.Log = g.books.endStep()
 	if c.MaySnapshot && g.books.since > g.books.whole+leastLog {
-		p.Snapshot, err = g.snapshot()
+		err = engine.Guarded(func() (err error) {
+			p.Snapshot, err = g.snapshot()
+			return err
+		})
 	}
 	return p, err
 }
@@ -128,13 +131,11 @@ func (g *Group) snapshot() ([]journal.Record, error) {
 		case s.reader != nil:
 			e.Set(s.named("splits"), s.reader.listed)
 		default:
-			s.task.Rewrite()
-			result, err := s.task.Finish()
+			log, err := s.task.Whole()
 			if err != nil {
 				return nil, err
 			}
-			g.send(s, result.Blocks) // user code may emit whenever it is flushed
-			e.Set(s.named("state"), result.Log)
+			e.Set(s.named("state"), log)
 		}
 	}
 	g.books.whole, g.books.since = len(e), 0
@@ -145,9 +146,13 @@ func (g *Group) snapshot() ([]journal.Record, error) {
 func (g *Group) Committed(last bool) error {
 	return engine.Guarded(func() error {
 		g.acknowledge(last)
-		for _, s := range g.stages {
-			if s.spool != nil {
-				if err := g.commit(s); err != nil {
+		// All commit before any sweeps, since the sweep of one may find what another has prepared.
+		for _, f := range []func(*stage) error{g.commit, g.sweep} {
+			for _, s := range g.stages {
+				if s.spool == nil {
+					continue
+				}
+				if err := f(s); err != nil {
 					return err
 				}
 			}

@@ -47,7 +47,12 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	if err != nil {
 		return nil, err
 	}
-	job.Loads, job.AllowDropped = true, true // package versions has asked about what is dropped
+	job.AllowDropped = true // package versions has asked about that
+	// A script says itself what comes first.
+	job.Loads = !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {
+		spec, reads := n.Spec.(engine.SourceSpec)
+		return reads && spec.Lockstep()
+	})
 	return job, nil
 }
 

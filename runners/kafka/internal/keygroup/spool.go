@@ -157,7 +157,7 @@ func (g *Group) write(s *stage) (err error) {
 	return err
 }
 
-// commit makes a sink commit what the log has for it. What earlier owners have left beside that is removed then. Both wait
+// commit makes a sink commit what the log has for it. Like sweep, it waits
 // for the first committed part: until then, the key group may be another member's.
 func (g *Group) commit(s *stage) error {
 	sp := s.spool
@@ -178,6 +178,12 @@ func (g *Group) commit(s *stage) error {
 		}
 		sp.saved.Prepared, sp.saved.Lost = nil, false
 	}
+	return nil
+}
+
+// sweep removes what earlier owners have prepared in parts that were not committed.
+func (g *Group) sweep(s *stage) error {
+	sp := s.spool
 	for _, owner := range g.owners {
 		if _, err := sp.sink.Spec.(sweeper).Sweep(g.host.Context, owner); err != nil {
 			return fmt.Errorf("%v: %s: removing what an earlier member has left: %w", sp.sink.Site, sp.sink.Name, err)

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/engine"
@@ -147,10 +148,21 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 	}
 	for _, s := range last.Stages {
 		if v.Find(s.Name) < 0 {
-			changes = append(changes, runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: s.Name})
+			changes = append(changes, gone(job.Plan.Pipeline, s.Name))
 		}
 	}
 	return v, changes, nil
+}
+
+// gone returns the change for a stage that p does not have.
+func gone(p *model.Pipeline, name string) runners.PlanChange {
+	c := runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: name}
+	for _, r := range p.Renamings() {
+		if slices.ContainsFunc(r.Was, func(was string) bool { return name == was || strings.HasPrefix(name, was+"/") }) {
+			c.Verdict, c.Details = runners.Refused, []string{"the runner on Kafka does not follow model.FormerName; call " + r.Name + " by its former name"}
+		}
+	}
+	return c
 }
 
 // judge gives c the verdict on the state of a stage. Unreadable is the error of its blocks.

@@ -207,6 +207,11 @@ func (t *transaction) commit(ctx context.Context) error {
 	if err := t.commitOffsets(ctx); err != nil {
 		return fmt.Errorf("committing the offsets of a step: %w", err)
 	}
+	for _, p := range t.parts {
+		if p.claim.Swap(true) {
+			return fmt.Errorf("key group %d has ended in the middle of a step", p.unit.index)
+		}
+	}
 	if err := t.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return fmt.Errorf("committing a step: %w", err)
 	}

@@ -49,7 +49,8 @@ type unit struct {
 	// Its own.
 	group   *keygroup.Group
 	outlet  brokers.Outlet
-	pending bool // its last part is not committed yet
+	pending bool         // its last part is not committed yet
+	claim   *atomic.Bool // of that part
 	hurried bool
 	cuts    int // since it was told to leave
 }
@@ -60,6 +61,8 @@ type part struct {
 	unit    *unit
 	records []*kgo.Record
 	urgent  bool
+	// claim goes to the first who asks: the step that tries to commit the part, or the unit that abandons it.
+	claim *atomic.Bool
 }
 
 func newUnit(s *session, index int) *unit {
@@ -87,12 +90,25 @@ func (u *unit) run() {
 	}
 	err := u.begin(saved)
 	if saved = (journal.Saved{}); err == nil { // which frees the log
+		defer u.abandon() // after its own error has ended the session
 		err = u.work()
 		u.look()
 		err = errors.Join(err, u.group.Close())
 	}
 	if err != nil && u.ctx.Err() == nil {
 		u.s.end(failure{err})
+	}
+}
+
+// abandon removes what sinks have prepared in vain. If a step has tried to commit it, the next owner decides.
+func (u *unit) abandon() {
+	if u.pending && u.claim.Swap(true) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), handOverLimit/2)
+	defer cancel()
+	if err := u.group.Abandon(ctx); err != nil {
+		u.s.Logger.Warn("output that is never committed could not be removed", "group", u.index, "error", err)
 	}
 }
 
@@ -247,7 +263,8 @@ func (u *unit) answer() (err error) {
 			return err
 		}
 		if u.pending = p.Part != nil; u.pending {
-			p.records = u.outlet.Take()
+			u.claim = new(atomic.Bool)
+			p.records, p.claim = u.outlet.Take(), u.claim
 		}
 		u.look()
 	}

@@ -144,6 +144,11 @@ func (g *Group) snapshot() ([]journal.Record, error) {
 
 // Committed says that the last part is. Sinks commit then, and sources hear how far they are.
 func (g *Group) Committed(last bool) error {
+	for _, s := range g.stages { // first, since a commit may fail
+		if s.spool != nil {
+			s.spool.fresh = false
+		}
+	}
 	return engine.Guarded(func() error {
 		g.acknowledge(last)
 		// All commit before any sweeps, since the sweep of one may find what another has prepared.

@@ -30,6 +30,7 @@ type spool struct {
 	saved  writing
 	due    model.Timestamp // MaxTimestamp until the next cut sets it
 	lost   error           // ends the key group, once the log says so
+	fresh  bool            // it has written since the last committed part
 	counts map[*model.Node]engine.Counts
 }
 
@@ -123,6 +124,7 @@ func (g *Group) cutSpool(s *stage, last bool) error {
 // write hands the blocks to a writer, which prepares them.
 func (g *Group) write(s *stage) (err error) {
 	sp := s.spool
+	sp.fresh = true
 	if sp.saved.Written { // by the clock, so that it is also beyond those of writers whose part was not committed
 		sp.saved.Number = max(sp.saved.Number+1, uint64(max(0, g.now))/1000)
 	}
@@ -190,6 +192,20 @@ func (g *Group) sweep(s *stage) error {
 		}
 	}
 	return nil
+}
+
+// Abandon removes what sinks have got since the last committed part. The caller must know that no later part is ever committed.
+// The next owner sweeps, too, but a member that wakes from a pause may write after that.
+func (g *Group) Abandon(ctx context.Context) error {
+	return engine.Guarded(func() (all error) {
+		for _, s := range g.stages {
+			if s.spool != nil && s.spool.fresh { // so the sink has committed all that it had prepared before
+				_, err := s.spool.sink.Spec.(sweeper).Sweep(ctx, g.host.Owner)
+				all = errors.Join(all, err)
+			}
+		}
+		return all
+	})
 }
 
 type sweeper interface {

@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -22,6 +24,48 @@ func (w *world) produce(partition int32, seconds ...int64) {
 	for _, s := range seconds {
 		w.must(cl.ProduceSync(w.t.Context(), &kgo.Record{Topic: "in", Partition: partition, Timestamp: time.Unix(s, 0)}).FirstErr())
 	}
+}
+
+// An idling feed has splits that become idle. One of them does not open while stuck is open.
+type idling struct {
+	*feed
+	stuck chan struct{}
+}
+
+func (idling) IdleAfter() time.Duration { return 10 * time.Millisecond }
+
+func (f idling) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
+	if s.ID == "1" && f.stuck != nil {
+		select {
+		case <-f.stuck:
+		case <-ctx.Done():
+		}
+	}
+	return f.feed.Open(ctx, s)
+}
+
+func TestTheWatermarkWaitsForAnIdleSplitThatIsBeingRestored(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 1500
+	src := idling{feed: w.feed}
+	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, src)) }
+	idle := func(m *member, n int) {
+		w.until(fmt.Sprint(n, " splits are idle"), func() bool {
+			r := m.Report()
+			return len(r.Sources) > 0 && len(slices.DeleteFunc(r.Sources[0].Splits, func(s runners.SplitReport) bool { return !s.Idle })) == n
+		})
+	}
+	w.feed.release(500)
+	first := w.start(nil)
+	idle(first, 3)
+	first.stop()
+
+	w.feed.release(1499) // all splits get elements while nobody reads them
+	src.stuck = make(chan struct{})
+	second := w.start(nil)
+	idle(second, 2)
+	close(src.stuck)
+	w.finish(second)
 }
 
 // The topic has fewer partitions than there are key groups, and one of them stays empty.

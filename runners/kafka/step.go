@@ -113,6 +113,7 @@ func (s *session) gather() {
 type transaction struct {
 	*session
 	parts     []*part
+	arrivals  []int // key groups of which no step has told yet
 	snapshots map[*unit][]journal.Record
 	offsets   map[int32]int64 // of the next block, by key group
 	last      []*kgo.Record   // the last block for each key group
@@ -187,6 +188,11 @@ func (s *session) collect() *transaction {
 			t.snapshots[u] = u.snapshot[:min(len(u.snapshot), snapshotRecords)]
 		}
 	}
+	for g, u := range s.units {
+		if len(t.offsets) > 0 && !u.told {
+			t.arrivals, u.told = append(t.arrivals, g), true
+		}
+	}
 	return t
 }
 
@@ -251,7 +257,7 @@ func (t *transaction) write(ctx context.Context) (firsts map[*unit]*kgo.Record) 
 			t.producer.Produce(ctx, r, written)
 		}
 	}
-	for _, v := range t.plan.News(parts, t.flow.closes(t.bytes)) { // rule 1
+	for _, v := range t.plan.News(t.arrivals, parts, t.flow.closes(t.bytes)) { // rule 1
 		for to := range t.KeyGroups {
 			put(blocks, to, nil, v)
 		}

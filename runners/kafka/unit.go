@@ -37,6 +37,7 @@ type unit struct {
 
 	// Under the session's lock.
 	open      bool
+	told      bool             // a step has told the others that it is here
 	part      *part            // for the next step
 	snapshot  []journal.Record // what is left to write
 	committed int64            // the offset of its next block, as its log has it

@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka"
@@ -48,7 +49,9 @@ func newWorld(t *testing.T, opts ...kfake.Opt) *world {
 }
 
 // sums takes two shuffles to add up the numbers of each ten seconds.
-func sums(p *model.Pipeline, f *feed) model.PCollection[string] {
+func sums(p *model.Pipeline, f *feed) model.PCollection[string] { return sumsOf(p, f) }
+
+func sumsOf(p *model.Pipeline, f source.Source[int64]) model.PCollection[string] {
 	windowed := transforms.Window(transforms.Read(p, f, model.Name("numbers")), model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}})
 	fine := transforms.CombinePerKey(transforms.KeyBy(windowed, func(n int64) int64 { return n % 50 }), transforms.Sum, model.Name("fine"))
 	again := transforms.Map(fine, func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key%5, kv.Value) })

@@ -90,7 +90,15 @@ func (p *Plan) pack(records [][]byte, sender int, f frame) [][]byte {
 }
 
 // News returns the records that each key group gets for the parts of a step. Waits asks them to answer soon.
-func (p *Plan) News(parts []*Part, waits bool) (records [][]byte) {
+//
+// Arrived are the key groups that the member has got since its last step. They are no longer idle: their splits may have got
+// elements while nobody read them, and the watermark must not pass those while the logs are read.
+func (p *Plan) News(arrived []int, parts []*Part, waits bool) (records [][]byte) {
+	for _, group := range arrived {
+		for _, s := range p.Plan.Stages {
+			records = p.pack(records, ofNews, frame{markFrame, s.ID, group, appendMarks(nil, noMark)})
+		}
+	}
 	for _, part := range parts {
 		for _, f := range part.news {
 			records = p.pack(records, ofNews, f)

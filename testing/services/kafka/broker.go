@@ -29,13 +29,14 @@ type broker struct {
 	node       int // from 1 on
 	port       int
 	controller int // the port of the first node's controller
+	replicas   int // of each partition
 }
 
 // cluster returns the first n nodes of the cluster in dir.
-func cluster(dir string, port, n int) []broker {
-	nodes := []broker{{dir: dir, node: 1, port: port, controller: port + 1}}
+func cluster(dir string, port, n, replicas int) []broker {
+	nodes := []broker{{dir: dir, node: 1, port: port, controller: port + 1, replicas: replicas}}
 	for i := 2; i <= n; i++ {
-		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), node: i, port: port + i, controller: port + 1})
+		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), node: i, port: port + i, controller: port + 1, replicas: replicas})
 	}
 	return nodes
 }
@@ -79,7 +80,7 @@ func (b broker) format(jars string) error {
 		return err
 	}
 	err = template.Must(template.New("").Parse(properties)).Execute(f, map[string]any{
-		"Node": b.node, "Port": b.port, "Controller": b.controller, "Data": b.file("data"),
+		"Node": b.node, "Port": b.port, "Controller": b.controller, "Data": b.file("data"), "Replicas": b.replicas,
 	})
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err

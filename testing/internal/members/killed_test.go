@@ -1,0 +1,219 @@
+package members
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+var (
+	kills   = flag.Int("kills", 10, "how many members are killed")
+	pauses  = flag.Int("pauses", 3, "how many members are paused for longer than their session")
+	outages = flag.Int("outages", 0, "how often the command of -outage is run")
+	outage  = flag.String("outage", "", "a shell `command` that kills a broker, and starts it again")
+	seed    = flag.Uint64("seed", 0, "the seed of the events and the blows; 0 draws one")
+	rate    = flag.Int("rate", 500, "events a second")
+)
+
+const (
+	sessionTimeout = time.Second
+	// patience is how long nothing may happen. It is longer than the timeout of a transaction.
+	patience = 90 * time.Second
+)
+
+func TestMembersThatAreKilledAndPausedCommitWhatTheDirectRunnerDoes(t *testing.T) {
+	if os.Getenv("MILLRACE_KAFKA") == "" {
+		t.Skip("enable with: .ci/soak members (or set MILLRACE_KAFKA as go run ./testing/services/kafka up says)")
+	}
+	if *outages > 0 && *outage == "" {
+		t.Fatal("-outages needs the command of -outage")
+	}
+	seed := cmp.Or(*seed, rand.Uint64())
+	a := newApp(t)
+	t.Logf("-seed=%d; the app is %s; if the test fails, its topics stay, and so does %s", seed, a.name, a.folder)
+	finish := fill(t, a.input, seed)
+	for i := range a.members {
+		a.start(i)
+	}
+	a.disturb(rand.New(rand.NewPCG(seed, 2)))
+	events := finish()
+
+	want := a.direct(events)
+	topic := newTail(t, a.got.topic)
+	a.await(topic, want)
+	for _, p := range a.members {
+		p.signal(syscall.SIGTERM)
+	}
+	for _, p := range a.members {
+		p.mustEndWell(t)
+	}
+	if d := a.got.results(t, topic).difference(want); d != "" {
+		t.Errorf("after the members have stopped, the results differ from those of the direct runner:%s", d)
+	}
+	if names := a.got.hidden(t); len(names) > 0 {
+		t.Errorf("%d hidden files are left, such as %q", len(names), names[:min(len(names), 5)])
+	}
+	a.readLogs()
+}
+
+// An app is three members, and where they read and write.
+type app struct {
+	t                   *testing.T
+	name, input, folder string
+	got, want           place
+	members             [3]*process
+	all                 []*process // with the dead
+}
+
+func newApp(t *testing.T) *app {
+	folder, err := os.MkdirTemp("", "members-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if !t.Failed() {
+			os.RemoveAll(folder)
+		}
+	})
+	name := filepath.Base(folder)
+	a := &app{t: t, name: name, input: name + "-events", folder: folder}
+	a.got, a.want = place{name + "-got", filepath.Join(folder, "got")}, place{name + "-want", filepath.Join(folder, "want")}
+	for _, p := range []place{a.got, a.want} {
+		if err := os.Mkdir(p.folder, 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	createTopics(t, name, a.input, a.got.topic, a.want.topic)
+	return a
+}
+
+func (a *app) start(i int) {
+	a.members[i] = start(a.t, filepath.Join(a.folder, fmt.Sprintf("member-%03d.log", len(a.all))),
+		"-input", a.input, "-output", a.got.topic, "-folder", a.got.folder,
+		"-runner", "kafka", "-brokers", strings.Join(brokers(), ","), "-app", a.name, "-key-groups", "8",
+		"-session-timeout", sessionTimeout.String(), "-step-every", "100ms", "-checkpoint-every", "500ms")
+	a.all = append(a.all, a.members[i])
+}
+
+func (a *app) mustRun() {
+	a.t.Helper()
+	for _, p := range a.members {
+		p.mustRun(a.t)
+	}
+}
+
+// disturb deals the blows. A pause or an outage goes on during the next ones.
+func (a *app) disturb(r *rand.Rand) {
+	blows := slices.Concat(slices.Repeat([]string{"kill"}, *kills), slices.Repeat([]string{"pause"}, *pauses), slices.Repeat([]string{"outage"}, *outages))
+	r.Shuffle(len(blows), func(i, j int) { blows[i], blows[j] = blows[j], blows[i] })
+	var down sync.WaitGroup
+	defer down.Wait()
+	began, working := time.Now(), map[string]int{}
+	for n, blow := range blows {
+		i := r.IntN(len(a.members))
+		p := a.members[i]
+		if r.IntN(4) > 0 || blow == "outage" { // or all blows might meet members that are still joining
+			a.awaitWork(p)
+		}
+		time.Sleep(time.Duration(r.Int64N(int64(sessionTimeout))))
+		if a.mustRun(); p.works(a.t) {
+			working[blow]++
+		}
+		switch blow {
+		case "kill":
+			p.kill()
+			a.start(i)
+		case "pause":
+			time.Sleep(time.Until(p.wakes.Add(100 * time.Millisecond)))
+			p.pause(sessionTimeout*5/4 + time.Duration(r.Int64N(int64(2*sessionTimeout))))
+		case "outage":
+			down.Wait()
+			down.Go(func() {
+				if out, err := exec.Command("sh", "-c", *outage).CombinedOutput(); err != nil {
+					a.t.Errorf("-outage: %v\n%s", err, out)
+				}
+			})
+		}
+		if blow == "outage" || (n+1)%25 == 0 {
+			a.t.Logf("blow %d of %d, after %.0f s: %s", n+1, len(blows), time.Since(began).Seconds(), blow)
+		}
+	}
+	a.t.Logf("%d kills, %d pauses and %d outages in %.0f s; %d kills and %d pauses met a member that had committed",
+		*kills, *pauses, *outages, time.Since(began).Seconds(), working["kill"], working["pause"])
+}
+
+func (a *app) awaitWork(p *process) {
+	for began := time.Now(); !p.works(a.t); time.Sleep(20 * time.Millisecond) {
+		if a.mustRun(); time.Since(began) > patience {
+			a.dumpStacks()
+			a.t.Fatalf("the member of %s has committed nothing in %v; the logs end with the stacks", p.log, patience)
+		}
+	}
+}
+
+func (a *app) dumpStacks() {
+	for _, p := range a.members {
+		p.signal(syscall.SIGCONT)
+		p.signal(syscall.SIGQUIT)
+		<-p.ended
+	}
+}
+
+// direct returns the results of the direct runner for the whole input.
+func (a *app) direct(events int64) results {
+	t := a.t
+	p := start(t, filepath.Join(a.folder, "direct.log"), "-input", a.input, "-to-end", "-output", a.want.topic, "-folder", a.want.folder)
+	if p.mustEndWell(t); strings.Contains(p.output(t), saysDropped) {
+		p.fatal(t, "the direct runner has dropped elements")
+	}
+	want := a.want.results(t, newTail(t, a.want.topic))
+	count := kinds(want["topic"])
+	t.Logf("the direct runner has these lines in each of three sinks: %v; and %d rows in the table", count, len(want["table"]))
+	if count["event"] != int(events) || len(count) != 6 || len(want["table"]) == 0 {
+		t.Fatalf("these are not the results of %d events", events)
+	}
+	return want
+}
+
+// await returns when the members have committed the results. It gives up if these stay wrong and unchanged.
+func (a *app) await(topic *tail, want results) {
+	began := time.Now()
+	for last, changed := "", began; ; time.Sleep(time.Second) {
+		a.mustRun()
+		switch d := a.got.results(a.t, topic).difference(want); {
+		case d == "":
+			a.t.Logf("the members have the same, %.0f s later", time.Since(began).Seconds())
+			return
+		case d != last:
+			last, changed = d, time.Now()
+		case time.Since(changed) > patience:
+			a.dumpStacks()
+			a.readLogs()
+			a.t.Fatalf("the results differ from those of the direct runner, and have not changed in %v:%s", patience, d)
+		}
+	}
+}
+
+// readLogs fails if a member has dropped elements. It also tells what the blows have caused.
+func (a *app) readLogs() {
+	var all strings.Builder
+	for _, p := range a.all {
+		text := p.output(a.t)
+		if all.WriteString(text); strings.Contains(text, saysDropped) {
+			a.t.Errorf("the member of %s has dropped elements", p.log)
+		}
+	}
+	count := func(s string) int { return strings.Count(all.String(), s) }
+	a.t.Logf("members got key groups %d times, joined again %d times, were taken for dead %d times, and aborted %d transactions of others",
+		count("the member gets key groups"), count("joins again"), count("taken this member for dead"), count("that is gone is aborted"))
+}

@@ -1,0 +1,109 @@
+package members
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// programVariable makes the test binary run the program.
+const programVariable = "MILLRACE_MEMBERS_PROGRAM"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(programVariable) != "" {
+		go func() { // the test holds the other end, so no member outlives it
+			_, _ = os.Stdin.Read(make([]byte, 1))
+			os.Exit(1)
+		}()
+		os.Exit(program(os.Args[1:]))
+	}
+	os.Exit(m.Run())
+}
+
+// A process runs the program.
+type process struct {
+	cmd   *exec.Cmd
+	log   string
+	ended chan struct{}
+	wakes time.Time // from its last pause
+}
+
+func start(t *testing.T, log string, args ...string) *process {
+	t.Helper()
+	f, err := os.Create(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	p := &process{cmd: exec.Command(os.Args[0], args...), log: log, ended: make(chan struct{})}
+	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = append(os.Environ(), programVariable+"=1"), f, f
+	if _, err := p.cmd.StdinPipe(); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer close(p.ended)
+		_ = p.cmd.Wait() // ProcessState has it
+	}()
+	t.Cleanup(p.kill)
+	return p
+}
+
+// signal does nothing to a process that has ended.
+func (p *process) signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
+
+func (p *process) kill() {
+	p.signal(syscall.SIGKILL)
+	<-p.ended
+}
+
+func (p *process) pause(d time.Duration) {
+	p.signal(syscall.SIGSTOP)
+	p.wakes = time.Now().Add(d)
+	time.AfterFunc(d, func() { p.signal(syscall.SIGCONT) })
+}
+
+func (p *process) output(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(p.log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func (p *process) works(t *testing.T) bool { return strings.Contains(p.output(t), saysWorking) }
+
+// fatal ends the test with the end of the process's log.
+func (p *process) fatal(t *testing.T, what string) {
+	t.Helper()
+	text := p.output(t)
+	t.Fatalf("%s; the end of %s:\n%s", what, p.log, text[max(0, len(text)-3000):])
+}
+
+func (p *process) mustRun(t *testing.T) {
+	t.Helper()
+	select {
+	case <-p.ended:
+		p.fatal(t, "a member has ended by itself, with "+p.cmd.ProcessState.String())
+	default:
+	}
+}
+
+func (p *process) mustEndWell(t *testing.T) {
+	t.Helper()
+	select {
+	case <-p.ended:
+	case <-time.After(patience):
+		p.signal(syscall.SIGQUIT) // for its stacks
+		<-p.ended
+	}
+	if !p.cmd.ProcessState.Success() {
+		p.fatal(t, "a process has not ended well: "+p.cmd.ProcessState.String())
+	}
+}

@@ -1,0 +1,148 @@
+package members
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file fills the input, and reads the topics of results.
+
+const (
+	partitions = 5
+	// An event comes each millisecond of event time, and is less than disorder behind.
+	disorder = 500 * time.Millisecond
+)
+
+func connect(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(brokers()...), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// createTopics makes topics with the replication of the cluster. They and those of the app stay if the test fails.
+func createTopics(t *testing.T, app string, names ...string) {
+	t.Helper()
+	admin := kadm.NewClient(connect(t))
+	for _, name := range names {
+		if _, err := admin.CreateTopic(t.Context(), partitions, -1, nil, name); err != nil {
+			t.Fatalf("creating topic %s: %v", name, err)
+		}
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			return
+		}
+		if _, err := admin.DeleteTopics(context.Background(), append(names, app+"-blocks", app+"-state", app+"-plans")...); err != nil {
+			t.Errorf("deleting the topics: %v", err)
+		}
+	})
+}
+
+// fill writes events until finish is called. That moves the watermark past them all, and returns their number.
+func fill(t *testing.T, topic string, seed uint64) (finish func() int64) {
+	cl := connect(t, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(1<<20))
+	failed := make(chan error, 1)
+	put := func(partition int64, e event) {
+		cl.Produce(t.Context(), &kgo.Record{Partition: int32(partition), Value: e.encode()}, func(_ *kgo.Record, err error) {
+			if err != nil {
+				select {
+				case failed <- err:
+				default:
+				}
+			}
+		})
+	}
+	first := model.TimestampOf(time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC))
+	ctx, stop := context.WithCancel(t.Context())
+	var filling sync.WaitGroup
+	var n int64
+	filling.Go(func() {
+		r := rand.New(rand.NewPCG(seed, 1))
+		for began := time.Now(); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+			for due := int64(time.Since(began).Seconds() * float64(*rate)); n < due; n++ {
+				ms := n - r.Int64N(disorder.Milliseconds()-1)
+				put(n%partitions, event{n, first + model.Timestamp(ms*1000+n%1000), fmt.Sprint("u", r.IntN(200)), r.Int64N(1000)})
+			}
+		}
+	})
+	t.Cleanup(filling.Wait)
+	return func() int64 {
+		t.Helper()
+		stop()
+		filling.Wait()
+		for p := range int64(partitions) {
+			put(p, event{-1, first.Add(time.Duration(n)*time.Millisecond + time.Hour), "nobody", 0})
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		err := cl.Flush(ctx)
+		if len(failed) > 0 {
+			err = <-failed
+		}
+		if err != nil {
+			t.Fatalf("filling topic %s: %v", topic, err)
+		}
+		return n
+	}
+}
+
+// A tail has the committed values of a topic.
+type tail struct {
+	topic  string
+	client *kgo.Client
+	next   map[int32]int64
+	values []string
+}
+
+func newTail(t *testing.T, topic string) *tail {
+	cl := connect(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
+	return &tail{topic: topic, client: cl, next: map[int32]int64{}}
+}
+
+// read returns all values up to the present end. So it waits for the transactions that are open.
+func (l *tail) read(t *testing.T) []string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var ends kadm.ListedOffsets
+	for {
+		var err error
+		if ends, err = kadm.NewClient(l.client).ListEndOffsets(ctx, l.topic); err == nil {
+			err = ends.Error()
+		}
+		if err == nil {
+			break
+		} else if ctx.Err() != nil {
+			t.Fatalf("the end of topic %s: %v", l.topic, err)
+		}
+		time.Sleep(100 * time.Millisecond) // a leader may be moving
+	}
+	for p, end := range ends[l.topic] {
+		for l.next[p] < end.Offset {
+			fetches := l.client.PollFetches(ctx)
+			if err := fetches.Err(); err != nil {
+				t.Fatalf("partition %d of topic %s is read up to %d of %d; a transaction may still be open: %v", p, l.topic, l.next[p], end.Offset, err)
+			}
+			for r := range fetches.RecordsAll() {
+				if l.next[r.Partition] = r.Offset + 1; !r.Attrs.IsControl() {
+					l.values = append(l.values, string(r.Value))
+				}
+			}
+		}
+	}
+	return slices.Clone(l.values)
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -64,7 +65,7 @@ func program(args []string) int {
 	flags.StringVar(&to.topic, "output", "", "the topic of the results")
 	flags.StringVar(&to.folder, "folder", "", "the folder of the other results")
 	working := false
-	progress := func(r millrace.Report) {
+	progress := func(r runners.Report) {
 		if !working && r.Member != nil && r.Member.Steps > 0 {
 			working = true
 			fmt.Println(saysWorking)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/model"
 )
@@ -36,10 +37,16 @@ func connect(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 // createTopics makes topics with the replication of the cluster. They and those of the app stay if the test fails.
 func createTopics(t *testing.T, app string, names ...string) {
 	t.Helper()
-	admin := kadm.NewClient(connect(t))
+	cl := connect(t)
+	admin := kadm.NewClient(cl)
 	for _, name := range names {
 		if _, err := admin.CreateTopic(t.Context(), partitions, -1, nil, name); err != nil {
 			t.Fatalf("creating topic %s: %v", name, err)
+		}
+		for began := time.Now(); !allKnow(t.Context(), cl, name); time.Sleep(20 * time.Millisecond) {
+			if time.Since(began) > patience {
+				t.Fatalf("some broker does not know the new topic %s", name)
+			}
 		}
 	}
 	t.Cleanup(func() {
@@ -49,6 +56,17 @@ func createTopics(t *testing.T, app string, names ...string) {
 		if _, err := admin.DeleteTopics(context.Background(), append(names, app+"-blocks", app+"-state", app+"-plans")...); err != nil {
 			t.Errorf("deleting the topics: %v", err)
 		}
+	})
+}
+
+// allKnow reports whether each broker has heard of a topic. Until then, a member may be told that there is none.
+func allKnow(ctx context.Context, cl *kgo.Client, topic string) bool {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	cluster, err := req.RequestWith(ctx, cl)
+	return err == nil && !slices.ContainsFunc(cluster.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+		resp, err := req.RequestWith(ctx, cl.Broker(int(b.NodeID)))
+		return err != nil || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0
 	})
 }
 

@@ -15,6 +15,8 @@
 //
 // Those of 15d1c06 have manifests of formats 2 and 3, layout 1 of a state directory, and format 1 of shipping.
 //
+// The topics of the runner on Kafka have format 1. Their sample is runners/kafka/testdata/format1.json, which a test there opens.
+//
 // The invariant: a sample is never recorded again or removed. If it does not open, the library is wrong.
 //
 // # Adding a sample

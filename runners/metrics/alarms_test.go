@@ -178,7 +178,7 @@ func TestThePageHasTheAlarmsOfTheFile(t *testing.T) {
 }
 
 func TestThePageNamesMetricsThatExist(t *testing.T) {
-	exist := names(t, full())
+	exist := append(names(t, full()), names(t, member())...)
 	for _, m := range regexp.MustCompile("`([a-z]+_[a-z_]*)(\\*?)`").FindAllStringSubmatch(read(t, page), -1) {
 		other := slices.Contains([]string{"go_", "process_", "millrace_", "rule_files"}, m[1])
 		if !other && !slices.ContainsFunc(exist, func(name string) bool { return name == m[1] || m[2] == "*" && strings.HasPrefix(name, m[1]) }) {

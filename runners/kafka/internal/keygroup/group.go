@@ -60,9 +60,10 @@ type stage struct {
 	marks   []mark // of all key groups, as they were heard
 	out     mark   // its own, at the last cut
 	told    mark
-	heard   bool // marks has changed since the last cut
-	touched bool // the task has done something since then
-	sent    bool // and has sent blocks
+	passed  blocks.Mark // what the tasks behind it know, unless it is a source
+	heard   bool        // marks has changed since the last cut
+	touched bool        // the task has done something since then
+	sent    bool        // and has sent blocks
 }
 
 // Open makes a key group go on from what it has saved. It takes over the values.
@@ -84,7 +85,7 @@ func (g *Group) open() error {
 		return err
 	}
 	for _, s := range g.plan.Plan.Stages {
-		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, told: noMark, touched: true}
+		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, told: noMark, passed: noMark.Mark, touched: true}
 		g.stages = append(g.stages, st)
 		if b := g.books.take(st.named("marks")); b != nil {
 			if err := readMarks(b, st.marks); err != nil {
@@ -227,15 +228,37 @@ func (g *Group) hear(from *stage, group int, m mark) error {
 	return g.pass(from, group)
 }
 
-// pass tells the tasks behind a stage one of its marks.
+// pass tells the tasks behind a stage that one of its marks has changed.
+//
+// Only the key groups of a source are idle one by one. Those of a later stage all wake for the same reason, and some hear of it
+// steps after others. So they count as one: otherwise the watermarks of the first would overtake the results of the last.
 func (g *Group) pass(from *stage, group int) error {
-	m := from.marks[group]
+	if from.reader != nil {
+		return g.tell(from, group, from.marks[group].Mark)
+	}
+	all := blocks.Mark{Watermark: model.MaxTimestamp, Idle: !from.ended(), Loaded: true}
+	for _, m := range from.marks {
+		all = blocks.Mark{Watermark: min(all.Watermark, m.Watermark), Idle: all.Idle && (m.Idle || m.ended()), Loaded: all.Loaded && m.Loaded}
+	}
+	if all == from.passed {
+		return nil
+	}
+	from.passed = all
+	for group := range from.marks {
+		if err := g.tell(from, group, all); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g *Group) tell(from *stage, group int, m blocks.Mark) error {
 	for _, s := range g.stages[from.ID+1:] {
 		for feed, f := range slices.Backward(s.Feeds) { // side inputs first, since the main input may need them
 			if f.From != from.Stage || s.task == nil {
 				continue
 			}
-			if err := g.use(s, func(t *blocks.Task) error { return t.Hear(feed, group, m.Mark) }); err != nil {
+			if err := g.use(s, func(t *blocks.Task) error { return t.Hear(feed, group, m) }); err != nil {
 				return err
 			}
 		}

@@ -97,6 +97,7 @@ const (
 	CheckpointLink LinkKind = "checkpoint"
 	SinkLink       LinkKind = "sink"
 	RunLink        LinkKind = "run"
+	MemberLink     LinkKind = "member" // a key group that another member on Kafka has
 )
 
 // A DroppedElement is one of the last elements that a grouping dropped as too late.

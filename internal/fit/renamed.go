@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/origin"
 	"github.com/millrace/millrace/model"
 )
 
@@ -23,13 +24,11 @@ func rename(m *checkpoint.Manifest, p *model.Pipeline) renamed {
 	if m == nil || len(p.Renamings()) == 0 {
 		return renamed{Manifest: m}
 	}
-	now := map[string]string{}
+	var names []string
 	for _, t := range m.Transforms {
-		now[t.Name] = t.Name
+		names = append(names, t.Name)
 	}
-	for _, r := range p.Renamings() {
-		apply(now, r)
-	}
+	now := origin.Renamed(names, p)
 	out := renamed{&checkpoint.Manifest{}, map[string]string{}}
 	*out.Manifest = *m
 	for was, name := range now {
@@ -41,41 +40,6 @@ func rename(m *checkpoint.Manifest, p *model.Pipeline) renamed {
 		out.replace(now)
 	}
 	return out
-}
-
-// apply renames the transform that has one of r's former names in the checkpoint, the
-// newest that is there, and all its parts. If another transform has the present name, apply
-// moves that out of the way: nothing in the pipeline could claim it.
-func apply(now map[string]string, r model.Renaming) {
-	under := func(name, transform string) bool { return name == transform || r.Composite && isPart(name, transform) }
-	i := slices.IndexFunc(r.Was, func(was string) bool {
-		for _, n := range now {
-			if under(n, was) {
-				return true
-			}
-		}
-		return false
-	})
-	if i < 0 {
-		return
-	}
-	for name, n := range now {
-		switch {
-		case under(n, r.Was[i]):
-			now[name] = r.Name + n[len(r.Was[i]):]
-		case under(n, r.Name):
-			now[name] = r.Name + displaced + n[len(r.Name):]
-		}
-	}
-}
-
-// displaced ends the name of a transform whose name another one has now.
-const displaced = " (before)"
-
-// isPart reports whether name is the name of a part of transform.
-func isPart(name, transform string) bool {
-	rest, ok := strings.CutPrefix(name, transform)
-	return ok && strings.HasPrefix(rest, "/")
 }
 
 // replace gives everything in the manifest the name that now maps its old one to.

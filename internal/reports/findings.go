@@ -39,6 +39,9 @@ func (t *trial) findings() []runners.Finding {
 }
 
 func (t *trial) checkpoint() string {
+	if t.Report.Member != nil {
+		return "its last step"
+	}
 	if n := t.Report.Checkpoints.Newest; n > 0 {
 		return fmt.Sprint("checkpoint ", n)
 	}
@@ -76,7 +79,7 @@ func (t *trial) runFails() []runners.Finding {
 		in, who = " in "+last.Transform, "`"+last.Line+"`"
 	}
 	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoted(last.Error), some(last.Times, "time"), t.clock(last.At))
-	if r.State == runners.Running && r.Checkpoints.Taken > 0 && t.now.Sub(last.At) >= hangsAfter {
+	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangsAfter {
 		f.Severity, f.What = runners.Watch, "The run has failed"+in+", and runs again"
 		f.Why += " Nothing is lost."
 		return []runners.Finding{f}
@@ -93,9 +96,16 @@ func (t *trial) runFails() []runners.Finding {
 	case t.SetsAside:
 		f.ToDo = append(f.ToDo, "The element is set aside when it has failed as often as `-set-aside` says. If it cannot be, the log says why.")
 	default:
-		f.ToDo = append(f.ToDo, "If the element is to blame, mend the code. Or start the program with `-set-aside 3`: it then writes the element to a file, and goes on without it.")
+		f.ToDo = append(f.ToDo, "If the element is to blame, mend the code. Or start the program with `-set-aside 3`: it then writes the element "+t.asidePlace()+", and goes on without it.")
 	}
 	return []runners.Finding{f}
+}
+
+func (t *trial) asidePlace() string {
+	if t.Report.Member != nil {
+		return "to a topic"
+	}
+	return "to a file"
 }
 
 func (t *trial) commitsHang() (list []runners.Finding) {
@@ -176,10 +186,14 @@ func (t *trial) callHangs(l *runners.Link) runners.Finding {
 func (t *trial) stepHangs(stage int) runners.Finding {
 	names := t.Report.Stages[stage].Transforms
 	age := slices.MaxFunc(t.Tasks[stage], func(a, b Task) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
+	harm := "No checkpoint gets past it."
+	if t.Report.Member != nil {
+		harm = "Its key group stands still."
+	}
 	return runners.Finding{
 		Kind: runners.StepHangs, Severity: runners.Wrong, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckAfter,
 		What: "Results wait: code in the stage " + names[0] + " does not return, or has become very slow",
-		Why:  fmt.Sprintf("A task has been in one step since %s: in your code, a source or a sink of %s. No checkpoint gets past it. Nothing is lost.", t.clock(t.now.Add(-age)), strings.Join(names, ", ")),
+		Why:  fmt.Sprintf("A task has been in one step since %s: in your code, a source or a sink of %s. %s Nothing is lost.", t.clock(t.now.Add(-age)), strings.Join(names, ", "), harm),
 		ToDo: []string{
 			"See whether a service, database or disk that this code uses answers. When it does, the run goes on by itself.",
 			"`kill -QUIT PID` prints where the code is, and ends the process. The next start goes on from " + t.checkpoint() + ".",
@@ -205,6 +219,10 @@ func (t *trial) watermarksStand() (list []runners.Finding) {
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
 			t.sourceStands(&f, c.stage.Head, cause)
 			f.What = stands + f.What
+		case runners.MemberLink:
+			f.Subject = t.plan.Stages[cause.Stage].Head.Name
+			f.What, f.Why = stands+cause.Name+" holds the watermark", cause.Text
+			f.ToDo = []string{"Look at the member that has this key group: its findings say why. The metric `key_group_lag_seconds` has a series for each key group of a member."}
 		default: // it has a finding of its own
 			continue
 		}
@@ -374,16 +392,23 @@ func (t *trial) blameSlow(f *runners.Finding, busiest int) {
 	f.What += ": the stage " + s.Transforms[0] + " limits it"
 	f.Why += fmt.Sprintf(" The busiest task works %.0f %% of the time, in %s.", 100*s.Busiest, strings.Join(s.Transforms, ", "))
 	f.ToDo = []string{"If that stage waits for a slow sink or service, see to that. If it computes, give the run more cores. In both cases, more tasks may help: `-parallelism N`"}
+	if t.Report.Member != nil {
+		f.ToDo = []string{"If that stage waits for a slow sink or service, see to that. If it computes, start more members."}
+	}
 }
 
 func (t *trial) setAside() []runners.Finding {
 	if t.AsideAt.IsZero() || t.now.Sub(t.AsideAt) > time.Hour {
 		return nil
 	}
+	place := "the folder of `-set-aside-dir`, or `set-aside` in the state directory"
+	if m := t.Report.Member; m != nil {
+		place = "the topic `" + m.App + "-set-aside`"
+	}
 	return []runners.Finding{{
 		Kind: runners.ElementSetAside, Severity: runners.Watch, Subject: t.AsideIn, Stage: t.stageOf(t.AsideIn), Since: t.AsideAt,
 		What: "An element was set aside, since " + t.AsideIn + " fails at it",
 		Why:  fmt.Sprintf("That makes %d since the program started, the last at %s. They count in no result.", t.Report.SetAside, t.clock(t.AsideAt)),
-		ToDo: []string{"Read them in the folder of `-set-aside-dir`, or `set-aside` in the state directory. Mend " + t.where(t.AsideIn) + ", and send them again."},
+		ToDo: []string{"Read them in " + place + ". Mend " + t.where(t.AsideIn) + ", and send them again."},
 	}}
 }

@@ -61,7 +61,7 @@ func (t *trial) hold(s *plan.Stage, name string) runners.Hold {
 		h.Links, h.Since, h.Stands = links, since, true
 		return h
 	}
-	if t.Tasks == nil || t.Report.Stages[s.ID].Ended == len(t.Tasks[s.ID]) {
+	if t.Tasks == nil || t.Report.Stages[s.ID].Ended == t.Report.Stages[s.ID].Tasks {
 		return h
 	}
 	first, waits := t.firstLink(s, name)
@@ -73,7 +73,7 @@ func (t *trial) hold(s *plan.Stage, name string) runners.Hold {
 		h.Stands = true
 	case runners.PaneLink, runners.TransformLink: // it comes in its time
 		h.Stands = false
-	case runners.SourceLink, runners.SplitLink: // if that moves, elements only wait for a window of a side input, or for their turn
+	case runners.SourceLink, runners.SplitLink, runners.MemberLink: // if that moves, elements only wait for a window of a side input, or for their turn
 		h.Stands = h.Stands && t.now.Sub(t.markSince(cause.Stage)) >= standsAfter
 	}
 	return h
@@ -153,11 +153,17 @@ func (t *trial) follow(s *plan.Stage, first, stands bool) []runners.Link {
 		}
 		return []runners.Link{l}
 	}
+	i := t.lowestOut(s.ID)
+	task, feeds := t.Tasks[s.ID][i], s.Feeds
+	if task.Elsewhere && !first && (len(feeds) == 0 || task.Out < t.out(t.lowestFeed(feeds, true).ID)) {
+		return []runners.Link{{
+			Kind: runners.MemberLink, Name: fmt.Sprintf("%s, key group %d", verb(s.Head), i), Stage: s.ID, Watermark: task.Out,
+			Text: "This member does not work on that key group. Another member has it, or it is being restored.",
+		}}
+	}
 	if s.Head.Class == model.Source {
 		return t.source(s, stands)
 	}
-	i := t.lowestOut(s.ID)
-	task, feeds := t.Tasks[s.ID][i], s.Feeds
 	link := runners.Link{Kind: runners.TransformLink, Name: s.Head.Name, Stage: s.ID, Watermark: task.Out}
 	if s.Head.Traits.LooksUp {
 		// While elements wait, a side input is to blame. Otherwise only the main input has a say.
@@ -336,7 +342,7 @@ func (t *trial) idle(stage int) bool {
 func (t *trial) lowestOut(stage int) int {
 	tasks, idle, best := t.Tasks[stage], t.idle(stage), -1
 	for i, x := range tasks {
-		if x.Idle == idle && (best < 0 || idle && x.Out > tasks[best].Out || !idle && x.Out < tasks[best].Out) {
+		if x.Idle == idle && (best < 0 || x.Out == tasks[best].Out && tasks[best].Elsewhere || idle && x.Out > tasks[best].Out || !idle && x.Out < tasks[best].Out) {
 			best = i
 		}
 	}

@@ -32,6 +32,8 @@ type Task struct {
 	// Out is the watermark that it has sent on.
 	Out   model.Timestamp
 	Ended bool
+	// Elsewhere says that the task is not at work in this process. Only Out, Idle and Ended are known then.
+	Elsewhere bool
 	// Busy is the time of its finished steps, and InStep that of the one under way.
 	Busy, InStep time.Duration
 }
@@ -41,6 +43,8 @@ type Sight struct {
 	Report runners.Report
 	// Tasks are by the ID of their stage. They are nil while no attempt is under way.
 	Tasks [][]Task
+	// Moves rises whenever the process has other tasks than before.
+	Moves int
 	// Holder asks a task what holds its watermark.
 	Holder func(stage, task int) engine.Holder
 	// SetsAside says that the run sets elements aside.
@@ -110,8 +114,8 @@ type Verdict struct{ report runners.Report }
 
 // Look takes a sight, about one each second. It takes over the report in it.
 func (j *Judge) Look(s Sight) *Verdict {
-	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.marks == nil {
-		j.attempt, j.past, j.marks = s.Report.Restart.Restarts, nil, make([]mark, len(j.plan.Stages))
+	if s.Tasks == nil || s.Report.Restart.Restarts+s.Moves != j.attempt || j.marks == nil {
+		j.attempt, j.past, j.marks = s.Report.Restart.Restarts+s.Moves, nil, make([]mark, len(j.plan.Stages))
 		j.calls, j.splits = map[[2]int]call{}, nil
 	}
 	t := &trial{Judge: j, Sight: s, now: s.Report.Now, holders: map[[2]int]engine.Holder{}}

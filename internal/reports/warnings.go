@@ -30,7 +30,7 @@ func NewWarnings(p *model.Pipeline, log *slog.Logger) *Warnings {
 // Look warns of what the report of a run that has no end shows. It is to be called every few seconds, so that a watermark
 // has time to follow the first elements.
 func (w *Warnings) Look(report runners.Report) {
-	w.drops(report, 2)
+	w.Drops(report)
 	for _, s := range w.still {
 		s.look(report)
 		if s.looks == 2 && !s.told {
@@ -42,6 +42,9 @@ func (w *Warnings) Look(report runners.Report) {
 		}
 	}
 }
+
+// Drops is the part of Look that holds for a report on some key groups.
+func (w *Warnings) Drops(report runners.Report) { w.drops(report, 2) }
 
 // End warns of what the last report shows, and was not told yet.
 func (w *Warnings) End(report runners.Report) { w.drops(report, 1) }

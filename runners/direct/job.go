@@ -161,7 +161,7 @@ func (j *job) attempts(ctx context.Context) (runners.Report, error) {
 		began = began || a.began
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.home.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
-				j.failures.note(err, host.Now())
+				j.failures.recent = reports.NoteFailure(j.failures.recent, err, host.Now())
 				report.Failures = j.failures.list()
 			}
 			return report, err

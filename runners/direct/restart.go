@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -97,7 +97,7 @@ func (f *failures) count(err error) {
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	f.counts[text]++
-	f.note(err, f.host.Now())
+	f.recent = reports.NoteFailure(f.recent, err, f.host.Now())
 }
 
 // giveUp returns err, together with the failures before it.
@@ -111,38 +111,6 @@ func (f *failures) giveUp(err error, why string) error {
 	}
 	slices.SortStableFunc(e.Failures, func(a, b FailureCount) int { return b.Count - a.Count })
 	return e
-}
-
-// note adds a failure to those that reports have.
-func (f *failures) note(err error, now time.Time) {
-	x := runners.Failure{At: now, Times: 1, Error: err.Error()}
-	if user, ok := errors.AsType[*model.UserError](err); ok {
-		x.Transform, x.Line, x.Error, x.Element = user.Transform, user.Site.String(), fmt.Sprint(user.Err), user.Element
-		if user.Panic {
-			x.Error = "panic: " + x.Error
-		}
-		if user.Element != "" {
-			x.Time = user.Timestamp
-		}
-	} else if source, ok := errors.AsType[*model.SourceError](err); ok {
-		x.Transform, x.Line = source.Transform, source.Site.String()
-		x.Error = strings.TrimPrefix(source.Error(), x.Line+": "+x.Transform+": ")
-	}
-	x.Error, _, _ = strings.Cut(x.Error, "\n")
-	f.recent = slices.DeleteFunc(f.recent, func(was runners.Failure) bool {
-		same := was.Transform == x.Transform && withoutNumbers(was.Error) == withoutNumbers(x.Error)
-		if same {
-			x.Times += was.Times
-		}
-		return same
-	})
-	const kept = 10
-	f.recent = slices.Insert(f.recent[:min(len(f.recent), kept-1)], 0, x)
-}
-
-// withoutNumbers makes errors alike that differ in the number of a checkpoint, a file or a port.
-func withoutNumbers(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "#")
 }
 
 func (f *failures) list() []runners.Failure { return slices.Clone(f.recent) }

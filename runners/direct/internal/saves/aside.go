@@ -8,91 +8,26 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
-	"unicode/utf8"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/aside"
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners/direct/internal/steps"
 )
 
 // This file writes the elements that were set aside, exactly once. They are durable in a hidden file before their
 // checkpoint is. The file has the checkpoint's number, and gets its visible name once that checkpoint or a later one is
 // durable. An attempt removes the hidden files that are later than the checkpoint that it goes on from.
 
-// An AsideTally counts the elements that a run has set aside. Any goroutine may use it.
-type AsideTally struct {
-	mu        sync.Mutex
-	count     int64
-	transform string
-	at        time.Time
-}
-
-// Read returns the count, and where and when the last element was set aside.
-func (t *AsideTally) Read() (count int64, transform string, at time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.count, t.transform, t.at
-}
-
-func (t *AsideTally) add(transform string, at time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.count, t.transform, t.at = t.count+1, transform, at
-}
-
 // unwritten has the elements that are in no file yet.
 type unwritten struct {
 	elements []engine.Aside
 	// file is the number of a file that could not be written, or 0. It may exist in part, so the next try replaces it.
 	file uint64
-}
-
-// An asideRecord is a line of a file.
-type asideRecord struct {
-	Transform string          `json:"transform"`
-	Line      string          `json:"line"`
-	Error     string          `json:"error"`
-	Panic     bool            `json:"panic"`
-	Failures  int             `json:"failures"`
-	Element   json.RawMessage `json:"element,omitempty"`
-	Text      string          `json:"text,omitempty"`
-	Key       json.RawMessage `json:"key,omitempty"`
-	Timestamp string          `json:"timestamp,omitempty"`
-	Window    string          `json:"window,omitempty"`
-	Source    string          `json:"source,omitempty"`
-	Split     string          `json:"split,omitempty"`
-	Position  *int64          `json:"position,omitempty"`
-	Next      string          `json:"next,omitempty"`
-	When      time.Time       `json:"when"`
-}
-
-func recordOf(a engine.Aside, now time.Time) asideRecord {
-	note := a.Note.(steps.Note)
-	e := note.Rule.Err
-	r := asideRecord{
-		Transform: e.Transform, Line: e.Site.String(), Error: fmt.Sprint(e.Err), Panic: e.Panic || errors.As(e.Err, new(interface{ Panicked() })),
-		Failures: note.Rule.Failures, Element: note.Element, Text: note.Text, Key: note.Key, Source: a.Source, Split: a.Split, When: now.UTC(),
-	}
-	if a.Timestamp != model.MinTimestamp {
-		r.Timestamp = a.Timestamp.String()
-	}
-	if !a.Window.IsZero() {
-		r.Window = a.Window.String()
-	}
-	if a.Position >= 0 {
-		r.Position = &a.Position
-	}
-	if r.Next = string(a.Next); !utf8.Valid(a.Next) {
-		r.Next = fmt.Sprintf("%#x", a.Next)
-	}
-	return r
 }
 
 func (d *directory) asideDir() string {
@@ -123,7 +58,7 @@ func (d *directory) writeAside(id uint64) error {
 	e := json.NewEncoder(&lines)
 	e.SetEscapeHTML(false)
 	for _, a := range u.elements {
-		if err := e.Encode(recordOf(a, d.Host.Now())); err != nil {
+		if err := e.Encode(aside.RecordOf(a, d.Host.Now())); err != nil {
 			return d.asideError(err)
 		}
 	}
@@ -253,18 +188,13 @@ func (d *directory) readFile(path string) ([]byte, error) {
 	return content, errors.Join(err, f.Close())
 }
 
-// tellAside counts and logs the elements of a file that has become visible. Their rules have done their work.
+// tellAside counts and logs the elements of a file that has become visible.
 func (d *directory) tellAside(file uint64, path string) {
 	elements, known := d.home.hidden[file]
 	if delete(d.home.hidden, file); !known {
 		d.Log.Warn("an earlier run has set elements aside", "file", path)
 	}
 	for _, a := range elements {
-		rule := a.Note.(steps.Note).Rule
-		d.Rules.Disarm(rule)
-		cause, _, _ := strings.Cut(fmt.Sprint(rule.Err.Err), "\n")
-		d.Log.Warn("an element is set aside; the results lack it", "transform", rule.Err.Transform, "line", rule.Err.Site.String(),
-			"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, "file", path)
-		d.AsideTally.add(rule.Err.Transform, d.Host.Now())
+		d.AsideTally.Tell(a, d.Rules, d.Host.Now(), d.Log, slog.String("file", path))
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/aside"
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/control"
 	"github.com/millrace/millrace/internal/drive"
@@ -50,9 +51,9 @@ type Config struct {
 	Clock       *drive.Clock
 	Log         *slog.Logger
 
-	Rules       *steps.Rules // nil if no element is set aside
+	Rules       *aside.Rules // nil if no element is set aside
 	SetAsideDir string
-	AsideTally  *AsideTally
+	AsideTally  *aside.Tally
 }
 
 // A Home is what the attempts of a run have in common. One attempt uses it at a time.

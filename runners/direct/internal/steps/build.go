@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/millrace/millrace/internal/aside"
 	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/cells"
@@ -32,7 +33,7 @@ type Config struct {
 	Host  drive.Host
 	Clock *drive.Clock
 	Log   *slog.Logger
-	Rules *Rules // nil if no element is set aside
+	Rules *aside.Rules // nil if no element is set aside
 }
 
 // An Origin says what tasks begin with.
@@ -100,7 +101,7 @@ func (s *Scheduler) configOf(t *seat) engine.Config {
 		Observe:   t.task.observe,
 		Wake:      func() { s.wake(t) },
 		Loads:     !s.scripted,
-		Screen:    s.cfg.Rules.screen(),
+		Screen:    s.cfg.Rules.Screen(),
 	}
 	cfg.After, cfg.Random = s.cfg.Host.Outside(t.stage.ID, t.index)
 	if s.paced {

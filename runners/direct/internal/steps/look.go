@@ -211,13 +211,3 @@ func (s *Scheduler) inside(st *stage, now time.Time) []reports.Task {
 	}
 	return tasks
 }
-
-// noteDropped keeps the newest of the elements that a step has described.
-func (st *stage) noteDropped(list []engine.Dropped) {
-	const kept = 3
-	for _, d := range list {
-		st.dropped = slices.Insert(st.dropped[:min(len(st.dropped), kept-1)], 0, runners.DroppedElement{
-			Grouping: st.Head.Name, Key: d.Key, Element: d.Element, Time: d.At, Late: max(0, d.Watermark.Sub(d.At)),
-		})
-	}
-}

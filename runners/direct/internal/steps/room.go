@@ -159,7 +159,7 @@ func (s *Scheduler) Durable(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.durable = id
-	s.cfg.Rules.durable()
+	s.cfg.Rules.Durable()
 	s.wakeCrowded()
 }
 

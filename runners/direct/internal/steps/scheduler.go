@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/splits"
@@ -246,7 +247,7 @@ func (s *Scheduler) step(t *seat) {
 	t.state = idle
 	s.keepPace(t, r.work, caused)
 	t.books.enter(&r)
-	t.stage.noteDropped(r.work.dropped)
+	t.stage.dropped = reports.NoteDropped(t.stage.dropped, t.stage.Head, r.work.dropped)
 	s.arrived(t, &r)
 	if r.err != nil {
 		s.fail(r.err)

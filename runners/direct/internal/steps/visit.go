@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
 )
 
 // This file lets other goroutines read a task between two of its steps. They need no worker, so they get their turn
@@ -27,6 +28,16 @@ func (s *Scheduler) Visit(ctx context.Context, stage, index int, f func(*engine.
 	}
 	defer t.turn.give()
 	f(t.Task)
+	return nil
+}
+
+// Culprit returns the element at which a task failed with err, or nil. No worker runs any more.
+func (s *Scheduler) Culprit(err *model.UserError) *engine.Culprit {
+	for _, t := range s.seats {
+		if c := t.task.Culprit(); c != nil && c.Err == err {
+			return c
+		}
+	}
 	return nil
 }
 

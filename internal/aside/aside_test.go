@@ -1,4 +1,4 @@
-package steps
+package aside
 
 import (
 	"math"
@@ -60,13 +60,13 @@ func TestTextHasWhatJSONWouldLose(t *testing.T) {
 func disarmed(t testing.TB, emit engine.Emit[int]) engine.Emit[int] {
 	rules, op := NewRules(), &engine.Op{Node: &model.Node{}}
 	rules.Arm(&Rule{Culprit: engine.Culprit{Node: op.Node}, AnyTime: true})
-	s := rules.screen()
+	s := rules.Screen()
 	filtered := s.Filter(op, emit).(engine.Emit[int])
 	for range Patience {
 		if !s.Armed() {
 			t.Fatal("the rule has expired too soon")
 		}
-		rules.durable()
+		rules.Durable()
 	}
 	if s.Armed() {
 		t.Fatal("the rule does not expire")

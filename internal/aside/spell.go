@@ -1,4 +1,4 @@
-package steps
+package aside
 
 import (
 	"crypto/sha256"

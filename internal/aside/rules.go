@@ -1,4 +1,8 @@
-package steps
+// Package aside sets elements aside at which user code fails again and again. It says which ones, keeps them from that code, and
+// describes them. Runners write the descriptions, exactly once.
+//
+// Its invariant: an element is kept from code only if an equal one has failed there.
+package aside
 
 import (
 	"bytes"
@@ -130,8 +134,8 @@ func (rs *Rules) Checkpoints() int {
 // Matches is how many rules have met an element so far.
 func (rs *Rules) Matches() int64 { return rs.matches.Load() }
 
-// durable counts a checkpoint, and disarms old rules. Rs may be nil.
-func (rs *Rules) durable() {
+// Durable counts a checkpoint, and disarms old rules. Rs may be nil.
+func (rs *Rules) Durable() {
 	if rs == nil {
 		return
 	}
@@ -143,22 +147,12 @@ func (rs *Rules) durable() {
 	}
 }
 
-// screen returns the Screen of one task. It is nil if rs is.
-func (rs *Rules) screen() engine.Screen {
+// Screen returns the Screen of one task. It is nil if rs is.
+func (rs *Rules) Screen() engine.Screen {
 	if rs == nil {
 		return nil
 	}
 	return &screen{rules: rs}
-}
-
-// Culprit returns the element at which a task failed with err, or nil. No worker runs any more.
-func (s *Scheduler) Culprit(err *model.UserError) *engine.Culprit {
-	for _, t := range s.seats {
-		if c := t.task.Culprit(); c != nil && c.Err == err {
-			return c
-		}
-	}
-	return nil
 }
 
 // A screen is the [engine.Screen] of a task.

@@ -33,6 +33,10 @@ func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
 	fs.StringVar(&o.Kafka.App, "app", o.Kafka.App, "with -runner=kafka: the `name` of the consumer group and its topics; all processes with this name share the work")
 	durationFlag(fs, &o.Kafka.StepEvery, "step-every", "with -runner=kafka: `duration` between two transactions (default 500ms)", time.Millisecond)
 	durationFlag(fs, &o.Kafka.SessionTimeout, "session-timeout", "with -runner=kafka: `duration` after which others take over from a silent process (default 6s)", 100*time.Millisecond)
+	fs.StringVar(&o.Kafka.LocalDir, "local-dir", o.Kafka.LocalDir, "with -runner=kafka: `folder` for copies of the state, so that a restart reads only what is new (default none)")
+	countFlag(fs, &o.Kafka.Standbys, "standby", "with -runner=kafka and -local-dir: how many other processes keep a current copy of each key group (default none)", 0)
+	fs.StringVar(&o.Kafka.SaveTo, "save-to", o.Kafka.SaveTo, "with -runner=kafka: once all other processes have stopped, write the state to this new state `directory`, and end")
+	fs.BoolVar(&o.Kafka.Drain, "drain", o.Kafka.Drain, "with -runner=kafka: once all other processes have stopped, end the input for good, so that all windows fire")
 	o.fileFlag(fs, "sasl-file", "with -runner=kafka: this `file` has three lines: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; the user; and the password", func(path string) error {
 		mechanism, err := readSASL(path)
 		o.Kafka.SASL = []sasl.Mechanism{mechanism}
@@ -45,6 +49,8 @@ func (o Options) strayKafkaFlag(fs *flag.FlagSet, ours map[string]bool) (err err
 	fs.Visit(func(f *flag.Flag) {
 		if name := strings.TrimPrefix(f.Name, yieldPrefix); o.Runner != kafkaRunner && ours[f.Name] && (name == "app" || name == "brokers") {
 			err = fmt.Errorf("-%s is for -runner=kafka; without that, each process would do all the work", f.Name)
+		} else if o.Runner != kafkaRunner && ours[f.Name] && err == nil && slices.Contains([]string{"local-dir", "standby", "save-to", "drain"}, name) {
+			err = fmt.Errorf("-%s is for -runner=kafka; the direct runner has -state-dir, and the command millrace takes its savepoints and drains it", f.Name)
 		}
 	})
 	return err
@@ -71,7 +77,7 @@ func readSASL(path string) (sasl.Mechanism, error) {
 	return nil, errors.New("its first line must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
 }
 
-// notForKafka returns the options that the runner on Kafka has no use for.
+// notForKafka returns the options whose defaults in a program are not for the runner on Kafka.
 func (o *Options) notForKafka() []directOption {
 	return append(slices.DeleteFunc(o.directOptions(), func(d directOption) bool { return d.flag == "-restart" || d.flag == "-allow-changed-io" }),
 		directOption{"-restore", o.Restore != "", func() { o.Restore = "" }},
@@ -84,7 +90,10 @@ func (o *Options) notForKafka() []directOption {
 
 // checkKafka returns the error of options that promise what the runner on Kafka does not do.
 func (o Options) checkKafka() error {
-	if set := flagsSet(o.notForKafka()); set != "" {
+	takes := func(d directOption) bool {
+		return d.flag == "-restore" || d.flag == "-checkpoint-ship" || d.flag == "-set-aside"
+	}
+	if set := flagsSet(slices.DeleteFunc(o.notForKafka(), takes)); set != "" {
 		return fmt.Errorf("-runner=%s takes no %s; leave it out, or use the direct runner. The state is in memory and in topics, each step is durable, and each key group has a goroutine", kafkaRunner, set)
 	}
 	return o.kafka().Check()
@@ -95,6 +104,7 @@ func (o Options) kafka() kafka.Runner {
 	r := o.Kafka
 	r.Logger, r.Restart = cmp.Or(o.Logger, r.Logger), cmp.Or(o.Restart, r.Restart)
 	r.KeyGroups, r.TLS = cmp.Or(o.Engine.KeyGroups, r.KeyGroups), cmp.Or(o.Engine.Security.TLS, r.TLS)
+	r.Restore, r.Ship, r.SetAside = cmp.Or(o.Restore, r.Restore), cmp.Or(o.CheckpointShip, r.Ship), cmp.Or(o.SetAside, r.SetAside)
 	r.CommitEvery = cmp.Or(o.CheckpointEvery, r.CommitEvery)
 	r.AllowDropped, r.AllowChangedIO = r.AllowDropped || o.AllowDroppedState, r.AllowChangedIO || o.AllowChangedIO
 	return r

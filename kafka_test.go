@@ -58,6 +58,13 @@ func TestProgramsShareTheWorkOnKafka(t *testing.T) {
 	}
 
 	run(ExitOK, "keep    state   Count", "-plan-diff")
+	home := filepath.Join(dir, "home")
+	run(ExitOK, "the app is saved", "-save-to", home)
+	if got := main_(t, count, nil, "-state-dir", home); got.code != ExitOK || !strings.Contains(got.stderr, "had come to its end already") {
+		t.Errorf("at home, the exit code is %d:\n%s", got.code, got.stderr)
+	}
+	run(ExitFailed, "words has state already", "-restore", home)
+	run(ExitUsage, "-local-dir", "-standby=1")
 	run(ExitOK, "Write: exactly once", "-explain")
 	run(ExitFailed, "counts.txt is there already", "-app=other")
 	run(ExitFailed, "-sasl-file", "-sasl-file", write("wrong", "SCRAM-SHA-256\nuser\nthree\n"))

@@ -33,7 +33,8 @@ type Options struct {
 	// engine keeps the state: of the options below, only Work, Parallelism, Progress, ProgressEvery,
 	// Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointPause, CheckpointTimeout and Restore are for it. The others
 	// are an error. With "kafka", the processes that are started with the same Kafka.App share the work. That runner takes
-	// Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, Restart, AllowDroppedState and AllowChangedIO.
+	// Progress, ProgressEvery, Logger, Stop, Status, StatusAccess, CheckpointEvery, CheckpointShip, Restore, Restart, SetAside,
+	// AllowDroppedState and AllowChangedIO.
 	Runner string
 	Engine distributed.Runner
 	Kafka  kafka.Runner

@@ -69,6 +69,7 @@ func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 //	-set-aside N       go on without an element that has failed the run so often
 //	-set-aside-dir DIR
 //	-brokers ADDRESSES, -app NAME, -step-every D, -session-timeout D, -sasl-file FILE
+//	-local-dir DIR, -standby N, -save-to DIR, -drain
 //	-strict            with -plan-diff: fail also if values are lost
 //
 // The first SIGINT or SIGTERM stops the run gracefully. The second cancels the context of
@@ -177,8 +178,8 @@ func (p Program) run(args []string, notify func() (<-chan os.Signal, func()), st
 	}
 	m.report(&o, logger)
 	o.Engine.Arguments = args
-	if o.Work {
-		p.Then = nil // the results are where the job was submitted
+	if o.Work || o.Runner == kafkaRunner && o.Kafka.SaveTo != "" {
+		p.Then = nil // the results are elsewhere
 	}
 	l, err := m.listen(o.Work)
 	if err != nil {

@@ -23,7 +23,7 @@ func (m *mainFlags) yielding(o *Options) *flag.FlagSet {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	fs.BoolVar(&m.strict, "strict", false, "with -plan-diff: exit with 1 also if saved values are lost, or fields would start at zero")
 	durationFlag(fs, &o.StopTimeout, "stop-timeout", "`duration` after which a stop ends as a kill does; nothing is lost (default none)", 0)
-	countFlag(fs, &o.SetAside, "set-aside", "with -state-dir: write an element to a file and go on without it, after it has failed the run so often (default never)", 0)
+	countFlag(fs, &o.SetAside, "set-aside", "with -state-dir or -runner=kafka: write an element to a file or a topic and go on without it, after it has failed the run so often (default never)", 0)
 	fs.StringVar(&o.SetAsideDir, "set-aside-dir", o.SetAsideDir, "`folder` for the files of -set-aside (default set-aside in -state-dir)")
 	o.addStatusFlags(fs)
 	o.addKafkaFlags(fs)

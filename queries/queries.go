@@ -87,7 +87,7 @@ func (t Table[K, V]) Prefix(ctx context.Context, job runners.Job, prefix string,
 func (t Table[K, V]) ask(ctx context.Context, job runners.Job, q runners.Query) (page Page[K, V], err error) {
 	querier, ok := job.(runners.Querier)
 	if !ok {
-		return page, errors.New("queries: this job answers no queries; only those of the direct runner do")
+		return page, errors.New("queries: this job answers no queries; only those of the direct runner and the runner on Kafka do")
 	}
 	q.Table = t.name
 	a, err := querier.Query(ctx, q)

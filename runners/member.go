@@ -12,6 +12,8 @@ type MemberReport struct {
 	// KeyGroups are those that it has. Of is how many the app has.
 	KeyGroups []KeyGroupReport `json:"keyGroups,omitempty"`
 	Of        int              `json:"of"`
+	// Standbys are the key groups of others whose logs it copies.
+	Standbys []StandbyReport `json:"standbys,omitempty"`
 	// Waits says why it cannot join, or is "".
 	Waits string `json:"waits,omitempty"`
 	// Paused says that its sources wait for a key group which is behind.
@@ -25,13 +27,23 @@ type MemberReport struct {
 // A KeyGroupReport is about a key group of a member.
 type KeyGroupReport struct {
 	Group int `json:"group"`
-	// Restoring says that its log is still being read. Restored is how many bytes of that were.
+	// Restoring says that its log is still being read. Restored is how many bytes of that have come over the network, and
+	// Local how many from the local disk.
 	Restoring bool  `json:"restoring,omitempty"`
 	Restored  int64 `json:"restored"`
+	Local     int64 `json:"local,omitempty"`
 	// LogBytes is how much the next owner must read.
 	LogBytes int64 `json:"logBytes"`
 	// Lag is how long ago the oldest block that waits for it was sent.
 	Lag time.Duration `json:"lagNanos"`
+}
+
+// A StandbyReport is about a key group whose log a member copies.
+type StandbyReport struct {
+	Group int `json:"group"`
+	// Current says that the copy has reached the end of the log. Behind is how many records it lacks now.
+	Current bool  `json:"current"`
+	Behind  int64 `json:"behind"`
 }
 
 // String says in a few words what the member has, and what holds it up.
@@ -44,7 +56,7 @@ func (m *MemberReport) String() string {
 	var slowest KeyGroupReport
 	for _, g := range m.KeyGroups {
 		if g.Restoring {
-			restoring, restored = restoring+1, restored+g.Restored
+			restoring, restored = restoring+1, restored+g.Restored+g.Local
 		}
 		if g.Lag > slowest.Lag {
 			slowest = g
@@ -53,6 +65,9 @@ func (m *MemberReport) String() string {
 	s := fmt.Sprintf("%d of %d key groups", len(m.KeyGroups), m.Of)
 	if restoring > 0 {
 		s += fmt.Sprintf(", %d being restored (%d MB read)", restoring, restored>>20)
+	}
+	if len(m.Standbys) > 0 {
+		s += fmt.Sprintf(", standby for %d", len(m.Standbys))
 	}
 	if slowest.Lag >= time.Second {
 		s += fmt.Sprintf(", key group %d is %v behind", slowest.Group, slowest.Lag.Round(time.Second))

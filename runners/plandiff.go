@@ -143,7 +143,7 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 		errs = append(errs, d.otherIO(strings.Join(other, "")))
 	}
 	if dropped != nil && d.App != "" {
-		errs = append(errs, fmt.Errorf("no transform of this pipeline has the name of what %s has saved:%s\nif a transform was renamed, give it its former name again; if this may be lost, allow it (-allow-dropped-state)",
+		errs = append(errs, fmt.Errorf("no transform of this pipeline has the name of what %s has saved:%s\nif a transform was renamed, say its former name with model.FormerName; if this may be lost, allow it (-allow-dropped-state)",
 			d.name(), strings.Join(dropped, "")))
 	} else if dropped != nil {
 		errs = append(errs, fmt.Errorf("no transform of this pipeline has the name of what checkpoint %d has saved:%s\nif a transform was renamed, say its former name with model.FormerName; if this may be lost, allow it (-allow-dropped-state, or millrace.Options.AllowDroppedState)",

@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Querier is a [Job] whose tables can be read while it runs. The jobs of the direct runner are Queriers. Package
-// queries gives tables their names, and reads them with their types.
+// A Querier is a [Job] whose tables can be read while it runs. The jobs of the direct runner and of the runner on
+// Kafka are Queriers. Package queries gives tables their names, and reads them with their types.
 type Querier interface {
 	// Query reads rows. While the job starts, or waits for a restart, it waits until the state is restored or ctx is done.
 	Query(ctx context.Context, q Query) (Answer, error)

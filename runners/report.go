@@ -89,6 +89,8 @@ type StageReport struct {
 	Busy time.Duration `json:"busyNanos"`
 	// Queued is how many elements wait for the stage.
 	Queued int64 `json:"queued"`
+	// Wait is how long its last records were on their way to it, in the slowest key group. Only the runner on Kafka says that.
+	Wait time.Duration `json:"waitNanos,omitempty"`
 	// Watermark is the lowest of the tasks that are not idle.
 	Watermark model.Timestamp `json:"watermark"`
 	// Elements is how many the stage has read or received, and PerSecond their rate in the last ten seconds.

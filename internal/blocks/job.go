@@ -24,7 +24,10 @@ type Job struct {
 	AllowDropped bool
 	// Loads says that the host passes on which tasks are loaded; see [Mark].
 	Loads bool
+	// Screen, if set, returns what sets elements aside for a new task.
+	Screen func() engine.Screen
 
+	calls *Calls // see [Job.With]
 	alike map[*plan.Stage]alike
 	ports map[portKey]*port
 	// watermarks is how many watermarks the inputs of each stage have; 0 is for a source.
@@ -140,7 +143,12 @@ type Attempt struct {
 }
 
 func (j *Job) config(ctx context.Context, s *plan.Stage, group int, store *cells.Store) engine.Config {
+	var screen engine.Screen
+	if j.Screen != nil {
+		screen = j.Screen()
+	}
 	return engine.Config{
+		Screen:    screen,
 		Context:   ctx,
 		Stage:     s,
 		Index:     group,

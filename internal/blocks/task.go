@@ -29,6 +29,7 @@ type Block struct {
 type Task struct {
 	job     *Job
 	task    *engine.Task
+	group   int
 	store   *cells.Store // nil for a source, and if the state is in memory only
 	reads   bool         // it reads a source
 	bundles uint64
@@ -68,6 +69,8 @@ type Result struct {
 	// Prepared is what sinks have written. It must be committed once the engine has made the
 	// bundle durable.
 	Prepared []engine.Prepared
+	// Aside are the elements that were set aside.
+	Aside []engine.Aside
 }
 
 // Open makes the task of a key group go on from its log, which may be empty. It refuses the log of
@@ -160,6 +163,11 @@ func (j *Job) ReadOn(ctx context.Context, stage, index int, watermark model.Time
 }
 
 func (t *Task) make(c engine.Config) (err error) {
+	t.group = c.Index
+	if t.job.calls != nil {
+		t.task, err = t.job.calls.newTask(c)
+		return err
+	}
 	t.task, err = engine.NewTask(c)
 	return err
 }
@@ -328,7 +336,7 @@ func (t *Task) Finish() (r Result, err error) {
 		return r, err
 	}
 	s := t.task.Snapshot()
-	r = Result{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
+	r = Result{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Aside: s.Aside, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
 	t.out = nil
 	if t.reads {
 		return r, nil

@@ -45,14 +45,18 @@ const unsettledCell = "waiting"
 // ready, from any goroutine, when a result is there that Settle has not waited for.
 func (o *Op) Pends(p Pending, elements reflect.Type) (ready func()) {
 	o.pending, o.task.pends = p, true
-	if ready = o.task.cfg.Ready; ready == nil {
-		o.OnFlush(func() { p.Settle(true) })
-		return func() {}
+	kind := cells.TaskKind{First: o.task.first, New: func() any { return reflect.New(elements).Interface() }, Merge: func(into, from any) {
+		reflect.ValueOf(into).Elem().Set(reflect.AppendSlice(reflect.ValueOf(into).Elem(), reflect.ValueOf(from).Elem()))
+	}}
+	if ready = o.task.cfg.Ready; ready != nil {
+		o.unsettled = openTaskCells(o, unsettledCell, cells.Plain(elements), kind)
+		return ready
 	}
-	o.unsettled = openTaskCells(o, unsettledCell, cells.Plain(elements), cells.TaskKind{
-		New: func() any { return reflect.New(elements).Interface() },
-	})
-	return ready
+	if d := o.task.cfg.Resumes; d != nil {
+		o.unsettled = cells.OpenTaskCells(d, o.declare(unsettledCell, cells.Plain(elements)), kind)
+	}
+	o.OnFlush(func() { p.Settle(true) })
+	return func() {}
 }
 
 // Outside returns After and Random of the Config, for a Pending operator.

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
@@ -74,6 +76,13 @@ func (s *sided) restored(_, _ model.Timestamp) {
 	for _, t := range s.tables {
 		t.release(s.watermark)
 	}
+}
+
+// merge appends the elements of a waitingCell to those of another.
+func (k waitingKind) merge(into, from any) {
+	elements := func(cell any) reflect.Value { return reflect.ValueOf(cell).Elem().FieldByName("Elements") }
+	elements(into).Set(reflect.AppendSlice(elements(into), elements(from)))
+	*k.earliest(into) = min(*k.earliest(into), *k.earliest(from))
 }
 
 func (t *sideTable) form() func() (cells.Form, error) {

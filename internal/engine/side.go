@@ -51,7 +51,7 @@ func newSided(op *Op, inputs []*SideInput, kind waitingKind) *sided {
 		hold:      model.MaxTimestamp,
 		byWindow:  map[model.Window]*waitingGroup{},
 	}
-	s.waiting = openTaskCells(op, "waiting", kind.form, cells.TaskKind{New: kind.empty})
+	s.waiting = openTaskCells(op, "waiting", kind.form, cells.TaskKind{New: kind.empty, Merge: kind.merge})
 	s.progress = openTaskCells(op, "watermarks", cells.Plain(reflect.TypeFor[sideProgress]()), cells.TaskKind{
 		New: func() any { return new(sideProgress) }, Alike: true, Merge: mergeProgress,
 	})

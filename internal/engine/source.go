@@ -264,6 +264,9 @@ func (t *Task) endSource(stopped bool) {
 	}
 }
 
+// StopGrowing says that the task gets no more splits, though its source may.
+func (t *Task) StopGrowing() { t.grows = false }
+
 // ReadCount is how many elements the task has read.
 func (t *Task) ReadCount() int64 { return t.head.Counts.Read }
 

@@ -119,6 +119,8 @@ type Config struct {
 	// Ready, if set, says that a [Pending] operator has results, for which the host calls
 	// [Task.Settle]. Any goroutine may call it. If it is nil, each step waits for all results.
 	Ready func()
+	// Resumes, for a host without Ready, has the elements that waited for results in the state of another host. It is loaded as Store is.
+	Resumes *cells.Store
 	// After and Random take the place of time.AfterFunc and rand.Int64N in [Pending] operators. After returns
 	// what stops the timer, as Stop of a [time.Timer] does. Only a simulation sets them.
 	After  func(d time.Duration, f func()) (stop func() bool)

@@ -53,20 +53,24 @@ var Table = []Row{
 	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
 	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
 	{Packages: []string{"runners/status"}, Only: []string{"model", "runners", "runners/metrics"}},                                                                     // knows reports and answers, but not who makes them
+	{Packages: []string{"internal/aside"}, Only: []string{"model", "internal/engine"}},                                                                                // knows elements, but not where they are written
 	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                // knows sources, but not the scheduler
 	{ // knows tasks, but no disks, commits or requests
 		Packages: []string{"runners/direct/internal/steps"},
-		Only:     []string{"model", "model/source", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "internal/reports", "runners/direct/internal/splits"},
+		Only:     []string{"model", "model/source", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "internal/reports", "internal/aside", "runners/direct/internal/splits"},
 	},
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},
 	{Packages: []string{"internal/brokers"}, Only: []string{}},               // knows Kafka, but no pipelines
 	{Packages: []string{"runners/kafka/internal/journal"}, Only: []string{}}, // knows logs, but not what is in them
-	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/engine", "internal/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/engine", "internal/origin", "internal/blocks", "runners"}},
+	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
+	{Packages: []string{"runners/kafka/internal/copies"}, Only: []string{"runners/kafka/internal/journal"}},
 	{ // knows records, but no client
 		Packages: []string{"runners/kafka/internal/keygroup"},
 		Only:     []string{"model", "model/source", "internal/plan", "internal/engine", "internal/blocks", "runners/kafka/internal/journal", "runners/kafka/internal/versions"},
 	},
+	{Packages: []string{"runners/kafka/internal/savepoints"}, Except: []string{"transforms", "runners/direct", "internal/brokers"}}, // knows checkpoints, but no client
 	{Packages: []string{"runners/kafka"}, Except: []string{"transforms"}},
 	{Packages: []string{"io/compression", "io/charset", "io/files", "io/folders"}, Only: []string{}}, // options of the connectors of files
 	{Packages: []string{"io/internal/..."}, Except: []string{"runners/direct"}, Together: true},

@@ -82,27 +82,54 @@ func (l *Lookup) read(q runners.Query) (err error) {
 type Visit func(task int, f func(*engine.Shelf)) error
 
 // Answer reads the rows from the tasks of the stage, one after another.
-func (l *Lookup) Answer(tasks int, visit Visit) (a runners.Answer, err error) {
-	first, end := 0, tasks
-	if l.key != nil {
-		first = cells.Owner(cells.KeyGroup(l.table.Keys.Hash(l.key), cells.DefaultKeyGroups), cells.DefaultKeyGroups, tasks)
-		end = first + 1
-	}
-	a = runners.Answer{Table: l.table.Table, Watermark: model.MaxTimestamp, Rows: []runners.Row{}}
-	var rows []engine.Row
-	for task := first; task < end; task++ {
-		if err := visit(task, func(s *engine.Shelf) {
-			a.Watermark, rows = min(a.Watermark, s.Watermark()), append(rows, l.rowsOf(s)...)
-		}); err != nil {
+func (l *Lookup) Answer(tasks int, visit Visit) (runners.Answer, error) {
+	found := NothingFound()
+	for _, task := range l.Tasks(cells.DefaultKeyGroups, tasks) {
+		var more Found
+		if err := visit(task, func(s *engine.Shelf) { more = l.Read(s) }); err != nil {
 			return runners.Answer{}, err
 		}
-		// Later tasks need not copy rows that are beyond the limit already.
-		slices.SortFunc(rows, func(x, y engine.Row) int { return l.table.Compare(x.Key, y.Key) })
-		if len(rows) > l.limit {
-			rows, l.to = rows[:l.limit+1], rows[l.limit].Key
-		}
+		l.Merge(&found, more)
 	}
-	if err := engine.Guarded(func() error { return l.fill(&a, rows) }); err != nil {
+	return l.Finish(found)
+}
+
+// Tasks returns those of all tasks that may have rows.
+func (l *Lookup) Tasks(groups, all int) (list []int) {
+	if l.key != nil {
+		return []int{cells.Owner(cells.KeyGroup(l.table.Keys.Hash(l.key), groups), groups, all)}
+	}
+	for task := range all {
+		list = append(list, task)
+	}
+	return list
+}
+
+// Found is what some tasks have for a lookup.
+type Found struct {
+	watermark model.Timestamp
+	rows      []engine.Row
+}
+
+// NothingFound returns what no tasks have.
+func NothingFound() Found { return Found{watermark: model.MaxTimestamp} }
+
+// Read returns what one task has. The task takes no step meanwhile.
+func (l *Lookup) Read(s *engine.Shelf) Found { return Found{s.Watermark(), l.rowsOf(s)} }
+
+// Merge adds what other tasks have.
+func (l *Lookup) Merge(into *Found, more Found) {
+	into.watermark, into.rows = min(into.watermark, more.watermark), append(into.rows, more.rows...)
+	slices.SortFunc(into.rows, func(x, y engine.Row) int { return l.table.Compare(x.Key, y.Key) })
+	if len(into.rows) > l.limit { // later tasks need not copy rows that are beyond the limit already
+		into.rows, l.to = into.rows[:l.limit+1], into.rows[l.limit].Key
+	}
+}
+
+// Finish returns the answer, once all tasks are merged.
+func (l *Lookup) Finish(all Found) (runners.Answer, error) {
+	a := runners.Answer{Table: l.table.Table, Watermark: all.watermark, Rows: []runners.Row{}}
+	if err := engine.Guarded(func() error { return l.fill(&a, all.rows) }); err != nil {
 		return runners.Answer{}, fmt.Errorf("reading the table %s: %w", l.table.Table, err)
 	}
 	return a, nil

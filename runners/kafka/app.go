@@ -1,12 +1,11 @@
 package kafka
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -18,14 +17,13 @@ import (
 
 	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/brokers"
-	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
-	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/objectstore"
+	"github.com/millrace/millrace/runners/kafka/internal/copies"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
-// This file finds an app in its cluster: its topics, and the versions of the pipeline that it has had.
+// This file finds an app in its cluster, and makes its topics.
 
 // An app is what a member knows before it joins. It does not change.
 type app struct {
@@ -35,8 +33,34 @@ type app struct {
 	blocks *blocks.Job
 	// id tells the app from an earlier one of the same name. It is "" if the app has no topics.
 	id string
+	// The cluster has so many brokers, and so many of them have the logs.
+	brokers, replicas int
 	// inStep are the sinks that write to topics of this cluster.
 	inStep map[brokers.Sink]bool
+	// Each of these is nil unless the runner names its place.
+	copies *copies.Dir
+	bucket objectstore.Bucket
+}
+
+// openPlaces opens what a member keeps outside the cluster.
+func (a *app) openPlaces(ctx context.Context) (err error) {
+	if a.LocalDir != "" {
+		a.copies, err = copies.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), a.KeyGroups, func(group int, err error) {
+			a.Logger.Warn("the local copy of a key group is given up; its next restore reads the whole log", "group", group, "error", err, "to do", "see to the disk of -local-dir")
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("the folder for local copies (-local-dir, or kafka.Runner.LocalDir): %w", err)
+	}
+	return a.openBucket(ctx)
+}
+
+func (a *app) close() {
+	a.admin.Close()
+	a.copies.Close()
+	if a.bucket != nil {
+		a.bucket.Close()
+	}
 }
 
 func (r Runner) blocksTopic() string { return r.App + "-blocks" }
@@ -104,6 +128,7 @@ func (a *app) greet(ctx context.Context) (string, error) {
 		}
 	}
 	m, err := a.admin.BrokerMetadata(ctx)
+	a.brokers = len(m.Brokers)
 	return m.Cluster, err
 }
 
@@ -137,6 +162,9 @@ func (a *app) plan(ctx context.Context, p *model.Pipeline, cluster string) (err 
 var settings = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", mostBytesSetting: "1048588"}
 
 const mostBytesSetting, leastMostBytes = "max.message.bytes", 1_000_012
+
+// defaultReplication leaves the number of replicas to the brokers.
+const defaultReplication = -1
 
 // openTopics checks the topics, and learns the number of key groups.
 func (a *app) openTopics(ctx context.Context, create bool) error {
@@ -172,6 +200,7 @@ func (a *app) openTopics(ctx context.Context, create bool) error {
 			return fmt.Errorf("topic %s has %d partitions, and the program has %d key groups; their number stays for the life of an app, and is at most %d: set -key-groups to that of the first start, or choose another -app", name, n, a.KeyGroups, mostKeyGroups)
 		}
 	}
+	a.replicas = found[names[1]].Partitions.NumReplicas()
 	first, second := found[names[0]].ID, found[names[1]].ID
 	a.id = fmt.Sprintf("%x%x", first[:4], second[:4])
 	return brokers.Retried(ctx, func() error { return a.checkSettings(ctx, names) })
@@ -207,11 +236,40 @@ func (a *app) create(ctx context.Context, name string, late bool) error {
 	for key, value := range settings {
 		config[key] = &value
 	}
-	const defaultReplication = -1
 	if _, err := a.admin.CreateTopic(ctx, int32(partitions), defaultReplication, config, name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("creating topic %s: %w", name, err)
 	}
 	return nil
+}
+
+// provide makes a topic with one partition, unless it is there. It returns the topic's end.
+func (a *app) provide(ctx context.Context, topic string, settings map[string]string) (end int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
+	defer cancel()
+	config := map[string]*string{}
+	for key, value := range settings {
+		config[key] = &value
+	}
+	if err = brokers.Retried(ctx, func() error {
+		found, err := a.listTopics(ctx, []string{topic})
+		if err != nil {
+			return err
+		}
+		if found.Error() != nil {
+			if _, err := a.admin.CreateTopic(ctx, 1, defaultReplication, config, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+				return err
+			}
+		}
+		ends, err := a.admin.ListEndOffsets(ctx, topic)
+		at, known := ends.Lookup(topic, 0)
+		if end = at.Offset; err == nil && (!known || at.Err != nil) { // not all brokers know it yet
+			return kerr.LeaderNotAvailable
+		}
+		return err
+	}); err != nil {
+		return 0, fmt.Errorf("topic %s: %w", topic, err)
+	}
+	return end, nil
 }
 
 func (r Runner) anew() string {
@@ -239,168 +297,4 @@ func (a *app) checkSettings(ctx context.Context, names []string) error {
 		}
 	}
 	return nil
-}
-
-// compare returns the versions that the app has had, with this one at the end, and what becomes of the state.
-func (a *app) compare(ctx context.Context) (all []*versions.Version, diff *runners.PlanDiff, err error) {
-	var last *versions.Version
-	var logs map[int32]int64
-	if a.id != "" { // before the plans, which a first member writes before any log
-		if logs, err = a.ends(ctx, a.stateTopic(), []int32{0}); err != nil {
-			return nil, nil, err
-		}
-	}
-	if all, err = a.readPlans(ctx); err != nil {
-		return nil, nil, err
-	} else if all != nil {
-		last = all[len(all)-1]
-	}
-	if last == nil && logs[0] > 0 {
-		return nil, nil, keygroup.Permanent(fmt.Errorf("topic %s has records, and %s does not say of which pipeline; to begin anew, %s", a.stateTopic(), a.plansTopic(), a.anew()))
-	}
-	if last != nil && last.Topics != a.id {
-		return nil, nil, keygroup.Permanent(fmt.Errorf("topic %s or %s was deleted and made again, so the app's state is gone; to begin anew, %s", a.blocksTopic(), a.stateTopic(), a.anew()))
-	}
-	diff = &runners.PlanDiff{App: a.App, Checkpoint: uint64(len(all))}
-	var next *versions.Version
-	if err := engine.Guarded(func() (err error) {
-		next, diff.Changes, err = versions.Next(a.blocks, last, a.AllowChangedIO)
-		return err
-	}); err != nil {
-		return nil, nil, keygroup.Permanent(err)
-	}
-	next.Topics = a.id
-	return append(all, next), diff, nil
-}
-
-// admit is compare for a version that is to run.
-func (a *app) admit(ctx context.Context) ([]*versions.Version, *runners.PlanDiff, error) {
-	all, diff, err := a.compare(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := diff.Err(a.AllowDropped); err != nil {
-		return nil, nil, keygroup.Permanent(fmt.Errorf("%w\nif this is another program than the one that has run as %s, give it another -app", err, a.App))
-	}
-	return all, diff, nil
-}
-
-func (a *app) readPlans(ctx context.Context) (all []*versions.Version, err error) {
-	if a.id == "" {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
-	defer cancel()
-	err = a.readToEnd(ctx, a.plansTopic(), []int32{0}, func(r *kgo.Record) error {
-		v, err := versions.Decode(r.Value)
-		if err != nil {
-			return keygroup.Permanent(fmt.Errorf("topic %s has a record that cannot be read: %w", a.plansTopic(), err))
-		}
-		all = append(all, v)
-		return nil
-	}, func(int32) {})
-	return all, err
-}
-
-// adopt makes this version the app's, and returns the plan of its key groups. The member has some, so all members of other
-// versions have left.
-func (a *app) adopt(ctx context.Context) (*keygroup.Plan, error) {
-	all, diff, err := a.admit(ctx)
-	if err != nil {
-		return nil, err
-	}
-	earlier, own := all[:len(all)-1], all[len(all)-1]
-	if len(earlier) == 0 || !bytes.Equal(earlier[len(earlier)-1].Encode(), own.Encode()) {
-		ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
-		defer cancel()
-		if err := a.client.ProduceSync(ctx, &kgo.Record{Topic: a.plansTopic(), Value: own.Encode()}).FirstErr(); err != nil {
-			return nil, fmt.Errorf("writing to topic %s: %w", a.plansTopic(), err)
-		}
-		for _, c := range diff.Changes {
-			if c.Verdict != runners.Kept {
-				a.Logger.Info("the pipeline has changed", "change", c.String())
-			}
-		}
-	}
-	return &keygroup.Plan{Job: a.blocks, Fingerprint: own.Fingerprint, Earlier: earlier, CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Log: a.Logger}, nil
-}
-
-// readToEnd reads the committed records of some partitions, up to what is their end now. So it waits for the transactions that
-// are open there (rule 3). It calls done for each partition that is read.
-func (a *app) readToEnd(ctx context.Context, topic string, partitions []int32, take func(*kgo.Record) error, done func(int32)) error {
-	ends, err := a.ends(ctx, topic, partitions)
-	if err != nil {
-		return err
-	}
-	from := map[int32]kgo.Offset{}
-	for _, p := range partitions {
-		if ends[p] == 0 {
-			done(p)
-		} else {
-			from[p] = kgo.NewOffset().AtStart()
-		}
-	}
-	if len(from) == 0 {
-		return nil
-	}
-	cl, err := a.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(50*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
-		kgo.KeepControlRecords(), // the last offset may be that of one
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: maps.Clone(from)}))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	for len(from) > 0 {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("reading topic %s: %w", topic, err)
-		}
-		for r := range fetches.RecordsAll() {
-			if _, reads := from[r.Partition]; !reads {
-				continue
-			}
-			if r.Offset < ends[r.Partition] && !r.Attrs.IsControl() {
-				if err := take(r); err != nil {
-					return err
-				}
-			}
-			if r.Offset+1 >= ends[r.Partition] {
-				delete(from, r.Partition)
-				cl.PauseFetchPartitions(map[string][]int32{topic: {r.Partition}})
-				done(r.Partition)
-			}
-		}
-	}
-	return nil
-}
-
-// ends returns the high watermarks of some partitions.
-func (a *app) ends(ctx context.Context, topic string, partitions []int32) (map[int32]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
-	defer cancel()
-	ends := map[int32]int64{}
-	return ends, brokers.Retried(ctx, func() error {
-		first, err := a.admin.ListStartOffsets(ctx, topic) // before the end, so that it is not beyond that by a purge
-		if err != nil {
-			return err
-		}
-		last, err := a.admin.ListEndOffsets(ctx, topic)
-		if err != nil {
-			return err
-		}
-		for _, p := range slices.Sorted(slices.Values(partitions)) {
-			begin, ok := first.Lookup(topic, p)
-			end, also := last.Lookup(topic, p)
-			switch err := cmp.Or(begin.Err, end.Err); {
-			case !ok || !also || errors.Is(err, kerr.UnknownTopicOrPartition): // not all brokers may know it yet
-				return fmt.Errorf("topic %s has no partition %d: %w", topic, p, kerr.LeaderNotAvailable)
-			case err != nil:
-				return fmt.Errorf("topic %s: %w", topic, err)
-			case end.Offset > 0 && begin.Offset >= end.Offset:
-				return keygroup.Permanent(fmt.Errorf("something has deleted all records of partition %d of topic %s, so the app's state is gone; to begin anew, %s", p, topic, a.anew()))
-			}
-			ends[p] = end.Offset
-		}
-		return nil
-	})
 }

@@ -3,7 +3,8 @@
 //
 // A key group has a task of each stage, and a partition in each of two topics. APP-blocks brings it elements and
 // watermarks. APP-state has its log: its state, the positions of its splits, how far it has taken its blocks, and what its
-// sinks have prepared. A third topic, APP-plans, lists the versions of the pipeline.
+// sinks have prepared. A third topic, APP-plans, lists the versions of the pipeline. Copies of logs on a member's disk only
+// save time: no rule depends on them.
 //
 // A member works in steps, and a step is a transaction. It has a part of each key group that is ready: what that has sent,
 // what it adds to its log, and its records for topics of the same cluster.
@@ -24,5 +25,5 @@
 //
 // To read the code, begin with internal/keygroup, which has no goroutine and no client. A job (job.go) runs one session after
 // another (session.go). In a session, each key group has a goroutine (unit.go), which gets records from fetch.go and hands
-// parts to step.go.
+// parts to step.go. A unit begins with its log, which restore.go reads. The other files add to that, and each says what.
 package kafka

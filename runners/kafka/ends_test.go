@@ -21,6 +21,7 @@ import (
 type feed struct {
 	each     int64
 	released atomic.Int64
+	slow     atomic.Bool // a service does not answer for the last elements
 }
 
 const splits = 4

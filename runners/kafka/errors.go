@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
@@ -19,7 +20,10 @@ import (
 // Runner.Restart. All else is trouble with the cluster, after which the member joins again.
 
 // A failure comes from user code, a source or a sink.
-type failure struct{ error }
+type failure struct {
+	error
+	culprit *engine.Culprit // nil if no element is to blame
+}
 
 func (e failure) Unwrap() error { return e.error }
 

@@ -4,52 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/millrace/millrace/runners/kafka/internal/journal"
-	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
-
-// restore reads the logs of units. Each opens as soon as its own is read.
-func (s *session) restore(units map[int32]*unit) error {
-	readers := map[int32]*journal.Reader{}
-	for g := range units {
-		readers[g] = new(journal.Reader)
-	}
-	var failed error
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
-	damaged := func(g int32, err error) error {
-		return keygroup.Permanent(fmt.Errorf("partition %d of topic %s: %w; to begin anew, %s", g, s.stateTopic(), err, s.anew()))
-	}
-	err := s.readToEnd(ctx, s.stateTopic(), slices.Collect(maps.Keys(units)), func(r *kgo.Record) error {
-		u := units[r.Partition]
-		if u.ctx.Err() != nil { // it has moved on
-			readers[r.Partition] = new(journal.Reader)
-			return nil
-		}
-		u.restored.Add(int64(len(r.Value)))
-		if err := readers[r.Partition].Take(r.Offset, journal.Record{Key: r.Key, Value: r.Value}); err != nil {
-			return damaged(r.Partition, err)
-		}
-		return nil
-	}, func(g int32) {
-		saved, err := readers[g].Saved()
-		if delete(readers, g); err == nil {
-			units[g].log <- saved
-		} else if units[g].ctx.Err() == nil {
-			failed = damaged(g, err)
-			cancel()
-		}
-	})
-	if failed != nil {
-		return failed
-	}
-	return err
-}
 
 // fetch brings the units their records. It alone changes what the client fetches, and does so between two polls. So no record
 // that was fetched for an earlier unit reaches a later one.
@@ -57,19 +16,7 @@ func (s *session) fetch() error {
 	fetched, paused := map[int32]*unit{}, map[int32]bool{}
 	for s.ctx.Err() == nil {
 		s.refetchFor(fetched, paused)
-		ctx, cancel := context.WithCancel(s.ctx)
-		watched := make(chan struct{})
-		go func() {
-			defer close(watched)
-			select {
-			case <-s.refetch:
-				cancel()
-			case <-ctx.Done():
-			}
-		}()
-		fetches := s.fetcher.PollFetches(ctx)
-		cancel()
-		<-watched
+		fetches := pollUntil(s.ctx, s.fetcher, s.refetch)
 		for _, e := range fetches.Errors() {
 			if u := fetched[e.Partition]; u != nil && u.ctx.Err() != nil {
 				continue // it has moved on, and its next owner deletes blocks
@@ -125,4 +72,51 @@ func (s *session) refetchFor(fetched map[int32]*unit, paused map[int32]bool) {
 	if len(from) > 0 {
 		s.fetcher.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: from})
 	}
+}
+
+// An inbox has the records that were fetched for a key group.
+type inbox struct {
+	mu      sync.Mutex
+	records []*kgo.Record
+	bytes   int
+}
+
+// mostInbox is how many bytes may wait until no more are fetched.
+const mostInbox = 8 << 20
+
+func (b *inbox) put(records []*kgo.Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.records = append(b.records, records...)
+	for _, r := range records {
+		b.bytes += len(r.Value)
+	}
+}
+
+// take returns the next record, or nil. Room says that the inbox was full until now.
+func (b *inbox) take() (r *kgo.Record, room bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.records) == 0 {
+		return nil, false
+	}
+	r, b.records[0], b.records = b.records[0], nil, b.records[1:]
+	b.bytes -= len(r.Value)
+	return r, b.bytes < mostInbox && b.bytes+len(r.Value) >= mostInbox
+}
+
+func (b *inbox) full() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.bytes >= mostInbox
+}
+
+// lag returns how long ago the oldest record that waits was sent.
+func (b *inbox) lag(now time.Time) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.records) == 0 {
+		return 0
+	}
+	return max(0, now.Sub(b.records[0].Timestamp))
 }

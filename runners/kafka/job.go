@@ -14,6 +14,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
 // A job is a member from its start to its end. It runs one session after another (rule 8).
@@ -25,27 +26,34 @@ type job struct {
 	done     chan struct{}
 	worked   atomic.Bool // it has had an element, so the pipeline is not simply set up wrongly
 
-	mu      sync.Mutex
-	session *session       // the one under way, or nil
-	last    runners.Report // while there is none
-	restart runners.RestartReport
-	waits   string
-	err     error
+	poison   poison
+	warnings *reports.Warnings
+
+	mu       sync.Mutex
+	session  *session       // the one under way, or nil
+	changed  chan struct{}  // is closed when that changes
+	last     runners.Report // while there is none
+	restart  runners.RestartReport
+	failures []runners.Failure
+	verdict  *reports.Verdict
+	waits    string
+	err      error
 }
 
 func newJob(r Runner, p *model.Pipeline) *job {
-	j := &job{Runner: r, pipeline: p, stopping: make(chan struct{}), done: make(chan struct{}), last: runners.Report{State: runners.Starting}}
+	j := &job{Runner: r, pipeline: p, stopping: make(chan struct{}), done: make(chan struct{}), changed: make(chan struct{}), last: runners.Report{State: runners.Starting}}
 	j.stop = sync.OnceFunc(func() { close(j.stopping) })
 	return j
 }
 
 func (j *job) run(ctx context.Context) {
 	defer close(j.done)
-	err := j.sessions(ctx)
+	err := j.work(ctx)
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx)
 	}
 	j.mu.Lock()
+	j.verdict = nil
 	j.err, j.last.State, j.restart.Next = err, runners.Failed, time.Time{}
 	switch err {
 	case nil:
@@ -56,25 +64,56 @@ func (j *job) run(ctx context.Context) {
 	last := j.last
 	j.mu.Unlock()
 	if last.Member != nil {
-		reports.NewWarnings(j.pipeline, j.Logger).End(last)
+		j.warnings.End(last)
 	}
 }
 
-func (j *job) sessions(ctx context.Context) error {
-	a, err := j.find(ctx, j.pipeline, true)
+// work finds the app, and does what the runner says.
+func (j *job) work(ctx context.Context) error {
+	a, err := j.find(ctx, j.pipeline, j.SaveTo == "" && !j.Drain)
 	if err != nil {
 		return err
 	}
-	defer a.admin.Close()
+	defer a.close()
+	if err := j.prepare(ctx, a); err != nil {
+		return j.explain(err)
+	}
+	j.warnings = reports.NewWarnings(j.pipeline, j.Logger)
+	defer j.watch(a)()
+	if err := j.restore(ctx, a); err != nil {
+		return err
+	}
 	all, _, err := a.admit(ctx)
 	if err != nil {
 		return j.explain(err)
 	}
+	return j.sessions(ctx, a, all[len(all)-1].Fingerprint, j.errand())
+}
+
+// prepare checks and opens all that a member needs before it joins.
+func (j *job) prepare(ctx context.Context, a *app) error {
+	if a.replicas == 1 && a.brokers > 1 {
+		j.Logger.Warn("the app's state is on one broker only, and is lost with its disk", "topic", a.stateTopic(), "to do", "give the app's topics three replicas")
+	}
+	for _, f := range []func(context.Context) error{a.checkErrand, a.openPlaces} {
+		if err := f(ctx); err != nil {
+			return keygroup.Permanent(err)
+		}
+	}
+	return j.poison.begin(ctx, a)
+}
+
+// sessions runs one after another, until one ends well or for good.
+func (j *job) sessions(ctx context.Context, a *app, fingerprint uint64, e *errand) error {
 	decide, _ := direct.Delays(j.Restart) // Check has seen its error
 	for troubles := 0; ; {
-		s := newSession(ctx, j, a, all[len(all)-1].Fingerprint)
+		s := newSession(ctx, j, a, fingerprint, e)
 		err := j.attempt(s)
-		if err == nil || err == runners.ErrStopped || ctx.Err() != nil || isPermanent(err) {
+		if err == nil || err == runners.ErrStopped || ctx.Err() != nil {
+			return err
+		}
+		spared, err := j.poison.judge(a, err)
+		if isPermanent(err) && !spared {
 			return err
 		}
 		if troubles++; s.steps.Load() > 0 {
@@ -82,9 +121,14 @@ func (j *job) sessions(ctx context.Context) error {
 		}
 		delay := min(50*time.Millisecond<<min(troubles, 10), 5*time.Second)
 		switch why := ""; {
+		case errors.Is(err, kerr.InconsistentGroupProtocol) && e != nil && e.needless != nil && e.needless():
+			return nil
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			delay = 2 * j.heartbeat()
-			j.wait(fmt.Sprintf("members with another pipeline have the key groups of %s; this one takes over when they have all left", j.App))
+			j.wait(j.whyWait(e))
+		case spared:
+			delay = 0
+			j.again(err, delay)
 		case !errors.As(err, new(failure)):
 			j.again(err, delay)
 		case !j.worked.Load():
@@ -110,26 +154,43 @@ func (j *job) sessions(ctx context.Context) error {
 // attempt runs a session.
 func (j *job) attempt(s *session) error {
 	j.mu.Lock()
-	j.session, j.restart.Next = s, time.Time{}
+	j.setSession(s)
+	j.restart.Next = time.Time{}
 	j.mu.Unlock()
 	err := s.run()
-	last := s.report()
-	last.Member.KeyGroups = nil
+	last := s.sight(time.Now()).Report
+	last.Member.KeyGroups, last.Member.Standbys = nil, nil
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.session, j.last = nil, last
+	j.setSession(nil)
+	j.last = last
 	if err == nil || err == runners.ErrStopped {
 		return err
 	}
 	return j.explain(err)
 }
 
+// setSession needs the lock.
+func (j *job) setSession(s *session) {
+	close(j.changed)
+	j.session, j.changed = s, make(chan struct{})
+}
+
+// whyWait says why a member cannot join, and what to do.
+func (j *job) whyWait(e *errand) (why, do string) {
+	if e != nil {
+		return fmt.Sprintf("other members have the key groups of %s; this one %s when they have all left", j.App, e.does), "stop them, unless they do the same"
+	}
+	return fmt.Sprintf("members with another pipeline have the key groups of %s; this one takes over when they have all left", j.App),
+		"stop them if this is an upgrade; if it is another program, give it another -app"
+}
+
 // wait notes why the member has no key groups; "" says that it has joined.
-func (j *job) wait(why string) {
+func (j *job) wait(why, do string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if why != j.waits && why != "" {
-		j.Logger.Warn("the member waits", "why", why, "to do", "stop them if this is an upgrade; if it is another program, give it another -app")
+		j.Logger.Warn("the member waits", "why", why, "to do", do)
 	}
 	j.waits = why
 }
@@ -138,25 +199,11 @@ func (j *job) again(err error, delay time.Duration) {
 	j.Logger.Warn("the member drops what it has not committed, and joins again", "error", err, "in", delay)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.last.State = runners.Restarting
+	j.last.State, j.failures = runners.Restarting, reports.NoteFailure(j.failures, err, time.Now())
 	j.restart = runners.RestartReport{Restarts: j.restart.Restarts + 1, LastFailure: err.Error(), Next: time.Now().Add(delay)}
 }
 
-func (j *job) Report() runners.Report {
-	j.mu.Lock()
-	s, r, restart, waits := j.session, j.last, j.restart, j.waits
-	j.mu.Unlock()
-	if s != nil {
-		r = s.report()
-	}
-	if r.Restart = restart; r.Member != nil {
-		member := *r.Member
-		member.Waits, r.Member = waits, &member
-	}
-	return r
-}
-
-var errNoSavepoints = errors.New("the runner on Kafka has no checkpoints, savepoints or draining: each step is durable, so stop the members, and start them again under the same name")
+var errNoSavepoints = errors.New("one member on Kafka has no checkpoint to take: each step is durable. For a savepoint of the app, stop all members, and start one with -save-to (kafka.Runner.SaveTo); to drain it, with -drain")
 
 func (j *job) Checkpoint(context.Context, string) (string, error) { return "", errNoSavepoints }
 

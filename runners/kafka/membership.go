@@ -24,15 +24,6 @@ type membership struct {
 	first  atomic.Pointer[string] // the same, but it stays when the member has lost its key groups
 }
 
-// A balancer has the fingerprint of the pipeline as its name. Brokers let only those into a group that share one, so
-// another version cannot join until this one has left.
-type balancer struct {
-	kgo.GroupBalancer
-	fingerprint uint64
-}
-
-func (b balancer) ProtocolName() string { return fmt.Sprintf("millrace-%016x", b.fingerprint) }
-
 // A groupErrors ends the session at each error of the consumer group. The client would join again, as if nothing had happened.
 type groupErrors struct{ *session }
 
@@ -45,7 +36,7 @@ func (s groupErrors) OnGroupManageError(err error) {
 
 func (s *session) join() (err error) {
 	s.group, err = s.connect(
-		kgo.ClientID(s.name), kgo.ConsumerGroup(s.App), kgo.DisableAutoCommit(), kgo.Balancers(balancer{kgo.CooperativeStickyBalancer(), s.fingerprint}),
+		kgo.ClientID(s.name), kgo.ConsumerGroup(s.App), kgo.DisableAutoCommit(), kgo.Balancers(balancer{kgo.CooperativeStickyBalancer(), s}),
 		kgo.SessionTimeout(s.SessionTimeout), kgo.HeartbeatInterval(s.heartbeat()), kgo.RebalanceTimeout(transactionTimeout),
 		kgo.OnPartitionsAssigned(s.assigned), kgo.OnPartitionsRevoked(s.revoked), kgo.WithHooks(groupErrors{s}),
 		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { s.member.Store(new(string)) }),
@@ -75,7 +66,7 @@ func (s *session) assigned(_ context.Context, cl *kgo.Client, added map[string][
 	if *s.member.Load() != id {
 		s.end(errLost)
 	}
-	s.job.wait("")
+	s.job.wait("", "")
 	if groups := slices.Sorted(slices.Values(added[s.blocksTopic()])); len(groups) > 0 && s.ctx.Err() == nil {
 		if int(groups[len(groups)-1]) >= s.KeyGroups {
 			groups = slices.DeleteFunc(groups, func(g int32) bool { return int(g) >= s.KeyGroups })

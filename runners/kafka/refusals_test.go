@@ -2,7 +2,10 @@ package kafka_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -62,7 +67,10 @@ func TestWhatGoesWrongIsSaid(t *testing.T) {
 			w.ran()
 			w.must(w.client().ProduceSync(w.t.Context(), &kgo.Record{Topic: "app-blocks", Value: []byte("hello, is anybody there?")}).FirstErr())
 		}, want: "something other than Millrace"},
-		"no topic for results": {before: func(w *world) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
+		"a standby without a disk": {change: func(r *kafka.Runner) { r.Standbys = 1 }, want: "-local-dir"},
+		"a file as the folder":     {change: func(r *kafka.Runner) { r.LocalDir = "doc.go" }, want: "the folder for local copies"},
+		"a store that is no URL":   {change: func(r *kafka.Runner) { r.Ship = "bucket" }, want: "must be a URL"},
+		"no topic for results":     {before: func(w *world) { w.must(w.cluster.DeleteTopic("results")) }, want: "there is no such topic"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -76,6 +84,38 @@ func TestWhatGoesWrongIsSaid(t *testing.T) {
 
 func TestAClusterThatIsTooOld(t *testing.T) {
 	newWorld(t, kfake.MaxVersions(kversion.V2_8_0())).start(nil).fails("older than Kafka 3.0")
+}
+
+func TestAClusterWithTLSAndPasswords(t *testing.T) {
+	server := httptest.NewTLSServer(nil) // for its certificate
+	server.Close()
+	w := newWorld(t, kfake.TLS(&tls.Config{Certificates: server.TLS.Certificates}), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "ann", "secret"))
+	w.build = func(p *model.Pipeline) { transforms.Write(sums(p, w.feed), w.ledger) }
+	with := func(password string) func(*kafka.Runner) {
+		return func(r *kafka.Runner) {
+			r.Dial, r.TLS = nil, &tls.Config{RootCAs: x509.NewCertPool()}
+			r.TLS.RootCAs.AddCert(server.Certificate())
+			r.SASL = []sasl.Mechanism{scram.Auth{User: "ann", Pass: password}.AsSha512Mechanism()}
+		}
+	}
+	w.start(nil).fails("-tls-ca")
+	w.start(with("wrong")).fails("-sasl-file")
+	w.feed.release(w.feed.each)
+	if w.start(with("secret")).endsWell(); !slices.Equal(w.ledger.lines(), w.expected(sums)) {
+		t.Error("the results are not those of the direct runner")
+	}
+}
+
+func TestStateWithoutAReplicaIsAWarning(t *testing.T) {
+	w := newWorld(t)
+	w.cluster.ControlKey(kmsg.CreateTopics.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		r.(*kmsg.CreateTopicsRequest).Topics[0].ReplicationFactor = 1
+		return nil, nil, false
+	})
+	m := w.start(nil)
+	if m.has(groups); !strings.Contains(m.said(), "state is on one broker only") {
+		t.Errorf("the log is %s", m.said())
+	}
 }
 
 func TestUserCodeThatAlwaysFailsEndsTheMember(t *testing.T) {

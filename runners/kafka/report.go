@@ -15,14 +15,16 @@ import (
 
 // figures are what a session keeps for reports, beside the looks of its units.
 type figures struct {
-	counts     map[*model.Node]engine.Counts // of the key groups that it had
-	last       [][]keygroup.Look             // of those that it had at its end
+	counts     map[*model.Node]engine.Counts    // of the key groups that it had
+	last       [][]keygroup.Look                // of those that it had at its end
+	dropped    map[int][]runners.DroppedElement // by stage
+	moves      int                              // rises when a key group opens or leaves
 	lastStep   time.Duration
 	lastStepAt time.Time
 }
 
 func (f *figures) retire(looks []keygroup.Look, last bool) {
-	if last {
+	if f.moves++; last {
 		f.last = append(f.last, looks)
 		return
 	}
@@ -38,8 +40,21 @@ func (f *figures) retire(looks []keygroup.Look, last bool) {
 	}
 }
 
-func (s *session) report() runners.Report {
-	now, pl := time.Now(), s.blocks.Plan
+func (f *figures) noteDropped(pl *plan.Plan, looks []keygroup.Look) {
+	for id, l := range looks {
+		if l.Dropped == nil {
+			continue
+		}
+		if f.dropped == nil {
+			f.dropped = map[int][]runners.DroppedElement{}
+		}
+		f.dropped[id] = reports.NoteDropped(f.dropped[id], pl.Stages[id].Head, l.Dropped)
+	}
+}
+
+// sight returns how the session is.
+func (s *session) sight(now time.Time) reports.Sight {
+	pl := s.blocks.Plan
 	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.steps.Load(), Paused: !s.flow.open()}
 	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: reports.Endless(pl.Pipeline), Member: m, Guarantees: guarantees(s.job.pipeline)}
 	if id := s.member.Load(); id != nil && *id != "" { // a spare has no key groups, and is well
@@ -48,13 +63,11 @@ func (s *session) report() runners.Report {
 	units := s.owned()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m.LastStep, m.LastStepAt = s.figures.lastStep, s.figures.lastStepAt
+	m.LastStep, m.LastStepAt, m.Standbys = s.figures.lastStep, s.figures.lastStepAt, s.standbyReports()
+	units = slices.DeleteFunc(units, func(u *unit) bool { return s.units[u.index] != u }) // it has retired meanwhile
 	groups := slices.Clone(s.figures.last)
 	for _, u := range units {
-		if s.units[u.index] != u { // it has retired meanwhile
-			continue
-		}
-		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.open, Restored: u.restored.Load(), LogBytes: u.logBytes, Lag: u.inbox.lag(now)})
+		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.open, Restored: u.restored.Load(), Local: u.local.Load(), LogBytes: u.logBytes, Lag: u.inbox.lag(now)})
 		groups = append(groups, u.looks)
 	}
 	groups = slices.DeleteFunc(groups, func(looks []keygroup.Look) bool { return looks == nil })
@@ -69,8 +82,10 @@ func (s *session) report() runners.Report {
 	})
 	for _, st := range pl.Stages {
 		addStage(&r, st, groups)
+		r.LastDropped = append(r.LastDropped, s.figures.dropped[st.ID]...)
 	}
-	return r
+	tasks := s.tasks(&r, units)
+	return reports.Sight{Report: r, Tasks: tasks, Moves: s.figures.moves, Holder: s.holder}
 }
 
 // addStage adds a stage to r, and its watermark to the part of r that is about its head.
@@ -105,6 +120,11 @@ func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look) {
 	}
 	slices.SortFunc(src.Splits, func(a, b runners.SplitReport) int { return cmp.Or(len(a.ID)-len(b.ID), cmp.Compare(a.ID, b.ID)) })
 	r.Stages, src.Watermark = append(r.Stages, stage), stage.Watermark
+	for i := range r.Tables {
+		if table := engine.PublicationOf(st.Head); table != nil && table.Table == r.Tables[i].Name {
+			r.Tables[i].Watermark = stage.Watermark
+		}
+	}
 	for i := range r.Groupings {
 		if r.Groupings[i].Name == st.Head.Name {
 			r.Groupings[i].Watermark = stage.Watermark

@@ -18,6 +18,7 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 )
@@ -44,6 +45,22 @@ type Runner struct {
 	SessionTimeout time.Duration
 	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints].
 	AllowDropped, AllowChangedIO bool
+	// LocalDir is a folder on this machine for copies of the logs of key groups. A member that has a copy reads only the log's tail.
+	// Several members may share the folder. It may be lost at any time.
+	LocalDir string
+	// Standbys is how many other members keep a current copy of each key group. It needs LocalDir.
+	Standbys int
+	// Ship is the URL of an object store. Snapshots of 1 MB and more go there, and not into the cluster. All members need the same.
+	Ship string
+	// Restore is a checkpoint of the direct runner, as in [direct.Checkpoints]. A new app begins with its state and positions.
+	Restore string
+	// SaveTo, if set, makes the job write the app's state to this new state directory, and end. It reads no input, and waits until
+	// all other members have left.
+	SaveTo string
+	// Drain makes the job treat the app's input as ended, for good, so that all windows fire. It waits until all other members have left.
+	Drain bool
+	// SetAside, if not 0, is how often an element may fail a member. Then it is written to the topic APP-set-aside, and the app goes on without it.
+	SetAside int
 	// Restart says when a member joins again after user code, a source or a sink has failed; nil is [direct.DefaultRestart].
 	// After trouble with the cluster, it always does.
 	Restart direct.Restart
@@ -72,6 +89,16 @@ func (r Runner) Check() error {
 		return fmt.Errorf("the runner on Kafka cannot have %d key groups; choose from 1 to %d", r.KeyGroups, mostKeyGroups)
 	case r.StepEvery < 0 || r.CommitEvery < 0 || r.SessionTimeout < 0:
 		return errors.New("kafka.Runner has a negative duration; 0 stands for the default")
+	case r.Standbys < 0 || r.SetAside < 0:
+		return errors.New("kafka.Runner has a negative count; 0 is none")
+	case r.Standbys > 0 && r.LocalDir == "":
+		return errors.New("a standby keeps its copies on the disk; name a folder for them (-local-dir, or kafka.Runner.LocalDir)")
+	case r.Ship != "" && !objectstore.IsURL(r.Ship):
+		return fmt.Errorf("the object store for snapshots (%s) must be a URL, such as s3://bucket/path or file:///mnt/shared", shipOption)
+	case objectstore.IsURL(r.SaveTo):
+		return errors.New("-save-to takes a folder, and no URL; `millrace copy` brings that to an object store")
+	case r.SaveTo != "" && r.Drain:
+		return errors.New("nothing goes on from an app that is drained; give -save-to or -drain, or the one after the other")
 	}
 	_, err := direct.Delays(cmp.Or(r.Restart, direct.DefaultRestart()))
 	return err
@@ -90,20 +117,26 @@ func (r Runner) Run(ctx context.Context, p *model.Pipeline) (runners.Report, err
 }
 
 // Start runs p as Run does, and does not wait. The job's Stop makes this member leave; the others go on. Its report is
-// about its own key groups.
+// about its own key groups. The job is also a [runners.Querier].
 func (r Runner) Start(ctx context.Context, p *model.Pipeline) runners.Job {
 	j := newJob(r.withDefaults(), p)
 	go j.run(ctx)
 	return j
 }
 
-// Diff says what would become of the app's state if p joined it. It changes nothing.
+// Diff says what would become of the app's state if p joined it; or of the checkpoint Restore, if the app is new. It changes nothing.
 func (r Runner) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
 	a, err := r.withDefaults().find(ctx, p, false)
 	if err != nil {
 		return nil, err
 	}
-	defer a.admin.Close()
+	defer a.close()
+	from, err := a.origin(ctx, p)
+	if err != nil {
+		return nil, err
+	} else if from != nil {
+		return from.Diff, errors.Join(from.Check(a.KeyGroups), from.Close())
+	}
 	_, diff, err := a.compare(ctx)
 	return diff, err
 }

@@ -20,6 +20,16 @@ type script struct {
 	sent map[int]int64
 }
 
+// stillScript lets no time pass, and no source be read.
+func stillScript() *script {
+	sc := &script{rests: newSignal(), sent: map[int]int64{}}
+	sc.now.Store(int64(model.TimestampOf(time.Now())))
+	return sc
+}
+
+// still reports whether the session only finishes what is on its way.
+func (s *session) still() bool { return s.script != nil && s.script.stages == nil }
+
 func scriptOf(pl *plan.Plan) *script {
 	sc := &script{rests: newSignal(), sent: map[int]int64{}}
 	sc.now.Store(int64(model.MinTimestamp))
@@ -43,7 +53,7 @@ func (s *session) now() model.Timestamp {
 }
 
 func (s *session) conduct() (err error) {
-	if s.script == nil {
+	if s.script == nil || s.still() {
 		return nil
 	}
 	until, turn, over := model.MinTimestamp, 0, map[int]bool{}
@@ -58,13 +68,13 @@ func (s *session) conduct() (err error) {
 			stage, done, reached := s.script.stages[turn%len(s.script.stages)], false, until
 			if units := s.owned(); len(units) > 0 {
 				u := units[0]
-				u.visit(func() {
+				u.visit(s.ctx, func() {
 					reached, done, err = u.group.Play(stage, s.now())
 					s.script.now.CompareAndSwap(int64(model.MinTimestamp), int64(reached)) // its first step says when the script begins
 				})
 			}
 			if err != nil {
-				return failure{err}
+				return failure{error: err}
 			}
 			if turn, until = turn+1, max(until, reached); done {
 				over[stage] = true
@@ -90,12 +100,12 @@ func (s *session) quiet() (due model.Timestamp, ok bool) {
 			if !quiet {
 				break
 			}
-			visited := u.visit(func() {
+			visited := u.visit(s.ctx, func() {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				dirty, _ := u.group.Dirty()
-				due = min(due, u.group.Due(true))
-				quiet = !dirty && !u.pending && u.group.Next() >= s.script.sent[u.index] && due > s.now()
+				due = min(due, u.group.Due(!s.still()))
+				quiet = !dirty && !u.pending && u.group.Next() >= s.script.sent[u.index] && due > s.now() && (!s.still() || u.told && u.group.Settled())
 			})
 			quiet = quiet && visited
 		}

@@ -34,23 +34,29 @@ type session struct {
 	producer, fetcher *kgo.Client
 	largest           brokers.Largest
 	flow              flow
-	script            *script // nil unless the pipeline has a lockstep source
+	desk              desk
+	script            *script // nil unless the pipeline has a lockstep source, or the session saves the app
+	errand            *errand // nil unless the session is for one
 
 	hurry    signal // a step is to begin now
 	answered signal // a unit has answered for the step
 	refetch  signal // the partitions to fetch have changed
+	refollow signal // the standbys have
 	funeral  signal // members may have died
 	ended    signal // the job has
 	// transaction is held from when a step takes its parts until they are committed.
 	transaction sync.Mutex
 	steps       atomic.Int64
+	// taking is held by who takes a local copy over, so that no standby takes that of a unit.
+	taking sync.Mutex
 
-	mu      sync.Mutex
-	plan    *keygroup.Plan // nil until the first key groups come
-	units   map[int]*unit
-	gathers bool // a step waits for parts
-	closing bool // it opens no more key groups
-	figures figures
+	mu       sync.Mutex
+	plan     *keygroup.Plan // nil until the first key groups come
+	units    map[int]*unit
+	standbys map[int]*standby
+	gathers  bool // a step waits for parts
+	closing  bool // it opens no more key groups
+	figures  figures
 }
 
 // A signal wakes a goroutine. Several count as one.
@@ -74,14 +80,17 @@ func randomHex(bytes int) string {
 // names begins the names of all members of the app, and of no others.
 func (a *app) names() string { return a.App + "-" + a.id + "-" }
 
-func newSession(ctx context.Context, j *job, a *app, fingerprint uint64) *session {
+func newSession(ctx context.Context, j *job, a *app, fingerprint uint64, e *errand) *session {
 	s := &session{
-		app: a, job: j, name: a.names() + randomHex(6), fingerprint: fingerprint, began: time.Now(), units: map[int]*unit{},
-		hurry: newSignal(), answered: newSignal(), refetch: newSignal(), funeral: newSignal(), ended: newSignal(),
+		app: a, job: j, errand: e, name: a.names() + randomHex(6), fingerprint: fingerprint, began: time.Now(), units: map[int]*unit{},
+		hurry: newSignal(), answered: newSignal(), refetch: newSignal(), refollow: newSignal(), funeral: newSignal(), ended: newSignal(),
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
+	s.desk.begin()
 	s.flow.begin(a.KeyGroups, a.StepEvery)
-	s.script = scriptOf(a.blocks.Plan)
+	if s.script = scriptOf(a.blocks.Plan); e != nil && e.still {
+		s.script = stillScript()
+	}
 	return s
 }
 
@@ -91,7 +100,7 @@ func (s *session) run() error {
 	if err := s.open(); err != nil {
 		return err
 	}
-	for _, f := range []func() error{s.step, s.fetch, s.tidy, s.listen, s.conduct} {
+	for _, f := range []func() error{s.step, s.fetch, s.tidy, s.listen, s.conduct, s.serve, s.follow} {
 		s.background(f)
 	}
 	result := runners.ErrStopped
@@ -170,6 +179,10 @@ func (s *session) take(groups []int32) error {
 		if err := s.register(); err != nil {
 			return err
 		}
+		if s.errand != nil && s.errand.first {
+			s.runErrand()
+			return nil
+		}
 		plan, err := s.adopt(s.ctx)
 		if err != nil {
 			return err
@@ -177,6 +190,7 @@ func (s *session) take(groups []int32) error {
 		s.mu.Lock()
 		s.plan = plan
 		s.mu.Unlock()
+		s.runErrand()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,14 +198,15 @@ func (s *session) take(groups []int32) error {
 		return nil
 	}
 	s.Logger.Info("the member gets key groups", "groups", fmt.Sprint(groups), "of", s.KeyGroups)
-	units := map[int32]*unit{}
+	var units []*unit
 	for _, g := range groups {
 		u := newUnit(s, int(g))
-		units[g], s.units[u.index] = u, u
+		units, s.units[u.index] = append(units, u), u
 		s.working.Go(u.run)
 	}
 	s.funeral.send()
-	s.background(func() error { return s.restore(units) })
+	s.refollow.send()
+	s.background(func() error { s.restore(units); return nil })
 	return nil
 }
 
@@ -233,4 +248,5 @@ func (s *session) giveUp(units []*unit, last bool) {
 		u.wake.send()
 	}
 	s.refetch.send()
+	s.refollow.send()
 }

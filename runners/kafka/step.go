@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,7 +60,7 @@ func (r router) Partition(rec *kgo.Record, n int) int {
 	}
 	partition, err := route.Partition(rec, n)
 	if err != nil {
-		r.end(failure{route.Explain(err)})
+		r.end(failure{error: route.Explain(err)})
 		return -1
 	}
 	return partition
@@ -119,9 +120,17 @@ type transaction struct {
 	last      []*kgo.Record   // the last block for each key group
 	bytes     []int           // of its blocks
 	newest    []*kgo.Record   // its last record, of any kind
+	logged    []logged
+	others    []*kgo.Record // for any topic
 
 	failing sync.Mutex
 	failed  error
+}
+
+// A logged is a record for the log of a unit.
+type logged struct {
+	*kgo.Record
+	of *unit
 }
 
 // commit commits the parts that are there.
@@ -133,12 +142,14 @@ func (s *session) commit() error {
 		return nil
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(s.ctx, transactionTimeout)
-	defer cancel()
-	if err := t.commit(ctx); err != nil {
-		s.end(err) // before anything else can begin
-		s.abort()
+	if err := t.run(); err != nil {
 		return err
+	}
+	for _, r := range t.logged { // before a unit can go on, or move
+		r.of.copy.Append(r.Offset, journal.Record{Key: r.Key, Value: r.Value})
+	}
+	for _, p := range t.parts {
+		s.tellAside(p.Aside)
 	}
 	s.flow.sent(t.last, t.bytes, time.Now())
 	s.mu.Lock()
@@ -156,36 +167,60 @@ func (s *session) commit() error {
 		p.unit.wake.send()
 	}
 	for u, written := range t.snapshots {
-		if u.snapshot = u.snapshot[len(written):]; len(u.snapshot) > 0 {
+		switch x := u.snapshot; {
+		case len(x.records) > len(written):
+			x.records = x.records[len(written):]
 			s.hurry.send()
-		} else {
-			u.snapshot, u.logBegin = nil, u.begins
+		case x.stores != nil:
+			stores := x.stores
+			x.records = nil
+			s.working.Go(func() { u.upload(stores) })
+		default:
+			u.snapshot, u.logBegin, u.wholeAt = nil, x.first.Offset, x.step
 		}
 	}
 	return nil
 }
 
+func (s *session) newTransaction() *transaction {
+	return &transaction{
+		session: s, snapshots: map[*unit][]journal.Record{}, offsets: map[int32]int64{},
+		last: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups), newest: make([]*kgo.Record, s.KeyGroups),
+	}
+}
+
+// run commits t, or ends the session. The caller holds the lock of transactions.
+func (t *transaction) run() error {
+	ctx, cancel := context.WithTimeout(t.ctx, transactionTimeout)
+	defer cancel()
+	err := t.commit(ctx)
+	if err != nil {
+		t.end(err) // before anything else can begin
+		t.abort()
+	}
+	return err
+}
+
 // collect takes the parts of the key groups that the member has.
 func (s *session) collect() *transaction {
-	t := &transaction{session: s, snapshots: map[*unit][]journal.Record{}, offsets: map[int32]int64{}, last: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups)}
-	t.newest = make([]*kgo.Record, s.KeyGroups)
+	t := s.newTransaction()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gathers = false
 	for g := range s.KeyGroups {
 		u := s.units[g]
-		if u == nil || u.part == nil && u.snapshot == nil {
+		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
 			continue
 		}
 		t.offsets[int32(g)] = u.committed
 		if p := u.part; p != nil {
 			t.parts, t.offsets[int32(g)], u.part = append(t.parts, p), p.Next, nil
 			if p.Snapshot != nil {
-				u.snapshot, u.begins = p.Snapshot, -1
+				u.snapshot = s.newSnapshot(p.Snapshot)
 			}
 		}
-		if u.snapshot != nil {
-			t.snapshots[u] = u.snapshot[:min(len(u.snapshot), snapshotRecords)]
+		if x := u.snapshot; x != nil && x.records != nil {
+			t.snapshots[u] = x.records[:min(len(x.records), snapshotRecords)]
 		}
 	}
 	for g, u := range s.units {
@@ -200,7 +235,7 @@ func (t *transaction) commit(ctx context.Context) error {
 	if err := t.producer.BeginTransaction(); err != nil {
 		return err
 	}
-	firsts := t.write(ctx)
+	t.write(ctx)
 	if err := t.producer.Flush(ctx); err != nil { // rule 3
 		return fmt.Errorf("writing a step: %w", err)
 	}
@@ -221,14 +256,11 @@ func (t *transaction) commit(ctx context.Context) error {
 	if err := t.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return fmt.Errorf("committing a step: %w", err)
 	}
-	for u, r := range firsts {
-		u.begins = r.Offset
-	}
 	return nil
 }
 
-// write hands all records to the client. It returns those that begin a snapshot.
-func (t *transaction) write(ctx context.Context) (firsts map[*unit]*kgo.Record) {
+// write hands all records to the client.
+func (t *transaction) write(ctx context.Context) {
 	written, blocks, state := t.written, t.blocksTopic(), t.stateTopic()
 	put := func(topic string, group int, key, value []byte) *kgo.Record {
 		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value}
@@ -241,7 +273,7 @@ func (t *transaction) write(ctx context.Context) (firsts map[*unit]*kgo.Record) 
 	for _, p := range t.parts {
 		parts = append(parts, p.Part)
 		for _, r := range p.Log {
-			put(state, p.unit.index, r.Key, r.Value)
+			t.logged = append(t.logged, logged{put(state, p.unit.index, r.Key, r.Value), p.unit})
 		}
 		for to, values := range p.Sent {
 			for _, v := range values {
@@ -262,15 +294,15 @@ func (t *transaction) write(ctx context.Context) (firsts map[*unit]*kgo.Record) 
 			put(blocks, to, nil, v)
 		}
 	}
-	firsts = map[*unit]*kgo.Record{}
 	for u, records := range t.snapshots {
-		for i, r := range records {
-			if rec := put(state, u.index, r.Key, r.Value); i == 0 && u.begins < 0 {
-				firsts[u] = rec
-			}
+		for _, r := range records {
+			t.logged = append(t.logged, logged{put(state, u.index, r.Key, r.Value), u})
+			u.snapshot.first = cmp.Or(u.snapshot.first, t.logged[len(t.logged)-1].Record)
 		}
 	}
-	return firsts
+	for _, r := range t.others {
+		t.producer.Produce(ctx, r, written)
+	}
 }
 
 // written is called by the client, from any goroutine.
@@ -280,7 +312,7 @@ func (t *transaction) written(r *kgo.Record, err error) {
 	}
 	err = fmt.Errorf("writing to topic %s: %w", r.Topic, err)
 	if route, ok := r.Context.(*brokers.Route); ok && isAny(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.TopicAuthorizationFailed, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException) {
-		err = failure{route.Explain(fmt.Errorf("the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
+		err = failure{error: route.Explain(fmt.Errorf("the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
 	}
 	t.failing.Lock()
 	defer t.failing.Unlock()

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 func (s *session) tidy() error {
 	tick := time.NewTicker(min(s.SessionTimeout/2, 3*time.Second))
 	defer tick.Stop()
-	purged := kadm.Offsets{}
+	purged, collected := kadm.Offsets{}, map[int]uint64{}
 	for {
 		var err error
 		select {
@@ -29,8 +30,9 @@ func (s *session) tidy() error {
 				err = s.bury()
 			}
 			if err == nil {
-				err = s.purge(purged)
+				err = errors.Join(s.purge(purged), s.collectObjects(collected))
 			}
+			s.copies.Expire(time.Now(), keepCopies, s.needsCopy)
 		}
 		if err = s.explain(err); isPermanent(err) {
 			return err
@@ -38,6 +40,15 @@ func (s *session) tidy() error {
 			s.Logger.Warn("the member could not tidy up; it tries again", "error", err)
 		}
 	}
+}
+
+// keepCopies is how long a local copy stays after its key group has left. It may come back when a member restarts.
+const keepCopies = 10 * time.Minute
+
+func (s *session) needsCopy(group int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.units[group] != nil || s.standbys[group] != nil
 }
 
 // mourns reports whether the member has key group 0, or one whose log may wait for a transaction.

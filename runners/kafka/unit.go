@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/millrace/millrace/internal/brokers"
+	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka/internal/copies"
 	"github.com/millrace/millrace/runners/kafka/internal/journal"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
@@ -25,7 +27,8 @@ type unit struct {
 	done   chan struct{}
 
 	// How others reach it.
-	log     chan journal.Saved
+	log     chan *journal.Reader
+	copy    *copies.Copy // is set before that is sent
 	inbox   inbox
 	wake    signal
 	visits  chan func()
@@ -33,19 +36,19 @@ type unit struct {
 	leave   func(last bool)
 	// asked says that a step waits for its part, and durable that this is committed. Woken is for its readers.
 	asked, durable, woken, last atomic.Bool
-	restored                    atomic.Int64 // bytes
+	restored, local             atomic.Int64 // bytes
+	meter                       meter
 
 	// Under the session's lock.
 	open      bool
-	told      bool             // a step has told the others that it is here
-	part      *part            // for the next step
-	snapshot  []journal.Record // what is left to write
-	committed int64            // the offset of its next block, as its log has it
-	logBegin  int64            // the offset of the log's first record that is needed
+	told      bool      // a step has told the others that it is here
+	part      *part     // for the next step
+	snapshot  *snapshot // under way, or nil
+	committed int64     // the offset of its next block, as its log has it
+	logBegin  int64     // the offset of the log's first record that is needed
+	wholeAt   uint64    // the step of the last snapshot that is committed
 	looks     []keygroup.Look
 	logBytes  int64
-
-	begins int64 // of the step's goroutine: the offset of the snapshot under way
 
 	// Its own.
 	group   *keygroup.Group
@@ -54,6 +57,21 @@ type unit struct {
 	claim   *atomic.Bool // of that part
 	hurried bool
 	cuts    int // since it was told to leave
+}
+
+// A snapshot is one that is being written.
+type snapshot struct {
+	step    uint64
+	records []journal.Record   // that are left to write
+	first   *kgo.Record        // nil until a step has it
+	stores  *keygroup.Snapshot // what must go to the object store before its last record, or nil
+}
+
+func (s *session) newSnapshot(of *keygroup.Snapshot) *snapshot {
+	if s.bucket != nil && len(of.Values) >= leastStored && s.errand == nil {
+		return &snapshot{step: of.Step, records: []journal.Record{journal.Announce(of.Step)}, stores: of}
+	}
+	return &snapshot{step: of.Step, records: journal.Snapshot(of.Step, of.Values)}
 }
 
 // A part is that of a key group, with its records for users' topics.
@@ -68,10 +86,11 @@ type part struct {
 
 func newUnit(s *session, index int) *unit {
 	u := &unit{
-		s: s, index: index, done: make(chan struct{}), log: make(chan journal.Saved, 1), wake: newSignal(), visits: make(chan func()),
+		s: s, index: index, done: make(chan struct{}), log: make(chan *journal.Reader, 1), wake: newSignal(), visits: make(chan func()),
 		leaving: make(chan struct{}), outlet: brokers.Outlet{Sinks: s.inStep},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
+	u.meter.begin(len(s.blocks.Plan.Stages))
 	var once sync.Once
 	u.leave = func(last bool) {
 		once.Do(func() { u.last.Store(last); close(u.leaving); u.wake.send() })
@@ -81,23 +100,31 @@ func newUnit(s *session, index int) *unit {
 
 func (u *unit) run() {
 	defer close(u.done)
-	var saved journal.Saved
+	var log *journal.Reader
 	select {
-	case saved = <-u.log:
+	case log = <-u.log:
 	case <-u.leaving:
 		return
 	case <-u.ctx.Done():
 		return
 	}
-	err := u.begin(saved)
+	saved, err := log.Saved(u.load)
+	if err != nil {
+		if u.ctx.Err() == nil {
+			u.s.end(u.damaged(err))
+		}
+		return
+	}
+	var culprit *engine.Culprit
+	err = u.begin(saved)
 	if saved = (journal.Saved{}); err == nil { // which frees the log
 		defer u.abandon() // after its own error has ended the session
 		err = u.work()
 		u.look()
-		err = errors.Join(err, u.group.Close())
+		culprit, err = u.group.Culprit(), errors.Join(err, u.group.Close())
 	}
 	if err != nil && u.ctx.Err() == nil {
-		u.s.end(failure{err})
+		u.s.end(failure{err, culprit})
 	}
 }
 
@@ -115,17 +142,18 @@ func (u *unit) abandon() {
 
 func (u *unit) begin(saved journal.Saved) (err error) {
 	s := u.s
-	host := keygroup.Host{Context: brokers.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.taken, Wake: func() { u.woken.Store(true); u.wake.send() }}
+	host := keygroup.Host{Context: brokers.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.taken, Enter: u.meter.enter, Wake: func() { u.woken.Store(true); u.wake.send() }}
 	if u.group, err = keygroup.Open(s.plan, host, u.index, saved); err != nil {
 		return err
 	}
-	if n := u.restored.Load(); n >= mostInbox {
-		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n)
+	if n, local := u.restored.Load(), u.local.Load(); n+local >= mostInbox {
+		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n, "local bytes", local)
 	}
 	u.look()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.open, u.committed, u.logBegin = true, u.group.Next(), saved.Begin
+	u.open, u.committed, u.logBegin, u.wholeAt = true, u.group.Next(), saved.Begin, saved.WholeAt
+	s.figures.moves++
 	s.refetch.send()
 	return nil
 }
@@ -162,9 +190,10 @@ func (u *unit) work() error {
 			u.hurried = true
 			u.s.hurry.send()
 		}
-		if u.group.Ended() {
+		if u.group.Ended() && !u.s.still() {
 			u.s.ended.send()
 		}
+		u.meter.enter(noStage)
 		u.rest(timer, due)
 	}
 	return nil
@@ -189,12 +218,14 @@ func (u *unit) piece() (due model.Timestamp, err error) {
 		u.s.refetch.send()
 	}
 	if r != nil {
+		u.meter.sent = r.Timestamp
 		err = g.Take(r.Offset, r.Value, now)
+		u.meter.sent = time.Time{}
 	}
 	if err == nil {
 		err = g.Fire(now)
 	}
-	reads := !u.full(u.s.flow.share()) && u.s.flow.open()
+	reads := !u.full(u.s.flow.share()) && u.s.flow.open() && !u.s.still()
 	if err == nil && reads {
 		err = g.Read(now)
 	}
@@ -230,17 +261,17 @@ func (u *unit) rest(timer *time.Timer, due model.Timestamp) {
 }
 
 // visit calls f in the unit's goroutine, between two pieces of work. It reports whether it has.
-func (u *unit) visit(f func()) bool {
+func (u *unit) visit(ctx context.Context, f func()) bool {
 	called := make(chan struct{})
 	select {
 	case u.visits <- func() { defer close(called); f() }:
 		<-called
 		return true
 	case <-u.done:
-		return false
 	case <-u.ctx.Done():
-		return false
+	case <-ctx.Done():
 	}
+	return false
 }
 
 // answer hears that the last part is committed, and cuts the next one if a step asks for it.
@@ -255,7 +286,7 @@ func (u *unit) answer() (err error) {
 	p := &part{unit: u}
 	if !u.pending {
 		s.mu.Lock()
-		cut := keygroup.Cut{Now: s.now(), Last: u.last.Load(), MaySnapshot: u.snapshot == nil && !u.leaves()}
+		cut := keygroup.Cut{Now: s.now(), Last: u.last.Load() || s.still(), MaySnapshot: u.snapshot == nil && !u.leaves() && !s.still()}
 		s.mu.Unlock()
 		if p.urgent, u.hurried = u.hurried, false; u.leaves() {
 			u.cuts++
@@ -265,7 +296,7 @@ func (u *unit) answer() (err error) {
 		}
 		if u.pending = p.Part != nil; u.pending {
 			u.claim = new(atomic.Bool)
-			p.records, p.claim = u.outlet.Take(), u.claim
+			p.records, p.claim = append(u.outlet.Take(), s.asideRecords(p.Aside)...), u.claim
 		}
 		u.look()
 	}
@@ -294,51 +325,5 @@ func (u *unit) look() {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
 	u.looks, u.logBytes = looks, u.group.LogBytes()
-}
-
-// An inbox has the records that were fetched for a key group.
-type inbox struct {
-	mu      sync.Mutex
-	records []*kgo.Record
-	bytes   int
-}
-
-// mostInbox is how many bytes may wait until no more are fetched.
-const mostInbox = 8 << 20
-
-func (b *inbox) put(records []*kgo.Record) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.records = append(b.records, records...)
-	for _, r := range records {
-		b.bytes += len(r.Value)
-	}
-}
-
-// take returns the next record, or nil. Room says that the inbox was full until now.
-func (b *inbox) take() (r *kgo.Record, room bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.records) == 0 {
-		return nil, false
-	}
-	r, b.records[0], b.records = b.records[0], nil, b.records[1:]
-	b.bytes -= len(r.Value)
-	return r, b.bytes < mostInbox && b.bytes+len(r.Value) >= mostInbox
-}
-
-func (b *inbox) full() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.bytes >= mostInbox
-}
-
-// lag returns how long ago the oldest record that waits was sent.
-func (b *inbox) lag(now time.Time) time.Duration {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.records) == 0 {
-		return 0
-	}
-	return max(0, now.Sub(b.records[0].Timestamp))
+	u.s.figures.noteDropped(u.s.blocks.Plan, looks)
 }

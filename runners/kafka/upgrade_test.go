@@ -1,11 +1,15 @@
 package kafka_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -106,22 +110,41 @@ func TestAVersionThatDoesNotFitIsRefusedAndChangesNothing(t *testing.T) {
 	w.start(nil).fails("version 1 of app", "state sums", "-allow-dropped-state", "give it another -app")
 	w.runs(rows(func(int64) string { return "" }, func(string) int64 { return 0 }, quickly))
 	w.start(func(r *kafka.Runner) { r.AllowDropped = true }).fails("cannot read all of version 1 of app", "upgrade_test.go", "sums")
-	w.build = func(p *model.Pipeline) {
-		transforms.Read(p, w.feed, model.Name("figures"), model.FormerName("numbers"))
-	}
-	w.start(func(r *kafka.Runner) { r.AllowDropped = true }).fails("does not follow model.FormerName")
 	w.runs(version1(quickly))
+	w.finishAs(version2, w.start(nil))
+}
+
+// renamed is version 2 with other names for its source, its stages and a sink.
+func (w *world) renamed() {
+	w.build = func(p *model.Pipeline) {
+		numbers := transforms.Read(p, w.feed, model.Name("figures"), model.FormerName("numbers"))
+		keyed := transforms.Map(in(numbers, windowing.Fixed{Size: time.Minute}), func(n int64) model.KV[int64, rowV2] { return model.KVOf(n%7, rowV2{"new", n}) })
+		moved := transforms.Reshuffle(keyed, model.Name("shuffled"), model.FormerName("moved"))
+		sum := func() model.Combiner[rowV2, []rowV2, int64] { return summed[rowV2]{func(r rowV2) int64 { return r.N }} }
+		w.writeAs(lines(transforms.CombinePerKey(moved, sum, model.Name("totals"), model.FormerName("sums"))), model.Name("book"), model.FormerName("ledger"))
+	}
+}
+
+func TestStateAndBlocksFollowTheirFormerNames(t *testing.T) {
+	w := newWorld(t)
+	w.leavesWork(func() {})
+	w.renamed()
+	if diff, err := w.runner().Diff(t.Context(), w.pipeline()); err != nil || !strings.Contains(diff.String(), "it was called sums") {
+		t.Errorf("the diff is %v: %v", diff, err)
+	}
+	m := w.start(nil)
+	w.reads(2000)
+	m.stop()
 	w.finishAs(version2, w.start(nil))
 }
 
 var store = flag.Bool("store", false, "write the sample of stored topics anew; only a new format may do that, to a new file")
 
-const sample = "testdata/format1.json"
-
 // Stored is what an app had in its topics and its outputs when it died.
 type stored struct {
 	Records []storedRecord
 	Drafts  []storedDraft
+	Objects map[string][]byte `json:",omitempty"`
 }
 
 type storedRecord struct {
@@ -140,18 +163,37 @@ type storedDraft struct {
 func TestStoredTopicsOfFormat1(t *testing.T) {
 	w := newWorld(t)
 	w.feed.each = 1600
-	if *store {
-		w.leavesWork(func() {})
-		w.store()
-		return
-	}
-	w.load()
+	w.load("testdata/format1.json", "")
 	w.runs(version2)
 	w.finishAs(version2, w.start(nil))
 }
 
-func (w *world) store() {
-	var s stored
+// Format 2 has a version with new names, and snapshots in an object store.
+func TestStoredTopicsOfFormat2(t *testing.T) {
+	const sample = "testdata/format2.json.gz"
+	w, objects := heavyWorld(t), t.TempDir()
+	ship := func(r *kafka.Runner) { r.Ship = "file://" + objects }
+	if *store {
+		w.ships(objects)
+		w.renamed()
+		m := w.start(ship)
+		w.until("the member commits", func() bool { return m.about().Steps > 0 })
+		m.stop()
+		w.store(sample, objects)
+		return
+	}
+	w.load(sample, objects)
+	w.renamed()
+	w.finishAs(heavy, w.start(ship))
+}
+
+func (w *world) store(sample, objects string) {
+	s := stored{Objects: map[string][]byte{}}
+	for _, path := range filesIn(objects, "[0-9]*-*") {
+		content, err := os.ReadFile(path)
+		w.must(err)
+		s.Objects[filepath.ToSlash(path[len(objects):])] = content
+	}
 	for _, topic := range []string{"app-blocks", "app-state", "app-plans", "results"} {
 		w.each(topic, func(r *kgo.Record) {
 			s.Records = append(s.Records, storedRecord{topic, r.Partition, r.Offset, r.Key, r.Value})
@@ -162,24 +204,27 @@ func (w *world) store() {
 			s.Drafts = append(s.Drafts, storedDraft{p, lines, committed})
 		}
 	}
-	b, err := json.Marshal(s)
-	if err == nil {
-		err = os.WriteFile(sample, b, 0o644)
-	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	var b bytes.Buffer
+	packed := gzip.NewWriter(&b)
+	w.must(json.NewEncoder(packed).Encode(s))
+	w.must(packed.Close())
+	w.must(os.WriteFile(sample, b.Bytes(), 0o644))
 }
 
 // load puts each block at its offset. A record with only a header stands where a transaction had its marker.
-func (w *world) load() {
+func (w *world) load(sample, objects string) {
 	var s stored
 	b, err := os.ReadFile(sample)
-	if err == nil {
-		err = json.Unmarshal(b, &s)
+	w.must(err)
+	var text io.Reader = bytes.NewReader(b)
+	if strings.HasSuffix(sample, ".gz") {
+		text, err = gzip.NewReader(text)
+		w.must(err)
 	}
-	if err != nil {
-		w.t.Fatal(err)
+	w.must(json.NewDecoder(text).Decode(&s))
+	for name, content := range s.Objects {
+		w.must(os.MkdirAll(filepath.Dir(objects+name), 0o700))
+		w.must(os.WriteFile(objects+name, content, 0o600))
 	}
 	for topic, n := range map[string]int32{"app-blocks": groups, "app-state": groups, "app-plans": 1} {
 		if err := w.cluster.CreateTopic(topic, n, map[string]string{"retention.ms": "-1"}); err != nil {

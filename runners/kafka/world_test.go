@@ -65,8 +65,10 @@ func lines(c model.PCollection[model.KV[int64, int64]]) model.PCollection[string
 }
 
 // write writes to a sink of two phases, and to a topic.
-func (w *world) write(c model.PCollection[string]) {
-	transforms.Write(c, w.ledger, model.Name("ledger"))
+func (w *world) write(c model.PCollection[string]) { w.writeAs(c, model.Name("ledger")) }
+
+func (w *world) writeAs(c model.PCollection[string], ledger ...model.Option) {
+	transforms.Write(c, w.ledger, ledger...)
 	records := transforms.Map(c, func(s string) kafkaio.Record { return kafkaio.Record{Key: []byte(s), Value: []byte(s)} })
 	kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: w.brokers}, Topic: "results"}, model.Name("topic"))
 }

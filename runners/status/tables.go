@@ -71,7 +71,7 @@ func (h *Handler) query(ctx context.Context, q runners.Query) (runners.Answer, i
 	}
 	querier, ok := (*job).(runners.Querier)
 	if !ok {
-		return runners.Answer{}, http.StatusNotImplemented, errors.New("the runner of this job answers no queries; the direct runner does")
+		return runners.Answer{}, http.StatusNotImplemented, errors.New("the runner of this job answers no queries; the direct runner and the one on Kafka do")
 	}
 	patience := h.watcher.clock.queryPatience
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -106,7 +106,9 @@ func upgraded(d *Store, name string, keys *coder.Schema, form Form) Form {
 	}
 	u.Fresh = len(stored) == 0
 	e, schemas, err := newVersioned(form, current, stored, &u)
-	u.Refused = err
+	if u.Refused = err; err == nil && d.from > 0 {
+		e.version, schemas = 0, schemas[len(schemas)-1:]
+	}
 	d.upgrades = append(d.upgrades, u)
 	d.schemas = append(d.schemas, schemas)
 	if err != nil {

@@ -1,6 +1,9 @@
 package cells
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+)
 
 // Entries reads saved state in the order of keys. It begins in front of the first entry.
 // The results of Key and Value are valid until the next step.
@@ -57,7 +60,7 @@ func (d *Store) load(c storedCells, entries Entries, goOn func() error) (err err
 	if windowed {
 		at += windowBytes
 	}
-	var target []byte
+	var target, converted []byte
 	skipped := 0
 	for n, ok := 0, entries.Next(); ok; n++ {
 		if n%loadedAtOnce == loadedAtOnce-1 {
@@ -66,6 +69,11 @@ func (d *Store) load(c storedCells, entries Entries, goOn func() error) (err err
 			}
 		}
 		key := entries.Key()
+		if group := groupAt(key, at); d.from > 0 && group >= 0 {
+			converted = append(converted[:0], key...)
+			key = converted
+			binary.BigEndian.PutUint16(key[at:], uint16(group*d.groups/d.from))
+		}
 		if group := groupAt(key, at); everyGroup || group < 0 || group >= d.lo && group < d.hi {
 			skipped = 0
 			if err := c.load(key[idBytes:], entries.Value()); err != nil {
@@ -73,7 +81,7 @@ func (d *Store) load(c storedCells, entries Entries, goOn func() error) (err err
 			}
 		} else if skipped++; skipped > fewSkipped {
 			skipped = 0
-			next := uint16(d.lo)
+			next := uint16(d.lo * cmp.Or(d.from, d.groups) / d.groups)
 			if group >= d.hi { // go on in the next window, if there is one
 				next = 1<<16 - 1
 			}

@@ -13,6 +13,7 @@ type Store struct {
 	id     func(cell string) uint32
 	groups int
 	lo, hi int // the key groups of the task
+	from   int // how many key groups the saved state has, if it is converted; else 0
 
 	epoch    mark // the present interval between two checkpoints, with savedMark
 	frozen   mark // the interval that is being saved; 0 is none
@@ -85,6 +86,10 @@ func (d *Store) unsaved(err error) {
 // Upgrade makes the cells that are opened from now on read the state of other versions of the
 // pipeline. Stored returns the schemas that a cell had, oldest first, as Schemas gave them.
 func (d *Store) Upgrade(stored func(cell string) (schemas []string)) { d.stored = stored }
+
+// Convert makes the store read the state of another host, with that many key groups, and save it as new state: with the
+// present schemas only. Each saved key group must lie within one task. Call it before any cells are opened.
+func (d *Store) Convert(groups int) { d.from = groups }
 
 // DueAnew says which saved cells may be due at other times than when they were saved. Their index is made anew.
 func (d *Store) DueAnew(dueAnew func(cell string) bool) { d.dueAnew = dueAnew }

@@ -26,7 +26,7 @@ type TaskKind struct {
 	// New makes a value, and returns a pointer to it.
 	New func() any
 	// Alike says that all tasks have the same values. Merge combines the values that
-	// several earlier tasks saved for one window.
+	// several earlier tasks, or key groups, saved for one window.
 	Alike bool
 	Merge func(into, from any)
 	// First is the first key group that the task owns.
@@ -240,8 +240,11 @@ func (t *TaskCells) load(key, value []byte) error {
 		return fmt.Errorf("reading %s: %w", t.cell.name, err)
 	}
 	if !t.kind.Alike {
-		c, _ := t.Of(w, group)
-		c.V, c.saved = read.V, true
+		if c, fresh := t.Of(w, group); fresh {
+			c.V, c.saved = read.V, true
+		} else { // of several key groups that are converted to one
+			t.kind.Merge(c.V, read.V)
+		}
 		return nil
 	}
 	c, fresh := t.Window(w)

@@ -4,7 +4,7 @@
 //	MILLRACE_KAFKA=127.0.0.1:29092 go test -v ./testing/internal/members -kills=20 -pauses=5
 //
 // Three processes read a topic while it is filled. The test kills and pauses them. The step members of .ci/soak
-// also kills a broker.
+// also kills a broker. With -bench Moves, it measures how long a key group of a gigabyte takes to move.
 //
 // The invariant: the committed results are those of the direct runner, whenever the blows come. The seed decides the
 // events and the order of the blows, but not what a member is doing when one comes.

@@ -97,11 +97,18 @@ func newApp(t *testing.T) *app {
 	return a
 }
 
+// start starts a member. The third has no disk, and the others keep copies of each other's key groups.
 func (a *app) start(i int) {
-	a.members[i] = start(a.t, filepath.Join(a.folder, fmt.Sprintf("member-%03d.log", len(a.all))),
+	args := []string{
 		"-input", a.input, "-output", a.got.topic, "-folder", a.got.folder,
 		"-runner", "kafka", "-brokers", strings.Join(brokers(), ","), "-app", a.name, "-key-groups", "8",
-		"-session-timeout", sessionTimeout.String(), "-step-every", "100ms", "-checkpoint-every", "500ms")
+		"-session-timeout", sessionTimeout.String(), "-step-every", "100ms", "-checkpoint-every", "500ms",
+		"-checkpoint-ship", "file://" + filepath.Join(a.folder, "snapshots"),
+	}
+	if i < 2 {
+		args = append(args, "-local-dir", filepath.Join(a.folder, "local"), "-standby", "1")
+	}
+	a.members[i] = start(a.t, filepath.Join(a.folder, fmt.Sprintf("member-%03d.log", len(a.all))), args...)
 	a.all = append(a.all, a.members[i])
 }
 

@@ -18,6 +18,9 @@ func TestMain(m *testing.M) {
 			_, _ = os.Stdin.Read(make([]byte, 1))
 			os.Exit(1)
 		}()
+		if os.Args[1] == heavyProgram {
+			os.Exit(heavy(os.Args[2:]))
+		}
 		os.Exit(program(os.Args[1:]))
 	}
 	os.Exit(m.Run())
@@ -31,7 +34,7 @@ type process struct {
 	wakes time.Time // from its last pause
 }
 
-func start(t *testing.T, log string, args ...string) *process {
+func start(t testing.TB, log string, args ...string) *process {
 	t.Helper()
 	f, err := os.Create(log)
 	if err != nil {
@@ -68,7 +71,7 @@ func (p *process) pause(d time.Duration) {
 	time.AfterFunc(d, func() { p.signal(syscall.SIGCONT) })
 }
 
-func (p *process) output(t *testing.T) string {
+func (p *process) output(t testing.TB) string {
 	t.Helper()
 	text, err := os.ReadFile(p.log)
 	if err != nil {
@@ -77,16 +80,16 @@ func (p *process) output(t *testing.T) string {
 	return string(text)
 }
 
-func (p *process) works(t *testing.T) bool { return strings.Contains(p.output(t), saysWorking) }
+func (p *process) works(t testing.TB) bool { return strings.Contains(p.output(t), saysWorking) }
 
 // fatal ends the test with the end of the process's log.
-func (p *process) fatal(t *testing.T, what string) {
+func (p *process) fatal(t testing.TB, what string) {
 	t.Helper()
 	text := p.output(t)
 	t.Fatalf("%s; the end of %s:\n%s", what, p.log, text[max(0, len(text)-3000):])
 }
 
-func (p *process) mustRun(t *testing.T) {
+func (p *process) mustRun(t testing.TB) {
 	t.Helper()
 	select {
 	case <-p.ended:
@@ -95,7 +98,7 @@ func (p *process) mustRun(t *testing.T) {
 	}
 }
 
-func (p *process) mustEndWell(t *testing.T) {
+func (p *process) mustEndWell(t testing.TB) {
 	t.Helper()
 	select {
 	case <-p.ended:

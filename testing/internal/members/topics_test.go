@@ -24,7 +24,7 @@ const (
 	disorder = 500 * time.Millisecond
 )
 
-func connect(t *testing.T, opts ...kgo.Opt) *kgo.Client {
+func connect(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(brokers()...), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
@@ -35,7 +35,7 @@ func connect(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 }
 
 // createTopics makes topics with the replication of the cluster. They and those of the app stay if the test fails.
-func createTopics(t *testing.T, app string, names ...string) {
+func createTopics(t testing.TB, app string, names ...string) {
 	t.Helper()
 	cl := connect(t)
 	admin := kadm.NewClient(cl)

@@ -3,7 +3,8 @@
 //
 // What a key group saves is a set of named values. Each step writes an entry that sets some, and appends to others. Steps
 // are numbered from 1. Now and then a snapshot has all values as they were after some step. It is written in parts, beside
-// the entries of later steps. Once its last part is committed, the records before its first one may be deleted.
+// the entries of later steps. Once its last part is committed, the records before its first one may be deleted. A
+// snapshot may also be [Stored] elsewhere. Then its first part is empty, and its second one says where it is.
 //
 // A record has at most [MostBytes] of an entry or a snapshot. Its key has the format, the kind, the step, the number of the
 // part, and how many parts there are.
@@ -18,8 +19,11 @@ import (
 	"slices"
 )
 
-// Format is the first byte of each key.
-const Format = 1
+// Formats are the first byte of each key. Format 2 has stored snapshots, and nothing else.
+const (
+	Format       = 1
+	storedFormat = 2
+)
 
 // MostBytes keeps records well under the megabyte that brokers take by default.
 const MostBytes = 512 << 10
@@ -94,6 +98,7 @@ type Record struct{ Key, Value []byte }
 const (
 	ofStep byte = iota
 	ofSnapshot
+	ofStored
 )
 
 // Step returns the records of the entry of a step.
@@ -105,11 +110,7 @@ func Snapshot(step uint64, e Entry) []Record { return records(ofSnapshot, step, 
 func records(kind byte, step uint64, e Entry) []Record {
 	list := make([]Record, max(1, (len(e)+MostBytes-1)/MostBytes))
 	for i := range list {
-		key := []byte{Format, kind}
-		for _, n := range []uint64{step, uint64(i), uint64(len(list))} {
-			key = binary.AppendUvarint(key, n)
-		}
-		list[i] = Record{key, e[i*MostBytes : min(len(e), (i+1)*MostBytes)]}
+		list[i] = Record{key{kind, step, uint64(i), uint64(len(list))}.encode(), e[i*MostBytes : min(len(e), (i+1)*MostBytes)]}
 	}
 	return list
 }

@@ -3,6 +3,7 @@ package journal
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -14,10 +15,11 @@ type history struct {
 	records []Record
 	values  Values
 	begins  []int // of the snapshots that are whole
+	objects map[string]Entry
 }
 
 func randomHistory(rng *rand.Rand) (h history) {
-	h.values = Values{}
+	h.values, h.objects = Values{}, map[string]Entry{}
 	var snapshot []Record
 	var begin int
 	for step := uint64(1); step <= 12; step++ {
@@ -36,7 +38,11 @@ func randomHistory(rng *rand.Rand) (h history) {
 			for _, name := range slices.Sorted(maps.Keys(h.values)) {
 				whole.Set(name, h.values[name])
 			}
-			snapshot, begin = Snapshot(step, whole), len(h.records)
+			if snapshot, begin = Snapshot(step, whole), len(h.records); rng.IntN(2) == 0 {
+				name := fmt.Sprint(step)
+				h.records, h.objects[name], snapshot = append(h.records, Announce(step)), whole, []Record{StoredAs(name, whole).Record(step)}
+				continue
+			}
 		}
 		if n := min(len(snapshot), 2); n > 0 {
 			if h.records, snapshot = append(h.records, snapshot[:n]...), snapshot[n:]; len(snapshot) == 0 {
@@ -48,22 +54,22 @@ func randomHistory(rng *rand.Rand) (h history) {
 	return h
 }
 
-func read(records []Record, from int) (Saved, error) {
+func read(records []Record, from int, objects map[string]Entry) (Saved, error) {
 	var r Reader
 	for i := from; i < len(records); i++ {
 		if err := r.Take(int64(i), records[i]); err != nil {
 			return Saved{}, err
 		}
 	}
-	return r.Saved()
+	return r.Saved(func(s Stored) (Entry, error) { return objects[s.Name], nil })
 }
 
 func TestALogSaysTheSameFromAnywhereBeforeItsLastSnapshotAndNothingFromBehindIt(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(16) {
 		h := randomHistory(rand.New(rand.NewPCG(seed, 0)))
 		last := slices.Max(append(h.begins, 0))
 		for from := range h.records {
-			saved, err := read(h.records, from)
+			saved, err := read(h.records, from, h.objects)
 			switch {
 			case from > last && !errors.Is(err, ErrDamaged):
 				t.Fatalf("seed %d: records are missing before %d, and the error is %v", seed, from, err)
@@ -83,9 +89,9 @@ func TestWhatIsNoLogIsRefused(t *testing.T) {
 		"a missing step": {slices.Concat(Step(1, nil), Step(3, nil)), ErrDamaged},
 		"half an entry":  {Step(1, Entry{sets, 5}), ErrDamaged},
 		"a text":         {[]Record{{Key: []byte("hello")}}, ErrDamaged},
-		"a later format": {[]Record{{Key: []byte{Format + 1}}}, ErrNewer},
+		"a later format": {[]Record{{Key: []byte{storedFormat + 1}}}, ErrNewer},
 	} {
-		if _, err := read(c.records, 0); !errors.Is(err, c.want) {
+		if _, err := read(c.records, 0, nil); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -8,18 +8,19 @@ import (
 // Saved is what a log says.
 type Saved struct {
 	Values Values
-	// Step is the number of the last step, or 0.
-	Step uint64
+	// Step is the number of the last step, and WholeAt that of the last snapshot. 0 is none.
+	Step, WholeAt uint64
 	// Whole is the size of the last snapshot, and Since that of the steps after it.
 	Whole, Since int
 	// Begin is the offset of the first record that is still needed.
 	Begin int64
 }
 
-// A Reader reads the committed records of a log, in order. It may go on after Saved was called, if nobody has
-// changed the values. The zero Reader is at the beginning.
+// A Reader reads the committed records of a log, in order. The zero Reader is at the beginning.
 type Reader struct {
-	saved Saved
+	saved   Saved   // without values and sizes
+	stored  *Stored // the last snapshot, unless entries begins with it
+	entries []Entry
 	// lacks is the first step that is missing, or 0. A snapshot may still make up for it.
 	lacks    uint64
 	step     parts
@@ -39,11 +40,26 @@ type key struct {
 	step, part, of uint64
 }
 
+func (k key) encode() []byte {
+	b := []byte{k.format(), k.kind}
+	for _, n := range []uint64{k.step, k.part, k.of} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+func (k key) format() byte {
+	if k.kind == ofStored {
+		return storedFormat
+	}
+	return Format
+}
+
 func parseKey(b []byte) (k key, err error) {
 	switch {
-	case len(b) > 0 && b[0] > Format && b[0] < ' ': // a text is no format
+	case len(b) > 0 && b[0] > storedFormat && b[0] < ' ': // a text is no format
 		return k, ErrNewer
-	case len(b) < 2 || b[0] != Format || b[1] > ofSnapshot:
+	case len(b) < 2 || b[1] > ofStored || b[0] != key{kind: b[1]}.format():
 		return k, fmt.Errorf("%w: something else has written to it", ErrDamaged)
 	}
 	k.kind, b = b[1], b[2:]
@@ -65,7 +81,7 @@ func (p *parts) add(k key, value []byte) (e Entry, whole bool) {
 	if p.step != k.step || p.next != k.part {
 		return nil, false
 	}
-	if left := k.of - k.part; k.part == 1 && left < 1<<15 { // so that a large one is not copied again and again
+	if left := k.of - k.part; k.part == 1 && k.kind != ofStored && left < 1<<15 { // so that a large one is not copied again and again
 		p.entry = append(make(Entry, 0, int(k.of)*MostBytes), p.entry...)
 	}
 	p.entry = append(p.entry, value...)
@@ -82,14 +98,14 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	if err != nil {
 		return fmt.Errorf("at offset %d: %w", offset, err)
 	}
-	if r.saved.Values == nil {
-		r.saved.Values = Values{}
-	}
-	if k.kind == ofSnapshot {
+	if k.kind != ofStep {
 		return r.takeSnapshot(offset, k, rec.Value)
 	}
 	e, whole := r.step.add(k, rec.Value)
 	if !whole {
+		if r.step.step != k.step && r.lacks == 0 { // its beginning is gone
+			r.lacks = r.saved.Step + 1
+		}
 		return nil
 	}
 	if r.snapshot.step != 0 {
@@ -105,13 +121,8 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	case r.lacks == 0 && k.step > r.saved.Step+1:
 		r.lacks = r.saved.Step + 1
 	}
-	return r.apply(k.step, e)
-}
-
-func (r *Reader) apply(step uint64, e Entry) error {
-	r.saved.Step = step
-	r.saved.Since += len(e)
-	return r.saved.Values.apply(e)
+	r.saved.Step, r.entries = k.step, append(r.entries, e)
+	return nil
 }
 
 func (r *Reader) takeSnapshot(offset int64, k key, value []byte) error {
@@ -125,23 +136,41 @@ func (r *Reader) takeSnapshot(offset int64, k key, value []byte) error {
 	if !whole {
 		return nil
 	}
-	later := r.later
-	r.saved, r.lacks, r.later = Saved{Values: Values{}, Step: k.step, Whole: len(e), Begin: r.begin}, 0, nil
-	if err := r.saved.Values.apply(e); err != nil {
-		return err
+	r.saved = Saved{Step: k.step + uint64(len(r.later)), WholeAt: k.step, Begin: r.begin}
+	r.stored, r.entries, r.lacks, r.later = nil, r.later, 0, nil
+	if k.kind == ofSnapshot {
+		r.entries = append([]Entry{e}, r.entries...)
+		return nil
 	}
-	for _, e := range later {
-		if err := r.apply(r.saved.Step+1, e); err != nil {
-			return err
-		}
+	if r.stored, whole = decodeStored(e); !whole {
+		return fmt.Errorf("at offset %d: %w: the place of a snapshot cannot be read", offset, ErrDamaged)
 	}
 	return nil
 }
 
-// Saved returns what the records so far say.
-func (r *Reader) Saved() (Saved, error) {
-	if r.lacks != 0 {
-		return Saved{}, fmt.Errorf("%w: step %d is missing, so something has deleted records of it", ErrDamaged, r.lacks)
+// Saved returns what the records say, and ends the reading. It calls load if the last snapshot is stored elsewhere.
+func (r *Reader) Saved(load func(Stored) (Entry, error)) (Saved, error) {
+	s, stored, entries, lacks := r.saved, r.stored, r.entries, r.lacks
+	if *r = (Reader{}); lacks != 0 {
+		return Saved{}, fmt.Errorf("%w: step %d is missing, so something has deleted records of it", ErrDamaged, lacks)
 	}
-	return r.saved, nil
+	if stored != nil {
+		e, err := load(*stored)
+		if err != nil {
+			return Saved{}, err
+		}
+		entries = append([]Entry{e}, entries...)
+	}
+	s.Values = Values{}
+	for i, e := range entries {
+		if i == 0 && s.WholeAt > 0 {
+			s.Whole = len(e)
+		} else {
+			s.Since += len(e)
+		}
+		if err := s.Values.apply(e); err != nil {
+			return Saved{}, err
+		}
+	}
+	return s, nil
 }

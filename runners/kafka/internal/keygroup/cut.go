@@ -20,11 +20,20 @@ type Part struct {
 	// Next is the offset of the next record that it takes.
 	Next int64
 	// Log is for its own log. Snapshot, if not nil, follows it there, and may take several transactions.
-	Log, Snapshot []journal.Record
+	Log      []journal.Record
+	Snapshot *Snapshot
+	// Aside are the elements that were set aside.
+	Aside []engine.Aside
 	// Sent has the values of records, by key group.
 	Sent [][][]byte
 
 	news []frame
+}
+
+// A Snapshot has all that a key group has saved after a step.
+type Snapshot struct {
+	Step   uint64
+	Values journal.Entry
 }
 
 // A Cut says how to cut a part.
@@ -52,13 +61,13 @@ func (g *Group) Cut(c Cut) (p *Part, err error) {
 	g.books.write("next", g.next)
 	g.books.write("unfinished", g.unfinished)
 	g.books.write("owners", append(slices.Clip(g.owners), g.host.Owner))
-	nothing := len(g.books.entry) == 0 && len(p.news) == 0 && g.bytes == 0
+	nothing := len(g.books.entry) == 0 && len(p.news) == 0 && g.bytes == 0 && g.aside == nil
 	g.took, g.dirty, g.urgent, g.bytes = false, false, false, 0
 	if nothing { // so all is committed
 		return nil, engine.Guarded(func() error { g.acknowledge(c.Last); return nil })
 	}
 	p.Sent, g.sent = g.sent, make([][][]byte, len(g.sent))
-	p.Log = g.books.endStep()
+	p.Log, p.Aside, g.aside = g.books.endStep(), g.aside, nil
 	if c.MaySnapshot && g.books.since > g.books.whole+leastLog {
 		err = engine.Guarded(func() (err error) {
 			p.Snapshot, err = g.snapshot()
@@ -71,7 +80,7 @@ func (g *Group) Cut(c Cut) (p *Part, err error) {
 // finish ends the bundles of all stages, in the order of the stream.
 func (g *Group) finish(p *Part, last bool) (err error) {
 	for _, s := range g.stages {
-		switch {
+		switch g.host.Enter(s.ID); {
 		case s.spool != nil:
 			err = g.cutSpool(s, last)
 		case s.touched:
@@ -109,6 +118,7 @@ func (g *Group) cutTask(s *stage) error {
 		return err
 	}
 	g.send(s, result.Blocks)
+	g.aside = append(g.aside, result.Aside...)
 	s.out = s.out.then(mark{Mark: s.task.Mark()})
 	if s.reader != nil {
 		g.saveReader(s, result)
@@ -118,7 +128,7 @@ func (g *Group) cutTask(s *stage) error {
 }
 
 // snapshot returns all that the key group has saved. Nothing has happened since the last cut.
-func (g *Group) snapshot() ([]journal.Record, error) {
+func (g *Group) snapshot() (*Snapshot, error) {
 	var e journal.Entry
 	for _, name := range slices.Sorted(maps.Keys(g.books.said)) {
 		e.Set(name, g.books.said[name])
@@ -131,6 +141,7 @@ func (g *Group) snapshot() ([]journal.Record, error) {
 		case s.reader != nil:
 			e.Set(s.named("splits"), s.reader.listed)
 		default:
+			g.host.Enter(s.ID)
 			log, err := s.task.Whole()
 			if err != nil {
 				return nil, err
@@ -139,7 +150,7 @@ func (g *Group) snapshot() ([]journal.Record, error) {
 		}
 	}
 	g.books.whole, g.books.since = len(e), 0
-	return journal.Snapshot(g.books.step, e), nil
+	return &Snapshot{g.books.step, e}, nil
 }
 
 // Committed says that the last part is. Sinks commit then, and sources hear how far they are.
@@ -157,6 +168,7 @@ func (g *Group) Committed(last bool) error {
 				if s.spool == nil {
 					continue
 				}
+				g.host.Enter(s.ID)
 				if err := f(s); err != nil {
 					return err
 				}

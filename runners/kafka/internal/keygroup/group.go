@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // A Host is what a key group needs of its member.
@@ -25,6 +27,8 @@ type Host struct {
 	Wake func()
 	// Taken says that a key group has taken its records before an offset.
 	Taken func(group int, offset int64)
+	// Enter says that the work from now on is that of a stage.
+	Enter func(stage int)
 }
 
 // A Group is an open key group. One goroutine uses it at a time. After an error, it can only be looked at and closed.
@@ -39,12 +43,14 @@ type Group struct {
 	next       int64          // the offset of the next record
 	unfinished map[int][]byte // the beginning of a frame, by sender
 	versions   map[uint64]translation
-	owners     []string // of earlier openings, whose writers may have left something
-	certain    bool     // a part is committed, so nobody else has the key group
+	owners     []string        // of earlier openings, whose writers may have left something
+	certain    bool            // a part is committed, so nobody else has the key group
+	culprit    *engine.Culprit // of a sink
 
 	// What the next part has.
 	sent   [][][]byte // records by key group
 	bytes  int
+	aside  []engine.Aside
 	took   bool // something other than news
 	dirty  bool
 	urgent bool
@@ -81,9 +87,14 @@ func Open(p *Plan, host Host, index int, saved journal.Saved) (*Group, error) {
 }
 
 func (g *Group) open() error {
-	if err := errors.Join(g.books.read("next", &g.next), g.books.read("unfinished", &g.unfinished), g.books.read("owners", &g.owners)); err != nil {
+	if err := errors.Join(g.books.read("next", &g.next), g.books.read("unfinished", &g.unfinished), g.books.read("owners", &g.owners), g.rename()); err != nil {
 		return err
 	}
+	calls, err := g.takeCalls()
+	if err != nil {
+		return err
+	}
+	job := g.plan.With(calls)
 	for _, s := range g.plan.Plan.Stages {
 		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, told: noMark, passed: noMark.Mark, touched: true}
 		g.stages = append(g.stages, st)
@@ -92,9 +103,12 @@ func (g *Group) open() error {
 				return err
 			}
 		}
-		if err := g.openStage(st); err != nil {
+		if err := g.openStage(job, st); err != nil {
 			return err
 		}
+	}
+	if err := calls.Err(); err != nil {
+		return Permanent(err)
 	}
 	for _, from := range g.stages {
 		for group, m := range from.marks {
@@ -109,19 +123,50 @@ func (g *Group) open() error {
 	return nil
 }
 
-func (g *Group) openStage(s *stage) (err error) {
+func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
+	g.host.Enter(s.ID)
 	if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
-		return g.openReader(s, spec)
+		return g.openReader(job, s, spec)
 	}
 	if sink, local := sinkOf(s.Stage); sink != nil {
 		return g.openSpool(s, sink, local)
 	}
-	s.task, err = g.plan.Open(g.host.Context, s.ID, g.index, g.books.take(s.named("state")))
+	s.task, err = job.Open(g.host.Context, s.ID, g.index, g.books.take(s.named("state")))
 	return err
 }
 
 // named returns the name of one of the stage's saved values.
 func (s *stage) named(what string) string { return what + " " + s.Head.Name }
+
+// rename gives the saved values the names that their stages have now. The log says up to which version it has followed that.
+func (g *Group) rename() error {
+	followed, last := 0, versions.LastRenaming(g.plan.Versions)
+	if err := g.books.read("renamed", &followed); err != nil || followed >= last {
+		return err
+	}
+	moved := journal.Values{}
+	for _, name := range slices.Sorted(maps.Keys(g.books.saved)) {
+		what, was, _ := strings.Cut(name, " ")
+		now := versions.NameAfter(g.plan.Versions, followed, was)
+		if now == was {
+			continue
+		}
+		value := g.books.take(name)
+		if g.books.entry.Set(name, nil); what == "state" {
+			var err error
+			if value, err = blocks.RenameLog(value, now); err != nil {
+				return err
+			}
+		}
+		moved[what+" "+now] = value
+	}
+	for _, name := range slices.Sorted(maps.Keys(moved)) {
+		g.books.entry.Set(name, moved[name])
+		g.books.saved[name] = moved[name]
+	}
+	g.books.write("renamed", last)
+	return nil
+}
 
 // Next is the offset of the record that the key group takes next.
 func (g *Group) Next() int64 { return g.next }
@@ -269,6 +314,7 @@ func (g *Group) tell(from *stage, group int, m blocks.Mark) error {
 // use tells a task the time, calls f, and sends the blocks that come of it.
 func (g *Group) use(s *stage, f func(*blocks.Task) error) error {
 	s.touched, g.dirty = true, true
+	g.host.Enter(s.ID)
 	err := s.task.AdvanceProcessingTime(g.now)
 	if err == nil && f != nil {
 		err = f(s.task)
@@ -337,48 +383,6 @@ func (g *Group) Ended() bool {
 
 func (s *stage) ended() bool {
 	return !slices.ContainsFunc(s.marks, func(m mark) bool { return !m.ended() })
-}
-
-// A Look says how a stage stands in one key group.
-type Look struct {
-	blocks.Mark
-	Counts map[*model.Node]engine.Counts
-	// Of a source: the splits that it reads, how many wait, and how far it is in all.
-	Splits      []engine.SplitProgress
-	Waiting     int
-	Done, Total int64
-}
-
-// Look returns how each stage stands.
-func (g *Group) Look() []Look {
-	list := make([]Look, len(g.stages))
-	for i, s := range g.stages {
-		l := &list[i]
-		l.Mark, l.Counts = s.out.Mark, map[*model.Node]engine.Counts{}
-		if s.spool != nil {
-			l.Counts = maps.Clone(s.spool.counts)
-			if !s.out.ended() {
-				l.Watermark = g.reached(s)
-			}
-			continue
-		}
-		count(l.Counts, s.task)
-		if r := s.reader; r != nil {
-			p, _ := s.task.Progress() // the next Read returns its error
-			l.Splits, l.Waiting, l.Done, l.Total = s.task.Engine().AppendSplits(nil), len(r.waiting()), p.Done, p.Total
-			for _, x := range r.waiting() {
-				l.Total += x.Size
-			}
-		}
-	}
-	return list
-}
-
-func count(into map[*model.Node]engine.Counts, t *blocks.Task) {
-	t.Counts(func(n *model.Node, c engine.Counts) {
-		c.Add(into[n])
-		into[n] = c
-	})
 }
 
 // Close closes what user code has open.

@@ -25,9 +25,9 @@ import (
 // A Plan is what all key groups of a member share. It does not change.
 type Plan struct {
 	*blocks.Job
-	// Fingerprint is that of this version of the pipeline. Earlier are those whose blocks may still come.
+	// Fingerprint is that of this version of the pipeline. Versions are all that the app has had, and end with this one.
 	Fingerprint uint64
-	Earlier     []*versions.Version
+	Versions    []*versions.Version
 	// CommitEvery is the time between two commits of a sink that works in two phases.
 	CommitEvery time.Duration
 	// AllowLost lets a key group go on if what a sink has prepared is gone.
@@ -69,7 +69,7 @@ func sinkOf(s *plan.Stage) (n *model.Node, local bool) {
 		return nil, false
 	}
 	local = spec.Spread(1) != nil
-	if local && s.Head.Name != s.Body[0].Name+"/Reshuffle" { // the user's own, in front of a sink that writes in the step
+	if local && s.Head.Name != s.Body[0].Name+versions.SinkStage { // the user's own, in front of a sink that writes in the step
 		return nil, false
 	}
 	return s.Body[0], local
@@ -92,12 +92,16 @@ func (p *Plan) translation(fingerprint uint64) (t translation, err error) {
 		}
 		return t, nil
 	}
-	i := slices.IndexFunc(p.Earlier, func(v *versions.Version) bool { return v.Fingerprint == fingerprint })
+	i := len(p.Versions) - 1
+	for i >= 0 && p.Versions[i].Fingerprint != fingerprint {
+		i--
+	}
 	if i < 0 {
 		return nil, Permanent(errors.New("a record comes from a version of the pipeline that the topic of plans does not have"))
 	}
-	for _, was := range p.Earlier[i].Stages {
-		x := translated{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == was.Name })}
+	for _, was := range p.Versions[i].Stages {
+		name := versions.NameAfter(p.Versions, i, was.Name)
+		x := translated{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == name })}
 		if x.stage >= 0 {
 			if x.coders, err = versions.Coders(p.Job, x.stage, was); err != nil {
 				x.err = Permanent(fmt.Errorf("%s: elements of an earlier version are on their way to it, and cannot be read: %w; run that version until they have arrived", was.Name, err))
@@ -107,6 +111,9 @@ func (p *Plan) translation(fingerprint uint64) (t translation, err error) {
 	}
 	return t, nil
 }
+
+// drained reports whether the input counts as ended.
+func (p *Plan) drained() bool { return p.Versions[len(p.Versions)-1].Drained }
 
 // Permanent marks an error that no restart mends.
 func Permanent(err error) error { return permanent{err} }

@@ -72,7 +72,7 @@ func unstored(list []split) (out []source.Split) {
 	return out
 }
 
-func (g *Group) openReader(s *stage, spec engine.SourceSpec) (err error) {
+func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (err error) {
 	r := &reader{spec: spec, deals: g.index == 0, moved: true, resume: model.MinTimestamp, refresh: model.MinTimestamp, acknowledged: model.MinTimestamp}
 	r.saved.Watermark = int64(model.MinTimestamp)
 	if s.reader = r; r.deals {
@@ -85,7 +85,11 @@ func (g *Group) openReader(s *stage, spec engine.SourceSpec) (err error) {
 		return Permanent(fmt.Errorf("%w: splits of %s are missing", journal.ErrDamaged, s.Head.Name))
 	}
 	s.out.Watermark = model.Timestamp(r.saved.Watermark)
-	s.task, err = g.plan.ReadOn(g.host.Context, s.ID, g.index, s.out.Watermark, g.host.Wake)
+	s.task, err = job.ReadOn(g.host.Context, s.ID, g.index, s.out.Watermark, g.host.Wake)
+	if err == nil && g.plan.drained() {
+		r.growing, r.saved.Left, r.saved.Begun, r.saved.Dealt, r.saved.Listed = nil, nil, len(r.splits), true, true
+		s.task.Engine().StopGrowing()
+	}
 	for _, x := range unstored(r.saved.Left) {
 		if err == nil {
 			err = s.begin(x)
@@ -120,6 +124,9 @@ func (s *stage) begin(x source.Split) (err error) {
 }
 
 func (g *Group) takeSplits(s *stage, list []byte) error {
+	if g.plan.drained() {
+		return nil
+	}
 	g.books.entry.Append(s.named("splits"), list)
 	s.reader.saved.Dealt, s.reader.resume, s.touched = true, model.MinTimestamp, true
 	if err := s.reader.add(list); err != nil {
@@ -167,6 +174,7 @@ func (g *Group) Read(now model.Timestamp) error {
 		if r == nil || r.due() > g.now || g.crowded() {
 			continue
 		}
+		g.host.Enter(s.ID)
 		err := engine.Guarded(func() error {
 			if err := g.deal(s); err != nil || r.done() || r.spec.Lockstep() || r.resume > g.now {
 				return err
@@ -226,10 +234,7 @@ func (g *Group) deal(s *stage) error {
 	}
 	hands := make([][]source.Split, g.plan.Groups)
 	for _, x := range list {
-		to := r.saved.Count % len(hands)
-		if r.spec.Lockstep() || engine.MaxDrift(r.spec) > 0 { // such splits wait for each other from element to element
-			to = 0
-		}
+		to := handOf(r.spec, r.saved.Count, len(hands))
 		hands[to] = append(hands[to], x)
 		if r.saved.Count++; r.growing != nil {
 			r.saved.Known = append(r.saved.Known, []byte(x.ID))
@@ -242,6 +247,14 @@ func (g *Group) deal(s *stage) error {
 		}
 	}
 	return nil
+}
+
+// handOf returns the key group that gets the nth split of a source.
+func handOf(spec engine.SourceSpec, n, groups int) int {
+	if spec.Lockstep() || engine.MaxDrift(spec) > 0 { // such splits wait for each other from element to element
+		return 0
+	}
+	return n % groups
 }
 
 // list returns the splits that are not dealt yet. A source that cannot say what is new is asked again later.
@@ -291,6 +304,7 @@ func (g *Group) acknowledge(last bool) {
 			continue
 		}
 		r.acknowledged = g.now
+		g.host.Enter(s.ID)
 		if to, left := engine.Acknowledging(r.spec), append(unstored(r.saved.Left), r.ended...); to != nil && left != nil {
 			if err := to.Acknowledge(g.host.Context, left); err != nil {
 				g.plan.Log.Warn("a source could not be told how far it is processed; it is told again later", "source", s.Head.Name, "error", err)

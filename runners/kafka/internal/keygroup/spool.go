@@ -132,7 +132,7 @@ func (g *Group) write(s *stage) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.Close()) }()
+	defer func() { g.culprit, err = t.Engine().Culprit(), errors.Join(err, t.Close()) }()
 	for rest := sp.blocks; len(rest) > 0; {
 		var b []byte
 		if b, rest, _ = journal.CutBytes(rest); len(b) < 8+2 {
@@ -154,7 +154,7 @@ func (g *Group) write(s *stage) (err error) {
 	for _, p := range result.Prepared {
 		sp.saved.Prepared = append(sp.saved.Prepared, prepared{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
 	}
-	sp.saved.Written = true
+	sp.saved.Written, g.aside = true, append(g.aside, result.Aside...)
 	count(sp.counts, t)
 	return err
 }

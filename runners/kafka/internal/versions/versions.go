@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"strings"
 
 	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/engine"
@@ -20,7 +19,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-const format = 1
+// Format 2 is that of a version with Renamed or Drained. Older programs must not pass over those.
+const format, laterFormat = 1, 2
 
 // A Version is a record in the topic of plans.
 type Version struct {
@@ -31,6 +31,12 @@ type Version struct {
 	Stages []Stage `json:"stages"`
 	// Places says what each source reads and each sink writes, by name.
 	Places map[string]string `json:"places,omitempty"`
+	// Renamed has the new names of stages, by those of the version before.
+	Renamed map[string]string `json:"renamed,omitempty"`
+	// Drained says that the input counts as ended.
+	Drained bool `json:"drained,omitempty"`
+	// From tells the checkpoint that the app has begun with from others. Only the first version has it.
+	From string `json:"from,omitempty"`
 }
 
 // A Stage has what must fit in the next version.
@@ -44,7 +50,10 @@ type Stage struct {
 }
 
 // Encode returns the value of v's record.
-func (v *Version) Encode() []byte {
+func (v Version) Encode() []byte {
+	if v.Format = format; v.Renamed != nil || v.Drained {
+		v.Format = laterFormat
+	}
 	b, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // it has nothing that JSON lacks
@@ -56,9 +65,9 @@ func (v *Version) Encode() []byte {
 func Decode(b []byte) (*Version, error) {
 	var v Version
 	switch err := json.Unmarshal(b, &v); {
-	case v.Format > format:
+	case v.Format > laterFormat:
 		return nil, errors.New("a newer version of Millrace has written it; use that")
-	case err != nil || v.Format != format:
+	case err != nil || v.Format < format:
 		return nil, errors.New("something other than Millrace has written it; choose another name for the app")
 	}
 	return &v, nil
@@ -121,6 +130,10 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 	if err != nil || last == nil {
 		return v, nil, err
 	}
+	if last, v.Renamed, err = last.renamed(job.Plan.Pipeline); err != nil {
+		return nil, nil, err
+	}
+	v.Drained = last.Drained
 	var changes []runners.PlanChange
 	for _, s := range job.Plan.Stages {
 		c := runners.PlanChange{Verdict: runners.New, What: "state", Name: s.Head.Name, Site: s.Head.Site.String()}
@@ -137,6 +150,11 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 			c.What = "source"
 			moved(&c, last.Places[c.Name], v.Places[c.Name], allowChangedIO)
 		}
+		for was, now := range v.Renamed {
+			if now == c.Name {
+				c.Details = append(c.Details, "it was called "+was)
+			}
+		}
 		changes = append(changes, c)
 	}
 	for _, n := range job.Plan.Pipeline.Nodes() {
@@ -148,21 +166,10 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 	}
 	for _, s := range last.Stages {
 		if v.Find(s.Name) < 0 {
-			changes = append(changes, gone(job.Plan.Pipeline, s.Name))
+			changes = append(changes, runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: s.Name})
 		}
 	}
 	return v, changes, nil
-}
-
-// gone returns the change for a stage that p does not have.
-func gone(p *model.Pipeline, name string) runners.PlanChange {
-	c := runners.PlanChange{Verdict: runners.Dropped, What: "state", Name: name}
-	for _, r := range p.Renamings() {
-		if slices.ContainsFunc(r.Was, func(was string) bool { return name == was || strings.HasPrefix(name, was+"/") }) {
-			c.Verdict, c.Details = runners.Refused, []string{"the runner on Kafka does not follow model.FormerName; call " + r.Name + " by its former name"}
-		}
-	}
-	return c
 }
 
 // judge gives c the verdict on the state of a stage. Unreadable is the error of its blocks.

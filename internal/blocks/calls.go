@@ -1,0 +1,91 @@
+package blocks
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+)
+
+// Calls are the elements of a key group that waited for the answers of services in foreign state. A bundle here waits for all its
+// answers, so no log has such cells. The first bundle of their task makes the calls again.
+type Calls struct {
+	Groups int    `json:"groups"`
+	Cells  []Cell `json:"cells"`
+	// Entries are keys and values, in order.
+	Entries [][2][]byte `json:"entries"`
+
+	taken []string // the cells that tasks have
+}
+
+// CallsOf returns what a key group gets of the cells of from, or nil if that is nothing.
+func (j *Job) CallsOf(from Foreign, group int) (*Calls, error) {
+	c := &Calls{Groups: from.Groups, Cells: slices.SortedFunc(slices.Values(from.Cells), func(a, b Cell) int { return int(a.ID) - int(b.ID) })}
+	for _, cell := range c.Cells {
+		list := from.Open(binary.BigEndian.AppendUint32(nil, cell.ID), binary.BigEndian.AppendUint32(nil, cell.ID+1))
+		for list.Next() {
+			if key := list.Key(); cells.Owner(int(binary.BigEndian.Uint16(key[len(key)-2:])), from.Groups, j.Groups) == group { // such a key ends with its group
+				c.Entries = append(c.Entries, [2][]byte{bytes.Clone(key), bytes.Clone(list.Value())})
+			}
+		}
+		if err := list.Close(); err != nil {
+			return nil, err
+		}
+	}
+	if c.Entries == nil {
+		return nil, nil
+	}
+	return c, nil
+}
+
+// With returns a job for opening the tasks of one key group, which take over c. C may be nil.
+func (j *Job) With(c *Calls) *Job {
+	with := *j
+	with.calls = c
+	return &with
+}
+
+// Err says if no task has taken some of the elements. C may be nil.
+func (c *Calls) Err() error {
+	if c == nil {
+		return nil
+	}
+	for _, cell := range c.Cells {
+		if !slices.Contains(c.taken, cell.Name) {
+			return fmt.Errorf("the pipeline no longer has %s, in which elements wait; start the version that was restored once more", cell.Name)
+		}
+	}
+	return nil
+}
+
+func (c *Calls) newTask(config engine.Config) (*engine.Task, error) {
+	find := func(name string) Cell {
+		if i := slices.IndexFunc(c.Cells, func(cell Cell) bool { return cell.Name == name }); i >= 0 {
+			return c.Cells[i]
+		}
+		return Cell{} // no saved cell has the number 0
+	}
+	d := cells.NewStore(func(name string) uint32 { c.taken = append(c.taken, name); return find(name).ID }, config.KeyGroups, config.Index, config.Of)
+	d.Upgrade(func(name string) []string { return find(name).Schemas })
+	d.Convert(c.Groups)
+	config.Resumes = d
+	t, err := engine.NewTask(config)
+	if err != nil {
+		return nil, err
+	}
+	var all saved
+	for _, e := range c.Entries {
+		all.entries = append(all.entries, entry{e[0], e[1]})
+	}
+	for _, u := range d.Upgrades() {
+		err = errors.Join(err, u.Refused)
+	}
+	if err = errors.Join(err, d.Load(all.open, func() error { return nil })); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
+}

@@ -1,0 +1,117 @@
+package blocks
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/plan"
+)
+
+// This file moves the state of a stage from and to a host with another number of key groups. A task that never begins loads
+// the cells, and saves them again.
+
+// A Cell is a declaration of cells, as a host has saved it. Its keys begin with ID.
+type Cell struct {
+	ID      uint32   `json:"id"`
+	Name    string   `json:"name"`
+	Schemas []string `json:"schemas"`
+}
+
+// Foreign is the saved state of a host.
+type Foreign struct {
+	// Groups is its number of key groups.
+	Groups int
+	Cells  []Cell
+	// Open reads the entries whose keys are from start up to end.
+	Open  func(start, end []byte) cells.Entries
+	Times Times
+}
+
+// Import returns the log of a key group that has its part of foreign state. The key groups of that must be a multiple of the job's.
+func (j *Job) Import(stage, group int, from Foreign) (log []byte, err error) {
+	s := j.Plan.Stages[stage]
+	store, names, err := j.convert(s, from, j.Groups, group, j.Groups)
+	if err != nil {
+		return nil, err
+	}
+	c := store.Changes()
+	return appendChanges(nil, from.Times, appendIdentity(nil, j.identify(s, store, names).encode(), nil), &c), nil
+}
+
+// Exported is the state of a key group, for another host.
+type Exported struct {
+	Cells   []Cell
+	Changes cells.Changes
+	Times   Times
+}
+
+// Export returns the state of the task for a host with that many key groups, which are at least those of the job. It must follow Finish at once.
+func (t *Task) Export(groups int) (e Exported, err error) {
+	log, err := t.Whole()
+	if err != nil {
+		return e, err
+	}
+	saved, err := replay(log)
+	if err != nil {
+		return e, err
+	}
+	from := Foreign{Groups: t.job.Groups, Open: saved.open, Times: saved.times}
+	for name, schemas := range saved.of.Cells {
+		from.Cells = append(from.Cells, Cell{cellID(name), name, schemas})
+	}
+	index, n := t.group, t.job.Groups
+	if groups%n != 0 { // its keys are in no range of the other's key groups
+		index, n = 0, 1
+	}
+	store, names, err := t.job.convert(t.task.Stage(), from, groups, index, n)
+	if err != nil {
+		return e, err
+	}
+	store.Schemas(func(id uint32, schemas []string) { e.Cells = append(e.Cells, Cell{id, names[id], schemas}) })
+	e.Changes, e.Times = store.Changes(), saved.times
+	return e, nil
+}
+
+// convert returns the store of task index of n, which has saved all that from has for it. Names are those of its cells.
+func (j *Job) convert(s *plan.Stage, from Foreign, groups, index, n int) (store *cells.Store, names map[uint32]string, err error) {
+	names, foreign := map[uint32]string{}, map[string]Cell{}
+	for _, c := range from.Cells {
+		foreign[c.Name] = c
+	}
+	store = cells.NewStore(func(cell string) uint32 { names[cellID(cell)] = cell; return cellID(cell) }, groups, index, n)
+	store.Upgrade(func(cell string) []string { return foreign[cell].Schemas })
+	store.Convert(from.Groups)
+	config := j.config(context.Background(), s, index, store)
+	config.KeyGroups, config.Of = groups, n
+	task, err := engine.NewTask(config)
+	if err != nil {
+		return nil, nil, err
+	}
+	open := func(start, _ []byte) cells.Entries {
+		c, saved := foreign[names[binary.BigEndian.Uint32(start)]]
+		if !saved {
+			return &entries{at: -1}
+		}
+		return from.Open(binary.BigEndian.AppendUint32(nil, c.ID), binary.BigEndian.AppendUint32(nil, c.ID+1))
+	}
+	err = engine.Guarded(func() (err error) { // users' types may encode themselves
+		if err := errors.Join(store.Err(), store.Load(open, func() error { return nil })); err != nil {
+			return err
+		}
+		task.Restore(from.Times.Watermark, from.Times.Out, from.Times.Now)
+		store.Touch()
+		store.Freeze()
+		for done := false; !done && err == nil; {
+			done, err = store.Save(1 << 20)
+		}
+		return err
+	})
+	if err = errors.Join(err, task.Close()); err != nil {
+		return nil, nil, fmt.Errorf("%v: %s: converting its state: %w", s.Head.Site, s.Head.Name, err)
+	}
+	return store, names, nil
+}

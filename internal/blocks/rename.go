@@ -1,0 +1,49 @@
+package blocks
+
+import (
+	"encoding/binary"
+	"strings"
+)
+
+// This file gives the state of a stage another name.
+
+// renamed returns the identity under a new name, and the new number of each cell.
+func (of identity) renamed(name string) (*identity, map[uint32]uint32) {
+	was, ids := of.Cells, map[uint32]uint32{}
+	of.Cells = map[string][]string{}
+	for cell, schemas := range was {
+		now := name + strings.TrimPrefix(cell, of.Stage)
+		of.Cells[now], ids[cellID(cell)] = schemas, cellID(now)
+	}
+	of.Stage, of.Alike = name, nil
+	return &of, ids
+}
+
+// RenameIdentity returns the Identity of a [Fit] for a stage that has a new name.
+func RenameIdentity(identified []byte, name string) ([]byte, error) {
+	of, err := decodeIdentity(identified)
+	if err != nil {
+		return nil, err
+	}
+	of, _ = of.renamed(name)
+	return of.encode(), nil
+}
+
+// RenameLog returns the log of a task whose stage has a new name. It takes the place of the whole log.
+func RenameLog(log []byte, name string) ([]byte, error) {
+	saved, err := replay(log)
+	if err != nil || saved.of == nil {
+		return log, err
+	}
+	of, ids := saved.of.renamed(name)
+	b := appendIdentity(appendTimes(nil, saved.times), of.encode(), nil)
+	var key []byte
+	for _, e := range saved.entries {
+		if len(e.key) < 4 {
+			return nil, errLog
+		}
+		key = append(binary.BigEndian.AppendUint32(key[:0], ids[binary.BigEndian.Uint32(e.key)]), e.key[4:]...)
+		b = appendBytes(appendBytes(append(b, put), key), e.value)
+	}
+	return appendBytes(nil, b), nil
+}

@@ -1,0 +1,54 @@
+package kafka_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+)
+
+func TestElementsThatAlwaysFailAreSetAsideOnce(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 600
+	poison := []int64{0, 401, 402, 2002}
+	through := func(pass func(model.PCollection[int64]) model.PCollection[int64]) func(*model.Pipeline, *feed) model.PCollection[string] {
+		return func(p *model.Pipeline, f *feed) model.PCollection[string] {
+			return tagged("number", pass(transforms.Reshuffle(transforms.Read(p, f))))
+		}
+	}
+	w.runs(through(func(c model.PCollection[int64]) model.PCollection[int64] {
+		return transforms.Do(c, func(_ context.Context, e model.Element[int64], out transforms.Output[int64]) error {
+			if slices.Contains(poison, e.Value) {
+				return errors.New("no good")
+			}
+			out.Emit(e.Value)
+			return nil
+		}, model.Name("picky"))
+	}))
+	m := w.start(func(r *kafka.Runner) { r.SetAside, r.Restart = 2, direct.NoRestart{} })
+	w.finishAs(through(func(c model.PCollection[int64]) model.PCollection[int64] {
+		return transforms.Filter(c, func(n int64) bool { return !slices.Contains(poison, n) })
+	}), m)
+	var got []int64
+	w.each("app-set-aside", func(r *kgo.Record) {
+		var record struct {
+			Transform, Error  string
+			Failures, Element int64
+		}
+		if err := json.Unmarshal(r.Value, &record); err != nil || record.Transform != "picky" || record.Error != "no good" || record.Failures != 2 {
+			t.Errorf("the record %s: %v", r.Value, err)
+		}
+		got = append(got, record.Element)
+	})
+	if slices.Sort(got); !slices.Equal(got, poison) || m.Report().SetAside != 4 {
+		t.Errorf("%v are set aside, and the report has %d", got, m.Report().SetAside)
+	}
+}

@@ -1,0 +1,173 @@
+package kafka_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka"
+)
+
+// heavy has some MB of state in each window.
+var heavy = rows(func(n int64) rowV2 { return rowV2{strings.Repeat("x", 3000), n} }, func(r rowV2) int64 { return r.N }, quickly)
+
+func heavyWorld(t *testing.T) *world {
+	w := newWorld(t)
+	w.feed.each = 1300
+	w.runs(heavy)
+	return w
+}
+
+// takes lets each split be read up to n, and waits until the members have grouped all of that.
+func (w *world) takes(n int64, members ...*member) {
+	w.t.Helper()
+	w.feed.release(n)
+	w.until("all is grouped", func() bool {
+		for _, m := range members {
+			r := m.Report()
+			if len(r.Sources) == 0 || slices.ContainsFunc(r.Sources[0].Splits, func(s runners.SplitReport) bool { return s.Done < n }) ||
+				r.Grouping("sums").Watermark.Time().UnixMilli() < n*100 {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// restored returns how many bytes the member's key groups have got from elsewhere, and from its disk.
+func (m *member) restored() (remote, local int64) {
+	for _, g := range m.about().KeyGroups {
+		remote, local = remote+g.Restored, local+g.Local
+	}
+	return remote, local
+}
+
+func filesIn(dir, pattern string) (list []string) {
+	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if ok, _ := filepath.Match(pattern, filepath.Base(path)); ok && err == nil && !d.IsDir() {
+			list = append(list, path)
+		}
+		return nil
+	})
+	return list
+}
+
+func TestARestartReadsOnlyTheTail(t *testing.T) {
+	w, dir := heavyWorld(t), t.TempDir()
+	local := func(r *kafka.Runner) { r.LocalDir = dir }
+	first := w.start(local)
+	w.takes(500, first)
+	first.stop()
+	second := w.start(local)
+	second.has(groups)
+	if remote, local := second.restored(); remote > 0 || local < 1<<20 {
+		t.Errorf("%d bytes have come from the cluster, and %d from the disk", remote, local)
+	}
+	second.stop()
+
+	elsewhere := w.start(nil) // so the copies lack their tail
+	w.takes(900, elsewhere)
+	elsewhere.stop()
+	w.finishAs(heavy, w.start(local))
+}
+
+func TestACopyThatIsDamagedCostsOnlyTime(t *testing.T) {
+	for name, damage := range map[string]func(content []byte) []byte{
+		"cut short":         func(b []byte) []byte { return b[:len(b)-3] },
+		"a bit is flipped":  func(b []byte) []byte { b[len(b)/2] ^= 1; return b },
+		"empty":             func([]byte) []byte { return nil },
+		"it is there twice": func(b []byte) []byte { return append(b, b...) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, dir := newWorld(t), t.TempDir()
+			local := func(r *kafka.Runner) { r.LocalDir = dir }
+			first := w.start(local)
+			w.reads(500)
+			first.stop()
+			segments := filesIn(dir, "*.log1")
+			for _, path := range segments {
+				content, err := os.ReadFile(path)
+				w.must(err)
+				w.must(os.WriteFile(path, damage(content), 0o600))
+			}
+			if w.finish(w.start(local)); len(segments) != groups {
+				t.Errorf("the copies were %v", segments)
+			}
+		})
+	}
+}
+
+func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
+	w, dir, store := heavyWorld(t), t.TempDir(), t.TempDir()
+	standby := func(r *kafka.Runner) { mortal(r); r.LocalDir, r.Standbys, r.Ship = dir, 1, "file://"+store }
+	first := w.start(standby)
+	w.takes(500, first)
+	second := w.start(standby)
+	second.has(groups / 2)
+	first.has(groups / 2)
+	if remote, local := second.restored(); remote > local/10 { // the key groups have waited until it had their copies
+		t.Errorf("after the join, %d bytes have come from elsewhere, and %d from the disk", remote, local)
+	}
+	w.takes(1100, first, second)
+	w.until("the standbys are current", func() bool {
+		list := second.about().Standbys
+		return len(list) == groups/2 && !slices.ContainsFunc(list, func(s runners.StandbyReport) bool { return !s.Current || s.Behind > 0 })
+	})
+	first.kill()
+	second.has(groups)
+	for _, g := range second.about().KeyGroups {
+		if g.Local == 0 {
+			t.Errorf("key group %d has had no copy", g.Group)
+		}
+	}
+	w.finishAs(heavy, second)
+}
+
+// ships leaves an app whose snapshots are in a store. It returns their files.
+func (w *world) ships(store string) []string {
+	m := w.start(func(r *kafka.Runner) { r.Ship = "file://" + store })
+	for n := int64(100); n <= 500; n += 100 {
+		w.takes(n, m)
+	}
+	w.until("a log begins with a stored snapshot", func() bool {
+		return len(filesIn(store, "[0-9]*-*")) > 0 && slices.ContainsFunc(w.cluster.PartitionInfos("app-state"), func(p *kfake.PartitionInfo) bool { return p.LogStartOffset > 0 })
+	})
+	m.stop()
+	return filesIn(store, "[0-9]*-*")
+}
+
+func TestSnapshotsInAnObjectStore(t *testing.T) {
+	w, store, other := heavyWorld(t), t.TempDir(), t.TempDir()
+	objects := w.ships(store)
+	ship := func(dir string) func(*kafka.Runner) { return func(r *kafka.Runner) { r.Ship = "file://" + dir } }
+	w.start(nil).fails("has snapshots in an object store", "-checkpoint-ship")
+	w.start(ship(other)).fails("has no snapshot app-", "the same store")
+	w.start(ship(objects[0])).fails("the object store for snapshots")
+	flip := func() {
+		for _, path := range objects {
+			content, err := os.ReadFile(path)
+			w.must(err)
+			content[len(content)/2] ^= 1
+			w.must(os.WriteFile(path, content, 0o600))
+		}
+	}
+	flip()
+	w.start(ship(store)).fails("in the object store is damaged")
+	flip()
+
+	m := w.start(func(r *kafka.Runner) { mortal(r); ship(store)(r) })
+	for n := int64(600); n <= 1190; n += 59 {
+		w.takes(n, m)
+	}
+	w.until("old snapshots are deleted", func() bool {
+		now := filesIn(store, "[0-9]*-*")
+		return len(now) <= groups && slices.ContainsFunc(objects, func(path string) bool { return !slices.Contains(now, path) })
+	})
+	w.finishAs(heavy, m)
+}

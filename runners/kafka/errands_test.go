@@ -1,0 +1,210 @@
+package kafka_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+type pair = model.KV[int64, int64]
+
+func in[T any](c model.PCollection[T], w model.WindowFn) model.PCollection[T] {
+	return transforms.Window(c, model.WindowingStrategy{Windows: w})
+}
+
+func tagged[T any](tag string, c model.PCollection[T]) model.PCollection[string] {
+	return in(transforms.MapElement(c, func(e model.Element[T]) string { return fmt.Sprint(tag, " ", e.Window, " ", e.Value) }), windowing.Global{})
+}
+
+// everything has each kind of state: by window, by key, timers, a side input with elements that wait for it, and calls.
+func everything(p *model.Pipeline, f *feed) model.PCollection[string] {
+	numbers := transforms.Async(transforms.Read(p, f, model.Name("numbers")), transforms.Calls{AtOnce: 64}, func(_ context.Context, n int64) (int64, error) {
+		for f.slow.Load() && n/splits == f.released.Load()-1 {
+			time.Sleep(time.Millisecond)
+		}
+		return n, nil
+	})
+	keyed := transforms.KeyBy(numbers, func(n int64) int64 { return n / splits % 200 })
+	fixed := transforms.CombinePerKey(in(keyed, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("fixed"))
+	sliding := transforms.CombinePerKey(in(keyed, windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second}), transforms.Sum, model.Name("sliding"))
+	sessions := transforms.CombinePerKey(in(keyed, windowing.Sessions{Gap: 25 * time.Second}), transforms.Sum, model.Name("sessions"))
+	short := transforms.CombinePerKey(in(keyed, windowing.Fixed{Size: 7 * time.Second}), transforms.Sum, model.Name("short"))
+	shares := transforms.MapWith(in(short, windowing.Fixed{Size: 30 * time.Second}), transforms.AsMap(fixed), func(kv pair, sums transforms.MapView[int64, int64]) string {
+		sum, _ := sums.Get(kv.Key)
+		return fmt.Sprint(kv, " of ", sum)
+	}, model.Name("shares"))
+	totals := transforms.ParDoKeyed(keyed, tally{state.NewMap[string, int64]("open"), state.NewEventTimerFamily("over")}, model.Name("totals"))
+	return transforms.Flatten(tagged("sliding", sliding), tagged("session", sessions), tagged("share", shares), tagged("total", totals))
+}
+
+// A tally adds up the numbers of each 45 seconds.
+type tally struct {
+	open state.Map[string, int64]
+	over state.EventTimerFamily
+}
+
+func (l tally) Cells() []state.Cell { return []state.Cell{l.open, l.over} }
+
+func (l tally) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
+	const period = 45_000_000
+	end := e.Timestamp - e.Timestamp%period + period
+	tag := fmt.Sprint(int64(end))
+	l.open.Put(e, tag, l.open.Get(e, tag)+e.Value)
+	l.over.Set(e, tag, end)
+	return nil
+}
+
+func (l tally) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
+	out.Emit(fmt.Sprint(f.Key, " ", l.open.Get(f, f.Tag), " ", f.Tag))
+	l.open.Remove(f, f.Tag)
+	return nil
+}
+
+// alone runs the pipeline by the direct runner, until each split is read up to n.
+func (w *world) alone(dir string, n int64, tasks int) {
+	w.t.Helper()
+	w.feed.release(n)
+	w.feed.slow.Store(n < w.feed.each)
+	job := direct.Runner{Parallelism: tasks, Checkpoints: direct.Checkpoints{Dir: dir}, Logger: slog.New(slog.DiscardHandler)}.Start(w.t.Context(), w.pipeline())
+	if n < w.feed.each {
+		w.until("the direct runner has read all", func() bool {
+			r := job.Report()
+			return r.State == runners.Failed || len(r.Sources) > 0 && len(r.Sources[0].Splits) == splits-1 &&
+				!slices.ContainsFunc(r.Sources[0].Splits, func(s runners.SplitReport) bool { return s.Done < n })
+		})
+		job.Stop()
+		w.until("it has a checkpoint", func() bool { r := job.Report(); return r.State == runners.Failed || r.Checkpoints.Taken > 0 })
+		w.feed.slow.Store(false)
+	}
+	if r, err := job.Wait(); err != nil && err != runners.ErrStopped || r.Dropped() > 0 {
+		w.t.Fatalf("the direct runner has dropped %d elements, and ended with: %v", r.Dropped(), err)
+	}
+}
+
+func (m *member) endsWell() {
+	m.w.t.Helper()
+	_, err := m.wait()
+	m.w.must(err)
+}
+
+func TestTheWayFromOneMachineToSeveralAndHome(t *testing.T) {
+	w, dir := newWorld(t), t.TempDir()
+	w.feed.each = 2000
+	w.runs(everything)
+	one, between, home := filepath.Join(dir, "one"), filepath.Join(dir, "between"), filepath.Join(dir, "home")
+	w.alone(one, 430, 3)
+
+	restoring := func(r *kafka.Runner) { r.Restore = one }
+	r := w.runner()
+	restoring(&r)
+	if diff, err := r.Diff(t.Context(), w.pipeline()); err != nil || !strings.Contains(diff.String(), "keep    state   Async/waiting") {
+		t.Errorf("the diff is %v: %v", diff, err)
+	}
+	a, b := w.start(restoring), w.start(restoring) // as a deployment starts them
+	a.has(groups / 2)
+	b.has(groups / 2)
+	w.reads(880)
+	saver := w.start(func(r *kafka.Runner) { r.SaveTo = between })
+	w.until("the member says why it waits", func() bool { return strings.Contains(saver.about().Waits, "saves the app when they have all left") })
+	a.stop()
+	b.stalls(kmsg.Fetch, 1030) // so blocks are on their way
+	b.Stop()
+	b.release()
+	saver.endsWell()
+
+	next := func(r *kafka.Runner) { r.App, r.KeyGroups = "next", 8 }
+	c := w.start(func(r *kafka.Runner) { next(r); r.Restore = between })
+	w.reads(1490)
+	c.stop()
+	w.start(func(r *kafka.Runner) { next(r); r.SaveTo = home }).endsWell()
+	w.alone(home, w.feed.each, 3)
+	w.finishAs(everything)
+}
+
+func TestAnAppWithAnyNumberOfKeyGroupsGoesHome(t *testing.T) {
+	w, home := newWorld(t), t.TempDir()
+	w.feed.each = 1000
+	w.runs(everything)
+	m := w.start(func(r *kafka.Runner) { r.KeyGroups = 3 })
+	w.reads(530)
+	m.stop()
+	w.start(func(r *kafka.Runner) { r.KeyGroups, r.SaveTo = 0, home }).endsWell()
+	w.alone(home, w.feed.each, 2)
+	w.finishAs(everything)
+}
+
+func TestARestoreThatIsCutShortBeginsAgain(t *testing.T) {
+	w, dir := newWorld(t), t.TempDir()
+	w.alone(dir, 430, 2)
+	restoring := func(r *kafka.Runner) { mortal(r); r.Restore = dir }
+	commits, cut := 0, make(chan struct{})
+	w.cluster.ControlKey(kmsg.EndTxn.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		if commits++; commits != 3 {
+			return nil, nil, false
+		}
+		close(cut)
+		w.cluster.SleepControl(func() { <-t.Context().Done() })
+		return nil, net.ErrClosed, true
+	})
+	first := w.start(restoring)
+	<-cut
+	first.kill()
+	<-first.Done()
+	w.start(nil).fails("if a member with -restore is at work or has failed")
+	w.finish(w.start(restoring))
+}
+
+func TestWhatCannotBeRestoredOrSavedIsSaid(t *testing.T) {
+	w, dir, ended := newWorld(t), t.TempDir(), t.TempDir()
+	w.alone(dir, 100, 2)
+	w.start(func(r *kafka.Runner) { r.SaveTo = ended }).fails("app has not run")
+	w.start(func(r *kafka.Runner) { r.Restore = ended }).fails("there is no checkpoint")
+	w.start(func(r *kafka.Runner) { r.App, r.KeyGroups, r.Restore = "odd", 3, dir }).fails("3 key groups cannot take over the 128")
+	w.runs(version2)
+	w.start(func(r *kafka.Runner) { r.Restore = dir }).fails("state fine", "-allow-dropped-state")
+	w.runs(sums)
+	w.ran()
+	w.start(func(r *kafka.Runner) { r.Restore = dir }).fails("app has state already", "leave -restore out")
+	w.start(func(r *kafka.Runner) { r.SaveTo = dir }).fails("it has state already")
+	w.alone(ended, w.feed.each, 2)
+	w.start(func(r *kafka.Runner) { r.App, r.Restore = "other", ended }).fails("its input has ended")
+}
+
+// An endless feed may get more splits.
+type endless struct{ *feed }
+
+func (endless) Bounded() bool               { return false }
+func (endless) RefreshEvery() time.Duration { return time.Hour }
+
+func (endless) NewSplits(context.Context, func(string) bool) ([]source.Split, error) { return nil, nil }
+
+func TestADrainedAppFiresItsWindowsAndReadsNoMore(t *testing.T) {
+	w := newWorld(t)
+	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, endless{w.feed})) }
+	m := w.start(nil)
+	w.feed.release(450)
+	w.until("all is read", func() bool { r := m.Report(); return len(r.Sources) > 0 && r.Sources[0].Elements == 3*450+10 })
+	m.stop()
+	w.feed.release(900)
+	w.start(func(r *kafka.Runner) { r.Drain = true }).endsWell()
+	w.start(nil).endsWell()
+	w.feed.each = 450
+	w.finish()
+}

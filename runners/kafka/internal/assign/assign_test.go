@@ -1,0 +1,103 @@
+package assign
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// An app has members that do what their shares say. A follower is current by the next round.
+type app struct {
+	t       *testing.T
+	groups  int
+	members []Member
+	shares  []Share
+	cold    int // key groups that were opened without a current copy, though some member had one
+}
+
+func (a *app) round() (moved bool) {
+	a.shares = Shares(a.members, a.groups)
+	was := slices.Clone(a.members)
+	owners := make([]int, a.groups)
+	for i, s := range a.shares {
+		m := &a.members[i]
+		for _, g := range s.Owns {
+			warm := func(m Member) bool { return slices.Contains(m.Owned, g) || slices.Contains(m.Current, g) }
+			if owners[g]++; !warm(*m) && slices.ContainsFunc(was, warm) {
+				a.cold++
+			}
+			if slices.Contains(s.Follows, g) {
+				a.t.Fatalf("member %d follows its own key group %d", i, g)
+			}
+		}
+		moved = moved || !slices.Equal(m.Owned, s.Owns) || s.Awaits != nil
+		m.Owned, m.Current, m.Copies = s.Owns, s.Follows, slices.Concat(m.Copies, s.Owns, s.Follows)
+	}
+	if slices.Min(owners) != 1 || slices.Max(owners) != 1 {
+		a.t.Fatalf("the key groups have so many owners: %v", owners)
+	}
+	return moved
+}
+
+func (a *app) settle() {
+	for rounds := 0; a.round(); rounds++ {
+		if rounds > 4 {
+			a.t.Fatalf("key groups go on moving: %+v", a.shares)
+		}
+	}
+	for _, m := range a.members {
+		if n := len(m.Owned) - a.groups/len(a.members); n != 0 && n != 1 {
+			a.t.Fatalf("the shares are not even: %+v", a.shares)
+		}
+	}
+}
+
+func TestWithStandbysNoKeyGroupMovesBeforeItsCopy(t *testing.T) {
+	for seed := range uint64(300) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		standbys := 1 + rng.IntN(2)
+		a := &app{t: t, groups: 1 + rng.IntN(40)}
+		for range 12 {
+			if n := len(a.members); n > 1 && rng.IntN(3) == 0 {
+				gone := rng.IntN(n)
+				a.members = slices.Delete(a.members, gone, gone+1)
+			} else {
+				a.members = append(a.members, Member{Standbys: standbys})
+			}
+			a.settle()
+			for g := range a.groups {
+				followers := slices.DeleteFunc(slices.Clone(a.shares), func(s Share) bool { return !slices.Contains(s.Follows, g) })
+				if want := min(standbys, len(a.members)-1); len(followers) != want || a.cold > 0 {
+					t.Fatalf("seed %d: key group %d has %d followers in place of %d, and %d were opened cold", seed, g, len(followers), want, a.cold)
+				}
+			}
+		}
+	}
+}
+
+func TestAMemberThatComesBackGetsTheKeyGroupsOfItsDisk(t *testing.T) {
+	a := &app{t: t, groups: 32, members: make([]Member, 3)}
+	a.settle()
+	had := a.members[1].Owned
+	a.members = slices.Delete(a.members, 1, 2)
+	a.settle()
+	a.members = append(a.members, Member{Copies: had})
+	a.settle()
+	for _, g := range a.members[2].Owned {
+		if !slices.Contains(had, g) {
+			t.Errorf("it has %v, and had %v", a.members[2].Owned, had)
+		}
+	}
+}
+
+func TestTheKeyGroupsOfADeadMemberAreEvenlySpreadAtOnce(t *testing.T) {
+	a := &app{t: t, groups: 36, members: slices.Repeat([]Member{{Standbys: 1}}, 4)}
+	a.settle()
+	a.members = a.members[1:]
+	a.round()
+	for _, s := range a.shares {
+		if len(s.Owns) != 12 || s.Awaits != nil {
+			t.Errorf("a member gets %+v", s)
+		}
+	}
+}

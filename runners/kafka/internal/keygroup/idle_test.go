@@ -1,0 +1,49 @@
+package keygroup
+
+import (
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// The key groups of a grouping are idle, since its source is. That wakes, and one key group hears of it steps before the other.
+func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
+	var p model.Pipeline
+	windowed := transforms.Window(transforms.Create(&p, 1), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
+	transforms.Count(transforms.Values(transforms.Count(windowed)))
+	job, err := NewJob(&p, 2, func(*model.Node) bool { return false })
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan := &Plan{Job: job, Versions: []*versions.Version{{}}}
+	g, err := Open(plan, Host{Context: t.Context(), Enter: func(int) {}}, 0, journal.Saved{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	const first, second = 1, 2 // the stages of the groupings
+	for i, c := range []struct {
+		group int
+		says  blocks.Mark
+		want  model.Timestamp
+	}{
+		{0, blocks.Mark{Watermark: 10, Idle: true}, model.MinTimestamp},
+		{1, blocks.Mark{Watermark: 10, Idle: true}, 10},
+		{0, blocks.Mark{Watermark: 50}, 10},
+		{1, blocks.Mark{Watermark: 40}, 40},
+	} {
+		news := plan.pack(nil, ofNews, frame{markFrame, first, c.group, appendMarks(nil, mark{Mark: c.says})})
+		if err := g.Take(int64(i), news[0], 0); err != nil {
+			t.Fatal(err)
+		}
+		if got := g.Look()[second].Standing.In; got != c.want {
+			t.Errorf("after key group %d has said %+v, the watermark is %d, not %d", c.group, c.says, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,238 @@
+// Package savepoints reads and writes the checkpoints of the direct runner for the key groups of an app. That is the way from one
+// machine to several, and back.
+//
+// Its invariant: a checkpoint and the logs that are made of it say the same. What logs cannot say is refused.
+package savepoints
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/fit"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/shipping"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/objectstore"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// A Found is a checkpoint, and what becomes of it in a pipeline.
+type Found struct {
+	Diff *runners.PlanDiff
+
+	plan      *plan.Plan // as the direct runner has it
+	manifest  *checkpoint.Manifest
+	committed bool
+	copyTo    func(dir string) error
+	bucket    objectstore.Bucket // nil if it is on a disk
+}
+
+// Find finds the checkpoint that place names: as -restore of the direct runner does. It changes nothing.
+func Find(ctx context.Context, place string, p *model.Pipeline, o fit.Options, log *slog.Logger) (_ *Found, err error) {
+	f := new(Found)
+	if f.plan, err = plan.New(p); err != nil {
+		return nil, err
+	}
+	if err = f.find(ctx, place, log); err == nil {
+		f.Diff, err = fit.Compare(f.plan, checkpoint.Inspection{Manifest: f.manifest, SinksCommitted: f.committed}, o)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func (f *Found) find(ctx context.Context, place string, log *slog.Logger) (err error) {
+	if !objectstore.IsURL(place) {
+		c, err := checkpoint.Find(vfs.Default, place, cells.DefaultKeyGroups)
+		if err == nil {
+			f.manifest, f.committed, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
+		}
+		return err
+	}
+	url, which := shipping.ParseURL(place)
+	if f.bucket, err = objectstore.Open(ctx, url); err != nil {
+		return err
+	}
+	s, err := shipping.Find(ctx, f.bucket, url, which, cells.DefaultKeyGroups, map[string]error{}, log)
+	if err == nil {
+		f.manifest, f.committed = s.Manifest, s.SinksCommitted
+		f.copyTo = func(dir string) error { return s.CopyTo(ctx, vfs.Default, dir, nil) }
+	}
+	return err
+}
+
+// Close ends the use of f.
+func (f *Found) Close() error {
+	if f.bucket == nil {
+		return nil
+	}
+	return f.bucket.Close()
+}
+
+// Name tells the checkpoint from all others.
+func (f *Found) Name() string {
+	return fmt.Sprintf("checkpoint %d of %s", f.manifest.ID, f.manifest.Created.UTC().Format(time.RFC3339Nano))
+}
+
+func (f *Found) fit() *fit.Fit {
+	return fit.New(f.plan, f.manifest, f.Diff, model.MaxTimestamp) // tasks turn their clock back themselves
+}
+
+// Check says why that many key groups cannot go on from the checkpoint.
+func (f *Found) Check(groups int) error {
+	const again = "start the program once more with that state directory"
+	switch m := f.manifest; {
+	case cells.DefaultKeyGroups%groups != 0:
+		return fmt.Errorf("%d key groups cannot take over the %d of a checkpoint; set -key-groups to 1, 2, 4, 8, 16, 32, 64 or 128", groups, cells.DefaultKeyGroups)
+	case m.Finished || m.Draining:
+		return errors.New("its input has ended, or was drained, so nothing goes on from it; name an earlier one")
+	case !f.committed && len(m.Sinks) > 0:
+		return errors.New("its sinks may not have committed; " + again + ", and stop it")
+	}
+	to := f.fit()
+	for _, s := range f.plan.Stages {
+		at, transform := to.Place(s), to.Transforms[s.Head.ID]
+		if gone := transform.Gone; gone > model.MinTimestamp && gone.Add(transform.Lateness) > at.Watermark {
+			return fmt.Errorf("the lateness of %s was raised, and windows that had expired would open again; let the direct runner go on until its watermark is past %v", s.Head.Name, gone.Add(transform.Lateness))
+		}
+		for g := range groups {
+			if least, most := at.Marks(g, groups); least != most && s.Head.Class != model.Source && !engine.OnlyMoves(s.Head) {
+				return fmt.Errorf("the tasks of %s were at different watermarks; %s and -parallelism 1, and stop it", s.Head.Name, again)
+			}
+		}
+	}
+	return nil
+}
+
+// Import calls take with the first snapshot of each key group. It works on a copy of the checkpoint in a new folder below scratch.
+func (f *Found) Import(ctx context.Context, job *blocks.Job, scratch string, take func(group int, s *keygroup.Snapshot) error) (err error) {
+	p := &past{fit: f.fit(), plan: f.plan, groups: job.Groups, readings: map[string]keygroup.Reading{}}
+	if err := p.readSources(ctx); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp(scratch, "millrace-restore-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	dir = filepath.Join(dir, "state")
+	if err := f.copyTo(dir); err != nil {
+		return err
+	}
+	if p.store, err = checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet}); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, p.store.Close()) }()
+	for g := range job.Groups {
+		s, err := keygroup.Import(job, g, p)
+		if err == nil {
+			err = take(g, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// past implements [keygroup.Past].
+type past struct {
+	fit      *fit.Fit
+	plan     *plan.Plan
+	groups   int
+	store    *checkpoint.Store
+	readings map[string]keygroup.Reading
+}
+
+func (p *past) readSources(ctx context.Context) error {
+	for _, s := range p.plan.Stages {
+		saved, known := p.fit.Source(s)
+		if !known || s.Head.Class != model.Source {
+			continue
+		}
+		spec, r := s.Head.Spec.(engine.SourceSpec), keygroup.Reading{Watermark: p.fit.Place(s).Out}
+		var unfolded [][]source.Split
+		if folding, ok := source.As[source.Folding](spec.Reads()); ok && !engine.Concurrent(spec) {
+			if err := engine.Guarded(func() (err error) {
+				unfolded, err = folding.Unfold(ctx, saved.Splits)
+				return err
+			}); err != nil {
+				return &model.SourceError{Transform: s.Head.Name, Site: s.Head.Site, Err: err}
+			}
+		}
+		for i, x := range saved.Splits {
+			if i < len(unfolded) && unfolded[i] != nil {
+				r.Left = append(r.Left, unfolded[i]...)
+			} else {
+				r.Left = append(r.Left, x)
+			}
+		}
+		if engine.Growing(spec) != nil {
+			r.Known = slices.Clone(saved.Ended)
+			for _, x := range r.Left {
+				r.Known = append(r.Known, x.ID)
+			}
+		}
+		p.readings[s.Head.Name] = r
+	}
+	return nil
+}
+
+func (p *past) Reading(s *plan.Stage) (r keygroup.Reading, ok bool) {
+	r, ok = p.readings[s.Head.Name]
+	return r, ok
+}
+
+func (p *past) Written(sink *model.Node) (uint64, bool) { return p.fit.From.ID, p.fit.Knows(sink) }
+
+func (p *past) State(s *plan.Stage, group int) (from blocks.Foreign, ok bool) {
+	own := stageNamed(p.plan, s.Head.Name)
+	if own == nil {
+		return from, false
+	}
+	at := p.fit.Place(own)
+	watermark, _ := at.Marks(group, p.groups)
+	from = p.foreign(func(string) bool { return true })
+	from.Times = blocks.Times{Watermark: watermark, Out: at.Out, Now: at.Now}
+	return from, true
+}
+
+func (p *past) Calls() blocks.Foreign {
+	return p.foreign(func(cell string) bool {
+		return slices.ContainsFunc(p.fit.From.Stages, func(s checkpoint.Stage) bool { return slices.Contains(s.Waiting, cell) })
+	})
+}
+
+func (p *past) foreign(wants func(cell string) bool) blocks.Foreign {
+	from := blocks.Foreign{Groups: cells.DefaultKeyGroups, Open: func(start, end []byte) cells.Entries { return p.store.Entries(start, end) }}
+	for _, c := range p.fit.Cells {
+		if wants(c.Name) {
+			from.Cells = append(from.Cells, blocks.Cell(c))
+		}
+	}
+	return from
+}
+
+func stageNamed(pl *plan.Plan, name string) *plan.Stage {
+	if i := slices.IndexFunc(pl.Stages, func(s *plan.Stage) bool { return s.Head.Name == name }); i >= 0 {
+		return pl.Stages[i]
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package savepoints
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/fit"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// CanWrite says why the state of that many key groups cannot be written to dir. It changes nothing.
+func CanWrite(dir string, groups int) error {
+	if groups > cells.DefaultKeyGroups {
+		return fmt.Errorf("a checkpoint has %d key groups, and cannot hold the %d of this app", cells.DefaultKeyGroups, groups)
+	}
+	return checkpoint.Vacant(vfs.Default, dir)
+}
+
+// Write makes dir a state directory with one checkpoint. Export must hand it all key groups, in order.
+func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.Future) error) (err error) {
+	f := &future{times: map[string][]blocks.Times{}, readings: map[string][]keygroup.Reading{}}
+	if f.plan, err = plan.New(p); err != nil {
+		return err
+	}
+	if f.store, err = checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet}); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.store.Close()) }()
+	if f.store.Recovered() != nil {
+		return fmt.Errorf("%s has got a checkpoint meanwhile", dir)
+	}
+	if err := export(f); err != nil {
+		return err
+	}
+	// Sinks get the numbers of checkpoints, and those must rise.
+	m := &checkpoint.Manifest{ID: max(f.written+1, f.store.NextID()), Created: now, Transforms: fit.Fresh(f.plan).Transforms, Cells: f.cells, Finished: true}
+	for _, s := range f.plan.Stages {
+		if err := f.addStage(m, s); err != nil {
+			return err
+		}
+	}
+	if err := f.store.Commit(m); err != nil {
+		return err
+	}
+	return f.store.NoteCommitted(m.ID)
+}
+
+// future implements [keygroup.Future].
+type future struct {
+	plan    *plan.Plan
+	store   *checkpoint.Store
+	cells   []checkpoint.Cell
+	written uint64
+	// These have an entry for each key group, by the name of the stage.
+	times    map[string][]blocks.Times
+	readings map[string][]keygroup.Reading
+}
+
+func (*future) Groups() int { return cells.DefaultKeyGroups }
+
+func (f *future) Written(number uint64) { f.written = max(f.written, number) }
+
+func (f *future) Reading(s *plan.Stage, r keygroup.Reading) {
+	f.readings[s.Head.Name] = append(f.readings[s.Head.Name], r)
+}
+
+func (f *future) State(s *plan.Stage, of blocks.Exported) error {
+	if f.times[s.Head.Name] == nil {
+		for _, c := range of.Cells {
+			f.cells = append(f.cells, checkpoint.Cell(c))
+		}
+	}
+	f.times[s.Head.Name] = append(f.times[s.Head.Name], of.Times)
+	return f.store.Apply(&of.Changes)
+}
+
+// addStage adds how far a stage is. The direct runner finds the place of one that is left out.
+func (f *future) addStage(m *checkpoint.Manifest, s *plan.Stage) error {
+	at := checkpoint.Stage{Name: s.Head.Name, Watermark: model.MaxTimestamp, Out: model.MaxTimestamp, Now: model.MinTimestamp}
+	readings, times := f.readings[at.Name], f.times[at.Name]
+	if readings == nil && times == nil {
+		m.Finished = m.Finished && s.Head.Class != model.Source
+		return nil
+	}
+	if readings != nil {
+		m.Sources = append(m.Sources, sourceOf(at.Name, readings))
+		for _, r := range readings {
+			at.Out = min(at.Out, r.Watermark)
+		}
+		at.Watermark = at.Out
+	}
+	for _, t := range times {
+		at.Watermark, at.Out, at.Now, at.Tasks = min(at.Watermark, t.Watermark), min(at.Out, t.Out), max(at.Now, t.Now), append(at.Tasks, t.Watermark)
+	}
+	switch {
+	case times == nil || slices.Max(at.Tasks) == at.Watermark || engine.OnlyMoves(s.Head):
+		at.Tasks = nil
+	case cells.DefaultKeyGroups%len(times) != 0:
+		return fmt.Errorf("the key groups of %s are at different watermarks, since some splits were idle; let the app go on until all have sent elements, and try again", at.Name)
+	}
+	m.Stages, m.Finished = append(m.Stages, at), m.Finished && at.Out == model.MaxTimestamp
+	return nil
+}
+
+func sourceOf(name string, readings []keygroup.Reading) checkpoint.Source {
+	src, left := checkpoint.Source{Name: name}, map[string]bool{}
+	for _, r := range readings {
+		for _, x := range r.Left {
+			src.Splits, left[x.ID] = append(src.Splits, x), true
+		}
+	}
+	src.Ended = slices.DeleteFunc(readings[0].Known, func(id string) bool { return left[id] })
+	return src
+}

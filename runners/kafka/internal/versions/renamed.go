@@ -1,0 +1,67 @@
+package versions
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/origin"
+	"github.com/millrace/millrace/model"
+)
+
+// This file follows model.FormerName.
+
+// SinkStage ends the name of the stage in which elements wait for a sink.
+const SinkStage = "/Reshuffle"
+
+// renamed returns v with the names that p has now, and the new names of its stages. That is nil if none has one.
+func (v Version) renamed(p *model.Pipeline) (_ *Version, stages map[string]string, err error) {
+	names := slices.Collect(maps.Keys(v.Places))
+	for _, s := range v.Stages {
+		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStage))
+	}
+	now, places := origin.Renamed(names, p), v.Places
+	v.Stages, v.Places = slices.Clone(v.Stages), map[string]string{}
+	for name, place := range places {
+		v.Places[now[name]] = place
+	}
+	for i, s := range v.Stages {
+		name := now[s.Name]
+		if sink, ok := strings.CutSuffix(s.Name, SinkStage); ok && name == s.Name {
+			name = now[sink] + SinkStage
+		}
+		if name == s.Name {
+			continue
+		}
+		if stages == nil {
+			stages = map[string]string{}
+		}
+		stages[s.Name], v.Stages[i].Name = name, name
+		if v.Stages[i].Identity, err = blocks.RenameIdentity(s.Identity, name); err != nil {
+			return nil, nil, err
+		}
+	}
+	return &v, stages, nil
+}
+
+// NameAfter returns the name that a stage of version i has in the last of all.
+func NameAfter(all []*Version, i int, name string) string {
+	for i++; i < len(all); i++ {
+		// Members that take over together may each write the same version.
+		if now, ok := all[i].Renamed[name]; ok && all[i].Fingerprint != all[i-1].Fingerprint {
+			name = now
+		}
+	}
+	return name
+}
+
+// LastRenaming returns the last version that has renamed stages, or 0.
+func LastRenaming(all []*Version) int {
+	for i, v := range slices.Backward(all) {
+		if i > 0 && v.Renamed != nil && v.Fingerprint != all[i-1].Fingerprint {
+			return i
+		}
+	}
+	return 0
+}

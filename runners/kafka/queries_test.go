@@ -1,0 +1,102 @@
+package kafka_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/queries"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+)
+
+// publishes makes the app keep a row for each of the first forty numbers. Together they are larger than a record.
+func (w *world) publishes() *queries.Table[string, string] {
+	table := new(queries.Table[string, string])
+	w.build = func(p *model.Pipeline) {
+		*table = queries.Publish(transforms.Map(transforms.Read(p, w.feed), func(n int64) model.KV[string, string] { return model.KVOf(rowKey(n), rowValue(n)) }), "rows")
+	}
+	w.feed.release(10)
+	return table
+}
+
+func rowKey(n int64) string   { return fmt.Sprintf("\xff%02d", n) }
+func rowValue(n int64) string { return strings.Repeat(fmt.Sprint(n%10), 100_000) }
+
+func (m *member) hasRows(table *queries.Table[string, string], n int) {
+	m.w.t.Helper()
+	m.w.until("all rows are there", func() bool {
+		page, err := table.First(m.w.t.Context(), m.Job, 0)
+		m.w.must(err)
+		return len(page.Rows) == n
+	})
+}
+
+func TestAnyMemberAnswersForAllKeys(t *testing.T) {
+	w := newWorld(t)
+	table := w.publishes()
+	members := []*member{w.start(nil), w.start(nil)}
+	for _, m := range members {
+		m.has(groups / 2)
+	}
+	for _, m := range members {
+		m.hasRows(table, 40)
+		for n := range int64(41) {
+			if row, found, err := table.Get(t.Context(), m.Job, rowKey(n)); err != nil || found != (n < 40) || found && row.Value != rowValue(n) {
+				t.Fatalf("the row of %d is found: %v, %v", n, found, err)
+			}
+		}
+		page, err := table.Range(t.Context(), m.Job, rowKey(5), rowKey(30), 20)
+		if err != nil || len(page.Rows) != 20 || page.Rows[0].Key != rowKey(5) || page.Rows[19].Key != rowKey(24) || page.Next != rowKey(25) {
+			t.Errorf("the range has %d rows, and goes on at %q: %v", len(page.Rows), page.Next, err)
+		}
+		if page, err := table.Prefix(t.Context(), m.Job, "\xff3", 0); err != nil || len(page.Rows) != 10 || page.More {
+			t.Errorf("the prefix has %d rows: %v", len(page.Rows), err)
+		}
+	}
+	if _, err := members[0].Job.(runners.Querier).Query(t.Context(), runners.Query{Table: "others"}); !errors.Is(err, runners.ErrNoTable) {
+		t.Errorf("a table that is not there: %v", err)
+	}
+}
+
+func TestAQueryWaitsForTheKeyGroupsOfADeadMember(t *testing.T) {
+	w := newWorld(t)
+	table := w.publishes()
+	stays, dies := w.start(mortal), w.start(mortal)
+	stays.has(groups / 2)
+	dies.has(groups / 2)
+	stays.hasRows(table, 40)
+	dies.kill()
+	<-dies.Done()
+	stays.hasRows(table, 40)
+	if _, err := table.First(t.Context(), dies.Job, 0); err == nil || !strings.Contains(err.Error(), "this member has ended") {
+		t.Errorf("a member that has ended: %v", err)
+	}
+}
+
+func TestAnAppWorksWithoutItsTopicOfQueries(t *testing.T) {
+	w := newWorld(t)
+	w.ran()
+	w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.CreateTopics}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+	table := w.publishes()
+	dropping := func(r *kafka.Runner) { r.AllowDropped = true }
+	m := w.start(dropping)
+	m.hasRows(table, 40) // they are all its own
+	w.start(dropping)
+	m.has(groups / 2)
+	w.until("the member warns", func() bool { return strings.Contains(m.said(), "queries may not reach other members") })
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if _, err := table.First(ctx, m.Job, 0); err == nil || !strings.Contains(err.Error(), "have not answered") || !strings.Contains(err.Error(), "the user needs CREATE") {
+		t.Errorf("the error is: %v", err)
+	}
+}

@@ -1,0 +1,114 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/internal/brokers"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// This file reads partitions of the app's topics.
+
+// A span has the offsets from begin up to end.
+type span struct{ begin, end int64 }
+
+// read reads the committed records of some partitions. So it waits for the transactions that are open in their spans (rule 3). It
+// calls done for each partition that is read.
+func (a *app) read(ctx context.Context, topic string, spans map[int32]span, take func(*kgo.Record) error, done func(int32)) error {
+	from := map[int32]kgo.Offset{}
+	for p, s := range spans {
+		if s.begin >= s.end {
+			done(p)
+		} else {
+			from[p] = kgo.NewOffset().At(s.begin)
+		}
+	}
+	if len(from) == 0 {
+		return nil
+	}
+	cl, err := a.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(50*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
+		kgo.KeepControlRecords(), // the last offset may be that of one
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: maps.Clone(from)}))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for len(from) > 0 {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return fmt.Errorf("reading topic %s: %w", topic, err)
+		}
+		for r := range fetches.RecordsAll() {
+			if _, reads := from[r.Partition]; !reads {
+				continue
+			}
+			if r.Offset < spans[r.Partition].end && !r.Attrs.IsControl() {
+				if err := take(r); err != nil {
+					return err
+				}
+			}
+			if r.Offset+1 >= spans[r.Partition].end {
+				delete(from, r.Partition)
+				cl.PauseFetchPartitions(map[string][]int32{topic: {r.Partition}})
+				done(r.Partition)
+			}
+		}
+	}
+	return nil
+}
+
+// spans returns what some partitions have now, up to their high watermarks.
+func (a *app) spans(ctx context.Context, topic string, partitions []int32) (map[int32]span, error) {
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
+	defer cancel()
+	spans := map[int32]span{}
+	return spans, brokers.Retried(ctx, func() error {
+		first, err := a.admin.ListStartOffsets(ctx, topic) // before the end, so that it is not beyond that by a purge
+		if err != nil {
+			return err
+		}
+		last, err := a.admin.ListEndOffsets(ctx, topic)
+		if err != nil {
+			return err
+		}
+		for _, p := range slices.Sorted(slices.Values(partitions)) {
+			begin, ok := first.Lookup(topic, p)
+			end, also := last.Lookup(topic, p)
+			switch err := cmp.Or(begin.Err, end.Err); {
+			case !ok || !also || errors.Is(err, kerr.UnknownTopicOrPartition): // not all brokers may know it yet
+				return fmt.Errorf("topic %s has no partition %d: %w", topic, p, kerr.LeaderNotAvailable)
+			case err != nil:
+				return fmt.Errorf("topic %s: %w", topic, err)
+			case end.Offset > 0 && begin.Offset >= end.Offset:
+				return keygroup.Permanent(fmt.Errorf("something has deleted all records of partition %d of topic %s, so the app's state is gone; to begin anew, %s", p, topic, a.anew()))
+			}
+			spans[p] = span{begin.Offset, end.Offset}
+		}
+		return nil
+	})
+}
+
+// pollUntil polls until there are records, or stop is sent.
+func pollUntil(ctx context.Context, cl *kgo.Client, stop signal) kgo.Fetches {
+	ctx, cancel := context.WithCancel(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		select {
+		case <-stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	defer func() { cancel(); <-watched }()
+	return cl.PollFetches(ctx)
+}

@@ -1,0 +1,154 @@
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/millrace/millrace/internal/brokers"
+	"github.com/millrace/millrace/objectstore"
+	"github.com/millrace/millrace/runners/kafka/internal/copies"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+)
+
+// This file keeps snapshots in an object store. The log announces one behind its step, and names it once it is there. Until
+// then, the records before it stay. So an object counts only by a committed record, and no member needs a claim on the store.
+
+// leastStored is the size from which a snapshot is worth an object.
+const leastStored = 1 << 20
+
+const shipOption = "-checkpoint-ship, or kafka.Runner.Ship"
+
+// openBucket opens the store, and tries what members must be allowed.
+func (a *app) openBucket(ctx context.Context) (err error) {
+	if a.Ship == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
+	defer cancel()
+	if a.bucket, err = objectstore.Open(ctx, a.Ship); err == nil {
+		probe := a.names() + "probe/" + randomHex(8)
+		if err = a.bucket.Put(ctx, probe, strings.NewReader("")); err == nil {
+			err = a.bucket.Delete(ctx, probe)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the object store for snapshots (%s): %w", shipOption, err)
+	}
+	return nil
+}
+
+// objects begins the names of a key group's snapshots. Each goes on with its step.
+func (a *app) objects(group int) string { return fmt.Sprintf("%ssnapshots/%d/", a.names(), group) }
+
+// upload stores a snapshot that the log has announced, and has the next step say so.
+func (u *unit) upload(snapshot *keygroup.Snapshot) {
+	s := u.s
+	stored := journal.StoredAs(fmt.Sprintf("%s%d-%s", s.objects(u.index), snapshot.Step, randomHex(8)), snapshot.Values)
+	for pause := s.StepEvery; ; pause = min(2*pause, time.Minute) {
+		err := s.bucket.Put(u.ctx, stored.Name, bytes.NewReader(snapshot.Values))
+		if err == nil {
+			break
+		}
+		if u.ctx.Err() == nil {
+			s.Logger.Warn("a snapshot could not be stored, so the log of its key group grows; the member tries again", "group", u.index, "error", err, "in", pause)
+		}
+		select {
+		case <-u.ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+	_ = u.copy.Keep(stored, bytes.NewReader(snapshot.Values)) // the store has it, if the copy has not
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	u.snapshot.records, u.snapshot.stores = []journal.Record{stored.Record(snapshot.Step)}, nil
+	s.hurry.send()
+}
+
+// openStored opens a snapshot that a log names.
+func (a *app) openStored(ctx context.Context, stored journal.Stored, read func(io.Reader) error) error {
+	if a.bucket == nil {
+		return keygroup.Permanent(fmt.Errorf("the app has snapshots in an object store; name that as the other members do (%s)", shipOption))
+	}
+	r, err := a.bucket.Open(ctx, stored.Name)
+	if err == nil {
+		err = errors.Join(read(r), r.Close())
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return keygroup.Permanent(fmt.Errorf("the object store has no snapshot %s; all members must name the same store (%s). If something has deleted it, put it back, or begin anew: %s", stored.Name, shipOption, a.anew()))
+	} else if err != nil {
+		return fmt.Errorf("reading the snapshot %s from the object store: %w", stored.Name, err)
+	}
+	return nil
+}
+
+// download adds a stored snapshot to a copy.
+func (a *app) download(ctx context.Context, stored journal.Stored, to *copies.Copy) error {
+	if to.Has(stored) {
+		return nil
+	}
+	return a.openStored(ctx, stored, func(r io.Reader) error { return to.Keep(stored, r) })
+}
+
+// load returns a stored snapshot.
+func (u *unit) load(stored journal.Stored) (journal.Entry, error) {
+	if e, ok := u.copy.Kept(stored); ok {
+		u.local.Add(int64(len(e)))
+		return e, nil
+	}
+	e := make(journal.Entry, stored.Size)
+	if err := u.s.openStored(u.ctx, stored, func(r io.Reader) error {
+		for part := range slices.Chunk(e, 8<<20) {
+			n, err := io.ReadFull(r, part)
+			if u.restored.Add(int64(n)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	if !stored.Is(e) {
+		return nil, keygroup.Permanent(fmt.Errorf("the snapshot %s in the object store is damaged; put it back as it was, or begin anew: %s", stored.Name, u.s.anew()))
+	}
+	_ = u.copy.Keep(stored, bytes.NewReader(e))
+	return e, nil
+}
+
+// collectObjects deletes the objects that are older than the last snapshot of their key group. Collected has the steps of the last call.
+func (s *session) collectObjects(collected map[int]uint64) error {
+	if s.bucket == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, brokers.AnswerLimit)
+	defer cancel()
+	for _, u := range s.owned() {
+		s.mu.Lock()
+		needed := u.wholeAt
+		s.mu.Unlock()
+		if needed <= collected[u.index] {
+			continue
+		}
+		for o, err := range s.bucket.List(ctx, s.objects(u.index)) {
+			number, _, _ := strings.Cut(path.Base(o.Name), "-")
+			if step, odd := strconv.ParseUint(number, 10, 64); err == nil && odd == nil && step < needed {
+				err = s.bucket.Delete(ctx, o.Name)
+			}
+			if err != nil {
+				return fmt.Errorf("deleting old snapshots from the object store: %w", err)
+			}
+		}
+		collected[u.index] = needed
+	}
+	return nil
+}

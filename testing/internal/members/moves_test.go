@@ -1,0 +1,197 @@
+package members
+
+import (
+	"context"
+	"encoding/binary"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/io/kafkaio"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/transforms"
+)
+
+var megabytes = flag.Int("megabytes", 1000, "the state of the key group that moves")
+
+const (
+	heavyProgram          = "heavy"
+	moveGroups, heavyOne  = 4, 3
+	valueBytes            = 1000
+	saysProbe, saysSettle = "TEST: probe", "TEST: settled"
+)
+
+// heavy keeps a value for each key that comes. A record with a value is a probe: it says when its key group has got it.
+func heavy(args []string) int {
+	flags := flag.NewFlagSet(heavyProgram, flag.ContinueOnError)
+	input := flags.String("input", "", "the topic of the keys")
+	progress := func(r runners.Report) {
+		if m := r.Member; m != nil && len(m.KeyGroups) == moveGroups/2 && !slices.ContainsFunc(m.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) &&
+			!slices.ContainsFunc(m.Standbys, func(s runners.StandbyReport) bool { return !s.Current || s.Behind > 100 }) {
+			fmt.Println(saysSettle, time.Now().UnixNano())
+		}
+	}
+	return millrace.Program{Flags: flags, Options: millrace.Options{Progress: progress, ProgressEvery: 200 * time.Millisecond}, Build: func(p *model.Pipeline) error {
+		records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{*input}, Start: kafkaio.Earliest()})
+		keyed := transforms.Map(records, func(r kafkaio.Record) model.KV[uint64, bool] {
+			return model.KVOf(binary.BigEndian.Uint64(r.Key), len(r.Value) > 0)
+		})
+		kept := state.NewValue[[]byte]("kept")
+		transforms.DoKeyed(keyed, []state.Cell{kept}, func(_ context.Context, e *transforms.Keyed[uint64, bool], _ transforms.Output[int]) error {
+			if e.Value {
+				fmt.Println(saysProbe, time.Now().UnixNano(), groupOf(e.Key))
+				return nil
+			}
+			value, random := make([]byte, 0, valueBytes), rand.NewPCG(e.Key, 0) // which no compression shrinks
+			for len(value) < valueBytes {
+				value = binary.BigEndian.AppendUint64(value, random.Uint64())
+			}
+			kept.Set(e, value)
+			return nil
+		})
+		return nil
+	}}.Run(args, os.Stdout, os.Stderr)
+}
+
+var keyHash, _ = coder.HashOf[uint64]()
+
+func groupOf(key uint64) int { return cells.KeyGroup(keyHash(&key), moveGroups) }
+
+// keysOf returns the next key of a key group with each call.
+func keysOf(group int) func() []byte {
+	var key uint64
+	return func() []byte {
+		for key++; groupOf(key) != group; key++ {
+		}
+		return binary.BigEndian.AppendUint64(nil, key)
+	}
+}
+
+// BenchmarkAHeavyKeyGroupMoves stops the member that has it. It prints the longest time for which that key group takes no
+// element, and the same for the others. A step takes 100 ms, so no pause is shorter.
+func BenchmarkAHeavyKeyGroupMoves(b *testing.B) {
+	if os.Getenv("MILLRACE_KAFKA") == "" {
+		b.Skip("enable with MILLRACE_KAFKA, as go run ./testing/services/kafka up says")
+	}
+	for _, name := range []string{"cluster", "store", "standby"} {
+		b.Run(name, func(b *testing.B) {
+			folder := b.TempDir()
+			move(b, folder, map[string][]string{
+				"store":   {"-checkpoint-ship", "file://" + filepath.Join(folder, "store")},
+				"standby": {"-local-dir", filepath.Join(folder, "local"), "-standby", "1"},
+			}[name])
+		})
+	}
+}
+
+func move(b *testing.B, folder string, options []string) {
+	app := fmt.Sprint("moves-", rand.Uint32())
+	input := app + "-keys"
+	createTopics(b, app, input)
+	var members []*process
+	for i := range 2 {
+		members = append(members, start(b, filepath.Join(folder, fmt.Sprint(i, ".log")), append([]string{
+			heavyProgram, "-input", input, "-runner", "kafka", "-brokers", strings.Join(brokers(), ","), "-app", app, "-key-groups", fmt.Sprint(moveGroups), "-step-every", "100ms",
+		}, options...)...))
+	}
+	settle := func() {
+		since := time.Now()
+		await(b, members, func() bool {
+			return last(b, members[0], saysSettle, -1).After(since) && last(b, members[1], saysSettle, -1).After(since)
+		})
+	}
+	settle()
+	defer feed(b, input)()
+	await(b, members, func() bool {
+		return !last(b, members[0], saysProbe, heavyOne).Equal(last(b, members[1], saysProbe, heavyOne))
+	})
+	time.Sleep(10 * time.Second) // for its last snapshot
+	settle()
+	if last(b, members[1], saysProbe, heavyOne).After(last(b, members[0], saysProbe, heavyOne)) {
+		slices.Reverse(members)
+	}
+	stopped := time.Now()
+	members[0].signal(syscall.SIGTERM)
+	members[0].mustEndWell(b)
+	await(b, members[1:], func() bool { return last(b, members[1], saysProbe, heavyOne).After(stopped) })
+	time.Sleep(2 * time.Second)
+	var others time.Duration
+	for group := range heavyOne {
+		others = max(others, longestPause(b, members, group, stopped))
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(others.Seconds(), "s-others")
+	b.ReportMetric(longestPause(b, members, heavyOne, stopped).Seconds(), "s-itself")
+}
+
+// feed writes the heavy keys, and then probes for all key groups until stop is called. One partition keeps them in that order.
+func feed(b *testing.B, topic string) (stop func()) {
+	cl := connect(b, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	next := keysOf(heavyOne)
+	for range *megabytes * 1_000_000 / valueBytes {
+		cl.Produce(b.Context(), &kgo.Record{Key: next()}, nil)
+	}
+	ctx, cancel := context.WithCancel(b.Context())
+	var probing sync.WaitGroup
+	probing.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			for group := range moveGroups {
+				cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: []byte("?")}, nil)
+			}
+		}
+	})
+	return func() { cancel(); probing.Wait() }
+}
+
+func await(b *testing.B, members []*process, holds func() bool) {
+	for began := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
+		for _, p := range members {
+			if p.mustRun(b); time.Since(began) > 3*patience {
+				p.fatal(b, "the members do not get on")
+			}
+		}
+	}
+}
+
+// said returns when a member has said something about a key group, or about none if that is -1.
+func said(b *testing.B, p *process, what string, group int) (times []time.Time) {
+	for line := range strings.Lines(p.output(b)) {
+		var at int64
+		of := -1
+		if rest, ok := strings.CutPrefix(line, what); ok && strings.HasSuffix(line, "\n") {
+			if _, _ = fmt.Sscan(rest, &at, &of); of == group {
+				times = append(times, time.Unix(0, at))
+			}
+		}
+	}
+	return times
+}
+
+func last(b *testing.B, p *process, what string, group int) time.Time {
+	return slices.MaxFunc(append(said(b, p, what, group), time.Time{}), time.Time.Compare)
+}
+
+func longestPause(b *testing.B, members []*process, group int, since time.Time) (longest time.Duration) {
+	times := slices.SortedFunc(slices.Values(slices.Concat(said(b, members[0], saysProbe, group), said(b, members[1], saysProbe, group))), time.Time.Compare)
+	for i, at := range times[1:] {
+		if at.After(since) {
+			longest = max(longest, at.Sub(times[i]))
+		}
+	}
+	return longest
+}

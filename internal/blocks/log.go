@@ -28,7 +28,8 @@ func appendIdentity(b []byte, of []byte, gone []string) []byte {
 // appendChanges appends an entry to a log. After the times, it begins with what appendIdentity made, if that is not nil.
 func appendChanges(log []byte, at Times, of []byte, c *cells.Changes) []byte {
 	const most = 2 * binary.MaxVarintLen32 // of the lengths in an entry
-	b := append(appendTimes(make([]byte, 0, 64+len(of)+c.Size()+most*c.Len()), at), of...)
+	const room = binary.MaxVarintLen64     // for the length, so that a large entry need not be copied
+	b := append(appendTimes(make([]byte, room, 64+len(of)+c.Size()+most*c.Len()), at), of...)
 	for start, end := range c.Drops() {
 		b = appendBytes(appendBytes(append(b, drop), start), end)
 	}
@@ -38,7 +39,13 @@ func appendChanges(log []byte, at Times, of []byte, c *cells.Changes) []byte {
 	for key, value := range c.Puts() {
 		b = appendBytes(appendBytes(append(b, put), key), value)
 	}
-	return appendBytes(log, b)
+	if log != nil {
+		return appendBytes(log, b[room:])
+	}
+	length := binary.AppendUvarint(nil, uint64(len(b)-room))
+	b = b[room-len(length):]
+	copy(b, length)
+	return b
 }
 
 // What a change does.
@@ -69,15 +76,17 @@ func (s *saved) size() (n int) {
 var errLog = errors.New("the log of a key group is damaged")
 
 // replay reads a log. It goes through it from the end, so that each key is kept once, and
-// what was removed later is never kept.
-func replay(log []byte) (*saved, error) {
+// what was removed later is never kept. Each piece of the log has whole entries.
+func replay(pieces ...[]byte) (*saved, error) {
 	var all [][]byte
-	for len(log) > 0 {
-		b, rest, err := cutBytes(log)
-		if err != nil {
-			return nil, err
+	for _, log := range pieces {
+		for len(log) > 0 {
+			b, rest, err := cutBytes(log)
+			if err != nil {
+				return nil, err
+			}
+			all, log = append(all, b), rest
 		}
-		all, log = append(all, b), rest
 	}
 	s := &saved{times: noTimes}
 	known := map[string]bool{}

@@ -2,6 +2,7 @@ package blocks
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 )
 
@@ -30,10 +31,10 @@ func RenameIdentity(identified []byte, name string) ([]byte, error) {
 }
 
 // RenameLog returns the log of a task whose stage has a new name. It takes the place of the whole log.
-func RenameLog(log []byte, name string) ([]byte, error) {
-	saved, err := replay(log)
+func RenameLog(log [][]byte, name string) ([]byte, error) {
+	saved, err := replay(log...)
 	if err != nil || saved.of == nil {
-		return log, err
+		return slices.Concat(log...), err
 	}
 	of, ids := saved.of.renamed(name)
 	b := appendIdentity(appendTimes(nil, saved.times), of.encode(), nil)

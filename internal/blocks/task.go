@@ -74,13 +74,13 @@ type Result struct {
 }
 
 // Open makes the task of a key group go on from its log, which may be empty. It refuses the log of
-// another pipeline.
-func (j *Job) Open(ctx context.Context, stage, group int, log []byte) (*Task, error) {
+// another pipeline. The log may be in pieces, as it was appended.
+func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task, error) {
 	s := j.Plan.Stages[stage]
 	unreadable := func(err error) error {
 		return fmt.Errorf("%v: %s: reading its state: %w", s.Head.Site, s.Head.Name, err)
 	}
-	saved, err := replay(log)
+	saved, err := replay(log...)
 	if err != nil {
 		return nil, unreadable(err)
 	}
@@ -97,7 +97,7 @@ func (j *Job) Open(ctx context.Context, stage, group int, log []byte) (*Task, er
 	} else if !bytes.Equal(now.encode(), saved.of.encode()) {
 		t.unsaid = appendIdentity(nil, now.encode(), saved.of.without(now))
 	}
-	err = t.load(s, saved, len(log) > 0)
+	err = t.load(s, saved, slices.ContainsFunc(log, func(piece []byte) bool { return len(piece) > 0 }))
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}

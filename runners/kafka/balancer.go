@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/assign"
 )
 
-// A balancer deals the key groups. It is the cooperative sticky one, unless members have copies of logs.
+// A balancer deals the key groups. It speaks as the cooperative sticky one does, so members of older versions understand it.
 type balancer struct {
 	kgo.GroupBalancer
 	s *session
@@ -42,9 +42,6 @@ func (b balancer) JoinGroupMetadata(topics []string, owned map[string][]int32, g
 }
 
 func (b balancer) MemberBalancer(members []kmsg.JoinGroupResponseMember) (kgo.GroupMemberBalancer, map[string]struct{}, error) {
-	if !slices.ContainsFunc(members, func(m kmsg.JoinGroupResponseMember) bool { return bytes.Contains(m.ProtocolMetadata, ownData) }) {
-		return b.GroupBalancer.MemberBalancer(members)
-	}
 	all, err := kgo.NewConsumerBalancer(b, members)
 	return all, all.MemberTopics(), err
 }

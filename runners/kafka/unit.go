@@ -51,12 +51,13 @@ type unit struct {
 	logBytes  int64
 
 	// Its own.
-	group   *keygroup.Group
-	outlet  brokers.Outlet
-	pending bool         // its last part is not committed yet
-	claim   *atomic.Bool // of that part
-	hurried bool
-	cuts    int // since it was told to leave
+	came, read time.Time // when the member got it, and had its log
+	group      *keygroup.Group
+	outlet     brokers.Outlet
+	pending    bool         // its last part is not committed yet
+	claim      *atomic.Bool // of that part
+	hurried    bool
+	cuts       int // since it was told to leave
 }
 
 // A snapshot is one that is being written.
@@ -86,7 +87,7 @@ type part struct {
 
 func newUnit(s *session, index int) *unit {
 	u := &unit{
-		s: s, index: index, done: make(chan struct{}), log: make(chan *journal.Reader, 1), wake: newSignal(), visits: make(chan func()),
+		s: s, index: index, came: time.Now(), done: make(chan struct{}), log: make(chan *journal.Reader, 1), wake: newSignal(), visits: make(chan func()),
 		leaving: make(chan struct{}), outlet: brokers.Outlet{Sinks: s.inStep},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
@@ -109,6 +110,7 @@ func (u *unit) run() {
 		return
 	}
 	saved, err := log.Saved(u.load)
+	u.read = time.Now()
 	if err != nil {
 		if u.ctx.Err() == nil {
 			u.s.end(u.damaged(err))
@@ -147,7 +149,8 @@ func (u *unit) begin(saved journal.Saved) (err error) {
 		return err
 	}
 	if n, local := u.restored.Load(), u.local.Load(); n+local >= mostInbox {
-		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n, "local bytes", local)
+		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n, "local bytes", local,
+			"reading", u.read.Sub(u.came).Round(time.Millisecond), "decoding", time.Since(u.read).Round(time.Millisecond))
 	}
 	u.look()
 	s.mu.Lock()

@@ -1,6 +1,6 @@
-// Package assign says which member gets which key groups, if members have copies of logs on their disks.
+// Package assign says which member gets which key groups.
 //
-// All members get equally many. A key group stays where it is if it can, and else goes to a member that has a copy. With
+// All members get equally many, also of the first few: those read the splits of a source that has few. A key group stays where it is if it can, and else goes to a member that has a copy. With
 // standbys, it waits until its new member has a current one.
 //
 // The package is pure. Its invariant: each key group has one owner, who is none of its followers.
@@ -8,6 +8,7 @@ package assign
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 )
 
@@ -78,39 +79,76 @@ func Shares(members []Member, groups int) []Share {
 	return shares
 }
 
-// balanced returns for each key group the member that should have it in the end.
+// balanced returns for each key group the member that should have it in the end. It evens out the first 2, then the first 4, and so on.
 func (t table) balanced() []int {
-	to, room := slices.Clone(t.owner), make([]int, len(t.members))
-	order := make([]int, len(t.members))
-	for i := range order {
-		order[i] = i
+	to, total := slices.Clone(t.owner), make([]int, len(t.members))
+	for first, end := 0, 2; first < len(to); first, end = end, 2*end {
+		band := to[first:min(end, len(to))]
+		t.even(band, first, t.room(band, first, total))
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return len(t.members[b].Owned) - len(t.members[a].Owned) })
-	for rank, i := range order {
-		room[i] = (len(to)+len(order)-1-rank)/len(order) - len(t.members[i].Owned)
+	return to
+}
+
+// room returns how many more key groups of a band each member is to get, or fewer. It adds their shares to total.
+func (t table) room(band []int, first int, total []int) []int {
+	room, warm := make([]int, len(t.members)), make([]int, len(t.members))
+	for n, owner := range band {
+		for i := range room {
+			if i == owner {
+				room[i]--
+			} else if t.warmth[i][first+n] > cold {
+				warm[i]++
+			}
+		}
 	}
+	cost := func(i int) int { // of one more: nothing if it has that already
+		if room[i] < 0 {
+			return 0
+		} else if room[i] < warm[i] {
+			return 1
+		}
+		return 2
+	}
+	for range band {
+		next := 0
+		for i := range room {
+			if cmp.Or(total[i]-total[next], cost(i)-cost(next)) < 0 {
+				next = i
+			}
+		}
+		room[next], total[next] = room[next]+1, total[next]+1
+	}
+	return room
+}
+
+// even moves the key groups of a band that have no owner, or one with too many. The band begins with key group first.
+func (t table) even(band []int, first int, room []int) {
+	inTurn := make([]int, len(band)) // neighbours come late, so that they do not all move together
+	for n := range inTurn {
+		inTurn[n] = n
+	}
+	slices.SortFunc(inTurn, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
 	for warmth := current; warmth >= cold; warmth-- {
 		for _, orphans := range []bool{true, false} {
-			for g, from := range to {
+			for _, n := range inTurn {
+				from, best := band[n], nobody
 				if orphans != (from == nobody) || from != nobody && room[from] >= 0 {
 					continue
 				}
-				best := nobody
-				for _, i := range order {
-					if room[i] > 0 && t.warmth[i][g] >= warmth && (best == nobody || room[i] > room[best]) {
+				for i := range room {
+					if room[i] > 0 && t.warmth[i][first+n] >= warmth && (best == nobody || room[i] > room[best]) {
 						best = i
 					}
 				}
 				if best == nobody {
 					continue
 				}
-				if to[g], room[best] = best, room[best]-1; from != nobody {
+				if band[n], room[best] = best, room[best]-1; from != nobody {
 					room[from]++
 				}
 			}
 		}
 	}
-	return to
 }
 
 // follow finds followers for the key groups of a member. It spreads them, so that all others get some if it dies.

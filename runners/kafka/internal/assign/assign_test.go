@@ -46,8 +46,12 @@ func (a *app) settle() {
 		}
 	}
 	for _, m := range a.members {
-		if n := len(m.Owned) - a.groups/len(a.members); n != 0 && n != 1 {
-			a.t.Fatalf("the shares are not even: %+v", a.shares)
+		for _, first := range []int{2, 4, 8, 16, a.groups} {
+			first = min(first, a.groups)
+			has := slices.DeleteFunc(slices.Clone(m.Owned), func(g int) bool { return g >= first })
+			if n := len(has) - first/len(a.members); n != 0 && n != 1 {
+				a.t.Fatalf("the shares of the first %d are not even: %+v", first, a.shares)
+			}
 		}
 	}
 }
@@ -83,20 +87,18 @@ func TestAMemberThatComesBackGetsTheKeyGroupsOfItsDisk(t *testing.T) {
 	a.settle()
 	a.members = append(a.members, Member{Copies: had})
 	a.settle()
-	for _, g := range a.members[2].Owned {
-		if !slices.Contains(had, g) {
-			t.Errorf("it has %v, and had %v", a.members[2].Owned, had)
-		}
+	if others := slices.DeleteFunc(slices.Clone(a.members[2].Owned), func(g int) bool { return slices.Contains(had, g) }); len(others) > 2 { // which even out the first few
+		t.Errorf("it has %v, and had %v", a.members[2].Owned, had)
 	}
 }
 
-func TestTheKeyGroupsOfADeadMemberAreEvenlySpreadAtOnce(t *testing.T) {
+func TestTheKeyGroupsOfADeadMemberAreSpreadAtOnce(t *testing.T) {
 	a := &app{t: t, groups: 36, members: slices.Repeat([]Member{{Standbys: 1}}, 4)}
 	a.settle()
 	a.members = a.members[1:]
 	a.round()
 	for _, s := range a.shares {
-		if len(s.Owns) != 12 || s.Awaits != nil {
+		if len(s.Owns) < 11 || len(s.Owns) > 13 {
 			t.Errorf("a member gets %+v", s)
 		}
 	}

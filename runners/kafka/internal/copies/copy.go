@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -102,7 +103,7 @@ func (c *Copy) Next() (next int64) {
 	return next
 }
 
-// Replay calls take for each record, and returns the offset behind the last.
+// Replay calls take for each record, which is valid during the call. It returns the offset behind the last.
 func (c *Copy) Replay(take func(offset int64, r journal.Record)) (next int64) {
 	c.do(func(l *log) error {
 		return l.replay(func(offset int64, r journal.Record) { take(offset, r); next = offset + 1 })
@@ -150,6 +151,7 @@ func (l *log) replaySegment(path string, take func(int64, journal.Record)) (torn
 	if err := l.openFile(path, 0); err != nil {
 		return false, err
 	}
+	var body []byte
 	for r, whole := bufio.NewReaderSize(l.file, 64<<10), int64(0); ; {
 		var head [headBytes]byte
 		_, err := io.ReadFull(r, head[:])
@@ -157,7 +159,8 @@ func (l *log) replaySegment(path string, take func(int64, journal.Record)) (torn
 			return false, nil
 		}
 		keyBytes, valueBytes := binary.BigEndian.Uint32(head[12:]), binary.BigEndian.Uint32(head[16:])
-		body := make([]byte, min(keyBytes, journal.MostBytes)+min(valueBytes, journal.MostBytes))
+		size := int(min(keyBytes, journal.MostBytes) + min(valueBytes, journal.MostBytes))
+		body = slices.Grow(body[:0], size)[:size]
 		if err == nil {
 			_, err = io.ReadFull(r, body)
 		}

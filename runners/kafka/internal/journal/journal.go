@@ -16,6 +16,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 )
 
@@ -28,8 +29,9 @@ const (
 // MostBytes keeps records well under the megabyte that brokers take by default.
 const MostBytes = 512 << 10
 
-// Values are what a key group has saved, by name. An empty value is the same as none.
-type Values map[string][]byte
+// Values are what a key group has saved, by name. An empty value is the same as none. Each is in the pieces in
+// which it was appended: to join a gigabyte would take seconds.
+type Values map[string][][]byte
 
 // An Entry has changes of values.
 type Entry []byte
@@ -54,7 +56,20 @@ func (e *Entry) add(op byte, name string, value []byte) {
 }
 
 // AppendBytes appends the length of v, and v.
-func AppendBytes(b, v []byte) []byte { return append(binary.AppendUvarint(b, uint64(len(v))), v...) }
+func AppendBytes(b, v []byte) []byte {
+	if b = binary.AppendUvarint(b, uint64(len(v))); len(v) <= MostBytes {
+		return append(b, v...)
+	}
+	// Nothing interrupts a copy. A long one would stop all goroutines, once the garbage collector waits for it.
+	large := make([]byte, 0, len(b)+len(v)+MostBytes)
+	for _, from := range [][]byte{b, v} {
+		for piece := range slices.Chunk(from, MostBytes) {
+			large = append(large, piece...)
+			runtime.Gosched()
+		}
+	}
+	return large
+}
 
 // CutBytes reads what AppendBytes has appended. It is not ok if b ends too soon.
 func CutBytes(b []byte) (v, rest []byte, ok bool) {
@@ -74,11 +89,11 @@ func (v Values) apply(e Entry) error {
 		case !ok || !also || e[0] > appends:
 			return fmt.Errorf("%w: an entry cannot be read", ErrDamaged)
 		case e[0] == appends:
-			v[string(name)] = append(v[string(name)], value...)
+			v[string(name)] = append(v[string(name)], value)
 		case len(value) == 0:
 			delete(v, string(name))
 		default:
-			v[string(name)] = value
+			v[string(name)] = [][]byte{value}
 		}
 		e = rest
 	}

@@ -13,13 +13,13 @@ import (
 // A history is a log, with what it must say. Owners begin snapshots, and some die before they have written them.
 type history struct {
 	records []Record
-	values  Values
+	values  map[string][]byte
 	begins  []int // of the snapshots that are whole
 	objects map[string]Entry
 }
 
 func randomHistory(rng *rand.Rand) (h history) {
-	h.values, h.objects = Values{}, map[string]Entry{}
+	h.values, h.objects = map[string][]byte{}, map[string]Entry{}
 	var snapshot []Record
 	var begin int
 	for step := uint64(1); step <= 12; step++ {
@@ -73,7 +73,7 @@ func TestALogSaysTheSameFromAnywhereBeforeItsLastSnapshotAndNothingFromBehindIt(
 			switch {
 			case from > last && !errors.Is(err, ErrDamaged):
 				t.Fatalf("seed %d: records are missing before %d, and the error is %v", seed, from, err)
-			case from <= last && (err != nil || saved.Step != 12 || saved.Begin != int64(last) || !maps.EqualFunc(saved.Values, h.values, bytes.Equal)):
+			case from <= last && (err != nil || saved.Step != 12 || saved.Begin != int64(last) || !maps.EqualFunc(saved.Values, h.values, func(pieces [][]byte, want []byte) bool { return bytes.Equal(slices.Concat(pieces...), want) })):
 				t.Fatalf("seed %d: from %d, it has other values, or step %d, or begins at %d in place of %d: %v", seed, from, saved.Step, saved.Begin, last, err)
 			}
 		}

@@ -81,8 +81,8 @@ func (p *parts) add(k key, value []byte) (e Entry, whole bool) {
 	if p.step != k.step || p.next != k.part {
 		return nil, false
 	}
-	if left := k.of - k.part; k.part == 1 && k.kind != ofStored && left < 1<<15 { // so that a large one is not copied again and again
-		p.entry = append(make(Entry, 0, int(k.of)*MostBytes), p.entry...)
+	if k.part == 0 && len(value) == MostBytes && k.of < 1<<15 { // so that a large one is not copied again and again
+		p.entry = make(Entry, 0, int(k.of)*MostBytes)
 	}
 	p.entry = append(p.entry, value...)
 	if p.next++; p.next < k.of {
@@ -92,7 +92,7 @@ func (p *parts) add(k key, value []byte) (e Entry, whole bool) {
 	return e, true
 }
 
-// Take takes the record at an offset.
+// Take takes the record at an offset. It keeps none of its memory.
 func (r *Reader) Take(offset int64, rec Record) error {
 	k, err := parseKey(rec.Key)
 	if err != nil {

@@ -184,20 +184,22 @@ func (g *Group) LogBytes() int64 { return int64(g.books.whole + g.books.since) }
 
 // books keep the log of a key group.
 type books struct {
-	saved journal.Values // that nobody has taken yet
-	said  journal.Values // the small ones, as the log has them
-	entry journal.Entry  // of this step
+	saved journal.Values    // that nobody has taken yet
+	said  map[string][]byte // the small ones, as the log has them
+	entry journal.Entry     // of this step
 
 	step         uint64
 	whole, since int
 }
 
 func newBooks(s journal.Saved) books {
-	return books{saved: s.Values, said: journal.Values{}, step: s.Step, whole: s.Whole, since: s.Since}
+	return books{saved: s.Values, said: map[string][]byte{}, step: s.Step, whole: s.Whole, since: s.Since}
 }
 
-// take returns a saved value.
-func (b *books) take(name string) []byte {
+// take returns a copy of a saved value. Otherwise a small one would keep a whole snapshot in memory.
+func (b *books) take(name string) []byte { return slices.Concat(b.takePieces(name)...) }
+
+func (b *books) takePieces(name string) [][]byte {
 	v := b.saved[name]
 	delete(b.saved, name)
 	return v
@@ -213,7 +215,7 @@ func (b *books) dropOthers() {
 
 // read reads what write has saved, if anything.
 func (b *books) read(name string, into any) error {
-	v := bytes.Clone(b.take(name)) // or it would keep a whole snapshot in memory
+	v := b.take(name)
 	if v == nil {
 		return nil
 	}

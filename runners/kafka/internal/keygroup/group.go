@@ -131,7 +131,7 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	if sink, local := sinkOf(s.Stage); sink != nil {
 		return g.openSpool(s, sink, local)
 	}
-	s.task, err = job.Open(g.host.Context, s.ID, g.index, g.books.take(s.named("state")))
+	s.task, err = job.Open(g.host.Context, s.ID, g.index, g.books.takePieces(s.named("state"))...)
 	return err
 }
 
@@ -144,25 +144,23 @@ func (g *Group) rename() error {
 	if err := g.books.read("renamed", &followed); err != nil || followed >= last {
 		return err
 	}
-	moved := journal.Values{}
+	moved := map[string][]byte{}
 	for _, name := range slices.Sorted(maps.Keys(g.books.saved)) {
 		what, was, _ := strings.Cut(name, " ")
 		now := versions.NameAfter(g.plan.Versions, followed, was)
 		if now == was {
 			continue
 		}
-		value := g.books.take(name)
-		if g.books.entry.Set(name, nil); what == "state" {
-			var err error
-			if value, err = blocks.RenameLog(value, now); err != nil {
-				return err
-			}
+		var err error
+		if g.books.entry.Set(name, nil); what != "state" {
+			moved[what+" "+now] = g.books.take(name)
+		} else if moved[what+" "+now], err = blocks.RenameLog(g.books.takePieces(name), now); err != nil {
+			return err
 		}
-		moved[what+" "+now] = value
 	}
 	for _, name := range slices.Sorted(maps.Keys(moved)) {
 		g.books.entry.Set(name, moved[name])
-		g.books.saved[name] = moved[name]
+		g.books.saved[name] = [][]byte{moved[name]}
 	}
 	g.books.write("renamed", last)
 	return nil

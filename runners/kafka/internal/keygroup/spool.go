@@ -1,7 +1,6 @@
 package keygroup
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -57,7 +56,7 @@ type prepared struct {
 const fullSpool, mostSpool = 16 << 20, 32 << 20
 
 func (g *Group) openSpool(s *stage, n *model.Node, local bool) error {
-	sp := &spool{sink: n, local: local, blocks: bytes.Clone(g.books.take(s.named("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
+	sp := &spool{sink: n, local: local, blocks: g.books.take(s.named("spool")), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
 	if s.spool, sp.logged = sp, len(sp.blocks); sp.logged > 0 { // so that key groups which move often write all the same
 		sp.due = model.MinTimestamp
 	}

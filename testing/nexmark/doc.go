@@ -7,7 +7,7 @@
 //
 // Package pipeline runs the queries as Millrace pipelines, and
 // package topic keeps the events in a topic of Kafka, for those who want to measure that, too.
-// Two other packages have queries for comparison: package loop has four as hand-written Go loops, and
+// Two other packages have queries for comparison: package loop has some as hand-written Go loops, and
 // package oracle has all in the simplest way. Command cmd/nexmark runs and measures them.
 //
 // Invariant: event i is a pure function of i, and event times never decrease with i. So a

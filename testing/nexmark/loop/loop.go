@@ -1,11 +1,11 @@
-// Package loop has the queries of package nexmark as plain Go loops over goroutines, maps
+// Package loop has queries of package nexmark as plain Go loops over goroutines, maps
 // and channels. A Go programmer would write them like this without an engine, for this
 // workload only. So they are the limit that the engine is compared with.
 //
 // The loops know in advance what an engine has to find out: that event times never
 // decrease, which windows there are, when a window is complete. They keep no durable
-// state, and nothing in them is general. They share the generator with the other
-// implementations, and no other code.
+// state, and nothing in them is general. They share the generator and the hash of a row with
+// the other implementations, and no other code.
 //
 // Invariant: worker k of p generates the events i with i%p == k. Every worker reports
 // every slice of time in order, including empty ones. So a slice is complete when it has
@@ -15,24 +15,28 @@ package loop
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
+var queries = map[nexmark.Query]query{
+	nexmark.Q1: q1, nexmark.Q5: q5, nexmark.Q6: q6, nexmark.Q8: q8, nexmark.Q9: q9,
+	nexmark.Q11: q11, nexmark.Q20: q20, nexmark.Within: within,
+}
+
+// Queries returns the queries that have a loop, in the order of [nexmark.AllQueries].
+func Queries() []nexmark.Query {
+	return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return queries[q] == nil })
+}
+
 // Run computes the query over the configured events with c.Parallelism goroutines. If ctx
 // is cancelled, it ends early with the context's error. For Q5 it uses the
 // pre-aggregating loop.
 func Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	switch q {
-	case nexmark.Q1:
-		return run(ctx, c, q1)
-	case nexmark.Q5:
-		return run(ctx, c, q5)
-	case nexmark.Q8:
-		return run(ctx, c, q8)
-	case nexmark.Within:
-		return run(ctx, c, within)
+	if f := queries[q]; f != nil {
+		return run(ctx, c, f)
 	}
 	return nexmark.Result{}, fmt.Errorf("loop: no query %q", string(q))
 }

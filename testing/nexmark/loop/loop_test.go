@@ -23,7 +23,11 @@ var loops = []struct {
 	{"q1", nexmark.Q1, runner(nexmark.Q1)},
 	{"q5", nexmark.Q5, runner(nexmark.Q5)},
 	{"q5shuffle", nexmark.Q5, Q5Shuffle},
+	{"q6", nexmark.Q6, runner(nexmark.Q6)},
 	{"q8", nexmark.Q8, runner(nexmark.Q8)},
+	{"q9", nexmark.Q9, runner(nexmark.Q9)},
+	{"q11", nexmark.Q11, runner(nexmark.Q11)},
+	{"q20", nexmark.Q20, runner(nexmark.Q20)},
 	{"within", nexmark.Within, runner(nexmark.Within)},
 }
 
@@ -102,7 +106,7 @@ func TestCancel(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	one := nexmark.Config{Events: 1, Parallelism: 1}
-	if _, err := Run(t.Context(), "q9", one); err == nil || !strings.Contains(err.Error(), `"q9"`) {
+	if _, err := Run(t.Context(), "q4", one); err == nil || !strings.Contains(err.Error(), `"q4"`) {
 		t.Errorf("unknown query: got error %v", err)
 	}
 	for _, l := range loops {

@@ -1,0 +1,61 @@
+package loop
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// q11Gap is the pause that ends a session, in milliseconds.
+const q11Gap = 10_000
+
+// A session has a number of bids, and the times of the first and the last.
+type session struct{ bids, first, last int64 }
+
+func (s session) with(other session) session {
+	if s.bids == 0 {
+		return other
+	}
+	return session{s.bids + other.bids, min(s.first, other.first), max(s.last, other.last)}
+}
+
+// q11 counts bids in sessions. A slice is as long as the gap. So a bidder's bids within a slice are in one
+// session, and a session that does not go on in the next slice has ended.
+func q11(ctx context.Context, n int64, p int) nexmark.Result {
+	result := nexmark.Result{Query: nexmark.Q11}
+	emit := func(bidder int64, s session) {
+		result.Add(nexmark.Row(0).Int(bidder).Int(s.bids).Int(s.first).Int(s.last+q11Gap), 1)
+	}
+	var open map[int64]session // by bidder
+	bySlice(ctx, n, p, q11Gap, q11Collect, func(parts []map[int64]session, _ int64) {
+		slice := parts[0]
+		for _, part := range parts[1:] {
+			for bidder, s := range part {
+				slice[bidder] = slice[bidder].with(s)
+			}
+		}
+		for bidder, s := range open {
+			if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {
+				slice[bidder] = s.with(next)
+			} else {
+				emit(bidder, s)
+			}
+		}
+		open = slice
+	})
+	for bidder, s := range open {
+		emit(bidder, s)
+	}
+	return result
+}
+
+func q11Collect(from, to, step int64) map[int64]session {
+	sessions := map[int64]session{}
+	var e nexmark.Event
+	for i := from; i < to; i += step {
+		if nexmark.At(i, &e); e.Kind == nexmark.Bid {
+			sessions[e.Ref] = sessions[e.Ref].with(session{1, e.Time, e.Time})
+		}
+	}
+	return sessions
+}

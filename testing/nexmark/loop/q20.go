@@ -1,0 +1,53 @@
+package loop
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// q20Slice is how many milliseconds of events the workers of q20 report at once.
+const q20Slice = 1_000
+
+// A bid is what the joins keep of one.
+type bid struct{ auction, bidder, price, time int64 }
+
+// A market has the auctions and bids of one worker in one slice.
+type market struct {
+	auctions []nexmark.Event
+	bids     []bid
+}
+
+// q20 looks up each bid's auction in a table. As in the pipeline, the table keeps each auction for good.
+func q20(ctx context.Context, n int64, p int) nexmark.Result {
+	result := nexmark.Result{Query: nexmark.Q20}
+	items := map[int64]string{} // by auction
+	bySlice(ctx, n, p, q20Slice, q20Collect, func(parts []market, _ int64) {
+		for _, part := range parts {
+			for _, a := range part.auctions {
+				items[a.ID] = a.S1
+			}
+		}
+		for _, part := range parts {
+			for _, b := range part.bids {
+				result.Add(nexmark.Row(0).Int(b.auction).Int(b.bidder).Int(b.price).Text(items[b.auction]), 1)
+			}
+		}
+	})
+	return result
+}
+
+func q20Collect(from, to, step int64) market {
+	m := market{bids: make([]bid, 0, (to-from+step)/step)}
+	var e nexmark.Event
+	for i := from; i < to; i += step {
+		switch nexmark.At(i, &e); {
+		case e.ID%5 != 0:
+		case e.Kind == nexmark.Auction:
+			m.auctions = append(m.auctions, e)
+		case e.Kind == nexmark.Bid:
+			m.bids = append(m.bids, bid{e.ID, e.Ref, e.Price, e.Time})
+		}
+	}
+	return m
+}

@@ -1,0 +1,41 @@
+package loop
+
+import (
+	"context"
+	"sync"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// bySlice cuts n events into slices of so many milliseconds. Each of p workers collects its share of a slice:
+// the events from, from+step and so on, below to. Merge gets the parts of one slice after another, in one
+// goroutine, with the time at which the slice ends.
+func bySlice[Part any](ctx context.Context, n int64, p int, millis int64, collect func(from, to, step int64) Part, merge func(parts []Part, end int64)) {
+	length, step := millis*nexmark.EventsPerMilli, int64(p)
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	reports := make([]chan Part, p)
+	for k := range step {
+		reports[k] = make(chan Part, 2)
+		workers.Go(func() {
+			for first := int64(0); first < n; first += length {
+				select {
+				case reports[k] <- collect(first+(k-first%step+step)%step, min(n, first+length), step):
+				case <-ctx.Done():
+					return
+				}
+			}
+		})
+	}
+	parts := make([]Part, p)
+	for first := int64(0); first < n; first += length {
+		for k := range parts {
+			select {
+			case parts[k] = <-reports[k]:
+			case <-ctx.Done():
+				return
+			}
+		}
+		merge(parts, nexmark.TimeAt(first+length))
+	}
+}

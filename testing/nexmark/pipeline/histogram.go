@@ -1,0 +1,45 @@
+package pipeline
+
+import (
+	"math/bits"
+	"time"
+)
+
+// exactBits is how many leading bits of a duration a histogram keeps. So it errs by less than 1 %.
+const exactBits = 8
+
+// A histogram counts durations in constant memory, since Q1 has a result for nearly each event.
+type histogram struct {
+	buckets [64 << (exactBits - 1)]int64
+	count   int64
+	longest time.Duration
+}
+
+// add counts d, which is not negative.
+func (h *histogram) add(d time.Duration) {
+	dropped := max(0, bits.Len64(uint64(d))-exactBits)
+	h.buckets[dropped<<(exactBits-1)+int(d>>dropped)]++
+	h.count++
+	h.longest = max(h.longest, d)
+}
+
+func (h *histogram) merge(other *histogram) {
+	for i, n := range &other.buckets {
+		h.buckets[i] += n
+	}
+	h.count += other.count
+	h.longest = max(h.longest, other.longest)
+}
+
+// atMost returns the duration that so many thousandths of all do not exceed. It rounds up.
+func (h *histogram) atMost(thousandths int64) time.Duration {
+	rank := (h.count*thousandths + 999) / 1000
+	for i, n := range &h.buckets {
+		if rank -= n; rank <= 0 {
+			dropped := max(0, i>>(exactBits-1)-1)
+			leading := time.Duration(i - dropped<<(exactBits-1))
+			return min(h.longest, (leading+1)<<dropped-1)
+		}
+	}
+	return h.longest
+}

@@ -1,0 +1,192 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/testing/nexmark"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// A Pace runs a query on events that come at a fixed rate, and measures the latency of its results.
+//
+// A latency begins when an event was due, however late it was read. So a stall counts for every event that it
+// holds up. For a window, that event is the first one after it. A latency ends when the sink gets the result.
+type Pace struct {
+	Rate   int64         // events a second
+	Warmup time.Duration // results that are due before its end are not timed
+}
+
+// Latency has percentiles of the latencies of a run. They are rounded up by less than 1 %, and Max is exact.
+type Latency struct {
+	Results             int64 // how many were timed
+	P50, P99, P999, Max time.Duration
+}
+
+// PacedQueries returns the queries that a [Pace] runs.
+func PacedQueries() []nexmark.Query { return []nexmark.Query{nexmark.Q1, nexmark.Q5, nexmark.Q8} }
+
+// Run computes q on the direct runner. A state directory must not have the state of an earlier run. The result is
+// that of all events. Windows that only the end of the input closes are not timed.
+func (p Pace) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, Latency, error) {
+	if err := c.Validate(); err != nil {
+		return nexmark.Result{}, Latency{}, err
+	}
+	if p.Rate < 1 {
+		return nexmark.Result{}, Latency{}, fmt.Errorf("a rate of %d events a second, need at least 1", p.Rate)
+	}
+	s := &schedule{events: c.Events, rate: p.Rate}
+	return p.run(ctx, q, c, s, paced{s})
+}
+
+// run is Run with a source that follows s.
+func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *schedule, from source.Source[nexmark.Event]) (nexmark.Result, Latency, error) {
+	var pipeline model.Pipeline
+	w := &stopwatch{schedule: s, warmup: p.Warmup, totals: &totals{sum: nexmark.Result{Query: q}}}
+	switch events := transforms.Read(&pipeline, from, model.Name("Events")); q {
+	case nexmark.Q1:
+		timedQ1(events, w)
+	case nexmark.Q5:
+		timedQ5(events, w)
+	case nexmark.Q8:
+		timedQ8(events, w)
+	default:
+		return nexmark.Result{}, Latency{}, fmt.Errorf("no latency for query %q, allowed: %v", q, PacedQueries())
+	}
+	report, err := direct.Runner{
+		Parallelism: c.Parallelism,
+		Checkpoints: direct.Checkpoints{Dir: c.StateDir, Every: c.CheckpointEvery},
+		// Without a state directory, the runner warns that the input has no end. This one has.
+		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})),
+	}.Run(ctx, &pipeline)
+	if err != nil {
+		return nexmark.Result{}, Latency{}, err
+	}
+	if saved := report.Checkpoints; c.Saved != nil {
+		*c.Saved = nexmark.Saved{Checkpoints: saved.Taken, LongestPause: saved.LongestPause, StateBytes: saved.Bytes}
+	}
+	latency, err := w.latency()
+	return w.totals.result(), latency, err
+}
+
+func timedQ1(events model.PCollection[nexmark.Event], w *stopwatch) {
+	converted := transforms.FilterMap(events, func(e, out *nexmark.Event) bool {
+		if e.Kind != nexmark.Bid {
+			return false
+		}
+		*out = *e
+		out.Price = e.Price * 908 / 1000
+		return true
+	})
+	transforms.Write(converted, timing[nexmark.Event]{w, func(r *nexmark.Result, e *nexmark.Event, _ *model.Meta) int64 {
+		r.Count++
+		r.SumPrice += e.Price
+		return e.Time
+	}})
+}
+
+func timedQ5(events model.PCollection[nexmark.Event], w *stopwatch) {
+	transforms.Write(hottest(events), timing[[]bidCount]{w, func(r *nexmark.Result, top *[]bidCount, m *model.Meta) int64 {
+		r.Count++
+		r.SumCount += (*top)[0].Value
+		r.SumAuction += (*top)[0].Key
+		return millis(m.Window.End)
+	}})
+}
+
+func timedQ8(events model.PCollection[nexmark.Event], w *stopwatch) {
+	fixed := model.WindowingStrategy{Windows: windowing.Fixed{Size: nexmark.Q8Window * time.Millisecond}}
+	persons := transforms.FilterMap(events, func(e *nexmark.Event, name *model.KV[int64, string]) bool {
+		name.Key, name.Value = e.ID, e.S1
+		return e.Kind == nexmark.Person
+	})
+	sellers := transforms.FilterMap(events, func(e *nexmark.Event, auction *model.KV[int64, int64]) bool {
+		auction.Key, auction.Value = e.Ref, e.ID
+		return e.Kind == nexmark.Auction
+	})
+	ids := transforms.Join(transforms.Window(persons, fixed), transforms.Window(sellers, fixed), func(person int64, _ string, _ int64) int64 { return person })
+	transforms.Write(ids, timing[int64]{w, func(r *nexmark.Result, id *int64, m *model.Meta) int64 {
+		r.Count++
+		r.SumID += *id
+		return millis(m.Window.End)
+	}})
+}
+
+// A stopwatch collects the results of a run, and their latencies.
+type stopwatch struct {
+	schedule *schedule
+	warmup   time.Duration
+	totals   *totals
+
+	mu         sync.Mutex
+	histograms []*histogram // one for each writer, which owns it until the run ends
+}
+
+// latency is for the end of the run.
+func (w *stopwatch) latency() (Latency, error) {
+	var all histogram
+	for _, h := range w.histograms {
+		all.merge(h)
+	}
+	if all.count == 0 {
+		return Latency{}, fmt.Errorf("no result was due between the end of the warm-up, at %v, and the last event, at %v; take more events or a shorter warm-up",
+			w.warmup, w.schedule.dueAt(w.schedule.last()))
+	}
+	return Latency{Results: all.count, P50: all.atMost(500), P99: all.atMost(990), P999: all.atMost(999), Max: all.longest}, nil
+}
+
+// timing is a sink that sums up its elements, and times each. Add returns the event time, in milliseconds, at
+// which the element is due.
+type timing[T any] struct {
+	stopwatch *stopwatch
+	add       func(*nexmark.Result, *T, *model.Meta) (due int64)
+}
+
+func (s timing[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
+	w := &timingWriter[T]{sink: s}
+	s.stopwatch.mu.Lock()
+	defer s.stopwatch.mu.Unlock()
+	s.stopwatch.histograms = append(s.stopwatch.histograms, &w.latencies)
+	return w, nil
+}
+
+func (timing[T]) Commit(context.Context, []sink.Committable) error { return nil }
+func (timing[T]) Abort(context.Context, []sink.Committable) error  { return nil }
+
+type timingWriter[T any] struct {
+	sink      timing[T]
+	sum       nexmark.Result
+	latencies histogram
+}
+
+func (w *timingWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
+	watch := w.sink.stopwatch
+	millis := w.sink.add(&w.sum, v, m)
+	due := watch.schedule.dueAt(millis)
+	if due < watch.warmup || millis > watch.schedule.last() {
+		return nil
+	}
+	latency := watch.schedule.elapsed() - due
+	if latency < 0 {
+		return fmt.Errorf("a result came %v before it was due, so its query cannot be timed in this way", -latency)
+	}
+	w.latencies.add(latency)
+	return nil
+}
+
+func (w *timingWriter[T]) Prepare(context.Context) ([]byte, error) {
+	w.sink.stopwatch.totals.add(w.sum)
+	w.sum = nexmark.Result{}
+	return nil, nil
+}
+
+func (w *timingWriter[T]) Close() error { return nil }

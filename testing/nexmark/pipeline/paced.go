@@ -1,0 +1,100 @@
+package pipeline
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// pollEvery is how long a paced reader waits when nothing is due. The wait counts as latency.
+const pollEvery = time.Millisecond
+
+// A schedule says when events are due. It begins with the first read, and nothing that happens in the run moves it.
+// The events of one millisecond of event time are due together. So a result's event time says when it was due.
+type schedule struct {
+	events, rate int64 // rate is in events a second
+
+	begin sync.Once
+	start time.Time
+}
+
+func (s *schedule) elapsed() time.Duration {
+	s.begin.Do(func() { s.start = time.Now() })
+	return time.Since(s.start)
+}
+
+// last returns the event time of the last event, in milliseconds.
+func (s *schedule) last() int64 { return nexmark.TimeAt(s.events - 1) }
+
+// dueAt returns how long after the start an event time, in milliseconds, is due.
+func (s *schedule) dueAt(millis int64) time.Duration {
+	return time.Duration(float64(millis) * nexmark.EventsPerMilli * float64(time.Second) / float64(s.rate))
+}
+
+// reached returns the latest event time that is due, in milliseconds.
+func (s *schedule) reached() int64 {
+	elapsed := s.elapsed()
+	millis := int64(min(float64(s.last()), float64(elapsed)*float64(s.rate)/(nexmark.EventsPerMilli*float64(time.Second))))
+	for s.dueAt(millis) > elapsed { // by rounding
+		millis--
+	}
+	return millis
+}
+
+// paced is the source of the events of a schedule. It has the splits of [Events], and emits no event before it is due.
+type paced struct{ schedule *schedule }
+
+// Bounded is false so that the runner treats the events as a stream. The splits end all the same.
+func (paced) Bounded() bool { return false }
+
+func (p paced) String() string {
+	return fmt.Sprintf("%d generated events, %d a second", p.schedule.events, p.schedule.rate)
+}
+
+func (p paced) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+	return Events(p.schedule.events).Splits(ctx, hint)
+}
+
+func (p paced) Open(ctx context.Context, s source.Split) (source.Reader[nexmark.Event], error) {
+	r := &pacedReader{schedule: p.schedule}
+	var first int64
+	if _, err := fmt.Sscan(string(s.Position), &first, &r.next, &r.step); err != nil {
+		return nil, fmt.Errorf("position %q is none of the event generator", s.Position)
+	}
+	var err error
+	if r.Reader, err = Events(p.schedule.events).Open(ctx, s); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// A pacedReader asks a reader of [Events] for as many events as are due.
+type pacedReader struct {
+	source.Reader[nexmark.Event]
+	schedule   *schedule
+	next, step int64 // the number of the next event, and the distance to the one after it
+	reached    int64 // of the schedule, at the last read
+}
+
+func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Event, model.Timestamp)) (source.Status, error) {
+	r.reached = r.schedule.reached()
+	end := min(r.schedule.events, (r.reached+1)*nexmark.EventsPerMilli)
+	due := max(0, (end-r.next+r.step-1)/r.step)
+	n := min(due, int64(limit))
+	status, err := r.Reader.Read(ctx, int(n), emit)
+	r.next += n * r.step
+	if n == due && !status.Done {
+		status.ResumeAfter = pollEvery
+	}
+	return status, err
+}
+
+// Watermark does not run ahead of the schedule. A real source does not know the time of its next event either.
+func (r *pacedReader) Watermark() model.Timestamp {
+	return min(r.Reader.Watermark(), model.Timestamp(r.reached*1000))
+}

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/millrace/millrace/testing/nexmark"
+	"github.com/millrace/millrace/testing/nexmark/pipeline"
 )
 
 // allQueries is the value of -query for all queries that the runners have.
@@ -16,12 +17,17 @@ const allQueries nexmark.Query = "all"
 
 // queries returns the queries that the runner has, and the runner to compare with, too.
 func (o options) queries() []nexmark.Query {
+	if o.latency {
+		return pipeline.PacedQueries()
+	}
 	return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return !has(o.runner, q) || !has(o.compare, q) })
 }
 
 // checkQuery checks that the runners have the query.
 func (o options) checkQuery() error {
 	switch {
+	case o.query != allQueries && o.latency && !slices.Contains(o.queries(), o.query):
+		return fmt.Errorf("-query: -latency has no %s, allowed: %v", o.query, o.queries())
 	case o.query != allQueries && !slices.Contains(o.queries(), o.query):
 		runner := o.runner
 		if has(runner, o.query) {

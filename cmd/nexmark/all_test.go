@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/testing/nexmark"
+	"github.com/millrace/millrace/testing/nexmark/loop"
 )
 
 // With a state directory, so the state of each query must have an encoding.
@@ -42,7 +43,7 @@ func TestAllComparesTheQueriesThatBothRunnersHave(t *testing.T) {
 		}
 		got = append(got, c.Query)
 	}
-	if !slices.Equal(got, nexmark.Queries()) {
+	if !slices.Equal(got, loop.Queries()) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -108,13 +108,18 @@ func (c comparison) write(w io.Writer, asJSON bool) error {
 // child measures a run of the query on so many cores, in a process of its own. The caller
 // checks the result.
 func child(ctx context.Context, o options, runner string, cores int) (report, error) {
-	printed, err := o.again(ctx,
+	args := []string{
 		"-runner", runner,
 		"-parallelism", strconv.Itoa(cores),
 		"-state", o.state,
 		"-checkpoint", o.config.CheckpointEvery.String(),
 		"-check=false",
-		"-json")
+		"-json",
+	}
+	if o.latency {
+		args = append(args, "-latency", "-rate", strconv.FormatInt(o.pace.Rate, 10), "-warmup", o.pace.Warmup.String())
+	}
+	printed, err := o.again(ctx, args...)
 	if err != nil {
 		return report{}, fmt.Errorf("%s on %s: %w", o.query, runner, err)
 	}

@@ -1,7 +1,8 @@
 // Command nexmark runs a query of the benchmark and measures it:
 //
 //	go run ./cmd/nexmark -query q5 -events 10000000 -runner direct -json
-//	go run ./cmd/nexmark -query all
+//	go run ./cmd/nexmark -query all -compare loop -picture speed.svg
+//	go run ./cmd/nexmark -query q5 -latency -rate 1000000
 //
 // All measurements are made by this command, so that those of different runners are made
 // in the same way. Package testing/nexmark defines the queries, and says how to read the
@@ -71,6 +72,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	if err == nil {
 		err = out.wrong()
+	}
+	if err == nil && o.picture != "" {
+		err = o.writePicture(out)
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "nexmark:", err)

@@ -176,8 +176,8 @@ func TestFailingRunner(t *testing.T) {
 func TestUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
 		"-query q23":                                         `-query: unknown query "q23", allowed: q0 to q22, within, all`,
-		"-query q9 -runner loop":                             "-query: runner loop has no q9, allowed: [q1 q5 q8 within]",
-		"-query q9 -compare loop":                            "-query: runner loop has no q9",
+		"-query q4 -runner loop":                             "-query: runner loop has no q4, allowed: [q1 q5 q6 q8 q9 q11 q20 within]",
+		"-query q4 -compare loop":                            "-query: runner loop has no q4",
 		"-query all -cpuprofile x":                           "-cpuprofile and -memprofile are for a single run",
 		"-query all -state pebble -state-dir x":              "-state-dir holds the state of one query",
 		"-runner spark":                                      `-runner: unknown runner "spark", allowed: ` + namesOf(runners),
@@ -200,7 +200,21 @@ func TestUsageErrors(t *testing.T) {
 		"-source kafka":                                      "-source kafka needs the addresses of its -brokers",
 		"-brokers localhost:9092":                            "-brokers is for -source kafka",
 		"-source kafka -brokers localhost:9092 -runner loop": `-runner: unknown runner "loop", allowed: direct`,
-		"-speed 3": "flag provided but not defined: -speed",
+		"-latency":                                    "-latency needs a -rate",
+		"-rate 5":                                     "-rate and -warmup are for -latency",
+		"-warmup 1s":                                  "-rate and -warmup are for -latency",
+		"-latency -rate 0":                            "-rate: 0, allowed: 1 or more",
+		"-latency -rate 5 -warmup -1s":                "-warmup: -1s, allowed: 0s or more",
+		"-latency -rate 20000000":                     "-warmup: 1s, but the events last only 0.5 s",
+		"-latency -rate 5 -query q9":                  "-query: -latency has no q9, allowed: [q1 q5 q8]",
+		"-latency -rate 5 -runner loop":               "-latency: runner loop has none",
+		"-latency -rate 5 -compare loop":              "-latency: runner loop has none",
+		"-latency -rate 5 -state pebble -state-dir x": "-latency cannot go on from a -state-dir",
+		"-latency -rate 5 -source kafka -brokers x":   "-latency is for -source generator",
+		"-latency -rate 5 -picture x.svg":             "-picture shows runs at full speed",
+		"-picture x.png":                              `-picture: "x.png", allowed: a name that ends in .svg`,
+		"-picture none/x.svg":                         `-picture: there is no folder "none"`,
+		"-speed 3":                                    "flag provided but not defined: -speed",
 	} {
 		code, stdout, stderr := nexmarkCommand(args)
 		if code != exitUsage || stdout != "" || strings.Count(stderr, want) != 1 {

@@ -41,7 +41,7 @@ func measure(ctx context.Context, o options) (report, error) {
 		return report{}, err
 	}
 	start := time.Now()
-	result, err := o.runners()[o.runner](ctx, o.query, o.config)
+	result, latency, err := o.compute(ctx)
 	wall := time.Since(start)
 	used, usageErr := usageSince(before)
 	profileErr := stopProfile()
@@ -71,6 +71,8 @@ func measure(ctx context.Context, o options) (report, error) {
 		Checkpoints:          saved.Checkpoints,
 		CheckpointPauseMsMax: float64(saved.LongestPause.Microseconds()) / 1000,
 		StateBytes:           saved.StateBytes,
+
+		Latency: latency,
 	}, nil
 }
 

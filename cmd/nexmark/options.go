@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/testing/nexmark"
+	"github.com/millrace/millrace/testing/nexmark/pipeline"
 )
 
 // options are the checked settings of the command line.
@@ -26,7 +28,10 @@ type options struct {
 	check bool // compare the result with the oracle's
 	json  bool
 
-	cpuProfile, memProfile string // files; empty for none
+	latency bool // events come at the pace, and results are timed
+	pace    pipeline.Pace
+
+	cpuProfile, memProfile, picture string // files; empty for none
 
 	repeat  int    // runs of runner
 	compare string // the runner to compare with; empty for none
@@ -64,6 +69,10 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.compare, "compare", "", "run this other `runner` too, and print how the two compare per CPU-second")
 	flags.IntVar(&o.compareParallelism, "compare-parallelism", 0, "with -compare: how many `cores` the other runner is to use (default as many)")
 	flags.IntVar(&o.rounds, "rounds", 5, "with -compare: run both runners so many `times`")
+	flags.BoolVar(&o.latency, "latency", false, "let the events come at -rate, and print how long after they were due their results come")
+	flags.Int64Var(&o.pace.Rate, "rate", 0, "with -latency: how many `events` are due in a second")
+	flags.DurationVar(&o.pace.Warmup, "warmup", time.Second, "with -latency: results that are due within this time from the start are not timed")
+	flags.StringVar(&o.picture, "picture", "", "draw the events per CPU-second as bars, into this SVG `file`")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return o, err
@@ -79,7 +88,12 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	if _, err := nexmark.ParseQuery(*query); err != nil && o.query != allQueries {
 		return o, fmt.Errorf("-query: %w, all", err)
 	}
-	return o, o.validate()
+	if err := o.validate(); err != nil {
+		return o, err
+	}
+	given := map[string]bool{}
+	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	return o, cmp.Or(o.checkLatency(given), o.checkPicture())
 }
 
 // validate checks what the flag package cannot check.

@@ -34,6 +34,8 @@ type report struct {
 	Checkpoints          int64   `json:"checkpoints"`
 	CheckpointPauseMsMax float64 `json:"checkpoint_pause_ms_max"`
 	StateBytes           int64   `json:"state_bytes"`
+
+	Latency *latency `json:"latency,omitempty"` // only with -latency
 }
 
 // outcome is what the command prints.
@@ -41,6 +43,8 @@ type outcome interface {
 	write(w io.Writer, asJSON bool) error
 	// wrong returns an error if a result is not the oracle's.
 	wrong() error
+	// bars returns the bars of the picture, in a group for each query.
+	bars() [][]bar
 }
 
 // reports are runs of one query over the same events.
@@ -85,6 +89,9 @@ func (rs reports) write(w io.Writer, asJSON bool) error {
 }
 
 func (rs reports) writeTable(w io.Writer) error {
+	if len(rs) > 0 && rs[0].Latency != nil {
+		return rs.writeLatencies(w)
+	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "query\trunner\tevents\twall s\tCPU s\tevents/s\tevents/CPU-s\tmax RSS\toracle\tresult")
 	for _, r := range rs {

@@ -22,7 +22,7 @@ var runners = runnersOf(pipeline.Generated)
 func init() { runners["loop"] = loop.Run }
 
 // queriesOf has the queries of runners, by their names. A runner that is not in it has all.
-var queriesOf = map[string][]nexmark.Query{"loop": nexmark.Queries()}
+var queriesOf = map[string][]nexmark.Query{"loop": loop.Queries()}
 
 func has(runner string, q nexmark.Query) bool {
 	some, listed := queriesOf[runner]

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/millrace/millrace/testing/nexmark"
+)
+
+// latency is the part of a report that -latency adds. Programs read its JSON form, so its fields must not change.
+type latency struct {
+	Rate          int64   `json:"rate"`
+	WarmupSeconds float64 `json:"warmup_seconds"`
+	Results       int64   `json:"results"`
+	P50Ms         float64 `json:"p50_ms"`
+	P99Ms         float64 `json:"p99_ms"`
+	P999Ms        float64 `json:"p999_ms"`
+	MaxMs         float64 `json:"max_ms"`
+}
+
+// checkLatency checks -latency and the flags that belong to it. Given has the names of those on the command line.
+func (o options) checkLatency(given map[string]bool) error {
+	if !o.latency {
+		if given["rate"] || given["warmup"] {
+			return errors.New("-rate and -warmup are for -latency")
+		}
+		return nil
+	}
+	switch lasts := float64(o.config.Events) / float64(o.pace.Rate); {
+	case !given["rate"]:
+		return errors.New("-latency needs a -rate, in events a second")
+	case o.pace.Rate < 1:
+		return fmt.Errorf("-rate: %d, allowed: 1 or more", o.pace.Rate)
+	case o.pace.Warmup < 0:
+		return fmt.Errorf("-warmup: %v, allowed: 0s or more", o.pace.Warmup)
+	case lasts <= o.pace.Warmup.Seconds():
+		return fmt.Errorf("-warmup: %v, but the events last only %.3g s at this -rate; take more -events", o.pace.Warmup, lasts)
+	case o.source != "generator":
+		return errors.New("-latency is for -source generator")
+	case o.config.StateDir != "":
+		return errors.New("-latency cannot go on from a -state-dir; TMPDIR says where its state is")
+	case o.picture != "":
+		return errors.New("-picture shows runs at full speed, allowed: no -latency")
+	}
+	for _, runner := range []string{o.runner, o.compare} {
+		if runner != "" && runner != "direct" && runner != "direct-in-memory" {
+			return fmt.Errorf("-latency: runner %s has none, allowed: direct, direct-in-memory", runner)
+		}
+	}
+	return nil
+}
+
+// compute runs the query in this process. The latency is nil without -latency.
+func (o options) compute(ctx context.Context) (nexmark.Result, *latency, error) {
+	if !o.latency {
+		result, err := o.runners()[o.runner](ctx, o.query, o.config)
+		return result, nil, err
+	}
+	if o.runner == "direct-in-memory" {
+		o.config.StateDir = ""
+	}
+	result, l, err := o.pace.Run(ctx, o.query, o.config)
+	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+	return result, &latency{o.pace.Rate, o.pace.Warmup.Seconds(), l.Results, ms(l.P50), ms(l.P99), ms(l.P999), ms(l.Max)}, err
+}
+
+// writeLatencies prints a table of runs that all have a latency.
+func (rs reports) writeLatencies(w io.Writer) error {
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "query\trunner\trate\tevents/s\tcores\tcheckpoints\ttimed\tp50 ms\tp99 ms\tp99.9 ms\tmax ms\toracle\tresult")
+	for _, r := range rs {
+		l := r.Latency
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%.2f\t%d\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%s\t%s\n",
+			r.Query, r.Runner, millions(float64(l.Rate)), millions(r.EventsPerSecond), r.CPUSeconds/r.WallSeconds, r.Checkpoints,
+			l.Results, l.P50Ms, l.P99Ms, l.P999Ms, l.MaxMs, r.Oracle, r.ResultChecksum)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"bytes"
+	"encoding/xml"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// A bar shows the runs of one runner on one query.
+type bar struct {
+	query, runner string
+	rates         []float64 // million events per CPU-second, one for each run
+}
+
+func barOf(runner string, runs reports) bar {
+	b := bar{query: string(runs[0].Query), runner: runner}
+	for _, r := range runs {
+		b.rates = append(b.rates, r.EventsPerCPUSecond/1e6)
+	}
+	return b
+}
+
+func (rs reports) bars() [][]bar { return [][]bar{{barOf(rs[0].Runner, rs)}} }
+
+func (c comparison) bars() [][]bar {
+	var of [2]reports
+	for i, r := range c.Runs {
+		of[i%2] = append(of[i%2], r)
+	}
+	return [][]bar{{barOf(c.Runner, of[0]), barOf(c.Compare, of[1])}}
+}
+
+func (s survey) bars() (groups [][]bar) {
+	for _, out := range s.outcomes {
+		groups = append(groups, out.bars()...)
+	}
+	return groups
+}
+
+// checkPicture finds a wrong name before the runs, which may take long.
+func (o options) checkPicture() error {
+	if o.picture == "" {
+		return nil
+	}
+	if !strings.EqualFold(filepath.Ext(o.picture), ".svg") {
+		return fmt.Errorf("-picture: %q, allowed: a name that ends in .svg", o.picture)
+	}
+	if info, err := os.Stat(filepath.Dir(o.picture)); err != nil || !info.IsDir() {
+		return fmt.Errorf("-picture: there is no folder %q", filepath.Dir(o.picture))
+	}
+	return nil
+}
+
+func (o options) writePicture(out outcome) error {
+	setting := fmt.Sprintf("-events %d -parallelism %d -state %s", o.config.Events, o.config.Parallelism, o.state)
+	if o.state == "pebble" {
+		setting += fmt.Sprint(" -checkpoint ", o.config.CheckpointEvery)
+	}
+	if o.source != "generator" {
+		setting += " -source " + o.source
+	}
+	setting += fmt.Sprintf("; %s, %s/%s", runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	if err := os.WriteFile(o.picture, draw(out.bars(), setting), 0o666); err != nil {
+		return fmt.Errorf("-picture: %w", err)
+	}
+	return nil
+}
+
+// The measures of the picture, in pixels.
+const (
+	pictureWidth = 760
+	margin       = 16
+	barsLeft     = 72
+	barsTop      = 100
+	longestBar   = 620
+	barHeight    = 14
+	barStep      = 16 // from one bar of a query to the next
+	queryGap     = 10
+)
+
+// The picture brings its own ground. So it is readable on any page, also where the viewer ignores the dark colours.
+const pictureStyle = `<style>
+.ground { fill: #ffffff } text { fill: #1f2328 } line { stroke: #1f2328 } .runner0 { fill: #4c9be8 } .runner1 { fill: #e69f00 }
+@media (prefers-color-scheme: dark) { .ground { fill: #0d1117 } text { fill: #e6edf3 } line { stroke: #e6edf3 } .runner0 { fill: #1f6feb } .runner1 { fill: #b87400 } }
+</style>
+`
+
+// draw returns an SVG document. Each group has the bars of one query, and all have the same runners in the same order.
+func draw(groups [][]bar, setting string) []byte {
+	const title = "Million events per CPU-second"
+	var svg bytes.Buffer
+	groupHeight := len(groups[0])*barStep + queryGap
+	height := barsTop + len(groups)*groupHeight + margin - queryGap
+	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" font-family="sans-serif" font-size="12">`+"\n", pictureWidth, height)
+	fmt.Fprintf(&svg, "<title>%s</title>\n%s", title, pictureStyle)
+	fmt.Fprintf(&svg, `<rect class="ground" width="%d" height="%d" rx="6"/>`+"\n", pictureWidth, height)
+	fmt.Fprintf(&svg, `<text x="%d" y="28" font-size="16" font-weight="bold">%s</text>`+"\n", margin, title)
+	drawText(&svg, margin, 46, setting)
+	if runs := len(groups[0][0].rates); runs > 1 {
+		drawText(&svg, margin, 62, fmt.Sprintf("A bar is the median of %d runs. Its line goes from the slowest to the fastest.", runs))
+	} else {
+		drawText(&svg, margin, 62, "A bar is one run.")
+	}
+	for i, b := range groups[0] {
+		x := barsLeft + i*longestBar/3
+		fmt.Fprintf(&svg, `<rect class="runner%d" x="%d" y="74" width="%d" height="%[3]d"/>`+"\n", i, x, barHeight)
+		drawText(&svg, float64(x+barHeight+6), 85, b.runner)
+	}
+	fastest := 0.0
+	for _, b := range slices.Concat(groups...) {
+		fastest = max(fastest, slices.Max(b.rates))
+	}
+	scale := 0.0 // a rate is 0 if the clock did not advance
+	if fastest > 0 {
+		scale = longestBar / fastest
+	}
+	for g, group := range groups {
+		top := barsTop + g*groupHeight
+		drawText(&svg, margin, top+len(group)*barStep/2+3, group[0].query)
+		for i, b := range group {
+			b.draw(&svg, i, top+i*barStep, scale)
+		}
+	}
+	svg.WriteString("</svg>\n")
+	return svg.Bytes()
+}
+
+func (b bar) draw(svg *bytes.Buffer, runner, y int, scale float64) {
+	middle, left, right := median(b.rates), barsLeft+slices.Min(b.rates)*scale, barsLeft+slices.Max(b.rates)*scale
+	fmt.Fprintf(svg, `<rect class="runner%d" x="%d" y="%d" width="%.1f" height="%d"/>`+"\n", runner, barsLeft, y, middle*scale, barHeight)
+	if len(b.rates) > 1 {
+		fmt.Fprintf(svg, `<line x1="%.1f" x2="%.1f" y1="%d" y2="%[3]d"/>`+"\n", left, right, y+barHeight/2)
+	}
+	drawText(svg, right+6, y+barHeight-3, threeDigits(middle))
+}
+
+func drawText(svg *bytes.Buffer, x float64, y int, text string) {
+	fmt.Fprintf(svg, `<text x="%.1f" y="%d">`, x, y)
+	xml.EscapeText(svg, []byte(text)) // a buffer does not fail
+	svg.WriteString("</text>\n")
+}
+
+// threeDigits rounds to three significant digits, without an exponent. Runners differ by factors of a thousand.
+func threeDigits(v float64) string {
+	if v <= 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%.*f", max(0, 2-int(math.Floor(math.Log10(v)))), v)
+}

@@ -24,7 +24,9 @@ public class Sql {
     StreamExecutionEnvironment env = Queries.environment(parallelism, checkpointMillis, folder);
     StreamTableEnvironment tables = StreamTableEnvironment.create(env);
     tables.getConfig().set("table.local-time-zone", "UTC");
-    if (List.of("q4", "q15", "q16", "q17", "q18", "q19").contains(query)) { // tables change every 2 s, as Millrace's do
+    // Tables change every 2 s, as Millrace's do. Q9 needs mini-batches to be right: without them, the planner of
+    // Flink 2.3 takes its top row for one that never changes, and retracts no bid that was outbid.
+    if (List.of("q4", "q9", "q15", "q16", "q17", "q18", "q19").contains(query)) {
       tables.getConfig().set("table.exec.mini-batch.enabled", "true");
       tables.getConfig().set("table.exec.mini-batch.allow-latency", "2s");
       tables.getConfig().set("table.exec.mini-batch.size", "50000");

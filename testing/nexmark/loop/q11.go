@@ -34,19 +34,24 @@ func q11(ctx context.Context, n int64, p int) nexmark.Result {
 				slice[bidder] = slice[bidder].with(s)
 			}
 		}
-		for bidder, s := range open {
-			if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {
-				slice[bidder] = s.with(next)
-			} else {
-				emit(bidder, s)
-			}
-		}
+		q11Continue(open, slice, emit)
 		open = slice
 	})
 	for bidder, s := range open {
 		emit(bidder, s)
 	}
 	return result
+}
+
+// q11Continue adds the open sessions that go on to those of the next slice, and emits the others.
+func q11Continue(open, slice map[int64]session, emit func(bidder int64, s session)) {
+	for bidder, s := range open {
+		if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {
+			slice[bidder] = s.with(next)
+		} else {
+			emit(bidder, s)
+		}
+	}
 }
 
 func q11Collect(from, to, step int64) map[int64]session {

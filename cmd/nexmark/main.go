@@ -20,8 +20,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-
-	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // The exit codes.
@@ -50,7 +48,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 	ctx := context.Background()
 	if o.fill {
-		if err := topic.Fill(ctx, o.brokers, o.config.Events); err != nil {
+		if err := o.place().Fill(ctx, o.config.Events); err != nil {
 			fmt.Fprintln(stderr, "nexmark:", err)
 			return exitFailed
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // measure runs the query once in this process. CPU time and memory are those of the whole
@@ -40,11 +39,16 @@ func measure(ctx context.Context, o options) (report, error) {
 	if err != nil {
 		return report{}, err
 	}
+	broker, err := o.watchBroker()
+	if err != nil {
+		return report{}, err
+	}
 	start := time.Now()
 	result, latency, err := o.compute(ctx)
 	wall := time.Since(start)
 	used, usageErr := usageSince(before)
-	profileErr := stopProfile()
+	brokerSeconds, brokerErr := broker.addTo(&used, wall)
+	usageErr, profileErr := errors.Join(usageErr, brokerErr), stopProfile()
 	switch {
 	case err != nil:
 		return report{}, fmt.Errorf("%s on %s: %w", o.query, o.runner, err)
@@ -72,7 +76,8 @@ func measure(ctx context.Context, o options) (report, error) {
 		CheckpointPauseMsMax: float64(saved.LongestPause.Microseconds()) / 1000,
 		StateBytes:           saved.StateBytes,
 
-		Latency: latency,
+		BrokerCPUSeconds: brokerSeconds,
+		Latency:          latency,
 	}, nil
 }
 
@@ -82,7 +87,7 @@ func (o options) fillTopic(ctx context.Context) error {
 	if o.brokers == nil {
 		return nil
 	}
-	if full, err := topic.Filled(ctx, o.brokers, o.config.Events); full || err != nil {
+	if full, err := o.place().Filled(ctx, o.config.Events); full || err != nil {
 		return err
 	}
 	_, err := o.again(ctx, "-fill")

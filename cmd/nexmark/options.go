@@ -11,6 +11,7 @@ import (
 
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/testing/nexmark/pipeline"
+	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // options are the checked settings of the command line.
@@ -22,6 +23,9 @@ type options struct {
 	source  string   // "generator" or "kafka"
 	brokers []string // of Kafka, for that source
 	fill    bool     // only fill the topic
+
+	partitions int // of the topic
+	brokerPID  int // the process whose CPU time counts, too; 0 for none
 
 	state string // "mem" or "pebble"
 
@@ -61,6 +65,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.source, "source", "generator", "where the events come from: generator, or kafka")
 	brokers := flags.String("brokers", "", "with -source kafka: the `addresses` of brokers, with commas in between; they get a topic with the events")
 	flags.BoolVar(&o.fill, "fill", false, "with -source kafka: only make the topic, unless it is there")
+	o.kafkaFlags(flags)
 	flags.BoolVar(&o.json, "json", false, "print JSON instead of a table")
 	flags.BoolVar(&o.check, "check", true, "compare the result with the oracle's, after the measurement")
 	flags.StringVar(&o.cpuProfile, "cpuprofile", "", "write a CPU profile of the run to this `file`")
@@ -98,7 +103,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 
 // validate checks what the flag package cannot check.
 func (o options) validate() error {
-	if err := o.checkSource(); err != nil {
+	if err := cmp.Or(o.checkSource(), o.checkKafka()); err != nil {
 		return err
 	}
 	if err := o.checkRunner(o.runner); err != nil {
@@ -143,6 +148,31 @@ func (o options) validate() error {
 		return errors.New("-cpuprofile and -memprofile are for a single run, allowed: neither -repeat nor -compare")
 	}
 	return o.checkQuery()
+}
+
+func (o *options) kafkaFlags(flags *flag.FlagSet) {
+	flags.IntVar(&o.partitions, "partitions", topic.Partitions, "with -source kafka: how many `partitions` the topic has")
+	flags.IntVar(&o.brokerPID, "broker-pid", 0, "count the CPU time of the broker with this `process` id, too, except for what it uses when idle")
+	flags.IntVar(&o.config.KeyGroups, "key-groups", 0, "with -runner kafka: how many key `groups` there are (default 32)")
+	flags.StringVar(&o.config.App, "app", "", "with -runner kafka: share the work with the other processes that have this `name` (default a new one)")
+}
+
+func (o options) checkKafka() error {
+	switch {
+	case o.partitions < 1 || o.partitions > 10_000:
+		return fmt.Errorf("-partitions: %d, allowed: 1 to 10000", o.partitions)
+	case o.partitions != topic.Partitions && o.brokers == nil:
+		return errors.New("-partitions is for -source kafka")
+	case o.brokerPID < 0:
+		return fmt.Errorf("-broker-pid: %d, allowed: the id of a process", o.brokerPID)
+	case o.config.App == "":
+		return nil
+	case o.runner != "kafka" || o.compare != "" || o.repeat > 1 || o.query == allQueries:
+		return errors.New("-app is for a single run of -runner kafka, since an app remembers that its input has ended")
+	case o.check:
+		return errors.New("-app needs -check=false, since a member has only a part of the result; add up those of all members")
+	}
+	return nil
 }
 
 func (o options) checkSource() error {

@@ -35,6 +35,8 @@ type report struct {
 	CheckpointPauseMsMax float64 `json:"checkpoint_pause_ms_max"`
 	StateBytes           int64   `json:"state_bytes"`
 
+	BrokerCPUSeconds *float64 `json:"broker_cpu_seconds,omitempty"` // only with -broker-pid; it is a part of CPUSeconds
+
 	Latency *latency `json:"latency,omitempty"` // only with -latency
 }
 

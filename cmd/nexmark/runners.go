@@ -47,7 +47,18 @@ func (o options) runners() map[string]Runner {
 	if o.brokers == nil {
 		return runners
 	}
-	return runnersOf(topic.Events(o.brokers))
+	all := runnersOf(o.place().Events)
+	for name, reader := range topicReaders {
+		all[name] = reader(o.place())
+	}
+	return all
+}
+
+// topicReaders has the other engines that can read the events from a topic, by their names.
+var topicReaders = map[string]func(topic.Place) Runner{}
+
+func (o options) place() topic.Place {
+	return topic.Place{Brokers: o.brokers, Partitions: o.partitions}
 }
 
 func namesOf(runners map[string]Runner) string {

@@ -69,13 +69,16 @@ type Config struct {
 	CheckpointEvery time.Duration
 	// Endpoint is the address of the engine, for a runner that needs one.
 	Endpoint string
+	// App and KeyGroups are those of the runner on Kafka. Without an App, the run is the only member of a new one.
+	App       string
+	KeyGroups int
 	// Saved, if set, is filled with numbers about the checkpoints.
 	Saved *Saved
 }
 
 // Saved has numbers about the checkpoints of a run.
 type Saved struct {
-	Checkpoints int64
+	Checkpoints int64 // on Kafka: steps
 	// LongestPause is the longest time that a checkpoint stopped a task.
 	LongestPause time.Duration
 	StateBytes   int64

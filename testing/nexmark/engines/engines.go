@@ -27,6 +27,7 @@ import (
 	"github.com/millrace/millrace/testing/internal/jvm"
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/testing/nexmark/pipeline"
+	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // An Engine is another engine. Prepare fetches and builds what Run needs, unless it is there.
@@ -91,7 +92,7 @@ func dataStreams() (jars, classes string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if jars, err = jvm.Jars(dataStreamVersion, pom); err != nil {
+	if jars, err = jvm.Jars(dataStreamVersion+"-kafka", pom); err != nil {
 		return "", "", err
 	}
 	classes, err = jvm.Classes("Queries", source, jars)
@@ -107,8 +108,19 @@ func onDataStreams(ctx context.Context, q nexmark.Query, c nexmark.Config) (resu
 	return runJava(ctx, classes+":"+jars+"/*", "Queries", q, c)
 }
 
-// runJava runs the query by a class that has a Flink within its process.
-func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
+// DataStreamsFrom returns the Run of flink-datastream that reads the events from their topic.
+func DataStreamsFrom(at topic.Place) func(context.Context, nexmark.Query, nexmark.Config) (nexmark.Result, error) {
+	return func(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
+		jars, classes, err := dataStreams()
+		if err != nil {
+			return result, err
+		}
+		return runJava(ctx, classes+":"+jars+"/*", "Queries", q, c, strings.Join(at.Brokers, ","), at.Name(c.Events))
+	}
+}
+
+// runJava runs the query by a class that has a Flink within its process. More has further arguments of the class.
+func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config, more ...string) (result nexmark.Result, err error) {
 	folder, remove, err := temporary()
 	if err != nil {
 		return result, err
@@ -116,7 +128,7 @@ func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c ne
 	defer remove()
 	args := append(flink.Options(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx6g", "-cp", classPath,
 		class, string(q), fmt.Sprint(c.Events), fmt.Sprint(c.Parallelism), fmt.Sprint(c.CheckpointEvery.Milliseconds()), folder)
-	cmd := exec.CommandContext(ctx, "java", args...)
+	cmd := exec.CommandContext(ctx, "java", append(args, more...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

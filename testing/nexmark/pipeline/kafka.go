@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,7 +12,8 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// RunOnKafka computes q as the only member of a new app, on the broker at c.Endpoint. The app's topics stay there.
+// RunOnKafka computes q as a member of an app, on the broker at c.Endpoint. The app's topics stay there.
+// If c.App has other members, the results of all add up to that of q.
 func (in Input) RunOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
 	return runner(in.runOnKafka).withFiles(ctx, q, c)
 }
@@ -22,9 +24,13 @@ func (in Input) runOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Confi
 	if err != nil {
 		return nexmark.Result{}, err
 	}
-	r := kafka.Runner{Brokers: []string{c.Endpoint}, App: fmt.Sprintf("nexmark-%s-%08x", q, rand.Uint32()), Logger: slog.New(slog.DiscardHandler)}
-	if _, err := r.Run(ctx, &p); err != nil {
+	app := cmp.Or(c.App, fmt.Sprintf("nexmark-%s-%08x", q, rand.Uint32()))
+	report, err := kafka.Runner{Brokers: []string{c.Endpoint}, App: app, KeyGroups: c.KeyGroups, Logger: slog.New(slog.DiscardHandler)}.Run(ctx, &p)
+	if err != nil {
 		return nexmark.Result{}, err
+	}
+	if c.Saved != nil && report.Member != nil {
+		c.Saved.Checkpoints = report.Member.Steps
 	}
 	return out.result(), nil
 }

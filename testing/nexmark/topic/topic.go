@@ -24,7 +24,14 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-const partitions = 4
+// Partitions is how many partitions a topic has, unless a [Place] says otherwise.
+const Partitions = 4
+
+// A Place says where the topics with events are. There is one topic for each number of events.
+type Place struct {
+	Brokers    []string
+	Partitions int // 1 or more
+}
 
 // begin is the timestamp of the first event. The benchmark's windows have a border there.
 var begin = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
@@ -32,30 +39,51 @@ var begin = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
 // Name returns the name of the topic with the first n events.
 func Name(n int64) string { return fmt.Sprint("nexmark-", n) }
 
-// Events returns a function that reads the first n events from their topic.
+// Events is [Place.Events] with the usual number of partitions.
 func Events(brokers []string) func(p *model.Pipeline, n int64) model.PCollection[nexmark.Event] {
-	return func(p *model.Pipeline, n int64) model.PCollection[nexmark.Event] {
-		records := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers}, Topics: []string{Name(n)}, ToEnd: true})
-		return transforms.TryMap(transforms.Read(p, source.WithWatermarks(records, source.Monotonic())), decode)
+	return Place{brokers, Partitions}.Events
+}
+
+// Filled is [Place.Filled] with the usual number of partitions.
+func Filled(ctx context.Context, brokers []string, n int64) (bool, error) {
+	return Place{brokers, Partitions}.Filled(ctx, n)
+}
+
+// Fill is [Place.Fill] with the usual number of partitions.
+func Fill(ctx context.Context, brokers []string, n int64) error {
+	return Place{brokers, Partitions}.Fill(ctx, n)
+}
+
+// Name returns the name of the topic with the first n events.
+func (at Place) Name(n int64) string {
+	if at.Partitions == Partitions {
+		return Name(n)
 	}
+	return fmt.Sprint(Name(n), "-in-", at.Partitions)
+}
+
+// Events reads the first n events from their topic.
+func (at Place) Events(p *model.Pipeline, n int64) model.PCollection[nexmark.Event] {
+	records := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: at.Brokers}, Topics: []string{at.Name(n)}, ToEnd: true})
+	return transforms.TryMap(transforms.Read(p, source.WithWatermarks(records, source.Monotonic())), decode)
 }
 
 // Filled reports whether the topic with the first n events is complete.
-func Filled(ctx context.Context, brokers []string, n int64) (bool, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...))
+func (at Place) Filled(ctx context.Context, n int64) (bool, error) {
+	client, err := kgo.NewClient(kgo.SeedBrokers(at.Brokers...))
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
-	return filled(ctx, kadm.NewClient(client), n)
+	return filled(ctx, kadm.NewClient(client), at.Name(n), n)
 }
 
-func filled(ctx context.Context, admin *kadm.Client, n int64) (bool, error) {
-	topics, err := admin.ListTopics(ctx, Name(n))
-	if err != nil || !topics.Has(Name(n)) {
+func filled(ctx context.Context, admin *kadm.Client, name string, n int64) (bool, error) {
+	topics, err := admin.ListTopics(ctx, name)
+	if err != nil || !topics.Has(name) {
 		return false, err
 	}
-	ends, err := admin.ListEndOffsets(ctx, Name(n))
+	ends, err := admin.ListEndOffsets(ctx, name)
 	if err == nil {
 		err = ends.Error()
 	}
@@ -65,17 +93,18 @@ func filled(ctx context.Context, admin *kadm.Client, n int64) (bool, error) {
 }
 
 // Fill makes the topic with the first n events, unless it is complete.
-func Fill(ctx context.Context, brokers []string, n int64) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(Name(n)))
+func (at Place) Fill(ctx context.Context, n int64) error {
+	name := at.Name(n)
+	client, err := kgo.NewClient(kgo.SeedBrokers(at.Brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(name))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	if done, err := filled(ctx, admin, n); done || err != nil {
+	if done, err := filled(ctx, admin, name, n); done || err != nil {
 		return err
 	}
-	if err := remake(ctx, admin, Name(n)); err != nil {
+	if err := remake(ctx, admin, name, int32(at.Partitions)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -87,7 +116,7 @@ func Fill(ctx context.Context, brokers []string, n int64) error {
 		value := values.Get().(*[]byte)
 		*value = encode((*value)[:0], &e)
 		client.Produce(ctx, &kgo.Record{
-			Partition: int32(i % partitions), Timestamp: begin.Add(time.Duration(e.Time) * time.Millisecond), Value: *value,
+			Partition: int32(i % int64(at.Partitions)), Timestamp: begin.Add(time.Duration(e.Time) * time.Millisecond), Value: *value,
 		}, func(_ *kgo.Record, err error) {
 			values.Put(value)
 			if err != nil {
@@ -96,13 +125,13 @@ func Fill(ctx context.Context, brokers []string, n int64) error {
 		})
 	}
 	if err := client.Flush(ctx); err != nil {
-		return fmt.Errorf("filling the topic %s: %w", Name(n), context.Cause(ctx))
+		return fmt.Errorf("filling the topic %s: %w", name, context.Cause(ctx))
 	}
 	return context.Cause(ctx)
 }
 
 // remake makes an empty topic in the place of one that is incomplete.
-func remake(ctx context.Context, admin *kadm.Client, name string) error {
+func remake(ctx context.Context, admin *kadm.Client, name string, partitions int32) error {
 	if topics, err := admin.ListTopics(ctx, name); err != nil {
 		return err
 	} else if topics.Has(name) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,21 +28,22 @@ const version = "4.4.0"
 type broker struct {
 	dir        string
 	node       int // from 1 on
+	host       netip.Addr
 	port       int
 	controller int // the port of the first node's controller
 	replicas   int // of each partition
 }
 
 // cluster returns the first n nodes of the cluster in dir.
-func cluster(dir string, port, n, replicas int) []broker {
-	nodes := []broker{{dir: dir, node: 1, port: port, controller: port + 1, replicas: replicas}}
+func cluster(dir string, host netip.Addr, port, n, replicas int) []broker {
+	nodes := []broker{{dir: dir, node: 1, host: host, port: port, controller: port + 1, replicas: replicas}}
 	for i := 2; i <= n; i++ {
-		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), node: i, port: port + i, controller: port + 1, replicas: replicas})
+		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), node: i, host: host, port: port + i, controller: port + 1, replicas: replicas})
 	}
 	return nodes
 }
 
-func (b broker) address() string         { return fmt.Sprintf("127.0.0.1:%d", b.port) }
+func (b broker) address() string         { return fmt.Sprintf("%s:%d", b.host, b.port) }
 func (b broker) file(name string) string { return filepath.Join(b.dir, name) }
 
 func (b broker) service() jvm.Service {
@@ -80,7 +82,7 @@ func (b broker) format(jars string) error {
 		return err
 	}
 	err = template.Must(template.New("").Parse(properties)).Execute(f, map[string]any{
-		"Node": b.node, "Port": b.port, "Controller": b.controller, "Data": b.file("data"), "Replicas": b.replicas,
+		"Node": b.node, "Host": b.host, "Port": b.port, "Controller": b.controller, "Data": b.file("data"), "Replicas": b.replicas,
 	})
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err

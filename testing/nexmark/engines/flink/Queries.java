@@ -1,11 +1,16 @@
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.api.common.functions.AggregateFunction;
+import org.apache.flink.api.common.serialization.AbstractDeserializationSchema;
 import org.apache.flink.api.common.typeinfo.Types;
 import org.apache.flink.api.java.tuple.Tuple2;
 import org.apache.flink.api.java.tuple.Tuple3;
 import org.apache.flink.configuration.Configuration;
+import org.apache.flink.connector.kafka.source.KafkaSource;
+import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsInitializer;
 import org.apache.flink.streaming.api.datastream.DataStream;
 import org.apache.flink.streaming.api.datastream.KeyedStream;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
@@ -21,7 +26,8 @@ import org.apache.flink.util.Collector;
  * The benchmark's queries as a user of Flink would write them, on a Flink within this process. Package
  * nexmark defines the stream and the queries. The last line of the output is the result, as JSON.
  *
- * <p>Arguments: query, number of events, parallelism, milliseconds between two checkpoints, folder.
+ * <p>Arguments: query, number of events, parallelism, milliseconds between two checkpoints, folder. If
+ * brokers and a topic follow, the events come from there.
  */
 public class Queries {
   // The sums of all tasks, by the meaning that the query gives them.
@@ -32,7 +38,7 @@ public class Queries {
     long events = Long.parseLong(args[1]);
     int parallelism = Integer.parseInt(args[2]);
     StreamExecutionEnvironment env = environment(parallelism, Long.parseLong(args[3]), args[4]);
-    DataStream<Event> stream = read(env, events, parallelism);
+    DataStream<Event> stream = args.length > 5 ? fetch(env, args[5], args[6]) : read(env, events, parallelism);
     String first, second = "";
     switch (query) {
       case "q1" -> { q1(stream); first = "SumPrice"; }
@@ -73,6 +79,38 @@ public class Queries {
         .returns(Types.POJO(Event.class))
         .filter(e -> e.number < events)
         .assignTimestampsAndWatermarks(WatermarkStrategy.<Event>forMonotonousTimestamps().withTimestampAssigner((e, t) -> e.time));
+  }
+
+  /** Reads the events from a topic, with their records' timestamps and a watermark for each partition. */
+  static DataStream<Event> fetch(StreamExecutionEnvironment env, String brokers, String topic) {
+    KafkaSource<Event> source = KafkaSource.<Event>builder()
+        .setBootstrapServers(brokers)
+        .setTopics(topic)
+        .setStartingOffsets(OffsetsInitializer.earliest())
+        .setBounded(OffsetsInitializer.latest())
+        .setProperty("isolation.level", "read_committed")
+        .setProperty("max.poll.records", "5000") // fewer handovers between its threads
+        .setValueOnlyDeserializer(new Decoding())
+        .build();
+    return env.fromSource(source, WatermarkStrategy.forMonotonousTimestamps(), topic);
+  }
+
+  /** Reads what package topic writes. */
+  static class Decoding extends AbstractDeserializationSchema<Event> {
+    @Override
+    public Event deserialize(byte[] value) {
+      ByteBuffer b = ByteBuffer.wrap(value);
+      Event e = new Event();
+      e.kind = b.get(); e.time = b.getLong(); e.id = b.getLong(); e.ref = b.getLong(); e.price = b.getLong();
+      e.s1 = text(b); e.s2 = text(b);
+      return e;
+    }
+
+    static String text(ByteBuffer b) {
+      int length = b.get() & 255, from = b.position();
+      b.position(from + length);
+      return new String(b.array(), from, length, StandardCharsets.UTF_8);
+    }
   }
 
   static void q1(DataStream<Event> events) {

@@ -94,6 +94,7 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchIsolationLevel(s.isolation()),
 		kgo.KeepControlRecords(), // as they have offsets, too
+		kgo.WithPools(&slabs),
 		kgo.FetchMaxWait(longestWait),
 		kgo.FetchMaxBytes(int32(min(limit, mostFetched))),
 		kgo.FetchMaxPartitionBytes(int32(min(limit, mostOfPartition))),

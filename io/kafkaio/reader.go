@@ -238,7 +238,9 @@ func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Tim
 			continue
 		}
 		r.record = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
-		emit(&r.record, eventTime(rec))
+		at := eventTime(rec)
+		rec.Recycle() // a slab with a record that was skipped is left to the collector
+		emit(&r.record, at)
 		n++
 	}
 	if n == 0 && max > 0 && r.queue != nil && !r.ended() {

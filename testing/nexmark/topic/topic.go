@@ -173,19 +173,20 @@ func decode(_ context.Context, r kafkaio.Record) (e nexmark.Event, err error) {
 			*v = int64(binary.BigEndian.Uint64(b[1+8*i:]))
 		}
 		var ok1, ok2 bool
-		e.S1, b, ok1 = text(b[numbers:])
-		e.S2, b, ok2 = text(b)
-		if ok1 && ok2 && len(b) == 0 {
+		texts := string(b[numbers:]) // one allocation for both
+		e.S1, texts, ok1 = text(texts)
+		e.S2, texts, ok2 = text(texts)
+		if ok1 && ok2 && texts == "" {
 			return e, nil
 		}
 	}
 	return e, fmt.Errorf("offset %d of partition %d of the topic %s has no event, but %q", r.Offset, r.Partition, r.Topic, r.Value)
 }
 
-func text(b []byte) (s string, rest []byte, ok bool) {
+func text(b string) (s, rest string, ok bool) {
 	if len(b) == 0 || len(b) <= int(b[0]) {
-		return "", nil, false
+		return "", "", false
 	}
 	end := 1 + int(b[0])
-	return string(b[1:end]), b[end:], true
+	return b[1:end], b[end:], true
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Little is fetched at once, so later batches are decoded into the memory of those that were read.
+// A fetch has a few batches, so later batches are decoded into the memory of those that were read.
 func TestRecordsThatAreKeptStayAsTheyWere(t *testing.T) {
 	c := inProcess(t)
 	topic := c.topic(t, 1)
 	var want, got []kafkaio.Record
-	for range 40 {
+	for range 100 {
 		var batch []*kgo.Record
 		for range 25 {
 			i := len(want)
@@ -30,7 +30,7 @@ func TestRecordsThatAreKeptStayAsTheyWere(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	src := kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true, MaxBufferedBytes: 1 << 10})
+	src := kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: true, MaxBufferedBytes: 2 << 10})
 	splits, err := src.Splits(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)

@@ -108,13 +108,18 @@ func (c comparison) write(w io.Writer, asJSON bool) error {
 // child measures a run of the query on so many cores, in a process of its own. The caller
 // checks the result.
 func child(ctx context.Context, o options, runner string, cores int) (report, error) {
-	printed, err := o.again(ctx,
+	args := []string{
 		"-runner", runner,
 		"-parallelism", strconv.Itoa(cores),
 		"-state", o.state,
 		"-checkpoint", o.config.CheckpointEvery.String(),
 		"-check=false",
-		"-json")
+		"-json",
+	}
+	if o.latency {
+		args = append(args, "-latency", "-rate", strconv.FormatInt(o.pace.Rate, 10), "-warmup", o.pace.Warmup.String())
+	}
+	printed, err := o.again(ctx, args...)
 	if err != nil {
 		return report{}, fmt.Errorf("%s on %s: %w", o.query, runner, err)
 	}
@@ -131,7 +136,8 @@ func (o options) again(ctx context.Context, args ...string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	args = append(args, "-query", string(o.query), "-events", strconv.FormatInt(o.config.Events, 10), "-source", o.source, "-brokers", strings.Join(o.brokers, ","), "-endpoint", o.config.Endpoint)
+	args = append(args, "-query", string(o.query), "-events", strconv.FormatInt(o.config.Events, 10), "-source", o.source, "-brokers", strings.Join(o.brokers, ","), "-endpoint", o.config.Endpoint,
+		"-partitions", strconv.Itoa(o.partitions), "-key-groups", strconv.Itoa(o.config.KeyGroups), "-broker-pid", strconv.Itoa(o.brokerPID))
 	cmd := exec.CommandContext(ctx, self, args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

@@ -1,7 +1,8 @@
 // Command nexmark runs a query of the benchmark and measures it:
 //
 //	go run ./cmd/nexmark -query q5 -events 10000000 -runner direct -json
-//	go run ./cmd/nexmark -query all
+//	go run ./cmd/nexmark -query all -compare loop -picture speed.svg
+//	go run ./cmd/nexmark -query q5 -latency -rate 1000000
 //
 // All measurements are made by this command, so that those of different runners are made
 // in the same way. Package testing/nexmark defines the queries, and says how to read the
@@ -19,8 +20,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-
-	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
 // The exit codes.
@@ -49,7 +48,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 	ctx := context.Background()
 	if o.fill {
-		if err := topic.Fill(ctx, o.brokers, o.config.Events); err != nil {
+		if err := o.place().Fill(ctx, o.config.Events); err != nil {
 			fmt.Fprintln(stderr, "nexmark:", err)
 			return exitFailed
 		}
@@ -71,6 +70,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	if err == nil {
 		err = out.wrong()
+	}
+	if err == nil && o.picture != "" {
+		err = o.writePicture(out)
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "nexmark:", err)

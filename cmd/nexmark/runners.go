@@ -22,7 +22,7 @@ var runners = runnersOf(pipeline.Generated)
 func init() { runners["loop"] = loop.Run }
 
 // queriesOf has the queries of runners, by their names. A runner that is not in it has all.
-var queriesOf = map[string][]nexmark.Query{"loop": nexmark.Queries()}
+var queriesOf = map[string][]nexmark.Query{"loop": loop.Queries()}
 
 func has(runner string, q nexmark.Query) bool {
 	some, listed := queriesOf[runner]
@@ -47,7 +47,18 @@ func (o options) runners() map[string]Runner {
 	if o.brokers == nil {
 		return runners
 	}
-	return runnersOf(topic.Events(o.brokers))
+	all := runnersOf(o.place().Events)
+	for name, reader := range topicReaders {
+		all[name] = reader(o.place())
+	}
+	return all
+}
+
+// topicReaders has the other engines that can read the events from a topic, by their names.
+var topicReaders = map[string]func(topic.Place) Runner{}
+
+func (o options) place() topic.Place {
+	return topic.Place{Brokers: o.brokers, Partitions: o.partitions}
 }
 
 func namesOf(runners map[string]Runner) string {

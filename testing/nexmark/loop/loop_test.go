@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,11 @@ var loops = []struct {
 	{"q1", nexmark.Q1, runner(nexmark.Q1)},
 	{"q5", nexmark.Q5, runner(nexmark.Q5)},
 	{"q5shuffle", nexmark.Q5, Q5Shuffle},
+	{"q6", nexmark.Q6, runner(nexmark.Q6)},
 	{"q8", nexmark.Q8, runner(nexmark.Q8)},
+	{"q9", nexmark.Q9, runner(nexmark.Q9)},
+	{"q11", nexmark.Q11, runner(nexmark.Q11)},
+	{"q20", nexmark.Q20, runner(nexmark.Q20)},
 	{"within", nexmark.Within, runner(nexmark.Within)},
 }
 
@@ -88,6 +93,17 @@ func TestAgreesWithOracle(t *testing.T) {
 	}
 }
 
+// No generated bidder comes back after a pause of ten seconds, so the oracle cannot show this.
+func TestAPauseOfTheWholeGapEndsASession(t *testing.T) {
+	open := map[int64]session{1: {2, 0, 500}, 2: {2, 0, 500}}
+	slice := map[int64]session{1: {1, 10_499, 10_499}, 2: {1, 10_500, 10_500}}
+	ended := map[int64]session{}
+	q11Continue(open, slice, func(bidder int64, s session) { ended[bidder] = s })
+	if !maps.Equal(ended, map[int64]session{2: {2, 0, 500}}) || !maps.Equal(slice, map[int64]session{1: {3, 0, 10_499}, 2: {1, 10_500, 10_500}}) {
+		t.Errorf("ended: %v, open: %v", ended, slice)
+	}
+}
+
 func TestCancel(t *testing.T) {
 	for _, l := range loops {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -102,7 +118,7 @@ func TestCancel(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	one := nexmark.Config{Events: 1, Parallelism: 1}
-	if _, err := Run(t.Context(), "q9", one); err == nil || !strings.Contains(err.Error(), `"q9"`) {
+	if _, err := Run(t.Context(), "q4", one); err == nil || !strings.Contains(err.Error(), `"q4"`) {
 		t.Errorf("unknown query: got error %v", err)
 	}
 	for _, l := range loops {

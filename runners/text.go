@@ -26,7 +26,7 @@ func (r Report) String() string {
 			fmt.Fprintf(&b, ", %d of %d splits idle", n, len(s.Splits))
 		}
 		switch {
-		case s.Watermark == 0: // not known
+		case s.Watermark == 0, r.Member != nil && s.Watermark <= model.MinTimestamp && len(s.Splits) == 0: // not known, or not here
 		case s.Watermark <= model.MinTimestamp:
 			b.WriteString(", watermark has not moved")
 		case s.Watermark < model.MaxTimestamp:

@@ -8,6 +8,16 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
+func TestASpareDoesNotSayThatAWatermarkHasNotMoved(t *testing.T) {
+	r := runners.Report{
+		State: runners.Running, Elapsed: time.Second, Member: &runners.MemberReport{Of: 8},
+		Sources: []runners.SourceReport{{Name: "Flights", Watermark: model.MinTimestamp}},
+	}
+	if got, want := r.String(), "0 of 8 key groups; Flights: 0 elements; 1s"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAWatermarkIsToldIfItIsKnown(t *testing.T) {
 	for watermark, want := range map[model.Timestamp]string{
 		0:                  "Flights: 3 elements; 1s", // on an engine

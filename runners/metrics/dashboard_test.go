@@ -2,6 +2,7 @@ package metrics_test
 
 import (
 	"encoding/json"
+	"maps"
 	"regexp"
 	"runtime"
 	"slices"
@@ -15,10 +16,14 @@ type dashboard struct {
 	Templating struct {
 		List []struct{ Name, Query string }
 	}
-	Panels []struct {
-		Type, Title string
-		Targets     []struct{ Expr, LegendFormat string }
-	}
+	Panels []panel
+}
+
+type panel struct {
+	Type, Title string
+	Targets     []struct{ Expr, LegendFormat string }
+	// Panels are those of a row that is folded. Only that of members is.
+	Panels []panel
 }
 
 func readDashboard(t *testing.T) (d dashboard) {
@@ -36,7 +41,9 @@ func elsewhere(expr string) bool {
 
 func TestTheDashboardNamesMetricsAndLabelsThatExist(t *testing.T) {
 	labels := map[string][]string{} // by metric
-	for series := range values(t, metrics.Handler(full)) {
+	all := values(t, metrics.Handler(full))
+	maps.Copy(all, values(t, metrics.Handler(member)))
+	for series := range all {
 		name, _, _ := strings.Cut(series, "{")
 		labels[name] = []string{"job", "instance"}
 		for _, m := range regexp.MustCompile(`(\w+)="`).FindAllStringSubmatch(series, -1) {
@@ -60,7 +67,11 @@ func TestTheDashboardNamesMetricsAndLabelsThatExist(t *testing.T) {
 	for _, v := range d.Templating.List {
 		check(v.Name, v.Query, "")
 	}
-	for _, p := range d.Panels {
+	panels := slices.Clone(d.Panels)
+	for _, row := range d.Panels {
+		panels = append(panels, row.Panels...)
+	}
+	for _, p := range panels {
 		if p.Type != "row" && len(p.Targets) == 0 {
 			t.Errorf("%s shows nothing", p.Title)
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// This file has what only the direct runner tells, but for splits.
+// This file has what an engine does not tell, but for splits.
 
 func (s samples) health(r runners.Report) {
-	s.findings(r.Findings)
+	s.findings(r.Findings, runners.FindingKinds())
 	s.add(setAside, float64(r.SetAside))
 	s.tables(r.Tables)
 	if r.State != runners.Running {
@@ -22,17 +22,22 @@ func (s samples) health(r runners.Report) {
 		if len(x.Transforms) == 0 {
 			continue
 		}
-		name, calls := x.Transforms[0], runners.CallsReport{}
-		if x.Calls != nil {
-			calls = *x.Calls
-		}
-		s.add(stageBusiest, x.Busiest, name)
-		s.add(stageCalls, float64(calls.Waiting), name)
-		s.add(stageOldestCall, calls.Oldest.Seconds(), name)
+		s.load(x)
 		if !r.Checkpoints.At.IsZero() {
-			s.add(stageState, float64(x.StateBytes), name)
+			s.add(stageState, float64(x.StateBytes), x.Transforms[0])
 		}
 	}
+}
+
+// load sends how busy a stage is, and the calls that it waits for.
+func (s samples) load(x runners.StageReport) {
+	name, calls := x.Transforms[0], runners.CallsReport{}
+	if x.Calls != nil {
+		calls = *x.Calls
+	}
+	s.add(stageBusiest, x.Busiest, name)
+	s.add(stageCalls, float64(calls.Waiting), name)
+	s.add(stageOldestCall, calls.Oldest.Seconds(), name)
 }
 
 func (s samples) tables(list []runners.TableReport) {
@@ -41,14 +46,14 @@ func (s samples) tables(list []runners.TableReport) {
 	}
 }
 
-// findings sends each kind with each severity, also at 0. So an alarm can tell a sound run from a wrong name.
-func (s samples) findings(list []runners.Finding) {
+// findings sends each of the kinds with each severity, also at 0. So an alarm can tell a sound run from a wrong name.
+func (s samples) findings(list []runners.Finding, kinds []runners.FindingKind) {
 	type class struct {
 		kind     runners.FindingKind
 		severity runners.Severity
 	}
 	counts := map[class]int{}
-	for _, kind := range runners.FindingKinds() {
+	for _, kind := range kinds {
 		counts[class{kind, runners.Watch}], counts[class{kind, runners.Wrong}] = 0, 0
 	}
 	for _, f := range list {

@@ -22,17 +22,23 @@ func member() runners.Report {
 		Member: &runners.MemberReport{
 			App: "orders", Name: "orders-1a2b", Of: 32, Paused: true, Steps: 70, LastStep: 25 * time.Millisecond, LastStepAt: now.Add(-time.Second),
 			KeyGroups: []runners.KeyGroupReport{
-				{Group: 0, Restored: 1000, LogBytes: 4096, Lag: 2500 * time.Millisecond},
+				{Group: 0, Restored: 1000, LogBytes: 4096, Local: 3000, Lag: 2500 * time.Millisecond},
 				{Group: 17, Restoring: true, Restored: 512},
 			},
+			Standbys: []runners.StandbyReport{{Group: 3, Current: true}, {Group: 4, Behind: 250}, {Group: 5}},
 		},
 		Sources: []runners.SourceReport{{Name: "orders", Elements: 7, Done: 100, Total: 130, Watermark: mark, Splits: []runners.SplitReport{
-			{ID: "orders/0", Done: 100, Total: 130, Watermark: mark},
+			{ID: "orders/0", Done: 100, Total: 130, Watermark: mark, Last: now.Add(-time.Minute), Silent: true},
 		}}},
 		Groupings: []runners.GroupingReport{{Name: "count", OnTime: 5, Panes: 4, Watermark: mark}},
 		Sinks:     []runners.SinkReport{{Name: "totals", Elements: 4}},
 		Tables:    []runners.TableReport{{Name: "top", Rows: 20}},
-		Stages:    []runners.StageReport{{Transforms: []string{"orders"}, Tasks: 1, Watermark: mark}},
+		Stages: []runners.StageReport{
+			{Transforms: []string{"orders"}, Tasks: 1, Blocked: 1, Busy: time.Second, Busiest: 0.125, Watermark: mark},
+			{Transforms: []string{"count"}, Tasks: 1, Busy: 9 * time.Second, Busiest: 0.75, Wait: 640 * time.Millisecond, Watermark: mark},
+		},
+		Findings: []runners.Finding{{Kind: runners.StepHangs, Severity: runners.Wrong}},
+		SetAside: 2,
 	}
 }
 
@@ -45,10 +51,19 @@ func TestAMemberAsMetrics(t *testing.T) {
 }
 
 func TestAMemberSaysNothingOfWhatItDoesNotMeasure(t *testing.T) {
-	for _, name := range names(t, member()) {
-		for _, unknown := range []string{"checkpoint", "findings", "silent", "catching_up", "set_aside", "busy", "busiest", "queued", "blocked", "call"} {
-			if strings.Contains(name, unknown) {
-				t.Errorf("it has %s", name)
+	const measuredAtWork = "busy busiest blocked calls oldest_call silent wait_seconds"
+	spare, restoring := member(), member()
+	spare.Member.KeyGroups, restoring.Member.KeyGroups = nil, restoring.Member.KeyGroups[1:]
+	for unknown, r := range map[string]runners.Report{
+		`checkpoint shipping commit hot-key queued stage_state wait_seconds{stage="orders" behind_records{key_group="5"`: member(),
+		measuredAtWork:                  restoring,
+		measuredAtWork + " catching_up": spare,
+	} {
+		for series := range values(t, metrics.Handler(func() runners.Report { return r })) {
+			for part := range strings.FieldsSeq(unknown) {
+				if strings.HasPrefix(series, "millrace_") && strings.Contains(series, part) {
+					t.Errorf("with %d key groups, it has %s", len(r.Member.KeyGroups), series)
+				}
 			}
 		}
 	}
@@ -61,17 +76,17 @@ func TestAMemberWithoutKeyGroups(t *testing.T) {
 	}{
 		"a spare": {
 			func(r *runners.Report) { r.Member.KeyGroups = nil },
-			[]string{"member_key_groups 0", "member_sources_paused 0", "member_waiting 0"},
+			[]string{"member_key_groups 0", "member_sources_paused 0", "member_standbys 3", "member_waiting 0"},
 		},
 		"one that waits for another version": {
 			func(r *runners.Report) {
 				r.State, r.Member.KeyGroups, r.Member.Waits = runners.Starting, nil, "others have the key groups"
 			},
-			[]string{"member_key_groups 0", "member_waiting 1"},
+			[]string{"member_key_groups 0", "member_standbys 0", "member_waiting 1"},
 		},
 		"one that has dropped them": {
 			func(r *runners.Report) { r.State = runners.Restarting },
-			[]string{"member_key_groups 0", "member_waiting 0"},
+			[]string{"member_key_groups 0", "member_standbys 0", "member_waiting 0"},
 		},
 	} {
 		r := member()

@@ -24,7 +24,7 @@ import (
 // scrape: give it the method Report of a [runners.Job].
 //
 // Labels are names of transforms, tables and splits, and never keys or errors. A transform has some ten series. A split
-// has five, but at most 250 splits of a source have series within an hour. On Kafka, a key group has four. After a restart,
+// has five, but at most 250 splits of a source have series within an hour. On Kafka, a key group has five. After a restart,
 // the counts of an attempt begin at zero, as Prometheus expects. Restarts, elements that were set aside and latencies count
 // through all attempts.
 func Collector(report func() runners.Report) prometheus.Collector {

@@ -27,7 +27,7 @@ func define(kind prometheus.ValueType, name, help string, labels []string) metri
 	return m
 }
 
-// Each runner has these metrics. That on Kafka has no checkpoints, and of a stage only its tasks.
+// Each runner has these metrics. That on Kafka has no checkpoints, and counts no queues.
 var (
 	state    = gauge("run_state", "1 for the state that the run is in.", "state")
 	restarts = counter("restarts", "How often the run was started again after a failure.")
@@ -61,7 +61,7 @@ var (
 	shippingFailures = gauge("shipping_failures_in_a_row", "How often shipping has failed since it last succeeded.")
 )
 
-// The direct runner has these. That on Kafka has only the rows of tables, and how far splits are.
+// The direct runner has these. That on Kafka has those that are not about checkpoints or commits.
 var (
 	findings   = gauge("findings", "How many things of a kind are wrong now. The status page and the report say what.", "kind", "severity")
 	catchingUp = gauge("run_catching_up", "1 until the run has processed all that its sources had when it started, or started again.")
@@ -96,7 +96,7 @@ var (
 var (
 	appKeyGroups    = gauge("app_key_groups", "Key groups that all members of the app share.", "app_name")
 	memberKeyGroups = gauge("member_key_groups", "Key groups that this process has. A spare has none.")
-	memberWaits     = gauge("member_waiting", "1 while the process cannot join, since members with another pipeline have the key groups.")
+	memberWaits     = gauge("member_waiting", "1 while the process cannot join, since other members must leave first: for an upgrade, or to save, restore or drain the app.")
 	memberPaused    = gauge("member_sources_paused", "1 while its sources wait for a key group that is behind.")
 
 	memberSteps  = counter("member_steps", "Transactions that it has committed since it last joined.")
@@ -106,5 +106,12 @@ var (
 	keyGroupLag       = gauge("key_group_lag_seconds", "How long ago the oldest record that waits for the key group was sent, or 0.", "key_group")
 	keyGroupLog       = gauge("key_group_log_bytes", "How much the next owner of the key group must read.", "key_group")
 	keyGroupRestoring = gauge("key_group_restoring", "1 while the log of the key group is being read.", "key_group")
-	keyGroupRestored  = gauge("key_group_restored_bytes", "How much of its log this process has read.", "key_group")
+	keyGroupRestored  = gauge("key_group_restored_bytes", "How much of its log this process has read over the network.", "key_group")
+	keyGroupLocal     = gauge("key_group_local_bytes", "How much of its log this process has read from the local disk.", "key_group")
+
+	memberStandbys = gauge("member_standbys", "Key groups of other members whose logs this process copies to its disk.")
+	standbyCurrent = gauge("standby_current", "1 once the copy has reached the end of the log.", "key_group")
+	standbyBehind  = gauge("standby_behind_records", "Records of the log that the copy lacks. As of the last read.", "key_group")
+
+	stageWait = gauge("stage_wait_seconds", "How long the last records were on their way to the stage, in the slowest key group.", "stage")
 )

@@ -152,8 +152,13 @@ func (h *Handler) health(w http.ResponseWriter, objection func(runners.Report) s
 		w.WriteHeader(http.StatusServiceUnavailable)
 		fmt.Fprintf(w, "not ok: %s\n", why)
 	}
-	if waits(m.report) {
+	switch r := m.report; {
+	case upgrades(r):
 		fmt.Fprintln(w, "It waits for members with another pipeline to leave")
+	case waits(r):
+		fmt.Fprintln(w, "It waits for the other members to leave")
+	case r.Member != nil && r.State == runners.Running && r.CatchingUp:
+		fmt.Fprintln(w, "It catches up")
 	}
 	for _, f := range m.report.Findings {
 		fmt.Fprintln(w, f.What)
@@ -164,8 +169,10 @@ func unhealthy(r runners.Report) string {
 	switch r.State {
 	case runners.Failed:
 		return string(r.State)
-	case runners.Starting, runners.Restarting: // a new process would only begin to wait again
-		return ""
+	case runners.Starting, runners.Restarting:
+		if r.Member == nil { // a new process would only begin to wait again; but code may hang while a member joins anew
+			return ""
+		}
 	}
 	for _, f := range r.Findings {
 		if f.Stuck {
@@ -183,7 +190,7 @@ func unready(r runners.Report) string {
 		return string(r.State)
 	case slices.ContainsFunc(keyGroups(r), func(g runners.KeyGroupReport) bool { return g.Restoring }):
 		return "restoring"
-	case r.CatchingUp:
+	case r.CatchingUp && r.Member == nil: // a member that is behind may need the very members that a deployment starts next
 		return "catching up"
 	}
 	return ""

@@ -18,16 +18,17 @@ func member(now time.Time) runners.Report {
 		State: runners.Running, Elapsed: age, Now: now, Endless: true,
 		Member: &runners.MemberReport{
 			App: "orders", Name: "orders-5e1f09aa7c3b2d10-9f8e7d6c5b4a", Of: 32, Steps: int64(2 * age.Seconds()), LastStep: 25 * time.Millisecond, LastStepAt: now.Add(-2 * time.Second),
-			KeyGroups: []runners.KeyGroupReport{{Group: 0, LogBytes: 4_200_000, Lag: 1500 * time.Millisecond}, {Group: 17, Restored: 900, LogBytes: 900}},
+			KeyGroups: []runners.KeyGroupReport{{Group: 0, LogBytes: 4_200_000, Lag: 1500 * time.Millisecond}, {Group: 17, Restored: 900, Local: 77_000, LogBytes: 900}},
+			Standbys:  []runners.StandbyReport{{Group: 3, Current: true}, {Group: 4, Behind: 2500}},
 		},
 		Sources: []runners.SourceReport{
-			{Name: "Orders", Elements: read, Done: read, Total: read + 40, Watermark: mark, Splits: []runners.SplitReport{{ID: "orders/0", Done: read, Total: read + 40, Watermark: mark}}},
+			{Name: "Orders", Elements: read, Done: read, Total: read + 40, Watermark: mark, Splits: []runners.SplitReport{{ID: "orders/0", Done: read, Total: read + 40, Watermark: mark, PerSecond: 1000}}},
 			{Name: "Prices", Watermark: model.MaxTimestamp}, // other members have its splits
 		},
 		Stages: []runners.StageReport{
-			{Transforms: []string{"Orders", "Parse"}, Tasks: 2, Watermark: mark},
+			{Transforms: []string{"Orders", "Parse"}, Tasks: 2, PerSecond: 1000, Busiest: .04, Watermark: mark},
 			{Transforms: []string{"Prices"}, Tasks: 2, Ended: 2, Watermark: model.MaxTimestamp},
-			{Transforms: []string{"Revenue", "Totals"}, Tasks: 2, Watermark: mark},
+			{Transforms: []string{"Revenue", "Totals"}, Tasks: 2, PerSecond: 990, Busiest: .61, Limits: true, Wait: 640 * time.Millisecond, Watermark: mark},
 		},
 		Groupings:  []runners.GroupingReport{{Name: "Revenue", OnTime: read, Watermark: mark}},
 		Sinks:      []runners.SinkReport{{Name: "Totals", Elements: read / 100}},
@@ -48,10 +49,39 @@ var (
 		r.State, r.Member.Waits = runners.Starting, "members with another pipeline have the key groups of orders"
 	})
 	restoring = changed(member, func(r *runners.Report) {
-		r.Member.KeyGroups[1] = runners.KeyGroupReport{Group: 17, Restoring: true, Restored: 31_000_000}
+		r.Member.KeyGroups[1] = runners.KeyGroupReport{Group: 17, Restoring: true, Restored: 31_000_000, Local: 2_000_000_000}
 	})
 	paused = changed(member, func(r *runners.Report) { r.Member.Paused = true })
+	saving = changed(waiting, func(r *runners.Report) {
+		r.Member.Waits = "other members have the key groups of orders; this one saves the app when they have all left"
+	})
+	standby    = changed(spare, func(r *runners.Report) { r.Member.Standbys = []runners.StandbyReport{{Group: 3}} })
+	catchingUp = changed(member, func(r *runners.Report) { r.CatchingUp = true })
+	// heldBack waits for a key group of another member.
+	heldBack = changed(member, func(r *runners.Report) {
+		r.Holds = []runners.Hold{{Name: "Revenue", Since: began, Stands: true, Links: []runners.Link{
+			{Kind: runners.WindowLink, Name: "Revenue, the next window", Stage: 2, Watermark: ago(began, 0)},
+			{Kind: runners.MemberLink, Name: "Orders, key group 5", Watermark: ago(began, 0), Text: "Another member has it."},
+		}}}
+		r.Findings = []runners.Finding{{Kind: runners.WatermarkStands, Severity: runners.Watch, Since: began, What: "Revenue stands still: Orders, key group 5 holds the watermark"}}
+	})
 )
+
+func hangs(stuck bool) func(*runners.Report) {
+	return func(r *runners.Report) {
+		r.Findings = []runners.Finding{{
+			Kind: runners.StepHangs, Severity: runners.Wrong, Subject: "Revenue", Stage: 2, Since: began, Stuck: stuck, What: "Results wait: code in the stage Revenue does not return",
+		}}
+	}
+}
+
+func TestTheListOfTablesSaysIfItHasOnlySomeKeyGroups(t *testing.T) {
+	r := serving(t, Access{})
+	r.play(1, member)
+	r.want("tables", http.StatusOK, `}],"partial":true}`)
+	r.play(1, changed(member, func(r *runners.Report) { r.Member.Of = 2 }))
+	r.want("tables", http.StatusOK, `}]}`)
+}
 
 func TestTheHealthOfAMember(t *testing.T) {
 	const yes, no = http.StatusOK, http.StatusServiceUnavailable
@@ -68,6 +98,12 @@ func TestTheHealthOfAMember(t *testing.T) {
 		{"restoring", restoring, yes, no, "restoring"},
 		{"joining again", changed(member, in(runners.Restarting)), yes, no, "restarting"},
 		{"waiting for the old version to leave", waiting, yes, yes, "waits for members with another pipeline"},
+		{"waiting to save", saving, yes, yes, "waits for the other members to leave"},
+		{"catching up", catchingUp, yes, yes, "It catches up"},
+		{"held back by another", heldBack, yes, yes, "key group 5 holds the watermark"},
+		{"with code that hangs", changed(member, hangs(false)), yes, yes, "does not return"},
+		{"stuck", changed(member, hangs(true)), no, yes, "does not return"},
+		{"stuck while it joins anew", changed(changed(member, hangs(true)), in(runners.Starting)), no, no, "does not return"},
 		{"without a broker after it has waited", changed(waiting, in(runners.Restarting)), yes, no, "restarting"},
 		{"stopped while it waited", changed(waiting, in(runners.Stopped)), yes, no, "stopped"},
 		{"refused after it has waited", changed(waiting, in(runners.Failed)), no, no, "failed"},

@@ -24,9 +24,12 @@ func (h *Handler) tables(w http.ResponseWriter, r *http.Request) {
 	case fromBrowser(r):
 		file(w, "tables.html", "")
 	default:
+		report := h.watcher.latest.Load().report
 		answer(w, http.StatusOK, struct {
 			Tables []runners.TableReport `json:"tables"`
-		}{append([]runners.TableReport{}, h.watcher.latest.Load().report.Tables...)})
+			// Partial says that rows and watermarks are those of one member's key groups.
+			Partial bool `json:"partial,omitempty"`
+		}{append([]runners.TableReport{}, report.Tables...), report.Member != nil && len(keyGroups(report)) < report.Member.Of})
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/model"
@@ -23,6 +24,7 @@ type view struct {
 	LastCommit time.Time       `json:"lastCommit,omitzero"`
 	Progress   number          `json:"progress"`
 	History    summary         `json:"history"`
+	Upgrades   bool            `json:"upgrades,omitempty"`
 }
 
 type splitCounts struct {
@@ -39,10 +41,13 @@ const (
 )
 
 func newView(p program, r runners.Report, past summary) view {
-	v := view{Program: p, Report: r, Complete: complete(r), LastCommit: lastCommit(r), Progress: number(progress(r)), History: past}
+	v := view{Program: p, Report: r, Complete: complete(r), LastCommit: lastCommit(r), Progress: number(progress(r)), History: past, Upgrades: upgrades(r)}
 	if r.Member != nil {
 		member := *r.Member
 		member.KeyGroups, v.Report.Member = keyGroups(r), &member
+		if r.State != runners.Running {
+			member.Standbys = nil
+		}
 	}
 	v.Report.Sources = slices.Clone(r.Sources)
 	for i, source := range r.Sources {
@@ -164,9 +169,14 @@ func progress(r runners.Report) float64 {
 	return sum / float64(len(r.Sources))
 }
 
-// waits reports whether r is of a member that tries to join, while another version has the key groups.
+// waits reports whether r is of a member that tries to join, while others have the key groups and must leave first.
 func waits(r runners.Report) bool {
 	return r.Member != nil && r.Member.Waits != "" && (r.State == runners.Starting || r.State == runners.Running)
+}
+
+// upgrades reports whether the member waits for another version. Otherwise, one that waits is to save, restore or drain the app.
+func upgrades(r runners.Report) bool {
+	return waits(r) && strings.HasPrefix(r.Member.Waits, "members with another pipeline")
 }
 
 // keyGroups are those that a member has now. While it does not run, its report has those that it had last.

@@ -3,10 +3,10 @@
 import {bytes, count, counted, marks, nanos, none, percent, rate, roughly, short, shortName, timeOf} from "./format.js";
 import {lastCommit} from "./graph.js";
 import {html, section, table} from "./html.js";
-import {keyGroups, stages} from "./member.js";
+import {keyGroups, standbys} from "./member.js";
 
 export function details(run) {
-  const parts = [...run.member ? [keyGroups, stages] : [], sources, sinks, late, failures];
+  const parts = [sources, sinks, late, failures, ...run.member ? [keyGroups, standbys] : []];
   return html`<div class="columns">${parts.map(part => part(run) || html`<section hidden></section>`)}</div>`;
 }
 
@@ -21,14 +21,14 @@ function sources(run) {
   return section("sources", "Sources", "", html`${table(all,
     ["source", "long", source => html`<b>${source.name}</b><div class="soft">${splitsInWords(run, source)}</div>`],
     ["splits", "wide-only", strip],
-    ["read", "number", source => run.member ? short(source.elements) : rate(source.counts.perSecond)],
+    ["read", "number", source => rate(source.counts.perSecond)],
     [rest, "number", source => amount(run, source)],
     [watermark, "number", source => run.position(source.watermark)])}
   <details><summary>Each split</summary>${table(splits,
     ["split", "long", split => split.id],
     ["position", "number wide-only", split => count(split.done)],
     [rest, "number", split => amount(run, split)],
-    !run.member && ["read", "number wide-only", split => rate(split.perSecond)],
+    ["read", "number wide-only", split => rate(split.perSecond)],
     [watermark, "number", split => run.position(split.watermark)],
     ["state", "long", split => splitState(run, split)])}
   <p class="after soft">${hidden > 0 && html`These are furthest behind. <a href="report">The report</a> has ${count(hidden)} more.`}</p></details>`);
@@ -110,7 +110,7 @@ function failures(run) {
   const note = next ? `it starts again in ${roughly(timeOf(next) - run.now)}` : `${counted(restarts, "restart")} since the program started`;
   if (!run.failures.length) {
     return section("failures", "Failures", note, lastFailure ? html`<p class="error">${lastFailure}</p>`
-      : html`<p class="soft">None.${!run.member && " After one, this says where in your code it was, with the element."}</p>`);
+      : html`<p class="soft">None. After one, this says where in your code it was, with the element.</p>`);
   }
   return section("failures", "Failures", note, table(run.failures,
     ["last", "number", failure => run.clock(failure.at)],

@@ -70,7 +70,7 @@ export function lastCommit(run, sink) {
 }
 
 // remark is the one thing most worth saying of a stage, and its class.
-function remark(run, i) {
+export function remark(run, i) {
   const stage = run.stages[i], finding = run.findings.find(finding => finding.stage === i);
   const source = run.sources.findIndex(source => source.name === stage.transforms?.[0]);
   const silent = run.sources[source]?.splits?.find(split => split.silent);
@@ -79,14 +79,14 @@ function remark(run, i) {
   const silence = silent && `${silent.id} is silent`;
   if (finding) {
     const brief = {
-      "run-fails": `failed in ${finding.subject || "this stage"}`, "hot-key": hotKey, "call-hangs": calls, "watermark-stands": silence,
+      "run-fails": `failed in ${finding.subject || "this stage"}`, "hot-key": hotKey, "call-hangs": calls, "watermark-stands": silence || run.member && "holds the watermark",
       "step-hangs": `${finding.subject || "a step"} hangs`, "commit-hangs": "a commit hangs",
       "elements-dropped": "drops late elements", "falls-behind": "falls behind", "set-aside": "has set elements aside",
     }[finding.kind];
     return [finding.level, brief || finding.what];
   }
   if (silence || hotKey) return ["", silence || hotKey];
-  if (stage.tasks > 0 && stage.ended === stage.tasks) return ["soft", "done"];
+  if (stage.tasks > 0 && stage.ended === stage.tasks) return ["soft", run.member ? "nothing to do here" : "done"];
   if (stage.blocked) return ["soft", `${stage.blocked} of ${stage.tasks} tasks wait for room`];
   if (stage.limits && stage.busiest > 0) return ["", run.stages.some(other => other.blocked) ? "limits the run" : "the busiest stage"];
   if (calls) return ["soft", calls];

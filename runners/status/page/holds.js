@@ -28,7 +28,7 @@ function link(run, links, i) {
   // Each link adds some lag to that of the next. The cause has all the rest.
   const adds = (next ? timeOf(next.watermark) : run.endless ? run.now : NaN) - timeOf(watermark);
   return html`<li class="${!next && "cause"}">
-    <p class="kind"><span>${i ? "waits for the" : "the"} ${kind}</span><span>${Number.isFinite(adds) && adds > 50 && `+ ${duration(adds)}`}</span></p>
+    <p class="kind"><span>${i ? "waits for the" : "the"} ${kind === "member" ? "key group" : kind}</span><span>${Number.isFinite(adds) && adds > 50 && `+ ${duration(adds)}`}</span></p>
     <h3>${run.stages[stage] ? html`<a href="#stage${stage}">${name || kind}</a>` : name || kind}</h3>
     <p>${withCode(text)}</p>
   </li>`;

@@ -14,7 +14,8 @@ export class Run {
     for (const name of lists) this[name] ??= [];
     for (const name of series) view.history[name] ??= [];
     this.holds = this.holds.filter(hold => hold.links?.length);
-    if (this.member) this.member.keyGroups ??= [];
+    if (this.member) this.member = {keyGroups: [], standbys: [], ...this.member};
+    this.upgrades = view.upgrades;
     this.program = view.program;
     this.history = view.history;
     this.splitCounts = view.splits ?? [];

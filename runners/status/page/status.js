@@ -6,6 +6,7 @@ import {marks, second} from "./format.js";
 import {graph} from "./graph.js";
 import {holds} from "./holds.js";
 import {draw, html} from "./html.js";
+import {stages} from "./member.js";
 import {Run} from "./run.js";
 import {headline, verdict} from "./verdict.js";
 
@@ -21,7 +22,7 @@ function show() {
   const width = main.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
   main.classList.toggle("gone", gone && !run.ended);
   main.classList.toggle("mild", run.mild);
-  draw(main, [verdict(run, width), figures(run), holds(run), graph(run, width), details(run), footer]);
+  draw(main, [verdict(run, width), figures(run), holds(run), run.member && stages(run) || graph(run, width), details(run), footer]);
   const {level, word} = headline(run);
   document.title = `${marks[level]} ${word}: ${run.program.name}`;
 }

@@ -72,14 +72,15 @@ function rowsOf({rows, watermark, next}) {
     <p class="after">${next !== undefined && html`<a href="?${following}">The next rows</a>`}</p>`;
 }
 
-function listOf({tables}) {
+function listOf({tables, partial}) {
   if (!tables.length) return html`<p class="soft">This job has no table that can be queried.</p>`;
   return html`<table>
-    <thead><tr><th>table</th><th class="wide-only">key</th><th class="wide-only">value</th><th class="number">rows</th><th class="number">complete up to</th></tr></thead>
+    <thead><tr><th>table</th><th class="wide-only">key</th><th class="wide-only">value</th><th class="number">${partial ? "rows here" : "rows"}</th><th class="number">complete up to</th></tr></thead>
     <tbody>${tables.map(table => html`<tr><td><a href="tables/${encodeURIComponent(table.name)}"><b>${table.name}</b></a></td>
       <td class="wide-only"><code>${table.key}</code></td><td class="wide-only"><code>${table.value}</code></td>
       <td class="number">${count(Number(table.rows.text))}</td><td class="number">${time(table.watermark)}</td></tr>`)}</tbody>
-  </table>`;
+  </table>
+  ${partial && html`<p class="after soft">This list is about the key groups of this member. Open a table to read the rows of all members.</p>`}`;
 }
 
 const address = () => location.origin + location.pathname + (String(parameters) && `?${parameters}`);

@@ -3,7 +3,7 @@
 import {eventTime} from "./eventtime.js";
 import {clock, counted, marks, nanos, percent, short, sum, timeOf} from "./format.js";
 import {html, withCode} from "./html.js";
-import {memberHeadline} from "./member.js";
+import {memberHeadline, memberWaits, share} from "./member.js";
 
 const words = {watch: "Watch", wrong: "Trouble"};
 
@@ -38,7 +38,12 @@ function end(run) {
 }
 
 function withoutFinding(run) {
-  if (run.member && run.state !== "restarting") return memberHeadline(run);
+  if (!run.member || run.state === "restarting") return runHeadline(run);
+  const head = runHeadline(run);
+  return memberHeadline(run) ?? {...head, why: `${head.why} ${share(run.member)}`};
+}
+
+function runHeadline(run) {
   if (run.state === "starting") {
     return {word: "Starting", what: "The run is starting", why: "It opens its sources, and restores its state if it has one. Nothing is read yet."};
   }
@@ -53,20 +58,22 @@ function withoutFinding(run) {
   if (run.catchingUp) return {word: "Catching up", what: "The run reads what came before it started", why};
   const splits = sum(run.splitCounts.map(counts => counts.all));
   if (splits > 0 && splits === sum(run.splitCounts.map(counts => counts.idle))) {
+    if (run.member) return {word: "Idle", what: "Nothing comes in here", why: "All splits that this member reads are idle."};
     return {word: "Idle", what: "Nothing comes in", why: "All splits are idle. Windows that are open wait for the next element."};
   }
-  const lost = sum(run.history.dropped);
+  const lost = sum(run.history.dropped), here = run.member ? " here" : "";
   // A screen reader says each change of the sentence, so numbers stay out of it.
-  if (lost) return {word: "Healthy", what: "Nothing is wrong now", why: `The run has lost ${counted(lost, "element")} in ${run.span}. “Late and lost” says where.`};
-  return {word: "Healthy", what: "Nothing is wrong", why: `No element was lost in ${run.span}. There is nothing to do.`};
+  if (lost) return {word: "Healthy", what: `Nothing is wrong${here} now`, why: `The run has lost ${counted(lost, "element")} in ${run.span}. “Late and lost” says where.`};
+  return {word: "Healthy", what: `Nothing is wrong${here}`, why: `No element was lost in ${run.span}. There is nothing to do.`};
 }
 
 export function verdict(run, width) {
   const head = headline(run), {name, host, version, started} = run.program;
   const others = run.findings.filter(finding => finding !== head.finding);
+  if (head.finding && memberWaits(run)) others.push(memberWaits(run));
   return html`<div class="top">
     <span><b>${name}</b>${host && ` on ${host}`}${version && `, ${version}`}, started ${run.since(started)} ago</span>
-    <span>${run.tables.length > 0 && !run.member && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
+    <span>${run.tables.length > 0 && html`<a href="tables">${counted(run.tables.length, "table")}</a> · `}${run.gone && !run.ended ? "no answer" : run.state} · <b>${clock(run.now, run.now)}</b> UTC</span>
   </div>
   <div class="verdict ${!run.endless && "bounded"}">
     <div class="says">

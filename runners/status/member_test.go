@@ -26,9 +26,9 @@ func member(now time.Time) runners.Report {
 			{Name: "Prices", Watermark: model.MaxTimestamp}, // other members have its splits
 		},
 		Stages: []runners.StageReport{
-			{Transforms: []string{"Orders", "Parse"}, Tasks: 2, PerSecond: 1000, Busiest: .04, Watermark: mark},
+			{Transforms: []string{"Orders", "Parse"}, Tasks: 2, Elements: read, PerSecond: 1000, Busiest: .04, Watermark: mark},
 			{Transforms: []string{"Prices"}, Tasks: 2, Ended: 2, Watermark: model.MaxTimestamp},
-			{Transforms: []string{"Revenue", "Totals"}, Tasks: 2, PerSecond: 990, Busiest: .61, Limits: true, Wait: 640 * time.Millisecond, Watermark: mark},
+			{Transforms: []string{"Revenue", "Totals"}, Tasks: 2, Elements: read, PerSecond: 990, Busiest: .61, Limits: true, Wait: 640 * time.Millisecond, Watermark: mark},
 		},
 		Groupings:  []runners.GroupingReport{{Name: "Revenue", OnTime: read, Watermark: mark}},
 		Sinks:      []runners.SinkReport{{Name: "Totals", Elements: read / 100}},
@@ -114,6 +114,18 @@ func TestTheHealthOfAMember(t *testing.T) {
 			r.want("healthz", c.healthy, "")
 			r.want("readyz", c.ready, c.says)
 		})
+	}
+}
+
+func TestASourceThatIsReadElsewhereDoesNotHideHowFarAMemberIs(t *testing.T) {
+	r := member(began)
+	r.Stages[1].Watermark = model.MinTimestamp
+	if got, want := complete(r), r.Stages[2].Watermark; got != want {
+		t.Errorf("it has reached %v, and not %v", got, want)
+	}
+	r.Sources[1].Splits = []runners.SplitReport{{ID: "prices/0"}}
+	if got := complete(r); got != model.MinTimestamp {
+		t.Errorf("with a split that has no watermark, it has reached %v", got)
 	}
 }
 

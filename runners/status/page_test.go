@@ -128,7 +128,7 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		{"member", 30, member, "Nothing is wrong here|2 of the 32 key groups of orders|lag at most 1.5 s|4.2 MB|2 s ago|took 25 ms; 60 steps|Orders, then Parse|no split is open here|have reached 02:13:11|" +
 			"990/s|61 %|640 ms|the busiest stage|77.0 kB from the local disk and 900 B over the network|follows the log|being made\t2,500|1 table", "state directory|heckpoint|queued|all is read|▲|■"},
 		{"member-hangs", 30, changed(member, hangs(false)), "■ Trouble since 02:12:44|does not return|■ Revenue hangs", "Healthy"},
-		{"member-held-back", 40, heldBack, "▲ Watch|Who holds it back?|waits for the key group|Orders, key group 5|▲ holds the watermark", "Healthy|■"},
+		{"member-held-back", 40, heldBack, "▲ Watch|Who holds it back?|waits for the key group|Orders, key group 5|▲ Orders, key group 5 holds the watermark", "Healthy|■"},
 		{"member-catching-up", 5, catchingUp, "Catching up|2 of the 32", "Healthy"},
 		{"member-standby", 5, standby, "keeps copies of 1|standby for 1|being made\t–", "Healthy|Stages"},
 		{"member-saving", 5, saving, "▲ Waiting|saves the app|Stop the other members", "upgrade|old version|-app"},

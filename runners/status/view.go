@@ -130,13 +130,26 @@ func computed(r runners.Report) model.Timestamp {
 	if len(r.Stages) == 0 {
 		return model.MinTimestamp
 	}
+	stages := r.Stages
+	if r.Member != nil { // it has no edges
+		if awake := slices.DeleteFunc(slices.Clone(stages), func(s runners.StageReport) bool { return readsNothing(r, s) }); len(awake) > 0 {
+			stages = awake
+		}
+	}
 	lowest := model.MaxTimestamp
-	for i, s := range r.Stages {
+	for i, s := range stages {
 		if !slices.ContainsFunc(r.Edges, func(e runners.EdgeReport) bool { return e.From == i }) {
 			lowest = min(lowest, s.Watermark)
 		}
 	}
 	return lowest
+}
+
+// readsNothing reports whether s begins with a source whose splits are idle, or with other members. Its watermark holds nothing back.
+func readsNothing(r runners.Report, s runners.StageReport) bool {
+	return slices.ContainsFunc(r.Sources, func(src runners.SourceReport) bool {
+		return slices.Contains(s.Transforms, src.Name) && src.Waiting == 0 && !slices.ContainsFunc(src.Splits, func(x runners.SplitReport) bool { return !x.Idle })
+	})
 }
 
 // lastCommit is that of the sink that has waited longest. It is zero until all have committed. A member commits in steps.

@@ -77,9 +77,10 @@ export function remark(run, i) {
   const hotKey = stage.hotKey && `key ${stage.hotKey.key} has ${percent(stage.hotKey.share)}`;
   const calls = stage.calls && `${counted(stage.calls.waiting, "call")}, the oldest ${nanos(stage.calls.oldestNanos)}`;
   const silence = silent && `${silent.id} is silent`;
+  const elsewhere = run.holds.map(hold => hold.links.at(-1)).find(cause => cause.kind === "member" && cause.stage === i);
   if (finding) {
     const brief = {
-      "run-fails": `failed in ${finding.subject || "this stage"}`, "hot-key": hotKey, "call-hangs": calls, "watermark-stands": silence || run.member && "holds the watermark",
+      "run-fails": `failed in ${finding.subject || "this stage"}`, "hot-key": hotKey, "call-hangs": calls, "watermark-stands": elsewhere ? `${elsewhere.name} holds the watermark` : silence,
       "step-hangs": `${finding.subject || "a step"} hangs`, "commit-hangs": "a commit hangs",
       "elements-dropped": "drops late elements", "falls-behind": "falls behind", "set-aside": "has set elements aside",
     }[finding.kind];
@@ -88,7 +89,7 @@ export function remark(run, i) {
   if (silence || hotKey) return ["", silence || hotKey];
   if (stage.tasks > 0 && stage.ended === stage.tasks) return ["soft", run.member ? "nothing to do here" : "done"];
   if (stage.blocked) return ["soft", `${stage.blocked} of ${stage.tasks} tasks wait for room`];
-  if (stage.limits && stage.busiest > 0) return ["", run.stages.some(other => other.blocked) ? "limits the run" : "the busiest stage"];
+  if (stage.limits && stage.busiest > (run.member ? 0.01 : 0)) return ["", run.stages.some(other => other.blocked) ? "limits the run" : "the busiest stage"];
   if (calls) return ["soft", calls];
   return ["soft", source >= 0 && run.splitCounts[source].all > 0 ? counted(run.splitCounts[source].all, "split") : ""];
 }

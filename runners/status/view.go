@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/millrace/millrace/model"
@@ -23,6 +24,7 @@ type view struct {
 	LastCommit time.Time       `json:"lastCommit,omitzero"`
 	Progress   number          `json:"progress"`
 	History    summary         `json:"history"`
+	Upgrades   bool            `json:"upgrades,omitempty"`
 }
 
 type splitCounts struct {
@@ -39,10 +41,13 @@ const (
 )
 
 func newView(p program, r runners.Report, past summary) view {
-	v := view{Program: p, Report: r, Complete: complete(r), LastCommit: lastCommit(r), Progress: number(progress(r)), History: past}
+	v := view{Program: p, Report: r, Complete: complete(r), LastCommit: lastCommit(r), Progress: number(progress(r)), History: past, Upgrades: upgrades(r)}
 	if r.Member != nil {
 		member := *r.Member
 		member.KeyGroups, v.Report.Member = keyGroups(r), &member
+		if r.State != runners.Running {
+			member.Standbys = nil
+		}
 	}
 	v.Report.Sources = slices.Clone(r.Sources)
 	for i, source := range r.Sources {
@@ -125,13 +130,26 @@ func computed(r runners.Report) model.Timestamp {
 	if len(r.Stages) == 0 {
 		return model.MinTimestamp
 	}
+	stages := r.Stages
+	if r.Member != nil { // it has no edges
+		if awake := slices.DeleteFunc(slices.Clone(stages), func(s runners.StageReport) bool { return readsNothing(r, s) }); len(awake) > 0 {
+			stages = awake
+		}
+	}
 	lowest := model.MaxTimestamp
-	for i, s := range r.Stages {
+	for i, s := range stages {
 		if !slices.ContainsFunc(r.Edges, func(e runners.EdgeReport) bool { return e.From == i }) {
 			lowest = min(lowest, s.Watermark)
 		}
 	}
 	return lowest
+}
+
+// readsNothing reports whether s begins with a source whose splits are idle, or with other members. Its watermark holds nothing back.
+func readsNothing(r runners.Report, s runners.StageReport) bool {
+	return slices.ContainsFunc(r.Sources, func(src runners.SourceReport) bool {
+		return slices.Contains(s.Transforms, src.Name) && src.Waiting == 0 && !slices.ContainsFunc(src.Splits, func(x runners.SplitReport) bool { return !x.Idle })
+	})
 }
 
 // lastCommit is that of the sink that has waited longest. It is zero until all have committed. A member commits in steps.
@@ -164,9 +182,14 @@ func progress(r runners.Report) float64 {
 	return sum / float64(len(r.Sources))
 }
 
-// waits reports whether r is of a member that tries to join, while another version has the key groups.
+// waits reports whether r is of a member that tries to join, while others have the key groups and must leave first.
 func waits(r runners.Report) bool {
 	return r.Member != nil && r.Member.Waits != "" && (r.State == runners.Starting || r.State == runners.Running)
+}
+
+// upgrades reports whether the member waits for another version. Otherwise, one that waits is to save, restore or drain the app.
+func upgrades(r runners.Report) bool {
+	return waits(r) && strings.HasPrefix(r.Member.Waits, "members with another pipeline")
 }
 
 // keyGroups are those that a member has now. While it does not run, its report has those that it had last.

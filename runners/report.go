@@ -57,7 +57,7 @@ type Report struct {
 	SetAside int64         `json:"setAside,omitempty"`
 	Tables   []TableReport `json:"tables,omitempty"`
 
-	// Member is nil except on the runner on Kafka. That runner has no findings, holds, edges, rates or checkpoints.
+	// Member is nil except on the runner on Kafka. That runner has no edges, commits or checkpoints.
 	Member *MemberReport `json:"member,omitempty"`
 }
 

@@ -36,6 +36,8 @@ type Task struct {
 	said    Times // what the log has
 	whole   bool  // the next log is to have everything
 	told    bool  // the task was told what time it is
+	// Taken is how many records its blocks have had.
+	Taken int64
 	// Live is how many bytes the state had when the task was opened. Its log may have had more.
 	Live int
 	// of is the identity of the state, and begins the log if that is written as a whole. Unsaid is what the log
@@ -207,6 +209,7 @@ func (t *Task) TakeBy(data []byte, by []engine.BatchCoder) error {
 		return fmt.Errorf("%v: %s: reading a block: %w", n.Site, n.Name, err)
 	}
 	out := t.task.Watermark()
+	t.Taken += int64(rows)
 	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Idle: t.firstIdle}); err != nil {
 		return err
 	}

@@ -188,7 +188,7 @@ func (t *trial) stepHangs(stage int) runners.Finding {
 	age := slices.MaxFunc(t.Tasks[stage], func(a, b Task) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
 	harm := "No checkpoint gets past it."
 	if t.Report.Member != nil {
-		harm = "Its key group stands still."
+		harm = "So " + t.task(slices.IndexFunc(t.Tasks[stage], func(x Task) bool { return x.InStep == age })) + " stands still."
 	}
 	return runners.Finding{
 		Kind: runners.StepHangs, Severity: runners.Wrong, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckAfter,
@@ -220,9 +220,13 @@ func (t *trial) watermarksStand() (list []runners.Finding) {
 			t.sourceStands(&f, c.stage.Head, cause)
 			f.What = stands + f.What
 		case runners.MemberLink:
+			group := ", " + t.task(t.lowestOut(cause.Stage)) + " holds the watermark"
+			if slices.ContainsFunc(list, func(f runners.Finding) bool { return strings.HasSuffix(f.What, group) }) { // in another of its stages
+				continue
+			}
 			f.Subject = t.plan.Stages[cause.Stage].Head.Name
 			f.What, f.Why = stands+cause.Name+" holds the watermark", cause.Text
-			f.ToDo = []string{"Look at the member that has this key group: its findings say why. The metric `key_group_lag_seconds` has a series for each key group of a member."}
+			f.ToDo = []string{"Look at the member that has this key group: its findings say why. The metric `millrace_key_group_lag_seconds` has a series for each key group of a member."}
 		default: // it has a finding of its own
 			continue
 		}

@@ -157,7 +157,7 @@ func (t *trial) follow(s *plan.Stage, first, stands bool) []runners.Link {
 	task, feeds := t.Tasks[s.ID][i], s.Feeds
 	if task.Elsewhere && !first && (len(feeds) == 0 || task.Out < t.out(t.lowestFeed(feeds, true).ID)) {
 		return []runners.Link{{
-			Kind: runners.MemberLink, Name: fmt.Sprintf("%s, key group %d", verb(s.Head), i), Stage: s.ID, Watermark: task.Out,
+			Kind: runners.MemberLink, Name: verb(s.Head) + ", " + t.task(i), Stage: s.ID, Watermark: task.Out,
 			Text: "This member does not work on that key group. Another member has it, or it is being restored.",
 		}}
 	}
@@ -306,7 +306,7 @@ func (t *trial) hang(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
 		if task.InStep >= hangsAfter {
 			return &runners.Link{
-				Kind: runners.TaskLink, Name: fmt.Sprintf("%s, task %d", verb(t.plan.Stages[stage].Head), i), Stage: stage, Watermark: task.Out,
+				Kind: runners.TaskLink, Name: verb(t.plan.Stages[stage].Head) + ", " + t.task(i), Stage: stage, Watermark: task.Out,
 				Text: fmt.Sprintf("It has been in one step since %s.", t.clock(t.now.Add(-task.InStep))),
 			}
 		}
@@ -318,6 +318,13 @@ func (t *trial) hang(stage int) *runners.Link {
 		}
 	}
 	return nil
+}
+
+func (t *trial) task(i int) string {
+	if t.Report.Member != nil {
+		return fmt.Sprint("key group ", i)
+	}
+	return fmt.Sprint("task ", i)
 }
 
 // anyHang returns the last task or call of the pipeline that does not return. Those before it may be its victims.

@@ -43,8 +43,6 @@ type Sight struct {
 	Report runners.Report
 	// Tasks are by the ID of their stage. They are nil while no attempt is under way.
 	Tasks [][]Task
-	// Moves rises whenever the process has other tasks than before.
-	Moves int
 	// Holder asks a task what holds its watermark.
 	Holder func(stage, task int) engine.Holder
 	// SetsAside says that the run sets elements aside.
@@ -114,8 +112,8 @@ type Verdict struct{ report runners.Report }
 
 // Look takes a sight, about one each second. It takes over the report in it.
 func (j *Judge) Look(s Sight) *Verdict {
-	if s.Tasks == nil || s.Report.Restart.Restarts+s.Moves != j.attempt || j.marks == nil {
-		j.attempt, j.past, j.marks = s.Report.Restart.Restarts+s.Moves, nil, make([]mark, len(j.plan.Stages))
+	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.marks == nil {
+		j.attempt, j.past, j.marks = s.Report.Restart.Restarts, nil, make([]mark, len(j.plan.Stages))
 		j.calls, j.splits = map[[2]int]call{}, nil
 	}
 	t := &trial{Judge: j, Sight: s, now: s.Report.Now, holders: map[[2]int]engine.Holder{}}
@@ -190,7 +188,7 @@ func (t *trial) sample() {
 	for _, s := range r.Sources {
 		x.read[s.Name] = source.Progress{Done: s.Done, Total: s.Total}
 	}
-	if t.past == nil {
+	if t.past == nil && (r.Member == nil || r.Elapsed < ratesOver) { // a member may have been without key groups for a while
 		t.past = []sample{x.zero(t.now.Add(-r.Elapsed))}
 	}
 	for len(t.past) > 1 && t.now.Sub(t.past[1].at) >= time.Minute {
@@ -286,7 +284,8 @@ func (t *trial) watchSplits() {
 	for _, src := range t.Report.Sources {
 		stage := t.stageOf(src.Name)
 		// A source that cannot read, or has an end, is not silent.
-		reads := endless(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hang(stage) == nil
+		reads := endless(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hang(stage) == nil &&
+			(t.Report.Member == nil || t.anyHang() == nil) // a key group does all its stages by turns
 		for i := range src.Splits {
 			x := &src.Splits[i]
 			w := t.splits[splitID{src.Name, x.ID}]

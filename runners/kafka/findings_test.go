@@ -59,7 +59,9 @@ func TestCodeThatHangsIsAFindingOfItsMemberAndOthersNameItsKeyGroup(t *testing.T
 
 	w.until("the member blames its source, and wants to be replaced", func() bool {
 		list := kafka.ReportAfter(hangs.Job, time.Hour).Findings
-		return slices.ContainsFunc(list, func(f runners.Finding) bool { return f.Kind == runners.StepHangs && f.Subject == "numbers" && f.Stuck })
+		return slices.ContainsFunc(list, func(f runners.Finding) bool {
+			return f.Kind == runners.StepHangs && f.Subject == "numbers" && f.Stuck && strings.Contains(f.Why, "key group 1")
+		})
 	})
 	w.until("the other names the key group", func() bool {
 		list := kafka.ReportAfter(waits.Job, time.Hour).Findings

@@ -18,20 +18,23 @@ type figures struct {
 	counts     map[*model.Node]engine.Counts    // of the key groups that it had
 	last       [][]keygroup.Look                // of those that it had at its end
 	dropped    map[int][]runners.DroppedElement // by stage
-	moves      int                              // rises when a key group opens or leaves
+	stages     map[int]runners.StageReport      // the sums of the key groups that it had
 	lastStep   time.Duration
 	lastStepAt time.Time
 }
 
-func (f *figures) retire(looks []keygroup.Look, last bool) {
-	if f.moves++; last {
+func (f *figures) retire(u *unit, last bool) {
+	looks := u.looks
+	if last {
 		f.last = append(f.last, looks)
 		return
 	}
 	if f.counts == nil {
-		f.counts = map[*model.Node]engine.Counts{}
+		f.counts, f.stages = map[*model.Node]engine.Counts{}, map[int]runners.StageReport{}
 	}
-	for _, l := range looks {
+	for id, l := range looks {
+		busy, _, _ := u.meter.read(id, time.Time{})
+		f.stages[id] = runners.StageReport{Elements: f.stages[id].Elements + l.Elements, Busy: f.stages[id].Busy + busy}
 		for n, c := range l.Counts {
 			c.Waiting, c.Rows = 0, 0 // they are with the next owner
 			c.Add(f.counts[n])
@@ -81,16 +84,16 @@ func (s *session) sight(now time.Time) reports.Sight {
 		return sum
 	})
 	for _, st := range pl.Stages {
-		addStage(&r, st, groups)
+		addStage(&r, st, groups, s.figures.stages[st.ID])
 		r.LastDropped = append(r.LastDropped, s.figures.dropped[st.ID]...)
 	}
 	tasks := s.tasks(&r, units)
-	return reports.Sight{Report: r, Tasks: tasks, Moves: s.figures.moves, Holder: s.holder}
+	return reports.Sight{Report: r, Tasks: tasks, Holder: s.holder}
 }
 
 // addStage adds a stage to r, and its watermark to the part of r that is about its head.
-func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look) {
-	stage := runners.StageReport{Transforms: []string{st.Head.Name}, Tasks: len(groups), Watermark: model.MaxTimestamp}
+func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look, past runners.StageReport) {
+	stage := runners.StageReport{Transforms: []string{st.Head.Name}, Tasks: len(groups), Watermark: model.MaxTimestamp, Elements: past.Elements, Busy: past.Busy}
 	for _, n := range st.Body {
 		stage.Transforms = append(stage.Transforms, n.Name)
 	}
@@ -108,8 +111,7 @@ func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look) {
 		default:
 			stage.Watermark = min(stage.Watermark, l.Watermark)
 		}
-		c := l.Counts[st.Head]
-		stage.Elements += c.Read + c.OnTime + c.Late + c.Dropped
+		stage.Elements += l.Elements
 		src.Done, src.Total, src.Waiting = src.Done+l.Done, src.Total+l.Total, src.Waiting+l.Waiting
 		for _, x := range l.Splits {
 			src.Splits = append(src.Splits, runners.SplitReport{ID: x.ID, Done: x.Done, Total: x.Total, Watermark: x.Watermark, Idle: x.Idle, Elements: x.Read})

@@ -240,7 +240,7 @@ func (s *session) giveUp(units []*unit, last bool) {
 	for _, u := range units {
 		if u.cancel(); s.units[u.index] == u {
 			delete(s.units, u.index)
-			s.figures.retire(u.looks, last)
+			s.figures.retire(u, last)
 		}
 	}
 	s.flow.forget()

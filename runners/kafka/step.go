@@ -262,8 +262,9 @@ func (t *transaction) commit(ctx context.Context) error {
 // write hands all records to the client.
 func (t *transaction) write(ctx context.Context) {
 	written, blocks, state := t.written, t.blocksTopic(), t.stateTopic()
+	var since time.Time // the client takes zero for now
 	put := func(topic string, group int, key, value []byte) *kgo.Record {
-		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value}
+		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value, Timestamp: since}
 		if t.producer.Produce(ctx, r, written); topic == blocks {
 			t.newest[group] = r
 		}
@@ -275,11 +276,13 @@ func (t *transaction) write(ctx context.Context) {
 		for _, r := range p.Log {
 			t.logged = append(t.logged, logged{put(state, p.unit.index, r.Key, r.Value), p.unit})
 		}
+		since = p.since // so that the wait for the step counts
 		for to, values := range p.Sent {
 			for _, v := range values {
 				t.last[to], t.bytes[to] = put(blocks, to, nil, v), t.bytes[to]+len(v)
 			}
 		}
+		since = time.Time{}
 		topic := ""
 		for _, r := range p.records {
 			if r.Topic != topic && !t.largest.Knows(r.Topic) {

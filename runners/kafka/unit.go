@@ -57,7 +57,8 @@ type unit struct {
 	pending    bool         // its last part is not committed yet
 	claim      *atomic.Bool // of that part
 	hurried    bool
-	cuts       int // since it was told to leave
+	sending    time.Time // when it made the first block of its next part, or zero
+	cuts       int       // since it was told to leave
 }
 
 // A snapshot is one that is being written.
@@ -81,6 +82,7 @@ type part struct {
 	unit    *unit
 	records []*kgo.Record
 	urgent  bool
+	since   time.Time // of its first block
 	// claim goes to the first who asks: the step that tries to commit the part, or the unit that abandons it.
 	claim *atomic.Bool
 }
@@ -156,7 +158,6 @@ func (u *unit) begin(saved journal.Saved) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.open, u.committed, u.logBegin, u.wholeAt = true, u.group.Next(), saved.Begin, saved.WholeAt
-	s.figures.moves++
 	s.refetch.send()
 	return nil
 }
@@ -187,6 +188,9 @@ func (u *unit) work() error {
 		due, err := u.piece()
 		if err != nil {
 			return err
+		}
+		if u.sending.IsZero() && u.group.Bytes() > 0 {
+			u.sending = time.Now()
 		}
 		dirty, urgent := u.group.Dirty()
 		if !u.pending && !u.hurried && (urgent || u.leaves() || u.full(u.s.flow.share()) || dirty && u.s.script != nil) {
@@ -221,7 +225,9 @@ func (u *unit) piece() (due model.Timestamp, err error) {
 		u.s.refetch.send()
 	}
 	if r != nil {
-		u.meter.sent = r.Timestamp
+		if !keygroup.IsNews(r.Value) {
+			u.meter.sent = r.Timestamp
+		}
 		err = g.Take(r.Offset, r.Value, now)
 		u.meter.sent = time.Time{}
 	}
@@ -298,7 +304,7 @@ func (u *unit) answer() (err error) {
 			return err
 		}
 		if u.pending = p.Part != nil; u.pending {
-			u.claim = new(atomic.Bool)
+			u.claim, p.since, u.sending = new(atomic.Bool), u.sending, time.Time{}
 			p.records, p.claim = append(u.outlet.Take(), s.asideRecords(p.Aside)...), u.claim
 		}
 		u.look()

@@ -98,7 +98,7 @@ export function standbys(run) {
 export function stages(run) {
   if (!run.stages.length || !run.member.keyGroups.some(group => !group.restoring)) return;
   const rows = run.stages.map((stage, i) => ({...stage, i}));
-  return section("stages", "Stages", "Wait is how long the last records were on their way through Kafka to a stage, in the slowest key group.", table(rows,
+  return section("stages", "Stages", "Wait is how long the last records were on their way to a stage, in the slowest key group.", table(rows,
     ["stage", "long", stage => stageCell(run, stage)],
     ["elements", "number", stage => stage.elements > 0 ? rate(stage.perSecond) : none],
     ["busy", "number busy", stage => html`<div class="meter"><b class="wide-only"><i style="width:${100 * stage.busiest}%"></i></b><span>${percent(stage.busiest)}</span></div>`],

@@ -13,7 +13,9 @@ import (
 // A Look says how a stage stands in one key group.
 type Look struct {
 	blocks.Mark
-	Counts   map[*model.Node]engine.Counts
+	Counts map[*model.Node]engine.Counts
+	// Elements is how many the stage has read or received.
+	Elements int64
 	Standing engine.Standing
 	// Others has the mark of the stage in each key group, as far as this one has heard. It is nil if they are not told.
 	Others []blocks.Mark
@@ -38,7 +40,7 @@ func (g *Group) Look() []Look {
 			}
 		}
 		if s.spool != nil {
-			l.Counts = maps.Clone(s.spool.counts)
+			l.Counts, l.Elements = maps.Clone(s.spool.counts), s.spool.counts[s.spool.sink].Written
 			if !s.out.ended() {
 				l.Watermark = g.reached(s)
 			}
@@ -47,6 +49,7 @@ func (g *Group) Look() []Look {
 		}
 		l.Standing, l.Dropped = s.task.Engine().Standing(), s.task.Engine().TakeDropped()
 		count(l.Counts, s.task)
+		l.Elements = s.task.Taken + l.Counts[s.Head].Read
 		if r := s.reader; r != nil {
 			p, _ := s.task.Progress() // the next Read returns its error
 			l.Splits, l.Waiting, l.Done, l.Total = s.task.Engine().AppendSplits(nil), len(r.waiting()), p.Done, p.Total

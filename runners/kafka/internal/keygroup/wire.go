@@ -73,6 +73,11 @@ func (p *Plan) header(sender, room int) []byte {
 	return binary.BigEndian.AppendUint16(b, uint16(sender))
 }
 
+// IsNews reports whether a record has no blocks.
+func IsNews(record []byte) bool {
+	return len(record) >= headerSize && binary.BigEndian.Uint16(record[9:]) == ofNews
+}
+
 // pack adds a frame to the records of a sender.
 func (p *Plan) pack(records [][]byte, sender int, f frame) [][]byte {
 	size := binary.MaxVarintLen64 + frameHead + len(f.body)

@@ -6,6 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
 )
 
 // paned groups by windows that differ between keys. It does all that byWindow cannot:
@@ -47,6 +48,7 @@ type paned struct {
 	joint      bool // what is emitted belongs to one update, whatever window it is from
 	rows       bool // windows that never end are rows of a table; see isRow
 	renews     bool // the trigger begins anew after each pane; see isBare
+	sessions   bool // the windows are windowing.Sessions, and never come apart
 	compares   bool // panes can be compared, by their encodings
 	saying     cells.Value
 	encoded    [2][]byte // scratch
@@ -82,6 +84,8 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate,
 	_, plain := trigger.(triggers.Default)
 	g.holding = !plain || w.Strategy.Timestamps != model.EndOfWindow || g.windows.merging != nil && w.Strategy.Panes == model.Retracting
 	g.windows.partAccs = newPartAccs(w, acc.accs)
+	_, g.sessions = g.windows.merging.(windowing.Sessions)
+	g.sessions = g.sessions && g.windows.partAccs == nil
 	g.windows.extra = g.holding || w.Strategy.Panes == model.Retracting
 	if !plain { // the default trigger remembers nothing
 		g.windows.cells = g.tree.Size()

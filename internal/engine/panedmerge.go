@@ -23,8 +23,18 @@ func (g *paned) windowFor(k cells.Entry, w model.Window, n int64) (i int, ok boo
 // place finds or opens w among k's windows, and merges what must be merged. It returns the
 // index of the window that now holds w.
 func (g *paned) place(k cells.Entry, w model.Window) int {
-	if n := g.windows.only(k); n != 0 && g.windows.at(n).window == w { // the usual case
-		return 0
+	if n := g.windows.only(k); n != 0 { // the usual cases
+		o := g.windows.at(n)
+		if o.window == w {
+			return 0
+		}
+		if g.sessions && o.window.Overlaps(w) { // the result is known, so w needs no window of its own
+			if target := o.window.Span(w); target != o.window {
+				g.grow(n, target)
+			}
+			o.changed = true
+			return 0
+		}
 	}
 	i, found := g.windows.search(k, w)
 	if found {

@@ -101,22 +101,25 @@ func (l *stampedList[T]) place(at model.Timestamp) (r, i int) {
 	return r, i
 }
 
-// insert puts an element into a run. It divides a run that gets too long.
+// insert puts an element into a run. It divides a run that is full.
 func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
 	if r == len(l.Runs) {
 		l.Runs = append(l.Runs, nil)
 	}
-	run := slices.Insert(l.Runs[r], i, e)
-	if len(run) <= runLen {
-		l.Runs[r] = run
-		return
+	if run := l.Runs[r]; len(run) >= runLen {
+		half := runLen / 2
+		if i == len(run) { // elements in order leave full runs
+			half = i
+		}
+		l.Runs = slices.Insert(l.Runs, r+1, append(make([]stamped[T], 0, runLen), run[half:]...))
+		clear(run[half:])
+		if l.Runs[r] = run[:half]; i >= half {
+			r, i = r+1, i-half
+		}
+	} else if n := len(run); n == cap(run) && n > 0 { // a key that has had several gets many more
+		l.Runs[r] = append(make([]stamped[T], 0, min(4*n, runLen)), run...)
 	}
-	half := runLen / 2
-	if i == runLen { // elements in order leave full runs
-		half = runLen
-	}
-	l.Runs = slices.Insert(l.Runs, r+1, slices.Clone(run[half:]))
-	l.Runs[r] = slices.Clip(run[:half])
+	l.Runs[r] = slices.Insert(l.Runs[r], i, e)
 }
 
 // run returns the index of the first run that begins at or after a time.

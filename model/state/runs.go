@@ -69,8 +69,13 @@ func (l *list[T]) EachExpiry(visit func(*model.Timestamp)) {
 // seek returns the place of the first item at or after t. It is never the beginning of a run,
 // except of the first one.
 func (l *list[T]) seek(t model.Timestamp) place {
-	if n := len(l.runs); t == never && n > 0 {
+	switch n := len(l.runs); { // most ranges begin before the list, or end behind it
+	case n == 0:
+		return place{}
+	case t == never || l.end(n-1).at < t:
 		return place{n - 1, len(l.runs[n-1].items)}
+	case t <= l.runs[0].items[0].at:
+		return place{}
 	}
 	r, end := 0, len(l.runs) // two binary searches; closures would double what Go compiles for each T
 	for r < end {
@@ -79,9 +84,6 @@ func (l *list[T]) seek(t model.Timestamp) place {
 		} else {
 			end = mid
 		}
-	}
-	if r == 0 {
-		return place{}
 	}
 	items := l.runs[r-1].items
 	i, end := 0, len(items)

@@ -76,8 +76,9 @@ type queue struct {
 
 const (
 	defaultBuffered = 64 << 20
-	// mostFetched and mostOfPartition limit what a broker sends at once, compressed.
-	mostFetched     = 32 << 20
+	// mostFetched and mostOfPartition limit what a broker sends at once, compressed. Small records take
+	// some seven times as much once they are decoded.
+	mostFetched     = 8 << 20
 	mostOfPartition = 1 << 20
 	// longestWait is how long a broker that has nothing lets a fetch wait. A partition whose
 	// pause has ended may wait as long for the fetch of others.

@@ -208,7 +208,11 @@ func (m *mainFlags) report(o *Options, logger *slog.Logger) {
 	case m.progress <= 0:
 		o.Progress = nil
 	case o.Progress == nil:
-		o.Progress = func(r runners.Report) { logger.Info("progress", "report", r.String()) }
+		o.Progress = func(r runners.Report) {
+			if o.Runner != kafkaRunner || r.Member != nil { // until it has found its app, a member has nothing to tell
+				logger.Info("progress", "report", r.String())
+			}
+		}
 	}
 	o.ProgressEvery = m.progress
 }

@@ -187,6 +187,14 @@ func (s *screen) Filter(op *engine.Op, emit any) any {
 	return typed.Elem().Interface()
 }
 
+func (s *screen) Sieve(op *engine.Op) func(*model.Meta, reflect.Value) bool {
+	rules := s.rules.Of(op.Node)
+	if rules == nil {
+		return nil
+	}
+	return func(m *model.Meta, element reflect.Value) bool { return s.setsAside(op, rules, m, element) }
+}
+
 // setsAside sets the element aside if one of the rules says so.
 func (s *screen) setsAside(op *engine.Op, rules []*Rule, m *model.Meta, element reflect.Value) bool {
 	var sum string

@@ -24,6 +24,8 @@ type Job struct {
 	AllowDropped bool
 	// Loads says that the host passes on which tasks are loaded; see [Mark].
 	Loads bool
+	// Numbered has the names that the pipeline gave to some stages, by those that the host has given them.
+	Numbered map[string]string
 	// Screen, if set, returns what sets elements aside for a new task.
 	Screen func() engine.Screen
 

@@ -210,6 +210,7 @@ func (t *Task) TakeBy(data []byte, by []engine.BatchCoder) error {
 	}
 	out := t.task.Watermark()
 	t.Taken += int64(rows)
+	t.task.Sift(int(data[0]), batch)
 	if err := t.task.Receive(engine.Message{Port: int(data[0]), Batch: batch, Rows: rows, Watermark: model.MinTimestamp, Idle: t.firstIdle}); err != nil {
 		return err
 	}

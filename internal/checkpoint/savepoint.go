@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -127,6 +128,20 @@ func find(fs vfs.FS, path string, keyGroups int) (*Copied, error) {
 	c := &Copied{directory: d, from: base, Manifest: base.manifest}
 	c.SinksCommitted, c.sinksLost, err = d.committed(base)
 	return c, err
+}
+
+// InUse returns an error if a process has the checkpoint's state directory open.
+func (c *Copied) InUse() error {
+	if _, err := c.fs.Stat(c.join(lockName)); err != nil {
+		return nil
+	}
+	lock, err := c.lockWithin(time.Second) // others may ask the same just now
+	if err == nil {
+		return lock.Close()
+	} else if errors.Is(err, ErrLocked) {
+		return err
+	}
+	return nil // such as a disk that can only be read
 }
 
 // CopyTo makes dir a state directory with this checkpoint alone, as [Transfer.CopyTo] does.

@@ -17,6 +17,8 @@ type Screen interface {
 	// Filter returns an Emit that takes the place of emit, which takes the input of op. It calls [Op.SetAside] for the
 	// elements that it does not pass on.
 	Filter(op *Op, emit any) any
+	// Sieve is Filter for elements that are given by reflection. It returns nil while it looks for none of op.
+	Sieve(op *Op) (setsAside func(m *model.Meta, element reflect.Value) bool)
 	// Armed reports whether a filter of the task still looks for an element.
 	Armed() bool
 }

@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/fit"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/journal"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/runners/kafka/internal/savepoints"
@@ -23,7 +27,7 @@ import (
 // An errand is what a member must do alone. It joins under a protocol that no other member has, so it gets all key groups or none,
 // and its steps are fenced as those of any member.
 type errand struct {
-	does string
+	does, done string
 	// first says that it comes before any key group is opened, and still that no time passes and no source is read.
 	first, still bool
 	run          func(*session) error // nil if the key groups end by themselves
@@ -31,12 +35,20 @@ type errand struct {
 	needless func() bool
 }
 
+// outcome says that an errand which was stopped has failed. A script must not go on as if it were done. E may be nil.
+func (e *errand) outcome(err error) error {
+	if e != nil && err == runners.ErrStopped {
+		return fmt.Errorf("the member was stopped before the app was %s; start it again", e.done)
+	}
+	return err
+}
+
 func (j *job) errand() *errand {
 	switch {
 	case j.SaveTo != "":
-		return &errand{does: "saves the app", still: true, run: (*session).save}
+		return &errand{does: "saves the app", done: "saved", still: true, run: (*session).save}
 	case j.Drain:
-		return &errand{does: "drains the app"}
+		return &errand{does: "drains the app", done: "drained"}
 	}
 	return nil
 }
@@ -79,7 +91,7 @@ func (s *session) save() error {
 	err := savepoints.Write(s.SaveTo, s.job.pipeline, time.Now(), func(to keygroup.Future) (err error) {
 		for _, u := range s.owned() {
 			if !u.visit(s.ctx, func() { err = engine.Guarded(func() error { return u.group.Export(to) }) }) {
-				return errLost
+				return errors.New("the member has stopped, or lost its key groups, before it had written all; start it again")
 			}
 			if err != nil {
 				return err
@@ -90,7 +102,12 @@ func (s *session) save() error {
 	if err != nil {
 		return keygroup.Permanent(fmt.Errorf("saving %s to %s: %w", s.App, s.SaveTo, err))
 	}
-	s.Logger.Info("the app is saved", "to", s.SaveTo, "to do", "go on from there with -state-dir, or with -restore; if the app goes on, too, results come twice")
+	saved := *s.plan.Versions[len(s.plan.Versions)-1]
+	saved.Saved, saved.Renamed = s.SaveTo, nil
+	if err := s.commitRecords(&kgo.Record{Topic: s.plansTopic(), Value: saved.Encode()}); err != nil {
+		return keygroup.Permanent(fmt.Errorf("%s is saved to %s, but that could not be noted in the app: %w", s.App, s.SaveTo, err))
+	}
+	s.Logger.Info("the app is saved", "to", s.SaveTo, "to do", "go on from there with -state-dir, or with -restore; if this app runs again, too, each later result comes twice")
 	return nil
 }
 
@@ -104,9 +121,15 @@ func (a *app) origin(ctx context.Context, p *model.Pipeline) (*savepoints.Found,
 		return nil, a.explain(err)
 	}
 	from, err := savepoints.Find(ctx, a.Restore, p, fit.Options{AllowChangedIO: a.AllowChangedIO}, a.Logger)
-	if err != nil {
+	switch {
+	case err != nil && all == nil:
 		return nil, fmt.Errorf("restoring %s: %w", a.Restore, err)
-	} else if all == nil {
+	case err != nil && all[0].From == "":
+		return nil, fmt.Errorf("restoring %s: %w\n%s has state already; leave -restore out to go on with that", a.Restore, err, a.App)
+	case err != nil:
+		a.Logger.Warn("the checkpoint of -restore is not found; the app was restored before, and goes on", "from", all[0].From, "error", err, "to do", "leave -restore out")
+		return nil, nil
+	case all == nil:
 		return from, nil
 	}
 	return nil, errors.Join(a.checkOrigin(all, from), from.Close())
@@ -120,18 +143,34 @@ func (a *app) checkOrigin(all []*versions.Version, from *savepoints.Found) error
 	return keygroup.Permanent(fmt.Errorf("restoring %s: %s has state already, and has not begun with %s; leave -restore out to go on with that state, or %s", a.Restore, a.App, from.Name(), a.anew()))
 }
 
-// restore writes the first snapshots of a new app, if the runner names a checkpoint.
-func (j *job) restore(ctx context.Context, a *app) error {
+// accepted returns the checkpoint that the app must still begin with, if it can. It makes no topic, since those would fix the
+// number of key groups.
+func (j *job) accepted(ctx context.Context) (*savepoints.Found, error) {
+	if j.Restore == "" {
+		return nil, nil
+	}
+	a, err := j.find(ctx, j.pipeline, false)
+	if err != nil {
+		return nil, err
+	}
+	defer a.close()
 	from, err := a.origin(ctx, j.pipeline)
 	if from == nil {
-		return err
+		return nil, err
 	}
-	defer from.Close()
-	if err := errors.Join(from.Diff.Err(a.AllowDropped), from.Check(a.KeyGroups)); err != nil {
-		return fmt.Errorf("restoring %s: %w", a.Restore, err)
+	if err := errors.Join(from.Diff.Err(a.AllowDropped), from.Check(a.KeyGroups), from.InUse()); err != nil {
+		return nil, errors.Join(fmt.Errorf("restoring %s: %w", a.Restore, err), from.Close())
+	}
+	return from, nil
+}
+
+// restore writes the first snapshots of a new app. From may be nil.
+func (j *job) restore(ctx context.Context, a *app, from *savepoints.Found) error {
+	if from == nil {
+		return nil
 	}
 	if err := j.sessions(ctx, a, 0, &errand{
-		does: "restores the app", first: true, run: func(s *session) error { return s.bringIn(from) },
+		does: "restores the app", done: "restored", first: true, run: func(s *session) error { return s.bringIn(from) },
 		needless: func() bool { all, _ := a.readPlans(ctx); return all != nil },
 	}); err != nil {
 		return err
@@ -154,7 +193,9 @@ func (s *session) bringIn(from *savepoints.Found) error {
 	}
 	first.Topics, first.From = s.id, from.Name()
 	s.funeral.send()
-	err = from.Import(s.ctx, s.blocks, s.LocalDir, func(group int, of *keygroup.Snapshot) error {
+	s.Logger.Info("the member writes the app's first state", "from", s.Restore)
+	scratch := filepath.Join(cmp.Or(s.LocalDir, os.TempDir()), s.names()+"restore") // the next try removes what a kill leaves
+	err = from.Import(s.ctx, s.blocks, scratch, func(group int, of *keygroup.Snapshot) error {
 		for part := range slices.Chunk(journal.Snapshot(of.Step, of.Values), snapshotRecords) {
 			var records []*kgo.Record
 			for _, r := range part {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -123,6 +124,9 @@ func TestTheWayFromOneMachineToSeveralAndHome(t *testing.T) {
 	w.reads(880)
 	saver := w.start(func(r *kafka.Runner) { r.SaveTo = between })
 	w.until("the member says why it waits", func() bool { return strings.Contains(saver.about().Waits, "saves the app when they have all left") })
+	saver.Stop()
+	saver.fails("stopped before the app was saved")
+	saver = w.start(func(r *kafka.Runner) { r.SaveTo = between })
 	a.stop()
 	b.stalls(kmsg.Fetch, 1030) // so blocks are on their way
 	b.Stop()
@@ -133,7 +137,8 @@ func TestTheWayFromOneMachineToSeveralAndHome(t *testing.T) {
 	c := w.start(func(r *kafka.Runner) { next(r); r.Restore = between })
 	w.reads(1490)
 	c.stop()
-	w.start(func(r *kafka.Runner) { next(r); r.SaveTo = home }).endsWell()
+	w.must(os.RemoveAll(between))
+	w.start(func(r *kafka.Runner) { next(r); r.Restore, r.SaveTo = between, home }).endsWell() // it has begun with that
 	w.alone(home, w.feed.each, 3)
 	w.finishAs(everything)
 }
@@ -176,7 +181,13 @@ func TestWhatCannotBeRestoredOrSavedIsSaid(t *testing.T) {
 	w.alone(dir, 100, 2)
 	w.start(func(r *kafka.Runner) { r.SaveTo = ended }).fails("app has not run")
 	w.start(func(r *kafka.Runner) { r.Restore = ended }).fails("there is no checkpoint")
-	w.start(func(r *kafka.Runner) { r.App, r.KeyGroups, r.Restore = "odd", 3, dir }).fails("3 key groups cannot take over the 128")
+	w.start(func(r *kafka.Runner) { r.KeyGroups, r.Restore = 3, dir }).fails("3 key groups cannot take over the 128") // and that does not fix their number
+	w.start(func(r *kafka.Runner) { r.Restore = "." }).fails("neither a state directory")
+	running := direct.Runner{Checkpoints: direct.Checkpoints{Dir: dir}, Logger: slog.New(slog.DiscardHandler)}.Start(t.Context(), w.pipeline())
+	w.until("the direct runner runs", func() bool { return running.Report().State == runners.Running })
+	w.start(func(r *kafka.Runner) { r.Restore = dir }).fails("the direct runner is still at work there")
+	running.Stop()
+	<-running.Done()
 	w.runs(version2)
 	w.start(func(r *kafka.Runner) { r.Restore = dir }).fails("state fine", "-allow-dropped-state")
 	w.runs(sums)
@@ -185,6 +196,16 @@ func TestWhatCannotBeRestoredOrSavedIsSaid(t *testing.T) {
 	w.start(func(r *kafka.Runner) { r.SaveTo = dir }).fails("it has state already")
 	w.alone(ended, w.feed.each, 2)
 	w.start(func(r *kafka.Runner) { r.App, r.Restore = "other", ended }).fails("its input has ended")
+}
+
+func TestAnAppThatGoesOnAfterItWasSavedWarns(t *testing.T) {
+	w := newWorld(t)
+	w.ran()
+	w.start(func(r *kafka.Runner) { r.SaveTo = t.TempDir() }).endsWell()
+	m := w.start(nil)
+	if w.finish(m); !strings.Contains(m.said(), "goes on after it was saved") {
+		t.Errorf("the log is %s", m.said())
+	}
 }
 
 // An endless feed may get more splits.

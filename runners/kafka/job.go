@@ -70,6 +70,12 @@ func (j *job) run(ctx context.Context) {
 
 // work finds the app, and does what the runner says.
 func (j *job) work(ctx context.Context) error {
+	from, err := j.accepted(ctx)
+	if err != nil {
+		return err
+	} else if from != nil {
+		defer from.Close()
+	}
 	a, err := j.find(ctx, j.pipeline, j.SaveTo == "" && !j.Drain)
 	if err != nil {
 		return err
@@ -80,7 +86,7 @@ func (j *job) work(ctx context.Context) error {
 	}
 	j.warnings = reports.NewWarnings(j.pipeline, j.Logger)
 	defer j.watch(a)()
-	if err := j.restore(ctx, a); err != nil {
+	if err := j.restore(ctx, a, from); err != nil {
 		return err
 	}
 	all, _, err := a.admit(ctx)
@@ -104,7 +110,8 @@ func (j *job) prepare(ctx context.Context, a *app) error {
 }
 
 // sessions runs one after another, until one ends well or for good.
-func (j *job) sessions(ctx context.Context, a *app, fingerprint uint64, e *errand) error {
+func (j *job) sessions(ctx context.Context, a *app, fingerprint uint64, e *errand) (err error) {
+	defer func() { err = e.outcome(err) }()
 	decide, _ := direct.Delays(j.Restart) // Check has seen its error
 	for troubles := 0; ; {
 		s := newSession(ctx, j, a, fingerprint, e)
@@ -182,7 +189,7 @@ func (j *job) whyWait(e *errand) (why, do string) {
 		return fmt.Sprintf("other members have the key groups of %s; this one %s when they have all left", j.App, e.does), "stop them, unless they do the same"
 	}
 	return fmt.Sprintf("members with another pipeline have the key groups of %s; this one takes over when they have all left", j.App),
-		"stop them if this is an upgrade; if it is another program, give it another -app"
+		"stop them if this is an upgrade; nothing, if one of them restores, saves or drains the app; if it is another program, give it another -app"
 }
 
 // wait notes why the member has no key groups; "" says that it has joined.

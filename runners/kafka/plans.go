@@ -89,6 +89,11 @@ func (a *app) adopt(ctx context.Context) (*keygroup.Plan, error) {
 		return nil, err
 	}
 	earlier, own := all[:len(all)-1], all[len(all)-1]
+	if own.Drained {
+		a.Logger.Warn("the app is drained: it reads no more input, and ends when all its windows have fired")
+	} else if len(earlier) > 0 && earlier[len(earlier)-1].Saved != "" && a.SaveTo == "" {
+		a.Logger.Warn("the app goes on after it was saved", "to", earlier[len(earlier)-1].Saved, "to do", "nothing, unless a run has gone on from there: then stop one of the two, or each result comes twice")
+	}
 	if len(earlier) == 0 || !bytes.Equal(earlier[len(earlier)-1].Encode(), own.Encode()) {
 		ctx, cancel := context.WithTimeout(ctx, brokers.AnswerLimit)
 		defer cancel()

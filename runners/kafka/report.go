@@ -91,6 +91,22 @@ func (s *session) sight(now time.Time) reports.Sight {
 	return reports.Sight{Report: r, Tasks: tasks, Holder: s.holder}
 }
 
+// heard returns the watermark that the key groups of a stage which are not idle have told, or MinTimestamp.
+func heard(st *plan.Stage, groups [][]keygroup.Look) model.Timestamp {
+	lowest := model.MaxTimestamp
+	for _, looks := range groups[:min(1, len(groups))] {
+		for _, m := range looks[st.ID].Others {
+			if !m.Idle {
+				lowest = min(lowest, m.Watermark)
+			}
+		}
+	}
+	if lowest == model.MaxTimestamp {
+		return model.MinTimestamp
+	}
+	return lowest
+}
+
 // addStage adds a stage to r, and its watermark to the part of r that is about its head.
 func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look, past runners.StageReport) {
 	stage := runners.StageReport{Transforms: []string{st.Head.Name}, Tasks: len(groups), Watermark: model.MaxTimestamp, Elements: past.Elements, Busy: past.Busy}
@@ -118,6 +134,7 @@ func addStage(r *runners.Report, st *plan.Stage, groups [][]keygroup.Look, past 
 		}
 	}
 	if idle && stage.Watermark == model.MaxTimestamp {
+		highest = max(highest, heard(st, groups))
 		stage.Watermark = highest
 	}
 	slices.SortFunc(src.Splits, func(a, b runners.SplitReport) int { return cmp.Or(len(a.ID)-len(b.ID), cmp.Compare(a.ID, b.ID)) })

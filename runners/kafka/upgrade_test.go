@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,6 +137,51 @@ func TestStateAndBlocksFollowTheirFormerNames(t *testing.T) {
 	w.reads(2000)
 	m.stop()
 	w.finishAs(version2, w.start(nil))
+}
+
+// A sharded ledger has one shard.
+type sharded struct{ *ledger }
+
+func (sharded) Shards() int { return 1 }
+
+func TestSinksWithShardsMayChangePlaces(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 400
+	ledgers := map[string]*ledger{"a": new(ledger), "b": new(ledger)}
+	writes := func(names ...string) {
+		w.build = func(p *model.Pipeline) {
+			numbers := transforms.Read(p, w.feed)
+			for _, name := range names {
+				transforms.Write(transforms.Map(numbers, func(n int64) string { return fmt.Sprint(name, n) }), sharded{ledgers[name]}, model.Name(name))
+			}
+		}
+	}
+	writes("a", "b")
+	w.feed.release(200)
+	old := w.start(func(r *kafka.Runner) { r.CommitEvery = time.Hour })
+	w.until("elements wait for the sinks", func() bool { r := old.Report(); return len(r.Stages) > 0 && r.Stages[2].Watermark >= 200*100_000 })
+	old.cancel()
+	<-old.Done()
+	writes("b", "a")
+	w.feed.release(400)
+	w.start(nil).endsWell()
+	for name, l := range ledgers {
+		if lines := l.lines(); len(lines) != 3*400+10 || slices.ContainsFunc(lines, func(line string) bool { return line[:1] != name }) {
+			t.Errorf("the sink %s has %d lines, from %s to %s", name, len(lines), lines[0], lines[len(lines)-1])
+		}
+	}
+}
+
+// The sample is of a program that numbered the stages of such sinks. Elements wait in them.
+func TestStoredTopicsOfFormat1WithShards(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 400
+	w.build = func(p *model.Pipeline) { transforms.Write(sums(p, w.feed), sharded{w.ledger}, model.Name("ledger")) }
+	w.load("testdata/format1-shards.json.gz", "")
+	w.feed.release(400)
+	if w.start(nil).endsWell(); !slices.Equal(w.ledger.lines(), w.expected(sums)) {
+		t.Errorf("the results are %v", w.ledger.lines())
+	}
 }
 
 var store = flag.Bool("store", false, "write the sample of stored topics anew; only a new format may do that, to a new file")

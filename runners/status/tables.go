@@ -90,6 +90,8 @@ func (h *Handler) query(ctx context.Context, q runners.Query) (runners.Answer, i
 		return found, http.StatusBadRequest, err
 	case h.watcher.closing.Err() != nil:
 		return found, http.StatusServiceUnavailable, errors.New("the server is closing")
+	case ctx.Err() != nil && h.watcher.report().Member != nil: // it names the key groups
+		return found, http.StatusServiceUnavailable, fmt.Errorf("no answer within %v; ask again: %w", patience, err)
 	case ctx.Err() != nil:
 		return found, http.StatusServiceUnavailable, fmt.Errorf("no answer within %v: the job is starting, waits for a restart, or a task hangs; see the status page, and ask again", patience)
 	case ended(h.watcher.report().State):

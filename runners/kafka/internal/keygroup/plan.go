@@ -38,15 +38,25 @@ type Plan struct {
 // NewJob plans p. Each sink that does not write in the step's transaction gets a stage of its own, in which its elements
 // wait. Otherwise it would prepare and commit in each step.
 func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*blocks.Job, error) {
-	job, err := blocks.NewJob(p.Spread(func(n *model.Node) any {
+	p = p.Spread(func(n *model.Node) any {
 		if s, ok := n.Spec.(spreading); ok && !inStep(n) {
 			return s.Spread(1) // one batch at a time keeps the order
 		}
 		return nil
-	}), groups)
+	})
+	// A sink with shards brings its own stage. That has a number, which would pass to another sink's if the two change places.
+	numbered := map[string]string{}
+	for _, n := range p.Nodes() {
+		if s, ok := n.Spec.(spreading); ok && s.Spread(1) == nil {
+			own := n.Inputs[0].Producer
+			numbered[n.Name+versions.SinkStage], own.Name = own.Name, n.Name+versions.SinkStage
+		}
+	}
+	job, err := blocks.NewJob(p, groups)
 	if err != nil {
 		return nil, err
 	}
+	job.Numbered = numbered
 	job.AllowDropped = true // package versions has asked about that
 	// A script says itself what comes first.
 	job.Loads = !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {

@@ -38,6 +38,7 @@ type Found struct {
 	manifest  *checkpoint.Manifest
 	committed bool
 	copyTo    func(dir string) error
+	inUse     func() error       // nil if nobody can tell
 	bucket    objectstore.Bucket // nil if it is on a disk
 }
 
@@ -59,8 +60,11 @@ func Find(ctx context.Context, place string, p *model.Pipeline, o fit.Options, l
 func (f *Found) find(ctx context.Context, place string, log *slog.Logger) (err error) {
 	if !objectstore.IsURL(place) {
 		c, err := checkpoint.Find(vfs.Default, place, cells.DefaultKeyGroups)
-		if err == nil {
+		if errors.Is(err, checkpoint.ErrForeign) { // whose advice is for a new state directory
+			return errors.New("it is neither a state directory of the direct runner, nor a checkpoint in one")
+		} else if err == nil {
 			f.manifest, f.committed, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
+			f.inUse = c.InUse
 		}
 		return err
 	}
@@ -93,6 +97,17 @@ func (f *Found) fit() *fit.Fit {
 	return fit.New(f.plan, f.manifest, f.Diff, model.MaxTimestamp) // tasks turn their clock back themselves
 }
 
+// InUse returns an error if the direct runner still goes on from the checkpoint. A savepoint may be of a run that does.
+func (f *Found) InUse() error {
+	if f.inUse == nil || f.manifest.Savepoint != "" {
+		return nil
+	}
+	if err := f.inUse(); err != nil {
+		return fmt.Errorf("the direct runner is still at work there, and all its later results would come twice; stop it first: %w", err)
+	}
+	return nil
+}
+
 // Check says why that many key groups cannot go on from the checkpoint.
 func (f *Found) Check(groups int) error {
 	const again = "start the program once more with that state directory"
@@ -119,14 +134,14 @@ func (f *Found) Check(groups int) error {
 	return nil
 }
 
-// Import calls take with the first snapshot of each key group. It works on a copy of the checkpoint in a new folder below scratch.
-func (f *Found) Import(ctx context.Context, job *blocks.Job, scratch string, take func(group int, s *keygroup.Snapshot) error) (err error) {
+// Import calls take with the first snapshot of each key group. It works on a copy of the checkpoint in the folder dir, which
+// it empties before and after.
+func (f *Found) Import(ctx context.Context, job *blocks.Job, dir string, take func(group int, s *keygroup.Snapshot) error) (err error) {
 	p := &past{fit: f.fit(), plan: f.plan, groups: job.Groups, readings: map[string]keygroup.Reading{}}
 	if err := p.readSources(ctx); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(scratch, "millrace-restore-")
-	if err != nil {
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)

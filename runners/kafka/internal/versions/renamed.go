@@ -7,7 +7,6 @@ import (
 
 	"github.com/millrace/millrace/internal/blocks"
 	"github.com/millrace/millrace/internal/origin"
-	"github.com/millrace/millrace/model"
 )
 
 // This file follows model.FormerName.
@@ -15,13 +14,18 @@ import (
 // SinkStage ends the name of the stage in which elements wait for a sink.
 const SinkStage = "/Reshuffle"
 
-// renamed returns v with the names that p has now, and the new names of its stages. That is nil if none has one.
-func (v Version) renamed(p *model.Pipeline) (_ *Version, stages map[string]string, err error) {
+// renamed returns v with the names that job has now, and the new names of its stages. That is nil if none has one.
+func (v Version) renamed(job *blocks.Job) (_ *Version, stages map[string]string, err error) {
 	names := slices.Collect(maps.Keys(v.Places))
 	for _, s := range v.Stages {
 		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStage))
 	}
-	now, places := origin.Renamed(names, p), v.Places
+	now, places := origin.Renamed(names, job.Plan.Pipeline), v.Places
+	for name, number := range job.Numbered {
+		if !v.NamesSinks && v.Find(number) >= 0 {
+			now[number] = name
+		}
+	}
 	v.Stages, v.Places = slices.Clone(v.Stages), map[string]string{}
 	for name, place := range places {
 		v.Places[now[name]] = place

@@ -35,6 +35,10 @@ type Version struct {
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Drained says that the input counts as ended.
 	Drained bool `json:"drained,omitempty"`
+	// NamesSinks says that the stages of all sinks are named after them. Older programs numbered those of sinks with shards.
+	NamesSinks bool `json:"namesSinks,omitempty"`
+	// Saved says where the app was saved after this version had last run.
+	Saved string `json:"saved,omitempty"`
 	// From tells the checkpoint that the app has begun with from others. Only the first version has it.
 	From string `json:"from,omitempty"`
 }
@@ -92,7 +96,7 @@ func Of(job *blocks.Job) (*Version, error) {
 	}
 	h := fnv.New64a()
 	h.Write(v.Encode())
-	v.Fingerprint, v.Places = h.Sum64(), map[string]string{}
+	v.Fingerprint, v.Places, v.NamesSinks = h.Sum64(), map[string]string{}, true
 	for _, n := range job.Plan.Pipeline.Nodes() {
 		if place := engine.Describe(n); place != "" {
 			v.Places[n.Name] = place
@@ -130,7 +134,7 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 	if err != nil || last == nil {
 		return v, nil, err
 	}
-	if last, v.Renamed, err = last.renamed(job.Plan.Pipeline); err != nil {
+	if last, v.Renamed, err = last.renamed(job); err != nil {
 		return nil, nil, err
 	}
 	v.Drained = last.Drained

@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+// Sift sets the rows of a batch aside that the screen looks for. The sender of an exchange filters its elements, too. But a host
+// that never sends a batch again must call Sift before the task receives one.
+func (t *Task) Sift(port int, batch any) {
+	if t.cfg.Screen == nil || port > 0 {
+		return
+	}
+	head := t.ops[slices.IndexFunc(t.ops, func(o *Op) bool { return o.Node == t.cfg.Stage.Head })]
+	setsAside := t.cfg.Screen.Sieve(head)
+	if setsAside == nil || head.apart { // which filters for itself
+		return
+	}
+	records := reflect.ValueOf(batch).Elem()
+	rows, updates := records.FieldByName("Rows"), records.FieldByName("Updates").Addr().Interface().(*Updates)
+	kept := 0
+	for i := range rows.Len() {
+		row, m := rows.Index(i), model.Meta{}
+		if f := row.FieldByName("Meta"); f.IsValid() {
+			m = f.Interface().(model.Meta)
+		} else if f := row.FieldByName("Window"); f.IsValid() {
+			m.Window = f.Interface().(model.Window)
+		}
+		if element := head.input(row.Addr().Interface(), &m.Timestamp); element.IsValid() && setsAside(&m, element) {
+			updates.remove(kept)
+			continue
+		}
+		rows.Index(kept).Set(row)
+		kept++
+	}
+	rows.SetLen(kept)
+}
+
+// remove takes a row out of its update.
+func (u *Updates) remove(row int) {
+	for i := range u.Runs {
+		r := &u.Runs[i]
+		if int(r.From) > row {
+			r.From--
+		}
+		if int(r.To) > row {
+			r.To--
+		}
+	}
+	u.Runs = slices.DeleteFunc(u.Runs, func(r Run) bool { return r.From == r.To })
+}

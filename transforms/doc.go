@@ -27,11 +27,11 @@ import (
 func in(cs ...model.Input) []model.Input { return cs }
 
 // fused adds a transform that works element by element.
-func fused[T, U any](c model.PCollection[T], kind string, traits model.Traits, missing bool, fuse fuse[T, U], opts []model.Option) model.PCollection[U] {
+func fused[T, U any](c model.PCollection[T], kind string, traits model.Traits, missing bool, f func(*engine.Op, engine.Emit[U]) engine.Emit[T], opts []model.Option) model.PCollection[U] {
 	return model.Add1[U](c.Pipeline(), model.Definition{
 		Kind:    kind,
 		Class:   model.Fused,
-		Spec:    fuse,
+		Spec:    engine.FuseFunc(func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) }), // a call of fuse would compile one function more
 		Inputs:  in(c),
 		Err:     required(missing),
 		Traits:  traits,
@@ -39,11 +39,12 @@ func fused[T, U any](c model.PCollection[T], kind string, traits model.Traits, m
 	})
 }
 
-// A fuse is the FusedSpec with one output.
-type fuse[T, U any] func(op *engine.Op, next engine.Emit[U]) engine.Emit[T]
-
-// Fuse implements engine.FusedSpec.
-func (f fuse[T, U]) Fuse(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) }
+// fuse returns the FusedSpec of a transform with one output.
+//
+//go:noinline
+func fuse[T, U any](f func(op *engine.Op, next engine.Emit[U]) engine.Emit[T]) engine.FuseFunc {
+	return func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) }
+}
 
 // required returns an error if a function is missing.
 func required(missing bool) error {

@@ -18,9 +18,12 @@ import (
 // State: none.
 func EachPane[T any](c model.PCollection[T], opts ...model.Option) model.PCollection[T] {
 	return model.Add1[T](c.Pipeline(), model.Definition{
-		Kind:     "EachPane",
-		Class:    model.Fused,
-		Spec:     fuse[T, T](func(_ *engine.Op, next engine.Emit[T]) engine.Emit[T] { return next }),
+		Kind:  "EachPane",
+		Class: model.Fused,
+		Spec: fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+			op.PassRuns()
+			return next
+		}),
 		Inputs:   in(c),
 		EachPane: true,
 		Traits:   model.Traits{KeepsAll: true, KeepsKeys: true},

@@ -12,6 +12,28 @@ import (
 // State: none.
 func Filter[T any](c model.PCollection[T], keep func(T) bool, opts ...model.Option) model.PCollection[T] {
 	return fused(c, "Filter", model.Traits{KeepsKeys: true}, keep == nil, func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+		var kept []T // copies, since the parts between dropped elements would be short runs
+		var run engine.Elements
+		op.OnRun(func(in *engine.Elements) {
+			if kept == nil {
+				kept = make([]T, engine.RunLength)
+				run.Values, run.Times = kept, make([]model.Timestamp, engine.RunLength)
+			}
+			vs, kept, times, n := in.Values.([]T), kept, run.Times[:engine.RunLength], 0
+			op.EnterRun(in)
+			for i, t := range in.Times {
+				if in.At = i; keep(vs[i]) {
+					kept[n], times[n] = vs[i], t
+					n++
+				}
+			}
+			if run.Meta, run.Times = in.Meta, times[:n]; n > 0 && !op.EmitRun(&run) {
+				for i := range n {
+					next(run.MetaOf(i), &kept[i])
+				}
+			}
+			clear(kept[:n]) // they would keep the memory that they point to
+		})
 		return func(m *model.Meta, v *T) {
 			op.Enter(m, v)
 			if keep(*v) {

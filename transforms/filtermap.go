@@ -15,6 +15,27 @@ import (
 // State: none.
 func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep bool), opts ...model.Option) model.PCollection[U] {
 	return fused(c, "FilterMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+		var results []U
+		var run engine.Elements
+		op.OnRun(func(in *engine.Elements) {
+			if results == nil {
+				results = make([]U, engine.RunLength)
+				run.Values, run.Times = results, make([]model.Timestamp, engine.RunLength)
+			}
+			vs, us, times, n := in.Values.([]T), results, run.Times[:engine.RunLength], 0
+			op.EnterRun(in)
+			for i, t := range in.Times {
+				if in.At = i; fn(&vs[i], &us[n]) {
+					times[n] = t
+					n++
+				}
+			}
+			if run.Meta, run.Times = in.Meta, times[:n]; n > 0 && !op.EmitRun(&run) {
+				for i := range n {
+					next(run.MetaOf(i), &us[i])
+				}
+			}
+		})
 		out := new(U)
 		return func(m *model.Meta, v *T) {
 			op.Enter(m, v)

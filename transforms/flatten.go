@@ -24,9 +24,12 @@ func Flatten[T any](cs ...model.PCollection[T]) model.PCollection[T] {
 		inputs[i] = conform(c, w)
 	}
 	return model.Add1[T](cs[0].Pipeline(), model.Definition{
-		Kind:   "Flatten",
-		Class:  model.Fused,
-		Spec:   fuse[T, T](func(_ *engine.Op, next engine.Emit[T]) engine.Emit[T] { return next }),
+		Kind:  "Flatten",
+		Class: model.Fused,
+		Spec: fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+			op.PassRuns()
+			return next
+		}),
 		Inputs: inputs,
 		Traits: model.Traits{KeepsAll: true, KeepsKeys: true},
 		Err:    err,

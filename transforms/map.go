@@ -20,6 +20,26 @@ func Map[T, U any](c model.PCollection[T], fn func(T) U, opts ...model.Option) m
 
 func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []model.Option) model.PCollection[U] {
 	return fused(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+		var results []U
+		var run engine.Elements
+		op.OnRun(func(in *engine.Elements) {
+			if results == nil {
+				results = make([]U, engine.RunLength)
+				run.Values = results
+			}
+			vs, us := in.Values.([]T)[:len(in.Times)], results[:len(in.Times)]
+			op.EnterRun(in)
+			for i := range vs {
+				in.At = i
+				us[i] = fn(vs[i])
+			}
+			if run.Meta, run.Times = in.Meta, in.Times; !op.EmitRun(&run) {
+				for i := range us {
+					next(run.MetaOf(i), &us[i])
+				}
+			}
+			clear(us) // they would keep the memory that they point to
+		})
 		var u U
 		return func(m *model.Meta, v *T) {
 			op.Enter(m, v)

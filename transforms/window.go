@@ -53,6 +53,7 @@ func Window[T any](c model.PCollection[T], s model.WindowingStrategy, opts ...mo
 		if global {
 			return engine.Explode(op, &model.Windowing{}, next)
 		}
+		op.PassRuns()
 		return next
 	})
 	return model.Add1[T](c.Pipeline(), d)

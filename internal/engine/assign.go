@@ -79,6 +79,21 @@ func (a *assigner) one(m *model.Meta) (w model.Window, ok bool) {
 	return model.Window{}, false
 }
 
+// stretch is one for element i of a run. The elements from i up to end have the same window or slice. End is i if
+// one is not ok.
+func (a *assigner) stretch(e *Elements, i int) (w model.Window, end int) {
+	w, ok := a.one(e.MetaOf(i))
+	switch {
+	case !ok:
+		return w, i
+	case a.carried:
+		return w, len(e.Times)
+	}
+	for end = i + 1; end < len(e.Times) && w.Contains(e.Times[end]); end++ {
+	}
+	return w, end
+}
+
 func (a *assigner) slice(t model.Timestamp) slice {
 	w := a.slicing.Slice(t)
 	known := &a.recent[uint64(w.End)*0x9e3779b97f4a7c15>>58]

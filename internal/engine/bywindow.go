@@ -44,6 +44,7 @@ type byWindow struct {
 	merged          *cells.Table   // scratch
 	meta            model.Meta     // of the pane that fires
 	firing          firing
+	run             *paneRun // nil until a window fires in runs
 }
 
 // A lateRow is a record that comes after the end of its slice.
@@ -376,6 +377,10 @@ func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total, share
 	}
 	accs := t.Values.(cells.Folds)
 	pane := model.Pane{Timing: model.OnTime, First: true, Last: keep == nil}
+	if keep == nil && g.firesRuns(t) { // a result may share memory with an accumulator that is carried
+		g.fireRuns(w, pane, t, order)
+		return
+	}
 	fire := func(i cells.Entry) bool {
 		if shared && g.reached != nil && g.reached(cells.HashOf(t.Keys, i)) >= w.End {
 			return true

@@ -43,10 +43,10 @@
 // and side do not use each other:
 //
 //   - queue: windows in the order in which they are due.
-//   - task, op, pending, element, exchange, updates, batch, reshuffle, dropped, watermark,
+//   - task, op, pending, element, elements, exchange, updates, batch, reshuffle, dropped, watermark,
 //     inputs, barrier, source, reading, write, standing: a stage and its edges.
 //   - openwindows, merge, assign: the windows of an element, and the open windows of a key.
-//   - grouping, group, edge, bywindow, paned, parts, lift, saved: the groupings.
+//   - grouping, group, edge, bywindow, bywindowruns, paned, parts, lift, saved: the groupings.
 //   - keyed, savedkeyed, upgradekeyed: a user's DoFn with state and timers.
 //   - side, savedside: side inputs.
 //   - published, sortedentries: tables for queries.
@@ -56,7 +56,7 @@
 // would need all that exported.
 //
 // To read it, start with [Task], which is one instance of a stage. Fused transforms pass
-// elements to each other through [Emit]s. A sender (direct or lift) ends a stage, and a
+// elements to each other through [Emit]s, or in runs, as [Elements]. A sender (newDirect or lift) ends a stage, and a
 // [Receiver] begins one. The Receivers of groupings are byWindow, for windows that all
 // keys share, and paned, for windows and triggers that differ between keys. They know keys
 // and accumulators only by number; the code that knows their types is in edge.go. Package

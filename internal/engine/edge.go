@@ -48,6 +48,9 @@ func folding[K comparable, A any](fold *cells.Fold[A], out firer) accumulate {
 type firer struct {
 	// fire emits a pane of the key with number k and the accumulator with number a.
 	fire func(m *model.Meta, keys cells.Keys, k cells.Entry, accs cells.Folds, a cells.Entry)
+	// fireRun emits the panes of these entries of f.keys and accs, as the Values of out, which is the same in each call.
+	// It sets f.k before user code makes a result. It is nil if panes are fired one by one.
+	fireRun func(out *Elements, f *firing, accs cells.Folds, entries []cells.Entry)
 	// make makes a pane that may have to be taken back, and say emits it, or takes it back.
 	make func(keys cells.Keys, k cells.Entry, accs cells.Folds, a cells.Entry) (pane any)
 	say  func(m *model.Meta, pane any)

@@ -57,32 +57,6 @@ func windowingOf(n *model.Node) *model.Windowing {
 	return &w
 }
 
-// Sender implements [ExchangeSpec].
-func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
-	if !lifts(op.Node) {
-		return newDirect[K, V](op, port, s.Hash)
-	}
-	l := &lift[K, V, A]{
-		op:     op,
-		out:    newOutlet[Record[K, A]](op, port),
-		assign: newAssigner(windowingOf(op.Node)),
-		hash:   s.Hash,
-		by:     s.Combiner,
-	}
-	l.out.link.before = l.release
-	return Emit[model.KV[K, V]](l.take)
-}
-
-func newDirect[K comparable, V any](op *Op, port int, hash func(*K) uint64) Emit[model.KV[K, V]] {
-	d := &direct[K, V]{
-		op:     op,
-		out:    newOutlet[Record[K, V]](op, port),
-		assign: newAssigner(windowingOf(op.Node)),
-		hash:   hash,
-	}
-	return d.take
-}
-
 // Batch implements [ExchangeSpec].
 func (s *CombineSpec[K, V, A, O]) Batch(n *model.Node, _ int) any {
 	if lifts(n) {
@@ -104,6 +78,20 @@ func (s *CombineSpec[K, V, A, O]) Receiver(op *Op, outs [][]any) Receiver {
 		Merge: func(into, from *A) { *into = c.Merge(*into, *from) },
 	}
 	acc := folding[K](fold, firing1(next, func(acc *A) O { return c.Result(*acc) }))
+	var panes []model.KV[K, O]
+	acc.out.fireRun = func(out *Elements, f *firing, accs cells.Folds, entries []cells.Entry) {
+		if panes == nil {
+			panes = make([]model.KV[K, O], RunLength)
+			out.Values = panes
+		}
+		keys, slab, panes := f.keys.(*cells.Index[K]), accs.(*cells.Slab[A]), panes[:len(entries)]
+		for i, k := range entries {
+			f.k = k
+			panes[i].Key, panes[i].Value = *keys.At(k), c.Result(*slab.At(k))
+		}
+		op.emitRun(out)
+		clear(panes) // they would keep the memory of results
+	}
 	acc.tables = tablesOf[K](fold)
 	if u, ok := c.(model.Unmerger[A]); ok {
 		acc.tables.unmerge = func(into cells.Folds, j cells.Entry, from cells.Folds, i cells.Entry) {

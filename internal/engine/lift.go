@@ -13,11 +13,10 @@ import (
 // that end, an element may be late. It is then sent at once and alone, so that late panes
 // and drops are those of single elements.
 type lift[K comparable, V, A any] struct {
-	op     *Op
-	out    *outlet[Record[K, A]]
-	assign *assigner
-	hash   func(*K) uint64
-	by     folder[V, A]
+	op   *Op
+	out  *outlet[Record[K, A]]
+	hash func(*K) uint64
+	by   folder[V, A]
 
 	open    []*liftWindow[K, A] // in order of opening
 	current *liftWindow[K, A]
@@ -46,20 +45,63 @@ type lifted[A any] struct {
 // liftLimit bounds the accumulators that a lift holds back.
 const liftLimit = 1 << 16
 
-func (l *lift[K, V, A]) take(m *model.Meta, kv *model.KV[K, V]) {
-	l.op.Enter(m, kv)
-	if w, ok := l.assign.one(m); ok {
-		l.fold(w, kv)
-		return
+// Sender implements [ExchangeSpec]. What takes elements are closures, since Go compiles two functions for a method value.
+func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
+	if !lifts(op.Node) {
+		return newDirect[K, V](op, port, s.Hash)
 	}
-	ws, err := l.assign.assign(l.op, m)
-	if err != nil {
-		l.op.Fail(m, *kv, err)
-		return
+	l := &lift[K, V, A]{op: op, out: newOutlet[Record[K, A]](op, port), hash: s.Hash, by: s.Combiner}
+	l.out.link.before = l.release
+	assign := newAssigner(windowingOf(op.Node))
+	take := func(m *model.Meta, kv *model.KV[K, V]) {
+		op.Enter(m, kv)
+		if w, ok := assign.one(m); ok {
+			l.fold(w, kv)
+			return
+		}
+		ws, err := assign.assign(op, m)
+		if err != nil {
+			op.Fail(m, *kv, err)
+			return
+		}
+		for _, w := range ws {
+			l.fold(w, kv)
+		}
 	}
-	for _, w := range ws {
-		l.fold(w, kv)
-	}
+	op.OnRun(func(in *Elements) {
+		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
+		for i := 0; i < len(kvs); {
+			op.EnterRun(in)
+			in.At = i
+			w, end := assign.stretch(in, i)
+			if end == i || w.End <= op.task.late {
+				for end = max(end, i+1); i < end; i++ {
+					take(in.MetaOf(i), &kvs[i])
+				}
+				continue
+			}
+			c := l.current
+			if c == nil || c.window != w {
+				c = l.switchTo(w)
+			}
+			for hash, by := l.hash, l.by; i < end && l.held < liftLimit; i++ { // fold, without its checks of the window
+				in.At = i
+				kv := &kvs[i]
+				j, fresh := c.keys.Place(hash(&kv.Key), &kv.Key)
+				if fresh {
+					l.held++
+					c.folded = append(c.folded, lifted[A]{acc: by.New()})
+				}
+				v := &c.folded[j]
+				v.n++
+				v.acc = by.Add(v.acc, kv.Value)
+			}
+			if l.held >= liftLimit {
+				l.release(model.MaxTimestamp)
+			}
+		}
+	})
+	return Emit[model.KV[K, V]](take)
 }
 
 func (l *lift[K, V, A]) fold(w model.Window, kv *model.KV[K, V]) {
@@ -137,39 +179,37 @@ func (l *lift[K, V, A]) release(watermark model.Timestamp) {
 	l.current = nil
 }
 
-// A direct sends each element as it is.
-type direct[K comparable, V any] struct {
-	op     *Op
-	out    *outlet[Record[K, V]]
-	assign *assigner
-	hash   func(*K) uint64
-}
-
-func (d *direct[K, V]) take(m *model.Meta, kv *model.KV[K, V]) {
-	hash := d.hash(&kv.Key)
-	n := int64(1)
-	if m.Pane.Retraction {
-		n = -1
-	}
-	if w, ok := d.assign.one(m); ok {
-		*d.out.row(hash) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
-		if d.op.InUpdate() {
-			b := d.out.batches[d.out.link.taskOf(hash)]
-			b.Updates.add(len(b.Rows), d.op)
+// newDirect returns the sender that sends each element as it is.
+//
+//go:noinline
+func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Emit[model.KV[K, V]] {
+	out, assign := newOutlet[Record[K, V]](op, port), newAssigner(windowingOf(op.Node))
+	return func(m *model.Meta, kv *model.KV[K, V]) {
+		hash := hashOf(&kv.Key)
+		n := int64(1)
+		if m.Pane.Retraction {
+			n = -1
 		}
-		return
-	}
-	d.op.Enter(m, kv)
-	ws, err := d.assign.assign(d.op, m)
-	if err != nil {
-		d.op.Fail(m, *kv, err)
-		return
-	}
-	for _, w := range ws {
-		*d.out.row(hash) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
-		if d.op.InUpdate() {
-			b := d.out.batches[d.out.link.taskOf(hash)]
-			b.Updates.add(len(b.Rows), d.op)
+		if w, ok := assign.one(m); ok {
+			*out.row(hash) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			if op.InUpdate() {
+				b := out.batches[out.link.taskOf(hash)]
+				b.Updates.add(len(b.Rows), op)
+			}
+			return
+		}
+		op.Enter(m, kv)
+		ws, err := assign.assign(op, m)
+		if err != nil {
+			op.Fail(m, *kv, err)
+			return
+		}
+		for _, w := range ws {
+			*out.row(hash) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			if op.InUpdate() {
+				b := out.batches[out.link.taskOf(hash)]
+				b.Updates.add(len(b.Rows), op)
+			}
 		}
 	}
 }

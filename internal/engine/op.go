@@ -33,6 +33,10 @@ type Op struct {
 	unsettled *cells.TaskCells
 	prepare   func() ([]byte, error)
 	shard     sink.Shard // that prepare is for
+
+	next    []*Op           // those that take its first output
+	takeRun func(*Elements) // nil if it takes only single elements, or passes
+	passes  bool            // see PassRuns
 }
 
 // Counts say what an operator did with its elements. An element in several windows is on
@@ -117,8 +121,8 @@ func (o *Op) Fail(m *model.Meta, v any, err error) {
 
 // failHere is Fail for the element that Enter noted last.
 func (o *Op) failHere(err error) {
-	c := &o.task.cursor
-	o.Fail(c.meta, pointee(c.v), err)
+	m, v := o.task.cursor.element()
+	o.Fail(m, v, err)
 }
 
 // Failed reports whether the task has failed, so that a loop over user code can stop.
@@ -132,7 +136,7 @@ func (o *Op) Enter(m *model.Meta, v any) {
 	c.op, c.meta, c.v = o, m, v
 }
 
-// A cursor says whose user code runs, or ran last: that of op. V points to the element that it got.
+// A cursor says whose user code runs, or ran last: that of op. V points to the element that it got, or to the [Elements].
 type cursor struct {
 	op   *Op
 	meta *model.Meta
@@ -184,7 +188,8 @@ func (t *Task) panicked(r any) error {
 // blame returns cause as an error of the user code that the cursor names.
 func (t *Task) blame(cause error) *model.UserError {
 	if c := t.cursor; c.op != nil {
-		return c.op.userError(c.meta, pointee(c.v), cause)
+		m, v := c.element()
+		return c.op.userError(m, v, cause)
 	}
 	return &model.UserError{Transform: t.cfg.Stage.Head.Name, Site: t.cfg.Stage.Head.Site, Err: cause}
 }

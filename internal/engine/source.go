@@ -13,9 +13,7 @@ import (
 type Split = source.Split
 
 // A SourceHead opens the splits that a task is given.
-type SourceHead interface {
-	Open(ctx context.Context, s Split) (*SplitReader, error)
-}
+type SourceHead func(ctx context.Context, s Split) (*SplitReader, error)
 
 // A SplitReader is a [source.Reader] whose elements go to the outputs of its SourceHead.
 type SplitReader struct {
@@ -50,44 +48,48 @@ func (s *ReadSpec[T]) Splits(ctx context.Context, hint int) ([]Split, error) {
 
 // Head implements [SourceSpec].
 func (s *ReadSpec[T]) Head(op *Op, outs [][]any) SourceHead {
-	return &head[T]{op: op, src: s.Source, next: Tee[T](outs[0]), timed: needsTimes(op.Node)}
-}
-
-type head[T any] struct {
-	op   *Op
-	src  source.Source[T]
-	next Emit[T]
-	// timed says that elements need an event time.
-	timed bool
-}
-
-func (h *head[T]) Open(ctx context.Context, s Split) (*SplitReader, error) {
-	r, err := h.src.Open(ctx, s)
-	if err == nil && r == nil {
-		err = errors.New("the source returned neither a reader nor an error")
-	}
-	if err != nil {
-		return nil, err
-	}
-	if n, ok := source.As[interface{ NeedTimes() }](r); ok && h.timed {
-		n.NeedTimes()
-	}
-	m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-	next, op := h.next, h.op
-	first := int64(-1) // what Counts.Read is at the first element of a Poll
-	emit := func(v *T, ts model.Timestamp) {
-		if op.Counts.Read == first {
-			op.task.observe(Emitting)
+	next, timed := Tee[T](outs[0]), needsTimes(op.Node)
+	var vs []T // of run, which the readers of the task share
+	var run Elements
+	return func(ctx context.Context, split Split) (*SplitReader, error) {
+		r, err := s.Source.Open(ctx, split)
+		if err == nil && r == nil {
+			err = errors.New("the source returned neither a reader nor an error")
 		}
-		op.Counts.Read++
-		m.Timestamp = ts
-		next(m, v)
-		op.task.cursor.op = nil // the reader's own code again
+		if err != nil {
+			return nil, err
+		}
+		if n, ok := source.As[interface{ NeedTimes() }](r); ok && timed {
+			n.NeedTimes()
+		}
+		m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
+		first := int64(-1) // what Counts.Read is at the first element of a Poll
+		emit := func(v *T, ts model.Timestamp) {
+			if op.Counts.Read == first {
+				op.task.observe(Emitting)
+			}
+			op.Counts.Read++
+			m.Timestamp = ts
+			next(m, v)
+			op.task.cursor.op = nil // the reader's own code again
+		}
+		read := func(ctx context.Context, max int) (source.Status, error) {
+			first = op.Counts.Read
+			return r.Read(ctx, max, emit)
+		}
+		filler, fills := r.(source.Filler[T]) // not source.As: a wrapper must see each element
+		if !fills {
+			return &SplitReader{r, read}, nil
+		}
+		return &SplitReader{r, op.polling(&run, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
+			if vs == nil {
+				vs = make([]T, RunLength)
+				run.Values = vs
+			}
+			n := len(times)
+			return filler.Fill(ctx, vs[:n:n], times[:n:n])
+		}, read)}, nil
 	}
-	return &SplitReader{r, func(ctx context.Context, max int) (source.Status, error) {
-		first = op.Counts.Read
-		return r.Read(ctx, max, emit)
-	}}, nil
 }
 
 // AddSplit gives the task a split to read. Again says that a task of this run has read the
@@ -103,7 +105,7 @@ func (t *Task) AddSplit(s Split, again bool) error {
 func (t *Task) addSplit(s Split, again bool) {
 	defer t.recover()
 	t.cursor.op = nil
-	r, err := t.source.Open(t.cfg.Context, s)
+	r, err := t.source(t.cfg.Context, s)
 	if err != nil {
 		t.err = t.sourceError(s.ID, fmt.Errorf("opening: %w", err))
 		return

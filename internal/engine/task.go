@@ -18,6 +18,13 @@ type FusedSpec interface {
 	Fuse(op *Op, outs [][]any) any
 }
 
+// A FuseFunc is a function that is a [FusedSpec]. Go compiles one function for each type of a generic closure,
+// and three for a method of a generic type.
+type FuseFunc func(op *Op, outs [][]any) any
+
+// Fuse implements [FusedSpec].
+func (f FuseFunc) Fuse(op *Op, outs [][]any) any { return f(op, outs) }
+
 // An ExchangeSpec is the Spec of a [model.Exchange] node.
 type ExchangeSpec interface {
 	// Sender returns the Emit that takes the input of a port, in the upstream stage. It
@@ -245,7 +252,7 @@ func NewTask(cfg Config) (*Task, error) {
 }
 
 func (t *Task) build() error {
-	cfg, emits := &t.cfg, map[*model.Node]any{}
+	cfg, built := &t.cfg, map[*model.Node]fusedOp{}
 	s := cfg.Stage
 	for i := len(s.Body) - 1; i >= 0; i-- {
 		n := s.Body[i]
@@ -253,22 +260,23 @@ func (t *Task) build() error {
 		if !ok {
 			return fmt.Errorf("engine: %s: %T is no FusedSpec", n.Name, n.Spec)
 		}
-		op, outs := t.op(n), t.outs(n, emits)
+		op := t.op(n)
+		outs := t.outs(op, built)
 		t.cursor.op = op
-		emits[n] = op.Screened(spec.Fuse(op, outs))
+		built[n] = fusedOp{op, op.Screened(spec.Fuse(op, outs))}
 	}
 	t.cursor.op = nil // nil stands for the head
 	switch spec := s.Head.Spec.(type) {
 	case SourceSpec:
 		t.head = t.op(s.Head)
-		t.source = spec.Head(t.head, t.outs(s.Head, emits))
+		t.source = spec.Head(t.head, t.outs(t.head, built))
 		t.idleFor = IdleAfter(spec)
 		t.grows = Growing(spec) != nil
 		t.drift = MaxDrift(spec)
 		t.notes = Acknowledging(spec) != nil
 	case ExchangeSpec:
 		op := t.op(s.Head)
-		t.receiver = spec.Receiver(op, t.outs(s.Head, emits))
+		t.receiver = spec.Receiver(op, t.outs(op, built))
 		t.emitter, _ = t.receiver.(emitter)
 		t.in = newInputs(s, cfg.Of, op.apart)
 		for port := range s.Head.Inputs {
@@ -286,19 +294,28 @@ func (t *Task) op(n *model.Node) *Op {
 	return op
 }
 
-// outs lists the Emits that take each output of n. For an output that goes into an
+// A fusedOp is an op with the Emit that takes its input.
+type fusedOp struct {
+	op   *Op
+	emit any
+}
+
+// outs lists the Emits that take each output of from. For an output that goes into an
 // exchange, it makes a sender.
-func (t *Task) outs(n *model.Node, emits map[*model.Node]any) [][]any {
-	outs := make([][]any, len(n.Outputs))
-	for port, c := range n.Outputs {
+func (t *Task) outs(from *Op, built map[*model.Node]fusedOp) [][]any {
+	outs := make([][]any, len(from.Node.Outputs))
+	for port, c := range from.Node.Outputs {
 		for _, use := range c.Consumers {
+			to := built[use.Node]
 			if use.Node.Class == model.Exchange {
-				op := t.op(use.Node)
-				op.sends = true
-				outs[port] = append(outs[port], op.screened(use.Port, use.Node.Spec.(ExchangeSpec).Sender(op, use.Port)))
-				continue
+				to.op = t.op(use.Node)
+				to.op.sends = true
+				to.emit = to.op.screened(use.Port, use.Node.Spec.(ExchangeSpec).Sender(to.op, use.Port))
 			}
-			outs[port] = append(outs[port], emits[use.Node])
+			outs[port] = append(outs[port], to.emit)
+			if port == 0 {
+				from.next = append(from.next, to.op)
+			}
 		}
 	}
 	return outs

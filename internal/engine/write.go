@@ -64,17 +64,15 @@ func (s *WriteSpec[T]) Sweep(ctx context.Context, owner string) (int, error) {
 
 // Fuse implements [FusedSpec].
 func (s *WriteSpec[T]) Fuse(op *Op, _ [][]any) any {
-	w := &writer[T]{op: op, sink: s.Sink, ctx: op.Context()}
-	w.shard = op.number()
+	w := &writer[T]{op: op, sink: s.Sink, ctx: op.Context(), out: &shardWriter{op: op, shard: op.number()}}
 	if s.Shards > 0 {
-		w.shard.Of = min(w.shard.Of, s.Shards)
+		w.out.shard.Of = min(w.out.shard.Of, s.Shards)
 	}
-	op.OnPrepare(w.shard, w.prepare)
-	op.OnClose(w.close)
+	w.out.register()
 	op.OnBegin(w.begin)
 	windowing, write := op.Node.Inputs[0].Windowing, Emit[T](w.write)
 	if keyed, ok := any(s.Sink).(sink.Keyed[T]); ok && windowing.TakenBack != nil && takesUpserts(s.Sink) {
-		write = upserts(op, keyed.AppendKey, write)
+		write, w.upserts = upserts(op, keyed.AppendKey, write), true
 	}
 	return Explode(op, windowing, write)
 }
@@ -89,11 +87,31 @@ func takesUpserts(s any) bool {
 }
 
 type writer[T any] struct {
+	op   *Op
+	sink sink.Sink[T]
+	out  *shardWriter
+	to   sink.Writer[T]
+	ctx  context.Context
+	// upserts says that elements reach write through the function of that name, and so one by one.
+	upserts bool
+}
+
+// A shardWriter is the part of a writer that does not depend on the type of elements.
+type shardWriter struct {
 	op    *Op
-	sink  sink.Sink[T]
 	shard sink.Shard
-	to    sink.Writer[T]
-	ctx   context.Context
+	to    interface {
+		Prepare(context.Context) ([]byte, error)
+		Close() error
+	}
+}
+
+// register is not inlined, since Go would compile its method values for each type of elements.
+//
+//go:noinline
+func (w *shardWriter) register() {
+	w.op.OnPrepare(w.shard, w.prepare)
+	w.op.OnClose(w.close)
 }
 
 // number returns the shard of the op. It is numbered among all tasks, of all stages, that
@@ -112,17 +130,24 @@ func (o *Op) number() sink.Shard {
 // begin opens the writer before the first element. So a place that cannot be written to is
 // found before the work is done, and an empty result is written, too.
 func (w *writer[T]) begin() error {
-	if w.shard.Index >= w.shard.Of {
+	shard := w.out.shard
+	if shard.Index >= shard.Of {
 		return nil
 	}
-	to, err := w.sink.Open(w.op.Context(), w.shard)
+	to, err := w.sink.Open(w.op.Context(), shard)
 	if err == nil && to == nil {
 		err = errors.New("the sink returned neither a writer nor an error")
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
+		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, shard.Index, shard.Of, err)
 	}
-	w.to = to
+	w.to, w.out.to = to, to
+	if all, ok := to.(sink.AllWriter[T]); ok && !w.upserts {
+		w.op.writeRuns(func(values any, m *sink.Metas) error {
+			n := len(m.Times)
+			return all.WriteAll(w.ctx, values.([]T)[:n:n], m)
+		})
+	}
 	return nil
 }
 
@@ -138,7 +163,7 @@ func (w *writer[T]) write(m *model.Meta, v *T) {
 	w.op.Counts.Written++
 }
 
-func (w *writer[T]) prepare() ([]byte, error) {
+func (w *shardWriter) prepare() ([]byte, error) {
 	if w.to == nil {
 		return nil, nil
 	}
@@ -149,7 +174,7 @@ func (w *writer[T]) prepare() ([]byte, error) {
 	return data, nil
 }
 
-func (w *writer[T]) close() error {
+func (w *shardWriter) close() error {
 	if w.to == nil {
 		return nil
 	}

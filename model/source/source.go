@@ -27,7 +27,8 @@
 // splits of a [Concurrent] source are read at once. A [Growing] source gets more splits while
 // it is read. An [Aligned] source has splits that wait for each other. An [Acknowledging] source
 // tells others how far it is. A [Tailing] source begins with what comes from now on. A [Waking] reader says when it has elements again. A [Validator]
-// reports mistakes early. A runner looks for them with [As], also in what a wrapper wraps.
+// reports mistakes early. A runner looks for them with [As], also in what a wrapper wraps. A [Filler] hands over
+// many elements at once.
 //
 // [Sequence] and [Periodic] are sources to use and to read as examples. Package
 // testing/sourcetest checks that a source keeps its promises; docs/sources.md leads through

@@ -36,6 +36,17 @@ func (w *totaller[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 	return nil
 }
 
+// WriteAll implements [sink.AllWriter].
+func (w *totaller[T]) WriteAll(_ context.Context, vs []T, m *sink.Metas) error {
+	for m.At = range vs {
+		v := &vs[m.At]
+		w.ring[w.at&1023] = *v
+		w.at++
+		w.sink.add(&w.sum, v)
+	}
+	return nil
+}
+
 func (w *totaller[T]) Prepare(context.Context) ([]byte, error) {
 	w.sink.totals.add(w.sum)
 	w.sum = nexmark.Result{}

@@ -48,6 +48,16 @@ func (r *reader) Read(_ context.Context, max int, emit func(*nexmark.Event, mode
 	return source.Status{Done: r.next >= r.end}, nil
 }
 
+// Fill implements [source.Filler].
+func (r *reader) Fill(_ context.Context, vs []nexmark.Event, times []model.Timestamp) (n int, _ source.Status, _ error) {
+	for ; n < len(vs) && r.next < r.end; n++ {
+		nexmark.At(r.next, &vs[n])
+		times[n] = model.Timestamp(vs[n].Time * 1000)
+		r.next += r.step
+	}
+	return n, source.Status{Done: r.next >= r.end}, nil
+}
+
 func (r *reader) Position() source.Split {
 	return source.Split{
 		ID:       fmt.Sprintf("%d of %d", r.first, r.step),

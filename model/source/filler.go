@@ -1,0 +1,23 @@
+package source
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A Filler is a [Reader] that can hand over a run of elements at once. Transforms such as Map and Filter then
+// work through the run in one loop, which saves some nanoseconds for each element.
+//
+// A runner may call Fill in place of any Read, and may change between the two. It looks for Fill only in the reader that
+// [Source.Open] returns, not in what that wraps. A reader that embeds a Filler and has a Read of its own needs a Fill
+// of its own, too.
+type Filler[T any] interface {
+	// Fill sets the first n elements of vs, and their timestamps in times, which is as long as vs. Both still hold
+	// earlier elements, so Fill must set all fields. It must not keep them. The n elements count as read, also with an error.
+	// In all else, Fill is like Read with len(vs) as max.
+	//
+	// The elements go through the transforms after Fill returns, and before the reader is called again. So the elements
+	// of one call must not point to a buffer that Fill overwrites for each of them.
+	Fill(ctx context.Context, vs []T, times []model.Timestamp) (n int, s Status, err error)
+}

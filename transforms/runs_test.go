@@ -1,0 +1,280 @@
+package transforms_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	gocmp "github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+type (
+	trialNumbers = model.PCollection[int]
+	trialPair    = model.KV[int, int]
+)
+
+func (x *runTrial) numbers() trialNumbers { return transforms.Read(&x.Pipeline, trialSource{x}) }
+
+func writeTrial[T any](x *runTrial, c model.PCollection[T]) { transforms.Write(c, trialSink[T]{x: x}) }
+
+var trialSeconds = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}}
+
+// trialSums adds up the numbers by their remainder. The sum depends on their order.
+func trialSums(c trialNumbers, keys int, s model.WindowingStrategy) model.PCollection[trialPair] {
+	keyed := transforms.KeyBy(transforms.Window(c, s), func(i int) int { return i % keys })
+	return transforms.Reduce(keyed, func(a, b int) int { return 3*a + b })
+}
+
+func trialThirds(i, out *int) bool {
+	*out = *i / 3
+	return *i%3 == 0
+}
+
+var runScenarios = map[string]struct {
+	build func(x *runTrial, c trialNumbers)
+	// n is how many numbers there are, if not 5000.
+	n int
+	// reads and writes say that the source or the sink is called for single elements, though it takes runs.
+	reads, writes bool
+	anyOrder      bool
+}{
+	"straight into the sink": {build: func(x *runTrial, c trialNumbers) { writeTrial(x, c) }},
+	"filters and maps": {build: func(x *runTrial, c trialNumbers) {
+		some := transforms.Filter(c, func(i int) bool { return i%7 != 0 && i/400 != 3 }) // some runs are dropped whole
+		writeTrial(x, transforms.Map(transforms.FilterMap(some, trialThirds), func(i int) int { return -i }))
+	}},
+	"branches that meet again": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, transforms.Flatten(c, transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i })))
+	}},
+	"each verb in front of one that takes single elements": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		all := transforms.Flatten(transforms.Filter(c, func(i int) bool { return i%2 == 0 }), transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i }))
+		writeTrial(x, transforms.Window(all, model.WindowingStrategy{Windows: windowing.Global{}}))
+	}},
+	"one branch takes single elements": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+		transforms.ForEach(c, func(int) {})
+		writeTrial(x, c)
+	}},
+	"a sink behind windows that are not assigned yet": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, transforms.Window(c, trialSeconds))
+	}},
+	"fixed windows that drop late elements": {build: func(x *runTrial, c trialNumbers) { writeTrial(x, trialSums(c, 301, trialSeconds)) }},
+	"late panes": {writes: true, build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: trialSeconds.Windows, Lateness: time.Second, Panes: model.Accumulating}))
+	}},
+	"windows with gaps": {build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: windowing.Sliding{Size: 70 * time.Millisecond, Every: 100 * time.Millisecond}}))
+	}},
+	"more keys than a sender holds": {n: 70_000, build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, transforms.Filter(trialSums(c, 66_000, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), func(kv trialPair) bool { return kv.Key%50 == 0 }))
+	}},
+	"sliding counts, and the top of each window": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		windows := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: time.Second, Every: 200 * time.Millisecond}})
+		counts := transforms.Count(transforms.Map(windows, func(i int) int { return i * i % 1009 }))
+		writeTrial(x, counts)
+		writeTrial(x, transforms.CombineGlobally(counts, transforms.Top(3, func(a, b model.KV[int, int64]) int {
+			return cmp.Or(cmp.Compare(a.Value, b.Value), cmp.Compare(a.Key, b.Key))
+		})))
+	}},
+}
+
+func TestRunsGiveWhatSingleCallsGive(t *testing.T) {
+	for name, s := range runScenarios {
+		t.Run(name, func(t *testing.T) {
+			result := func(inRuns bool) (*runTrial, []any) {
+				x := &runTrial{inRuns: inRuns, n: cmp.Or(s.n, 5000)}
+				s.build(x, x.numbers())
+				report, err := x.run(t)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if s.anyOrder {
+					slices.Sort(x.written)
+				}
+				return x, []any{report.Sources[0].Elements, report.Groupings, report.Sinks, report.Windowless}
+			}
+			single, wantCounts := result(false)
+			runs, counts := result(true)
+			if len(single.written) == 0 || !slices.Equal(single.written, runs.written) {
+				t.Errorf("the sinks got (-single +runs):\n%.2000s", gocmp.Diff(single.written, runs.written))
+			}
+			if diff := gocmp.Diff(wantCounts, counts); diff != "" {
+				t.Errorf("the report says (-single +runs):\n%s", diff)
+			}
+			if (runs.fills == 0) != s.reads || (runs.runsWritten == 0) != s.writes {
+				t.Errorf("Fill was called %d times, and WriteAll %d times", runs.fills, runs.runsWritten)
+			}
+		})
+	}
+}
+
+var errInARun = errors.New("this one is bad")
+
+// trialResults is a combiner that keeps the last value, and checks it when the window fires.
+type trialResults struct{ check func(int) }
+
+func (trialResults) New() int           { return 0 }
+func (trialResults) Add(_, v int) int   { return v }
+func (trialResults) Merge(_, b int) int { return b }
+func (r trialResults) Result(a int) int { r.check(a); return a }
+
+// failingInRuns has pipelines that call check with each number. Check panics at one of them.
+var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)){
+	"Map": func(x *runTrial, c trialNumbers, check func(int)) {
+		writeTrial(x, transforms.Map(c, func(i int) int { check(i); return i }))
+	},
+	"Filter": func(x *runTrial, c trialNumbers, check func(int)) {
+		writeTrial(x, transforms.Filter(c, func(i int) bool { check(i); return i%2 == 0 }))
+	},
+	"FilterMap": func(x *runTrial, c trialNumbers, check func(int)) {
+		writeTrial(x, transforms.FilterMap(c, func(i, out *int) bool { check(*i); return trialThirds(i, out) }))
+	},
+	"KeyBy in windows": func(x *runTrial, c trialNumbers, check func(int)) {
+		transforms.KeyBy(transforms.Window(c, trialSeconds), func(i int) int { check(i); return i })
+	},
+	"a single call behind a run": func(x *runTrial, c trialNumbers, check func(int)) {
+		transforms.ForEach(transforms.Map(c, func(i int) int { return i }), check)
+	},
+	"Reduce": func(x *runTrial, c trialNumbers, check func(int)) {
+		transforms.Reduce(transforms.KeyBy(c, func(int) int { return 7 }), func(a, b int) int { check(a); check(b); return b })
+	},
+	"the result of a combiner": func(x *runTrial, c trialNumbers, check func(int)) {
+		writeTrial(x, transforms.CombinePerKey(transforms.KeyBy(c, func(i int) int { return i }), func() model.Combiner[int, int, int] { return trialResults{check} }))
+	},
+	"a sink behind a window that fires": func(x *runTrial, c trialNumbers, check func(int)) {
+		x.put = func(v any) error { check(v.(trialPair).Key); return nil }
+		writeTrial(x, trialSums(c, 1000, model.WindowingStrategy{Windows: windowing.Global{}}))
+	},
+	"a sink that panics": func(x *runTrial, c trialNumbers, check func(int)) {
+		x.put = func(v any) error { check(v.(int)); return nil }
+		writeTrial(x, c)
+	},
+	"a sink that returns an error": func(x *runTrial, c trialNumbers, check func(int)) {
+		x.put = func(v any) (err error) {
+			defer func() { err, _ = recover().(error) }()
+			check(v.(int))
+			return nil
+		}
+		writeTrial(x, c)
+	},
+}
+
+func TestAFailureInARunNamesItsElement(t *testing.T) {
+	for name, build := range failingInRuns {
+		t.Run(name, func(t *testing.T) {
+			for _, bad := range []int{1, 65, 127, 128, 200, 499} {
+				failure := func(inRuns bool) model.UserError {
+					x := &runTrial{inRuns: inRuns, n: 500}
+					c := transforms.Filter(x.numbers(), func(i int) bool { return i != 50 }) // so that index and number differ
+					build(x, c, func(i int) {
+						if i == bad {
+							panic(errInARun)
+						}
+					})
+					_, err := x.run(t)
+					e, ok := errors.AsType[*model.UserError](err)
+					if !ok || !errors.Is(err, errInARun) || inRuns == (x.fills == 0) {
+						t.Fatalf("at %d, after %d calls of Fill: got %v", bad, x.fills, err)
+					}
+					e.Stack = ""
+					return *e
+				}
+				want, got := failure(false), failure(true)
+				if got.Error() != want.Error() || got.Timestamp != want.Timestamp || !strings.HasSuffix(cmp.Or(got.Element, got.Key), fmt.Sprint(bad)) && got.Key != fmt.Sprint(bad) {
+					t.Errorf("at %d: got\n%v\nwant\n%v", bad, &got, &want)
+				}
+			}
+		})
+	}
+}
+
+func TestAnAllWriterThatDoesNotSayWhereItIsBlamesNoElement(t *testing.T) {
+	x := &runTrial{inRuns: true, n: 500}
+	x.put = func(v any) error {
+		if v == 200 {
+			return errInARun
+		}
+		return nil
+	}
+	transforms.Write(x.numbers(), trialSink[int]{x: x, bulk: true})
+	_, err := x.run(t)
+	if e, ok := errors.AsType[*model.UserError](err); !ok || e.Transform != "Write" || e.Element != "" || e.Err != errInARun {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAFillerThatFails(t *testing.T) {
+	for name, c := range map[string]struct {
+		full    func(n int) (int, error) // what the first Fill with room for a whole run returns
+		says    string
+		written int // of that Fill
+	}{
+		"an error behind some elements": {func(int) (int, error) { return 5, errInARun }, "Read: reading all: this one is bad", 5},
+		"a panic":                       {func(int) (int, error) { panic(errInARun) }, "Read: panic: this one is bad", 0},
+		"too many elements":             {func(n int) (int, error) { return n + 1, nil }, "room for 128 elements, and says that it has set 129", 0},
+		"fewer than none":               {func(int) (int, error) { return -1, nil }, "says that it has set -1", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := &runTrial{inRuns: true, n: 500}
+			before := 0
+			x.fill = func(next, n int) (int, error) {
+				if n == 128 {
+					return c.full(n)
+				}
+				before = next
+				return n, nil
+			}
+			writeTrial(x, x.numbers())
+			if _, err := x.run(t); err == nil || !strings.Contains(err.Error(), c.says) || len(x.written) != before+c.written {
+				t.Errorf("%d elements were written, and then: %v", len(x.written), err)
+			}
+		})
+	}
+}
+
+func TestAPlainReadersElementIsDoneWithWhenEmitReturns(t *testing.T) {
+	x := &runTrial{n: 300}
+	var steps []string
+	first := transforms.Map(x.numbers(), func(i int) int { steps = append(steps, "first"); return i })
+	writeTrial(x, transforms.Map(first, func(i int) int { steps = append(steps, "second"); return i }))
+	if _, err := x.run(t); err != nil || !slices.Equal(steps, slices.Repeat([]string{"first", "second"}, 300)) {
+		t.Errorf("got %v, after %.100s", err, fmt.Sprint(steps))
+	}
+}
+
+func TestAWrapperSeesEachElementOfAFiller(t *testing.T) {
+	x := &runTrial{inRuns: true, n: 300}
+	timed := source.WithEventTime(trialSource{x}, func(int) model.Timestamp { return 42 }, source.Monotonic())
+	writeTrial(x, transforms.Read(&x.Pipeline, timed))
+	if _, err := x.run(t); err != nil || len(x.written) != 300 || !strings.HasPrefix(x.written[299], "299 at 42 ") {
+		t.Errorf("got %v, and %.200s", err, fmt.Sprint(x.written))
+	}
+}
+
+func TestAnElementOfAFillerIsSetAside(t *testing.T) {
+	x := &runTrial{inRuns: true, n: 500}
+	checked := transforms.Map(x.numbers(), func(i int) int {
+		if i == 200 {
+			panic(errInARun)
+		}
+		return i
+	})
+	writeTrial(x, transforms.CombineGlobally(checked, transforms.Sum[int]))
+	report, err := direct.Runner{
+		Parallelism: 1, Checkpoints: direct.Checkpoints{Dir: t.TempDir()}, Restart: direct.FixedDelay{Attempts: 3}, SetAside: 1,
+		Logger: slog.New(slog.DiscardHandler),
+	}.Run(t.Context(), &x.Pipeline)
+	if want := fmt.Sprint(499*500/2-200, " at "); err != nil || report.SetAside != 1 || len(x.written) != 1 || !strings.HasPrefix(x.written[0], want) {
+		t.Errorf("got %v, %d set aside, and %v", err, report.SetAside, x.written)
+	}
+}

@@ -155,12 +155,18 @@ func q5(events model.PCollection[nexmark.Event], t *totals) {
 func q8(events model.PCollection[nexmark.Event], t *totals) {
 	fixed := model.WindowingStrategy{Windows: windowing.Fixed{Size: nexmark.Q8Window * time.Millisecond}}
 	persons := transforms.FilterMap(events, func(e *nexmark.Event, name *model.KV[int64, string]) bool {
+		if e.Kind != nexmark.Person {
+			return false
+		}
 		name.Key, name.Value = e.ID, e.S1
-		return e.Kind == nexmark.Person
+		return true
 	})
 	sellers := transforms.FilterMap(events, func(e *nexmark.Event, auction *model.KV[int64, int64]) bool {
+		if e.Kind != nexmark.Auction {
+			return false
+		}
 		auction.Key, auction.Value = e.Ref, e.ID
-		return e.Kind == nexmark.Auction
+		return true
 	})
 	ids := transforms.Join(transforms.Window(persons, fixed), transforms.Window(sellers, fixed), func(person int64, _ string, _ int64) int64 { return person })
 	transforms.Write(ids, totalling[int64]{t, func(r *nexmark.Result, id *int64) {

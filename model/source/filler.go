@@ -17,7 +17,8 @@ type Filler[T any] interface {
 	// earlier elements, so Fill must set all fields. It must not keep them. The n elements count as read, also with an error.
 	// In all else, Fill is like Read with len(vs) as max.
 	//
-	// The elements go through the transforms after Fill returns, and before the reader is called again. So the elements
-	// of one call must not point to a buffer that Fill overwrites for each of them.
+	// The elements go through the transforms after Fill returns, and before the reader is called again. A transform may
+	// keep an element for longer. So Fill must not overwrite memory that an earlier element points to, as
+	// append(vs[i].Data[:0], ...) would.
 	Fill(ctx context.Context, vs []T, times []model.Timestamp) (n int, s Status, err error)
 }

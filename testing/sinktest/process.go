@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/millrace/millrace/model"
@@ -119,10 +120,34 @@ func (p *process[T]) write(ctx context.Context, elements []T) error {
 	}
 	var v T // one for all, since a writer may not keep its address
 	m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
-	for _, v = range elements {
-		if err := p.writers[p.rng.IntN(len(p.writers))].Write(ctx, &v, m); err != nil {
+	for n := 0; len(elements) > 0; elements = elements[n:] {
+		w := p.writers[p.rng.IntN(len(p.writers))]
+		if all, ok := w.(sink.AllWriter[T]); ok && p.rng.IntN(2) == 0 {
+			n = 1 + p.rng.IntN(min(len(elements), 128))
+			if err := p.writeAll(ctx, all, elements[:n]); err != nil {
+				return err
+			}
+			continue
+		}
+		v, n = elements[0], 1
+		if err := w.Write(ctx, &v, m); err != nil {
 			return fmt.Errorf("writing %+v: %w", v, err)
 		}
+	}
+	return nil
+}
+
+// writeAll gives elements to w in one call.
+func (p *process[T]) writeAll(ctx context.Context, w sink.AllWriter[T], elements []T) error {
+	p.tell("WriteAll takes %d of them", len(elements))
+	vs := slices.Clone(elements)
+	defer clear(vs) // a writer may not keep them
+	m := &sink.Metas{Window: model.GlobalWindow, Pane: model.NoPane, Times: make([]model.Timestamp, len(vs)), At: -1}
+	if err := w.WriteAll(ctx, vs, m); err != nil {
+		return fmt.Errorf("WriteAll of %+v: %w", elements, err)
+	}
+	if !reflect.DeepEqual(vs, elements) {
+		return fmt.Errorf("WriteAll has changed its elements from %+v to %+v, and other transforms may get them after it; change a copy", elements, vs)
 	}
 	return nil
 }

@@ -65,7 +65,8 @@ func Zombies() Option { return func(o *options) { o.zombies = true } }
 // promise. No two elements may be equal ([reflect.DeepEqual]). Some tens of them are enough.
 // Place returns another place in each call, and nothing is there yet.
 //
-// If a sink says that it repeats ([sink.Repeating]), Check only looks for lost elements.
+// If a sink says that it repeats ([sink.Repeating]), Check only looks for lost elements. A writer that is a
+// [sink.AllWriter] gets some elements by WriteAll, and the others by Write.
 func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], opts ...Option) {
 	t.Helper()
 	if err := verify(t.Context(), elements, func() Place[T] { return place(t) }, opts...); err != nil {

@@ -43,11 +43,17 @@ func (r *reading[T]) tellTime() {
 }
 
 // step reads up to n elements.
-func (r *reading[T]) step(n int) error {
+func (r *reading[T]) step(n int) error { return r.stepBy(r.Read, n) }
+
+// A read is the Read of a reader, or does the same.
+type read[T any] func(ctx context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error)
+
+// stepBy is step, with read in place of Read.
+func (r *reading[T]) stepBy(read read[T], n int) error {
 	r.tellTime()
 	var err error
 	before := len(r.read)
-	status, rerr := r.Read(ctx, n, func(v *T, at model.Timestamp) {
+	status, rerr := read(ctx, n, func(v *T, at model.Timestamp) {
 		r.read = append(r.read, element[T]{*v, at})
 		if at < r.watermark && !r.late && err == nil && at > model.MinTimestamp {
 			err = fmt.Errorf("the element %+v has the timestamp %v, and the watermark was at %v before: Watermark is a lower bound, or the element is late", *v, at, r.watermark)

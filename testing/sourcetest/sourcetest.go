@@ -2,8 +2,8 @@
 // must contain each element once. Reading must go on from each position as if it had
 // never stopped. A watermark must never go back, nor pass elements that are still to
 // come. A split that is cut while it is read must lose nothing. A source that gets more splits
-// must tell new ones from old ones. Exactly-once depends on all this, and a run without failures
-// hardly tests it.
+// must tell new ones from old ones. The Fill of a [source.Filler] must give what its Read gives.
+// Exactly-once depends on all this, and a run without failures hardly tests it.
 //
 //	func TestMySource(t *testing.T) {
 //		sourcetest.Check(t, mySource, []string{"what", "it", "holds"})

@@ -44,6 +44,11 @@ func (c *checker[T]) split(s source.Split) error {
 			return fmt.Errorf("resumed after %d elements: %w", p.read, err)
 		}
 	}
+	if _, fills := r.Reader.(source.Filler[T]); fills {
+		if err := c.fills(s, r.read); err != nil {
+			return err
+		}
+	}
 	for _, p := range places {
 		for _, f := range fractions {
 			if err := c.cut(s, p.read, f, r.read); err != nil {

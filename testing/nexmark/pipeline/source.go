@@ -51,8 +51,9 @@ func (r *reader) Read(_ context.Context, max int, emit func(*nexmark.Event, mode
 // Fill implements [source.Filler].
 func (r *reader) Fill(_ context.Context, vs []nexmark.Event, times []model.Timestamp) (n int, _ source.Status, _ error) {
 	for ; n < len(vs) && r.next < r.end; n++ {
-		nexmark.At(r.next, &vs[n])
-		times[n] = model.Timestamp(vs[n].Time * 1000)
+		e := &vs[n]
+		nexmark.At(r.next, e)
+		times[n] = model.Timestamp(e.Time * 1000)
 		r.next += r.step
 	}
 	return n, source.Status{Done: r.next >= r.end}, nil

@@ -1,0 +1,61 @@
+package sinktest
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/model/sink"
+)
+
+// A bulk sink is a flawed one whose writers are AllWriters.
+type bulk struct{ flawed }
+
+func (s bulk) Open(ctx context.Context, shard sink.Shard) (sink.Writer[string], error) {
+	w, err := s.flawed.Open(ctx, shard)
+	return bulkWriter{w.(*flawedWriter)}, err
+}
+
+type bulkWriter struct{ *flawedWriter }
+
+func (w bulkWriter) WriteAll(_ context.Context, vs []string, _ *sink.Metas) error {
+	switch {
+	case w.has("WriteAll keeps the slice") && w.open == nil:
+		w.open = vs
+		return nil
+	case w.has("WriteAll forgets what Write has got"):
+		w.open = nil
+	case w.has("WriteAll leaves out the last element"):
+		vs = vs[:len(vs)-1]
+	case w.has("WriteAll sorts the slice"):
+		slices.Sort(vs)
+	}
+	w.open = append(w.open, vs...)
+	return nil
+}
+
+func TestFlawsOfAllWritersAreFound(t *testing.T) {
+	check := func(flaw string) error {
+		return verify(t.Context(), elements(), func() Place[string] {
+			to := &table{map[string][]string{}}
+			return Place[string]{
+				Sink: func() sink.Sink[string] { return bulk{flawed{flaw, to, map[string][]string{}}} },
+				Read: to.read,
+			}
+		})
+	}
+	if err := check(""); err != nil {
+		t.Error(err)
+	}
+	for flaw, says := range map[string]string{
+		"WriteAll keeps the slice":             "which is no element",
+		"WriteAll forgets what Write has got":  "readers do not see",
+		"WriteAll leaves out the last element": "readers do not see",
+		"WriteAll sorts the slice":             "has changed its elements",
+	} {
+		if err := check(flaw); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: the error is %v, want one that says %q", flaw, err, says)
+		}
+	}
+}

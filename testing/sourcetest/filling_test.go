@@ -1,0 +1,73 @@
+package sourcetest
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// A filled source is a flawed one whose readers are Fillers.
+type filled struct{ flawed }
+
+func (s filled) Open(ctx context.Context, split source.Split) (source.Reader[int], error) {
+	opened, err := s.flawed.Open(ctx, split)
+	r := opened.(*flawedReader)
+	if s.has("a wrapper has a Read of its own, and the Fill of what it embeds") {
+		return negating{&flawedFiller{r, r.next}}, err
+	}
+	return &flawedFiller{r, r.next}, err
+}
+
+type flawedFiller struct {
+	*flawedReader
+	filled int // where the last Fill has ended
+}
+
+func (r *flawedFiller) Fill(_ context.Context, vs []int, times []model.Timestamp) (n int, _ source.Status, _ error) {
+	if r.has("Fill does not know what Read has read") {
+		r.next = r.filled
+	}
+	if r.has("Fill never sets anything") {
+		return 0, source.Status{}, nil
+	}
+	for ; n < len(vs) && r.next < r.end; n, r.next = n+1, r.next+1 {
+		if r.next != 4 || !r.has("Fill leaves an earlier element") {
+			vs[n] = r.next
+		}
+		if r.next != 0 || !r.has("Fill leaves an earlier timestamp") {
+			times[n] = r.at(r.next)
+		}
+	}
+	if r.filled = r.next; r.has("Fill counts too many") {
+		n++
+	}
+	return n, source.Status{Done: r.next >= r.end}, nil
+}
+
+type negating struct{ *flawedFiller }
+
+func (r negating) Read(ctx context.Context, most int, emit func(*int, model.Timestamp)) (source.Status, error) {
+	return r.flawedFiller.Read(ctx, most, func(v *int, t model.Timestamp) { emit(new(9-*v), t) })
+}
+
+func TestFlawsOfFillersAreFound(t *testing.T) {
+	numbers := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
+	Check(t, filled{}, numbers)
+	for flaw, want := range map[string]string{
+		"Fill does not know what Read has read": "by Fill and Read in turns",
+		"Fill never sets anything":              "Fill sets nothing",
+		"Fill leaves an earlier element":        "by Fill, with room for 1: element 4 is {Value:3",
+		"Fill leaves an earlier timestamp":      "by Fill, with room for 1: element 0 is",
+		"Fill counts too many":                  "Fill says that it has set 2 elements",
+
+		"a wrapper has a Read of its own, and the Fill of what it embeds": "by Fill, with room for 1: element 0 is",
+	} {
+		err := verify(filled{flawed{flaw}}, numbers)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: the check says %v, want %q in it", flaw, err, want)
+		}
+	}
+}

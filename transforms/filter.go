@@ -19,17 +19,18 @@ func Filter[T any](c model.PCollection[T], keep func(T) bool, opts ...model.Opti
 				kept = make([]T, engine.RunLength)
 				run.Values, run.Times = kept, make([]model.Timestamp, engine.RunLength)
 			}
-			vs, kept, times, n := in.Values.([]T), kept, run.Times[:engine.RunLength], 0
+			vs, n := in.Values.([]T)[:len(in.Times)], 0
+			run.Times = run.Times[:engine.RunLength]
 			op.EnterRun(in)
-			for i, t := range in.Times {
+			for i := range vs {
 				if in.At = i; keep(vs[i]) {
-					kept[n], times[n] = vs[i], t
+					kept[n], run.Times[n] = vs[i], in.Times[i]
 					n++
 				}
 			}
-			if run.Meta, run.Times = in.Meta, times[:n]; n > 0 && !op.EmitRun(&run) {
+			if run.Meta, run.Times = in.Meta, run.Times[:n]; n > 0 && !op.EmitRun(&run) {
 				for i := range n {
-					next(run.MetaOf(i), &kept[i])
+					next(op.EnterAt(&run, i), &kept[i])
 				}
 			}
 			clear(kept[:n]) // they would keep the memory that they point to

@@ -9,30 +9,32 @@ import (
 // Fn reads *v, writes its result to *out, and reports whether to keep it. Use it for large
 // structs: a Filter copies each element into its function, and a Map copies the result, too.
 //
-// *out holds an earlier result until fn overwrites it. Fn must not change *v, and must not
-// keep v or out after the call.
+// *out holds an earlier result, not always the last one, until fn overwrites it. Fn must not
+// change *v, and must not keep v or out after the call.
 //
 // State: none.
 func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep bool), opts ...model.Option) model.PCollection[U] {
 	return fused(c, "FilterMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
+		var from [engine.RunLength]uint8 // the index of the element that each result comes from
 		var run engine.Elements
 		op.OnRun(func(in *engine.Elements) {
 			if results == nil {
 				results = make([]U, engine.RunLength)
 				run.Values, run.Times = results, make([]model.Timestamp, engine.RunLength)
 			}
-			vs, us, times, n := in.Values.([]T), results, run.Times[:engine.RunLength], 0
+			vs, n := in.Values.([]T)[:len(in.Times)], 0 // few variables, since Go loads each again after a call of fn
+			run.Times = run.Times[:engine.RunLength]
 			op.EnterRun(in)
-			for i, t := range in.Times {
-				if in.At = i; fn(&vs[i], &us[n]) {
-					times[n] = t
+			for i := range vs {
+				if in.At = i; fn(&vs[i], &results[n]) {
+					run.Times[n], from[n] = in.Times[i], uint8(i)
 					n++
 				}
 			}
-			if run.Meta, run.Times = in.Meta, times[:n]; n > 0 && !op.EmitRun(&run) {
+			if run.Meta, run.Times = in.Meta, run.Times[:n]; n > 0 && !op.EmitRun(&run) {
 				for i := range n {
-					next(run.MetaOf(i), &us[i])
+					next(op.EnterAt(in, int(from[i])), &results[i])
 				}
 			}
 		})

@@ -35,7 +35,7 @@ func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts [
 			}
 			if run.Meta, run.Times = in.Meta, in.Times; !op.EmitRun(&run) {
 				for i := range us {
-					next(run.MetaOf(i), &us[i])
+					next(op.EnterAt(in, i), &us[i])
 				}
 			}
 			clear(us) // they would keep the memory that they point to

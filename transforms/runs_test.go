@@ -2,8 +2,10 @@ package transforms_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -34,6 +37,18 @@ var trialSeconds = model.WindowingStrategy{Windows: windowing.Fixed{Size: time.S
 func trialSums(c trialNumbers, keys int, s model.WindowingStrategy) model.PCollection[trialPair] {
 	keyed := transforms.KeyBy(transforms.Window(c, s), func(i int) int { return i % keys })
 	return transforms.Reduce(keyed, func(a, b int) int { return 3*a + b })
+}
+
+// trialSides are two inputs of a join, by remainder. The left one lacks some keys, and key 0 has hundreds of pairs.
+func trialSides(c trialNumbers, s model.WindowingStrategy) (left, right model.PCollection[trialPair]) {
+	c = transforms.Window(c, s)
+	left = transforms.KeyBy(transforms.Filter(c, func(i int) bool { return i%3 == 0 }), func(i int) int { return max(0, i%400-60) })
+	return left, transforms.KeyBy(c, func(i int) int { return max(0, i%500-10) })
+}
+
+func trialJoin(c trialNumbers, s model.WindowingStrategy) model.PCollection[[3]int] {
+	left, right := trialSides(c, s)
+	return transforms.Join(left, right, func(k, a, b int) [3]int { return [3]int{k, a, b} })
 }
 
 func trialThirds(i, out *int) bool {
@@ -77,6 +92,32 @@ var runScenarios = map[string]struct {
 	}},
 	"more keys than a sender holds": {n: 70_000, build: func(x *runTrial, c trialNumbers) {
 		writeTrial(x, transforms.Filter(trialSums(c, 66_000, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), func(kv trialPair) bool { return kv.Key%50 == 0 }))
+	}},
+	"a join that drops late elements": {anyOrder: true, build: func(x *runTrial, c trialNumbers) { writeTrial(x, trialJoin(c, trialSeconds)) }},
+	"a join in windows that overlap, or have gaps": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		for _, every := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} {
+			writeTrial(x, trialJoin(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: 600 * time.Millisecond, Every: every}}))
+		}
+	}},
+	"sessions, which have no slices": {writes: true, build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: windowing.Sessions{Gap: 400 * time.Millisecond}}))
+	}},
+	"a join by time": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		keyed := transforms.KeyBy(c, func(i int) int { return i % 100 })
+		writeTrial(x, transforms.JoinWithin(keyed, keyed, transforms.Within{After: 250 * time.Millisecond}, func(_, a, b int) [2]int { return [2]int{a, b} }))
+	}},
+	"groups of what a combine fires": {writes: true, build: func(x *runTrial, c trialNumbers) {
+		groups := transforms.GroupByKey(transforms.KeyBy(trialSums(c, 301, trialSeconds), func(kv trialPair) int { return kv.Key % 7 }))
+		writeTrial(x, transforms.Map(groups, func(kv model.KV[int, iter.Seq[trialPair]]) []trialPair { return slices.Collect(kv.Value) }))
+	}},
+	"a CoGroup that reuses the memory of its results": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		left, right := trialSides(c, trialSeconds)
+		writeTrial(x, transforms.CoGroup(left, right, func(_ int, _, bs []int, emit func([]int)) {
+			one := make([]int, 1)
+			for _, one[0] = range bs {
+				emit(one)
+			}
+		}))
 	}},
 	"sliding counts, and the top of each window": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
 		windows := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: time.Second, Every: 200 * time.Millisecond}})
@@ -128,6 +169,31 @@ func (trialResults) Add(_, v int) int   { return v }
 func (trialResults) Merge(_, b int) int { return b }
 func (r trialResults) Result(a int) int { r.check(a); return a }
 
+// checkedSlices are windows of a millisecond. They check the number with that timestamp when a sender asks for its slice.
+type checkedSlices struct {
+	windowing.Fixed
+	check func(int)
+}
+
+func (w checkedSlices) Slice(t model.Timestamp) model.Window {
+	for i := range 500 {
+		if trialTime(i) == t {
+			w.check(i)
+		}
+	}
+	return w.Fixed.Slice(t)
+}
+
+func sliceChecked(c trialNumbers, check func(int)) trialNumbers {
+	return transforms.Window(c, model.WindowingStrategy{Windows: checkedSlices{windowing.Fixed{Size: time.Millisecond}, check}})
+}
+
+// groupSingly groups c beside a transform that takes no runs.
+func groupSingly(c model.PCollection[trialPair]) {
+	transforms.GroupByKey(c)
+	transforms.ForEach(c, func(trialPair) {})
+}
+
 // failingInRuns has pipelines that call check with each number. Check panics at one of them.
 var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)){
 	"Map": func(x *runTrial, c trialNumbers, check func(int)) {
@@ -150,6 +216,25 @@ var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)
 	},
 	"the result of a combiner": func(x *runTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.CombinePerKey(transforms.KeyBy(c, func(i int) int { return i }), func() model.Combiner[int, int, int] { return trialResults{check} }))
+	},
+	"the function of a join, behind results that were passed on": func(x *runTrial, c trialNumbers, check func(int)) {
+		keyed := transforms.KeyBy(c, func(i int) int { return i })
+		writeTrial(x, transforms.Join(keyed, transforms.Flatten(keyed, keyed, keyed), func(k, _, _ int) int { check(k); return k }))
+	},
+	"a sink behind a join": func(x *runTrial, c trialNumbers, check func(int)) {
+		x.put = func(v any) error { check(v.(int)); return nil }
+		keyed := transforms.KeyBy(c, func(i int) int { return i })
+		writeTrial(x, transforms.Join(keyed, keyed, func(k, _, _ int) int { return k }))
+	},
+	"a sender that gets single elements of a Map": func(x *runTrial, c trialNumbers, check func(int)) {
+		groupSingly(transforms.KeyBy(sliceChecked(c, check), func(i int) int { return i }))
+	},
+	"a sender that gets single elements of a FilterMap": func(x *runTrial, c trialNumbers, check func(int)) {
+		groupSingly(transforms.FilterMap(sliceChecked(c, check), func(i *int, out *trialPair) bool { out.Key = -*i; return *i%10 != 3 }))
+	},
+	"a sender that gets single elements of a Filter": func(x *runTrial, c trialNumbers, check func(int)) {
+		keyed := transforms.KeyBy(sliceChecked(c, check), func(i int) int { return i })
+		groupSingly(transforms.Filter(keyed, func(kv trialPair) bool { return kv.Key%10 != 3 }))
 	},
 	"a sink behind a window that fires": func(x *runTrial, c trialNumbers, check func(int)) {
 		x.put = func(v any) error { check(v.(trialPair).Key); return nil }
@@ -276,5 +361,58 @@ func TestAnElementOfAFillerIsSetAside(t *testing.T) {
 	}.Run(t.Context(), &x.Pipeline)
 	if want := fmt.Sprint(499*500/2-200, " at "); err != nil || report.SetAside != 1 || len(x.written) != 1 || !strings.HasPrefix(x.written[0], want) {
 		t.Errorf("got %v, %d set aside, and %v", err, report.SetAside, x.written)
+	}
+}
+
+// A joined window fires the same results in runs and, in front of a transform that takes none, one by one.
+func TestAJoinFiresInRunsWhatItFiresSingly(t *testing.T) {
+	x, singly := &runTrial{inRuns: true, n: 5000}, &runTrial{inRuns: true, n: 5000}
+	writeTrial(x, trialJoin(x.numbers(), trialSeconds))
+	pairs := trialJoin(singly.numbers(), trialSeconds)
+	writeTrial(singly, pairs)
+	transforms.ForEach(pairs, func([3]int) {})
+	got, err := x.run(t)
+	want, errSingly := singly.run(t)
+	if err := errors.Join(err, errSingly); err != nil || x.runsWritten == 0 || singly.runsWritten > 0 {
+		t.Fatalf("got %v, after %d and %d runs", err, x.runsWritten, singly.runsWritten)
+	}
+	if diff := gocmp.Diff([]any{singly.written, want.Groupings}, []any{x.written, got.Groupings}); diff != "" {
+		t.Errorf("(-singly +runs):\n%.2000s", diff)
+	}
+}
+
+// A countingSink only counts the elements of runs.
+type countingSink struct {
+	trialSink[int]
+	n *int
+}
+
+func (s countingSink) Open(context.Context, sink.Shard) (sink.Writer[int], error) { return s, nil }
+
+func (s countingSink) WriteAll(_ context.Context, vs []int, _ *sink.Metas) error {
+	*s.n += len(vs)
+	return nil
+}
+
+func TestRunsAllocateNothingForAnElement(t *testing.T) {
+	allocations := func(n int) float64 {
+		return testing.AllocsPerRun(1, func() {
+			x, written := &runTrial{inRuns: true, n: n}, 0
+			thirds := transforms.FilterMap(transforms.Filter(x.numbers(), func(i int) bool { return i >= 0 }), trialThirds)
+			transforms.Write(transforms.Map(thirds, func(i int) int { return -i }), countingSink{trialSink[int]{x: x}, &written})
+			keyed := transforms.KeyBy(thirds, func(i int) int { return i % 20 })
+			transforms.Reduce(keyed, func(a, b int) int { return a + b })
+			// The join gets few elements, since its pairs grow with their square.
+			few := transforms.Filter(keyed, func(kv trialPair) bool { return kv.Value%31 == 0 })
+			transforms.Write(transforms.Join(few, few, func(_, a, b int) int { return a - b }), countingSink{trialSink[int]{x: x}, &written})
+			_, err := direct.Runner{Parallelism: 1, SourceBatch: 1 << 20, Logger: slog.New(slog.DiscardHandler)}.Run(t.Context(), &x.Pipeline)
+			if err != nil || written < n/2 || len(x.written) > 0 {
+				t.Fatalf("got %v, after %d elements in runs and %d alone", err, written, len(x.written))
+			}
+		})
+	}
+	const n = 100_000
+	if more := allocations(2*n) - allocations(n); more > n/100 { // batches and lists grow, and steps have a cost
+		t.Errorf("%d more elements cost %v more allocations", n, more)
 	}
 }

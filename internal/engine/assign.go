@@ -80,9 +80,9 @@ func (a *assigner) one(m *model.Meta) (w model.Window, ok bool) {
 }
 
 // stretch is one for element i of a run. The elements from i up to end have the same window or slice. End is i if
-// one is not ok.
-func (a *assigner) stretch(e *Elements, i int) (w model.Window, end int) {
-	w, ok := a.one(e.MetaOf(i))
+// one is not ok. It enters the run for op.
+func (a *assigner) stretch(op *Op, e *Elements, i int) (w model.Window, end int) {
+	w, ok := a.one(op.EnterAt(e, i))
 	switch {
 	case !ok:
 		return w, i

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
@@ -56,4 +58,48 @@ func (g *byWindow) fireRuns(w model.Window, pane model.Pane, t *cells.Table, ord
 	if len(r.entries) > 0 {
 		flush()
 	}
+}
+
+// A pairRun gathers the results of a join into runs. A pane may have any number of them.
+type pairRun struct {
+	op      *Op
+	gathers bool     // the typed side puts results into out.Values, and does not emit them
+	out     Elements // the first n Values are not emitted yet
+	n       int
+}
+
+// firer adds fireRun to f, if the op is a join. The function of a CoGroup calls emit itself, and may
+// reuse the memory of a result once that returns.
+//
+//go:noinline
+func (r *pairRun) firer(f firer) firer {
+	if !r.op.Node.Traits.Pairs {
+		return f
+	}
+	fire := f.fire
+	f.fireRun = func(panes *Elements, at *firing, accs cells.Folds, entries []cells.Entry) {
+		r.gathers, r.out.Meta = true, panes.Meta
+		for i := 0; i < len(entries) && !r.op.Failed(); i++ {
+			at.k = entries[i]
+			fire(&panes.Meta, at.keys, at.k, accs, at.k)
+		}
+		r.flush()
+		r.gathers = false
+	}
+	return f
+}
+
+// flush emits the results that were gathered. The join's function may be in the middle of a pane.
+func (r *pairRun) flush() {
+	if r.n == 0 {
+		return
+	}
+	r.out.Times = r.out.Times[:0]
+	for range r.n {
+		r.out.Times = append(r.out.Times, r.out.Meta.Timestamp)
+	}
+	at := r.op.task.cursor
+	r.op.emitRun(&r.out)
+	r.op.task.cursor, r.n = at, 0
+	reflect.ValueOf(r.out.Values).Clear() // they would keep the memory that they point to
 }

@@ -48,7 +48,7 @@ func folding[K comparable, A any](fold *cells.Fold[A], out firer) accumulate {
 type firer struct {
 	// fire emits a pane of the key with number k and the accumulator with number a.
 	fire func(m *model.Meta, keys cells.Keys, k cells.Entry, accs cells.Folds, a cells.Entry)
-	// fireRun emits the panes of these entries of f.keys and accs, as the Values of out, which is the same in each call.
+	// fireRun emits the panes of these entries of f.keys and accs, with the Meta of out, which is the same in each call.
 	// It sets f.k before user code makes a result. It is nil if panes are fired one by one.
 	fireRun func(out *Elements, f *firing, accs cells.Folds, entries []cells.Entry)
 	// make makes a pane that may have to be taken back, and say emits it, or takes it back.
@@ -78,13 +78,26 @@ func firing1[K comparable, A, O any](next Emit[model.KV[K, O]], result func(*A) 
 func firingMany[K comparable, A, O any](op *Op, next Emit[O], call func(k K, acc *A, emit func(O))) firer {
 	var meta *model.Meta
 	var out O
+	var results []O
+	pairs := &pairRun{op: op}
 	emit := func(o O) {
+		if pairs.gathers {
+			if results == nil {
+				results = make([]O, RunLength)
+				pairs.out.Values = results
+			}
+			results[pairs.n] = o
+			if pairs.n++; pairs.n == RunLength {
+				pairs.flush()
+			}
+			return
+		}
 		out = o
 		at := op.task.cursor
 		next(meta, &out)
 		op.task.cursor = at
 	}
-	return firer{
+	return pairs.firer(firer{
 		fire: func(m *model.Meta, keys cells.Keys, k cells.Entry, accs cells.Folds, a cells.Entry) {
 			meta = m
 			call(*keys.(*cells.Index[K]).At(k), accs.(*cells.Slab[A]).At(a), emit)
@@ -100,7 +113,7 @@ func firingMany[K comparable, A, O any](op *Op, next Emit[O], call func(k K, acc
 			}
 		},
 		says: reflect.TypeFor[[]O](),
-	}
+	})
 }
 
 // tables has the operations that go through many keys and accumulators. They know the

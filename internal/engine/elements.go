@@ -18,10 +18,12 @@ import (
 // Functions that make closures are not inlined, since Go would copy these into their generic callers.
 
 // RunLength is how many elements a run has at most. Two runs of large structs fit into the first cache.
+// An index fits into a byte.
 const RunLength = 128
 
 // Elements are a run: at least one element, all with the same window and pane. They belong to the operator that
 // emits them, as a single element does. Who takes them keeps nothing, and changes only At and Meta.Timestamp.
+// They are never retractions, nor part of an update.
 type Elements struct {
 	// Meta has the window and the pane.
 	Meta model.Meta
@@ -47,6 +49,14 @@ func (o *Op) PassRuns() { o.passes = true }
 
 // EnterRun is [Op.Enter] for a run. The caller sets e.At before user code gets an element, which costs one store.
 func (o *Op) EnterRun(e *Elements) { o.Enter(&e.Meta, e) }
+
+// EnterAt is [Op.Enter] for element i of e. It returns the Meta of that element. An operator calls it before it emits
+// a result alone: a sender hashes a key without an Enter of its own, so a panic there names this element.
+func (o *Op) EnterAt(e *Elements, i int) *model.Meta {
+	e.At = i
+	o.EnterRun(e)
+	return e.MetaOf(i)
+}
 
 // EmitRun passes e to all that take the first output of o. If one of them takes no runs, it does nothing and returns
 // false. The caller then emits the elements one by one.

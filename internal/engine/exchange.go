@@ -63,13 +63,7 @@ func newOutlet[R any](op *Op, port int) *outlet[R] {
 	return o
 }
 
-// row returns a new row in the batch for the task that owns hash. The caller fills it
-// before it calls row again.
-func (o *outlet[R]) row(hash uint64) *R {
-	return o.rowFor(o.link.taskOf(hash)) // row is small enough to be inlined
-}
-
-// rowFor returns a new row in the batch for a task.
+// rowFor returns a new row in the batch for a task. The caller fills it before it calls rowFor again.
 func (o *outlet[R]) rowFor(task int) *R {
 	b := o.batches[task]
 	if b == nil || len(b.Rows) == cap(b.Rows) {

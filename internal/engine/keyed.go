@@ -71,7 +71,7 @@ func (s *KeyedSpec[K, V]) Sender(op *Op, port int) any {
 	hash := s.Hash
 	return Explode(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
-		r := out.row(h)
+		r := out.rowFor(out.link.taskOf(h))
 		r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
 	}))
 }

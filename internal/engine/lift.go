@@ -71,9 +71,7 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 	op.OnRun(func(in *Elements) {
 		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
 		for i := 0; i < len(kvs); {
-			op.EnterRun(in)
-			in.At = i
-			w, end := assign.stretch(in, i)
+			w, end := assign.stretch(op, in, i)
 			if end == i || w.End <= op.task.late {
 				for end = max(end, i+1); i < end; i++ {
 					take(in.MetaOf(i), &kvs[i])
@@ -107,7 +105,7 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 func (l *lift[K, V, A]) fold(w model.Window, kv *model.KV[K, V]) {
 	hash := l.hash(&kv.Key)
 	if w.End <= l.op.task.late {
-		r := l.out.row(hash)
+		r := l.out.rowFor(l.out.link.taskOf(hash))
 		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.by.Add(l.by.New(), kv.Value)}
 		return
 	}
@@ -164,7 +162,7 @@ func (l *lift[K, V, A]) release(watermark model.Timestamp) {
 		}
 		for i := range o.folded {
 			hash, v := o.keys.Hash(cells.Entry(i)), &o.folded[i]
-			*l.out.row(hash) = Record[K, A]{Hash: hash, Key: *o.keys.At(cells.Entry(i)), Window: o.window, N: v.n, Part: v.acc}
+			*l.out.rowFor(l.out.link.taskOf(hash)) = Record[K, A]{Hash: hash, Key: *o.keys.At(cells.Entry(i)), Window: o.window, N: v.n, Part: v.acc}
 		}
 		l.held -= len(o.folded)
 		clear(o.folded)
@@ -184,16 +182,16 @@ func (l *lift[K, V, A]) release(watermark model.Timestamp) {
 //go:noinline
 func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Emit[model.KV[K, V]] {
 	out, assign := newOutlet[Record[K, V]](op, port), newAssigner(windowingOf(op.Node))
-	return func(m *model.Meta, kv *model.KV[K, V]) {
+	take := func(m *model.Meta, kv *model.KV[K, V]) {
 		hash := hashOf(&kv.Key)
-		n := int64(1)
+		task, n := out.link.taskOf(hash), int64(1)
 		if m.Pane.Retraction {
 			n = -1
 		}
 		if w, ok := assign.one(m); ok {
-			*out.row(hash) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			*out.rowFor(task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
 			if op.InUpdate() {
-				b := out.batches[out.link.taskOf(hash)]
+				b := out.batches[task]
 				b.Updates.add(len(b.Rows), op)
 			}
 			return
@@ -205,11 +203,29 @@ func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Em
 			return
 		}
 		for _, w := range ws {
-			*out.row(hash) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			*out.rowFor(task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
 			if op.InUpdate() {
-				b := out.batches[out.link.taskOf(hash)]
+				b := out.batches[task]
 				b.Updates.add(len(b.Rows), op)
 			}
 		}
 	}
+	op.OnRun(func(in *Elements) {
+		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
+		for i := 0; i < len(kvs); {
+			w, end := assign.stretch(op, in, i)
+			if end == i {
+				take(in.MetaOf(i), &kvs[i])
+				i++
+			}
+			for ; i < end; i++ {
+				in.At = i
+				kv := &kvs[i]
+				hash := hashOf(&kv.Key)
+				r := out.rowFor(out.link.taskOf(hash))
+				r.Hash, r.Key, r.Window, r.N, r.At, r.Part = hash, kv.Key, w, 1, in.Times[i], kv.Value
+			}
+		}
+	})
+	return take
 }

@@ -12,6 +12,29 @@ import (
 // State: none.
 func Filter[T any](c model.PCollection[T], keep func(T) bool, opts ...model.Option) model.PCollection[T] {
 	return fused(c, "Filter", model.Traits{KeepsKeys: true}, keep == nil, func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+		var kept []T // copies, since the parts between dropped elements would be short runs
+		var run engine.Elements
+		op.OnRun(func(in *engine.Elements) {
+			if kept == nil {
+				kept = make([]T, engine.RunLength)
+				run.Values, run.Times = kept, make([]model.Timestamp, engine.RunLength)
+			}
+			vs, n := in.Values.([]T)[:len(in.Times)], 0
+			run.Times = run.Times[:engine.RunLength]
+			op.EnterRun(in)
+			for i := range vs {
+				if in.At = i; keep(vs[i]) {
+					kept[n], run.Times[n] = vs[i], in.Times[i]
+					n++
+				}
+			}
+			if run.Meta, run.Times = in.Meta, run.Times[:n]; n > 0 && !op.EmitRun(&run) {
+				for i := range n {
+					next(op.EnterAt(&run, i), &kept[i])
+				}
+			}
+			clear(kept[:n]) // they would keep the memory that they point to
+		})
 		return func(m *model.Meta, v *T) {
 			op.Enter(m, v)
 			if keep(*v) {

@@ -14,7 +14,6 @@ import (
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/transforms"
-	"github.com/millrace/millrace/windowing"
 )
 
 // A Pace runs a query on events that come at a fixed rate, and measures the latency of its results.
@@ -79,15 +78,7 @@ func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *sch
 }
 
 func timedQ1(events model.PCollection[nexmark.Event], w *stopwatch) {
-	converted := transforms.FilterMap(events, func(e, out *nexmark.Event) bool {
-		if e.Kind != nexmark.Bid {
-			return false
-		}
-		*out = *e
-		out.Price = e.Price * 908 / 1000
-		return true
-	})
-	transforms.Write(converted, timing[nexmark.Event]{w, func(r *nexmark.Result, e *nexmark.Event, _ *model.Meta) int64 {
+	transforms.Write(converted(events), timing[nexmark.Event]{w, func(r *nexmark.Result, e *nexmark.Event, _ *model.Meta) int64 {
 		r.Count++
 		r.SumPrice += e.Price
 		return e.Time
@@ -104,17 +95,7 @@ func timedQ5(events model.PCollection[nexmark.Event], w *stopwatch) {
 }
 
 func timedQ8(events model.PCollection[nexmark.Event], w *stopwatch) {
-	fixed := model.WindowingStrategy{Windows: windowing.Fixed{Size: nexmark.Q8Window * time.Millisecond}}
-	persons := transforms.FilterMap(events, func(e *nexmark.Event, name *model.KV[int64, string]) bool {
-		name.Key, name.Value = e.ID, e.S1
-		return e.Kind == nexmark.Person
-	})
-	sellers := transforms.FilterMap(events, func(e *nexmark.Event, auction *model.KV[int64, int64]) bool {
-		auction.Key, auction.Value = e.Ref, e.ID
-		return e.Kind == nexmark.Auction
-	})
-	ids := transforms.Join(transforms.Window(persons, fixed), transforms.Window(sellers, fixed), func(person int64, _ string, _ int64) int64 { return person })
-	transforms.Write(ids, timing[int64]{w, func(r *nexmark.Result, id *int64, m *model.Meta) int64 {
+	transforms.Write(newSellers(events), timing[int64]{w, func(r *nexmark.Result, id *int64, m *model.Meta) int64 {
 		r.Count++
 		r.SumID += *id
 		return millis(m.Window.End)

@@ -105,8 +105,9 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, fold
 	return t, nil
 }
 
-func q1(events model.PCollection[nexmark.Event], t *totals) {
-	converted := transforms.FilterMap(events, func(e, out *nexmark.Event) bool {
+// converted returns the bids with their prices in euros.
+func converted(events model.PCollection[nexmark.Event]) model.PCollection[nexmark.Event] {
+	return transforms.FilterMap(events, func(e, out *nexmark.Event) bool {
 		if e.Kind != nexmark.Bid {
 			return false
 		}
@@ -114,7 +115,10 @@ func q1(events model.PCollection[nexmark.Event], t *totals) {
 		out.Price = e.Price * 908 / 1000
 		return true
 	})
-	transforms.Write(converted, totalling[nexmark.Event]{t, func(r *nexmark.Result, e *nexmark.Event) {
+}
+
+func q1(events model.PCollection[nexmark.Event], t *totals) {
+	transforms.Write(converted(events), totalling[nexmark.Event]{t, func(r *nexmark.Result, e *nexmark.Event) {
 		r.Count++
 		r.SumPrice += e.Price
 	}})
@@ -152,7 +156,8 @@ func q5(events model.PCollection[nexmark.Event], t *totals) {
 	}})
 }
 
-func q8(events model.PCollection[nexmark.Event], t *totals) {
+// newSellers returns the persons who open an auction in the window in which they have come.
+func newSellers(events model.PCollection[nexmark.Event]) model.PCollection[int64] {
 	fixed := model.WindowingStrategy{Windows: windowing.Fixed{Size: nexmark.Q8Window * time.Millisecond}}
 	persons := transforms.FilterMap(events, func(e *nexmark.Event, name *model.KV[int64, string]) bool {
 		if e.Kind != nexmark.Person {
@@ -168,8 +173,11 @@ func q8(events model.PCollection[nexmark.Event], t *totals) {
 		auction.Key, auction.Value = e.Ref, e.ID
 		return true
 	})
-	ids := transforms.Join(transforms.Window(persons, fixed), transforms.Window(sellers, fixed), func(person int64, _ string, _ int64) int64 { return person })
-	transforms.Write(ids, totalling[int64]{t, func(r *nexmark.Result, id *int64) {
+	return transforms.Join(transforms.Window(persons, fixed), transforms.Window(sellers, fixed), func(person int64, _ string, _ int64) int64 { return person })
+}
+
+func q8(events model.PCollection[nexmark.Event], t *totals) {
+	transforms.Write(newSellers(events), totalling[int64]{t, func(r *nexmark.Result, id *int64) {
 		r.Count++
 		r.SumID += *id
 	}})

@@ -39,6 +39,9 @@ func (s *Store) commit(m *Manifest) (*saved, error) {
 	if s.begun = true; s.live != nil && !s.live.failed.Load() {
 		s.live.compactions.resume()
 	}
+	if err := s.flush(); err != nil {
+		return nil, err
+	}
 	if err := s.settle(); err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@
 //	checkpoints/000000000009-v2   checkpoint 9, a savepoint named v2
 //	checkpoints/last-000000000009 the highest number of a checkpoint so far, in the name of an empty file
 //	live/                         the tables of the database that the next checkpoint is made of
-//	staged/                       tables that were applied since the last checkpoint
+//	staged/                       tables that were applied since the last checkpoint, and logs of cells that left memory
 //
 // No process needs the live and staged of another: [Open] makes both anew from a checkpoint. So the
 // only writes that must be ordered are those that make and remove checkpoints, and each of these
@@ -43,12 +43,21 @@
 // that cannot be written is an error of [Store.Apply] or [Store.Commit]. And the database can be
 // made anew at any time, from the last checkpoint and the tables applied since.
 //
+// # Cells that leave memory
+//
+// [Store.Write] gets a few thousand cells at a time, from all over the range of keys. As tables, they would
+// make Pebble rewrite the state again and again. So they are appended to logs, and a hash table of five bytes for
+// each key finds them there. A checkpoint sorts the latest record of each key into tables. Logs are never part of a
+// checkpoint, so they are not synced, and their format is free to change.
+//
+// The hash table takes five eighths of [Options.CacheBytes]. Keys for which it has no room are read from the tables.
+//
 // # Blocks and filters
 //
-// Cells that are not in memory are read key by key, so blocks are small. There is a filter of ten
-// bits for each key: a read of a missing key touches no block. Two million random entries of 38
-// bytes, in 30 tables, with a cache for about half of what they take (BenchmarkGet, on two busy
-// cores):
+// Cells that are neither in memory nor in a log are read key by key, so blocks are small.
+// There is a filter of ten bits for each key: a read of a missing key touches no block. Two million
+// random entries of 38 bytes, in 30 tables, with a cache for about half of what they take
+// (BenchmarkGet, on two busy cores):
 //
 //	block    found     missing    a step of a scan
 //	 4 KiB    4.9 us    1.3 us     68 ns

@@ -18,8 +18,9 @@ import (
 // live is the database that the next checkpoint is made of. It has the last checkpoint, and
 // the tables that were ingested since.
 type live struct {
-	db  *pebble.DB
-	log *slog.Logger
+	db    *pebble.DB
+	cache *pebble.Cache // which db holds
+	log   *slog.Logger
 	// failed says that Pebble met an error at which it ends the process. Here the database is
 	// made anew instead.
 	failed      atomic.Bool
@@ -46,12 +47,12 @@ const (
 	maxPebbleManifest = 1 << 20
 )
 
-func pebbleOptions(fs vfs.FS, l *live, cacheBytes int64) *pebble.Options {
+func pebbleOptions(fs vfs.FS, l *live) *pebble.Options {
 	o := &pebble.Options{
 		FS:                  fs,
 		DisableWAL:          true,
 		FormatMajorVersion:  formatVersion,
-		CacheSize:           cacheBytes,
+		Cache:               l.cache,
 		MemTableSize:        256 << 10, // nothing is written to it
 		MaxManifestFileSize: maxPebbleManifest,
 		Logger:              pebbleLog{l},
@@ -94,9 +95,10 @@ func (d directory) openLive(from *saved, cacheBytes int64, log *slog.Logger) (*l
 	if err := d.fs.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
-	l := &live{log: log, compactions: newCompactions(), same: from != nil}
+	l := &live{log: log, compactions: newCompactions(), same: from != nil, cache: pebble.NewCache(cacheBytes)}
+	defer l.cache.Unref()
 	scratch := newScratchFS(d.fs, path)
-	o := pebbleOptions(scratch, l, cacheBytes)
+	o := pebbleOptions(scratch, l)
 	if from != nil {
 		o.ErrorIfNotExists = true
 		if err := d.take(from, directory{scratch, path}, false); err != nil {

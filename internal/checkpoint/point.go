@@ -11,30 +11,67 @@ import (
 // Between the first Apply for a checkpoint and its Commit there must be no Write: its
 // changes would be in that checkpoint.
 //
-// Cost: Write writes, syncs and ingests a table. It is meant for many changes at once.
+// Cost: Write appends to some files, and syncs none. It is meant for many changes at once.
+// With a range that is dropped, it writes, syncs and ingests tables.
 func (s *Store) Write(c Changes) error {
-	if err := s.Apply(c); err != nil {
-		return err
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return s.errClosed()
 	}
-	return s.wrap("writing cells", s.settle())
+	return s.wrap("writing cells", s.writeCells(c))
+}
+
+func (s *Store) writeCells(c Changes) error {
+	if !spills(c) {
+		if err := s.apply(c); err != nil {
+			return err
+		}
+		return s.settle()
+	}
+	err := s.settle() // what is pending is older than c
+	if err == nil {
+		err = s.spillChanges(c)
+	}
+	if err != nil {
+		_ = s.apply(c) // so that all of c is added; Commit tries again what fails
+		return err
+	}
+	return s.trimSpill()
+}
+
+// spills reports whether spill can take c: it drops no range, and is not too large for memory.
+func spills(c Changes) bool {
+	for range c.Drops() {
+		return false
+	}
+	size := 0
+	for key := range c.Gone() {
+		size += len(key)
+	}
+	for key, value := range c.Puts() {
+		size += len(key) + len(value)
+	}
+	return size < fullSize
 }
 
 // Get appends to dst the value of key, and reports whether there is one. It sees the last
 // checkpoint, and everything that Write has written since. It does not wait for a Commit
 // that is under way.
 //
-// Cost: a filter recognizes all but one in a hundred of the missing keys. For other keys,
-// Get reads a block, unless it is in the cache.
+// Cost: one small read of a file for most keys that Write wrote. For other keys, Get searches
+// the tables, and reads a block unless it is in the cache.
 func (s *Store) Get(key, dst []byte) (value []byte, found bool, err error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	if s.live == nil {
 		return dst, false, s.wrap("reading", errors.New("its database is not open"))
+	}
+	if dst, found, err = s.logOf(key).get(key, dst); found || err != nil {
+		return dst, found, s.wrap("reading", err)
+	}
+	if v, gone, found := s.spill.loadRuns().get(key); found {
+		return append(dst, v...), !gone, nil
 	}
 	v, closer, err := s.live.db.Get(key)
 	switch {

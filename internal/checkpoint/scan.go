@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"bytes"
 	"errors"
 	"iter"
 
@@ -23,7 +24,7 @@ type Entries struct {
 // limit.
 func (s *Store) Entries(start, end []byte) *Entries {
 	e := &Entries{store: s}
-	e.it, e.live, e.err = s.iterate(start, end)
+	e.open(start, end, true)
 	return e
 }
 
@@ -53,6 +54,8 @@ func (e *Entries) Seek(key []byte) bool {
 func (e *Entries) take(there bool) bool {
 	if there {
 		e.value, e.err = e.it.ValueAndErr()
+	} else {
+		e.err = e.it.Error()
 	}
 	return there && e.err == nil
 }
@@ -89,27 +92,51 @@ var errEnded = errors.New("the reading has ended")
 func (s *Store) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	var failed error
 	seq := func(yield func(key, value []byte) bool) {
-		e := s.Entries(start, end)
+		e := &Entries{store: s}
+		newer := e.open(start, end, false).from(start, end)
 		defer func() { failed = e.Close() }()
-		for e.Next() && yield(e.Key(), e.Value()) {
+		for there := e.Next(); (there || newer.key != nil) && e.err == nil; {
+			order := 1
+			if there {
+				if order = -1; newer.key != nil {
+					order = bytes.Compare(e.Key(), newer.key)
+				}
+			}
+			if order < 0 && !yield(e.Key(), e.Value()) || order >= 0 && !newer.gone && !yield(newer.key, newer.value) {
+				return
+			}
+			if order >= 0 {
+				newer.next()
+			}
+			if order <= 0 {
+				there = e.Next()
+			}
 		}
 	}
 	return seq, func() error { return failed }
 }
 
-func (s *Store) iterate(start, end []byte) (*pebble.Iterator, *live, error) {
+// open opens the iterator. Unless whole is set, the iterator may lack the runs that open returns.
+func (e *Entries) open(start, end []byte, whole bool) runs {
+	s := e.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, nil, s.errClosed()
+		e.err = s.errClosed()
+		return nil
 	}
-	if err := s.settle(); err != nil {
-		return nil, nil, err
+	if e.err = s.settle(); e.err == nil && (whole || touches(s.spill.dirty, prefixOf, start, end)) {
+		e.err = s.flush()
+	}
+	if e.err != nil {
+		return nil
 	}
 	it, err := s.live.db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	if err != nil {
-		return nil, nil, s.live.wrap(err)
+		e.err = s.live.wrap(err)
+		return nil
 	}
 	s.scans++
-	return it, s.live, nil
+	e.it, e.live = it, s.live
+	return s.spill.loadRuns()
 }

@@ -24,7 +24,7 @@ type Options struct {
 	// Accept, if set, is called with the checkpoint that the Store would go on from, before
 	// anything in the directory changes. Open returns its error.
 	Accept func(Inspection) error
-	// CacheBytes is the memory for blocks of tables that were read; 0 means 8 MiB.
+	// CacheBytes is the memory for blocks of tables that were read, and for finding what Write wrote; 0 means 8 MiB.
 	CacheBytes int64
 	// Synchronous makes a checkpoint wait for compactions, so that the files on the disk
 	// depend on the calls alone.
@@ -39,7 +39,7 @@ type Options struct {
 // A Store is an open state directory. Its methods may be called from several goroutines;
 // while one of them is in Apply or Commit, the others wait.
 //
-// The invariant: changes since the last checkpoint are in pending, or in staged tables.
+// The invariant: changes since the last checkpoint are in pending, in spill, or in staged tables.
 // live has the last checkpoint and the first few of the staged tables, or is nil. So live
 // can be thrown away and made again at any time.
 type Store struct {
@@ -61,6 +61,7 @@ type Store struct {
 	base    *saved   // what live began as; nil if it began empty
 	live    *live    // nil if it must be made; changed with reading held, too
 	pending pending
+	spill   spill
 	full    int      // the size at which pending is written
 	staged  []string // tables, oldest first
 	applied int      // how many of staged live has
@@ -92,11 +93,15 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	if o.Retain <= 0 {
 		o.Retain = 2
 	}
+	if o.CacheBytes <= 0 {
+		o.CacheBytes = 8 << 20
+	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
 	log := o.Logger.With("state", dir)
 	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, o: o, log: log, full: fullSize}
+	s.spill.mostRuns, s.spill.leastTidied = mostRuns, leastTidied
 	err := s.open()
 	if err == nil {
 		return s, nil
@@ -245,6 +250,13 @@ func (s *Store) Apply(c Changes) error {
 	if s.closed {
 		return s.errClosed()
 	}
+	return s.wrap("applying changes", s.apply(c))
+}
+
+// errEmptyKey is an error because tables cannot have an empty key.
+var errEmptyKey = errors.New("a change has an empty key")
+
+func (s *Store) apply(c Changes) error {
 	var failed error
 	staging := func() {
 		if failed == nil && s.pending.size >= s.full {
@@ -252,8 +264,8 @@ func (s *Store) Apply(c Changes) error {
 		}
 	}
 	change := func(key, value []byte, gone bool) {
-		if len(key) == 0 { // which tables cannot have
-			failed = errors.New("a change has an empty key")
+		if len(key) == 0 {
+			failed = errEmptyKey
 			return
 		}
 		s.pending.change(key, value, gone)
@@ -268,7 +280,7 @@ func (s *Store) Apply(c Changes) error {
 	for key, value := range c.Puts() {
 		change(key, value, false)
 	}
-	return s.wrap("applying changes", failed)
+	return failed
 }
 
 // stage writes what is pending as a table.
@@ -276,16 +288,23 @@ func (s *Store) stage() error {
 	if s.pending.empty() {
 		return nil
 	}
-	path := s.join(stagedName, fmt.Sprintf("%06d.sst", s.tables+1))
+	if err := s.flush(); err != nil { // which is older
+		return err
+	}
+	path := s.nextTable()
 	if err := s.pending.write(s.fs, path, writerOptions()); err != nil {
 		_ = s.fs.Remove(path) // or it is overwritten
 		return err
 	}
 	s.tables++
 	s.staged = append(s.staged, path)
+	s.refreshLogs(&s.pending)
 	s.pending = pending{}
 	return nil
 }
+
+// nextTable returns the path of the next table that is staged.
+func (s *Store) nextTable() string { return s.join(stagedName, fmt.Sprintf("%06d.sst", s.tables+1)) }
 
 // revive makes live anew if it is missing, or has failed.
 func (s *Store) revive() error {
@@ -308,6 +327,9 @@ func (s *Store) revive() error {
 	if s.base != nil {
 		s.base.tables = identify(s.base.tables, s.base.manifest)
 		l.tables = s.base.tables
+	}
+	if s.spill.free != nil {
+		l.cache.Reserve(s.slotBytes())
 	}
 	s.live, s.applied = l, 0
 	if s.begun {
@@ -332,6 +354,11 @@ func (s *Store) settle() error {
 	if err := s.stage(); err != nil {
 		return err
 	}
+	return s.ingest()
+}
+
+// ingest brings the staged tables into live.
+func (s *Store) ingest() error {
 	if s.live == nil || s.live.failed.Load() {
 		s.reading.Lock()
 		defer s.reading.Unlock()
@@ -382,6 +409,7 @@ func (s *Store) Close() error {
 	s.closed = true
 	s.reading.Lock()
 	defer s.reading.Unlock()
+	s.spill.close()
 	var err error
 	if s.live != nil {
 		err = s.live.db.Close()

@@ -1,0 +1,285 @@
+package checkpoint
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A keyLog is a file to which entries are appended, and slots that find the latest record of a key.
+// So an entry is written without sorting, and read with one call of the system. The file is never synced:
+// no other process reads it.
+//
+// The invariant: a key has at most one slot, and its record is the latest change of the key.
+//
+// Any goroutine may call get. The other methods are for the one that holds [Store.mu].
+type keyLog struct {
+	fs   vfs.FS
+	name string // of the file, without its number
+	// number tells the file from the one before it.
+	number int
+	// clean is the offset before which the database has what the records say.
+	clean int64
+	kept  int64 // the size after the last tidy
+	sent  int   // how much of tail the file has, after a write that failed
+
+	mu      sync.RWMutex // held for writing to change what follows
+	slots   slots
+	file    vfs.File // nil until something is written
+	written int64    // the size of the file
+	tail    []byte   // the records behind the file
+}
+
+// A record is a checksum of the rest, the sizes of the key and of the value, the key, and the value.
+type record []byte
+
+const (
+	recordHead = 8
+	// mostRecord is the size of the largest record. A larger entry is not worth being written twice.
+	mostRecord = 16 << 10
+	// usualRecord is how much is read before the size is known.
+	usualRecord = 256
+	// mostTail is the size at which the tail is written.
+	mostTail = 32 << 10
+	// mostLog is the size at which a log begins anew. Its offsets have 32 bits.
+	mostLog = 1 << 30
+)
+
+var recordSums = crc32.MakeTable(crc32.Castagnoli)
+
+func appendRecord(dst, key, value []byte) []byte {
+	start := len(dst)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(key))<<32|uint64(len(value))<<48)
+	dst = append(append(dst, key...), value...)
+	binary.LittleEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], recordSums))
+	return dst
+}
+
+func (r record) keyEnd() int   { return recordHead + int(binary.LittleEndian.Uint16(r[4:])) }
+func (r record) size() int     { return r.keyEnd() + int(binary.LittleEndian.Uint16(r[6:])) }
+func (r record) key() []byte   { return r[recordHead:r.keyEnd()] }
+func (r record) value() []byte { return r[r.keyEnd():] }
+
+// recordIn returns the record with which b begins, or nil if it is not whole.
+func recordIn(b []byte) record {
+	if len(b) < recordHead || len(b) < record(b).size() {
+		return nil
+	}
+	b = b[:record(b).size()]
+	if binary.LittleEndian.Uint32(b) != crc32.Checksum(b[4:], recordSums) {
+		return nil
+	}
+	return b
+}
+
+func (l *keyLog) size() int64 { return l.written + int64(len(l.tail)) }
+
+func (l *keyLog) path(number int) string { return fmt.Sprintf("%s-%d.keys", l.name, number) }
+
+func (l *keyLog) errDamaged(at int64) error {
+	return fmt.Errorf("the file %s does not have at byte %d what was written there; check the disk, and start again: no checkpoint needs the file", l.path(l.number), at)
+}
+
+// readAt fills buf with up to n bytes of the file.
+func (l *keyLog) readAt(buf []byte, at int64, n int) ([]byte, error) {
+	n = int(min(int64(n), l.written-at))
+	buf = slices.Grow(buf[:0], n)[:n]
+	got, err := l.file.ReadAt(buf, at)
+	if errors.Is(err, io.EOF) { // the caller misses what it needs
+		err = nil
+	}
+	return buf[:got], err
+}
+
+// read returns the record at an offset, in the memory of buf if that has room.
+func (l *keyLog) read(buf []byte, at int64) (record, error) {
+	if at >= l.written {
+		r := record(l.tail[at-l.written:])
+		return append(buf[:0], r[:r.size()]...), nil
+	}
+	buf, err := l.readAt(buf, at, usualRecord)
+	if err == nil && len(buf) >= recordHead && record(buf).size() > len(buf) {
+		buf, err = l.readAt(buf, at, record(buf).size())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r := recordIn(buf); r != nil {
+		return r, nil
+	}
+	return nil, l.errDamaged(at)
+}
+
+// find returns the slot of a key in its bucket, or -1. It leaves the key's record in buf.
+func (l *keyLog) find(b *bucket, tag byte, key []byte, buf *[]byte) (int, error) {
+	for i := range bucketSlots {
+		if b[i] != tag {
+			continue
+		}
+		r, err := l.read(*buf, b.offset(i))
+		if err != nil {
+			return -1, err
+		}
+		if *buf = r; bytes.Equal(r.key(), key) {
+			return i, nil
+		}
+	}
+	return -1, nil
+}
+
+// get appends the value of key to dst, if the log has it.
+func (l *keyLog) get(key, dst []byte) (value []byte, found bool, err error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.slots == nil {
+		return dst, false, nil
+	}
+	b, tag := l.slots.of(key)
+	dst = slices.Grow(dst, usualRecord)
+	buf := dst[len(dst):]
+	if i, err := l.find(b, tag, key, &buf); i < 0 {
+		return dst, false, err
+	}
+	return append(dst, record(buf).value()...), true, nil
+}
+
+// change notes the latest change of a key, and reports whether the log has taken it. It takes no empty value,
+// which stands for a removed key, too. If it does not take the change, it forgets the key. Buf is scratch.
+func (l *keyLog) change(key, value []byte, buf *[]byte) (taken bool, err error) {
+	b, tag := l.slots.of(key)
+	i, err := l.find(b, tag, key, buf)
+	if err == nil && len(l.tail) >= mostTail {
+		err = l.writeTail()
+	}
+	if err != nil {
+		return false, err
+	}
+	fits := len(value) > 0 && recordHead+len(key)+len(value) <= mostRecord && l.size() < mostLog
+	if i < 0 && fits {
+		i = b.vacant(l.clean)
+	}
+	if i < 0 {
+		return false, nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !fits {
+		b.set(i, 0, 0)
+		return false, nil
+	}
+	b.set(i, tag, l.size())
+	l.tail = appendRecord(l.tail, key, value)
+	return true, nil
+}
+
+// writeTail moves the tail into the file. If it fails, it may be called again.
+func (l *keyLog) writeTail() (err error) {
+	if len(l.tail) == 0 {
+		return nil
+	}
+	f := l.file
+	if f == nil {
+		if f, err = l.fs.Create(l.path(l.number), vfs.WriteCategoryUnspecified); err != nil {
+			return err
+		}
+	}
+	n, err := f.Write(l.tail[l.sent:])
+	l.sent += n
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.file = f; err == nil {
+		l.written, l.tail, l.sent = l.size(), l.tail[:0], 0
+	}
+	return err
+}
+
+// each visits the records from an offset on that are the latest of their keys, with their slots.
+func (l *keyLog) each(from int64, visit func(r record, b *bucket, i int) error) error {
+	if err := l.writeTail(); err != nil {
+		return err
+	}
+	var buf []byte
+	for at := from; at < l.written; {
+		var err error
+		if buf, err = l.readAt(buf, at, 8*mostRecord); err != nil {
+			return err
+		}
+		rest := buf
+		for r := recordIn(rest); r != nil; r = recordIn(rest) {
+			b, tag := l.slots.of(r.key())
+			if i := b.pointingAt(tag, at); i >= 0 {
+				if err := visit(r, b, i); err != nil {
+					return err
+				}
+			}
+			rest, at = rest[len(r):], at+int64(len(r))
+		}
+		if len(rest) == len(buf) {
+			return l.errDamaged(at)
+		}
+	}
+	return nil
+}
+
+// tidy copies the latest records to a new file, and removes the old one. If it fails, nothing has changed.
+func (l *keyLog) tidy() error {
+	type move struct {
+		b      *bucket
+		i      uint8
+		offset uint32
+	}
+	var moves []move
+	to := keyLog{fs: l.fs, name: l.name, number: l.number + 1}
+	err := l.each(0, func(r record, b *bucket, i int) error {
+		moves = append(moves, move{b, uint8(i), uint32(to.size())})
+		if to.tail = append(to.tail, r...); b.offset(i) < l.clean {
+			to.clean = to.size()
+		}
+		if len(to.tail) < mostTail {
+			return nil
+		}
+		return to.writeTail()
+	})
+	if err == nil {
+		err = to.writeTail()
+	}
+	if err == nil {
+		l.mu.Lock()
+		for _, m := range moves {
+			m.b.set(int(m.i), m.b[m.i], int64(m.offset))
+		}
+		l.file, to.file = to.file, l.file
+		l.number, to.number = to.number, l.number
+		l.written, l.kept, l.clean = to.written, to.written, to.clean
+		l.mu.Unlock()
+	}
+	to.removeFile()
+	return err
+}
+
+// reset forgets all keys.
+func (l *keyLog) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.size() > 0 {
+		clear(l.slots)
+	}
+	l.removeFile()
+	l.written, l.kept, l.clean, l.tail, l.sent = 0, 0, 0, nil, 0
+}
+
+// removeFile ignores errors: nothing needs the file, and the next Open removes it.
+func (l *keyLog) removeFile() {
+	if l.file != nil {
+		_ = l.file.Close()
+		_ = l.fs.Remove(l.path(l.number))
+		l.file = nil
+	}
+}

@@ -1,0 +1,165 @@
+package checkpoint
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+)
+
+// A run has changes of single keys in memory, in the order of the keys. It never changes once it is made.
+type run struct {
+	bytes []byte
+	// ends has, for each change, where its key and its value end in bytes.
+	ends []runEnd
+}
+
+type runEnd struct {
+	key, value uint32 // value is 0 if the key is gone
+}
+
+func (r *run) add(key, value []byte, gone bool) {
+	r.bytes = append(r.bytes, key...)
+	end := runEnd{key: uint32(len(r.bytes))}
+	if !gone {
+		r.bytes = append(r.bytes, value...)
+		end.value = uint32(len(r.bytes))
+	}
+	r.ends = append(r.ends, end)
+}
+
+func (r *run) key(i int) []byte {
+	start := uint32(0)
+	if i > 0 {
+		start = max(r.ends[i-1].key, r.ends[i-1].value)
+	}
+	return r.bytes[start:r.ends[i].key]
+}
+
+func (r *run) value(i int) (value []byte, gone bool) {
+	end := r.ends[i]
+	if end.value == 0 {
+		return nil, true
+	}
+	return r.bytes[end.key:end.value], false
+}
+
+// search returns the first change whose key is key or comes after it.
+func (r *run) search(key []byte) int {
+	return sort.Search(len(r.ends), func(i int) bool { return bytes.Compare(r.key(i), key) >= 0 })
+}
+
+// runs are runs, oldest first. A later change prevails over an earlier one. They never change either,
+// so a reader needs no lock.
+type runs []*run
+
+// size is the memory that they take.
+func (rs runs) size() (n int) {
+	for _, r := range rs {
+		n += len(r.bytes) + 8*len(r.ends)
+	}
+	return n
+}
+
+// mergedRuns is how many runs of about one size become one.
+const mergedRuns = 4
+
+// with returns rs and the changes of p, which has no drops.
+func (rs runs) with(p *pending) runs {
+	p.settle()
+	r := &run{bytes: make([]byte, 0, p.size-entrySize*len(p.entries)), ends: make([]runEnd, 0, len(p.entries))}
+	for _, e := range p.entries {
+		r.add(e.key, e.value, e.gone)
+	}
+	rs = append(slices.Clone(rs), r)
+	for n := len(rs) - mergedRuns; n >= 0 && rs[n:n+1].size() <= rs[n+1:].size(); n = len(rs) - mergedRuns {
+		one := rs[n:].merged()
+		clear(rs[n:])
+		rs = append(rs[:n], one)
+	}
+	return rs
+}
+
+func (rs runs) merged() *run {
+	size, n := 0, 0
+	for _, r := range rs {
+		size, n = size+len(r.bytes), n+len(r.ends)
+	}
+	to := &run{bytes: make([]byte, 0, size), ends: make([]runEnd, 0, n)}
+	for c := rs.from(nil, nil); c.key != nil; c.next() {
+		to.add(c.key, c.value, c.gone)
+	}
+	return to
+}
+
+// get returns the latest change of a key, if there is one.
+func (rs runs) get(key []byte) (value []byte, gone, found bool) {
+	for _, r := range slices.Backward(rs) {
+		if i := r.search(key); i < len(r.ends) && bytes.Equal(r.key(i), key) {
+			value, gone = r.value(i)
+			return value, gone, true
+		}
+	}
+	return nil, false, false
+}
+
+// A cursor goes through the latest changes of some runs, in the order of keys.
+type cursor struct {
+	key, value []byte // key is nil at the end
+	gone       bool
+
+	end []byte
+	// heads are the runs that have more, by their next keys. Among equal keys, the later run comes first.
+	heads []runHead
+}
+
+type runHead struct {
+	*run
+	at, age int
+	next    []byte
+}
+
+func (h *runHead) compare(o *runHead) int {
+	if c := bytes.Compare(h.next, o.next); c != 0 {
+		return c
+	}
+	return h.age - o.age
+}
+
+// from returns a cursor at the first of the keys from start up to end. A nil end means no limit.
+func (rs runs) from(start, end []byte) *cursor {
+	c := &cursor{end: end, heads: make([]runHead, 0, len(rs))}
+	for i, r := range rs {
+		if at := r.search(start); at < len(r.ends) {
+			c.heads = append(c.heads, runHead{r, at, len(rs) - i, r.key(at)})
+		}
+	}
+	slices.SortFunc(c.heads, func(a, b runHead) int { return a.compare(&b) })
+	c.next()
+	return c
+}
+
+func (c *cursor) next() {
+	if len(c.heads) == 0 || c.end != nil && bytes.Compare(c.heads[0].next, c.end) >= 0 {
+		c.key = nil
+		return
+	}
+	h := &c.heads[0]
+	c.key = h.next
+	c.value, c.gone = h.value(h.at)
+	for c.step(); len(c.heads) > 0 && bytes.Equal(c.heads[0].next, c.key); {
+		c.step()
+	}
+}
+
+// step moves the first head on.
+func (c *cursor) step() {
+	h := &c.heads[0]
+	if h.at++; h.at == len(h.ends) {
+		c.heads = c.heads[1:]
+		return
+	}
+	h.next = h.key(h.at)
+	for i := 1; i < len(c.heads) && c.heads[i].compare(&c.heads[i-1]) < 0; i++ {
+		c.heads[i], c.heads[i-1] = c.heads[i-1], c.heads[i]
+	}
+}

@@ -1,0 +1,72 @@
+package checkpoint
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// slots finds the records of a [keyLog] by the hashes of their keys. It does not have the keys, so
+// a slot only says where a key may be. It never grows: a key whose bucket is full gets no slot.
+//
+// A bucket is one line of the processor's cache. It has a tag for each of its slots, and then an
+// offset for each. A tag is a byte of the hash; 0 marks a free slot.
+type slots []byte
+
+const (
+	bucketBytes = 64
+	bucketSlots = 12
+	offsetsAt   = 16
+)
+
+type bucket [bucketBytes]byte
+
+// of returns the bucket and the tag of a key.
+func (s slots) of(key []byte) (*bucket, byte) {
+	h := hashOf(key)
+	n, _ := bits.Mul64(h, uint64(len(s)/bucketBytes))
+	return (*bucket)(s[n*bucketBytes:]), max(byte(h), 1)
+}
+
+func (b *bucket) offset(i int) int64 { return int64(binary.LittleEndian.Uint32(b[offsetsAt+4*i:])) }
+
+func (b *bucket) set(i int, tag byte, offset int64) {
+	b[i] = tag
+	binary.LittleEndian.PutUint32(b[offsetsAt+4*i:], uint32(offset))
+}
+
+// pointingAt returns the slot that has the record at offset, or -1.
+func (b *bucket) pointingAt(tag byte, offset int64) int {
+	for i := range bucketSlots {
+		if b[i] == tag && b.offset(i) == offset {
+			return i
+		}
+	}
+	return -1
+}
+
+// vacant returns a free slot, or else that of the oldest record, if that lies before limit. Otherwise it returns -1.
+func (b *bucket) vacant(limit int64) int {
+	oldest := -1
+	for i := range bucketSlots {
+		if b[i] == 0 {
+			return i
+		}
+		if at := b.offset(i); at < limit {
+			oldest, limit = i, at
+		}
+	}
+	return oldest
+}
+
+// hashOf has no random seed, so that the files on the disk depend on the calls alone.
+func hashOf(key []byte) uint64 {
+	mix := func(x uint64) uint64 {
+		hi, lo := bits.Mul64(x^0xA0761D6478BD642F, 0x9E3779B97F4A7C15)
+		return hi ^ lo
+	}
+	h := uint64(len(key))
+	for at := 0; at < len(key); at += 8 {
+		h = mix(h ^ word(key, at))
+	}
+	return mix(h)
+}

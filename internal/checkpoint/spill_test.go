@@ -1,0 +1,239 @@
+package checkpoint
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// cellKey returns the n'th key of a cell, in one of eight key groups.
+func cellKey(cell, n int) string {
+	b := binary.BigEndian.AppendUint32(nil, uint32(cell))
+	return string(binary.BigEndian.AppendUint16(b, uint16(n%8))) + fmt.Sprint(n)
+}
+
+// A pager writes to a store as tasks that page do, and knows what it must read. Cells 1 and 3 have values, and cell 2 is an index.
+type pager struct {
+	*testing.T
+	*rand.Rand
+	store         *Store
+	fs            vfs.FS
+	want, durable state
+}
+
+const pagedKeys = 150 // of each cell
+
+// newPager opens a store with little room: buckets overflow, runs are written, and logs are tidied.
+func newPager(t *testing.T, fs vfs.FS, seed uint64) *pager {
+	p := &pager{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), fs: fs, durable: state{}}
+	p.open()
+	t.Cleanup(func() { _ = p.store.Close() })
+	return p
+}
+
+func (p *pager) must(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p *pager) open() {
+	var err error
+	p.store, err = Open(p.fs, stateDir, Options{KeyGroups: 8, Logger: quiet, CacheBytes: 1 + p.Int64N(8<<10), Synchronous: true})
+	p.must(err)
+	p.store.spill.mostRuns, p.store.spill.leastTidied = p.IntN(40_000), p.Int64N(2000)
+	p.want = maps.Clone(p.durable)
+}
+
+func (p *pager) changes() (c changes) {
+	for range p.IntN(20) {
+		c.gone = append(c.gone, cellKey(1+p.IntN(3), p.IntN(pagedKeys)))
+	}
+	for range p.IntN(100) {
+		cell, value := 1+p.IntN(3), fmt.Sprint(p.Uint32())
+		switch n := p.IntN(300); {
+		case cell == 2:
+			value = ""
+		case n == 0:
+			value += strings.Repeat("x", mostRecord)
+		case n < 10:
+			value += strings.Repeat("x", usualRecord)
+		}
+		c.puts = append(c.puts, [2]string{cellKey(cell, p.IntN(pagedKeys)), value})
+	}
+	if p.IntN(20) == 0 {
+		c.drops = [][2]string{{cellKey(1+p.IntN(3), p.IntN(pagedKeys)), cellKey(1+p.IntN(3), p.IntN(pagedKeys))}}
+	}
+	p.want.apply(c)
+	return c
+}
+
+func (p *pager) commit() error {
+	err := p.store.Commit(&Manifest{ID: p.store.NextID()})
+	if err == nil {
+		p.durable = maps.Clone(p.want)
+	}
+	return err
+}
+
+// getAll reads each key.
+func (p *pager) getAll() {
+	p.Helper()
+	for i := range 3 * pagedKeys {
+		k := cellKey(1+i%3, i/3)
+		v, found, err := p.store.Get([]byte(k), []byte("-"))
+		if w, ok := p.want[k]; err != nil || found != ok || string(v) != "-"+w {
+			p.Fatalf("%q is %.20q, %t, %v; want %.20q, %t", k, v, found, err, w, ok)
+		}
+	}
+}
+
+// scan reads a range of a cell.
+func (p *pager) scan(cell int) {
+	p.Helper()
+	start, end := cellKey(cell, p.IntN(4)), cellKey(cell, 4+p.IntN(4))
+	want, got, last := maps.Clone(p.want), state{}, ""
+	maps.DeleteFunc(want, func(k, _ string) bool { return k < start || k >= end })
+	seq, failed := p.store.Scan([]byte(start), []byte(end))
+	for k, v := range seq {
+		if string(k) <= last {
+			p.Fatalf("%q follows %q", k, last)
+		}
+		last = string(k)
+		got[last] = string(v)
+	}
+	if p.must(failed()); !maps.Equal(got, want) {
+		p.Fatalf("from %q to %q: got %q, want %q", start, end, sorted(got), sorted(want))
+	}
+}
+
+func TestCellsThatLeftMemoryReadAsFromAMap(t *testing.T) {
+	for seed := range uint64(12) {
+		p := newPager(t, vfs.NewMem(), seed)
+		for range 80 {
+			switch p.IntN(20) {
+			case 0:
+				p.must(p.commit())
+			case 1, 2:
+				p.must(errors.Join(p.store.Apply(p.changes()), p.commit()))
+			case 3: // what was written since the checkpoint is lost
+				p.must(p.store.Close())
+				p.open()
+			case 4:
+				p.scan(1)
+			case 5: // as after an error of Pebble's own
+				p.store.live.failed.Store(true)
+				fallthrough
+			default:
+				p.must(p.store.Write(p.changes()))
+				p.scan(2)
+			}
+			p.getAll()
+		}
+	}
+}
+
+func TestCellsThatLeftMemoryOutlastAFullDisk(t *testing.T) {
+	failures := 0
+	for seed := range uint64(40) {
+		d := newDisk(vfs.NewCrashableMem())
+		p := newPager(t, d, seed)
+		p.must(errors.Join(p.store.Write(p.changes()), p.commit()))
+		from := p.IntN(120)
+		f := &fault{from: from, until: from + 1 + p.IntN(10), err: syscall.ENOSPC}
+		d.between(func() { d.before = f.before })
+		var err error
+		for range 5 {
+			err = errors.Join(err, p.store.Write(p.changes()))
+		}
+		if errors.Join(err, p.store.Apply(p.changes()), p.commit()) != nil {
+			failures++
+		}
+		d.between(func() { d.before = nil })
+		p.must(p.commit())
+		p.getAll()
+		s, err := recoversTo(d.crash(), point{p.store.NextID() - 1, p.want})
+		p.must(err)
+		p.must(s.Close())
+	}
+	if failures < 20 {
+		t.Errorf("only %d runs met the fault", failures)
+	}
+}
+
+// logFiles returns the paths of the logs.
+func logFiles(t *testing.T, fs vfs.FS) (paths []string) {
+	names, err := fs.List(path.Join(stateDir, stagedName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range names {
+		if strings.HasSuffix(n, ".keys") {
+			paths = append(paths, path.Join(stateDir, stagedName, n))
+		}
+	}
+	return paths
+}
+
+func TestKeysThatLeaveAgainAndAgainMakeNoTablesAndFillNoDisk(t *testing.T) {
+	fs := vfs.NewMem()
+	s := mustOpen(t, fs)
+	s.spill.leastTidied = 0
+	var c changes
+	for i := range 100 {
+		c.puts = append(c.puts, [2]string{cellKey(1, i), "a value"})
+	}
+	for range 200 {
+		if err := s.Write(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var size int64
+	for _, name := range logFiles(t, fs) {
+		info, err := fs.Stat(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		size += info.Size()
+	}
+	if once := int64(100 * (recordHead + 8 + 7)); s.tables > 0 || size == 0 || size > 4*once {
+		t.Errorf("%d tables, and %d bytes of logs for %d of entries", s.tables, size, once)
+	}
+	if err := s.Close(); err != nil || len(logFiles(t, fs)) > 0 {
+		t.Errorf("after Close: %v, %v", err, logFiles(t, fs))
+	}
+}
+
+func TestADamagedLogIsAnErrorAndGetsIntoNoCheckpoint(t *testing.T) {
+	fs := vfs.NewMem()
+	s := mustOpen(t, fs)
+	defer s.Close()
+	key := cellKey(1, 0)
+	if err := s.Write(changes{puts: [][2]string{{key, "a value"}}}); err != nil {
+		t.Fatal(err)
+	}
+	name := logFiles(t, fs)[0]
+	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt([]byte("A"), int64(recordHead+len(key)))
+	if err = errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err = s.Get([]byte(key), nil)
+	for _, err := range []error{err, s.Commit(&Manifest{ID: s.NextID()})} {
+		if err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("got %v", err)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package checkpoint
+
+import (
+	"bytes"
+
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A stager writes changes as staged tables. It begins another table where the keys are out of order.
+type stager struct {
+	store *Store
+	table *sstable.Writer // nil between tables
+	last  []byte
+	n     int // changes in table
+}
+
+// tableKeys is the most keys of a table. A read needs a table's filter as a whole, so that must fit into a small cache.
+const tableKeys = 64 << 10
+
+func (w *stager) add(key, value []byte, gone bool) error {
+	if w.table != nil && (w.n == tableKeys || bytes.Compare(key, w.last) <= 0) {
+		if err := w.finish(nil); err != nil {
+			return err
+		}
+	}
+	if w.table == nil {
+		f, err := w.store.fs.Create(w.store.nextTable(), vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		w.table, w.n = sstable.NewWriter(objstorageprovider.NewFileWritable(f), writerOptions()), 0
+	}
+	w.last, w.n = append(w.last[:0], key...), w.n+1
+	if gone {
+		return w.table.Delete(key)
+	}
+	return w.table.Set(key, value)
+}
+
+// addLog adds the entries of a cell that only l has. Sorted is scratch.
+func (w *stager) addLog(l *keyLog, cell uint64, sorted *pending) error {
+	add := func() error {
+		defer sorted.reuse()
+		sorted.settle()
+		for _, e := range sorted.entries {
+			if err := w.add(e.key, e.value, false); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	err := l.each(l.clean, func(r record, _ *bucket, _ int) error {
+		if cellOf(r.key()) == cell {
+			sorted.change(r.key(), r.value(), false)
+		}
+		if sorted.size < sortedAtOnce {
+			return nil
+		}
+		return add()
+	})
+	if err != nil {
+		return err
+	}
+	return add()
+}
+
+// finish syncs and stages the present table. After an error, its own or err, it removes the table instead.
+func (w *stager) finish(err error) error {
+	if w.table == nil {
+		return err
+	}
+	s, path := w.store, w.store.nextTable()
+	if closing := w.table.Close(); err == nil {
+		err = closing
+	}
+	if w.table = nil; err != nil {
+		_ = s.fs.Remove(path) // or it is overwritten
+		return err
+	}
+	s.tables++
+	s.staged = append(s.staged, path)
+	return nil
+}

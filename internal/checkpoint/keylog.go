@@ -30,7 +30,7 @@ type keyLog struct {
 	kept  int64 // the size after the last tidy
 	sent  int   // how much of tail the file has, after a write that failed
 
-	mu      sync.RWMutex // held for writing to change what follows
+	mu      sync.Mutex // held to use slots, and to change what follows
 	slots   slots
 	file    vfs.File // nil until something is written
 	written int64    // the size of the file
@@ -134,18 +134,22 @@ func (l *keyLog) find(b *bucket, tag byte, key []byte, buf *[]byte) (int, error)
 	return -1, nil
 }
 
-// get appends the value of key to dst, if the log has it.
-func (l *keyLog) get(key, dst []byte) (value []byte, found bool, err error) {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
+// get appends the value of key to dst, if the log has it. With take, the log forgets the key.
+func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if l.slots == nil {
 		return dst, false, nil
 	}
 	b, tag := l.slots.of(key)
 	dst = slices.Grow(dst, usualRecord)
 	buf := dst[len(dst):]
-	if i, err := l.find(b, tag, key, &buf); i < 0 {
+	i, err := l.find(b, tag, key, &buf)
+	if i < 0 {
 		return dst, false, err
+	}
+	if take {
+		b.set(i, 0, 0)
 	}
 	return append(dst, record(buf).value()...), true, nil
 }
@@ -153,11 +157,15 @@ func (l *keyLog) get(key, dst []byte) (value []byte, found bool, err error) {
 // change notes the latest change of a key, and reports whether the log has taken it. It takes no empty value,
 // which stands for a removed key, too. If it does not take the change, it forgets the key. Buf is scratch.
 func (l *keyLog) change(key, value []byte, buf *[]byte) (taken bool, err error) {
+	if len(l.tail) >= mostTail {
+		if err := l.writeTail(); err != nil {
+			return false, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	b, tag := l.slots.of(key)
 	i, err := l.find(b, tag, key, buf)
-	if err == nil && len(l.tail) >= mostTail {
-		err = l.writeTail()
-	}
 	if err != nil {
 		return false, err
 	}
@@ -168,8 +176,6 @@ func (l *keyLog) change(key, value []byte, buf *[]byte) (taken bool, err error) 
 	if i < 0 {
 		return false, nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if !fits {
 		b.set(i, 0, 0)
 		return false, nil
@@ -200,36 +206,29 @@ func (l *keyLog) writeTail() (err error) {
 	return err
 }
 
-// each visits the records from an offset on that are the latest of their keys, with their slots.
-func (l *keyLog) each(from int64, visit func(r record, b *bucket, i int) error) error {
-	if err := l.writeTail(); err != nil {
-		return err
+// visitSome visits some of the file's records from an offset on: those that are the latest of their keys, with their slots.
+// It returns where to go on. The caller holds mu. Buf is scratch.
+func (l *keyLog) visitSome(at int64, buf *[]byte, visit func(r record, b *bucket, i int)) (next int64, err error) {
+	if *buf, err = l.readAt(*buf, at, 8*mostRecord); err != nil {
+		return at, err
 	}
-	var buf []byte
-	for at := from; at < l.written; {
-		var err error
-		if buf, err = l.readAt(buf, at, 8*mostRecord); err != nil {
-			return err
+	rest := *buf
+	for r := recordIn(rest); r != nil; r = recordIn(rest) {
+		b, tag := l.slots.of(r.key())
+		if i := b.pointingAt(tag, at); i >= 0 {
+			visit(r, b, i)
 		}
-		rest := buf
-		for r := recordIn(rest); r != nil; r = recordIn(rest) {
-			b, tag := l.slots.of(r.key())
-			if i := b.pointingAt(tag, at); i >= 0 {
-				if err := visit(r, b, i); err != nil {
-					return err
-				}
-			}
-			rest, at = rest[len(r):], at+int64(len(r))
-		}
-		if len(rest) == len(buf) {
-			return l.errDamaged(at)
-		}
+		rest, at = rest[len(r):], at+int64(len(r))
 	}
-	return nil
+	if len(rest) == len(*buf) {
+		return at, l.errDamaged(at)
+	}
+	return at, nil
 }
 
-// tidy copies the latest records to a new file, and removes the old one. If it fails, nothing has changed.
-func (l *keyLog) tidy() error {
+// tidy copies the latest records to a new file, and removes the old one. The tail must be empty.
+// If it fails, nothing has changed. Buf is scratch.
+func (l *keyLog) tidy(buf *[]byte) (err error) {
 	type move struct {
 		b      *bucket
 		i      uint8
@@ -237,31 +236,30 @@ func (l *keyLog) tidy() error {
 	}
 	var moves []move
 	to := keyLog{fs: l.fs, name: l.name, number: l.number + 1}
-	err := l.each(0, func(r record, b *bucket, i int) error {
-		moves = append(moves, move{b, uint8(i), uint32(to.size())})
-		if to.tail = append(to.tail, r...); b.offset(i) < l.clean {
-			to.clean = to.size()
+	defer to.removeFile() // which is the old one, if all goes well
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for at := int64(0); at < l.written; {
+		at, err = l.visitSome(at, buf, func(r record, b *bucket, i int) {
+			moves = append(moves, move{b, uint8(i), uint32(to.size())})
+			if to.tail = append(to.tail, r...); b.offset(i) < l.clean {
+				to.clean = to.size()
+			}
+		})
+		if err == nil {
+			err = to.writeTail()
 		}
-		if len(to.tail) < mostTail {
-			return nil
+		if err != nil {
+			return err
 		}
-		return to.writeTail()
-	})
-	if err == nil {
-		err = to.writeTail()
 	}
-	if err == nil {
-		l.mu.Lock()
-		for _, m := range moves {
-			m.b.set(int(m.i), m.b[m.i], int64(m.offset))
-		}
-		l.file, to.file = to.file, l.file
-		l.number, to.number = to.number, l.number
-		l.written, l.kept, l.clean = to.written, to.written, to.clean
-		l.mu.Unlock()
+	for _, m := range moves {
+		m.b.set(int(m.i), m.b[m.i], int64(m.offset))
 	}
-	to.removeFile()
-	return err
+	l.file, to.file = to.file, l.file
+	l.number, to.number = to.number, l.number
+	l.written, l.kept, l.clean = to.written, to.written, to.clean
+	return nil
 }
 
 // reset forgets all keys.

@@ -62,12 +62,24 @@ func spills(c Changes) bool {
 // Cost: one small read of a file for most keys that Write wrote. For other keys, Get searches
 // the tables, and reads a block unless it is in the cache.
 func (s *Store) Get(key, dst []byte) (value []byte, found bool, err error) {
+	return s.get(key, dst, false)
+}
+
+// Take is Get for a caller that will put or remove the key, by Write or Apply, before the next Commit.
+// Until then, Get and Scan may find an older value of the key, or none.
+//
+// Cost: that of Get. It saves the later Write a read.
+func (s *Store) Take(key, dst []byte) (value []byte, found bool, err error) {
+	return s.get(key, dst, true)
+}
+
+func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	if s.live == nil {
 		return dst, false, s.wrap("reading", errors.New("its database is not open"))
 	}
-	if dst, found, err = s.logOf(key).get(key, dst); found || err != nil {
+	if dst, found, err = s.logOf(key).get(key, dst, take); found || err != nil {
 		return dst, found, s.wrap("reading", err)
 	}
 	if v, gone, found := s.spill.loadRuns().get(key); found {

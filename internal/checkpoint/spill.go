@@ -13,6 +13,7 @@ import (
 // The other changes go to runs, which are read in order, too: removed keys, the keys of indexes, and what the logs do not take.
 //
 // The invariant: the latest change of a key is in its log, or else in runs, or else in the database.
+// That is, unless it was taken ([Store.Take]).
 // All of spill is older than what is pending.
 type spill struct {
 	logs [logCount]keyLog
@@ -154,7 +155,7 @@ func (s *Store) trimSpill() error {
 				l.reset()
 			}
 		case l.size() > 4*l.kept+p.leastTidied:
-			err = l.tidy()
+			err = l.tidy(&p.buf)
 		}
 		if err != nil {
 			return err

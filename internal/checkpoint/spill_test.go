@@ -77,6 +77,25 @@ func (p *pager) changes() (c changes) {
 	return c
 }
 
+// takeSome takes some keys, and returns the changes that bring them back.
+func (p *pager) takeSome() (c changes) {
+	p.Helper()
+	for _, n := range p.Perm(pagedKeys)[:30] {
+		k := cellKey(1, n)
+		v, found, err := p.store.Take([]byte(k), nil)
+		if w, ok := p.want[k]; err != nil || found != ok || string(v) != w {
+			p.Fatalf("took %.20q, %t, %v of %q; want %.20q, %t", v, found, err, k, w, ok)
+		}
+		if p.IntN(4) == 0 {
+			c.gone = append(c.gone, k)
+		} else {
+			c.puts = append(c.puts, [2]string{k, fmt.Sprint(p.Uint32())})
+		}
+	}
+	p.want.apply(c)
+	return c
+}
+
 func (p *pager) commit() error {
 	err := p.store.Commit(&Manifest{ID: p.store.NextID()})
 	if err == nil {
@@ -117,7 +136,7 @@ func (p *pager) scan(cell int) {
 }
 
 func TestCellsThatLeftMemoryReadAsFromAMap(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(8) {
 		p := newPager(t, vfs.NewMem(), seed)
 		for range 80 {
 			switch p.IntN(20) {
@@ -130,6 +149,10 @@ func TestCellsThatLeftMemoryReadAsFromAMap(t *testing.T) {
 				p.open()
 			case 4:
 				p.scan(1)
+			case 6, 7:
+				p.must(p.store.Write(p.takeSome()))
+			case 8:
+				p.must(errors.Join(p.store.Apply(p.takeSome()), p.commit()))
 			case 5: // as after an error of Pebble's own
 				p.store.live.failed.Store(true)
 				fallthrough

@@ -41,29 +41,32 @@ func (w *stager) add(key, value []byte, gone bool) error {
 
 // addLog adds the entries of a cell that only l has. Sorted is scratch.
 func (w *stager) addLog(l *keyLog, cell uint64, sorted *pending) error {
-	add := func() error {
-		defer sorted.reuse()
-		sorted.settle()
-		for _, e := range sorted.entries {
-			if err := w.add(e.key, e.value, false); err != nil {
-				return err
+	err := l.writeTail()
+	for at := l.clean; at < l.written && err == nil; {
+		l.mu.Lock()
+		at, err = l.visitSome(at, &w.store.spill.buf, func(r record, _ *bucket, _ int) {
+			if cellOf(r.key()) == cell {
+				sorted.change(r.key(), r.value(), false)
 			}
+		})
+		l.mu.Unlock()
+		if err == nil && (sorted.size >= sortedAtOnce || at == l.written) {
+			err = w.addAll(sorted)
 		}
-		return nil
 	}
-	err := l.each(l.clean, func(r record, _ *bucket, _ int) error {
-		if cellOf(r.key()) == cell {
-			sorted.change(r.key(), r.value(), false)
+	return err
+}
+
+// addAll moves the entries of p into tables.
+func (w *stager) addAll(p *pending) error {
+	defer p.reuse()
+	p.settle()
+	for _, e := range p.entries {
+		if err := w.add(e.key, e.value, e.gone); err != nil {
+			return err
 		}
-		if sorted.size < sortedAtOnce {
-			return nil
-		}
-		return add()
-	})
-	if err != nil {
-		return err
 	}
-	return add()
+	return nil
 }
 
 // finish syncs and stages the present table. After an error, its own or err, it removes the table instead.

@@ -116,6 +116,8 @@ var mutations = []mutant.Bug{
 		"	d.at, d.unsettled = 0, true\n", "	d.at, d.unsettled = 0, false\n"),
 	bug("that cells were let go of is forgotten as others leave memory", evicts,
 		"Backing.Write(&d.next)", "Backing.Write(&Changes{batch: batch{puts: d.next.puts, bytes: d.next.bytes}})"),
+	bug("a cell is taken from the disk while a checkpoint needs it there", "internal/engine/cells/paged.go",
+		"p.taker != nil && !p.cell.unsettled {", "p.taker != nil {"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
 }

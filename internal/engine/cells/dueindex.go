@@ -240,6 +240,8 @@ func (t *Table) Recall(what int, queued, now model.Timestamp) bool {
 			p.cell.fail(fmt.Errorf("reading %s of key %s: the index has it, but the state does not", p.cell.name, p.keyText(i)))
 		case p.indexed[i][what] != at: // or it would be read again, and again
 			p.cell.fail(fmt.Errorf("reading %s of key %s: it is due at %v, but the index says %v", p.cell.name, p.keyText(i), p.indexed[i][what], at))
+		default:
+			t.Touch(i) // it is due, so it is about to change
 		}
 		read = true
 	}

@@ -20,6 +20,13 @@ type Backing interface {
 	Write(c *Changes) error
 }
 
+// A Taker is a [Backing] that saves work if it knows that an entry is read to be changed.
+type Taker interface {
+	// Take is Get for a key that is put or removed by a later Write, or else by the next checkpoint.
+	// Until then, the backing may have an older value of the key, or none.
+	Take(key, dst []byte) (value []byte, found bool, err error)
+}
+
 // Paging makes a [Store] keep only some of its cells by key in memory. It reads the
 // others when they are needed. Cells by window stay in memory.
 type Paging struct {
@@ -94,6 +101,7 @@ type Pager interface {
 type paged struct {
 	*Table
 	pager   Pager
+	taker   Taker      // the backing, or nil
 	used    []bool     // by entry: since the hand last came by
 	indexed []DueTimes // by entry: its times in the index
 	hand    int
@@ -132,6 +140,7 @@ func OpenPaged(d *Store, decl Declaration, keys Keys, values Values, pager Pager
 		return t
 	}
 	p := &paged{Table: t, pager: pager, takes: takes, usual: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
+	p.taker, _ = d.paging.Backing.(Taker)
 	index := d.id(indexOf(decl.Name))
 	d.indexes = append(d.indexes, index)
 	p.openIndex(index)
@@ -202,7 +211,7 @@ func (p *paged) isGone(hash uint64, key []byte) bool {
 	return gone
 }
 
-// fetch reads the value of a fresh entry from the backing, if there is one.
+// fetch reads the value of a fresh entry from the backing, if there is one. The caller touches the entry then.
 func (p *paged) fetch(i Entry) (found bool) {
 	if !p.stored || p.cell.failed != nil {
 		return false
@@ -211,7 +220,11 @@ func (p *paged) fetch(i Entry) (found bool) {
 	head := len(p.key)
 	var err error
 	if p.key, err = p.cell.keys.Append(p.key, p.Keys.Key(i)); err == nil && !p.isGone(p.hash(i), p.key[head:]) {
-		p.value, found, err = p.cell.paging.Backing.Get(p.key, p.value[:0])
+		if p.taker != nil && !p.cell.unsettled { // a checkpoint under way needs the value that the backing has
+			p.value, found, err = p.taker.Take(p.key, p.value[:0])
+		} else {
+			p.value, found, err = p.cell.paging.Backing.Get(p.key, p.value[:0])
+		}
 	}
 	if err != nil {
 		p.cell.fail(fmt.Errorf("reading %s of key %s: %w", p.cell.name, p.keyText(i), err))

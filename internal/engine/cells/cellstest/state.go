@@ -52,6 +52,15 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 	return append(dst, v...), ok, s.Fails
 }
 
+// Take implements [cells.Taker]. It spoils the value, so a store that does not write the key again fails later.
+func (s *State) Take(key, dst []byte) ([]byte, bool, error) {
+	v, ok, err := s.Get(key, dst)
+	if ok {
+		s.Now[string(key)] = nil
+	}
+	return v, ok, err
+}
+
 // Scan implements [cells.Backing].
 func (s *State) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	return func(yield func(k, v []byte) bool) {

@@ -232,6 +232,8 @@ type backing struct{ store *checkpoint.Store }
 
 func (b backing) Get(key, dst []byte) ([]byte, bool, error) { return b.store.Get(key, dst) }
 
+func (b backing) Take(key, dst []byte) ([]byte, bool, error) { return b.store.Take(key, dst) }
+
 func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	return b.store.Scan(start, end)
 }

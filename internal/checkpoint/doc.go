@@ -51,6 +51,7 @@
 // checkpoint, so they are not synced, and their format is free to change.
 //
 // The hash table takes five eighths of [Options.CacheBytes]. Keys for which it has no room are read from the tables.
+// Its buckets have filters of those keys, so that a new key needs no read.
 //
 // # Blocks and filters
 //

@@ -30,8 +30,10 @@ type keyLog struct {
 	kept  int64 // the size after the last tidy
 	sent  int   // how much of tail the file has, after a write that failed
 
-	mu      sync.Mutex // held to use slots, and to change what follows
-	slots   slots
+	mu    sync.Mutex // held to use slots, and to change what follows
+	slots slots
+	// whole are the cells of which each key has a slot, or is in the filter of its bucket.
+	whole   []uint64
 	file    vfs.File // nil until something is written
 	written int64    // the size of the file
 	tail    []byte   // the records behind the file
@@ -135,28 +137,44 @@ func (l *keyLog) find(b *bucket, tag byte, key []byte, buf *[]byte) (int, error)
 }
 
 // get appends the value of key to dst, if the log has it. With take, the log forgets the key.
-func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
+// Unless sure is set, a key that is not found may exist elsewhere.
+func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found, sure bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.slots == nil {
-		return dst, false, nil
+		return dst, false, false, nil
 	}
 	b, tag := l.slots.of(key)
 	dst = slices.Grow(dst, usualRecord)
 	buf := dst[len(dst):]
 	i, err := l.find(b, tag, key, &buf)
 	if i < 0 {
-		return dst, false, err
+		return dst, false, !b.mayBeElsewhere(tag) && slices.Contains(l.whole, cellOf(key)), err
 	}
 	if take {
 		b.set(i, 0, 0)
 	}
-	return append(dst, record(buf).value()...), true, nil
+	return append(dst, record(buf).value()...), true, true, nil
 }
 
-// change notes the latest change of a key, and reports whether the log has taken it. It takes no empty value,
-// which stands for a removed key, too. If it does not take the change, it forgets the key. Buf is scratch.
-func (l *keyLog) change(key, value []byte, buf *[]byte) (taken bool, err error) {
+// noteElsewhere notes that the database has a key.
+func (l *keyLog) noteElsewhere(key []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b, tag := l.slots.of(key)
+	b.noteElsewhere(tag)
+}
+
+// noteWhole notes that the log has heard of all keys of a cell.
+func (l *keyLog) noteWhole(cell uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.whole = append(l.whole, cell)
+}
+
+// change notes the latest change of a key, and reports whether the log has taken it. It takes no removal,
+// and no empty value. If it does not take the change, it forgets the key. Buf is scratch.
+func (l *keyLog) change(key, value []byte, gone bool, buf *[]byte) (taken bool, err error) {
 	if len(l.tail) >= mostTail {
 		if err := l.writeTail(); err != nil {
 			return false, err
@@ -171,13 +189,17 @@ func (l *keyLog) change(key, value []byte, buf *[]byte) (taken bool, err error) 
 	}
 	fits := len(value) > 0 && recordHead+len(key)+len(value) <= mostRecord && l.size() < mostLog
 	if i < 0 && fits {
-		i = b.vacant(l.clean)
+		if i = b.vacant(l.clean); i >= 0 && b[i] != 0 {
+			b.noteElsewhere(b[i])
+		}
 	}
-	if i < 0 {
-		return false, nil
-	}
-	if !fits {
-		b.set(i, 0, 0)
+	if i < 0 || !fits {
+		if i >= 0 {
+			b.set(i, 0, 0)
+		}
+		if !gone {
+			b.noteElsewhere(tag)
+		}
 		return false, nil
 	}
 	b.set(i, tag, l.size())
@@ -266,9 +288,8 @@ func (l *keyLog) tidy(buf *[]byte) (err error) {
 func (l *keyLog) reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.size() > 0 {
-		clear(l.slots)
-	}
+	clear(l.slots)
+	l.whole = nil
 	l.removeFile()
 	l.written, l.kept, l.clean, l.tail, l.sent = 0, 0, 0, nil, 0
 }

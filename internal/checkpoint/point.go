@@ -59,8 +59,8 @@ func spills(c Changes) bool {
 // checkpoint, and everything that Write has written since. It does not wait for a Commit
 // that is under way.
 //
-// Cost: one small read of a file for most keys that Write wrote. For other keys, Get searches
-// the tables, and reads a block unless it is in the cache.
+// Cost: one small read of a file for most keys that Write wrote. No read for most missing keys, if the
+// tables had few of the cell at its first Write. For other keys, Get searches the tables, and reads a block unless it is in the cache.
 func (s *Store) Get(key, dst []byte) (value []byte, found bool, err error) {
 	return s.get(key, dst, false)
 }
@@ -79,7 +79,8 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 	if s.live == nil {
 		return dst, false, s.wrap("reading", errors.New("its database is not open"))
 	}
-	if dst, found, err = s.logOf(key).get(key, dst, take); found || err != nil {
+	dst, found, sure, err := s.logOf(key).get(key, dst, take)
+	if sure || err != nil {
 		return dst, found, s.wrap("reading", err)
 	}
 	if v, gone, found := s.spill.loadRuns().get(key); found {

@@ -8,13 +8,14 @@ import (
 // slots finds the records of a [keyLog] by the hashes of their keys. It does not have the keys, so
 // a slot only says where a key may be. It never grows: a key whose bucket is full gets no slot.
 //
-// A bucket is one line of the processor's cache. It has a tag for each of its slots, and then an
-// offset for each. A tag is a byte of the hash; 0 marks a free slot.
+// A bucket is one line of the processor's cache. It has a tag for each of its slots, a filter of 32 bits, and an
+// offset for each slot. A tag is a byte of the hash; 0 marks a free slot. The filter has the tags of keys that exist without a slot.
 type slots []byte
 
 const (
 	bucketBytes = 64
 	bucketSlots = 12
+	filterAt    = 12
 	offsetsAt   = 16
 )
 
@@ -33,6 +34,11 @@ func (b *bucket) set(i int, tag byte, offset int64) {
 	b[i] = tag
 	binary.LittleEndian.PutUint32(b[offsetsAt+4*i:], uint32(offset))
 }
+
+// noteElsewhere notes that a key exists, and may have no slot.
+func (b *bucket) noteElsewhere(tag byte) { b[filterAt+tag/8%4] |= 1 << (tag % 8) }
+
+func (b *bucket) mayBeElsewhere(tag byte) bool { return b[filterAt+tag/8%4]&(1<<(tag%8)) != 0 }
 
 // pointingAt returns the slot that has the record at offset, or -1.
 func (b *bucket) pointingAt(tag byte, offset int64) int {

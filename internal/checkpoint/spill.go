@@ -1,6 +1,8 @@
 package checkpoint
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -18,7 +20,7 @@ import (
 type spill struct {
 	logs [logCount]keyLog
 	runs atomic.Pointer[runs]
-	// cells are the cells that the logs have entries of. Dirty are the prefixes of the keys that only the logs have.
+	// cells are the cells whose changes go through the logs. Dirty are the prefixes of the keys that only the logs have.
 	// Both are sorted.
 	cells, dirty []uint64
 	free         func() // of the slots; nil until they are made
@@ -90,6 +92,37 @@ func (s *Store) openLogs() {
 	}
 }
 
+// admit lets the logs take the entries of a cell. If the database has few keys of the cell, the logs hear of each.
+// Then they know most missing keys without a read. There are few when a run begins to page: all were in memory until then.
+func (s *Store) admit(cell uint64) error {
+	p := &s.spill
+	if p.free == nil {
+		s.openLogs()
+	}
+	if err := s.flushRuns(); err != nil {
+		return err
+	}
+	it, err := s.live.db.NewIter(nil)
+	if err != nil {
+		return s.live.wrap(err)
+	}
+	few := s.slotBytes() / bucketBytes * bucketSlots / 2 // more would fill the filters
+	// A key of less than four bytes comes before the others of its cell.
+	start := bytes.TrimRight(binary.BigEndian.AppendUint32(nil, uint32(cell)), "\x00")
+	for it.SeekGE(start); it.Valid() && cellOf(it.Key()) == cell && few >= 0; it.Next() {
+		s.logOf(it.Key()).noteElsewhere(it.Key())
+		few--
+	}
+	if err := it.Close(); err != nil {
+		return s.live.wrap(err)
+	}
+	p.cells = insert(p.cells, cell)
+	for i := 0; i < logCount && few >= 0; i++ {
+		p.logs[i].noteWhole(cell)
+	}
+	return nil
+}
+
 // close removes the logs. No Get may be under way.
 func (p *spill) close() {
 	for i := range p.logs {
@@ -105,6 +138,13 @@ func (p *spill) close() {
 // spillChanges adds changes that have no drops. After an error, it has added only some.
 func (s *Store) spillChanges(c Changes) error {
 	p := &s.spill
+	for key, value := range c.Puts() {
+		if len(value) > 0 && !slices.Contains(p.cells, cellOf(key)) {
+			if err := s.admit(cellOf(key)); err != nil {
+				return err
+			}
+		}
+	}
 	defer p.batch.reuse()
 	var failed error
 	change := func(key, value []byte, gone bool) bool {
@@ -112,14 +152,11 @@ func (s *Store) spillChanges(c Changes) error {
 		switch {
 		case len(key) == 0:
 			failed = errEmptyKey
-		case len(value) > 0 || slices.Contains(p.cells, cellOf(key)):
-			if p.free == nil {
-				s.openLogs()
-			}
-			taken, failed = s.logOf(key).change(key, value, &p.buf)
+		case slices.Contains(p.cells, cellOf(key)):
+			taken, failed = s.logOf(key).change(key, value, gone, &p.buf)
 		}
 		if taken {
-			p.cells, p.dirty = insert(p.cells, cellOf(key)), insert(p.dirty, prefixOf(key))
+			p.dirty = insert(p.dirty, prefixOf(key))
 		} else if failed == nil {
 			p.batch.change(key, value, gone)
 		}
@@ -227,7 +264,7 @@ func (s *Store) refreshLogs(staged *pending) {
 	forget := slices.ContainsFunc(staged.drops, func(d drop) bool { return touches(p.cells, cellOf, d.start, d.end) })
 	for i := 0; i < len(staged.entries) && !forget; i++ {
 		if e := &staged.entries[i]; slices.Contains(p.cells, cellOf(e.key)) {
-			_, err := s.logOf(e.key).change(e.key, e.value, &p.buf)
+			_, err := s.logOf(e.key).change(e.key, e.value, e.gone, &p.buf)
 			forget = err != nil
 		}
 	}

@@ -260,3 +260,26 @@ func TestADamagedLogIsAnErrorAndGetsIntoNoCheckpoint(t *testing.T) {
 		}
 	}
 }
+
+func TestNewKeysAreKnownWithoutTheTables(t *testing.T) {
+	s := mustOpen(t, vfs.NewMem())
+	defer s.Close()
+	var saved, evicted changes
+	for i := range 1000 {
+		saved.puts = append(saved.puts, [2]string{cellKey(1, i), "saved"})
+		evicted.puts = append(evicted.puts, [2]string{cellKey(1, 1000+i), "evicted"})
+	}
+	if err := errors.Join(s.Apply(saved), s.Commit(&Manifest{ID: s.NextID()}), s.Write(evicted)); err != nil {
+		t.Fatal(err)
+	}
+	blocks := func() int64 { m := s.live.cache.Metrics(); return m.Hits + m.Misses }
+	before := blocks()
+	for i := 2999; i >= 0; i-- {
+		if _, found, err := s.Get([]byte(cellKey(1, i)), nil); err != nil || found != (i < 2000) {
+			t.Fatalf("key %d: %t, %v", i, found, err)
+		}
+		if n := blocks() - before; i == 1000 && n > 50 || i == 0 && n < 1000 {
+			t.Errorf("%d blocks were read down to key %d", n, i)
+		}
+	}
+}

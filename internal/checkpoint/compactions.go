@@ -17,6 +17,7 @@ type compactions struct {
 	running  bool
 	granting bool
 	paused   bool
+	held     bool
 	closed   bool
 }
 
@@ -38,6 +39,14 @@ func (c *compactions) pause() bool {
 func (c *compactions) resume() {
 	c.mu.Lock()
 	c.paused = false
+	c.mu.Unlock()
+	c.grant()
+}
+
+// hold says whether compactions wait for more tables. It is independent of pause.
+func (c *compactions) hold(held bool) {
+	c.mu.Lock()
+	c.held = held
 	c.mu.Unlock()
 	c.grant()
 }
@@ -80,7 +89,7 @@ func (c *compactions) grant() {
 	c.granted.Broadcast()
 }
 
-func (c *compactions) free() bool { return !c.running && !c.paused && !c.closed }
+func (c *compactions) free() bool { return !c.running && !c.paused && !c.held && !c.closed }
 
 // Register implements [pebble.CompactionScheduler], as do the next three.
 func (c *compactions) Register(_ int, db pebble.DBForCompaction) { c.db = db }

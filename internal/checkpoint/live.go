@@ -146,6 +146,16 @@ func (l *live) ingest(fs vfs.FS, path string) error {
 	return l.db.Ingest(context.Background(), []string{link})
 }
 
+// gatheredTables is how many tables may lie on top of each other before a store that pages compacts them.
+const gatheredTables = 6
+
+// gatherTables holds compactions back while tables are ingested, and after that until there are enough. Cells that leave
+// memory make many tables over all keys, and Pebble would rewrite the state for every two. The logs answer most reads.
+func (l *live) gatherTables() (ingested func()) {
+	l.compactions.hold(true)
+	return func() { l.compactions.hold(l.db.Metrics().Levels[0].Sublevels < gatheredTables) }
+}
+
 // wrap adds to err which file of the database is damaged, if one is.
 func (l *live) wrap(err error) error {
 	if path := l.corrupt.Load(); path != nil && pebble.IsCorruptionError(err) {

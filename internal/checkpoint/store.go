@@ -366,6 +366,9 @@ func (s *Store) ingest() error {
 	if err := s.revive(); err != nil {
 		return err
 	}
+	if s.spill.free != nil && s.applied < len(s.staged) {
+		defer s.live.gatherTables()()
+	}
 	for s.applied < len(s.staged) {
 		if err := s.live.ingest(s.fs, s.staged[s.applied]); err != nil {
 			return s.live.wrap(err) // to ingest it twice does no harm

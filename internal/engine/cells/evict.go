@@ -126,7 +126,7 @@ func (p *paged) evictSome() {
 		return
 	}
 	d.next.clear()
-	p.stored, p.all = true, nil
+	p.stored = true
 	p.gone[1].Clear()
 	p.pager.PagedOut()
 	d.paging.Resident = p.bytes()
@@ -143,6 +143,7 @@ func (p *paged) evict(i Entry) {
 		p.write(i, &d.next)
 	}
 	p.noteEvicted(KeyGroup(p.hash(i), d.groups), p.indexed[i])
+	p.all = nil // RecallAny may be past the key
 	d.paging.Evicted++
 	p.pager.PageOut(i)
 	p.marks[i] = 0

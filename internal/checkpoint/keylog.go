@@ -27,8 +27,9 @@ type keyLog struct {
 	number int
 	// clean is the offset before which the database has what the records say.
 	clean int64
-	kept  int64 // the size after the last tidy
-	sent  int   // how much of tail the file has, after a write that failed
+	kept  int64  // the size after the last tidy
+	sent  int    // how much of tail the file has, after a write that failed
+	out   []byte // a copy of tail, since a vfs.File may change what it writes
 
 	mu    sync.Mutex // held to use slots, and to change what follows
 	slots slots
@@ -50,7 +51,7 @@ const (
 	usualRecord = 256
 	// mostTail is the size at which the tail is written.
 	mostTail = 32 << 10
-	// mostLog is the size at which a log begins anew. Its offsets have 32 bits.
+	// mostLog is the size at which a log is full. Its offsets have 32 bits.
 	mostLog = 1 << 30
 )
 
@@ -218,7 +219,8 @@ func (l *keyLog) writeTail() (err error) {
 			return err
 		}
 	}
-	n, err := f.Write(l.tail[l.sent:])
+	l.out = append(l.out[:0], l.tail[l.sent:]...)
+	n, err := f.Write(l.out)
 	l.sent += n
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -45,14 +45,16 @@ func spills(c Changes) bool {
 	for range c.Drops() {
 		return false
 	}
-	size := 0
+	size, large := 0, 0
 	for key := range c.Gone() {
 		size += len(key)
 	}
 	for key, value := range c.Puts() {
-		size += len(key) + len(value)
+		if size += len(key) + len(value); len(value) > mostRecord {
+			large += len(value)
+		}
 	}
-	return size < fullSize
+	return size < fullSize && large < mostRuns
 }
 
 // Get appends to dst the value of key, and reports whether there is one. It sees the last

@@ -27,9 +27,10 @@ type spill struct {
 
 	batch pending // scratch, as is the next
 	buf   []byte
-	// mostRuns is the size at which runs are written. leastTidied is the size below which no log is tidied.
-	mostRuns    int
-	leastTidied int64
+	// mostRuns is the size at which runs are written. leastTidied is the size below which no log is tidied,
+	// and mostLog that at which it begins anew.
+	mostRuns             int
+	leastTidied, mostLog int64
 }
 
 const (
@@ -187,7 +188,7 @@ func (s *Store) trimSpill() error {
 		err := l.writeTail()
 		switch {
 		case err != nil:
-		case l.size() >= mostLog:
+		case l.size() >= p.mostLog:
 			if err = s.flush(); err == nil {
 				l.reset()
 			}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -51,6 +52,7 @@ func (p *pager) open() {
 	p.store, err = Open(p.fs, stateDir, Options{KeyGroups: 8, Logger: quiet, CacheBytes: 1 + p.Int64N(8<<10), Synchronous: true})
 	p.must(err)
 	p.store.spill.mostRuns, p.store.spill.leastTidied = p.IntN(40_000), p.Int64N(2000)
+	p.store.spill.mostLog = 2000 + p.Int64N(6000)
 	p.want = maps.Clone(p.durable)
 }
 
@@ -280,6 +282,43 @@ func TestNewKeysAreKnownWithoutTheTables(t *testing.T) {
 		}
 		if n := blocks() - before; i == 1000 && n > 50 || i == 0 && n < 1000 {
 			t.Errorf("%d blocks were read down to key %d", n, i)
+		}
+	}
+}
+
+// Two tasks count in the same logs. They have more keys than a table takes, and than a log reads at once.
+func TestTasksPageSideBySide(t *testing.T) {
+	const keys, part, rounds = tableKeys + 4000, 1000, 2
+	s := mustOpen(t, vfs.NewMem())
+	defer s.Close()
+	s.spill.leastTidied = 0
+	count := func(cell int) error {
+		var c changes
+		for i := range keys * rounds {
+			k := cellKey(cell, i%keys)
+			v, _, err := s.Take([]byte(k), nil)
+			if c.puts = append(c.puts, [2]string{k, string(v) + "x"}); err == nil && (len(c.puts) == part || i == keys*rounds-1) {
+				err, c = s.Write(c), changes{}
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var tasks sync.WaitGroup
+	var errs [2]error
+	for i := range errs {
+		tasks.Go(func() { errs[i] = count(1 + i) })
+	}
+	tasks.Wait()
+	got, err := read(s)
+	if err = errors.Join(errs[0], errs[1], err); err != nil || len(got) != 2*keys {
+		t.Fatalf("%d keys: %v", len(got), err)
+	}
+	for k, v := range got {
+		if len(v) != rounds {
+			t.Fatalf("%q is %q", k, v)
 		}
 	}
 }

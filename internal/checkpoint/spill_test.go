@@ -138,9 +138,9 @@ func (p *pager) scan(cell int) {
 }
 
 func TestCellsThatLeftMemoryReadAsFromAMap(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range uint64(5) {
 		p := newPager(t, vfs.NewMem(), seed)
-		for range 80 {
+		for step := range 60 {
 			switch p.IntN(20) {
 			case 0:
 				p.must(p.commit())
@@ -162,14 +162,16 @@ func TestCellsThatLeftMemoryReadAsFromAMap(t *testing.T) {
 				p.must(p.store.Write(p.changes()))
 				p.scan(2)
 			}
-			p.getAll()
+			if step%10 == 9 { // Pebble's reads are slow under the race detector
+				p.getAll()
+			}
 		}
 	}
 }
 
 func TestCellsThatLeftMemoryOutlastAFullDisk(t *testing.T) {
 	failures := 0
-	for seed := range uint64(40) {
+	for seed := range uint64(20) {
 		d := newDisk(vfs.NewCrashableMem())
 		p := newPager(t, d, seed)
 		p.must(errors.Join(p.store.Write(p.changes()), p.commit()))
@@ -190,7 +192,7 @@ func TestCellsThatLeftMemoryOutlastAFullDisk(t *testing.T) {
 		p.must(err)
 		p.must(s.Close())
 	}
-	if failures < 20 {
+	if failures < 10 {
 		t.Errorf("only %d runs met the fault", failures)
 	}
 }

@@ -54,6 +54,9 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 
 // Take implements [cells.Taker]. It spoils the value, so a store that does not write the key again fails later.
 func (s *State) Take(key, dst []byte) ([]byte, bool, error) {
+	if s.unsafe {
+		return dst, false, errors.New("a key was taken before the last checkpoint was committed")
+	}
 	v, ok, err := s.Get(key, dst)
 	if ok {
 		s.Now[string(key)] = nil

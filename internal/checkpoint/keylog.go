@@ -19,7 +19,8 @@ import (
 //
 // The invariant: a key has at most one slot, and its record is the latest change of the key.
 //
-// Any goroutine may call get. The other methods are for the one that holds [Store.mu].
+// Any goroutine may call get, which frees a slot if it takes the key.
+// The other methods are for the goroutine that holds [Store.mu].
 type keyLog struct {
 	fs   vfs.FS
 	name string // of the file, without its number
@@ -166,7 +167,7 @@ func (l *keyLog) noteElsewhere(key []byte) {
 	b.noteElsewhere(tag)
 }
 
-// noteWhole notes that the log has heard of all keys of a cell.
+// noteWhole notes that each key of a cell has a slot, or is in a filter.
 func (l *keyLog) noteWhole(cell uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -2,6 +2,7 @@ package checkpoint
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -81,6 +82,9 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 	if s.live == nil {
 		return dst, false, s.wrap("reading", errors.New("its database is not open"))
 	}
+	if s.lacking != nil {
+		return dst, false, s.wrap("reading", fmt.Errorf("its database failed, and could not be made anew: %w", s.lacking))
+	}
 	dst, found, sure, err := s.logOf(key).get(key, dst, take)
 	if sure || err != nil {
 		return dst, found, s.wrap("reading", err)
@@ -99,8 +103,8 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 	return dst, true, s.wrap("reading", closer.Close())
 }
 
-// Size estimates how many bytes the keys from start up to end take on the disk. It waits for nothing but the disk: known is
-// false while the database is being changed.
+// Size estimates how many bytes the keys from start up to end take in the tables. It does not count the logs. It waits
+// for nothing but the disk: known is false while the database is being changed.
 func (s *Store) Size(start, end []byte) (bytes int64, known bool) {
 	if !s.reading.TryRLock() {
 		return 0, false

@@ -14,9 +14,8 @@ import (
 // Entries with a value go to logs, which are read by key. They stay there after a checkpoint, as a cache.
 // The other changes go to runs, which are read in order, too: removed keys, the keys of indexes, and what the logs do not take.
 //
-// The invariant: the latest change of a key is in its log, or else in runs, or else in the database.
-// That is, unless it was taken ([Store.Take]).
-// All of spill is older than what is pending.
+// The invariant: the latest change of a key is in its log, or else in runs, or else in the database. All of these are older
+// than what is pending. Only the caller has the latest change of a key that it has taken ([Store.Take]).
 type spill struct {
 	logs [logCount]keyLog
 	runs atomic.Pointer[runs]
@@ -36,7 +35,7 @@ type spill struct {
 const (
 	// logCount is the number of logs. Each has a range of key groups, so a checkpoint sorts one at a time.
 	logCount = 16
-	// mostRuns and leastTidied are the usual values of the fields.
+	// mostRuns and leastTidied are the usual values of the fields of spill. So is mostLog, of keyLog.
 	mostRuns    = 8 << 20
 	leastTidied = 1 << 20
 	// sortedAtOnce is about how much memory a checkpoint takes to sort the entries of a log.
@@ -93,8 +92,8 @@ func (s *Store) openLogs() {
 	}
 }
 
-// admit lets the logs take the entries of a cell. If the database has few keys of the cell, the logs hear of each.
-// Then they know most missing keys without a read. There are few when a run begins to page: all were in memory until then.
+// admit lets the logs take the entries of a cell. If the database has few keys of the cell, admit adds each to the filters.
+// Then a Get of a missing key mostly needs no read. A run that begins to page has few: all were in memory until then.
 func (s *Store) admit(cell uint64) error {
 	p := &s.spill
 	if p.free == nil {
@@ -219,10 +218,7 @@ func (s *Store) flush() error {
 			err = w.addLog(&p.logs[i], cell, &sorted)
 		}
 	}
-	if err = w.finish(err); err == nil {
-		err = s.ingest()
-	}
-	if err == nil {
+	if err = w.ingest(err); err == nil {
 		p.markClean()
 	}
 	return err
@@ -246,10 +242,7 @@ func (s *Store) flushRuns() error {
 	for c := rs.from(nil, nil); c.key != nil && err == nil; c.next() {
 		err = w.add(c.key, c.value, c.gone)
 	}
-	if err = w.finish(err); err == nil {
-		err = s.ingest()
-	}
-	if err == nil {
+	if err = w.ingest(err); err == nil {
 		s.spill.runs.Store(nil)
 	}
 	return err
@@ -269,11 +262,12 @@ func (s *Store) refreshLogs(staged *pending) {
 			forget = err != nil
 		}
 	}
-	if forget {
+	p.markClean()
+	// Without the trimming, the logs would grow with each checkpoint once no cell leaves memory any more.
+	if forget || s.trimSpill() != nil {
 		for i := range p.logs {
 			p.logs[i].reset()
 		}
 		p.cells = nil
 	}
-	p.markClean()
 }

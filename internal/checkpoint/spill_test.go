@@ -56,7 +56,14 @@ func (p *pager) open() {
 	p.want = maps.Clone(p.durable)
 }
 
-func (p *pager) changes() (c changes) {
+// changes returns random changes, and expects them from now on.
+func (p *pager) changes() changes {
+	c := p.randomChanges()
+	p.want.apply(c)
+	return c
+}
+
+func (p *pager) randomChanges() (c changes) {
 	for range p.IntN(20) {
 		c.gone = append(c.gone, cellKey(1+p.IntN(3), p.IntN(pagedKeys)))
 	}
@@ -75,7 +82,6 @@ func (p *pager) changes() (c changes) {
 	if p.IntN(20) == 0 {
 		c.drops = [][2]string{{cellKey(1+p.IntN(3), p.IntN(pagedKeys)), cellKey(1+p.IntN(3), p.IntN(pagedKeys))}}
 	}
-	p.want.apply(c)
 	return c
 }
 
@@ -198,13 +204,15 @@ func TestCellsThatLeftMemoryOutlastAFullDisk(t *testing.T) {
 }
 
 // logFiles returns the paths of the logs.
-func logFiles(t *testing.T, fs vfs.FS) (paths []string) {
+func logFiles(t *testing.T, fs vfs.FS) []string { return stagedFiles(t, fs, ".keys") }
+
+func stagedFiles(t *testing.T, fs vfs.FS, suffix string) (paths []string) {
 	names, err := fs.List(path.Join(stateDir, stagedName))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range names {
-		if strings.HasSuffix(n, ".keys") {
+		if strings.HasSuffix(n, suffix) {
 			paths = append(paths, path.Join(stateDir, stagedName, n))
 		}
 	}
@@ -224,17 +232,31 @@ func TestKeysThatLeaveAgainAndAgainMakeNoTablesAndFillNoDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var size int64
-	for _, name := range logFiles(t, fs) {
-		info, err := fs.Stat(name)
-		if err != nil {
+	small := func(after string) {
+		var size int64
+		for i := range s.spill.logs {
+			size += int64(len(s.spill.logs[i].tail))
+		}
+		for _, name := range logFiles(t, fs) {
+			info, err := fs.Stat(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			size += info.Size()
+		}
+		if once := int64(100 * (recordHead + 8 + 7)); size == 0 || size > 4*once {
+			t.Errorf("after %s, %d bytes of logs for %d of entries", after, size, once)
+		}
+	}
+	if small("evictions"); s.tables > 0 {
+		t.Errorf("%d tables", s.tables)
+	}
+	for range 10 { // the keys are in memory again, and nothing leaves it any more
+		if err := errors.Join(s.Apply(c), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
 			t.Fatal(err)
 		}
-		size += info.Size()
 	}
-	if once := int64(100 * (recordHead + 8 + 7)); s.tables > 0 || size == 0 || size > 4*once {
-		t.Errorf("%d tables, and %d bytes of logs for %d of entries", s.tables, size, once)
-	}
+	small("checkpoints")
 	if err := s.Close(); err != nil || len(logFiles(t, fs)) > 0 {
 		t.Errorf("after Close: %v, %v", err, logFiles(t, fs))
 	}

@@ -14,6 +14,7 @@ type stager struct {
 	table *sstable.Writer // nil between tables
 	last  []byte
 	n     int // changes in table
+	made  int // tables that it has staged
 }
 
 // tableKeys is the most keys of a table. A read needs a table's filter as a whole, so that must fit into a small cache.
@@ -84,5 +85,21 @@ func (w *stager) finish(err error) error {
 	}
 	s.tables++
 	s.staged = append(s.staged, path)
+	w.made++
 	return nil
+}
+
+// ingest brings all that was added into the database. If err or the last table says that something is missing, it removes
+// the tables instead. The next try writes them again, and needs their room on the disk.
+func (w *stager) ingest(err error) error {
+	s := w.store
+	if err = w.finish(err); err == nil {
+		return s.ingest()
+	}
+	before := len(s.staged) - w.made
+	for _, path := range s.staged[before:] {
+		_ = s.fs.Remove(path) // or the next Open does
+	}
+	s.staged = s.staged[:before]
+	return err
 }

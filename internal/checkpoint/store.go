@@ -76,6 +76,8 @@ type Store struct {
 	// reading is held for reading by Get. It is held for writing while live lacks something
 	// that was written.
 	reading sync.RWMutex
+	// lacking says why live still lacks something after it was made anew, or is nil. It is changed with reading held, too.
+	lacking error
 }
 
 // ErrInDoubt is an error of [Store.Commit]: the checkpoint is there, but the disk did not
@@ -357,15 +359,21 @@ func (s *Store) settle() error {
 	return s.ingest()
 }
 
-// ingest brings the staged tables into live.
+// ingest brings the staged tables into live. It makes live anew, if need be.
 func (s *Store) ingest() error {
-	if s.live == nil || s.live.failed.Load() {
-		s.reading.Lock()
-		defer s.reading.Unlock()
+	if s.live != nil && !s.live.failed.Load() && s.lacking == nil {
+		return s.ingestStaged()
 	}
+	s.reading.Lock()
+	defer s.reading.Unlock()
 	if err := s.revive(); err != nil {
 		return err
 	}
+	s.lacking = s.ingestStaged()
+	return s.lacking
+}
+
+func (s *Store) ingestStaged() error {
 	if s.spill.free != nil && s.applied < len(s.staged) {
 		defer s.live.gatherTables()()
 	}

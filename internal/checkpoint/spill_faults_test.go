@@ -1,0 +1,265 @@
+package checkpoint
+
+import (
+	"errors"
+	"flag"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+var ordeals = flag.Int("ordeals", 6, "how many seeds the test of paging on a failing disk takes")
+
+// A halvingDisk writes the first half of what a log fails to write, as a real disk that fills up may.
+type halvingDisk struct{ *disk }
+
+func (d halvingDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := d.disk.Create(name, c)
+	if err != nil || !strings.HasSuffix(name, ".keys") {
+		return f, err
+	}
+	return halvingFile{f.(*diskFile)}, nil
+}
+
+type halvingFile struct{ *diskFile }
+
+func (f halvingFile) Write(b []byte) (int, error) {
+	n, err := f.diskFile.Write(b)
+	if err != nil {
+		n, _ = f.File.Write(b[:len(b)/2])
+	}
+	return n, err
+}
+
+// An ordeal is a pager whose disk fails now and then. As a task does, it keeps the keys that it has taken for a while.
+type ordeal struct {
+	*pager
+	disk *disk
+	// taken are the keys that it has to bring back. Unsure are those of changes that the store need not show yet.
+	taken, unsure map[string]bool
+	failures      int
+}
+
+// hand gives changes to Write or Apply.
+func (o *ordeal) hand(to func(Changes) error, c changes) error {
+	for k := range o.want {
+		for _, d := range c.drops {
+			o.unsure[k] = o.unsure[k] || d[0] <= k && k < d[1]
+		}
+	}
+	for _, k := range c.gone {
+		o.unsure[k] = true
+	}
+	for _, p := range c.puts {
+		o.unsure[p[0]] = true
+	}
+	o.want.apply(c)
+	return to(c)
+}
+
+// next returns random changes, which bring back about half of the taken keys, or all.
+func (o *ordeal) next(all bool) changes {
+	c := o.randomChanges()
+	for _, k := range slices.Sorted(maps.Keys(o.taken)) {
+		switch n := o.IntN(8); {
+		case n == 0:
+			c.gone = append(c.gone, k)
+		case n < 4 || all:
+			c.puts = append(c.puts, [2]string{k, o.want[k] + "+"})
+		default:
+			continue
+		}
+		delete(o.taken, k)
+	}
+	return c
+}
+
+// look reads some keys, and takes some of them. A read may fail, but it may not be wrong.
+func (o *ordeal) look() {
+	o.Helper()
+	for range 40 {
+		k := cellKey(1+o.IntN(3), o.IntN(pagedKeys))
+		if o.taken[k] || o.unsure[k] {
+			continue
+		}
+		o.taken[k] = o.IntN(3) == 0
+		v, found, err := o.store.get([]byte(k), nil, o.taken[k])
+		if w, ok := o.want[k]; err == nil && (found != ok || string(v) != w) {
+			o.Fatalf("%q is %.20q, %t; want %.20q, %t", k, v, found, w, ok)
+		}
+	}
+	maps.DeleteFunc(o.taken, func(_ string, taken bool) bool { return !taken })
+}
+
+// scanAll compares what a scan of a cell finds, apart from the taken keys.
+func (o *ordeal) scanAll(cell int) error {
+	o.Helper()
+	start, end := cellKey(cell, 0)[:4], cellKey(cell+1, 0)[:4]
+	got, want := state{}, maps.Clone(o.want)
+	seq, failed := o.store.Scan([]byte(start), []byte(end))
+	for k, v := range seq {
+		got[string(k)] = string(v)
+	}
+	if err := failed(); err != nil {
+		return err
+	}
+	maps.DeleteFunc(got, func(k, _ string) bool { return o.taken[k] })
+	maps.DeleteFunc(want, func(k, _ string) bool { return o.taken[k] || k < start || k >= end })
+	if !maps.Equal(got, want) {
+		o.Fatalf("cell %d: got %q, want %q", cell, sorted(got), sorted(want))
+	}
+	return nil
+}
+
+func (o *ordeal) step() {
+	o.Helper()
+	f := &fault{from: o.IntN(40), err: syscall.ENOSPC}
+	if o.IntN(3) == 0 {
+		f.until = f.from + 1 + o.IntN(20)
+	}
+	o.disk.between(func() { o.disk.before = f.before })
+	defer o.disk.between(func() { o.disk.before = nil })
+	if o.IntN(10) == 0 && o.store.live != nil { // as after an error of Pebble's own
+		o.store.live.failed.Store(true)
+	}
+	var err error
+	switch o.IntN(6) {
+	case 0:
+		_ = o.hand(o.store.Apply, o.next(true)) // Commit tries again what fails
+		err = o.commit()
+	case 1:
+		err = o.scanAll(1 + o.IntN(3))
+	default:
+		err = o.hand(o.store.Write, o.next(false))
+	}
+	if err == nil {
+		clear(o.unsure)
+	} else {
+		o.failures++
+	}
+	o.look()
+}
+
+func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
+	failures := 0
+	for seed := range uint64(*ordeals) {
+		d := newDisk(vfs.NewCrashableMem())
+		o := &ordeal{pager: newPager(t, halvingDisk{d}, seed), disk: d, taken: map[string]bool{}, unsure: map[string]bool{}}
+		for range 2 {
+			o.store.full = 1 + o.IntN(20_000)
+			for range 25 {
+				o.step()
+			}
+			o.must(errors.Join(o.hand(o.store.Apply, o.next(true)), o.commit()))
+			clear(o.unsure)
+			s, err := recoversTo(d.crash(), point{o.store.NextID() - 1, o.want})
+			o.must(err)
+			o.must(errors.Join(s.Close(), o.store.Close()))
+			o.open()
+		}
+		failures += o.failures
+	}
+	if failures < *ordeals {
+		t.Errorf("only %d calls met a fault", failures)
+	}
+}
+
+func TestNothingIsReadFromADatabaseThatIsHalfMadeAnew(t *testing.T) {
+	d := newDisk(vfs.NewCrashableMem())
+	s := mustOpen(t, d)
+	defer s.Close()
+	key := cellKey(1, 0)
+	// With a drop, the entry goes to a table.
+	if err := s.Write(changes{drops: [][2]string{{"a", "b"}}, puts: [][2]string{{key, "a value"}}}); err != nil {
+		t.Fatal(err)
+	}
+	s.live.failed.Store(true)
+	d.between(func() {
+		d.before = func(o op) error {
+			if o.kind == "link" {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+	})
+	if s.Commit(&Manifest{ID: s.NextID()}) == nil {
+		t.Fatal("the checkpoint has not failed")
+	}
+	if v, found, err := s.Get([]byte(key), nil); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("while the table is missing: %q, %t, %v", v, found, err)
+	}
+	d.between(func() { d.before = nil })
+	err := s.Commit(&Manifest{ID: s.NextID()})
+	if v, _, reading := s.Get([]byte(key), nil); err != nil || string(v) != "a value" {
+		t.Errorf("after that: %q, %v, %v", v, err, reading)
+	}
+}
+
+func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
+	d := newDisk(vfs.NewCrashableMem())
+	s := mustOpen(t, d)
+	defer s.Close()
+	var c changes
+	for i := range tableKeys + 1 {
+		c.puts = append(c.puts, [2]string{cellKey(1, i), "x"})
+	}
+	if err := s.Write(c); err != nil {
+		t.Fatal(err)
+	}
+	tables := 0
+	d.between(func() {
+		d.before = func(o op) error { // there is room for one of the two tables
+			if o.kind == "create" && strings.HasSuffix(o.path, ".sst") {
+				if tables++; tables == 2 {
+					return syscall.ENOSPC
+				}
+			}
+			return nil
+		}
+	})
+	err := s.Commit(&Manifest{ID: s.NextID()})
+	if left := stagedFiles(t, d, ".sst"); !errors.Is(err, syscall.ENOSPC) || len(left) > 0 {
+		t.Errorf("%v; left: %v", err, left)
+	}
+}
+
+// Tasks read keys that are not in memory while a checkpoint with other keys is written, and while the store is closed.
+func TestReadsGoOnBesideCheckpoints(t *testing.T) {
+	p := newPager(t, vfs.NewMem(), 1)
+	var cold changes
+	for i := range 60 {
+		cold.puts = append(cold.puts, [2]string{cellKey(1, pagedKeys+i), cellKey(0, i)})
+	}
+	p.must(p.store.Write(cold))
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for i := 0; ; i++ {
+			e := cold.puts[i%len(cold.puts)]
+			v, _, err := p.store.Get([]byte(e[0]), nil)
+			if err != nil && strings.Contains(err.Error(), "not open") {
+				return
+			}
+			if err != nil || string(v) != e[1] {
+				t.Errorf("%q is %q, %v", e[0], v, err)
+				return
+			}
+		}
+	})
+	var err error
+	for i := range 12 {
+		evicted, saved := p.randomChanges(), p.randomChanges()
+		evicted.drops, saved.drops = nil, nil
+		if i%4 == 3 {
+			p.store.live.failed.Store(true)
+		}
+		err = errors.Join(err, p.store.Write(evicted), p.store.Apply(saved), p.commit())
+	}
+	err = errors.Join(err, p.store.Close())
+	reader.Wait()
+	p.must(err)
+}

@@ -22,7 +22,9 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 		}
 		g.watermark = max(g.watermark, min(due.at, watermark))
 		g.look(&due, cellhost.EventTime)
-		g.relieve()
+		if g.relieve(); g.op.pauses() {
+			return
+		}
 	}
 	if g.op.Failed() {
 		return
@@ -43,7 +45,9 @@ func (g *keyedOp) AdvanceProcessingTime(now model.Timestamp) {
 		}
 		g.now = max(g.now, due.at)
 		g.look(&due, cellhost.ProcessingTime)
-		g.relieve()
+		if g.relieve(); g.op.pauses() {
+			return
+		}
 	}
 	g.now = now
 }
@@ -146,6 +150,8 @@ func (g *keyedOp) endAll() {
 			}
 			return !g.op.Failed()
 		})
-		g.relieve() // of the keys that are gone
+		if g.relieve(); g.op.pauses() { // keys that are gone take memory, too
+			return
+		}
 	}
 }

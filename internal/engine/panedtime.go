@@ -17,7 +17,9 @@ func (g *paned) Advance(port int, watermark model.Timestamp) {
 		}
 		g.watermark = max(g.watermark, min(due.at, watermark))
 		g.wake(due, false)
-		g.relieve()
+		if g.relieve(); g.op.pauses() {
+			return
+		}
 	}
 	g.watermark = watermark
 }
@@ -32,7 +34,9 @@ func (g *paned) AdvanceProcessingTime(now model.Timestamp) {
 		}
 		g.now = max(g.now, due.at)
 		g.wake(due, true)
-		g.relieve()
+		if g.relieve(); g.op.pauses() {
+			return
+		}
 	}
 	g.now = now
 }

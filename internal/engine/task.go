@@ -201,6 +201,7 @@ type Task struct {
 	done    bool
 	ending  bool // the input has ended, and results of Pending operators are still to come
 	align   alignment
+	pause   pause
 
 	update   uint64          // the number of the update that the task emits; 0 if it emits none
 	updateAt model.Timestamp // the event time of the update
@@ -324,23 +325,33 @@ func (t *Task) receive(m Message) {
 
 // take processes a message.
 func (t *Task) take(m Message) {
-	if !m.Idle && !m.End {
+	if !m.Idle && !m.End && !t.pause.on {
 		t.advance(t.in.setIdle(m.Channel, false))
+	}
+	if t.pause.keeps(m) {
+		return
 	}
 	if m.Batch != nil {
 		t.receiver.Receive(m.Port, m.Batch)
 		m.Batch.(interface{ Reset() }).Reset()
 		t.pools[m.Port].Put(m.Batch)
 		t.cursor.op = nil // it may point to a row that another task uses by now
+		m.Batch = nil
 	}
 	if m.Watermark != model.MinTimestamp && t.err == nil {
 		t.advance(t.in.advance(m.Channel, m.Watermark))
+	}
+	if t.pause.keeps(m) {
+		return
 	}
 	if m.Loaded || m.End && t.in.over(m.Channel) {
 		t.load(m.Channel)
 	}
 	if m.Idle && t.err == nil {
 		t.advance(t.in.setIdle(m.Channel, true))
+	}
+	if t.pause.keeps(m) {
+		return
 	}
 	t.forward()
 	if m.Barrier != 0 && t.err == nil {
@@ -360,7 +371,7 @@ func (t *Task) take(m Message) {
 // advance tells the receiver the watermark of a port, if it rose.
 func (t *Task) advance(port int, rose bool) {
 	if rose {
-		t.receiver.Advance(port, t.in.ports[port].min)
+		t.stepTime(port)
 	}
 }
 
@@ -386,9 +397,11 @@ func (t *Task) advanceProcessingTime(now model.Timestamp) {
 		t.catchUp(now)
 	} else {
 		t.now = now
-		t.receiver.AdvanceProcessingTime(now)
+		t.stepTime(processingTime)
 	}
-	t.forward()
+	if !t.pause.on {
+		t.forward()
+	}
 }
 
 // Watermarks is how many watermarks the inputs of the task have. Mostly they share one. With

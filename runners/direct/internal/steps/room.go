@@ -20,6 +20,7 @@ import (
 //   - Memory. A task evicts nothing from the moment it freezes its cells until a checkpoint with them is durable,
 //     however many checkpoints fail meanwhile. A task whose memory does not suffice until then is crowded. It waits for
 //     the commit, or after a failure for the next barrier. It still takes messages to get to that barrier.
+//     A task may get crowded while it fires timers or closes windows. It then waits midway ([engine.Task.Paused]).
 
 // A room says how full a task was after its last step.
 type room struct {
@@ -29,6 +30,7 @@ type room struct {
 	satedAt time.Time     // when rested was last raised, if it is sated
 	rested  time.Duration // time without room that its pace does not have yet
 	crowded bool
+	midway  bool // it has paused in a step of time
 	tooBig  bool // it takes more memory than it may
 }
 
@@ -137,7 +139,7 @@ func (s *Scheduler) noteMemory(t *seat, r *result) {
 				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
 		}
 	}
-	t.room.crowded, t.room.tooBig = r.crowded, tooBig
+	t.room.crowded, t.room.midway, t.room.tooBig = r.crowded, r.midway, tooBig
 }
 
 // waitsForCommit reports whether t gets no work until a checkpoint is durable.

@@ -264,7 +264,7 @@ func (s *Scheduler) orders(t *seat) orders {
 	o.read = o.barrier == 0 && !o.saves && (s.reads(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.waitsToRead(t))
 	t.march.slowed = o.read && s.ahead(t)
 	o.elements, o.cells, o.ahead = s.elements(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.Ahead()
-	o.stopping, o.draining, o.thaw = s.stopping, s.draining, s.thaw(t)
+	o.stopping, o.draining, o.thaw, o.hurries = s.stopping, s.draining, s.thaw(t), s.barrierComes(t)
 	o.account, o.sample = t.books.blank(), t.books.sample
 	return o
 }
@@ -365,7 +365,7 @@ func (s *Scheduler) hasWork(t *seat) bool {
 		return false
 	}
 	due := t.wakeAt <= s.now && !t.room.sated && !s.waitsToRead(t)
-	return t.settles || t.mailbox.len() > 0 && !s.declines(t) || s.reads(t) || due
+	return t.room.midway || t.settles || t.mailbox.len() > 0 && !s.declines(t) || s.reads(t) || due
 }
 
 // reads reports whether t is a source's task that may have something to read.

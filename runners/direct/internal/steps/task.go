@@ -55,6 +55,7 @@ type orders struct {
 	cells   int    // to save at a time
 	saves   bool   // and nothing else: its output has no room
 	thaw    bool   // its frozen cells are durable, so it may evict again
+	hurries bool   // a barrier is on its way to it
 
 	account *account // to fill
 	sample  bool     // it is to find the most common key of its next rows
@@ -81,6 +82,7 @@ type result struct {
 	sated   bool // its calls have enough elements
 	held    int  // messages that it holds back behind a barrier
 	crowded bool // its cells have outgrown their memory
+	midway  bool // so it has paused in a step of time
 
 	crossed bool  // it has crossed the barrier in this step
 	part    *Part // all its cells are saved
@@ -128,6 +130,7 @@ func (t *task) step(o orders) (r result) {
 	r.onlySettled = t.splits != nil && !o.read && o.barrier == 0
 	r.pauses = t.splits == nil || r.resumeAfter > 0 || r.starved || r.onlySettled
 	r.sated, r.held, r.crowded = t.Room() == 0, t.Held(), t.pages() && t.Store().Crowded()
+	r.midway = t.Paused()
 	return r
 }
 
@@ -145,15 +148,7 @@ func (t *task) obey(o orders, r *result) (saved bool, err error) {
 		t.Store().Settle()
 	}
 	t.SetAhead(o.ahead)
-	if !o.saves { // timers would emit, also on the way to a barrier
-		if err := t.AdvanceProcessingTime(o.now); err != nil {
-			return false, err
-		}
-	}
-	if err := t.receive(o.messages, o.sample); err != nil {
-		return false, err
-	}
-	if err := t.Settle(); err != nil {
+	if err := t.process(o); err != nil {
 		return false, err
 	}
 	if r.crossed, err = t.cross(o.barrier); err != nil {
@@ -174,6 +169,30 @@ func (t *task) obey(o orders, r *result) (saved bool, err error) {
 		t.prepared, err = t.Prepare()
 	}
 	return saved, err
+}
+
+// process brings the task its time, its messages and the results of its calls. It ends where the task pauses.
+func (t *task) process(o orders) error {
+	if t.pages() {
+		t.AllowPauses(o.hurries)
+	}
+	if !o.saves { // timers would emit, also on the way to a barrier
+		err := t.Resume()
+		if err == nil && !t.Paused() {
+			err = t.AdvanceProcessingTime(o.now)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if t.Paused() {
+		t.work.left = len(o.messages)
+		return nil
+	}
+	if err := t.receive(o.messages, o.sample); err != nil || t.Paused() {
+		return err
+	}
+	return t.Settle()
 }
 
 // flush sends the batches that are not full yet.
@@ -198,7 +217,7 @@ func (t *task) receive(messages []engine.Message, sample bool) error {
 		}
 		t.work.rows += int64(m.Rows)
 		t.work.time = time.Since(begun) - t.work.pause
-		if t.paced && t.work.time >= stepTime || t.Room() == 0 {
+		if t.paced && t.work.time >= stepTime || t.Room() == 0 || t.Paused() {
 			t.work.left = len(messages) - 1 - i
 			break
 		}

@@ -1,0 +1,79 @@
+package engine
+
+// This file lets a task pause in the middle of a step of time. One step may make all keys due, and each of them is read
+// into memory then. Nothing leaves memory until the checkpoint under way is durable, so a crowded task waits for that.
+//
+// The invariant: a paused task sends no watermark, and crosses no barrier. So nobody sees a step that is half done.
+
+// A pause says whether a task may pause, and what it has left to do if it has.
+type pause struct {
+	allowed bool // by the host
+	hurried bool // a barrier is on its way to the task
+	may     bool // the receiver is in a call that can be repeated
+
+	on       bool
+	port     int       // whose watermark rose, or processingTime
+	messages []Message // that the task has not taken in full
+}
+
+// processingTime stands for the port of a step of processing time.
+const processingTime = -1
+
+// AllowPauses lets the task pause while its cells are crowded ([cells.Store.Crowded]). The host calls it before each
+// step. If a barrier comes, the task does not pause before it has crossed: no checkpoint would end the pause.
+func (t *Task) AllowPauses(barrierComes bool) { t.pause.allowed, t.pause.hurried = true, barrierComes }
+
+// Paused reports whether the task has paused. Until [Task.Resume] ends that, the host may only save its cells.
+func (t *Task) Paused() bool { return t.pause.on }
+
+// Resume goes on with what a paused task has left, unless it is still crowded. It may pause again.
+func (t *Task) Resume() error {
+	if t.err == nil && t.pause.on && !t.mustPause() {
+		t.resume()
+	}
+	return t.err
+}
+
+func (t *Task) resume() {
+	defer t.recover()
+	if t.stepTime(t.pause.port); t.pause.on {
+		return
+	}
+	t.forward()
+	messages := t.pause.messages
+	t.pause.messages = nil
+	for i := 0; i < len(messages) && t.err == nil; i++ {
+		t.receive(messages[i])
+	}
+}
+
+// stepTime tells the receiver the watermark of a port, or the processing time. The task may pause in it.
+func (t *Task) stepTime(port int) {
+	t.pause.on, t.pause.port, t.pause.may = false, port, t.pause.allowed
+	if port == processingTime {
+		t.receiver.AdvanceProcessingTime(t.now)
+	} else {
+		t.receiver.Advance(port, t.in.ports[port].min)
+	}
+	t.pause.may = false
+}
+
+// keeps keeps m for later, if the task has paused. Apart from its batch, m may have been taken in part: that can be repeated.
+func (p *pause) keeps(m Message) bool {
+	if p.on {
+		p.messages = append(p.messages, m)
+	}
+	return p.on
+}
+
+func (t *Task) mustPause() bool {
+	crossed := t.snapshot != nil
+	return t.Store() != nil && t.Store().Crowded() && (!t.pause.hurried || crossed)
+}
+
+// pauses reports whether the receiver has to return before it has done all that is due. The task repeats the call later.
+func (o *Op) pauses() bool {
+	t := o.task
+	t.pause.on = t.pause.may && t.mustPause()
+	return t.pause.on
+}

@@ -1,0 +1,130 @@
+package direct_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// A dawdler drives a run. It begins a checkpoint when it is told to, and commits it only when no task can go on.
+type dawdler struct {
+	fs       *failingFS
+	now      time.Time
+	begins   bool
+	failures int // of commits, which are still to come
+}
+
+func (d *dawdler) FS() vfs.FS     { return d.fs }
+func (d *dawdler) Now() time.Time { return d.now }
+func (d *dawdler) Dead() bool     { return false }
+func (d *dawdler) Stop() bool     { return true }
+
+// AfterFunc returns a timer that never rings.
+func (d *dawdler) AfterFunc(time.Duration, func()) drive.Timer { return d }
+
+func (d *dawdler) Limits() drive.Limits {
+	return drive.Limits{Batch: 16, Mailbox: 8, Messages: 4, Cells: 8}
+}
+
+func (d *dawdler) Next(m drive.Moment) (drive.Action, error) {
+	if m.Phase != drive.Committing {
+		d.fs.fail(nil)
+	}
+	switch {
+	case m.Phase == drive.Committing:
+		return drive.Action{}, nil
+	case m.Phase == drive.Between && d.begins:
+		d.begins = false
+		return drive.Action{Do: drive.Begin}, nil
+	case m.Ready > 0:
+		return drive.Action{Do: drive.Step}, nil
+	case m.Phase == drive.Crossed:
+		if d.failures--; d.failures >= 0 {
+			d.fs.fail(syscall.ENOSPC)
+			d.begins = true
+		}
+		return drive.Action{Do: drive.Commit}, nil
+	}
+	return drive.Action{}, errors.New("the run is stuck")
+}
+
+// An alarm is a reminder by processing time. It tells the rest in the end.
+type alarm struct {
+	tally
+	timer state.ProcessingTimer
+}
+
+func (d alarm) Cells() []state.Cell { return []state.Cell{d.count, d.timer} }
+
+func (d alarm) Process(ctx context.Context, e *transforms.Keyed[int64, int64], out transforms.Output[model.KV[int64, int64]]) error {
+	d.timer.SetAfter(e, time.Minute)
+	return d.tally.Process(ctx, e, out)
+}
+
+func (d alarm) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
+	out.Emit(model.KVOf(f.Key, d.count.Get(f)))
+	d.count.Clear(f)
+	return nil
+}
+
+// A checkpoint begins just before the input ends and an hour passes. So all keys are due at once, while none may leave memory.
+func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
+	type counts = model.PCollection[model.KV[int64, int64]]
+	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}
+	for name, build := range map[string]func(counts) counts{
+		"the end of the global window": func(c counts) counts { return transforms.ParDoKeyed(c, newTally()) },
+		"event time":                   func(c counts) counts { return transforms.ParDoKeyed(c, newReminder(time.Hour)) },
+		"processing time": func(c counts) counts {
+			return transforms.ParDoKeyed(c, alarm{newTally(), state.NewProcessingTimer("timer")})
+		},
+		"sessions": func(c counts) counts {
+			ones := transforms.Map(c, func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key, int64(1)) })
+			return transforms.CombinePerKey(transforms.Window(ones, sessions), transforms.Sum[int64])
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for failures := range 2 {
+				const batch, memory = 8, 1 << 16
+				d := draws{n: 800, keys: 4000}
+				driver := &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), failures: failures}
+				var p model.Pipeline
+				read := int64(0)
+				in := transforms.Map(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
+					switch read++; read {
+					case d.n - batch:
+						driver.begins = true
+					case d.n:
+						driver.now = driver.now.Add(time.Hour)
+					}
+					return k
+				})
+				got := sums(build(transforms.KeyBy(in, func(k int64) int64 { return k })))
+				r := direct.Runner{Parallelism: 2, SourceBatch: batch, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: memory, Tolerate: 1}}
+				report, err := r.Run(drive.With(t.Context(), driver), &p)
+				if err != nil || report.Checkpoints.Failed != int64(failures) {
+					t.Fatalf("%d checkpoints failed, want %d: %v", report.Checkpoints.Failed, failures, err)
+				}
+				if !maps.Equal(got, d.want()) {
+					t.Errorf("after %d failures, %d keys were told, want %d", failures, len(got), len(d.want()))
+				}
+				// After a failure, a task has to get to the next barrier, whatever that takes.
+				if paged := report.Checkpoints.Paging; paged.Loaded < 500 || failures == 0 && paged.Most > 2*paged.Budget {
+					t.Errorf("after %d failures: %+v", failures, paged)
+				}
+			}
+		})
+	}
+}

@@ -35,12 +35,19 @@ type spill struct {
 const (
 	// logCount is the number of logs. Each has a range of key groups, so a checkpoint sorts one at a time.
 	logCount = 16
-	// mostRuns and leastTidied are the usual values of the fields of spill. So is mostLog, of keyLog.
+	// mostRuns and leastTidied are the highest values of the fields of spill.
 	mostRuns    = 8 << 20
 	leastTidied = 1 << 20
 	// sortedAtOnce is about how much memory a checkpoint takes to sort the entries of a log.
 	sortedAtOnce = 16 << 20
 )
+
+// limit sets the bounds. A store with little memory has lower ones, so small simulations reach them, too.
+func (p *spill) limit(cacheBytes int64) {
+	p.mostRuns = 4 * int(min(cacheBytes, mostRuns/4))
+	p.leastTidied = min(cacheBytes/2, leastTidied)
+	p.mostLog = mostLog
+}
 
 // A key that pages begins with four bytes for its cell, and two for its key group: its prefix. Other keys are only slower.
 func cellOf(key []byte) uint64   { return word(key, 0) >> 32 }

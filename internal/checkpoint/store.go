@@ -103,7 +103,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	}
 	log := o.Logger.With("state", dir)
 	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, o: o, log: log, full: fullSize}
-	s.spill.mostRuns, s.spill.leastTidied, s.spill.mostLog = mostRuns, leastTidied, mostLog
+	s.spill.limit(o.CacheBytes)
 	err := s.open()
 	if err == nil {
 		return s, nil

@@ -81,7 +81,7 @@ func born(n int, s schedule, m medium, passed time.Duration, t *trace) *life {
 		l.batch = 1 + r.IntN(6)
 		l.tolerate = r.IntN(3)
 		l.restarts = r.IntN(4)
-		if r.IntN(2) == 0 {
+		if r.IntN(2) == 0 || r.IntN(3) == 0 {
 			l.memory = 1 + int64(r.IntN(5))*3000 // for a few keys, or none
 		}
 	}

@@ -49,8 +49,8 @@ func Replay(schedule string) Option { return func(o *options) { o.replay = &sche
 // in the undisturbed run. If not, the test fails. It prints the seed and a schedule for
 // [Replay], reduced to the events that matter.
 //
-// Half of the processes have memory for a few keys, or none. So cells by key leave memory
-// and return all the time.
+// Two thirds of the processes have memory for a few keys, or none. So cells by key leave
+// memory and return all the time.
 //
 // Build is called for each process, by several goroutines at the same time. It must make
 // the same pipeline each time, with at least one [Output]. Its sources must be a

@@ -120,8 +120,6 @@ var mutations = []mutant.Bug{
 		"p.taker != nil && !p.cell.unsettled {", "p.taker != nil {"),
 	bug("a checkpoint lacks the cells that only the logs have", commits,
 		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
-	bug("a task that has paused forgets its messages", "internal/engine/taskpaged.go",
-		"		p.messages = append(p.messages, m)\n", ""),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
 }

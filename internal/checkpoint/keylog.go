@@ -1,0 +1,307 @@
+package checkpoint
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A keyLog is a file to which entries are appended, and slots that find the latest record of a key.
+// So an entry is written without sorting, and read with one call of the system. The file is never synced:
+// no other process reads it.
+//
+// The invariant: a key has at most one slot, and its record is the latest change of the key.
+//
+// Any goroutine may call get, which frees a slot if it takes the key.
+// The other methods are for the goroutine that holds [Store.mu].
+type keyLog struct {
+	fs   vfs.FS
+	name string // of the file, without its number
+	// number tells the file from the one before it.
+	number int
+	// clean is the offset before which the database has what the records say.
+	clean int64
+	kept  int64  // the size after the last tidy
+	sent  int    // how much of tail the file has, after a write that failed
+	out   []byte // a copy of tail, since a vfs.File may change what it writes
+
+	mu    sync.Mutex // held to use slots, and to change what follows
+	slots slots
+	// whole are the cells of which each key has a slot, or is in the filter of its bucket.
+	whole   []uint64
+	file    vfs.File // nil until something is written
+	written int64    // the size of the file
+	tail    []byte   // the records behind the file
+}
+
+// A record is a checksum of the rest, the sizes of the key and of the value, the key, and the value.
+type record []byte
+
+const (
+	recordHead = 8
+	// mostRecord is the size of the largest record. A larger entry is not worth being written twice.
+	mostRecord = 16 << 10
+	// usualRecord is how much is read before the size is known.
+	usualRecord = 256
+	// mostTail is the size at which the tail is written.
+	mostTail = 32 << 10
+	// mostLog is the size at which a log is full. Its offsets have 32 bits.
+	mostLog = 1 << 30
+)
+
+var recordSums = crc32.MakeTable(crc32.Castagnoli)
+
+func appendRecord(dst, key, value []byte) []byte {
+	start := len(dst)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(key))<<32|uint64(len(value))<<48)
+	dst = append(append(dst, key...), value...)
+	binary.LittleEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], recordSums))
+	return dst
+}
+
+func (r record) keyEnd() int   { return recordHead + int(binary.LittleEndian.Uint16(r[4:])) }
+func (r record) size() int     { return r.keyEnd() + int(binary.LittleEndian.Uint16(r[6:])) }
+func (r record) key() []byte   { return r[recordHead:r.keyEnd()] }
+func (r record) value() []byte { return r[r.keyEnd():] }
+
+// recordIn returns the record with which b begins, or nil if it is not whole.
+func recordIn(b []byte) record {
+	if len(b) < recordHead || len(b) < record(b).size() {
+		return nil
+	}
+	b = b[:record(b).size()]
+	if binary.LittleEndian.Uint32(b) != crc32.Checksum(b[4:], recordSums) {
+		return nil
+	}
+	return b
+}
+
+func (l *keyLog) size() int64 { return l.written + int64(len(l.tail)) }
+
+func (l *keyLog) path(number int) string { return fmt.Sprintf("%s-%d.keys", l.name, number) }
+
+func (l *keyLog) errDamaged(at int64) error {
+	return fmt.Errorf("the file %s does not have at byte %d what was written there; check the disk, and start again: no checkpoint needs the file", l.path(l.number), at)
+}
+
+// readAt fills buf with up to n bytes of the file.
+func (l *keyLog) readAt(buf []byte, at int64, n int) ([]byte, error) {
+	n = int(min(int64(n), l.written-at))
+	buf = slices.Grow(buf[:0], n)[:n]
+	got, err := l.file.ReadAt(buf, at)
+	if errors.Is(err, io.EOF) { // the caller misses what it needs
+		err = nil
+	}
+	return buf[:got], err
+}
+
+// read returns the record at an offset, in the memory of buf if that has room.
+func (l *keyLog) read(buf []byte, at int64) (record, error) {
+	if at >= l.written {
+		r := record(l.tail[at-l.written:])
+		return append(buf[:0], r[:r.size()]...), nil
+	}
+	buf, err := l.readAt(buf, at, usualRecord)
+	if err == nil && len(buf) >= recordHead && record(buf).size() > len(buf) {
+		buf, err = l.readAt(buf, at, record(buf).size())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if r := recordIn(buf); r != nil {
+		return r, nil
+	}
+	return nil, l.errDamaged(at)
+}
+
+// find returns the slot of a key in its bucket, or -1. It leaves the key's record in buf.
+func (l *keyLog) find(b *bucket, tag byte, key []byte, buf *[]byte) (int, error) {
+	for i := range bucketSlots {
+		if b[i] != tag {
+			continue
+		}
+		r, err := l.read(*buf, b.offset(i))
+		if err != nil {
+			return -1, err
+		}
+		if *buf = r; bytes.Equal(r.key(), key) {
+			return i, nil
+		}
+	}
+	return -1, nil
+}
+
+// get appends the value of key to dst, if the log has it. With take, the log forgets the key.
+// Unless sure is set, a key that is not found may exist elsewhere.
+func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found, sure bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.slots == nil {
+		return dst, false, false, nil
+	}
+	b, tag := l.slots.of(key)
+	dst = slices.Grow(dst, usualRecord)
+	buf := dst[len(dst):]
+	i, err := l.find(b, tag, key, &buf)
+	if i < 0 {
+		return dst, false, !b.mayBeElsewhere(tag) && slices.Contains(l.whole, cellOf(key)), err
+	}
+	if take {
+		b.set(i, 0, 0)
+	}
+	return append(dst, record(buf).value()...), true, true, nil
+}
+
+// noteElsewhere notes that the database has a key.
+func (l *keyLog) noteElsewhere(key []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b, tag := l.slots.of(key)
+	b.noteElsewhere(tag)
+}
+
+// noteWhole notes that each key of a cell has a slot, or is in a filter.
+func (l *keyLog) noteWhole(cell uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.whole = append(l.whole, cell)
+}
+
+// change notes the latest change of a key, and reports whether the log has taken it. It takes no removal,
+// and no empty value. If it does not take the change, it forgets the key. Buf is scratch.
+func (l *keyLog) change(key, value []byte, gone bool, buf *[]byte) (taken bool, err error) {
+	if len(l.tail) >= mostTail {
+		if err := l.writeTail(); err != nil {
+			return false, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b, tag := l.slots.of(key)
+	i, err := l.find(b, tag, key, buf)
+	if err != nil {
+		return false, err
+	}
+	fits := len(value) > 0 && recordHead+len(key)+len(value) <= mostRecord && l.size() < mostLog
+	if i < 0 && fits {
+		if i = b.vacant(l.clean); i >= 0 && b[i] != 0 {
+			b.noteElsewhere(b[i])
+		}
+	}
+	if i < 0 || !fits {
+		if i >= 0 {
+			b.set(i, 0, 0)
+		}
+		if !gone {
+			b.noteElsewhere(tag)
+		}
+		return false, nil
+	}
+	b.set(i, tag, l.size())
+	l.tail = appendRecord(l.tail, key, value)
+	return true, nil
+}
+
+// writeTail moves the tail into the file. If it fails, it may be called again.
+func (l *keyLog) writeTail() (err error) {
+	if len(l.tail) == 0 {
+		return nil
+	}
+	f := l.file
+	if f == nil {
+		if f, err = l.fs.Create(l.path(l.number), vfs.WriteCategoryUnspecified); err != nil {
+			return err
+		}
+	}
+	l.out = append(l.out[:0], l.tail[l.sent:]...)
+	n, err := f.Write(l.out)
+	l.sent += n
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.file = f; err == nil {
+		l.written, l.tail, l.sent = l.size(), l.tail[:0], 0
+	}
+	return err
+}
+
+// visitSome visits some of the file's records from an offset on: those that are the latest of their keys, with their slots.
+// It returns where to go on. The caller holds mu. Buf is scratch.
+func (l *keyLog) visitSome(at int64, buf *[]byte, visit func(r record, b *bucket, i int)) (next int64, err error) {
+	if *buf, err = l.readAt(*buf, at, 8*mostRecord); err != nil {
+		return at, err
+	}
+	rest := *buf
+	for r := recordIn(rest); r != nil; r = recordIn(rest) {
+		b, tag := l.slots.of(r.key())
+		if i := b.pointingAt(tag, at); i >= 0 {
+			visit(r, b, i)
+		}
+		rest, at = rest[len(r):], at+int64(len(r))
+	}
+	if len(rest) == len(*buf) {
+		return at, l.errDamaged(at)
+	}
+	return at, nil
+}
+
+// tidy copies the latest records to a new file, and removes the old one. The tail must be empty.
+// If it fails, nothing has changed. Buf is scratch.
+func (l *keyLog) tidy(buf *[]byte) (err error) {
+	type move struct {
+		b      *bucket
+		i      uint8
+		offset uint32
+	}
+	var moves []move
+	to := keyLog{fs: l.fs, name: l.name, number: l.number + 1}
+	defer to.removeFile() // which is the old one, if all goes well
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for at := int64(0); at < l.written; {
+		at, err = l.visitSome(at, buf, func(r record, b *bucket, i int) {
+			moves = append(moves, move{b, uint8(i), uint32(to.size())})
+			if to.tail = append(to.tail, r...); b.offset(i) < l.clean {
+				to.clean = to.size()
+			}
+		})
+		if err == nil {
+			err = to.writeTail()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, m := range moves {
+		m.b.set(int(m.i), m.b[m.i], int64(m.offset))
+	}
+	l.file, to.file = to.file, l.file
+	l.number, to.number = to.number, l.number
+	l.written, l.kept, l.clean = to.written, to.written, to.clean
+	return nil
+}
+
+// reset forgets all keys.
+func (l *keyLog) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.slots)
+	l.whole = nil
+	l.removeFile()
+	l.written, l.kept, l.clean, l.tail, l.sent = 0, 0, 0, nil, 0
+}
+
+// removeFile ignores errors: nothing needs the file, and the next Open removes it.
+func (l *keyLog) removeFile() {
+	if l.file != nil {
+		_ = l.file.Close()
+		_ = l.fs.Remove(l.path(l.number))
+		l.file = nil
+	}
+}

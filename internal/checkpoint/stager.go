@@ -1,0 +1,105 @@
+package checkpoint
+
+import (
+	"bytes"
+
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A stager writes changes as staged tables. It begins another table where the keys are out of order.
+type stager struct {
+	store *Store
+	table *sstable.Writer // nil between tables
+	last  []byte
+	n     int // changes in table
+	made  int // tables that it has staged
+}
+
+// tableKeys is the most keys of a table. A read needs a table's filter as a whole, so that must fit into a small cache.
+const tableKeys = 64 << 10
+
+func (w *stager) add(key, value []byte, gone bool) error {
+	if w.table != nil && (w.n == tableKeys || bytes.Compare(key, w.last) <= 0) {
+		if err := w.finish(nil); err != nil {
+			return err
+		}
+	}
+	if w.table == nil {
+		f, err := w.store.fs.Create(w.store.nextTable(), vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		w.table, w.n = sstable.NewWriter(objstorageprovider.NewFileWritable(f), writerOptions()), 0
+	}
+	w.last, w.n = append(w.last[:0], key...), w.n+1
+	if gone {
+		return w.table.Delete(key)
+	}
+	return w.table.Set(key, value)
+}
+
+// addLog adds the entries of a cell that only l has. Sorted is scratch.
+func (w *stager) addLog(l *keyLog, cell uint64, sorted *pending) error {
+	err := l.writeTail()
+	for at := l.clean; at < l.written && err == nil; {
+		l.mu.Lock()
+		at, err = l.visitSome(at, &w.store.spill.buf, func(r record, _ *bucket, _ int) {
+			if cellOf(r.key()) == cell {
+				sorted.change(r.key(), r.value(), false)
+			}
+		})
+		l.mu.Unlock()
+		if err == nil && (sorted.size >= sortedAtOnce || at == l.written) {
+			err = w.addAll(sorted)
+		}
+	}
+	return err
+}
+
+// addAll moves the entries of p into tables.
+func (w *stager) addAll(p *pending) error {
+	defer p.reuse()
+	p.settle()
+	for _, e := range p.entries {
+		if err := w.add(e.key, e.value, e.gone); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish syncs and stages the present table. After an error, its own or err, it removes the table instead.
+func (w *stager) finish(err error) error {
+	if w.table == nil {
+		return err
+	}
+	s, path := w.store, w.store.nextTable()
+	if closing := w.table.Close(); err == nil {
+		err = closing
+	}
+	if w.table = nil; err != nil {
+		_ = s.fs.Remove(path) // or it is overwritten
+		return err
+	}
+	s.tables++
+	s.staged = append(s.staged, path)
+	w.made++
+	return nil
+}
+
+// ingest brings all that was added into the database. If err or the last table says that something is missing, it removes
+// the tables instead. The next try writes them again, and needs their room on the disk.
+func (w *stager) ingest(err error) error {
+	s := w.store
+	if err = w.finish(err); err == nil {
+		return s.ingest()
+	}
+	before := len(s.staged) - w.made
+	for _, path := range s.staged[before:] {
+		_ = s.fs.Remove(path) // or the next Open does
+	}
+	s.staged = s.staged[:before]
+	return err
+}

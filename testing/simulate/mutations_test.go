@@ -92,7 +92,7 @@ var mutations = []mutant.Bug{
 		"	if d.frozen != 0 {\n		t.save(maxBudget)\n	}\n", ""),
 	{Name: "a task that passes over what others have passes over what is its own", Changes: []mutant.Change{
 		{File: loads, Old: "fewSkipped = 8\n", New: "fewSkipped = 0\n"},
-		{File: loads, Old: "next := uint16(d.lo)\n", New: "next := uint16(d.lo) + 40\n"},
+		{File: loads, Old: "/ d.groups)\n", New: "/ d.groups) + 40\n"},
 	}},
 	bug("what waits for a side input is not restored", "internal/engine/savedside.go", "		g.note(c, s.kind.len(c.V))\n", "		_ = g\n"),
 	bug("calls under way are not in the checkpoint", pending, "			o.pending.Save(func(origin int) any {\n", "			_ = any(func(origin int) any {\n"),

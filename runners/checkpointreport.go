@@ -38,7 +38,7 @@ type CheckpointReport struct {
 	Shipping ShippingReport `json:"shipping"`
 }
 
-// A PagingReport is what became of the cells by key that page, of all tasks together.
+// A PagingReport is what became of the cells that page, of all tasks together.
 type PagingReport struct {
 	// Evicted and Loaded count the entries that left memory and came back.
 	Evicted int64 `json:"evicted"`
@@ -48,7 +48,7 @@ type PagingReport struct {
 	Budget   int64 `json:"budget"`
 	Resident int64 `json:"resident"`
 	Most     int64 `json:"most"`
-	// Over is how often those of a task outgrew its part of Budget by half. It then waits
+	// Over is how often those of a task outgrew what it may take of Budget by half. It then waits
 	// until a checkpoint is durable, and can evict.
 	Over int64 `json:"over"`
 }

@@ -251,6 +251,22 @@ func (l *keyLog) visitSome(at int64, buf *[]byte, visit func(r record, b *bucket
 	return at, nil
 }
 
+// forget frees the slots of the keys that are dropped. It reads the whole log. Buf is scratch.
+func (l *keyLog) forget(dropped func(key []byte) bool, buf *[]byte) error {
+	err := l.writeTail()
+	for at := int64(0); at < l.written && err == nil; {
+		l.mu.Lock()
+		at, err = l.visitSome(at, buf, func(r record, b *bucket, i int) {
+			if dropped(r.key()) {
+				b.set(i, 0, 0)
+				l.kept = max(0, l.kept-int64(len(r))) // so that it is tidied sooner
+			}
+		})
+		l.mu.Unlock()
+	}
+	return err
+}
+
 // tidy copies the latest records to a new file, and removes the old one. The tail must be empty.
 // If it fails, nothing has changed. Buf is scratch.
 func (l *keyLog) tidy(buf *[]byte) (err error) {

@@ -121,6 +121,12 @@ func (p *pending) settle() {
 	p.drops = union
 }
 
+// dropped reports whether a key is in one of the drops. They must be settled.
+func (p *pending) dropped(key []byte) bool {
+	i := sort.Search(len(p.drops), func(i int) bool { return bytes.Compare(p.drops[i].end, key) > 0 })
+	return i < len(p.drops) && bytes.Compare(p.drops[i].start, key) <= 0
+}
+
 // write writes and syncs the table. Drops in a table do not affect the table's own entries.
 func (p *pending) write(fs vfs.FS, path string, o sstable.WriterOptions) error {
 	p.settle()

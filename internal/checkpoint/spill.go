@@ -22,7 +22,8 @@ type spill struct {
 	// cells are the cells whose changes go through the logs. Dirty are the prefixes of the keys that only the logs have.
 	// Both are sorted.
 	cells, dirty []uint64
-	free         func() // of the slots; nil until they are made
+	free         func()   // of the slots; nil until they are made
+	byWindow     []uint64 // cells; see [Store.ByWindow]
 
 	batch pending // scratch, as is the next
 	buf   []byte
@@ -68,8 +69,22 @@ func touches(set []uint64, part func([]byte) uint64, start, end []byte) bool {
 	return i < len(set) && (end == nil || set[i] <= part(end))
 }
 
+// ByWindow says that the keys of some cells have a window in front of their key group. It must be called before any
+// cells are read or written. Without it they are only slower.
+func (s *Store) ByWindow(cells ...uint32) {
+	for _, cell := range cells {
+		s.spill.byWindow = insert(s.spill.byWindow, uint64(cell))
+	}
+}
+
+// windowEnd is where the window ends in a key by window.
+const windowEnd = 20
+
 func (s *Store) logOf(key []byte) *keyLog {
 	group := int(uint16(prefixOf(key)))
+	if slices.Contains(s.spill.byWindow, cellOf(key)) {
+		group = int(word(key, windowEnd) >> 48)
+	}
 	return &s.spill.logs[group*logCount/s.o.KeyGroups%logCount]
 }
 
@@ -221,8 +236,12 @@ func (s *Store) flush() error {
 	var sorted pending
 	var err error
 	for _, cell := range p.cells {
+		w.byWindow = slices.Contains(p.byWindow, cell)
 		for i := 0; i < logCount && err == nil; i++ {
-			err = w.addLog(&p.logs[i], cell, &sorted)
+			// Logs follow each other in the order of keys, but only within a window.
+			if err = w.addLog(&p.logs[i], cell, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
+				err = w.addAll(&sorted)
+			}
 		}
 	}
 	if err = w.ingest(err); err == nil {
@@ -262,7 +281,12 @@ func (s *Store) refreshLogs(staged *pending) {
 	if len(p.cells) == 0 {
 		return
 	}
-	forget := slices.ContainsFunc(staged.drops, func(d drop) bool { return touches(p.cells, cellOf, d.start, d.end) })
+	forget := false
+	if slices.ContainsFunc(staged.drops, func(d drop) bool { return touches(p.cells, cellOf, d.start, d.end) }) {
+		for i := 0; i < logCount && !forget; i++ {
+			forget = p.logs[i].forget(staged.dropped, &p.buf) != nil
+		}
+	}
 	for i := 0; i < len(staged.entries) && !forget; i++ {
 		if e := &staged.entries[i]; slices.Contains(p.cells, cellOf(e.key)) {
 			_, err := s.logOf(e.key).change(e.key, e.value, e.gone, &p.buf)

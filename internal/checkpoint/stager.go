@@ -15,13 +15,15 @@ type stager struct {
 	last  []byte
 	n     int // changes in table
 	made  int // tables that it has staged
+	// byWindow makes a table end with its window, unless it is small. So it does not overlap those of other key groups.
+	byWindow bool
 }
 
 // tableKeys is the most keys of a table. A read needs a table's filter as a whole, so that must fit into a small cache.
 const tableKeys = 64 << 10
 
 func (w *stager) add(key, value []byte, gone bool) error {
-	if w.table != nil && (w.n == tableKeys || bytes.Compare(key, w.last) <= 0) {
+	if w.table != nil && (w.n == tableKeys || bytes.Compare(key, w.last) <= 0 || w.endsWindow(key)) {
 		if err := w.finish(nil); err != nil {
 			return err
 		}
@@ -40,7 +42,11 @@ func (w *stager) add(key, value []byte, gone bool) error {
 	return w.table.Set(key, value)
 }
 
-// addLog adds the entries of a cell that only l has. Sorted is scratch.
+func (w *stager) endsWindow(next []byte) bool {
+	return w.byWindow && w.n >= tableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowEnd, len(w.last))])
+}
+
+// addLog adds the entries of a cell that only l has. It leaves the last of them in sorted.
 func (w *stager) addLog(l *keyLog, cell uint64, sorted *pending) error {
 	err := l.writeTail()
 	for at := l.clean; at < l.written && err == nil; {
@@ -51,7 +57,7 @@ func (w *stager) addLog(l *keyLog, cell uint64, sorted *pending) error {
 			}
 		})
 		l.mu.Unlock()
-		if err == nil && (sorted.size >= sortedAtOnce || at == l.written) {
+		if err == nil && sorted.size >= sortedAtOnce {
 			err = w.addAll(sorted)
 		}
 	}

@@ -45,9 +45,10 @@ type byWindow struct {
 	meta            model.Meta     // of the pane that fires
 	firing          firing
 	run             *paneRun // nil until a window fires in runs
+	walk            windowWalk
 }
 
-// A lateRow is a record that comes after the end of its slice.
+// A lateRow is a record that comes after the end of its slice, or one that is measured.
 type lateRow struct {
 	row any // a *Record
 	// add folds the part of a row into the accumulator of its key in t. It returns the key's entry.
@@ -124,8 +125,8 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 		acc:       acc,
 		ports:     ports,
 		watermark: model.MinTimestamp,
-		pending:   cells.OpenWindows(op.store(), op.declare("pending", cells.Plain(acc.value)), accs),
-		closed:    cells.OpenWindows(op.store(), op.declare("closed", closedForm(acc.value)), closed),
+		pending:   cells.OpenPagedWindows(op.store(), op.declare("pending", cells.Plain(acc.value)), accs, pendingKind(&acc, slicing(w) != nil)),
+		closed:    cells.OpenPagedWindows(op.store(), op.declare("closed", closedForm(acc.value)), closed, cells.ValueKind{Type: acc.value, Beside: 16}),
 		queued:    map[model.Window]struct{}{},
 		ending:    map[model.Window][]model.Window{},
 	}
@@ -136,7 +137,10 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 }
 
 // Receive implements [Receiver].
-func (g *byWindow) Receive(port int, batch any) { g.ports[port].byWindow(g, batch) }
+func (g *byWindow) Receive(port int, batch any) {
+	g.ports[port].byWindow(g, batch)
+	g.op.warm()
+}
 
 // AdvanceProcessingTime implements [Receiver]. The default trigger does not look at the clock.
 func (*byWindow) AdvanceProcessingTime(model.Timestamp) {}
@@ -152,10 +156,10 @@ func (g *byWindow) NextWatermark() model.Timestamp { return min(g.due.next(), g.
 func (*byWindow) Hold() model.Timestamp { return model.MaxTimestamp }
 
 // slot returns the table that n elements of slice s are folded into. It is nil if the
-// watermark has reached the end of s. Then some windows of s may have fired, and late must
-// be called instead.
+// watermark has reached the end of s. Then some windows of s may have fired. It is nil, too, if the row
+// is to be measured. In both cases, apart takes the row.
 func (g *byWindow) slot(s model.Window, n int64) *cells.Table {
-	if s.End <= g.watermark {
+	if s.End <= g.watermark || g.pending.Due() {
 		return nil
 	}
 	if s != g.last || g.lastCells == nil {
@@ -232,7 +236,7 @@ func (g *byWindow) late(s model.Window, n int64, row *lateRow) {
 	if kept {
 		g.op.Counts.OnTime += n
 		g.open(s)
-		i := row.add(g.lastCells, row.row, startOpen)
+		i := addRow(g.pending, g.lastCells, row, startOpen)
 		if g.total != nil {
 			g.total.late(s, i, row)
 		}
@@ -244,7 +248,10 @@ func (g *byWindow) fireLate(w model.Window, row *lateRow) {
 	if fresh {
 		g.expiring.add(g.strategy.Expiry(w), w)
 	}
-	i := row.add(t, row.row, startClosed)
+	i := addRow(g.closed, t, row, startClosed)
+	if g.op.task.unreadable() { // the pane would lack what came before
+		return
+	}
 	values := t.Values.(*closedValues)
 	c := &values.panes[i]
 	pane := model.Pane{Index: c.Panes, NonSpeculativeIndex: c.Panes, Timing: model.Late, First: c.Panes == 0}
@@ -273,28 +280,39 @@ func (g *byWindow) emit(w model.Window, pane model.Pane, keys cells.Keys, i cell
 // Advance implements [Receiver]. It fires the windows that end at or before watermark, and drops those that expire by then.
 func (g *byWindow) Advance(_ int, watermark model.Timestamp) {
 	for !g.op.Failed() {
-		w, ok := g.due.due(watermark)
-		if !ok {
+		if g.walk.Walk != nil {
+			g.walkOn()
+		} else if w, ok := g.due.due(watermark); ok {
+			delete(g.queued, w)
+			g.watermark = max(g.watermark, w.End)
+			g.fire(w)
+		} else {
 			break
 		}
-		delete(g.queued, w)
-		g.watermark = max(g.watermark, w.End)
-		g.fire(w)
+		if g.relieve(); g.op.pauses() {
+			return
+		}
 	}
 	g.watermark = watermark
 	for {
 		w, ok := g.expiring.due(watermark)
 		if !ok {
-			return
+			break
 		}
 		g.closed.Drop(w)
 	}
+	g.op.warm()
 }
 
 func (g *byWindow) fire(w model.Window) {
 	parts := g.slicesOf(w)
 	t := g.pending.Lookup(parts[0])
 	shared := len(parts) > 1 || g.lastOf(parts[0]) != w
+	if walk := g.pending.Walk(parts); walk != nil {
+		g.forgetTotal()
+		g.walk = windowWalk{walk, w, shared}
+		return
+	}
 	var order *total
 	if shared { // a slice that other windows need keeps its accumulators
 		g.enter(w)
@@ -306,8 +324,14 @@ func (g *byWindow) fire(w model.Window) {
 		}
 	}
 	if t != nil && t.Len() > 0 {
+		g.op.worked(t.Len())
 		g.fireTable(w, t, order, shared)
 	}
+	g.fired(w)
+}
+
+// fired drops the slices that no later window needs.
+func (g *byWindow) fired(w model.Window) {
 	if g.total != nil && g.total.inUse() {
 		g.enter(w)
 		g.firing = firing{} // it would keep the keys of a total that is forgotten
@@ -389,7 +413,9 @@ func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total, share
 		if keep != nil {
 			j := g.acc.tables.carry(keep, kept.accs, t, i)
 			kept.panes[j] = closedPanes{Live: true, Panes: 1}
-			g.settle(kept, j)
+			if g.settle(kept, j); g.closed.Due() {
+				keep.After(j)
+			}
 		}
 		return !g.op.Failed()
 	}

@@ -28,6 +28,8 @@ type accumulate struct {
 	out    firer
 	tables tables // only byWindow uses them
 	said   saidForm
+	// appends says that an accumulator keeps all its values.
+	appends bool
 	// guesses reports whether a pane, if it came before the end of its window, would say of values that they have no
 	// match. It is nil if panes never say so.
 	guesses func(accs cells.Folds, a cells.Entry) bool
@@ -191,7 +193,7 @@ func byWindowRows[K comparable, A, P any](add func(into *A, part *P), drop dropp
 			t := g.slot(r.Window, r.N)
 			if t == nil {
 				late.row, last = r, nil
-				g.late(r.Window, r.N, late)
+				g.apart(r.Window, r.N, late)
 				continue
 			}
 			if t != last {

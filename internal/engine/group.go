@@ -235,7 +235,7 @@ func (s *GroupSpec[K, V]) Receiver(op *Op, outs [][]any) Receiver {
 	})
 	fold := retained[V]()
 	acc := folding[K](fold, out)
-	acc.tables = tablesOf[K](fold)
+	acc.tables, acc.appends = tablesOf[K](fold), true
 	// A sequence is saved as a slice of its values.
 	acc.said = saidForm{
 		typ: reflect.TypeFor[model.KV[K, []V]](),
@@ -298,7 +298,7 @@ func (s *CoGroupSpec[K, A, B, O]) Receiver(op *Op, outs [][]any) Receiver {
 	}
 	out := firingMany(op, Tee[O](outs[0]), func(k K, acc *Both[A, B], emit func(O)) { s.Fire(k, acc.A, acc.B, emit) })
 	acc := folding[K](fold, out)
-	acc.tables = tablesOf[K](fold)
+	acc.tables, acc.appends = tablesOf[K](fold), true
 	if s.Outer != [2]bool{} {
 		acc.guesses = func(accs cells.Folds, a cells.Entry) bool {
 			both := accs.(*cells.Slab[Both[A, B]]).At(a)

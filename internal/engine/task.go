@@ -136,6 +136,8 @@ type Config struct {
 	Loads bool
 	// Store keeps the task's state; nil keeps it in memory only.
 	Store *cells.Store
+	// Outbox is how many messages a step of time may send before the task pauses, if it may ([Task.AllowPauses]). 0 is no limit.
+	Outbox int
 	// Resumed reports whether the run goes on from a checkpoint that has the sink. If it is
 	// nil, no sink is resumed.
 	Resumed func(*model.Node) bool

@@ -2,6 +2,7 @@ package engine
 
 // This file lets a task pause in the middle of a step of time. One step may make all keys due, and each of them is read
 // into memory then. Nothing leaves memory until the checkpoint under way is durable, so a crowded task waits for that.
+// A task pauses, too, when it has sent or done much. Then the stages behind it take its results, and it saves its cells.
 //
 // The invariant: a paused task sends no watermark, and crosses no barrier. So nobody sees a step that is half done.
 
@@ -10,18 +11,38 @@ type pause struct {
 	allowed bool // by the host
 	hurried bool // a barrier is on its way to the task
 	may     bool // the receiver is in a call that can be repeated
+	work    int  // keys that were due in this step
 
 	on       bool
 	port     int       // whose watermark rose, or processingTime
 	messages []Message // that the task has not taken in full
 }
 
+// mostWork is how many keys may be due in a step.
+const mostWork = 1 << 14
+
 // processingTime stands for the port of a step of processing time.
 const processingTime = -1
 
-// AllowPauses lets the task pause while its cells are crowded ([cells.Store.Crowded]). The host calls it before each
-// step. If a barrier comes, the task does not pause before it has crossed: no checkpoint would end the pause.
-func (t *Task) AllowPauses(barrierComes bool) { t.pause.allowed, t.pause.hurried = true, barrierComes }
+// AllowPauses lets the task pause. The host calls it before each step. If a barrier comes, the task does not pause for
+// crowded cells ([cells.Store.Crowded]) before it has crossed: no checkpoint would end the pause.
+func (t *Task) AllowPauses(barrierComes bool) {
+	t.pause.allowed, t.pause.hurried, t.pause.work = true, barrierComes, 0
+}
+
+// Relieve evicts the cells that do not fit into memory. A host calls it when it has given the task less.
+func (t *Task) Relieve() error {
+	if r, ok := t.receiver.(interface{ relieve() }); ok && t.err == nil {
+		t.relieve(r.relieve)
+	}
+	return t.err
+}
+
+func (t *Task) relieve(relieve func()) {
+	defer t.recover()
+	relieve()
+	t.unreadable()
+}
 
 // Paused reports whether the task has paused. Until [Task.Resume] ends that, the host may only save its cells.
 func (t *Task) Paused() bool { return t.pause.on }
@@ -74,6 +95,15 @@ func (t *Task) mustPause() bool {
 // pauses reports whether the receiver has to return before it has done all that is due. The task repeats the call later.
 func (o *Op) pauses() bool {
 	t := o.task
-	t.pause.on = t.pause.may && t.mustPause()
+	t.pause.work++
+	t.pause.on = t.pause.may && (t.mustPause() || t.didMuch())
 	return t.pause.on
+}
+
+// worked notes that n more keys were due than pauses counts.
+func (o *Op) worked(n int) { o.task.pause.work += n }
+
+// didMuch is false once the input has ended, since the host may then order the task to cross a barrier at any time.
+func (t *Task) didMuch() bool {
+	return !t.ending && (t.pause.work >= mostWork || t.cfg.Outbox > 0 && len(t.outbox) >= t.cfg.Outbox)
 }

@@ -186,15 +186,26 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 					if t.Window().Start > to {
 						break
 					}
-					if k, found := t.Keys.(*cells.Index[K]).Find(r.Hash, &r.Key); found {
+					k, found := t.Keys.(*cells.Index[K]).Find(r.Hash, &r.Key)
+					if !found && t.Stored() {
+						k, found = t.Fetch(r.Hash, &r.Key)
+					}
+					if found {
 						t.Values.(*cells.Slab[stampedList[U]]).At(k).each(from, to, near)
 					}
 				}
 			}
 			if t := own.slice(r.At, j.watermark); t != nil {
 				k, fresh := t.Keys.(*cells.Index[K]).Place(r.Hash, &r.Key)
-				known := t.Came(k, fresh)
+				known, due := t.Came(k, fresh), own.slices.Due()
+				if due {
+					t.Before(k, known)
+				}
 				t.Values.(*cells.Slab[stampedList[T]]).At(k).add(stamped[T]{r.At, r.Part}, known)
+				if due {
+					t.After(k)
+					j.relieve()
+				}
 			}
 		}
 	}
@@ -244,7 +255,7 @@ const (
 func newWithinSide(op *Op, name string, reach, size time.Duration, value reflect.Type, table func() (cells.Keys, cells.Values)) withinSide {
 	return withinSide{
 		reach: reach, size: size,
-		slices: cells.OpenWindows(op.store(), op.declare(name, cells.Plain(value)), table),
+		slices: cells.OpenPagedWindows(op.store(), op.declare(name, cells.Plain(value)), table, cells.ValueKind{Type: value}),
 	}
 }
 
@@ -336,7 +347,14 @@ func (s *withinSide) release(watermark model.Timestamp) {
 }
 
 // Receive implements [Receiver].
-func (j *within) Receive(port int, batch any) { j.rows[port](batch) }
+func (j *within) Receive(port int, batch any) {
+	j.rows[port](batch)
+	j.relieve() // elements that are not kept have read keys, too
+	j.op.warm()
+}
+
+// relieve evicts what does not fit into memory. It is called between elements.
+func (j *within) relieve() { j.op.relieveWindows() }
 
 // Advance implements [Receiver].
 func (j *within) Advance(_ int, watermark model.Timestamp) {
@@ -344,6 +362,7 @@ func (j *within) Advance(_ int, watermark model.Timestamp) {
 	for i := range j.sides {
 		j.sides[i].release(watermark)
 	}
+	j.op.warm()
 }
 
 // NextWatermark implements [Receiver].

@@ -29,7 +29,7 @@ const (
 )
 
 // Load reads the cells of the task's key groups out of saved state, and skips those of
-// other tasks. Open returns the entries whose keys are from start up to end. Cells that
+// other tasks. Open returns the entries whose keys are from start up to end. Most cells that
 // page are not read yet. Load calls goOn now and then, and ends if that returns an error.
 func (d *Store) Load(open func(start, end []byte) Entries, goOn func() error) error {
 	for i, c := range d.cells {
@@ -41,11 +41,32 @@ func (d *Store) Load(open func(start, end []byte) Entries, goOn func() error) er
 		}
 		start := binary.BigEndian.AppendUint32(nil, d.ids[i])
 		end := binary.BigEndian.AppendUint32(nil, d.ids[i]+1)
-		if err := d.load(c, open(start, end), goOn); err != nil {
+		var err error
+		if ws, ok := c.(*Windows); ok {
+			err = ws.loadAll(open(start, end), goOn)
+		} else {
+			err = d.load(c, open(start, end), goOn)
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return nil
+	if len(d.room.all) > 0 {
+		d.warm(warmAtStart)
+	}
+	return d.failed
+}
+
+// loadAll reads windows from entries, and closes them.
+func (ws *Windows) loadAll(entries Entries, goOn func() error) error {
+	if ws.paged != nil {
+		return ws.paged.list(entries, goOn)
+	}
+	err := ws.cell.Store.load(ws, entries, goOn)
+	if j := ws.joining; err == nil && j != nil {
+		return j.errMissing(j.next, j.parts)
+	}
+	return err
 }
 
 // load reads c from entries, and closes them.

@@ -27,8 +27,8 @@ type Taker interface {
 	Take(key, dst []byte) (value []byte, found bool, err error)
 }
 
-// Paging makes a [Store] keep only some of its cells by key in memory. It reads the
-// others when they are needed. Cells by window stay in memory.
+// Paging makes a [Store] keep only some of its cells in memory. It reads the
+// others when they are needed. A task has either one paged table of keys, or paged windows.
 type Paging struct {
 	Backing Backing
 	// Bytes is about how much memory the entries may take, including what Go's collector
@@ -40,10 +40,21 @@ type Paging struct {
 }
 
 // Page makes d page the cells that are opened from now on.
-func (d *Store) Page(p *Paging) { d.paging = p }
+func (d *Store) Page(p *Paging) {
+	d.paging = p
+	d.taker, _ = p.Backing.(Taker)
+}
+
+// get reads a value from the backing. Changes says that its entry is about to change.
+func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, err error) {
+	if d.taker != nil && changes && !d.unsettled { // a checkpoint under way needs the value that the backing has
+		return d.taker.Take(key, dst)
+	}
+	return d.paging.Backing.Get(key, dst)
+}
 
 // Pages reports whether some of the cells page.
-func (d *Store) Pages() bool { return len(d.indexes) > 0 }
+func (d *Store) Pages() bool { return len(d.indexes) > 0 || len(d.room.all) > 0 }
 
 // Settle says that the checkpoint that was frozen last has been committed. Until then, nothing is
 // evicted: an eviction would get into that checkpoint, and the entries that were saved for it cannot
@@ -101,7 +112,6 @@ type Pager interface {
 type paged struct {
 	*Table
 	pager   Pager
-	taker   Taker      // the backing, or nil
 	used    []bool     // by entry: since the hand last came by
 	indexed []DueTimes // by entry: its times in the index
 	hand    int
@@ -140,7 +150,6 @@ func OpenPaged(d *Store, decl Declaration, keys Keys, values Values, pager Pager
 		return t
 	}
 	p := &paged{Table: t, pager: pager, takes: takes, usual: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
-	p.taker, _ = d.paging.Backing.(Taker)
 	index := d.id(indexOf(decl.Name))
 	d.indexes = append(d.indexes, index)
 	p.openIndex(index)
@@ -220,11 +229,7 @@ func (p *paged) fetch(i Entry) (found bool) {
 	head := len(p.key)
 	var err error
 	if p.key, err = p.cell.keys.Append(p.key, p.Keys.Key(i)); err == nil && !p.isGone(p.hash(i), p.key[head:]) {
-		if p.taker != nil && !p.cell.unsettled { // a checkpoint under way needs the value that the backing has
-			p.value, found, err = p.taker.Take(p.key, p.value[:0])
-		} else {
-			p.value, found, err = p.cell.paging.Backing.Get(p.key, p.value[:0])
-		}
+		p.value, found, err = p.cell.get(p.key, p.value[:0], true)
 	}
 	if err != nil {
 		p.cell.fail(fmt.Errorf("reading %s of key %s: %w", p.cell.name, p.keyText(i), err))

@@ -29,9 +29,11 @@ type Store struct {
 	err      error
 
 	paging    *Paging  // nil: all cells are in memory
+	taker     Taker    // its backing, or nil
 	unsettled bool     // the checkpoint that was frozen last may not be committed yet
 	failed    error    // the first error of the backing
 	indexes   []uint32 // ids of indexes
+	room      room     // of paged windows
 }
 
 // A mark says in which interval an entry last changed; 0 means not since it was saved.

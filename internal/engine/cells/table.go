@@ -20,7 +20,8 @@ type Table struct {
 	cell   *cell  // nil: the cells live in memory only
 	marks  []mark // by entry
 	saved  bool   // the saved state may have some of the entries
-	paged  *paged // nil: all entries are in memory
+	paged  *paged // of cells by key; nil if all entries are in memory
+	away          // of cells by window
 
 	// changed has the entries that have changed in the present interval, and frozen those of the interval
 	// that is being saved, of which the first at are done. Entries may be there twice, and may be gone.
@@ -103,7 +104,7 @@ func (t *Table) came(i Entry, fresh bool) (known bool) {
 		return false
 	}
 	t.mark(i, t.cell.epoch&^savedMark)
-	if t.paged == nil || !t.paged.fetch(i) {
+	if (t.paged == nil || !t.paged.fetch(i)) && (t.of == nil || !t.arrive(i)) {
 		t.note(i)
 		return false
 	}
@@ -190,7 +191,9 @@ func (t *Table) saveEntry(i Entry) {
 	if m == 0 || c.frozen == 0 || m > c.frozen {
 		return
 	}
-	t.write(i, &c.saving)
+	if t.write(i, &c.saving); t.of != nil && c.err == nil {
+		t.of.noteSaved(t, i, &c.saving)
+	}
 	t.marks[i] = savedMark
 	t.saved = true
 }
@@ -199,7 +202,12 @@ func (t *Table) saveEntry(i Entry) {
 func (t *Table) write(i Entry, to *Changes) {
 	key, err := t.cell.key(to, t.window, t.Keys, i)
 	if err == nil {
-		err = to.put(key, func(dst []byte) ([]byte, error) { return t.cell.form.Append(dst, t.Values, i) })
+		err = to.put(key, func(dst []byte) ([]byte, error) {
+			if t.parts != nil {
+				dst = appendParts(dst, t.parts[i])
+			}
+			return t.cell.form.Append(dst, t.Values, i)
+		})
 	}
 	switch {
 	case err != nil:

@@ -1,6 +1,7 @@
 package cells
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/millrace/millrace/model"
@@ -14,6 +15,10 @@ type Windows struct {
 	tables map[model.Window]*Table
 	free   []*Table // tables to use again, for cells that live in memory only
 
+	paged   *pagedWindows // nil: all entries are in memory
+	until   int64         // elements before the next one that is due
+	joining *joining      // during a load
+
 	// The tables that can be saved are linked in the order of opening. at is the next one to save.
 	oldest, newest, at *Table
 }
@@ -23,7 +28,7 @@ const freeTables = 64
 
 // OpenWindows opens cells by window. Make makes the index and the values of a window.
 func OpenWindows(d *Store, decl Declaration, make func() (Keys, Values)) *Windows {
-	ws := &Windows{make: make, tables: map[model.Window]*Table{}}
+	ws := &Windows{make: make, tables: map[model.Window]*Table{}, until: neverDue}
 	if d == nil {
 		return ws
 	}
@@ -48,13 +53,16 @@ func (ws *Windows) open(w model.Window) *Table {
 	if n := len(ws.free); n > 0 {
 		t, ws.free = ws.free[n-1], ws.free[:n-1]
 	} else {
-		t = &Table{cell: ws.cell}
+		t = &Table{cell: ws.cell, away: away{of: ws.paged}}
 		t.Keys, t.Values = ws.make()
 	}
 	t.window = w
 	ws.tables[w] = t
 	if ws.cell != nil {
 		ws.link(t)
+	}
+	if p := ws.paged; p != nil && p.isDropped[w] { // or the checkpoint would remove what the new table evicts
+		p.dropNow(&ws.cell.next)
 	}
 	return t
 }
@@ -121,11 +129,21 @@ func (ws *Windows) Drop(w model.Window) {
 	}
 	switch {
 	case !t.saved:
-	case t.Len() <= fewEntries:
+	case t.Len() <= fewEntries && t.Whole():
 		t.dropEach()
+	case ws.paged != nil:
+		ws.paged.dropLater(w)
 	default:
-		d.next.drop(func(dst []byte, group int) []byte { return ws.cell.group(dst, w, group) }, d.lo, d.hi)
+		ws.cell.drop(&d.next, w)
 	}
+	if ws.paged != nil {
+		ws.paged.leave(t)
+	}
+}
+
+// drop removes all that the task has of a window.
+func (c *cell) drop(to *Changes, w model.Window) {
+	to.drop(func(dst []byte, group int) []byte { return c.group(dst, w, group) }, c.lo, c.hi)
 }
 
 // fewEntries is up to how many saved entries of a window are removed one by one. To
@@ -153,6 +171,9 @@ func (t *Table) Clear() { t.Values.Clear(t.Keys.Clear()) }
 
 func (ws *Windows) freeze() {
 	ws.at = ws.oldest
+	if ws.paged != nil {
+		ws.paged.dropNow(&ws.cell.saving)
+	}
 	for t := ws.oldest; t != nil; t = t.newer {
 		t.freeze()
 	}
@@ -184,9 +205,21 @@ func (ws *Windows) load(key, value []byte) error {
 	if own, err := ws.cell.owns(key[windowBytes:]); err != nil || !own {
 		return err
 	}
+	if ws.joining != nil {
+		return ws.loadPart(key, value)
+	}
 	t, _ := ws.Window(savedWindow(key))
-	return t.load(key[windowBytes:], value)
+	value, parts := cutParts(value)
+	err := t.load(key[windowBytes:], value)
+	if err == nil && parts > 0 {
+		ws.joining = &joining{joiner: joiner{cell: ws.cell}, key: bytes.Clone(key), value: bytes.Clone(value), parts: parts}
+		ws.joining.begin(t, Entry(t.Len()-1))
+	}
+	return err
 }
+
+// headBytes is the size of what a key by window has in front of its key group.
+func (*cell) headBytes() int { return idBytes + windowBytes }
 
 // windowBytes is the size of a window in a key.
 const windowBytes = 16

@@ -112,6 +112,7 @@ func (d *directory) NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, err
 	store.Schemas(func(id uint32, schemas []string) {
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
+	d.store.ByWindow(store.PagedWindows()...)
 	d.loading = append(d.loading, loading{t, cfg.Index, paging})
 	return t, paging, nil
 }
@@ -119,6 +120,7 @@ func (d *directory) NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, err
 func (d *directory) Load(open func() error) error {
 	tasks := d.loading
 	d.loading = nil
+	d.shareMemory(tasks)
 	if err := d.loadAll(tasks); err != nil {
 		return err
 	}
@@ -126,7 +128,6 @@ func (d *directory) Load(open func() error) error {
 	if err := open(); err != nil {
 		return err
 	}
-	d.shareMemory(tasks)
 	return d.level(tasks)
 }
 
@@ -219,7 +220,7 @@ func (d *directory) level(tasks []loading) error {
 // cacheBytes returns the share of the memory that the database's cache has.
 func (c Config) cacheBytes() int64 { return max(c.Memory/4, 1) }
 
-// shareMemory gives each task that can page its cells an equal part of the rest. It evicts what exceeds that.
+// shareMemory gives each task that can page its cells an equal part of the rest. The scheduler lends out what is not used.
 func (d *directory) shareMemory(tasks []loading) {
 	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t loading) bool { return !t.Store().Pages() })
 	for _, t := range pagers {

@@ -98,6 +98,7 @@ func (s *Scheduler) configOf(t *seat) engine.Config {
 		Of:        s.cfg.Parallelism,
 		KeyGroups: cells.DefaultKeyGroups,
 		BatchSize: s.cfg.Host.Limits.Batch,
+		Outbox:    s.cfg.Host.Limits.Mailbox * s.cfg.Parallelism,
 		Observe:   t.task.observe,
 		Wake:      func() { s.wake(t) },
 		Loads:     !s.scripted,

@@ -44,9 +44,8 @@ type books struct {
 	rows        int64
 	busy        time.Duration
 	began       time.Time // the step under way, or the last one
-	// The most time that a checkpoint took in one step, the longest alignment, and the most memory.
+	// The most time that a checkpoint took in one step, and the longest alignment.
 	pause, alignment time.Duration
-	most             int64
 	tooBig           int64 // how often it took more memory than it may
 
 	// For hot keys: its rows when they were last looked for, and those of the last seconds.
@@ -72,7 +71,6 @@ func (b *books) enter(r *result) {
 	b.last, b.spare = r.account, b.last
 	b.rows += r.work.rows
 	b.pause, b.alignment = max(b.pause, r.work.pause), max(b.alignment, r.work.alignment)
-	b.most = max(b.most, r.account.memory.resident)
 	if r.work.common != nil {
 		b.sample, b.common = false, r.work.common
 	}
@@ -95,6 +93,7 @@ func (s *Scheduler) Look() View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := View{Counts: map[*model.Node]engine.Counts{}, Sources: map[string]runners.SourceReport{}}
+	v.Checkpoints.Paging.Budget, v.Checkpoints.Paging.Most = s.memory.all, s.memory.most
 	for _, t := range s.seats {
 		v.add(&t.books)
 	}
@@ -130,9 +129,7 @@ func (v *View) add(b *books) {
 	c.LongestPause, c.LongestAlignment = max(c.LongestPause, b.pause), max(c.LongestAlignment, b.alignment)
 	c.Paging.Evicted += m.evicted
 	c.Paging.Loaded += m.loaded
-	c.Paging.Budget += m.budget
 	c.Paging.Resident += m.resident
-	c.Paging.Most += b.most
 	c.Paging.Over += b.tooBig
 }
 

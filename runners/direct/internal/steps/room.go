@@ -32,6 +32,19 @@ type room struct {
 	crowded bool
 	midway  bool // it has paused in a step of time
 	tooBig  bool // it takes more memory than it may
+	// Its cells are sure of their share of the memory. Resident is what they take.
+	share, resident int64
+}
+
+// A pool is the memory of all tasks that page. Most is the most that they have taken together.
+type pool struct{ all, resident, most int64 }
+
+// of returns what a task may take: its share, or all that the others leave. It gives that back as they grow.
+func (p *pool) of(r *room) int64 { return max(r.share, p.all-(p.resident-r.resident)) }
+
+func (p *pool) note(r *room, resident int64) {
+	p.resident += resident - r.resident
+	p.most, r.resident = max(p.most, p.resident), resident
 }
 
 // takeMessages takes the messages for one step out of t's mailbox.
@@ -131,6 +144,7 @@ func (s *Scheduler) noteSated(t *seat, sated bool) {
 // noteMemory notes whether t is crowded, and warns if it takes more memory than it may.
 func (s *Scheduler) noteMemory(t *seat, r *result) {
 	m := r.account.memory
+	s.memory.note(&t.room, m.resident)
 	tooBig := m.resident > m.budget+m.budget/2
 	if tooBig && !t.room.tooBig {
 		t.books.tooBig++

@@ -35,6 +35,7 @@ type Scheduler struct {
 	stepping int
 	open     int // tasks that are not finished
 	overfed  int // tasks that have taken more elements than they have room for
+	memory   pool
 
 	err      error
 	stopping bool
@@ -130,6 +131,8 @@ func (s *Scheduler) readyAll() {
 		r := t.task.restored()
 		s.deliver(t, r.outbox)
 		t.wakeAt, t.march.watermark, t.settles = r.wakeAt, r.watermark, r.settles
+		t.room.share = r.share
+		s.memory.all += r.share
 		s.enqueue(t)
 	}
 	if !s.scripted {
@@ -266,7 +269,7 @@ func (s *Scheduler) orders(t *seat) orders {
 	t.march.slowed = o.read && s.ahead(t)
 	o.elements, o.cells, o.ahead = s.elements(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.Ahead()
 	o.stopping, o.draining, o.thaw, o.hurries = s.stopping, s.draining, s.thaw(t), s.barrierComes(t)
-	o.account, o.sample = t.books.blank(), t.books.sample
+	o.account, o.sample, o.memory = t.books.blank(), t.books.sample, s.memory.of(&t.room)
 	return o
 }
 

@@ -56,6 +56,7 @@ type orders struct {
 	saves   bool   // and nothing else: its output has no room
 	thaw    bool   // its frozen cells are durable, so it may evict again
 	hurries bool   // a barrier is on its way to it
+	memory  int64  // that its cells may take, if they page
 
 	account *account // to fill
 	sample  bool     // it is to find the most common key of its next rows
@@ -82,7 +83,7 @@ type result struct {
 	sated   bool // its calls have enough elements
 	held    int  // messages that it holds back behind a barrier
 	crowded bool // its cells have outgrown their memory
-	midway  bool // so it has paused in a step of time
+	midway  bool // it has paused in a step of time
 
 	crossed bool  // it has crossed the barrier in this step
 	part    *Part // all its cells are saved
@@ -103,11 +104,16 @@ type Part struct {
 type beginning struct {
 	outbox            []engine.Envelope // what it sent while it was restored
 	wakeAt, watermark model.Timestamp
-	settles           bool // results of calls were still to come at the checkpoint
+	settles           bool  // results of calls were still to come at the checkpoint
+	share             int64 // of the memory, if its cells page
 }
 
 func (t *task) restored() beginning {
-	return beginning{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits()}
+	b := beginning{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), 0}
+	if t.pages() {
+		b.share = t.paging.Bytes
+	}
+	return b
 }
 
 // step carries out the orders.
@@ -175,6 +181,11 @@ func (t *task) obey(o orders, r *result) (saved bool, err error) {
 func (t *task) process(o orders) error {
 	if t.pages() {
 		t.AllowPauses(o.hurries)
+		if t.paging.Bytes = o.memory; t.paging.Resident > o.memory {
+			if err := t.Relieve(); err != nil {
+				return err
+			}
+		}
 	}
 	if !o.saves { // timers would emit, also on the way to a barrier
 		err := t.Resume()

@@ -1,0 +1,259 @@
+package cells
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A ValueKind says what the values of paged [Windows] are like.
+type ValueKind struct {
+	Type reflect.Type
+	// Beside is how many bytes the operator needs for an entry, beside its key and value.
+	Beside int
+	// Appends says that the values are [Folds], and that a merge keeps all of both. Large ones are saved in parts (parts.go).
+	Appends bool
+}
+
+// pagedWindows is the part of Windows whose tables may have only some of their entries in memory. It keeps nothing by entry,
+// so cells that fit into memory take no more of it, and no more time.
+//
+// A table evicts its newest entries first. Frequent keys come early, so they stay. And the numbers of the entries stay dense.
+//
+// The invariant: unless a table is stored, all its entries are in memory. If it is, the backing has the others.
+type pagedWindows struct {
+	*Windows
+	kind       ValueKind
+	entryBytes int64 // of an entry in memory, without what its value points to
+	// Entries are those in memory. Values is about how many bytes their values have when encoded, or 0 if they are flat.
+	entries, values int64
+	stored          int // tables
+	meter           meter
+	warming         *reader
+	large           []largeEntry // that the last checkpoint wrote
+	// Dropped are windows that the saved state still has. A range that is removed costs the backing much, so it goes with a checkpoint.
+	dropped   []model.Window
+	isDropped map[model.Window]bool
+
+	key, value []byte // scratch
+}
+
+// away is what a table of paged windows knows of its entries in the backing.
+type away struct {
+	of      *pagedWindows // nil: the table does not page, or was dropped
+	stored  bool
+	arrived bool             // an entry has come since the last eviction
+	walked  bool             // a Walk reads it, so it must not change
+	values  int64            // its share of pagedWindows.values
+	parts   map[Entry]uint32 // how many an entry has; nil if no key of the table is known to have any
+}
+
+// windowedBytes is the size of an entry in the index of a table and beside it.
+const windowedBytes = 32
+
+// OpenPagedWindows opens cells by window that may be paged. Their entries are not removed one by one. The operator calls
+// [Windows.Due] for each element, and [Store.RelieveWindows] after those that were due.
+func OpenPagedWindows(d *Store, decl Declaration, make func() (Keys, Values), kind ValueKind) *Windows {
+	ws := OpenWindows(d, decl, make)
+	if ws.cell == nil || d.paging == nil {
+		return ws
+	}
+	keys, _ := make()
+	key := keyType(keys)
+	size := int(key.Size()+kind.Type.Size()) + kind.Beside + windowedBytes
+	if !isFlat(key) {
+		size += usualKeyBytes
+	}
+	ws.paged = &pagedWindows{Windows: ws, kind: kind, entryBytes: collectorFactor * int64(size), isDropped: map[model.Window]bool{}}
+	ws.paged.meter, ws.until = meter{flat: isFlat(kind.Type), rows: 1}, 0
+	d.room.all = append(d.room.all, ws.paged)
+	return ws
+}
+
+// usualKeyBytes is about the size of what a key points to.
+const usualKeyBytes = 24
+
+// isFlat reports whether values of t point to nothing.
+func isFlat(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Array:
+		return isFlat(t.Elem())
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if !isFlat(f.Type) {
+				return false
+			}
+		}
+		return true
+	}
+	return t.Kind() <= reflect.Complex128
+}
+
+// PagedWindows returns the ids of the paged cells whose keys begin with a window.
+func (d *Store) PagedWindows() (ids []uint32) {
+	for _, p := range d.room.all {
+		ids = append(ids, d.id(p.cell.name))
+	}
+	return ids
+}
+
+// Stored reports whether some keys may not be in memory. [Table.Came] and [Table.Fetch] read them.
+func (t *Table) Stored() bool { return t.stored }
+
+// Whole reports whether all that a table has is in memory. If not, a [Walk] goes through it.
+func (t *Table) Whole() bool { return !t.stored && t.parts == nil }
+
+func (t *Table) setStored(stored bool) {
+	switch {
+	case stored == t.stored:
+	case stored:
+		t.of.stored++
+	default:
+		t.of.stored--
+	}
+	t.stored, t.saved = stored, t.saved || stored
+}
+
+// bytes is about the size of the entries in memory, as is the next.
+func (p *pagedWindows) bytes() int64 { return p.size(p.entries, p.values) }
+
+func (t *Table) bytes() int64 { return t.of.size(int64(t.Len()), t.values) }
+
+func (p *pagedWindows) size(entries, values int64) int64 {
+	return entries*p.entryBytes + collectorFactor*valueFactor*values
+}
+
+// charge notes that the encoded values of t have grown by n bytes.
+func (t *Table) charge(n int64) {
+	if !t.of.meter.flat {
+		n = max(n, -t.values)
+		t.values += n
+		t.of.values += n
+	}
+}
+
+// arrive notes a fresh entry, which is about to change. It reads the value from the backing, if there is one.
+func (t *Table) arrive(i Entry) (found bool) {
+	t.of.entries++
+	t.arrived = true
+	return t.stored && t.get(t.hash(i), t.Keys.Key(i), true) && t.took(i, t.of.value)
+}
+
+// Fetch reads the entry of a key that is not in memory, to look at it. Key is a pointer. The table must be [Table.Stored].
+func (t *Table) Fetch(hash uint64, key any) (i Entry, found bool) {
+	if !t.get(hash, key, false) {
+		return 0, false
+	}
+	t.arrived = true
+	if _, err := t.cell.scanKey(t.of.key[t.cell.headBytes()+groupBytes:], t.Keys); err != nil {
+		t.cell.fail(err)
+		return 0, false
+	}
+	return t.bring(hash, t.of.value)
+}
+
+// get reads the saved value of a key into the scratch.
+func (t *Table) get(hash uint64, key any, changes bool) (found bool) {
+	p, c := t.of, t.cell
+	if c.failed != nil {
+		return false
+	}
+	var err error
+	if p.key, err = c.keys.Append(c.group(p.key[:0], t.window, KeyGroup(hash, c.groups)), key); err == nil {
+		p.value, found, err = c.get(p.key, p.value[:0], changes)
+	}
+	if err != nil {
+		c.fail(fmt.Errorf("reading %s of key %s: %w", c.name, text(key), err))
+		return false
+	}
+	if found {
+		c.paging.Loaded++
+		c.room.fetched += int64(len(p.value))
+	}
+	return found
+}
+
+// bring makes an entry with a saved value for the key in the scratch, which has none yet.
+func (t *Table) bring(hash uint64, value []byte) (i Entry, ok bool) {
+	i, _ = t.Keys.placeScratch(hash)
+	t.Values.New(i)
+	t.mark(i, savedMark)
+	t.of.entries++
+	return i, t.took(i, value)
+}
+
+// took fills in a fresh entry with the value that was read.
+func (t *Table) took(i Entry, value []byte) bool {
+	value, parts := cutParts(value)
+	if err := t.read(i, value); err != nil {
+		t.cell.fail(err)
+		return false
+	}
+	t.setParts(i, parts)
+	t.marks[i] = savedMark
+	t.charge(int64(len(value)))
+	return true
+}
+
+// shrink evicts entries of t until it takes so many bytes less. A table keeps the memory of entries that are gone. So it
+// evicts all of them if less than half would stay.
+func (t *Table) shrink(by int64) {
+	d, most := t.cell.Store, t.bytes()-by
+	for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
+		t.evict(Entry(n - 1))
+		if len(d.next.full) > 0 {
+			d.writeNext(t.cell.name)
+		}
+	}
+	if t.Len() == 0 {
+		t.charge(-t.values)
+		t.Keys, t.Values = t.of.make()
+		t.marks, t.changed, t.frozen, t.at = nil, nil, nil, 0
+	}
+}
+
+// evict writes the last entry, if the backing has another version of it, and forgets it.
+func (t *Table) evict(i Entry) {
+	size := t.values / int64(i+1)
+	if t.marks[i]&^savedMark != 0 {
+		size = t.writeOut(i, t.cell.partBytes())
+	}
+	t.charge(-size)
+	t.setStored(true)
+	t.marks[i] = 0
+	delete(t.parts, i)
+	t.Values.Free(i)
+	t.Keys.remove(i)
+	t.of.entries--
+	t.cell.paging.Evicted++
+}
+
+// leave notes that a table is dropped.
+func (p *pagedWindows) leave(t *Table) {
+	t.charge(-t.values)
+	p.entries -= int64(t.Len())
+	t.setStored(false)
+	if p.warming != nil && p.warming.table == t {
+		p.warming = nil
+	}
+	t.of = nil
+}
+
+// dropLater removes a window from the saved state with the next checkpoint.
+func (p *pagedWindows) dropLater(w model.Window) {
+	p.dropped, p.isDropped[w] = append(p.dropped, w), true
+}
+
+// dropNow adds the windows that were dropped to some changes.
+func (p *pagedWindows) dropNow(to *Changes) {
+	for _, w := range p.dropped {
+		p.cell.drop(to, w)
+	}
+	p.dropped = p.dropped[:0]
+	clear(p.isDropped)
+}
+
+// neverDue is the Windows.until of cells that do not page.
+const neverDue = math.MaxInt64

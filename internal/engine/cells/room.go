@@ -1,0 +1,98 @@
+package cells
+
+import "fmt"
+
+// A room keeps all the paged windows of a task within its memory.
+type room struct {
+	all     []*pagedWindows
+	walking bool
+	evicts  bool // it has evicted at some time
+	// tolerated is how many bytes the entries may take before the next eviction, if that is more than they should.
+	tolerated int64
+	// Since the last eviction, so many elements came, and so many bytes were read for them.
+	rows, fetched int64
+}
+
+// thrashBytes is how much may be read for each element, on average. Large values that cannot be saved in parts would
+// go back and forth for every element, which takes a thousand times as long as to keep them.
+const thrashBytes = 32 << 10
+
+func (r *room) bytes() (n int64) {
+	for _, p := range r.all {
+		n += p.bytes()
+	}
+	return n
+}
+
+// each visits the tables that may evict, in the order of opening.
+func (r *room) each(visit func(t *Table)) {
+	for _, p := range r.all {
+		for t := p.oldest; t != nil; t = t.newer {
+			if !t.walked && t.Len() > 0 {
+				visit(t)
+			}
+		}
+	}
+}
+
+// RelieveWindows evicts entries of paged windows if there are too many in memory. Call it only when no code is at work on an
+// entry. It reports whether any table has lost something. Such a table may have other Keys and Values then.
+func (d *Store) RelieveWindows() (lost bool) {
+	r := &d.room
+	if !d.unsettled && !r.walking {
+		for _, p := range r.all {
+			lost = p.shed() || lost
+		}
+	}
+	n, budget := r.bytes(), d.paging.Bytes
+	r.tolerated = min(r.tolerated, n+max(n/4, budget/8)) // windows may be gone
+	switch {
+	case n <= max(budget, r.tolerated) || d.unsettled:
+	case r.fetched > thrashBytes*r.rows:
+		r.tolerated, r.rows, r.fetched = n+n/4, 0, 0
+	default:
+		d.evictWindows(budget - budget/8)
+		n, lost = r.bytes(), true
+		r.tolerated, r.rows, r.fetched = n+budget/8, 0, 0 // what a Walk reads has stayed
+	}
+	d.paging.Resident = n
+	return lost
+}
+
+// evictWindows evicts down to most bytes. Tables that got no entry since the last time go first. The others give alike.
+func (d *Store) evictWindows(most int64) {
+	r := &d.room
+	busy := int64(0)
+	r.each(func(t *Table) {
+		if t.arrived {
+			busy += t.bytes()
+		} else if over := r.bytes() - most; over > 0 {
+			t.shrink(over)
+		}
+	})
+	share := float64(r.bytes()-most) / float64(max(1, busy))
+	r.each(func(t *Table) {
+		if t.arrived && share > 0 {
+			t.shrink(1 + int64(min(share, 1)*float64(t.bytes())))
+		}
+		t.arrived = false
+	})
+	for _, p := range r.all {
+		p.warming = nil // it may be past an evicted key
+	}
+	r.evicts = true
+	d.writeNext(r.all[0].cell.name)
+}
+
+// writeNext hands the changes of the present interval to the backing.
+func (d *Store) writeNext(cell string) {
+	switch {
+	case d.err != nil:
+		d.fail(d.err)
+	case d.failed == nil && d.next.Len() > 0:
+		if err := d.paging.Backing.Write(&d.next); err != nil {
+			d.fail(fmt.Errorf("evicting %s: %w", cell, err))
+		}
+	}
+	d.next.clear()
+}

@@ -1,0 +1,251 @@
+package cells
+
+import (
+	"bytes"
+	"cmp"
+	"container/heap"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A Walk merges the tables of some paged windows, a few keys at a time, though they are not in memory. Their values must be
+// [Folds]. It goes in the order of the saved keys, so each table is read once, from its beginning to its end.
+//
+// The tables must not change until it has ended. They evict nothing meanwhile.
+type Walk struct {
+	of     *pagedWindows
+	tables []*Table
+	next   walkers
+	join   joiner
+	key    []byte
+	value  []byte
+	read   int // bytes, for the present keys
+}
+
+// mostWalked is how many keys a Walk merges at a time, and mostAhead how many bytes it reads ahead in a table.
+const (
+	mostWalked = 1024
+	mostAhead  = 256 << 10
+)
+
+// Walk begins to merge the tables of some windows, in this order. It returns nil if all of them are [Table.Whole].
+func (ws *Windows) Walk(windows []model.Window) *Walk {
+	if ws.paged == nil || !slices.ContainsFunc(windows, func(w model.Window) bool { t := ws.tables[w]; return t != nil && !t.Whole() }) {
+		return nil
+	}
+	k := &Walk{of: ws.paged, join: joiner{cell: ws.cell}}
+	ws.cell.room.walking = true
+	ahead := int(min(mostAhead, ws.cell.paging.Bytes/16/int64(len(windows))))
+	for order, w := range windows {
+		t := ws.tables[w]
+		if t == nil {
+			continue
+		}
+		t.walked, k.tables = true, append(k.tables, t)
+		in := &walker{order: order, memory: newSorted(t), disk: newReader(t, ahead)}
+		if t.Whole() {
+			in.disk.from = nil
+		}
+		if in.look() {
+			k.next = append(k.next, in)
+		}
+	}
+	heap.Init(&k.next)
+	return k
+}
+
+// Next puts the next keys and their merged values into an empty table that lives in memory only. It reports whether there
+// were any. If not, the walk has ended, or the store has failed.
+func (k *Walk) Next(into *Table) bool {
+	d := k.of.cell.Store
+	most := min(mostWalked, d.paging.Bytes/16/k.of.entryBytes)
+	for k.read = 0; len(k.next) > 0 && d.failed == nil; {
+		if err := k.merge(into); err != nil {
+			d.fail(err)
+		}
+		if int64(into.Len()) >= most || k.of.size(0, int64(k.read)) >= d.paging.Bytes/16 {
+			break
+		}
+	}
+	if into.Len() > 0 && d.failed == nil {
+		return true
+	}
+	for _, t := range k.tables {
+		t.walked = false
+	}
+	d.room.walking = false
+	return false
+}
+
+// merge merges the values of the next key.
+func (k *Walk) merge(into *Table) error {
+	k.key = append(k.key[:0], k.next[0].key...)
+	hash, err := k.of.cell.scanKey(k.key[groupBytes:], into.Keys)
+	if err != nil {
+		return err
+	}
+	i, fresh := into.Keys.placeScratch(hash)
+	if !fresh {
+		return fmt.Errorf("%s of key %s is there twice", k.of.cell.name, into.keyText(i))
+	}
+	k.join.begin(into, i)
+	for len(k.next) > 0 && bytes.Equal(k.next[0].key, k.key) {
+		if err := k.take(k.next[0]); err != nil {
+			return err
+		}
+		if k.next[0].look() {
+			heap.Fix(&k.next, 0)
+		} else {
+			heap.Pop(&k.next)
+		}
+	}
+	return nil
+}
+
+// take merges what one table has of the present key: its parts, and then its own value. That in memory is newer than that in the backing.
+func (k *Walk) take(in *walker) error {
+	var parts uint32
+	t := in.disk.table
+	key, i := in.memory.peek()
+	here := bytes.Equal(key, k.key)
+	if key, value := in.disk.peek(); bytes.Equal(key, k.key) {
+		if in.disk.at++; !here {
+			value, parts = cutParts(value)
+			k.value = append(k.value[:0], value...)
+		}
+	}
+	if here {
+		in.memory.at++
+		parts = t.parts[i]
+	}
+	for n := range parts {
+		key, value := in.disk.peek()
+		if !isPart(key, k.key, n) {
+			return k.join.errMissing(n, parts)
+		}
+		in.disk.at++
+		k.read += len(value)
+		if err := k.join.saved(value); err != nil {
+			return err
+		}
+	}
+	if here {
+		k.read += int(t.values / int64(t.Len()))
+		k.join.entry(t, i)
+		return nil
+	}
+	k.read += len(k.value)
+	t.cell.paging.Loaded++
+	return k.join.saved(k.value)
+}
+
+// A walker is the position of a Walk in one table.
+type walker struct {
+	order  int
+	memory *sorted
+	disk   *reader
+	key    []byte // the next one of either, from its key group on
+}
+
+// look finds the next key, and reports whether there is one.
+func (w *walker) look() bool {
+	w.key, _ = w.memory.peek()
+	if key, _ := w.disk.peek(); key != nil && (w.key == nil || bytes.Compare(key, w.key) < 0) {
+		w.key = key
+	}
+	return w.key != nil
+}
+
+// walkers is a heap, by key and order.
+type walkers []*walker
+
+func (h walkers) Len() int      { return len(h) }
+func (h walkers) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h *walkers) Push(x any)   { *h = append(*h, x.(*walker)) }
+
+func (h walkers) Less(i, j int) bool {
+	return cmp.Or(bytes.Compare(h[i].key, h[j].key), h[i].order-h[j].order) < 0
+}
+
+func (h *walkers) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}
+
+// sorted goes through the entries that a table has in memory, in the order of their saved keys. It encodes and sorts one key
+// group at a time.
+type sorted struct {
+	table *Table
+	rest  []Entry // of the later key groups, by group
+	keys  []sortedKey
+	bytes []byte
+	at    int
+}
+
+type sortedKey struct {
+	head uint64 // the first bytes behind the key group
+	key  span
+	i    Entry
+}
+
+func newSorted(t *Table) *sorted {
+	s := &sorted{table: t, rest: make([]Entry, t.Len())}
+	if t.Len() == 0 {
+		return s
+	}
+	starts := make([]int, t.cell.groups+1)
+	for i := range Entry(t.Len()) {
+		starts[s.group(i)+1]++
+	}
+	for g := range t.cell.groups {
+		starts[g+1] += starts[g]
+	}
+	for i := range Entry(t.Len()) {
+		g := s.group(i)
+		s.rest[starts[g]] = i
+		starts[g]++
+	}
+	return s
+}
+
+func (s *sorted) group(i Entry) int { return KeyGroup(s.table.hash(i), s.table.cell.groups) }
+
+// peek returns the entry that s is at. Key is nil at the end.
+func (s *sorted) peek() (key []byte, i Entry) {
+	if s.at == len(s.keys) && !s.sortNext() {
+		return nil, 0
+	}
+	k := &s.keys[s.at]
+	return s.bytes[k.key.start:k.key.end], k.i
+}
+
+func (s *sorted) sortNext() bool {
+	if len(s.rest) == 0 {
+		return false
+	}
+	t, group := s.table, s.group(s.rest[0])
+	s.keys, s.bytes, s.at = s.keys[:0], s.bytes[:0], 0
+	for ; len(s.rest) > 0 && s.group(s.rest[0]) == group; s.rest = s.rest[1:] {
+		i, start := s.rest[0], len(s.bytes)
+		b, err := t.cell.keys.Append(binary.BigEndian.AppendUint16(s.bytes, uint16(group)), t.Keys.Key(i))
+		if err != nil {
+			t.cell.fail(fmt.Errorf("saving %s of key %s: %w", t.cell.name, t.keyText(i), err))
+			s.keys, s.rest = nil, nil
+			return false
+		}
+		var head [8]byte
+		copy(head[:], b[start+groupBytes:])
+		s.bytes, s.keys = b, append(s.keys, sortedKey{binary.BigEndian.Uint64(head[:]), span{start, len(b)}, i})
+	}
+	slices.SortFunc(s.keys, func(a, b sortedKey) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return bytes.Compare(s.bytes[a.key.start:a.key.end], s.bytes[b.key.start:b.key.end])
+	})
+	return true
+}

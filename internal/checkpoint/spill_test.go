@@ -310,6 +310,35 @@ func TestNewKeysAreKnownWithoutTheTables(t *testing.T) {
 	}
 }
 
+// Windows are dropped with most checkpoints. That must not cost other cells what the logs know.
+func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
+	s := mustOpen(t, vfs.NewMem())
+	defer s.Close()
+	s.ByWindow(2)
+	window := func(n int) string { return fmt.Sprintf("\x00\x00\x00\x02%016d", n) }
+	key := func(w, n int) string { return window(w) + cellKey(0, n)[4:] }
+	var evicted changes
+	for i := range 1000 {
+		evicted.puts = append(evicted.puts, [2]string{cellKey(1, i), "kept"}, [2]string{key(1, i), "dropped"}, [2]string{key(2, i), "kept"})
+	}
+	drop := changes{drops: [][2]string{{window(1), window(2)}}}
+	if err := errors.Join(s.Write(evicted), s.Apply(drop), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
+		t.Fatal(err)
+	}
+	before := s.live.cache.Metrics()
+	for _, put := range evicted.puts {
+		if value, found, err := s.Get([]byte(put[0]), nil); err != nil || found != (put[1] == "kept") {
+			t.Fatalf("%q is %q, %t, %v", put[0], value, found, err)
+		}
+	}
+	if after := s.live.cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
+		t.Errorf("%d blocks were read", after.Hits+after.Misses-before.Hits-before.Misses)
+	}
+	if s.logOf([]byte(key(2, 0))) == s.logOf([]byte(key(2, 7))) {
+		t.Error("the key groups of a window share a log")
+	}
+}
+
 // Two tasks count in the same logs. They have more keys than a table takes, and than a log reads at once.
 func TestTasksPageSideBySide(t *testing.T) {
 	const keys, part, rounds = tableKeys + 4000, 1000, 2

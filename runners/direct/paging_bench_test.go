@@ -25,20 +25,21 @@ import (
 // elements per CPU-second, as a share of the other. It also prints how far the process grew
 // beyond its limit.
 func BenchmarkStateLargerThanMemory(b *testing.B) {
-	sessions := model.WindowingStrategy{Windows: windowing.Sessions{Gap: 2 * time.Second}}
 	for _, skew := range []struct {
 		name string
 		by   float64
 	}{{"zipf 1.2", 1.2}, {"zipf 1.01", 1.01}, {"even", 0}} {
 		for _, kind := range []struct {
 			name  string
-			build func(model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]]
+			build func(keyedInts) keyedInts
 		}{
-			{"count by DoFn", func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
-				return transforms.ParDoKeyed(c, newTally())
-			}},
-			{"count by session", func(c model.PCollection[model.KV[int64, int64]]) model.PCollection[model.KV[int64, int64]] {
-				return transforms.CombinePerKey(transforms.Window(c, sessions), transforms.Sum[int64])
+			{"count by DoFn", func(c keyedInts) keyedInts { return transforms.ParDoKeyed(c, newTally()) }},
+			{"count by session", sumBy(windowing.Sessions{Gap: 2 * time.Second})},
+			{"count by fixed window", sumBy(windowing.Fixed{Size: 2 * time.Second})},
+			{"count by sliding window", sumBy(windowing.Sliding{Size: 2 * time.Second, Period: 500 * time.Millisecond})},
+			{"group by fixed window", groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: 2 * time.Second}})},
+			{"JoinWithin", func(c keyedInts) keyedInts { // the other side has even keys, or there would be too many pairs
+				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)
 			}},
 		} {
 			b.Run(kind.name+", "+skew.name, func(b *testing.B) {
@@ -58,7 +59,7 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 				}
 				for b.Loop() {
 					all, allTook, report, _ := run(64 << 30)
-					room := max(report.Paging.Most/10, 8<<20)
+					room := max(report.Paging.Most/10, 1<<20)
 					some, someTook, paged, grown := run(room)
 					b.Logf("all in memory: %v, at most %d MB; a tenth: %v, %+v", all, report.Paging.Most>>20, some, paged)
 					ratio += float64(all) / float64(some)

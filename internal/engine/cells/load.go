@@ -51,8 +51,11 @@ func (d *Store) Load(open func(start, end []byte) Entries, goOn func() error) er
 			return err
 		}
 	}
-	if len(d.room.all) > 0 {
-		d.warm(warmAtStart)
+	for n := 0; n < warmAtStart && d.room.stored(); n += warmAtOnce {
+		if err := goOn(); err != nil {
+			return err
+		}
+		d.Warm()
 	}
 	return d.failed
 }

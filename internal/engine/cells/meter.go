@@ -1,14 +1,19 @@
 package cells
 
+import "math"
+
 // A meter estimates how fast the values of paged windows grow. Now and then it encodes a value before and after an element
 // is added. A sample of entries would miss the few keys that have most of the elements; a sample of elements does not.
 type meter struct {
-	flat        bool    // the values do not grow
-	rows        int64   // elements from the last one that was due up to the next
-	untilSample int64   // elements
-	samples     int64   // so far
-	growth      float64 // encoded bytes for each element
-	before      int
+	flat        bool  // the values do not grow
+	rows        int64 // elements from the last one that was due up to the next
+	untilSample int64 // elements
+	sinceSample int64
+	samples     int64 // so far
+	// Growth is the mean of the last samples, in encoded bytes for each element. Until the next sample, elements are
+	// charged with the guess. That is low, since too high a charge would evict at once.
+	growth, guess float64
+	before        int
 }
 
 const (
@@ -38,12 +43,13 @@ func (t *Table) Before(i Entry, known bool) {
 func (t *Table) After(i Entry) {
 	p := t.of
 	m := &p.meter
-	if m.sampling() {
-		m.sample(t.encodedSize(i))
+	grown := m.guess * float64(m.rows)
+	if m.sinceSample += m.rows; m.sampling() {
+		grown += m.sample(t.encodedSize(i))
 	} else {
 		m.untilSample -= m.rows
 	}
-	t.charge(int64(m.growth*float64(m.rows) + 0.5))
+	t.charge(int64(math.Round(grown)))
 	p.cell.room.rows += m.rows
 	m.rows = min(mostRows, p.cell.paging.Bytes/32/p.size(1, max(0, int64(m.growth))))
 	if !m.flat {
@@ -55,12 +61,15 @@ func (t *Table) After(i Entry) {
 
 func (m *meter) sampling() bool { return !m.flat && m.untilSample <= m.rows }
 
-func (m *meter) sample(after int) {
+// sample stands for all elements since the last one. It returns by how much they were underrated.
+func (m *meter) sample(after int) (missed float64) {
 	grown := float64(after - m.before)
+	missed = (grown - m.guess) * float64(m.sinceSample)
 	m.samples++
 	m.growth += (grown - m.growth) / float64(min(m.samples, meanOf))
-	m.before = 0
+	m.guess, m.before, m.sinceSample = min(grown, m.growth), 0, 0
 	m.untilSample = int64(sampleCost * float64(after+mostRows) / (max(0, grown, m.growth) + 8))
+	return missed
 }
 
 // encodedSize leaves errors to the next checkpoint.

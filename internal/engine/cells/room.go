@@ -1,6 +1,9 @@
 package cells
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // A room keeps all the paged windows of a task within its memory.
 type room struct {
@@ -22,6 +25,11 @@ func (r *room) bytes() (n int64) {
 		n += p.bytes()
 	}
 	return n
+}
+
+// stored reports whether some entries may not be in memory.
+func (r *room) stored() bool {
+	return slices.ContainsFunc(r.all, func(p *pagedWindows) bool { return p.stored > 0 })
 }
 
 // each visits the tables that may evict, in the order of opening.

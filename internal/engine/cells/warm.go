@@ -51,10 +51,8 @@ func (p *pagedWindows) list(entries Entries, goOn func() error) (err error) {
 
 // Warm reads some entries of paged windows into memory, if there is room. It changes only tables that are [Table.Stored].
 // Call it when no code is at work on an entry.
-func (d *Store) Warm() { d.warm(warmAtOnce) }
-
-func (d *Store) warm(budget int) {
-	r := &d.room
+func (d *Store) Warm() {
+	r, budget := &d.room, warmAtOnce
 	if d.unsettled || r.walking { // a reader would wait for the commit
 		return
 	}

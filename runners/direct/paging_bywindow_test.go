@@ -1,0 +1,156 @@
+package direct_test
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// keyedInts are the elements of the tests and benchmarks of paging.
+type keyedInts = model.PCollection[model.KV[int64, int64]]
+
+func sumBy(windows model.WindowFn) func(keyedInts) keyedInts {
+	return func(c keyedInts) keyedInts {
+		return transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: windows}), transforms.Sum[int64])
+	}
+}
+
+func groupBy(s model.WindowingStrategy) func(keyedInts) keyedInts {
+	return func(c keyedInts) keyedInts {
+		return transforms.Map(transforms.GroupByKey(transforms.Window(c, s)), func(g model.KV[int64, iter.Seq[int64]]) model.KV[int64, int64] {
+			sum := int64(0)
+			for v := range g.Value {
+				sum += v
+			}
+			return model.KVOf(g.Key, sum)
+		})
+	}
+}
+
+func joinWithin(a, b keyedInts, reach time.Duration) keyedInts {
+	return transforms.JoinWithin(a, b, transforms.Within{Before: reach, After: reach}, func(k, a, b int64) model.KV[int64, int64] { return model.KVOf(k, a+b) })
+}
+
+// A timedKey is a key at the time of a result.
+type timedKey struct {
+	at  model.Timestamp
+	key int64
+}
+
+// sumsInto adds up the values of each key and time.
+func sumsInto(sum map[timedKey]int64, c keyedInts) {
+	var mu sync.Mutex
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.KV[int64, int64]]) error {
+		mu.Lock()
+		defer mu.Unlock()
+		sum[timedKey{e.Timestamp, e.Value.Key}] += e.Value.Value
+		return nil
+	})
+}
+
+// Each run is stopped twice, and goes on with another number of tasks. The memory has room for a few hundred keys.
+func TestWindowsLargerThanTheirMemory(t *testing.T) {
+	d := draws{n: long(32_000), keys: 6000}
+	quarter := time.Duration(d.n/4) * time.Microsecond
+	for name, build := range map[string]func(keyedInts) keyedInts{
+		"a sum in fixed windows":   sumBy(windowing.Fixed{Size: 2 * quarter}),
+		"a sum in sliding windows": sumBy(windowing.Sliding{Size: 3 * quarter, Period: quarter}),
+		"groups":                   groupBy(model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * quarter, Period: quarter}}),
+		"groups with lateness":     groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: quarter}, Lateness: time.Hour, Panes: model.Accumulating}),
+		"JoinWithin":               func(c keyedInts) keyedInts { return joinWithin(c, c, quarter) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			want, got := map[timedKey]int64{}, map[timedKey]int64{}
+			var p model.Pipeline
+			sumsInto(want, build(keyedDraws(&p, d)))
+			if _, err := (direct.Runner{Logger: quietly}).Run(t.Context(), &p); err != nil {
+				t.Fatal(err)
+			}
+			fs, evicted := vfs.NewMem(), int64(0)
+			for life, err := 0, runners.ErrStopped; err != nil; life++ {
+				if !errors.Is(err, runners.ErrStopped) {
+					t.Fatal(err)
+				}
+				var p model.Pipeline
+				var report runners.Report
+				stop, read, d := make(chan struct{}), int64(0), d
+				d.closed = stop
+				sumsInto(got, build(transforms.KeyBy(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
+					if read++; read == d.n*2/5 {
+						close(stop)
+					}
+					return k
+				})))
+				report, err = direct.Runner{Parallelism: 1 + (life+1)%3, Logger: quietly, SourceBatch: 64, Stop: stop, Checkpoints: direct.Checkpoints{
+					Dir: "state", Every: 20 * time.Millisecond, Memory: long(1 << 17),
+				}.On(fs)}.Run(t.Context(), &p)
+				evicted += report.Checkpoints.Paging.Evicted
+			}
+			if !maps.Equal(got, want) {
+				t.Errorf("%d results, which differ from the %d in memory", len(got), len(want))
+			}
+			if evicted == 0 {
+				t.Error("nothing was evicted")
+			}
+		})
+	}
+}
+
+// The end of the input closes a window whose results go on to another stage.
+func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
+	d := draws{n: long(16_000), keys: 1 << 40}
+	var p model.Pipeline
+	var fired, waiting atomic.Int64
+	sums := transforms.Map(sumBy(windowing.Fixed{Size: time.Hour})(keyedDraws(&p, d)), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
+		fired.Add(1)
+		return kv
+	})
+	taken := int64(0)
+	transforms.ForEachElement(transforms.Reshuffle(sums), func(context.Context, model.Element[model.KV[int64, int64]]) error {
+		waiting.Store(max(waiting.Load(), fired.Load()-taken))
+		taken++
+		return nil
+	})
+	driver := &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0)}
+	r := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 15}}
+	if _, err := r.Run(drive.With(t.Context(), driver), &p); err != nil {
+		t.Fatal(err)
+	}
+	if limits := driver.Limits(); taken != d.n || waiting.Load() > int64(3*limits.Mailbox*limits.Batch) {
+		t.Errorf("%d of %d results came, and up to %d waited", taken, d.n, waiting.Load())
+	}
+}
+
+// One stage has many keys, and four others have one. An equal share would not do for the first.
+func TestATaskGetsTheMemoryThatOthersLeave(t *testing.T) {
+	d := draws{n: 1000, keys: 1 << 40}
+	var p model.Pipeline
+	in := keyedDraws(&p, d)
+	got := sums(transforms.ParDoKeyed(in, newTally()))
+	one := transforms.Map(in, func(model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(int64(0), int64(1)) })
+	for n := range 4 {
+		sums(sumBy(windowing.Fixed{Size: time.Duration(1+n) * time.Hour})(one))
+	}
+	report, err := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1400 * d.n}.On(vfs.NewMem())}.Run(t.Context(), &p)
+	if err != nil || !maps.Equal(got, d.want()) {
+		t.Fatalf("%d keys were told: %v", len(got), err)
+	}
+	if paged := report.Checkpoints.Paging; paged.Evicted > 0 || paged.Most < paged.Budget/5 {
+		t.Errorf("%+v", paged)
+	}
+}

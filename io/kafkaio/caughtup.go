@@ -81,7 +81,9 @@ func (f *fetcher) learnEnds(req *kmsg.ListOffsetsRequest) {
 }
 
 // behind reports whether the partition is known to end behind the reader's position.
-func (r *reader) behind() bool { return len(r.batch) > 0 || r.next < r.queue.end.Load() }
+func (r *reader) behind() bool {
+	return r.opened.left > 0 || len(r.batch) > 0 || r.next < r.queue.end.Load()
+}
 
 // mayHaveMore reports whether the partition has more records, or may have them, since nobody has said lately where it
 // ends. It must not pass for idle then.

@@ -1,6 +1,7 @@
 package kafkaio
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -21,6 +22,8 @@ import (
 type fetcher struct {
 	client *kgo.Client
 	limit  int64
+	// decompressor is the client's, with its limit for a batch.
+	decompressor kgo.Decompressor
 	// uncommitted says that it reads beyond the last stable offset.
 	uncommitted bool
 	ctx         context.Context // ends with the last reader, by cancel
@@ -77,7 +80,7 @@ type queue struct {
 const (
 	defaultBuffered = 64 << 20
 	// mostFetched and mostOfPartition limit what a broker sends at once, compressed. Small records take
-	// some seven times as much once they are decoded.
+	// some seven times as much if the client decodes them.
 	mostFetched     = 8 << 20
 	mostOfPartition = 1 << 20
 	// longestWait is how long a broker that has nothing lets a fetch wait. A partition whose
@@ -91,7 +94,11 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 	if limit == 0 {
 		limit = defaultBuffered
 	}
-	client, err := s.client(ctx,
+	opts, err := s.enveloping()
+	if err != nil {
+		return nil, err
+	}
+	client, err := s.client(ctx, append(opts,
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchIsolationLevel(s.isolation()),
 		kgo.KeepControlRecords(), // as they have offsets, too
@@ -100,7 +107,7 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 		kgo.FetchMaxBytes(int32(min(limit, mostFetched))),
 		kgo.FetchMaxPartitionBytes(int32(min(limit, mostOfPartition))),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{}),
-	)
+	)...)
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +115,9 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 	f := &fetcher{
 		client: client, limit: limit, uncommitted: s.Uncommitted, ctx: ctx, cancel: cancel, done: make(chan struct{}),
 		queues: map[partitionKey]*queue{}, had: map[partitionKey]bool{}, ids: map[string]kadm.TopicID{},
+	}
+	if f.decompressor, _ = client.OptValue(kgo.WithDecompressor).(kgo.Decompressor); f.decompressor == nil {
+		f.decompressor = kgo.DefaultDecompressor()
 	}
 	f.room.L = &f.mu
 	go f.run(ctx)
@@ -268,6 +278,9 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 	const overhead = 160 // of a record, beside what the user put into it
 	var size int64
 	for _, r := range p.Records {
+		if isEnvelope(r) && codecOf(r.Value) != kgo.CodecNone {
+			r.Key, r.Value = envelopeKey, bytes.Clone(r.Value) // or it would keep the whole answer in memory while it waits
+		}
 		size += overhead + int64(len(r.Key)+len(r.Value))
 		for i := range r.Headers {
 			size += int64(len(r.Headers[i].Key) + len(r.Headers[i].Value))

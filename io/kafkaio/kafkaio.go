@@ -11,7 +11,8 @@
 // gap that [ReadOptions.OnGap] allows and the log reports.
 //
 // One client fetches all partitions of a source that a process reads (fetcher.go). The
-// readers take what it has fetched (reader.go).
+// readers take what it has fetched (reader.go). They decode most records themselves, since the
+// client gets whole batches in envelopes (envelope.go).
 //
 // # Writing
 //

@@ -24,6 +24,7 @@ type reader struct {
 	queue   *queue        // nil if there is nothing to fetch
 	missed  time.Time     // when the topic was last seen to be gone
 	batch   []*kgo.Record // what is left of the current one
+	opened  openBatch     // comes before batch
 	record  Record        // one for all, since emit gets its address
 	// known is how many waits in a row did not bring records that are known to be there.
 	known int
@@ -211,37 +212,9 @@ func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Tim
 			return source.Status{ResumeAfter: longPause}, err
 		}
 	}
-	n := 0
-	for n < max && !r.ended() {
-		if len(r.batch) == 0 {
-			batch, err := r.more(ctx, n == 0)
-			if err != nil {
-				return source.Status{}, err
-			}
-			if len(batch) == 0 {
-				break
-			}
-			r.batch, r.known = batch, 0
-		}
-		rec := r.batch[0]
-		r.batch[0] = nil
-		r.batch = r.batch[1:]
-		switch {
-		case rec.Offset < r.next: // before a gap that was skipped
-			continue
-		case r.end >= 0 && rec.Offset >= r.end:
-			r.next = r.end
-			continue
-		}
-		r.next, r.epoch = rec.Offset+1, rec.LeaderEpoch
-		if rec.Attrs.IsControl() {
-			continue
-		}
-		r.record = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
-		at := eventTime(rec)
-		rec.Recycle() // a slab with a record that was skipped is left to the collector
-		emit(&r.record, at)
-		n++
+	n, err := r.readFetched(ctx, max, emit)
+	if err != nil {
+		return source.Status{}, err
 	}
 	if n == 0 && max > 0 && r.queue != nil && !r.ended() {
 		r.fetcher.look()
@@ -259,12 +232,66 @@ func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Tim
 	return source.Status{}, nil
 }
 
+// readFetched emits up to most records of those that were fetched.
+func (r *reader) readFetched(ctx context.Context, most int, emit func(*Record, model.Timestamp)) (n int, err error) {
+	for n < most && !r.ended() && err == nil {
+		var emitted int
+		switch {
+		case r.opened.left > 0:
+			emitted, err = r.readOpened(most-n, emit)
+		case len(r.batch) > 0:
+			emitted, err = r.readFirst(emit)
+		default:
+			if r.batch, err = r.more(ctx, n == 0); len(r.batch) == 0 {
+				return n, err
+			}
+			r.known = 0
+		}
+		n += emitted
+	}
+	return n, err
+}
+
+// readFirst emits the first record of r.batch, or opens it if it is an envelope.
+func (r *reader) readFirst(emit func(*Record, model.Timestamp)) (n int, err error) {
+	rec := r.batch[0]
+	var at model.Timestamp
+	if isEnvelope(rec) {
+		if err := r.open(rec); err != nil {
+			return 0, err
+		}
+	} else if r.takes(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl() {
+		r.record = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
+		at, n = eventTime(rec.Timestamp), 1
+	}
+	r.batch[0] = nil
+	r.batch = r.batch[1:]
+	rec.Recycle()
+	if n > 0 {
+		emit(&r.record, at)
+	}
+	return n, nil
+}
+
+// takes moves the position behind an offset, and reports whether that was still to be read.
+func (r *reader) takes(offset int64, epoch int32) bool {
+	switch {
+	case offset < r.next: // early in a batch, or before a gap that was skipped
+		return false
+	case r.end >= 0 && offset >= r.end:
+		r.next = r.end
+		return false
+	}
+	r.next, r.epoch = offset+1, epoch
+	return true
+}
+
 // eventTime returns the timestamp of a record. Old producers give none, and brokers then say -1 ms.
-func eventTime(rec *kgo.Record) model.Timestamp {
-	if rec.Timestamp.IsZero() || rec.Timestamp.UnixMilli() == -1 {
+func eventTime(t time.Time) model.Timestamp {
+	if t.IsZero() || t.UnixMilli() == -1 {
 		return model.MinTimestamp
 	}
-	return model.TimestampOf(rec.Timestamp)
+	return model.TimestampOf(t)
 }
 
 func (r *reader) ended() bool { return r.end >= 0 && r.next >= r.end }

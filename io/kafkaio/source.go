@@ -51,7 +51,8 @@ type ReadOptions struct {
 	// OnGap says what happens when records are not there any more.
 	OnGap Gap
 	// MaxBufferedBytes limits what is fetched ahead of the readers, in keys, values and
-	// headers; one fetch may go beyond it. 0 means 64 MiB.
+	// headers; one fetch may go beyond it. Batches that wait compressed count with that size.
+	// 0 means 64 MiB.
 	MaxBufferedBytes int64
 	// Logger hears of gaps; nil means slog.Default.
 	Logger *slog.Logger
@@ -81,7 +82,7 @@ func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PColl
 //
 // Records that were fetched and not read yet are in memory, up to MaxBufferedBytes. Beyond
 // that, more is fetched only for readers that have nothing. A record costs no allocation
-// beyond those of the client.
+// of its own, except for its headers.
 func Source(opts ReadOptions) source.Source[Record] {
 	return &records{ReadOptions: opts, ends: map[string]topicBounds{}}
 }

@@ -1,0 +1,109 @@
+package kafkaio
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"testing"
+	"testing/iotest"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
+)
+
+// A playback is a connection whose answers are there already.
+type playback struct {
+	net.Conn
+	answers io.Reader
+}
+
+func (p playback) Read(b []byte) (int, error) { return p.answers.Read(b) }
+func (playback) Write(b []byte) (int, error)  { return len(b), nil }
+
+// asked returns a connection on which requests were written. Their correlation IDs count from 0.
+func asked(answers io.Reader, requests ...kmsg.Request) net.Conn {
+	c := newEnvelopingConn(playback{answers: answers})
+	for id, r := range requests {
+		c.Write(new(kmsg.RequestFormatter).AppendRequest(nil, r, int32(id)))
+	}
+	return c
+}
+
+func framed(id int, r kmsg.Response) []byte {
+	b := binary.BigEndian.AppendUint32(make([]byte, sizeBytes), uint32(id))
+	if r.IsFlexible() {
+		b = append(b, 0)
+	}
+	b = r.AppendTo(b)
+	binary.BigEndian.PutUint32(b, uint32(len(b)-sizeBytes))
+	return b
+}
+
+func answerWith(version int16, partitions ...kmsg.FetchResponseTopicPartition) *kmsg.FetchResponse {
+	return &kmsg.FetchResponse{Version: version, SessionID: 7, Topics: []kmsg.FetchResponseTopic{{Topic: "t", Partitions: partitions}}}
+}
+
+func TestOnlyTheBatchesOfAnAnswerChange(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var requests []kmsg.Request
+		var sent, want []byte
+		for id := range rapid.IntRange(1, 3).Draw(t, "answers") {
+			version := rapid.Int16Range(4, new(kmsg.FetchRequest).MaxVersion()).Draw(t, "version")
+			var plain, with []kmsg.FetchResponseTopicPartition
+			for range rapid.IntRange(0, 2).Draw(t, "partitions") {
+				p, _ := drawPartition(t)
+				p.UnknownTags.Set(99, []byte("of a later broker"))
+				plain, with = append(plain, p), append(with, enveloped(p))
+			}
+			if rapid.IntRange(0, 3).Draw(t, "kind") > 0 {
+				requests = append(requests, &kmsg.FetchRequest{Version: version})
+			} else { // it only looks like the answer to a fetch
+				requests, with = append(requests, new(kmsg.MetadataRequest)), plain
+			}
+			token := rapid.SampledFrom([]string{"", "\x00\x00\x00\x00", "\x00\x00\x00\x02ok"}).Draw(t, "token of SASL")
+			sent = slices.Concat(sent, []byte(token), framed(id, answerWith(version, plain...)))
+			want = slices.Concat(want, []byte(token), framed(id, answerWith(version, with...)))
+		}
+		slowly := rapid.SampledFrom([]func(io.Reader) io.Reader{iotest.OneByteReader, iotest.HalfReader, iotest.DataErrReader})
+		got, err := io.ReadAll(slowly.Draw(t, "client")(asked(slowly.Draw(t, "broker")(bytes.NewReader(sent)), requests...)))
+		if err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("got\n%x, %v, want\n%x", got, err, want)
+		}
+	})
+}
+
+func TestAnAnswerThatBreaksOffPassesAsItIs(t *testing.T) {
+	sent := framed(0, answerWith(12, kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 5, kgo.NoCompression())}))
+	broken := errors.New("broken")
+	for n := range len(sent) {
+		got, err := io.ReadAll(asked(io.MultiReader(bytes.NewReader(sent[:n]), iotest.ErrReader(broken)), &kmsg.FetchRequest{Version: 12}))
+		if !errors.Is(err, broken) || !bytes.HasPrefix(sent[:n], got) || n >= 8 && len(got) != n {
+			t.Fatalf("of %d bytes, the client gets %x and %v", n, got, err)
+		}
+	}
+}
+
+func TestAVeryLargeAnswerPassesAsItIs(t *testing.T) {
+	batch := plainBatch(0, 1000, kgo.NoCompression())
+	sent := framed(0, answerWith(12, kmsg.FetchResponseTopicPartition{RecordBatches: bytes.Repeat(batch, largestRewritten/len(batch)+1)}))
+	if got, err := io.ReadAll(asked(bytes.NewReader(sent), &kmsg.FetchRequest{Version: 12})); err != nil || !bytes.Equal(got, sent) {
+		t.Errorf("of %d bytes, the client gets %d and %v", len(sent), len(got), err)
+	}
+}
+
+func FuzzAnAnswerStaysOne(f *testing.F) {
+	for _, version := range []int16{4, 11, 12, 17} {
+		f.Add(framed(0, answerWith(version, kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 5, kgo.NoCompression())}))[8:], version)
+	}
+	f.Fuzz(func(t *testing.T, body []byte, version int16) {
+		sent := slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(4+len(body))), make([]byte, 4), body)
+		got, err := io.ReadAll(asked(bytes.NewReader(sent), &kmsg.FetchRequest{Version: version}))
+		if err != nil || int(int32At(got, 0)) != len(got)-sizeBytes || !bytes.Contains(got, envelopeKey) && !bytes.Equal(got, sent) {
+			t.Fatalf("%x becomes %x, %v", sent, got, err)
+		}
+	})
+}

@@ -1,0 +1,308 @@
+package kafkaio
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
+
+	"github.com/millrace/millrace/model"
+)
+
+type fataler interface{ Fatalf(string, ...any) }
+
+const transactionBit = 0x10
+
+func encodeRecords(records ...kmsg.Record) (b []byte) {
+	for _, r := range records {
+		body := r.AppendTo(nil)[1:] // without its length, which is 0
+		b = append(kbin.AppendVarint(b, int32(len(body))), body...)
+	}
+	return b
+}
+
+// encodeBatch compresses b's records, and sets its length and checksum.
+func encodeBatch(b kmsg.RecordBatch, codec kgo.CompressionCodec) []byte {
+	if c, _ := kgo.DefaultCompressor(codec); c != nil {
+		var used kgo.CompressionCodecType
+		b.Records, used = c.Compress(new(bytes.Buffer), b.Records)
+		b.Attributes |= int16(used)
+	}
+	b.Magic = 2
+	return sealed(b.AppendTo(nil))
+}
+
+func sealed(batch []byte) []byte {
+	binary.BigEndian.PutUint32(batch[lengthAt:], uint32(len(batch)-epochAt))
+	binary.BigEndian.PutUint32(batch[checksumAt:], crc32.Checksum(batch[attributesAt:], castagnoli))
+	return batch
+}
+
+// plainBatch has n records from the offset first on.
+func plainBatch(first int64, n int32, codec kgo.CompressionCodec) []byte {
+	b := kmsg.RecordBatch{FirstOffset: first, LastOffsetDelta: n - 1, NumRecords: n, FirstTimestamp: 1000}
+	for i := range n {
+		b.Records = append(b.Records, encodeRecords(kmsg.Record{OffsetDelta: i, TimestampDelta64: int64(i), Key: []byte("k"), Value: []byte("value")})...)
+	}
+	return encodeBatch(b, codec)
+}
+
+var (
+	codecs    = []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	someBytes = rapid.OneOf(rapid.Just([]byte(nil)), rapid.Just([]byte{}), rapid.SliceOfN(rapid.Byte(), 1, 5), rapid.Just(make([]byte, 200)))
+	someTime  = rapid.OneOf(rapid.Int64Range(-2, 70), rapid.Just(int64(1_700_000_000_000)), rapid.Int64())
+)
+
+// drawRecords gives b records, between and behind which compaction may have removed some.
+func drawRecords(t *rapid.T, b *kmsg.RecordBatch) {
+	removed := rapid.SampledFrom([]int32{0, 0, 0, 0, 1, 100, 1 << 27})
+	b.NumRecords = rapid.SampledFrom([]int32{0, 1, 3, 4, 5, 9}).Draw(t, "records")
+	var next int32
+	for range b.NumRecords {
+		next += removed.Draw(t, "removed")
+		r := kmsg.Record{OffsetDelta: next, TimestampDelta64: someTime.Draw(t, "delta"), Key: someBytes.Draw(t, "key"), Value: someBytes.Draw(t, "value")}
+		for range rapid.SampledFrom([]int{0, 0, 0, 1, 2}).Draw(t, "headers") {
+			r.Headers = append(r.Headers, kmsg.Header{Key: string(someBytes.Draw(t, "name")), Value: someBytes.Draw(t, "header")})
+		}
+		b.Records = append(b.Records, encodeRecords(r)...)
+		next++
+	}
+	b.LastOffsetDelta = max(0, next-1+removed.Draw(t, "removed last"))
+}
+
+// drawPartition draws what a broker may send of a partition, and the offsets near which its batches begin and end.
+func drawPartition(t *rapid.T) (p kmsg.FetchResponseTopicPartition, offsets []int64) {
+	p, offsets = kmsg.NewFetchResponseTopicPartition(), []int64{0}
+	open := map[int64]int64{} // the first offsets of transactions, by producer
+	var next int64
+	for epoch := range rapid.Int32Range(0, 8).Draw(t, "batches") {
+		b := kmsg.RecordBatch{FirstOffset: next, PartitionLeaderEpoch: epoch, ProducerID: rapid.Int64Range(-1, 1).Draw(t, "producer"),
+			FirstTimestamp: someTime.Draw(t, "first"), MaxTimestamp: someTime.Draw(t, "latest"), Attributes: rapid.SampledFrom([]int16{0, appendTimeBit}).Draw(t, "kind of time")}
+		began, isOpen := open[b.ProducerID]
+		if b.ProducerID >= 0 {
+			b.Attributes |= transactionBit
+		}
+		if isOpen && rapid.Bool().Draw(t, "ends") {
+			commits := rapid.ByteRange(0, 1).Draw(t, "commits")
+			b.Attributes, b.NumRecords, b.Records = b.Attributes|controlBit, 1, encodeRecords(kmsg.Record{Key: []byte{0, 0, 0, commits}})
+			if delete(open, b.ProducerID); commits == 0 {
+				p.AbortedTransactions = append(p.AbortedTransactions, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: b.ProducerID, FirstOffset: began})
+			}
+		} else if drawRecords(t, &b); b.ProducerID >= 0 && !isOpen {
+			open[b.ProducerID] = next
+		}
+		batch := encodeBatch(b, rapid.SampledFrom(codecs).Draw(t, "codec"))
+		switch rapid.IntRange(0, 30).Draw(t, "oddity") {
+		case 17:
+			batch[len(batch)-1]++
+		case 18:
+			old := kmsg.MessageV1{Offset: next, Magic: 1, Value: make([]byte, 60)}
+			old.MessageSize, old.CRC = int32(len(old.AppendTo(nil))-epochAt), int32(crc32.ChecksumIEEE(old.AppendTo(nil)[magicAt:]))
+			batch = old.AppendTo(nil)
+		}
+		p.RecordBatches = append(p.RecordBatches, batch...)
+		offsets = append(offsets, next+1, next+2, next+int64(b.LastOffsetDelta), next+int64(b.LastOffsetDelta)+1)
+		next += int64(b.LastOffsetDelta) + 1
+	}
+	if cut := rapid.SampledFrom([]int{0, 0, 1, 30, 70}).Draw(t, "cut off"); cut < len(p.RecordBatches) {
+		p.RecordBatches = p.RecordBatches[:len(p.RecordBatches)-cut]
+	}
+	return p, offsets
+}
+
+func enveloped(p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
+	var all pieces
+	all.addEnveloped(p.RecordBatches)
+	p.RecordBatches = slices.Concat(all.list...)
+	return p
+}
+
+// process is what a fetcher's client does with what it gets of a partition.
+func process(p kmsg.FetchResponseTopicPartition, from int64, level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
+	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, IsolationLevel: level, Topic: "t"}
+	return kgo.ProcessFetchPartition(opts, &p, kgo.DefaultDecompressor(), nil)
+}
+
+// A seen is a record as a reader has emitted it, and the reader's position then.
+type seen struct {
+	Record
+	at    model.Timestamp
+	next  int64
+	epoch int32
+}
+
+// readerOf returns a reader of the offsets [from, end), for which p was fetched.
+func readerOf(p kgo.FetchPartition, from, end int64) *reader {
+	f := fetching("t")
+	f.decompressor = kgo.DefaultDecompressor()
+	f.deliver(kgo.FetchTopicPartition{Topic: "t", FetchPartition: kgo.FetchPartition{Records: p.Records}})
+	r := &reader{place: place{topic: "t", next: from, end: end}, fetcher: f, queue: f.queues[partitionKey{"t", 0}]}
+	never := time.Now().Add(time.Hour) // so that it waits for nothing
+	r.queue.looked.Store(&never)
+	return r
+}
+
+func readAll(t fataler, r *reader, most int) (all []seen, err error) {
+	for n := 1; n > 0 && err == nil; {
+		before := len(all)
+		n, err = r.readFetched(context.Background(), most, func(rec *Record, at model.Timestamp) {
+			all = append(all, seen{*rec, at, r.next, r.epoch})
+		})
+		if n > most || n != len(all)-before {
+			t.Fatalf("asked for %d records, it emits %d and counts %d", most, len(all)-before, n)
+		}
+	}
+	return all, err
+}
+
+// decodedByClient is what a reader must emit of records that the client has decoded.
+func decodedByClient(p kgo.FetchPartition, end int64) (all []seen) {
+	for _, r := range p.Records {
+		if end >= 0 && r.Offset >= end {
+			break
+		}
+		if !r.Attrs.IsControl() {
+			all = append(all, seen{Record{r.Topic, r.Partition, r.Offset, r.Key, r.Value, r.Headers}, eventTime(r.Timestamp), r.Offset + 1, r.LeaderEpoch})
+		}
+	}
+	return all
+}
+
+func TestEnvelopesGiveWhatTheClientGives(t *testing.T) {
+	envelopes := 0
+	rapid.Check(t, func(t *rapid.T) {
+		p, offsets := drawPartition(t)
+		with := enveloped(p)
+		for _, from := range offsets {
+			level := rapid.SampledFrom([]kgo.IsolationLevel{kgo.ReadCommitted(), kgo.ReadUncommitted()}).Draw(t, "level")
+			end := rapid.OneOf(rapid.Just(int64(-1)), rapid.SampledFrom(offsets)).Draw(t, "end")
+			if end < from {
+				end = -1
+			}
+			plain, wantNext := process(p, from, level)
+			got, next := process(with, from, level)
+			if next != wantNext || !reflect.DeepEqual(got.Err, plain.Err) {
+				t.Fatalf("from %d, the client goes on at %d with %v, want %d with %v", from, next, got.Err, wantNext, plain.Err)
+			}
+			if slices.ContainsFunc(got.Records, isEnvelope) {
+				envelopes++
+			}
+			r := readerOf(got, from, end)
+			all, err := readAll(t, r, rapid.IntRange(1, 12).Draw(t, "most"))
+			if want := decodedByClient(plain, end); err != nil || !reflect.DeepEqual(all, want) {
+				t.Fatalf("from %d to %d, got\n%v, %v, want\n%v", from, end, all, err, want)
+			}
+			if r.next > next || end >= 0 && r.next > end {
+				t.Fatalf("the reader is at %d, the client at %d, and the end at %d", r.next, next, end)
+			}
+		}
+	})
+	if envelopes == 0 {
+		t.Error("no batch was in an envelope")
+	}
+}
+
+// The checksum is set right, so the damage reaches the records.
+func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
+	for _, codec := range codecs {
+		f.Add(plainBatch(7, 5, codec), int64(8))
+	}
+	odd := kmsg.Record{OffsetDelta: 1 << 28, TimestampDelta64: math.MinInt64, Headers: []kmsg.Header{{Key: "h"}}}
+	f.Add(encodeBatch(kmsg.RecordBatch{NumRecords: 4, LastOffsetDelta: 1 << 29, Records: encodeRecords(kmsg.Record{}, odd, odd, kmsg.Record{})}, codecs[0]), int64(0))
+	f.Fuzz(func(t *testing.T, batch []byte, from int64) {
+		if len(batch) < recordsAt || from < 0 || claimsMuch(batch) {
+			return
+		}
+		p := kmsg.FetchResponseTopicPartition{RecordBatches: sealed(bytes.Clone(batch))}
+		with := enveloped(p)
+		if bytes.Equal(with.RecordBatches, p.RecordBatches) {
+			return
+		}
+		plain, _ := process(p, from, kgo.ReadCommitted())
+		got, _ := process(with, from, kgo.ReadCommitted())
+		all, err := readAll(t, readerOf(got, from, -1), 3)
+		want := decodedByClient(plain, -1)
+		if err != nil { // the client may pass over damage in silence
+			if want = want[:min(len(all), len(want))]; isSound(p) {
+				t.Fatalf("a sound batch gives %v", err)
+			}
+		}
+		if got.Err != nil || plain.Err != nil && err == nil || len(all)+len(want) > 0 && !reflect.DeepEqual(all, want) {
+			t.Fatalf("got\n%v, %v, %v, want\n%v, %v", all, got.Err, err, want, plain.Err)
+		}
+	})
+}
+
+// claimsMuch reports whether a batch makes snappy allocate much, which only slows fuzzing down.
+func claimsMuch(batch []byte) bool {
+	size, _ := binary.Uvarint(batch[recordsAt:])
+	return codecOf(batch) == kgo.CodecSnappy && size > 1<<20
+}
+
+// isSound reports whether the client finds all records of a batch, at offsets that it has.
+func isSound(p kmsg.FetchResponseTopicPartition) bool {
+	batch := p.RecordBatches
+	all, _ := process(p, math.MinInt64, kgo.ReadUncommitted())
+	first := int64At(batch, 0)
+	return len(all.Records) == int(int32At(batch, countAt)) && !slices.ContainsFunc(all.Records, func(r *kgo.Record) bool {
+		return r.Offset < first || r.Offset > first+int64(int32At(batch, lastDeltaAt))
+	})
+}
+
+func TestADamagedBatchIsNeverPassed(t *testing.T) {
+	plain, zipped := plainBatch(10, 5, kgo.NoCompression()), plainBatch(10, 5, kgo.GzipCompression())
+	for words, c := range map[string]struct {
+		batch []byte
+		next  int64
+	}{
+		"a record in it cannot be decoded": {plain[:len(plain)-2], 14},
+		"it cannot be decompressed":        {zipped[:len(zipped)-9], 10},
+	} {
+		p := kmsg.FetchResponseTopicPartition{RecordBatches: append(sealed(c.batch), plainBatch(15, 5, kgo.NoCompression())...)}
+		got, _ := process(enveloped(p), 10, kgo.ReadCommitted())
+		r := readerOf(got, 10, -1)
+		for range 2 {
+			_, err := readAll(t, r, 100)
+			if err == nil || !strings.Contains(err.Error(), `offsets 10 to 14 of partition 0 of the topic "t": `+words) || r.next != c.next {
+				t.Errorf("the reader is at %d with %v, want %d and that %s", r.next, err, c.next, words)
+			}
+		}
+	}
+}
+
+func TestOffsetsThatCompactionHasEmptiedArePassed(t *testing.T) {
+	batch := plainBatch(0, 5, kgo.NoCompression())
+	binary.BigEndian.PutUint32(batch[lastDeltaAt:], 9)
+	got, _ := process(enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: sealed(batch)}), 0, kgo.ReadCommitted())
+	r := readerOf(got, 0, 10)
+	if all, err := readAll(t, r, 2); len(all) != 5 || err != nil || !r.ended() {
+		t.Errorf("after %d records, the reader is at %d with %v", len(all), r.next, err)
+	}
+}
+
+func TestARecordInAnEnvelopeCostsNoAllocation(t *testing.T) {
+	got, _ := process(enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 2000, kgo.SnappyCompression())}), 0, kgo.ReadCommitted())
+	if len(got.Records) != 1 {
+		t.Fatalf("the client has decoded %d records", len(got.Records))
+	}
+	r := readerOf(got, 0, -1)
+	var errs error
+	if n := testing.AllocsPerRun(10, func() {
+		_, err := r.readFetched(t.Context(), 100, func(*Record, model.Timestamp) {})
+		errs = errors.Join(errs, err)
+	}); n > 0 || errs != nil || r.next != 1100 {
+		t.Errorf("100 records cost %v allocations, and the reader is at %d with %v", n, r.next, errs)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -129,10 +130,20 @@ func enveloped(p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartit
 	return p
 }
 
+// modest returns a decompressor with a low limit, since a fuzzed batch may claim gigabytes.
+var modest = sync.OnceValue(func() kgo.Decompressor {
+	client, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(4 << 20)) // it connects to nothing
+	if err != nil {
+		panic(err)
+	}
+	defer client.Close()
+	return client.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
+})
+
 // process is what a fetcher's client does with what it gets of a partition.
 func process(p kmsg.FetchResponseTopicPartition, from int64, level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, IsolationLevel: level, Topic: "t"}
-	return kgo.ProcessFetchPartition(opts, &p, kgo.DefaultDecompressor(), nil)
+	return kgo.ProcessFetchPartition(opts, &p, modest(), nil)
 }
 
 // A seen is a record as a reader has emitted it, and the reader's position then.
@@ -146,7 +157,7 @@ type seen struct {
 // readerOf returns a reader of the offsets [from, end), for which p was fetched.
 func readerOf(p kgo.FetchPartition, from, end int64) *reader {
 	f := fetching("t")
-	f.decompressor = kgo.DefaultDecompressor()
+	f.decompressor = modest()
 	f.deliver(kgo.FetchTopicPartition{Topic: "t", FetchPartition: kgo.FetchPartition{Records: p.Records}})
 	r := &reader{place: place{topic: "t", next: from, end: end}, fetcher: f, queue: f.queues[partitionKey{"t", 0}]}
 	never := time.Now().Add(time.Hour) // so that it waits for nothing
@@ -222,7 +233,7 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 	odd := kmsg.Record{OffsetDelta: 1 << 28, TimestampDelta64: math.MinInt64, Headers: []kmsg.Header{{Key: "h"}}}
 	f.Add(encodeBatch(kmsg.RecordBatch{NumRecords: 4, LastOffsetDelta: 1 << 29, Records: encodeRecords(kmsg.Record{}, odd, odd, kmsg.Record{})}, codecs[0]), int64(0))
 	f.Fuzz(func(t *testing.T, batch []byte, from int64) {
-		if len(batch) < recordsAt || from < 0 || claimsMuch(batch) {
+		if len(batch) < recordsAt || from < 0 {
 			return
 		}
 		p := kmsg.FetchResponseTopicPartition{RecordBatches: sealed(bytes.Clone(batch))}
@@ -243,12 +254,6 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 			t.Fatalf("got\n%v, %v, %v, want\n%v, %v", all, got.Err, err, want, plain.Err)
 		}
 	})
-}
-
-// claimsMuch reports whether a batch makes snappy allocate much, which only slows fuzzing down.
-func claimsMuch(batch []byte) bool {
-	size, _ := binary.Uvarint(batch[recordsAt:])
-	return codecOf(batch) == kgo.CodecSnappy && size > 1<<20
 }
 
 // isSound reports whether the client finds all records of a batch, at offsets that it has.

@@ -67,6 +67,12 @@ func (b balancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32) kgo.Int
 	for g, c := range claims {
 		members[c.member].Owned = append(members[c.member].Owned, g)
 	}
+	var moving []int
+	for g := range b.s.KeyGroups {
+		if _, ok := claims[g]; !ok && len(claims) > 0 { // without any claim, the app only starts
+			moving = append(moving, g)
+		}
+	}
 	d := dealt{all.NewPlan(), map[string]assign.Share{}}
 	for i, share := range assign.Shares(members, b.s.KeyGroups) {
 		m, _ := all.MemberAt(i)
@@ -76,6 +82,7 @@ func (b balancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32) kgo.Int
 				share.Follows = append(share.Follows, g)
 			}
 		}
+		share.Moving = moving
 		d.shares[m.MemberID] = share
 	}
 	d.plan.AdjustCooperative(all)
@@ -107,5 +114,6 @@ func (b balancer) ParseSyncAssignment(assignment []byte) (map[string][]int32, er
 		_ = json.Unmarshal(a.UserData, &share) // or the leader knows no standbys
 	}
 	b.s.standFor(share)
+	b.s.moving(share.Moving)
 	return b.GroupBalancer.ParseSyncAssignment(assignment)
 }

@@ -1,15 +1,20 @@
 package kafka_test
 
 import (
+	"context"
+	"io"
 	"io/fs"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka"
 )
@@ -170,4 +175,45 @@ func TestSnapshotsInAnObjectStore(t *testing.T) {
 		return len(now) <= groups && slices.ContainsFunc(objects, func(path string) bool { return !slices.Contains(now, path) })
 	})
 	w.finishAs(heavy, m)
+}
+
+// A slowStore never finishes the upload of a snapshot.
+type slowStore struct {
+	objectstore.Bucket
+	uploads atomic.Bool
+}
+
+type slowDriver struct{ store *slowStore }
+
+func (slowDriver) Schemes() []string { return []string{"slow"} }
+
+func (d slowDriver) Open(context.Context, *url.URL) (objectstore.Bucket, error) { return d.store, nil }
+
+func (s *slowStore) Put(ctx context.Context, name string, r io.Reader) error {
+	if !strings.Contains(name, "snapshots/") {
+		return s.Bucket.Put(ctx, name, r)
+	}
+	s.uploads.Store(true)
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestALogStaysUntilItsSnapshotIsInTheStore(t *testing.T) {
+	w := newWorld(t, kfake.NumBrokers(1)) // so one request purges all partitions
+	w.feed.each = 1300
+	w.runs(heavy)
+	files, err := objectstore.Open(t.Context(), "file://"+t.TempDir())
+	w.must(err)
+	store := &slowStore{Bucket: files}
+	objectstore.Register(slowDriver{store})
+	m := w.start(func(r *kafka.Runner) { mortal(r); r.Ship = "slow://" })
+	for n := int64(100); n <= 500; n += 100 {
+		w.takes(n, m)
+	}
+	w.until("an upload has begun", store.uploads.Load)
+	end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
+	w.takes(550, m)
+	w.until("the member has purged since then", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LogStartOffset > end })
+	m.stop()
+	w.finishAs(heavy, w.start(nil))
 }

@@ -155,6 +155,25 @@ func TestAnAppWithAnyNumberOfKeyGroupsGoesHome(t *testing.T) {
 	w.finishAs(everything)
 }
 
+func TestASaveWaitsForTheBlocksThatAreOnTheirWay(t *testing.T) {
+	w, home := newWorld(t), t.TempDir()
+	w.ran()
+	release := w.holdFetches("app-blocks")
+	m := w.start(nil)
+	w.feed.release(730)
+	m.hasRead(730, splits-1)
+	m.stop()
+	saver := w.start(func(r *kafka.Runner) { r.SaveTo = home })
+	w.until("the member has committed a step", func() bool { return saver.about().Steps > 0 || saver.Report().State == runners.Finished })
+	if !kafka.WaitsToSave(saver.Job) {
+		t.Fatal("the member has ended, though no key group has got its blocks")
+	}
+	release()
+	saver.endsWell()
+	w.alone(home, w.feed.each, 2)
+	w.finishAs(sums)
+}
+
 func TestARestoreThatIsCutShortBeginsAgain(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.alone(dir, 430, 2)

@@ -19,3 +19,23 @@ func ReportAfter(of runners.Job, d time.Duration) runners.Report {
 	judge.Look(sight).Add(&sight.Report, true)
 	return sight.Report
 }
+
+// WaitsToSave reports whether a job that saves its app looks at its key groups again, and finds that it must wait. It is
+// false if the job ends instead.
+func WaitsToSave(of runners.Job) bool {
+	j := of.(*job)
+	j.mu.Lock()
+	s := j.session
+	j.mu.Unlock()
+	if s == nil {
+		return false
+	}
+	for range 3 { // the signal has room for one, and a whole look lies between the other two
+		select {
+		case s.script.rests <- struct{}{}:
+		case <-j.Done():
+			return false
+		}
+	}
+	return true
+}

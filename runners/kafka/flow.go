@@ -12,6 +12,8 @@ import (
 // blocks. Only sources pause, so all that was sent is taken in the end.
 //
 // The window grows while blocks are taken soon, and shrinks while they are not. So a slow stage has little waiting.
+//
+// A key group that moves takes nothing until it is restored. That must not stop the others, so it gets credit beyond its window.
 type flow struct {
 	soon    time.Duration
 	closed  atomic.Bool
@@ -26,7 +28,12 @@ type lane struct {
 	window, bytes int
 	sent          []shipment
 	taken         int64
+	tried         bool // the key group has taken a shipment, so the window says how quick it is
+	credit        int
+	moved         time.Time // is zero again when its new owner has taken a shipment
 }
+
+func (l *lane) full(more int) bool { return l.bytes+more >= l.window+l.credit }
 
 // A shipment is the blocks of one step.
 type shipment struct {
@@ -36,6 +43,9 @@ type shipment struct {
 }
 
 const leastWindow, mostWindow = 64 << 10, 32 << 20
+
+// The credit is so many windows, which a slow key group takes in about a minute. The most of it spares the brokers' disks.
+const creditWindows, mostCredit = 32, 256 << 20
 
 func (f *flow) begin(groups int, step time.Duration) {
 	f.soon, f.lanes = 2*time.Second+2*step, make([]lane, groups)
@@ -56,7 +66,7 @@ func (f *flow) closes(bytes []int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for g, l := range f.lanes {
-		if l.bytes+bytes[g] >= l.window {
+		if l.full(bytes[g]) {
 			return true
 		}
 	}
@@ -87,13 +97,27 @@ func (f *flow) take(group int, offset int64, now time.Time) (opened bool) {
 		s := l.sent[0]
 		if l.bytes -= s.bytes; now.Sub(s.at) < f.soon {
 			l.window = min(l.window+3*s.bytes, mostWindow)
-		} else {
+		} else if l.credit == 0 { // or the move has made it late
 			l.window = max(l.window/2, leastWindow)
 		}
+		// The old owner may have taken an earlier one. Sources get only half of the room that the new one makes, so it catches up.
+		if l.tried = true; !s.at.Before(l.moved) {
+			l.moved, l.credit = time.Time{}, max(0, min(l.credit-(s.bytes+1)/2, l.bytes))
+		}
 	}
-	was := f.closed.Load()
-	f.judge()
-	return was && !f.closed.Load()
+	return f.judge()
+}
+
+// move notes that key groups have left their owners. It reports whether sources may go on again.
+func (f *flow) move(groups []int, now time.Time) (opened bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, g := range groups {
+		if g >= 0 && g < len(f.lanes) {
+			f.lanes[g].moved = now
+		}
+	}
+	return f.judge()
 }
 
 // forget forgets what is on its way. The answer may have come to a key group that the member no longer has.
@@ -106,20 +130,42 @@ func (f *flow) forget() {
 	f.judge()
 }
 
-func (f *flow) judge() {
+func (f *flow) judge() (opened bool) {
 	closed, largest := false, 0
 	for _, l := range f.lanes {
-		closed, largest = closed || l.bytes >= l.window, max(largest, l.window)
+		largest = max(largest, l.window)
 	}
-	f.closed.Store(closed)
+	for g := range f.lanes {
+		l := &f.lanes[g]
+		switch {
+		case l.moved.IsZero():
+		case l.tried:
+			l.credit = min(creditWindows*l.window, mostCredit)
+		default: // the member has just got its splits
+			l.credit = min(creditWindows*largest, mostCredit)
+		}
+		closed = closed || l.full(0)
+	}
 	f.largest.Store(int64(largest))
+	return f.closed.Swap(closed) && !closed
 }
 
 // taken implements [keygroup.Host].
 func (s *session) taken(group int, offset int64) {
 	if s.flow.take(group, offset, time.Now()) {
-		for _, u := range s.owned() {
-			u.wake.send()
-		}
+		s.wakeAll()
+	}
+}
+
+// moving hears from the group's leader which key groups get a new owner.
+func (s *session) moving(groups []int) {
+	if s.flow.move(groups, time.Now()) {
+		s.wakeAll()
+	}
+}
+
+func (s *session) wakeAll() {
+	for _, u := range s.owned() {
+		u.wake.send()
 	}
 }

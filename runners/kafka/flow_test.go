@@ -35,3 +35,52 @@ func TestSourcesPauseUntilAWindowOfBlocksIsTaken(t *testing.T) {
 	f.forget()
 	want("the answer goes to another member", true, 2*leastWindow)
 }
+
+func TestAKeyGroupThatMovesGetsCreditUntilItHasCaughtUp(t *testing.T) {
+	var f flow
+	f.begin(2, time.Second)
+	at, next, taken := time.Unix(0, 0), int64(0), int64(0)
+	fill := func() (windows int) { // of key group 0
+		for ; f.open(); windows, next = windows+1, next+1 {
+			f.sent([]*kgo.Record{{Offset: next}, nil}, []int{leastWindow, 0}, at)
+		}
+		return windows
+	}
+	takeLate := func(windows int64) {
+		at, taken = at.Add(time.Minute), taken+windows
+		f.take(0, taken, at)
+	}
+	want := func(when string, windows int) {
+		t.Helper()
+		if got := fill(); got != windows {
+			t.Fatalf("%s, sources send %d windows, not %d", when, got, windows)
+		}
+	}
+	want("at first", 1)
+	if at = at.Add(time.Second); !f.move([]int{0, -1, 2}, at) {
+		t.Error("the move wakes no source")
+	}
+	want("when the key group has moved", creditWindows)
+	takeLate(1)
+	want("after the last word of its old owner", 1)
+	takeLate(1)
+	want("when its new owner begins", 1)
+	sent := 0
+	for range 2 * creditWindows {
+		takeLate(1)
+		sent += fill()
+	}
+	if sent != creditWindows || next-taken != 1 {
+		t.Errorf("while it has taken %d windows, sources have sent %d, and %d still wait", 2*creditWindows, sent, next-taken)
+	}
+	takeLate(1)
+	want("when it has caught up", 1)
+
+	f.sent([]*kgo.Record{nil, {}}, []int{0, mostWindow}, at)
+	f.take(1, 1, at)
+	f.move([]int{0}, at)
+	want("if it is slow, and others are quick", creditWindows)
+	f.lanes[0] = lane{window: leastWindow}
+	f.move([]int{0}, at)
+	want("if only the others are known, and quick", 1+mostCredit/leastWindow)
+}

@@ -175,5 +175,5 @@ func (s *session) bury() error {
 	return nil
 }
 
-// heartbeat is how soon a member hears that another one has come or gone.
-func (r Runner) heartbeat() time.Duration { return min(r.SessionTimeout/6, 500*time.Millisecond) }
+// heartbeat is how soon a member hears that another one has come or gone. Key groups that move wait for that.
+func (r Runner) heartbeat() time.Duration { return min(r.SessionTimeout/6, 200*time.Millisecond) }

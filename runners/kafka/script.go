@@ -101,11 +101,8 @@ func (s *session) quiet() (due model.Timestamp, ok bool) {
 				break
 			}
 			visited := u.visit(s.ctx, func() {
-				s.mu.Lock()
-				defer s.mu.Unlock()
-				dirty, _ := u.group.Dirty()
 				due = min(due, u.group.Due(!s.still()))
-				quiet = !dirty && !u.pending && u.group.Next() >= s.script.sent[u.index] && due > s.now() && (!s.still() || u.told && u.group.Settled())
+				quiet = u.quiet() && due > s.now()
 			})
 			quiet = quiet && visited
 		}
@@ -118,4 +115,13 @@ func (s *session) quiet() (due model.Timestamp, ok bool) {
 			return due, false
 		}
 	}
+}
+
+// quiet reports whether the key group has taken and committed all that was sent to it. Only its own goroutine may ask.
+func (u *unit) quiet() bool {
+	s := u.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	dirty, _ := u.group.Dirty()
+	return !dirty && !u.pending && u.group.Next() >= s.script.sent[u.index] && (!s.still() || u.told && u.group.Settled())
 }

@@ -210,27 +210,55 @@ func (s *session) take(groups []int32) error {
 	return nil
 }
 
-// handOverLimit is how long a key group may take for its last part. After that, its next owner does that work again.
+// handOverLimit is how long a key group may take for what it is doing, and then for its last part. After that, its next owner
+// does that work again.
 const handOverLimit = 10 * time.Second
+
+// ready waits until no key group is in the middle of long work, such as a snapshot. All leave at the same moment, so the others go
+// on meanwhile. It returns those that can commit a last part: one that is still being restored has none.
+func (s *session) ready(units []*unit) []*unit {
+	s.mu.Lock()
+	open := slices.DeleteFunc(slices.Clone(units), func(u *unit) bool { return !u.open })
+	s.mu.Unlock()
+	limit, cancel := context.WithTimeout(s.ctx, handOverLimit)
+	defer cancel()
+	var all sync.WaitGroup
+	for i, u := range open {
+		all.Go(func() {
+			if !u.visit(limit, func() { u.warned = true }) {
+				open[i] = nil
+				s.tellLate(u)
+			}
+		})
+	}
+	all.Wait()
+	return slices.DeleteFunc(open, func(u *unit) bool { return u == nil })
+}
+
+// tellLate is for a key group for which the member waits no longer.
+func (s *session) tellLate(u *unit) {
+	select {
+	case <-u.done:
+	default:
+		if s.ctx.Err() == nil {
+			s.Logger.Warn("a key group has not finished its step in time, so its next owner does that again", "group", u.index, "after", handOverLimit)
+		}
+	}
+}
 
 // giveUp lets key groups commit what they have, and closes them. Last says that the member stops.
 func (s *session) giveUp(units []*unit, last bool) {
+	ready := s.ready(units)
 	for _, u := range units {
 		u.leave(last)
 	}
 	limit, cancel := context.WithTimeout(s.ctx, handOverLimit)
 	defer cancel()
-	for _, u := range units {
+	for _, u := range ready {
 		select {
 		case <-u.done:
 		case <-limit.Done():
-		}
-		select {
-		case <-u.done:
-		default:
-			if s.ctx.Err() == nil {
-				s.Logger.Warn("a key group has not finished its step in time, so its next owner does that again", "group", u.index, "after", handOverLimit)
-			}
+			s.tellLate(u)
 		}
 	}
 	s.transaction.Lock() // rule 4

@@ -58,6 +58,7 @@ type unit struct {
 	claim      *atomic.Bool // of that part
 	hurried    bool
 	sending    time.Time // when it made the first block of its next part, or zero
+	warned     bool      // it leaves soon, so it begins no snapshot
 	cuts       int       // since it was told to leave
 }
 
@@ -295,7 +296,7 @@ func (u *unit) answer() (err error) {
 	p := &part{unit: u}
 	if !u.pending {
 		s.mu.Lock()
-		cut := keygroup.Cut{Now: s.now(), Last: u.last.Load() || s.still(), MaySnapshot: u.snapshot == nil && !u.leaves() && !s.still()}
+		cut := keygroup.Cut{Now: s.now(), Last: u.last.Load() || s.still(), MaySnapshot: u.snapshot == nil && !u.warned && !u.leaves() && !s.still()}
 		s.mu.Unlock()
 		if p.urgent, u.hurried = u.hurried, false; u.leaves() {
 			u.cuts++

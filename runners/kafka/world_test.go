@@ -142,6 +142,19 @@ func (w *world) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
+// holdFetches lets nobody begin to read a topic, until release is called.
+func (w *world) holdFetches(topic string) (release func()) {
+	id := w.cluster.TopicInfo(topic).TopicID
+	held, release := context.WithCancel(w.t.Context())
+	w.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if held.Err() == nil && slices.ContainsFunc(r.(*kmsg.FetchRequest).Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == id }) {
+			w.cluster.SleepControl(func() { <-held.Done() })
+		}
+		return nil, nil, false
+	})
+	return release
+}
+
 // patience only ends a test that hangs. It is less than the timeout of a transaction.
 const patience = 50 * time.Second
 
@@ -266,6 +279,15 @@ func (m *member) has(n int) {
 	m.w.until(fmt.Sprint("a member has ", n, " key groups"), func() bool {
 		list := m.about().KeyGroups
 		return len(list) == n && !slices.ContainsFunc(list, func(g runners.KeyGroupReport) bool { return g.Restoring })
+	})
+}
+
+// hasRead waits until the member has read some splits up to n.
+func (m *member) hasRead(n int64, splits int) {
+	m.w.t.Helper()
+	m.w.until(fmt.Sprint("a member has read ", splits, " splits up to ", n), func() bool {
+		r := m.Report()
+		return len(r.Sources) > 0 && len(slices.DeleteFunc(slices.Clone(r.Sources[0].Splits), func(s runners.SplitReport) bool { return s.Done < n })) >= splits
 	})
 }
 

@@ -27,34 +27,45 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var megabytes = flag.Int("megabytes", 1000, "the state of the key group that moves")
+var (
+	megabytes = flag.Int("megabytes", 1000, "the state of the key group that moves")
+	traffic   = flag.Int("traffic", 1000, "the kB that each key group gets in a second, while one moves")
+)
 
 const (
 	heavyProgram          = "heavy"
 	moveGroups, heavyOne  = 4, 3
 	valueBytes            = 1000
 	saysProbe, saysSettle = "TEST: probe", "TEST: settled"
+	saysPaused            = "TEST: sources pause"
+	reportEvery           = 200 * time.Millisecond
+	probe, probeEvery     = "?", 20 * time.Millisecond
 )
 
-// heavy keeps a value for each key that comes. A record with a value is a probe: it says when its key group has got it.
+// heavy keeps a value for each key that comes. A record with a value changes nothing. If it is a probe, it says when its key group has got it.
 func heavy(args []string) int {
 	flags := flag.NewFlagSet(heavyProgram, flag.ContinueOnError)
 	input := flags.String("input", "", "the topic of the keys")
 	progress := func(r runners.Report) {
+		if r.Member != nil && r.Member.Paused {
+			fmt.Println(saysPaused, time.Now().UnixNano())
+		}
 		if m := r.Member; m != nil && len(m.KeyGroups) == moveGroups/2 && !slices.ContainsFunc(m.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) &&
 			!slices.ContainsFunc(m.Standbys, func(s runners.StandbyReport) bool { return !s.Current || s.Behind > 100 }) {
 			fmt.Println(saysSettle, time.Now().UnixNano())
 		}
 	}
-	return millrace.Program{Flags: flags, Options: millrace.Options{Progress: progress, ProgressEvery: 200 * time.Millisecond}, Build: func(p *model.Pipeline) error {
+	return millrace.Program{Flags: flags, Options: millrace.Options{Progress: progress, ProgressEvery: reportEvery}, Build: func(p *model.Pipeline) error {
 		records := kafkaio.Read(p, kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{*input}, Start: kafkaio.Earliest()})
-		keyed := transforms.Map(records, func(r kafkaio.Record) model.KV[uint64, bool] {
-			return model.KVOf(binary.BigEndian.Uint64(r.Key), len(r.Value) > 0)
+		keyed := transforms.Map(records, func(r kafkaio.Record) model.KV[uint64, string] {
+			return model.KVOf(binary.BigEndian.Uint64(r.Key), string(r.Value))
 		})
 		kept := state.NewValue[[]byte]("kept")
-		transforms.DoKeyed(keyed, []state.Cell{kept}, func(_ context.Context, e *transforms.Keyed[uint64, bool], _ transforms.Output[int]) error {
-			if e.Value {
+		transforms.DoKeyed(keyed, []state.Cell{kept}, func(_ context.Context, e *transforms.Keyed[uint64, string], _ transforms.Output[int]) error {
+			if e.Value == probe {
 				fmt.Println(saysProbe, time.Now().UnixNano(), groupOf(e.Key))
+			}
+			if e.Value != "" {
 				return nil
 			}
 			value, random := make([]byte, 0, valueBytes), rand.NewPCG(e.Key, 0) // which no compression shrinks
@@ -83,7 +94,7 @@ func keysOf(group int) func() []byte {
 }
 
 // BenchmarkAHeavyKeyGroupMoves stops the member that has it. It prints the longest time for which that key group takes no
-// element, and the same for the others. A step takes 100 ms, so no pause is shorter.
+// element, the same for the others, and for how long backpressure has paused the sources. A step takes 100 ms, so no pause is shorter.
 func BenchmarkAHeavyKeyGroupMoves(b *testing.B) {
 	if os.Getenv("MILLRACE_KAFKA") == "" {
 		b.Skip("enable with MILLRACE_KAFKA, as go run ./testing/services/kafka up says")
@@ -129,7 +140,7 @@ func move(b *testing.B, folder string, options []string) {
 	members[0].signal(syscall.SIGTERM)
 	members[0].mustEndWell(b)
 	await(b, members[1:], func() bool { return last(b, members[1], saysProbe, heavyOne).After(stopped) })
-	time.Sleep(2 * time.Second)
+	time.Sleep(5 * time.Second) // in which it catches up
 	var others time.Duration
 	for group := range heavyOne {
 		others = max(others, longestPause(b, members, group, stopped))
@@ -137,9 +148,11 @@ func move(b *testing.B, folder string, options []string) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(others.Seconds(), "s-others")
 	b.ReportMetric(longestPause(b, members, heavyOne, stopped).Seconds(), "s-itself")
+	paused := slices.DeleteFunc(said(b, members[1], saysPaused, -1), stopped.After)
+	b.ReportMetric(float64(len(paused))*reportEvery.Seconds(), "s-paused")
 }
 
-// feed writes the heavy keys, and then probes for all key groups until stop is called. One partition keeps them in that order.
+// feed writes the heavy keys, and then probes and other traffic for all key groups until stop is called. One partition keeps them in that order.
 func feed(b *testing.B, topic string) (stop func()) {
 	cl := connect(b, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	next := keysOf(heavyOne)
@@ -149,9 +162,14 @@ func feed(b *testing.B, topic string) (stop func()) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var probing sync.WaitGroup
 	probing.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		other := make([]byte, *traffic*1000/int(time.Second/probeEvery))
+		_, _ = rand.NewChaCha8([32]byte{}).Read(other)
+		for ; ctx.Err() == nil; time.Sleep(probeEvery) {
 			for group := range moveGroups {
-				cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: []byte("?")}, nil)
+				cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: []byte(probe)}, nil)
+				if len(other) > 0 {
+					cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: other}, nil)
+				}
 			}
 		}
 	})

@@ -29,6 +29,8 @@ type Share struct {
 	// Follows are the key groups whose logs it copies. It gets Awaits, which are among them, once it has joined again with current copies.
 	Follows []int `json:"follows,omitempty"`
 	Awaits  []int `json:"awaits,omitempty"`
+	// Moving are the key groups that have left their owners, whoever gets them. [Shares] does not set it.
+	Moving []int `json:"moving,omitempty"`
 }
 
 // How little a member must read to open a key group.

@@ -1,0 +1,79 @@
+package kafka
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/io/outbox"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A key group writes to a sink only when it has heard that key group 0 has. Until then it has nothing to do, and still a save
+// would lose its elements.
+func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
+	var p model.Pipeline
+	var keyed []model.KV[int, int]
+	for n := range 20 {
+		keyed = append(keyed, model.KVOf(n, n))
+	}
+	delivered := 0
+	transforms.Write(transforms.Reshuffle(transforms.Create(&p, keyed...)), outbox.Sink("out", func(context.Context, string, model.KV[int, int]) error {
+		delivered++
+		return nil
+	}))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	job, err := keygroup.NewJob(&p, 2, func(*model.Node) bool { return false })
+	must(err)
+	s := &session{script: stillScript(), plan: &keygroup.Plan{Job: job, Versions: []*versions.Version{{}}, Log: slog.New(slog.DiscardHandler)}}
+	var units [2]*unit
+	for g := range units {
+		group, err := keygroup.Open(s.plan, keygroup.Host{Context: t.Context(), Owner: "test", Enter: func(int) {}, Taken: func(int, int64) {}, Wake: func() {}}, g, journal.Saved{})
+		must(err)
+		defer group.Close()
+		units[g] = &unit{s: s, index: g, group: group, told: true}
+	}
+	send := func(to int, records [][]byte) {
+		for _, r := range records {
+			must(units[to].group.Take(units[to].group.Next(), r, s.now()))
+		}
+	}
+	var news [][]byte
+	steps := func() { // commits enough of them, and keeps their news back
+		for range 5 {
+			for _, u := range units {
+				must(u.group.Read(s.now()))
+				part, err := u.group.Cut(keygroup.Cut{Now: s.now(), Last: true})
+				if must(err); part == nil {
+					continue
+				}
+				must(u.group.Committed(true))
+				for to, records := range part.Sent {
+					send(to, records)
+				}
+				news = slices.Concat(news, s.plan.News(nil, []*keygroup.Part{part}, false))
+			}
+		}
+	}
+	steps()
+	if dirty, _ := units[1].group.Dirty(); dirty || delivered == len(keyed) || !units[0].quiet() {
+		t.Fatalf("key group 1 does not wait for news: it is dirty (%v), %d elements are delivered, or key group 0 still works", dirty, delivered)
+	}
+	if units[1].quiet() {
+		t.Error("key group 1 is quiet, though elements wait for its sink")
+	}
+	send(1, news)
+	if steps(); !units[1].quiet() || delivered != len(keyed) {
+		t.Errorf("after the news, quiet is %v, and %d elements are delivered", units[1].quiet(), delivered)
+	}
+}

@@ -2,8 +2,14 @@ package kafka_test
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
@@ -20,8 +26,10 @@ func TestSourcesGoOnWhileOtherKeyGroupsAreRestored(t *testing.T) {
 	b := w.start(nil)
 	a.has(groups / 2)
 	w.until("the other member restores", func() bool { return len(b.about().KeyGroups) == groups/2 })
-	w.feed.release(500) // many windows of blocks
-	a.hasRead(500, 1)
+	for n := int64(50); n <= 400; n += 50 { // together, many windows of blocks
+		w.feed.release(n)
+		a.hasRead(n, 1)
+	}
 	release()
 	w.finishAs(heavy, a, b)
 }
@@ -58,4 +66,35 @@ func TestKeyGroupsThatLeaveGoOnWhileOneOfThemIsBusy(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.finish(w.start(nil))
+}
+
+func TestALargeLogIsReadApartFromTheOthers(t *testing.T) {
+	w := newWorld(t, kfake.NumBrokers(1))
+	w.feed.each = 600
+	large := rows(func(n int64) rowV2 {
+		if n%7 == 0 { // one key
+			return rowV2{strings.Repeat("x", 50_000), n}
+		}
+		return rowV2{N: n}
+	}, func(r rowV2) int64 { return r.N }, quickly)
+	w.runs(large)
+	first := w.start(nil)
+	w.takes(500, first)
+	first.stop()
+
+	var apart atomic.Int32
+	state := w.cluster.TopicInfo("app-state").TopicID
+	w.cluster.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		r := req.(*kmsg.FetchRequest)
+		if r.SessionEpoch == 0 && slices.ContainsFunc(r.Topics, func(t kmsg.FetchRequestTopic) bool { return t.TopicID == state && len(t.Partitions) == 1 }) {
+			apart.Add(1) // the first fetch of a client
+		}
+		return nil, nil, false
+	})
+	second := w.start(nil)
+	second.has(groups)
+	if bytes, _ := second.restored(); apart.Load() == 0 {
+		t.Errorf("none of the logs, which have %d bytes, has got a client of its own", bytes)
+	}
+	w.finishAs(large, second)
 }

@@ -21,6 +21,9 @@ import (
 // A span has the offsets from begin up to end.
 type span struct{ begin, end int64 }
 
+// errElsewhere is what take returns to end the reading of a partition before its record. Done is not called then.
+var errElsewhere = errors.New("the partition is read elsewhere")
+
 // read reads the committed records of some partitions. So it waits for the transactions that are open in their spans (rule 3). It
 // calls done for each partition that is read.
 func (a *app) read(ctx context.Context, topic string, spans map[int32]span, take func(*kgo.Record) error, done func(int32)) error {
@@ -42,6 +45,10 @@ func (a *app) read(ctx context.Context, topic string, spans map[int32]span, take
 		return err
 	}
 	defer cl.Close()
+	drop := func(p int32) {
+		delete(from, p)
+		cl.PauseFetchPartitions(map[string][]int32{topic: {p}})
+	}
 	for len(from) > 0 {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -51,14 +58,17 @@ func (a *app) read(ctx context.Context, topic string, spans map[int32]span, take
 			if _, reads := from[r.Partition]; !reads {
 				continue
 			}
+			var err error
 			if r.Offset < spans[r.Partition].end && !r.Attrs.IsControl() {
-				if err := take(r); err != nil {
-					return err
-				}
+				err = take(r)
 			}
-			if r.Offset+1 >= spans[r.Partition].end {
-				delete(from, r.Partition)
-				cl.PauseFetchPartitions(map[string][]int32{topic: {r.Partition}})
+			switch {
+			case err == errElsewhere:
+				drop(r.Partition)
+			case err != nil:
+				return err
+			case r.Offset+1 >= spans[r.Partition].end:
+				drop(r.Partition)
 				done(r.Partition)
 			}
 		}

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,13 +34,11 @@ type restoring struct {
 }
 
 func (s *session) readLogs(units []*unit) error {
-	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
 	all := map[int32]restoring{}
 	for _, u := range units {
 		all[int32(u.index)] = restoring{u, new(journal.Reader)}
 	}
-	spans, err := s.spans(ctx, s.stateTopic(), slices.Collect(maps.Keys(all)))
+	spans, err := s.spans(s.ctx, s.stateTopic(), slices.Collect(maps.Keys(all)))
 	if err != nil {
 		return err
 	}
@@ -50,11 +47,21 @@ func (s *session) readLogs(units []*unit) error {
 			return err
 		}
 	}
-	return s.read(ctx, s.stateTopic(), spans, func(r *kgo.Record) error {
+	return s.readRest(all, spans)
+}
+
+// readRest reads logs from the cluster. One that turns out large goes on by itself, so that the others need not wait for it.
+func (s *session) readRest(all map[int32]restoring, spans map[int32]span) error {
+	return s.read(s.ctx, s.stateTopic(), spans, func(r *kgo.Record) error {
 		u, record := all[r.Partition], journal.Record{Key: r.Key, Value: r.Value}
 		if u.ctx.Err() != nil { // it has moved on
 			*u.reader = journal.Reader{}
-			return nil
+			return errElsewhere
+		}
+		if len(spans) > 1 && u.restored.Load()+record.MostOfEntry() > mostInbox {
+			rest := map[int32]span{r.Partition: {r.Offset, spans[r.Partition].end}}
+			s.background(func() error { return s.readRest(all, rest) })
+			return errElsewhere
 		}
 		u.restored.Add(int64(len(r.Value)))
 		if err := u.reader.Take(r.Offset, record); err != nil {

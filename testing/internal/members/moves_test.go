@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -127,11 +128,13 @@ func move(b *testing.B, folder string, options []string) {
 		})
 	}
 	settle()
-	defer feed(b, input)()
+	var busy atomic.Bool
+	defer feed(b, input, &busy)()
 	await(b, members, func() bool {
 		return !last(b, members[0], saysProbe, heavyOne).Equal(last(b, members[1], saysProbe, heavyOne))
 	})
-	time.Sleep(10 * time.Second) // for its last snapshot
+	busy.Store(true)             // not earlier, or the input would have a backlog
+	time.Sleep(10 * time.Second) // its last snapshot may take longer
 	settle()
 	if last(b, members[1], saysProbe, heavyOne).After(last(b, members[0], saysProbe, heavyOne)) {
 		slices.Reverse(members)
@@ -141,19 +144,21 @@ func move(b *testing.B, folder string, options []string) {
 	members[0].mustEndWell(b)
 	await(b, members[1:], func() bool { return last(b, members[1], saysProbe, heavyOne).After(stopped) })
 	time.Sleep(5 * time.Second) // in which it catches up
+	ended := time.Now()
 	var others time.Duration
 	for group := range heavyOne {
-		others = max(others, longestPause(b, members, group, stopped))
+		others = max(others, longestPause(b, members, group, stopped, ended))
 	}
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(others.Seconds(), "s-others")
-	b.ReportMetric(longestPause(b, members, heavyOne, stopped).Seconds(), "s-itself")
+	b.ReportMetric(longestPause(b, members, heavyOne, stopped, ended).Seconds(), "s-itself")
 	paused := slices.DeleteFunc(said(b, members[1], saysPaused, -1), stopped.After)
 	b.ReportMetric(float64(len(paused))*reportEvery.Seconds(), "s-paused")
 }
 
-// feed writes the heavy keys, and then probes and other traffic for all key groups until stop is called. One partition keeps them in that order.
-func feed(b *testing.B, topic string) (stop func()) {
+// feed writes the heavy keys, and then probes for all key groups until stop is called. One partition keeps them in that order.
+// Once busy is set, it adds other traffic.
+func feed(b *testing.B, topic string, busy *atomic.Bool) (stop func()) {
 	cl := connect(b, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	next := keysOf(heavyOne)
 	for range *megabytes * 1_000_000 / valueBytes {
@@ -167,7 +172,7 @@ func feed(b *testing.B, topic string) (stop func()) {
 		for ; ctx.Err() == nil; time.Sleep(probeEvery) {
 			for group := range moveGroups {
 				cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: []byte(probe)}, nil)
-				if len(other) > 0 {
+				if busy.Load() && len(other) > 0 {
 					cl.Produce(ctx, &kgo.Record{Key: keysOf(group)(), Value: other}, nil)
 				}
 			}
@@ -204,8 +209,9 @@ func last(b *testing.B, p *process, what string, group int) time.Time {
 	return slices.MaxFunc(append(said(b, p, what, group), time.Time{}), time.Time.Compare)
 }
 
-func longestPause(b *testing.B, members []*process, group int, since time.Time) (longest time.Duration) {
+func longestPause(b *testing.B, members []*process, group int, since, until time.Time) (longest time.Duration) {
 	times := slices.SortedFunc(slices.Values(slices.Concat(said(b, members[0], saysProbe, group), said(b, members[1], saysProbe, group))), time.Time.Compare)
+	times = append(times, until) // a pause may not have ended
 	for i, at := range times[1:] {
 		if at.After(since) {
 			longest = max(longest, at.Sub(times[i]))

@@ -45,6 +45,12 @@ func (r Record) Bounds() (first, last bool) {
 	return k.part == 0, k.part+1 == k.of
 }
 
+// MostOfEntry returns how large the entry or the snapshot can be of which r is a part.
+func (r Record) MostOfEntry() int64 {
+	k, _ := parseKey(r.Key) // a Reader reports that
+	return int64(min(k.of, 1<<32)) * MostBytes
+}
+
 // Stored returns where the snapshot is, if r says that.
 func (r Record) Stored() (*Stored, bool) {
 	if k, err := parseKey(r.Key); err != nil || k.kind != ofStored {

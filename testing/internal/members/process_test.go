@@ -18,8 +18,11 @@ func TestMain(m *testing.M) {
 			_, _ = os.Stdin.Read(make([]byte, 1))
 			os.Exit(1)
 		}()
-		if os.Args[1] == heavyProgram {
+		switch os.Args[1] {
+		case heavyProgram:
 			os.Exit(heavy(os.Args[2:]))
+		case ordersProgram:
+			os.Exit(orders(os.Args[2:]))
 		}
 		os.Exit(program(os.Args[1:]))
 	}

@@ -209,6 +209,9 @@ func (s *session) collect() *transaction {
 	s.gathers = false
 	for g := range s.KeyGroups {
 		u := s.units[g]
+		if u != nil && u.leaves() && u.snapshot != nil && len(u.snapshot.records) > snapshotRecords {
+			u.snapshot = nil // it would only slow the last steps, for which all key groups that leave wait
+		}
 		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
 			continue
 		}

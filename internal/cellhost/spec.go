@@ -57,7 +57,7 @@ type SlotType interface {
 	NewSlot() Slot
 	RecycleSlot(Slot) bool
 	AppendSlot(dst []byte, s Slot) ([]byte, error)
-	// DecodeSlot reads into a new slot.
+	// DecodeSlot reads into a slot that is new or recycled.
 	DecodeSlot(src []byte, s Slot) (rest []byte, err error)
 	MergeSlots(into, from Slot)
 	ExpireSlot(s Slot, now model.Timestamp) (next model.Timestamp)
@@ -78,11 +78,18 @@ func (s *Spec) Append(dst []byte, slot Slot) ([]byte, error) { return s.Slots.Ap
 // Decode reads a slot from the start of src, and returns the rest of src.
 func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
 	slot = s.New()
-	rest, err = s.Slots.DecodeSlot(src, slot)
-	if err != nil {
-		return nil, src, fmt.Errorf("the %v %q: %w", s.Kind, s.Name, err)
+	if rest, err = s.DecodeInto(src, slot); err != nil {
+		return nil, src, err
 	}
 	return slot, rest, nil
+}
+
+// DecodeInto is Decode for a slot that is new or recycled.
+func (s *Spec) DecodeInto(src []byte, slot Slot) (rest []byte, err error) {
+	if rest, err = s.Slots.DecodeSlot(src, slot); err != nil {
+		return src, fmt.Errorf("the %v %q: %w", s.Kind, s.Name, err)
+	}
+	return rest, nil
 }
 
 // Merge moves the contents of from into into. It panics if cells of this kind do not merge.

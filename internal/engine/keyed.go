@@ -169,6 +169,7 @@ func newKeyedOp(op *Op, layout *cellhost.Layout, keys cells.Keys) *keyedOp {
 		free:      make([][]cellhost.Slot, len(layout.Specs)),
 	}
 	g.keys = cells.OpenPaged(op.store(), op.declare("cells", g.form), keys, g, g, keyedSize)
+	g.due[0].most, g.due[1].most = heapMost, heapMost
 	g.keys.BeforeSave = g.lookAhead
 	for _, spec := range layout.Specs {
 		if spec.TTL > 0 {

@@ -19,11 +19,7 @@ func (a *keyedAccess) Slot(i int) cellhost.Slot {
 func (a *keyedAccess) Change(i int) cellhost.Slot {
 	slots := a.call.slots
 	if slots[i] == nil {
-		if n := len(a.free[i]); n > 0 {
-			slots[i], a.free[i] = a.free[i][n-1], a.free[i][:n-1]
-		} else {
-			slots[i] = a.layout.Specs[i].New()
-		}
+		slots[i] = (*keyedOp)(a).newSlot(i)
 	}
 	return slots[i]
 }

@@ -48,12 +48,14 @@ func (g *keyedOp) lookAhead(keys []cells.Entry) {
 	g.seen = seen
 }
 
-// lookAheadOf looks at the keys that are due next. Most of them are near the top of the heap.
+// lookAheadOf looks at the keys that are due next. Most of them are near the top of the heap, or were unpacked last.
 func (g *keyedOp) lookAheadOf(q *keyQueue, now model.Timestamp) {
 	g.ahead = g.ahead[:0]
-	for i := range q.items[:min(aheadKeys, len(q.items))] {
-		if q.items[i].at <= now {
-			g.ahead = append(g.ahead, q.items[i].of)
+	for _, next := range [][]queuedKey{q.soon, q.items} {
+		for i := range next[:min(aheadKeys-len(g.ahead), len(next))] {
+			if next[i].at <= now {
+				g.ahead = append(g.ahead, next[i].of)
+			}
 		}
 	}
 	g.lookAhead(g.ahead)

@@ -31,6 +31,7 @@ type keyedOp struct {
 	resumed        bool // no batch has come since restored
 	keys           *cells.Table
 	windows        keyedWindows
+	loose          cells.Entry // the window that is not among those of its key yet, or 0
 	open           int         // how many windows are open
 	beyond         int         // how many timers have fired beyond a horizon
 	due            [2]keyQueue // by clock
@@ -51,15 +52,42 @@ type keyedWindow struct {
 	window model.Window
 	// latest is the latest timestamp of an element.
 	latest model.Timestamp
-	// wake is when each queue next looks at the window, or never. Queued is the number of
-	// its entry there. Outdated entries of the window stay in the queues for a while, and
+	// wake is when the queue of event time next looks at the window, or never. Queued is the number of
+	// its entry there. Outdated entries of the window stay in the queue for a while, and
 	// have other numbers. After 4 billion entries, an outdated one may have the same
 	// number. The queue then looks at the window too early, finds nothing due, and queues it again.
-	wake   [2]model.Timestamp
-	queued [2]uint32
-	rest   *keyedRest // nil as long as nothing of it is needed
+	wake   model.Timestamp
+	queued uint32
 	number cells.Entry
-	stored bool // it is among the windows of its key
+	rest   *keyedRest // nil while nothing of it is needed
+}
+
+// wakeBy returns when the queue of a clock next looks at w, or never.
+func (w *keyedWindow) wakeBy(clock int) model.Timestamp {
+	if clock == cells.EventTime {
+		return w.wake
+	}
+	return w.look().wakeNow
+}
+
+// waitsFor reports whether the entry with a number is the live one of w in the queue of a clock.
+func (w *keyedWindow) waitsFor(clock int, number uint32) bool {
+	if clock == cells.EventTime {
+		return w.wake < never && w.queued == number
+	}
+	r := w.look()
+	return r.wakeNow < never && r.queuedNow == number
+}
+
+// setWake notes the live entry of w in the queue of a clock. It has none if at is never.
+func (g *keyedOp) setWake(w *keyedWindow, clock int, at model.Timestamp, number uint32) {
+	switch {
+	case clock == cells.EventTime:
+		w.wake, w.queued = at, number
+	case at < never || w.rest != nil:
+		r := g.rest(w)
+		r.wakeNow, r.queuedNow = at, number
+	}
 }
 
 // A keyedRest has the fields that only some windows need.
@@ -70,14 +98,22 @@ type keyedRest struct {
 	// horizon is where a window without an end of its own should end. It is set once the
 	// input has ended, and is never until then. Beyond counts the timers that have fired after it.
 	horizon model.Timestamp
-	beyond  int
+	beyond  int32
+	// queuedNow and wakeNow are queued and wake for processing time.
+	queuedNow uint32
+	wakeNow   model.Timestamp
+}
+
+// idle reports whether r says no more than noRest does.
+func (r *keyedRest) idle() bool {
+	return len(r.timers[0].items)+len(r.timers[1].items) == 0 && min(r.expires[0], r.expires[1], r.horizon, r.wakeNow) == never
 }
 
 // noRest is the keyedRest of all windows that do not need one yet. It must not be changed.
 var noRest = newKeyedRest()
 
 func newKeyedRest() *keyedRest {
-	return &keyedRest{expires: [2]model.Timestamp{never, never}, horizon: never}
+	return &keyedRest{expires: [2]model.Timestamp{never, never}, horizon: never, wakeNow: never}
 }
 
 // look returns w's keyedRest for reading.
@@ -241,11 +277,13 @@ func (g *keyedOp) settle(w *keyedWindow) {
 	switch {
 	case g.op.Failed():
 	case !g.call.empty():
-		if !w.stored {
+		if !g.stored(w) {
 			g.store(w)
 		}
-		g.schedule(w)
-	case w.stored:
+		if g.schedule(w); w.rest != nil && w.rest.idle() { // or a key would pay for ever for a timer that it once had
+			g.releaseRest(w)
+		}
+	case g.stored(w):
 		g.remove(w)
 	default:
 		g.release(w)

@@ -7,7 +7,7 @@ import (
 // This file lets the table of keys move what keyedOp keeps of a key into memory and out of it.
 
 // keyedSize is the size of a key with one window, without the contents of its cells.
-var keyedSize = cells.EntrySize{Memory: 110, Encoded: 76}
+var keyedSize = cells.EntrySize{Memory: 90, Encoded: 76}
 
 // New implements [cells.Values], as do the next two.
 func (g *keyedOp) New(k cells.Entry) { g.windows.newKey(k) }
@@ -30,8 +30,8 @@ func (g *keyedOp) DueAt(k cells.Entry) cells.DueTimes {
 	for _, n := range g.windows.open(k) {
 		w := g.windows.at(n)
 		timers := &w.look().timers
-		for c := range w.wake {
-			t[c] = min(t[c], w.wake[c])
+		for c := range timers {
+			t[c] = min(t[c], w.wakeBy(c))
 			for i := range timers[c].items {
 				if s := &timers[c].items[i]; s.hold != 0 {
 					t[cells.Held] = min(t[cells.Held], s.output)
@@ -54,7 +54,7 @@ func (g *keyedOp) PageOut(k cells.Entry) {
 // PagedOut implements [cells.Pager].
 func (g *keyedOp) PagedOut() {
 	for c := range g.due {
-		g.due[c].retain(func(u *queued[cells.Entry]) bool { return g.keys.Has(u.of) })
+		g.due[c].retainPresent(g.keys)
 	}
 	g.holds.retain(func(h *queued[heldBy]) bool { return g.keys.Has(h.of.k) })
 }

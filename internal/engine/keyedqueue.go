@@ -37,16 +37,15 @@ func (g *keyedOp) schedule(w *keyedWindow) {
 		if c == 0 && !endless(w.window) {
 			next = min(next, g.strategy.Expiry(w.window))
 		}
-		if next >= w.wake[c] {
+		if next >= w.wakeBy(c) {
 			continue
 		}
 		q := &g.due[c]
-		w.wake[c] = next
-		w.queued[c] = q.add(next, w.window, g.call.k)
-		if crowded(len(q.items), g.open) {
+		g.setWake(w, c, next, q.add(next, w.window, g.call.k))
+		if crowded(q.len(), g.open) {
 			q.retain(func(u *queued[cells.Entry]) bool {
 				o := g.windows.find(u.of, u.window)
-				return o != nil && o.wake[c] < never && o.queued[c] == u.number
+				return o != nil && o.waitsFor(c, u.number)
 			})
 		}
 	}

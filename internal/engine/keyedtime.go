@@ -66,11 +66,11 @@ func (g *keyedOp) NextWatermark() model.Timestamp {
 // been queued for another time since.
 func (g *keyedOp) look(due *queued[cells.Entry], clock cellhost.Clock) {
 	w := g.windows.find(due.of, due.window)
-	if w == nil || w.wake[clock] == never || w.queued[clock] != due.number {
+	if w == nil || !w.waitsFor(int(clock), due.number) {
 		return
 	}
 	g.keys.Touch(due.of)
-	w.wake[clock] = never
+	g.setWake(w, int(clock), never, 0)
 	g.call.k = due.of
 	g.enter(w)
 	g.end(w)

@@ -1,10 +1,6 @@
 package engine
 
-import (
-	"cmp"
-
-	"github.com/millrace/millrace/model"
-)
+import "github.com/millrace/millrace/model"
 
 // A timer is a timer that user code has set.
 type timer struct {
@@ -22,7 +18,13 @@ type timerID struct {
 }
 
 func (t *timer) before(o *timer) bool {
-	return cmp.Or(cmp.Compare(t.at, o.at), cmp.Compare(t.cell, o.cell), cmp.Compare(t.tag, o.tag)) < 0
+	switch {
+	case t.at != o.at:
+		return t.at < o.at
+	case t.cell != o.cell:
+		return t.cell < o.cell
+	}
+	return t.tag < o.tag
 }
 
 // A timerHeap has the timers of one key and window on one clock. They are ordered by time,
@@ -86,7 +88,9 @@ func (h *timerHeap) set(t timer) {
 func (h *timerHeap) remove(i int) timer {
 	t := h.items[i]
 	last := len(h.items) - 1
-	h.swap(i, last)
+	if i < last {
+		h.swap(i, last)
+	}
 	h.items[last] = timer{}
 	h.items = h.items[:last]
 	if h.index != nil {

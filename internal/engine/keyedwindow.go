@@ -16,11 +16,11 @@ type keyedWindows struct {
 
 // find returns k's open window w, or nil. The key must be in memory, as those in the queues are.
 func (p *keyedWindows) find(k cells.Entry, w model.Window) *keyedWindow {
-	if ks := &p.byKey[k]; ks.list != 0 {
+	if l := p.listOf(k); l != nil {
 		if i, found := p.search(k, w); found {
-			return p.at(p.lists[ks.list].open[i])
+			return p.at(l.open[i])
 		}
-	} else if n := ks.one[0]; n != 0 {
+	} else if n := p.byKey[k]; n != 0 {
 		if o := p.at(n); o.window == w {
 			return o
 		}
@@ -35,16 +35,19 @@ func (g *keyedOp) slots(w *keyedWindow) []cellhost.Slot { return g.windows.cells
 func (g *keyedOp) newWindow(w model.Window) *keyedWindow {
 	n, o := g.windows.take()
 	o.number, o.window = n, w
-	o.latest = model.MinTimestamp
-	o.wake = [2]model.Timestamp{never, never}
+	o.latest, o.wake = model.MinTimestamp, never
+	g.loose = n
 	return o
 }
+
+// stored reports whether w is among the windows of its key.
+func (g *keyedOp) stored(w *keyedWindow) bool { return w.number != g.loose }
 
 // store adds w to the windows of the call's key.
 func (g *keyedOp) store(w *keyedWindow) {
 	i, _ := g.windows.search(g.call.k, w.window)
 	g.windows.insert(g.call.k, i, w.number, w.window)
-	w.stored = true
+	g.loose = 0
 	g.open++
 }
 
@@ -90,10 +93,20 @@ func (g *keyedOp) let(w *keyedWindow) {
 
 // release keeps w and its keyedRest for reuse.
 func (g *keyedOp) release(w *keyedWindow) {
-	rest := w.rest
+	if w.rest != nil {
+		g.releaseRest(w)
+	}
+	if !g.stored(w) {
+		g.loose = 0
+	}
 	g.windows.give(w.number)
 	*w = keyedWindow{}
-	if rest == nil || len(g.rests) == freeWindows {
+}
+
+// releaseRest takes w's keyedRest away, and keeps it for reuse.
+func (g *keyedOp) releaseRest(w *keyedWindow) {
+	rest := w.rest
+	if w.rest = nil; len(g.rests) == freeWindows {
 		return
 	}
 	timers := rest.timers
@@ -124,6 +137,17 @@ func (g *keyedOp) expireAt(w *keyedWindow, clock int, t model.Timestamp) {
 	}
 }
 
+// newSlot returns an empty slot for a cell.
+func (g *keyedOp) newSlot(i int) (s cellhost.Slot) {
+	n := len(g.free[i])
+	if n == 0 {
+		return g.layout.Specs[i].New()
+	}
+	s, g.free[i][n-1] = g.free[i][n-1], nil
+	g.free[i] = g.free[i][:n-1]
+	return s
+}
+
 // recycle keeps a slot for reuse, if it can be reused.
 func (g *keyedOp) recycle(i int, s cellhost.Slot) {
 	if len(g.free[i]) < freeWindows && g.layout.Specs[i].Recycle(s) {
@@ -141,7 +165,7 @@ func (g *keyedOp) placeMerging(w model.Window) *keyedWindow {
 	}
 	o := g.newWindow(w)
 	if len(g.windows.open(k)) > 0 {
-		o.stored = true
+		g.loose = 0
 		g.open++
 		i, merged, err := g.windows.merge(k, i, o.number, w)
 		if err != nil {
@@ -155,7 +179,7 @@ func (g *keyedOp) placeMerging(w model.Window) *keyedWindow {
 	switch {
 	case g.strategy.Expiry(o.window) > g.watermark: // perhaps because it was merged with an open window
 		return o
-	case o.stored:
+	case g.stored(o):
 		g.unstore(o)
 	default:
 		g.release(o)
@@ -169,7 +193,8 @@ func (g *keyedOp) boundsOf(n cells.Entry) model.Window { return g.windows.at(n).
 // grow implements [windowOwner]. The window must be queued anew, since its entries have the old bounds.
 func (g *keyedOp) grow(n cells.Entry, target model.Window) {
 	o := g.windows.at(n)
-	o.window, o.wake = target, [2]model.Timestamp{never, never}
+	o.window, o.wake = target, never
+	g.setWake(o, cells.ProcessingTime, never, 0)
 }
 
 // join implements [windowOwner]. There are no timers to merge, since a DoFn with timers has no merging windows.

@@ -22,7 +22,10 @@ type mergedWindow struct {
 //
 // The new window gets into the list only afterwards, so a key whose only session grows never needs one.
 func (p *windowLists) merge(k cells.Entry, i int, n cells.Entry, w model.Window) (int, []mergedWindow, error) {
-	l := windowList{p.open(k), p.lists[p.byKey[k].list].bounds}
+	l := windowList{open: p.open(k)}
+	if list := p.listOf(k); list != nil {
+		l = *list
+	}
 	lo, hi := p.mergeable(&l, i, w)
 	if lo == hi {
 		p.insert(k, i, n, w)

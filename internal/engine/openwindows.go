@@ -13,8 +13,8 @@ import (
 // its contents by that number, and windowLists say which numbers a key has. The number 0 is no
 // window's.
 
-// windowsPerChunk is chosen so that the windows of paned just fit into the 8 KiB that Go takes for them.
-const windowsPerChunk = 146
+// windowsPerChunk is chosen so that the windows just fit into the 8 KiB that Go takes for them.
+const windowsPerChunk = 170
 
 const (
 	// freeWindows is how many things of one kind an operator keeps at most for later windows.
@@ -60,6 +60,9 @@ func (p *windowChunks[W, C]) take() (cells.Entry, *W) {
 		free := [3]uint64{1<<64 - 1, 1<<64 - 1, 1<<(windowsPerChunk-128) - 1}
 		if len(p.chunks) == 0 {
 			free[0] &^= 1
+		}
+		if len(p.chunks) == int(several/windowsPerChunk) {
+			panic("a task has two billion open windows in memory, and can number no more; run more tasks, or limit the memory for state")
 		}
 		p.room = append(p.room, cells.Entry(len(p.chunks)))
 		p.chunks = append(p.chunks, windowChunk[W, C]{free: free})
@@ -115,9 +118,10 @@ type windowOwner interface {
 
 // windowLists have the numbers of each key's open windows, by start and end. A key with only one has no list.
 type windowLists struct {
-	byKey     []keyWindows // by entry of the keys
-	lists     []windowList // the first stays empty
-	freeLists []uint32
+	// byKey has the number of a key's only window, or several plus the number of its list, or 0.
+	byKey     []cells.Entry
+	lists     []windowList
+	freeLists []cells.Entry
 	// bounded says that lists have the bounds of their windows, at 16 bytes each. Then a search stays
 	// within a few cache lines. Otherwise the owner is asked for them.
 	bounded bool
@@ -131,11 +135,8 @@ type windowLists struct {
 	merged               []mergedWindow // scratch
 }
 
-// keyWindows are the open windows of one key.
-type keyWindows struct {
-	one  [1]cells.Entry // the only one; else 0
-	list uint32         // the number of their list, if there are several; else 0
-}
+// several is above the numbers of all windows.
+const several cells.Entry = 1 << 31
 
 // A windowList is several open windows of one key.
 type windowList struct {
@@ -144,7 +145,7 @@ type windowList struct {
 }
 
 func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowLists {
-	p := windowLists{lists: make([]windowList, 1), bounded: bounded, owner: owner, windowing: w}
+	p := windowLists{bounded: bounded, owner: owner, windowing: w}
 	if !w.Grouped {
 		p.merging, _ = w.Strategy.Windows.(model.MergingWindowFn)
 	}
@@ -155,21 +156,33 @@ func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowL
 // newKey makes room for a key.
 func (p *windowLists) newKey(k cells.Entry) {
 	if int(k) == len(p.byKey) {
-		p.byKey = append(p.byKey, keyWindows{})
+		p.byKey = append(p.byKey, 0)
 	}
 }
 
 // only returns the number of k's open window, or 0 if it has none or several.
-func (p *windowLists) only(k cells.Entry) cells.Entry { return p.byKey[k].one[0] }
+func (p *windowLists) only(k cells.Entry) cells.Entry {
+	if n := p.byKey[k]; n < several {
+		return n
+	}
+	return 0
+}
+
+// listOf returns the list of k's open windows, or nil if it has none or one.
+func (p *windowLists) listOf(k cells.Entry) *windowList {
+	if n := p.byKey[k]; n >= several {
+		return &p.lists[n-several]
+	}
+	return nil
+}
 
 // open returns the numbers of k's open windows. The slice is valid until a window of k is added or removed.
 func (p *windowLists) open(k cells.Entry) []cells.Entry {
-	ks := &p.byKey[k]
-	switch {
-	case ks.list != 0:
-		return p.lists[ks.list].open
-	case ks.one[0] != 0:
-		return ks.one[:]
+	switch n := p.byKey[k]; {
+	case n >= several:
+		return p.lists[n-several].open
+	case n != 0:
+		return p.byKey[k : k+1 : k+1]
 	}
 	return nil
 }
@@ -184,15 +197,14 @@ func (p *windowLists) boundsAt(l *windowList, i int) model.Window {
 
 // search returns the index of w among k's open windows, or the one at which it would be inserted.
 func (p *windowLists) search(k cells.Entry, w model.Window) (int, bool) {
-	ks := p.byKey[k]
-	if ks.list == 0 {
-		if ks.one[0] == 0 {
+	l := p.listOf(k)
+	if l == nil {
+		if p.byKey[k] == 0 {
 			return 0, false
 		}
-		order := byStart(w, p.owner.boundsOf(ks.one[0]))
+		order := byStart(w, p.owner.boundsOf(p.byKey[k]))
 		return max(order, 0), order == 0
 	}
-	l := &p.lists[ks.list]
 	lo, hi := 0, len(l.open)
 	for lo < hi {
 		switch mid := (lo + hi) >> 1; byStart(p.boundsAt(l, mid), w) {
@@ -219,43 +231,42 @@ func byStart(a, b model.Window) int {
 
 // insert adds window n, which has the bounds w, as k's i'th.
 func (p *windowLists) insert(k cells.Entry, i int, n cells.Entry, w model.Window) {
-	ks := &p.byKey[k]
-	if ks.list == 0 {
-		if ks.one[0] == 0 {
-			ks.one[0] = n
+	l := p.listOf(k)
+	if l == nil {
+		if p.byKey[k] == 0 {
+			p.byKey[k] = n
 			return
 		}
-		p.newList(ks)
+		l = p.newList(k)
 	}
-	l := &p.lists[ks.list]
 	if l.open = slices.Insert(l.open, i, n); p.bounded {
 		l.bounds = slices.Insert(l.bounds, i, w)
 	}
 }
 
 // newList puts the only window of a key into a list.
-func (p *windowLists) newList(ks *keyWindows) {
+func (p *windowLists) newList(k cells.Entry) *windowList {
+	i := cells.Entry(len(p.lists))
 	if last := len(p.freeLists) - 1; last >= 0 {
-		ks.list, p.freeLists = p.freeLists[last], p.freeLists[:last]
+		i, p.freeLists = p.freeLists[last], p.freeLists[:last]
 	} else {
-		ks.list = uint32(len(p.lists))
 		p.lists = append(p.lists, windowList{})
 	}
-	l := &p.lists[ks.list]
-	if l.open = append(l.open, ks.one[0]); p.bounded {
-		l.bounds = append(l.bounds, p.owner.boundsOf(ks.one[0]))
+	l := &p.lists[i]
+	if l.open = append(l.open, p.byKey[k]); p.bounded {
+		l.bounds = append(l.bounds, p.owner.boundsOf(p.byKey[k]))
 	}
-	ks.one[0] = 0
+	p.byKey[k] = several + i
+	return l
 }
 
 // set makes window n, which has the bounds w, k's i'th in place of the one that was. The order must stay.
 func (p *windowLists) set(k cells.Entry, i int, n cells.Entry, w model.Window) {
-	ks := &p.byKey[k]
-	if ks.list == 0 {
-		ks.one[0] = n
+	l := p.listOf(k)
+	if l == nil {
+		p.byKey[k] = n
 		return
 	}
-	l := &p.lists[ks.list]
 	if l.open[i] = n; p.bounded {
 		l.bounds[i] = w
 	}
@@ -263,24 +274,22 @@ func (p *windowLists) set(k cells.Entry, i int, n cells.Entry, w model.Window) {
 
 // forget removes k's windows from lo up to hi. Their owner releases them.
 func (p *windowLists) forget(k cells.Entry, lo, hi int) {
-	ks := &p.byKey[k]
-	if ks.list == 0 {
-		ks.one[0] = 0
+	l := p.listOf(k)
+	if l == nil {
+		p.byKey[k] = 0
 		return
 	}
-	l := &p.lists[ks.list]
 	if l.open = slices.Delete(l.open, lo, hi); p.bounded {
 		l.bounds = slices.Delete(l.bounds, lo, hi)
 	}
 	if len(l.open) > 1 {
 		return
 	}
-	if len(l.open) == 1 {
-		ks.one[0] = l.open[0]
+	p.freeLists = append(p.freeLists, p.byKey[k]-several)
+	if p.byKey[k] = 0; len(l.open) == 1 {
+		p.byKey[k] = l.open[0]
 	}
 	if l.open, l.bounds = l.open[:0], l.bounds[:0]; cap(l.open) > keptRoom {
 		*l = windowList{}
 	}
-	p.freeLists = append(p.freeLists, ks.list)
-	ks.list = 0
 }

@@ -12,8 +12,8 @@ import (
 )
 
 func TestAKeyedWindowIsSmall(t *testing.T) {
-	if size := unsafe.Sizeof(keyedWindow{}); size > 64 {
-		t.Errorf("it takes %d bytes, want at most 64", size)
+	if size := unsafe.Sizeof(keyedWindow{}); size > 48 {
+		t.Errorf("it takes %d bytes, want at most 48", size)
 	}
 }
 

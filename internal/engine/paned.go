@@ -33,6 +33,7 @@ type paned struct {
 	dueNow         keyQueue    // processing time
 	holds          keyQueue    // the times at which windows hold the watermark
 	holding        bool        // whether windows may hold the watermark
+	plain          bool        // the trigger is the default one, and windows need no windowExtra
 	resumed        bool        // no batch has come since restored
 	ctx            *model.TriggerContext
 	wakeups        model.Wakeups
@@ -87,6 +88,10 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate,
 	_, g.sessions = g.windows.merging.(windowing.Sessions)
 	g.sessions = g.sessions && g.windows.partAccs == nil
 	g.windows.extra = g.holding || w.Strategy.Panes == model.Retracting
+	g.plain = !g.windows.extra
+	if !g.forgets() {
+		g.due.most, g.holds.most = heapMost, heapMost
+	}
 	if !plain { // the default trigger remembers nothing
 		g.windows.cells = g.tree.Size()
 	}
@@ -123,7 +128,7 @@ func (g *paned) take(w model.Window, k cells.Entry, known bool, n int64, at mode
 		return nil, model.WindowExpired
 	}
 	o := g.windows.of(k, i)
-	if g.context(o).Cell().Finished {
+	if !g.plain && g.context(o).Cell().Finished {
 		g.op.Counts.Dropped += count
 		g.wakeups = model.Wakeups{}
 		g.queue(k, o) // it may have merged
@@ -184,8 +189,16 @@ func (g *paned) combined(pane, at model.Timestamp) model.Timestamp {
 }
 
 // taken tells the trigger about the element that take found a window for. The trigger's
-// context is still the one that take has set.
+// context is still the one that take has set, unless the trigger is plain.
 func (g *paned) taken(k cells.Entry) {
+	if o := g.into; g.plain {
+		if o.window.End > g.watermark && !o.misfits() { // the trigger would only ask to be woken at the end
+			o.nextIs = atEnd
+			g.wakeAt(k, o, o.window.End)
+			return
+		}
+		g.context(o)
+	}
 	g.ctx.Trigger().OnElement(g.ctx)
 	if g.into.misfits() {
 		g.refit(k, g.at)
@@ -239,7 +252,7 @@ func (g *paned) context(o *openWindow) *model.TriggerContext {
 func (g *paned) look(k cells.Entry, i int) {
 	o := g.windows.of(k, i)
 	ctx := g.context(o)
-	if o.next == model.MinTimestamp && o.fresh > 0 && !ctx.Cell().Finished {
+	if g.next(o) == model.MinTimestamp && o.fresh > 0 && !ctx.Cell().Finished {
 		ctx.Trigger().OnElement(ctx)
 	}
 	g.ask(k, i, o)
@@ -287,14 +300,12 @@ func (g *paned) queue(k cells.Entry, o *openWindow) {
 			return
 		}
 	}
-	o.next = g.strategy.Expiry(o.window)
+	next := g.strategy.Expiry(o.window)
 	if g.wakeups.HasEvent {
-		o.next = min(o.next, max(g.wakeups.EventTime, g.watermark+1))
+		next = min(next, max(g.wakeups.EventTime, g.watermark+1))
 	}
-	if o.next < o.wake {
-		o.wake = o.next
-		g.forgetWakeups(&g.due, g.due.add(o.wake, o.window, k), func(o *openWindow) model.Timestamp { return o.wake })
-	}
+	g.setNext(o, next)
+	g.wakeAt(k, o, next)
 	switch at := g.wakeups.ProcessingTime; {
 	case !g.wakeups.HasProcessing:
 		if o.wakeNow < never {
@@ -307,14 +318,23 @@ func (g *paned) queue(k cells.Entry, o *openWindow) {
 	}
 }
 
+// wakeAt queues o for an event time, unless it is queued for an earlier one.
+func (g *paned) wakeAt(k cells.Entry, o *openWindow, at model.Timestamp) {
+	if at < o.wake {
+		o.wake = at
+		g.forgetWakeups(&g.due, g.due.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.wake })
+	}
+}
+
+// forgets reports whether outdated event times must be removed from the queues. They pass by themselves,
+// unless windows shrink or are removed again and again.
+func (g *paned) forgets() bool { return g.windows.partAccs != nil || g.renews }
+
 // forgetWakeups removes outdated entries of q, each time that it has doubled. It keeps the entry
 // with the given number, whose window may not be among those of its key yet. At returns the time that a
 // window is queued for in q.
 func (g *paned) forgetWakeups(q *keyQueue, last uint32, at func(*openWindow) model.Timestamp) {
-	if q != &g.dueNow && g.windows.partAccs == nil && !g.renews { // these times pass, unless windows shrink or are removed again and again
-		return
-	}
-	if !crowded(len(q.items), q.cleared) {
+	if q != &g.dueNow && !g.forgets() || !crowded(q.len(), q.cleared) {
 		return
 	}
 	endless := map[cells.Entry]bool{} // has the keys whose endless window has an entry; it may have got others before it was removed
@@ -332,7 +352,7 @@ func (g *paned) forgetWakeups(q *keyQueue, last uint32, at func(*openWindow) mod
 		}
 		return false
 	})
-	q.cleared = len(q.items)
+	q.cleared = q.len()
 }
 
 // passedLimit is how often a window's trigger may ask to be asked again at once. A trigger

@@ -82,11 +82,14 @@ func (g *paned) boundsOf(n cells.Entry) model.Window { return g.windows.at(n).wi
 // again, and its trigger starts over from what it remembers.
 func (g *paned) grow(n cells.Entry, target model.Window) {
 	o := g.windows.at(n)
-	o.window, o.closed, o.changed = target, false, true
+	o.window, o.changed = target, true
 	if o.panes > 0 {
-		o.panes, o.settled = 0, 0
+		o.panes, o.settled, o.closed = 0, 0, false
 	}
 	o.onTime = o.onTime || o.fresh > 0 && target.End > g.watermark
+	if g.plain {
+		return
+	}
 	was := g.windows.remembered(o)
 	g.remembered = append(g.remembered[:0], was...)
 	clear(was)

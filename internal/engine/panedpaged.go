@@ -8,7 +8,7 @@ import (
 // This file lets the table of keys move what paned keeps of a key into memory and out of it.
 
 // panedSize is the size of a key with one window, without its accumulator.
-var panedSize = cells.EntrySize{Memory: 80, Encoded: 64}
+var panedSize = cells.EntrySize{Memory: 68, Encoded: 64}
 
 // New implements [cells.Values], as do the next two.
 func (g *paned) New(k cells.Entry) { g.windows.newKey(k) }
@@ -53,7 +53,7 @@ func (g *paned) PageOut(cells.Entry) {}
 // PagedOut implements [cells.Pager].
 func (g *paned) PagedOut() {
 	for _, q := range []*keyQueue{&g.due, &g.dueNow, &g.holds} {
-		q.retain(func(w *queued[cells.Entry]) bool { return g.keys.Has(w.of) })
+		q.retainPresent(g.keys)
 	}
 }
 

@@ -66,8 +66,8 @@ func (g *paned) wake(due queued[cells.Entry], processing bool) {
 		}
 		g.keys.Touch(due.of)
 		*at = never
-		if !processing && o.next > g.watermark {
-			o.wake = o.next
+		if next := g.next(o); !processing && next > g.watermark {
+			o.wake = next
 			g.due.add(o.wake, o.window, due.of)
 			continue
 		}

@@ -14,17 +14,48 @@ type openWindow struct {
 	fresh  int64 // elements since the last pane
 	// wake is the time that the window is queued for; never if it is not queued.
 	wake model.Timestamp
-	// next is when the window must be looked at. It may be later than wake, since a window
-	// that grows is not queued again each time.
-	next model.Timestamp
 	// All windows that need no windowExtra share one. Call ownExtra before you change any
 	// of its fields.
 	*windowExtra
 	acc     cells.Entry // the number of the window, and of its accumulator
 	live    bool        // acc holds something
 	onTime  bool        // a fresh element came before the watermark reached the end
-	closed  bool        // its last pane was emitted
 	changed bool        // by merging
+	nextIs  nextLook
+}
+
+// A nextLook says when a window must be looked at. That may be later than its wake, since a window
+// that grows is not queued again each time.
+type nextLook uint8
+
+const (
+	atOtherTime nextLook = iota // see windowExtra.otherTime
+	atEnd
+	atExpiry
+)
+
+// next returns when o must be looked at.
+func (g *paned) next(o *openWindow) model.Timestamp {
+	switch o.nextIs {
+	case atEnd:
+		return o.window.End
+	case atExpiry:
+		return g.strategy.Expiry(o.window)
+	}
+	return o.otherTime
+}
+
+// setNext says when o must be looked at. It must be said anew when the bounds of o change.
+func (g *paned) setNext(o *openWindow, at model.Timestamp) {
+	switch at {
+	case o.window.End:
+		o.nextIs = atEnd
+	case g.strategy.Expiry(o.window):
+		o.nextIs = atExpiry
+	default:
+		g.windows.ownExtra(o)
+		o.nextIs, o.otherTime = atOtherTime, at
+	}
 }
 
 // A windowExtra has the fields that an open window does not need under the default trigger,
@@ -46,9 +77,11 @@ type windowExtra struct {
 	// queuedHold is the time for which the window is in the queue holds. It may be earlier
 	// than held, since a window whose hold rises with each element is not queued again each time.
 	queuedHold model.Timestamp
-	said       []said // panes to take back before the next one
-	parts      *parts // nil if the window never comes apart
-	awaits     bool   // it has a part of an update
+	otherTime  model.Timestamp // when the window must be looked at, if that is neither its end nor its expiry
+	said       []said          // panes to take back before the next one
+	parts      *parts          // nil if the window never comes apart
+	awaits     bool            // it has a part of an update
+	closed     bool            // its last pane was emitted
 }
 
 // noExtra is the windowExtra of a window that has had no element yet.

@@ -51,7 +51,7 @@ func newManyWindows(size int, extra bool) *manyWindows {
 		windowLists: newWindowLists(m, &model.Windowing{}, true), nothing: new(windowExtra),
 		shared: make([]model.TriggerCell, max(size, 1)), extra: extra,
 	}
-	m.byKey, m.cells = make([]keyWindows, len(m.want)), size
+	m.byKey, m.cells = make([]cells.Entry, len(m.want)), size
 	*m.nothing = noExtra
 	return m
 }
@@ -116,13 +116,13 @@ func (m *manyWindows) check(t *rapid.T) {
 		if got := m.open(k); len(got) != len(m.want[k]) {
 			t.Fatalf("key %d has windows %v, want %v", k, got, m.want[k])
 		}
-		if many := len(m.want[k]) > 1; many != (m.byKey[k].list != 0) {
+		if many := len(m.want[k]) > 1; many != (m.listOf(k) != nil) {
 			t.Fatalf("key %d has a list: %t; it has %d windows", k, !many, len(m.want[k]))
 		}
 		for i, w := range m.want[k] {
 			open++
 			o := m.of(k, i)
-			if l := m.byKey[k].list; o.window != w.Window || l != 0 && m.lists[l].bounds[i] != w.Window || *m.accs.At(o.acc) != w.mark {
+			if l := m.listOf(k); o.window != w.Window || l != nil && l.bounds[i] != w.Window || *m.accs.At(o.acc) != w.mark {
 				t.Fatalf("window %d of key %d is %v with %d, want %v", i, k, o.window, *m.accs.At(o.acc), w)
 			}
 			if cells := m.remembered(o); m.cells > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {

@@ -48,7 +48,12 @@ func (q *queue[T]) add(at model.Timestamp, w model.Window, of T) uint32 {
 	if q.added++; q.added == 0 {
 		q.added = 1
 	}
-	q.items = append(q.items, queued[T]{at, w, of, q.added})
+	q.push(queued[T]{at, w, of, q.added})
+	return q.added
+}
+
+func (q *queue[T]) push(e queued[T]) {
+	q.items = append(q.items, e)
 	h := q.items
 	for i := len(h) - 1; i > 0; {
 		parent := (i - 1) / heapWidth
@@ -58,7 +63,6 @@ func (q *queue[T]) add(at model.Timestamp, w model.Window, of T) uint32 {
 		h[i], h[parent] = h[parent], h[i]
 		i = parent
 	}
-	return q.added
 }
 
 // next is the time of the first entry; MaxTimestamp if there is none.
@@ -118,10 +122,6 @@ func (q *queue[T]) retain(keep func(*queued[T]) bool) {
 		q.down(i)
 	}
 }
-
-// A keyQueue has windows of single keys. It may have numbers of keys that are gone, or that are
-// another key's by now. So code that takes an entry out asks the window whether it waits for that.
-type keyQueue = queue[cells.Entry]
 
 // recall loads keys that are not in memory and due by now. Then the first entry of q is the
 // first that is due.

@@ -107,7 +107,7 @@ func (g *byWindow) restored(watermark, _ model.Timestamp) {
 	g.closed.EachSaved(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
 }
 
-// savedWindow is an openWindow, without its accumulator.
+// savedWindow is an openWindow, without its accumulator. appendFrame and read must follow its fields.
 type savedWindow struct {
 	Window              model.Window
 	Live                bool
@@ -142,9 +142,10 @@ type savedPane struct {
 // window's parts.
 type panedForm struct {
 	framed
-	g    *paned
-	said cells.Value // of panes that may have to be taken back
-	read readSaid    // nil if no panes are taken back
+	g      *paned
+	said   cells.Value  // of panes that may have to be taken back
+	read   readSaid     // nil if no panes are taken back
+	window *savedWindow // scratch
 }
 
 // form returns the form of a key's windows.
@@ -153,7 +154,7 @@ func (g *paned) form() (cells.Form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := panedForm{framed: framed, g: g}
+	f := panedForm{framed: framed, g: g, window: new(savedWindow)}
 	if g.strategy.Panes != model.Retracting {
 		return f, nil // no pane is taken back, so the elements of panes need no coder
 	}
@@ -176,27 +177,12 @@ func (f panedForm) Append(dst []byte, _ cells.Values, k cells.Entry) ([]byte, er
 	dst = binary.AppendUvarint(dst, uint64(len(open)))
 	for _, n := range open {
 		o := f.g.windows.at(n)
-		w := savedWindow{
-			Window: o.window, Live: o.live, Net: o.net, Fresh: o.fresh, OnTime: o.onTime,
-			Panes: o.panes, Settled: o.settled, Closed: o.closed, Cells: f.g.windows.remembered(o), Trigger: f.g.trigger, At: o.at,
-			Wake: o.wake, WakeNow: o.wakeNow, Held: o.held, Next: o.next,
-		}
-		for _, s := range o.said {
-			what, err := f.said.Append(nil, f.g.acc.said.packed(s.what))
-			if err != nil {
-				return dst, err
-			}
-			w.Said = append(w.Said, savedPane{s.meta, what})
-		}
-		var err error
 		var parts []part
 		if o.parts != nil {
 			parts = o.parts.list
 		}
-		for _, p := range parts {
-			w.Parts = append(w.Parts, savedPart{p.window, p.net, p.at})
-		}
-		if dst, err = f.frame.Append(dst, &w); err == nil && o.live {
+		var err error
+		if dst, err = f.appendFrame(dst, o, parts); err == nil && o.live {
 			dst, err = f.value.Append(dst, f.g.accs.Value(o.acc))
 		}
 		for i := range parts {
@@ -212,7 +198,7 @@ func (f panedForm) Append(dst []byte, _ cells.Values, k cells.Entry) ([]byte, er
 }
 
 func (f panedForm) Decode(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
-	return f.decode(src, k, f.present(), f.read)
+	return f.decode(src, k, framedReading{f.value.Decode, readFrame}, f.read)
 }
 
 func (f panedForm) From(history []*cells.Schema, u *cells.Upgrade) (cells.Decoder, error) {
@@ -238,9 +224,9 @@ func (f panedForm) decode(src []byte, k cells.Entry, r framedReading, said readS
 	}
 	src = src[size:]
 	for i := range n {
-		var w savedWindow
+		w := f.window
 		var err error
-		if src, err = r.frame(src, &w); err != nil {
+		if src, err = r.frame(src, w); err != nil {
 			return src, err
 		}
 		o := f.g.windows.newWindow(w.Window, f.g.accs)
@@ -250,23 +236,26 @@ func (f panedForm) decode(src []byte, k cells.Entry, r framedReading, said readS
 				return src, err
 			}
 		}
-		if src, err = f.g.unpackParts(src, &w, o, r.value); err != nil {
+		if src, err = f.g.unpackParts(src, w, o, r.value); err != nil {
 			return src, err
 		}
-		if err = f.unpack(&w, o, said); err != nil {
+		if err = f.unpack(w, o, said); err != nil {
 			return src, err
 		}
+		w.forget()
 	}
 	return src, nil
 }
 
 // unpack fills o from a saved window.
 func (f panedForm) unpack(w *savedWindow, o *openWindow, read readSaid) error {
-	o.live, o.fresh, o.onTime, o.closed = w.Live, w.Fresh, w.OnTime, w.Closed
+	o.live, o.fresh, o.onTime = w.Live, w.Fresh, w.OnTime
 	expiry := f.g.strategy.Expiry(w.Window) // it is earlier than before if the lateness was lowered
-	o.wake, o.next = min(w.Wake, expiry), min(w.Next, expiry)
+	o.wake = min(w.Wake, expiry)
+	f.g.setNext(o, min(w.Next, expiry))
 	if w.Panes > 0 {
 		f.g.windows.ownExtra(o)
+		o.closed = w.Closed
 		o.panes, o.settled = w.Panes, w.Settled
 	}
 	if f.g.windows.extra {
@@ -306,7 +295,8 @@ func (g *paned) unpackTrigger(w *savedWindow, o *openWindow) {
 	if g.windows.cells > 0 && len(w.Cells) > 0 {
 		g.windows.remembered(o)[0].Finished = w.Cells[0].Finished
 	}
-	o.wake, o.next = model.MinTimestamp, model.MinTimestamp
+	o.wake = model.MinTimestamp
+	g.setNext(o, model.MinTimestamp)
 	if g.windows.extra {
 		o.wakeNow = model.MinTimestamp
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 // This file saves the cells and timers of a DoFn.
 
 // savedKeyedWindow is the saved form of a keyedWindow. Its slots are encoded by their cells.
+// appendKey and read must follow its fields.
 type savedKeyedWindow struct {
 	Window  model.Window
 	Slots   [][]byte // nil for an empty cell
@@ -32,90 +34,134 @@ type savedTimer struct {
 
 func (g *keyedOp) form() (cells.Form, error) {
 	value, err := cells.ValueOf(reflect.TypeFor[[]savedKeyedWindow]())
-	return keyedForm{g, value}, err
+	return keyedForm{g, value, presentCells(g.layout), new(savedKeyedWindow)}, err
 }
 
-// pack returns the saved form of the windows of key k.
-func (g *keyedOp) pack(k cells.Entry) ([]savedKeyedWindow, error) {
-	l, open := g.layout, g.windows.open(k)
-	out := make([]savedKeyedWindow, len(open))
-	bytes := make([]byte, 0, 24*len(l.Specs)) // of all slots
-	for i, n := range open {
-		w := g.windows.at(n)
+// appendKey appends the windows of key k, as a []savedKeyedWindow.
+func (g *keyedOp) appendKey(dst []byte, k cells.Entry) (_ []byte, err error) {
+	open := g.windows.open(k)
+	dst = appendLen(dst, len(open))
+	for _, n := range open {
+		w, slots := g.windows.at(n), g.windows.cellsOf(n)
+		dst = appendLen(appendWindow(dst, w.window), len(slots))
+		for i, slot := range slots {
+			at := len(dst)
+			if dst = append(dst, 0); slot == nil {
+				continue
+			}
+			if dst, err = g.layout.Specs[i].Append(dst, slot); err != nil {
+				return dst, err
+			}
+			dst = sealBytes(dst, at)
+		}
 		r := w.look()
-		s := savedKeyedWindow{Window: w.window, Latest: w.latest, Horizon: r.horizon, Wake: w.wake, Expires: r.expires}
-		s.Slots = make([][]byte, len(l.Specs))
-		for j, slot := range g.slots(w) {
-			if slot == nil {
-				continue
-			}
-			start := len(bytes)
-			var err error
-			if bytes, err = l.Specs[j].Append(bytes, slot); err != nil {
-				return nil, err
-			}
-			s.Slots[j] = bytes[start:len(bytes):len(bytes)]
-		}
 		for c := range r.timers {
-			for _, t := range r.timers[c].items {
-				s.Timers[c] = append(s.Timers[c], savedTimer{t.cell, t.tag, t.at, t.output, t.fixed, t.hold != 0})
-			}
+			dst = appendTimers(dst, r.timers[c].items)
 		}
-		out[i] = s
+		for _, t := range [...]model.Timestamp{w.latest, r.horizon, w.wake, r.wakeNow, r.expires[0], r.expires[1]} {
+			dst = appendTime(dst, t)
+		}
 	}
-	return out, nil
+	return dst, nil
 }
 
-// unpack opens the saved windows of key k.
-func (g *keyedOp) unpack(from *keyedCells, saved []savedKeyedWindow, k cells.Entry) error {
-	for i := range saved {
-		s := &saved[i]
-		w := g.newWindow(s.Window)
-		w.latest, w.wake, w.stored = s.Latest, s.Wake, true
-		if !endless(s.Window) {
-			w.wake[0] = min(w.wake[0], g.strategy.Expiry(s.Window)) // which is earlier if the lateness was lowered
+func appendTimers(dst []byte, timers []timer) []byte {
+	dst = appendLenOrNil(dst, len(timers))
+	for i := range timers {
+		t := &timers[i]
+		dst = binary.AppendVarint(dst, int64(t.cell))
+		dst = append(binary.AppendUvarint(dst, uint64(len(t.tag))), t.tag...)
+		dst = appendTime(appendTime(dst, t.at), t.output)
+		dst = appendFlag(appendFlag(dst, t.fixed), t.hold != 0)
+	}
+	return dst
+}
+
+// read reads s, and uses the memory of its slices again. Its slots are parts of the input.
+func (s *savedKeyedWindow) read(r *fieldReader) {
+	s.Window, s.Slots = r.window(), s.Slots[:0]
+	for range r.len() {
+		s.Slots = append(s.Slots, r.bytes())
+	}
+	for c := range s.Timers {
+		s.Timers[c] = s.Timers[c][:0]
+		for n := r.len(); n > 0 && r.err == nil; n-- {
+			s.Timers[c] = append(s.Timers[c], savedTimer{int(r.int()), r.string(), r.time(), r.time(), r.flag(), r.flag()})
 		}
-		g.windows.insert(k, len(g.windows.open(k)), w.number, w.window)
-		if s.Horizon != never {
-			g.rest(w).horizon = s.Horizon
+	}
+	s.Latest, s.Horizon = r.time(), r.time()
+	s.Wake = [2]model.Timestamp{r.time(), r.time()}
+	s.Expires = [2]model.Timestamp{r.time(), r.time()}
+}
+
+// forget lets go of the input of read, and of the memory for many timers.
+func (s *savedKeyedWindow) forget() {
+	clear(s.Slots)
+	for c := range s.Timers {
+		if cap(s.Timers[c]) > keptRoom {
+			s.Timers[c] = nil
 		}
-		for c, at := range s.Expires {
-			g.expireAt(w, c, at)
-		}
-		if len(s.Slots) > 0 && len(s.Slots) != len(from.cells) {
-			return fmt.Errorf("it has %d cells, and its schema %d", len(s.Slots), len(from.cells))
-		}
-		slots := g.slots(w)
-		for j, b := range s.Slots {
-			to := &from.cells[j]
-			if b == nil || to.spec == nil {
+	}
+}
+
+// unpack opens a saved window of key k, behind its others.
+func (g *keyedOp) unpack(from *keyedCells, s *savedKeyedWindow, k cells.Entry) error {
+	w := g.newWindow(s.Window)
+	w.latest, w.wake = s.Latest, s.Wake[cells.EventTime]
+	if !endless(s.Window) {
+		w.wake = min(w.wake, g.strategy.Expiry(s.Window)) // which is earlier if the lateness was lowered
+	}
+	g.setWake(w, cells.ProcessingTime, s.Wake[cells.ProcessingTime], 0)
+	g.windows.insert(k, len(g.windows.open(k)), w.number, w.window)
+	g.loose = 0
+	if s.Horizon != never {
+		g.rest(w).horizon = s.Horizon
+	}
+	for c, at := range s.Expires {
+		g.expireAt(w, c, at)
+	}
+	if err := g.unpackSlots(from, s.Slots, w); err != nil {
+		return err
+	}
+	for c := range s.Timers {
+		for _, t := range s.Timers[c] {
+			if t.Cell < 0 || t.Cell >= len(from.timers) {
+				return fmt.Errorf("it has timer %d, and its schema %d timers", t.Cell, len(from.timers))
+			}
+			cell := from.timers[t.Cell]
+			if cell < 0 {
 				continue
 			}
-			slot, rest, err := to.spec.Decode(b)
-			if err == nil && len(rest) > 0 {
-				err = errors.New("bytes are left over")
+			set := timer{cell: cell, tag: t.Tag, at: t.At, output: t.Output, fixed: t.Fixed}
+			if t.Holds {
+				set.hold = 1 // until PageIn gives it a number
 			}
-			if err != nil {
-				return err
-			}
-			slots[to.index] = slot
+			g.rest(w).timers[c].set(set)
 		}
-		for c := range s.Timers {
-			for _, t := range s.Timers[c] {
-				if t.Cell < 0 || t.Cell >= len(from.timers) {
-					return fmt.Errorf("it has timer %d, and its schema %d timers", t.Cell, len(from.timers))
-				}
-				cell := from.timers[t.Cell]
-				if cell < 0 {
-					continue
-				}
-				set := timer{cell: cell, tag: t.Tag, at: t.At, output: t.Output, fixed: t.Fixed}
-				if t.Holds {
-					set.hold = 1 // until PageIn gives it a number
-				}
-				g.rest(w).timers[c].set(set)
-			}
+	}
+	return nil
+}
+
+// unpackSlots decodes the cells of w. It fills slots that were recycled, such as those of evicted keys.
+func (g *keyedOp) unpackSlots(from *keyedCells, saved [][]byte, w *keyedWindow) error {
+	if len(saved) > 0 && len(saved) != len(from.cells) {
+		return fmt.Errorf("it has %d cells, and its schema %d", len(saved), len(from.cells))
+	}
+	slots := g.slots(w)
+	for j, b := range saved {
+		to := &from.cells[j]
+		if b == nil || to.spec == nil {
+			continue
 		}
+		slot := g.newSlot(to.index)
+		rest, err := to.spec.DecodeInto(b, slot)
+		if err == nil && len(rest) > 0 {
+			err = errors.New("bytes are left over")
+		}
+		if err != nil {
+			return err
+		}
+		slots[to.index] = slot
 	}
 	return nil
 }
@@ -136,9 +182,9 @@ func (g *keyedOp) PageIn(k cells.Entry) {
 		w := g.windows.at(n)
 		g.open++
 		timers := &w.look().timers
-		for c := range w.wake {
-			if w.wake[c] < never {
-				w.queued[c] = g.due[c].add(w.wake[c], w.window, k)
+		for c := range timers {
+			if at := w.wakeBy(c); at < never {
+				g.setWake(w, c, at, g.due[c].add(at, w.window, k))
 			}
 			for i := range timers[c].items {
 				t := &timers[c].items[i]

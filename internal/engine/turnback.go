@@ -128,18 +128,18 @@ func (g *keyedOp) turnBack(now model.Timestamp, by time.Duration) {
 			g.turnWindow(g.windows.at(n), by)
 		}
 	})
-	q := &g.due[clock]
-	for i := range q.items { // they stay in order
-		q.items[i].at = back(q.items[i].at, by)
-	}
+	g.due[clock].retain(func(e *queuedKey) bool {
+		e.at = back(e.at, by) // they stay in order
+		return true
+	})
 }
 
 // turnWindow moves the processing times of a window back.
 func (g *keyedOp) turnWindow(w *keyedWindow, by time.Duration) {
 	const clock = cellhost.ProcessingTime
 	turn := func(t *model.Timestamp) { *t = back(*t, by) }
-	turn(&w.wake[clock])
 	if w.rest != nil {
+		turn(&w.rest.wakeNow)
 		turn(&w.rest.expires[clock])
 		for i := range w.rest.timers[clock].items {
 			turn(&w.rest.timers[clock].items[i].at)

@@ -13,29 +13,35 @@ import (
 
 // keyedForm is the form of a DoFn's cells.
 type keyedForm struct {
-	g     *keyedOp
-	value cells.Value // of []savedKeyedWindow
+	g       *keyedOp
+	value   cells.Value // of []savedKeyedWindow
+	present *keyedCells
+	window  *savedKeyedWindow // scratch
 }
 
 // Append implements [cells.Form], as do the next three.
 func (e keyedForm) Append(dst []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
-	saved, err := e.g.pack(k)
-	if err != nil {
-		return dst, err
-	}
-	return e.value.Append(dst, &saved)
+	return e.g.appendKey(dst, k)
 }
 
 // Decode implements [cells.Form].
 func (e keyedForm) Decode(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
-	return e.decode(src, k, e.value.Decode, presentCells(e.g.layout))
+	r := fieldReader{src: src}
+	for n := r.len(); n > 0 && r.err == nil; n-- {
+		if e.window.read(&r); r.err == nil {
+			r.err = e.g.unpack(e.present, e.window, k)
+		}
+	}
+	e.window.forget()
+	return r.rest(), r.err
 }
 
-func (e keyedForm) decode(src []byte, k cells.Entry, read cells.ValueDecoder, places *keyedCells) ([]byte, error) {
+// decodeOlder is Decode for what was saved with another schema.
+func (e keyedForm) decodeOlder(src []byte, k cells.Entry, read cells.ValueDecoder, places *keyedCells) ([]byte, error) {
 	var saved []savedKeyedWindow
 	rest, err := read(src, &saved)
-	if err == nil {
-		err = e.g.unpack(places, saved, k)
+	for i := 0; i < len(saved) && err == nil; i++ {
+		err = e.g.unpack(places, &saved[i], k)
 	}
 	return rest, err
 }
@@ -100,7 +106,9 @@ func (e keyedForm) From(history []*cells.Schema, u *cells.Upgrade) (cells.Decode
 	if err != nil {
 		return nil, err
 	}
-	return func(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) { return e.decode(src, k, read, places) }, nil
+	return func(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
+		return e.decodeOlder(src, k, read, places)
+	}, nil
 }
 
 // cellFrom returns the cell for one that was saved as part. A cell that a later version did

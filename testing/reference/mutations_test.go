@@ -58,7 +58,7 @@ var partMutations = []mutation{
 	{"a session forgets its parts when it joins another", []change{{panedMerge, "	g.windows.joinParts(n, o)\n", ""}}},
 	{"a session without elements keeps its bounds for those to come", []change{{parts,
 		"!p.wide || len(p.list) == 0 {\n", "!p.wide || len(p.list) == 0 {\n		p.wide = false\n"}}},
-	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "		if o.parts != nil {\n", "		if o.parts != nil && w.Net == 0 {\n"}}},
+	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "		if o.parts != nil {\n", "		if o.parts != nil && o.net == 0 {\n"}}},
 	{"a session that shrinks loses its wakeups", []change{{parts, "	o.wake, o.wakeNow = never, never\n", ""}}},
 }
 
@@ -112,12 +112,12 @@ var mutations = []mutation{
 	{"a pane right at the end is early", []change{{paned,
 		"case o.window.End > g.watermark:\n		pane.Timing", "case o.window.End >= g.watermark:\n		pane.Timing"}}},
 	{"a window expires a tick late", []change{{paned,
-		"o.next = g.strategy.Expiry(o.window)", "o.next = g.strategy.Expiry(o.window) + 1"}}},
+		"next := g.strategy.Expiry(o.window)", "next := g.strategy.Expiry(o.window) + 1"}}},
 	{"drops are not counted", []change{{paned,
 		"g.op.Counts.Dropped += count\n		if !known", "if !known"}}},
 	{"what is dropped is not handed on", []change{{edge, "				drop(r, g.asked, g.watermark, reason)\n", "				_ = reason\n"}}},
 	{"a window whose trigger has finished takes elements", []change{{paned,
-		"if g.context(o).Cell().Finished {", "if g.context(o); false {"}}},
+		"if !g.plain && g.context(o).Cell().Finished {", "if g.context(o); false {"}}},
 	{"a finished trigger is asked again", []change{{paned,
 		"if !ctx.Cell().Finished && ctx.Trigger()", "if ctx.Trigger()"}}},
 	{"pane numbers stand still", []change{{paned, "	o.panes++\n", "	o.panes = 1\n"}}},
@@ -214,7 +214,7 @@ var mutations = []mutation{
 	{"what is on time is late when windows merge", []change{{panedMerge,
 		"	n.onTime = n.onTime || o.onTime || o.fresh > 0 && n.window.End > g.watermark\n", ""}}},
 	{"the panes of a window that grows are counted on", []change{{panedMerge,
-		"	o.window, o.closed, o.changed = target, false, true\n	if o.panes > 0 {\n		o.panes, o.settled = 0, 0\n	}\n", "	o.window, o.changed = target, true\n"}}},
+		"	if o.panes > 0 {\n		o.panes, o.settled, o.closed = 0, 0, false\n	}\n", ""}}},
 
 	// Bugs in triggers.
 	{"a merged count starts from nothing", []change{{counting, "		c.Cell().Count += from[0].Count\n", ""}}},

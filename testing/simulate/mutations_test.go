@@ -101,7 +101,7 @@ var mutations = []mutant.Bug{
 	bug("calls are in all later checkpoints, too", pending, "	d.Freeze()\n	t.dropUnsettled()\n", "	d.Freeze()\n"),
 	bug("side inputs are read by the task alone that saved them", "internal/engine/cells/taskcells.go", "	if !own && !t.kind.Alike {", "	if !own {"),
 	bug("timers are not restored", savedKeyed, "g.rest(w).timers[c].set(set)", "_ = set"),
-	bug("restored keys wait for no time", savedKeyed, "if w.wake[c] < never {", "if w.wake[c] < model.MinTimestamp {"),
+	bug("restored keys wait for no time", savedKeyed, "if at := w.wakeBy(c); at < never {", "if at := w.wakeBy(c); at < model.MinTimestamp {"),
 	bug("restored windows of a key wait for no watermark", panedPaged, "if o.wake < never {", "if o.wake < model.MinTimestamp {"),
 	bug("restored windows of all keys wait for no watermark", saved, "	g.pending.EachSaved(g.schedule)\n", ""),
 	bug("how many panes a restored window has had is forgotten", saved, "o.panes, o.settled = w.Panes, w.Settled", "o.settled = w.Settled"),

@@ -1,0 +1,90 @@
+package engine
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file writes and reads a savedWindow field by field.
+
+// appendFrame appends o with its parts, as a savedWindow.
+func (f panedForm) appendFrame(dst []byte, o *openWindow, parts []part) (_ []byte, err error) {
+	dst = appendFlag(appendWindow(dst, o.window), o.live)
+	dst = appendFlag(binary.AppendVarint(binary.AppendVarint(dst, o.net), o.fresh), o.onTime)
+	dst = appendFlag(binary.AppendVarint(binary.AppendVarint(dst, o.panes), o.settled), o.closed)
+	remembered := f.g.windows.remembered(o)
+	dst = appendLen(dst, len(remembered))
+	for _, c := range remembered {
+		dst = appendTime(binary.AppendVarint(appendFlag(dst, c.Finished), c.Count), c.At)
+	}
+	dst = binary.AppendUvarint(dst, uint64(f.g.trigger))
+	dst = appendLenOrNil(dst, len(o.said))
+	for i := range o.said {
+		dst = appendMeta(dst, &o.said[i].meta)
+		at := len(dst)
+		if dst, err = f.said.Append(append(dst, 0), f.g.acc.said.packed(o.said[i].what)); err != nil {
+			return dst, err
+		}
+		if len(dst) > at+1 { // no bytes are nil
+			dst = sealBytes(dst, at)
+		}
+	}
+	for _, t := range [...]model.Timestamp{o.at, o.wake, o.wakeNow, o.held, f.g.next(o)} {
+		dst = appendTime(dst, t)
+	}
+	dst = appendLenOrNil(dst, len(parts))
+	for _, p := range parts {
+		dst = appendTime(binary.AppendVarint(appendWindow(dst, p.window), p.net), p.at)
+	}
+	return dst, nil
+}
+
+func appendMeta(dst []byte, m *model.Meta) []byte {
+	p := &m.Pane
+	dst = appendWindow(appendTime(dst, m.Timestamp), m.Window)
+	dst = binary.AppendVarint(binary.AppendVarint(dst, p.Index), p.NonSpeculativeIndex)
+	dst = binary.AppendUvarint(dst, uint64(p.Timing))
+	return appendFlag(appendFlag(appendFlag(dst, p.First), p.Last), p.Retraction)
+}
+
+func (r *fieldReader) meta() model.Meta {
+	return model.Meta{Timestamp: r.time(), Window: r.window(), Pane: model.Pane{
+		Index: r.int(), NonSpeculativeIndex: r.int(), Timing: model.Timing(r.upTo(math.MaxUint8)),
+		First: r.flag(), Last: r.flag(), Retraction: r.flag(),
+	}}
+}
+
+// readFrame is the [cells.ValueDecoder] of a savedWindow with the present schema.
+func readFrame(src []byte, w any) ([]byte, error) {
+	r := fieldReader{src: src}
+	w.(*savedWindow).read(&r)
+	return r.rest(), r.err
+}
+
+// read reads w, and uses the memory of its slices again. Its panes are parts of the input.
+func (w *savedWindow) read(r *fieldReader) {
+	w.Window, w.Live = r.window(), r.flag()
+	w.Net, w.Fresh, w.OnTime = r.int(), r.int(), r.flag()
+	w.Panes, w.Settled, w.Closed = r.int(), r.int(), r.flag()
+	w.Cells, w.Said, w.Parts = w.Cells[:0], w.Said[:0], w.Parts[:0]
+	for n := r.len(); n > 0 && r.err == nil; n-- {
+		w.Cells = append(w.Cells, model.TriggerCell{Finished: r.flag(), Count: r.int(), At: r.time()})
+	}
+	w.Trigger = uint32(r.upTo(math.MaxUint32))
+	for n := r.len(); n > 0 && r.err == nil; n-- {
+		w.Said = append(w.Said, savedPane{r.meta(), r.bytes()})
+	}
+	w.At, w.Wake, w.WakeNow, w.Held, w.Next = r.time(), r.time(), r.time(), r.time(), r.time()
+	for n := r.len(); n > 0 && r.err == nil; n-- {
+		w.Parts = append(w.Parts, savedPart{r.window(), r.int(), r.time()})
+	}
+}
+
+// forget lets go of the input of read, and of the memory for many panes and parts.
+func (w *savedWindow) forget() {
+	if clear(w.Said); cap(w.Said)+cap(w.Parts) > keptRoom {
+		w.Said, w.Parts = nil, nil
+	}
+}

@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// A queue that packs hands out the same entries in the same order as a plain heap.
+func TestPacksChangeNoOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		q := keyQueue{most: rapid.SampledFrom([]int{1, 3, 8, 2 * unpackedAtOnce}).Draw(t, "most")}
+		var want queue[cells.Entry]
+		t.Repeat(map[string]func(*rapid.T){
+			"add": func(t *rapid.T) {
+				for range rapid.IntRange(1, 100).Draw(t, "entries") {
+					at, w, k := drawTime(t, "at"), drawWindow(t), cells.Entry(rapid.Uint32().Draw(t, "key"))
+					if got, want := q.add(at, w, k), want.add(at, w, k); got != want {
+						t.Fatalf("its number is %d, want %d", got, want)
+					}
+				}
+			},
+			"take": func(t *rapid.T) {
+				now := drawTime(t, "now")
+				for range rapid.IntRange(1, 200).Draw(t, "entries") {
+					got, ok := q.due(now)
+					if first, due := want.due(now); got != first || ok != due {
+						t.Fatalf("it is %v, %t; want %v, %t", got, ok, first, due)
+					}
+				}
+			},
+			"retain": func(t *rapid.T) {
+				from, not := drawTime(t, "from"), cells.Entry(rapid.IntRange(0, 4).Draw(t, "not"))
+				keep := func(e *queuedKey) bool {
+					e.at = back(e.at, ticks(1))
+					return e.at >= from && e.of%4 != not
+				}
+				q.retain(keep)
+				want.retain(keep)
+			},
+			"": func(t *rapid.T) {
+				if q.len() != len(want.items) || q.len() > 0 && q.items[0] != want.items[0] {
+					t.Fatalf("it has %d entries, and its heap %v; want %v", q.len(), q.items, want.items)
+				}
+			},
+		})
+	})
+}
+
+func TestManyWakeupsTakeFewBytes(t *testing.T) {
+	const many = 16 * heapMost
+	q := keyQueue{most: heapMost}
+	for k := range cells.Entry(many) {
+		w := windowAt(int(k * 7919 % many)) // in no order
+		q.add(w.End, w, k)
+	}
+	size := 32*cap(q.items) + cap(q.bytes)
+	for _, p := range q.packs {
+		size += cap(p.rest)
+	}
+	if size > 14*many {
+		t.Errorf("each takes %d bytes, want at most 14", size/many)
+	}
+	for at := model.Timestamp(10); at < many+10; at++ {
+		if e, _ := q.due(never); e.at != at {
+			t.Fatalf("the next one is %v, want that for %d", e, at)
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package engine
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file writes and reads fields as package coder does. Keys that page are encoded and decoded all
+// the time, so paned and keyedOp do that field by field. Their saved structs still define the schemas,
+// and a test compares the bytes.
+
+// neverEncoded is the encoding of never, which is the most frequent time, and the longest.
+const neverEncoded = "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"
+
+func appendTime(dst []byte, t model.Timestamp) []byte {
+	if t == never {
+		return append(dst, neverEncoded...)
+	}
+	return binary.AppendVarint(dst, int64(t))
+}
+
+func appendWindow(dst []byte, w model.Window) []byte {
+	return appendTime(appendTime(dst, w.Start), w.End)
+}
+
+func appendFlag(dst []byte, set bool) []byte {
+	if set {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
+
+// appendLen appends the length of a slice that is not nil.
+func appendLen(dst []byte, n int) []byte { return binary.AppendUvarint(dst, uint64(n)+1) }
+
+// appendLenOrNil appends the length of a slice that is nil if it is empty.
+func appendLenOrNil(dst []byte, n int) []byte {
+	if n == 0 {
+		return append(dst, 0)
+	}
+	return appendLen(dst, n)
+}
+
+// sealBytes makes a []byte of all that follows dst[at], which was left free for its length.
+func sealBytes(dst []byte, at int) []byte {
+	var room [binary.MaxVarintLen64]byte
+	length := appendLen(room[:0], len(dst)-at-1)
+	if dst[at] = length[0]; len(length) == 1 {
+		return dst
+	}
+	return slices.Insert(dst, at+1, length[1:]...)
+}
+
+var (
+	errFieldsEnd  = errors.New("its encoding ends too early")
+	errFieldRange = errors.New("a number in its encoding does not fit its type")
+)
+
+// A fieldReader reads one field after the other. After an error, all fields are zero.
+type fieldReader struct {
+	src []byte
+	at  int
+	err error
+}
+
+func (r *fieldReader) rest() []byte { return r.src[r.at:] }
+
+func (r *fieldReader) fail(err error) {
+	if r.at = len(r.src); r.err == nil {
+		r.err = err
+	}
+}
+
+func (r *fieldReader) uint() uint64 {
+	src := r.rest()
+	switch {
+	case len(src) > 0 && src[0] < 0x80:
+		r.at++
+		return uint64(src[0])
+	case len(src) >= len(neverEncoded) && string(src[:len(neverEncoded)]) == neverEncoded:
+		r.at += len(neverEncoded)
+		return uint64(never) << 1
+	}
+	u, n := binary.Uvarint(src)
+	switch {
+	case n == 0:
+		r.fail(errFieldsEnd)
+	case n < 0:
+		r.fail(errFieldRange)
+	default:
+		r.at += n
+	}
+	return u
+}
+
+// upTo reads an unsigned number of a narrow type.
+func (r *fieldReader) upTo(most uint64) uint64 {
+	u := r.uint()
+	if u > most {
+		r.fail(errFieldRange)
+		return 0
+	}
+	return u
+}
+
+func (r *fieldReader) int() int64 {
+	u := r.uint()
+	return int64(u>>1) ^ -int64(u&1)
+}
+
+func (r *fieldReader) time() model.Timestamp { return model.Timestamp(r.int()) }
+
+func (r *fieldReader) window() model.Window { return model.Window{Start: r.time(), End: r.time()} }
+
+func (r *fieldReader) flag() bool {
+	b := r.take(1)
+	if len(b) == 1 && b[0] > 1 {
+		r.fail(errFieldRange)
+	}
+	return len(b) == 1 && b[0] == 1
+}
+
+// len reads the length of a slice. Each element takes a byte at least, so damage cannot claim many.
+func (r *fieldReader) len() int {
+	n := max(r.uint(), 1) - 1
+	if n > uint64(len(r.rest())) {
+		r.fail(errFieldsEnd)
+		return 0
+	}
+	return int(n)
+}
+
+// bytes reads a []byte. It is a part of the input.
+func (r *fieldReader) bytes() []byte {
+	if n := r.uint(); n > 0 {
+		return r.take(n - 1)
+	}
+	return nil
+}
+
+func (r *fieldReader) string() string { return string(r.take(r.uint())) }
+
+func (r *fieldReader) take(n uint64) []byte {
+	src := r.rest()
+	if n > uint64(len(src)) {
+		r.fail(errFieldsEnd)
+		return nil
+	}
+	r.at += int(n)
+	return src[:n]
+}

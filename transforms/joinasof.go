@@ -133,6 +133,9 @@ func (j *asOf[A, B]) right(s state.Scope, at, watermark model.Timestamp, b B, _ 
 // outdated reports whether a version after at is valid at the watermark. What was valid
 // before is no longer kept.
 func (j *asOf[A, B]) outdated(s state.Scope, at, watermark model.Timestamp) bool {
+	if at >= watermark {
+		return false
+	}
 	first, ok := earliest(j.versions, s)
 	return ok && at < first && first <= watermark
 }
@@ -204,14 +207,25 @@ func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at model.Timestamp, em
 
 // join joins the elements before a time.
 func (j *asOf[A, B]) join(s state.Scope, before model.Timestamp, emit emitJoined[A, B]) {
+	var valid B
+	found := false
+	changes := model.MinTimestamp // elements before this time have the version of the one before them
 	for at, a := range j.waiting.Range(s, model.MinTimestamp, before) {
-		var valid B
-		found := false
-		for from, b := range j.versions.Range(s, model.MinTimestamp, at+1) {
-			valid, found = b, at < j.until(from, b)
-		}
-		if !found {
-			valid = *new(B)
+		if at >= changes {
+			found, changes = false, before
+			for from, b := range j.versions.All(s) {
+				if from > at {
+					changes = min(changes, from)
+					break
+				}
+				valid, changes = b, j.until(from, b)
+				if found = at < changes; !found {
+					changes = before
+				}
+			}
+			if !found {
+				valid = *new(B)
+			}
 		}
 		emit(at, a, valid, true, found)
 	}

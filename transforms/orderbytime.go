@@ -84,7 +84,7 @@ func (o orderByTime[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], o
 
 // emit emits the values with a timestamp.
 func (o orderByTime[K, V]) emit(f *Firing[K], at model.Timestamp, out Output[model.KV[K, V]]) {
-	var values []V
+	values := make([]V, 0, 4) // on the stack
 	for _, v := range o.waiting.Range(f, at, at+1) {
 		values = append(values, v)
 	}

@@ -106,8 +106,18 @@ type listCell[T any] struct {
 	codec codec[T]
 }
 
-func (c *listCell[T]) NewSlot() cellhost.Slot         { return &list[T]{} }
-func (c *listCell[T]) RecycleSlot(cellhost.Slot) bool { return false }
+func (c *listCell[T]) NewSlot() cellhost.Slot { return &list[T]{} }
+
+// RecycleSlot takes lists that were emptied, as those of values that wait are all the time. The version stays, so
+// iterators over older copies still know them to be older.
+func (c *listCell[T]) RecycleSlot(s cellhost.Slot) bool {
+	l := s.(*list[T])
+	if len(l.runs) > 0 || cap(l.runs) > fewItems || l.walking > 0 {
+		return false
+	}
+	l.mixed = false
+	return true
+}
 
 func (c *listCell[T]) AppendSlot(dst []byte, s cellhost.Slot) (_ []byte, err error) {
 	l := s.(*list[T])

@@ -11,9 +11,9 @@ import (
 //
 // A list never overwrites items while an iterator walks them: it makes a copy of their run first.
 type list[T any] struct {
-	runs    []run[T]
-	walking int32 // iterators over runs, without those over older copies
-	version int32 // how many copies were made
+	runs    []run[T] // an empty list may have the memory for some items behind its end
+	walking int32    // iterators over runs, without those over older copies
+	version int32    // how many copies were made
 	// mixed says that the items do not expire in their order, since some were added under another expiry.
 	mixed bool
 }
@@ -30,8 +30,12 @@ type item[T any] struct {
 	v           T
 }
 
-// runLen bounds the items of a run.
-const runLen = 128
+const (
+	// runLen bounds the items of a run.
+	runLen = 128
+	// fewItems is up to how many items keep their memory for later ones when they are removed.
+	fewItems = 8
+)
 
 // A place is that of the item runs[run][i]. The place behind the last item of a run stands for
 // the beginning of the next run, too.
@@ -100,7 +104,7 @@ func (l *list[T]) seek(t model.Timestamp) place {
 // add adds e behind the items of the same time.
 func (l *list[T]) add(e item[T]) {
 	l.own()
-	if l.runs == nil { // most lists never have more than this item
+	if cap(l.runs) == 0 { // most lists never have more than this item
 		one := &struct {
 			runs  [1]run[T]
 			items [1]item[T]
@@ -113,23 +117,25 @@ func (l *list[T]) add(e item[T]) {
 		l.runs = slices.Clone(l.runs) // or the memory of the first item would stay
 	}
 	last := len(l.runs) - 1
-	if last < 0 || l.end(last).at <= e.at {
-		if last < 0 || len(l.runs[last].items) >= runLen {
-			l.runs = append(l.runs, run[T]{version: l.version})
-			last++
+	switch {
+	case last < 0:
+		l.runs = l.runs[:1]
+		l.runs[0] = run[T]{append(l.runs[0].items, e), l.version}
+	case e.at < l.end(last).at:
+		p := l.seek(e.at + 1)
+		if items, half := l.mine(p.run), runLen/2; len(items) >= runLen { // first, so that no run grows beyond its memory
+			l.runs = slices.Insert(l.runs, p.run+1, run[T]{append(make([]item[T], 0, runLen), items[half:]...), l.version})
+			clear(items[half:])
+			if l.runs[p.run].items = items[:half]; p.i > half {
+				p = place{p.run + 1, p.i - half}
+			}
 		}
+		l.runs[p.run].items = slices.Insert(l.runs[p.run].items, p.i, e)
+	case len(l.runs[last].items) >= runLen:
+		l.runs = append(l.runs, run[T]{append(make([]item[T], 0, runLen), e), l.version})
+	default:
 		l.runs[last].items = append(l.runs[last].items, e) // iterators do not see what is behind their items
-		return
 	}
-	p := l.seek(e.at + 1)
-	items := slices.Insert(l.mine(p.run), p.i, e)
-	if len(items) > runLen {
-		half := len(items) / 2
-		l.runs = slices.Insert(l.runs, p.run+1, run[T]{slices.Clone(items[half:]), l.version})
-		clear(items[half:])
-		items = items[:half]
-	}
-	l.runs[p.run].items = items
 }
 
 // end returns the last item of a run.
@@ -159,6 +165,11 @@ func (l *list[T]) mine(r int) []item[T] {
 // cut removes the items between two places, of which there is at least one.
 func (l *list[T]) cut(from, to place) {
 	l.own()
+	if r := &l.runs[0]; len(l.runs) == 1 && to.i-from.i == len(r.items) && cap(r.items) <= fewItems && r.version == l.version {
+		clear(r.items)
+		r.items, l.runs = r.items[:0], l.runs[:0]
+		return
+	}
 	first, last := from.run, min(to.run, len(l.runs)-1)
 	for r := first; r <= last; r++ {
 		lo, hi := within(r, len(l.runs[r].items), from, to)
@@ -191,9 +202,9 @@ func (l *list[T]) join(r int) {
 	l.runs = slices.Delete(l.runs, r+1, r+2)
 }
 
-// remove is slices.Delete, but moves nothing if the elements are the first ones.
+// remove is slices.Delete, but moves nothing if the elements are the first of many.
 func remove[E any](s []E, lo, hi int) []E {
-	if lo > 0 {
+	if lo > 0 || len(s) <= fewItems {
 		return slices.Delete(s, lo, hi)
 	}
 	clear(s[:hi])

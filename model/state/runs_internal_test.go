@@ -61,3 +61,46 @@ func TestAWalkSeesWhatWasThere(t *testing.T) {
 		t.Errorf("%d items were seen, want %d", seen, all)
 	}
 }
+
+// A list that is filled and emptied again and again needs no new memory.
+func TestAnEmptiedListIsUsedAgain(t *testing.T) {
+	var l list[string]
+	var cell listCell[string]
+	allocs := testing.AllocsPerRun(10, func() {
+		for at := range model.Timestamp(fewItems / 2) {
+			l.add(item[string]{at: -at, expires: never, v: "v"})
+		}
+		if cell.RecycleSlot(&l) {
+			t.Error("a list with items is recycled")
+		}
+		l.cut(place{}, place{0, 1})
+		if l.cut(place{}, l.seek(never)); !cell.RecycleSlot(&l) || !l.Empty() {
+			t.Errorf("%+v is not recycled", l)
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("each round allocates %v times", allocs)
+	}
+}
+
+// An iterator still sees its items when their list has been emptied and is another key's.
+func TestAWalkOutlastsTheRecyclingOfItsList(t *testing.T) {
+	var l list[int]
+	var cell listCell[int]
+	for v := range 3 {
+		l.add(item[int]{expires: never, v: v})
+	}
+	var seen []int
+	l.walk(dead, never, dead, func(_ model.Timestamp, v int) bool {
+		seen = append(seen, v)
+		l.cut(place{}, l.seek(never))
+		cell.RecycleSlot(&l)
+		for range 3 {
+			l.add(item[int]{expires: never, v: -1})
+		}
+		return true
+	})
+	if !slices.Equal(seen, []int{0, 1, 2}) {
+		t.Errorf("it saw %v", seen)
+	}
+}

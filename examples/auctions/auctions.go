@@ -96,11 +96,20 @@ func Leaders(events Events) model.PCollection[Sale] {
 	return best(events, model.WindowingStrategy{Windows: wholeAuction{}, Trigger: triggers.Always{}, Panes: model.Retracting})
 }
 
+// A shortBid is what the joins need of a bid. A join keeps whole elements, so leave out in front of it what it
+// does not need. Strings cost most, since Go's collector must look at them.
+type shortBid struct{ Ref, Price int64 }
+
+func bidByAuction(e nexmark.Event) model.KV[int64, shortBid] {
+	return model.KVOf(e.ID, shortBid{e.Ref, e.Price})
+}
+
 // best returns the best bid of each auction, as often as the windows say.
 func best(events Events, windows model.WindowingStrategy) model.PCollection[Sale] {
-	bids := transforms.JoinWithin(transforms.KeyBy(of(events, nexmark.Auction), id), transforms.KeyBy(of(events, nexmark.Bid), id),
-		transforms.Within{After: Open},
-		func(auction int64, offer, bid nexmark.Event) model.KV[int64, Sale] {
+	type opening struct{ Ref, Time int64 }
+	offers := transforms.Map(of(events, nexmark.Auction), func(e nexmark.Event) model.KV[int64, opening] { return model.KVOf(e.ID, opening{e.Ref, e.Time}) })
+	bids := transforms.JoinWithin(offers, transforms.Map(of(events, nexmark.Bid), bidByAuction), transforms.Within{After: Open},
+		func(auction int64, offer opening, bid shortBid) model.KV[int64, Sale] {
 			return model.KVOf(auction, Sale{auction, offer.Ref, bid.Ref, bid.Price, model.Timestamp(offer.Time * 1000)})
 		})
 	return transforms.Values(transforms.Reduce(transforms.Window(bids, windows), func(a, b Sale) Sale {
@@ -179,9 +188,9 @@ type Offer struct {
 // Offers returns the bids for things of the first category.
 func Offers(events Events) model.PCollection[Offer] {
 	first := func(e nexmark.Event) bool { return Category(e.ID) == 0 }
-	bids := transforms.KeyBy(transforms.Filter(of(events, nexmark.Bid), first), id)
-	auctions := transforms.KeyBy(transforms.Filter(of(events, nexmark.Auction), first), id)
-	return transforms.JoinAsOf(bids, auctions, func(auction int64, bid, offer nexmark.Event, _ bool) Offer {
-		return Offer{auction, bid.Ref, bid.Price, offer.S1}
+	bids := transforms.Map(transforms.Filter(of(events, nexmark.Bid), first), bidByAuction)
+	items := transforms.Map(transforms.Filter(of(events, nexmark.Auction), first), func(e nexmark.Event) model.KV[int64, string] { return model.KVOf(e.ID, e.S1) })
+	return transforms.JoinAsOf(bids, items, func(auction int64, bid shortBid, item string, _ bool) Offer {
+		return Offer{auction, bid.Ref, bid.Price, item}
 	})
 }

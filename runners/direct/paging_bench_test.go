@@ -36,7 +36,7 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 			{"count by DoFn", func(c keyedInts) keyedInts { return transforms.ParDoKeyed(c, newTally()) }},
 			{"count by session", sumBy(windowing.Sessions{Gap: 2 * time.Second})},
 			{"count by fixed window", sumBy(windowing.Fixed{Size: 2 * time.Second})},
-			{"count by sliding window", sumBy(windowing.Sliding{Size: 2 * time.Second, Period: 500 * time.Millisecond})},
+			{"count by sliding window", sumBy(windowing.Sliding{Size: 2 * time.Second, Every: 500 * time.Millisecond})},
 			{"group by fixed window", groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: 2 * time.Second}})},
 			{"JoinWithin", func(c keyedInts) keyedInts { // the other side has even keys, or there would be too many pairs
 				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)

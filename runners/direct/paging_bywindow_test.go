@@ -69,8 +69,8 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 	quarter := time.Duration(d.n/4) * time.Microsecond
 	for name, build := range map[string]func(keyedInts) keyedInts{
 		"a sum in fixed windows":   sumBy(windowing.Fixed{Size: 2 * quarter}),
-		"a sum in sliding windows": sumBy(windowing.Sliding{Size: 3 * quarter, Period: quarter}),
-		"groups":                   groupBy(model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * quarter, Period: quarter}}),
+		"a sum in sliding windows": sumBy(windowing.Sliding{Size: 3 * quarter, Every: quarter}),
+		"groups":                   groupBy(model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * quarter, Every: quarter}}),
 		"groups with lateness":     groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: quarter}, Lateness: time.Hour, Panes: model.Accumulating}),
 		"JoinWithin":               func(c keyedInts) keyedInts { return joinWithin(c, c, quarter) },
 	} {

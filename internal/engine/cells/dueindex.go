@@ -30,6 +30,32 @@ type due struct {
 	key []byte
 }
 
+// indexedTimes has the DueTimes of each entry, as the index has them. Most operators use only one of the three, or none.
+type indexedTimes [3]timeColumn
+
+// A timeColumn has a time for each entry. Behind its end, that is Never.
+type timeColumn []model.Timestamp
+
+func (c timeColumn) at(i Entry) model.Timestamp {
+	if int(i) < len(c) {
+		return c[i]
+	}
+	return Never
+}
+
+func (x *indexedTimes) of(i Entry) DueTimes { return DueTimes{x[0].at(i), x[1].at(i), x[2].at(i)} }
+
+func (x *indexedTimes) set(i Entry, times DueTimes) {
+	for what, at := range times {
+		for at < Never && len(x[what]) <= int(i) {
+			x[what] = append(x[what], Never)
+		}
+		if int(i) < len(x[what]) {
+			x[what][i] = at
+		}
+	}
+}
+
 // dueAhead is how many entries of a key group are read at once.
 const dueAhead = 64
 
@@ -64,7 +90,7 @@ func (p *paged) dueFrom(dst []byte, what, group int) []byte {
 func (p *paged) reindex(i Entry, c *Changes) {
 	now := p.pager.DueAt(i)
 	for what, at := range now {
-		was := p.indexed[i][what]
+		was := p.indexed[what].at(i)
 		if was == at {
 			continue
 		}
@@ -77,18 +103,18 @@ func (p *paged) reindex(i Entry, c *Changes) {
 			c.puts = append(c.puts, putSpan{key: key})
 		}
 	}
-	p.indexed[i] = now
+	p.indexed.set(i, now)
 }
 
 // unindex takes an entry out of the index.
 func (p *paged) unindex(i Entry, c *Changes) {
-	for what, at := range p.indexed[i] {
+	for what, at := range p.indexed.of(i) {
 		if at < Never {
 			key := p.dueKey(c, what, at, i)
 			c.gone = append(c.gone, key)
 		}
 	}
-	p.indexed[i] = NotDue
+	p.indexed.set(i, NotDue)
 }
 
 // noteEvicted notes that from now on a key has to be found in the index. The caller has
@@ -238,8 +264,8 @@ func (t *Table) Recall(what int, queued, now model.Timestamp) bool {
 		case p.cell.failed != nil:
 		case !found:
 			p.cell.fail(fmt.Errorf("reading %s of key %s: the index has it, but the state does not", p.cell.name, p.keyText(i)))
-		case p.indexed[i][what] != at: // or it would be read again, and again
-			p.cell.fail(fmt.Errorf("reading %s of key %s: it is due at %v, but the index says %v", p.cell.name, p.keyText(i), p.indexed[i][what], at))
+		case p.indexed[what].at(i) != at: // or it would be read again, and again
+			p.cell.fail(fmt.Errorf("reading %s of key %s: it is due at %v, but the index says %v", p.cell.name, p.keyText(i), p.indexed[what].at(i), at))
 		default:
 			t.Touch(i) // it is due, so it is about to change
 		}

@@ -2,6 +2,7 @@ package cells
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/millrace/millrace/model"
 )
@@ -16,14 +17,14 @@ const (
 	// queueBytes is the size of a key in the queues.
 	queueBytes = 80
 	// fixedBytes is the size of an entry in the index of the table and beside it.
-	fixedBytes = 48
+	fixedBytes = 40
 )
 
 // measure notes the size of an entry's encoded value.
 func (p *paged) measure(i Entry, n int) {
-	of := int64(max(0, n-p.takes.Encoded))
-	p.values += of - p.sizes[i]
-	p.sizes[i] = of
+	of := min(math.MaxUint32, int64(max(0, n-p.takes.Encoded)))
+	p.values += of - int64(p.sizes[i])
+	p.sizes[i] = uint32(of)
 	switch step := p.usual/16 + 1; { // towards the median, which a few large entries do not move
 	case of > p.usual:
 		p.usual += step
@@ -142,7 +143,7 @@ func (p *paged) evict(i Entry) {
 	if p.marks[i]&^savedMark != 0 {
 		p.write(i, &d.next)
 	}
-	p.noteEvicted(KeyGroup(p.hash(i), d.groups), p.indexed[i])
+	p.noteEvicted(KeyGroup(p.hash(i), d.groups), p.indexed.of(i))
 	p.all = nil // RecallAny may be past the key
 	d.paging.Evicted++
 	p.pager.PageOut(i)
@@ -154,7 +155,7 @@ func (p *paged) evict(i Entry) {
 
 // leave notes that an entry is no longer in memory.
 func (p *paged) leave(i Entry) {
-	p.values -= p.sizes[i]
+	p.values -= int64(p.sizes[i])
 	p.sizes[i] = 0
 }
 

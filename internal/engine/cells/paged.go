@@ -112,8 +112,8 @@ type Pager interface {
 type paged struct {
 	*Table
 	pager   Pager
-	used    []bool     // by entry: since the hand last came by
-	indexed []DueTimes // by entry: its times in the index
+	used    []bool // by entry: since the hand last came by
+	indexed indexedTimes
 	hand    int
 	stored  bool // some entries may not be in memory
 	// gone has the encoded keys that were deleted: gone[1] in the present interval, and gone[0] in
@@ -128,7 +128,7 @@ type paged struct {
 
 	// sizes are those of the user's values, as they were last encoded, by entry. Values is their sum.
 	// An entry that was not encoded yet has the usual size.
-	sizes                []int64
+	sizes                []uint32
 	values, usual        int64
 	sampled, untilSample int
 	last                 Entry // the entry that was used last
@@ -190,12 +190,13 @@ func (p *paged) settle() {
 // room makes room for the fields that paged keeps by entry.
 func (p *paged) room(i Entry) {
 	if int(i) == len(p.used) {
-		p.used, p.indexed, p.sizes = append(p.used, true), append(p.indexed, NotDue), append(p.sizes, 0)
+		p.used, p.sizes = append(p.used, true), append(p.sizes, 0)
 	} else {
-		p.used[i], p.indexed[i] = true, NotDue
+		p.used[i] = true
+		p.indexed.set(i, NotDue)
 	}
-	p.sizes[i] = p.usual
-	p.values += p.usual
+	p.sizes[i] = uint32(p.usual)
+	p.values += int64(p.sizes[i])
 	p.last = i
 }
 
@@ -246,7 +247,7 @@ func (p *paged) took(i Entry, value []byte) bool {
 	}
 	p.marks[i] = savedMark
 	p.saved = true
-	p.indexed[i] = p.pager.DueAt(i)
+	p.indexed.set(i, p.pager.DueAt(i))
 	p.measure(i, len(value))
 	p.cell.paging.Loaded++
 	p.pager.PageIn(i)

@@ -68,7 +68,7 @@ func (t *Table) LookAhead(entries []Entry) (seen int) {
 	}
 	if p := t.paged; p != nil {
 		for _, i := range entries {
-			seen += int(t.marks[i]) + int(p.indexed[i][EventTime]) + int(p.sizes[i])
+			seen += int(t.marks[i]) + int(p.indexed[EventTime].at(i)) + int(p.sizes[i])
 		}
 	}
 	return seen

@@ -46,19 +46,19 @@ func joinWithin(a, b keyedInts, reach time.Duration) keyedInts {
 	return transforms.JoinWithin(a, b, transforms.Within{Before: reach, After: reach}, func(k, a, b int64) model.KV[int64, int64] { return model.KVOf(k, a+b) })
 }
 
-// A timedKey is a key at the time of a result.
-type timedKey struct {
+// A keyAtTime is a key at the time of a result.
+type keyAtTime struct {
 	at  model.Timestamp
 	key int64
 }
 
 // sumsInto adds up the values of each key and time.
-func sumsInto(sum map[timedKey]int64, c keyedInts) {
+func sumsInto(sum map[keyAtTime]int64, c keyedInts) {
 	var mu sync.Mutex
 	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.KV[int64, int64]]) error {
 		mu.Lock()
 		defer mu.Unlock()
-		sum[timedKey{e.Timestamp, e.Value.Key}] += e.Value.Value
+		sum[keyAtTime{e.Timestamp, e.Value.Key}] += e.Value.Value
 		return nil
 	})
 }
@@ -75,7 +75,7 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 		"JoinWithin":               func(c keyedInts) keyedInts { return joinWithin(c, c, quarter) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			want, got := map[timedKey]int64{}, map[timedKey]int64{}
+			want, got := map[keyAtTime]int64{}, map[keyAtTime]int64{}
 			var p model.Pipeline
 			sumsInto(want, build(keyedDraws(&p, d)))
 			if _, err := (direct.Runner{Logger: quietly}).Run(t.Context(), &p); err != nil {

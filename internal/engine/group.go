@@ -271,6 +271,9 @@ type Both[A, B any] struct {
 	B []B
 }
 
+// reusedValues is up to how many values of a side a key of the next window gets the memory. Most keys of a join have few.
+const reusedValues = 4
+
 // Sender implements [ExchangeSpec].
 func (s *CoGroupSpec[K, A, B, O]) Sender(op *Op, port int) any {
 	if port == 0 {
@@ -289,8 +292,18 @@ func (s *CoGroupSpec[K, A, B, O]) Batch(_ *model.Node, port int) any {
 
 // Receiver implements [ExchangeSpec].
 func (s *CoGroupSpec[K, A, B, O]) Receiver(op *Op, outs [][]any) Receiver {
+	// The function of a join never sees the slices, and a window with one pane carries none of them on.
+	reuses := op.Node.Traits.Pairs && OnePane(windowingOf(op.Node))
 	fold := &cells.Fold[Both[A, B]]{
-		Init: func(into *Both[A, B]) { *into = Both[A, B]{} },
+		Reuses: reuses,
+		Init: func(into *Both[A, B]) {
+			if !reuses || max(cap(into.A), cap(into.B)) > reusedValues {
+				*into = Both[A, B]{}
+			}
+			clear(into.A)
+			clear(into.B)
+			into.A, into.B = into.A[:0], into.B[:0]
+		},
 		Merge: func(into, from *Both[A, B]) {
 			into.A = append(into.A, from.A...)
 			into.B = append(into.B, from.B...)

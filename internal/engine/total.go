@@ -26,6 +26,7 @@ type total struct {
 	order  []*totalSlice // of the last window; some may have been taken out since
 
 	former []*totalSlice // scratch
+	spare  []cells.Entry // the entries of the slice that was taken out last
 	seen   []uint64      // scratch: a bit for each entry of table
 }
 
@@ -96,7 +97,8 @@ func (t *total) moveTo(parts []model.Window, pending *cells.Windows) (load int) 
 }
 
 func (t *total) putIn(w model.Window, from *cells.Table) *totalSlice {
-	s := &totalSlice{window: w, table: from, entries: make([]cells.Entry, from.Len())}
+	s := &totalSlice{window: w, table: from, entries: slices.Grow(t.spare[:0], from.Len())[:from.Len()]}
+	t.spare = nil
 	t.slices[w] = s
 	t.acc.tables.merge(t.table, from, s.entries)
 	for _, j := range s.entries {
@@ -123,6 +125,7 @@ func (t *total) takeOut(s *totalSlice) {
 		}
 	}
 	delete(t.slices, s.window)
+	t.spare = s.entries
 	s.table, s.entries = nil, nil
 }
 

@@ -24,6 +24,8 @@ type Fold[A any] struct {
 	// Merge folds from into into, and does not change from. A combiner may change its first
 	// argument, so an accumulator that is still needed as it is may only ever be from.
 	Merge func(into, from *A)
+	// Reuses says that Init may keep the memory of an accumulator. Nothing else may refer to that once its slab is cleared.
+	Reuses bool
 }
 
 // Folds is a [Slab] for code that does not know the type of its accumulators.
@@ -52,6 +54,10 @@ func (s *Slab[A]) New(i Entry) {
 		s.at[i] = zero
 		return
 	}
+	if n := len(s.at); n < cap(s.at) { // Clear has emptied it
+		s.at = s.at[:n+1]
+		return
+	}
 	s.at = append(s.at, zero)
 }
 
@@ -77,10 +83,15 @@ func (s *Slab[A]) Merge(into Entry, other Folds, from Entry) {
 
 // Clear implements [Values].
 func (s *Slab[A]) Clear(keep bool) {
-	if keep {
+	switch {
+	case !keep:
+		s.at = nil
+	case s.f != nil && s.f.Reuses:
+		for i := range s.at {
+			s.f.Init(&s.at[i])
+		}
+	default:
 		clear(s.at)
-		s.at = s.at[:0]
-		return
 	}
-	s.at = nil
+	s.at = s.at[:0]
 }

@@ -13,7 +13,7 @@ type Windows struct {
 	make   func() (Keys, Values)
 	cell   *cell // nil: the cells live in memory only
 	tables map[model.Window]*Table
-	free   []*Table // tables to use again, for cells that live in memory only
+	free   []*Table // tables to use again
 
 	paged   *pagedWindows // nil: all entries are in memory
 	until   int64         // elements before the next one that is due
@@ -23,8 +23,12 @@ type Windows struct {
 	oldest, newest, at *Table
 }
 
-// freeTables bounds the tables kept for reuse. There is also at most one more of them than are open.
-const freeTables = 64
+// freeTables bounds the tables kept for reuse. Sources run apart and meet again, so the number of open windows changes all
+// the time. A table with more than smallTable entries is kept only while as many are open as are free.
+const (
+	freeTables = 64
+	smallTable = 4096
+)
 
 // OpenWindows opens cells by window. Make makes the index and the values of a window.
 func OpenWindows(d *Store, decl Declaration, make func() (Keys, Values)) *Windows {
@@ -53,10 +57,10 @@ func (ws *Windows) open(w model.Window) *Table {
 	if n := len(ws.free); n > 0 {
 		t, ws.free = ws.free[n-1], ws.free[:n-1]
 	} else {
-		t = &Table{cell: ws.cell, away: away{of: ws.paged}}
+		t = &Table{cell: ws.cell}
 		t.Keys, t.Values = ws.make()
 	}
-	t.window = w
+	t.window, t.away = w, away{of: ws.paged}
 	ws.tables[w] = t
 	if ws.cell != nil {
 		ws.link(t)
@@ -115,13 +119,18 @@ func (ws *Windows) Drop(w model.Window) {
 		return
 	}
 	delete(ws.tables, w)
-	if ws.cell == nil {
-		if len(ws.free) < freeTables && len(ws.free) <= len(ws.tables) {
-			t.Clear()
-			ws.free = append(ws.free, t)
-		}
-		return
+	if ws.cell != nil {
+		ws.dropSaved(t)
 	}
+	if len(ws.free) < freeTables && (t.Len() <= smallTable || ws.cell == nil && len(ws.free) <= len(ws.tables)) {
+		t.Clear()
+		t.marks, t.changed, t.frozen, t.at, t.saved = t.marks[:0], t.changed[:0], t.frozen[:0], 0, false
+		ws.free = append(ws.free, t)
+	}
+}
+
+// dropSaved removes a table from the saved state.
+func (ws *Windows) dropSaved(t *Table) {
 	ws.unlink(t)
 	d := ws.cell.Store
 	if d.frozen != 0 {
@@ -132,9 +141,9 @@ func (ws *Windows) Drop(w model.Window) {
 	case t.Len() <= fewEntries && t.Whole():
 		t.dropEach()
 	case ws.paged != nil:
-		ws.paged.dropLater(w)
+		ws.paged.dropLater(t.window)
 	default:
-		ws.cell.drop(&d.next, w)
+		ws.cell.drop(&d.next, t.window)
 	}
 	if ws.paged != nil {
 		ws.paged.leave(t)

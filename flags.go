@@ -61,7 +61,7 @@ func (o *Options) addCheckpointFlags(fs *flag.FlagSet) {
 	durationFlag(fs, &o.CheckpointTimeout, "checkpoint-timeout", "`duration` after which a checkpoint is given up, at least 1ms (default 10m)", time.Millisecond)
 	countFlag(fs, &o.CheckpointFailures, "checkpoint-failures", "how many checkpoints in a row may fail without the run failing (default 0)", 0)
 	countFlag(fs, &o.CheckpointRetain, "checkpoint-retain", "how many checkpoints are kept, at least 1 (default 2)", 1)
-	bytesFlag(fs, &o.StateMemory, "state-memory", "`bytes` of state by key to keep in memory, such as 256MB or 2GB (default 1GB)")
+	bytesFlag(fs, &o.StateMemory, "state-memory", "`bytes` of state to keep in memory, such as 256MB or 2GB (default 1GB)")
 	fs.StringVar(&o.Restore, "restore", o.Restore, "start from a savepoint, from the newest checkpoint of another state `folder`, or from the URL of shipped checkpoints; it is copied to -state-dir, which must have no state; with -runner=kafka: a new app begins with it; with -runner=distributed: the path of a savepoint of Flink")
 	fs.StringVar(&o.CheckpointShip, "checkpoint-ship", o.CheckpointShip, "`URL` of an object store that gets a copy of each checkpoint, in case this machine is lost (default none)")
 	fs.BoolVar(&o.CommitShipped, "commit-shipped", o.CommitShipped, "commit output only after its checkpoint was shipped")

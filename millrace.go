@@ -106,8 +106,7 @@ type Options struct {
 	// reading and writing at the new place. Otherwise such a pipeline is not started.
 	AllowChangedIO bool
 	// StateMemory is about how many bytes of the state directory's contents are kept in
-	// memory. Of cells by key, the recently used ones are kept. What is not counted is
-	// listed in docs/checkpoints.md. 0 is 1 GiB.
+	// memory. docs/checkpoints.md says which are kept, and what is not counted. 0 is 1 GiB.
 	StateMemory int64
 }
 

@@ -35,8 +35,8 @@ func (w Within) check() error {
 // Both collections must be in the global window. Set windows behind the join.
 //
 // State: each a until the watermark is After past it, and each b until it is Before past it. They may stay
-// longer by half of Before and After together, or by a second, and more if the watermark was far behind. All of it
-// is in memory.
+// longer by half of Before and After together, or by a second, and more if the watermark was far behind. With a state
+// directory, it may be larger than memory.
 func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
 	hash, err := hashOf[K]()
 	d := joinedByTime[K, A, B](a, b, "JoinWithin", errors.Join(required(fn == nil), within.check(), err), opts)

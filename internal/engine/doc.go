@@ -42,11 +42,11 @@
 // Its files are in groups. A file uses its own group and those before it, but keyed
 // and side do not use each other:
 //
-//   - queue: windows in the order in which they are due.
+//   - queue, queuepacked: windows in the order in which they are due.
 //   - task, op, pending, element, elements, exchange, updates, batch, reshuffle, dropped, watermark,
 //     inputs, barrier, source, reading, write, standing: a stage and its edges.
 //   - openwindows, merge, assign: the windows of an element, and the open windows of a key.
-//   - grouping, group, edge, bywindow, bywindowruns, paned, parts, lift, saved: the groupings.
+//   - grouping, group, edge, bywindow, total, paned, parts, lift, saved, savedfields: the groupings.
 //   - keyed, savedkeyed, upgradekeyed: a user's DoFn with state and timers.
 //   - side, savedside: side inputs.
 //   - published, sortedentries: tables for queries.

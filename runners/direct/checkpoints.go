@@ -34,7 +34,7 @@ type Checkpoints struct {
 	Tolerate int
 	// Retain is how many checkpoints are kept; 0 means 2.
 	Retain int
-	// Memory is about how many bytes all tasks together may use for state by key and for the
+	// Memory is about how many bytes all tasks together may use for state and for the
 	// cache of state on disk; 0 means [DefaultMemory].
 	Memory int64
 

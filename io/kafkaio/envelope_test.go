@@ -8,11 +8,13 @@ import (
 	"hash/crc32"
 	"math"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -309,5 +311,23 @@ func TestARecordInAnEnvelopeCostsNoAllocation(t *testing.T) {
 		errs = errors.Join(errs, err)
 	}); n > 0 || errs != nil || r.next != 1100 {
 		t.Errorf("100 records cost %v allocations, and the reader is at %d with %v", n, r.next, errs)
+	}
+}
+
+// MaxBufferedBytes counts only what waits. The answer also has aborted batches, and those of other partitions.
+func TestCompressedTransactionsThatWaitKeepNoAnswerInMemory(t *testing.T) {
+	marker := encodeBatch(kmsg.RecordBatch{
+		FirstOffset: 100, Attributes: transactionBit | controlBit, NumRecords: 1,
+		Records: encodeRecords(kmsg.Record{Key: []byte{0, 0, 0, 1}, Value: make([]byte, 6)}),
+	}, kgo.NoCompression())
+	p := enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: append(plainBatch(0, 100, kgo.ZstdCompression()), marker...)})
+	answer := weak.Make(&p.RecordBatches[0])
+	got, _ := process(p, 0, kgo.ReadCommitted())
+	r := readerOf(got, 0, -1)
+	if runtime.GC(); answer.Value() != nil {
+		t.Error("the queue keeps the answer in memory")
+	}
+	if all, err := readAll(t, r, 7); len(all) != 100 || err != nil || r.next != 101 {
+		t.Errorf("after %d records, the reader is at %d with %v", len(all), r.next, err)
 	}
 }

@@ -278,8 +278,11 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 	const overhead = 160 // of a record, beside what the user put into it
 	var size int64
 	for _, r := range p.Records {
-		if isEnvelope(r) && codecOf(r.Value) != kgo.CodecNone {
-			r.Key, r.Value = envelopeKey, bytes.Clone(r.Value) // or it would keep the whole answer in memory while it waits
+		switch { // or these would keep the whole answer in memory while they wait
+		case r.Attrs.IsControl():
+			r.Key, r.Value = nil, nil
+		case isEnvelope(r) && codecOf(r.Value) != kgo.CodecNone:
+			r.Key, r.Value = envelopeKey, bytes.Clone(r.Value)
 		}
 		size += overhead + int64(len(r.Key)+len(r.Value))
 		for i := range r.Headers {

@@ -235,9 +235,12 @@ func (u *unit) piece() (due model.Timestamp, err error) {
 	if err == nil {
 		err = g.Fire(now)
 	}
-	reads := !u.full(u.s.flow.share()) && u.s.flow.open() && !u.s.still()
+	reads := !u.full(u.s.flow.share()) && u.s.flow.open() && !u.s.still() && (r == nil || !g.TakesFirst(now))
 	if err == nil && reads {
-		err = g.Read(now)
+		began := time.Now()
+		if err = g.Read(now); u.s.script == nil { // each run of a script must do the same
+			g.ReadTook(time.Since(began))
+		}
 	}
 	if due = g.Due(reads); r != nil || due <= now {
 		due = model.MinTimestamp

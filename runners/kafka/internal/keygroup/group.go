@@ -39,6 +39,7 @@ type Group struct {
 	stages []*stage
 	now    model.Timestamp
 	books  books
+	pace   pace
 
 	next       int64          // the offset of the next record
 	unfinished map[int][]byte // the beginning of a frame, by sender
@@ -75,7 +76,7 @@ type stage struct {
 // Open makes a key group go on from what it has saved. It takes over the values.
 func Open(p *Plan, host Host, index int, saved journal.Saved) (*Group, error) {
 	g := &Group{
-		plan: p, host: host, index: index, now: model.MinTimestamp, books: newBooks(saved),
+		plan: p, host: host, index: index, now: model.MinTimestamp, books: newBooks(saved), pace: pace{most: pollElements, takesUntil: model.MinTimestamp},
 		unfinished: map[int][]byte{}, versions: map[uint64]translation{}, sent: make([][][]byte, p.Groups),
 		took: true, dirty: true, urgent: true, // what its forerunner has told may be news to this version
 	}

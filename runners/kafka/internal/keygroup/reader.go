@@ -168,7 +168,7 @@ func (g *Group) Woken() {
 
 // Read reads some elements of each source that is due, except of those that [Group.Play] reads.
 func (g *Group) Read(now model.Timestamp) error {
-	g.now = max(g.now, now)
+	g.now, g.pace.polled = max(g.now, now), 0
 	for _, s := range g.stages {
 		r := s.reader
 		if r == nil || r.due() > g.now || g.crowded() {
@@ -198,9 +198,6 @@ func (g *Group) Play(stage int, now model.Timestamp) (until model.Timestamp, don
 	return until, s.reader.done(), err
 }
 
-// pollElements is how many elements are read before the key group looks for other work.
-const pollElements = 2048
-
 func (g *Group) poll(s *stage) error {
 	r := s.reader
 	return g.use(s, func(t *blocks.Task) error {
@@ -211,8 +208,9 @@ func (g *Group) poll(s *stage) error {
 			r.saved.Begun++
 		}
 		before := t.Engine().ReadCount()
-		status, err := t.Poll(pollElements)
-		r.saved.Elements += t.Engine().ReadCount() - before
+		status, err := t.Poll(g.pace.most)
+		polled := t.Engine().ReadCount() - before
+		r.saved.Elements, g.pace.polled = r.saved.Elements+polled, max(g.pace.polled, int(polled))
 		if r.open, r.resume = t.Engine().Readers(), model.MinTimestamp; status.ResumeAfter > 0 {
 			r.resume = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
 		}

@@ -94,7 +94,11 @@ func (o Options) checkKafka() error {
 		return d.flag == "-restore" || d.flag == "-checkpoint-ship" || d.flag == "-set-aside"
 	}
 	if set := flagsSet(slices.DeleteFunc(o.notForKafka(), takes)); set != "" {
-		return fmt.Errorf("-runner=%s takes no %s; leave it out, or use the direct runner. The state is in memory and in topics, each step is durable, and each key group has a goroutine", kafkaRunner, set)
+		err := fmt.Errorf("-runner=%s takes no %s; leave it out, or use the direct runner. The state is in memory and in topics, each step is durable, and each key group has a goroutine", kafkaRunner, set)
+		if o.StateDir != "" {
+			err = fmt.Errorf("%w. To go on from that directory, say -restore %s", err, o.StateDir)
+		}
+		return err
 	}
 	return o.kafka().Check()
 }

@@ -46,7 +46,11 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "; %d checkpoints, the last in %v", c.Taken, c.Last.Round(time.Millisecond))
 	}
 	if p := r.Checkpoints.Paging; p.Evicted > 0 || p.Over > 0 {
-		fmt.Fprintf(&b, "; %d MB of %d for state in use, %d entries written out and %d read back", p.Resident>>20, p.Budget>>20, p.Evicted, p.Loaded)
+		unit, shift := "MB", 20
+		if p.Budget < 10<<20 {
+			unit, shift = "kB", 10
+		}
+		fmt.Fprintf(&b, "; %d %s of %d for state in use, %d entries written out and %d read back", p.Resident>>shift, unit, p.Budget>>shift, p.Evicted, p.Loaded)
 		if p.Over > 0 {
 			fmt.Fprintf(&b, ", %d times over", p.Over)
 		}

@@ -63,6 +63,7 @@ type Judge struct {
 	// These are of the attempt under way.
 	attempt int
 	past    []sample // of the last minute, the oldest first
+	here    []int    // the tasks that the samples have counted
 	marks   []mark   // by stage
 	calls   map[[2]int]call
 	splits  map[splitID]*splitWatch
@@ -110,6 +111,21 @@ func NewJudge(pl *plan.Plan, log *slog.Logger) *Judge {
 // A Verdict is a report with what a judge has added. It is not changed any more.
 type Verdict struct{ report runners.Report }
 
+// noteTasks forgets the samples if tasks have come to the process, or left it. What they bring along is no trend.
+func (j *Judge) noteTasks(tasks [][]Task) {
+	var here []int
+	for _, stage := range tasks[:min(1, len(tasks))] {
+		for i, t := range stage {
+			if !t.Elsewhere {
+				here = append(here, i)
+			}
+		}
+	}
+	if !slices.Equal(here, j.here) {
+		j.here, j.past = here, nil
+	}
+}
+
 // Look takes a sight, about one each second. It takes over the report in it.
 func (j *Judge) Look(s Sight) *Verdict {
 	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.marks == nil {
@@ -118,6 +134,7 @@ func (j *Judge) Look(s Sight) *Verdict {
 	}
 	t := &trial{Judge: j, Sight: s, now: s.Report.Now, holders: map[[2]int]engine.Holder{}}
 	if s.Tasks != nil {
+		j.noteTasks(s.Tasks)
 		t.sample()
 		t.rates()
 		t.watchMarks()

@@ -188,7 +188,7 @@ func (j *job) whyWait(e *errand) (why, do string) {
 	if e != nil {
 		return fmt.Sprintf("other members have the key groups of %s; this one %s when they have all left", j.App, e.does), "stop them, unless they do the same"
 	}
-	return fmt.Sprintf("members with another pipeline have the key groups of %s; this one takes over when they have all left", j.App),
+	return fmt.Sprintf("members with another pipeline have the key groups of %s, or one that restores, saves or drains it; this one takes over when they have all left", j.App),
 		"stop them if this is an upgrade; nothing, if one of them restores, saves or drains the app; if it is another program, give it another -app"
 }
 

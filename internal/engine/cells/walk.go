@@ -3,7 +3,6 @@ package cells
 import (
 	"bytes"
 	"cmp"
-	"container/heap"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -53,7 +52,7 @@ func (ws *Windows) Walk(windows []model.Window) *Walk {
 			k.next = append(k.next, in)
 		}
 	}
-	heap.Init(&k.next)
+	slices.SortFunc(k.next, (*walker).compare) // which makes a heap
 	return k
 }
 
@@ -96,11 +95,11 @@ func (k *Walk) merge(into *Table) error {
 		if err := k.take(k.next[0]); err != nil {
 			return err
 		}
-		if k.next[0].look() {
-			heap.Fix(&k.next, 0)
-		} else {
-			heap.Pop(&k.next)
+		if last := len(k.next) - 1; !k.next[0].look() {
+			k.next[0] = k.next[last]
+			k.next = k.next[:last]
 		}
+		k.next.sink()
 	}
 	return nil
 }
@@ -159,21 +158,22 @@ func (w *walker) look() bool {
 	return w.key != nil
 }
 
-// walkers is a heap, by key and order.
+func (w *walker) compare(o *walker) int { return cmp.Or(bytes.Compare(w.key, o.key), w.order-o.order) }
+
+// walkers is a heap.
 type walkers []*walker
 
-func (h walkers) Len() int      { return len(h) }
-func (h walkers) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *walkers) Push(x any)   { *h = append(*h, x.(*walker)) }
-
-func (h walkers) Less(i, j int) bool {
-	return cmp.Or(bytes.Compare(h[i].key, h[j].key), h[i].order-h[j].order) < 0
-}
-
-func (h *walkers) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
+// sink moves the first walker down to its place.
+func (h walkers) sink() {
+	for at, child := 0, 1; child < len(h); at, child = child, 2*child+1 {
+		if child+1 < len(h) && h[child+1].compare(h[child]) < 0 {
+			child++
+		}
+		if h[at].compare(h[child]) < 0 {
+			return
+		}
+		h[at], h[child] = h[child], h[at]
+	}
 }
 
 // sorted goes through the entries that a table has in memory, in the order of their saved keys. It encodes and sorts one key

@@ -1,0 +1,39 @@
+package kafka_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/reports"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A key group brings its counts and its backlog along. A member must not take them for growth.
+func TestWhatAKeyGroupBringsAlongIsNoTrend(t *testing.T) {
+	var p model.Pipeline
+	transforms.Create(&p, int64(1))
+	pl, err := plan.New(&p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	judge := reports.NewJudge(pl, slog.New(slog.DiscardHandler))
+	rate := func(second int, elements int64, hasBoth bool) float64 {
+		report := func() runners.Report {
+			return runners.Report{
+				Now: time.Unix(int64(second), 0), Elapsed: time.Hour, Member: &runners.MemberReport{},
+				Stages: []runners.StageReport{{Transforms: []string{"Create"}, Elements: elements}},
+			}
+		}
+		r := report()
+		judge.Look(reports.Sight{Report: report(), Tasks: [][]reports.Task{{{}, {Elsewhere: !hasBoth}}}}).Add(&r, true)
+		return r.Stages[0].PerSecond
+	}
+	rate(0, 0, false)
+	if before, _, after := rate(1, 10, false), rate(2, 5000, true), rate(3, 5020, true); before != 10 || after != 20 {
+		t.Errorf("%v elements a second before a key group came, and %v after; want 10 and 20", before, after)
+	}
+}

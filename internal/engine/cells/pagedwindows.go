@@ -147,6 +147,7 @@ func (t *Table) Fetch(hash uint64, key any) (i Entry, found bool) {
 		return 0, false
 	}
 	t.arrived = true
+	t.cell.room.rows++ // its element may not be kept, and nothing else counts it then
 	if _, err := t.cell.scanKey(t.of.key[t.cell.headBytes()+groupBytes:], t.Keys); err != nil {
 		t.cell.fail(err)
 		return 0, false

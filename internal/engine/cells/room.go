@@ -59,9 +59,13 @@ func (d *Store) RelieveWindows() (lost bool) {
 	case r.fetched > thrashBytes*r.rows:
 		r.tolerated, r.rows, r.fetched = n+n/4, 0, 0
 	default:
-		d.evictWindows(budget - budget/8)
+		most := budget - budget/8
+		d.evictWindows(most)
 		n, lost = r.bytes(), true
-		r.tolerated, r.rows, r.fetched = n+budget/8, 0, 0 // what a Walk reads has stayed
+		r.tolerated, r.rows, r.fetched = 0, 0, 0
+		if n > most { // what a Walk reads has stayed
+			r.tolerated = n + budget/8
+		}
 	}
 	d.paging.Resident = n
 	return lost

@@ -1,0 +1,148 @@
+package savepoints_test
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/fit"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka/internal/journal"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/savepoints"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+const numbers, keys = 6000, 40
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// A counter is a source and its only reader. It has no end, and closes read once it has emitted all numbers.
+type counter struct {
+	read chan struct{}
+	next int
+}
+
+func (*counter) Bounded() bool              { return false }
+func (*counter) Position() source.Split     { return source.Split{ID: "all"} }
+func (*counter) Watermark() model.Timestamp { return 0 }
+func (*counter) Progress() source.Progress  { return source.Progress{} }
+func (*counter) Close() error               { return nil }
+
+func (c *counter) Splits(context.Context, int) ([]source.Split, error) {
+	return []source.Split{c.Position()}, nil
+}
+
+func (c *counter) Open(context.Context, source.Split) (source.Reader[int], error) { return c, nil }
+
+func (c *counter) Read(_ context.Context, limit int, emit func(*int, model.Timestamp)) (source.Status, error) {
+	if c.next == numbers {
+		return source.Status{ResumeAfter: time.Hour}, nil
+	}
+	for ; limit > 0 && c.next < numbers; limit-- {
+		emit(new(c.next), model.Timestamp(c.next))
+		c.next++
+	}
+	if c.next == numbers {
+		close(c.read)
+	}
+	return source.Status{}, nil
+}
+
+// grouped groups the numbers in two windows, and appends each group to got.
+func grouped(c *counter, got map[int][]int) *model.Pipeline {
+	var p model.Pipeline
+	keyed := transforms.KeyBy(transforms.Read(&p, source.Source[int](c)), func(n int) int { return n % keys })
+	halves := model.WindowingStrategy{Windows: windowing.Fixed{Size: numbers / 2 * time.Microsecond}}
+	transforms.Map(transforms.GroupByKey(transforms.Window(keyed, halves)), func(g model.KV[int, iter.Seq[int]]) int {
+		got[g.Key] = slices.AppendSeq(got[g.Key], g.Value)
+		return g.Key
+	})
+	return &p
+}
+
+// inParts counts the entries of a state directory whose values go on in parts. These begin with 255.
+func inParts(t *testing.T, dir string) (n int) {
+	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries := store.Entries(nil, nil)
+	for entries.Next() {
+		if v := entries.Value(); len(v) > 0 && v[0] == 255 {
+			n++
+		}
+	}
+	if err := errors.Join(entries.Close(), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// stateIn returns the log of the one stage that has state in a snapshot.
+func stateIn(s *keygroup.Snapshot) []byte {
+	for e := []byte(s.Values); len(e) > 0; {
+		name, rest, _ := journal.CutBytes(e[1:])
+		value, rest, _ := journal.CutBytes(rest)
+		if e = rest; strings.HasPrefix(string(name), "state ") {
+			return value
+		}
+	}
+	return nil
+}
+
+func TestKeyGroupsGetTheGroupsThatWereSavedInParts(t *testing.T) {
+	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
+	r := direct.Runner{Parallelism: 3, Logger: quiet, Stop: c.read, Checkpoints: direct.Checkpoints{Dir: dir, Memory: 1 << 15}}
+	if _, err := r.Run(t.Context(), grouped(c, nil)); !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
+	if n := inParts(t, dir); n < keys {
+		t.Fatalf("only %d groups have parts", n)
+	}
+	want := map[int][]int{}
+	for n := range numbers {
+		want[n%keys] = append(want[n%keys], n)
+	}
+	for _, groups := range []int{1, 8, cells.DefaultKeyGroups} {
+		got := map[int][]int{}
+		p := grouped(c, got)
+		job, err := blocks.NewJob(p, groups)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, err := savepoints.Find(t.Context(), dir, p, fit.Options{}, quiet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = found.Import(t.Context(), job, filepath.Join(t.TempDir(), "copy"), func(group int, s *keygroup.Snapshot) error {
+			task, err := job.Open(t.Context(), 1, group, stateIn(s))
+			if err != nil {
+				return err
+			}
+			return errors.Join(task.Advance(0, model.MaxTimestamp), task.Close())
+		})
+		if err := errors.Join(err, found.Check(groups), found.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if !maps.EqualFunc(got, want, slices.Equal) {
+			t.Errorf("%d key groups have %d keys, and the first one has %v", groups, len(got), got[0])
+		}
+	}
+}

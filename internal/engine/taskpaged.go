@@ -47,6 +47,9 @@ func (t *Task) relieve(relieve func()) {
 // Paused reports whether the task has paused. Until [Task.Resume] ends that, the host may only save its cells.
 func (t *Task) Paused() bool { return t.pause.on }
 
+// PausedInTimers reports whether the task has paused in a step of processing time.
+func (t *Task) PausedInTimers() bool { return t.pause.on && t.pause.port == processingTime }
+
 // Resume goes on with what a paused task has left, unless it is still crowded. It may pause again.
 func (t *Task) Resume() error {
 	if t.err == nil && t.pause.on && !t.mustPause() {

@@ -29,6 +29,10 @@ const (
 	saved      = "internal/engine/saved.go"
 	panedPaged = "internal/engine/panedpaged.go"
 	pending    = "internal/engine/pending.go"
+	byWindows  = "internal/engine/cells/pagedwindows.go"
+	parts      = "internal/engine/cells/parts.go"
+	walks      = "internal/engine/cells/walk.go"
+	rooms      = "internal/engine/cells/room.go"
 )
 
 func bug(name, file, old, replaced string) mutant.Bug {
@@ -117,11 +121,27 @@ var mutations = []mutant.Bug{
 	bug("that cells were let go of is forgotten as others leave memory", evicts,
 		"Backing.Write(&d.next)", "Backing.Write(&Changes{batch: batch{puts: d.next.puts, bytes: d.next.bytes}})"),
 	bug("a cell is taken from the disk while a checkpoint needs it there", "internal/engine/cells/paged.go",
-		"p.taker != nil && !p.cell.unsettled {", "p.taker != nil {"),
+		"d.taker != nil && changes && !d.unsettled {", "d.taker != nil && changes {"),
 	bug("a checkpoint lacks the cells that only the logs have", commits,
 		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
+
+	// Bugs in windows that leave memory.
+	bug("a part is not counted", parts, "		t.setParts(i, n+1)\n", "		t.setParts(i, n)\n"),
+	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(Folds).Start(i)\n", ""),
+	bug("an entry that comes back forgets its parts", byWindows, "	t.setParts(i, parts)\n", "	_ = parts\n"),
+	bug("a walk prefers the value on the disk to that in memory", walks,
+		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
+	bug("a table that has evicted is taken for whole", byWindows, "	t.setStored(true)\n", ""),
+	bug("a table evicts while it is walked", rooms, "if !t.walked && t.Len() > 0 {", "if t.Len() > 0 {"),
+	bug("windows leave memory while a checkpoint is under way", rooms, "r.tolerated) || d.unsettled:", "r.tolerated):"),
+	bug("values become parts while a checkpoint is under way", rooms, "if !d.unsettled && !r.walking {", "if !r.walking {"),
+	bug("the drop of a window is not in the next checkpoint", windows, "		ws.paged.dropNow(&ws.cell.saving)\n", "		ws.paged.dropNow(new(Changes))\n"),
+	bug("a window is read only as far as the first read ahead", "internal/engine/cells/warm.go",
+		"			r.from = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
+	bug("JoinWithin looks only at keys in memory", "internal/engine/within.go", "if !found && t.Stored() {", "if false {"),
+	bug("JoinWithin reads a key from the disk as if to change it", byWindows, "if !t.get(hash, key, false) {", "if !t.get(hash, key, true) {"),
 }
 
 // TestMutationsAreUpToDate checks that the source still has the text of every mutation.

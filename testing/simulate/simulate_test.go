@@ -19,6 +19,10 @@ func TestSimulatedPipelinesLoseAndDoubleNothing(t *testing.T) {
 	simulated(t, slices.Concat(pipelines, orderPipelines), 0)
 }
 
+func TestSimulatedPipelinesThatPageLoseAndDoubleNothing(t *testing.T) {
+	simulated(t, pagedPipelines, 2000)
+}
+
 func TestSimulatedVerbsLoseAndDoubleNothing(t *testing.T) {
 	simulated(t, slices.Concat(tablePipelines, joinPipelines, verbPipelines, samplePipelines), 1000)
 }

@@ -188,8 +188,10 @@ func (t *task) process(o orders) error {
 		}
 	}
 	if !o.saves { // timers would emit, also on the way to a barrier
+		// After timers, messages have their turn. Else timers that are always due would keep them out, and each barrier.
+		yields := t.PausedInTimers() && len(o.messages) > 0
 		err := t.Resume()
-		if err == nil && !t.Paused() {
+		if err == nil && !t.Paused() && !yields {
 			err = t.AdvanceProcessingTime(o.now)
 		}
 		if err != nil {

@@ -1,0 +1,123 @@
+package simulate_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/testing/simulate"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// pagedPipelines have windows that outgrow the memory of most simulated processes, and groups that are saved in parts.
+// Each word is in one split, so the order of its values is compared, too.
+var pagedPipelines = []pipeline{
+	{name: "large groups in sliding windows", build: func(p *model.Pipeline) {
+		sliding := windowing.Sliding{Size: time.Minute, Every: 30 * time.Second}
+		listNumbers(transforms.Window(seen(p, inOneSplit(120, 1)), in(sliding)), func(s sighting) int { return s.N })
+	}},
+	{name: "large groups with late elements", build: func(p *model.Pipeline) {
+		s := model.WindowingStrategy{Windows: windowing.Fixed{Size: 20 * time.Second}, Panes: model.Accumulating, Lateness: time.Hour}
+		groups := transforms.GroupByKey(transforms.Window(stragglers(p, 90, 5), s))
+		simulate.Output(transforms.Map(groups, func(g model.KV[string, iter.Seq[sighting]]) model.KV[string, int64] {
+			sum := int64(0)
+			for s := range g.Value {
+				sum += int64(s.N)
+			}
+			return model.KVOf(g.Key, sum)
+		}), simulate.Latest(wordOf))
+	}},
+	{
+		name:  "large groups of an earlier version",
+		build: groupedAs(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
+		later: groupedAs(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
+	},
+	{name: "a join of large groups", build: func(p *model.Pipeline) {
+		long := in(windowing.Fixed{Size: 40 * time.Second})
+		a, b := transforms.Window(seen(p, inOneSplit(80, 2)), long), transforms.Window(seen(p, inOneSplit(50, 3)), long)
+		simulate.Output(transforms.CoGroup(a, b, func(word string, a, b []sighting, emit func(string)) { emit(fmt.Sprint(word, a, b)) }))
+	}},
+	{name: "sums of many keys, and a stage behind them", build: func(p *model.Pipeline) {
+		numbers := transforms.FlatMap(transforms.Values(seen(p, sightings(40, 4))), func(s sighting) iter.Seq[model.KV[int, int]] {
+			var list []model.KV[int, int]
+			for k := range 6 {
+				list = append(list, model.KVOf((5*s.N+k)%24, s.N))
+			}
+			return slices.Values(list)
+		})
+		sliding := in(windowing.Sliding{Size: 16 * time.Second, Every: 4 * time.Second})
+		simulate.Output(transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(numbers, sliding), transforms.Sum[int])))
+	}},
+	{name: "JoinWithin", build: sightingsWithin(near)},
+}
+
+// listNumbers has the numbers of each group, in their order.
+func listNumbers[V any](c model.PCollection[model.KV[string, V]], number func(V) int) {
+	simulate.Output(transforms.Map(transforms.GroupByKey(c), func(g model.KV[string, iter.Seq[V]]) string {
+		var numbers []int
+		for v := range g.Value {
+			numbers = append(numbers, number(v))
+		}
+		return fmt.Sprint(g.Key, numbers)
+	}))
+}
+
+// groupedAs groups sightings as values of another type. After an upgrade, the parts of one key have different schemas.
+func groupedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		values := transforms.Map(seen(p, inOneSplit(100, 6)), func(kv model.KV[string, sighting]) model.KV[string, V] {
+			return model.KVOf(kv.Key, value(kv.Value))
+		})
+		listNumbers(transforms.Window(values, in(windowing.Fixed{Size: time.Minute})), number)
+	}
+}
+
+// Each beat fills the outbox, so the task pauses, and the next beat is due when it goes on.
+func TestTimersThatAreAlwaysDueLeaveTheInputItsTurn(t *testing.T) {
+	// One task, with batches and mailboxes of one. The stages take steps at random, as if each had a worker.
+	const schedule = "0@0 setup 1 128; 0@1 shuffle 1000000 1"
+	simulate.Run(t, func(p *model.Pipeline) {
+		in := transforms.Read(p, simulate.Stream[string]{Events: slices.Repeat(events(1, 1), 8), Partitions: 1})
+		beats := transforms.ParDoKeyed(byWord(in), &heart{next: state.NewProcessingTimer("next")})
+		simulate.Output(transforms.Filter(transforms.Reshuffle(beats), func(s string) bool { return s != "" }))
+	}, simulate.Replay(schedule))
+}
+
+// A heart passes its elements on. Between them it emits "", a little faster than one message a step can take away.
+type heart struct {
+	next  state.ProcessingTimer
+	beats int // since the last element
+}
+
+const beat = 450 * time.Microsecond
+
+func (h *heart) Cells() []state.Cell { return []state.Cell{h.next} }
+
+func (h *heart) Process(_ context.Context, e *transforms.Keyed[string, string], out transforms.Output[string]) error {
+	h.beats = 0
+	h.next.Set(e, state.Now(e).Add(beat))
+	out.Emit(e.Value)
+	return nil
+}
+
+func (h *heart) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[string]) error {
+	if h.beats++; h.beats > 10_000 {
+		return errors.New("the task takes no more input")
+	}
+	h.next.Set(f, state.Now(f).Add(beat))
+	for range 4 {
+		out.Emit("")
+	}
+	return nil
+}
+
+func (*heart) OnWindowExpiration(context.Context, *transforms.Firing[string], transforms.Output[string]) error {
+	return nil
+}

@@ -4,6 +4,7 @@ const (
 	blockLog   = "internal/blocks/log.go"
 	blockTask  = "internal/blocks/task.go"
 	byWindow   = "internal/engine/bywindow.go"
+	winPaged   = "internal/engine/bywindowpaged.go"
 	edge       = "internal/engine/edge.go"
 	evict      = "internal/engine/cells/evict.go"
 	exchange   = "internal/engine/exchange.go"
@@ -34,6 +35,9 @@ var totalMutations = []mutation{
 	{"total: a late key is not counted", []change{{totals, "if int(i) == len(s.entries) {", "if false {"}}},
 	{"total: late panes share its accumulators", []change{{totals, "if t.copies == nil {", "if true {"}}},
 	{"total: a key fires once for each slice", []change{{totals, "			seen[j/64] |= bit\n", ""}}},
+	{"total: it is kept when its slices have evicted", []change{
+		{winPaged, "	if g.op.relieveWindows() {\n		g.forgetTotal()\n	}\n", "	g.op.relieveWindows()\n"},
+		{byWindow, "		g.forgetTotal()\n", ""}}},
 	{"total: a count adds what it is to take out", []change{{combiners, "Unmerge(a, b int64) int64 { return a - b }", "Unmerge(a, b int64) int64 { return a + b }"}}},
 	{"total: a sum takes out the wrong way round", []change{{combiners, "Unmerge(a, b N) N { return a - b }", "Unmerge(a, b N) N { return b - a }"}}},
 }
@@ -89,8 +93,9 @@ var mutations = []mutation{
 	{"the lift counts what it folds as one element", []change{{lift, "N: v.n,", "N: 1,"}}},
 
 	// Bugs in windows that keys share.
-	{"by window: what comes right at the end is on time", []change{{byWindow,
-		"if s.End <= g.watermark {", "if s.End < g.watermark {"}}},
+	{"by window: what comes right at the end is on time", []change{
+		{byWindow, "if s.End <= g.watermark ||", "if s.End < g.watermark ||"},
+		{winPaged, "if s.End <= g.watermark {", "if s.End < g.watermark {"}}},
 	{"by window: a window that ends right at the watermark is still to fire", []change{{byWindow,
 		"case w.End > g.watermark:\n			kept", "case w.End >= g.watermark:\n			kept"}}},
 	{"by window: what comes right at the expiry is taken", []change{{byWindow,

@@ -36,11 +36,13 @@ func numbersAt(begun time.Time, times ...time.Duration) *numbers {
 // once more for ten minutes. It returns what the last run said.
 func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, begun time.Time) *model.Pipeline) (out *byTheClock) {
 	t.Helper()
+	// Sources read each second, and a watermark by the clock is that of the last read. A stop at the same instant might come first.
+	const afterTheRead = time.Millisecond
 	fs, begun := vfs.NewMem(), time.Now()
 	for _, r := range []struct{ ahead, lasts time.Duration }{{ahead, 30 * time.Second}, {0, 5 * time.Second}, {0, 10 * time.Minute}} {
 		out = &byTheClock{}
 		runner := savedIn(fs).By(newWall(r.ahead).read)
-		runner.Stop, runner.SourceBatch = after(r.lasts), 1
+		runner.Stop, runner.SourceBatch = after(r.lasts+afterTheRead), 1
 		if _, err := runner.Run(t.Context(), build(out, begun)); !errors.Is(err, runners.ErrStopped) {
 			t.Fatal(err)
 		}

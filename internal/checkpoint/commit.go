@@ -88,7 +88,10 @@ func (s *Store) prepare(m *Manifest, dir string) (*Manifest, string, error) {
 	}
 	c := *m
 	c.Format, c.KeyGroups = Format, s.o.KeyGroups
-	if c.Draining {
+	switch {
+	case s.format4 || s.base != nil && s.base.manifest.Format == cellsFormat:
+		c.Format = cellsFormat
+	case c.Draining:
 		c.Format = drainingFormat
 	}
 	var err error

@@ -15,13 +15,15 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// Formats of manifests. This version reads both.
+// Formats of manifests. This version reads all of them.
 const (
 	// Format is the one that this version writes.
 	Format = 2
 	// drainingFormat is that of a checkpoint with Draining. Versions that know only Format would read on
 	// from it, and skip input. So they refuse it.
 	drainingFormat = 3
+	// cellsFormat is that of a checkpoint with cells that older versions would pass over ([Changes]), and of all after it.
+	cellsFormat = 4
 )
 
 // A Manifest describes a checkpoint, and lists its files. [Store.Commit] sets Format,
@@ -315,8 +317,8 @@ func decode(b []byte) (*Manifest, error) {
 	if head.Format < Format {
 		return nil, fmt.Errorf("%w: it has format %d, and this one reads format %d", ErrOlder, head.Format, Format)
 	}
-	if head.Format > drainingFormat {
-		return nil, fmt.Errorf("%w: it has format %d, and this one reads formats up to %d", ErrNewer, head.Format, drainingFormat)
+	if head.Format > cellsFormat {
+		return nil, fmt.Errorf("%w: it has format %d, and this one reads formats up to %d", ErrNewer, head.Format, cellsFormat)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {

@@ -14,10 +14,19 @@ import (
 // Changes are what a task changed since the last checkpoint. Drops removes ranges of keys,
 // from start up to end. Then Gone removes keys, and then Puts adds entries. The bytes are
 // valid during the iteration only.
+//
+// If they have a method Format4 that returns true, the next checkpoint gets that format.
 type Changes interface {
 	Drops() iter.Seq2[[]byte, []byte]
 	Gone() iter.Seq[[]byte]
 	Puts() iter.Seq2[[]byte, []byte]
+}
+
+// noteFormat notes the format that c needs.
+func (s *Store) noteFormat(c Changes) {
+	if c, ok := c.(interface{ Format4() bool }); ok && c.Format4() {
+		s.format4 = true
+	}
 }
 
 // pending gathers changes until they are written as one table. A later change

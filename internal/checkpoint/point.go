@@ -20,6 +20,7 @@ func (s *Store) Write(c Changes) error {
 	if s.closed {
 		return s.errClosed()
 	}
+	s.noteFormat(c)
 	return s.wrap("writing cells", s.writeCells(c))
 }
 

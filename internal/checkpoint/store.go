@@ -70,6 +70,7 @@ type Store struct {
 	last    string   // the name of the file that says so, or ""
 	scans   int      // how many are going on
 	begun   bool     // the state is read; live may compact
+	format4 bool     // some changes needed it
 
 	bytes atomic.Int64 // the size of base
 
@@ -252,6 +253,7 @@ func (s *Store) Apply(c Changes) error {
 	if s.closed {
 		return s.errClosed()
 	}
+	s.noteFormat(c)
 	return s.wrap("applying changes", s.apply(c))
 }
 

@@ -130,6 +130,7 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 		queued:    map[model.Window]struct{}{},
 		ending:    map[model.Window][]model.Window{},
 	}
+	g.pending.Reuses = acc.reuses
 	keys, values := accs()
 	g.merged = cells.OpenTable(nil, cells.Declaration{}, keys, values)
 	g.total = newTotal(&g.acc)
@@ -341,7 +342,15 @@ func (g *byWindow) fired(w model.Window) {
 		g.drop(s)
 	}
 	delete(g.ending, w)
-	g.merged.Clear()
+	g.clearMerged()
+}
+
+func (g *byWindow) clearMerged() {
+	if g.acc.reuses {
+		g.merged.Reuse()
+	} else {
+		g.merged.Clear()
+	}
 }
 
 // enter notes that the combiner is about to work on the slices of w.

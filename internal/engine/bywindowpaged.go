@@ -16,7 +16,7 @@ type windowWalk struct {
 
 // pendingKind describes the accumulators of slices. Sliding windows need room for a total or for merged slices, too.
 func pendingKind(acc *accumulate, slides bool) cells.ValueKind {
-	kind := cells.ValueKind{Type: acc.value, Appends: acc.appends}
+	kind := cells.ValueKind{Type: acc.value, Merges: true, Appends: acc.appends}
 	if slides {
 		kind.Beside = 8 + int(acc.value.Size())
 	}
@@ -55,7 +55,7 @@ func (g *byWindow) walkOn() {
 	if g.walk.Next(g.merged) {
 		g.op.worked(g.merged.Len())
 		g.fireTable(w, g.merged, nil, g.walk.shared)
-		g.merged.Clear()
+		g.clearMerged()
 		return
 	}
 	g.walk = windowWalk{}

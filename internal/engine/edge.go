@@ -30,6 +30,7 @@ type accumulate struct {
 	said   saidForm
 	// appends says that an accumulator keeps all its values.
 	appends bool
+	reuses  bool // see cells.Fold
 	// guesses reports whether a pane, if it came before the end of its window, would say of values that they have no
 	// match. It is nil if panes never say so.
 	guesses func(accs cells.Folds, a cells.Entry) bool
@@ -38,11 +39,12 @@ type accumulate struct {
 // folding returns an accumulate without tables.
 func folding[K comparable, A any](fold *cells.Fold[A], out firer) accumulate {
 	return accumulate{
-		keys:  new(cells.Index[K]),
-		accs:  cells.NewSlab(fold),
-		value: reflect.TypeFor[A](),
-		out:   out,
-		said:  saidForm{typ: out.says},
+		keys:   new(cells.Index[K]),
+		accs:   cells.NewSlab(fold),
+		value:  reflect.TypeFor[A](),
+		out:    out,
+		said:   saidForm{typ: out.says},
+		reuses: fold.Reuses,
 	}
 }
 

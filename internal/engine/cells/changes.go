@@ -10,7 +10,11 @@ import "iter"
 type Changes struct {
 	full []batch
 	batch
+	format4 bool
 }
+
+// Format4 reports whether the changes have a form that only a checkpoint of format 4 may have. Older versions would pass over it.
+func (c *Changes) Format4() bool { return c.format4 }
 
 // A batch has some changes. Its spans lie in its own bytes.
 type batch struct {

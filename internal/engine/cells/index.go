@@ -46,15 +46,13 @@ func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
 	}
 	table, keys := x.s.table, x.keys
 	mask := uint64(len(table) - 1)
-	for at := hash & mask; ; at = (at + 1) & mask {
-		e := table[at]
-		if e == 0 {
-			return 0, false
-		}
-		if keys[e-1] == *k {
-			return Entry(e - 1), true
+	tag := uint32(hash &^ mask)
+	for at := hash & mask; table[at] != 0; at = (at + 1) & mask {
+		if e := uint64(table[at]^tag) - 1; e < mask && keys[e] == *k {
+			return Entry(e), true
 		}
 	}
+	return 0, false
 }
 
 // Place returns the entry of a key, and makes one if there is none.
@@ -68,9 +66,9 @@ func (x *Index[K]) Place(hash uint64, k *K) (i Entry, fresh bool) {
 		return x.add(hash, 0, k), true
 	}
 	mask := uint64(len(table) - 1)
-	at := hash & mask
+	at, tag := hash&mask, uint32(hash&^mask)
 	for ; table[at] != 0; at = (at + 1) & mask {
-		if e := table[at] - 1; keys[e] == *k {
+		if e := uint64(table[at]^tag) - 1; e < mask && keys[e] == *k {
 			return Entry(e), false
 		}
 	}
@@ -140,6 +138,11 @@ func (x *Index[K]) Clear() (kept bool) {
 // KeyOf returns the key of an entry, for errors.
 func KeyOf(keys Keys, i Entry) any { return reflect.ValueOf(keys.Key(i)).Elem().Interface() }
 
+// setScratch copies the key that key points to into the scratch.
+func setScratch(keys Keys, key any) {
+	reflect.ValueOf(keys.scratch()).Elem().Set(reflect.ValueOf(key).Elem())
+}
+
 // HashOf returns the hash of the key of an entry. It is 0 if there is no such entry.
 func HashOf(keys Keys, i Entry) uint64 {
 	if hashes := keys.slots().hashes; int(i) < len(hashes) {
@@ -151,8 +154,18 @@ func HashOf(keys Keys, i Entry) uint64 {
 // slots is the part of an Index that does not depend on the type of keys.
 type slots struct {
 	hashes []uint64 // by entry; 0 marks a free entry, so a key with hash 0 has 1
-	table  []uint32 // entry+1 by hash, 0 is empty; a power of two long, or nil
-	free   []Entry
+	// Table has entry+1 by hash, and 0 where it is empty. It is a power of two long, or nil. The bits that no entry needs
+	// are a tag: they are those of the hash. So a search seldom reads another key.
+	table []uint32
+	free  []Entry
+}
+
+// denseTable is the length from which a table is filled up to three quarters, not half. It is not in the processor's caches anyway.
+const denseTable = 1 << 20
+
+// slot returns what the table has for an entry.
+func (s *slots) slot(i Entry) uint32 {
+	return uint32(s.hashes[i])&^uint32(len(s.table)-1) | (uint32(i) + 1)
 }
 
 // listed returns the hash as hashes has it. The key group stays the same.
@@ -174,10 +187,10 @@ func (s *slots) take(hash, at uint64) Entry {
 		s.hashes = append(s.hashes, hash)
 	}
 	switch n := s.len(); {
-	case 2*n > len(s.table) && n > indexScan:
+	case 2*n > len(s.table) && n > indexScan && (len(s.table) < denseTable || 4*n > 3*len(s.table)):
 		s.rebuild(max(4*indexScan, 2*len(s.table)))
 	case s.table != nil:
-		s.table[at] = uint32(i) + 1
+		s.table[at] = s.slot(i)
 	}
 	return i
 }
@@ -193,7 +206,7 @@ func (s *slots) rebuild(size int) {
 		for s.table[at] != 0 {
 			at = (at + 1) & mask
 		}
-		s.table[at] = uint32(i) + 1
+		s.table[at] = s.slot(Entry(i))
 	}
 }
 
@@ -202,7 +215,7 @@ func (s *slots) give(i Entry) {
 	if s.table != nil {
 		mask := uint64(len(s.table) - 1)
 		at := s.hashes[i] & mask
-		for s.table[at] != uint32(i)+1 {
+		for slot := s.slot(i); s.table[at] != slot; {
 			at = (at + 1) & mask
 		}
 		s.unlink(at)
@@ -215,7 +228,7 @@ func (s *slots) give(i Entry) {
 func (s *slots) unlink(at uint64) {
 	mask := uint64(len(s.table) - 1)
 	for next := (at + 1) & mask; s.table[next] != 0; next = (next + 1) & mask {
-		home := s.hashes[s.table[next]-1] & mask
+		home := s.hashes[uint64(s.table[next])&mask-1] & mask
 		if (next-home)&mask >= (next-at)&mask {
 			s.table[at] = s.table[next]
 			at = next

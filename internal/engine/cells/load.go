@@ -65,7 +65,7 @@ func (ws *Windows) loadAll(entries Entries, goOn func() error) error {
 	if ws.paged != nil {
 		return ws.paged.list(entries, goOn)
 	}
-	err := ws.cell.Store.load(ws, entries, goOn)
+	err := ws.cell.Store.load(ws, &segmentLoader{Entries: entries, ws: ws}, goOn)
 	if j := ws.joining; err == nil && j != nil {
 		return j.errMissing(j.next, j.parts)
 	}

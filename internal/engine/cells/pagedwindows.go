@@ -13,7 +13,10 @@ type ValueKind struct {
 	Type reflect.Type
 	// Beside is how many bytes the operator needs for an entry, beside its key and value.
 	Beside int
-	// Appends says that the values are [Folds], and that a merge keeps all of both. Large ones are saved in parts (parts.go).
+	// Merges says that the values are [Folds], and that only a [Walk] reads a table that is not whole. They are evicted into
+	// segments (segments.go).
+	Merges bool
+	// Appends says that they merge, and that a merge keeps all of both. Large ones are saved in parts (parts.go).
 	Appends bool
 }
 
@@ -22,7 +25,8 @@ type ValueKind struct {
 //
 // A table evicts its newest entries first. Frequent keys come early, so they stay. And the numbers of the entries stay dense.
 //
-// The invariant: unless a table is stored, all its entries are in memory. If it is, the backing has the others.
+// The invariant: unless a table is stored, all its entries are in memory or aside. If it is, the backing has the others. Segments
+// come on top of that.
 type pagedWindows struct {
 	*Windows
 	kind       ValueKind
@@ -32,12 +36,19 @@ type pagedWindows struct {
 	stored          int // tables
 	meter           meter
 	warming         *reader
+	emptying        *Table       // a stored table whose entries are read to be evicted into segments
+	credit          int64        // how many bytes of segments may be compacted
 	large           []largeEntry // that the last checkpoint wrote
 	// Dropped are windows that the saved state still has. A range that is removed costs the backing much, so it goes with a checkpoint.
-	dropped   []model.Window
+	dropped   []droppedWindow
 	isDropped map[model.Window]bool
 
 	key, value []byte // scratch
+}
+
+type droppedWindow struct {
+	model.Window
+	segmented bool
 }
 
 // away is what a table of paged windows knows of its entries in the backing.
@@ -48,6 +59,9 @@ type away struct {
 	walked  bool             // a Walk reads it, so it must not change
 	values  int64            // its share of pagedWindows.values
 	parts   map[Entry]uint32 // how many an entry has; nil if no key of the table is known to have any
+	// Aside has the hashes of entries with parts that a table with segments has evicted. So other keys need no read.
+	aside     map[uint64]bool
+	segmented bool // the backing may have segments
 }
 
 // windowedBytes is the size of an entry in the index of a table and beside it.
@@ -103,7 +117,7 @@ func (d *Store) PagedWindows() (ids []uint32) {
 func (t *Table) Stored() bool { return t.stored }
 
 // Whole reports whether all that a table has is in memory. If not, a [Walk] goes through it.
-func (t *Table) Whole() bool { return !t.stored && t.parts == nil }
+func (t *Table) Whole() bool { return !t.stored && t.parts == nil && !t.segmented }
 
 func (t *Table) setStored(stored bool) {
 	switch {
@@ -138,7 +152,7 @@ func (t *Table) charge(n int64) {
 func (t *Table) arrive(i Entry) (found bool) {
 	t.of.entries++
 	t.arrived = true
-	return t.stored && t.get(t.hash(i), t.Keys.Key(i), true) && t.took(i, t.of.value)
+	return (t.stored || t.aside != nil && t.aside[t.hash(i)]) && t.get(t.hash(i), t.Keys.Key(i), true) && t.took(i, t.of.value)
 }
 
 // Fetch reads the entry of a key that is not in memory, to look at it. Key is a pointer. The table must be [Table.Stored].
@@ -202,10 +216,12 @@ func (t *Table) took(i Entry, value []byte) bool {
 // evicts all of them if less than half would stay.
 func (t *Table) shrink(by int64) {
 	d, most := t.cell.Store, t.bytes()-by
-	for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
-		t.evict(Entry(n - 1))
-		if len(d.next.full) > 0 {
-			d.writeNext(t.cell.name)
+	if t.segmented || t.of.kind.Merges && t.Len() >= d.leastSegmented() {
+		t.shrinkToSegments(most)
+	} else {
+		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
+			t.setStored(true)
+			t.evict(Entry(n - 1))
 		}
 	}
 	if t.Len() == 0 {
@@ -222,9 +238,16 @@ func (t *Table) evict(i Entry) {
 		size = t.writeOut(i, t.cell.partBytes())
 	}
 	t.charge(-size)
-	t.setStored(true)
-	t.marks[i] = 0
 	delete(t.parts, i)
+	t.forget(i)
+	if d := t.cell.Store; len(d.next.full) > 0 {
+		d.writeNext(t.cell.name)
+	}
+}
+
+// forget removes an entry from memory.
+func (t *Table) forget(i Entry) {
+	t.marks[i] = 0
 	t.Values.Free(i)
 	t.Keys.remove(i)
 	t.of.entries--
@@ -239,18 +262,23 @@ func (p *pagedWindows) leave(t *Table) {
 	if p.warming != nil && p.warming.table == t {
 		p.warming = nil
 	}
+	if p.emptying == t {
+		p.emptying = nil
+	}
 	t.of = nil
 }
 
 // dropLater removes a window from the saved state with the next checkpoint.
-func (p *pagedWindows) dropLater(w model.Window) {
-	p.dropped, p.isDropped[w] = append(p.dropped, w), true
+func (p *pagedWindows) dropLater(t *Table) {
+	p.dropped, p.isDropped[t.window] = append(p.dropped, droppedWindow{t.window, t.segmented}), true
 }
 
 // dropNow adds the windows that were dropped to some changes.
 func (p *pagedWindows) dropNow(to *Changes) {
 	for _, w := range p.dropped {
-		p.cell.drop(to, w)
+		if p.cell.drop(to, w.Window); w.segmented {
+			p.cell.dropSegments(to, w.Window)
+		}
 	}
 	p.dropped = p.dropped[:0]
 	clear(p.isDropped)

@@ -48,10 +48,14 @@ func listTable() (cells.Keys, cells.Values) {
 	})
 }
 
-func openLists(d *cells.Store, appends bool) *lists {
+// The kinds of lists: they are read back for each element, merged by a walk, or saved in parts, too.
+var readBack, merged, appended = cells.ValueKind{}, cells.ValueKind{Merges: true}, cells.ValueKind{Merges: true, Appends: true}
+
+func openLists(d *cells.Store, kind cells.ValueKind) *lists {
 	typ := reflect.TypeFor[[]int]()
 	decl := cells.Declaration{Name: "lists", Form: cells.Plain(typ)}
-	return &lists{cells.OpenPagedWindows(d, decl, listTable, cells.ValueKind{Type: typ, Appends: appends}), d}
+	kind.Type = typ
+	return &lists{cells.OpenPagedWindows(d, decl, listTable, kind), d}
 }
 
 func (l *lists) load(saved map[string][]byte) error {
@@ -127,10 +131,10 @@ func unpaged() *cells.Store { return cells.NewStore(func(string) uint32 { return
 
 func TestPagedWindowsKeepEachValueInItsOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, appends := cellstest.New(), rapid.Bool().Draw(t, "appends")
-		room := rapid.SampledFrom([]int64{1, 1500, 6000, 1 << 20})
+		s, kind := cellstest.New(), rapid.SampledFrom([]cells.ValueKind{readBack, merged, appended}).Draw(t, "kind")
+		room := rapid.SampledFrom([]int64{1, 1500, 6000, 12_000, 1 << 20})
 		window := rapid.Map(rapid.IntRange(0, 3), nth)
-		l := openLists(s.Open(room.Draw(t, "room")), appends)
+		l := openLists(s.Open(room.Draw(t, "room")), kind)
 		now, frozen, durable, n := listed{}, listed{}, listed{}, 0
 		save := func(t *rapid.T) {
 			if s.Frozen && s.Save(t, rapid.IntRange(1, 40).Draw(t, "entries"), rapid.IntRange(0, 5).Draw(t, "fails") == 0) {
@@ -166,8 +170,8 @@ func TestPagedWindowsKeepEachValueInItsOrder(t *testing.T) {
 			},
 			"save": save,
 			"crash": func(t *rapid.T) {
-				all := openLists(unpaged(), appends)
-				l, now = openLists(s.Open(room.Draw(t, "room")), appends), durable.clone()
+				all := openLists(unpaged(), kind)
+				l, now = openLists(s.Open(room.Draw(t, "room")), kind), durable.clone()
 				if err := errors.Join(all.load(s.Durable), l.load(s.Durable)); err != nil {
 					t.Fatal(err)
 				}
@@ -181,7 +185,7 @@ func TestPagedWindowsKeepEachValueInItsOrder(t *testing.T) {
 func TestAFewKeysWithMostElementsStayWithinTheMemory(t *testing.T) {
 	const room, elements = 1 << 20, 200_000
 	s := cellstest.New()
-	l := openLists(s.Open(room), true)
+	l := openLists(s.Open(room), appended)
 	for n := range elements {
 		k := n % 3
 		if n%100 == 0 {
@@ -198,7 +202,7 @@ func TestAFewKeysWithMostElementsStayWithinTheMemory(t *testing.T) {
 
 func TestACheckpointWritesOnlyTheNewValuesOfALargeKey(t *testing.T) {
 	s := cellstest.New()
-	l, want := openLists(s.Open(1<<30), true), listed{}
+	l, want := openLists(s.Open(1<<30), appended), listed{}
 	many := slices.Repeat([]int{1 << 40}, 100_000)
 	l.add(nth(0), 7, many...)
 	want.add(nth(0), 7, many...)
@@ -222,7 +226,7 @@ func TestACheckpointWritesOnlyTheNewValuesOfALargeKey(t *testing.T) {
 func TestLargeValuesWithoutPartsDoNotGoBackAndForthForEachElement(t *testing.T) {
 	const keys, elements = 8, 2000
 	s := cellstest.New()
-	l := openLists(s.Open(1<<20), false)
+	l := openLists(s.Open(1<<20), readBack)
 	for k := range keys {
 		l.add(nth(0), k, slices.Repeat([]int{1 << 40}, 20_000)...)
 	}
@@ -237,14 +241,14 @@ func TestLargeValuesWithoutPartsDoNotGoBackAndForthForEachElement(t *testing.T) 
 func TestARestartReadsWindowsWhileItGoesOn(t *testing.T) {
 	const keys = 2000
 	s := cellstest.New()
-	l, want := openLists(s.Open(1<<30), false), listed{}
+	l, want := openLists(s.Open(1<<30), readBack), listed{}
 	for k := range keys {
 		values := slices.Repeat([]int{k << 40}, 400)
 		l.add(nth(k%2), k, values...)
 		want.add(nth(k%2), k, values...)
 	}
 	commit(t, s)
-	l = openLists(s.Open(1<<30), false)
+	l = openLists(s.Open(1<<30), readBack)
 	if err := l.load(s.Durable); err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +293,7 @@ func sampleInParts(t *testing.T) (saved map[string][]byte, keys []string) {
 func openSaved(saved map[string][]byte) map[string]*lists {
 	s := cellstest.New()
 	s.Durable = saved
-	return map[string]*lists{"paged": openLists(s.Open(1<<20), true), "in memory": openLists(unpaged(), true)}
+	return map[string]*lists{"paged": openLists(s.Open(1<<20), appended), "in memory": openLists(unpaged(), appended)}
 }
 
 func TestTheStoredSampleOfPartsOpens(t *testing.T) {
@@ -324,7 +328,7 @@ func TestAPartThatIsMissingIsAnError(t *testing.T) {
 
 func TestABackingThatFailsEndsAWalk(t *testing.T) {
 	s := cellstest.New()
-	l := openLists(s.Open(1), true)
+	l := openLists(s.Open(1), appended)
 	for k := range 50 {
 		l.add(nth(0), k, k)
 	}

@@ -60,10 +60,13 @@ func (d *Store) RelieveWindows() (lost bool) {
 		r.tolerated, r.rows, r.fetched = n+n/4, 0, 0
 	default:
 		most := budget - budget/8
+		if r.all[0].kind.Merges { // few large segments are less work than many small ones
+			most = budget / 8 * 5
+		}
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
 		r.tolerated, r.rows, r.fetched = 0, 0, 0
-		if n > most { // what a Walk reads has stayed
+		if n > budget-budget/8 { // what a Walk reads has stayed
 			r.tolerated = n + budget/8
 		}
 	}
@@ -90,7 +93,11 @@ func (d *Store) evictWindows(most int64) {
 		t.arrived = false
 	})
 	for _, p := range r.all {
-		p.warming = nil // it may be past an evicted key
+		if p.warming != nil && p.warming.table.segmented {
+			p.warming.forgetAhead() // a segment may have those keys now
+		} else {
+			p.warming = nil // it may be past an evicted key
+		}
 	}
 	r.evicts = true
 	d.writeNext(r.all[0].cell.name)

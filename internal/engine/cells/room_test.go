@@ -11,7 +11,7 @@ import (
 func TestWindowsGiveBackMemoryThatWasLent(t *testing.T) {
 	const lent, share = 1 << 20, 1 << 18
 	s := cellstest.New()
-	l := openLists(s.Open(lent), false)
+	l := openLists(s.Open(lent), readBack)
 	for k := 0; s.Paging.Evicted == 0; k++ {
 		l.add(nth(0), k, k)
 	}
@@ -25,7 +25,7 @@ func TestWindowsGiveBackMemoryThatWasLent(t *testing.T) {
 func TestKeysThatAreOnlyLookedUpStayWithinTheMemory(t *testing.T) {
 	const room, keys = 1 << 16, 5000
 	s := cellstest.New()
-	l := openLists(s.Open(room), false)
+	l := openLists(s.Open(room), readBack)
 	for k := range keys {
 		l.add(nth(0), k, k)
 	}

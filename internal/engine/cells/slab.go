@@ -25,6 +25,7 @@ type Fold[A any] struct {
 	// argument, so an accumulator that is still needed as it is may only ever be from.
 	Merge func(into, from *A)
 	// Reuses says that Init may keep the memory of an accumulator. Nothing else may refer to that once its slab is cleared.
+	// Clear leaves the accumulators as they are then, so the caller starts them first ([Table.Reuse]).
 	Reuses bool
 }
 
@@ -83,14 +84,9 @@ func (s *Slab[A]) Merge(into Entry, other Folds, from Entry) {
 
 // Clear implements [Values].
 func (s *Slab[A]) Clear(keep bool) {
-	switch {
-	case !keep:
+	if !keep {
 		s.at = nil
-	case s.f != nil && s.f.Reuses:
-		for i := range s.at {
-			s.f.Init(&s.at[i])
-		}
-	default:
+	} else if s.f == nil || !s.f.Reuses {
 		clear(s.at)
 	}
 	s.at = s.at[:0]

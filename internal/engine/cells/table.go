@@ -255,8 +255,14 @@ func (t *Table) save(budget int) (spent int) {
 		t.saveEntry(t.frozen[t.at])
 		spent++
 	}
+	if t.at == len(t.frozen) && cap(t.frozen) > keptChanges {
+		t.frozen, t.at = nil, 0
+	}
 	return spent
 }
+
+// keptChanges is how long a list of changes may be for the next interval to use its memory.
+const keptChanges = 1 << 16
 
 // savedTogether is how many entries BeforeSave gets.
 const savedTogether = 16

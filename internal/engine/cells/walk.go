@@ -44,8 +44,8 @@ func (ws *Windows) Walk(windows []model.Window) *Walk {
 			continue
 		}
 		t.walked, k.tables = true, append(k.tables, t)
-		in := &walker{order: order, memory: newSorted(t), disk: newReader(t, ahead)}
-		if t.Whole() {
+		in := &walker{order: order, memory: newSorted(t, 0), disk: newReader(t, ahead), segments: newSegmentReader(t)}
+		if !t.stored && t.parts == nil {
 			in.disk.from = nil
 		}
 		if in.look() {
@@ -104,8 +104,25 @@ func (k *Walk) merge(into *Table) error {
 	return nil
 }
 
-// take merges what one table has of the present key: its parts, and then its own value. That in memory is newer than that in the backing.
+// take merges what one table has of the present key.
 func (k *Walk) take(in *walker) error {
+	if s := in.segments; bytes.Equal(s.key, k.key) {
+		for ; s.at(k.key[groupBytes:]); s.next() {
+			k.read += len(s.heap[0].value)
+			k.of.cell.paging.Loaded++
+			if err := k.join.saved(s.heap[0].value); err != nil {
+				return err
+			}
+		}
+		if s.look(); !bytes.Equal(in.own, k.key) {
+			return nil
+		}
+	}
+	return k.takeOwn(in)
+}
+
+// takeOwn merges the parts of the present key, and then its own value. That in memory is newer than that in the backing.
+func (k *Walk) takeOwn(in *walker) error {
 	var parts uint32
 	t := in.disk.table
 	key, i := in.memory.peek()
@@ -143,19 +160,29 @@ func (k *Walk) take(in *walker) error {
 
 // A walker is the position of a Walk in one table.
 type walker struct {
-	order  int
-	memory *sorted
-	disk   *reader
-	key    []byte // the next one of either, from its key group on
+	order    int
+	memory   *sorted
+	disk     *reader
+	segments *segmentReader
+	// Key is the next one of the three, from its key group on. Own is that of the first two.
+	key, own []byte
 }
 
 // look finds the next key, and reports whether there is one.
 func (w *walker) look() bool {
-	w.key, _ = w.memory.peek()
-	if key, _ := w.disk.peek(); key != nil && (w.key == nil || bytes.Compare(key, w.key) < 0) {
-		w.key = key
-	}
+	inMemory, _ := w.memory.peek()
+	onDisk, _ := w.disk.peek()
+	w.own = first(inMemory, onDisk)
+	w.key = first(w.own, w.segments.key)
 	return w.key != nil
+}
+
+// first returns the lower of two keys. Nil is no key.
+func first(a, b []byte) []byte {
+	if a == nil || b != nil && bytes.Compare(b, a) < 0 {
+		return b
+	}
+	return a
 }
 
 func (w *walker) compare(o *walker) int { return cmp.Or(bytes.Compare(w.key, o.key), w.order-o.order) }
@@ -192,19 +219,20 @@ type sortedKey struct {
 	i    Entry
 }
 
-func newSorted(t *Table) *sorted {
-	s := &sorted{table: t, rest: make([]Entry, t.Len())}
-	if t.Len() == 0 {
+// newSorted begins with the entries from a number on.
+func newSorted(t *Table, from Entry) *sorted {
+	s := &sorted{table: t, rest: make([]Entry, t.Len()-int(from))}
+	if len(s.rest) == 0 {
 		return s
 	}
 	starts := make([]int, t.cell.groups+1)
-	for i := range Entry(t.Len()) {
+	for i := from; int(i) < t.Len(); i++ {
 		starts[s.group(i)+1]++
 	}
 	for g := range t.cell.groups {
 		starts[g+1] += starts[g]
 	}
-	for i := range Entry(t.Len()) {
+	for i := from; int(i) < t.Len(); i++ {
 		g := s.group(i)
 		s.rest[starts[g]] = i
 		starts[g]++
@@ -237,9 +265,7 @@ func (s *sorted) sortNext() bool {
 			s.keys, s.rest = nil, nil
 			return false
 		}
-		var head [8]byte
-		copy(head[:], b[start+groupBytes:])
-		s.bytes, s.keys = b, append(s.keys, sortedKey{binary.BigEndian.Uint64(head[:]), span{start, len(b)}, i})
+		s.bytes, s.keys = b, append(s.keys, sortedKey{headOf(b[start+groupBytes:]), span{start, len(b)}, i})
 	}
 	slices.SortFunc(s.keys, func(a, b sortedKey) int {
 		if a.head != b.head {

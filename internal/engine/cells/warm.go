@@ -24,7 +24,7 @@ func (p *pagedWindows) list(entries Entries, goOn func() error) (err error) {
 			err = failed
 		}
 	}()
-	head := p.cell.headBytes()
+	head, lo, hi := p.cell.headBytes(), p.cell.lo, p.cell.hi
 	var target []byte
 	for n, ok := 0, entries.Next(); ok; n++ {
 		if n%loadedAtOnce == loadedAtOnce-1 {
@@ -37,11 +37,17 @@ func (p *pagedWindows) list(entries Entries, goOn func() error) (err error) {
 		switch {
 		case group < 0 || group == next:
 			return fmt.Errorf("reading a key of %s: it has no key group: %x", p.cell.name, key)
-		case group < p.cell.lo:
-			next = p.cell.lo
-		case group < p.cell.hi:
+		case group < lo:
+			next = lo
+		case group < hi:
 			t, _ := p.Window(savedWindow(key[idBytes:]))
 			t.setStored(true)
+			next = segmentsBit + lo
+		case group < segmentsBit+lo:
+			next = segmentsBit + lo
+		case group < segmentsBit+hi:
+			t, _ := p.Window(savedWindow(key[idBytes:]))
+			t.segmented, t.saved = true, true
 		}
 		target = binary.BigEndian.AppendUint16(append(target[:0], key[:head]...), uint16(next))
 		ok = entries.Seek(target)
@@ -64,6 +70,13 @@ func (d *Store) Warm() {
 		for p.stored > 0 && budget > 0 && r.bytes() < most && d.failed == nil {
 			budget -= p.warm()
 		}
+		// As long as a table is stored, each new key needs a read. So one that evicts into segments is read in any case.
+		for p.emptying != nil && budget > 0 && r.bytes() <= d.paging.Bytes && d.failed == nil {
+			if p.warming == nil || p.warming.table != p.emptying {
+				p.warming = newReader(p.emptying, warmAtOnce)
+			}
+			budget -= p.warm()
+		}
 	}
 	d.paging.Resident = r.bytes()
 }
@@ -78,7 +91,9 @@ func (p *pagedWindows) warm() (read int) {
 	key, value := r.peek()
 	if key == nil {
 		if p.cell.failed == nil {
-			t.setStored(false)
+			if t.setStored(false); p.emptying == t {
+				p.emptying = nil
+			}
 			p.warming = p.nextStored(t.newer)
 		}
 		return openBytes
@@ -130,6 +145,14 @@ func (r *reader) peek() (key, value []byte) {
 	}
 	put := r.read.puts[r.at]
 	return r.read.at(put.key), r.read.at(put.value)
+}
+
+// forgetAhead makes r read again what it has read ahead.
+func (r *reader) forgetAhead() {
+	if c := r.table.cell; r.at < len(r.read.puts) {
+		r.from = append(c.group(nil, r.table.window, 0)[:c.headBytes()], r.read.at(r.read.puts[r.at].key)...)
+		r.at = len(r.read.puts)
+	}
 }
 
 func (r *reader) readAhead() bool {

@@ -10,6 +10,9 @@ import (
 // Windows has the cells of a declaration window by window. It is for operators whose
 // windows are the same for every key.
 type Windows struct {
+	// Reuses says that the values are accumulators whose [Fold] does.
+	Reuses bool
+
 	make   func() (Keys, Values)
 	cell   *cell // nil: the cells live in memory only
 	tables map[model.Window]*Table
@@ -123,7 +126,11 @@ func (ws *Windows) Drop(w model.Window) {
 		ws.dropSaved(t)
 	}
 	if len(ws.free) < freeTables && (t.Len() <= smallTable || ws.cell == nil && len(ws.free) <= len(ws.tables)) {
-		t.Clear()
+		if ws.Reuses {
+			t.Reuse()
+		} else {
+			t.Clear()
+		}
 		t.marks, t.changed, t.frozen, t.at, t.saved = t.marks[:0], t.changed[:0], t.frozen[:0], 0, false
 		ws.free = append(ws.free, t)
 	}
@@ -141,7 +148,7 @@ func (ws *Windows) dropSaved(t *Table) {
 	case t.Len() <= fewEntries && t.Whole():
 		t.dropEach()
 	case ws.paged != nil:
-		ws.paged.dropLater(t.window)
+		ws.paged.dropLater(t)
 	default:
 		ws.cell.drop(&d.next, t.window)
 	}
@@ -161,22 +168,34 @@ const fewEntries = 16
 
 // dropEach removes each entry that the saved state may have.
 func (t *Table) dropEach() {
+	t.Each(func(i Entry) bool { t.dropOwn(i); return true })
+}
+
+// dropOwn removes the value of an entry from the saved state, if that may have one.
+func (t *Table) dropOwn(i Entry) {
+	if t.marks[i]&savedMark == 0 {
+		return
+	}
 	next := &t.cell.next
-	t.Each(func(i Entry) bool {
-		if t.marks[i]&savedMark == 0 {
-			return true
-		}
-		s, err := t.cell.key(next, t.window, t.Keys, i)
-		if err != nil {
-			t.cell.unsaved(fmt.Errorf("letting go of %s of key %s: %w", t.cell.name, t.keyText(i), err))
-		}
-		next.gone = append(next.gone, s)
-		return true
-	})
+	s, err := t.cell.key(next, t.window, t.Keys, i)
+	if err != nil {
+		t.cell.unsaved(fmt.Errorf("letting go of %s of key %s: %w", t.cell.name, t.keyText(i), err))
+	}
+	next.gone = append(next.gone, s)
 }
 
 // Clear empties a table that lives in memory only.
 func (t *Table) Clear() { t.Values.Clear(t.Keys.Clear()) }
+
+// Reuse is Clear for accumulators whose memory is used again ([Fold]). The loop is not in the slab, since that is compiled for
+// each type.
+func (t *Table) Reuse() {
+	accs := t.Values.(Folds)
+	for i := range Entry(t.Len()) {
+		accs.Start(i)
+	}
+	t.Clear()
+}
 
 func (ws *Windows) freeze() {
 	ws.at = ws.oldest

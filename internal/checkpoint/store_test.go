@@ -206,6 +206,30 @@ func TestARecoveredManifestIsTheOneCommitted(t *testing.T) {
 	}
 }
 
+// ofFormat4 are changes with cells that older versions would pass over.
+type ofFormat4 struct{ changes }
+
+func (ofFormat4) Format4() bool { return true }
+
+func TestACheckpointKeepsTheFormatThatItsCellsNeed(t *testing.T) {
+	for name, add := range map[string]func(*Store, Changes) error{"applied": (*Store).Apply, "written": (*Store).Write} {
+		fs := vfs.NewMem()
+		for i, c := range []Changes{changes{}, ofFormat4{}, changes{}} {
+			s := mustOpen(t, fs)
+			if err := errors.Join(add(s, c), s.Commit(&Manifest{ID: s.NextID()}), s.Close()); err != nil {
+				t.Fatal(err)
+			}
+			s = mustOpen(t, fs)
+			if got, want := s.Recovered().Format, []int{2, 4, 4}[i]; got != want {
+				t.Errorf("%s: checkpoint %d has format %d, want %d", name, i+1, got, want)
+			}
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
 // Versions that do not know of Draining would read on from such a checkpoint, so it has a format that they refuse.
 func TestACheckpointOfADrainHasAFormatOfItsOwn(t *testing.T) {
 	fs := vfs.NewMem()

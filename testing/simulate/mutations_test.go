@@ -3,6 +3,7 @@ package simulate_test
 import (
 	"flag"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/testing/internal/mutant"
@@ -133,21 +134,23 @@ var mutations = []mutant.Bug{
 	bug("an entry that comes back forgets its parts", byWindows, "	t.setParts(i, parts)\n", "	_ = parts\n"),
 	bug("a walk prefers the value on the disk to that in memory", walks,
 		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
-	bug("a table that has evicted is taken for whole", byWindows, "	t.setStored(true)\n", ""),
+	bug("a table that has evicted is taken for whole", byWindows, "			t.setStored(true)\n", ""),
 	bug("a table evicts while it is walked", rooms, "if !t.walked && t.Len() > 0 {", "if t.Len() > 0 {"),
 	bug("windows leave memory while a checkpoint is under way", rooms, "r.tolerated) || d.unsettled:", "r.tolerated):"),
 	bug("values become parts while a checkpoint is under way", rooms, "if !d.unsettled && !r.walking {", "if !r.walking {"),
-	bug("the drop of a window is not in the next checkpoint", windows, "		ws.paged.dropNow(&ws.cell.saving)\n", "		ws.paged.dropNow(new(Changes))\n"),
-	bug("a window is read only as far as the first read ahead", "internal/engine/cells/warm.go",
+	bug("a window is read only as far as the first read ahead", warms,
 		"			r.from = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
 	bug("JoinWithin looks only at keys in memory", "internal/engine/within.go", "if !found && t.Stored() {", "if false {"),
-	bug("JoinWithin reads a key from the disk as if to change it", byWindows, "if !t.get(hash, key, false) {", "if !t.get(hash, key, true) {"),
+	bug("a key that goes into a segment keeps its own value, too", segments, "		t.dropOwn(n - 1)\n", ""),
+	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.number, b.number)", "cmp.Compare(b.number, a.number)"),
+	bug("merged segments stay in their list", compacts, "	w.finish(list[:from])\n", "	w.finish(list[:from+1])\n"),
+	bug("a restart misses segments", warms, "			t.segmented, t.saved = true, true\n", "			_ = t\n"),
 }
 
 // TestMutationsAreUpToDate checks that the source still has the text of every mutation.
 func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
-	for _, m := range mutations {
+	for _, m := range slices.Concat(mutations, cellMutations) {
 		if _, err := m.Patched(root); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}

@@ -49,7 +49,7 @@ func listTable() (cells.Keys, cells.Values) {
 }
 
 // The kinds of lists: they are read back for each element, merged by a walk, or saved in parts, too.
-var readBack, merged, appended = cells.ValueKind{}, cells.ValueKind{Merges: true}, cells.ValueKind{Merges: true, Appends: true}
+var readBack, merging, appended = cells.ValueKind{}, cells.ValueKind{Merges: true}, cells.ValueKind{Merges: true, Appends: true}
 
 func openLists(d *cells.Store, kind cells.ValueKind) *lists {
 	typ := reflect.TypeFor[[]int]()
@@ -79,6 +79,18 @@ func (l *lists) add(w model.Window, k int, values ...int) {
 		t.After(i)
 		l.store.RelieveWindows()
 	}
+}
+
+// lookAt returns the values of a key, as JoinWithin finds them.
+func lookAt(t *cells.Table, k int) []int {
+	i, found := t.Keys.(*cells.Index[int]).Find(hashOf(k), &k)
+	if !found && t.Stored() {
+		i, found = t.Fetch(hashOf(k), &k)
+	}
+	if !found {
+		return nil
+	}
+	return *t.Values.(*cells.Slab[[]int]).At(i)
 }
 
 // merged returns the values of each key in some windows. It calls between after every few keys.
@@ -131,7 +143,7 @@ func unpaged() *cells.Store { return cells.NewStore(func(string) uint32 { return
 
 func TestPagedWindowsKeepEachValueInItsOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, kind := cellstest.New(), rapid.SampledFrom([]cells.ValueKind{readBack, merged, appended}).Draw(t, "kind")
+		s, kind := cellstest.New(), rapid.SampledFrom([]cells.ValueKind{readBack, merging, appended}).Draw(t, "kind")
 		room := rapid.SampledFrom([]int64{1, 1500, 6000, 12_000, 1 << 20})
 		window := rapid.Map(rapid.IntRange(0, 3), nth)
 		l := openLists(s.Open(room.Draw(t, "room")), kind)
@@ -158,6 +170,14 @@ func TestPagedWindowsKeepEachValueInItsOrder(t *testing.T) {
 				w := window.Draw(t, "window")
 				l.Drop(w)
 				delete(now, w)
+			},
+			"fetch": func(t *rapid.T) {
+				w, k := window.Draw(t, "window"), rapid.IntRange(0, 20).Draw(t, "key")
+				if of := l.Lookup(w); of != nil && kind == readBack {
+					if got := lookAt(of, k); !slices.Equal(got, now[w][k]) {
+						t.Fatalf("key %d of %v has %v, want %v", k, w, got, now[w][k])
+					}
+				}
 			},
 			"warm": func(*rapid.T) { l.store.Warm() },
 			"room": func(t *rapid.T) { s.Paging.Bytes = room.Draw(t, "room"); l.store.RelieveWindows() },
@@ -269,10 +289,9 @@ func TestARestartReadsWindowsWhileItGoesOn(t *testing.T) {
 	l.want(t, want, nil, nth(0), nth(1))
 }
 
-// sampleInParts reads the stored sample: key 7 of window 0 has two parts and a value of its own, and key 8 has no parts.
-// A line has a key and a value in hex. The sample is never written again.
-func sampleInParts(t *testing.T) (saved map[string][]byte, keys []string) {
-	text, err := os.ReadFile("testdata/parts.txt")
+// sampleIn reads a stored sample. A line has a key and a value in hex. A sample is never written again.
+func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string) {
+	text, err := os.ReadFile("testdata/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -296,8 +315,9 @@ func openSaved(saved map[string][]byte) map[string]*lists {
 	return map[string]*lists{"paged": openLists(s.Open(1<<20), appended), "in memory": openLists(unpaged(), appended)}
 }
 
+// Key 7 of the sample has two parts and a value of its own, and key 8 has no parts.
 func TestTheStoredSampleOfPartsOpens(t *testing.T) {
-	saved, _ := sampleInParts(t)
+	saved, _ := sampleIn(t, "parts.txt")
 	want := listed{nth(0): {7: {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}, 8: {80}}}
 	for name, l := range openSaved(saved) {
 		if err := l.load(saved); err != nil {
@@ -308,7 +328,7 @@ func TestTheStoredSampleOfPartsOpens(t *testing.T) {
 }
 
 func TestAPartThatIsMissingIsAnError(t *testing.T) {
-	all, keys := sampleInParts(t)
+	all, keys := sampleIn(t, "parts.txt")
 	longest := len(slices.MaxFunc(keys, func(a, b string) int { return len(a) - len(b) }))
 	for _, part := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
 		saved := maps.Clone(all)

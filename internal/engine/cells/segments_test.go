@@ -1,0 +1,179 @@
+package cells_test
+
+import (
+	"errors"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/engine/cells/cellstest"
+	"github.com/millrace/millrace/model"
+)
+
+// counted is a backing that counts the entries which are read and written.
+type counted struct {
+	*cellstest.State
+	reads, puts int
+}
+
+func count(s *cellstest.State, d *cells.Store) *counted {
+	c := &counted{State: s}
+	s.Paging.Backing = c
+	d.Page(s.Paging)
+	return c
+}
+
+func (c *counted) Get(key, dst []byte) ([]byte, bool, error) {
+	c.reads++
+	return c.State.Get(key, dst)
+}
+
+func (c *counted) Take(key, dst []byte) ([]byte, bool, error) {
+	c.reads++
+	return c.State.Take(key, dst)
+}
+
+func (c *counted) Write(changes *cells.Changes) error {
+	for range changes.Puts() {
+		c.puts++
+	}
+	return c.State.Write(changes)
+}
+
+func TestKeysThatMergeAreNeitherReadNorWrittenOneByOne(t *testing.T) {
+	const keys, elements = 20_000, 100_000
+	s, want := cellstest.New(), listed{}
+	d := s.Open(1 << 20)
+	backing, l := count(s, d), openLists(d, appended)
+	for n := range elements {
+		l.add(nth(0), n%keys, n)
+		want.add(nth(0), n%keys, n)
+	}
+	if s.Paging.Evicted < elements/2 || backing.reads+backing.puts > elements/50 {
+		t.Errorf("%d evictions took %d reads and %d writes", s.Paging.Evicted, backing.reads, backing.puts)
+	}
+	l.want(t, want, func() {}, nth(0))
+}
+
+func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
+	const keys, rounds = 2000, 200
+	table := func() (cells.Keys, cells.Values) {
+		return new(cells.Index[int]), cells.NewSlab(&cells.Fold[int]{Init: func(into *int) { *into = 0 }, Merge: func(into, from *int) { *into += *from }})
+	}
+	s, typ := cellstest.New(), reflect.TypeFor[int]()
+	d := s.Open(64 << 10)
+	sums := cells.OpenPagedWindows(d, cells.Declaration{Name: "sums", Form: cells.Plain(typ)}, table, cells.ValueKind{Type: typ, Merges: true})
+	of, _ := sums.Window(nth(0))
+	for n := range keys * rounds {
+		k := n % keys
+		i, fresh := of.Keys.(*cells.Index[int]).Place(hashOf(k), &k)
+		of.Came(i, fresh)
+		if *of.Values.(*cells.Slab[int]).At(i)++; sums.Due() {
+			of.After(i)
+			d.RelieveWindows()
+		}
+	}
+	size := 0
+	for _, value := range s.Now {
+		size += len(value)
+	}
+	if entryBytes, versions := 7, 20; size > keys*entryBytes*versions {
+		t.Errorf("%d keys take %d bytes", keys, size)
+	}
+	k, v := table()
+	seen := 0
+	for into, walk := cells.OpenTable(nil, cells.Declaration{}, k, v), sums.Walk([]model.Window{nth(0)}); walk.Next(into); into.Clear() {
+		into.Each(func(i cells.Entry) bool {
+			if seen++; *v.(*cells.Slab[int]).At(i) != rounds {
+				t.Fatalf("key %v has the sum %d", cells.KeyOf(k, i), *v.(*cells.Slab[int]).At(i))
+			}
+			return true
+		})
+	}
+	if seen != keys || d.Failure() != nil {
+		t.Errorf("%d keys: %v", seen, d.Failure())
+	}
+}
+
+func TestAfterARestartWithLessMemoryNewKeysSoonNeedNoRead(t *testing.T) {
+	const keys = 30_000
+	s, want := cellstest.New(), listed{}
+	l := openLists(s.Open(1<<30), appended)
+	add := func(from, to int) {
+		for k := from; k < to; k++ {
+			l.add(nth(0), k%(2*keys), k)
+			if want.add(nth(0), k%(2*keys), k); k%1000 == 0 {
+				l.store.Warm()
+			}
+		}
+	}
+	add(0, keys)
+	commit(t, s)
+	l = openLists(s.Open(1<<20), appended)
+	if err := l.load(s.Durable); err != nil {
+		t.Fatal(err)
+	}
+	if add(keys, 3*keys); l.Lookup(nth(0)).Stored() {
+		t.Error("each new key is still looked for")
+	}
+	l.want(t, want, func() {}, nth(0))
+}
+
+// The stored sample has segments of several blocks, of which some were merged, and values in front of which they go.
+var sampleInSegments = func() listed {
+	want := listed{}
+	for n := range 40 {
+		want.add(nth(0), n%7, n)
+	}
+	return want
+}()
+
+func TestTheStoredSampleOfSegmentsOpens(t *testing.T) {
+	saved, _ := sampleIn(t, "segments.txt")
+	for name, l := range openSaved(saved) {
+		if err := l.load(saved); err != nil {
+			t.Fatal(name, err)
+		}
+		l.want(t, sampleInSegments, func() {}, nth(0))
+	}
+}
+
+func TestABlockThatIsMissingIsAnError(t *testing.T) {
+	all, keys := sampleIn(t, "segments.txt")
+	longest := len(slices.MaxFunc(keys, func(a, b string) int { return len(a) - len(b) }))
+	for _, block := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
+		saved := maps.Clone(all)
+		delete(saved, block)
+		for name, l := range openSaved(saved) {
+			err := l.load(saved)
+			if err == nil {
+				l.merged(func() {}, nth(0))
+			}
+			if err = errors.Join(err, l.store.Failure()); err == nil || !strings.Contains(err.Error(), "a segment is cut short or missing") {
+				t.Errorf("%s, without %x: %v", name, block, err)
+			}
+		}
+	}
+}
+
+func TestSegmentsAreConvertedToOtherKeyGroups(t *testing.T) {
+	saved, _ := sampleIn(t, "segments.txt")
+	got := map[int][]int{}
+	for index := range 2 {
+		d := cells.NewStore(func(string) uint32 { return 1 }, 2, index, 2)
+		d.Convert(4)
+		l := openLists(d, appended)
+		if err := l.load(saved); err != nil {
+			t.Fatal(err)
+		}
+		for k, values := range l.merged(nil, nth(0)) {
+			got[k] = append(got[k], values...)
+		}
+	}
+	if !maps.EqualFunc(got, sampleInSegments[nth(0)], slices.Equal) {
+		t.Errorf("the tasks have %v", got)
+	}
+}

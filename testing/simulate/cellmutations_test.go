@@ -1,0 +1,50 @@
+package simulate_test
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/millrace/millrace/testing/internal/mutant"
+)
+
+const (
+	segments     = "internal/engine/cells/segments.go"
+	compacts     = "internal/engine/cells/compact.go"
+	segmentLoads = "internal/engine/cells/loadsegments.go"
+	warms        = "internal/engine/cells/warm.go"
+)
+
+// cellMutations are bugs that only leave state behind, or that need more keys than a simulated pipeline has. The tests of
+// the package cells must notice them, since they compare all that is saved.
+var cellMutations = []mutant.Bug{
+	bug("the drop of a window is not in the next checkpoint", windows, "		ws.paged.dropNow(&ws.cell.saving)\n", "		ws.paged.dropNow(new(Changes))\n"),
+	bug("a dropped window leaves its segments", byWindows, "w.Window); w.segmented {", "w.Window); false {"),
+	bug("a key that is only looked at is taken from the disk", byWindows, "if !t.get(hash, key, false) {", "if !t.get(hash, key, true) {"),
+	bug("a key that is aside is not read", byWindows, "t.aside != nil && t.aside[t.hash(i)]", "false"),
+	bug("a key with parts goes into a segment", segments, "		if t.parts != nil && t.parts[k.i] > 0 {\n", "		if false {\n"),
+	bug("what was read ahead stays when keys go into a segment", rooms, "			p.warming.forgetAhead()", "			_ = p"),
+	bug("a restart misses segments behind single keys", warms, "			t.setStored(true)\n			next = segmentsBit + lo\n", "			t.setStored(true)\n"),
+	bug("merged segments stay on the disk", compacts, "		for block := range s.blocks {\n", "		for block := range s.blocks * 0 {\n"),
+	bug("a load puts segments behind the values that came later", segmentLoads,
+		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),
+}
+
+// TestCellMutationsAreNoticed is TestMutationsAreNoticed for cellMutations.
+func TestCellMutationsAreNoticed(t *testing.T) {
+	if !*mutate {
+		t.Skip("enable with: go test ./testing/simulate -mutate")
+	}
+	t.Chdir(root + "/internal/engine/cells")
+	tests, err := mutant.Compile("../../..", t.TempDir(), cellMutations)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range cellMutations {
+		t.Run(m.Name, func(t *testing.T) {
+			out, err := tests.Run(m.Name, "-rapid.checks=3000", "-rapid.nofailfile", "-rapid.shrinktime=1ms", "-test.timeout=10m", "-test.failfast")
+			if err == nil || !bytes.Contains(out, []byte("--- FAIL")) {
+				t.Fatalf("the tests have not noticed: %v\n%s", err, out[max(0, len(out)-2000):])
+			}
+		})
+	}
+}

@@ -103,9 +103,10 @@ func TestAfterARestartWithLessMemoryNewKeysSoonNeedNoRead(t *testing.T) {
 	s, want := cellstest.New(), listed{}
 	l := openLists(s.Open(1<<30), appended)
 	add := func(from, to int) {
-		for k := from; k < to; k++ {
-			l.add(nth(0), k%(2*keys), k)
-			if want.add(nth(0), k%(2*keys), k); k%1000 == 0 {
+		for n := from; n < to; n++ {
+			k := n * 7919 % (keys + keys/8)
+			l.add(nth(0), k, n)
+			if want.add(nth(0), k, n); n%5000 == 0 {
 				l.store.Warm()
 			}
 		}
@@ -116,8 +117,32 @@ func TestAfterARestartWithLessMemoryNewKeysSoonNeedNoRead(t *testing.T) {
 	if err := l.load(s.Durable); err != nil {
 		t.Fatal(err)
 	}
-	if add(keys, 3*keys); l.Lookup(nth(0)).Stored() {
+	if add(keys, 4*keys); l.Lookup(nth(0)).Stored() {
 		t.Error("each new key is still looked for")
+	}
+	l.want(t, want, func() {}, nth(0))
+}
+
+func TestALargeKeyKeepsItsOrderAmongKeysThatGoIntoSegments(t *testing.T) {
+	s, want, n := cellstest.New(), listed{}, 0
+	l := openLists(s.Open(1), appended)
+	add := func(room int64, values int) {
+		s.Paging.Bytes = room
+		for range values {
+			n++
+			l.add(nth(0), n%2, n)
+			want.add(nth(0), n%2, n)
+		}
+		l.store.RelieveWindows()
+	}
+	for range 3 {
+		add(1, 600)
+		add(64<<10, 1400)
+		commit(t, s)
+		add(64<<10, 4) // what the checkpoint wrote becomes a part
+	}
+	if add(1, 600); l.Lookup(nth(0)).Stored() {
+		t.Error("each new key is looked for")
 	}
 	l.want(t, want, func() {}, nth(0))
 }

@@ -49,6 +49,7 @@ type Frame struct {
 	access Access
 	open   bool
 	err    error
+	logs   []Log // nil unless the host saves the slots of the call in pieces
 }
 
 // NewFrame makes a Frame for a DoFn with the layout l. Cells reach the host by a.

@@ -33,6 +33,8 @@ type Spec struct {
 	// Types are the types of the contents. The encoding of a slot depends on them, on the
 	// kind, and on whether there is a TTL.
 	Types []TypeSpec
+	// Lends says that code which has read contents can change them in the cell, such as through a pointer.
+	Lends bool
 	// Slots is the code for this kind of slot; nil for a timer.
 	Slots SlotType
 }
@@ -56,9 +58,11 @@ type TimerSpec struct {
 type SlotType interface {
 	NewSlot() Slot
 	RecycleSlot(Slot) bool
-	AppendSlot(dst []byte, s Slot) ([]byte, error)
-	// DecodeSlot reads into a slot that is new or recycled.
-	DecodeSlot(src []byte, s Slot) (rest []byte, err error)
+	// AppendSlot appends a piece of a slot, or all of it if p is nil. Pieces have no methods of their own, since Go
+	// would compile these for each type of contents.
+	AppendSlot(dst []byte, s Slot, p *Piece) ([]byte, error)
+	// DecodeSlot reads into a slot that is new or recycled, or reads a piece into any slot.
+	DecodeSlot(src []byte, s Slot, piece bool) (rest []byte, err error)
 	MergeSlots(into, from Slot)
 	ExpireSlot(s Slot, now model.Timestamp) (next model.Timestamp)
 	// Migrated returns a SlotType that reads slots that were saved with other types.
@@ -73,7 +77,9 @@ func (s *Spec) New() Slot { return s.Slots.NewSlot() }
 func (s *Spec) Recycle(slot Slot) bool { return s.Slots.RecycleSlot(slot) }
 
 // Append appends the encoding of a slot to dst.
-func (s *Spec) Append(dst []byte, slot Slot) ([]byte, error) { return s.Slots.AppendSlot(dst, slot) }
+func (s *Spec) Append(dst []byte, slot Slot) ([]byte, error) {
+	return s.Slots.AppendSlot(dst, slot, nil)
+}
 
 // Decode reads a slot from the start of src, and returns the rest of src.
 func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
@@ -86,7 +92,11 @@ func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
 
 // DecodeInto is Decode for a slot that is new or recycled.
 func (s *Spec) DecodeInto(src []byte, slot Slot) (rest []byte, err error) {
-	if rest, err = s.Slots.DecodeSlot(src, slot); err != nil {
+	return s.decode(src, slot, false)
+}
+
+func (s *Spec) decode(src []byte, slot Slot, piece bool) (rest []byte, err error) {
+	if rest, err = s.Slots.DecodeSlot(src, slot, piece); err != nil {
 		return src, fmt.Errorf("the %v %q: %w", s.Kind, s.Name, err)
 	}
 	return rest, nil

@@ -168,6 +168,7 @@ func newKeyedOp(op *Op, layout *cellhost.Layout, keys cells.Keys) *keyedOp {
 		now:       model.MinTimestamp,
 		free:      make([][]cellhost.Slot, len(layout.Specs)),
 	}
+	g.windows.windowLists, g.windows.cells = newWindowLists(g, w, false), len(layout.Specs)
 	g.keys = cells.OpenPaged(op.store(), op.declare("cells", g.form), keys, g, g, keyedSize)
 	g.due[0].most, g.due[1].most = heapMost, heapMost
 	g.keys.BeforeSave = g.lookAhead
@@ -176,7 +177,6 @@ func newKeyedOp(op *Op, layout *cellhost.Layout, keys cells.Keys) *keyedOp {
 			g.expiring[spec.Clock] = true
 		}
 	}
-	g.windows.windowLists, g.windows.cells = newWindowLists(g, w, false), len(layout.Specs)
 	g.frame = cellhost.NewFrame(layout, (*keyedAccess)(g))
 	return g
 }

@@ -29,6 +29,7 @@ func (a *keyedAccess) Drop(i int) {
 	if slots := a.call.slots; slots[i] != nil {
 		(*keyedOp)(a).recycle(i, slots[i])
 		slots[i] = nil
+		a.windows.large.reset(a.call.w.number, i)
 	}
 }
 

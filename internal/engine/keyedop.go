@@ -135,7 +135,12 @@ type keyedCall struct {
 }
 
 // enter makes w the call's window.
-func (g *keyedOp) enter(w *keyedWindow) { g.call.w, g.call.slots = w, g.windows.cellsOf(w.number) }
+func (g *keyedOp) enter(w *keyedWindow) {
+	g.call.w, g.call.slots = w, g.windows.cellsOf(w.number)
+	if g.windows.large.watches() {
+		g.watchCall(w)
+	}
+}
 
 // empty reports whether the call's window has neither contents of cells nor timers.
 func (c *keyedCall) empty() bool {

@@ -104,6 +104,7 @@ func (g *keyedOp) forget(w *keyedWindow, last bool) {
 				continue
 			}
 			next := spec.Expire(slots[i], now)
+			g.windows.large.reset(w.number, i)
 			if slots[i].Empty() {
 				g.recycle(i, slots[i])
 				slots[i] = nil

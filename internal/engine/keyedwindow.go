@@ -99,6 +99,7 @@ func (g *keyedOp) release(w *keyedWindow) {
 	if !g.stored(w) {
 		g.loose = 0
 	}
+	g.windows.large.released(w.number)
 	g.windows.give(w.number)
 	*w = keyedWindow{}
 }
@@ -167,6 +168,7 @@ func (g *keyedOp) placeMerging(w model.Window) *keyedWindow {
 	if len(g.windows.open(k)) > 0 {
 		g.loose = 0
 		g.open++
+		g.windows.large.touchMergeable(k, i, w)
 		i, merged, err := g.windows.merge(k, i, o.number, w)
 		if err != nil {
 			g.op.failHere(err)
@@ -200,8 +202,11 @@ func (g *keyedOp) grow(n cells.Entry, target model.Window) {
 // join implements [windowOwner]. There are no timers to merge, since a DoFn with timers has no merging windows.
 func (g *keyedOp) join(first, second cells.Entry) cells.Entry {
 	n, o := g.windows.at(first), g.windows.at(second)
-	into := g.slots(n)
+	into, replaces := g.slots(n), g.windows.large.joins(first, second)
 	for i, s := range g.slots(o) {
+		if s != nil && !replaces && (into[i] == nil || g.layout.Specs[i].Kind != cellhost.KindBag) { // a Bag only appends
+			g.windows.large.reset(first, i)
+		}
 		switch {
 		case s == nil:
 		case into[i] == nil:

@@ -31,7 +31,7 @@ type windowChunks[W, C any] struct {
 	// room has the chunks with free numbers. The last one is filled up before another is used.
 	// Otherwise a few windows could keep a chunk each in memory.
 	room  []cells.Entry
-	spare windowChunk[W, C] // the memory of a chunk without open windows, to be used again
+	spare windowChunk[W, C] // the memory of a chunk deleteWindows open windows, to be used again
 }
 
 // A windowChunk has windows with consecutive numbers.
@@ -130,6 +130,8 @@ type windowLists struct {
 	windowing   *model.Windowing
 	merging     model.MergingWindowFn // nil if windows never merge
 	overlapping bool                  // it merges just the windows that overlap
+
+	large largeKeys // the owner's form sets it up
 
 	near, parts, targets []model.Window // scratch
 	merged               []mergedWindow // scratch
@@ -231,6 +233,7 @@ func byStart(a, b model.Window) int {
 
 // insert adds window n, which has the bounds w, as k's i'th.
 func (p *windowLists) insert(k cells.Entry, i int, n cells.Entry, w model.Window) {
+	p.large.added(k, n)
 	l := p.listOf(k)
 	if l == nil {
 		if p.byKey[k] == 0 {
@@ -262,6 +265,7 @@ func (p *windowLists) newList(k cells.Entry) *windowList {
 
 // set makes window n, which has the bounds w, k's i'th in place of the one that was. The order must stay.
 func (p *windowLists) set(k cells.Entry, i int, n cells.Entry, w model.Window) {
+	p.large.added(k, n)
 	l := p.listOf(k)
 	if l == nil {
 		p.byKey[k] = n
@@ -279,8 +283,8 @@ func (p *windowLists) forget(k cells.Entry, lo, hi int) {
 		p.byKey[k] = 0
 		return
 	}
-	if l.open = slices.Delete(l.open, lo, hi); p.bounded {
-		l.bounds = slices.Delete(l.bounds, lo, hi)
+	if l.open = deleteWindows(l.open, lo, hi); p.bounded {
+		l.bounds = deleteWindows(l.bounds, lo, hi)
 	}
 	if len(l.open) > 1 {
 		return
@@ -292,4 +296,12 @@ func (p *windowLists) forget(k cells.Entry, lo, hi int) {
 	if l.open, l.bounds = l.open[:0], l.bounds[:0]; cap(l.open) > keptRoom {
 		*l = windowList{}
 	}
+}
+
+// deleteWindows is slices.Delete, but moves nothing if the first few of very many go. Windows mostly expire in that order.
+func deleteWindows[E any](s []E, lo, hi int) []E {
+	if lo == 0 && len(s)-hi > freeWindows {
+		return s[hi:]
+	}
+	return slices.Delete(s, lo, hi)
 }

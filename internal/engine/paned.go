@@ -68,7 +68,6 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate,
 	}
 	g.accs = acc.accs.Like()
 	g.accs.New(0) // 0 is no window's number
-	g.keys = cells.OpenPaged(op.store(), op.declare("windows", g.form), acc.keys.Like(), g, g, panedSize)
 	if w.Strategy.Panes == model.Retracting {
 		var err error
 		g.saying, err = cells.ValueOf(acc.said.typ)
@@ -78,6 +77,7 @@ func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate,
 	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
 	g.windows = paneWindows{windowLists: newWindowLists(g, w, true), shared: none, nothing: new(windowExtra)}
 	*g.windows.nothing = noExtra
+	g.keys = cells.OpenPaged(op.store(), op.declare("windows", g.form), acc.keys.Like(), g, g, panedSize)
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
 	changes := w.Strategy.Panes == model.Retracting && !g.strategy.saysNothingNew()
@@ -115,6 +115,9 @@ func (g *paned) take(w model.Window, k cells.Entry, known bool, n int64, at mode
 	count := max(n, -n)
 	i, open := g.windowFor(k, w, n)
 	if g.asked = w; open {
+		if g.windows.large.watches() {
+			g.takesLarge(k, g.windows.open(k)[i], n < 0)
+		}
 		g.asked = g.windows.of(k, i).window
 		if open = g.strategy.Expiry(g.asked) > g.watermark; !open { // nothing open was merged with it
 			g.remove(k, i)
@@ -251,6 +254,7 @@ func (g *paned) context(o *openWindow) *model.TriggerContext {
 // over (unpackTrigger) takes the elements that wait for one that comes now. Otherwise they might wait until another one comes.
 func (g *paned) look(k cells.Entry, i int) {
 	o := g.windows.of(k, i)
+	g.windows.large.touch(k, o.acc)
 	ctx := g.context(o)
 	if g.next(o) == model.MinTimestamp && o.fresh > 0 && !ctx.Cell().Finished {
 		ctx.Trigger().OnElement(ctx)
@@ -397,6 +401,9 @@ func (g *paned) fire(k cells.Entry, o *openWindow, last bool) {
 // emit emits a pane.
 func (g *paned) emit(k cells.Entry, o *openWindow, last bool) {
 	g.firing = firing{g.keys.Keys, k}
+	if g.windows.large.watches() {
+		g.emitsLarge(o)
+	}
 	if !o.live {
 		g.accs.Start(o.acc)
 		o.live = true

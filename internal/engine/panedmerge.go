@@ -30,6 +30,7 @@ func (g *paned) place(k cells.Entry, w model.Window) int {
 		}
 		if g.sessions && o.window.Overlaps(w) { // the result is known, so w needs no window of its own
 			if target := o.window.Span(w); target != o.window {
+				g.windows.large.touch(k, n)
 				g.grow(n, target)
 			}
 			o.changed = true
@@ -45,6 +46,7 @@ func (g *paned) place(k cells.Entry, w model.Window) int {
 		g.windows.insert(k, i, o.acc, w)
 		return i
 	}
+	g.windows.large.touchMergeable(k, i, w)
 	i, _, err := g.windows.merge(k, i, o.acc, w)
 	if err != nil {
 		g.op.failHere(err)
@@ -104,6 +106,7 @@ func (g *paned) join(first, second cells.Entry) cells.Entry {
 	if o.window == n.window { // o keeps its bounds, so the windows before it are merged into o
 		n, o = o, n
 	}
+	g.windows.large.joins(n.acc, o.acc)
 	g.absorb(n, o)
 	g.release(o)
 	return n.acc

@@ -65,6 +65,7 @@ func (g *paned) wake(due queued[cells.Entry], processing bool) {
 			continue
 		}
 		g.keys.Touch(due.of)
+		g.windows.large.touch(due.of, o.acc)
 		*at = never
 		if next := g.next(o); !processing && next > g.watermark {
 			o.wake = next

@@ -158,6 +158,7 @@ func (p *paneWindows) release(o *openWindow, accs cells.Folds) {
 		p.extras = append(p.extras, x)
 	}
 	o.windowExtra = p.nothing
+	p.large.released(o.acc)
 	p.give(o.acc)
 }
 

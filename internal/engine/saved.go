@@ -142,6 +142,7 @@ type savedPane struct {
 // window's parts.
 type panedForm struct {
 	framed
+	*largeKeys
 	g      *paned
 	said   cells.Value  // of panes that may have to be taken back
 	read   readSaid     // nil if no panes are taken back
@@ -154,14 +155,14 @@ func (g *paned) form() (cells.Form, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := panedForm{framed: framed, g: g, window: new(savedWindow)}
-	if g.strategy.Panes != model.Retracting {
-		return f, nil // no pane is taken back, so the elements of panes need no coder
+	f := panedForm{framed: framed, largeKeys: &g.windows.large, g: g, window: new(savedWindow)}
+	if g.strategy.Panes == model.Retracting { // otherwise the elements of panes need no coder
+		if f.said, err = cells.ValueOf(g.acc.said.typ); err != nil {
+			return nil, err
+		}
+		f.read = g.acc.said.reader(f.said.Decode)
 	}
-	if f.said, err = cells.ValueOf(g.acc.said.typ); err != nil {
-		return nil, err
-	}
-	f.read = g.acc.said.reader(f.said.Decode)
+	g.windows.large = largeKeys{owner: &panedColumns{g, f}, lists: &g.windows.windowLists, columns: columnsOf(&g.acc)}
 	return f, nil
 }
 
@@ -172,29 +173,29 @@ func (f panedForm) Describe(s *cells.Schema) {
 	}
 }
 
-func (f panedForm) Append(dst []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
+func (f panedForm) Append(dst []byte, _ cells.Values, k cells.Entry) (_ []byte, err error) {
 	open := f.g.windows.open(k)
 	dst = binary.AppendUvarint(dst, uint64(len(open)))
-	for _, n := range open {
-		o := f.g.windows.at(n)
-		var parts []part
-		if o.parts != nil {
-			parts = o.parts.list
-		}
-		var err error
-		if dst, err = f.appendFrame(dst, o, parts); err == nil && o.live {
-			dst, err = f.value.Append(dst, f.g.accs.Value(o.acc))
-		}
-		for i := range parts {
-			if err == nil {
-				dst, err = f.value.Append(dst, f.g.windows.partAccs.Value(parts[i].acc))
-			}
-		}
-		if err != nil {
-			return dst, err
-		}
+	for i := 0; i < len(open) && err == nil; i++ {
+		dst, err = f.appendOpen(dst, open[i], f.g.accs.Value(open[i]))
 	}
-	return dst, nil
+	return dst, err
+}
+
+// appendOpen appends the window with a number. Acc points to its accumulator.
+func (f *panedForm) appendOpen(dst []byte, n cells.Entry, acc any) (_ []byte, err error) {
+	o := f.g.windows.at(n)
+	var parts []part
+	if o.parts != nil {
+		parts = o.parts.list
+	}
+	if dst, err = f.appendFrame(dst, o, parts); err == nil && o.live {
+		dst, err = f.value.Append(dst, acc)
+	}
+	for i := 0; i < len(parts) && err == nil; i++ {
+		dst, err = f.value.Append(dst, f.g.windows.partAccs.Value(parts[i].acc))
+	}
+	return dst, err
 }
 
 func (f panedForm) Decode(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
@@ -202,49 +203,59 @@ func (f panedForm) Decode(src []byte, _ cells.Values, k cells.Entry) ([]byte, er
 }
 
 func (f panedForm) From(history []*cells.Schema, u *cells.Upgrade) (cells.Decoder, error) {
-	r, err := f.from(history, u)
+	r, said, err := f.readingFrom(history, u)
 	if err != nil {
 		return nil, err
-	}
-	said := f.read
-	if said != nil {
-		read, err := f.said.From(history, func(s *cells.Schema) *coder.Schema { return s.Said }, u, "the values emitted last: ")
-		if err != nil {
-			return nil, fmt.Errorf("the values emitted last: %w", err)
-		}
-		said = f.g.acc.said.reader(read)
 	}
 	return func(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) { return f.decode(src, k, r, said) }, nil
 }
 
-func (f panedForm) decode(src []byte, k cells.Entry, r framedReading, said readSaid) ([]byte, error) {
-	n, size := binary.Uvarint(src)
+// readingFrom returns what reads windows that were saved with the first schema.
+func (f panedForm) readingFrom(history []*cells.Schema, u *cells.Upgrade) (framedReading, readSaid, error) {
+	r, err := f.from(history, u)
+	if err != nil || f.read == nil {
+		return r, nil, err
+	}
+	read, err := f.said.From(history, func(s *cells.Schema) *coder.Schema { return s.Said }, u, "the values emitted last: ")
+	if err != nil {
+		return r, nil, fmt.Errorf("the values emitted last: %w", err)
+	}
+	return r, f.g.acc.said.reader(read), nil
+}
+
+func (f panedForm) decode(src []byte, k cells.Entry, r framedReading, said readSaid) (_ []byte, err error) {
+	count, size := binary.Uvarint(src)
 	if size <= 0 {
 		return src, errors.New("the number of its windows is missing")
 	}
 	src = src[size:]
-	for i := range n {
-		w := f.window
-		var err error
-		if src, err = r.frame(src, w); err != nil {
-			return src, err
+	for i := uint64(0); i < count && err == nil; i++ {
+		var n cells.Entry
+		if n, src, err = f.decodeWindow(src, r, said); n != 0 {
+			f.g.windows.insert(k, int(i), n, f.g.boundsOf(n))
 		}
-		o := f.g.windows.newWindow(w.Window, f.g.accs)
-		f.g.windows.insert(k, int(i), o.acc, o.window)
-		if w.Live {
-			if src, err = r.value(src, f.g.accs.Value(o.acc)); err != nil {
-				return src, err
-			}
-		}
-		if src, err = f.g.unpackParts(src, w, o, r.value); err != nil {
-			return src, err
-		}
-		if err = f.unpack(w, o, said); err != nil {
-			return src, err
-		}
-		w.forget()
 	}
-	return src, nil
+	return src, err
+}
+
+// decodeWindow opens a saved window, which no key has yet. It returns its number, or 0 if it could not even begin.
+func (f *panedForm) decodeWindow(src []byte, r framedReading, said readSaid) (n cells.Entry, rest []byte, err error) {
+	w := f.window
+	if src, err = r.frame(src, w); err != nil {
+		return 0, src, err
+	}
+	o := f.g.windows.newWindow(w.Window, f.g.accs)
+	if w.Live {
+		src, err = r.value(src, f.g.accs.Value(o.acc))
+	}
+	if err == nil {
+		src, err = f.g.unpackParts(src, w, o, r.value)
+	}
+	if err == nil {
+		err = f.unpack(w, o, said)
+	}
+	w.forget()
+	return o.acc, src, err
 }
 
 // unpack fills o from a saved window.

@@ -34,33 +34,40 @@ type savedTimer struct {
 
 func (g *keyedOp) form() (cells.Form, error) {
 	value, err := cells.ValueOf(reflect.TypeFor[[]savedKeyedWindow]())
-	return keyedForm{g, value, presentCells(g.layout), new(savedKeyedWindow)}, err
+	g.windows.large = largeKeys{owner: g, lists: &g.windows.windowLists, columns: len(g.layout.Specs)}
+	return keyedForm{&g.windows.large, g, value, presentCells(g.layout), new(savedKeyedWindow)}, err
 }
 
 // appendKey appends the windows of key k, as a []savedKeyedWindow.
 func (g *keyedOp) appendKey(dst []byte, k cells.Entry) (_ []byte, err error) {
 	open := g.windows.open(k)
 	dst = appendLen(dst, len(open))
-	for _, n := range open {
-		w, slots := g.windows.at(n), g.windows.cellsOf(n)
-		dst = appendLen(appendWindow(dst, w.window), len(slots))
-		for i, slot := range slots {
-			at := len(dst)
-			if dst = append(dst, 0); slot == nil {
-				continue
-			}
-			if dst, err = g.layout.Specs[i].Append(dst, slot); err != nil {
-				return dst, err
-			}
-			dst = sealBytes(dst, at)
+	for i := 0; i < len(open) && err == nil; i++ {
+		dst, err = g.appendOpen(dst, open[i], true)
+	}
+	return dst, err
+}
+
+// appendOpen implements [columnOwner]. It appends a savedKeyedWindow.
+func (g *keyedOp) appendOpen(dst []byte, n cells.Entry, columns bool) (_ []byte, err error) {
+	w, slots := g.windows.at(n), g.windows.cellsOf(n)
+	dst = appendLen(appendWindow(dst, w.window), len(slots))
+	for i, slot := range slots {
+		at := len(dst)
+		if dst = append(dst, 0); slot == nil || !columns && g.layout.Specs[i].InPieces() {
+			continue
 		}
-		r := w.look()
-		for c := range r.timers {
-			dst = appendTimers(dst, r.timers[c].items)
+		if dst, err = g.layout.Specs[i].Append(dst, slot); err != nil {
+			return dst, err
 		}
-		for _, t := range [...]model.Timestamp{w.latest, r.horizon, w.wake, r.wakeNow, r.expires[0], r.expires[1]} {
-			dst = appendTime(dst, t)
-		}
+		dst = sealBytes(dst, at)
+	}
+	r := w.look()
+	for c := range r.timers {
+		dst = appendTimers(dst, r.timers[c].items)
+	}
+	for _, t := range [...]model.Timestamp{w.latest, r.horizon, w.wake, r.wakeNow, r.expires[0], r.expires[1]} {
+		dst = appendTime(dst, t)
 	}
 	return dst, nil
 }
@@ -106,13 +113,19 @@ func (s *savedKeyedWindow) forget() {
 
 // unpack opens a saved window of key k, behind its others.
 func (g *keyedOp) unpack(from *keyedCells, s *savedKeyedWindow, k cells.Entry) error {
+	n, err := g.unpackWindow(from, s)
+	g.windows.insert(k, len(g.windows.open(k)), n, s.Window)
+	return err
+}
+
+// unpackWindow opens a saved window, which no key has yet.
+func (g *keyedOp) unpackWindow(from *keyedCells, s *savedKeyedWindow) (cells.Entry, error) {
 	w := g.newWindow(s.Window)
 	w.latest, w.wake = s.Latest, s.Wake[cells.EventTime]
 	if !endless(s.Window) {
 		w.wake = min(w.wake, g.strategy.Expiry(s.Window)) // which is earlier if the lateness was lowered
 	}
 	g.setWake(w, cells.ProcessingTime, s.Wake[cells.ProcessingTime], 0)
-	g.windows.insert(k, len(g.windows.open(k)), w.number, w.window)
 	g.loose = 0
 	if s.Horizon != never {
 		g.rest(w).horizon = s.Horizon
@@ -121,12 +134,12 @@ func (g *keyedOp) unpack(from *keyedCells, s *savedKeyedWindow, k cells.Entry) e
 		g.expireAt(w, c, at)
 	}
 	if err := g.unpackSlots(from, s.Slots, w); err != nil {
-		return err
+		return w.number, err
 	}
 	for c := range s.Timers {
 		for _, t := range s.Timers[c] {
 			if t.Cell < 0 || t.Cell >= len(from.timers) {
-				return fmt.Errorf("it has timer %d, and its schema %d timers", t.Cell, len(from.timers))
+				return w.number, fmt.Errorf("it has timer %d, and its schema %d timers", t.Cell, len(from.timers))
 			}
 			cell := from.timers[t.Cell]
 			if cell < 0 {
@@ -139,7 +152,7 @@ func (g *keyedOp) unpack(from *keyedCells, s *savedKeyedWindow, k cells.Entry) e
 			g.rest(w).timers[c].set(set)
 		}
 	}
-	return nil
+	return w.number, nil
 }
 
 // unpackSlots decodes the cells of w. It fills slots that were recycled, such as those of evicted keys.

@@ -13,6 +13,7 @@ import (
 
 // keyedForm is the form of a DoFn's cells.
 type keyedForm struct {
+	*largeKeys
 	g       *keyedOp
 	value   cells.Value // of []savedKeyedWindow
 	present *keyedCells
@@ -86,6 +87,21 @@ func presentCells(l *cellhost.Layout) *keyedCells {
 
 // From implements [cells.Form].
 func (e keyedForm) From(history []*cells.Schema, u *cells.Upgrade) (cells.Decoder, error) {
+	places, err := e.placesFrom(history, u)
+	if err != nil {
+		return nil, err
+	}
+	read, err := e.value.From(history, cells.ValuePart, u, "")
+	if err != nil {
+		return nil, err
+	}
+	return func(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
+		return e.decodeOlder(src, k, read, places)
+	}, nil
+}
+
+// placesFrom returns the keyedCells for data that was saved with the first schema.
+func (e keyedForm) placesFrom(history []*cells.Schema, u *cells.Upgrade) (*keyedCells, error) {
 	places := &keyedCells{}
 	for _, part := range history[0].Cells {
 		c, err := e.cellFrom(part, history, u)
@@ -102,13 +118,7 @@ func (e keyedForm) From(history []*cells.Schema, u *cells.Upgrade) (cells.Decode
 		places.timers = append(places.timers, at)
 	}
 	e.noteAdded(history[len(history)-1], u)
-	read, err := e.value.From(history, cells.ValuePart, u, "")
-	if err != nil {
-		return nil, err
-	}
-	return func(src []byte, _ cells.Values, k cells.Entry) ([]byte, error) {
-		return e.decodeOlder(src, k, read, places)
-	}, nil
+	return places, nil
 }
 
 // cellFrom returns the cell for one that was saved as part. A cell that a later version did

@@ -36,6 +36,7 @@ func (b Bag[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		d := cellhost.Of(b.handle)
 		if f, slot := cellhost.Read[bag[T]](d, s); slot != nil {
+			d.Lent(f).Reset()
 			slot.walk(d.Now(f), yield)
 		}
 	}
@@ -124,10 +125,18 @@ func (b *bag[T]) merge(from *bag[T]) {
 	b.expires = append(b.expires, from.expires...)
 }
 
-// append appends the encoding of b to dst.
-func (b *bag[T]) append(d *decl, c codec[T], dst []byte) (_ []byte, err error) {
-	dst = binary.AppendUvarint(dst, uint64(len(b.values)))
-	for i := range b.values {
+// append appends the encoding of b to dst, or that of a piece.
+func (b *bag[T]) append(d *decl, c codec[T], dst []byte, p *cellhost.Piece) (_ []byte, err error) {
+	from, to := 0, len(b.values)
+	if p != nil {
+		if p.Measures(to, int64(to)) {
+			return dst, nil
+		}
+		from, to = p.Take(to)
+		p.Count = to - from
+	}
+	dst = binary.AppendUvarint(dst, uint64(to-from))
+	for i := from; i < to; i++ {
 		if b.expires != nil {
 			dst = appendExpiry(dst, d, b.expires[i])
 		}
@@ -138,7 +147,7 @@ func (b *bag[T]) append(d *decl, c codec[T], dst []byte) (_ []byte, err error) {
 	return dst, nil
 }
 
-// decode reads the encoding that append wrote. B must be empty.
+// decode reads the encoding that append wrote, and adds its values to b.
 func (b *bag[T]) decode(d *decl, c codec[T], src []byte) (rest []byte, err error) {
 	n, src, err := decodeLen(src)
 	for ; n > 0 && err == nil; n-- {
@@ -162,11 +171,11 @@ type bagCell[T any] struct {
 func (c *bagCell[T]) NewSlot() cellhost.Slot         { return &bag[T]{} }
 func (c *bagCell[T]) RecycleSlot(cellhost.Slot) bool { return false }
 
-func (c *bagCell[T]) AppendSlot(dst []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*bag[T]).append(c.d, c.codec, dst)
+func (c *bagCell[T]) AppendSlot(dst []byte, s cellhost.Slot, p *cellhost.Piece) ([]byte, error) {
+	return s.(*bag[T]).append(c.d, c.codec, dst, p)
 }
 
-func (c *bagCell[T]) DecodeSlot(src []byte, s cellhost.Slot) ([]byte, error) {
+func (c *bagCell[T]) DecodeSlot(src []byte, s cellhost.Slot, _ bool) ([]byte, error) {
 	return s.(*bag[T]).decode(c.d, c.codec, src)
 }
 

@@ -93,12 +93,12 @@ func (c *combiningCell[V, A, O]) RecycleSlot(s cellhost.Slot) bool {
 	return true
 }
 
-func (c *combiningCell[V, A, O]) AppendSlot(dst []byte, s cellhost.Slot) ([]byte, error) {
+func (c *combiningCell[V, A, O]) AppendSlot(dst []byte, s cellhost.Slot, _ *cellhost.Piece) ([]byte, error) {
 	v := s.(*combiningSlot[A])
 	return c.codec.append(appendExpiry(dst, c.d, v.expires), &v.acc)
 }
 
-func (c *combiningCell[V, A, O]) DecodeSlot(src []byte, s cellhost.Slot) (rest []byte, err error) {
+func (c *combiningCell[V, A, O]) DecodeSlot(src []byte, s cellhost.Slot, _ bool) (rest []byte, err error) {
 	v := s.(*combiningSlot[A])
 	v.live = true
 	if v.expires, src, err = decodeExpiry(src, c.d); err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/model"
@@ -24,6 +25,7 @@ func encode[T any](d *decl, what string, make func() (*coder.Coder[T], error)) c
 		d.Mistake(fmt.Errorf("the %s cannot be encoded: %w", what, err))
 		return codec[T]{}
 	}
+	d.Lends = d.Lends || cellhost.Shares(reflect.TypeOf((*T)(nil)).Elem())
 	d.Types = append(d.Types, cellhost.TypeSpec{Role: what, Schema: c.Schema()})
 	return codec[T]{coder: c}
 }
@@ -72,4 +74,7 @@ func decodeLen(src []byte) (n uint64, rest []byte, err error) {
 	return n, src[size:], nil
 }
 
-var errShort = errors.New("its encoding ends too early")
+var (
+	errShort  = errors.New("its encoding ends too early")
+	errMisfit = errors.New("a piece of it does not fit those before")
+)

@@ -34,6 +34,9 @@ func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 	d := cellhost.Of(m.handle)
 	if f, slot := cellhost.Read[table[M, V]](d, s); slot != nil {
 		if e := slot.get(k, d.Now(f)); e != nil {
+			if log := d.Lent(f); log != nil {
+				log.Note(slot.find(k))
+			}
 			return e.value, true
 		}
 	}
@@ -44,7 +47,7 @@ func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 func (m Map[M, V]) Put(s Scope, k M, v V) {
 	d := cellhost.Of(m.handle)
 	if f, slot := cellhost.Change[table[M, V]](d, s); f != nil {
-		e, _ := slot.put(k, d.Now(f))
+		e, _ := slot.put(k, d.Now(f), d.Log(f))
 		e.value, e.expires = v, d.Deadline(f)
 	}
 }
@@ -58,7 +61,7 @@ func (m Map[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
 		d := cellhost.Of(m.handle)
 		if f, slot := cellhost.Read[table[M, V]](d, s); slot != nil {
-			slot.walk(d.Now(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
+			slot.walk(d.Now(f), d.Lent(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
 		}
 	}
 }
@@ -76,7 +79,7 @@ func removeKey[K comparable, V any](d *decl, s Scope, k K) bool {
 	}
 	d.Changing(f)
 	there := slot.get(k, d.Now(f)) != nil
-	slot.remove(slot.find(k))
+	slot.remove(slot.find(k), d.Log(f))
 	if slot.Empty() {
 		d.Drop(f)
 	}
@@ -106,12 +109,12 @@ type mapCell[M comparable, V any] struct {
 func (c *mapCell[M, V]) NewSlot() cellhost.Slot         { return &table[M, V]{} }
 func (c *mapCell[M, V]) RecycleSlot(cellhost.Slot) bool { return false }
 
-func (c *mapCell[M, V]) AppendSlot(dst []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*table[M, V]).append(c.d, c.keys, dst, c.values.append)
+func (c *mapCell[M, V]) AppendSlot(dst []byte, s cellhost.Slot, p *cellhost.Piece) ([]byte, error) {
+	return s.(*table[M, V]).append(c.d, c.keys, dst, p, c.values.append)
 }
 
-func (c *mapCell[M, V]) DecodeSlot(src []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*table[M, V]).decode(c.d, c.keys, src, c.values.decode)
+func (c *mapCell[M, V]) DecodeSlot(src []byte, s cellhost.Slot, piece bool) ([]byte, error) {
+	return s.(*table[M, V]).decode(c.d, c.keys, src, piece, c.values.decode)
 }
 
 func (c *mapCell[M, V]) MergeSlots(_, _ cellhost.Slot) { panic("state: a map does not merge") }
@@ -147,7 +150,7 @@ func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 	if f == nil {
 		return false
 	}
-	e, fresh := slot.put(t, d.Now(f))
+	e, fresh := slot.put(t, d.Now(f), d.Log(f))
 	if fresh {
 		e.expires = dead
 	}
@@ -171,7 +174,7 @@ func (v Set[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		d := cellhost.Of(v.handle)
 		if f, slot := cellhost.Read[table[T, struct{}]](d, s); slot != nil {
-			slot.walk(d.Now(f), func(e *entry[T, struct{}]) bool { return yield(e.key) })
+			slot.walk(d.Now(f), nil, func(e *entry[T, struct{}]) bool { return yield(e.key) })
 		}
 	}
 }
@@ -190,18 +193,18 @@ type setCell[T comparable] struct {
 func (c *setCell[T]) NewSlot() cellhost.Slot         { return &table[T, struct{}]{} }
 func (c *setCell[T]) RecycleSlot(cellhost.Slot) bool { return false }
 
-func (c *setCell[T]) AppendSlot(dst []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*table[T, struct{}]).append(c.d, c.codec, dst, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
+func (c *setCell[T]) AppendSlot(dst []byte, s cellhost.Slot, p *cellhost.Piece) ([]byte, error) {
+	return s.(*table[T, struct{}]).append(c.d, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
 }
 
-func (c *setCell[T]) DecodeSlot(src []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*table[T, struct{}]).decode(c.d, c.codec, src, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
+func (c *setCell[T]) DecodeSlot(src []byte, s cellhost.Slot, piece bool) ([]byte, error) {
+	return s.(*table[T, struct{}]).decode(c.d, c.codec, src, piece, func(src []byte, _ *struct{}) ([]byte, error) { return src, nil })
 }
 
 func (c *setCell[T]) MergeSlots(into, from cellhost.Slot) {
 	a, b := into.(*table[T, struct{}]), from.(*table[T, struct{}])
-	b.walk(dead, func(e *entry[T, struct{}]) bool {
-		to, fresh := a.put(e.key, dead)
+	b.walk(dead, nil, func(e *entry[T, struct{}]) bool {
+		to, fresh := a.put(e.key, dead, nil)
 		if fresh {
 			to.expires = e.expires
 		}

@@ -27,7 +27,7 @@ func NewMultimap[M comparable, V any](name string, opts ...Option) Multimap[M, V
 func (m Multimap[M, V]) Add(s Scope, k M, v V) {
 	d := cellhost.Of(m.handle)
 	if f, slot := cellhost.Change[multimap[M, V]](d, s); f != nil {
-		e, _ := slot.put(k, dead)
+		e, _ := slot.put(k, dead, d.Log(f))
 		e.value.add(d, v, d.Deadline(f))
 	}
 }
@@ -39,6 +39,9 @@ func (m Multimap[M, V]) Values(s Scope, k M) iter.Seq[V] {
 		d := cellhost.Of(m.handle)
 		if f, slot := cellhost.Read[multimap[M, V]](d, s); slot != nil {
 			if e := slot.get(k, dead); e != nil {
+				if log := d.Lent(f); log != nil {
+					log.Note(slot.find(k))
+				}
 				e.value.walk(d.Now(f), yield)
 			}
 		}
@@ -61,7 +64,7 @@ func (m Multimap[M, V]) Remove(s Scope, k M) {
 		return
 	}
 	d.Changing(f)
-	slot.remove(slot.find(k))
+	slot.remove(slot.find(k), d.Log(f))
 	if slot.Empty() {
 		d.Drop(f)
 	}
@@ -75,7 +78,7 @@ func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 		d := cellhost.Of(m.handle)
 		if f, slot := cellhost.Read[multimap[M, V]](d, s); slot != nil {
 			now := d.Now(f)
-			slot.walk(dead, func(e *entry[M, bag[V]]) bool { return e.value.count(now) == 0 || yield(e.key) })
+			slot.walk(dead, nil, func(e *entry[M, bag[V]]) bool { return e.value.count(now) == 0 || yield(e.key) })
 		}
 	}
 }
@@ -87,7 +90,7 @@ func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 		d := cellhost.Of(m.handle)
 		if f, slot := cellhost.Read[multimap[M, V]](d, s); slot != nil {
 			now := d.Now(f)
-			slot.walk(dead, func(e *entry[M, bag[V]]) bool {
+			slot.walk(dead, d.Lent(f), func(e *entry[M, bag[V]]) bool {
 				k := e.key
 				return e.value.walk(now, func(v V) bool { return yield(k, v) })
 			})
@@ -123,22 +126,22 @@ type multimapCell[M comparable, V any] struct {
 func (c *multimapCell[M, V]) NewSlot() cellhost.Slot         { return &multimap[M, V]{} }
 func (c *multimapCell[M, V]) RecycleSlot(cellhost.Slot) bool { return false }
 
-func (c *multimapCell[M, V]) AppendSlot(dst []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*multimap[M, V]).append(c.d, c.keys, dst, func(dst []byte, b *bag[V]) ([]byte, error) {
-		return b.append(c.d, c.values, dst)
+func (c *multimapCell[M, V]) AppendSlot(dst []byte, s cellhost.Slot, p *cellhost.Piece) ([]byte, error) {
+	return s.(*multimap[M, V]).append(c.d, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
+		return b.append(c.d, c.values, dst, nil)
 	})
 }
 
-func (c *multimapCell[M, V]) DecodeSlot(src []byte, s cellhost.Slot) ([]byte, error) {
-	return s.(*multimap[M, V]).decode(c.d, c.keys, src, func(src []byte, b *bag[V]) ([]byte, error) {
+func (c *multimapCell[M, V]) DecodeSlot(src []byte, s cellhost.Slot, piece bool) ([]byte, error) {
+	return s.(*multimap[M, V]).decode(c.d, c.keys, src, piece, func(src []byte, b *bag[V]) ([]byte, error) {
 		return b.decode(c.d, c.values, src)
 	})
 }
 
 func (c *multimapCell[M, V]) MergeSlots(into, from cellhost.Slot) {
 	a, b := into.(*multimap[M, V]), from.(*multimap[M, V])
-	b.walk(dead, func(e *entry[M, bag[V]]) bool {
-		to, _ := a.put(e.key, dead)
+	b.walk(dead, nil, func(e *entry[M, bag[V]]) bool {
+		to, _ := a.put(e.key, dead, nil)
 		to.value.merge(&e.value)
 		return true
 	})
@@ -154,7 +157,7 @@ func (c *multimapCell[M, V]) ExpireSlot(s cellhost.Slot, now model.Timestamp) mo
 		}
 		next = min(next, e.value.expire(now))
 		if e.value.Empty() {
-			m.remove(i)
+			m.remove(i, nil)
 		}
 	}
 	if m.walking == 0 && m.removed > 0 {

@@ -38,6 +38,9 @@ func (l OrderedList[T]) Add(s Scope, at model.Timestamp, v T) {
 	} else {
 		i.expires = d.Deadline(f)
 	}
+	if log := d.Log(f); log != nil {
+		noteUpTo(log, at, at)
+	}
 	slot.add(i)
 }
 
@@ -52,7 +55,7 @@ func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model
 	return func(yield func(model.Timestamp, T) bool) {
 		d := cellhost.Of(l.handle)
 		if f, slot := cellhost.Read[list[T]](d, s); slot != nil {
-			slot.walk(from, to, d.Now(f), yield)
+			slot.walk(from, to, d.Now(f), d.Lent(f), yield)
 		}
 	}
 }
@@ -92,6 +95,7 @@ func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 		return
 	}
 	d.Changing(f)
+	d.Log(f).NoteSpan(int64(from), int64(to))
 	slot.cut(lo, hi)
 	if slot.Empty() {
 		d.Drop(f)
@@ -119,16 +123,40 @@ func (c *listCell[T]) RecycleSlot(s cellhost.Slot) bool {
 	return true
 }
 
-func (c *listCell[T]) AppendSlot(dst []byte, s cellhost.Slot) (_ []byte, err error) {
+// AppendSlot implements [cellhost.SlotType]. A piece begins with the span of time that it replaces. It has all values of a
+// timestamp, or none.
+func (c *listCell[T]) AppendSlot(dst []byte, s cellhost.Slot, p *cellhost.Piece) (_ []byte, err error) {
 	l := s.(*list[T])
-	n := 0
-	for _, r := range l.runs {
-		n += len(r.items)
+	first, n := place{}, 0
+	if p == nil || p.Most == 0 {
+		end := dead
+		for _, r := range l.runs {
+			n, end = n+len(r.items), r.items[len(r.items)-1].at
+		}
+		if p != nil && p.Measures(n, behind(end)) {
+			return dst, nil
+		}
+	} else {
+		dst = binary.AppendVarint(binary.AppendVarint(dst, p.From), p.To)
+		first = l.seek(model.Timestamp(p.From))
+		to, last := l.seek(model.Timestamp(p.To)), dead
+		p.From = p.To
+		for r := first.run; r <= to.run && r < len(l.runs) && p.From == p.To; r++ {
+			for i, hi := within(r, len(l.runs[r].items), first, to); i < hi; i++ {
+				at := l.runs[r].items[i].at
+				if n >= p.Most && at != last && at != never {
+					p.From = int64(at)
+					break
+				}
+				n, last = n+1, at
+			}
+		}
+		p.Count = n
 	}
 	dst = binary.AppendUvarint(dst, uint64(n))
-	for _, r := range l.runs {
-		for i := range r.items {
-			e := &r.items[i]
+	for r, i := first.run, first.i; n > 0; r, i = r+1, 0 {
+		for items := l.runs[r].items; i < len(items) && n > 0; i, n = i+1, n-1 {
+			e := &items[i]
 			dst = appendExpiry(binary.AppendVarint(dst, int64(e.at)), c.d, e.expires)
 			if dst, err = c.codec.append(dst, &e.v); err != nil {
 				return dst, err
@@ -138,8 +166,38 @@ func (c *listCell[T]) AppendSlot(dst []byte, s cellhost.Slot) (_ []byte, err err
 	return dst, nil
 }
 
-func (c *listCell[T]) DecodeSlot(src []byte, s cellhost.Slot) (rest []byte, err error) {
+// behind returns the place behind the values with a timestamp.
+func behind(at model.Timestamp) int64 { return int64(min(at, never-1)) + 1 }
+
+// noteUpTo notes a change of the values from one timestamp up to and including another.
+func noteUpTo(log *cellhost.Log, from, at model.Timestamp) {
+	if at == never { // no span ends behind it
+		log.Reset()
+	}
+	log.NoteSpan(int64(from), behind(at))
+}
+
+// decodeSpan reads the span of time with which a piece begins.
+func decodeSpan(src []byte) (from, to model.Timestamp, rest []byte, err error) {
+	a, n := binary.Varint(src)
+	b, m := binary.Varint(src[max(n, 0):])
+	if n <= 0 || m <= 0 {
+		return 0, 0, src, errShort
+	}
+	return model.Timestamp(a), model.Timestamp(b), src[n+m:], nil
+}
+
+func (c *listCell[T]) DecodeSlot(src []byte, s cellhost.Slot, piece bool) (rest []byte, err error) {
 	l := s.(*list[T])
+	if piece {
+		var from, to model.Timestamp
+		if from, to, src, err = decodeSpan(src); err != nil {
+			return src, err
+		}
+		if lo, hi := l.seek(from), l.seek(to); lo.before(hi) {
+			l.cut(lo, hi)
+		}
+	}
 	n, src, err := decodeLen(src)
 	for ; n > 0 && err == nil; n-- {
 		at, size := binary.Varint(src)

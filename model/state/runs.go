@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/model"
 )
 
@@ -248,7 +249,8 @@ func (l *list[T]) has(so func(*item[T]) bool) bool {
 	return false
 }
 
-func (l *list[T]) walk(from, to, now model.Timestamp, yield func(model.Timestamp, T) bool) {
+// walk visits the items from one time up to another that have not expired at now, and notes them in lent.
+func (l *list[T]) walk(from, to, now model.Timestamp, lent *cellhost.Log, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)
 	runs, version := l.runs, l.version
 	l.walking++
@@ -256,7 +258,11 @@ walk:
 	for r := lo.run; r <= hi.run && r < len(runs); r++ {
 		a, b := within(r, len(runs[r].items), lo, hi)
 		for i := a; i < b; i++ {
-			if e := &runs[r].items[i]; e.expires > now && !yield(e.at, e.v) {
+			e := &runs[r].items[i]
+			if lent != nil {
+				noteUpTo(lent, from, e.at)
+			}
+			if e.expires > now && !yield(e.at, e.v) {
 				break walk
 			}
 		}

@@ -62,16 +62,18 @@ func (t *table[K, V]) get(k K, now model.Timestamp) *entry[K, V] {
 }
 
 // put returns the entry of k. If there is none, or it has expired at now, put adds one with
-// a zero value at the end.
-func (t *table[K, V]) put(k K, now model.Timestamp) (e *entry[K, V], fresh bool) {
+// a zero value at the end. It notes in log that the entry changes.
+func (t *table[K, V]) put(k K, now model.Timestamp, log *cellhost.Log) (e *entry[K, V], fresh bool) {
 	if i := t.find(k); i >= 0 {
 		if t.entries[i].expires > now {
+			log.Note(i)
 			return &t.entries[i], false
 		}
-		t.remove(i)
+		t.remove(i, log)
 	}
 	if t.walking == 0 && t.removed > tableScan && t.removed > len(t.entries)/2 {
 		t.compact()
+		log.Reset()
 	}
 	t.entries = append(t.entries, entry[K, V]{key: k, expires: never})
 	last := len(t.entries) - 1
@@ -84,7 +86,8 @@ func (t *table[K, V]) put(k K, now model.Timestamp) (e *entry[K, V], fresh bool)
 	return &t.entries[last], true
 }
 
-func (t *table[K, V]) remove(i int) {
+func (t *table[K, V]) remove(i int, log *cellhost.Log) {
+	log.Note(i)
 	e := &t.entries[i]
 	if t.index != nil {
 		delete(t.index, e.key)
@@ -123,14 +126,16 @@ func (t *table[K, V]) reindex() {
 	}
 }
 
-// walk visits the entries that have not expired at now. The pointers are valid until the
-// next put.
-func (t *table[K, V]) walk(now model.Timestamp, visit func(*entry[K, V]) bool) {
+// walk visits the entries that have not expired at now, and notes them in lent. The pointers
+// are valid until the next put.
+func (t *table[K, V]) walk(now model.Timestamp, lent *cellhost.Log, visit func(*entry[K, V]) bool) {
 	t.walking++
 	n := len(t.entries)
 	for i := t.first; i < n && i < len(t.entries); i++ {
-		if e := &t.entries[i]; e.expires > now && !visit(e) {
-			break
+		if e := &t.entries[i]; e.expires > now {
+			if lent.Note(i); !visit(e) {
+				break
+			}
 		}
 	}
 	t.walking--
@@ -141,7 +146,7 @@ func (t *table[K, V]) count(now model.Timestamp) int {
 		return len(t.entries) - t.removed
 	}
 	n := 0
-	t.walk(now, func(*entry[K, V]) bool { n++; return true })
+	t.walk(now, nil, func(*entry[K, V]) bool { n++; return true })
 	return n
 }
 
@@ -152,7 +157,7 @@ func (t *table[K, V]) expire(now model.Timestamp) (next model.Timestamp) {
 		switch e := &t.entries[i]; {
 		case e.expires == dead:
 		case e.expires <= now:
-			t.remove(i)
+			t.remove(i, nil)
 		default:
 			next = min(next, e.expires)
 		}
@@ -163,11 +168,26 @@ func (t *table[K, V]) expire(now model.Timestamp) (next model.Timestamp) {
 	return next
 }
 
-// append appends the encoding of t to dst. Value appends the encoding of an entry's value.
-func (t *table[K, V]) append(d *decl, c codec[K], dst []byte, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
-	dst = binary.AppendUvarint(dst, uint64(len(t.entries)-t.removed))
-	for i := range t.entries {
+// append appends the encoding of t to dst, or that of a piece. Value appends the encoding of an entry's value.
+//
+// A piece begins with its first position, and says for each position whether its entry was removed. So the entries keep their
+// positions when they are read, and later pieces can refer to these.
+func (t *table[K, V]) append(d *decl, c codec[K], dst []byte, p *cellhost.Piece, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
+	from, to := 0, len(t.entries)
+	switch {
+	case p == nil:
+		dst = binary.AppendUvarint(dst, uint64(to-t.removed))
+	case p.Measures(to-t.removed, int64(to)):
+		return dst, nil
+	default:
+		from, to = p.Take(to)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(from)), uint64(to-from))
+	}
+	for i := from; i < to; i++ {
 		e := &t.entries[i]
+		if p != nil {
+			dst = appendPresence(dst, p, e.expires != dead)
+		}
 		if e.expires == dead {
 			continue
 		}
@@ -184,10 +204,33 @@ func (t *table[K, V]) append(d *decl, c codec[K], dst []byte, value func([]byte,
 	return dst, nil
 }
 
-// decode reads the encoding that append wrote. T must be empty.
-func (t *table[K, V]) decode(d *decl, c codec[K], src []byte, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
-	n, src, err := decodeLen(src)
-	for ; n > 0 && err == nil; n-- {
+// appendPresence appends whether a position in a piece has an entry.
+func appendPresence(dst []byte, p *cellhost.Piece, present bool) []byte {
+	if !present {
+		return append(dst, 0)
+	}
+	p.Count++
+	return append(dst, 1)
+}
+
+// decode reads the encoding that append wrote. Unless that is a piece, t must be empty.
+func (t *table[K, V]) decode(d *decl, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
+	i, n, src, err := decodePositions(src, piece, len(t.entries))
+	t.walking++ // so that put moves no entry
+	for ; n > 0 && err == nil; n, i = n-1, i+1 {
+		present, known := uint64(1), piece && i < len(t.entries)
+		if piece {
+			present, src, err = decodeLen(src)
+		}
+		if present == 0 {
+			if !known {
+				t.entries = append(t.entries, entry[K, V]{expires: dead})
+				t.removed++
+			} else if t.entries[i].expires != dead {
+				t.remove(i, nil)
+			}
+			continue
+		}
 		at := never
 		var k K
 		if !perValue(d) {
@@ -198,11 +241,35 @@ func (t *table[K, V]) decode(d *decl, c codec[K], src []byte, value func([]byte,
 		if src, err = c.decode(src, &k); err != nil {
 			break
 		}
-		e, _ := t.put(k, dead)
+		var e *entry[K, V]
+		fits := false
+		if known {
+			e, fits = &t.entries[i], t.entries[i].expires != dead
+			*e = entry[K, V]{key: e.key}
+		} else {
+			e, fits = t.put(k, dead, nil)
+		}
 		e.expires = at
-		src, err = value(src, &e.value)
+		if src, err = value(src, &e.value); piece && !fits {
+			err = errMisfit
+		}
 	}
+	t.walking--
 	return src, err
+}
+
+// decodePositions reads the first position and the number of positions, for a table that has so many.
+func decodePositions(src []byte, piece bool, has int) (first int, n uint64, rest []byte, err error) {
+	if piece {
+		if n, src, err = decodeLen(src); err != nil {
+			return 0, 0, src, err
+		}
+		if first = int(n); n > uint64(has) {
+			return 0, 0, src, errMisfit
+		}
+	}
+	n, src, err = decodeLen(src)
+	return first, n, src, err
 }
 
 // perValue reports whether an entry of d does not expire as a whole, but value by value.

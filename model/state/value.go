@@ -70,12 +70,12 @@ func (c *valueCell[T]) RecycleSlot(s cellhost.Slot) bool {
 	return true
 }
 
-func (c *valueCell[T]) AppendSlot(dst []byte, s cellhost.Slot) ([]byte, error) {
+func (c *valueCell[T]) AppendSlot(dst []byte, s cellhost.Slot, _ *cellhost.Piece) ([]byte, error) {
 	v := s.(*valueSlot[T])
 	return c.codec.append(appendExpiry(dst, c.d, v.expires), &v.v)
 }
 
-func (c *valueCell[T]) DecodeSlot(src []byte, s cellhost.Slot) (rest []byte, err error) {
+func (c *valueCell[T]) DecodeSlot(src []byte, s cellhost.Slot, _ bool) (rest []byte, err error) {
 	v := s.(*valueSlot[T])
 	if v.expires, src, err = decodeExpiry(src, c.d); err != nil {
 		return src, err

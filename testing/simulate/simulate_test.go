@@ -23,6 +23,10 @@ func TestSimulatedPipelinesThatPageLoseAndDoubleNothing(t *testing.T) {
 	simulated(t, pagedPipelines, 2000)
 }
 
+func TestSimulatedLargeKeysLoseAndDoubleNothing(t *testing.T) {
+	simulated(t, largeKeyPipelines, 3000)
+}
+
 func TestSimulatedVerbsLoseAndDoubleNothing(t *testing.T) {
 	simulated(t, slices.Concat(tablePipelines, joinPipelines, verbPipelines, samplePipelines), 1000)
 }

@@ -33,13 +33,6 @@ func (p *paged) measure(i Entry, n int) {
 	}
 }
 
-// noteWritten notes that an entry was written: it is the last one in c.
-func (p *paged) noteWritten(i Entry, c *Changes) {
-	v := c.puts[len(c.puts)-1].value
-	p.measure(i, v.end-v.start)
-	p.reindex(i, c)
-}
-
 // sample measures an entry in memory, since entries that are never saved grow, too. The more it
 // encodes, the later is the next sample.
 func (p *paged) sample() {
@@ -49,13 +42,16 @@ func (p *paged) sample() {
 	}
 	p.sampled = (p.sampled + 1) % len(p.marks)
 	i := Entry(p.sampled)
-	if !p.Has(i) {
+	if !p.Has(i) || p.sampleLarge(i) {
 		return
 	}
 	var err error
 	if p.value, err = p.cell.form.Append(p.value[:0], p.Values, i); err == nil {
 		p.measure(i, len(p.value))
 		p.untilSample = max(sampleEvery, len(p.value)/8)
+	}
+	if cap(p.value) > batchBytes {
+		p.value = nil
 	}
 }
 
@@ -157,6 +153,7 @@ func (p *paged) evict(i Entry) {
 func (p *paged) leave(i Entry) {
 	p.values -= int64(p.sizes[i])
 	p.sizes[i] = 0
+	p.forgetJournal(i)
 }
 
 // RecallAny reads some of the entries that are not in memory, and reports whether there were any.
@@ -174,6 +171,9 @@ func (t *Table) RecallAny() bool {
 	n, most := 0, p.most()
 	for key, value := range seq {
 		p.all = append(append(p.all[:0], key...), 0)
+		if isJournalPart(value) {
+			continue
+		}
 		hash, own, err := p.cell.scan(key[len(p.cell.prefix):], p.Keys)
 		if err != nil {
 			d.fail(err)

@@ -31,8 +31,9 @@ type Decoder func(src []byte, values Values, i Entry) (rest []byte, err error)
 // it is needed, and is written in the present form when it next changes.
 type versioned struct {
 	Form
-	version byte      // of the values that are written now
-	read    []Decoder // by version
+	version byte           // of the values that are written now
+	read    []Decoder      // by version
+	parts   []PartsDecoder // by version, if the form is Parted
 }
 
 // maxVersions is how many schemas a cell can have had.
@@ -88,10 +89,13 @@ func newVersioned(form Form, current *Schema, stored []string, u *Upgrade) (*ver
 			return nil, nil, err
 		}
 		e.read = append(e.read, read)
+		if err := e.addParts(history[i:]); err != nil {
+			return nil, nil, err
+		}
 	}
 	e.version = byte(len(e.read))
 	e.read = append(e.read, form.Decode)
-	return e, schemas, nil
+	return e, schemas, e.addParts(nil)
 }
 
 // upgraded returns form, extended by all the schemas that the cells may have been saved

@@ -47,6 +47,9 @@ func (d *Store) Load(open func(start, end []byte) Entries, goOn func() error) er
 		} else {
 			err = d.load(c, open(start, end), goOn)
 		}
+		if t, ok := c.(*Table); ok && err == nil && t.reading != nil {
+			err = t.unreadable(t.reading.i, t.reading.errMissing())
+		}
 		if err != nil {
 			return err
 		}

@@ -136,6 +136,9 @@ type paged struct {
 	// not make enough room.
 	tolerated int64
 
+	parted   Parted             // nil if the form saves nothing in parts
+	journals map[Entry]*journal // of the entries in memory that are saved in parts
+
 	key, value []byte // scratch
 }
 
@@ -154,6 +157,7 @@ func OpenPaged(d *Store, decl Declaration, keys Keys, values Values, pager Pager
 	d.indexes = append(d.indexes, index)
 	p.openIndex(index)
 	p.outdated = d.outdatedIndex(decl.Name)
+	p.parted = partedOf(t.cell.form)
 	t.paged = p
 	return t
 }
@@ -241,14 +245,15 @@ func (p *paged) fetch(i Entry) (found bool) {
 
 // took fills in a fresh entry with the value that was read.
 func (p *paged) took(i Entry, value []byte) bool {
-	if err := p.read(i, value); err != nil {
+	size, err := p.readEntry(i, value)
+	if err != nil {
 		p.cell.fail(err)
 		return false
 	}
 	p.marks[i] = savedMark
 	p.saved = true
 	p.indexed.set(i, p.pager.DueAt(i))
-	p.measure(i, len(value))
+	p.measure(i, size)
 	p.cell.paging.Loaded++
 	p.pager.PageIn(i)
 	return true

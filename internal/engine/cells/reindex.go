@@ -104,16 +104,20 @@ func (p *paged) rebuildIndex(change func(i Entry)) error {
 
 // indexSaved adds a saved entry to the index. The table has the entry only during the call.
 func (p *paged) indexSaved(c *Changes, key, value []byte, change func(i Entry)) error {
+	if isJournalPart(value) {
+		return nil
+	}
 	hash, own, err := p.cell.scan(key[len(p.cell.prefix):], p.Keys)
 	if err != nil || !own {
 		return err
 	}
 	i := p.bring(hash)
-	err = p.read(i, value)
+	_, err = p.readEntry(i, value)
 	switch {
 	case err != nil:
 	case change != nil:
 		change(i)
+		p.outdate(i)
 		p.write(i, c)
 	default:
 		for what, at := range p.pager.DueAt(i) {

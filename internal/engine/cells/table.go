@@ -16,12 +16,13 @@ type Table struct {
 	// BeforeSave, if set, gets the next entries to be saved, so that the operator can look ahead. Some may be gone.
 	BeforeSave func(next []Entry)
 
-	window model.Window
-	cell   *cell  // nil: the cells live in memory only
-	marks  []mark // by entry
-	saved  bool   // the saved state may have some of the entries
-	paged  *paged // of cells by key; nil if all entries are in memory
-	away          // of cells by window
+	window  model.Window
+	cell    *cell           // nil: the cells live in memory only
+	marks   []mark          // by entry
+	saved   bool            // the saved state may have some of the entries
+	paged   *paged          // of cells by key; nil if all entries are in memory
+	reading *journalReading // the entry whose parts Load is reading, if the cells do not page
+	away                    // of cells by window
 
 	// changed has the entries that have changed in the present interval, and frozen those of the interval
 	// that is being saved, of which the first at are done. Entries may be there twice, and may be gone.
@@ -178,6 +179,7 @@ func (t *Table) letGo(i Entry) {
 		}
 	}
 	if t.paged != nil {
+		t.paged.dropParts(i, 0, next)
 		t.paged.unindex(i, next)
 		t.paged.leave(i)
 	}
@@ -200,6 +202,19 @@ func (t *Table) saveEntry(i Entry) {
 
 // write adds an entry to the puts of to.
 func (t *Table) write(i Entry, to *Changes) {
+	var err error
+	if t.paged != nil {
+		err = t.paged.writeEntry(i, to)
+	} else {
+		_, err = t.writeWhole(i, to)
+	}
+	if err != nil {
+		t.cell.unsaved(fmt.Errorf("saving %s of key %s: %w", t.cell.name, t.keyText(i), err))
+	}
+}
+
+// writeWhole adds an entry to the puts of to, as one value. It returns the size of that.
+func (t *Table) writeWhole(i Entry, to *Changes) (size int, err error) {
 	key, err := t.cell.key(to, t.window, t.Keys, i)
 	if err == nil {
 		err = to.put(key, func(dst []byte) ([]byte, error) {
@@ -209,12 +224,7 @@ func (t *Table) write(i Entry, to *Changes) {
 			return t.cell.form.Append(dst, t.Values, i)
 		})
 	}
-	switch {
-	case err != nil:
-		t.cell.unsaved(fmt.Errorf("saving %s of key %s: %w", t.cell.name, t.keyText(i), err))
-	case t.paged != nil:
-		t.paged.noteWritten(i, to)
-	}
+	return len(to.bytes) - key.end, err
 }
 
 // keyText returns the key of an entry, for errors.
@@ -264,28 +274,48 @@ const savedTogether = 16
 func (t *Table) layout() (windowed, everyGroup bool) { return false, false }
 
 func (t *Table) load(key, value []byte) error {
+	if t.reading != nil {
+		return t.loadPart(key, value)
+	}
 	hash, own, err := t.cell.scan(key, t.Keys)
 	if err != nil || !own {
 		return err
+	}
+	if hasJournal(value) {
+		return t.beginLoad(hash, key, value)
 	}
 	return t.add(hash, value)
 }
 
 // add adds an entry, as it was saved, for the key in the scratch.
 func (t *Table) add(hash uint64, value []byte) error {
+	i, err := t.addEmpty(hash)
+	if err != nil {
+		return err
+	}
+	return t.read(i, value)
+}
+
+// addEmpty adds an entry that was saved, without its value yet, for the key in the scratch.
+func (t *Table) addEmpty(hash uint64) (Entry, error) {
 	i, fresh := t.Keys.placeScratch(hash)
 	if !fresh {
-		return fmt.Errorf("%s of key %s is there twice", t.cell.name, t.keyText(i))
+		return i, fmt.Errorf("%s of key %s is there twice", t.cell.name, t.keyText(i))
 	}
 	t.Values.New(i)
 	t.mark(i, savedMark)
 	t.saved = true
-	return t.read(i, value)
+	return i, nil
 }
 
 // read decodes the saved value of an entry.
 func (t *Table) read(i Entry, value []byte) error {
-	if err := whole(t.cell.form.Decode(value, t.Values, i)); err != nil {
+	return t.unreadable(i, whole(t.cell.form.Decode(value, t.Values, i)))
+}
+
+// unreadable says which entry an error of reading is about.
+func (t *Table) unreadable(i Entry, err error) error {
+	if err != nil {
 		return fmt.Errorf("reading %s of key %s: %w", t.cell.name, t.keyText(i), err)
 	}
 	return nil

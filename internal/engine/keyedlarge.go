@@ -1,0 +1,87 @@
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/cellhost"
+	"github.com/millrace/millrace/internal/engine/cells"
+)
+
+// This file lets largeKeys save the keys of a DoFn in pieces. Each cell is a column. That of a Value or a Combining cell
+// is always empty, since its slot belongs to the frame.
+
+// watchCall prepares a call in window w, while some keys are large.
+func (g *keyedOp) watchCall(w *keyedWindow) {
+	if g.stored(w) {
+		g.windows.large.touch(g.call.k, w.number)
+	}
+	g.frame.Watch(g.windows.large.logs(w.number))
+}
+
+// Unwatch implements [cells.Parted].
+func (e keyedForm) Unwatch(k cells.Entry) {
+	if e.largeKeys.Unwatch(k); !e.watches() {
+		e.g.frame.Watch(nil) // watchCall is no longer called
+	}
+}
+
+// appendPiece implements [columnOwner], as do the next three.
+func (g *keyedOp) appendPiece(dst []byte, n cells.Entry, column int, p *cellhost.Piece) ([]byte, error) {
+	spec, slot := g.layout.Specs[column], g.windows.cellsOf(n)[column]
+	if slot == nil || !spec.InPieces() {
+		return dst, nil
+	}
+	return spec.AppendPiece(dst, slot, p)
+}
+
+func (g *keyedOp) moveColumns(to, from cells.Entry) {
+	into, slots := g.windows.cellsOf(to), g.windows.cellsOf(from)
+	for i, spec := range g.layout.Specs {
+		if spec.InPieces() {
+			into[i], slots[i] = slots[i], nil
+		}
+	}
+}
+
+func (g *keyedOp) clearColumn(n cells.Entry, column int) {
+	if g.layout.Specs[column].InPieces() {
+		g.windows.cellsOf(n)[column] = nil
+	}
+}
+
+func (g *keyedOp) discard(n cells.Entry) { g.let(g.windows.at(n)) }
+
+// PartsFrom implements [cells.Parted].
+func (e keyedForm) PartsFrom(history []*cells.Schema) (_ cells.PartsDecoder, err error) {
+	g, places := e.g, e.present
+	if history != nil {
+		if places, err = e.placesFrom(history, new(cells.Upgrade)); err != nil { // From has noted the differences
+			return nil, err
+		}
+	}
+	d := windowDecoder{
+		window: func(src []byte) (n cells.Entry, rest []byte, err error) {
+			r := fieldReader{src: src}
+			if e.window.read(&r); r.err == nil {
+				n, r.err = g.unpackWindow(places, e.window)
+			}
+			e.window.forget()
+			return n, r.rest(), r.err
+		},
+		piece: func(src []byte, n cells.Entry, column int) ([]byte, error) {
+			to, slots := places.cells[column], g.windows.cellsOf(n)
+			if !to.spec.InPieces() {
+				return src, errJournal
+			}
+			if slots[to.index] == nil {
+				slots[to.index] = g.newSlot(to.index)
+			}
+			return to.spec.DecodePiece(src, slots[to.index])
+		},
+	}
+	for _, c := range places.cells {
+		if c.spec == nil {
+			c.index = -1
+		}
+		d.columns = append(d.columns, c.index)
+	}
+	return e.decoder(d), nil
+}

@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/engine/cells/cellstest"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
+)
+
+// oneCell makes a DoFn that changes one cell for each element.
+func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state.Scope, v int))) func(testing.TB, *cells.Store) *subject {
+	return func(t testing.TB, d *cells.Store) *subject {
+		cell, change := declare()
+		k := newKeyedTestIn(d, t, w, []state.Cell{cell}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
+			return KeyedCalls[string, int]{Process: func(_ *model.Meta, e *KeyedElement[string, int]) error { change(s, e.Value); return nil }}
+		})
+		return &subject{
+			whole:   func(key cells.Entry) ([]byte, error) { return k.appendKey(nil, key) },
+			element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) },
+		}
+	}
+}
+
+// BenchmarkLargeKey saves a key with a million values, after a hundred changes each time. It prints the bytes and the pause of
+// a checkpoint, also as a share of those for encoding the key whole.
+func BenchmarkLargeKey(b *testing.B) {
+	const values, changes = 1_000_000, 100
+	bag := func() (state.Cell, func(state.Scope, int)) {
+		c := state.NewBag[[]int]("bag")
+		return c, func(s state.Scope, v int) { c.Add(s, []int{v}) }
+	}
+	table := func() (state.Cell, func(state.Scope, int)) {
+		c := state.NewMap[int, []int]("map")
+		return c, func(s state.Scope, v int) { c.Put(s, v*7919%values, []int{v}) }
+	}
+	list := func() (state.Cell, func(state.Scope, int)) {
+		c := state.NewOrderedList[[]int]("list")
+		return c, func(s state.Scope, v int) { c.Add(s, model.Timestamp(v*7919%values), []int{v}) }
+	}
+	for _, kind := range []subjectKind{
+		{name: "Bag", open: oneCell(global(), bag), window: inGlobal},
+		{name: "Map", open: oneCell(global(), table), window: inGlobal},
+		{name: "OrderedList", open: oneCell(global(), list), window: inGlobal},
+		{name: "session", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions}}, false), window: inSession},
+		{name: "windows", open: oneCell(model.WindowingStrategy{Windows: tenTicks}, bag), window: func(at model.Timestamp) model.Window { return inFixed(10)(10 * at) }},
+	} {
+		b.Run(kind.name, func(b *testing.B) {
+			d := cellstest.New().Open(1 << 40)
+			s, i := kind.open(b, d), 0
+			checkpoint := func(elements int) (bytes int, pause time.Duration) {
+				for end := i + elements; i < end; i++ {
+					s.element("k", model.Timestamp(i), kind.window(model.Timestamp(i)), i, 1)
+				}
+				start := time.Now()
+				d.Freeze()
+				if _, err := d.Save(100); err != nil {
+					b.Fatal(err)
+				}
+				c := d.Changes()
+				return c.Size(), time.Since(start)
+			}
+			_, first := checkpoint(values)
+			start := time.Now()
+			whole, _ := s.whole(0)
+			wholly, bytes, pause := time.Since(start), 0, time.Duration(0)
+			for b.Loop() {
+				n, took := checkpoint(changes)
+				bytes, pause = bytes+n, max(pause, took)
+			}
+			b.ReportMetric(float64(bytes/b.N), "bytes/checkpoint")
+			b.ReportMetric(float64(bytes/b.N)/float64(len(whole)), "x_of_whole_bytes")
+			b.ReportMetric(pause.Seconds()*1e3, "ms-longest-pause")
+			b.ReportMetric(float64(pause)/float64(wholly), "x_of_whole_pause")
+			b.ReportMetric(float64(first)/float64(wholly), "first_x_of_whole_pause")
+		})
+	}
+}

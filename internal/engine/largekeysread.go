@@ -1,0 +1,165 @@
+package engine
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/millrace/millrace/internal/cellhost"
+	"github.com/millrace/millrace/internal/engine/cells"
+)
+
+// This file reads the journals that largeKeys has written.
+
+// A windowDecoder reads windows and pieces that were saved with some schema.
+type windowDecoder struct {
+	// window opens a window, which no key has yet.
+	window func(src []byte) (n cells.Entry, rest []byte, err error)
+	piece  func(src []byte, n cells.Entry, column int) (rest []byte, err error)
+	// columns has the present column for each saved one, or -1 if it is gone.
+	columns []int
+}
+
+var errJournal = errors.New("a record does not fit those before it")
+
+// A journalReader is the [cells.PartReader] of one key.
+type journalReader struct {
+	*largeKeys
+	decode windowDecoder
+	k      cells.Entry
+	key    *largeKey
+	last   cells.Entry   // the big window whose frame was read last, or 0
+	lifted []cells.Entry // windows that wait for their new bounds
+}
+
+// decoder returns the decoder of journals whose windows d reads.
+func (l *largeKeys) decoder(d windowDecoder) cells.PartsDecoder {
+	return func(k cells.Entry) cells.PartReader {
+		key := l.watch(k)
+		key.reading = true
+		return &journalReader{largeKeys: l, decode: d, k: k, key: key}
+	}
+}
+
+// Read implements [cells.PartReader].
+func (j *journalReader) Read(src []byte) (err error) {
+	for len(src) > 0 && err == nil {
+		switch record := src[0]; record {
+		case recordGone, recordLift:
+			src, err = j.readLeaving(src[1:], record)
+		case recordSmall, recordBig, recordMoved:
+			src, err = j.readWindow(src[1:], record)
+		case recordClear, recordPiece:
+			src, err = j.readColumn(src[1:], record)
+		default:
+			err = fmt.Errorf("it has a record of the unknown kind %d", record)
+		}
+	}
+	return err
+}
+
+func (j *journalReader) readLeaving(src []byte, record byte) (rest []byte, err error) {
+	r := fieldReader{src: src}
+	i, found := j.lists.search(j.k, r.window())
+	if r.err != nil || !found {
+		return src, errors.Join(r.err, errJournal)
+	}
+	n := j.lists.open(j.k)[i]
+	j.lists.forget(j.k, i, i+1)
+	if j.last = 0; record == recordLift {
+		j.lifted = append(j.lifted, n)
+	} else {
+		j.owner.discard(n)
+	}
+	return r.rest(), nil
+}
+
+func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err error) {
+	n, rest, err := j.decode.window(src)
+	if err != nil {
+		return src, err
+	}
+	w, old := j.owner.boundsOf(n), cells.Entry(0)
+	i, found := j.lists.search(j.k, w)
+	switch {
+	case record == recordMoved && (found || len(j.lifted) == 0):
+		return src, errJournal
+	case record == recordMoved:
+		old, j.lifted = j.lifted[0], j.lifted[1:]
+	}
+	if found {
+		old = j.lists.open(j.k)[i]
+		j.lists.set(j.k, i, n, w)
+	} else {
+		j.lists.insert(j.k, i, n, w)
+	}
+	size := 1 + len(src) - len(rest)
+	if j.last = 0; record == recordSmall {
+		j.key.smalls, j.key.smallBytes = j.key.smalls+1, j.key.smallBytes+size
+	} else {
+		j.takeOver(n, old).frame, j.last = size, n
+	}
+	if old != 0 {
+		j.owner.discard(old)
+	}
+	return rest, nil
+}
+
+// takeOver makes window n a big one. It gets the columns of old, if that is big.
+func (j *journalReader) takeOver(n, old cells.Entry) *bigWindow {
+	b := j.big[old]
+	if b == nil {
+		return j.makeBig(j.key, n)
+	}
+	j.owner.moveColumns(n, old)
+	delete(j.big, old)
+	j.big[n] = b
+	return b
+}
+
+func (j *journalReader) readColumn(src []byte, record byte) (rest []byte, err error) {
+	r := fieldReader{src: src}
+	saved := r.uint()
+	if r.err != nil || j.last == 0 || saved >= uint64(len(j.decode.columns)) {
+		return src, errors.Join(r.err, errJournal)
+	}
+	c, b := j.decode.columns[saved], j.big[j.last]
+	if record == recordClear {
+		if c >= 0 {
+			j.owner.clearColumn(j.last, c)
+			b.pieces[c] = piecesSize{}
+		}
+		return r.rest(), nil
+	}
+	count, piece := r.take(4), r.bytes()
+	if r.err != nil || c < 0 {
+		return r.rest(), r.err
+	}
+	b.pieces[c].values += int(binary.BigEndian.Uint32(count))
+	b.pieces[c].bytes += 1 + r.at
+	if piece, err = j.decode.piece(piece, j.last, int(saved)); err == nil && len(piece) > 0 {
+		err = errors.New("bytes are left over")
+	}
+	return r.rest(), err
+}
+
+// Close implements [cells.PartReader].
+func (j *journalReader) Close() (size int, err error) {
+	if len(j.lifted) > 0 {
+		return 0, errJournal
+	}
+	open := j.lists.open(j.k)
+	for _, n := range open {
+		b := j.big[n]
+		if b == nil {
+			continue
+		}
+		for c := range b.logs {
+			values, end := j.measure(n, c)
+			b.logs[c] = cellhost.Log{Kept: values > 0, End: end}
+		}
+		j.weigh(b, n)
+	}
+	j.key.reading, j.key.windows = false, len(open)
+	return j.key.size(), nil
+}

@@ -1,0 +1,109 @@
+package engine
+
+import (
+	"reflect"
+
+	"github.com/millrace/millrace/internal/cellhost"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file lets largeKeys save the keys of a grouping in pieces. The values of a group are a column, and so are those of each
+// side of a CoGroup. A piece is saved as an accumulator with some of the values. Other accumulators belong to the frame.
+//
+// Reflection finds the columns, once for each piece. Typed code would be compiled for each grouping.
+
+// columnsOf returns how many columns the accumulators have.
+func columnsOf(acc *accumulate) int {
+	switch {
+	case !acc.appends:
+		return 0
+	case acc.value.Kind() == reflect.Struct:
+		return acc.value.NumField()
+	}
+	return 1
+}
+
+// column returns a column of the accumulator that acc points to. It is a slice.
+func column(acc any, c int) reflect.Value {
+	v := reflect.ValueOf(acc).Elem()
+	if v.Kind() == reflect.Struct {
+		return v.Field(c)
+	}
+	return v
+}
+
+// emitsLarge notes that o emits a pane, while some keys are large. Only the values of a group stay as they are, unless the
+// pane discards them. The function of a CoGroup gets slices, and may sort them.
+func (g *paned) emitsLarge(o *openWindow) {
+	if g.strategy.Panes != model.Accumulating && g.strategy.Panes != model.Retracting || g.acc.value.Kind() == reflect.Struct {
+		clear(g.windows.large.logs(o.acc))
+	}
+}
+
+// takesLarge notes that window n of key k is about to get an element, or to lose one, while some keys are large. A window
+// that may come apart may get its values anew.
+func (g *paned) takesLarge(k, n cells.Entry, retraction bool) {
+	if g.windows.large.touch(k, n); retraction || g.windows.partAccs != nil {
+		clear(g.windows.large.logs(n))
+	}
+}
+
+// panedColumns is the [columnOwner] of a grouping.
+type panedColumns struct {
+	*paned
+	form panedForm
+}
+
+func (g *panedColumns) appendOpen(dst []byte, n cells.Entry, columns bool) ([]byte, error) {
+	if columns {
+		return g.form.appendOpen(dst, n, g.accs.Value(n))
+	}
+	return g.form.appendOpen(dst, n, reflect.New(g.acc.value).Interface())
+}
+
+func (g *panedColumns) appendPiece(dst []byte, n cells.Entry, c int, p *cellhost.Piece) ([]byte, error) {
+	values := column(g.accs.Value(n), c)
+	if p.Measures(values.Len(), int64(values.Len())) {
+		return dst, nil
+	}
+	from, to := p.Take(values.Len())
+	piece := reflect.New(g.acc.value).Interface()
+	column(piece, c).Set(values.Slice(from, to))
+	p.Count = to - from
+	return g.form.value.Append(dst, piece)
+}
+
+func (g *panedColumns) moveColumns(to, from cells.Entry) {
+	reflect.ValueOf(g.accs.Value(to)).Elem().Set(reflect.ValueOf(g.accs.Value(from)).Elem())
+}
+
+func (g *panedColumns) clearColumn(n cells.Entry, c int) { column(g.accs.Value(n), c).SetZero() }
+
+func (g *panedColumns) discard(n cells.Entry) { g.release(g.windows.at(n)) }
+
+// PartsFrom implements [cells.Parted].
+func (f panedForm) PartsFrom(history []*cells.Schema) (_ cells.PartsDecoder, err error) {
+	r, said := framedReading{f.value.Decode, readFrame}, f.read
+	if history != nil {
+		if r, said, err = f.readingFrom(history, new(cells.Upgrade)); err != nil { // From has noted the differences
+			return nil, err
+		}
+	}
+	g, piece := f.g, f.g.accs.Like()
+	d := windowDecoder{
+		window: func(src []byte) (cells.Entry, []byte, error) { return f.decodeWindow(src, r, said) },
+		piece: func(src []byte, n cells.Entry, _ int) (rest []byte, err error) {
+			piece.New(0)
+			if rest, err = r.value(src, piece.Value(0)); err == nil {
+				g.accs.Merge(n, piece, 0)
+			}
+			piece.Free(0)
+			return rest, err
+		},
+	}
+	for c := range f.columns {
+		d.columns = append(d.columns, c)
+	}
+	return f.decoder(d), nil
+}

@@ -18,8 +18,9 @@ func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state
 			return KeyedCalls[string, int]{Process: func(_ *model.Meta, e *KeyedElement[string, int]) error { change(s, e.Value); return nil }}
 		})
 		return &subject{
-			whole:   func(key cells.Entry) ([]byte, error) { return k.appendKey(nil, key) },
-			element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) },
+			restored: k.restored,
+			whole:    func(key cells.Entry) ([]byte, error) { return k.appendKey(nil, key) },
+			element:  func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) },
 		}
 	}
 }
@@ -28,10 +29,6 @@ func oneCell(w model.WindowingStrategy, declare func() (state.Cell, func(s state
 // a checkpoint, also as a share of those for encoding the key whole.
 func BenchmarkLargeKey(b *testing.B) {
 	const values, changes = 1_000_000, 100
-	bag := func() (state.Cell, func(state.Scope, int)) {
-		c := state.NewBag[[]int]("bag")
-		return c, func(s state.Scope, v int) { c.Add(s, []int{v}) }
-	}
 	table := func() (state.Cell, func(state.Scope, int)) {
 		c := state.NewMap[int, []int]("map")
 		return c, func(s state.Scope, v int) { c.Put(s, v*7919%values, []int{v}) }
@@ -41,11 +38,11 @@ func BenchmarkLargeKey(b *testing.B) {
 		return c, func(s state.Scope, v int) { c.Add(s, model.Timestamp(v*7919%values), []int{v}) }
 	}
 	for _, kind := range []subjectKind{
-		{name: "Bag", open: oneCell(global(), bag), window: inGlobal},
+		{name: "Bag", open: oneCell(global(), growingBag), window: inGlobal},
 		{name: "Map", open: oneCell(global(), table), window: inGlobal},
 		{name: "OrderedList", open: oneCell(global(), list), window: inGlobal},
 		{name: "session", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions}}, false), window: inSession},
-		{name: "windows", open: oneCell(model.WindowingStrategy{Windows: tenTicks}, bag), window: func(at model.Timestamp) model.Window { return inFixed(10)(10 * at) }},
+		{name: "windows", open: oneCell(model.WindowingStrategy{Windows: tenTicks}, growingBag), window: func(at model.Timestamp) model.Window { return inFixed(10)(10 * at) }},
 	} {
 		b.Run(kind.name, func(b *testing.B) {
 			d := cellstest.New().Open(1 << 40)

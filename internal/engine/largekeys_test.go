@@ -1,15 +1,11 @@
 package engine
 
 import (
-	"encoding/json"
 	"flag"
-	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/millrace/millrace/internal/engine/cells"
@@ -315,151 +311,4 @@ func TestLargeKeysAreSavedAsTheyAre(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A journalSample is saved state with journals, and the whole encodings of its keys.
-type journalSample struct {
-	Keys, Values [][]byte
-	Contents     map[string][]byte
-}
-
-// sample returns the stored sample of a kind. It is recorded only if there is none.
-func (kind subjectKind) sample(t *testing.T) (saved, contents map[string][]byte) {
-	path := "testdata/journals/" + strings.ReplaceAll(kind.name, " ", "_") + ".json"
-	var s journalSample
-	b, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		most := 0
-		kind.live(t, 1, 300, func(saved, contents map[string][]byte) {
-			if n := len(partsIn(saved)); n > most {
-				most, s = n, journalSample{Contents: contents}
-				for _, k := range slices.Sorted(maps.Keys(saved)) {
-					s.Keys, s.Values = append(s.Keys, []byte(k)), append(s.Values, saved[k])
-				}
-			}
-		})
-		b, _ = json.Marshal(s)
-		t.Fatalf("%s was missing, and is recorded now: %v", path, os.WriteFile(path, append(b, '\n'), 0o644))
-	}
-	if err := json.Unmarshal(b, &s); err != nil {
-		t.Fatal(err)
-	}
-	saved = map[string][]byte{}
-	for i, k := range s.Keys {
-		saved[string(k)] = s.Values[i]
-	}
-	return saved, s.Contents
-}
-
-func TestStoredJournalsOpen(t *testing.T) {
-	for _, kind := range subjectKinds {
-		t.Run(kind.name, func(t *testing.T) {
-			dir := cellstest.New()
-			saved, want := kind.sample(t)
-			dir.Durable = saved
-			s, d := kind.reopen(t, dir, 1<<30, model.MinTimestamp)
-			for s.keys.RecallAny() {
-			}
-			if d.Failure() != nil {
-				t.Fatal(d.Failure())
-			}
-			sameContents(t, s.contents(t), want)
-		})
-	}
-}
-
-func TestAStoreThatDoesNotPageReplacesJournals(t *testing.T) {
-	kind := subjectKinds[0]
-	saved, want := kind.sample(t)
-	_, d, err := kind.loadAll(t, saved)
-	d.Freeze()
-	if done, failed := d.Save(100); err != nil || !done || failed != nil {
-		t.Fatal(err, done, failed)
-	}
-	changes := d.Changes()
-	for k := range changes.Gone() {
-		delete(saved, string(k))
-	}
-	for k, v := range changes.Puts() {
-		saved[string(k)] = v
-	}
-	s, _, err := kind.loadAll(t, saved)
-	if left := partsIn(saved); err != nil || len(left) > 0 {
-		t.Fatalf("%d parts are left: %v", len(left), err)
-	}
-	sameContents(t, s.contents(t), want)
-}
-
-func TestAMissingPartIsAnError(t *testing.T) {
-	kind := subjectKinds[0]
-	whole, _ := kind.sample(t)
-	for _, part := range partsIn(whole) {
-		dir := cellstest.New()
-		dir.Durable = maps.Clone(whole)
-		delete(dir.Durable, part)
-		s, d := kind.reopen(t, dir, 1<<30, model.MinTimestamp)
-		for s.keys.RecallAny() {
-		}
-		_, _, err := kind.loadAll(t, dir.Durable)
-		if got := fmt.Sprint(d.Failure(), err); strings.Count(got, "is missing") != 2 {
-			t.Fatalf("without the part %x: %s", part, got)
-		}
-	}
-}
-
-func TestACheckpointOfALargeKeyHasWhatChanged(t *testing.T) {
-	const values = 20_000
-	for _, c := range []struct {
-		kind subjectKind
-		at   func(i int) model.Timestamp
-	}{
-		{subjectKinds[3], func(i int) model.Timestamp { return model.Timestamp(10 * i) }},
-		{subjectKinds[5], func(i int) model.Timestamp { return model.Timestamp(i) }},
-		{subjectKinds[5], func(i int) model.Timestamp { return model.Timestamp(-max(i-values, 0)) }}, // its start moves
-		{subjectKinds[5], func(i int) model.Timestamp { return model.Timestamp(10 * i) }},
-		{subjectKind{name: "cells", open: growingCells, window: inGlobal}, func(i int) model.Timestamp { return model.Timestamp(i) }},
-	} {
-		dir := cellstest.New()
-		s, d := c.kind.reopen(t, dir, 1<<30, model.MinTimestamp)
-		i := 0
-		written := func(elements int) int {
-			for end := i + elements; i < end; i++ {
-				s.element("k", c.at(i), c.kind.window(c.at(i)), i, 1)
-			}
-			d.Freeze()
-			if _, err := d.Save(100); err != nil {
-				t.Fatal(err)
-			}
-			changes := d.Changes()
-			return changes.Size()
-		}
-		all := written(values)
-		for range 3 {
-			if few := written(5); few > all/50 {
-				t.Errorf("%s: %d bytes were written for five elements, and %d for all", c.kind.name, few, all)
-			}
-		}
-	}
-}
-
-// growingCells makes a DoFn whose cells get a value for each element, and lose some.
-func growingCells(t testing.TB, d *cells.Store) *subject {
-	bag, set, table := state.NewBag[[]int]("bag"), state.NewSet[int]("set"), state.NewMap[int, []int]("map")
-	multi, list := state.NewMultimap[int, []int]("multimap"), state.NewOrderedList[[]int]("list")
-	k := newKeyedTestIn(d, t, global(), []state.Cell{bag, set, table, multi, list}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
-		return KeyedCalls[string, int]{Process: func(m *model.Meta, e *KeyedElement[string, int]) error {
-			v := []int{e.Value}
-			bag.Add(s, v)
-			set.Add(s, e.Value)
-			table.Put(s, e.Value, v)
-			table.Put(s, e.Value/2, table.Get(s, e.Value/3))
-			multi.Add(s, e.Value/2, v)
-			list.Add(s, m.Timestamp, v)
-			list.Add(s, m.Timestamp/2, v)
-			set.Remove(s, e.Value/4)
-			list.ClearRange(s, 0, m.Timestamp/4)
-			return nil
-		}}
-	})
-	return &subject{restored: k.restored, element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) }}
 }

@@ -254,7 +254,6 @@ func (g *paned) context(o *openWindow) *model.TriggerContext {
 // over (unpackTrigger) takes the elements that wait for one that comes now. Otherwise they might wait until another one comes.
 func (g *paned) look(k cells.Entry, i int) {
 	o := g.windows.of(k, i)
-	g.windows.large.touch(k, o.acc)
 	ctx := g.context(o)
 	if g.next(o) == model.MinTimestamp && o.fresh > 0 && !ctx.Cell().Finished {
 		ctx.Trigger().OnElement(ctx)

@@ -17,7 +17,7 @@ import (
 var largeKeyPipelines = []pipeline{
 	{name: "cells of an earlier version", build: collected(true), later: collected(false)},
 	{name: "cells in many windows", build: func(p *model.Pipeline) {
-		s := model.WindowingStrategy{Windows: windowing.Fixed{Size: 15 * time.Second}, Lateness: 40 * time.Second}
+		s := model.WindowingStrategy{Windows: windowing.Fixed{Size: 15 * time.Second}, Lateness: 40 * time.Second, Panes: model.Discarding}
 		simulate.Output(transforms.ParDoKeyed(transforms.Window(seen(p, inOneSplit(120, 2)), s), newCollector(false)))
 	}},
 	{

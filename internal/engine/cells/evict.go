@@ -33,6 +33,12 @@ func (p *paged) measure(i Entry, n int) {
 	}
 }
 
+// noteWritten notes that an entry of some size was added to c.
+func (p *paged) noteWritten(i Entry, size int, c *Changes) {
+	p.measure(i, size)
+	p.reindex(i, c)
+}
+
 // sample measures an entry in memory, since entries that are never saved grow, too. The more it
 // encodes, the later is the next sample.
 func (p *paged) sample() {

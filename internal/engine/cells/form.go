@@ -95,7 +95,10 @@ func newVersioned(form Form, current *Schema, stored []string, u *Upgrade) (*ver
 	}
 	e.version = byte(len(e.read))
 	e.read = append(e.read, form.Decode)
-	return e, schemas, e.addParts(nil)
+	if err := e.addParts(nil); err != nil {
+		return nil, nil, err
+	}
+	return e, schemas, nil
 }
 
 // upgraded returns form, extended by all the schemas that the cells may have been saved

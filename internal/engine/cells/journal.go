@@ -139,8 +139,7 @@ func (p *paged) writeEntry(i Entry, to *Changes) (err error) {
 		size, err = p.writeAnew(i, size, to)
 	}
 	if err == nil {
-		p.measure(i, size)
-		p.reindex(i, to)
+		p.noteWritten(i, size, to)
 	}
 	return err
 }

@@ -1,0 +1,314 @@
+package engine
+
+import (
+	"flag"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/engine/cells/cellstest"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
+)
+
+var journalSeeds = flag.Int("journals", 6, "how many lives each operator with large keys has")
+
+// A subject is an operator on its own, whose elements are numbers.
+type subject struct {
+	Receiver
+	op       *Op
+	keys     *cells.Table
+	whole    func(k cells.Entry) ([]byte, error) // the encoding of a key that is not in parts
+	restored func(watermark, now model.Timestamp)
+	element  func(key string, at model.Timestamp, w model.Window, v int, n int64)
+}
+
+// A subjectKind makes an operator. Window returns that of an element.
+type subjectKind struct {
+	name     string
+	open     func(t testing.TB, d *cells.Store) *subject
+	window   func(at model.Timestamp) model.Window
+	retracts bool
+}
+
+func inGlobal(model.Timestamp) model.Window { return model.GlobalWindow }
+func inSession(at model.Timestamp) model.Window {
+	return model.Window{Start: at, End: at + 6}
+}
+
+func inFixed(size model.Timestamp) func(model.Timestamp) model.Window {
+	return func(at model.Timestamp) model.Window {
+		return model.Window{Start: at / size * size, End: at/size*size + size}
+	}
+}
+
+var (
+	shortSessions = windowing.Sessions{Gap: ticks(6)}
+	everyFifth    = triggers.Repeatedly{Trigger: triggers.AfterCount{N: 5}}
+	tenTicks      = windowing.Fixed{Size: ticks(10)}
+)
+
+var subjectKinds = []subjectKind{
+	{name: "cells", open: allCells(global()), window: inGlobal},
+	{name: "cells that expire", open: allCells(global(), state.ExpireAfterEventTime(ticks(160))), window: inGlobal},
+	{name: "cells that expire by the clock", open: allCells(global(), state.ExpireAfterProcessingTime(ticks(400))), window: inGlobal},
+	{name: "cells in many windows", open: allCells(model.WindowingStrategy{Windows: tenTicks, Lateness: ticks(100)}), window: inFixed(10)},
+	{name: "cells in sessions", open: allCells(model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30)}), window: inSession},
+	{name: "a group in sessions", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Panes: model.Accumulating}}, false), window: inSession},
+	{name: "a group with panes that discard", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Fixed{Size: ticks(50)}, Lateness: ticks(100),
+		Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 12}}}}, false), window: inFixed(50)},
+	{name: "a group with retractions", open: groups(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.Never{}, Panes: model.Accumulating}}, false), window: inGlobal, retracts: true},
+	{name: "sessions that come apart", open: groups(model.Windowing{Retractions: true, Strategy: model.WindowingStrategy{Windows: shortSessions, Lateness: ticks(30), Trigger: everyFifth, Panes: model.Retracting}}, false), window: inSession, retracts: true},
+	{name: "two sides that are sorted", open: groups(model.Windowing{Strategy: model.WindowingStrategy{Windows: windowing.Global{}, Trigger: everyFifth, Panes: model.Accumulating}}, true), window: inGlobal},
+}
+
+// allCells makes a DoFn with cells of each kind. An element is the seed of some changes.
+func allCells(w model.WindowingStrategy, opts ...state.Option) func(testing.TB, *cells.Store) *subject {
+	return func(t testing.TB, d *cells.Store) *subject {
+		bag, set := state.NewBag[[]int]("bag", opts...), state.NewSet[int]("set", opts...)
+		multi, list := state.NewMultimap[int, []int]("multimap", opts...), state.NewOrderedList[[]int]("list", opts...)
+		table, value, timer := state.NewMap[int, []int]("map", opts...), state.NewValue[int]("value", opts...), state.NewEventTimer("timer")
+		all := []state.Cell{bag, set, multi, list}
+		_, merging := w.Windows.(windowing.Sessions)
+		if !merging {
+			all = append(all, table, value, timer)
+		}
+		change := func(s state.Scope, now model.Timestamp, r *rand.Rand) {
+			k, v, at := r.IntN(30), []int{r.IntN(1000)}, now+model.Timestamp(r.IntN(20))
+			switch n := r.IntN(300); {
+			case n < 40:
+				bag.Add(s, v)
+			case n < 70:
+				set.Add(s, k)
+			case n < 90:
+				set.Remove(s, k)
+			case n < 120:
+				multi.Add(s, k, v)
+			case n < 130:
+				multi.Remove(s, k)
+			case n < 170:
+				list.Add(s, at, v)
+			case n < 175:
+				list.ClearRange(s, at-30, at-model.Timestamp(k))
+			case n < 190: // values are changed where they lie
+				changeFirst(k, [...]func(func([]int) bool){
+					bag.All(s), multi.Values(s, k),
+					func(yield func([]int) bool) { multi.All(s)(func(_ int, v []int) bool { return yield(v) }) },
+					func(yield func([]int) bool) {
+						list.Range(s, at-30, at)(func(_ model.Timestamp, v []int) bool { return yield(v) })
+					},
+				}[n%4])
+			case n < 192:
+				[...]func(state.Scope){bag.Clear, set.Clear, multi.Clear, list.Clear}[k%4](s)
+			case merging:
+			case n < 240:
+				table.Put(s, k, v)
+			case n < 270:
+				table.Remove(s, k)
+			case n < 280:
+				if v, ok := table.Lookup(s, k); ok {
+					v[0]++
+				}
+			case n < 283:
+				changeFirst(k, func(yield func([]int) bool) { table.All(s)(func(_ int, v []int) bool { return yield(v) }) })
+			case n < 284:
+				table.Clear(s)
+			case n < 292:
+				value.Set(s, k)
+			case at < state.Expiry(s):
+				timer.Set(s, at)
+			}
+		}
+		k := newKeyedTestIn(d, t, w, all, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
+			return KeyedCalls[string, int]{
+				Process: func(m *model.Meta, e *KeyedElement[string, int]) error {
+					r := rand.New(rand.NewPCG(uint64(e.Value), 0))
+					for range 4 {
+						change(s, m.Timestamp, r)
+					}
+					return nil
+				},
+				OnTimer: func(*model.Meta, *KeyedFiring) error { bag.Add(s, []int{-1}); return nil },
+			}
+		})
+		return &subject{
+			Receiver: k.keyedOp, op: k.op, keys: k.keys, restored: k.restored,
+			whole:   func(key cells.Entry) ([]byte, error) { return k.appendKey(nil, key) },
+			element: func(key string, at model.Timestamp, w model.Window, v int, _ int64) { k.element(key, at, w, v) },
+		}
+	}
+}
+
+// changeFirst changes a few of the first values.
+func changeFirst(n int, values func(func([]int) bool)) {
+	values(func(v []int) bool { v[0]++; n -= 8; return n > 0 })
+}
+
+// groups makes a GroupByKey, or a CoGroup with the odd numbers on its second side.
+func groups(w model.Windowing, two bool) func(testing.TB, *cells.Store) *subject {
+	return func(t testing.TB, d *cells.Store) *subject {
+		op := &Op{
+			task: &Task{cfg: Config{Store: d, Stage: &plan.Stage{Head: &model.Node{}}}, late: model.MinTimestamp},
+			Node: &model.Node{Name: "Group", Inputs: []*model.Collection{{Windowing: &w}}},
+		}
+		ints, _ := coder.ForType(reflect.TypeFor[int]())
+		var spec ExchangeSpec = &GroupSpec[string, int]{Encode: ints}
+		if two {
+			spec = &CoGroupSpec[string, int, int, int]{Fire: func(_ string, a, _ []int, _ func(int)) { slices.Sort(a) }}
+		}
+		g := spec.Receiver(op, [][]any{nil}).(*paned)
+		form, err := g.form()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &subject{
+			Receiver: g, op: op, keys: g.keys, restored: g.restored,
+			whole: func(k cells.Entry) ([]byte, error) { return form.Append(nil, nil, k) },
+			element: func(key string, at model.Timestamp, w model.Window, v int, n int64) {
+				g.Receive(v%len(g.ports), &Records[Record[string, int]]{Rows: []Record[string, int]{{Hash: hashOfString(key), Key: key, Window: w, At: at, N: n, Part: v}}})
+			},
+		}
+	}
+}
+
+// contents returns the whole encodings of the keys in memory.
+func (s *subject) contents(t *testing.T) map[string][]byte {
+	all := map[string][]byte{}
+	s.keys.Each(func(k cells.Entry) bool {
+		b, err := s.whole(k)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all[cells.KeyOf(s.keys.Keys, k).(string)] = b
+		return true
+	})
+	return all
+}
+
+// loadAll reads saved state into an operator that does not page.
+func (kind subjectKind) loadAll(t *testing.T, saved map[string][]byte) (*subject, *cells.Store, error) {
+	d := cells.NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
+	s := kind.open(t, d)
+	return s, d, d.Load(cellstest.InOrder(saved, nil), cellstest.Always)
+}
+
+// reopen makes an operator that pages, and goes on from the last checkpoint.
+func (kind subjectKind) reopen(t *testing.T, dir *cellstest.State, room int64, watermark model.Timestamp) (*subject, *cells.Store) {
+	d := dir.Open(room)
+	s := kind.open(t, d)
+	if err := d.Load(nil, cellstest.Always); err != nil {
+		t.Fatal(err)
+	}
+	s.restored(watermark, watermark)
+	return s, d
+}
+
+func sameContents(t *testing.T, got, want map[string][]byte) {
+	t.Helper()
+	if !maps.EqualFunc(got, want, slices.Equal) {
+		t.Fatalf("the keys have\n%x\nwant\n%x", got, want)
+	}
+}
+
+// live runs an operator that pages through checkpoints, some of which fail, and through restarts. Each checkpoint must have
+// what a twin without a store had when it began. Visit gets the two after each one.
+func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(saved, contents map[string][]byte)) {
+	r, dir := rand.New(rand.NewPCG(seed, 1)), cellstest.New()
+	room := []int64{1, 8000, 40_000}[seed%3]
+	now, watermark := model.Timestamp(100), model.Timestamp(0)
+	s, d := kind.reopen(t, dir, room, watermark)
+	twin := kind.open(t, nil)
+	twin.restored(watermark, watermark)
+	var frozen map[string][]byte
+	var taken []func()
+	save := func(budget int, fails bool) {
+		if !dir.Frozen {
+			dir.Freeze()
+			frozen = twin.contents(t)
+		} else if dir.Save(t, budget, fails) {
+			loaded, _, err := kind.loadAll(t, dir.Durable)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sameContents(t, loaded.contents(t), frozen)
+			visit(dir.Durable, frozen)
+		}
+	}
+	for range steps {
+		switch n := r.IntN(100); {
+		case n < 8 && kind.retracts && len(taken) > 0:
+			i := max(0, len(taken)-1-r.IntN(8))
+			taken[i]()
+			taken = slices.Delete(taken, i, i+1)
+		case n < 70:
+			key, at, v := []string{"a", "a", "a", "a", "b", "c"}[r.IntN(6)], now-model.Timestamp(r.IntN(3)*r.IntN(12)), r.IntN(1<<20)
+			both := func(n int64) {
+				s.element(key, at, kind.window(at), v, n)
+				twin.element(key, at, kind.window(at), v, n)
+			}
+			both(1)
+			taken = append(taken, func() { both(-1) })
+		case n < 78:
+			now += model.Timestamp(r.IntN(5) * r.IntN(5))
+			watermark = now - 10
+			for _, s := range []*subject{s, twin} {
+				s.Advance(0, watermark)
+				s.AdvanceProcessingTime(watermark)
+			}
+		case n < 98:
+			save(1+r.IntN(4), r.IntN(5) == 0)
+		default:
+			for range 2 { // the first may have begun earlier
+				for save(100, false); dir.Frozen; {
+					save(100, false)
+				}
+			}
+			if s, d = kind.reopen(t, dir, room, watermark); r.IntN(3) == 0 { // the clock was ahead
+				s.Receiver.(turner).turnBack(watermark, ticks(3))
+				twin.Receiver.(turner).turnBack(watermark, ticks(3))
+			}
+		}
+		if s.op.task.err != nil || d.Failure() != nil {
+			t.Fatal(s.op.task.err, d.Failure())
+		}
+	}
+	s.Advance(0, model.MaxTimestamp)
+	twin.Advance(0, model.MaxTimestamp)
+	for range 4 {
+		save(100, false)
+	}
+	if len(frozen) == 0 && len(dir.Durable) > 0 {
+		t.Fatalf("%d entries are left at the end", len(dir.Durable))
+	}
+}
+
+// partsIn returns the keys of the parts in saved state, in order.
+func partsIn(saved map[string][]byte) (keys []string) {
+	for _, k := range slices.Sorted(maps.Keys(saved)) {
+		if v := saved[k]; len(v) > 0 && v[0] == 254 {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+func TestLargeKeysAreSavedAsTheyAre(t *testing.T) {
+	for _, kind := range subjectKinds {
+		t.Run(kind.name, func(t *testing.T) {
+			most := 0
+			for seed := range uint64(*journalSeeds) {
+				kind.live(t, seed, 500, func(saved, _ map[string][]byte) { most = max(most, len(partsIn(saved))) })
+			}
+			if most < 4 {
+				t.Errorf("no checkpoint had more than %d parts", most)
+			}
+		})
+	}
+}

@@ -209,6 +209,7 @@ func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind
 	} else if w.Retractions {
 		in.Encode, in.Empty = encode, kind != "AsSingleton" && atOnce(c.Collection()) // a singleton fails without a row
 	}
+	in.Keyed, in.Appends = kind == "AsMap" || kind == "AsMultimap", kind == "AsIterable"
 	in.Log = isLog(w)
 	in.Newest = in.Log && kind != "AsMultimap" && !moved(c.Collection())
 	return side

@@ -76,6 +76,7 @@ func (s *sided) restored(_, _ model.Timestamp) {
 	for _, t := range s.tables {
 		t.release(s.watermark)
 	}
+	s.tell()
 }
 
 // merge appends the elements of a waitingCell to those of another.
@@ -86,10 +87,19 @@ func (k waitingKind) merge(into, from any) {
 }
 
 func (t *sideTable) form() func() (cells.Form, error) {
-	saved := t.in.saved
-	return cells.Packed(saved.typ,
-		func(v any) any { return saved.save(v.(*sideCell)) },
-		func(p, v any) { saved.load(p, v.(*sideCell)) })
+	pack := func(v any) any {
+		if c, ok := v.(*sideCell); ok {
+			return c.Pack(0, c.Len())
+		}
+		return v
+	}
+	return cells.Packed(t.in.saved.typ, pack, func(packed, v any) {
+		if c, ok := v.(*sideCell); ok {
+			c.Unpack(packed)
+		} else {
+			*v.(*any) = packed
+		}
+	})
 }
 
 // passed is the watermark of the side input.
@@ -102,37 +112,46 @@ func (t *sideTable) restored(watermark, main model.Timestamp) {
 	t.cells.EachSaved(func(c *cells.TaskCell) { t.expiring.add(c.Window().End.Add(t.lateness), c.Window()) })
 }
 
-func (l *SideList[E]) each(visit func(v any, pane int64)) {
-	for i := range l.values {
+func (l *SideList[E]) each(from, to int, visit func(v any, pane int64)) int {
+	for i := from; i < to; i++ {
 		visit(&l.values[i], 0)
 	}
+	return len(l.values)
 }
 
-func (s *sole[V]) each(visit func(v *V, pane int64)) {
-	if s.n > 0 {
-		visit(&s.v, s.pane)
+func (s *SideValue[E]) each(from, to int, visit func(v any, pane int64)) int {
+	for i := from; i < to; i++ {
+		if i == 0 {
+			visit(&s.sole.v, s.sole.pane)
+		} else {
+			visit(&s.sole.more[i-1], s.sole.pane)
+		}
 	}
-	for i := range s.more {
-		visit(&s.more[i], s.pane)
-	}
+	return s.sole.n
 }
 
-func (s *SideValue[E]) each(visit func(v any, pane int64)) {
-	s.sole.each(func(v *E, pane int64) { visit(v, pane) })
-}
-
-func (m *SideMap[K, V]) each(visit func(v any, pane int64)) {
-	for i := range m.keyed.entries {
+func (m *SideMap[K, V]) each(from, to int, visit func(v any, pane int64)) int {
+	for i := from; i < to; i++ {
 		e := &m.keyed.entries[i]
-		e.c.each(func(v *V, pane int64) { visit(&model.KV[K, V]{Key: e.key, Value: *v}, pane) })
-	}
-}
-
-func (m *SideMultimap[K, V]) each(visit func(v any, pane int64)) {
-	for i := range m.keyed.entries {
-		e := &m.keyed.entries[i]
-		for _, v := range e.c.values {
+		visit(&model.KV[K, V]{Key: e.key, Value: e.c.v}, e.c.pane)
+		for _, v := range e.c.more {
 			visit(&model.KV[K, V]{Key: e.key, Value: v}, e.c.pane)
 		}
 	}
+	return len(m.keyed.entries)
 }
+
+func (m *SideMultimap[K, V]) each(from, to int, visit func(v any, pane int64)) int {
+	var kv model.KV[K, V]
+	for i := from; i < to; i++ {
+		e := &m.keyed.entries[i]
+		kv.Key = e.key
+		for _, kv.Value = range e.c.values {
+			visit(&kv, e.c.pane)
+		}
+	}
+	return len(m.keyed.entries)
+}
+
+func (m *SideMap[K, V]) track(c *cells.Copy)      { m.keyed.copy = c }
+func (m *SideMultimap[K, V]) track(c *cells.Copy) { m.keyed.copy = c }

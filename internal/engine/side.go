@@ -178,9 +178,13 @@ func (s *sided) group(w model.Window, side func(t *sideTable, i int) model.Windo
 // inputs have changed.
 func (s *sided) settle() {
 	s.known = false
-	if !s.news() {
-		return
+	if s.news() {
+		s.processReady()
 	}
+	s.tell()
+}
+
+func (s *sided) processReady() {
 	kept := s.groups[:0]
 	hold := model.MaxTimestamp
 	for _, g := range s.groups {
@@ -207,7 +211,7 @@ func (s *sided) news() (news bool) {
 	}
 	if news {
 		for _, t := range s.tables {
-			t.news, t.nextNews = false, model.MaxTimestamp
+			t.news, t.nextNews, t.firstWanted = false, model.MaxTimestamp, model.MaxTimestamp
 		}
 	}
 	return news
@@ -273,6 +277,7 @@ func (s *sided) Advance(port int, watermark model.Timestamp) {
 	for _, t := range s.tables {
 		t.release(s.watermark)
 	}
+	s.tell()
 }
 
 // Hold implements [Receiver]. It is the earliest timestamp that waits.

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -17,10 +18,17 @@ type SideContents interface {
 	add(v any, pane int64)
 	// remove removes one element that is equal to v.
 	remove(v any)
-	// each visits the elements. Adding them in this order makes the same contents.
-	each(visit func(v any, pane int64))
+	// each visits the elements of some entries, and returns the number of all entries. These are keys, if the contents
+	// have such, or else elements. Adding the elements in this order makes the same contents.
+	each(from, to int, visit func(v any, pane int64)) (entries int)
 	// clear empties the contents. Values that were read from them before do not change.
 	clear()
+}
+
+// keyedContents are those of a map or a multimap.
+type keyedContents interface {
+	// track makes the contents tell c which keys change.
+	track(c *cells.Copy)
 }
 
 // newest stands for a pane that is newer than all before, whatever their numbers.
@@ -122,6 +130,7 @@ func (s *SideValue[E]) clear()                { s.sole = sole[E]{} }
 type keyed[K comparable, C any] struct {
 	index   map[K]int
 	entries []keyedEntry[K, C]
+	copy    *cells.Copy // may be nil
 }
 
 type keyedEntry[K comparable, C any] struct {
@@ -129,14 +138,7 @@ type keyedEntry[K comparable, C any] struct {
 	c   C
 }
 
-func (m *keyed[K, C]) get(k K) *C {
-	if i, ok := m.index[k]; ok {
-		return &m.entries[i].c
-	}
-	return nil
-}
-
-func (m *keyed[K, C]) upsert(k K) *C {
+func (m *keyed[K, C]) upsert(k K) (*C, int) {
 	i, ok := m.index[k]
 	if !ok {
 		if m.index == nil {
@@ -146,12 +148,11 @@ func (m *keyed[K, C]) upsert(k K) *C {
 		m.index[k] = i
 		m.entries = append(m.entries, keyedEntry[K, C]{key: k})
 	}
-	return &m.entries[i].c
+	return &m.entries[i].c, i
 }
 
-func (m *keyed[K, C]) delete(k K) {
-	i := m.index[k]
-	last := len(m.entries) - 1
+func (m *keyed[K, C]) delete(i int) {
+	k, last := m.entries[i].key, len(m.entries)-1
 	m.entries[i] = m.entries[last]
 	m.index[m.entries[i].key] = i
 	m.entries[last] = keyedEntry[K, C]{}
@@ -171,8 +172,8 @@ func NewSideMap[K comparable, V any](same Same) *SideMap[K, V] { return &SideMap
 
 // Get returns the value of k.
 func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
-	if s := m.keyed.get(k); s != nil {
-		return s.v, true
+	if i, ok := m.keyed.index[k]; ok {
+		return m.keyed.entries[i].c.v, true
 	}
 	return v, false
 }
@@ -205,29 +206,36 @@ func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
 }
 
 // Set sets the value of k.
-func (m *SideMap[K, V]) Set(k K, v V) { *m.keyed.upsert(k) = sole[V]{n: 1, v: v} }
+func (m *SideMap[K, V]) Set(k K, v V) {
+	s, _ := m.keyed.upsert(k)
+	*s = sole[V]{n: 1, v: v}
+}
 
 func (m *SideMap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	s := m.keyed.upsert(kv.Key)
+	s, i := m.keyed.upsert(kv.Key)
 	before := max(s.n, 1)
 	s.add(&kv.Value, pane)
 	m.extra += s.n - before
+	m.keyed.copy.Changed(i, s.n)
 }
 
 func (m *SideMap[K, V]) remove(v any) {
 	kv := v.(*model.KV[K, V])
-	s := m.keyed.get(kv.Key)
-	if s == nil {
+	i, ok := m.keyed.index[kv.Key]
+	if !ok {
 		return
 	}
+	s := &m.keyed.entries[i].c
 	before := s.n
 	s.remove(&kv.Value, m.same)
 	if s.n == 0 {
-		m.keyed.delete(kv.Key)
+		m.keyed.copy.Deleted(i, &kv.Key)
+		m.keyed.delete(i)
 		return
 	}
 	m.extra += s.n - before
+	m.keyed.copy.Changed(i, s.n)
 }
 
 func (m *SideMap[K, V]) clear() { *m = SideMap[K, V]{same: m.same} }
@@ -252,8 +260,8 @@ func NewSideMultimap[K comparable, V any](same Same) *SideMultimap[K, V] {
 // Get returns the values of k. Callers may append to the slice without changing the
 // SideMultimap.
 func (m *SideMultimap[K, V]) Get(k K) []V {
-	if c := m.keyed.get(k); c != nil {
-		return slices.Clip(c.values)
+	if i, ok := m.keyed.index[k]; ok {
+		return slices.Clip(m.keyed.entries[i].c.values)
 	}
 	return nil
 }
@@ -274,13 +282,13 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 
 // Add adds a value to those of k.
 func (m *SideMultimap[K, V]) Add(k K, v V) {
-	c := m.keyed.upsert(k)
+	c, _ := m.keyed.upsert(k)
 	c.values = append(c.values, v)
 }
 
 func (m *SideMultimap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	c := m.keyed.upsert(kv.Key)
+	c, i := m.keyed.upsert(kv.Key)
 	switch {
 	case pane == newest: // nothing tells which values it replaces
 	case pane < c.pane:
@@ -289,17 +297,22 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 		c.pane, c.values = pane, nil
 	}
 	c.values = append(c.values, kv.Value)
+	m.keyed.copy.Changed(i, len(c.values))
 }
 
 func (m *SideMultimap[K, V]) remove(v any) {
 	kv := v.(*model.KV[K, V])
-	c := m.keyed.get(kv.Key)
-	if c == nil {
+	i, ok := m.keyed.index[kv.Key]
+	if !ok {
 		return
 	}
+	c := &m.keyed.entries[i].c
 	if c.values = without(m.same, c.values, &kv.Value); len(c.values) == 0 {
-		m.keyed.delete(kv.Key)
+		m.keyed.copy.Deleted(i, &kv.Key)
+		m.keyed.delete(i)
+		return
 	}
+	m.keyed.copy.Changed(i, len(c.values))
 }
 
 func (m *SideMultimap[K, V]) clear() { *m = SideMultimap[K, V]{same: m.same} }

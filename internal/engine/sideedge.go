@@ -212,21 +212,21 @@ type savedRow[E any] struct {
 // A savedSideType turns sideCells into savedSides and back. Both are given as pointers.
 type savedSideType struct {
 	typ  reflect.Type
-	save func(c *sideCell) any
+	save func(c *sideCell, from, to int) any
 	load func(saved any, c *sideCell)
 }
 
 func savedSideOf[E any]() savedSideType {
 	return savedSideType{
 		typ: reflect.TypeFor[savedSide[E]](),
-		save: func(c *sideCell) any {
+		save: func(c *sideCell, from, to int) any {
 			s := &savedSide[E]{Paned: c.paned, Early: c.early}
-			c.contents.each(func(v any, pane int64) { s.Rows = append(s.Rows, savedRow[E]{pane, *v.(*E)}) })
+			c.contents.each(from, to, func(v any, pane int64) { s.Rows = append(s.Rows, savedRow[E]{pane, *v.(*E)}) })
 			return s
 		},
 		load: func(saved any, c *sideCell) {
 			s := saved.(*savedSide[E])
-			c.paned, c.early = s.Paned, s.Early
+			c.paned, c.early = c.paned || s.Paned, c.early || s.Early // a piece may be older than its head
 			for i := range s.Rows {
 				c.contents.add(&s.Rows[i].Value, s.Rows[i].Pane)
 			}

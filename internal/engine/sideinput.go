@@ -24,6 +24,8 @@ type SideInput struct {
 	Log, Newest bool
 	// Empty says that the collection is a table that may have no rows. It is then ready without one, once it is loaded.
 	Empty bool
+	// Keyed says that the contents are a map or a multimap. Appends says that they are a list.
+	Keyed, Appends bool
 	// Equal is the type of the values that the contents compare by a [Same]. Encode encodes
 	// them. It is set if the collection has retractions.
 	Equal  reflect.Type
@@ -143,11 +145,19 @@ type sideTable struct {
 	// watermark nextNews, the next one may.
 	news     bool
 	nextNews model.Timestamp
+
+	byKey bool // the contents are saved key by key
+	// Elements wait for no window that ends before firstWanted. Other tasks need none that ends at or before others. Kept
+	// has the windows that only they may need, by their ends.
+	firstWanted, others model.Timestamp
+	kept                windowQueue
 }
 
 // A sideCell is a window's contents.
 type sideCell struct {
 	contents SideContents
+	of       *sideTable
+	copy     *cells.Copy
 	// paned and early say that a pane, or one before the end of the window, has
 	// arrived.
 	paned, early bool
@@ -173,13 +183,11 @@ func (in *SideInput) table(op *Op, port int) *sideTable {
 		wanted:    map[model.Window]int{},
 		news:      true,
 		nextNews:  model.MaxTimestamp,
+
+		firstWanted: model.MaxTimestamp,
+		others:      model.MinTimestamp,
 	}
-	t.cells = openTaskCells(op, fmt.Sprintf("side input %d", port), t.form(), cells.TaskKind{
-		New:   func() any { return &sideCell{contents: t.empty()} },
-		Alike: true,
-		// All tasks have the same contents of a window, except for those that have dropped it.
-		Merge: func(_, _ any) {},
-	})
+	t.openCells(port)
 	t.nothing = t.empty()
 	return t
 }
@@ -215,8 +223,13 @@ func (t *sideTable) enter(e *sideElement) {
 // of its window.
 func (t *sideTable) take(m *model.Meta, v any) {
 	c := t.open(m)
+	if c == nil {
+		return
+	}
+	if !t.byKey && (t.in.Whole || !t.in.Appends || m.Pane.Retraction) {
+		c.copy.Rewrite()
+	}
 	switch {
-	case c == nil:
 	case t.in.Whole:
 		c.contents.clear()
 		if !m.Pane.Retraction {
@@ -243,12 +256,15 @@ func (t *sideTable) open(m *model.Meta) *sideCell {
 		}
 		return nil
 	}
-	if t.gone(w) && t.wanted[w] == 0 {
+	unneeded := t.gone(w) && t.wanted[w] == 0
+	if unneeded && w.End <= t.others {
 		return nil
 	}
 	cell, fresh := t.cells.Window(w)
 	c := cell.V.(*sideCell)
-	if fresh {
+	if fresh && unneeded {
+		t.drop(w)
+	} else if fresh {
 		t.expiring.add(w.End.Add(t.lateness), w)
 	}
 	if t.windowing.Grouped && (m.Pane.Timing != model.Unknown || t.endless) {
@@ -337,7 +353,12 @@ func (t *sideTable) want(w model.Window) {
 }
 
 // await notes when w may become ready.
-func (t *sideTable) await(w model.Window) { t.nextNews = min(t.nextNews, t.nextReady(w)) }
+func (t *sideTable) await(w model.Window) {
+	t.nextNews = min(t.nextNews, t.nextReady(w))
+	if !w.IsZero() {
+		t.firstWanted = min(t.firstWanted, w.End)
+	}
+}
 
 func (t *sideTable) unwant(w model.Window) {
 	if t.wanted[w]--; t.wanted[w] > 0 {
@@ -345,7 +366,7 @@ func (t *sideTable) unwant(w model.Window) {
 	}
 	delete(t.wanted, w)
 	if t.gone(w) {
-		t.cells.Drop(w)
+		t.drop(w)
 	}
 }
 
@@ -358,7 +379,7 @@ func (t *sideTable) release(watermark model.Timestamp) {
 			return
 		}
 		if t.wanted[w] == 0 {
-			t.cells.Drop(w)
+			t.drop(w)
 		}
 	}
 }

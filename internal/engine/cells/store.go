@@ -28,6 +28,9 @@ type Store struct {
 	next     Changes // of the present interval: keys that were removed
 	err      error
 
+	peers  Peers        // nil: the task is on its own
+	shared []*TaskCells // those of cells that are shared
+
 	paging    *Paging  // nil: all cells are in memory
 	taker     Taker    // its backing, or nil
 	unsettled bool     // the checkpoint that was frozen last may not be committed yet
@@ -115,6 +118,9 @@ func (d *Store) Schemas(visit func(id uint32, schemas []string)) {
 func (d *Store) Freeze() {
 	if d.frozen != 0 {
 		d.Save(maxBudget)
+	}
+	for _, t := range d.shared {
+		t.shared.Freezes()
 	}
 	d.frozen = d.epoch &^ savedMark
 	d.epoch = (d.frozen + 1) | savedMark

@@ -13,12 +13,14 @@ import (
 // After a restart there may be more or fewer tasks, and each reads the cells of its key groups. If all tasks have them
 // alike, each has only those of its first group, and reads those of all. If it finds several for one window then, it merges
 // them. With the next checkpoint it saves the result under its first group, and removes what its other groups had.
+// Cells of [OpenShared] may be saved by one task for all.
 type TaskCells struct {
 	kind TaskKind
 	cell *cell // nil: they live in memory only
 	open map[taskCellID]*TaskCell
 	// The cells that can be saved are linked in the order of opening. at is the next one to save.
 	oldest, newest, at *TaskCell
+	shared             *shared // nil unless they are shared, and can be saved
 }
 
 // A TaskKind says what the values of task cells are.
@@ -45,6 +47,7 @@ type TaskCell struct {
 	taskCellID
 	mark  mark
 	saved bool
+	copy  *Copy // nil unless one task saves for all
 
 	older, newer *TaskCell
 }
@@ -99,6 +102,10 @@ func (t *TaskCells) make(id taskCellID) *TaskCell {
 	if t.cell != nil {
 		c.mark = t.cell.epoch &^ savedMark
 		t.link(c)
+	}
+	if t.once() {
+		c.copy = &Copy{of: t, window: id.window, value: c.V.(Pieces)}
+		c.copy.value.Track(c.copy)
 	}
 	return c
 }
@@ -171,8 +178,12 @@ func (t *TaskCells) Remove(c *TaskCell) {
 	}
 	t.saveCell(c)
 	t.unlink(c)
-	if c.saved {
+	switch {
+	case !c.saved:
+	case c.copy == nil:
 		t.dropGroup(c.window, c.group)
+	case t.cell.savesShared():
+		c.copy.drop(&t.cell.next)
 	}
 }
 
@@ -197,6 +208,10 @@ func (t *TaskCells) saveCell(c *TaskCell) {
 	if c.mark == 0 || d.frozen == 0 || c.mark > d.frozen {
 		return
 	}
+	if c.mark, c.saved = 0, true; c.copy != nil {
+		c.copy.save()
+		return
+	}
 	to := &d.saving
 	start := to.begin()
 	to.bytes = t.cell.group(to.bytes, c.window, c.group)
@@ -205,7 +220,6 @@ func (t *TaskCells) saveCell(c *TaskCell) {
 	if err != nil {
 		d.unsaved(fmt.Errorf("saving %s: %w", t.cell.name, err))
 	}
-	c.mark, c.saved = 0, true
 }
 
 func (t *TaskCells) freeze() { t.at = t.oldest }
@@ -231,6 +245,12 @@ func (t *TaskCells) load(key, value []byte) error {
 		return fmt.Errorf("reading a key of %s: it has %d bytes", t.cell.name, len(key))
 	}
 	w, group := savedWindow(key), int(binary.BigEndian.Uint16(key[windowBytes:]))
+	switch tag := key[windowBytes+groupBytes:]; {
+	case t.shared != nil && len(tag) > 0:
+		return t.unreadable(t.loadPiece(w, tag[0], value))
+	case t.once():
+		return t.unreadable(t.loadWhole(w, value))
+	}
 	own := group >= t.cell.lo && group < t.cell.hi
 	if !own && !t.kind.Alike {
 		return nil

@@ -71,6 +71,7 @@ func (s *Scheduler) Build(from Origin) (err error) {
 				return err
 			}
 		}
+		board := newBoard(s.cfg.Parallelism)
 		for i := range s.cfg.Parallelism {
 			s.space(st)
 			t := &task{turn: newTurn(), index: i, paced: s.paced, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, apart: s.cfg.Parallelism > 1}
@@ -84,6 +85,9 @@ func (s *Scheduler) Build(from Origin) (err error) {
 			}
 			if err != nil {
 				return err
+			}
+			if d := t.Store(); d != nil {
+				d.Share(&peers{board: board, index: i})
 			}
 		}
 	}

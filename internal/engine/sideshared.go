@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file lets one task save a side input for all. That task keeps a window until no task needs it: elements may wait
+// for it elsewhere, and another task may be behind.
+
+// openCells opens the cells of the input at a port.
+func (t *sideTable) openCells(port int) {
+	op, in := t.op, t.in
+	how := cells.SharedKind{Freezes: t.tell}
+	if t.byKey = in.Keyed && !in.Whole; t.byKey { // a whole pane changes all keys
+		how.Key = in.element.Field(0).Type
+	}
+	t.cells = cells.OpenShared(op.store(), op.declare(fmt.Sprintf("side input %d", port), t.form()), cells.TaskKind{
+		New:   func() any { return &sideCell{contents: t.empty(), of: t} },
+		Alike: true,
+		// All tasks have the same contents of a window, except for those that have dropped it.
+		Merge: func(_, _ any) {},
+		First: op.task.first,
+	}, how)
+}
+
+func (s *sided) tell() {
+	for _, t := range s.tables {
+		t.tell()
+	}
+}
+
+// tell tells the other tasks which windows this one needs no more, and drops those that it has kept only for them.
+func (t *sideTable) tell() {
+	end := model.MaxTimestamp
+	if t.main < end {
+		end = max(t.released, t.main.Add(-t.lateness))
+	}
+	if t.firstWanted < model.MaxTimestamp {
+		end = min(end, t.firstWanted-1)
+	}
+	t.others = t.cells.Passed(end)
+	for w, ok := t.kept.due(t.others); ok; w, ok = t.kept.due(t.others) {
+		t.cells.Drop(w)
+	}
+}
+
+// drop drops a window that is gone, and for which nothing waits, once the other tasks are past it.
+func (t *sideTable) drop(w model.Window) {
+	if w.End <= t.others {
+		t.cells.Drop(w)
+	} else {
+		t.kept.add(w.End, w)
+	}
+}
+
+// Track implements [cells.Pieces], as do the next four.
+func (c *sideCell) Track(to *cells.Copy) {
+	if c.copy = to; c.of.byKey {
+		c.contents.(keyedContents).track(to)
+	}
+}
+
+func (c *sideCell) Len() int { return c.contents.each(0, 0, nil) }
+
+func (c *sideCell) Pack(from, to int) any { return c.of.in.saved.save(c, from, to) }
+
+func (c *sideCell) Unpack(packed any) { c.of.in.saved.load(packed, c) }
+
+// Key returns &packed.Rows[0].Value.Key.
+func (*sideCell) Key(packed any) any {
+	return reflect.ValueOf(packed).Elem().Field(0).Index(0).Field(1).Field(0).Addr().Interface()
+}

@@ -44,6 +44,8 @@ func (d *Store) Load(open func(start, end []byte) Entries, goOn func() error) er
 		var err error
 		if ws, ok := c.(*Windows); ok {
 			err = ws.loadAll(open(start, end), goOn)
+		} else if t, ok := c.(*TaskCells); ok && t.shared != nil {
+			err = t.loadAll(open(start, end), goOn)
 		} else {
 			err = d.load(c, open(start, end), goOn)
 		}

@@ -70,6 +70,12 @@ import (
 // that comes later is dropped and counted, or goes to a [model.LateData]. A side element
 // that comes later is dropped, but not counted.
 //
+// With the direct runner's state directory, one task saves the side input for all. A map or a
+// multimap is saved key by key, and may be larger than the memory for state. That is not so if it
+// has a trigger and does not come from a grouping, since each pane then replaces all keys. Several
+// goroutines may read a view during the call. If a key cannot be read from the disk, the function
+// does not find it, its results are dropped, and the run fails.
+//
 // Waiting elements stay in memory, however many there are. So the further the side input
 // lags behind the main input, the more memory it takes. The report of the run has their
 // number.
@@ -138,7 +144,7 @@ func AsIterable[T any](c model.PCollection[T]) Side[[]T] {
 // Side[MapView[K, V]]. If an element asks for a window with two values for a key in one
 // pane, the run ends with an error.
 //
-// State: every key and value, in each task.
+// State: every key and value, in each task. Keys may leave memory, see [Side].
 func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapView[K, V]] {
 	_, err := hashOf[K]()
 	return asSide[model.KV[K, V], V](c, "AsMap", err, engine.NewSideMap[K, V], func(m *engine.SideMap[K, V]) (MapView[K, V], error) {
@@ -152,7 +158,7 @@ func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapVie
 // AsMultimap shows all values of each key in a window of c: PCollection[KV[K, V]] ->
 // Side[MultimapView[K, V]].
 //
-// State: every key and value, in each task.
+// State: every key and value, in each task. Keys may leave memory, see [Side].
 func AsMultimap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MultimapView[K, V]] {
 	_, err := hashOf[K]()
 	return asSide[model.KV[K, V], V](c, "AsMultimap", err, engine.NewSideMultimap[K, V], func(m *engine.SideMultimap[K, V]) (MultimapView[K, V], error) {
@@ -209,7 +215,7 @@ func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind
 	} else if w.Retractions {
 		in.Encode, in.Empty = encode, kind != "AsSingleton" && atOnce(c.Collection()) // a singleton fails without a row
 	}
-	in.Keyed, in.Appends = kind == "AsMap" || kind == "AsMultimap", kind == "AsIterable"
+	in.Keyed, in.Single, in.Appends = kind == "AsMap" || kind == "AsMultimap", kind == "AsMap", kind == "AsIterable"
 	in.Log = isLog(w)
 	in.Newest = in.Log && kind != "AsMultimap" && !moved(c.Collection())
 	return side

@@ -21,6 +21,12 @@ func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx conte
 	return with[T, S, U](c, side, "DoWith", model.Traits{}, fn == nil, opts, func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S) {
 		in := &doInput{}
 		out := newOutput[U](op, in, outs[0])
+		next := out.s.next
+		out.s.next = func(m *model.Meta, u *U) {
+			if !op.Failed() { // a key may have been unreadable
+				next(m, u)
+			}
+		}
 		ctx := op.Context()
 		return func(m *model.Meta, v *T, side *S) {
 			in.meta, in.v, in.err = m, v, nil
@@ -46,8 +52,9 @@ func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U,
 		var u U
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
-			u = fn(*v, *side)
-			next(m, &u)
+			if u = fn(*v, *side); !op.Failed() { // a key may have been unreadable
+				next(m, &u)
+			}
 		}
 	})
 }
@@ -61,7 +68,7 @@ func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) 
 		next := engine.Tee[T](outs[0])
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
-			if keep(*v, *side) {
+			if keep(*v, *side) && !op.Failed() {
 				next(m, v)
 			}
 		}

@@ -102,9 +102,10 @@ func (s *sided) Receive(port int, batch any) {
 	if port > 0 {
 		s.tables[port-1].receive(batch)
 		s.settle()
-		return
+	} else {
+		s.rows(batch)
 	}
-	s.rows(batch)
+	s.relieve()
 }
 
 // take returns the fate of an element in its one window, and counts the element.
@@ -226,6 +227,9 @@ func (s *sided) ready(windows []model.Window) bool {
 	return true
 }
 
+// resumedAtOnce is how many elements that have waited are processed between two evictions.
+const resumedAtOnce = 1024
+
 // process processes the elements of g.
 func (s *sided) process(g *waitingGroup) {
 	s.see(g.sides)
@@ -238,7 +242,10 @@ func (s *sided) process(g *waitingGroup) {
 		c, from := g.cells[r.cell], done[r.cell]
 		done[r.cell] += r.n
 		s.op.task.setOrigin(c.Group())
-		s.resume(c.V, from, done[r.cell])
+		for ; from < done[r.cell]; from += resumedAtOnce {
+			s.resume(c.V, from, min(from+resumedAtOnce, done[r.cell]))
+			s.relieve()
+		}
 	}
 	if back && !s.op.Failed() {
 		s.op.task.endUpdate()

@@ -29,6 +29,8 @@ type SideContents interface {
 type keyedContents interface {
 	// track makes the contents tell c which keys change.
 	track(c *cells.Copy)
+	// forget removes the key of an entry, which stays in the saved state.
+	forget(i int)
 }
 
 // newest stands for a pane that is newer than all before, whatever their numbers.
@@ -126,7 +128,7 @@ func (s *SideValue[E]) remove(v any)          { s.sole.remove(v.(*E), s.same) }
 func (s *SideValue[E]) clear()                { s.sole = sole[E]{} }
 
 // keyed has a C for each key, in the order in which keys came. If a key is deleted, the
-// last one takes its place.
+// last one takes its place. Once keys have left memory, it has only some, in any order.
 type keyed[K comparable, C any] struct {
 	index   map[K]int
 	entries []keyedEntry[K, C]
@@ -138,15 +140,18 @@ type keyedEntry[K comparable, C any] struct {
 	c   C
 }
 
-func (m *keyed[K, C]) upsert(k K) (*C, int) {
-	i, ok := m.index[k]
+func (m *keyed[K, C]) upsert(k *K) (*C, int) {
+	i, ok := m.index[*k]
+	if !ok && m.copy.Stored() && m.copy.Bring(k) {
+		i, ok = m.index[*k]
+	}
 	if !ok {
 		if m.index == nil {
 			m.index = map[K]int{}
 		}
 		i = len(m.entries)
-		m.index[k] = i
-		m.entries = append(m.entries, keyedEntry[K, C]{key: k})
+		m.index[*k] = i
+		m.entries = append(m.entries, keyedEntry[K, C]{key: *k})
 	}
 	return &m.entries[i].c, i
 }
@@ -175,11 +180,17 @@ func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
 	if i, ok := m.keyed.index[k]; ok {
 		return m.keyed.entries[i].c.v, true
 	}
+	if m.keyed.copy.Stored() {
+		key := k // or k would be allocated for each call
+		if saved, ok := m.keyed.copy.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+			return saved.Rows[0].Value.Value, true
+		}
+	}
 	return v, false
 }
 
 // Len is the number of keys.
-func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) }
+func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.copy.Away() }
 
 // All returns every key with its value.
 func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
@@ -189,11 +200,17 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 				return
 			}
 		}
+		for s := m.keyed.copy.Scan(); s.Next(); {
+			kv := &s.Packed.(*savedSide[model.KV[K, V]]).Rows[0].Value
+			if _, here := m.keyed.index[kv.Key]; !here && !yield(kv.Key, kv.Value) {
+				return
+			}
+		}
 	}
 }
 
 // Ambiguous returns a key with more than one value, and the number of its values. N is 0 if
-// there is no such key.
+// there is no such key. Such keys do not leave memory.
 func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
 	if m.extra > 0 {
 		for i := range m.keyed.entries {
@@ -207,13 +224,13 @@ func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
 
 // Set sets the value of k.
 func (m *SideMap[K, V]) Set(k K, v V) {
-	s, _ := m.keyed.upsert(k)
+	s, _ := m.keyed.upsert(&k)
 	*s = sole[V]{n: 1, v: v}
 }
 
 func (m *SideMap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	s, i := m.keyed.upsert(kv.Key)
+	s, i := m.keyed.upsert(&kv.Key)
 	before := max(s.n, 1)
 	s.add(&kv.Value, pane)
 	m.extra += s.n - before
@@ -223,6 +240,9 @@ func (m *SideMap[K, V]) add(v any, pane int64) {
 func (m *SideMap[K, V]) remove(v any) {
 	kv := v.(*model.KV[K, V])
 	i, ok := m.keyed.index[kv.Key]
+	if !ok && m.keyed.copy.Stored() && m.keyed.copy.Bring(&kv.Key) {
+		i, ok = m.keyed.index[kv.Key]
+	}
 	if !ok {
 		return
 	}
@@ -263,11 +283,25 @@ func (m *SideMultimap[K, V]) Get(k K) []V {
 	if i, ok := m.keyed.index[k]; ok {
 		return slices.Clip(m.keyed.entries[i].c.values)
 	}
+	if m.keyed.copy.Stored() {
+		key := k // or k would be allocated for each call
+		if saved, ok := m.keyed.copy.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+			return valuesOf(saved)
+		}
+	}
 	return nil
 }
 
+func valuesOf[K comparable, V any](saved *savedSide[model.KV[K, V]]) []V {
+	values := make([]V, len(saved.Rows))
+	for i := range values {
+		values[i] = saved.Rows[i].Value.Value
+	}
+	return values
+}
+
 // Len is the number of keys.
-func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) }
+func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.copy.Away() }
 
 // All returns every key with its values.
 func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
@@ -277,18 +311,25 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 				return
 			}
 		}
+		for s := m.keyed.copy.Scan(); s.Next(); {
+			saved := s.Packed.(*savedSide[model.KV[K, V]])
+			k := saved.Rows[0].Value.Key
+			if _, here := m.keyed.index[k]; !here && !yield(k, valuesOf(saved)) {
+				return
+			}
+		}
 	}
 }
 
 // Add adds a value to those of k.
 func (m *SideMultimap[K, V]) Add(k K, v V) {
-	c, _ := m.keyed.upsert(k)
+	c, _ := m.keyed.upsert(&k)
 	c.values = append(c.values, v)
 }
 
 func (m *SideMultimap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	c, i := m.keyed.upsert(kv.Key)
+	c, i := m.keyed.upsert(&kv.Key)
 	switch {
 	case pane == newest: // nothing tells which values it replaces
 	case pane < c.pane:
@@ -303,6 +344,9 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 func (m *SideMultimap[K, V]) remove(v any) {
 	kv := v.(*model.KV[K, V])
 	i, ok := m.keyed.index[kv.Key]
+	if !ok && m.keyed.copy.Stored() && m.keyed.copy.Bring(&kv.Key) {
+		i, ok = m.keyed.index[kv.Key]
+	}
 	if !ok {
 		return
 	}

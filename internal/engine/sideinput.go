@@ -24,8 +24,8 @@ type SideInput struct {
 	Log, Newest bool
 	// Empty says that the collection is a table that may have no rows. It is then ready without one, once it is loaded.
 	Empty bool
-	// Keyed says that the contents are a map or a multimap. Appends says that they are a list.
-	Keyed, Appends bool
+	// Keyed says that the contents are a map or a multimap, Single that they are a map, and Appends that they are a list.
+	Keyed, Single, Appends bool
 	// Equal is the type of the values that the contents compare by a [Same]. Encode encodes
 	// them. It is set if the collection has retractions.
 	Equal  reflect.Type

@@ -9,12 +9,12 @@ import (
 )
 
 // This file lets one task save a side input for all. That task keeps a window until no task needs it: elements may wait
-// for it elsewhere, and another task may be behind.
+// for it elsewhere, and another task may be behind. Maps and multimaps may then be larger than the memory.
 
 // openCells opens the cells of the input at a port.
 func (t *sideTable) openCells(port int) {
 	op, in := t.op, t.in
-	how := cells.SharedKind{Freezes: t.tell}
+	how := cells.SharedKind{Freezes: t.tell, Single: in.Single, RowBytes: int(in.element.Size()), Fails: func() { op.task.unreadable() }}
 	if t.byKey = in.Keyed && !in.Whole; t.byKey { // a whole pane changes all keys
 		how.Key = in.element.Field(0).Type
 	}
@@ -25,6 +25,13 @@ func (t *sideTable) openCells(port int) {
 		Merge: func(_, _ any) {},
 		First: op.task.first,
 	}, how)
+}
+
+// relieve evicts the keys of side inputs that do not fit into memory.
+func (s *sided) relieve() {
+	if d := s.op.store(); d != nil && !s.op.Failed() {
+		d.RelieveShared()
+	}
 }
 
 func (s *sided) tell() {
@@ -57,12 +64,14 @@ func (t *sideTable) drop(w model.Window) {
 	}
 }
 
-// Track implements [cells.Pieces], as do the next four.
+// Track implements [cells.Pieces], as do the next five.
 func (c *sideCell) Track(to *cells.Copy) {
 	if c.copy = to; c.of.byKey {
 		c.contents.(keyedContents).track(to)
 	}
 }
+
+func (c *sideCell) Forget(i int) { c.contents.(keyedContents).forget(i) }
 
 func (c *sideCell) Len() int { return c.contents.each(0, 0, nil) }
 

@@ -34,10 +34,20 @@ type Peers interface {
 	// Passed notes that the task needs no more windows of some cells that end at or before end. Interval counts the
 	// task's barriers. Passed returns the lowest end that the others have noted up to the same interval.
 	Passed(cells uint32, interval int, end model.Timestamp) model.Timestamp
+	// Lock and Unlock are those of a mutex that only this task has. User code may read shared cells in several goroutines.
+	Lock()
+	Unlock()
 }
 
 // Share gives the task its peers. Call it before any cells are loaded.
-func (d *Store) Share(p Peers) { d.peers = p }
+func (d *Store) Share(p Peers) {
+	d.peers = p
+	for _, t := range d.shared {
+		if t.shared.keys != nil && d.paging != nil {
+			d.pagedShared = append(d.pagedShared, t)
+		}
+	}
+}
 
 // A SharedKind says how the values of shared cells come apart. They implement [Pieces].
 type SharedKind struct {
@@ -45,6 +55,13 @@ type SharedKind struct {
 	Key reflect.Type
 	// Freezes is called before the cells are frozen. It is the last chance to drop windows.
 	Freezes func()
+
+	// Single says that a key should have one row. One with more stays in memory.
+	Single bool
+	// RowBytes is the size of a row in memory, without what it points to.
+	RowBytes int
+	// Fails is called at once when a key could not be read ([Store.Failure]).
+	Fails func()
 }
 
 // Pieces is a value that has entries: keys with their rows, or else single rows.
@@ -60,6 +77,8 @@ type Pieces interface {
 	Unpack(packed any)
 	// Key returns a pointer to the key of a packed entry.
 	Key(packed any) any
+	// Forget removes a key without telling its Copy. The last entry takes its place.
+	Forget(i int)
 }
 
 // shared is the part of TaskCells that shared cells have.
@@ -68,7 +87,12 @@ type shared struct {
 	keys    *coder.Untyped // nil if rows have no keys
 	layout  uint64
 	loading *loadingCopy
-	holder  TaskCell // scratch
+	skip    []byte // the key at which loading goes on, or nil
+	size    sharedSize
+
+	holder     TaskCell // scratch, as are the rest
+	key, value []byte
+	packed     any
 }
 
 // OpenShared opens shared cells.
@@ -129,6 +153,18 @@ type Copy struct {
 	rows    int         // of entries
 	gone    []span      // encodings of saved keys that were deleted
 	bytes   []byte      // of gone
+	// The first goneSaved of gone are in checkpoints, up to that of interval goneAt. The first indexed are in deleted.
+	goneSaved, indexed int
+	goneAt             mark
+	deleted            map[string]bool
+
+	// With keys that leave memory:
+	stored         bool
+	away, awayRows int
+	hand           int
+	fetched        map[string]any // packed entries by encoded key, until they are admitted
+	savedKeys      int            // how many keys the value had at the last checkpoint
+	followed       mark           // the interval in which that was compared with the saved copy
 
 	// Without keys, so many rows are saved, in so many pieces:
 	listed, pieces int
@@ -144,11 +180,17 @@ func (c *Copy) Changed(i, rows int) {
 	if c == nil {
 		return
 	}
+	size := &c.of.shared.size
 	if i == len(c.entries) {
 		c.entries = append(c.entries, copyEntry{mark: c.of.cell.present()})
+		size.entries++
+	}
+	if size.until--; size.until < 0 {
+		c.sample(i, rows)
 	}
 	e := &c.entries[i]
 	c.rows += rows - int(e.rows)
+	size.rows += int64(rows) - int64(e.rows)
 	if e.rows = uint32(rows); c.reads {
 		e.mark = savedMark
 		return
@@ -172,8 +214,9 @@ func (c *Copy) Deleted(i int, key any) {
 		start := len(c.bytes)
 		c.bytes = c.appendKey(c.bytes, key)
 		c.gone = append(c.gone, span{start, len(c.bytes)})
+		c.of.shared.size.gone++
 	}
-	if c.remove(i); i < len(c.entries) {
+	if c.remove(i); i < len(c.entries) && !c.stored {
 		c.touch(&c.entries[i]) // its place is saved with it
 	}
 }
@@ -181,6 +224,8 @@ func (c *Copy) Deleted(i int, key any) {
 func (c *Copy) remove(i int) {
 	last := len(c.entries) - 1
 	c.rows -= int(c.entries[i].rows)
+	c.of.shared.size.rows -= int64(c.entries[i].rows)
+	c.of.shared.size.entries--
 	c.entries[i] = c.entries[last]
 	c.entries = c.entries[:last]
 }
@@ -208,10 +253,18 @@ func (c *Copy) tagged(dst []byte, tag byte) []byte {
 // save saves what has changed in the frozen interval. Nothing has changed since.
 func (c *Copy) save() {
 	d := c.of.cell.Store
-	if d.savesShared() {
+	if c.trimGone(); d.savesShared() {
 		c.write(&d.saving)
 	}
-	c.stale, c.gone, c.bytes = false, nil, nil
+	c.stale, c.goneSaved, c.goneAt, c.savedKeys = false, len(c.gone), d.frozen, len(c.entries)+c.away
+}
+
+// leave notes that the window is dropped.
+func (c *Copy) leave() {
+	size := &c.of.shared.size
+	size.entries -= int64(len(c.entries))
+	size.rows -= int64(c.rows)
+	size.gone -= int64(len(c.gone))
 }
 
 func (c *Copy) write(to *Changes) {
@@ -224,7 +277,7 @@ func (c *Copy) write(to *Changes) {
 		return
 	}
 	c.writeKeys(to)
-	c.writeHead(to, len(c.entries), c.rows)
+	c.writeHead(to, len(c.entries)+c.away, c.rows+c.awayRows)
 }
 
 func (c *Copy) writeHead(to *Changes, pieces, rows int) {
@@ -245,7 +298,7 @@ func (c *Copy) writeRows(to *Changes) {
 }
 
 func (c *Copy) writeKeys(to *Changes) {
-	for _, key := range c.gone {
+	for _, key := range c.gone[c.goneSaved:] {
 		start := to.begin()
 		to.bytes = append(c.tagged(to.bytes, pieceTag), c.bytes[key.start:key.end]...)
 		to.gone = append(to.gone, span{start, len(to.bytes)})

@@ -30,10 +30,24 @@ type loadedPiece struct {
 
 // loadAll reads shared cells from entries, and closes them.
 func (t *TaskCells) loadAll(entries Entries, goOn func() error) error {
-	if err := t.cell.Store.load(t, entries, goOn); err != nil {
+	if err := t.cell.Store.load(t, skipping{entries, t.shared}, goOn); err != nil {
 		return err
 	}
 	return t.unreadable(t.shared.loading.missing())
+}
+
+// skipping passes over the pieces of windows that stay out of memory.
+type skipping struct {
+	Entries
+	of *shared
+}
+
+func (s skipping) Next() bool {
+	if to := s.of.skip; to != nil {
+		s.of.skip = nil
+		return s.Seek(to)
+	}
+	return s.Entries.Next()
 }
 
 func (t *TaskCells) unreadable(err error) error {
@@ -76,11 +90,28 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 		l.read = append(l.read, loadedPiece{place, span{len(l.values), len(l.values) + len(value)}})
 		l.values = append(l.values, value...)
 	}
-	if l := s.loading; err == nil && uint64(len(l.read)) == l.pieces {
+	switch l := s.loading; {
+	case err != nil:
+		return err
+	case t.tooLarge(l):
+		c := l.cell.copy
+		c.stored, c.away, c.awayRows, c.savedKeys = true, int(l.pieces), int(l.rows), int(l.pieces)
+		s.loading, s.skip = nil, t.cell.group(nil, w, lastGroup)
+	case uint64(len(l.read)) == l.pieces:
 		s.loading = nil
 		return t.assemble(l)
 	}
-	return err
+	return nil
+}
+
+// tooLarge reports whether a window may stay out of memory, and does not fit into it by what is read so far.
+func (t *TaskCells) tooLarge(l *loadingCopy) bool {
+	s := t.shared
+	if !t.pages() || l.layout != s.layout || l.pieces == 0 || s.Single && l.rows > l.pieces {
+		return false
+	}
+	rows := max(int64(l.rows)*int64(s.RowBytes), valueFactor*int64(len(l.values)))
+	return t.cell.sharedBytes()+s.bytesOf(int64(l.pieces), 0)+collectorFactor*rows > t.cell.paging.Bytes
 }
 
 func (t *TaskCells) loadHead(w model.Window, value []byte) error {
@@ -110,6 +141,9 @@ func (t *TaskCells) assemble(l *loadingCopy) error {
 		if kept && i < len(c.entries) && p.place != uint64(i) {
 			c.touch(&c.entries[i])
 		}
+	}
+	if kept {
+		c.savedKeys = len(c.entries)
 	}
 	if kept && t.shared.keys == nil {
 		c.listed, c.pieces = c.value.Len(), len(l.read)

@@ -28,8 +28,11 @@ type Store struct {
 	next     Changes // of the present interval: keys that were removed
 	err      error
 
-	peers  Peers        // nil: the task is on its own
-	shared []*TaskCells // those of cells that are shared
+	peers       Peers        // nil: the task is on its own
+	shared      []*TaskCells // those of cells that are shared
+	pagedShared []*TaskCells // those of shared whose keys may leave memory
+	sharedRoom  sharedRoom
+	settled     mark // the last interval that was durable at the last Freeze
 
 	paging    *Paging  // nil: all cells are in memory
 	taker     Taker    // its backing, or nil
@@ -122,6 +125,7 @@ func (d *Store) Freeze() {
 	for _, t := range d.shared {
 		t.shared.Freezes()
 	}
+	d.settled, d.sharedRoom.overdue = d.durable(), false
 	d.frozen = d.epoch &^ savedMark
 	d.epoch = (d.frozen + 1) | savedMark
 	d.saving, d.next = d.next, Changes{}

@@ -178,6 +178,9 @@ func (t *TaskCells) Remove(c *TaskCell) {
 	}
 	t.saveCell(c)
 	t.unlink(c)
+	if c.copy != nil {
+		c.copy.leave()
+	}
 	switch {
 	case !c.saved:
 	case c.copy == nil:

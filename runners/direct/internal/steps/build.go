@@ -47,7 +47,7 @@ type Origin interface {
 // New returns a scheduler without tasks. Its caller goes on with Build, Open, Start, Work, CrossLast and Close.
 func New(cfg Config) *Scheduler {
 	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, until: model.MinTimestamp, timerAt: model.MaxTimestamp}
-	s.cond.L = &s.mu
+	s.cond.L, s.overdue = &s.mu, make(chan struct{}, 1)
 	for _, planned := range cfg.Plan.Stages {
 		st := &stage{Stage: planned, rank: planned.ID, sent: make([]int64, len(cfg.Plan.Stages))}
 		if spec, ok := planned.Head.Spec.(engine.SourceSpec); ok {

@@ -27,8 +27,9 @@ func newBoard(tasks int) *board { return &board{tasks: tasks, notes: map[uint32]
 
 // peers is the [cells.Peers] of a task.
 type peers struct {
-	board *board
-	index int
+	sync.Mutex // for the task's own goroutines
+	board      *board
+	index      int
 }
 
 func (p *peers) Passed(cells uint32, interval int, end model.Timestamp) model.Timestamp {

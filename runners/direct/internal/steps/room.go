@@ -21,6 +21,8 @@ import (
 //     however many checkpoints fail meanwhile. A task whose memory does not suffice until then is crowded. It waits for
 //     the commit, or after a failure for the next barrier. It still takes messages to get to that barrier.
 //     A task may get crowded while it fires timers or closes windows. It then waits midway ([engine.Task.Paused]).
+//     Keys of side inputs leave memory only by a checkpoint. A task whose memory is full of changed ones is overdue. It
+//     asks for a checkpoint, and waits for its barrier.
 
 // A room says how full a task was after its last step.
 type room struct {
@@ -30,6 +32,7 @@ type room struct {
 	satedAt time.Time     // when rested was last raised, if it is sated
 	rested  time.Duration // time without room that its pace does not have yet
 	crowded bool
+	overdue bool
 	midway  bool // it has paused in a step of time
 	tooBig  bool // it takes more memory than it may
 	// Its cells are sure of their share of the memory. Resident is what they take.
@@ -154,11 +157,20 @@ func (s *Scheduler) noteMemory(t *seat, r *result) {
 		}
 	}
 	t.room.crowded, t.room.midway, t.room.tooBig = r.crowded, r.midway, tooBig
+	if t.room.overdue = r.overdue; r.overdue && !s.barrierComes(t) {
+		select {
+		case s.overdue <- struct{}{}:
+		default:
+		}
+	}
 }
 
-// waitsForCommit reports whether t gets no work until a checkpoint is durable.
+// Overdue gets a value when a task cannot go on until a checkpoint begins.
+func (s *Scheduler) Overdue() <-chan struct{} { return s.overdue }
+
+// waitsForCommit reports whether t gets no work until a checkpoint is durable, or begins.
 func (s *Scheduler) waitsForCommit(t *seat) bool {
-	return t.room.crowded && s.durable < t.passage.frozen && !s.barrierComes(t)
+	return (t.room.overdue || t.room.crowded && s.durable < t.passage.frozen) && !s.barrierComes(t)
 }
 
 // thaw reports, once, that the checkpoint which froze the cells of t is durable, or a later one.

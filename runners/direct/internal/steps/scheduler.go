@@ -36,6 +36,7 @@ type Scheduler struct {
 	open     int // tasks that are not finished
 	overfed  int // tasks that have taken more elements than they have room for
 	memory   pool
+	overdue  chan struct{} // see Overdue
 
 	err      error
 	stopping bool

@@ -83,6 +83,7 @@ type result struct {
 	sated   bool // its calls have enough elements
 	held    int  // messages that it holds back behind a barrier
 	crowded bool // its cells have outgrown their memory
+	overdue bool // its memory is full of changes that only a checkpoint takes away
 	midway  bool // it has paused in a step of time
 
 	crossed bool  // it has crossed the barrier in this step
@@ -136,7 +137,7 @@ func (t *task) step(o orders) (r result) {
 	r.onlySettled = t.splits != nil && !o.read && o.barrier == 0
 	r.pauses = t.splits == nil || r.resumeAfter > 0 || r.starved || r.onlySettled
 	r.sated, r.held, r.crowded = t.Room() == 0, t.Held(), t.pages() && t.Store().Crowded()
-	r.midway = t.Paused()
+	r.midway, r.overdue = t.Paused(), t.pages() && t.Store().Overdue() && !r.done
 	return r
 }
 

@@ -1,0 +1,350 @@
+package engine
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/engine/cells/cellstest"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
+)
+
+type intPair = model.KV[int, int]
+
+// A sideStage has the tasks of a transform that sees one table as a map, a multimap and a list. They save to one disk.
+type sideStage struct {
+	t       interface{ Fatalf(string, ...any) }
+	disk    *cellstest.State
+	schemas map[string][]string
+	tasks   []*sided
+	paging  []*cells.Paging
+	saved   []cells.Changes // by checkpoints that are not committed
+}
+
+const plenty = 1 << 30
+
+// neverPast are peers that need all windows.
+type neverPast struct{ sync.Mutex }
+
+func (*neverPast) Passed(uint32, int, model.Timestamp) model.Timestamp { return model.MinTimestamp }
+
+func newSideStage(t interface{ Fatalf(string, ...any) }) *sideStage {
+	return &sideStage{t: t, disk: cellstest.New(), schemas: map[string][]string{}}
+}
+
+func threeViews() (ins []*SideInput) {
+	ints, pairs := reflect.TypeFor[int](), reflect.TypeFor[intPair]()
+	ins = slices.Concat(
+		NewSideView[intPair, SideContents, []int]("map", ints, func(s Same) SideContents { return NewSideMap[int, int](s) }, nil).Inputs,
+		NewSideView[intPair, SideContents, []int]("multimap", ints, func(s Same) SideContents { return NewSideMultimap[int, int](s) }, nil).Inputs,
+		NewSideView[intPair, SideContents, []int]("list", pairs, func(s Same) SideContents { return NewSideList[intPair](s) }, nil).Inputs)
+	ins[0].Keyed, ins[0].Single, ins[1].Keyed, ins[2].Appends = true, true, true, true
+	for _, in := range ins {
+		in.Encode, _ = coder.ForType(in.Equal)
+	}
+	return ins
+}
+
+func newTableTask(d *cells.Store, index, of int) *sided {
+	table := &model.Collection{Windowing: &model.Windowing{Grouped: true, Retractions: true, Assigned: true}}
+	n := &model.Node{Name: "with", Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &model.Windowing{}}, table, table, table}}
+	cfg := Config{Context: context.Background(), Stage: &plan.Stage{Head: n}, Index: index, Of: of, KeyGroups: 4, Store: d}
+	return newSided(&Op{Node: n, task: &Task{cfg: cfg, first: cfg.firstGroup()}}, threeViews(), waitingType[int]())
+}
+
+var sideCellNames = []string{"with/waiting", "with/watermarks", "with/side input 1", "with/side input 2", "with/side input 3"}
+
+// start starts a task with each amount of memory, from the last checkpoint. Tasks with a negative one have no peers.
+func (s *sideStage) start(memory ...int64) error {
+	s.disk.Now, s.tasks, s.paging, s.saved = map[string][]byte{}, nil, nil, nil
+	maps.Copy(s.disk.Now, s.disk.Durable)
+	for i, n := range memory {
+		d := cells.NewStore(func(cell string) uint32 { return uint32(1 + slices.Index(sideCellNames, cell)) }, 4, i, len(memory))
+		d.Upgrade(func(cell string) []string { return s.schemas[cell] })
+		s.paging = append(s.paging, &cells.Paging{Backing: s.disk, Bytes: n})
+		if n >= 0 {
+			d.Page(s.paging[i])
+		}
+		s.tasks = append(s.tasks, newTableTask(d, i, len(memory)))
+		if n >= 0 {
+			d.Share(&neverPast{})
+		}
+		if err := errors.Join(d.Err(), d.Load(s.entries, func() error { return nil })); err != nil {
+			return err
+		}
+		s.tasks[i].restored(0, 0)
+	}
+	s.tasks[0].op.store().Schemas(func(id uint32, schemas []string) { s.schemas[sideCellNames[id-1]] = schemas })
+	return nil
+}
+
+func (s *sideStage) mustStart(memory ...int64) {
+	if err := s.start(memory...); err != nil {
+		s.t.Fatalf("%v", err)
+	}
+}
+
+type sortedKeys struct {
+	keys   []string
+	values map[string][]byte
+	at     int
+}
+
+func (s *sideStage) entries(start, end []byte) cells.Entries {
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.disk.Now)), func(k string) bool { return k < string(start) || k >= string(end) })
+	return &sortedKeys{keys, s.disk.Now, -1}
+}
+
+func (e *sortedKeys) Next() bool    { e.at++; return e.at < len(e.keys) }
+func (e *sortedKeys) Key() []byte   { return []byte(e.keys[e.at]) }
+func (e *sortedKeys) Value() []byte { return e.values[e.keys[e.at]] }
+func (*sortedKeys) Close() error    { return nil }
+func (e *sortedKeys) Seek(key []byte) (ok bool) {
+	e.at, _ = slices.BinarySearch(e.keys, string(key))
+	return e.at < len(e.keys)
+}
+
+func takePair(task *sided, key, value int, back bool) {
+	for _, t := range task.tables {
+		t.take(&model.Meta{Window: model.GlobalWindow, Pane: model.Pane{Retraction: back}}, &intPair{Key: key, Value: value})
+	}
+	task.relieve()
+}
+
+func (s *sideStage) take(key, value int, back bool) {
+	for _, task := range s.tasks {
+		takePair(task, key, value, back)
+	}
+}
+
+func (s *sideStage) freeze() {
+	for _, task := range s.tasks {
+		task.op.store().Freeze()
+	}
+}
+
+// save returns how many changes the tasks have saved.
+func (s *sideStage) save() (n int) {
+	for _, task := range s.tasks {
+		d := task.op.store()
+		if _, err := d.Save(plenty); err != nil {
+			s.t.Fatalf("%v", err)
+		}
+		c := d.Changes()
+		s.saved, n = append(s.saved, c), n+c.Len()
+	}
+	return n
+}
+
+// apply lets the tasks read what they have saved, though it is not committed.
+func (s *sideStage) apply() {
+	for _, c := range s.saved {
+		for start, end := range c.Drops() {
+			maps.DeleteFunc(s.disk.Now, func(k string, _ []byte) bool { return k >= string(start) && k < string(end) })
+		}
+		for k := range c.Gone() {
+			delete(s.disk.Now, string(k))
+		}
+		for k, v := range c.Puts() {
+			s.disk.Now[string(k)] = v
+		}
+	}
+	s.saved = nil
+}
+
+func (s *sideStage) commit() {
+	s.apply()
+	s.disk.Durable = maps.Clone(s.disk.Now)
+	for _, task := range s.tasks {
+		task.op.store().Settle()
+		task.relieve()
+	}
+}
+
+func (s *sideStage) checkpoint() (changes int) {
+	s.freeze()
+	changes = s.save()
+	s.commit()
+	return changes
+}
+
+func viewsOf(task *sided) (*SideMap[int, int], *SideMultimap[int, int], *SideList[intPair]) {
+	at := func(i int) SideContents { return task.tables[i].contents(model.GlobalWindow) }
+	return at(0).(*SideMap[int, int]), at(1).(*SideMultimap[int, int]), at(2).(*SideList[intPair])
+}
+
+// shown returns what a task shows, with the keys that it is asked for.
+func shown(task *sided, inOrder bool, keys ...int) string {
+	byKey, multi, list := viewsOf(task)
+	var one, many, asked []string
+	for k, v := range byKey.All() {
+		one = append(one, fmt.Sprint(k, "=", v))
+	}
+	for k, values := range multi.All() {
+		many = append(many, fmt.Sprint(k, values))
+	}
+	for _, k := range keys {
+		v, ok := byKey.Get(k)
+		asked = append(asked, fmt.Sprint(k, v, ok, multi.Get(k)))
+	}
+	if !inOrder {
+		slices.Sort(one)
+		slices.Sort(many)
+	}
+	_, n := byKey.Ambiguous()
+	defer task.relieve()
+	return fmt.Sprint(byKey.Len(), one, n > 0, multi.Len(), many, list.Values(), asked)
+}
+
+// The reference is a task that saves nothing.
+func TestSharedSideInputsShowWhatOneInMemoryDoes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s, key := newSideStage(t), rapid.IntRange(0, 11)
+		memories := rapid.SliceOfN(rapid.SampledFrom([]int64{plenty, plenty, 0, 3000}), 1, 3)
+		if rapid.Bool().Draw(t, "all fits") {
+			memories = rapid.SliceOfN(rapid.Just[int64](plenty), 1, 3)
+		}
+		var rows [][3]int
+		var frozen, durable int // how many of rows
+		var want *sided
+		paged, crossed, saved := false, false, false
+		start := func() {
+			memory := memories.Draw(t, "memory")
+			s.mustStart(memory...)
+			paged = paged || slices.Min(memory) < plenty
+			rows, want, crossed, saved = rows[:durable], newTableTask(nil, 0, 1), false, false
+			for _, r := range rows {
+				takePair(want, r[0], r[1], r[2] == 0)
+			}
+		}
+		start()
+		for range rapid.IntRange(1, 120).Draw(t, "steps") {
+			switch step := rapid.IntRange(0, 15).Draw(t, "step"); {
+			case step < 9:
+				r := [3]int{key.Draw(t, "key"), step % 2, step / 4}
+				rows = append(rows, r)
+				takePair(want, r[0], r[1], r[2] == 0)
+				s.take(r[0], r[1], r[2] == 0)
+			case step == 9:
+				start()
+			case !crossed:
+				s.freeze()
+				frozen, crossed, saved = len(rows), true, false
+			case !saved:
+				s.save()
+				saved = true
+			case step == 10:
+				s.apply()
+			case step == 11: // the checkpoint fails
+				crossed = false
+			default:
+				s.commit()
+				durable, crossed = frozen, false
+			}
+			keys := rapid.SliceOfN(key, 0, 3).Draw(t, "asked")
+			for i, task := range s.tasks {
+				if got, want := shown(task, !paged, keys...), shown(want, !paged, keys...); got != want || task.op.Failed() {
+					t.Fatalf("task %d shows\n%s, want\n%s; %v", i, got, want, task.op.task.err)
+				}
+			}
+		}
+	})
+}
+
+// filled returns a stage whose tasks have saved n keys.
+func filled(t *testing.T, n int, memory ...int64) *sideStage {
+	s := newSideStage(t)
+	s.mustStart(memory...)
+	for k := range n {
+		s.take(k*7%n, k, false)
+	}
+	s.checkpoint()
+	return s
+}
+
+func TestACheckpointHasOnlyTheChangesOfASideInputAndOnce(t *testing.T) {
+	s := filled(t, 100, plenty, plenty, plenty)
+	if n := len(s.disk.Now); n != 101+101+2 {
+		t.Errorf("%d entries are saved", n)
+	}
+	s.take(100, 0, false)
+	if n := s.checkpoint(); n != 3*2 {
+		t.Errorf("a new row makes %d changes, want a head and a piece for each view", n)
+	}
+	if n := s.checkpoint(); n != 0 {
+		t.Errorf("no row makes %d changes", n)
+	}
+	s.mustStart(plenty, plenty)
+	if n := s.checkpoint(); n != 3 {
+		t.Errorf("a restart makes %d changes, want the heads", n)
+	}
+}
+
+func TestSideInputsGoFromWholeValuesToPiecesAndBack(t *testing.T) {
+	s := filled(t, 20, -1, -1, -1)
+	want := shown(s.tasks[0], true)
+	s.mustStart(plenty, plenty)
+	s.checkpoint()
+	if n := len(s.disk.Now); n != 21+21+2 {
+		t.Errorf("%d entries are saved", n)
+	}
+	s.mustStart(-1, -1, -1, -1)
+	s.disk.Now = map[string][]byte{} // a conversion makes new state
+	s.checkpoint()
+	if n := len(s.disk.Now); n != 4*3 {
+		t.Errorf("%d entries are saved", n)
+	}
+	s.mustStart(-1, -1)
+	if got := shown(s.tasks[1], true); got != want {
+		t.Errorf("got\n%s, want\n%s", got, want)
+	}
+}
+
+func TestASideInputThatLacksAPieceIsRefused(t *testing.T) {
+	s := filled(t, 3, plenty)
+	all := s.disk.Durable
+	for k := range all {
+		s.disk.Durable = maps.Clone(all)
+		delete(s.disk.Durable, k)
+		if err := s.start(plenty); err == nil || !strings.Contains(err.Error(), "piece") {
+			t.Errorf("without %x: %v", k, err)
+		}
+	}
+}
+
+// The sample must never be written again.
+func TestStoredPiecesOfSideInputsOpen(t *testing.T) {
+	var sample struct {
+		Schemas map[string][]string
+		Entries map[string]string
+		Shown   string
+	}
+	text, err := os.ReadFile("testdata/sidepieces.json")
+	if err = errors.Join(err, json.Unmarshal(text, &sample)); err != nil {
+		t.Fatal(err)
+	}
+	s := newSideStage(t)
+	s.schemas, s.disk.Durable = sample.Schemas, map[string][]byte{}
+	for k, v := range sample.Entries {
+		key, _ := hex.DecodeString(k)
+		s.disk.Durable[string(key)], _ = hex.DecodeString(v)
+	}
+	s.mustStart(plenty, plenty, plenty)
+	if got := shown(s.tasks[2], true); got != sample.Shown {
+		t.Errorf("got\n%s, want\n%s", got, sample.Shown)
+	}
+}

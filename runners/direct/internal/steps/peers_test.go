@@ -1,0 +1,27 @@
+package steps
+
+import (
+	"testing"
+
+	"github.com/millrace/millrace/model"
+)
+
+func TestWhatAPeerLetsGoOfBehindABarrierStaysInThatCheckpoint(t *testing.T) {
+	b := newBoard(2)
+	saver, other := &peers{board: b}, &peers{board: b, index: 1}
+	want := func(when string, interval int, end model.Timestamp) {
+		t.Helper()
+		if got := saver.Passed(7, interval, 100); got != end {
+			t.Errorf("%s: %v, want %v", when, got, end)
+		}
+	}
+	want("it has said nothing", 1, model.MinTimestamp)
+	other.Passed(7, 1, 10)
+	other.Passed(8, 1, 50)
+	want("in the same interval", 1, 10)
+	other.Passed(7, 2, 20)
+	other.Passed(7, 2, 30)
+	want("it has crossed first", 1, 10)
+	want("both have crossed", 2, 30)
+	want("the saver has crossed first", 3, 30)
+}

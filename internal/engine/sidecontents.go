@@ -21,8 +21,6 @@ type SideContents interface {
 	// each visits the elements of some entries, and returns the number of all entries. These are keys, if the contents
 	// have such, or else elements. Adding the elements in this order makes the same contents.
 	each(from, to int, visit func(v any, pane int64)) (entries int)
-	// clear empties the contents. Values that were read from them before do not change.
-	clear()
 }
 
 // keyedContents are those of a map or a multimap.
@@ -74,7 +72,6 @@ func (l *SideList[E]) Values() []E { return slices.Clip(l.values) }
 
 func (l *SideList[E]) add(v any, _ int64) { l.values = append(l.values, *v.(*E)) }
 func (l *SideList[E]) remove(v any)       { l.values = without(l.same, l.values, v.(*E)) }
-func (l *SideList[E]) clear()             { l.values = nil }
 
 // sole is a place for one value. It may have several by a user's mistake.
 type sole[V any] struct {
@@ -125,7 +122,6 @@ func (s *SideValue[E]) Value() (v E, n int) { return s.sole.v, s.sole.n }
 
 func (s *SideValue[E]) add(v any, pane int64) { s.sole.add(v.(*E), pane) }
 func (s *SideValue[E]) remove(v any)          { s.sole.remove(v.(*E), s.same) }
-func (s *SideValue[E]) clear()                { s.sole = sole[E]{} }
 
 // keyed has a C for each key, in the order in which keys came. If a key is deleted, the
 // last one takes its place. Once keys have left memory, it has only some, in any order.
@@ -258,8 +254,6 @@ func (m *SideMap[K, V]) remove(v any) {
 	m.keyed.copy.Changed(i, s.n)
 }
 
-func (m *SideMap[K, V]) clear() { *m = SideMap[K, V]{same: m.same} }
-
 // A SideMultimap has every value of each key, in the order of arrival.
 type SideMultimap[K comparable, V any] struct {
 	same  Same
@@ -358,5 +352,3 @@ func (m *SideMultimap[K, V]) remove(v any) {
 	}
 	m.keyed.copy.Changed(i, len(c.values))
 }
-
-func (m *SideMultimap[K, V]) clear() { *m = SideMultimap[K, V]{same: m.same} }

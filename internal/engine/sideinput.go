@@ -231,7 +231,7 @@ func (t *sideTable) take(m *model.Meta, v any) {
 	}
 	switch {
 	case t.in.Whole:
-		c.contents.clear()
+		c.contents = t.empty()
 		if !m.Pane.Retraction {
 			t.in.spread(v, func(v any) { c.contents.add(v, 0) })
 		}

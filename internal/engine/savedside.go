@@ -155,5 +155,3 @@ func (m *SideMultimap[K, V]) each(from, to int, visit func(v any, pane int64)) i
 
 func (m *SideMap[K, V]) track(c *cells.Copy)      { m.keyed.copy = c }
 func (m *SideMultimap[K, V]) track(c *cells.Copy) { m.keyed.copy = c }
-func (m *SideMap[K, V]) forget(i int)             { m.keyed.delete(i) }
-func (m *SideMultimap[K, V]) forget(i int)        { m.keyed.delete(i) }

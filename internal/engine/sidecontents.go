@@ -27,9 +27,11 @@ type SideContents interface {
 type keyedContents interface {
 	// track makes the contents tell c which keys change.
 	track(c *cells.Copy)
-	// forget removes the key of an entry, which stays in the saved state.
-	forget(i int)
 }
+
+// forgotten is the entry of a key that leaves memory. Keyed contents take it in remove, since one more method would be
+// compiled for each type.
+type forgotten int
 
 // newest stands for a pane that is newer than all before, whatever their numbers.
 const newest = -1
@@ -234,6 +236,10 @@ func (m *SideMap[K, V]) add(v any, pane int64) {
 }
 
 func (m *SideMap[K, V]) remove(v any) {
+	if i, ok := v.(forgotten); ok {
+		m.keyed.delete(int(i))
+		return
+	}
 	kv := v.(*model.KV[K, V])
 	i, ok := m.keyed.index[kv.Key]
 	if !ok && m.keyed.copy.Stored() && m.keyed.copy.Bring(&kv.Key) {
@@ -336,6 +342,10 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 }
 
 func (m *SideMultimap[K, V]) remove(v any) {
+	if i, ok := v.(forgotten); ok {
+		m.keyed.delete(int(i))
+		return
+	}
 	kv := v.(*model.KV[K, V])
 	i, ok := m.keyed.index[kv.Key]
 	if !ok && m.keyed.copy.Stored() && m.keyed.copy.Bring(&kv.Key) {

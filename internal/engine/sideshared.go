@@ -71,7 +71,7 @@ func (c *sideCell) Track(to *cells.Copy) {
 	}
 }
 
-func (c *sideCell) Forget(i int) { c.contents.(keyedContents).forget(i) }
+func (c *sideCell) Forget(i int) { c.contents.remove(forgotten(i)) }
 
 func (c *sideCell) Len() int { return c.contents.each(0, 0, nil) }
 

@@ -102,9 +102,10 @@ func (s *sided) Receive(port int, batch any) {
 	if port > 0 {
 		s.tables[port-1].receive(batch)
 		s.settle()
-		return
+	} else {
+		s.rows(batch)
 	}
-	s.rows(batch)
+	s.relieve()
 }
 
 // take returns the fate of an element in its one window, and counts the element.
@@ -178,9 +179,13 @@ func (s *sided) group(w model.Window, side func(t *sideTable, i int) model.Windo
 // inputs have changed.
 func (s *sided) settle() {
 	s.known = false
-	if !s.news() {
-		return
+	if s.news() {
+		s.processReady()
 	}
+	s.tell()
+}
+
+func (s *sided) processReady() {
 	kept := s.groups[:0]
 	hold := model.MaxTimestamp
 	for _, g := range s.groups {
@@ -207,7 +212,7 @@ func (s *sided) news() (news bool) {
 	}
 	if news {
 		for _, t := range s.tables {
-			t.news, t.nextNews = false, model.MaxTimestamp
+			t.news, t.nextNews, t.firstWanted = false, model.MaxTimestamp, model.MaxTimestamp
 		}
 	}
 	return news
@@ -222,6 +227,9 @@ func (s *sided) ready(windows []model.Window) bool {
 	return true
 }
 
+// resumedAtOnce is how many elements that have waited are processed between two evictions.
+const resumedAtOnce = 1024
+
 // process processes the elements of g.
 func (s *sided) process(g *waitingGroup) {
 	s.see(g.sides)
@@ -234,7 +242,10 @@ func (s *sided) process(g *waitingGroup) {
 		c, from := g.cells[r.cell], done[r.cell]
 		done[r.cell] += r.n
 		s.op.task.setOrigin(c.Group())
-		s.resume(c.V, from, done[r.cell])
+		for ; from < done[r.cell]; from += resumedAtOnce {
+			s.resume(c.V, from, min(from+resumedAtOnce, done[r.cell]))
+			s.relieve()
+		}
 	}
 	if back && !s.op.Failed() {
 		s.op.task.endUpdate()
@@ -273,6 +284,7 @@ func (s *sided) Advance(port int, watermark model.Timestamp) {
 	for _, t := range s.tables {
 		t.release(s.watermark)
 	}
+	s.tell()
 }
 
 // Hold implements [Receiver]. It is the earliest timestamp that waits.

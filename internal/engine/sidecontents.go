@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 )
@@ -17,11 +18,20 @@ type SideContents interface {
 	add(v any, pane int64)
 	// remove removes one element that is equal to v.
 	remove(v any)
-	// each visits the elements. Adding them in this order makes the same contents.
-	each(visit func(v any, pane int64))
-	// clear empties the contents. Values that were read from them before do not change.
-	clear()
+	// each visits the elements of some entries, and returns the number of all entries. These are keys, if the contents
+	// have such, or else elements. Adding the elements in this order makes the same contents.
+	each(from, to int, visit func(v any, pane int64)) (entries int)
 }
+
+// keyedContents are those of a map or a multimap.
+type keyedContents interface {
+	// track makes the contents tell c which keys change.
+	track(c *cells.Copy)
+}
+
+// forgotten is the entry of a key that leaves memory. Keyed contents take it in remove, since one more method would be
+// compiled for each type.
+type forgotten int
 
 // newest stands for a pane that is newer than all before, whatever their numbers.
 const newest = -1
@@ -64,7 +74,6 @@ func (l *SideList[E]) Values() []E { return slices.Clip(l.values) }
 
 func (l *SideList[E]) add(v any, _ int64) { l.values = append(l.values, *v.(*E)) }
 func (l *SideList[E]) remove(v any)       { l.values = without(l.same, l.values, v.(*E)) }
-func (l *SideList[E]) clear()             { l.values = nil }
 
 // sole is a place for one value. It may have several by a user's mistake.
 type sole[V any] struct {
@@ -115,13 +124,13 @@ func (s *SideValue[E]) Value() (v E, n int) { return s.sole.v, s.sole.n }
 
 func (s *SideValue[E]) add(v any, pane int64) { s.sole.add(v.(*E), pane) }
 func (s *SideValue[E]) remove(v any)          { s.sole.remove(v.(*E), s.same) }
-func (s *SideValue[E]) clear()                { s.sole = sole[E]{} }
 
 // keyed has a C for each key, in the order in which keys came. If a key is deleted, the
-// last one takes its place.
+// last one takes its place. Once keys have left memory, it has only some, in any order.
 type keyed[K comparable, C any] struct {
 	index   map[K]int
 	entries []keyedEntry[K, C]
+	copy    *cells.Copy // may be nil
 }
 
 type keyedEntry[K comparable, C any] struct {
@@ -129,29 +138,24 @@ type keyedEntry[K comparable, C any] struct {
 	c   C
 }
 
-func (m *keyed[K, C]) get(k K) *C {
-	if i, ok := m.index[k]; ok {
-		return &m.entries[i].c
+func (m *keyed[K, C]) upsert(k *K) (*C, int) {
+	i, ok := m.index[*k]
+	if !ok && m.copy.Stored() && m.copy.Bring(k) {
+		i, ok = m.index[*k]
 	}
-	return nil
-}
-
-func (m *keyed[K, C]) upsert(k K) *C {
-	i, ok := m.index[k]
 	if !ok {
 		if m.index == nil {
 			m.index = map[K]int{}
 		}
 		i = len(m.entries)
-		m.index[k] = i
-		m.entries = append(m.entries, keyedEntry[K, C]{key: k})
+		m.index[*k] = i
+		m.entries = append(m.entries, keyedEntry[K, C]{key: *k})
 	}
-	return &m.entries[i].c
+	return &m.entries[i].c, i
 }
 
-func (m *keyed[K, C]) delete(k K) {
-	i := m.index[k]
-	last := len(m.entries) - 1
+func (m *keyed[K, C]) delete(i int) {
+	k, last := m.entries[i].key, len(m.entries)-1
 	m.entries[i] = m.entries[last]
 	m.index[m.entries[i].key] = i
 	m.entries[last] = keyedEntry[K, C]{}
@@ -171,14 +175,20 @@ func NewSideMap[K comparable, V any](same Same) *SideMap[K, V] { return &SideMap
 
 // Get returns the value of k.
 func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
-	if s := m.keyed.get(k); s != nil {
-		return s.v, true
+	if i, ok := m.keyed.index[k]; ok {
+		return m.keyed.entries[i].c.v, true
+	}
+	if m.keyed.copy.Stored() {
+		key := k // or k would be allocated for each call
+		if saved, ok := m.keyed.copy.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+			return saved.Rows[0].Value.Value, true
+		}
 	}
 	return v, false
 }
 
 // Len is the number of keys.
-func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) }
+func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.copy.Away() }
 
 // All returns every key with its value.
 func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
@@ -188,11 +198,17 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 				return
 			}
 		}
+		for s := m.keyed.copy.Scan(); s.Next(); {
+			kv := &s.Packed.(*savedSide[model.KV[K, V]]).Rows[0].Value
+			if _, here := m.keyed.index[kv.Key]; !here && !yield(kv.Key, kv.Value) {
+				return
+			}
+		}
 	}
 }
 
 // Ambiguous returns a key with more than one value, and the number of its values. N is 0 if
-// there is no such key.
+// there is no such key. Such keys do not leave memory.
 func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
 	if m.extra > 0 {
 		for i := range m.keyed.entries {
@@ -205,32 +221,44 @@ func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
 }
 
 // Set sets the value of k.
-func (m *SideMap[K, V]) Set(k K, v V) { *m.keyed.upsert(k) = sole[V]{n: 1, v: v} }
+func (m *SideMap[K, V]) Set(k K, v V) {
+	s, _ := m.keyed.upsert(&k)
+	*s = sole[V]{n: 1, v: v}
+}
 
 func (m *SideMap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	s := m.keyed.upsert(kv.Key)
+	s, i := m.keyed.upsert(&kv.Key)
 	before := max(s.n, 1)
 	s.add(&kv.Value, pane)
 	m.extra += s.n - before
+	m.keyed.copy.Changed(i, s.n)
 }
 
 func (m *SideMap[K, V]) remove(v any) {
-	kv := v.(*model.KV[K, V])
-	s := m.keyed.get(kv.Key)
-	if s == nil {
+	if i, ok := v.(forgotten); ok {
+		m.keyed.delete(int(i))
 		return
 	}
+	kv := v.(*model.KV[K, V])
+	i, ok := m.keyed.index[kv.Key]
+	if !ok && m.keyed.copy.Stored() && m.keyed.copy.Bring(&kv.Key) {
+		i, ok = m.keyed.index[kv.Key]
+	}
+	if !ok {
+		return
+	}
+	s := &m.keyed.entries[i].c
 	before := s.n
 	s.remove(&kv.Value, m.same)
 	if s.n == 0 {
-		m.keyed.delete(kv.Key)
+		m.keyed.copy.Deleted(i, &kv.Key)
+		m.keyed.delete(i)
 		return
 	}
 	m.extra += s.n - before
+	m.keyed.copy.Changed(i, s.n)
 }
-
-func (m *SideMap[K, V]) clear() { *m = SideMap[K, V]{same: m.same} }
 
 // A SideMultimap has every value of each key, in the order of arrival.
 type SideMultimap[K comparable, V any] struct {
@@ -252,14 +280,28 @@ func NewSideMultimap[K comparable, V any](same Same) *SideMultimap[K, V] {
 // Get returns the values of k. Callers may append to the slice without changing the
 // SideMultimap.
 func (m *SideMultimap[K, V]) Get(k K) []V {
-	if c := m.keyed.get(k); c != nil {
-		return slices.Clip(c.values)
+	if i, ok := m.keyed.index[k]; ok {
+		return slices.Clip(m.keyed.entries[i].c.values)
+	}
+	if m.keyed.copy.Stored() {
+		key := k // or k would be allocated for each call
+		if saved, ok := m.keyed.copy.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+			return valuesOf(saved)
+		}
 	}
 	return nil
 }
 
+func valuesOf[K comparable, V any](saved *savedSide[model.KV[K, V]]) []V {
+	values := make([]V, len(saved.Rows))
+	for i := range values {
+		values[i] = saved.Rows[i].Value.Value
+	}
+	return values
+}
+
 // Len is the number of keys.
-func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) }
+func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.copy.Away() }
 
 // All returns every key with its values.
 func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
@@ -269,18 +311,25 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 				return
 			}
 		}
+		for s := m.keyed.copy.Scan(); s.Next(); {
+			saved := s.Packed.(*savedSide[model.KV[K, V]])
+			k := saved.Rows[0].Value.Key
+			if _, here := m.keyed.index[k]; !here && !yield(k, valuesOf(saved)) {
+				return
+			}
+		}
 	}
 }
 
 // Add adds a value to those of k.
 func (m *SideMultimap[K, V]) Add(k K, v V) {
-	c := m.keyed.upsert(k)
+	c, _ := m.keyed.upsert(&k)
 	c.values = append(c.values, v)
 }
 
 func (m *SideMultimap[K, V]) add(v any, pane int64) {
 	kv := v.(*model.KV[K, V])
-	c := m.keyed.upsert(kv.Key)
+	c, i := m.keyed.upsert(&kv.Key)
 	switch {
 	case pane == newest: // nothing tells which values it replaces
 	case pane < c.pane:
@@ -289,17 +338,27 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 		c.pane, c.values = pane, nil
 	}
 	c.values = append(c.values, kv.Value)
+	m.keyed.copy.Changed(i, len(c.values))
 }
 
 func (m *SideMultimap[K, V]) remove(v any) {
-	kv := v.(*model.KV[K, V])
-	c := m.keyed.get(kv.Key)
-	if c == nil {
+	if i, ok := v.(forgotten); ok {
+		m.keyed.delete(int(i))
 		return
 	}
-	if c.values = without(m.same, c.values, &kv.Value); len(c.values) == 0 {
-		m.keyed.delete(kv.Key)
+	kv := v.(*model.KV[K, V])
+	i, ok := m.keyed.index[kv.Key]
+	if !ok && m.keyed.copy.Stored() && m.keyed.copy.Bring(&kv.Key) {
+		i, ok = m.keyed.index[kv.Key]
 	}
+	if !ok {
+		return
+	}
+	c := &m.keyed.entries[i].c
+	if c.values = without(m.same, c.values, &kv.Value); len(c.values) == 0 {
+		m.keyed.copy.Deleted(i, &kv.Key)
+		m.keyed.delete(i)
+		return
+	}
+	m.keyed.copy.Changed(i, len(c.values))
 }
-
-func (m *SideMultimap[K, V]) clear() { *m = SideMultimap[K, V]{same: m.same} }

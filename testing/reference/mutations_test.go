@@ -62,7 +62,7 @@ var partMutations = []mutation{
 	{"a session forgets its parts when it joins another", []change{{panedMerge, "	g.windows.joinParts(n, o)\n", ""}}},
 	{"a session without elements keeps its bounds for those to come", []change{{parts,
 		"!p.wide || len(p.list) == 0 {\n", "!p.wide || len(p.list) == 0 {\n		p.wide = false\n"}}},
-	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "		if o.parts != nil {\n", "		if o.parts != nil && o.net == 0 {\n"}}},
+	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "	if o.parts != nil {\n", "	if o.parts != nil && o.net == 0 {\n"}}},
 	{"a session that shrinks loses its wakeups", []change{{parts, "	o.wake, o.wakeNow = never, never\n", ""}}},
 }
 

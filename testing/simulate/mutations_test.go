@@ -104,7 +104,6 @@ var mutations = []mutant.Bug{
 	bug("what waits is kept with the first key group of its task", "internal/engine/origin.go", "				return cells.KeyGroup(hash, t.cfg.KeyGroups)\n", "				return t.first\n"),
 	bug("a later version forgets what waits in another stage", "internal/fit/places.go", "				p.Out = min(p.Out, out)\n", "				_ = out\n"),
 	bug("calls are in all later checkpoints, too", pending, "	d.Freeze()\n	t.dropUnsettled()\n", "	d.Freeze()\n"),
-	bug("side inputs are read by the task alone that saved them", "internal/engine/cells/taskcells.go", "	if !own && !t.kind.Alike {", "	if !own {"),
 	bug("timers are not restored", savedKeyed, "g.rest(w).timers[c].set(set)", "_ = set"),
 	bug("restored keys wait for no time", savedKeyed, "if at := w.wakeBy(c); at < never {", "if at := w.wakeBy(c); at < model.MinTimestamp {"),
 	bug("restored windows of a key wait for no watermark", panedPaged, "if o.wake < never {", "if o.wake < model.MinTimestamp {"),
@@ -127,6 +126,22 @@ var mutations = []mutant.Bug{
 		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
+
+	// Bugs in side inputs that one task saves for all.
+	bug("side inputs are read by the task alone that saved them", "internal/engine/cells/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.cell.savesShared() {\n			return nil\n		}\n"),
+	bug("a side input is not kept for other tasks", "internal/engine/cells/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
+	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.firstWanted-1)\n", ""),
+	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/steps/peers.go", "min(others, n.before)", "min(others, n.end)"),
+	bug("a deleted key of a side input stays in the checkpoint", "internal/engine/cells/shared.go", "		to.gone = append(to.gone, span{start, len(to.bytes)})\n", "		_ = start\n"),
+	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/engine/cells/sharedpaged.go", "	if e.mark&^savedMark > d.durable() || s.Single", "	if e.mark&^savedMark == d.present() || s.Single"),
+	bug("a deleted key of a side input comes back from the disk", "internal/engine/cells/sharedpaged.go", "	return c.deleted[string(key)]\n", "	return false\n"),
+	bug("a key of a side input changes without being read", "internal/engine/cells/sharedpaged.go", "	if c.reads {\n		return false\n", "	if c.stored {\n		return false\n"),
+	bug("keys of a side input keep their old encoding", "internal/engine/cells/sharedload.go", "	kept := c != nil && l.layout == t.shared.layout\n", "	kept := c != nil\n"),
+
+	// Bugs in the journals of large keys.
+	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "		a.windows.large.reset(a.call.w.number, i)\n", ""),
+	bug("a changed window of a large key is not saved", "internal/engine/keyedlarge.go", "		g.windows.large.touch(g.call.k, w.number)\n", ""),
+	bug("an entry that is put again is not saved", "model/state/table.go", "			log.Note(i)\n", ""),
 
 	// Bugs in windows that leave memory.
 	bug("a part is not counted", parts, "		t.setParts(i, n+1)\n", "		t.setParts(i, n)\n"),
@@ -173,6 +188,7 @@ func TestMutationsAreNoticed(t *testing.T) {
 	}
 	for _, m := range mutations {
 		t.Run(m.Name, func(t *testing.T) {
+			t.Parallel()
 			out, err := tests.Run(m.Name, "-test.run=^TestSimulatedPipelines", "-seeds=3000", "-test.timeout=30m", "-test.failfast")
 			if how := mutant.Ruined(out); how != "" {
 				t.Log(how)

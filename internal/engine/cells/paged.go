@@ -54,7 +54,7 @@ func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, er
 }
 
 // Pages reports whether some of the cells page.
-func (d *Store) Pages() bool { return len(d.indexes) > 0 || len(d.room.all) > 0 }
+func (d *Store) Pages() bool { return len(d.indexes)+len(d.room.all)+len(d.pagedShared) > 0 }
 
 // Settle says that the checkpoint that was frozen last has been committed. Until then, nothing is
 // evicted: an eviction would get into that checkpoint, and the entries that were saved for it cannot

@@ -73,6 +73,7 @@ func (t *Table) writeOut(i Entry, least int) (size int64) {
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.at(put.key)...), n)
 		put.key, put.value.start = span{start, len(to.bytes)}, put.value.end-len(value)
 		t.setParts(i, n+1)
+		to.format4 = true
 		t.Values.(Folds).Start(i)
 		t.write(i, to)
 	}

@@ -77,6 +77,8 @@ func (d *directory) loop(stopped bool, done <-chan struct{}) error {
 			err = d.do(q, done)
 		case <-d.Rules.Met():
 			due.Reset(0)
+		case <-d.Steps.Overdue():
+			due.Reset(0)
 		case <-due.C:
 			begun := time.Now()
 			err = d.tolerate(d.take(purpose{}, done))

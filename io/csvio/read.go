@@ -145,12 +145,9 @@ func timed[T, E any](src *filesource.Source[E], opts Options[T], at func(E) mode
 // newSource returns a source of the elements that open's decoders make of rows T.
 func newSource[T, E any](pattern string, opts Options[T], open func(context.Context, *schema, dialect, *filesource.Input) (filesource.Decoder[E], error)) *filesource.Source[E] {
 	files, s, d := plan(reflect.TypeFor[T](), pattern, opts.untyped())
-	return &filesource.Source[E]{
-		Files: files,
-		Decoder: func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
-			return open(ctx, s, d, in)
-		},
-	}
+	return filesource.New(files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
+		return open(ctx, s, d, in)
+	})
 }
 
 // plan says which files are read, and how their records become rows.

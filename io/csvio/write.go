@@ -44,7 +44,7 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 // file, the rows of a key and window are in order. Of the files with the same part number, only one has them.
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 	files, s, comma := planned(reflect.TypeFor[T](), path, opts)
-	return &filesink.Sink[T]{Files: files, Encoder: func() filesink.Encoder[T] { return newEncoder[T](s, comma, opts.Spreadsheet) }}
+	return filesink.New(files, func() filesink.Encoder[T] { return newEncoder[T](s, comma, opts.Spreadsheet) })
 }
 
 // planned says which files are written, and how rows become their records.

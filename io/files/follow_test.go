@@ -380,18 +380,16 @@ func TestAStoredPositionGoesOn(t *testing.T) {
 
 func TestAFormatThatIsReadWholeWaitsUntilTheFileHasSettled(t *testing.T) {
 	both(t, func(w *world) {
-		follow(w, &filesource.Source[string]{
-			Files: &filesource.Files{Pattern: w.path("*"), Options: filesource.Options{AllowNoFiles: true, Follow: &files.Follow{}, OnlyComplete: true}},
-			Decoder: func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
-				return func(_ int, emit func(*string, model.Timestamp)) error {
-					line, err := in.Line()
-					if text := fmt.Sprintf("%s of %d bytes", line, in.File.Size); err == nil {
-						emit(&text, model.NoTimestamp)
-					}
-					return err
-				}, nil
-			},
-		})
+		whole := &filesource.Files{Pattern: w.path("*"), Options: filesource.Options{AllowNoFiles: true, Follow: &files.Follow{}, OnlyComplete: true}}
+		follow(w, filesource.New(whole, func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
+			return func(_ int, emit func(*string, model.Timestamp)) error {
+				line, err := in.Line()
+				if text := fmt.Sprintf("%s of %d bytes", line, in.File.Size); err == nil {
+					emit(&text, model.NoTimestamp)
+				}
+				return err
+			}, nil
+		}))
 		w.add("a", "1\n")
 		w.reads()
 		w.add("a", "2")

@@ -58,20 +58,21 @@ func (p *plan) noteWhole(ctx context.Context, files []filesource.File) error {
 
 // A mixedSource is a source of files of which only some can be cut: those of lines.
 type mixedSource[E any] struct {
-	*filesource.Source[E]
+	filesource.Source[E] // by value, which halves the methods that Go compiles for each E
+
 	plan   *plan
 	decode func(context.Context, *filesource.Input) (_ filesource.Decoder[E], whole bool, _ error)
 }
 
 // telling returns a source that tells whether the file that it opens must stay whole, unless whole is nil.
 func (s *mixedSource[E]) telling(whole *bool) *filesource.Source[E] {
-	return &filesource.Source[E]{Files: s.Files, Decoder: func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
+	return filesource.New(s.plan.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
 		decoder, is, err := s.decode(ctx, in)
 		if whole != nil {
 			*whole = is
 		}
 		return decoder, err
-	}}
+	})
 }
 
 // Splits cuts no file if one must stay whole. Those of lines are then cut while they are read.

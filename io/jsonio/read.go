@@ -97,17 +97,17 @@ func newSource[E any](p *plan, at func(E) model.Timestamp, rowOf func(*E) any, o
 			return nil
 		}, d.values != nil, nil
 	}
-	src := &mixedSource[E]{&filesource.Source[E]{Files: p.files}, p, decode}
-	src.Source = src.telling(nil)
+	src := &mixedSource[E]{plan: p, decode: decode}
+	src.Source = *src.telling(nil)
 	switch {
 	case at == nil && p.files.Bounded():
 		return src
 	case at == nil:
-		return src.Source
+		return &src.Source
 	case p.files.Bounded():
 		return source.WithEventTime(src, at, source.BoundedOutOfOrderness(p.slack))
 	}
-	return filesource.Timed(src.Source, at, p.slack)
+	return filesource.Timed(&src.Source, at, p.slack)
 }
 
 func planOf[T any](pattern string, o Options[T]) *plan {

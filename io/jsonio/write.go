@@ -36,10 +36,10 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 // [github.com/millrace/millrace/io/csvio.Sink] says how to make the table of the files.
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 	files, s := planned(reflect.TypeFor[T](), path, opts)
-	return &filesink.Sink[T]{Files: files, Encoder: func() filesink.Encoder[T] {
+	return filesink.New(files, func() filesink.Encoder[T] {
 		e := newEncoder(s, opts)
 		return func(dst []byte, row *T) ([]byte, error) { return e.append(dst, row) }
-	}}
+	})
 }
 
 // WriteBy writes each row to a folder for each day, customer or other key, as [SinkBy] describes.

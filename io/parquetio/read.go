@@ -68,7 +68,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	} else if opts.EventTime != nil {
 		at = func(row T) model.Timestamp { return orNone(opts.EventTime(row)) }
 	}
-	src := &filesource.Source[T]{Files: all, Decoder: func(_ context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
+	src := filesource.New(all, func(_ context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
 		if p.passesOver(in.File.Path) {
 			return func(int, func(*T, model.Timestamp)) error { in.Reach(in.Stop()); return io.EOF }, nil
 		}
@@ -87,7 +87,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 			}
 			return err
 		}, err
-	}}
+	})
 	if at == nil {
 		return src
 	}

@@ -91,7 +91,7 @@ func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T
 func newSink[T any](path string, opts WriteOptions) *filesink.Sink[T] {
 	out, encode := planned(reflect.TypeFor[T](), path, opts)
 	encoder := func(dst []byte, row *T) ([]byte, error) { return encode(dst, unsafe.Pointer(row), 0) }
-	return &filesink.Sink[T]{Files: out, Encoder: func() filesink.Encoder[T] { return encoder }}
+	return filesink.New(out, func() filesink.Encoder[T] { return encoder })
 }
 
 // planned says which files are written, and how rows get there.

@@ -66,16 +66,16 @@ func (o Options) text() filesource.Text {
 func timed[T any](src *filesource.Source[T], o Options, line func(T) string) source.Source[T] {
 	switch {
 	case o.EventTime != nil && !o.LastDay.IsZero():
-		src.Format = "last day " + o.LastDay.Format(time.DateOnly)
+		src.Files.Format = "last day " + o.LastDay.Format(time.DateOnly)
 		return filesource.Timed(src, func(v T) model.Timestamp { return dated(o.EventTime(line(v)), o.LastDay) }, o.OutOfOrderness)
 	case o.EventTime != nil:
-		src.DatesByFile = true
-		src.Check = func(ctx context.Context, files []filesource.File) error { return o.checkYears(ctx, files) }
+		src.Files.DatesByFile = true
+		src.Files.Check = func(ctx context.Context, files []filesource.File) error { return o.checkYears(ctx, files) }
 		return filesource.Timed(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, o.OutOfOrderness)
 	case o.OutOfOrderness != 0:
-		src.Err = errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too")
+		src.Files.Err = errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too")
 	case !o.LastDay.IsZero():
-		src.Err = errors.New("LastDay is set and EventTime is not; set EventTime, too")
+		src.Files.Err = errors.New("LastDay is set and EventTime is not; set EventTime, too")
 	}
 	return src
 }
@@ -119,42 +119,36 @@ type Line struct {
 //
 // Each line is a string of its own, one allocation.
 func Source(pattern string, opts Options) source.Source[string] {
-	return timed(&filesource.Source[string]{
-		Files: opts.files(pattern),
-		Decoder: func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
-			var text string // one for all, since emit is given its address
-			return func(max int, emit func(*string, model.Timestamp)) error {
-				for range max {
-					line, err := in.Line()
-					if err != nil {
-						return err
-					}
-					text = string(line)
-					emit(&text, model.NoTimestamp)
+	return timed(filesource.New(opts.files(pattern), func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
+		var text string // one for all, since emit is given its address
+		return func(max int, emit func(*string, model.Timestamp)) error {
+			for range max {
+				line, err := in.Line()
+				if err != nil {
+					return err
 				}
-				return nil
-			}, nil
-		},
-	}, opts, func(line string) string { return line })
+				text = string(line)
+				emit(&text, model.NoTimestamp)
+			}
+			return nil
+		}, nil
+	}), opts, func(line string) string { return line })
 }
 
 // LineSource is like [Source], with the file and the offset of each line.
 func LineSource(pattern string, opts Options) source.Source[Line] {
-	return timed(&filesource.Source[Line]{
-		Files: opts.files(pattern),
-		Decoder: func(_ context.Context, in *filesource.Input) (filesource.Decoder[Line], error) {
-			var l Line
-			return func(max int, emit func(*Line, model.Timestamp)) error {
-				for range max {
-					line, err := in.Line()
-					if err != nil {
-						return err
-					}
-					l = Line{string(line), in.File.Path, in.Start()}
-					emit(&l, model.NoTimestamp)
+	return timed(filesource.New(opts.files(pattern), func(_ context.Context, in *filesource.Input) (filesource.Decoder[Line], error) {
+		var l Line
+		return func(max int, emit func(*Line, model.Timestamp)) error {
+			for range max {
+				line, err := in.Line()
+				if err != nil {
+					return err
 				}
-				return nil
-			}, nil
-		},
-	}, opts, func(l Line) string { return l.Text })
+				l = Line{string(line), in.File.Path, in.Start()}
+				emit(&l, model.NoTimestamp)
+			}
+			return nil
+		}, nil
+	}), opts, func(l Line) string { return l.Text })
 }

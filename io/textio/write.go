@@ -65,7 +65,7 @@ func Write(c model.PCollection[string], path string, opts WriteOptions, more ...
 // With ChangeColumn, the sink takes results that correct themselves: those of windows with Retracting panes,
 // and tables. [github.com/millrace/millrace/io/csvio.Sink] says how to make the table of the files.
 func Sink(path string, opts WriteOptions) sink.Sink[string] {
-	return &filesink.Sink[string]{Files: planned(path, opts), Encoder: func() filesink.Encoder[string] { return appendLine }}
+	return filesink.New(planned(path, opts), func() filesink.Encoder[string] { return appendLine })
 }
 
 // WriteBy writes a line for each element, in a folder for each day, customer or other key, as [SinkBy] describes.
@@ -83,9 +83,9 @@ func SinkBy[T any](path string, by folders.By[T], line func(T) string, opts Writ
 		text := line(*v)
 		return appendLine(dst, &text)
 	}
-	s := &filesink.Sink[T]{Files: planned(path, opts), Encoder: func() filesink.Encoder[T] { return encode }}
+	s := filesink.New(planned(path, opts), func() filesink.Encoder[T] { return encode })
 	if line == nil {
-		s.Err = errors.New("the function that makes the line of an element is nil")
+		s.Files.Err = errors.New("the function that makes the line of an element is nil")
 	}
 	return s.By(by)
 }

@@ -25,9 +25,9 @@ var manyKeys = flag.Int("keys", 500, "the number of keys in TestManyKeys")
 
 // lines returns a sink of lines "key value". With byKey, each key has a folder.
 func lines(path string, o Options, byKey bool) *Sink[string] {
-	s := &Sink[string]{Files: &Files{Name: "lines", Path: path, Options: o}, Encoder: func() Encoder[string] {
+	s := New(&Files{Name: "lines", Path: path, Options: o}, func() Encoder[string] {
 		return func(dst []byte, v *string) ([]byte, error) { return append(append(dst, *v...), '\n'), nil }
-	}}
+	})
 	if !byKey {
 		return s
 	}
@@ -105,7 +105,7 @@ func TestKeysByTurnsHaveAFileEachWithFewOpen(t *testing.T) {
 	dir := t.TempDir()
 	s := lines(dir+"/out", Options{Shards: 1, MaxOpenFiles: most}, true)
 	var open atomic.Int32
-	s.Begin = func(file io.Writer) (Body, error) {
+	s.Files.Begin = func(file io.Writer) (Body, error) {
 		if open.Add(1) > most {
 			t.Error("too many files are open")
 		}
@@ -234,7 +234,7 @@ func TestFilesEndAtASize(t *testing.T) {
 	for in, byKey := range map[string]bool{"": false, "k=0/": true} {
 		dir := t.TempDir()
 		s := lines(dir+"/out", Options{Shards: 1, MaxFileBytes: 10}, byKey)
-		s.Header = []byte("h\n")
+		s.Files.Header = []byte("h\n")
 		w := opened(t, s)
 		for _, rounds := range []int{5, 2} {
 			byTurns(t, w, 1, rounds)

@@ -24,12 +24,9 @@ func TestAFolderThatIsNotMounted(t *testing.T) {
 		}
 	}
 	must(os.Mkdir(dir, 0o777))
-	s := &Sink[string]{
-		Files: &Files{Name: "lines", Path: filepath.Join(dir, "out"), Options: Options{Shards: 1}},
-		Encoder: func() Encoder[string] {
-			return func(dst []byte, v *string) ([]byte, error) { return append(dst, *v...), nil }
-		},
-	}
+	s := New(&Files{Name: "lines", Path: filepath.Join(dir, "out"), Options: Options{Shards: 1}}, func() Encoder[string] {
+		return func(dst []byte, v *string) ([]byte, error) { return append(dst, *v...), nil }
+	})
 	w, err := s.Open(t.Context(), sink.Shard{Of: 1})
 	must(err)
 	line := "a line"

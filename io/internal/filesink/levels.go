@@ -33,9 +33,9 @@ type level struct {
 func (s *Sink[T]) By(by folders.By[T]) *Sink[T] {
 	for _, l := range by {
 		s.keys = append(s.keys, l.Key)
-		s.levels = append(s.levels, level{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
+		s.Files.levels = append(s.Files.levels, level{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
 	}
-	s.Err = errors.Join(s.Err, checkLevels(s.levels))
+	s.Files.Err = errors.Join(s.Files.Err, checkLevels(s.Files.levels))
 	return s
 }
 

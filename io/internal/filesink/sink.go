@@ -35,11 +35,14 @@ type Encoder[T any] func(dst []byte, v *T) ([]byte, error)
 
 // A Sink writes elements to files, as its encoders encode them. Its fields do not change.
 type Sink[T any] struct {
-	*Files
-	// Encoder makes the encoder of one shard.
-	Encoder func() Encoder[T]
+	face
+	encoder func() Encoder[T]
+	keys    []func(T) string // of the levels; nil for those of times
+}
 
-	keys []func(T) string // of the levels; nil for those of times
+// New returns a sink of files. It calls encoder for each shard.
+func New[T any](files *Files, encoder func() Encoder[T]) *Sink[T] {
+	return &Sink[T]{face: face{files}, encoder: encoder}
 }
 
 // Files are what a sink writes. They do not know what elements look like, so Go compiles them once
@@ -216,16 +219,16 @@ func (s *Files) Changelog() (takes sink.Changelog, option string) {
 
 // Open implements [sink.Sink].
 func (s *Sink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
-	files, err := s.open(ctx, shard)
+	files, err := s.Files.open(ctx, shard)
 	if err != nil {
 		return nil, err
 	}
-	if len(s.levels) > 0 {
-		return &keyWriter[T]{byKey: newByKey(files), keys: s.keys, encoder: s.Encoder()}, nil
+	if len(s.Files.levels) > 0 {
+		return &keyWriter[T]{byKey: newByKey(files), keys: s.keys, encoder: s.encoder()}, nil
 	}
 	w := &writer[T]{shards: files}
 	for range files.list {
-		w.encoders = append(w.encoders, s.Encoder())
+		w.encoders = append(w.encoders, s.encoder())
 	}
 	return w, nil
 }

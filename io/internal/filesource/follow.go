@@ -47,10 +47,10 @@ func validateFollow(f *files.Follow) error {
 // slack within each file.
 func Timed[T any](src *Source[T], at func(T) model.Timestamp, slack time.Duration) source.Source[T] {
 	w := source.BoundedOutOfOrderness(slack)
-	if src.Options.Follow == nil {
+	if src.Bounded() {
 		return source.WithEventTime(src, at, w)
 	}
-	src.Err = errors.Join(src.Err, w.Validate())
+	src.Files.Err = errors.Join(src.Files.Err, w.Validate())
 	src.eventTime, src.slack = at, slack
 	return src
 }
@@ -64,6 +64,8 @@ type follower struct {
 	log   *slog.Logger
 	timed bool
 	slack time.Duration
+
+	decoding decoding
 
 	now   model.Timestamp // processing time
 	ahead time.Duration   // of the wall clock

@@ -51,13 +51,17 @@ type Decoder[T any] func(max int, emit func(*T, model.Timestamp)) error
 
 // A Source is a source of the elements that decoders make of files. Its fields do not change.
 type Source[T any] struct {
-	*Files
-	// Decoder makes the decoder of a split that was opened.
-	Decoder func(context.Context, *Input) (Decoder[T], error)
+	face
+	decoder func(context.Context, *Input) (Decoder[T], error)
 
 	// Of followed files, see Timed:
 	eventTime func(T) model.Timestamp
 	slack     time.Duration
+}
+
+// New returns a source of files. It calls decoder for each split that was opened.
+func New[T any](files *Files, decoder func(context.Context, *Input) (Decoder[T], error)) *Source[T] {
+	return &Source[T]{face: face{files}, decoder: decoder}
 }
 
 // Files are what a source reads. They do not know what elements look like, so Go compiles them once
@@ -281,16 +285,16 @@ func (s *Files) maxLine() int {
 // Open implements [source.Source].
 func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
 	if !s.Bounded() {
-		return s.openFollowing(ctx, split)
+		return openFollowing(ctx, s, split)
 	}
-	o, err := s.open(ctx, split)
+	o, err := s.Files.open(ctx, split)
 	if err != nil {
 		return nil, err
 	}
-	decode, err := s.Decoder(ctx, o.in)
+	decode, err := s.decoder(ctx, o.in)
 	if err != nil {
 		o.in.Close()
-		return nil, fmt.Errorf("%s: %w", s.Name, err)
+		return nil, fmt.Errorf("%s: %w", s.Files.Name, err)
 	}
 	return &reader[T]{o, decode}, nil
 }

@@ -47,49 +47,74 @@ func (t *turn) close() (err error) {
 
 // A followReader is the [source.Reader] of followed files.
 type followReader[T any] struct {
-	*follower
-	src    *Source[T]
-	decode Decoder[T]
-	emit   func(*T, model.Timestamp)
-	// stamped is the method value r.stamp, made once.
-	stamped func(*T, model.Timestamp)
+	followerFace
+	emit func(*T, model.Timestamp)
 }
 
-func (s *Source[T]) openFollowing(ctx context.Context, split source.Split) (source.Reader[T], error) {
-	f, err := s.follower(ctx, split)
+// openFollowing hands the follower, as closures, the little that depends on the type of elements.
+func openFollowing[T any](ctx context.Context, s *Source[T], split source.Split) (source.Reader[T], error) {
+	f, err := s.Files.follower(ctx, split)
 	if err != nil {
 		return nil, err
 	}
-	f.timed, f.slack = s.eventTime != nil, s.slack
-	r := &followReader[T]{follower: f, src: s}
-	r.stamped = r.stamp
+	at := s.eventTime
+	f.timed, f.slack = at != nil, s.slack
+	r := &followReader[T]{followerFace: followerFace{f}}
+	stamp := func(v *T, t model.Timestamp) {
+		f.noteElement()
+		if at != nil {
+			t = f.stamp(at(*v))
+		}
+		r.emit(v, t)
+	}
+	sample := func(v *T, _ model.Timestamp) { f.noteSample(at(*v)) }
+	var decode Decoder[T]
+	f.decoding = decoding{
+		begin: func(ctx context.Context, in *Input) (err error) {
+			decode, err = s.decoder(ctx, in)
+			return err
+		},
+		emit:   func(max int) error { return decode(max, stamp) },
+		sample: func() error { return decode(1, sample) },
+	}
 	return r, nil
 }
 
 func (r *followReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	if err := ctx.Err(); err != nil || r.now == model.MinTimestamp {
+	r.emit = emit
+	return r.f.read(ctx, limit)
+}
+
+// A decoding makes elements of the file whose turn it is.
+type decoding struct {
+	begin  func(context.Context, *Input) error
+	emit   func(max int) error // as a [Decoder]
+	sample func() error        // gives the event time of one element to noteSample, and emits nothing
+}
+
+func (f *follower) read(ctx context.Context, limit int) (source.Status, error) {
+	if err := ctx.Err(); err != nil || f.now == model.MinTimestamp {
 		return source.Status{ResumeAfter: time.Millisecond}, err
 	}
-	r.emit = emit
-	defer r.advance()
+	defer f.advance()
 	for steps := 0; limit > 0 && steps < stepsPerRead; steps++ {
 		var err error
-		if r.turn.entry != nil {
-			before := r.turn.elements
-			err = r.decode(min(limit, turnElements-before%turnElements), r.stamped)
-			limit -= r.turn.elements - before
-			if err != nil || r.turnIsOver() {
-				err = r.end(ctx, err)
+		if f.turn.entry != nil {
+			before := f.turn.elements
+			err = f.decoding.emit(min(limit, turnElements-before%turnElements))
+			limit -= f.turn.elements - before
+			if err != nil || f.turnIsOver() {
+				err = f.end(ctx, err)
 			}
-		} else if e, elements, lookErr := r.next(ctx); lookErr != nil {
+		} else if e, elements, lookErr := f.next(ctx); lookErr != nil {
 			err = lookErr
 		} else if e == nil {
-			return source.Status{ResumeAfter: max(r.nextLook.Sub(r.now), time.Microsecond)}, nil
+			return source.Status{ResumeAfter: max(f.nextLook.Sub(f.now), time.Microsecond)}, nil
 		} else {
-			err = r.take(ctx, e, elements)
+			err = f.take(ctx, e, elements)
 		}
 		if err != nil {
-			return source.Status{}, fmt.Errorf("%s: %w", r.files.Name, err)
+			return source.Status{}, fmt.Errorf("%s: %w", f.files.Name, err)
 		}
 	}
 	return source.Status{}, nil
@@ -121,57 +146,63 @@ func (f *follower) next(ctx context.Context) (*entry, int, error) {
 }
 
 // take begins the turn of e. If its first event time is not known, it only finds that out.
-func (r *followReader[T]) take(ctx context.Context, e *entry, elements int) error {
-	r.turn = turn{entry: e, elements: elements}
-	err := r.begin(ctx)
+func (f *follower) take(ctx context.Context, e *entry, elements int) error {
+	f.turn = turn{entry: e, elements: elements}
+	err := f.begin(ctx)
 	if err == nil {
-		r.decode, err = r.src.Decoder(ctx, r.turn.in)
+		err = f.decoding.begin(ctx, f.turn.in)
 	}
 	if err != nil {
-		return r.end(ctx, err)
+		return f.end(ctx, err)
 	}
-	if !r.timed || e.sampled || e.Latest > model.MinTimestamp {
+	if !f.timed || e.sampled || e.Latest > model.MinTimestamp {
 		return nil
 	}
 	e.sampled = true
-	first := func(v *T, _ model.Timestamp) {
-		e.Latest = max(e.Latest, r.timeOf(v, e))
-	}
 	// An error comes again when the file is read.
-	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && r.decode(1, first) == nil; i++ {
+	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && f.decoding.sample() == nil; i++ {
 	}
-	return r.end(ctx, nil)
+	return f.end(ctx, nil)
 }
 
-// timeOf returns the event time of an element of e.
-func (r *followReader[T]) timeOf(v *T, e *entry) model.Timestamp {
-	t := min(r.src.eventTime(*v), model.MaxTimestamp)
-	if r.files.DatesByFile && InYearZero(t) {
-		return r.datedBy(e, t)
+// noteSample notes the time of an element that is not emitted yet.
+func (f *follower) noteSample(t model.Timestamp) {
+	e := f.turn.entry
+	e.Latest = max(e.Latest, f.timeOf(t, e))
+}
+
+// timeOf returns the event time of an element of e that says t.
+func (f *follower) timeOf(t model.Timestamp, e *entry) model.Timestamp {
+	t = min(t, model.MaxTimestamp)
+	if f.files.DatesByFile && InYearZero(t) {
+		return f.datedBy(e, t)
 	}
 	return t
 }
 
-// stamp emits an element, and notes that it has.
-func (r *followReader[T]) stamp(v *T, t model.Timestamp) {
-	e, in := r.turn.entry, r.turn.in
+// noteElement notes that an element is emitted.
+func (f *follower) noteElement() {
+	e, in := f.turn.entry, f.turn.in
 	offset := in.Offset()
-	r.ledger.Read += offset - e.Offset
-	e.Offset, e.Line, e.Cut = offset, in.position.Line+in.lines, offset == r.turn.openEnd
-	r.turn.elements++
-	r.Came = r.Looked
+	f.ledger.Read += offset - e.Offset
+	e.Offset, e.Line, e.Cut = offset, in.position.Line+in.lines, offset == f.turn.openEnd
+	f.turn.elements++
+	f.Came = f.Looked
 	if e.Aside {
 		e.Aside = false
-		r.log.Info("a file that was set aside is read on", "file", string(e.Path), "line", e.Line)
+		f.log.Info("a file that was set aside is read on", "file", string(e.Path), "line", e.Line)
 	}
-	if r.timed {
-		if t = r.timeOf(v, e); t > model.MinTimestamp {
-			e.Latest, r.Latest = max(e.Latest, t), max(r.Latest, t)
-		} else if t = max(e.Latest.Add(-r.slack), r.ledger.Watermark); t == model.MinTimestamp {
-			t = model.Timestamp(e.Modified / 1e3)
-		}
+}
+
+// stamp returns the timestamp to emit an element with that says t.
+func (f *follower) stamp(t model.Timestamp) model.Timestamp {
+	e := f.turn.entry
+	if t = f.timeOf(t, e); t > model.MinTimestamp {
+		e.Latest, f.Latest = max(e.Latest, t), max(f.Latest, t)
+	} else if t = max(e.Latest.Add(-f.slack), f.ledger.Watermark); t == model.MinTimestamp {
+		t = model.Timestamp(e.Modified / 1e3)
 	}
-	r.emit(v, t)
+	return t
 }
 
 // begin opens the file whose turn it is. Of a plain file that is not settled, only whole lines can be seen.

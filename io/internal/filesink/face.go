@@ -1,0 +1,31 @@
+package filesink
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/model/sink"
+)
+
+// A face is what a [Sink] shows of its files: the methods that runners look for. If the sink embedded
+// the files, Go would compile each of their methods four times for each type of element.
+type face struct{ Files *Files }
+
+func (f *face) Validate() error                     { return f.Files.Validate() }
+func (f *face) String() string                      { return f.Files.String() }
+func (f *face) Target() string                      { return f.Files.Target() }
+func (f *face) Replaces() []string                  { return f.Files.Replaces() }
+func (f *face) Describe() string                    { return f.Files.Describe() }
+func (f *face) Shards() int                         { return f.Files.Shards() }
+func (f *face) Changelog() (sink.Changelog, string) { return f.Files.Changelog() }
+
+func (f *face) Commit(ctx context.Context, prepared []sink.Committable) error {
+	return f.Files.Commit(ctx, prepared)
+}
+
+func (f *face) Abort(ctx context.Context, prepared []sink.Committable) error {
+	return f.Files.Abort(ctx, prepared)
+}
+
+func (f *face) Sweep(ctx context.Context, owner string) (int, error) {
+	return f.Files.Sweep(ctx, owner)
+}

@@ -1,0 +1,48 @@
+package filesource
+
+import (
+	"context"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// Go compiles each method of what a generic type embeds again for each type argument, unexported
+// ones too: four times if a pointer is embedded, and twice if a value is. So the generic types here
+// embed a face by value. It has only the methods that runners look for.
+
+// A face is what a [Source] shows of its files.
+type face struct{ Files *Files }
+
+func (f *face) Validate() error                    { return f.Files.Validate() }
+func (f *face) String() string                     { return f.Files.String() }
+func (f *face) Describe() string                   { return f.Files.Describe() }
+func (f *face) Continues(was string) (bool, error) { return f.Files.Continues(was) }
+func (f *face) Finds(file string) bool             { return f.Files.Finds(file) }
+func (f *face) Moves() bool                        { return f.Files.Moves() }
+func (f *face) Bounded() bool                      { return f.Files.Bounded() }
+func (f *face) Repeats() bool                      { return f.Files.Repeats() }
+func (f *face) Newer(than time.Time) []string      { return f.Files.Newer(than) }
+
+func (f *face) Moved(split source.Split) (source.Split, error) { return f.Files.Moved(split) }
+func (f *face) Fold(splits []source.Split) []source.Split      { return f.Files.Fold(splits) }
+
+func (f *face) Unfold(ctx context.Context, splits []source.Split) ([][]source.Split, error) {
+	return f.Files.Unfold(ctx, splits)
+}
+
+func (f *face) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+	return f.Files.Splits(ctx, hint)
+}
+
+// A followerFace is what a followReader shows of its follower.
+type followerFace struct{ f *follower }
+
+func (r *followerFace) AdvanceProcessingTime(now model.Timestamp) { r.f.AdvanceProcessingTime(now) }
+func (r *followerFace) SetAhead(by time.Duration)                 { r.f.SetAhead(by) }
+func (r *followerFace) CaughtUp() (time.Duration, bool)           { return r.f.CaughtUp() }
+func (r *followerFace) Watermark() model.Timestamp                { return r.f.Watermark() }
+func (r *followerFace) Position() source.Split                    { return r.f.Position() }
+func (r *followerFace) Progress() source.Progress                 { return r.f.Progress() }
+func (r *followerFace) Close() error                              { return r.f.Close() }

@@ -19,6 +19,25 @@ func OutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome
 	return outcomeSource(pattern, opts)
 }
 
+// Untimed is Source for options without EventTime. Go compiles half as much for it, which counts
+// in tests of many types of rows.
+func Untimed[T any](pattern string, opts Options[T]) source.Source[T] {
+	refuseTimes(opts.EventTime != nil)
+	return untimedRows(pattern, opts)
+}
+
+// UntimedOutcomes is the same for OutcomeSource.
+func UntimedOutcomes[T any](pattern string, opts Options[T]) source.Source[Outcome[T]] {
+	refuseTimes(opts.EventTime != nil)
+	return untimedOutcomes(pattern, opts)
+}
+
+func refuseTimes(timed bool) {
+	if timed {
+		panic("EventTime is set; use Source or OutcomeSource")
+	}
+}
+
 // LayoutMistake says what is wrong with a field of this layout, or returns "".
 func LayoutMistake(layout string) string {
 	var f field

@@ -43,7 +43,16 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // cost an allocation for each text in them, and none otherwise. The line number of an error
 // in a piece of a file costs a pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
-	src := newSource(pattern, opts, func(ctx context.Context, s *schema, d dialect, in *filesource.Input) (filesource.Decoder[T], error) {
+	src := untimedRows(pattern, opts)
+	if opts.EventTime == nil {
+		return src
+	}
+	return filesource.Timed(src, func(row T) model.Timestamp { return orNone(opts.EventTime(row)) }, opts.OutOfOrderness)
+}
+
+// untimedRows is [Source] before its rows get their event times.
+func untimedRows[T any](pattern string, opts Options[T]) *filesource.Source[T] {
+	return newSource(pattern, opts, func(ctx context.Context, s *schema, d dialect, in *filesource.Input) (filesource.Decoder[T], error) {
 		row, zero := new(T), *new(T)
 		dec, err := newDecoder(ctx, s, d, in, reflect.ValueOf(row).Elem())
 		if err != nil {
@@ -66,10 +75,6 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 			return nil
 		}, nil
 	})
-	if opts.EventTime == nil {
-		return src
-	}
-	return timed(src, opts, func(row T) model.Timestamp { return orNone(opts.EventTime(row)) })
 }
 
 // zeroTime is the event time of a [time.Time] that was never set.
@@ -99,7 +104,21 @@ type outcome[T any] struct {
 
 // outcomeSource is like [Source], with the bad rows among the good ones.
 func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
-	src := newSource(pattern, opts, func(ctx context.Context, s *schema, d dialect, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
+	src := untimedOutcomes(pattern, opts)
+	if opts.EventTime == nil {
+		return src
+	}
+	return filesource.Timed(src, func(o outcome[T]) model.Timestamp {
+		if o.Bad != nil {
+			return model.NoTimestamp
+		}
+		return orNone(opts.EventTime(o.Row))
+	}, opts.OutOfOrderness)
+}
+
+// untimedOutcomes is outcomeSource before its rows get their event times.
+func untimedOutcomes[T any](pattern string, opts Options[T]) *filesource.Source[outcome[T]] {
+	return newSource(pattern, opts, func(ctx context.Context, s *schema, d dialect, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
 		o, zero := new(outcome[T]), *new(outcome[T])
 		dec, err := newDecoder(ctx, s, d, in, reflect.ValueOf(&o.Row).Elem())
 		if err != nil {
@@ -126,20 +145,6 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 			return nil
 		}, nil
 	})
-	if opts.EventTime == nil {
-		return src
-	}
-	return timed(src, opts, func(o outcome[T]) model.Timestamp {
-		if o.Bad != nil {
-			return model.NoTimestamp
-		}
-		return orNone(opts.EventTime(o.Row))
-	})
-}
-
-// timed gives the elements of src the event times that at returns.
-func timed[T, E any](src *filesource.Source[E], opts Options[T], at func(E) model.Timestamp) source.Source[E] {
-	return filesource.Timed(src, at, opts.OutOfOrderness)
 }
 
 // newSource returns a source of the elements that open's decoders make of rows T.

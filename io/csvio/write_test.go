@@ -22,6 +22,7 @@ import (
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/source"
 )
 
 // output writes rows to one file and returns its content.
@@ -262,7 +263,11 @@ func (*onlyIn) UnmarshalText([]byte) error   { return nil }
 func (onlyOut) MarshalText() ([]byte, error) { return nil, fmt.Errorf("out of order") }
 
 func sourceMistake[T any](opts csvio.Options[T]) string {
-	_, err := csvio.Source("nothing", opts).Splits(context.Background(), 1)
+	return mistakeOf(csvio.Untimed("nothing", opts))
+}
+
+func mistakeOf[T any](src source.Source[T]) string {
+	_, err := src.Splits(context.Background(), 1)
 	return fmt.Sprint(err)
 }
 
@@ -303,7 +308,7 @@ func TestMistakesInRowTypesAndOptions(t *testing.T) {
 		{sinkMistake[triple](csvio.WriteOptions{Comma: '"'}), `csvio: Comma is '"'; it must be an ASCII character that is no letter, digit or quote, and not part of a number`},
 		{sourceMistake(csvio.Options[triple]{Comment: ','}), `csvio: Comment is ','; it must be an ASCII character that is no letter, digit or quote, and not the comma`},
 		{sourceMistake(csvio.Options[triple]{OutOfOrderness: 1}), `csvio: OutOfOrderness is set and EventTime is not; set EventTime, too`},
-		{sourceMistake(csvio.Options[triple]{OutOfOrderness: -1, EventTime: func(triple) model.Timestamp { return 0 }}), `source.BoundedOutOfOrderness(-1ns): the duration must not be negative`},
+		{mistakeOf(csvio.Source("nothing", csvio.Options[triple]{OutOfOrderness: -1, EventTime: func(triple) model.Timestamp { return 0 }})), `source.BoundedOutOfOrderness(-1ns): the duration must not be negative`},
 	} {
 		if c.got != c.want {
 			t.Errorf("\n got %s\nwant %s", c.got, c.want)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/blockengine"
 )
 
@@ -11,5 +12,6 @@ func init() { blockengine.Adopt() }
 
 // The excepted tests are about tasks, or compile programs.
 func TestAllAgainByBlocks(t *testing.T) {
+	thorough.Only(t, "runs all tests again")
 	blockengine.Again(t, "TestInstancesOfAKeyedDoFn|TestAHotKeyIsSpreadOverTheTasks|TestFunctions")
 }

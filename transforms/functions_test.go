@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // TestFunctions counts the functions that Go compiles for the types of each verb, and
@@ -18,6 +20,7 @@ import (
 //	functions VERB... [less=SOURCE] most=N  counts those of VERB, without those of
 //	                                        SOURCE, which makes only its inputs
 func TestFunctions(t *testing.T) {
+	thorough.Only(t, "builds a program")
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("builds a program; go test without -short does")

@@ -17,6 +17,7 @@ import (
 	"github.com/millrace/millrace/examples/flights/data"
 	"github.com/millrace/millrace/examples/flights/expect"
 	"github.com/millrace/millrace/examples/flights/report"
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
@@ -80,7 +81,7 @@ func sorted(t *testing.T, hours []report.Hour) string {
 func TestEveryFlightIsInItsHourWhateverTheParallelism(t *testing.T) {
 	want := sorted(t, expect.Hours(rows(t), time.Hour))
 	parallelisms := []int{1, 2, 5}
-	if testing.Short() {
+	if thorough.Quick() {
 		parallelisms = parallelisms[1:2]
 	}
 	for _, parallelism := range parallelisms {

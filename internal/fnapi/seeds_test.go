@@ -16,6 +16,7 @@ import (
 	fnpb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/fnexecution_v1"
 
 	"github.com/millrace/millrace/internal/fnapi"
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/fnengine"
 )
 
@@ -128,7 +129,7 @@ type trial struct {
 
 func TestSumsAreExactWhateverHappensToBundles(t *testing.T) {
 	seeds := 100
-	if testing.Short() {
+	if thorough.Quick() {
 		seeds = 10
 	}
 	for seed := range seeds {

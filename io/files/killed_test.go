@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -159,6 +160,7 @@ func (f *filler) untilAllIsCommitted() {
 }
 
 func TestKilledWhileAFolderFillsUp(t *testing.T) {
+	thorough.Only(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short; -kills=N says how many)")
 	}

@@ -16,18 +16,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners/direct"
 )
 
-var seeds = flag.Int("seeds", 20, "how many runs have connections that fail; with -short, a quarter of them")
+var seeds = flag.Int("seeds", 20, "how many runs have connections that fail; with -short or in a quick test, a quarter of them")
 
 // Connections fail before a request is sent, or after the broker has carried it out and
 // before its answer arrives. Runs end in the middle, and others go on from their checkpoints.
 // What is written is the same.
 func TestEachRecordIsWrittenOnceWhateverFails(t *testing.T) {
 	runs := *seeds
-	if testing.Short() {
+	if thorough.Quick() {
 		runs = max(1, runs/4)
 	}
 	const perBroker = 20 // it becomes slow with what it remembers of earlier runs

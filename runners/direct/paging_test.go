@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -163,13 +164,13 @@ func (d draws) want() map[int64]int64 {
 	return want
 }
 
-// long returns n with -full, half of it without, and a quarter with -short. Under the race detector,
+// long returns n with -full, half of it without, and a quarter in a quick test. Under the race detector,
 // which makes Pebble check all that it does, it returns a sixteenth.
 func long(n int64) int64 {
 	switch {
 	case raceDetector:
 		return n / 16
-	case testing.Short():
+	case thorough.Quick():
 		return n / 4
 	case !*full:
 		return n / 2

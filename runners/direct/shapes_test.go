@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -20,7 +21,7 @@ var full = flag.Bool("full", false, "give the tests of paging and of many open w
 
 // scaled returns n, or less of it if time is short.
 func scaled(n int) int {
-	if testing.Short() || raceDetector {
+	if thorough.Quick() || raceDetector {
 		return n / 20
 	}
 	return n

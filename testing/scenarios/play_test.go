@@ -7,9 +7,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/blockengine"
 	"github.com/millrace/millrace/testing/internal/onkafka"
@@ -17,6 +19,11 @@ import (
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/windowing"
 )
+
+// Kafka takes far longer than all other ways together. So a quick test plays only one story in quickOnKafka there.
+const quickOnKafka = 16
+
+var stories atomic.Int64 // how many were played
 
 // play runs a story in several ways, and returns its results. They must be the same each
 // time.
@@ -33,8 +40,10 @@ func play(t *testing.T, story string) string {
 	if blocks := s.run(t, asked, streamtest.RunBy(blockengine.Engine{}.Run)); blocks != told {
 		t.Errorf("as blocks of key groups, this comes of it:\n%s\nand on the direct runner:\n%s", blocks, told)
 	}
-	if member := s.run(t, asked, streamtest.RunBy(onkafka.Run)); member != told {
-		t.Errorf("on Kafka, this comes of it:\n%s\nand on the direct runner:\n%s", member, told)
+	if stories.Add(1)%quickOnKafka == 0 || thorough.Asked() {
+		if member := s.run(t, asked, streamtest.RunBy(onkafka.Run)); member != told {
+			t.Errorf("on Kafka, this comes of it:\n%s\nand on the direct runner:\n%s", member, told)
+		}
 	}
 	if other := otherengine.Run(); other != nil {
 		if elsewhere := s.run(t, asked, streamtest.RunBy(other)); elsewhere != told {

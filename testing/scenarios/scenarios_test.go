@@ -7,10 +7,15 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // TestScenarios plays the stories of testdata/scenarios.
 func TestScenarios(t *testing.T) {
+	if !thorough.Asked() {
+		t.Logf("one story in %d is played on Kafka, too; all are with -run TestScenarios, or MILLRACE_THOROUGH=1", quickOnKafka)
+	}
 	titles := map[string]string{} // the file of each title
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		file, err := os.ReadFile(path)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/blockengine"
 	"github.com/millrace/millrace/testing/otherengine"
 )
@@ -15,5 +16,6 @@ func init() {
 
 // The excepted ones are about the direct runner.
 func TestAllAgainByBlocks(t *testing.T) {
+	thorough.Only(t, "runs all tests again")
 	blockengine.Again(t, "nothing")
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
@@ -70,7 +71,11 @@ func TestSourceThatPollsForADay(t *testing.T) {
 }
 
 func TestSourceThatPollsBesideAScript(t *testing.T) {
-	for _, n := range []int{1, 2, 5} {
+	parallelisms := []int{2}
+	if thorough.Asked() { // each polls for a day
+		parallelisms = []int{1, 2, 5}
+	}
+	for _, n := range parallelisms {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline
 			polled := transforms.Read(&p, poller{8 * time.Hour})

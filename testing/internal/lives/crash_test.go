@@ -19,6 +19,7 @@ import (
 
 	"github.com/millrace/millrace"
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -185,6 +186,7 @@ func (s *tally) OnTimer(_ context.Context, f *transforms.Firing[string], out tra
 // sinks. They are started again until one finishes. Together they commit what one
 // undisturbed run in memory writes.
 func TestKilledProcessesLoseAndDoubleNothing(t *testing.T) {
+	thorough.Only(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short)")
 	}

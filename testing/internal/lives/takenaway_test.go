@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -38,6 +39,7 @@ func init() {
 // files and the remaining ones together have what one undisturbed run writes. No name
 // comes twice, and no hidden file stays.
 func TestKilledWhileFilesAreTakenAway(t *testing.T) {
+	thorough.Only(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short)")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/nexmark"
 	"github.com/millrace/millrace/testing/nexmark/oracle"
 )
@@ -71,7 +72,7 @@ func TestKnownResults(t *testing.T) {
 func TestAgreesWithOracle(t *testing.T) {
 	for _, l := range loops {
 		for _, events := range []int64{1, 4, 5, 49, 51, 19_999, 20_000, 20_001, 100_001, 234_567} {
-			if testing.Short() && events > 20_001 {
+			if thorough.Quick() && events > 20_001 {
 				continue
 			}
 			want, err := oracle.Compute(l.query, events)

@@ -3,6 +3,7 @@ package oracle
 import (
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
@@ -27,7 +28,7 @@ func TestKnownResults(t *testing.T) {
 		{nexmark.Within, 100_000, "count=2089 sum=209816382590"},
 		{nexmark.Within, 2_000_000, "count=845178 sum=84501716949434"},
 	} {
-		if testing.Short() && test.events > 100_000 {
+		if thorough.Quick() && test.events > 100_000 {
 			continue
 		}
 		got, err := Compute(test.query, test.events)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -32,7 +33,10 @@ var q5Files = killtest.Program{
 
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, q5Files)) }
 
-func TestQ5KilledLosesAndDoublesNothing(t *testing.T) { q5Files.Test(t, *kills) }
+func TestQ5KilledLosesAndDoublesNothing(t *testing.T) {
+	thorough.Only(t, "kills processes at random")
+	q5Files.Test(t, *kills)
+}
 
 func writeEvents(path string, n int64) error {
 	f, err := os.Create(path)

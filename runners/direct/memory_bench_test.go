@@ -47,6 +47,7 @@ func BenchmarkBytesPerKey(b *testing.B) {
 					kind.build(transforms.Read(&p, source.Source[model.KV[int64, int64]](src)))
 					r := direct.Runner{Logger: quietly, Parallelism: 2}
 					if durable {
+						src.checkpoints = 3 // the changes of the first are gone when the second is durable
 						r.Checkpoints = direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: 64 << 30}
 					}
 					if _, err := r.Run(context.Background(), &p); err != nil {
@@ -67,6 +68,8 @@ type countedKeys struct {
 	before uint64
 	live   uint64
 	since  time.Time
+	// checkpoints is how many have yet to begin after the last key.
+	checkpoints int
 }
 
 func (*countedKeys) Bounded() bool { return true }
@@ -91,7 +94,7 @@ func (s *countedKeys) Read(_ context.Context, most int, emit func(*model.KV[int6
 	if s.since.IsZero() {
 		s.since = time.Now()
 	}
-	if time.Since(s.since) < 4*time.Second { // of which checkpoints take some
+	if time.Since(s.since) < 4*time.Second || s.checkpoints > 0 {
 		return source.Status{ResumeAfter: 100 * time.Millisecond}, nil
 	}
 	if now := liveHeap(); now > s.before {
@@ -100,7 +103,13 @@ func (s *countedKeys) Read(_ context.Context, most int, emit func(*model.KV[int6
 	return source.Status{Done: true}, nil
 }
 
-func (s *countedKeys) Position() source.Split     { return source.Split{ID: "all"} }
+func (s *countedKeys) Position() source.Split {
+	if s.at == s.n {
+		s.checkpoints--
+	}
+	return source.Split{ID: "all"}
+}
+
 func (s *countedKeys) Watermark() model.Timestamp { return model.MinTimestamp }
 func (s *countedKeys) Progress() source.Progress  { return source.Progress{} }
 func (s *countedKeys) Close() error               { return nil }

@@ -131,6 +131,7 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 		ending:    map[model.Window][]model.Window{},
 	}
 	g.pending.Reuses = acc.reuses
+	g.pending.BeforeMerge = g.enter // or a panic would be blamed on the last element, which might be set aside for it
 	keys, values := accs()
 	g.merged = cells.OpenTable(nil, cells.Declaration{}, keys, values)
 	g.total = newTotal(&g.acc)

@@ -38,6 +38,9 @@ func (t *Table) compact(group int) {
 	if from < 0 || p.credit <= 0 && uint64(len(list)) < 8*c.fanIn() {
 		return
 	}
+	if p.BeforeMerge != nil {
+		p.BeforeMerge(t.window)
+	}
 	w, m := t.newSegment(group, list), merger{table: t}
 	var key []byte
 	for m.open(list[from:], group); len(m.heap) > 0 && c.failed == nil; {

@@ -12,6 +12,8 @@ import (
 type Windows struct {
 	// Reuses says that the values are accumulators whose [Fold] does.
 	Reuses bool
+	// BeforeMerge, if set, gets the window whose values an eviction is about to merge. That may be user code.
+	BeforeMerge func(w model.Window)
 
 	make   func() (Keys, Values)
 	cell   *cell // nil: the cells live in memory only

@@ -301,7 +301,7 @@ func (l *largeKeys) makeBig(key *largeKey, n cells.Entry) *bigWindow {
 }
 
 // writeColumn writes what has changed in a column of a big window.
-func (l *largeKeys) writeColumn(w *cells.PartWriter, b *bigWindow, n cells.Entry, c int) (err error) {
+func (l *largeKeys) writeColumn(w *cells.PartWriter, b *bigWindow, n cells.Entry, c int) error {
 	log, size := &b.logs[c], &b.pieces[c]
 	values, end := l.measure(n, c)
 	if !log.Kept || values == 0 {
@@ -311,22 +311,43 @@ func (l *largeKeys) writeColumn(w *cells.PartWriter, b *bigWindow, n cells.Entry
 	if values == 0 {
 		return nil
 	}
+	limit := values // lower behind a piece that was far too large
 	for _, span := range log.Take(end) {
-		for span.From < span.To && err == nil {
+		for span.From < span.To {
 			// A piece fills an eighth of a part, if its values are like those before. It does not count on that too early.
-			most := min(size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1))
-			l.piece = cellhost.Piece{Span: span, Most: max(1, most)}
+			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
+			l.piece = cellhost.Piece{Span: span, Most: most}
 			start := len(w.Records)
-			w.Records = append(binary.AppendUvarint(append(w.Records, recordPiece), uint64(c)), 0, 0, 0, 0)
-			at := len(w.Records)
-			if w.Records, err = l.owner.appendPiece(append(w.Records, 0), n, c, &l.piece); err == nil {
-				binary.BigEndian.PutUint32(w.Records[at-4:], uint32(l.piece.Count))
-				w.Records = sealBytes(w.Records, at)
-				size.values, size.bytes = size.values+l.piece.Count, size.bytes+len(w.Records)-start
-				span = l.piece.Span
-				w.Cut()
+			if err := l.writePiece(w, n, c); err != nil {
+				return err
 			}
+			bytes := len(w.Records) - start
+			if most > 1 && bytes > oversize*w.Bytes {
+				w.Records, limit = w.Records[:start], min(most, l.piece.Count)/(bytes/w.Bytes)
+				continue
+			}
+			if bytes < w.Bytes {
+				limit = max(limit, 2*most)
+			}
+			size.values, size.bytes = size.values+l.piece.Count, size.bytes+bytes
+			span = l.piece.Span
+			w.Cut()
 		}
+	}
+	return nil
+}
+
+// oversize is how many parts a piece of several values may fill. Large values behind many small ones would make a piece
+// that the backing refuses.
+const oversize = 16
+
+// writePiece writes the record of l.piece.
+func (l *largeKeys) writePiece(w *cells.PartWriter, n cells.Entry, c int) (err error) {
+	w.Records = append(binary.AppendUvarint(append(w.Records, recordPiece), uint64(c)), 0, 0, 0, 0)
+	at := len(w.Records)
+	if w.Records, err = l.owner.appendPiece(append(w.Records, 0), n, c, &l.piece); err == nil {
+		binary.BigEndian.PutUint32(w.Records[at-4:], uint32(l.piece.Count))
+		w.Records = sealBytes(w.Records, at)
 	}
 	return err
 }

@@ -88,6 +88,72 @@ func TestAStoreThatDoesNotPageReplacesJournals(t *testing.T) {
 	sameContents(t, s.contents(t), want)
 }
 
+func TestJournalsAreConvertedToOtherKeyGroups(t *testing.T) {
+	for _, kind := range subjectKinds {
+		t.Run(kind.name, func(t *testing.T) {
+			saved, want := kind.sample(t)
+			converted, got := map[string][]byte{}, map[string][]byte{}
+			for index := range 2 {
+				d := cells.NewStore(func(string) uint32 { return 1 }, 2, index, 2)
+				d.Convert(4)
+				kind.open(t, d)
+				err := d.Load(cellstest.InOrder(saved, nil), cellstest.Always)
+				d.Touch()
+				d.Freeze()
+				if done, failed := d.Save(100); err != nil || !done || failed != nil {
+					t.Fatal(err, done, failed)
+				}
+				changes := d.Changes()
+				for k := range changes.Gone() {
+					t.Errorf("new state removes the key %x", k)
+				}
+				for k, v := range changes.Puts() {
+					converted[string(k)] = v
+				}
+			}
+			for index := range 2 {
+				d := cells.NewStore(func(string) uint32 { return 1 }, 2, index, 2)
+				s := kind.open(t, d)
+				if err := d.Load(cellstest.InOrder(converted, nil), cellstest.Always); err != nil {
+					t.Fatal(err)
+				}
+				maps.Copy(got, s.contents(t))
+			}
+			if sameContents(t, got, want); len(converted) != len(want) {
+				t.Errorf("%d keys were saved as %d entries", len(want), len(converted))
+			}
+		})
+	}
+}
+
+func TestLargeValuesBehindManySmallOnesMakeNoHugePart(t *testing.T) {
+	const room, small, large = 1 << 20, 2000, 300
+	kind := subjectKind{open: oneCell(global(), func() (state.Cell, func(state.Scope, int)) {
+		c := state.NewBag[[]int]("bag")
+		return c, func(s state.Scope, n int) { c.Add(s, make([]int, n)) }
+	})}
+	dir := cellstest.New()
+	s, _ := kind.reopen(t, dir, room, model.MinTimestamp)
+	sizes := slices.Concat(slices.Repeat([]int{1}, small), slices.Repeat([]int{4000}, large), slices.Repeat([]int{1}, small))
+	for _, n := range sizes {
+		s.element("k", 0, model.GlobalWindow, n, 1)
+	}
+	dir.Freeze()
+	dir.Save(t, 100, false)
+	for _, part := range partsIn(dir.Durable) {
+		if n := len(dir.Durable[part]); n > room/2 {
+			t.Errorf("a part has %d bytes", n)
+		}
+	}
+	loaded, _, err := kind.loadAll(t, dir.Durable)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !maps.EqualFunc(loaded.contents(t), s.contents(t), slices.Equal) {
+		t.Error("the bag has other values when it is read")
+	}
+}
+
 func TestAMissingPartIsAnError(t *testing.T) {
 	kind := subjectKinds[0]
 	whole, _ := kind.sample(t)

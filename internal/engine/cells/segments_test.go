@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/engine/cells/cellstest"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 )
 
 // counted is a backing that counts the entries which are read and written.
@@ -145,6 +146,47 @@ func TestALargeKeyKeepsItsOrderAmongKeysThatGoIntoSegments(t *testing.T) {
 		t.Error("each new key is looked for")
 	}
 	l.want(t, want, func() {}, nth(0))
+}
+
+func TestAKeyWithoutBytesGoesIntoSegments(t *testing.T) {
+	const elements = 100
+	table := func() (cells.Keys, cells.Values) {
+		_, values := listTable()
+		return new(cells.Index[struct{}]), values
+	}
+	keys, _ := coder.ForKeyType(reflect.TypeFor[struct{}]())
+	hash, typ := keys.Hash(new(struct{})), reflect.TypeFor[[]int]()
+	for _, kind := range []cells.ValueKind{merging, appended} {
+		kind.Type = typ
+		open := func(d *cells.Store) *cells.Windows {
+			return cells.OpenPagedWindows(d, cells.Declaration{Name: "lists", Form: cells.Plain(typ)}, table, kind)
+		}
+		s := cellstest.New()
+		d := s.Open(1)
+		ws := open(d)
+		of, _ := ws.Window(nth(0))
+		var want []int
+		for n := range elements {
+			i, fresh := of.Keys.(*cells.Index[struct{}]).Place(hash, new(struct{}))
+			of.Came(i, fresh)
+			list := of.Values.(*cells.Slab[[]int]).At(i)
+			*list, want = append(*list, n), append(want, n)
+			d.RelieveWindows()
+		}
+		commit(t, s)
+		k, v := table()
+		walked := cells.OpenTable(nil, cells.Declaration{}, k, v)
+		all := unpaged()
+		loaded := open(all)
+		if err := all.Load(cellstest.InOrder(s.Durable, nil), cellstest.Always); err != nil || !ws.Walk([]model.Window{nth(0)}).Next(walked) {
+			t.Fatal(err, d.Failure())
+		}
+		for _, from := range []*cells.Table{walked, loaded.Lookup(nth(0))} {
+			if got := *from.Values.(*cells.Slab[[]int]).At(0); !slices.Equal(got, want) {
+				t.Errorf("the key has %v", got)
+			}
+		}
+	}
 }
 
 // The stored sample has segments of several blocks, of which some were merged, and values in front of which they go.

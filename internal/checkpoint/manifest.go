@@ -17,7 +17,7 @@ import (
 
 // Formats of manifests. This version reads all of them.
 const (
-	// Format is the one that this version writes.
+	// Format is the one that this version writes, unless a checkpoint needs one of the others.
 	Format = 2
 	// drainingFormat is that of a checkpoint with Draining. Versions that know only Format would read on
 	// from it, and skip input. So they refuse it.

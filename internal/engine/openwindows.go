@@ -31,7 +31,7 @@ type windowChunks[W, C any] struct {
 	// room has the chunks with free numbers. The last one is filled up before another is used.
 	// Otherwise a few windows could keep a chunk each in memory.
 	room  []cells.Entry
-	spare windowChunk[W, C] // the memory of a chunk deleteWindows open windows, to be used again
+	spare windowChunk[W, C] // the memory of a chunk without open windows, to be used again
 }
 
 // A windowChunk has windows with consecutive numbers.

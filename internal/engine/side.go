@@ -102,9 +102,9 @@ func (s *sided) Receive(port int, batch any) {
 	if port > 0 {
 		s.tables[port-1].receive(batch)
 		s.settle()
-	} else {
-		s.rows(batch)
+		return
 	}
+	s.rows(batch)
 	s.relieve()
 }
 
@@ -183,6 +183,7 @@ func (s *sided) settle() {
 		s.processReady()
 	}
 	s.tell()
+	s.relieve()
 }
 
 func (s *sided) processReady() {
@@ -285,6 +286,7 @@ func (s *sided) Advance(port int, watermark model.Timestamp) {
 		t.release(s.watermark)
 	}
 	s.tell()
+	s.relieve() // other tasks may have the memory of the windows that are gone
 }
 
 // Hold implements [Receiver]. It is the earliest timestamp that waits.

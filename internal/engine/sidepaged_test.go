@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"testing"
+
+	"github.com/millrace/millrace/model"
 )
 
 func TestKeysOfASideInputLeaveMemoryOnceTheyAreSaved(t *testing.T) {
@@ -35,6 +37,67 @@ func TestKeysOfASideInputLeaveMemoryOnceTheyAreSaved(t *testing.T) {
 	}
 	if n := s.paging[0].Loaded; n != 1 {
 		t.Errorf("a key was read %d times", n)
+	}
+}
+
+// addValue gives a row to the multimap alone.
+func addValue(task *sided, key, value int) {
+	task.tables[1].take(&model.Meta{Window: model.GlobalWindow}, &intPair{Key: key, Value: value})
+	task.relieve()
+}
+
+func TestKeysThatGetTheirValuesInTurnAskForFewCheckpoints(t *testing.T) {
+	s, checkpoints := filled(t, 0, 20_000), 0
+	for n := range 40 * 200 {
+		if addValue(s.tasks[0], n%40, n); s.tasks[0].op.store().Overdue() {
+			s.checkpoint()
+			checkpoints++
+		}
+	}
+	if checkpoints == 0 || checkpoints > 100 {
+		t.Errorf("it has asked for %d checkpoints", checkpoints)
+	}
+}
+
+func TestKeysWithVeryManyValuesAreNotReadForEachLookup(t *testing.T) {
+	const large, values, memory = 3, 5000, 20_000
+	s := filled(t, 0, memory)
+	look := func(when string, reads int64) {
+		t.Helper()
+		_, multi, _ := viewsOf(s.tasks[0])
+		for n := range 4 * large {
+			if got := len(multi.Get(n % large)); got != values {
+				t.Fatalf("%s: %d values", when, got)
+			}
+			if n%(2*large) == 2*large-1 {
+				s.tasks[0].relieve()
+			}
+		}
+		if n := s.paging[0].Loaded; n != reads {
+			t.Errorf("%s: %d keys were read, want %d", when, n, reads)
+		}
+	}
+	for n := range large * values {
+		addValue(s.tasks[0], n%large, n)
+	}
+	s.checkpoint()
+	look("once they are saved", 0)
+	s.mustStart(memory)
+	look("after a restart", 0)
+	for k := range 10 {
+		addValue(s.tasks[0], large+k, 0)
+	}
+	s.checkpoint()
+	s.mustStart(memory)
+	look("after a restart, among small keys", large)
+}
+
+func TestATaskGivesBackTheMemoryOfASideWindowThatIsGone(t *testing.T) {
+	s := filled(t, 100, plenty, plenty)
+	before := s.paging[1].Resident
+	s.tasks[1].Advance(0, model.MaxTimestamp)
+	if after := s.paging[1].Resident; before == 0 || after != 0 {
+		t.Errorf("it took %d bytes, and takes %d now", before, after)
 	}
 }
 

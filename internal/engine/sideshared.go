@@ -27,7 +27,7 @@ func (t *sideTable) openCells(port int) {
 	}, how)
 }
 
-// relieve evicts the keys of side inputs that do not fit into memory.
+// relieve evicts the keys of side inputs that do not fit into memory, and notes how much the others take.
 func (s *sided) relieve() {
 	if d := s.op.store(); d != nil && !s.op.Failed() {
 		d.RelieveShared()
@@ -64,7 +64,7 @@ func (t *sideTable) drop(w model.Window) {
 	}
 }
 
-// Track implements [cells.Pieces], as do the next five.
+// Track implements [cells.Pieces], as do the next six.
 func (c *sideCell) Track(to *cells.Copy) {
 	if c.copy = to; c.of.byKey {
 		c.contents.(keyedContents).track(to)
@@ -78,6 +78,8 @@ func (c *sideCell) Len() int { return c.contents.each(0, 0, nil) }
 func (c *sideCell) Pack(from, to int) any { return c.of.in.saved.save(c, from, to) }
 
 func (c *sideCell) Unpack(packed any) { c.of.in.saved.load(packed, c) }
+
+func (*sideCell) Rows(packed any) int { return reflect.ValueOf(packed).Elem().Field(0).Len() }
 
 // Key returns &packed.Rows[0].Value.Key.
 func (*sideCell) Key(packed any) any {

@@ -77,6 +77,8 @@ type Pieces interface {
 	Unpack(packed any)
 	// Key returns a pointer to the key of a packed entry.
 	Key(packed any) any
+	// Rows is the number of rows in what is packed.
+	Rows(packed any) int
 	// Forget removes a key without telling its Copy. The last entry takes its place.
 	Forget(i int)
 }
@@ -195,6 +197,7 @@ func (c *Copy) Changed(i, rows int) {
 		e.mark = savedMark
 		return
 	}
+	c.of.cell.sharedRoom.taken++
 	c.touch(e)
 }
 
@@ -210,7 +213,7 @@ func (c *Copy) Deleted(i int, key any) {
 	if c == nil {
 		return
 	}
-	if c.entries[i].mark != c.of.cell.present() {
+	if c.of.cell.sharedRoom.taken++; c.entries[i].mark != c.of.cell.present() {
 		start := len(c.bytes)
 		c.bytes = c.appendKey(c.bytes, key)
 		c.gone = append(c.gone, span{start, len(c.bytes)})

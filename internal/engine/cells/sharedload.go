@@ -107,7 +107,7 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 // tooLarge reports whether a window may stay out of memory, and does not fit into it by what is read so far.
 func (t *TaskCells) tooLarge(l *loadingCopy) bool {
 	s := t.shared
-	if !t.pages() || l.layout != s.layout || l.pieces == 0 || s.Single && l.rows > l.pieces {
+	if !t.pages() || l.layout != s.layout || l.pieces == 0 || s.Single && l.rows > l.pieces || l.rows > l.pieces*mostRowsAway {
 		return false
 	}
 	rows := max(int64(l.rows)*int64(s.RowBytes), valueFactor*int64(len(l.values)))

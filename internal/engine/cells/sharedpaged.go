@@ -17,6 +17,7 @@ type sharedRoom struct {
 	durable   mark  // as of the last look
 	tolerated int64 // bytes before the next eviction, if the last one could not make enough room
 	overdue   bool
+	taken     int64        // rows that came or went since the last Freeze
 	fetched   []fetchedKey // since the last look
 	bytes     int64        // of fetched
 }
@@ -39,6 +40,10 @@ const (
 	goneBytes        = 64
 	// leastOverdue is the size of changes below which no checkpoint is asked for, however little memory there is.
 	leastOverdue = 1 << 10
+	// mostRowsAway is the most rows of a key that leaves memory. A lookup or a new row reads all of them.
+	mostRowsAway = 4096
+	// mostRewritten is how many rows a checkpoint that is asked for may write for each one that was taken.
+	mostRewritten = 32
 	// scannedAtOnce is the most keys that a Scan reads ahead.
 	scannedAtOnce = 256
 )
@@ -127,20 +132,24 @@ func (d *Store) evictShared(n, most int64) {
 		c.evict(d.sharedBytes() - most)
 		c.follow()
 	})
-	if d.sharedBytes() <= most {
-		return
-	}
-	// One large key that changes all the time would ask for one checkpoint after another.
-	var changed, largest int64
+	d.sharedRoom.overdue = d.sharedBytes() > most && d.worthACheckpoint(most)
+}
+
+// worthACheckpoint reports whether a checkpoint would let more than so many bytes leave memory, at a fair price. One large key
+// that changes all the time would ask for one checkpoint after another. So would keys with many rows that get theirs in turn.
+func (d *Store) worthACheckpoint(bytes int64) bool {
+	var changed, largest, rows int64
 	d.eachCopy(func(c *Copy) {
 		changed += int64(len(c.gone)) * goneBytes
 		for _, e := range c.entries {
 			if size := c.of.shared.bytesOf(1, int64(e.rows)); e.mark&^savedMark > d.durable() {
-				changed, largest = changed+size, max(largest, size)
+				if rows += int64(e.rows); e.rows <= mostRowsAway {
+					changed, largest = changed+size, max(largest, size)
+				}
 			}
 		}
 	})
-	d.sharedRoom.overdue = changed-largest > max(most, leastOverdue)
+	return changed-largest > max(bytes, leastOverdue) && rows <= mostRewritten*d.sharedRoom.taken
 }
 
 // evict evicts about n bytes of keys that the backing has. Lookups leave no trace, since they may run side by side. So the
@@ -157,7 +166,7 @@ func (c *Copy) evict(n int64) {
 
 func (c *Copy) evictEntry(i int) (freed int64) {
 	s, d, e := c.of.shared, c.of.cell.Store, c.entries[i]
-	if e.mark&^savedMark > d.durable() || s.Single && e.rows > 1 {
+	if e.mark&^savedMark > d.durable() || s.Single && e.rows > 1 || e.rows > mostRowsAway {
 		return 0
 	}
 	c.value.Forget(i)
@@ -279,7 +288,7 @@ func (c *Copy) Fetch(key any) (packed any) {
 		return packed
 	}
 	packed, size := c.read(encoded)
-	if r := &d.sharedRoom; packed != nil && r.bytes <= d.paging.Bytes/8 {
+	if r := &d.sharedRoom; packed != nil && (r.bytes <= d.paging.Bytes/8 || c.value.Rows(packed) > mostRowsAway) {
 		if c.fetched == nil {
 			c.fetched = map[string]any{}
 		}

@@ -125,7 +125,7 @@ func (d *Store) Freeze() {
 	for _, t := range d.shared {
 		t.shared.Freezes()
 	}
-	d.settled, d.sharedRoom.overdue = d.durable(), false
+	d.settled, d.sharedRoom.overdue, d.sharedRoom.taken = d.durable(), false, 0
 	d.frozen = d.epoch &^ savedMark
 	d.epoch = (d.frozen + 1) | savedMark
 	d.saving, d.next = d.next, Changes{}

@@ -1,0 +1,99 @@
+package savepoints_test
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/blocks"
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/fit"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/savepoints"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// lookedUp has the numbers as a side input in two windows. The first numbers of each window wait for it, and put what
+// they find for their key into got.
+func lookedUp(c *counter, got map[int][]int) *model.Pipeline {
+	var p model.Pipeline
+	halves := model.WindowingStrategy{Windows: windowing.Fixed{Size: numbers / 2 * time.Microsecond}}
+	all := transforms.Window(transforms.Read(&p, source.Source[int](c)), halves)
+	side := transforms.AsMultimap(transforms.KeyBy(all, func(n int) int { return n % keys }))
+	first := transforms.Filter(all, func(n int) bool { return n%(numbers/2) < keys })
+	transforms.MapWith(first, side, func(n int, side transforms.MultimapView[int, int]) int {
+		got[n] = slices.Clone(side.Get(n % keys))
+		return n
+	})
+	return &p
+}
+
+// inPieces counts the entries of a state directory that are heads or pieces of side inputs. These begin with 254.
+func inPieces(t *testing.T, dir string) (n int) {
+	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, failed := store.Scan(nil, nil)
+	for _, v := range entries {
+		if len(v) > 0 && v[0] == 254 {
+			n++
+		}
+	}
+	if err := errors.Join(failed(), store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
+	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
+	r := direct.Runner{Parallelism: 3, Logger: quiet, Stop: c.read, Checkpoints: direct.Checkpoints{Dir: dir, Memory: 1 << 17}}
+	if _, err := r.Run(t.Context(), lookedUp(c, nil)); !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
+	if n := inPieces(t, dir); n != 2*(1+keys) {
+		t.Fatalf("there are %d heads and pieces", n)
+	}
+	want := map[int][]int{}
+	for n := range numbers {
+		first := n - n%(numbers/2) + n%keys
+		want[first] = append(want[first], n)
+	}
+	for _, groups := range []int{1, 8, cells.DefaultKeyGroups} {
+		got := map[int][]int{}
+		p := lookedUp(c, got)
+		job, err := blocks.NewJob(p, groups)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, err := savepoints.Find(t.Context(), dir, p, fit.Options{}, quiet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = found.Import(t.Context(), job, filepath.Join(t.TempDir(), "copy"), func(group int, s *keygroup.Snapshot) error {
+			task, err := job.Open(t.Context(), len(job.Plan.Stages)-1, group, stateIn(s))
+			if err != nil {
+				return err
+			}
+			return errors.Join(task.Advance(1, model.MaxTimestamp), task.Close())
+		})
+		if err := errors.Join(err, found.Check(groups), found.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if !maps.EqualFunc(got, want, slices.Equal) {
+			t.Errorf("in %d key groups %d elements have waited, and the first one finds %v", groups, len(got), got[0])
+		}
+	}
+}

@@ -25,3 +25,20 @@ func TestWhatAPeerLetsGoOfBehindABarrierStaysInThatCheckpoint(t *testing.T) {
 	want("both have crossed", 2, 30)
 	want("the saver has crossed first", 3, 30)
 }
+
+func TestOneCheckpointAnswersAllTasksThatAreOverdue(t *testing.T) {
+	s, first, second := &Scheduler{overdue: make(chan struct{}, 1)}, new(seat), new(seat)
+	asks := func(by *seat, overdue bool) bool {
+		s.noteMemory(by, &result{overdue: overdue, account: new(account)})
+		return len(s.Overdue()) > 0
+	}
+	if !asks(first, true) {
+		t.Fatal("no checkpoint is asked for")
+	}
+	<-s.Overdue()
+	asks(second, true) // before the checkpoint has begun
+	s.crossing = new(Crossing)
+	if asks(first, false) || asks(second, true) {
+		t.Error("one more checkpoint is asked for")
+	}
+}

@@ -157,7 +157,18 @@ func (s *Scheduler) noteMemory(t *seat, r *result) {
 		}
 	}
 	t.room.crowded, t.room.midway, t.room.tooBig = r.crowded, r.midway, tooBig
-	if t.room.overdue = r.overdue; r.overdue && !s.barrierComes(t) {
+	s.noteOverdue(t, r.overdue)
+}
+
+// noteOverdue asks for a checkpoint if t needs one. One that is under way answers all who have asked before it. Another
+// right behind it would be for nothing, and after a failure it would use up one of those that are tolerated.
+func (s *Scheduler) noteOverdue(t *seat, overdue bool) {
+	if t.room.overdue = overdue; s.barrierComes(t) {
+		select {
+		case <-s.overdue:
+		default:
+		}
+	} else if overdue {
 		select {
 		case s.overdue <- struct{}{}:
 		default:

@@ -25,11 +25,12 @@ func times(p *model.Pipeline, d draws) keyedInts {
 
 // No checkpoint is ever due, so the tasks have to ask for those that let their keys leave memory.
 func TestASideInputLargerThanItsMemory(t *testing.T) {
+	const pause = 20 * time.Millisecond
 	keys, fs := long(16_000), vfs.NewMem()
 	for life, tasks := range []int{2, 3, 1} {
 		var p model.Pipeline
 		var wrong, looked atomic.Int64
-		stop := make(chan struct{})
+		stop, began := make(chan struct{}), time.Now()
 		main := draws{n: 1 << 40, keys: 2 * keys, waits: int64(life+1) * 1000}
 		transforms.MapWith(transforms.Reshuffle(keyedDraws(&p, main)), transforms.AsMap(times(&p, draws{n: keys, keys: 1})),
 			func(kv model.KV[int64, int64], side transforms.MapView[int64, int64]) int64 {
@@ -47,13 +48,17 @@ func TestASideInputLargerThanItsMemory(t *testing.T) {
 				return 0
 			})
 		report, err := (direct.Runner{Parallelism: tasks, Logger: quietly, SourceBatch: 64, Stop: stop, Checkpoints: direct.Checkpoints{
-			Dir: "state", Every: time.Hour, Memory: little,
+			Dir: "state", Every: time.Hour, MinPause: pause, Memory: little,
 		}.On(fs)}).Run(t.Context(), &p)
 		if !errors.Is(err, runners.ErrStopped) || wrong.Load() > 0 {
 			t.Fatalf("with %d tasks, %d lookups were wrong: %v", tasks, wrong.Load(), err)
 		}
 		if c := report.Checkpoints; c.Paging.Loaded < 100 || life == 0 && c.Taken < 2 {
 			t.Errorf("with %d tasks, hardly anything was paged: %+v", tasks, c)
+		}
+		// The pause does not hold for those at the start and at the stop.
+		if taken, took := report.Checkpoints.Taken, time.Since(began); int64(taken) > int64(took/pause)+3 {
+			t.Errorf("with %d tasks, %d checkpoints in %v left no pauses", tasks, taken, took)
 		}
 	}
 }

@@ -45,6 +45,7 @@ var samples = []sample{
 	{name: "sequences"},
 	{name: "sources"},
 	{name: "paged", flags: []string{"-state-memory", "256KB"}},
+	{name: "large", flags: []string{"-state-memory", "256KB"}},
 	{name: "sinks", ending: inCommit},
 	{name: "sql", ending: inCommit},
 	{name: "kafka", ending: inTransaction},

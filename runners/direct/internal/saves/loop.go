@@ -67,6 +67,7 @@ func (d *directory) loop(stopped bool, done <-chan struct{}) error {
 	if stopped {
 		return cmp.Or(err, runners.ErrStopped)
 	}
+	var rested time.Time // when the pause after the last checkpoint is over
 	// A stop does not wait for one more checkpoint that is due.
 	for err = d.tolerate(err); err == nil && !d.StopRequested(); {
 		select {
@@ -78,10 +79,11 @@ func (d *directory) loop(stopped bool, done <-chan struct{}) error {
 		case <-d.Rules.Met():
 			due.Reset(0)
 		case <-d.Steps.Overdue():
-			due.Reset(0)
+			due.Reset(time.Until(rested))
 		case <-due.C:
 			begun := time.Now()
 			err = d.tolerate(d.take(purpose{}, done))
+			rested = time.Now().Add(d.MinPause)
 			due.Reset(max(d.Every-time.Since(begun), d.MinPause))
 		}
 	}

@@ -43,7 +43,19 @@ func bug(name, file, old, replaced string) mutant.Bug {
 // mutations are bugs that lose or double results when a process goes on from another. The
 // simulation must notice each of them with three tenths of the seeds that are run before
 // a change lands.
-var mutations = []mutant.Bug{
+var mutations = slices.Concat(commonMutations, sideMutations, journalMutations, windowMutations)
+
+// likeliest returns the tests that are asked first about a bug. The others would take minutes to find nothing.
+func likeliest(bug string) string {
+	for tests, bugs := range map[string][]mutant.Bug{"PipelinesWithSideInputs": sideMutations, "LargeKeys": journalMutations, "PipelinesThatPage": windowMutations} {
+		if slices.ContainsFunc(bugs, func(b mutant.Bug) bool { return b.Name == bug }) {
+			return "^TestSimulated" + tests
+		}
+	}
+	return "^TestSimulatedPipelinesLose"
+}
+
+var commonMutations = []mutant.Bug{
 	// Bugs in the order of commits.
 	bug("sinks commit before the checkpoint is durable", finishes,
 		"	err = d.store.Commit(m)\n",
@@ -126,8 +138,10 @@ var mutations = []mutant.Bug{
 		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
+}
 
-	// Bugs in side inputs that one task saves for all.
+// Bugs in side inputs that one task saves for all.
+var sideMutations = []mutant.Bug{
 	bug("side inputs are read by the task alone that saved them", "internal/engine/cells/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.cell.savesShared() {\n			return nil\n		}\n"),
 	bug("a side input is not kept for other tasks", "internal/engine/cells/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.firstWanted-1)\n", ""),
@@ -137,13 +151,17 @@ var mutations = []mutant.Bug{
 	bug("a deleted key of a side input comes back from the disk", "internal/engine/cells/sharedpaged.go", "	return c.deleted[string(key)]\n", "	return false\n"),
 	bug("a key of a side input changes without being read", "internal/engine/cells/sharedpaged.go", "	if c.reads {\n		return false\n", "	if c.stored {\n		return false\n"),
 	bug("keys of a side input keep their old encoding", "internal/engine/cells/sharedload.go", "	kept := c != nil && l.layout == t.shared.layout\n", "	kept := c != nil\n"),
+}
 
-	// Bugs in the journals of large keys.
+// Bugs in the journals of large keys.
+var journalMutations = []mutant.Bug{
 	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "		a.windows.large.reset(a.call.w.number, i)\n", ""),
 	bug("a changed window of a large key is not saved", "internal/engine/keyedlarge.go", "		g.windows.large.touch(g.call.k, w.number)\n", ""),
 	bug("an entry that is put again is not saved", "model/state/table.go", "			log.Note(i)\n", ""),
+}
 
-	// Bugs in windows that leave memory.
+// Bugs in windows that leave memory.
+var windowMutations = []mutant.Bug{
 	bug("a part is not counted", parts, "		t.setParts(i, n+1)\n", "		t.setParts(i, n)\n"),
 	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(Folds).Start(i)\n", ""),
 	bug("an entry that comes back forgets its parts", byWindows, "	t.setParts(i, parts)\n", "	_ = parts\n"),
@@ -189,7 +207,10 @@ func TestMutationsAreNoticed(t *testing.T) {
 	for _, m := range mutations {
 		t.Run(m.Name, func(t *testing.T) {
 			t.Parallel()
-			out, err := tests.Run(m.Name, "-test.run=^TestSimulatedPipelines", "-seeds=3000", "-test.timeout=30m", "-test.failfast")
+			out, err := tests.Run(m.Name, "-test.run="+likeliest(m.Name), "-seeds=3000", "-test.timeout=30m", "-test.failfast")
+			if err == nil {
+				out, err = tests.Run(m.Name, "-test.run=^TestSimulatedPipelines", "-test.skip="+likeliest(m.Name), "-seeds=3000", "-test.timeout=30m", "-test.failfast")
+			}
 			if how := mutant.Ruined(out); how != "" {
 				t.Log(how)
 				return

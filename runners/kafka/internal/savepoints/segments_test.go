@@ -77,15 +77,15 @@ func grouped(c *counter, got map[int][]int) *model.Pipeline {
 	return &p
 }
 
-// inParts counts the entries of a state directory whose values go on in parts. These begin with 255.
-func inParts(t *testing.T, dir string) (n int) {
+// inSegments counts the blocks of segments in a state directory. Their key group has its highest bit set.
+func inSegments(t *testing.T, dir string) (n int) {
 	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
 	entries := store.Entries(nil, nil)
 	for entries.Next() {
-		if v := entries.Value(); len(v) > 0 && v[0] == 255 {
+		if key := entries.Key(); len(key) == 30 && key[20] >= 0x80 {
 			n++
 		}
 	}
@@ -107,14 +107,14 @@ func stateIn(s *keygroup.Snapshot) []byte {
 	return nil
 }
 
-func TestKeyGroupsGetTheGroupsThatWereSavedInParts(t *testing.T) {
+func TestKeyGroupsGetTheGroupsThatWereSavedInSegments(t *testing.T) {
 	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
 	r := direct.Runner{Parallelism: 3, Logger: quiet, Stop: c.read, Checkpoints: direct.Checkpoints{Dir: dir, Memory: 1 << 15}}
 	if _, err := r.Run(t.Context(), grouped(c, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if n := inParts(t, dir); n < keys {
-		t.Fatalf("only %d groups have parts", n)
+	if n := inSegments(t, dir); n < keys {
+		t.Fatalf("segments have only %d blocks", n)
 	}
 	want := map[int][]int{}
 	for n := range numbers {

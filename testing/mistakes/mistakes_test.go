@@ -150,6 +150,7 @@ var elsewhere = map[string]string{
 	"model/coder":                          "what it refuses is in its own testdata/refusals; the rest is about values",
 	"internal/cellhost.Frame.entered":      "of a run",
 	"internal/cellhost.Frame.fail":         "of a run",
+	"internal/engine/cells":                "of a run: a view may read its key from the disk",
 	"io/compression.Parse":                 "of a flag",
 	"io/csvio.badTime":                     "of a cell",
 	"io/csvio.refusal":                     "of a cell",

@@ -145,7 +145,6 @@ var sideMutations = []mutant.Bug{
 	bug("side inputs are read by the task alone that saved them", "internal/engine/cells/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.cell.savesShared() {\n			return nil\n		}\n"),
 	bug("a side input is not kept for other tasks", "internal/engine/cells/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.firstWanted-1)\n", ""),
-	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/steps/peers.go", "min(others, n.before)", "min(others, n.end)"),
 	bug("a deleted key of a side input stays in the checkpoint", "internal/engine/cells/shared.go", "		to.gone = append(to.gone, span{start, len(to.bytes)})\n", "		_ = start\n"),
 	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/engine/cells/sharedpaged.go", "	if e.mark&^savedMark > d.durable() || s.Single", "	if e.mark&^savedMark == d.present() || s.Single"),
 	bug("a deleted key of a side input comes back from the disk", "internal/engine/cells/sharedpaged.go", "	return c.deleted[string(key)]\n", "	return false\n"),
@@ -155,7 +154,6 @@ var sideMutations = []mutant.Bug{
 
 // Bugs in the journals of large keys.
 var journalMutations = []mutant.Bug{
-	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "		a.windows.large.reset(a.call.w.number, i)\n", ""),
 	bug("a changed window of a large key is not saved", "internal/engine/keyedlarge.go", "		g.windows.large.touch(g.call.k, w.number)\n", ""),
 	bug("an entry that is put again is not saved", "model/state/table.go", "			log.Note(i)\n", ""),
 }
@@ -183,7 +181,7 @@ var windowMutations = []mutant.Bug{
 // TestMutationsAreUpToDate checks that the source still has the text of every mutation.
 func TestMutationsAreUpToDate(t *testing.T) {
 	names := map[string]bool{}
-	for _, m := range slices.Concat(mutations, cellMutations) {
+	for _, m := range slices.Concat(mutations, cellMutations, engineMutations, stepMutations) {
 		if _, err := m.Patched(root); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}

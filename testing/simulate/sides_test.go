@@ -51,12 +51,19 @@ var sidePipelines = []pipeline{
 	}},
 	{
 		name:  "a side input of an earlier version, with other keys",
-		build: lookedUp(func(n int) int32 { return int32(n) }, func(n int) tallyV1 { return tallyV1{N: int32(n)} }, func(t tallyV1) int { return int(t.N) }),
-		later: lookedUp(func(n int) wideKey { return wideKey(n) }, func(n int) tallyV2 { return tallyV2{N: int64(n)} }, func(t tallyV2) int { return int(t.N) }),
+		build: lookedUp(func(n int) narrowKey { return narrowKey{int32(n)} }, func(n int) tallyV1 { return tallyV1{N: int32(n)} }, func(t tallyV1) int { return int(t.N) }),
+		later: lookedUp(func(n int) wideKey { return wideKey{N: int64(n)} }, func(n int) tallyV2 { return tallyV2{N: int64(n)} }, func(t tallyV2) int { return int(t.N) }),
 	},
 }
 
-type wideKey int64
+// A wideKey has another encoding than the narrowKey that it takes over from.
+type (
+	narrowKey struct{ N int32 }
+	wideKey   struct {
+		Region string
+		N      int64
+	}
+)
 
 // listed shows each element all of side, which has one split: as a list, and by word.
 func listed(main, side model.PCollection[string]) {

@@ -2,6 +2,7 @@ package simulate_test
 
 import (
 	"bytes"
+	"path/filepath"
 	"testing"
 
 	"github.com/millrace/millrace/testing/internal/mutant"
@@ -29,19 +30,41 @@ var cellMutations = []mutant.Bug{
 		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),
 }
 
-// TestCellMutationsAreNoticed is TestMutationsAreNoticed for cellMutations.
-func TestCellMutationsAreNoticed(t *testing.T) {
+// engineMutations and stepMutations need a case that the simulation does not reach in its seeds. Their packages' tests play it.
+var engineMutations = []mutant.Bug{
+	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "		a.windows.large.reset(a.call.w.number, i)\n", ""),
+}
+
+var stepMutations = []mutant.Bug{
+	bug("what a task lets go of behind a barrier is missing in that checkpoint", "runners/direct/internal/steps/peers.go", "min(others, n.before)", "min(others, n.end)"),
+}
+
+// TestUnitTestsNoticeTheirMutations is TestMutationsAreNoticed for the bugs of this file.
+func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	if !*mutate {
 		t.Skip("enable with: go test ./testing/simulate -mutate")
 	}
-	t.Chdir(root + "/internal/engine/cells")
-	tests, err := mutant.Compile("../../..", t.TempDir(), cellMutations)
+	t.Setenv("RAPID_NOFAILFILE", "1")
+	t.Setenv("RAPID_SHRINKTIME", "1ms")
+	t.Run("cells", func(t *testing.T) { noticedIn(t, "internal/engine/cells", cellMutations, "-rapid.checks=3000") })
+	t.Run("engine", func(t *testing.T) { noticedIn(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large") })
+	t.Run("steps", func(t *testing.T) { noticedIn(t, "runners/direct/internal/steps", stepMutations) })
+}
+
+// noticedIn asks the tests of the package in a folder.
+func noticedIn(t *testing.T, folder string, bugs []mutant.Bug, args ...string) {
+	module, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range cellMutations {
+	t.Chdir(filepath.Join(module, folder))
+	tests, err := mutant.Compile(module, t.TempDir(), bugs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range bugs {
 		t.Run(m.Name, func(t *testing.T) {
-			out, err := tests.Run(m.Name, "-rapid.checks=3000", "-rapid.nofailfile", "-rapid.shrinktime=1ms", "-test.timeout=10m", "-test.failfast")
+			out, err := tests.Run(m.Name, append(args, "-test.timeout=10m", "-test.failfast")...)
 			if err == nil || !bytes.Contains(out, []byte("--- FAIL")) {
 				t.Fatalf("the tests have not noticed: %v\n%s", err, out[max(0, len(out)-2000):])
 			}

@@ -95,3 +95,10 @@ func (s *session) tellAside(list []engine.Aside) {
 		s.job.poison.tally.Tell(a, s.job.poison.rules, time.Now(), s.Logger, slog.String("topic", s.asideTopic()))
 	}
 }
+
+// doubtAside logs elements of a step whose commit has failed. It may have taken effect nevertheless.
+func (s *session) doubtAside(list []engine.Aside) {
+	if len(list) > 0 {
+		s.Logger.Warn("elements may be set aside, but the cluster has not confirmed it; the topic has those that are", "elements", len(list), "topic", s.asideTopic())
+	}
+}

@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
@@ -74,5 +77,42 @@ func setsAside(t *testing.T, picky func(model.PCollection[int64]) model.PCollect
 	})
 	if slices.Sort(got); !slices.Equal(got, poison) || m.Report().SetAside != 4 {
 		t.Errorf("%v are set aside, and the report has %d", got, m.Report().SetAside)
+	}
+}
+
+func TestAMemberHearsOfItsCommitThoughUserCodeFailsMeanwhile(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 200
+	w.feed.release(1) // only the first bad element
+	failed, fail := context.WithCancel(t.Context())
+	w.runs(func(p *model.Pipeline, f *feed) model.PCollection[string] {
+		return tagged("number", transforms.Do(transforms.Read(p, f), func(ctx context.Context, e model.Element[int64], out transforms.Output[int64]) error {
+			if e.Value == 401 {
+				context.AfterFunc(ctx, fail) // when its session has ended
+			}
+			return pick(e.Value, out)
+		}))
+	})
+	// The commit that sets the first one aside takes until the next one has failed.
+	var written atomic.Bool
+	w.cluster.ControlKey(kmsg.Produce.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if slices.ContainsFunc(r.(*kmsg.ProduceRequest).Topics, func(t kmsg.ProduceRequestTopic) bool { return t.Topic == "app-set-aside" }) {
+			written.Store(true)
+		}
+		return nil, nil, false
+	})
+	w.cluster.ControlKey(kmsg.EndTxn.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		if written.Load() && failed.Err() == nil {
+			w.feed.release(w.feed.each)
+			w.cluster.SleepControl(func() { <-failed.Done() })
+		}
+		return nil, nil, false
+	})
+	m := w.start(func(r *kafka.Runner) { r.SetAside, r.Restart = 1, direct.NoRestart{} })
+	r, err := m.wait()
+	records := 0
+	w.each("app-set-aside", func(*kgo.Record) { records++ })
+	if told := strings.Count(m.said(), "an element is set aside"); err != nil || records != 3 || r.SetAside != 3 || told != 3 {
+		t.Errorf("the topic has %d elements, the report %d and the log %d, of 3; the member ended with: %v", records, r.SetAside, told, err)
 	}
 }

@@ -22,7 +22,7 @@ import (
 type session struct {
 	*app
 	job         *job
-	ctx         context.Context
+	jobCtx, ctx context.Context
 	end         context.CancelCauseFunc
 	name        string // of the member, and of its transactions
 	fingerprint uint64
@@ -82,7 +82,7 @@ func (a *app) names() string { return a.App + "-" + a.id + "-" }
 
 func newSession(ctx context.Context, j *job, a *app, fingerprint uint64, e *errand) *session {
 	s := &session{
-		app: a, job: j, errand: e, name: a.names() + randomHex(6), fingerprint: fingerprint, began: time.Now(), units: map[int]*unit{},
+		app: a, job: j, jobCtx: ctx, errand: e, name: a.names() + randomHex(6), fingerprint: fingerprint, began: time.Now(), units: map[int]*unit{},
 		hurry: newSignal(), answered: newSignal(), refetch: newSignal(), refollow: newSignal(), funeral: newSignal(), ended: newSignal(),
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)

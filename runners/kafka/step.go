@@ -251,12 +251,31 @@ func (t *transaction) commit(ctx context.Context) error {
 	if err := t.commitOffsets(ctx); err != nil {
 		return fmt.Errorf("committing the offsets of a step: %w", err)
 	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	for _, p := range t.parts {
 		if p.claim.Swap(true) {
 			return fmt.Errorf("key group %d has ended in the middle of a step", p.unit.index)
 		}
 	}
+	return t.finish()
+}
+
+// finish asks the cluster to commit. It waits for the answer even if the pipeline fails meanwhile, since the cluster would commit
+// anyway, and the member would never tell what the step has set aside.
+func (t *transaction) finish() error {
+	ctx, cancel := context.WithTimeout(t.jobCtx, transactionTimeout)
+	defer cancel()
+	defer context.AfterFunc(t.ctx, func() {
+		if !errors.As(context.Cause(t.ctx), new(failure)) {
+			cancel()
+		}
+	})()
 	if err := t.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		for _, p := range t.parts {
+			t.doubtAside(p.Aside)
+		}
 		return fmt.Errorf("committing a step: %w", err)
 	}
 	return nil

@@ -22,8 +22,8 @@ import (
 // The name has letters, digits and the characters - _ and . only. The transform is called "Publish(name)", unless
 // [model.Name] says otherwise. Queries write keys as text, so the fields of a key must be exported.
 //
-// State: one value for each key, for ever or until it is retracted. All of it stays in memory. If the input has
-// retractions, all values of the key's last window that are not taken back.
+// State: one value for each key, for ever or until it is retracted. If the input has retractions,
+// all values of the key's last window that are not taken back.
 func Publish[K comparable, V any](c model.PCollection[model.KV[K, V]], name string, opts ...model.Option) Table[K, V] {
 	hash, err := coder.HashOf[K]()
 	d := model.Definition{
@@ -48,7 +48,7 @@ func publication(c model.Input, name string, key, value reflect.Type) (engine.Pu
 	if err != nil {
 		err = fmt.Errorf("the value cannot be kept: %w", err)
 	}
-	table := engine.Publication{Table: name, Keys: keys, Values: values, Compare: lookup.Order(key)}
+	table := engine.Publication{Table: name, Keys: keys, Values: values, Compare: lookup.Order(key), Rank: lookup.Rank(key)}
 	return table, errors.Join(err, checkName(c.Pipeline(), name), lookup.CheckKeys(key), checkPanes(c.Collection()))
 }
 

@@ -127,17 +127,7 @@ func TestRowsOfATableAreThoseOfAMap(t *testing.T) {
 		job := ended(t, &p, rapid.IntRange(1, 4).Draw(t, "parallelism"))
 
 		from, to, n := keys.Draw(t, "from"), keys.Draw(t, "to"), rapid.IntRange(1, 8).Draw(t, "limit")
-		var rows []string
-		for _, k := range slices.Sorted(maps.Keys(lockers)) {
-			switch {
-			case k < from || k >= to:
-			case len(rows) < n:
-				rows = append(rows, fmt.Sprint(k, "=", lockers[k]))
-			case len(rows) == n:
-				rows = append(rows, fmt.Sprint("next:", k))
-			}
-		}
-		if got := text(byOwner.Range(t.Context(), job, from, to, n)); got != strings.Join(rows, " ") {
+		if got, rows := text(byOwner.Range(t.Context(), job, from, to, n)), rangeOf(lockers, from, to, n); got != rows {
 			t.Fatalf("the range is %s, want %s", got, rows)
 		}
 		for locker := -8; locker <= 8; locker++ {

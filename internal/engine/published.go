@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 
@@ -18,6 +17,7 @@ type Publication struct {
 	Table        string
 	Keys, Values *coder.Untyped
 	Compare      func(a, b any) int
+	Rank         cells.Rank // in the same order
 }
 
 // PublicationOf returns the table that n publishes, or nil.
@@ -51,39 +51,39 @@ type publishedResult[V any] struct {
 
 // Receiver implements [ExchangeSpec].
 func (s *PublishSpec[K, V]) Receiver(op *Op, _ [][]any) Receiver {
-	keys, rows := new(cells.Index[K]), cells.NewSlab[publishedRow[V]](nil)
-	shelf := &Shelf{op: op, watermark: model.MinTimestamp}
-	shelf.table = cells.OpenTable(op.store(), op.declare("rows", cells.Plain(reflect.TypeFor[publishedRow[V]]())), keys, rows)
+	keys, rows, stored := new(cells.Index[K]), cells.NewSlab[publishedRow[V]](nil), cells.NewSlab[publishedRow[V]](nil)
+	shelf := newShelf(op, &s.Publication, keys, rows, reflect.TypeFor[publishedRow[V]]())
 	shelf.order.compare = func(a, b cells.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
 	shelf.find = func(key any) (cells.Entry, bool) { return keys.Find(s.Hash(key.(*K)), key.(*K)) }
-	shelf.row = func(i cells.Entry) Row {
-		key, latest := *keys.At(i), rows.At(i).Latest
-		return Row{&key, &latest.Value, latest.Timestamp, latest.Window}
+	shelf.stored = stored
+	shelf.row = func(key any, of cells.Values, i cells.Entry) Row {
+		k, latest := *key.(*K), of.(*cells.Slab[publishedRow[V]]).At(i).Latest
+		return Row{&k, &latest.Value, latest.Timestamp, latest.Window}
 	}
 	retractions := op.Node.Inputs[0].Windowing.Retractions
 	values := comparer{op: op, by: s.Values}
 	shelf.receive = func(batch any) {
 		elements := batch.(*Records[KeyedElement[K, V]]).Rows
-		for j := range elements {
+		for j := 0; j < len(elements) && !op.Failed(); j++ {
 			e := &elements[j]
 			op.Enter(&e.Meta, e)
-			if e.Meta.Pane.Retraction {
-				if i, found := keys.Find(e.Hash, &e.Key); found {
-					shelf.table.Touch(i)
-					if values.want(&e.Value); !rows.At(i).takeBack(e.Meta.Window, &values) {
-						shelf.remove(i)
-					}
-				}
-				continue
-			}
-			result := publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
 			i, fresh := keys.Place(e.Hash, &e.Key)
-			if shelf.table.Came(i, fresh) {
+			known, result := shelf.table.Came(i, fresh), publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
+			switch retraction := e.Meta.Pane.Retraction; {
+			case retraction && known:
+				if values.want(&e.Value); !rows.At(i).takeBack(e.Meta.Window, &values) {
+					shelf.order.remove(i)
+					shelf.table.Remove(i)
+				}
+			case retraction:
+				shelf.table.Remove(i)
+			case known:
 				rows.At(i).put(&result, e.Meta.Pane.Timing != model.Unknown, retractions)
-				continue
+			default:
+				rows.At(i).Latest = result
+				shelf.order.insert(i)
 			}
-			rows.At(i).Latest = result
-			shelf.order.insert(i)
+			shelf.relieve()
 		}
 	}
 	return shelf
@@ -123,94 +123,3 @@ func (r *publishedRow[V]) takeBack(w model.Window, values *comparer) (left bool)
 	}
 	return true
 }
-
-// A Row is the latest result of a key. Key and Value point to shallow copies: what those refer to must not be changed.
-type Row struct {
-	Key, Value any
-	Timestamp  model.Timestamp
-	Window     model.Window
-}
-
-// A Shelf is the Receiver of a PublishSpec: the rows of one task. Its exported methods that a Receiver does not have
-// only read. A host may call them between two steps, and after Close.
-type Shelf struct {
-	op        *Op
-	table     *cells.Table
-	order     sortedEntries
-	watermark model.Timestamp
-
-	receive func(batch any)
-	find    func(key any) (cells.Entry, bool)
-	row     func(cells.Entry) Row
-}
-
-// Shelf returns the rows of a task whose stage publishes a table.
-func (t *Task) Shelf() *Shelf {
-	s, ok := t.receiver.(*Shelf)
-	if !ok {
-		panic(fmt.Sprintf("engine: %s publishes no table", t.cfg.Stage.Head.Name))
-	}
-	return s
-}
-
-// Get returns the row of a key.
-func (s *Shelf) Get(key any) (row Row, found bool) {
-	if i, found := s.find(key); found {
-		return s.row(i), true
-	}
-	return row, false
-}
-
-// Scan returns up to n rows in the order of their keys. It begins behind the keys that are before, and ends at the
-// first that is not within.
-func (s *Shelf) Scan(before, within func(key any) bool, n int) (rows []Row) {
-	key := s.table.Keys.Key
-	s.order.from(func(i cells.Entry) bool { return before(key(i)) }, func(i cells.Entry) bool {
-		if len(rows) == n || !within(key(i)) {
-			return false
-		}
-		rows = append(rows, s.row(i))
-		return true
-	})
-	return rows
-}
-
-// Watermark is that of the input: the rows have all results that were on time before it.
-func (s *Shelf) Watermark() model.Timestamp { return s.watermark }
-
-func (s *Shelf) remove(i cells.Entry) {
-	s.order.remove(i)
-	s.table.Remove(i)
-}
-
-func (s *Shelf) restored(watermark, _ model.Timestamp) {
-	s.watermark = watermark
-	all := make([]cells.Entry, 0, s.table.Len())
-	s.table.Each(func(i cells.Entry) bool {
-		all = append(all, i)
-		return true
-	})
-	s.order.fill(all)
-	s.op.Counts.Rows = int64(len(all))
-}
-
-// Receive implements [Receiver], as do the methods below.
-func (s *Shelf) Receive(_ int, batch any) {
-	s.receive(batch)
-	s.op.Counts.Rows = int64(s.table.Len())
-}
-
-// Advance implements [Receiver].
-func (s *Shelf) Advance(_ int, watermark model.Timestamp) { s.watermark = watermark }
-
-// AdvanceProcessingTime implements [Receiver].
-func (*Shelf) AdvanceProcessingTime(model.Timestamp) {}
-
-// NextProcessingTime implements [Receiver].
-func (*Shelf) NextProcessingTime() model.Timestamp { return model.MaxTimestamp }
-
-// NextWatermark implements [Receiver].
-func (*Shelf) NextWatermark() model.Timestamp { return model.MaxTimestamp }
-
-// Hold implements [Receiver].
-func (*Shelf) Hold() model.Timestamp { return model.MaxTimestamp }

@@ -86,8 +86,9 @@ func (l *Lookup) Answer(tasks int, visit Visit) (runners.Answer, error) {
 	found := NothingFound()
 	for _, task := range l.Tasks(cells.DefaultKeyGroups, tasks) {
 		var more Found
-		if err := visit(task, func(s *engine.Shelf) { more = l.Read(s) }); err != nil {
-			return runners.Answer{}, err
+		var failed error
+		if err := visit(task, func(s *engine.Shelf) { more, failed = l.Read(s) }); err != nil || failed != nil {
+			return runners.Answer{}, cmp.Or(err, failed)
 		}
 		l.Merge(&found, more)
 	}
@@ -115,7 +116,16 @@ type Found struct {
 func NothingFound() Found { return Found{watermark: model.MaxTimestamp} }
 
 // Read returns what one task has. The task takes no step meanwhile.
-func (l *Lookup) Read(s *engine.Shelf) Found { return Found{s.Watermark(), l.rowsOf(s)} }
+func (l *Lookup) Read(s *engine.Shelf) (Found, error) {
+	found := Found{watermark: s.Watermark()}
+	if err := engine.Guarded(func() (err error) { // a key or a value may decode itself
+		found.rows, err = l.rowsOf(s)
+		return err
+	}); err != nil {
+		return found, fmt.Errorf("reading the table %s: %w", l.table.Table, err)
+	}
+	return found, nil
+}
 
 // Merge adds what other tasks have.
 func (l *Lookup) Merge(into *Found, more Found) {
@@ -136,14 +146,23 @@ func (l *Lookup) Finish(all Found) (runners.Answer, error) {
 }
 
 // rowsOf returns one row more than the limit, if there are so many.
-func (l *Lookup) rowsOf(s *engine.Shelf) []engine.Row {
+func (l *Lookup) rowsOf(s *engine.Shelf) ([]engine.Row, error) {
 	if l.key == nil {
-		return s.Scan(l.before, l.within, l.limit+1)
+		return s.Scan(engine.KeyRange{Before: l.before, Within: l.within, From: l.firstRank()}, l.limit+1)
 	}
-	if row, found := s.Get(l.key); found {
-		return []engine.Row{row}
+	row, found, err := s.Get(l.key)
+	if !found {
+		return nil, err
 	}
-	return nil
+	return []engine.Row{row}, nil
+}
+
+// firstRank is where the keys begin that are not before.
+func (l *Lookup) firstRank() []byte {
+	if l.from != nil && !l.before(l.from) {
+		return l.table.Rank(nil, l.from)
+	}
+	return appendPrefix(nil, l.prefix)
 }
 
 func (l *Lookup) before(key any) bool {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"reflect"
+	"slices"
 	"unsafe"
 
 	"github.com/millrace/millrace/model/coder"
@@ -32,36 +33,48 @@ func orderOf(t reflect.Type) order {
 	if o, ok := scalars[t.Kind()]; ok {
 		return o
 	}
-	var parts []order
-	var offsets []uintptr
-	switch t.Kind() {
-	case reflect.Struct:
-		for f := range t.Fields() {
-			if f.Name != "_" {
-				parts, offsets = append(parts, orderOf(f.Type)), append(offsets, f.Offset)
-			}
-		}
-	case reflect.Array:
-		each := orderOf(t.Elem())
-		for i := range uintptr(t.Len()) {
-			parts, offsets = append(parts, each), append(offsets, i*t.Elem().Size())
-		}
-	default:
+	if t.Kind() != reflect.Struct && t.Kind() != reflect.Array {
 		return nil
 	}
-	for _, part := range parts {
-		if part == nil {
-			return byEncoding(t)
-		}
+	parts, ok := partsOf(t)
+	if !ok {
+		return byEncoding(t)
 	}
 	return func(a, b unsafe.Pointer) int {
-		for i, part := range parts {
-			if c := part(unsafe.Add(a, offsets[i]), unsafe.Add(b, offsets[i])); c != 0 {
+		for _, part := range parts {
+			if c := part.order(unsafe.Add(a, part.offset), unsafe.Add(b, part.offset)); c != 0 {
 				return c
 			}
 		}
 		return 0
 	}
+}
+
+// A part is a field of a struct, or an element of an array.
+type part struct {
+	t      reflect.Type
+	offset uintptr
+	order  order
+}
+
+// partsOf returns the parts of a struct or an array. It is not ok if one of them has no order.
+func partsOf(t reflect.Type) (parts []part, ok bool) {
+	switch t.Kind() {
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if f.Name != "_" {
+				parts = append(parts, part{f.Type, f.Offset, orderOf(f.Type)})
+			}
+		}
+	case reflect.Array:
+		each := orderOf(t.Elem())
+		for i := range uintptr(t.Len()) {
+			parts = append(parts, part{t.Elem(), i * t.Elem().Size(), each})
+		}
+	default:
+		return nil, false
+	}
+	return parts, !slices.ContainsFunc(parts, func(p part) bool { return p.order == nil })
 }
 
 func byEncoding(t reflect.Type) order {

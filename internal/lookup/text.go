@@ -97,6 +97,9 @@ func parse(text string, p reflect.Value) error {
 func leading(t reflect.Type) func(key any) string {
 	var path []int
 	for t.Kind() == reflect.Struct && t.NumField() > 0 {
+		if _, byParts := partsOf(t); !byParts { // keys with one prefix do not follow each other
+			return nil
+		}
 		t, path = t.Field(0).Type, append(path, 0)
 	}
 	if t.Kind() != reflect.String {

@@ -83,7 +83,8 @@ func (a *attempt) play() error {
 	if err == nil {
 		err = a.saver.Load(a.steps.Open)
 	}
-	if err == nil {
+	loaded := err == nil
+	if loaded {
 		a.began = true
 		// The run may also have been cancelled, and have come to a stop before it noticed.
 		if err = a.work(); errors.Is(err, runners.ErrStopped) {
@@ -94,8 +95,8 @@ func (a *attempt) play() error {
 	a.stopped = err == runners.ErrStopped // itself: user code may fail with one that another run returned
 	left, closing := a.steps.Close()
 	err = a.saver.Settle(saves.Also(err, closing), left)
-	if err == nil || err == runners.ErrStopped {
-		a.job.keepRows(a.steps)
+	if loaded && (err == nil || err == runners.ErrStopped) {
+		a.job.keepRows(a)
 	}
 	return err
 }

@@ -50,7 +50,7 @@ type job struct {
 	changed chan struct{} // closed when attempt changes
 	last    runners.Report
 	verdict *reports.Verdict
-	rows    *steps.Scheduler // of an attempt that has ended well, if it has tables
+	rows    *attempt // that has ended well, if it has tables
 	ended   bool
 	err     error // once done
 }

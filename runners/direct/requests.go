@@ -18,7 +18,6 @@ import (
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct/internal/saves"
-	"github.com/millrace/millrace/runners/direct/internal/steps"
 )
 
 // This file answers what others ask of a job, in this process or by its socket. A request that comes between two
@@ -85,26 +84,34 @@ func (j *job) current() (*attempt, <-chan struct{}) {
 }
 
 // Query implements [runners.Querier].
-func (j *job) Query(ctx context.Context, q runners.Query) (runners.Answer, error) {
-	tasks, err := j.tasks(ctx)
-	if err != nil {
-		return runners.Answer{}, fmt.Errorf("the table %s cannot be read: %w", q.Table, err)
+func (j *job) Query(ctx context.Context, q runners.Query) (answer runners.Answer, err error) {
+	for {
+		a, err := j.withRows(ctx)
+		if err != nil {
+			return answer, fmt.Errorf("the table %s cannot be read: %w", q.Table, err)
+		}
+		l, err := lookup.New(j.home.Plan, q)
+		if err != nil {
+			return answer, err
+		}
+		err = a.saver.Query(func() (err error) {
+			answer, err = l.Answer(j.home.Parallelism, func(task int, f func(*engine.Shelf)) error {
+				return a.steps.Visit(ctx, l.Stage.ID, task, func(t *engine.Task) { f(t.Shelf()) })
+			})
+			return err
+		})
+		if !errors.Is(err, saves.ErrOver) { // of this attempt
+			return answer, err
+		}
 	}
-	l, err := lookup.New(j.home.Plan, q)
-	if err != nil {
-		return runners.Answer{}, err
-	}
-	return l.Answer(j.home.Parallelism, func(task int, f func(*engine.Shelf)) error {
-		return tasks.Visit(ctx, l.Stage.ID, task, func(t *engine.Task) { f(t.Shelf()) })
-	})
 }
 
-// tasks returns those that have the rows. It waits until there are some.
-func (j *job) tasks(ctx context.Context) (*steps.Scheduler, error) {
+// withRows returns the attempt that has the rows. It waits until there is one.
+func (j *job) withRows(ctx context.Context) (*attempt, error) {
 	for {
 		a, changed := j.current()
 		if a != nil {
-			return a.steps, nil
+			return a, nil
 		}
 		select {
 		case <-changed:
@@ -117,19 +124,19 @@ func (j *job) tasks(ctx context.Context) (*steps.Scheduler, error) {
 }
 
 // keepRows lets queries read the tasks of the last attempt after the job's end.
-func (j *job) keepRows(tasks *steps.Scheduler) {
+func (j *job) keepRows(a *attempt) {
 	if slices.ContainsFunc(j.home.Plan.Stages, func(s *plan.Stage) bool { return engine.PublicationOf(s.Head) != nil }) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.rows = tasks
+		j.rows = a
 	}
 }
 
-func (j *job) keptRows() (*steps.Scheduler, error) {
+func (j *job) keptRows() (*attempt, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.rows == nil {
-		return nil, errors.New("the run is over and has left no rows: it has failed, has no table, or had ended before this start")
+		return nil, errors.New("the run is over and has left no rows: it has failed, has no table, was stopped while it started, or had ended before this start")
 	}
 	return j.rows, nil
 }

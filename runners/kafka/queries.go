@@ -196,7 +196,7 @@ func readRows(ctx context.Context, l *lookup.Lookup, units []*unit, found *looku
 	for _, u := range units {
 		var more lookup.Found
 		if !u.visit(ctx, func() {
-			err = engine.Guarded(func() error { more = l.Read(u.group.Engine(l.Stage.ID).Shelf()); return nil })
+			more, err = l.Read(u.group.Engine(l.Stage.ID).Shelf())
 		}) {
 			continue
 		}

@@ -37,6 +37,7 @@ func (p *paged) measure(i Entry, n int) {
 func (p *paged) noteWritten(i Entry, size int, c *Changes) {
 	p.measure(i, size)
 	p.reindex(i, c)
+	p.rankWritten(i, c)
 }
 
 // sample measures an entry in memory, since entries that are never saved grow, too. The more it
@@ -97,6 +98,10 @@ func (t *Table) Relieve() {
 func (p *paged) evictSome() {
 	p.forgetAhead()
 	d := p.cell.Store
+	if err := p.beginRanks(); err != nil {
+		d.fail(err)
+		return
+	}
 	most := d.paging.Bytes - d.paging.Bytes/8 + int64(p.gone[1].s.len())*p.entryBytes() // which this clears
 	if len(p.marks) > 0 {
 		// Keys that come in turn would be evicted just before they are needed, if the hand went on

@@ -34,7 +34,7 @@ const (
 func (d *Store) Load(open func(start, end []byte) Entries, goOn func() error) error {
 	for i, c := range d.cells {
 		if t, ok := c.(*Table); ok && t.paged != nil {
-			if err := t.paged.begin(); err != nil {
+			if err := t.paged.begin(open, goOn); err != nil {
 				return err
 			}
 			continue

@@ -136,6 +136,7 @@ type paged struct {
 	// not make enough room.
 	tolerated int64
 
+	order    *keyOrder          // nil unless the table is ordered
 	parted   Parted             // nil if the form saves nothing in parts
 	journals map[Entry]*journal // of the entries in memory that are saved in parts
 
@@ -165,7 +166,10 @@ func OpenPaged(d *Store, decl Declaration, keys Keys, values Values, pager Pager
 // Pages reports whether some entries may not be in memory.
 func (t *Table) Pages() bool { return t.paged != nil }
 
-func (p *paged) begin() error {
+func (p *paged) begin(open func(start, end []byte) Entries, goOn func() error) error {
+	if p.order != nil {
+		return p.loadOrdered(open, goOn)
+	}
 	p.stored = true
 	if !p.outdated {
 		return nil
@@ -176,6 +180,7 @@ func (p *paged) begin() error {
 // freeze keeps the deleted keys of earlier intervals: if their checkpoint failed, the
 // backing still has them.
 func (p *paged) freeze() {
+	p.freezeCounts()
 	if p.gone[0].s.len() == 0 {
 		p.gone[0], p.gone[1] = p.gone[1], p.gone[0]
 		return

@@ -297,9 +297,9 @@ func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string
 	}
 	saved = map[string][]byte{}
 	for line := range strings.Lines(string(text)) {
-		fields := strings.Fields(line)
-		key, errKey := hex.DecodeString(fields[0])
-		value, errValue := hex.DecodeString(fields[1])
+		keyText, valueText, _ := strings.Cut(strings.TrimSpace(line), " ")
+		key, errKey := hex.DecodeString(keyText)
+		value, errValue := hex.DecodeString(valueText)
 		if err := errors.Join(errKey, errValue); err != nil {
 			t.Fatal(err)
 		}

@@ -106,7 +106,9 @@ func (t *Table) came(i Entry, fresh bool) (known bool) {
 	}
 	t.mark(i, t.cell.epoch&^savedMark)
 	if (t.paged == nil || !t.paged.fetch(i)) && (t.of == nil || !t.arrive(i)) {
-		t.note(i)
+		if t.note(i); t.paged != nil {
+			t.paged.count(t.hash(i), 1)
+		}
 		return false
 	}
 	t.Touch(i)
@@ -181,6 +183,7 @@ func (t *Table) letGo(i Entry) {
 	if t.paged != nil {
 		t.paged.dropParts(i, 0, next)
 		t.paged.unindex(i, next)
+		t.paged.unrank(i, next)
 		t.paged.leave(i)
 	}
 	t.marks[i] = 0

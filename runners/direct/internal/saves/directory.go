@@ -24,9 +24,10 @@ import (
 // workers read the store.
 type directory struct {
 	outputs
-	tally tally
-	store *checkpoint.Store
-	fit   *fit.Fit // how the attempt goes on from the checkpoint in the directory
+	tally   tally
+	store   *checkpoint.Store
+	backing backing  // of the tasks, in that store
+	fit     *fit.Fit // how the attempt goes on from the checkpoint in the directory
 
 	ids     map[string]uint32 // cell numbers, by cell name
 	cells   []checkpoint.Cell
@@ -63,6 +64,7 @@ func openDirectory(o outputs) (Saver, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.backing.store = d.store
 	if err = d.takeCells(); err == nil {
 		err = d.beginShipping()
 	}
@@ -218,10 +220,13 @@ func (d *directory) Dismiss(why error) {
 		// The checkpoints that wait are shipped first if the run has ended well, or because output is lost.
 		d.home.ships.end(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || Refused(why))
 	}
+	d.backing.saved = why == nil || why == runners.ErrStopped
 	close(d.over)
 }
 
-func (d *directory) Close() error { return d.store.Close() }
+func (d *directory) Close() error { return d.backing.close() }
+
+func (d *directory) Query(read func() error) error { return d.backing.query(read) }
 
 func (d *directory) Report(r *runners.CheckpointReport) {
 	d.tally.report(r)

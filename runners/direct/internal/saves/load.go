@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"time"
 
@@ -97,7 +96,7 @@ func (d *directory) NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, err
 	store := cells.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
 	store.Upgrade(d.fit.Schemas)
 	store.DueAnew(d.fit.DueAnew)
-	paging := &cells.Paging{Backing: backing{d.store}, Bytes: d.Memory}
+	paging := &cells.Paging{Backing: &d.backing, Bytes: d.Memory}
 	store.Page(paging)
 	cfg.Store, cfg.Resumed, cfg.Gone = store, d.fit.Knows, d.fit.Gone
 	cfg.FirstPrepare, cfg.Owner = d.peekID(), d.store.ID()
@@ -227,16 +226,3 @@ func (d *directory) shareMemory(tasks []loading) {
 		t.paging.Bytes = (d.Memory - d.cacheBytes()) / int64(len(pagers))
 	}
 }
-
-// backing is the store as the engine sees it: the place of evicted cells.
-type backing struct{ store *checkpoint.Store }
-
-func (b backing) Get(key, dst []byte) ([]byte, bool, error) { return b.store.Get(key, dst) }
-
-func (b backing) Take(key, dst []byte) ([]byte, bool, error) { return b.store.Take(key, dst) }
-
-func (b backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
-	return b.store.Scan(start, end)
-}
-
-func (b backing) Write(c *cells.Changes) error { return b.store.Write(c) }

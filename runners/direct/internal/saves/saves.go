@@ -135,6 +135,9 @@ type Saver interface {
 
 	// Ask has the saver take a checkpoint or a savepoint. It returns [ErrOver] if the attempt ends before.
 	Ask(ctx context.Context, q control.Question) (control.Answer, error)
+	// Query calls read, which may read the cells of tasks from the disk, also after Close. If the attempt has failed, such a
+	// read fails with [ErrOver].
+	Query(read func() error) error
 	// Report adds the saver's figures to r.
 	Report(r *runners.CheckpointReport)
 	// Sizes estimates the bytes that each stage has on the disk, or returns nil. It may read from the disk.

@@ -120,6 +120,7 @@ func (u *unsaved) Driven() Driven                         { return u }
 func (*unsaved) Phase() drive.Phase                       { return drive.Unsaved }
 func (*unsaved) Finish() error                            { return nil }
 func (*unsaved) Sizes() []int64                           { return nil }
+func (*unsaved) Query(read func() error) error            { return read() }
 func (*unsaved) Dismiss(error)                            {}
 func (*unsaved) Close() error                             { return nil }
 func (*unsaved) Report(*runners.CheckpointReport)         {}

@@ -1,0 +1,168 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file is the part of a published table that does not know its types: how others read it, and how it pages.
+
+// A Row is the latest result of a key. Key and Value point to shallow copies: what those refer to must not be changed.
+type Row struct {
+	Key, Value any
+	Timestamp  model.Timestamp
+	Window     model.Window
+}
+
+// A Shelf is the Receiver of a PublishSpec: the rows of one task. Its exported methods that a Receiver does not have
+// only read. A host may call them between two steps, and after Close.
+type Shelf struct {
+	op        *Op
+	of        *Publication
+	table     *cells.Table
+	order     sortedEntries // of the entries in memory
+	stored    cells.Values  // for a row that a reader takes from the backing
+	watermark model.Timestamp
+
+	receive func(batch any)
+	find    func(key any) (cells.Entry, bool)
+	row     func(key any, of cells.Values, i cells.Entry) Row
+}
+
+func newShelf(op *Op, of *Publication, keys cells.Keys, rows cells.Values, row reflect.Type) *Shelf {
+	s := &Shelf{op: op, of: of, watermark: model.MinTimestamp}
+	takes := cells.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // with its place in the order; its times
+	s.table = cells.OpenOrdered(op.store(), op.declare("rows", cells.Plain(row)), keys, rows, s, takes, of.Rank)
+	return s
+}
+
+// Shelf returns the rows of a task whose stage publishes a table.
+func (t *Task) Shelf() *Shelf {
+	s, ok := t.receiver.(*Shelf)
+	if !ok {
+		panic(fmt.Sprintf("engine: %s publishes no table", t.cfg.Stage.Head.Name))
+	}
+	return s
+}
+
+// Get returns the row of a key.
+func (s *Shelf) Get(key any) (row Row, found bool, err error) {
+	if i, found := s.find(key); found {
+		return s.row(key, s.table.Values, i), true, nil
+	}
+	defer s.stored.Clear(true)
+	if found, err = s.table.ReadStored(key, s.stored); found {
+		row = s.row(key, s.stored, 0)
+	}
+	return row, found, err
+}
+
+// A KeyRange begins behind the keys that are Before, and ends at the first that is not Within.
+type KeyRange struct {
+	Before, Within func(key any) bool
+	// From is above the ranks of the keys that are Before, and not above any other.
+	From []byte
+}
+
+// Scan returns up to n rows in the order of their keys.
+func (s *Shelf) Scan(r KeyRange, n int) (rows []Row, err error) {
+	keys, err := s.table.StoredKeys(r.From, r.Within, n)
+	if err != nil {
+		return nil, err
+	}
+	key := s.table.Keys.Key
+	s.order.from(func(i cells.Entry) bool { return r.Before(key(i)) }, func(i cells.Entry) bool {
+		if len(rows) == n || !r.Within(key(i)) {
+			return false
+		}
+		rows = append(rows, s.row(key(i), s.table.Values, i))
+		return true
+	})
+	if len(keys) == 0 {
+		return rows, nil
+	}
+	return s.addStored(rows, keys, n)
+}
+
+// addStored adds the rows of stored keys to those from memory, and returns the first n.
+func (s *Shelf) addStored(rows []Row, keys []any, n int) ([]Row, error) {
+	for _, key := range keys {
+		if _, here := s.find(key); !here {
+			rows = append(rows, Row{Key: key})
+		}
+	}
+	slices.SortFunc(rows, func(a, b Row) int { return s.of.Compare(a.Key, b.Key) })
+	rows = rows[:min(n, len(rows))]
+	for i := range rows {
+		if rows[i].Value != nil {
+			continue
+		}
+		row, found, err := s.Get(rows[i].Key)
+		if err == nil && !found {
+			err = errors.New("the index of its keys has one that the state does not")
+		}
+		if rows[i] = row; err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+// Watermark is that of the input: the rows have all results that were on time before it.
+func (s *Shelf) Watermark() model.Timestamp { return s.watermark }
+
+// DueAt implements [cells.Pager], as do the next three.
+func (*Shelf) DueAt(cells.Entry) cells.DueTimes { return cells.NotDue }
+
+// PageIn implements [cells.Pager].
+func (s *Shelf) PageIn(i cells.Entry) { s.order.insert(i) }
+
+// PageOut implements [cells.Pager].
+func (s *Shelf) PageOut(i cells.Entry) { s.order.remove(i) }
+
+// PagedOut implements [cells.Pager].
+func (*Shelf) PagedOut() {}
+
+// relieve evicts rows that do not fit into memory.
+func (s *Shelf) relieve() {
+	if s.table.Pages() {
+		s.op.relieve(s.table)
+	}
+}
+
+func (s *Shelf) restored(watermark, _ model.Timestamp) {
+	s.watermark = watermark
+	all := make([]cells.Entry, 0, s.table.Len())
+	s.table.Each(func(i cells.Entry) bool {
+		all = append(all, i)
+		return true
+	})
+	s.order.fill(all)
+	s.op.Counts.Rows = s.table.Count()
+}
+
+// Receive implements [Receiver], as do the methods below.
+func (s *Shelf) Receive(_ int, batch any) {
+	s.receive(batch)
+	s.op.Counts.Rows = s.table.Count()
+}
+
+// Advance implements [Receiver].
+func (s *Shelf) Advance(_ int, watermark model.Timestamp) { s.watermark = watermark }
+
+// AdvanceProcessingTime implements [Receiver].
+func (*Shelf) AdvanceProcessingTime(model.Timestamp) {}
+
+// NextProcessingTime implements [Receiver].
+func (*Shelf) NextProcessingTime() model.Timestamp { return model.MaxTimestamp }
+
+// NextWatermark implements [Receiver].
+func (*Shelf) NextWatermark() model.Timestamp { return model.MaxTimestamp }
+
+// Hold implements [Receiver].
+func (*Shelf) Hold() model.Timestamp { return model.MaxTimestamp }

@@ -50,7 +50,7 @@
 // each key finds them there. A checkpoint sorts the latest record of each key into tables. Logs are never part of a
 // checkpoint, so they are not synced, and their format is free to change.
 //
-// The hash table takes five eighths of [Options.CacheBytes]. Keys for which it has no room are read from the tables.
+// The hash table takes seven eighths of [Options.CacheBytes]. Keys for which it has no room are read from the tables.
 // Its buckets have filters of those keys, so that a new key needs no read.
 //
 // # Blocks and filters

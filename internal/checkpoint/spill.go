@@ -98,7 +98,7 @@ func (p *spill) loadRuns() runs {
 // slotBytes is the part of the cache's memory that the slots take, once there are any.
 func (s *Store) slotBytes() int {
 	const unit = logCount * bucketBytes
-	return max(1, int(min(s.o.CacheBytes/8*5, 1<<31-1))/unit) * unit
+	return max(1, int(min(s.o.CacheBytes/8*7, 1<<31-1))/unit) * unit
 }
 
 // openLogs makes the slots. A run whose cells all stay in memory never gets here.

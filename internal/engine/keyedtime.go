@@ -140,7 +140,7 @@ func (g *keyedOp) expire(w *keyedWindow) {
 // endAll expires all windows without an end of their own, since the input has ended.
 func (g *keyedOp) endAll() {
 	c := &g.call
-	for !g.op.Failed() && (g.keys.Len() > 0 || g.keys.RecallAny()) {
+	for !g.op.Failed() && (g.keys.Len() > 0 || g.onExpiry != nil && g.keys.RecallAny()) {
 		g.keys.Each(func(k cells.Entry) bool {
 			g.keys.Touch(k)
 			for open := g.windows.open(k); len(open) > 0 && !g.op.Failed(); open = g.windows.open(k) {
@@ -154,5 +154,8 @@ func (g *keyedOp) endAll() {
 		if g.relieve(); g.op.pauses() { // keys that are gone take memory, too
 			return
 		}
+	}
+	if !g.op.Failed() && g.onExpiry == nil { // nobody is to see the other keys
+		g.keys.Forget()
 	}
 }

@@ -11,7 +11,8 @@ import (
 // the backing it has a key without a value for each entry: (cell, which of the times, key group,
 // time, key). It also has keys that are in memory. Their times may be wrong, so they are skipped.
 type dueIndex struct {
-	groups []dueGroup // of the task
+	groups []dueGroup      // of the task
+	from   model.Timestamp // no group has an entry before it
 }
 
 // A dueGroup is the position of reading in one key group of the index.
@@ -22,6 +23,16 @@ type dueGroup struct {
 	// nil to begin at next.
 	next  model.Timestamp
 	after []byte
+	// changed is the first time at which the index changes, among those still to be read. The backing may not have that change yet.
+	changed model.Timestamp
+}
+
+// rewind makes the index read from its beginning.
+func (x *dueIndex) rewind() {
+	x.from = model.MinTimestamp
+	for g := range x.groups {
+		x.groups[g] = dueGroup{next: model.MinTimestamp, changed: Never}
+	}
 }
 
 // A due is an entry of the index, with the encoded key.
@@ -63,16 +74,17 @@ func (p *paged) openIndex(id uint32) {
 	p.prefix = binary.BigEndian.AppendUint32(nil, id)
 	for i := range p.index {
 		p.index[i].groups = make([]dueGroup, max(0, p.cell.hi-p.cell.lo))
-		for g := range p.index[i].groups {
-			p.index[i].groups[g].next = model.MinTimestamp
-		}
+		p.index[i].rewind()
 	}
 }
 
-// dueKey appends the key that the index has for an entry.
+// dueKey appends the key that the index has for an entry, since that is added or removed.
 func (p *paged) dueKey(c *Changes, what int, at model.Timestamp, i Entry) span {
-	start := c.begin()
-	c.bytes = p.dueFrom(c.bytes, what, KeyGroup(p.hash(i), p.cell.groups))
+	start, group := c.begin(), KeyGroup(p.hash(i), p.cell.groups)
+	if g := &p.index[what].groups[group-p.cell.lo]; at >= g.first() {
+		g.changed = min(g.changed, at)
+	}
+	c.bytes = p.dueFrom(c.bytes, what, group)
 	c.bytes = binary.BigEndian.AppendUint64(c.bytes, ordered(at))
 	var err error
 	if c.bytes, err = p.cell.keys.Append(c.bytes, p.Keys.Key(i)); err != nil {
@@ -117,29 +129,37 @@ func (p *paged) unindex(i Entry, c *Changes) {
 	p.indexed.set(i, NotDue)
 }
 
-// noteEvicted notes that from now on a key has to be found in the index. The caller has
-// called forgetAhead.
+// noteEvicted notes that from now on a key has to be found in the index.
 func (p *paged) noteEvicted(group int, at DueTimes) {
-	for what := range p.index {
-		g := &p.index[what].groups[group-p.cell.lo]
-		t := at[what]
-		if t < Never && t <= g.next {
-			g.next, g.after = t, nil
+	for what, t := range at {
+		x := &p.index[what]
+		if g := &x.groups[group-p.cell.lo]; t < Never && t <= g.next {
+			g.forgetAhead()
+			g.next, g.after, x.from = min(g.next, t), nil, min(x.from, t)
 		}
 	}
 }
 
-// forgetAhead forgets the entries that were read ahead, because the index is about to change.
-func (p *paged) forgetAhead() {
+// indexChanged forgets what was read ahead where the backing has got changes. All says that it has got all.
+func (p *paged) indexChanged(all bool) {
 	for what := range p.index {
 		for i := range p.index[what].groups {
 			g := &p.index[what].groups[i]
-			if g.at < len(g.ahead) {
-				g.next, g.after = g.ahead[g.at].at, nil
+			if g.changed <= g.next {
+				g.forgetAhead()
 			}
-			g.ahead, g.at = g.ahead[:0], 0
+			if all {
+				g.changed = Never
+			}
 		}
 	}
+}
+
+func (g *dueGroup) forgetAhead() {
+	if g.at < len(g.ahead) {
+		g.next, g.after = g.ahead[g.at].at, nil
+	}
+	g.ahead, g.at = g.ahead[:0], 0
 }
 
 // first returns the time of the group's first entry, or an earlier one. It is Never if
@@ -165,7 +185,7 @@ func (p *paged) next(what int) (d *due, hash uint64) {
 				lowest, at = i, t
 			}
 		}
-		if lowest < 0 {
+		if p.index[what].from = at; lowest < 0 {
 			return nil, 0
 		}
 		g := &groups[lowest]
@@ -248,7 +268,7 @@ func (t *Table) NextDue(what int) model.Timestamp {
 // them, so call it again before each key that is due.
 func (t *Table) Recall(what int, queued, now model.Timestamp) bool {
 	p := t.paged
-	if p == nil || !p.stored {
+	if p == nil || !p.stored || p.index[what].from >= queued || p.index[what].from > now {
 		return false
 	}
 	read := false

@@ -96,7 +96,6 @@ func (t *Table) Relieve() {
 // evictSome evicts cold entries, until an eighth of the room is free. It never evicts the entry that was
 // used last: that one would come back at once, however large it is.
 func (p *paged) evictSome() {
-	p.forgetAhead()
 	d := p.cell.Store
 	if err := p.beginRanks(); err != nil {
 		d.fail(err)
@@ -134,6 +133,7 @@ func (p *paged) evictSome() {
 		return
 	}
 	d.next.clear()
+	p.indexChanged(true)
 	p.stored = true
 	p.gone[1].Clear()
 	p.pager.PagedOut()
@@ -202,6 +202,21 @@ func (t *Table) RecallAny() bool {
 		d.fail(fmt.Errorf("reading %s: %w", p.cell.name, err))
 	}
 	return n > 0
+}
+
+// Forget removes the entries that are not in memory, without reading them. There must be no others.
+func (t *Table) Forget() {
+	p := t.paged
+	if p == nil || !p.stored {
+		return
+	}
+	d := p.cell.Store
+	d.next.drop(func(dst []byte, group int) []byte { return p.cell.group(dst, model.Window{}, group) }, d.lo, d.hi)
+	for what := range p.index {
+		d.next.drop(func(dst []byte, group int) []byte { return p.dueFrom(dst, what, group) }, d.lo, d.hi)
+		p.index[what].rewind()
+	}
+	p.stored, p.all = false, nil
 }
 
 // most is how many entries may be read ahead of their use.

@@ -192,7 +192,7 @@ func (p *paged) freeze() {
 }
 
 func (p *paged) settle() {
-	p.forgetAhead()
+	p.indexChanged(false)
 	p.gone[0].Clear()
 }
 

@@ -60,9 +60,7 @@ func (t *Table) Revise(change func(i Entry)) {
 		p.cell.fail(err)
 	}
 	for what := range p.index { // some may have been read already
-		for g := range p.index[what].groups {
-			p.index[what].groups[g] = dueGroup{next: model.MinTimestamp}
-		}
+		p.index[what].rewind()
 	}
 }
 

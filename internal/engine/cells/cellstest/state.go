@@ -85,14 +85,14 @@ func (s *State) Write(c *cells.Changes) error {
 }
 
 func (s *State) apply(c *cells.Changes) {
-	for start, end := range c.Drops() {
-		maps.DeleteFunc(s.Now, func(k string, _ []byte) bool { return k >= string(start) && k < string(end) })
-	}
 	for k := range c.Gone() {
 		if _, ok := s.Now[string(k)]; !ok {
 			panic(fmt.Sprintf("the key %x goes, which is not there", k))
 		}
 		delete(s.Now, string(k))
+	}
+	for start, end := range c.Drops() {
+		maps.DeleteFunc(s.Now, func(k string, _ []byte) bool { return k >= string(start) && k < string(end) })
 	}
 	for k, v := range c.Puts() {
 		s.Now[string(k)] = slices.Clone(v)

@@ -107,7 +107,7 @@ func (p *paged) evictSome() {
 		// from where it is.
 		p.hand = (p.hand + len(p.marks)*618/1000) % len(p.marks)
 	}
-	for range 2 * len(p.marks) { // the first time round, an entry may only lose its used
+	for range (mostHeat + 1) * len(p.marks) {
 		if p.bytes() <= most || d.err != nil {
 			break
 		}
@@ -118,8 +118,8 @@ func (p *paged) evictSome() {
 		p.hand++
 		switch {
 		case !p.Has(i) || i == p.last:
-		case p.used[i]:
-			p.used[i] = false
+		case p.heat[i] > 0:
+			p.heat[i]--
 		default:
 			p.evict(i)
 		}

@@ -105,14 +105,15 @@ type Pager interface {
 }
 
 // paged is the part of a Table that has only some of its entries in memory. The hand goes round
-// the entries, and evicts those that were not used since it last came by.
+// the entries, cools them, and evicts the cold ones. A key that an element brings begins cold, so rare keys do not push out
+// frequent ones.
 //
 // The invariants: the backing has each entry that is not in memory in its present form, unless
 // the key is in gone. For these entries, the index in the backing says exactly when they are due.
 type paged struct {
 	*Table
 	pager   Pager
-	used    []bool // by entry: since the hand last came by
+	heat    []uint8 // by entry: each use raises it, up to mostHeat
 	indexed indexedTimes
 	hand    int
 	stored  bool // some entries may not be in memory
@@ -196,12 +197,14 @@ func (p *paged) settle() {
 	p.gone[0].Clear()
 }
 
+const mostHeat = 3
+
 // room makes room for the fields that paged keeps by entry.
 func (p *paged) room(i Entry) {
-	if int(i) == len(p.used) {
-		p.used, p.sizes = append(p.used, true), append(p.sizes, 0)
+	if int(i) == len(p.heat) {
+		p.heat, p.sizes = append(p.heat, 1), append(p.sizes, 0)
 	} else {
-		p.used[i] = true
+		p.heat[i] = 1
 		p.indexed.set(i, NotDue)
 	}
 	p.sizes[i] = uint32(p.usual)

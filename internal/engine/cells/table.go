@@ -105,14 +105,16 @@ func (t *Table) came(i Entry, fresh bool) (known bool) {
 		return false
 	}
 	t.mark(i, t.cell.epoch&^savedMark)
-	if (t.paged == nil || !t.paged.fetch(i)) && (t.of == nil || !t.arrive(i)) {
-		if t.note(i); t.paged != nil {
-			t.paged.count(t.hash(i), 1)
-		}
-		return false
+	p := t.paged
+	if known = p != nil && p.fetch(i) || t.of != nil && t.arrive(i); known {
+		t.Touch(i)
+	} else if t.note(i); p != nil {
+		p.count(t.hash(i), 1)
 	}
-	t.Touch(i)
-	return true
+	if p != nil {
+		p.heat[i] = 0
+	}
+	return known
 }
 
 // mark sets the mark of an entry. The entry may be a new one at the end.
@@ -139,8 +141,8 @@ func (t *Table) Touch(i Entry) {
 		t.marks[i] = t.cell.epoch&^savedMark | t.marks[i]&savedMark
 		t.note(i)
 	}
-	if t.paged != nil {
-		t.paged.used[i], t.paged.last = true, i
+	if p := t.paged; p != nil {
+		p.heat[i], p.last = min(p.heat[i]+1, mostHeat), i
 	}
 }
 

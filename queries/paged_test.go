@@ -31,6 +31,8 @@ import (
 type tap struct {
 	keys int
 	open atomic.Int64
+	// acknowledged, if set, is called after each checkpoint.
+	acknowledged func()
 }
 
 // change deletes a third of the time.
@@ -57,6 +59,13 @@ func (t *tap) rows() map[int]int {
 }
 
 func (*tap) Bounded() bool { return false }
+
+func (t *tap) Acknowledges() bool { return t.acknowledged != nil }
+
+func (t *tap) Acknowledge(context.Context, []source.Split) error {
+	t.acknowledged()
+	return nil
+}
 
 func (*tap) Splits(context.Context, int) ([]source.Split, error) {
 	return []source.Split{{ID: "all", Position: []byte("0")}}, nil
@@ -195,6 +204,35 @@ func TestRowsOnTheDiskOutlastTheirJobUntilTheirCheckpointIsRemoved(t *testing.T)
 	}
 	if got := text(table.First(t.Context(), first, 0)); !strings.Contains(got, "it has been removed since; ask the run that has gone on from there") {
 		t.Errorf("without its checkpoint: %s", got)
+	}
+}
+
+// Tasks work on while the last checkpoint is committed.
+func TestAfterAStopRowsOnTheDiskAreAsNewAsThoseInMemory(t *testing.T) {
+	src := &tap{keys: 3000}
+	var stopping atomic.Bool
+	src.acknowledged = func() {
+		if stopping.Load() {
+			src.open.Add(3000)
+			time.Sleep(50 * time.Millisecond) // for the tasks to take some; the result must be right however many
+		}
+	}
+	job, table := src.publish(t.Context(), t.TempDir(), 1, 200<<10)
+	src.flow(t, job, table, 6000)
+	stopping.Store(true)
+	r := stop(t, job)
+	page, err := table.First(t.Context(), job, runners.MaxRows)
+	if err != nil || int64(len(page.Rows)) != r.Tables[0].Rows {
+		t.Fatalf("it has %d rows, and the report %d: %v", len(page.Rows), r.Tables[0].Rows, err)
+	}
+	last := map[int]int{}
+	for n := range int64(page.Watermark) {
+		last[src.change(n).Key] = int(n)
+	}
+	for _, row := range page.Rows {
+		if row.Value < last[row.Key] {
+			t.Fatalf("key %d has change %d, though it had change %d before the watermark", row.Key, row.Value, last[row.Key])
+		}
 	}
 }
 

@@ -67,7 +67,7 @@ func (l *Lookup) read(q runners.Query) (err error) {
 	case q.Limit < 0 || q.Limit > runners.MaxRows:
 		return fmt.Errorf("its limit is %d, and must be from 1 to %d; to read more, ask again from the next key", q.Limit, runners.MaxRows)
 	case q.Prefix != "" && l.leading == nil:
-		return fmt.Errorf("it has a prefix, and keys of type %v do not begin with a string; ask for a range", t)
+		return fmt.Errorf("it has a prefix, and keys of type %v do not begin with a string, or go by their own encoding; ask for a range", t)
 	}
 	return engine.Guarded(func() error { // a key may read itself
 		var errs [3]error

@@ -252,7 +252,7 @@ func (t *transaction) commit(ctx context.Context) error {
 		return fmt.Errorf("committing the offsets of a step: %w", err)
 	}
 	if err := ctx.Err(); err != nil {
-		return err
+		return fmt.Errorf("committing a step: %w", err)
 	}
 	for _, p := range t.parts {
 		if p.claim.Swap(true) {
@@ -262,13 +262,15 @@ func (t *transaction) commit(ctx context.Context) error {
 	return t.finish()
 }
 
-// finish asks the cluster to commit. It waits for the answer even if the pipeline fails meanwhile, since the cluster would commit
+// finish asks the cluster to commit. It waits a while for the answer even if the pipeline fails meanwhile, since the cluster would commit
 // anyway, and the member would never tell what the step has set aside.
 func (t *transaction) finish() error {
 	ctx, cancel := context.WithTimeout(t.jobCtx, transactionTimeout)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, func() {
-		if !errors.As(context.Cause(t.ctx), new(failure)) {
+		if errors.As(context.Cause(t.ctx), new(failure)) {
+			time.AfterFunc(handOverLimit, cancel)
+		} else {
 			cancel()
 		}
 	})()

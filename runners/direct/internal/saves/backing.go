@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/engine/cells"
@@ -13,12 +14,13 @@ import (
 // A backing is the store as the engine sees it: the place of evicted cells. Queries read it, too, also after the attempt's end.
 type backing struct {
 	store *checkpoint.Store
+	ahead atomic.Bool // the store has evicted cells that its last checkpoint lacks
 
 	// queries is held for reading by a query while the store is open. Afterwards, they take turns.
 	queries sync.RWMutex
 	closed  bool
 	late    bool             // a query after that is under way
-	saved   bool             // the attempt has ended well, so its last checkpoint has all that the tasks had
+	saved   bool             // the attempt has ended well
 	last    *checkpoint.Last // while a query needs it
 }
 
@@ -44,12 +46,17 @@ func (b *backing) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() err
 	return b.last.Scan(start, end)
 }
 
-func (b *backing) Write(c *cells.Changes) error { return b.store.Write(c) }
+func (b *backing) Write(c *cells.Changes) error {
+	b.ahead.Store(true)
+	return b.store.Write(c)
+}
 
 func (b *backing) openLast() (err error) {
 	switch {
 	case !b.saved:
 		return ErrOver
+	case b.ahead.Load():
+		return errors.New("the run is over, and had rows on the disk that no checkpoint has; start it again, and ask that run")
 	case b.last == nil:
 		b.last, err = b.store.Last()
 	}

@@ -15,6 +15,7 @@ import (
 // A purpose says what a checkpoint is for, beside going on after a failure.
 type purpose struct {
 	savepoint string // its name, if it is one
+	stop      bool   // the run ends after it
 	last      bool   // the pipeline has come to its end
 }
 
@@ -42,7 +43,10 @@ func (d *directory) finish(x *steps.Crossing, why purpose) (err error) {
 	if err != nil {
 		return err
 	}
-	d.Steps.Durable(m.ID)
+	// Before a stop, tasks evict nothing more. So their memory and the checkpoint have all rows that queries read later.
+	if d.backing.ahead.Store(false); !why.stop {
+		d.Steps.Durable(m.ID)
+	}
 	d.newest = m
 	d.tally.durable()
 	d.home.Commits.durable(m, d.completeness(x))

@@ -63,7 +63,7 @@ func (d *directory) tailsAnew() bool {
 func (d *directory) loop(stopped bool, done <-chan struct{}) error {
 	due := time.NewTimer(d.Every)
 	defer due.Stop()
-	err := d.complete(time.Now(), purpose{}, done)
+	err := d.complete(time.Now(), purpose{stop: stopped}, done)
 	if stopped {
 		return cmp.Or(err, runners.ErrStopped)
 	}
@@ -90,7 +90,11 @@ func (d *directory) loop(stopped bool, done <-chan struct{}) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(d.take(purpose{}, done), runners.ErrStopped)
+	before := d.newest
+	if err := d.take(purpose{stop: true}, done); err != nil || d.newest == before { // the run has ended by itself meanwhile
+		return err
+	}
+	return runners.ErrStopped
 }
 
 // take takes one checkpoint, unless the run ends before all tasks are through.
@@ -271,7 +275,7 @@ func (d *directory) do(q question, done <-chan struct{}) error {
 		return nil
 	}
 	before := d.newest
-	switch err := d.take(purpose{savepoint: q.Savepoint}, done); {
+	switch err := d.take(purpose{savepoint: q.Savepoint, stop: q.Stop}, done); {
 	case err != nil:
 		q.answer <- outcome{err: err}
 		return d.tolerate(err)
@@ -338,7 +342,7 @@ func (d *driven) Do(v drive.Verb) error {
 	case phase == drive.Between && (v == drive.Begin || v == drive.Stop):
 		d.begin()
 	case phase == drive.Crossed && v == drive.Commit:
-		err := d.finish(d.crossing, purpose{})
+		err := d.finish(d.crossing, purpose{stop: d.stopping})
 		if d.stopping {
 			return cmp.Or(err, runners.ErrStopped)
 		}

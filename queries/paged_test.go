@@ -29,8 +29,9 @@ import (
 
 // A tap is a source of the changes of a table. It gives change n at time n, as far as it is open.
 type tap struct {
-	keys int
-	open atomic.Int64
+	keys  int
+	every time.Duration // between checkpoints, unless 0
+	open  atomic.Int64
 	// acknowledged, if set, is called after each checkpoint.
 	acknowledged func()
 }
@@ -102,7 +103,7 @@ func (*tapReader) Close() error                 { return nil }
 func (t *tap) publish(ctx context.Context, dir string, parallelism int, memory int64) (runners.Job, queries.Table[int, int]) {
 	var p model.Pipeline
 	table := queries.Publish(transforms.UpsertTable(transforms.Read(&p, t, model.Name("changes")), time.Hour, model.Name("table")), "rows")
-	r := direct.Runner{Parallelism: parallelism, Logger: silent, Restart: direct.NoRestart{}, Checkpoints: direct.Checkpoints{Dir: dir, Every: 20 * time.Millisecond, Memory: memory}}
+	r := direct.Runner{Parallelism: parallelism, Logger: silent, Restart: direct.NoRestart{}, Checkpoints: direct.Checkpoints{Dir: dir, Every: cmp.Or(t.every, 20*time.Millisecond), Memory: memory}}
 	return r.Start(ctx, &p), table
 }
 
@@ -289,4 +290,29 @@ func TestRanksSortAsTheirKeys(t *testing.T) {
 	})
 	// Checkpoints have ranks.
 	want(t, "a rank", fmt.Sprintf("%x", rank(nil, &mixedKey{true, "a\x00", [2]int16{-300, 0}, netip.MustParseAddr("10.0.0.1"), 256, -1})), "81016100ff00007dfed480040a00ff00ff0100008201007f")
+}
+
+// BenchmarkRowsOnTheDisk asks a table of a million changes, with memory for all rows and for some.
+func BenchmarkRowsOnTheDisk(b *testing.B) {
+	for _, memory := range []int64{1 << 30, 64 << 20} {
+		src := &tap{keys: 1_000_000, every: 5 * time.Second}
+		job, table := src.publish(b.Context(), b.TempDir(), 2, memory)
+		src.flow(b, job, table, 1_000_000)
+		for _, rows := range []int{1, 100} {
+			b.Run(fmt.Sprint(memory>>20, " MB, ", rows, " rows"), func(b *testing.B) {
+				for n := int64(0); b.Loop(); n++ {
+					var err error
+					if key := src.change(n).Key; rows == 1 {
+						_, _, err = table.Get(b.Context(), job, key)
+					} else {
+						_, err = table.From(b.Context(), job, key, rows)
+					}
+					if err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+		stop(b, job)
+	}
 }

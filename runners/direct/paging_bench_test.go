@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -38,6 +39,7 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 			{"count by fixed window", sumBy(windowing.Fixed{Size: 2 * time.Second})},
 			{"count by sliding window", sumBy(windowing.Sliding{Size: 2 * time.Second, Every: 500 * time.Millisecond})},
 			{"group by fixed window", groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: 2 * time.Second}})},
+			{"published table", func(c keyedInts) keyedInts { queries.Publish(c, "latest"); return c }},
 			{"JoinWithin", func(c keyedInts) keyedInts { // the other side has even keys, or there would be too many pairs
 				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)
 			}},

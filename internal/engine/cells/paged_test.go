@@ -99,6 +99,17 @@ func TestPagedCellsAreAMap(t *testing.T) {
 					t.Fatalf("%d in memory, want %d", c.Len(), len(want))
 				}
 			},
+			"remove all": func(t *rapid.T) {
+				if rapid.IntRange(0, 3).Draw(t, "seldom") < 3 {
+					t.Skip()
+				}
+				loaded := s.Paging.Loaded
+				c.Each(func(i cells.Entry) bool { c.Remove(i); return true })
+				if c.Forget(); s.Paging.Loaded != loaded {
+					t.Fatal("keys were read to be removed")
+				}
+				clear(want)
+			},
 			"freeze": func(t *rapid.T) {
 				if !s.Frozen {
 					s.Freeze()

@@ -65,6 +65,9 @@ func (d *Store) Warm() {
 	most := d.paging.Bytes / 4 * 3
 	if r.evicts { // what is read now may have to go again
 		most = d.paging.Bytes / 2
+		if r.rows*r.all[0].entryBytes < most { // too few elements have come since to tell that the room stays free
+			most = 0
+		}
 	}
 	for _, p := range r.all {
 		for p.stored > 0 && budget > 0 && r.bytes() < most && d.failed == nil {

@@ -142,11 +142,16 @@ func TestASlowKeyGroupStopsTheSourcesAndNotTheOthers(t *testing.T) {
 	}
 	m := w.start(nil)
 	w.until("the sources pause", func() bool { return m.about().Paused && others.Load() > 0 })
-	w.until("only one key group is behind", func() bool {
-		behind := slices.DeleteFunc(m.about().KeyGroups, func(g runners.KeyGroupReport) bool { return g.Lag == 0 })
+	// The first pause may be for a key group whose window is still small. That one ends again.
+	var r runners.Report
+	w.until("they pause while only one key group is behind", func() bool {
+		if r = m.Report(); r.Member == nil || !r.Member.Paused {
+			return false
+		}
+		behind := slices.DeleteFunc(slices.Clone(r.Member.KeyGroups), func(g runners.KeyGroupReport) bool { return g.Lag == 0 })
 		return len(behind) == 1 && behind[0].Lag > time.Second
 	})
-	if line := m.Report().String(); !strings.Contains(line, "behind, sources pause") {
+	if line := r.String(); !strings.Contains(line, "behind, sources pause") {
 		t.Errorf("the progress line is %q", line)
 	}
 }

@@ -101,7 +101,7 @@ func TestPagedCellsAreAMap(t *testing.T) {
 			},
 			"remove all": func(t *rapid.T) {
 				if rapid.IntRange(0, 3).Draw(t, "seldom") < 3 {
-					t.Skip()
+					return
 				}
 				loaded := s.Paging.Loaded
 				c.Each(func(i cells.Entry) bool { c.Remove(i); return true })

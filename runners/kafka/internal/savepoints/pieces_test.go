@@ -8,18 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/millrace/millrace/internal/blocks"
-	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/engine/cells"
-	"github.com/millrace/millrace/internal/fit"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
-	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/savepoints"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -39,23 +32,8 @@ func lookedUp(c *counter, got map[int][]int) *model.Pipeline {
 	return &p
 }
 
-// inPieces counts the entries of a state directory that are heads or pieces of side inputs. These begin with 254.
-func inPieces(t *testing.T, dir string) (n int) {
-	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
-	entries, failed := store.Scan(nil, nil)
-	for _, v := range entries {
-		if len(v) > 0 && v[0] == 254 {
-			n++
-		}
-	}
-	if err := errors.Join(failed(), store.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
+// isPiece matches the heads and pieces of side inputs. These begin with 254.
+func isPiece(_, value []byte) bool { return len(value) > 0 && value[0] == 254 }
 
 func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
 	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
@@ -63,7 +41,7 @@ func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
 	if _, err := r.Run(t.Context(), lookedUp(c, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if n := inPieces(t, dir); n != 2*(1+keys) {
+	if n := countIn(t, dir, isPiece); n != 2*(1+keys) {
 		t.Fatalf("there are %d heads and pieces", n)
 	}
 	want := map[int][]int{}
@@ -73,25 +51,7 @@ func TestKeyGroupsGetTheSideInputThatWasSavedInPieces(t *testing.T) {
 	}
 	for _, groups := range []int{1, 8, cells.DefaultKeyGroups} {
 		got := map[int][]int{}
-		p := lookedUp(c, got)
-		job, err := blocks.NewJob(p, groups)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found, err := savepoints.Find(t.Context(), dir, p, fit.Options{}, quiet)
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = found.Import(t.Context(), job, filepath.Join(t.TempDir(), "copy"), func(group int, s *keygroup.Snapshot) error {
-			task, err := job.Open(t.Context(), len(job.Plan.Stages)-1, group, stateIn(s))
-			if err != nil {
-				return err
-			}
-			return errors.Join(task.Advance(1, model.MaxTimestamp), task.Close())
-		})
-		if err := errors.Join(err, found.Check(groups), found.Close()); err != nil {
-			t.Fatal(err)
-		}
+		importAndEnd(t, dir, lookedUp(c, got), groups, 1)
 		if !maps.EqualFunc(got, want, slices.Equal) {
 			t.Errorf("in %d key groups %d elements have waited, and the first one finds %v", groups, len(got), got[0])
 		}

@@ -77,23 +77,26 @@ func grouped(c *counter, got map[int][]int) *model.Pipeline {
 	return &p
 }
 
-// inSegments counts the blocks of segments in a state directory. Their key group has its highest bit set.
-func inSegments(t *testing.T, dir string) (n int) {
+// countIn counts the entries of a state directory that match.
+func countIn(t *testing.T, dir string, matches func(key, value []byte) bool) (n int) {
 	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
-	entries := store.Entries(nil, nil)
-	for entries.Next() {
-		if key := entries.Key(); len(key) == 30 && key[20] >= 0x80 {
+	entries, failed := store.Scan(nil, nil)
+	for key, value := range entries {
+		if matches(key, value) {
 			n++
 		}
 	}
-	if err := errors.Join(entries.Close(), store.Close()); err != nil {
+	if err := errors.Join(failed(), store.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return n
 }
+
+// isSegment matches the blocks of segments. Their key group has its highest bit set.
+func isSegment(key, _ []byte) bool { return len(key) == 30 && key[20] >= 0x80 }
 
 // stateIn returns the log of the one stage that has state in a snapshot.
 func stateIn(s *keygroup.Snapshot) []byte {
@@ -107,13 +110,35 @@ func stateIn(s *keygroup.Snapshot) []byte {
 	return nil
 }
 
+// importAndEnd takes a state directory into key groups. In each, it ends a port of the last stage, which has the state.
+func importAndEnd(t *testing.T, dir string, p *model.Pipeline, groups, port int) {
+	job, err := blocks.NewJob(p, groups)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, err := savepoints.Find(t.Context(), dir, p, fit.Options{}, quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = found.Import(t.Context(), job, filepath.Join(t.TempDir(), "copy"), func(group int, s *keygroup.Snapshot) error {
+		task, err := job.Open(t.Context(), len(job.Plan.Stages)-1, group, stateIn(s))
+		if err != nil {
+			return err
+		}
+		return errors.Join(task.Advance(port, model.MaxTimestamp), task.Close())
+	})
+	if err := errors.Join(err, found.Check(groups), found.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestKeyGroupsGetTheGroupsThatWereSavedInSegments(t *testing.T) {
 	dir, c := filepath.Join(t.TempDir(), "state"), &counter{read: make(chan struct{})}
 	r := direct.Runner{Parallelism: 3, Logger: quiet, Stop: c.read, Checkpoints: direct.Checkpoints{Dir: dir, Memory: 1 << 15}}
 	if _, err := r.Run(t.Context(), grouped(c, nil)); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	if n := inSegments(t, dir); n < keys {
+	if n := countIn(t, dir, isSegment); n < keys {
 		t.Fatalf("segments have only %d blocks", n)
 	}
 	want := map[int][]int{}
@@ -122,25 +147,7 @@ func TestKeyGroupsGetTheGroupsThatWereSavedInSegments(t *testing.T) {
 	}
 	for _, groups := range []int{1, 8, cells.DefaultKeyGroups} {
 		got := map[int][]int{}
-		p := grouped(c, got)
-		job, err := blocks.NewJob(p, groups)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found, err := savepoints.Find(t.Context(), dir, p, fit.Options{}, quiet)
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = found.Import(t.Context(), job, filepath.Join(t.TempDir(), "copy"), func(group int, s *keygroup.Snapshot) error {
-			task, err := job.Open(t.Context(), 1, group, stateIn(s))
-			if err != nil {
-				return err
-			}
-			return errors.Join(task.Advance(0, model.MaxTimestamp), task.Close())
-		})
-		if err := errors.Join(err, found.Check(groups), found.Close()); err != nil {
-			t.Fatal(err)
-		}
+		importAndEnd(t, dir, grouped(c, got), groups, 0)
 		if !maps.EqualFunc(got, want, slices.Equal) {
 			t.Errorf("%d key groups have %d keys, and the first one has %v", groups, len(got), got[0])
 		}

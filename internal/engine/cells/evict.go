@@ -211,9 +211,9 @@ func (t *Table) Forget() {
 		return
 	}
 	d := p.cell.Store
-	d.next.drop(func(dst []byte, group int) []byte { return p.cell.group(dst, model.Window{}, group) }, d.lo, d.hi)
+	p.cell.drop(&d.next, model.Window{})
 	for what := range p.index {
-		d.next.drop(func(dst []byte, group int) []byte { return p.dueFrom(dst, what, group) }, d.lo, d.hi)
+		p.dropIndex(&d.next, what)
 		p.index[what].rewind()
 	}
 	p.stored, p.all = false, nil

@@ -33,7 +33,6 @@ type Rank func(dst []byte, key any) []byte
 type keyOrder struct {
 	rank    Rank
 	counts  []int64 // of the task's key groups; nil while the backing has no ranks
-	all     int64   // their sum
 	changed bool    // since the last freeze
 }
 
@@ -51,18 +50,21 @@ func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager Pag
 func (p *paged) ranked() bool { return p.order != nil && p.order.counts != nil }
 
 // Count is the number of entries of an ordered table, in memory or not.
-func (t *Table) Count() int64 {
-	if t.paged != nil && t.paged.ranked() {
-		return t.paged.order.all
+func (t *Table) Count() (n int64) {
+	if t.paged == nil || !t.paged.ranked() {
+		return int64(t.Len())
 	}
-	return int64(t.Len())
+	for _, count := range t.paged.order.counts {
+		n += count
+	}
+	return n
 }
 
 // count notes that n keys with that hash have come.
 func (p *paged) count(hash uint64, n int64) {
 	if o := p.order; p.ranked() {
 		o.counts[KeyGroup(hash, p.cell.groups)-p.cell.lo] += n
-		o.all, o.changed = o.all+n, true
+		o.changed = true
 	}
 }
 
@@ -154,16 +156,12 @@ func (p *paged) loadOrdered(open func(start, end []byte) Entries, goOn func() er
 	}
 	if len(found) == d.hi-d.lo {
 		p.order.counts, p.stored = found, true
-		for _, n := range found {
-			p.order.all += n
-		}
 		return nil
 	}
 	c := &Changes{}
 	if len(found) > 0 { // only some of the tasks that had these key groups have paged
-		for _, kind := range []int{rankKind, countKind} {
-			c.drop(func(dst []byte, group int) []byte { return p.dueFrom(dst, kind, group) }, d.lo, d.hi)
-		}
+		p.dropIndex(c, rankKind)
+		p.dropIndex(c, countKind)
 		if err := p.writeRanks(c, 1); err != nil {
 			return err
 		}

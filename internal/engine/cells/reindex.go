@@ -64,13 +64,18 @@ func (t *Table) Revise(change func(i Entry)) {
 	}
 }
 
+// dropIndex removes the task's entries of one kind from the index.
+func (p *paged) dropIndex(c *Changes, kind int) {
+	c.drop(func(dst []byte, group int) []byte { return p.dueFrom(dst, kind, group) }, p.cell.lo, p.cell.hi)
+}
+
 // rebuildIndex makes the task's part of the index anew. It reads all of the task's cells,
 // one by one. If change is not nil, it also changes and writes them.
 func (p *paged) rebuildIndex(change func(i Entry)) error {
 	d := p.cell.Store
 	c := &Changes{}
 	for what := range p.index {
-		c.drop(func(dst []byte, group int) []byte { return p.dueFrom(dst, what, group) }, d.lo, d.hi)
+		p.dropIndex(c, what)
 	}
 	seq, failed := d.paging.Backing.Scan(p.cell.group(nil, model.Window{}, d.lo), p.cell.group(nil, model.Window{}, d.hi))
 	var err error

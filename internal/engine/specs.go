@@ -1,0 +1,69 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file has what a task asks of the transforms of its stage.
+
+// A FusedSpec is the Spec of a [model.Fused] node. It makes the code that takes the node's elements.
+type FusedSpec interface {
+	// Fuse returns the Emit that takes the node's input. outs[port] are the Emits that take
+	// the output of that port.
+	Fuse(op *Op, outs [][]any) any
+}
+
+// A FuseFunc is a function that is a [FusedSpec]. Go compiles one function for each type of a generic closure,
+// and three for a method of a generic type.
+type FuseFunc func(op *Op, outs [][]any) any
+
+// Fuse implements [FusedSpec].
+func (f FuseFunc) Fuse(op *Op, outs [][]any) any { return f(op, outs) }
+
+// An ExchangeSpec is the Spec of a [model.Exchange] node.
+type ExchangeSpec interface {
+	// Sender returns the Emit that takes the input of a port, in the upstream stage. It
+	// registers with op what must be flushed before a watermark passes.
+	Sender(op *Op, port int) any
+	// Receiver returns the operator that takes the batches, in the downstream stage.
+	Receiver(op *Op, outs [][]any) Receiver
+	// Batch returns a nil batch of the type that the senders of node n make for a port.
+	Batch(n *model.Node, port int) any
+}
+
+// A SourceSpec is the Spec of a [model.Source] node.
+type SourceSpec interface {
+	Bounded() bool
+	Lockstep() bool
+	// Reads returns the source, to ask which optional interfaces it has.
+	Reads() any
+	Splits(ctx context.Context, hint int) ([]Split, error)
+	// Head returns the SourceHead that opens the splits of one task.
+	Head(op *Op, outs [][]any) SourceHead
+}
+
+// A Receiver is the operator at the head of a stage that an exchange feeds.
+//
+// What it remembers must be in cells, or be made anew from them when it is a [restorer]. Whatever
+// else it keeps is gone after a restart. Before it changes what is kept of an entry, it calls
+// [cells.Table.Touch].
+type Receiver interface {
+	// Receive processes a batch that a sender of the same spec made for port. The
+	// batch may be reused afterwards.
+	Receive(port int, batch any)
+	// Advance raises the watermark of a port. If all ports share one, that is port 0.
+	Advance(port int, watermark model.Timestamp)
+	// AdvanceProcessingTime raises the processing time to now.
+	AdvanceProcessingTime(now model.Timestamp)
+	// NextProcessingTime is when the receiver next wants to be told the processing time.
+	// MaxTimestamp means never.
+	NextProcessingTime() model.Timestamp
+	// NextWatermark is the lowest watermark at which the receiver has something to do, if no
+	// more elements come. MaxTimestamp means that nothing is left before the end of time.
+	NextWatermark() model.Timestamp
+	// Hold is a lower bound on the timestamps of the elements that the receiver will still
+	// emit for the input it has taken. It is MaxTimestamp if there are none.
+	Hold() model.Timestamp
+}

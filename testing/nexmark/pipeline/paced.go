@@ -82,16 +82,33 @@ type pacedReader struct {
 }
 
 func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Event, model.Timestamp)) (source.Status, error) {
+	due := r.due()
+	n := min(due, limit)
+	status, err := r.Reader.Read(ctx, n, emit)
+	return r.took(n, due, status), err
+}
+
+// Fill implements [source.Filler], as the reader of [Events] does.
+func (r *pacedReader) Fill(ctx context.Context, vs []nexmark.Event, times []model.Timestamp) (int, source.Status, error) {
+	due := r.due()
+	room := min(due, len(vs))
+	n, status, err := r.Reader.(source.Filler[nexmark.Event]).Fill(ctx, vs[:room], times[:room])
+	return n, r.took(n, due, status), err
+}
+
+// due returns how many of the reader's events are due.
+func (r *pacedReader) due() int {
 	r.reached = r.schedule.reached()
 	end := min(r.schedule.events, (r.reached+1)*nexmark.EventsPerMilli)
-	due := max(0, (end-r.next+r.step-1)/r.step)
-	n := min(due, int64(limit))
-	status, err := r.Reader.Read(ctx, int(n), emit)
-	r.next += n * r.step
-	if n == due && !status.Done {
+	return int(max(0, (end-r.next+r.step-1)/r.step))
+}
+
+// took notes that n events were read. If those were all that are due, the reader waits.
+func (r *pacedReader) took(n, due int, status source.Status) source.Status {
+	if r.next += int64(n) * r.step; n == due && !status.Done {
 		status.ResumeAfter = pollEvery
 	}
-	return status, err
+	return status
 }
 
 // Watermark does not run ahead of the schedule. A real source does not know the time of its next event either.

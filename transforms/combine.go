@@ -101,7 +101,11 @@ func CombineGlobally[T, A, O any](c model.PCollection[T], by func() model.Combin
 func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
 	late, opts := model.PartLate(opts)
 	inScope(c, kind, opts, func() {
-		keyed := mapKind(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, nil)
+		keyed := mapRuns(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, func(vs []T, kvs []model.KV[struct{}, T]) {
+			for i := range kvs[:len(vs)] {
+				kvs[i].Value = vs[i]
+			}
+		}, nil)
 		var dropped model.LateData[model.KV[struct{}, T]]
 		out = Values(combine(keyed, "CombinePerKey", by, droppedTo(&dropped, late)))
 		if !giveLate(c, &dropped, late, func(kv model.KV[struct{}, T]) T { return kv.Value }) {
@@ -244,7 +248,11 @@ func firstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 
 // keyedByItself makes each element a key, and combines equal ones.
 func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() model.Combiner[struct{}, A, O], late []model.Option) model.PCollection[model.KV[T, O]] {
-	keyed := mapKind(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, nil)
+	keyed := mapRuns(c, "Key", func(v T) model.KV[T, struct{}] { return model.KV[T, struct{}]{Key: v} }, func(vs []T, kvs []model.KV[T, struct{}]) {
+		for i := range kvs[:len(vs)] {
+			kvs[i].Key = vs[i]
+		}
+	}, nil)
 	var dropped model.LateData[model.KV[T, struct{}]]
 	out := combine(keyed, "CombinePerKey", by, droppedTo(&dropped, late))
 	if !giveLate(c, &dropped, late, func(kv model.KV[T, struct{}]) T { return kv.Key }) {

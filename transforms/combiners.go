@@ -26,6 +26,9 @@ func (counting[V]) Add(a int64, _ V) int64 { return a + 1 }
 func (counting[V]) Merge(a, b int64) int64 { return a + b }
 func (counting[V]) Result(a int64) int64   { return a }
 
+// OnlyCounts implements [engine.Counter].
+func (counting[V]) OnlyCounts() {}
+
 // Subtract implements [model.Inverter].
 func (counting[V]) Subtract(a int64, _ V) int64 { return a - 1 }
 
@@ -173,7 +176,7 @@ func (top[T]) New() []T { return nil }
 
 func (t top[T]) Add(a []T, v T) []T {
 	last := len(a) - 1
-	if len(a) == t.n && t.compare(v, a[last]) <= 0 && t.compare(v, a[0]) <= 0 {
+	if len(a) == t.n && t.compare(v, a[last]) <= 0 && (last == 0 || t.compare(v, a[0]) <= 0) {
 		return a // one of these two is the smallest, in a heap as well
 	}
 	if last > 0 {

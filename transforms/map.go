@@ -19,6 +19,11 @@ func Map[T, U any](c model.PCollection[T], fn func(T) U, opts ...model.Option) m
 }
 
 func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts []model.Option) model.PCollection[U] {
+	return mapRuns(c, kind, fn, nil, opts)
+}
+
+// mapRuns is mapKind for a function of the library that cannot panic. All, if not nil, does for a run what fn does for each element, without a call for each.
+func mapRuns[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
 	return fused(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
 		var run engine.Elements
@@ -29,9 +34,13 @@ func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts [
 			}
 			vs, us := in.Values.([]T)[:len(in.Times)], results[:len(in.Times)]
 			op.EnterRun(in)
-			for i := range vs {
-				in.At = i
-				us[i] = fn(vs[i])
+			if all != nil {
+				all(vs, us)
+			} else {
+				for i := range vs {
+					in.At = i
+					us[i] = fn(vs[i])
+				}
 			}
 			if run.Meta, run.Times = in.Meta, in.Times; !op.EmitRun(&run) {
 				for i := range us {

@@ -102,6 +102,11 @@ var runScenarios = map[string]struct {
 	"sessions, which have no slices": {writes: true, build: func(x *runTrial, c trialNumbers) {
 		writeTrial(x, trialSums(c, 301, model.WindowingStrategy{Windows: windowing.Sessions{Gap: 400 * time.Millisecond}}))
 	}},
+	"a global combine, and a global count": {anyOrder: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+		windows := transforms.Window(c, trialSeconds)
+		writeTrial(x, transforms.CombineGlobally(windows, func() model.Combiner[int, int, int] { return trialResults{func(int) {}} }))
+		writeTrial(x, transforms.Map(transforms.CombineGlobally(windows, transforms.Counting), func(n int64) int { return int(n) }))
+	}},
 	"a join by time": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
 		keyed := transforms.KeyBy(c, func(i int) int { return i % 100 })
 		writeTrial(x, transforms.JoinWithin(keyed, keyed, transforms.Within{After: 250 * time.Millisecond}, func(_, a, b int) [2]int { return [2]int{a, b} }))
@@ -213,6 +218,9 @@ var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)
 	},
 	"Reduce": func(x *runTrial, c trialNumbers, check func(int)) {
 		transforms.Reduce(transforms.KeyBy(c, func(int) int { return 7 }), func(a, b int) int { check(a); check(b); return b })
+	},
+	"a global combine": func(x *runTrial, c trialNumbers, check func(int)) {
+		transforms.CombineGlobally(c, transforms.Top(1, func(a, b int) int { check(a); return cmp.Compare(a, b) }))
 	},
 	"the result of a combiner": func(x *runTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.CombinePerKey(transforms.KeyBy(c, func(i int) int { return i }), func() model.Combiner[int, int, int] { return trialResults{check} }))

@@ -14,7 +14,8 @@ type assigner struct {
 	carried bool
 	slicing model.SlicingWindowFn // nil if not sliced
 	fn      model.WindowFn
-	last    slice // of the last element
+	gap     model.Timestamp // of sessions, unless elements carry their window
+	last    slice           // of the last element
 	recent  [recentSlices]slice
 	of      *model.Windowing
 	scratch []model.Window
@@ -37,6 +38,9 @@ func newAssigner(w *model.Windowing) *assigner {
 	}
 	if !a.carried {
 		a.slicing = slicing(w)
+		if _, ok := a.fn.(windowing.Sessions); ok && !keepsByWindow(w) { // a lift needs stretches with one window
+			a.gap = a.fn.AssignWindows(nil, 0)[0].End
+		}
 	}
 	return a
 }
@@ -75,12 +79,19 @@ func (a *assigner) one(m *model.Meta) (w model.Window, ok bool) {
 			a.last = a.slice(m.Timestamp)
 		}
 		return a.last.Window, !a.last.outside
+	case a.gap > 0:
+		return model.Window{Start: m.Timestamp, End: m.Timestamp + a.gap}, a.fits(m.Timestamp)
 	}
 	return model.Window{}, false
 }
 
-// stretch is one for element i of a run. The elements from i up to end have the same window or slice. End is i if
-// one is not ok. It enters the run for op.
+// fits reports whether the window of a session that begins at t is within the ends of time.
+func (a *assigner) fits(t model.Timestamp) bool {
+	return model.MinTimestamp < t && t < model.MaxTimestamp-a.gap
+}
+
+// stretch is one for element i of a run. The elements from i up to end have the same window or slice, or each has the
+// gap of a session. End is i if one is not ok. It enters the run for op.
 func (a *assigner) stretch(op *Op, e *Elements, i int) (w model.Window, end int) {
 	w, ok := a.one(op.EnterAt(e, i))
 	switch {
@@ -88,6 +99,10 @@ func (a *assigner) stretch(op *Op, e *Elements, i int) (w model.Window, end int)
 		return w, i
 	case a.carried:
 		return w, len(e.Times)
+	case a.gap > 0:
+		for end = i + 1; end < len(e.Times) && a.fits(e.Times[end]); end++ {
+		}
+		return w, end
 	}
 	for end = i + 1; end < len(e.Times) && w.Contains(e.Times[end]); end++ {
 	}

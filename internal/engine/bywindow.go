@@ -46,6 +46,7 @@ type byWindow struct {
 	firing          firing
 	run             *paneRun // nil until a window fires in runs
 	walk            windowWalk
+	lookout         lookout
 }
 
 // A lateRow is a record that comes after the end of its slice, or one that is measured.
@@ -430,7 +431,11 @@ func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total, share
 		return !g.op.Failed()
 	}
 	if order != nil {
-		order.each(fire)
+		for _, i := range order.inOrder() {
+			if !fire(i) {
+				break
+			}
+		}
 	} else {
 		t.Each(fire)
 	}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
@@ -35,28 +36,32 @@ func (g *byWindow) fireRuns(w model.Window, pane model.Pane, t *cells.Table, ord
 	for i := range r.out.Times {
 		r.out.Times[i] = g.meta.Timestamp
 	}
-	flush := func() {
-		g.firing = firing{t.Keys, r.entries[0]}
-		g.op.Counts.Panes += int64(len(r.entries))
+	fire := func(entries []cells.Entry) {
+		g.firing = firing{t.Keys, entries[0]}
+		g.op.Counts.Panes += int64(len(entries))
 		g.op.Enter(&g.meta, &g.firing)
-		r.out.Times = r.out.Times[:len(r.entries)]
-		g.acc.out.fireRun(&r.out, &g.firing, accs, r.entries)
-		r.entries = r.entries[:0]
-	}
-	gather := func(i cells.Entry) bool {
-		if r.entries = append(r.entries, i); len(r.entries) < RunLength {
-			return true
-		}
-		flush()
-		return !g.op.Failed()
+		r.out.Times = r.out.Times[:len(entries)]
+		g.acc.out.fireRun(&r.out, &g.firing, accs, entries)
 	}
 	if order != nil {
-		order.each(gather)
-	} else {
-		t.Each(gather)
+		for entries := range slices.Chunk(order.inOrder(), RunLength) {
+			if fire(entries); g.op.Failed() {
+				return
+			}
+		}
+		return
 	}
-	if len(r.entries) > 0 {
-		flush()
+	entries := r.entries[:0]
+	t.Each(func(i cells.Entry) bool {
+		if entries = append(entries, i); len(entries) < RunLength {
+			return true
+		}
+		fire(entries)
+		entries = entries[:0]
+		return !g.op.Failed()
+	})
+	if len(entries) > 0 {
+		fire(entries)
 	}
 }
 

@@ -190,6 +190,9 @@ func byWindowRows[K comparable, A, P any](add func(into *A, part *P), drop dropp
 			if g.op.Failed() {
 				return
 			}
+			if i%aheadKeys == 0 {
+				g.lookAhead(batch, i)
+			}
 			r := &rows[i]
 			g.op.enterRow(r.Window, r)
 			t := g.slot(r.Window, r.N)
@@ -229,6 +232,9 @@ func panedRows[K comparable, A, P any](add, remove func(into *A, part *P), drop 
 			}
 			if g.op.Failed() {
 				return
+			}
+			if i%aheadKeys == 0 {
+				g.lookAhead(batch, i)
 			}
 			r := &b.Rows[i]
 			g.op.enterRow(r.Window, r)

@@ -30,7 +30,7 @@ type keyedElement interface{ told() (key, part any) }
 // Records is a batch. It belongs to one task at a time: the sender's until it is
 // sent, the receiver's until it is back in the pool.
 type Records[R any] struct {
-	Rows    []R
+	Rows    []R     // first, for a lookout
 	Updates Updates // among Rows
 }
 

@@ -115,13 +115,8 @@ func (e *keyedEdge[K, V]) receive(batch any) {
 			return
 		}
 		if i%aheadKeys == 0 && g.looksAhead() {
-			g.ahead = g.ahead[:0]
-			for j := i; j < min(i+aheadKeys, len(rows)); j++ {
-				if k, found := keys.Find(rows[j].Hash, &rows[j].Key); found {
-					g.ahead = append(g.ahead, k)
-				}
-			}
-			g.lookAhead(g.ahead)
+			g.lookout.readRows(batch, i)
+			g.lookAhead(g.lookout.readKeys(g.keys))
 		}
 		r := &rows[i]
 		g.call.meta = r.Meta

@@ -5,22 +5,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// With many keys, most of the time goes by while the processor waits for memory: for the windows of a
-// key, their cells and their timers, one after the other. It can wait for many keys at once, if their
-// reads do not depend on each other. So this file reads what some keys need just before they need it.
-
-const (
-	// aheadKeys is how many keys are looked at together.
-	aheadKeys = 16
-	// cachedKeys is up to how many keys the processor's caches probably have anyway.
-	cachedKeys = 1 << 14
-)
+// This file is how a DoFn with state looks ahead (ahead.go): for the windows of a key, their cells and their timers.
 
 // looksAhead reports whether lookAhead saves time.
 func (g *keyedOp) looksAhead() bool { return g.keys.Len() > cachedKeys }
 
-// lookAhead reads what is needed soon of some keys. It changes nothing. Each loop reads what the one before has
-// found. Seen gets the sum of all, so that the compiler leaves no read out.
+// lookAhead reads what is needed soon of some keys.
 func (g *keyedOp) lookAhead(keys []cells.Entry) {
 	seen := g.keys.LookAhead(keys)
 	var room [aheadKeys]*keyedWindow
@@ -45,7 +35,7 @@ func (g *keyedOp) lookAhead(keys []cells.Entry) {
 			}
 		}
 	}
-	g.seen = seen
+	g.lookout.seen = seen
 }
 
 // lookAheadOf looks at the keys that are due next. Most of them are near the top of the heap, or were unpacked last.

@@ -42,8 +42,8 @@ type keyedOp struct {
 	free   [][]cellhost.Slot // for reuse, by cell
 	rests  []*keyedRest      // for reuse
 
-	ahead []cells.Entry // keys that are probably needed soon
-	seen  int           // see lookAhead
+	ahead   []cells.Entry // keys that are probably needed soon
+	lookout lookout
 }
 
 // A keyedWindow has what is kept for a key and window. It is small, since many pipelines

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
@@ -22,6 +24,10 @@ type lift[K comparable, V, A any] struct {
 	current *liftWindow[K, A]
 	held    int
 	free    []*liftWindow[K, A]
+
+	// counted makes the accumulator of so many values, if the combiner only counts. Then nothing is added to accumulators.
+	counted func(n int64) A
+	oneKey  bool // all keys are equal, as in a global combine
 }
 
 // A folder is the part of a [model.Combiner] that a lift needs.
@@ -29,6 +35,9 @@ type folder[V, A any] interface {
 	New() A
 	Add(A, V) A
 }
+
+// A Counter is a [model.Combiner] whose accumulator, an int64, is the number of its values. A lift counts them anyway.
+type Counter interface{ OnlyCounts() }
 
 type liftWindow[K comparable, A any] struct {
 	window model.Window
@@ -52,6 +61,10 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 	}
 	l := &lift[K, V, A]{op: op, out: newOutlet[Record[K, A]](op, port), hash: s.Hash, by: s.Combiner}
 	l.out.link.before = l.release
+	if _, ok := s.Combiner.(Counter); ok {
+		l.counted, _ = any(itself).(func(int64) A)
+	}
+	l.oneKey = reflect.TypeFor[K]().Size() == 0
 	assign := newAssigner(windowingOf(op.Node))
 	take := func(m *model.Meta, kv *model.KV[K, V]) {
 		op.Enter(m, kv)
@@ -68,6 +81,8 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 			l.fold(w, kv)
 		}
 	}
+	var hashes [RunLength]uint64
+	var entries [RunLength]cells.Entry
 	op.OnRun(func(in *Elements) {
 		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
 		for i := 0; i < len(kvs); {
@@ -78,28 +93,55 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 				}
 				continue
 			}
-			c := l.current
-			if c == nil || c.window != w {
-				c = l.switchTo(w)
-			}
-			for hash, by := l.hash, l.by; i < end && l.held < liftLimit; i++ { // fold, without its checks of the window
-				in.At = i
-				kv := &kvs[i]
-				j, fresh := c.keys.Place(hash(&kv.Key), &kv.Key)
-				if fresh {
-					l.held++
-					c.folded = append(c.folded, lifted[A]{acc: by.New()})
+			if c := l.current; l.oneKey && c != nil && c.window == w && len(c.folded) > 0 {
+				acc, by := c.folded[0].acc, l.by
+				for k := i; k < end; k++ {
+					in.At = k
+					acc = by.Add(acc, kvs[k].Value)
 				}
-				v := &c.folded[j]
-				v.n++
-				v.acc = by.Add(v.acc, kv.Value)
+				c.folded[0].acc = acc
+				c.folded[0].n += int64(end - i)
+			} else {
+				l.foldRun(w, in, kvs[i:end], hashes[:end-i], entries[:end-i])
 			}
-			if l.held >= liftLimit {
-				l.release(model.MaxTimestamp)
-			}
+			i = end
 		}
 	})
 	return Emit[model.KV[K, V]](take)
+}
+
+func itself(n int64) int64 { return n }
+
+// foldRun is fold for elements of one window that are on time. They begin at in.At. Each loop is short, so the processor works on several elements at once.
+func (l *lift[K, V, A]) foldRun(w model.Window, in *Elements, kvs []model.KV[K, V], hashes []uint64, entries []cells.Entry) {
+	c, first := l.current, in.At
+	if c == nil || c.window != w {
+		c = l.switchTo(w)
+	}
+	for i := range kvs {
+		in.At = first + i
+		hashes[i] = l.hash(&kvs[i].Key)
+	}
+	cells.Guess(&c.keys, hashes, entries)
+	for i, j := range entries {
+		kv := &kvs[i]
+		if int(j) >= len(c.folded) || *c.keys.At(j) != kv.Key {
+			in.At = first + i
+			fresh := false
+			if j, fresh = c.keys.Place(hashes[i], &kv.Key); fresh {
+				l.held++
+				c.folded = append(c.folded, lifted[A]{acc: l.by.New()})
+			}
+		}
+		v := &c.folded[j]
+		if v.n++; l.counted == nil {
+			in.At = first + i
+			v.acc = l.by.Add(v.acc, kv.Value)
+		}
+	}
+	if l.held >= liftLimit {
+		l.release(model.MaxTimestamp)
+	}
 }
 
 func (l *lift[K, V, A]) fold(w model.Window, kv *model.KV[K, V]) {
@@ -162,7 +204,11 @@ func (l *lift[K, V, A]) release(watermark model.Timestamp) {
 		}
 		for i := range o.folded {
 			hash, v := o.keys.Hash(cells.Entry(i)), &o.folded[i]
-			*l.out.rowFor(l.out.link.taskOf(hash)) = Record[K, A]{Hash: hash, Key: *o.keys.At(cells.Entry(i)), Window: o.window, N: v.n, Part: v.acc}
+			if l.counted != nil {
+				v.acc = l.counted(v.n)
+			}
+			r := l.out.rowFor(l.out.link.taskOf(hash))
+			r.Hash, r.Key, r.Window, r.N, r.Part = hash, *o.keys.At(cells.Entry(i)), o.window, v.n, v.acc
 		}
 		l.held -= len(o.folded)
 		clear(o.folded)
@@ -175,57 +221,4 @@ func (l *lift[K, V, A]) release(watermark model.Timestamp) {
 	clear(l.open[len(kept):])
 	l.open = kept
 	l.current = nil
-}
-
-// newDirect returns the sender that sends each element as it is.
-//
-//go:noinline
-func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Emit[model.KV[K, V]] {
-	out, assign := newOutlet[Record[K, V]](op, port), newAssigner(windowingOf(op.Node))
-	take := func(m *model.Meta, kv *model.KV[K, V]) {
-		hash := hashOf(&kv.Key)
-		task, n := out.link.taskOf(hash), int64(1)
-		if m.Pane.Retraction {
-			n = -1
-		}
-		if w, ok := assign.one(m); ok {
-			*out.rowFor(task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
-			if op.InUpdate() {
-				b := out.batches[task]
-				b.Updates.add(len(b.Rows), op)
-			}
-			return
-		}
-		op.Enter(m, kv)
-		ws, err := assign.assign(op, m)
-		if err != nil {
-			op.Fail(m, *kv, err)
-			return
-		}
-		for _, w := range ws {
-			*out.rowFor(task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
-			if op.InUpdate() {
-				b := out.batches[task]
-				b.Updates.add(len(b.Rows), op)
-			}
-		}
-	}
-	op.OnRun(func(in *Elements) {
-		kvs := in.Values.([]model.KV[K, V])[:len(in.Times)]
-		for i := 0; i < len(kvs); {
-			w, end := assign.stretch(op, in, i)
-			if end == i {
-				take(in.MetaOf(i), &kvs[i])
-				i++
-			}
-			for ; i < end; i++ {
-				in.At = i
-				kv := &kvs[i]
-				hash := hashOf(&kv.Key)
-				r := out.rowFor(out.link.taskOf(hash))
-				r.Hash, r.Key, r.Window, r.N, r.At, r.Part = hash, kv.Key, w, 1, in.Times[i], kv.Value
-			}
-		}
-	})
-	return take
 }

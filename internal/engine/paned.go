@@ -53,6 +53,7 @@ type paned struct {
 	compares   bool // panes can be compared, by their encodings
 	saying     cells.Value
 	encoded    [2][]byte // scratch
+	lookout    lookout
 }
 
 func newPaned(op *Op, w *model.Windowing, trigger model.Trigger, acc accumulate, ports ...intake) *paned {

@@ -26,6 +26,7 @@ type total struct {
 	order  []*totalSlice // of the last window; some may have been taken out since
 
 	former []*totalSlice // scratch
+	listed []cells.Entry // scratch
 	spare  []cells.Entry // the entries of the slice that was taken out last
 	seen   []uint64      // scratch: a bit for each entry of table
 }
@@ -174,13 +175,13 @@ func (t *total) lend() *cells.Table {
 	return cells.OpenTable(nil, cells.Declaration{}, t.table.Keys, t.copies)
 }
 
-// each visits the entries in the order in which the window's slices have their keys first, until visit returns false.
+// inOrder returns the entries in the order in which the window's slices have their keys first. They are valid until the next call.
 // Merged slices have that order, too. It may show downstream, as in the ties of Top.
-func (t *total) each(visit func(j cells.Entry) bool) {
+func (t *total) inOrder() []cells.Entry {
 	words := (len(t.shares) + 63) / 64
 	t.seen = slices.Grow(t.seen[:0], words)[:words]
 	clear(t.seen)
-	seen, left := t.seen, t.table.Len()
+	seen, all := t.seen, t.listed[:0]
 	for _, s := range t.order {
 		for _, j := range s.entries {
 			bit := uint64(1) << (j % 64)
@@ -188,9 +189,11 @@ func (t *total) each(visit func(j cells.Entry) bool) {
 				continue
 			}
 			seen[j/64] |= bit
-			if left--; !visit(j) || left == 0 {
-				return
+			if all = append(all, j); len(all) == t.table.Len() {
+				break
 			}
 		}
 	}
+	t.listed = all
+	return all
 }

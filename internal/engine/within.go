@@ -164,6 +164,15 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 	own, other := &j.sides[side], &j.sides[1-side]
 	var r *Record[K, T]
 	near := func(e *stamped[U]) { pair(max(r.At, e.At), &r.Key, &r.Part, &e.Value) }
+	own.readRuns = func(values cells.Values, entries []cells.Entry) (seen int) {
+		lists := values.(*cells.Slab[stampedList[T]])
+		for _, k := range entries {
+			if runs := lists.At(k).Runs; len(runs) > 0 && len(runs[0]) > 0 {
+				seen += int(runs[0][0].At)
+			}
+		}
+		return seen
+	}
 	return func(batch any) {
 		rows := batch.(*Records[Record[K, T]]).Rows
 		for i := range rows {
@@ -171,16 +180,17 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 				return
 			}
 			r = &rows[i]
+			from, to := r.At.Add(-other.reach), r.At.Add(own.reach)
+			if i%aheadKeys == 0 {
+				j.lookout.readRows(batch, i)
+				other.lookAhead(&j.lookout, from, to)
+				own.lookAhead(&j.lookout, r.At, r.At)
+			}
 			if r.At < j.watermark {
-				j.op.Counts.Dropped++
-				j.op.noteDroppedRow(r, j.watermark)
-				if drop != nil {
-					drop(r, model.GlobalWindow, j.watermark, model.TooLate)
-				}
+				j.dropLate(r, drop)
 				continue
 			}
 			j.op.Counts.OnTime++
-			from, to := r.At.Add(-other.reach), r.At.Add(own.reach)
 			for l := range other.lengths {
 				for _, t := range other.lengths[l].since(from) {
 					if t.Window().Start > to {
@@ -220,6 +230,7 @@ type within struct {
 	watermark model.Timestamp
 	sides     [2]withinSide
 	rows      [2]func(batch any) // by port
+	lookout   lookout
 }
 
 // leastSlice is the length of the shortest slices. If they were shorter, there would be too many of them.
@@ -236,6 +247,8 @@ type withinSide struct {
 	// elements, as in a file, or if a former version of the pipeline had them.
 	lengths []slicesOfLength
 	last    *cells.Table // the slice that was used last, or nil
+	// readRuns looks ahead at the first runs of some lists of a slice.
+	readRuns func(lists cells.Values, entries []cells.Entry) (seen int)
 }
 
 // A slicesOfLength has the slices of one length, in order.
@@ -351,6 +364,15 @@ func (j *within) Receive(port int, batch any) {
 	j.rows[port](batch)
 	j.relieve() // elements that are not kept have read keys, too
 	j.op.warm()
+}
+
+// dropLate drops a row that is behind the watermark.
+func (j *within) dropLate(row any, drop droppedOutlet) {
+	j.op.Counts.Dropped++
+	j.op.noteDroppedRow(row, j.watermark)
+	if drop != nil {
+		drop(row, model.GlobalWindow, j.watermark, model.TooLate)
+	}
 }
 
 // relieve evicts what does not fit into memory. It is called between elements.

@@ -68,6 +68,8 @@ func sameHash[I int | int8 | int16 | int32 | uint | uint8 | uint16 | uint32 | ui
 	}
 	if got, want := must(coder.ForKey[I]()).Hash(&k), must(coder.ForKey[int64]()).Hash(&n); got != want {
 		t.Errorf("%T(%d): %x, but of an int64 %x", k, k, got, want)
+	} else if got := must(coder.HashOf[I]())(&k); got != want {
+		t.Errorf("%T(%d): HashOf gives %x, but Hash %x", k, k, got, want)
 	}
 }
 

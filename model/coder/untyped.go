@@ -153,6 +153,13 @@ func hashScalar(kind reflect.Kind, p unsafe.Pointer) (uint64, bool) {
 
 func hash64(p unsafe.Pointer) uint64 { return mix(*(*uint64)(p)) }
 
+// always is not inlined, since Go would copy the closure into its generic caller.
+//
+//go:noinline
+func always(hash uint64) func(unsafe.Pointer) uint64 {
+	return func(unsafe.Pointer) uint64 { return hash }
+}
+
 func hashString(p unsafe.Pointer) uint64 {
 	s := *(*string)(p)
 	return digest(unsafe.Slice(unsafe.StringData(s), len(s)))
@@ -169,14 +176,14 @@ func HashOf[K any]() (func(*K) uint64, error) {
 	hash := u.hash
 	switch k := u.typ.Kind(); {
 	case u.typ.Size() == 0: // all keys are equal
-		same := u.hash(unsafe.Pointer(new(K)))
-		return func(*K) uint64 { return same }, nil
-	case k == reflect.Int64 || k == reflect.Uint64:
+		hash = always(u.hash(unsafe.Pointer(new(K))))
+	case u.typ.Size() == 8 && (k == reflect.Int64 || k == reflect.Uint64 || k == reflect.Int || k == reflect.Uint):
 		hash = hash64
 	case k == reflect.String:
 		hash = hashString
 	}
-	return func(k *K) uint64 { return hash(unsafe.Pointer(k)) }, nil
+	// Both functions take one pointer. A closure between them would be compiled for each K, and double the calls.
+	return *(*func(*K) uint64)(unsafe.Pointer(&hash)), nil
 }
 
 // An UntypedMigration decodes values that were encoded under other schemas.

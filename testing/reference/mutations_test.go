@@ -85,12 +85,12 @@ var mutations = []mutation{
 		"	if b != nil {\n		l.send(task, model.MinTimestamp, false)\n	}\n", ""}}},
 	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n				g.awaitRest(k)", "if false {\n				g.awaitRest(k)"}}},
 	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * len(b.Rows)", "limit = l.room()"}}},
-	{"a retraction counts as an element", []change{{lift, "n = -1", "n = 1"}}},
+	{"a retraction counts as an element", []change{{"internal/engine/direct.go", "n = -1", "n = 1"}}},
 
 	// Bugs in folding before the exchange.
 	{"the lift folds late elements, too", []change{{lift, "if w.End <= l.op.task.late {", "if false {"}}},
 	{"the lift keeps what ends right at the watermark", []change{{lift, "if o.window.End > watermark {", "if o.window.End >= watermark {"}}},
-	{"the lift counts what it folds as one element", []change{{lift, "N: v.n,", "N: 1,"}}},
+	{"the lift counts what it folds as one element", []change{{lift, "o.window, v.n, v.acc", "o.window, 1, v.acc"}}},
 
 	// Bugs in windows that keys share.
 	{"by window: what comes right at the end is on time", []change{

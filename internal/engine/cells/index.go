@@ -31,8 +31,8 @@ type Keys interface {
 // Up to indexScan keys are found by scanning, so that a million windows of a few keys
 // each cost no hash table.
 type Index[K comparable] struct {
+	keys []K // first, for ReadKeys
 	s    slots
-	keys []K
 	next *K // scratch
 }
 

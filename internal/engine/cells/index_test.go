@@ -1,6 +1,7 @@
 package cells
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -99,6 +100,14 @@ func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, key
 			t.Fatalf("Find(%d) is %d, %t; want %d, %t", k, got, found, i, ok)
 		}
 	}
+	guesses := make([]Entry, keys)
+	var hashes []uint64
+	for k := range keys {
+		hashes = append(hashes, hash.of(k))
+	}
+	if Guess(index, hashes, guesses); slices.ContainsFunc(guesses, func(i Entry) bool { return i != 0 && !index.s.has(i) }) {
+		t.Fatalf("Guess gives %v, of %v", guesses, want.entries)
+	}
 	table := Table{Keys: index}
 	var order []Entry
 	table.Each(func(i Entry) bool {
@@ -107,6 +116,30 @@ func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, key
 	})
 	if !slices.IsSorted(order) || len(order) != len(want.entries) {
 		t.Fatalf("Each visits %v, of %v", order, want.entries)
+	}
+}
+
+// Wrong guesses would only cost time, so no other test would notice them.
+func TestMostGuessesAreRight(t *testing.T) {
+	const keys = 1000 // the table is almost as full as it gets
+	hash, random := make([]uint64, keys), rand.New(rand.NewPCG(1, 2))
+	var index Index[int]
+	for k := range keys {
+		hash[k] = random.Uint64()
+		index.Place(hash[k], &k)
+	}
+	guesses, right := make([]Entry, keys), 0
+	Guess(&index, hash, guesses)
+	for k, i := range guesses {
+		if *index.At(i) == k {
+			right++
+		}
+	}
+	if right < keys*9/10 {
+		t.Errorf("%d of %d are right", right, keys)
+	}
+	if seen := ReadKeys(&index, []Entry{3, 4}); seen != 7 {
+		t.Errorf("ReadKeys saw %d of the keys 3 and 4", seen)
 	}
 }
 

@@ -13,7 +13,7 @@ type Values interface {
 // A Slab keeps an A for each number. It is a [Values] if the numbers are those of
 // entries; an operator may also use numbers of its own.
 type Slab[A any] struct {
-	at []A
+	at []A // first, for ReadSlab
 	f  *Fold[A]
 }
 

@@ -56,25 +56,6 @@ func (t *Table) Window() model.Window { return t.window }
 // Has reports whether there is an entry with that number in memory.
 func (t *Table) Has(i Entry) bool { return t.Keys.slots().has(i) }
 
-// LookAhead reads what the table needs of some entries when they change or are removed. So the processor has it in
-// its caches then. The sum of what it reads means nothing.
-func (t *Table) LookAhead(entries []Entry) (seen int) {
-	s := t.Keys.slots()
-	if s.table == nil {
-		return 0
-	}
-	mask := uint64(len(s.table) - 1)
-	for _, i := range entries {
-		seen += int(s.table[s.hashes[i]&mask])
-	}
-	if p := t.paged; p != nil {
-		for _, i := range entries {
-			seen += int(t.marks[i]) + int(p.indexed[EventTime].at(i)) + int(p.sizes[i])
-		}
-	}
-	return seen
-}
-
 // Each visits the entries in memory, in the order of their numbers, until visit returns
 // false. Visit may remove the entry that it gets.
 func (t *Table) Each(visit func(i Entry) bool) {

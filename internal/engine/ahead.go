@@ -1,0 +1,96 @@
+package engine
+
+import (
+	"reflect"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/peek"
+	"github.com/millrace/millrace/model"
+)
+
+// With many keys, most of the time goes by while the processor waits for memory: for a row that another core has written, for
+// the place of its key, and for what the key has, one after the other. It can wait for many rows at once, if their reads do not depend on each
+// other. So an operator reads what some rows need just before they need it. Each of its loops reads what the one before has found.
+//
+// The invariant: looking ahead changes nothing, and nothing relies on what it has read.
+
+const (
+	// aheadKeys is how many keys are looked at together.
+	aheadKeys = 32
+	// cachedKeys is up to how many keys the processor's caches probably have anyway.
+	cachedKeys = 1 << 14
+)
+
+// A lookout is the scratch of an operator that looks ahead.
+type lookout struct {
+	fields  [2]*peek.Field // the hash in the rows of the last batch, and in those of the other port
+	hashes  [aheadKeys]uint64
+	rows    int // how many hashes are set
+	entries [aheadKeys]cells.Entry
+	// seen gets the sum of what is read, so that the compiler leaves no read out.
+	seen int
+}
+
+// readRows reads the hashes of some rows of a batch, from the i'th on.
+func (l *lookout) readRows(batch any, i int) {
+	rows := reflect.ValueOf(batch).Elem().Field(0)
+	if f := &l.fields; !f[0].Of(rows.Type()) {
+		if f[0], f[1] = f[1], f[0]; !f[0].Of(rows.Type()) {
+			f[0] = peek.FieldOf(rows.Type(), "Hash")
+		}
+	}
+	l.rows = len(l.fields[0].Copy(l.hashes[:], rows, i))
+}
+
+// readKeys reads what t needs to find the keys of those rows. It returns an entry for each: mostly that of its key, if t has one.
+// T must not be empty.
+func (l *lookout) readKeys(t *cells.Table) []cells.Entry {
+	entries := l.entries[:l.rows]
+	cells.Guess(t.Keys, l.hashes[:], entries)
+	l.seen = cells.ReadKeys(t.Keys, entries)
+	return entries
+}
+
+// lookAhead reads the keys and accumulators of some rows, if they are in the slice of the last row.
+func (g *byWindow) lookAhead(batch any, i int) {
+	if t := g.lastCells; t != nil && t.Len() > cachedKeys {
+		g.lookout.readRows(batch, i)
+		entries := g.lookout.readKeys(t)
+		g.lookout.seen = t.LookAhead(entries) + cells.ReadSlab(t.Values, entries)
+	}
+}
+
+// lookAhead reads the keys, windows and accumulators of some rows.
+func (g *paned) lookAhead(batch any, i int) {
+	l := &g.lookout
+	if l.readRows(batch, i); g.keys.Len() <= cachedKeys {
+		return
+	}
+	entries := l.readKeys(g.keys)
+	seen := g.keys.LookAhead(entries)
+	for i, k := range entries {
+		entries[i] = g.windows.only(k)
+	}
+	for _, n := range entries {
+		if n != 0 {
+			o := g.windows.at(n)
+			seen += int(o.window.Start) + int(o.acc)
+		}
+	}
+	l.seen = seen + cells.ReadSlab(g.accs, entries)
+}
+
+// lookAhead reads the keys and lists of the rows that l has read, in the slices from a time up to another.
+func (s *withinSide) lookAhead(l *lookout, from, to model.Timestamp) {
+	for i := range s.lengths {
+		for _, t := range s.lengths[i].since(from) {
+			if t.Window().Start > to {
+				break
+			}
+			if t.Len() > cachedKeys/8 { // several slices share the caches, and lists are large
+				entries := l.readKeys(t)
+				l.seen = cells.ReadSlab(t.Values, entries) + s.readRuns(t.Values, entries)
+			}
+		}
+	}
+}

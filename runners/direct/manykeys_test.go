@@ -1,0 +1,39 @@
+package direct_test
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/windowing"
+)
+
+// With so many keys in a task, operators read them ahead of their elements. Some keys leave memory meanwhile.
+func TestManyKeysKeepTheirOwnSums(t *testing.T) {
+	d := draws{n: 100_000, keys: 50_000}
+	sum, squares := map[int64]int64{}, map[int64]int64{}
+	for k, n := range d.want() {
+		sum[k], squares[k] = n*k, n*n*2*k
+	}
+	for name, c := range map[string]struct {
+		build  func(keyedInts) keyedInts
+		want   map[int64]int64
+		memory int64
+	}{
+		"fixed windows": {groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), sum, 8 << 20},
+		"sessions":      {sumBy(windowing.Sessions{Gap: time.Hour}), sum, 16 << 20},
+		"a join":        {func(c keyedInts) keyedInts { return joinWithin(c, c, time.Hour) }, squares, 16 << 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var p model.Pipeline
+			got := sums(c.build(keyedDraws(&p, d)))
+			r := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Memory: c.memory}}
+			report, err := r.Run(t.Context(), &p)
+			if err != nil || !maps.Equal(got, c.want) || report.Checkpoints.Paging.Evicted == 0 {
+				t.Errorf("got %v, %d keys of %d, and %+v", err, len(got), len(c.want), report.Checkpoints.Paging)
+			}
+		})
+	}
+}

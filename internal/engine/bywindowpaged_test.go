@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"iter"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/millrace/millrace/internal/engine/cells/cellstest"
@@ -39,5 +41,48 @@ func TestAPanicWhileSegmentsAreMergedIsBlamedOnNoElement(t *testing.T) {
 	}
 	if c.Exempt == "" || c.Err.Element != "" || c.Err.Transform != "Sum" || c.Err.Window != w {
 		t.Errorf("the element %q of %s in %v is blamed", c.Err.Element, c.Err.Transform, c.Err.Window)
+	}
+}
+
+// The backing copies a value several times, so one part with all of a large group would multiply its memory.
+func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
+	const values, memory, part = 3_000_000, 1 << 30, 4 << 20 // each value takes 8 bytes
+	spec, disk := &GroupSpec[int, float64]{Hash: hashInt}, cellstest.New()
+	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, float64]](), Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: tenTicks}}}
+	node := &model.Node{Name: "Group", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
+	task := &Task{cfg: Config{Store: disk.Open(memory), Stage: &plan.Stage{Head: node}}}
+	var got []float64
+	collect := Emit[model.KV[int, iter.Seq[float64]]](func(_ *model.Meta, g *model.KV[int, iter.Seq[float64]]) { got = slices.Collect(g.Value) })
+	g, sent := spec.Receiver(&Op{task: task, Node: node}, [][]any{{collect}}), 0
+	var batch Records[Record[int, float64]]
+	send := func() {
+		for batch.Reset(); len(batch.Rows) < 1000; sent++ {
+			batch.Rows = append(batch.Rows, Record[int, float64]{Hash: hashInt(new(int)), Window: model.Window{End: 10}, N: 1, Part: float64(sent)})
+		}
+		g.Receive(0, &batch)
+	}
+
+	// While a checkpoint is under way, nothing can be written. The task asks to wait instead.
+	for disk.Freeze(); !task.Store().Crowded(); send() {
+		if sent*8 > 3*part {
+			t.Fatalf("the task is not crowded after %d values", sent)
+		}
+	}
+	disk.Save(t, 1<<30, false)
+	for sent < values {
+		send()
+	}
+	written := 0
+	for _, value := range disk.Now {
+		if written += len(value); len(value) > 3*part {
+			t.Errorf("a part has %d bytes", len(value))
+		}
+	}
+	if written < 8*values-3*part || task.Store().Crowded() {
+		t.Errorf("%d bytes are written; crowded: %t", written, task.Store().Crowded())
+	}
+	g.Advance(0, 10)
+	if len(got) != values || !slices.IsSorted(got) || task.err != nil {
+		t.Errorf("the group has %d values, in order: %t; %v", len(got), slices.IsSorted(got), task.err)
 	}
 }

@@ -7,43 +7,93 @@ import (
 	"iter"
 	"math/rand/v2"
 	"runtime/debug"
+	"runtime/metrics"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
 
-// BenchmarkOneLargeKey groups 200 MB under one key, with one checkpoint after another. It prints the longest pause of a task
-// for a checkpoint, and how far the process grew, as a multiple of the values.
+type keyedBytes = model.PCollection[model.KV[int64, []byte]]
+
+const largeValues, largeValueBytes = 1_000_000, 200
+
+// BenchmarkOneLargeKey keeps 200 MB under one key. It prints the longest pause of a task for a checkpoint. As multiples of the
+// values, it prints how far the process grew, and the most that a collection found in use. Go lets the heap grow to twice that.
 func BenchmarkOneLargeKey(b *testing.B) {
-	const values, valueBytes = 1_000_000, 200
-	for b.Loop() {
-		var p model.Pipeline
-		random, got := rand.NewChaCha8([32]byte{}), 0
-		in := transforms.Map(transforms.Read(&p, source.Source[int64](draws{n: values, keys: 1})), func(k int64) model.KV[int64, []byte] {
-			value := make([]byte, valueBytes)
-			_, _ = random.Read(value)
-			return model.KVOf(k, value)
-		})
-		groups := transforms.GroupByKey(transforms.Window(in, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}))
-		transforms.ForEachElement(groups, func(_ context.Context, e model.Element[model.KV[int64, iter.Seq[[]byte]]]) error {
-			for range e.Value.Value {
-				got++
-			}
+	group := func(w model.WindowFn) func(*testing.B, keyedBytes) {
+		return func(b *testing.B, in keyedBytes) {
+			groups := transforms.GroupByKey(transforms.Window(in, model.WindowingStrategy{Windows: w}))
+			transforms.ForEach(groups, func(g model.KV[int64, iter.Seq[[]byte]]) {
+				got := 0
+				for range g.Value {
+					got++
+				}
+				if got != largeValues {
+					b.Errorf("the group has %d values", got)
+				}
+			})
+		}
+	}
+	keep := func(in keyedBytes, cell state.Cell, add func(s state.Scope, v []byte)) {
+		transforms.DoKeyed(in, []state.Cell{cell}, func(_ context.Context, e *transforms.Keyed[int64, []byte], _ transforms.Output[int64]) error {
+			add(e, e.Value)
 			return nil
 		})
-		debug.FreeOSMemory()
-		stop := watchMemory()
-		report, err := direct.Runner{Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: 20 * time.Millisecond}}.Run(context.Background(), &p)
-		if err != nil || got != values {
-			b.Fatalf("%d values: %v", got, err)
-		}
-		b.ReportMetric(float64(stop())/(values*valueBytes), "x_of_values")
-		b.ReportMetric(float64(report.Checkpoints.Taken), "checkpoints")
-		b.ReportMetric(report.Checkpoints.LongestPause.Seconds()*1e3, "ms-longest-pause")
 	}
+	for _, kind := range []struct {
+		name  string
+		build func(*testing.B, keyedBytes)
+	}{
+		{"window", group(windowing.Fixed{Size: time.Hour})},
+		{"session", group(windowing.Sessions{Gap: time.Hour})},
+		{"Bag", func(_ *testing.B, in keyedBytes) {
+			bag := state.NewBag[[]byte]("bag")
+			keep(in, bag, bag.Add)
+		}},
+		{"Map", func(_ *testing.B, in keyedBytes) {
+			table := state.NewMap[int, []byte]("map")
+			keep(in, table, func(s state.Scope, v []byte) { table.Put(s, table.Len(s), v) })
+		}},
+	} {
+		for _, every := range []time.Duration{20 * time.Millisecond, 300 * time.Millisecond} {
+			b.Run(kind.name+", every "+every.String(), func(b *testing.B) {
+				for b.Loop() {
+					keepLargeKey(b, every, kind.build)
+				}
+			})
+		}
+	}
+}
+
+func keepLargeKey(b *testing.B, every time.Duration, build func(*testing.B, keyedBytes)) {
+	var p model.Pipeline
+	random := rand.NewChaCha8([32]byte{})
+	build(b, transforms.Map(transforms.Read(&p, source.Source[int64](draws{n: largeValues, keys: 1})), func(k int64) model.KV[int64, []byte] {
+		value := make([]byte, largeValueBytes)
+		_, _ = random.Read(value)
+		return model.KVOf(k, value)
+	}))
+	debug.FreeOSMemory()
+	grown, inUse := watchMemory(), watchGrowth(liveBytes)
+	report, err := direct.Runner{Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: every}}.Run(context.Background(), &p)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(float64(grown())/(largeValues*largeValueBytes), "x_of_values")
+	b.ReportMetric(float64(inUse())/(largeValues*largeValueBytes), "x_in_use")
+	b.ReportMetric(float64(report.Checkpoints.Taken), "checkpoints")
+	b.ReportMetric(report.Checkpoints.LongestPause.Seconds()*1e3, "ms-longest-pause")
+}
+
+// liveBytes returns what the last collection has found in use.
+func liveBytes() int64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64())
 }

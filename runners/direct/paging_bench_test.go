@@ -87,9 +87,11 @@ func cpuTime() time.Duration {
 
 // watchMemory watches how much the process has grown; stop returns the
 // most.
-func watchMemory() (stop func() int64) {
+func watchMemory() (stop func() int64) { return watchGrowth(residentBytes) }
+
+func watchGrowth(bytes func() int64) (stop func() int64) {
 	done := make(chan struct{})
-	before := residentBytes()
+	before := bytes()
 	var most atomic.Int64
 	go func() {
 		for {
@@ -97,7 +99,7 @@ func watchMemory() (stop func() int64) {
 			case <-done:
 				return
 			case <-time.After(10 * time.Millisecond):
-				most.Store(max(most.Load(), residentBytes()-before))
+				most.Store(max(most.Load(), bytes()-before))
 			}
 		}
 	}()

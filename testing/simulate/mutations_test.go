@@ -102,7 +102,7 @@ var commonMutations = []mutant.Bug{
 
 	// Bugs in cells.
 	bug("what changes while it is saved is saved as it became", tables,
-		"		t.saveEntry(i)\n		t.marks[i] = t.cell.epoch", "		t.marks[i] = t.cell.epoch"),
+		"		t.saveEntry(i)\n		t.marks[i] = t.cell.now", "		t.marks[i] = t.cell.now"),
 	bug("keys that are let go of stay in the checkpoint", tables,
 		"		next.gone = append(next.gone, s)\n", ""),
 	bug("a window that is let go of before it is saved is not", windows,
@@ -146,7 +146,7 @@ var sideMutations = []mutant.Bug{
 	bug("a side input is not kept for other tasks", "internal/engine/cells/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.firstWanted-1)\n", ""),
 	bug("a deleted key of a side input stays in the checkpoint", "internal/engine/cells/shared.go", "		to.gone = append(to.gone, span{start, len(to.bytes)})\n", "		_ = start\n"),
-	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/engine/cells/sharedpaged.go", "	if e.mark&^savedMark > d.durable() || s.Single", "	if e.mark&^savedMark == d.present() || s.Single"),
+	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/engine/cells/sharedpaged.go", "	if e.stamp&^savedStamp > d.durable() || s.Single", "	if e.stamp&^savedStamp == d.present() || s.Single"),
 	bug("a deleted key of a side input comes back from the disk", "internal/engine/cells/sharedpaged.go", "	return c.deleted[string(key)]\n", "	return false\n"),
 	bug("a key of a side input changes without being read", "internal/engine/cells/sharedpaged.go", "	if c.reads {\n		return false\n", "	if c.stored {\n		return false\n"),
 	bug("keys of a side input keep their old encoding", "internal/engine/cells/sharedload.go", "	kept := c != nil && l.layout == t.shared.layout\n", "	kept := c != nil\n"),

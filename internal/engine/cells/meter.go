@@ -45,7 +45,9 @@ func (t *Table) After(i Entry) {
 	m := &p.meter
 	grown := m.guess * float64(m.rows)
 	if m.sinceSample += m.rows; m.sampling() {
-		grown += m.sample(t.encodedSize(i))
+		size := t.encodedSize(i)
+		grown += m.sample(size)
+		p.noteSampled(t, i, size)
 	} else {
 		m.untilSample -= m.rows
 	}
@@ -75,7 +77,7 @@ func (m *meter) sample(after int) (missed float64) {
 // encodedSize leaves errors to the next checkpoint.
 func (t *Table) encodedSize(i Entry) int {
 	b, _ := t.cell.form.Append(t.of.value[:0], t.Values, i)
-	if cap(b) <= batchBytes {
+	if cap(b) <= batchBytes || t.of.kind.Appends && cap(b) <= 3*t.cell.hugeBytes() { // such a value is measured again and again
 		t.of.value = b
 	}
 	return len(b)

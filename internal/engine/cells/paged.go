@@ -68,10 +68,10 @@ func (d *Store) Settle() {
 	}
 }
 
-// Crowded reports whether the cells have outgrown their room by half. The task should
+// Crowded reports whether the cells have outgrown their room by half, or a value has outgrown a part. The task should
 // then get no more work until Settle.
 func (d *Store) Crowded() bool {
-	return d.paging != nil && d.unsettled && d.paging.Resident > d.paging.Bytes+d.paging.Bytes/2
+	return d.paging != nil && d.unsettled && (d.paging.Resident > d.paging.Bytes+d.paging.Bytes/2 || d.room.huge())
 }
 
 // DueTimes says when a key needs attention even if no element comes for it: by event
@@ -271,6 +271,6 @@ func (p *paged) took(i Entry, value []byte) bool {
 func (p *paged) bring(hash uint64) Entry {
 	i, _ := p.Keys.placeScratch(hash)
 	p.Values.New(i)
-	p.mark(i, p.cell.epoch&^savedMark)
+	p.mark(i, p.cell.now&^savedMark)
 	return i
 }

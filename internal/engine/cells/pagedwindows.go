@@ -38,7 +38,8 @@ type pagedWindows struct {
 	warming         *reader
 	emptying        *Table       // a stored table whose entries are read to be evicted into segments
 	credit          int64        // how many bytes of segments may be compacted
-	large           []largeEntry // that the last checkpoint wrote
+	large           []largeEntry // that are to become parts
+	huge            bool         // one of those must not grow on
 	// Dropped are windows that the saved state still has. A range that is removed costs the backing much, so it goes with a checkpoint.
 	dropped   []droppedWindow
 	isDropped map[model.Window]bool
@@ -265,7 +266,9 @@ func (p *pagedWindows) leave(t *Table) {
 	if p.emptying == t {
 		p.emptying = nil
 	}
-	t.of = nil
+	if t.of = nil; cap(p.value) > batchBytes {
+		p.value = nil
+	}
 }
 
 // dropLater removes a window from the saved state with the next checkpoint.

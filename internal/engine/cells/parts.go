@@ -24,6 +24,10 @@ func (d *Store) partBytes() int { return int(max(8, min(512, d.paging.Bytes/256)
 // shedBytes is the size from which a value that fits into memory becomes a part, too. Each checkpoint would write all of it.
 func (d *Store) shedBytes() int { return int(max(16, min(256<<10, d.paging.Bytes/64))) }
 
+// hugeBytes is the size from which a value does not wait for a checkpoint to become a part. The backing copies a value several
+// times when it writes and reads it, so a part must stay small.
+func (d *Store) hugeBytes() int { return 16 * d.shedBytes() }
+
 // appendParts appends the beginning of an entry's value.
 func appendParts(dst []byte, n uint32) []byte {
 	if n == 0 {
@@ -93,6 +97,18 @@ func (p *pagedWindows) noteSaved(t *Table, i Entry, c *Changes) {
 	}
 }
 
+// noteSampled notes the size of an entry that the meter has measured. No value grows by much more than hugeBytes until the next sample.
+func (p *pagedWindows) noteSampled(t *Table, i Entry, size int) {
+	if !p.kind.Appends {
+		return
+	}
+	d, m := p.cell.Store, &p.meter
+	m.untilSample = min(m.untilSample, int64(float64(d.hugeBytes())/max(1, m.growth)))
+	if size >= d.hugeBytes() {
+		p.large, p.huge = append(p.large, largeEntry{t, i}), true
+	}
+}
+
 // shed makes parts of the large entries, and reports whether there were any. Some may be gone.
 func (p *pagedWindows) shed() bool {
 	if len(p.large) == 0 {
@@ -109,7 +125,7 @@ func (p *pagedWindows) shed() bool {
 			}
 		}
 	}
-	p.large = nil
+	p.large, p.huge = nil, false
 	d.writeNext(p.cell.name)
 	return true
 }

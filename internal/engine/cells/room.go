@@ -32,6 +32,11 @@ func (r *room) stored() bool {
 	return slices.ContainsFunc(r.all, func(p *pagedWindows) bool { return p.stored > 0 })
 }
 
+// huge reports whether a value waits to become a part, and must not grow on.
+func (r *room) huge() bool {
+	return slices.ContainsFunc(r.all, func(p *pagedWindows) bool { return p.huge })
+}
+
 // each visits the tables that may evict, in the order of opening.
 func (r *room) each(visit func(t *Table)) {
 	for _, p := range r.all {

@@ -137,8 +137,8 @@ func (t *TaskCells) Passed(end model.Timestamp) model.Timestamp {
 	return others
 }
 
-// present is the mark of what has changed since the last Freeze.
-func (d *Store) present() mark { return d.epoch &^ savedMark }
+// present is the stamp of what has changed since the last Freeze.
+func (d *Store) present() stamp { return d.epoch &^ savedStamp }
 
 // A Copy knows how one task's value of a window differs from the saved one. A nil Copy ignores changes.
 //
@@ -157,7 +157,7 @@ type Copy struct {
 	bytes   []byte      // of gone
 	// The first goneSaved of gone are in checkpoints, up to that of interval goneAt. The first indexed are in deleted.
 	goneSaved, indexed int
-	goneAt             mark
+	goneAt             stamp
 	deleted            map[string]bool
 
 	// With keys that leave memory:
@@ -166,15 +166,15 @@ type Copy struct {
 	hand           int
 	fetched        map[string]any // packed entries by encoded key, until they are admitted
 	savedKeys      int            // how many keys the value had at the last checkpoint
-	followed       mark           // the interval in which that was compared with the saved copy
+	followed       stamp          // the interval in which that was compared with the saved copy
 
 	// Without keys, so many rows are saved, in so many pieces:
 	listed, pieces int
 }
 
 type copyEntry struct {
-	mark mark
-	rows uint32
+	stamp stamp
+	rows  uint32
 }
 
 // Changed notes that entry i has changed, or is the new last one. It has that many rows now.
@@ -184,7 +184,7 @@ func (c *Copy) Changed(i, rows int) {
 	}
 	size := &c.of.shared.size
 	if i == len(c.entries) {
-		c.entries = append(c.entries, copyEntry{mark: c.of.cell.present()})
+		c.entries = append(c.entries, copyEntry{stamp: c.of.cell.present()})
 		size.entries++
 	}
 	if size.until--; size.until < 0 {
@@ -194,7 +194,7 @@ func (c *Copy) Changed(i, rows int) {
 	c.rows += rows - int(e.rows)
 	size.rows += int64(rows) - int64(e.rows)
 	if e.rows = uint32(rows); c.reads {
-		e.mark = savedMark
+		e.stamp = savedStamp
 		return
 	}
 	c.of.cell.sharedRoom.taken++
@@ -203,8 +203,8 @@ func (c *Copy) Changed(i, rows int) {
 
 // touch makes an entry part of the next checkpoint. One of an earlier interval is in the saved state by then.
 func (c *Copy) touch(e *copyEntry) {
-	if d := c.of.cell.Store; e.mark != d.present() {
-		e.mark = d.epoch
+	if d := c.of.cell.Store; e.stamp != d.present() {
+		e.stamp = d.epoch
 	}
 }
 
@@ -213,7 +213,7 @@ func (c *Copy) Deleted(i int, key any) {
 	if c == nil {
 		return
 	}
-	if c.of.cell.sharedRoom.taken++; c.entries[i].mark != c.of.cell.present() {
+	if c.of.cell.sharedRoom.taken++; c.entries[i].stamp != c.of.cell.present() {
 		start := len(c.bytes)
 		c.bytes = c.appendKey(c.bytes, key)
 		c.gone = append(c.gone, span{start, len(c.bytes)})
@@ -308,7 +308,7 @@ func (c *Copy) writeKeys(to *Changes) {
 	}
 	d := c.of.cell.Store
 	for i, e := range c.entries {
-		if e.mark&^savedMark == d.frozen && d.err == nil {
+		if e.stamp&^savedStamp == d.frozen && d.err == nil {
 			packed, start := c.value.Pack(i, i+1), to.begin()
 			to.bytes = c.appendKey(c.tagged(to.bytes, pieceTag), c.value.Key(packed))
 			c.put(to, start, packed, uint64(i))

@@ -14,7 +14,7 @@ import (
 
 // A sharedRoom keeps the shared cells of a task within its memory.
 type sharedRoom struct {
-	durable   mark  // as of the last look
+	durable   stamp // as of the last look
 	tolerated int64 // bytes before the next eviction, if the last one could not make enough room
 	overdue   bool
 	taken     int64        // rows that came or went since the last Freeze
@@ -49,7 +49,7 @@ const (
 )
 
 // durable is the last interval whose checkpoint has been committed.
-func (d *Store) durable() mark {
+func (d *Store) durable() stamp {
 	if d.unsettled {
 		return d.settled
 	}
@@ -142,7 +142,7 @@ func (d *Store) worthACheckpoint(bytes int64) bool {
 	d.eachCopy(func(c *Copy) {
 		changed += int64(len(c.gone)) * goneBytes
 		for _, e := range c.entries {
-			if size := c.of.shared.bytesOf(1, int64(e.rows)); e.mark&^savedMark > d.durable() {
+			if size := c.of.shared.bytesOf(1, int64(e.rows)); e.stamp&^savedStamp > d.durable() {
 				if rows += int64(e.rows); e.rows <= mostRowsAway {
 					changed, largest = changed+size, max(largest, size)
 				}
@@ -166,7 +166,7 @@ func (c *Copy) evict(n int64) {
 
 func (c *Copy) evictEntry(i int) (freed int64) {
 	s, d, e := c.of.shared, c.of.cell.Store, c.entries[i]
-	if e.mark&^savedMark > d.durable() || s.Single && e.rows > 1 || e.rows > mostRowsAway {
+	if e.stamp&^savedStamp > d.durable() || s.Single && e.rows > 1 || e.rows > mostRowsAway {
 		return 0
 	}
 	c.value.Forget(i)

@@ -15,8 +15,9 @@ type Store struct {
 	lo, hi int // the key groups of the task
 	from   int // how many key groups the saved state has, if it is converted; else 0
 
-	epoch    mark // the present interval between two checkpoints, with savedMark
-	frozen   mark // the interval that is being saved; 0 is none
+	epoch    stamp // the present interval between two checkpoints, with savedStamp
+	now      mark  // the same, with savedMark
+	frozen   stamp // the interval that is being saved; 0 is none
 	cells    []storedCells
 	ids      []uint32   // of cells
 	schemas  [][]string // of cells, oldest first
@@ -32,7 +33,7 @@ type Store struct {
 	shared      []*TaskCells // those of cells that are shared
 	pagedShared []*TaskCells // those of shared whose keys may leave memory
 	sharedRoom  sharedRoom
-	settled     mark // the last interval that was durable at the last Freeze
+	settled     stamp // the last interval that was durable at the last Freeze
 
 	paging    *Paging  // nil: all cells are in memory
 	taker     Taker    // its backing, or nil
@@ -42,11 +43,17 @@ type Store struct {
 	room      room     // of paged windows
 }
 
-// A mark says in which interval an entry last changed; 0 means not since it was saved.
-// With savedMark, the saved state has the entry's key.
-type mark uint32
+// A stamp says in which interval a cell last changed; 0 means not since it was saved.
+// With savedStamp, the saved state has the cell's key.
+type stamp uint32
 
-const savedMark mark = 1 << 31
+const savedStamp stamp = 1 << 31
+
+// A mark is the stamp of an entry of a table, of which there are millions. Intervals are 1 and 2 in turn. That is enough,
+// since Freeze saves what is left of the interval before.
+type mark uint8
+
+const savedMark mark = 1 << 7
 
 // storedCells are the cells of one declaration, of any kind.
 type storedCells interface {
@@ -65,7 +72,7 @@ type storedCells interface {
 // NewStore makes the store of task index of n. The id of a cell is part of each of its
 // keys, so it must be the same whenever the state is read again.
 func NewStore(id func(cell string) uint32, groups, index, n int) *Store {
-	d := &Store{id: id, groups: groups, epoch: 1 | savedMark}
+	d := &Store{id: id, groups: groups, epoch: 1 | savedStamp, now: 1 | savedMark}
 	d.lo, d.hi = OwnedGroups(groups, index, n)
 	return d
 }
@@ -126,8 +133,8 @@ func (d *Store) Freeze() {
 		t.shared.Freezes()
 	}
 	d.settled, d.sharedRoom.overdue, d.sharedRoom.taken = d.durable(), false, 0
-	d.frozen = d.epoch &^ savedMark
-	d.epoch = (d.frozen + 1) | savedMark
+	d.frozen = d.epoch &^ savedStamp
+	d.epoch, d.now = (d.frozen+1)|savedStamp, d.now^3
 	d.saving, d.next = d.next, Changes{}
 	d.at, d.unsettled = 0, true
 	for _, c := range d.cells {

@@ -85,7 +85,7 @@ func (t *Table) came(i Entry, fresh bool) (known bool) {
 	if t.cell == nil {
 		return false
 	}
-	t.mark(i, t.cell.epoch&^savedMark)
+	t.mark(i, t.cell.now&^savedMark)
 	p := t.paged
 	if known = p != nil && p.fetch(i) || t.of != nil && t.arrive(i); known {
 		t.Touch(i)
@@ -117,9 +117,9 @@ func (t *Table) Touch(i Entry) {
 	if t.cell == nil {
 		return
 	}
-	if m := t.marks[i]; m|savedMark != t.cell.epoch {
+	if m := t.marks[i]; m|savedMark != t.cell.now {
 		t.saveEntry(i)
-		t.marks[i] = t.cell.epoch&^savedMark | t.marks[i]&savedMark
+		t.marks[i] = t.cell.now&^savedMark | t.marks[i]&savedMark
 		t.note(i)
 	}
 	if p := t.paged; p != nil {
@@ -135,7 +135,7 @@ func (t *Table) note(i Entry) {
 	}
 	t.changed = t.changed[:0]
 	for i, m := range t.marks {
-		if m != 0 && m|savedMark == t.cell.epoch {
+		if m != 0 && m|savedMark == t.cell.now {
 			t.changed = append(t.changed, Entry(i))
 		}
 	}
@@ -176,7 +176,7 @@ func (t *Table) letGo(i Entry) {
 func (t *Table) saveEntry(i Entry) {
 	c := t.cell
 	m := t.marks[i] &^ savedMark
-	if m == 0 || c.frozen == 0 || m > c.frozen {
+	if m == 0 || c.frozen == 0 || m == c.now&^savedMark {
 		return
 	}
 	if t.write(i, &c.saving); t.of != nil && c.err == nil {

@@ -45,7 +45,7 @@ type TaskCell struct {
 	V any // a pointer
 
 	taskCellID
-	mark  mark
+	stamp stamp
 	saved bool
 	copy  *Copy // nil unless one task saves for all
 
@@ -100,7 +100,7 @@ func (t *TaskCells) make(id taskCellID) *TaskCell {
 	c := &TaskCell{V: t.kind.New(), taskCellID: id}
 	t.open[id] = c
 	if t.cell != nil {
-		c.mark = t.cell.epoch &^ savedMark
+		c.stamp = t.cell.epoch &^ savedStamp
 		t.link(c)
 	}
 	if t.once() {
@@ -147,9 +147,9 @@ func (c *TaskCell) Window() model.Window { return c.window }
 func (c *TaskCell) Group() int { return c.group }
 
 func (t *TaskCells) change(c *TaskCell) {
-	if t.cell != nil && c.mark|savedMark != t.cell.epoch {
+	if t.cell != nil && c.stamp|savedStamp != t.cell.epoch {
 		t.saveCell(c)
-		c.mark = t.cell.epoch &^ savedMark
+		c.stamp = t.cell.epoch &^ savedStamp
 	}
 }
 
@@ -208,10 +208,10 @@ func (t *TaskCells) dropGroup(w model.Window, group int) {
 // saveCell saves a cell if it is frozen and not saved yet.
 func (t *TaskCells) saveCell(c *TaskCell) {
 	d := t.cell.Store
-	if c.mark == 0 || d.frozen == 0 || c.mark > d.frozen {
+	if c.stamp == 0 || d.frozen == 0 || c.stamp > d.frozen {
 		return
 	}
-	if c.mark, c.saved = 0, true; c.copy != nil {
+	if c.stamp, c.saved = 0, true; c.copy != nil {
 		c.copy.save()
 		return
 	}

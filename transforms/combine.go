@@ -56,7 +56,7 @@ func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kin
 	}
 	d.Functions = []any{combiner}
 	mistake := constructed(by == nil, combiner)
-	spec := &engine.CombineSpec[K, V, A, O]{Combiner: combiner, Hash: hash}
+	spec := &engine.CombineSpec[K, V, A, O]{Combiner: combiner, Hash: hash, CodersHash: true}
 	err = errors.Join(mistake, err, canEncode(reflect.TypeFor[A](), "accumulator"), groupable(c))
 	if col := c.Collection(); col != nil && !engine.Lifts(col.Windowing) { // values cross, not accumulators
 		var errV error

@@ -22,7 +22,7 @@ func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts [
 	return mapRuns(c, kind, fn, nil, opts)
 }
 
-// mapRuns is mapKind for a function of the library that cannot panic. All, if not nil, does for a run what fn does for each element, without a call for each.
+// mapRuns is mapKind. All, if not nil, does for a run what fn does for each element, without a call for each. It must not panic.
 func mapRuns[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
 	return fused(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U

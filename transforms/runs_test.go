@@ -164,6 +164,17 @@ func TestRunsGiveWhatSingleCallsGive(t *testing.T) {
 	}
 }
 
+// A key that a run hashes otherwise than a single call would have two results.
+func TestRunsHashIntegersAsSingleCallsDo(t *testing.T) {
+	x := &runTrial{inRuns: true, n: 500}
+	negative := func(i int) int { return -(i % 5) }
+	singly := transforms.TryMap(x.numbers(), func(_ context.Context, i int) (int, error) { return negative(i), nil })
+	writeTrial(x, transforms.Count(transforms.Flatten(transforms.Map(x.numbers(), negative), singly)))
+	if _, err := x.run(t); err != nil || x.fills == 0 || len(x.written) != 5 {
+		t.Errorf("got %v, after %d calls of Fill: %v", err, x.fills, x.written)
+	}
+}
+
 var errInARun = errors.New("this one is bad")
 
 // trialResults is a combiner that keeps the last value, and checks it when the window fires.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/peek"
@@ -23,7 +24,7 @@ const (
 
 // A lookout is the scratch of an operator that looks ahead.
 type lookout struct {
-	fields  [2]*peek.Field // the hash in the rows of the last batch, and in those of the other port
+	fields  []*peek.Field // the hash, in each type of row
 	hashes  [aheadKeys]uint64
 	rows    int // how many hashes are set
 	entries [aheadKeys]cells.Entry
@@ -31,15 +32,14 @@ type lookout struct {
 	seen int
 }
 
-// readRows reads the hashes of some rows of a batch, from the i'th on.
+// readRows reads the hashes of some rows of a batch, from the i'th on. That pays with few keys, too, since another core has written the rows.
 func (l *lookout) readRows(batch any, i int) {
 	rows := reflect.ValueOf(batch).Elem().Field(0)
-	if f := &l.fields; !f[0].Of(rows.Type()) {
-		if f[0], f[1] = f[1], f[0]; !f[0].Of(rows.Type()) {
-			f[0] = peek.FieldOf(rows.Type(), "Hash")
-		}
+	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.Of(rows.Type()) })
+	if at < 0 {
+		at, l.fields = len(l.fields), append(l.fields, peek.FieldOf(rows.Type(), "Hash"))
 	}
-	l.rows = len(l.fields[0].Copy(l.hashes[:], rows, i))
+	l.rows = len(l.fields[at].Copy(l.hashes[:], rows, i))
 }
 
 // readKeys reads what t needs to find the keys of those rows. It returns an entry for each: mostly that of its key, if t has one.

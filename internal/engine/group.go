@@ -18,6 +18,8 @@ type CombineSpec[K comparable, V, A, O any] struct {
 	Combiner model.Combiner[V, A, O]
 	Hash     func(*K) uint64
 	Encode   *coder.Untyped // of V; set if values cross the exchange, not accumulators
+	// CodersHash says that Hash is that of package coder. Then a run of integers is hashed without a call for each.
+	CodersHash bool
 }
 
 // Lifts reports whether a combine over w folds elements before the exchange. It does so

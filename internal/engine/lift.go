@@ -4,6 +4,8 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/peek"
+	"github.com/millrace/millrace/internal/splitmix"
 	"github.com/millrace/millrace/model"
 )
 
@@ -25,9 +27,10 @@ type lift[K comparable, V, A any] struct {
 	held    int
 	free    []*liftWindow[K, A]
 
-	// counted makes the accumulator of so many values, if the combiner only counts. Then nothing is added to accumulators.
-	counted func(n int64) A
-	oneKey  bool // all keys are equal, as in a global combine
+	// counted makes the accumulator of so many values, if the combiner only counts. Then runs add nothing to accumulators.
+	counted  func(n int64) A
+	integers *peek.Field // the keys of a run, if hashIntegers can hash them
+	oneKey   bool        // all keys are equal, as in a global combine
 }
 
 // A folder is the part of a [model.Combiner] that a lift needs.
@@ -64,6 +67,9 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 	if _, ok := s.Combiner.(Counter); ok {
 		l.counted, _ = any(itself).(func(int64) A)
 	}
+	if s.CodersHash {
+		l.integers = peek.FieldOf(reflect.TypeFor[[]model.KV[K, V]](), "Key")
+	}
 	l.oneKey = reflect.TypeFor[K]().Size() == 0
 	assign := newAssigner(windowingOf(op.Node))
 	take := func(m *model.Meta, kv *model.KV[K, V]) {
@@ -95,7 +101,7 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 			}
 			if c := l.current; l.oneKey && c != nil && c.window == w && len(c.folded) > 0 {
 				acc, by := c.folded[0].acc, l.by
-				for k := i; k < end; k++ {
+				for k := i; k < end && l.counted == nil; k++ {
 					in.At = k
 					acc = by.Add(acc, kvs[k].Value)
 				}
@@ -112,15 +118,26 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 
 func itself(n int64) int64 { return n }
 
+// hashIntegers hashes the keys of a run, from in.At on.
+func hashIntegers(hashes []uint64, keys *peek.Field, in *Elements) {
+	for i, k := range keys.Copy(hashes, reflect.ValueOf(in.Values), in.At) {
+		hashes[i] = splitmix.Hash(k)
+	}
+}
+
 // foldRun is fold for elements of one window that are on time. They begin at in.At. Each loop is short, so the processor works on several elements at once.
 func (l *lift[K, V, A]) foldRun(w model.Window, in *Elements, kvs []model.KV[K, V], hashes []uint64, entries []cells.Entry) {
 	c, first := l.current, in.At
 	if c == nil || c.window != w {
 		c = l.switchTo(w)
 	}
-	for i := range kvs {
-		in.At = first + i
-		hashes[i] = l.hash(&kvs[i].Key)
+	if l.integers != nil {
+		hashIntegers(hashes, l.integers, in)
+	} else {
+		for i := range kvs {
+			in.At = first + i
+			hashes[i] = l.hash(&kvs[i].Key)
+		}
 	}
 	cells.Guess(&c.keys, hashes, entries)
 	for i, j := range entries {

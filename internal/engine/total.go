@@ -189,9 +189,10 @@ func (t *total) inOrder() []cells.Entry {
 				continue
 			}
 			seen[j/64] |= bit
-			if all = append(all, j); len(all) == t.table.Len() {
-				break
-			}
+			all = append(all, j)
+		}
+		if len(all) == t.table.Len() { // often after the first slice
+			break
 		}
 	}
 	t.listed = all

@@ -24,7 +24,7 @@ type Row struct {
 var Table = []Row{
 	{Packages: []string{"internal/oneline", "internal/ballast", "internal/thorough", "internal/runlog", "internal/peek"}, Only: []string{}},
 	{Packages: []string{"model"}},
-	{Packages: []string{"internal/typename"}, Only: []string{}},
+	{Packages: []string{"internal/typename", "internal/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/typename"}}, // knows nothing of graphs
 	{Packages: []string{"internal/cellhost"}},                                // knows cells, but not their kinds
 	{Packages: []string{"model/state"}},

@@ -1,6 +1,6 @@
 // Package peek reads slices whose type is known only at run time, with no reflection for each element.
 //
-// The core uses it to look ahead. Generic code could do the same, but Go would compile it again for each type of a user.
+// The core uses it to look ahead, and to hash runs. Generic code could do the same, but Go would compile it again for each type of a user.
 // Nothing here writes to a slice, or reads outside of it.
 package peek
 
@@ -9,19 +9,23 @@ import (
 	"unsafe"
 )
 
-// A Field is a uint64 in the elements of a slice of structs.
+// A Field is an integer of 64 bits in the elements of a slice of structs.
 type Field struct {
 	of           reflect.Type // the slice
 	size, offset uintptr
 }
 
-// FieldOf returns the field with that name in the elements of a type of slice. It panics if there is none.
+// FieldOf returns the field with that name in the elements of a type of slice, or nil if they have no such integer.
 func FieldOf(slice reflect.Type, name string) *Field {
 	f, ok := slice.Elem().FieldByName(name)
-	if !ok || slice.Kind() != reflect.Slice || f.Type.Kind() != reflect.Uint64 || len(f.Index) != 1 {
-		panic("peek: " + slice.String() + " has no uint64 called " + name)
+	if !ok || slice.Kind() != reflect.Slice || len(f.Index) != 1 || f.Type.Size() != 8 {
+		return nil
 	}
-	return &Field{slice, slice.Elem().Size(), f.Offset}
+	switch f.Type.Kind() {
+	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint64:
+		return &Field{slice, slice.Elem().Size(), f.Offset}
+	}
+	return nil
 }
 
 // Of reports whether f, which may be nil, is a field of that type of slice.

@@ -31,7 +31,7 @@ func TestWhatWouldReadOtherMemoryPanics(t *testing.T) {
 	rows := reflect.ValueOf([]row{{}})
 	f, dst := peek.FieldOf(rows.Type(), "Hash"), make([]uint64, 1)
 	for name, call := range map[string]func(){
-		"a smaller field":  func() { peek.FieldOf(rows.Type(), "Last") },
+		"a smaller field":  func() { peek.FieldOf(rows.Type(), "Last").Copy(dst, rows, 0) },
 		"another slice":    func() { f.Copy(dst, reflect.ValueOf([]byte{1}), 0) },
 		"before the slice": func() { f.Copy(dst, rows, -1) },
 		"behind the slice": func() { f.Copy(dst, rows, 2) },

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"github.com/millrace/millrace/internal/splitmix"
 	"github.com/millrace/millrace/internal/typename"
 )
 
@@ -128,30 +129,30 @@ func hashScalar(kind reflect.Kind, p unsafe.Pointer) (uint64, bool) {
 	case reflect.String:
 		return hashString(p), true
 	case reflect.Int:
-		return mix(uint64(*(*int)(p))), true
+		return splitmix.Hash(uint64(*(*int)(p))), true
 	case reflect.Int8:
-		return mix(uint64(*(*int8)(p))), true
+		return splitmix.Hash(uint64(*(*int8)(p))), true
 	case reflect.Int16:
-		return mix(uint64(*(*int16)(p))), true
+		return splitmix.Hash(uint64(*(*int16)(p))), true
 	case reflect.Int32:
-		return mix(uint64(*(*int32)(p))), true
+		return splitmix.Hash(uint64(*(*int32)(p))), true
 	case reflect.Int64:
-		return mix(uint64(*(*int64)(p))), true
+		return splitmix.Hash(uint64(*(*int64)(p))), true
 	case reflect.Uint:
-		return mix(uint64(*(*uint)(p))), true
+		return splitmix.Hash(uint64(*(*uint)(p))), true
 	case reflect.Uint8:
-		return mix(uint64(*(*uint8)(p))), true
+		return splitmix.Hash(uint64(*(*uint8)(p))), true
 	case reflect.Uint16:
-		return mix(uint64(*(*uint16)(p))), true
+		return splitmix.Hash(uint64(*(*uint16)(p))), true
 	case reflect.Uint32:
-		return mix(uint64(*(*uint32)(p))), true
+		return splitmix.Hash(uint64(*(*uint32)(p))), true
 	case reflect.Uint64:
-		return mix(*(*uint64)(p)), true
+		return splitmix.Hash(*(*uint64)(p)), true
 	}
 	return 0, false
 }
 
-func hash64(p unsafe.Pointer) uint64 { return mix(*(*uint64)(p)) }
+func hash64(p unsafe.Pointer) uint64 { return splitmix.Hash(*(*uint64)(p)) }
 
 // always is not inlined, since Go would copy the closure into its generic caller.
 //

@@ -71,7 +71,7 @@ func (d *Store) Settle() {
 // Crowded reports whether the cells have outgrown their room by half, or a value has outgrown a part. The task should
 // then get no more work until Settle.
 func (d *Store) Crowded() bool {
-	return d.paging != nil && d.unsettled && (d.paging.Resident > d.paging.Bytes+d.paging.Bytes/2 || d.room.huge())
+	return d.paging != nil && d.unsettled && (d.paging.Resident > d.paging.Bytes+d.paging.Bytes/2 || d.Huge())
 }
 
 // DueTimes says when a key needs attention even if no element comes for it: by event

@@ -97,7 +97,8 @@ func (p *pagedWindows) noteSaved(t *Table, i Entry, c *Changes) {
 	}
 }
 
-// noteSampled notes the size of an entry that the meter has measured. No value grows by much more than hugeBytes until the next sample.
+// noteSampled notes the size of an entry that the meter has measured. The next sample comes before values have grown
+// by hugeBytes, unless elements get larger.
 func (p *pagedWindows) noteSampled(t *Table, i Entry, size int) {
 	if !p.kind.Appends {
 		return

@@ -32,9 +32,9 @@ func (r *room) stored() bool {
 	return slices.ContainsFunc(r.all, func(p *pagedWindows) bool { return p.stored > 0 })
 }
 
-// huge reports whether a value waits to become a part, and must not grow on.
-func (r *room) huge() bool {
-	return slices.ContainsFunc(r.all, func(p *pagedWindows) bool { return p.huge })
+// Huge reports whether a value waits to become a part, and must not grow on. [Store.RelieveWindows] ends that once the store is settled.
+func (d *Store) Huge() bool {
+	return slices.ContainsFunc(d.room.all, func(p *pagedWindows) bool { return p.huge })
 }
 
 // each visits the tables that may evict, in the order of opening.

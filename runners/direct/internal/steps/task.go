@@ -182,7 +182,7 @@ func (t *task) obey(o orders, r *result) (saved bool, err error) {
 func (t *task) process(o orders) error {
 	if t.pages() {
 		t.AllowPauses(o.hurries)
-		if t.paging.Bytes = o.memory; t.paging.Resident > o.memory {
+		if t.paging.Bytes = o.memory; t.paging.Resident > o.memory || t.Store().Huge() {
 			if err := t.Relieve(); err != nil {
 				return err
 			}

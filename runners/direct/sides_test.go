@@ -26,7 +26,8 @@ func times(p *model.Pipeline, d draws) keyedInts {
 // No checkpoint is ever due, so the tasks have to ask for those that let their keys leave memory.
 func TestASideInputLargerThanItsMemory(t *testing.T) {
 	const pause = 20 * time.Millisecond
-	keys, fs := long(16_000), vfs.NewMem()
+	// A few steps take a thousand keys. With no more, all lookups could be over before a checkpoint lets any key leave.
+	keys, fs := max(4000, long(16_000)), vfs.NewMem()
 	for life, tasks := range []int{2, 3, 1} {
 		var p model.Pipeline
 		var wrong, looked atomic.Int64

@@ -89,7 +89,9 @@ func (s *Store) prepare(m *Manifest, dir string) (*Manifest, string, error) {
 	c := *m
 	c.Format, c.KeyGroups = Format, s.o.KeyGroups
 	switch {
-	case s.format4 || s.base != nil && s.base.manifest.Format == cellsFormat:
+	case c.Midway():
+		c.Format = midwayFormat
+	case s.format4 || s.base != nil && s.base.manifest.Format >= cellsFormat:
 		c.Format = cellsFormat
 	case c.Draining:
 		c.Format = drainingFormat

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -24,6 +25,8 @@ const (
 	drainingFormat = 3
 	// cellsFormat is that of a checkpoint with cells that older versions would pass over ([Changes]), and of all after it.
 	cellsFormat = 4
+	// midwayFormat is that of a checkpoint with a [Midway]. Older versions would take the step for done, and lose its results.
+	midwayFormat = 5
 )
 
 // A Manifest describes a checkpoint, and lists its files. [Store.Commit] sets Format,
@@ -88,6 +91,20 @@ type Stage struct {
 	Tasks []model.Timestamp
 	// Waiting are the cells of elements that waited in the stage for answers, and held back Out. Older versions did not save them.
 	Waiting []string
+	// Midway has the tasks that had not finished their step to their watermark.
+	Midway []Midway
+}
+
+// A Midway says how far some key groups were in a step of time. Those from First up to End had done all that was due before At.
+// Those before Fired had done what was due at At, too.
+type Midway struct {
+	First, Fired, End int
+	At                model.Timestamp
+}
+
+// Midway reports whether some task was in a step of time.
+func (m *Manifest) Midway() bool {
+	return slices.ContainsFunc(m.Stages, func(s Stage) bool { return len(s.Midway) > 0 })
 }
 
 // A Source says what a source still has to read.
@@ -170,6 +187,15 @@ type encodedStage struct {
 	Now       micros   `json:"now"`
 	Tasks     []micros `json:"tasks,omitempty"`
 	Waiting   []text   `json:"waiting,omitempty"`
+
+	Midway []encodedMidway `json:"midway,omitempty"`
+}
+
+type encodedMidway struct {
+	First int    `json:"first"`
+	Fired int    `json:"fired"`
+	End   int    `json:"end"`
+	At    micros `json:"at"`
 }
 
 type encodedSource struct {
@@ -255,7 +281,8 @@ func (m *Manifest) encode() ([]byte, error) {
 			return e
 		}),
 		Stages: each(m.Stages, func(s Stage) encodedStage {
-			return encodedStage{text(s.Name), micros(s.Watermark), micros(s.Out), micros(s.Now), each(s.Tasks, func(t model.Timestamp) micros { return micros(t) }), each(s.Waiting, func(c string) text { return text(c) })}
+			return encodedStage{text(s.Name), micros(s.Watermark), micros(s.Out), micros(s.Now), each(s.Tasks, func(t model.Timestamp) micros { return micros(t) }), each(s.Waiting, func(c string) text { return text(c) }),
+				each(s.Midway, func(m Midway) encodedMidway { return encodedMidway{m.First, m.Fired, m.End, micros(m.At)} })}
 		}),
 		Sources: each(m.Sources, func(s Source) encodedSource {
 			e := encodedSource{text(s.Name), each(s.Splits, func(s source.Split) encodedSplit {
@@ -317,8 +344,8 @@ func decode(b []byte) (*Manifest, error) {
 	if head.Format < Format {
 		return nil, fmt.Errorf("%w: it has format %d, and this one reads format %d", ErrOlder, head.Format, Format)
 	}
-	if head.Format > cellsFormat {
-		return nil, fmt.Errorf("%w: it has format %d, and this one reads formats up to %d", ErrNewer, head.Format, cellsFormat)
+	if head.Format > midwayFormat {
+		return nil, fmt.Errorf("%w: it has format %d, and this one reads formats up to %d", ErrNewer, head.Format, midwayFormat)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {
@@ -338,7 +365,8 @@ func decode(b []byte) (*Manifest, error) {
 			return out
 		}),
 		Stages: each(e.Stages, func(s encodedStage) Stage {
-			return Stage{string(s.Name), model.Timestamp(s.Watermark), model.Timestamp(s.Out), model.Timestamp(s.Now), each(s.Tasks, func(t micros) model.Timestamp { return model.Timestamp(t) }), each(s.Waiting, func(c text) string { return string(c) })}
+			return Stage{string(s.Name), model.Timestamp(s.Watermark), model.Timestamp(s.Out), model.Timestamp(s.Now), each(s.Tasks, func(t micros) model.Timestamp { return model.Timestamp(t) }), each(s.Waiting, func(c text) string { return string(c) }),
+				each(s.Midway, func(m encodedMidway) Midway { return Midway{m.First, m.Fired, m.End, model.Timestamp(m.At)} })}
 		}),
 		Sources: each(e.Sources, func(s encodedSource) Source {
 			out := Source{string(s.Name), each(s.Splits, func(s encodedSplit) source.Split {

@@ -114,7 +114,7 @@ func fullManifest() *Manifest {
 		},
 		KeyGroups: 128,
 		Cells:     []Cell{{1, "count/sums", []string{"record{a int32}", "record{a int64}"}}, {2, "count/closed", nil}},
-		Stages:    []Stage{{"count", 1709208000000000, model.MinTimestamp, model.MaxTimestamp, nil, nil}},
+		Stages:    []Stage{{"count", 1709208000000000, model.MinTimestamp, model.MaxTimestamp, nil, nil, nil}},
 		Sources: []Source{
 			{"read", []source.Split{{ID: "a.log", Position: []byte{0, 255}, Size: 9}, {ID: "b\xff.log"}}, nil, 0, nil, time.Time{}},
 			{"empty", []source.Split{}, nil, 0, nil, time.Time{}},
@@ -226,6 +226,24 @@ func TestACheckpointKeepsTheFormatThatItsCellsNeed(t *testing.T) {
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
+		}
+	}
+}
+
+// Versions that do not know of Midway would lose the rest of the step. The next checkpoint is for them again.
+func TestACheckpointInALongStepHasAFormatOfItsOwn(t *testing.T) {
+	fs := vfs.NewMem()
+	for i, midway := range [][]Midway{{{First: 64, Fired: 70, End: 128, At: -5}}, nil} {
+		s := mustOpen(t, fs)
+		if err := errors.Join(s.Commit(&Manifest{ID: s.NextID(), Stages: []Stage{{Midway: midway}}}), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		s = mustOpen(t, fs)
+		if m := s.Recovered(); m.Format != 5-i || !slices.Equal(m.Stages[0].Midway, midway) {
+			t.Errorf("format %d has %v, want %v", m.Format, m.Stages[0].Midway, midway)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

@@ -47,6 +47,8 @@ type Limits struct {
 	Messages int
 	// Cells is how many cells a task saves in one step.
 	Cells int
+	// Patience is how long a checkpoint waits for a step of time before it passes it.
+	Patience time.Duration
 }
 
 // A Moment says what can be done now.

@@ -113,6 +113,7 @@ func (t *Task) cross(id uint64) {
 		s.barrier(id)
 	}
 	t.capture(id)
+	t.pauseAgain()
 }
 
 // A Snapshot is a task's part of a checkpoint, except for its cells. The [cells.Store] has those.
@@ -121,6 +122,8 @@ type Snapshot struct {
 	// Watermark is the watermark of the task's input, Out the one that it sent on, and Now
 	// its processing time.
 	Watermark, Out, Now model.Timestamp
+	// Midway says how far the task was in its step to Watermark. It is nil if that was done.
+	Midway *Midway
 	// Splits are the unread parts of the splits that the task reads.
 	Splits []Split
 	// Ended are the splits that it has read to their end since the last snapshot. Only those of an
@@ -214,9 +217,11 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 // Level raises the watermark of a task that has key groups of several earlier ones to the highest of theirs. Reached returns that
 // of a key group. It must be called after Restore, when the task may emit elements.
 func (t *Task) Level(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
-	if g, ok := t.receiver.(*byWindow); ok {
-		g.reached = func(hash uint64) model.Timestamp { return reached(cells.KeyGroup(hash, t.cfg.KeyGroups)) }
-		defer func() { g.reached = nil }()
+	if g, ok := t.receiver.(*byWindow); ok && g.sharesSlices() { // else nothing is left of windows that have fired
+		g.reached = make([]model.Timestamp, t.cfg.KeyGroups)
+		for group := range g.reached {
+			g.reached[group] = reached(group)
+		}
 	}
 	return t.Advance(0, watermark)
 }

@@ -25,13 +25,14 @@ type byWindow struct {
 	ports    []intake
 
 	watermark model.Timestamp
-	// reached returns the watermark at which the task was that had the key with this hash. It is set only while a task is
-	// raised to the highest of these; see [Task.Level].
-	reached  func(hash uint64) model.Timestamp
-	pending  *cells.Windows // of accumulators
-	closed   *cells.Windows // of closedValues
-	due      windowQueue    // windows to fire at their end
-	expiring windowQueue    // closed windows to drop at their expiry
+	// reached has, by key group, the watermark up to which windows have fired. It is nil unless the groups are apart
+	// (bywindowmidway.go).
+	reached  []model.Timestamp
+	lastEnd  model.Timestamp // of the last window that has fired for all keys
+	pending  *cells.Windows  // of accumulators
+	closed   *cells.Windows  // of closedValues
+	due      windowQueue     // windows to fire at their end
+	expiring windowQueue     // closed windows to drop at their expiry
 	queued   map[model.Window]struct{}
 	ending   map[model.Window][]model.Window // the slices to drop after a window has fired
 	total    *total                          // nil if the combiner cannot take a slice out
@@ -126,6 +127,7 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 		acc:       acc,
 		ports:     ports,
 		watermark: model.MinTimestamp,
+		lastEnd:   model.MinTimestamp,
 		pending:   cells.OpenPagedWindows(op.store(), op.declare("pending", cells.Plain(acc.value)), accs, pendingKind(&acc, slicing(w) != nil)),
 		closed:    cells.OpenPagedWindows(op.store(), op.declare("closed", closedForm(acc.value)), closed, cells.ValueKind{Type: acc.value, Beside: 16}),
 		queued:    map[model.Window]struct{}{},
@@ -185,13 +187,19 @@ func (g *byWindow) open(s model.Window) {
 // schedule queues the windows that s is part of, and notes after which of them s is dropped.
 func (g *byWindow) schedule(s model.Window) {
 	for _, w := range g.windowsOf(s) {
-		if _, ok := g.queued[w]; !ok && w.End > g.watermark {
-			g.queued[w] = struct{}{}
-			g.due.add(w.End, w)
+		if w.End > g.watermark || w.End == g.watermark && g.reached != nil {
+			g.enqueue(w)
 		}
 	}
 	last := g.lastOf(s)
 	g.ending[last] = append(g.ending[last], s)
+}
+
+func (g *byWindow) enqueue(w model.Window) {
+	if _, ok := g.queued[w]; !ok {
+		g.queued[w] = struct{}{}
+		g.due.add(w.End, w)
+	}
 }
 
 func (g *byWindow) windowsOf(s model.Window) []model.Window {
@@ -221,7 +229,7 @@ func (g *byWindow) late(s model.Window, n int64, row *lateRow) {
 	kept, dropped := false, g.op.Counts.Dropped
 	for _, w := range g.windowsOf(s) {
 		switch {
-		case w.End > g.watermark:
+		case w.End > g.watermark || g.awaits(w, row):
 			kept = true
 		case g.strategy.Expiry(w) <= g.watermark:
 			g.op.Counts.Dropped += n
@@ -296,7 +304,7 @@ func (g *byWindow) Advance(_ int, watermark model.Timestamp) {
 			return
 		}
 	}
-	g.watermark = watermark
+	g.watermark, g.reached = watermark, nil
 	for {
 		w, ok := g.expiring.due(watermark)
 		if !ok {
@@ -308,12 +316,13 @@ func (g *byWindow) Advance(_ int, watermark model.Timestamp) {
 }
 
 func (g *byWindow) fire(w model.Window) {
+	g.levelAt(w)
 	parts := g.slicesOf(w)
 	t := g.pending.Lookup(parts[0])
-	shared := len(parts) > 1 || g.lastOf(parts[0]) != w
-	if walk := g.pending.Walk(parts); walk != nil {
+	shared := g.shares(w, parts)
+	if walk := g.pending.Walk(parts, g.firstUnfired(w)); walk != nil {
 		g.forgetTotal()
-		g.walk = windowWalk{walk, w, shared}
+		g.walk = windowWalk{walk, w}
 		return
 	}
 	var order *total
@@ -328,13 +337,14 @@ func (g *byWindow) fire(w model.Window) {
 	}
 	if t != nil && t.Len() > 0 {
 		g.op.worked(t.Len())
-		g.fireTable(w, t, order, shared)
+		g.fireTable(w, t, order)
 	}
 	g.fired(w)
 }
 
 // fired drops the slices that no later window needs.
 func (g *byWindow) fired(w model.Window) {
+	g.lastEnd = w.End
 	if g.total != nil && g.total.inUse() {
 		g.enter(w)
 		g.firing = firing{} // it would keep the keys of a total that is forgotten
@@ -374,6 +384,11 @@ func (g *byWindow) chooseTotal(parts []model.Window) bool {
 	return pays
 }
 
+// shares reports whether other windows have slices of w, too.
+func (g *byWindow) shares(w model.Window, slices []model.Window) bool {
+	return len(slices) > 1 || g.lastOf(slices[0]) != w
+}
+
 // lastOf returns the window of slice s that fires last.
 func (g *byWindow) lastOf(s model.Window) model.Window {
 	return slices.MaxFunc(g.windowsOf(s), model.Window.Compare)
@@ -397,9 +412,8 @@ func (g *byWindow) mergeSlices(parts []model.Window) *cells.Table {
 	return g.merged
 }
 
-// fireTable emits the on-time panes of w, and keeps what its late panes will need. Shared says that t has slices of other windows,
-// too. So it may have keys for which w has fired already. Order is the total that has lent t, or nil.
-func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total, shared bool) {
+// fireTable emits the on-time panes of w, and keeps what its late panes will need. Order is the total that has lent t, or nil.
+func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total) {
 	expiry := g.strategy.Expiry(w)
 	var keep *cells.Table
 	var kept *closedValues
@@ -417,7 +431,7 @@ func (g *byWindow) fireTable(w model.Window, t *cells.Table, order *total, share
 		return
 	}
 	fire := func(i cells.Entry) bool {
-		if shared && g.reached != nil && g.reached(cells.HashOf(t.Keys, i)) >= w.End {
+		if g.reached != nil && g.firedFor(w, cells.HashOf(t.Keys, i)) {
 			return true
 		}
 		g.emit(w, pane, t.Keys, i, accs)

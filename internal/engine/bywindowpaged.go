@@ -11,7 +11,6 @@ import (
 type windowWalk struct {
 	*cells.Walk
 	window model.Window
-	shared bool
 }
 
 // pendingKind describes the accumulators of slices. Sliding windows need room for a total or for merged slices, too.
@@ -54,7 +53,7 @@ func (g *byWindow) walkOn() {
 	g.enter(w)
 	if g.walk.Next(g.merged) {
 		g.op.worked(g.merged.Len())
-		g.fireTable(w, g.merged, nil, g.walk.shared)
+		g.fireTable(w, g.merged, nil)
 		g.clearMerged()
 		return
 	}

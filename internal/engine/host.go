@@ -78,6 +78,8 @@ type Config struct {
 	Store *cells.Store
 	// Outbox is how many messages a step of time may send before the task pauses, if it may ([Task.AllowPauses]). 0 is no limit.
 	Outbox int
+	// Long reports whether the step under way has taken so long that the task should pause. It may be nil.
+	Long func() bool
 	// Resumed reports whether the run goes on from a checkpoint that has the sink. If it is
 	// nil, no sink is resumed.
 	Resumed func(*model.Node) bool

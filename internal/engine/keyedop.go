@@ -27,8 +27,9 @@ type keyedOp struct {
 	rows     interface{ receive(batch any) }
 
 	watermark, now model.Timestamp
-	ending         bool // the watermark has passed the expiry of the global window
-	resumed        bool // no batch has come since restored
+	ending         bool        // the watermark has passed the expiry of the global window
+	resumed        bool        // no batch has come since restored
+	ended          cells.Entry // where endAll goes on
 	keys           *cells.Table
 	windows        keyedWindows
 	loose          cells.Entry // the window that is not among those of its key yet, or 0

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
@@ -139,23 +141,56 @@ func (g *keyedOp) expire(w *keyedWindow) {
 
 // endAll expires all windows without an end of their own, since the input has ended.
 func (g *keyedOp) endAll() {
-	c := &g.call
 	for !g.op.Failed() && (g.keys.Len() > 0 || g.onExpiry != nil && g.keys.RecallAny()) {
-		g.keys.Each(func(k cells.Entry) bool {
-			g.keys.Touch(k)
-			for open := g.windows.open(k); len(open) > 0 && !g.op.Failed(); open = g.windows.open(k) {
-				c.k = k
-				g.enter(g.windows.at(open[0]))
-				g.end(c.w)
-				g.expire(c.w)
-			}
-			return !g.op.Failed()
+		var paused bool
+		g.keys.EachFrom(g.ended, func(k cells.Entry) bool {
+			g.endKey(k)
+			g.ended, paused = k+1, g.op.pauses()
+			return !g.op.Failed() && !paused
 		})
-		if g.relieve(); g.op.pauses() { // keys that are gone take memory, too
+		if g.relieve(); paused { // keys that are gone take memory, too
+			return
+		}
+		if g.ended = 0; g.op.pauses() {
 			return
 		}
 	}
 	if !g.op.Failed() && g.onExpiry == nil { // nobody is to see the other keys
 		g.keys.Forget()
 	}
+}
+
+func (g *keyedOp) endKey(k cells.Entry) {
+	c := &g.call
+	g.keys.Touch(k)
+	for open := g.windows.open(k); len(open) > 0 && !g.op.Failed(); open = g.windows.open(k) {
+		c.k = k
+		g.enter(g.windows.at(open[0]))
+		g.end(c.w)
+		g.expire(c.w)
+	}
+}
+
+// midway implements [yielder], as do the next two.
+func (g *keyedOp) midway() (Midway, bool) {
+	return g.op.owned(g.watermark), g.NextWatermark() >= g.watermark
+}
+
+func (g *keyedOp) yield(Midway) { g.resumed = false }
+
+func (g *keyedOp) catchUp(batch any, now model.Timestamp) {
+	g.now = max(g.now, now)
+	g.op.eachKey(g.keys, batch, func(k cells.Entry) {
+		for _, n := range slices.Clone(g.windows.open(k)) { // a look removes no other window
+			due := queued[cells.Entry]{of: k, window: g.windows.at(n).window}
+			if w := g.windows.at(n); w.wake <= g.watermark && !g.op.Failed() {
+				due.number = w.queued
+				g.look(&due, cellhost.EventTime)
+			}
+			if w := g.windows.find(k, due.window); w != nil && w.look().wakeNow <= g.now && !g.op.Failed() {
+				due.number = w.look().queuedNow
+				g.look(&due, cellhost.ProcessingTime)
+			}
+		}
+	})
 }

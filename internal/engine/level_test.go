@@ -31,9 +31,8 @@ func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 		startOpen(slice, k, slice.Came(k, fresh))
 		*slice.Values.(*cells.Slab[string]).At(k) = key
 	}
-	g.reached = func(hash uint64) model.Timestamp { return []model.Timestamp{97, 90}[hash/high] }
+	g.reached = []model.Timestamp{97, 90}
 	g.Advance(0, 97)
-	g.reached = nil
 	g.Advance(0, 100)
 	slices.Sort(said)
 	if want := []string{"85-95 of 1", "90-100 of 0", "90-100 of 1"}; !slices.Equal(said, want) {

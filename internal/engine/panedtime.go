@@ -79,3 +79,28 @@ func (g *paned) wake(due queued[cells.Entry], processing bool) {
 		}
 	}
 }
+
+// midway implements [yielder], as do the next two.
+func (g *paned) midway() (Midway, bool) {
+	return g.op.owned(g.watermark), g.NextWatermark() >= g.watermark
+}
+
+func (g *paned) yield(Midway) { g.resumed = false }
+
+func (g *paned) catchUp(batch any, now model.Timestamp) {
+	g.now = max(g.now, now)
+	g.op.eachKey(g.keys, batch, func(k cells.Entry) {
+		for i := 0; i < len(g.windows.open(k)) && !g.op.Failed(); {
+			o := g.windows.of(k, i)
+			at, processing := o.wake, o.wake > g.watermark
+			if processing {
+				at = o.wakeNow
+			}
+			if processing && at > g.now {
+				i++
+			} else { // which leaves another window at i, or this one with a later time
+				g.wake(queued[cells.Entry]{at: at, window: o.window, of: k}, processing)
+			}
+		}
+	})
+}

@@ -97,9 +97,9 @@ func (t *Task) Waits() bool {
 	return false
 }
 
-// Ending reports whether the input of the task has ended, and only results of pending operators are
-// still to come. No barrier reaches such a task any more, so the host has to call [Task.Barrier].
-func (t *Task) Ending() bool { return t.ending }
+// Ending reports whether the input of the task has ended, and only results of pending operators are still to come, or it has
+// yielded. No barrier reaches such a task any more, so the host has to call [Task.Barrier].
+func (t *Task) Ending() bool { return t.ending || t.yielding.on && t.yielding.ended }
 
 // Room is how many more elements the task should get before Settle. If it is 0, the host brings more only to get
 // a barrier to the task.

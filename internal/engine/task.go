@@ -54,6 +54,8 @@ type Task struct {
 	align   alignment
 	pause   pause
 
+	yielding yielding
+
 	update   uint64          // the number of the update that the task emits; 0 if it emits none
 	updateAt model.Timestamp // the event time of the update
 	updates  uint64          // how many there were
@@ -90,6 +92,7 @@ type sender interface {
 // is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
 	t := &Task{cfg: cfg, sent: model.MinTimestamp, late: model.MinTimestamp, heard: model.MinTimestamp, floor: model.MinTimestamp, now: model.MinTimestamp, behind: model.MaxTimestamp, first: cfg.firstGroup()}
+	t.yielding.level = model.MinTimestamp
 	if err := t.guard(nil, t.build); err != nil {
 		return nil, err
 	}
@@ -193,6 +196,11 @@ func (t *Task) take(m Message) {
 		return
 	}
 	if m.Batch != nil {
+		if t.yielding.on {
+			if t.receiver.(yielder).catchUp(m.Batch, t.now); t.err != nil {
+				return
+			}
+		}
 		t.receiver.Receive(m.Port, m.Batch)
 		m.Batch.(interface{ Reset() }).Reset()
 		t.pools[m.Port].Put(m.Batch)
@@ -223,15 +231,15 @@ func (t *Task) take(m Message) {
 	}
 	if m.End {
 		t.in.end(m.Channel)
-		if t.in.open == 0 && t.err == nil {
+		if t.yielding.ended = t.in.open == 0 && t.yielding.on; t.in.open == 0 && !t.yielding.on && t.err == nil {
 			t.finish()
 		}
 	}
 }
 
-// advance tells the receiver the watermark of a port, if it rose.
+// advance tells the receiver the watermark of a port, if it rose. A task that yields does that later.
 func (t *Task) advance(port int, rose bool) {
-	if rose {
+	if rose && !t.yielding.on {
 		t.stepTime(port)
 	}
 }
@@ -240,7 +248,7 @@ func (t *Task) advance(port int, rose bool) {
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 	switch {
 	case t.err != nil || now <= t.now:
-	case t.receiver == nil:
+	case t.receiver == nil || t.yielding.on:
 		t.now = now
 	default:
 		t.advanceProcessingTime(now)
@@ -260,9 +268,7 @@ func (t *Task) advanceProcessingTime(now model.Timestamp) {
 		t.now = now
 		t.stepTime(processingTime)
 	}
-	if !t.pause.on {
-		t.forward()
-	}
+	t.forward()
 }
 
 // Watermarks is how many watermarks the inputs of the task have. Mostly they share one. With
@@ -297,7 +303,7 @@ func (t *Task) Hold() model.Timestamp { return t.receiver.Hold() }
 // NextProcessingTime is when the task wants to be told the time again. MaxTimestamp means never.
 func (t *Task) NextProcessingTime() model.Timestamp {
 	switch {
-	case t.done:
+	case t.done || t.yielding.on:
 		return model.MaxTimestamp
 	case t.receiver == nil:
 		return t.nextReading()
@@ -306,8 +312,11 @@ func (t *Task) NextProcessingTime() model.Timestamp {
 }
 
 // forward sends the watermark on if it rose. It also sends whether the task is idle, if
-// that changed.
+// that changed. In a step of time that is half done, it sends neither.
 func (t *Task) forward() {
+	if t.pause.on || t.yielding.on {
+		return
+	}
 	if t.settlePending(); t.err != nil {
 		return
 	}

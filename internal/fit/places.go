@@ -44,8 +44,31 @@ func (p Place) Marks(index, of int) (least, most model.Timestamp) {
 	return least, most
 }
 
+// MidwayOf returns how far each key group of a task was in its step to its watermark. It is nil if all had finished that.
+func (p Place) MidwayOf(index, of int) []engine.Midway {
+	var groups []engine.Midway
+	first, end := cells.OwnedGroups(cells.DefaultKeyGroups, index, of)
+	some := false
+	for g := first; g < end; g++ {
+		at := engine.Midway{First: g, Fired: g + 1, End: g + 1, At: p.Mark(g)}
+		for _, m := range p.Midway {
+			if m.First <= g && g < m.End {
+				at.Fired, at.At, some = m.Fired, m.At, true
+			}
+		}
+		groups = append(groups, at)
+	}
+	if !some {
+		return nil
+	}
+	return groups
+}
+
 // Mark returns the watermark that a key group had.
 func (p Place) Mark(group int) model.Timestamp {
+	if len(p.Tasks) == 0 {
+		return p.Watermark
+	}
 	return p.Tasks[cells.Owner(group, cells.DefaultKeyGroups, len(p.Tasks))]
 }
 

@@ -141,6 +141,9 @@ func (p place) end(cmd *exec.Cmd) {
 	case byLoss:
 		p.await("a second shipped checkpoint", func() bool { return p.has("shipped/checkpoints/*", `"checkpoint": ([2-9]|\d\d)`) })
 		p.must(cmd.Process.Kill())
+	case inStep:
+		p.await("a checkpoint in three steps", func() bool { return p.has("state/checkpoints/[0-9]*[0-9]/manifest.json", `(?s)("midway".*){3}`) })
+		p.must(cmd.Process.Kill())
 	case inTransaction:
 		p.broker.ControlKey(kmsg.EndTxn.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 			p.broker.KeepControl()

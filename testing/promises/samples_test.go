@@ -21,6 +21,7 @@ const (
 	inCommit                    // it died after a checkpoint, before its sinks had committed
 	inTransaction               // killed when it asked the broker to commit
 	inDrain                     // killed after millrace stop -drain
+	inStep                      // killed after a checkpoint has passed a long step of the watermark
 )
 
 // A sample says how a stored state is made, and how a run goes on from it.
@@ -46,6 +47,7 @@ var samples = []sample{
 	{name: "sources"},
 	{name: "paged", flags: []string{"-state-memory", "256KB"}},
 	{name: "large", flags: []string{"-state-memory", "256KB"}},
+	{name: "midway", ending: inStep, flags: []string{"-state-memory", "256KB"}},
 	{name: "sinks", ending: inCommit},
 	{name: "sql", ending: inCommit},
 	{name: "kafka", ending: inTransaction},

@@ -34,6 +34,9 @@ const (
 	parts      = "internal/engine/cells/parts.go"
 	walks      = "internal/engine/cells/walk.go"
 	rooms      = "internal/engine/cells/room.go"
+
+	midways        = "internal/engine/midway.go"
+	byWindowMidway = "internal/engine/bywindowmidway.go"
 )
 
 func bug(name, file, old, replaced string) mutant.Bug {
@@ -43,11 +46,11 @@ func bug(name, file, old, replaced string) mutant.Bug {
 // mutations are bugs that lose or double results when a process goes on from another. The
 // simulation must notice each of them with three tenths of the seeds that are run before
 // a change lands.
-var mutations = slices.Concat(commonMutations, sideMutations, journalMutations, windowMutations)
+var mutations = slices.Concat(commonMutations, sideMutations, journalMutations, windowMutations, midwayMutations)
 
 // likeliest returns the tests that are asked first about a bug. The others would take minutes to find nothing.
 func likeliest(bug string) string {
-	for tests, bugs := range map[string][]mutant.Bug{"PipelinesWithSideInputs": sideMutations, "LargeKeys": journalMutations, "PipelinesThatPage": windowMutations} {
+	for tests, bugs := range map[string][]mutant.Bug{"PipelinesWithSideInputs": sideMutations, "LargeKeys": journalMutations, "PipelinesThatPage": windowMutations, "LongSteps": midwayMutations} {
 		if slices.ContainsFunc(bugs, func(b mutant.Bug) bool { return b.Name == bug }) {
 			return "^TestSimulated" + tests
 		}

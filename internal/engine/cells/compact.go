@@ -196,8 +196,8 @@ type segmentReader struct {
 	key  []byte // from its key group on; nil at the end
 }
 
-func newSegmentReader(t *Table) *segmentReader {
-	r := &segmentReader{merger: merger{table: t}, rest: t.cell.lo}
+func newSegmentReader(t *Table, from int) *segmentReader {
+	r := &segmentReader{merger: merger{table: t}, rest: from}
 	r.look()
 	return r
 }

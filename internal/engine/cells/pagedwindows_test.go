@@ -103,7 +103,7 @@ func (l *lists) merged(between func(), windows ...model.Window) map[int][]int {
 			return true
 		})
 	}
-	walk := l.Walk(windows)
+	walk := l.Walk(windows, 0)
 	if walk == nil {
 		for _, w := range windows {
 			if t := l.Lookup(w); t != nil {

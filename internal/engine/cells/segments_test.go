@@ -86,7 +86,7 @@ func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
 	}
 	k, v := table()
 	seen := 0
-	for into, walk := cells.OpenTable(nil, cells.Declaration{}, k, v), sums.Walk([]model.Window{nth(0)}); walk.Next(into); into.Clear() {
+	for into, walk := cells.OpenTable(nil, cells.Declaration{}, k, v), sums.Walk([]model.Window{nth(0)}, 0); walk.Next(into); into.Clear() {
 		into.Each(func(i cells.Entry) bool {
 			if seen++; *v.(*cells.Slab[int]).At(i) != rounds {
 				t.Fatalf("key %v has the sum %d", cells.KeyOf(k, i), *v.(*cells.Slab[int]).At(i))
@@ -178,7 +178,7 @@ func TestAKeyWithoutBytesGoesIntoSegments(t *testing.T) {
 		walked := cells.OpenTable(nil, cells.Declaration{}, k, v)
 		all := unpaged()
 		loaded := open(all)
-		if err := all.Load(cellstest.InOrder(s.Durable, nil), cellstest.Always); err != nil || !ws.Walk([]model.Window{nth(0)}).Next(walked) {
+		if err := all.Load(cellstest.InOrder(s.Durable, nil), cellstest.Always); err != nil || !ws.Walk([]model.Window{nth(0)}, 0).Next(walked) {
 			t.Fatal(err, d.Failure())
 		}
 		for _, from := range []*cells.Table{walked, loaded.Lookup(nth(0))} {

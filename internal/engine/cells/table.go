@@ -58,9 +58,12 @@ func (t *Table) Has(i Entry) bool { return t.Keys.slots().has(i) }
 
 // Each visits the entries in memory, in the order of their numbers, until visit returns
 // false. Visit may remove the entry that it gets.
-func (t *Table) Each(visit func(i Entry) bool) {
+func (t *Table) Each(visit func(i Entry) bool) { t.EachFrom(0, visit) }
+
+// EachFrom is Each from a number on.
+func (t *Table) EachFrom(first Entry, visit func(i Entry) bool) {
 	s := t.Keys.slots()
-	for i := 0; i < len(s.hashes); i++ {
+	for i := int(first); i < len(s.hashes); i++ {
 		if s.has(Entry(i)) && !visit(Entry(i)) {
 			return
 		}
@@ -96,6 +99,16 @@ func (t *Table) came(i Entry, fresh bool) (known bool) {
 		p.heat[i] = 0
 	}
 	return known
+}
+
+// Open returns the entry of a key, which is about to change. It reads it from the backing if need be. Known is false if there is none.
+func (t *Table) Open(hash uint64, key reflect.Value) (i Entry, known bool) {
+	reflect.ValueOf(t.Keys.scratch()).Elem().Set(key)
+	i, fresh := t.Keys.placeScratch(hash)
+	if known = t.Came(i, fresh); !known {
+		t.Remove(i)
+	}
+	return i, known
 }
 
 // mark sets the mark of an entry. The entry may be a new one at the end.

@@ -22,6 +22,7 @@ type Walk struct {
 	key    []byte
 	value  []byte
 	read   int // bytes, for the present keys
+	group  int // of those keys; -1 before the first
 }
 
 // mostWalked is how many keys a Walk merges at a time, and mostAhead how many bytes it reads ahead in a table.
@@ -30,13 +31,14 @@ const (
 	mostAhead  = 256 << 10
 )
 
-// Walk begins to merge the tables of some windows, in this order. It returns nil if all of them are [Table.Whole].
-func (ws *Windows) Walk(windows []model.Window) *Walk {
+// Walk begins to merge the tables of some windows, in this order, from a key group on. It returns nil if all of them are
+// [Table.Whole].
+func (ws *Windows) Walk(windows []model.Window, from int) *Walk {
 	if ws.paged == nil || !slices.ContainsFunc(windows, func(w model.Window) bool { t := ws.tables[w]; return t != nil && !t.Whole() }) {
 		return nil
 	}
-	k := &Walk{of: ws.paged, join: joiner{cell: ws.cell}}
-	ws.cell.room.walking = true
+	k := &Walk{of: ws.paged, join: joiner{cell: ws.cell}, group: -1}
+	ws.cell.room.walking, from = true, max(from, ws.cell.lo)
 	ahead := int(min(mostAhead, ws.cell.paging.Bytes/16/int64(len(windows))))
 	for order, w := range windows {
 		t := ws.tables[w]
@@ -44,8 +46,9 @@ func (ws *Windows) Walk(windows []model.Window) *Walk {
 			continue
 		}
 		t.walked, k.tables = true, append(k.tables, t)
-		in := &walker{order: order, memory: newSorted(t, 0), disk: newReader(t, ahead), segments: newSegmentReader(t)}
-		if !t.stored && t.parts == nil {
+		in := &walker{order: order, memory: newSorted(t, 0), disk: newReader(t, ahead), segments: newSegmentReader(t, from)}
+		in.memory.skipTo(from)
+		if in.disk.from = t.cell.group(nil, t.window, from); !t.stored && t.parts == nil || from >= t.cell.hi {
 			in.disk.from = nil
 		}
 		if in.look() {
@@ -56,12 +59,13 @@ func (ws *Windows) Walk(windows []model.Window) *Walk {
 	return k
 }
 
-// Next puts the next keys and their merged values into an empty table that lives in memory only. It reports whether there
-// were any. If not, the walk has ended, or the store has failed.
+// Next puts the next keys and their merged values into an empty table that lives in memory only. They are of one key group.
+// It reports whether there were any. If not, the walk has ended, or the store has failed.
 func (k *Walk) Next(into *Table) bool {
 	d := k.of.cell.Store
 	most := min(mostWalked, d.paging.Bytes/16/k.of.entryBytes)
-	for k.read = 0; len(k.next) > 0 && d.failed == nil; {
+	k.group, _ = k.Between()
+	for k.read = 0; len(k.next) > 0 && k.nextGroup() == k.group && d.failed == nil; {
 		if err := k.merge(into); err != nil {
 			d.fail(err)
 		}
@@ -72,11 +76,26 @@ func (k *Walk) Next(into *Table) bool {
 	if into.Len() > 0 && d.failed == nil {
 		return true
 	}
+	k.Stop()
+	return false
+}
+
+// Between returns the key group of the next keys, and whether no key of that group has been merged yet. It is false at the end.
+func (k *Walk) Between() (group int, between bool) {
+	if len(k.next) == 0 {
+		return k.group, false
+	}
+	return k.nextGroup(), k.nextGroup() > k.group
+}
+
+func (k *Walk) nextGroup() int { return groupAt(k.next[0].key, 0) }
+
+// Stop ends the walk.
+func (k *Walk) Stop() {
 	for _, t := range k.tables {
 		t.walked = false
 	}
-	d.room.walking = false
-	return false
+	k.of.cell.room.walking = false
 }
 
 // merge merges the values of the next key.
@@ -241,6 +260,12 @@ func newSorted(t *Table, from Entry) *sorted {
 }
 
 func (s *sorted) group(i Entry) int { return KeyGroup(s.table.hash(i), s.table.cell.groups) }
+
+// skipTo leaves out the key groups before one. It is called before peek.
+func (s *sorted) skipTo(group int) {
+	at, _ := slices.BinarySearchFunc(s.rest, group, func(i Entry, group int) int { return s.group(i) - group })
+	s.rest = s.rest[at:]
+}
 
 // peek returns the entry that s is at. Key is nil at the end.
 func (s *sorted) peek() (key []byte, i Entry) {

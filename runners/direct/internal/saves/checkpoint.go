@@ -157,6 +157,9 @@ func stageOf(name string, tasks []*steps.Part) checkpoint.Stage {
 	marks := make([]model.Timestamp, len(tasks))
 	for i, p := range tasks {
 		marks[i], at.Out, at.Now = p.Watermark, min(at.Out, p.Out), max(at.Now, p.Now)
+		if p.Midway != nil {
+			at.Midway = append(at.Midway, checkpoint.Midway(*p.Midway))
+		}
 		for cell, some := range p.Waiting {
 			if some && !slices.Contains(at.Waiting, cell) {
 				at.Waiting = append(at.Waiting, cell)

@@ -188,8 +188,12 @@ func (d *directory) load(t loading) (err error) {
 		return place(err)
 	}
 	at := d.fit.Place(stage)
-	least, _ := at.Marks(t.index, d.Parallelism)
-	t.Restore(least, at.Out, at.Now)
+	least, most := at.Marks(t.index, d.Parallelism)
+	if groups := at.MidwayOf(t.index, d.Parallelism); groups != nil {
+		t.RestoreMidway(groups, most, at.Out, at.Now)
+	} else {
+		t.Restore(least, at.Out, at.Now)
+	}
 	t.TurnBack(at.Now, at.Back)
 	// The stages behind the task may have a higher watermark than the task. What was late for them at the checkpoint
 	// must be late now, too.
@@ -200,14 +204,14 @@ func (d *directory) load(t loading) (err error) {
 }
 
 // level raises tasks whose key groups were at different watermarks to the highest. What another task had dropped as late
-// must not come back. Windows may fire, so the sinks must be open.
+// must not come back. Windows may fire, so the sinks must be open. A task that has paused does that in its step.
 func (d *directory) level(tasks []loading) error {
 	if d.fit.From == nil {
 		return nil
 	}
 	for _, t := range tasks {
 		at := d.fit.Place(t.Stage())
-		if least, most := at.Marks(t.index, d.Parallelism); most > least {
+		if least, most := at.Marks(t.index, d.Parallelism); most > least && !t.Paused() {
 			if err := t.Level(most, at.Mark); err != nil {
 				return err
 			}

@@ -109,12 +109,17 @@ func (d *directory) take(why purpose, done <-chan struct{}) error {
 			return err
 		}
 	}
-	d.begin()
+	d.beginFor(why)
 	return d.complete(begun, why, done)
 }
 
 // begin begins a checkpoint, unless the run is over.
-func (d *directory) begin() { d.crossing = d.Steps.Cross(d.nextID()) }
+func (d *directory) begin() { d.beginFor(purpose{}) }
+
+// beginFor is begin. A savepoint waits for long steps of time, so that other runners and earlier versions can go on from it.
+func (d *directory) beginFor(why purpose) {
+	d.crossing = d.Steps.Cross(d.nextID(), why.savepoint != "")
+}
 
 // complete finishes the checkpoint that has begun, if any.
 func (d *directory) complete(begun time.Time, why purpose, done <-chan struct{}) error {

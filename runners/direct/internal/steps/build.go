@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/millrace/millrace/internal/aside"
 	"github.com/millrace/millrace/internal/drive"
@@ -51,7 +52,7 @@ func New(cfg Config) *Scheduler {
 	for _, planned := range cfg.Plan.Stages {
 		st := &stage{Stage: planned, rank: planned.ID, sent: make([]int64, len(cfg.Plan.Stages))}
 		if spec, ok := planned.Head.Spec.(engine.SourceSpec); ok {
-			st.rank = -1 // sources come last and take turns, so that none is read alone
+			st.rank = sourceRank
 			st.bounded, st.lockstep = spec.Bounded(), spec.Lockstep()
 		}
 		st.pace.begin()
@@ -111,6 +112,7 @@ func (s *Scheduler) configOf(t *seat) engine.Config {
 	cfg.After, cfg.Random = s.cfg.Host.Outside(t.stage.ID, t.index)
 	if s.paced {
 		cfg.Room = func(stage int) int { return int(s.stages[stage].pace.room.Load()) }
+		cfg.Long = func() bool { return time.Since(t.task.began) >= longStep }
 	}
 	if !s.scripted {
 		cfg.Ready = func() { s.settle(t) }

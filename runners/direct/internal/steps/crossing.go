@@ -26,7 +26,8 @@ type Crossing struct {
 	// Arrivals are of the elements that were read since the barrier before.
 	Arrivals Arrivals
 
-	left int // tasks whose parts are missing
+	left    int  // tasks whose parts are missing
+	patient bool // it waits for long steps of time
 }
 
 // Parts is what a checkpoint has of a stage.
@@ -44,14 +45,16 @@ type passage struct {
 	frozen  uint64 // the last barrier that it has crossed; 0 once it knows that this is durable
 }
 
-// Cross starts checkpoint id. It returns nil if the run is over.
-func (s *Scheduler) Cross(id uint64) *Crossing {
+// Cross starts checkpoint id. It returns nil if the run is over. A patient checkpoint waits for long steps of time.
+func (s *Scheduler) Cross(id uint64, patient bool) *Crossing {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.over() {
 		return nil
 	}
-	return s.cross(id)
+	c := s.cross(id)
+	c.patient = patient
+	return c
 }
 
 // CrossLast takes a barrier through the tasks after all have finished. After an error, some parts are missing.
@@ -84,6 +87,14 @@ func (s *Scheduler) cross(id uint64) *Crossing {
 
 // barrierComes reports whether a barrier is on its way to t.
 func (s *Scheduler) barrierComes(t *seat) bool { return s.crossing != nil && !t.passage.crossed }
+
+// urges reports whether t is to yield to the barrier in a long step of time. Elements then meet a lower watermark than they would
+// have. So it is not for runs that promise the same late elements each time: those with a script, or with one element after another.
+func (s *Scheduler) urges(t *seat) bool {
+	exact := s.scripted || s.cfg.Parallelism == 1 && s.cfg.SourceBatch == 1
+	return t.room.midway && s.barrierComes(t) && !s.crossing.patient && !exact &&
+		s.cfg.Host.Now().Sub(s.crossing.Begun) >= s.cfg.Host.Limits.Patience
+}
 
 // order orders t to cross if no message will bring it the barrier: it reads a source, or its input has ended.
 func (s *Scheduler) order(t *seat) {

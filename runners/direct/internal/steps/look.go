@@ -47,6 +47,7 @@ type books struct {
 	// The most time that a checkpoint took in one step, and the longest alignment.
 	pause, alignment time.Duration
 	tooBig           int64 // how often it took more memory than it may
+	huge             int64 // how often it has waited because of a large group
 
 	// For hot keys: its rows when they were last looked for, and those of the last seconds.
 	looked int64

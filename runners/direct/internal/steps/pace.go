@@ -16,8 +16,8 @@ import (
 // elements as take stepTime. A task that has taken messages for that long goes on in
 // another step.
 //
-// One element cannot be divided. Nor can one watermark: all windows that it closes fire in
-// one step.
+// One element cannot be divided. Nor can a window that all keys share, if it is in memory. But a task with a state
+// directory pauses between the other windows and timers that are due, and lets a barrier pass that has waited for long.
 //
 // If a task waits for calls of a service and takes nothing meanwhile, that time counts, too (room.go).
 //
@@ -26,6 +26,8 @@ import (
 const (
 	// stepTime is about how long a step takes.
 	stepTime = 10 * time.Millisecond
+	// longStep is after how long a task pauses in closing windows or firing timers.
+	longStep = 100 * time.Millisecond
 	// stepBatches is how many full batches a task can process in that time.
 	stepBatches = 4
 	// watermarkAge is how long a source reads a batch at most before it sends its watermark.
@@ -47,11 +49,13 @@ const (
 	StepMessages = 8
 	// saveCells is how many cells a task saves in one step.
 	saveCells = 2048
+	// barrierPatience is how long a checkpoint waits for a step of time before it passes it.
+	barrierPatience = time.Second
 )
 
 // Limits returns the limits of a step on a real machine.
 func Limits() drive.Limits {
-	return drive.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveCells}
+	return drive.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveCells, Patience: barrierPatience}
 }
 
 // A pace is what a row costs a stage: the time that it takes there, and the time that it

@@ -156,6 +156,13 @@ func (s *Scheduler) noteMemory(t *seat, r *result) {
 				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
 		}
 	}
+	if r.crowded && !tooBig && !t.room.crowded {
+		t.books.huge++
+		if n := t.books.huge; n&(n-1) == 0 {
+			s.cfg.Log.Info("a large group is to go to the disk; until a checkpoint is durable the task waits",
+				"transform", t.stage.Head.Name, "task", t.index, "times", n)
+		}
+	}
 	t.room.crowded, t.room.midway, t.room.tooBig = r.crowded, r.midway, tooBig
 	s.noteOverdue(t, r.overdue)
 }

@@ -132,7 +132,7 @@ func (s *Scheduler) readyAll() {
 		r := t.task.restored()
 		s.deliver(t, r.outbox)
 		t.wakeAt, t.march.watermark, t.settles = r.wakeAt, r.watermark, r.settles
-		t.room.share = r.share
+		t.room.share, t.room.midway = r.share, r.midway
 		s.memory.all += r.share
 		s.enqueue(t)
 	}
@@ -270,6 +270,7 @@ func (s *Scheduler) orders(t *seat) orders {
 	t.march.slowed = o.read && s.ahead(t)
 	o.elements, o.cells, o.ahead = s.elements(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.Ahead()
 	o.stopping, o.draining, o.thaw, o.hurries = s.stopping, s.draining, s.thaw(t), s.barrierComes(t)
+	o.urges = s.urges(t)
 	o.account, o.sample, o.memory = t.books.blank(), t.books.sample, s.memory.of(&t.room)
 	return o
 }
@@ -348,9 +349,18 @@ func (s *Scheduler) enqueue(t *seat) {
 		s.lockstep = append(s.lockstep, t)
 	} else {
 		s.seq++
-		heap.Push(&s.ready, readySeat{t, s.seq})
+		heap.Push(&s.ready, readySeat{t, s.rankOf(t), s.seq})
 	}
 	s.cond.Signal()
+}
+
+// rankOf returns the rank of t's stage. But a task in a long step comes last while the checkpoint waits for others, or it would keep
+// its worker from them.
+func (s *Scheduler) rankOf(t *seat) int {
+	if t.room.midway && t.passage.crossed && !t.passage.saving {
+		return sourceRank - 1
+	}
+	return t.stage.rank
 }
 
 // enqueueAll calls enqueue for each task of the stages.
@@ -417,18 +427,22 @@ func (s *Scheduler) Stop(drain bool) {
 	}
 }
 
+// sourceRank is the rank of all sources. They come last and take turns, so that none is read alone.
+const sourceRank = -1
+
 // readySeats is a heap of the tasks that can be stepped. Tasks of later stages come first, and sources last. Among
 // those of one stage, or of all sources, the task that waited longest comes first.
 type readySeats []readySeat
 
 type readySeat struct {
 	*seat
-	seq uint64
+	rank int
+	seq  uint64
 }
 
 func (r readySeats) Len() int { return len(r) }
 func (r readySeats) Less(i, j int) bool {
-	if a, b := r[i].stage.rank, r[j].stage.rank; a != b {
+	if a, b := r[i].rank, r[j].rank; a != b {
 		return a > b
 	}
 	return r[i].seq < r[j].seq

@@ -19,6 +19,7 @@ type task struct {
 	index    int
 	paced    bool              // its steps are bounded by time
 	paging   *cells.Paging     // nil if its cells stay in memory
+	began    time.Time         // the step under way, if its cells page
 	work     work              // of the step under way; the engine's events add to it
 	keys     engine.KeyTally   // of the sample under way
 	aligning time.Time         // when the barrier under way arrived on the first channel
@@ -56,6 +57,7 @@ type orders struct {
 	saves   bool   // and nothing else: its output has no room
 	thaw    bool   // its frozen cells are durable, so it may evict again
 	hurries bool   // a barrier is on its way to it
+	urges   bool   // that barrier is to pass a long step of time
 	memory  int64  // that its cells may take, if they page
 
 	account *account // to fill
@@ -106,11 +108,12 @@ type beginning struct {
 	outbox            []engine.Envelope // what it sent while it was restored
 	wakeAt, watermark model.Timestamp
 	settles           bool  // results of calls were still to come at the checkpoint
+	midway            bool  // it was in a step of time
 	share             int64 // of the memory, if its cells page
 }
 
 func (t *task) restored() beginning {
-	b := beginning{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), 0}
+	b := beginning{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0}
 	if t.pages() {
 		b.share = t.paging.Bytes
 	}
@@ -181,7 +184,10 @@ func (t *task) obey(o orders, r *result) (saved bool, err error) {
 // process brings the task its time, its messages and the results of its calls. It ends where the task pauses.
 func (t *task) process(o orders) error {
 	if t.pages() {
-		t.AllowPauses(o.hurries)
+		t.began = time.Now()
+		if t.AllowPauses(o.hurries); o.urges {
+			t.Urge()
+		}
 		if t.paging.Bytes = o.memory; t.paging.Resident > o.memory || t.Store().Huge() {
 			if err := t.Relieve(); err != nil {
 				return err

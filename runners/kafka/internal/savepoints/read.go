@@ -116,6 +116,8 @@ func (f *Found) Check(groups int) error {
 		return fmt.Errorf("%d key groups cannot take over the %d of a checkpoint; set -key-groups to 1, 2, 4, 8, 16, 32, 64 or 128", groups, cells.DefaultKeyGroups)
 	case m.Finished || m.Draining:
 		return errors.New("its input has ended, or was drained, so nothing goes on from it; name an earlier one")
+	case m.Midway():
+		return errors.New("it was taken while many windows or timers fired; " + again + ", and take a savepoint")
 	case !f.committed && len(m.Sinks) > 0:
 		return errors.New("its sinks may not have committed; " + again + ", and stop it")
 	}

@@ -1,0 +1,89 @@
+package engine
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file lets the key groups of byWindow be at different watermarks: while it yields (midway.go), and after a restart.
+
+// midway implements [yielder], as do the next two. A Midway knows a window only by its end. So it is not ok between two
+// windows with the same end.
+func (g *byWindow) midway() (Midway, bool) {
+	m := g.op.owned(g.watermark)
+	if g.due.next() <= g.watermark {
+		return m, false
+	}
+	if g.walk.Walk == nil {
+		m.Fired = m.End
+		return m, true
+	}
+	group, between := g.walk.Between()
+	m.Fired = group
+	ahead := g.reached != nil && between && slices.Max(g.reached[group:m.End]) >= g.watermark
+	return m, between && !ahead && g.lastEnd < g.watermark
+}
+
+// yield ends the walk, since its tables are to change. The window fires again, for the other key groups.
+func (g *byWindow) yield(m Midway) {
+	g.reached = nil
+	if g.walk.Walk != nil {
+		g.walk.Stop()
+		g.enqueue(g.walk.window)
+		g.walk = windowWalk{}
+		g.reach(m)
+	}
+}
+
+func (*byWindow) catchUp(any, model.Timestamp) {}
+
+// reach notes how far the key groups are.
+func (g *byWindow) reach(groups ...Midway) {
+	g.reached = make([]model.Timestamp, g.op.task.cfg.KeyGroups)
+	for _, m := range groups {
+		for group := m.First; group < m.End; group++ {
+			g.reached[group] = m.reached(group)
+		}
+	}
+}
+
+// sharesSlices reports whether some window that is still to fire shares slices.
+func (g *byWindow) sharesSlices() bool {
+	return slices.ContainsFunc(g.due.items, func(q queued[struct{}]) bool { return g.shares(q.window, g.slicesOf(q.window)) })
+}
+
+// firedFor reports whether w has fired for the key with a hash, if the key groups are apart.
+func (g *byWindow) firedFor(w model.Window, hash uint64) bool {
+	return g.reached[cells.KeyGroup(hash, len(g.reached))] >= w.End
+}
+
+// awaits reports whether w is still to fire for the key of a row, though the watermark has reached its end.
+func (g *byWindow) awaits(w model.Window, row *lateRow) bool {
+	return g.reached != nil && !g.firedFor(w, reflect.ValueOf(row.row).Elem().FieldByName("Hash").Uint())
+}
+
+// firstUnfired returns the first key group of the task for which w has not fired, or the end of them. It is 0 if
+// the key groups are not apart.
+func (g *byWindow) firstUnfired(w model.Window) int {
+	if g.reached == nil {
+		return 0
+	}
+	m := g.op.owned(w.End)
+	for m.Fired < m.End && g.reached[m.Fired] >= w.End {
+		m.Fired++
+	}
+	return m.Fired
+}
+
+// levelAt forgets how far the key groups were, if none was as far as w.
+func (g *byWindow) levelAt(w model.Window) {
+	if g.reached == nil {
+		return
+	}
+	if m := g.op.owned(w.End); m.First == m.End || slices.Max(g.reached[m.First:m.End]) < w.End {
+		g.reached = nil
+	}
+}

@@ -1,0 +1,127 @@
+package engine
+
+import (
+	"reflect"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file lets a barrier pass a task that has paused in a long step of time (taskpaged.go). The barrier is behind
+// elements, so the task yields: it takes those at the watermark that the step has reached, as if the higher one were still to come.
+// Then it crosses the barrier, and goes on with the step.
+//
+// A million keys may be due at one instant, so the step may have done only a part of what is due at that watermark. The
+// invariant: no element meets a key that is half way. A receiver with a queue first does what is due for the keys of a batch. One that
+// fires a window for all keys stops between two key groups.
+
+// A Midway says how far some key groups were in a step of time. Those from First up to End had done all that was due before At.
+// Those before Fired had done what was due at At, too.
+type Midway struct {
+	First, Fired, End int
+	At                model.Timestamp
+}
+
+// reached returns the watermark up to which a key group has done everything.
+func (m Midway) reached(group int) model.Timestamp {
+	if group < m.Fired {
+		return m.At
+	}
+	return max(m.At-1, model.MinTimestamp)
+}
+
+// A yielder is a Receiver that can take elements in a step of time.
+type yielder interface {
+	// midway says how far the step is. Ok is false if the receiver cannot take elements there.
+	midway() (m Midway, ok bool)
+	// yield makes it ready for elements. M is what midway has just returned.
+	yield(m Midway)
+	// catchUp does what is due for the keys of a batch that it is about to get.
+	catchUp(batch any, now model.Timestamp)
+}
+
+// A yielding is what a task keeps for that.
+type yielding struct {
+	urged bool // by the host
+	on    bool // it has yielded, and not crossed the barrier yet
+	at    Midway
+	ended bool // the input has ended meanwhile
+	late  bool // processing time has passed, and nothing that is due by it was done
+	// level is the highest watermark that a key group had at the checkpoint from which the task goes on. No element may meet a lower one.
+	level model.Timestamp
+}
+
+// Urge makes a paused task yield to the barrier that is on its way, where it can. The host calls it after [Task.AllowPauses].
+func (t *Task) Urge() { t.yielding.urged = true }
+
+// mayYield reports whether the task is urged and able to yield. One with pending operators is not, since it would have to
+// settle them.
+func (t *Task) mayYield() (m Midway, ok bool) {
+	if !t.yielding.urged || t.pends {
+		return m, false
+	}
+	if y, yields := t.receiver.(yielder); yields {
+		m, ok = y.midway()
+	}
+	return m, ok && m.At >= t.yielding.level
+}
+
+// yield ends the pause until the barrier is crossed, if it can.
+func (t *Task) yield() bool {
+	m, ok := t.mayYield()
+	if !ok {
+		return false
+	}
+	t.receiver.(yielder).yield(m)
+	t.pause.on, t.yielding.on, t.yielding.at, t.yielding.late = false, true, m, true
+	t.takeKept()
+	return true
+}
+
+// pauseAgain notes in the snapshot how far a task that has yielded is, and pauses it.
+func (t *Task) pauseAgain() {
+	if t.yielding.urged = false; t.yielding.on {
+		at := t.yielding.at
+		t.snapshot.Midway = &at
+		t.yielding.on, t.pause.on, t.pause.port = false, true, 0
+	}
+}
+
+// RestoreMidway is [Task.Restore] for a task of which some key groups were in a step of time. Groups has all of its key groups; for the
+// others, At is their watermark and Fired is End. The task pauses, and goes on to watermark when the host resumes it.
+func (t *Task) RestoreMidway(groups []Midway, watermark, out, now model.Timestamp) {
+	if _, yields := t.receiver.(yielder); !yields { // another transform has the name now
+		t.Restore(watermark, out, now)
+		return
+	}
+	least := watermark
+	t.yielding.late, t.pause.on, t.pause.port = true, true, 0
+	for _, m := range groups {
+		least, t.yielding.level = min(least, m.reached(m.End-1)), max(t.yielding.level, m.At)
+	}
+	t.Restore(least, out, now)
+	t.in.restore(watermark)
+	if g, ok := t.receiver.(*byWindow); ok {
+		g.reach(groups...)
+	}
+}
+
+// owned returns a Midway in which all key groups of the op's task have done what was due before at.
+func (o *Op) owned(at model.Timestamp) Midway {
+	c := &o.task.cfg
+	first, end := cells.OwnedGroups(c.KeyGroups, c.Index, c.Of)
+	return Midway{First: first, Fired: first, End: end, At: at}
+}
+
+// eachKey visits the entries that keys has for the rows of a batch, also those that are not in memory. It uses reflection, since it is
+// seldom called, and generic code would be compiled for each type.
+func (o *Op) eachKey(keys *cells.Table, batch any, visit func(k cells.Entry)) {
+	rows := reflect.ValueOf(batch).Elem().FieldByName("Rows")
+	for i := 0; i < rows.Len() && !o.Failed(); i++ {
+		row := rows.Index(i)
+		if k, known := keys.Open(row.FieldByName("Hash").Uint(), row.FieldByName("Key")); known {
+			visit(k)
+		}
+		o.relieve(keys)
+	}
+}

@@ -1,0 +1,144 @@
+package direct_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+type tallies = model.PCollection[model.KV[int64, int64]]
+
+// allAtTheEnd has transforms that emit each key once, when the input ends.
+var allAtTheEnd = map[string]func(tallies) tallies{
+	"timers": func(c tallies) tallies { return transforms.ParDoKeyed(c, newReminder(time.Hour)) },
+	"state":  func(c tallies) tallies { return transforms.ParDoKeyed(c, newTally()) },
+	"sessions": func(c tallies) tallies {
+		return transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}}), transforms.Sum[int64])
+	},
+	"a window": func(c tallies) tallies {
+		return transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), transforms.Sum[int64])
+	},
+}
+
+// slowEnd writes the numbers below n to b when the input ends. Each takes 10 ms.
+func slowEnd(n int, keep func(tallies) tallies, b *book) *model.Pipeline {
+	var p model.Pipeline
+	b.onWrite = func(context.Context, int) { time.Sleep(10 * time.Millisecond) }
+	keyed := transforms.Map(transforms.Read(&p, &counter{n: n}), func(v int) model.KV[int64, int64] { return model.KVOf(int64(v), int64(1)) })
+	transforms.Write(transforms.Map(keep(keyed), func(kv model.KV[int64, int64]) int { return int(kv.Key) }), b)
+	return &p
+}
+
+func isMidway(t *testing.T, fs vfs.FS) bool {
+	t.Helper()
+	in, err := checkpoint.Inspect(fs, "/state", cells.DefaultKeyGroups)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return in.Manifest.Midway()
+}
+
+// The step takes ten seconds, and a checkpoint may take three.
+func TestCheckpointsAndAStopPassALongStep(t *testing.T) {
+	const keys = 2000
+	for name, keep := range allAtTheEnd {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs, b, stop := vfs.NewMem(), &book{}, make(chan struct{})
+				r := savedIn(fs)
+				r.Stop, r.Checkpoints.Timeout, r.Checkpoints.Memory = stop, 3*time.Second, 1<<17
+				time.AfterFunc(4500*time.Millisecond, func() { close(stop) })
+				report, err := r.Run(t.Context(), slowEnd(keys, keep, b))
+				if !errors.Is(err, runners.ErrStopped) || report.Checkpoints.Taken < 3 || len(b.committed) < 4 || !isMidway(t, fs) {
+					t.Fatalf("%d checkpoints have committed %d batches: %v", report.Checkpoints.Taken, len(b.committed), err)
+				}
+				r.Stop, r.Parallelism, r.Checkpoints.Timeout = nil, 3, time.Minute
+				if _, err := r.Run(t.Context(), slowEnd(keys, keep, b)); err != nil {
+					t.Fatal(err)
+				}
+				b.want(t, keys)
+			})
+		})
+	}
+}
+
+func TestWhatMustBeExactWaitsForALongStep(t *testing.T) {
+	const keys = 1000
+	t.Run("a savepoint", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b, r := &book{}, savedIn(vfs.NewMem())
+			r.Checkpoints.Every = time.Hour
+			job := r.Start(t.Context(), slowEnd(keys, allAtTheEnd["timers"], b))
+			time.Sleep(time.Second)
+			begun := time.Now()
+			_, _ = job.Checkpoint(t.Context(), "wanted") // the run may end first
+			if took := time.Since(begun); took < 3*time.Second {
+				t.Errorf("it took %v", took)
+			}
+			if _, err := job.Wait(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	})
+	t.Run("one element after another", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b, r := &book{}, savedIn(vfs.NewMem())
+			r.Parallelism, r.SourceBatch = 1, 1
+			if _, err := r.Run(t.Context(), slowEnd(keys, allAtTheEnd["timers"], b)); err != nil || len(b.committed) != 1 {
+				t.Errorf("%d batches were committed: %v", len(b.committed), err)
+			}
+		})
+	})
+}
+
+// BenchmarkLongStep has some million keys due at once, with memory for a tenth of them. Each result takes 20 µs. It prints the longest
+// checkpoint, its share of the step, and the most memory in shares of the budget.
+func BenchmarkLongStep(b *testing.B) {
+	for name, keep := range allAtTheEnd {
+		b.Run(name, func(b *testing.B) {
+			var p model.Pipeline
+			keyed := transforms.KeyBy(transforms.Read(&p, source.Source[int64](cycle{1_000_000, 1})), func(k int64) int64 { return k })
+			began := make(chan time.Time, 1)
+			transforms.Map(keep(keyed), func(model.KV[int64, int64]) int {
+				now := time.Now()
+				select {
+				case began <- now:
+				default:
+				}
+				for time.Since(now) < 20*time.Microsecond {
+				}
+				return 0
+			})
+			memory := int64(64 << 20)
+			if name == "a window" {
+				memory /= 5
+			}
+			var longest time.Duration
+			r := direct.Runner{Parallelism: 2, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: time.Second, Memory: memory}}
+			r.ProgressEvery, r.Progress = 50*time.Millisecond, func(r runners.Report) { longest = max(longest, r.Checkpoints.Last) }
+			report, err := r.Run(b.Context(), &p)
+			if err != nil {
+				b.Fatal(err)
+			}
+			step, c := time.Since(<-began), report.Checkpoints
+			longest = max(longest, c.Last)
+			b.ReportMetric(step.Seconds(), "s-step")
+			b.ReportMetric(longest.Seconds(), "s-checkpoint")
+			b.ReportMetric(float64(longest)/float64(step), "x_of_step")
+			b.ReportMetric(float64(c.Paging.Most)/float64(c.Paging.Budget), "x_of_memory")
+		})
+	}
+}

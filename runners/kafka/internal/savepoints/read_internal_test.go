@@ -1,0 +1,15 @@
+package savepoints
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/internal/checkpoint"
+)
+
+func TestACheckpointThatHasPassedALongStepIsRefused(t *testing.T) {
+	f := &Found{manifest: &checkpoint.Manifest{Stages: []checkpoint.Stage{{Midway: []checkpoint.Midway{{End: 64}}}}}}
+	if err := f.Check(8); err == nil || !strings.Contains(err.Error(), "take a savepoint") {
+		t.Error(err)
+	}
+}

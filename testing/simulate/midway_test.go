@@ -1,0 +1,170 @@
+package simulate_test
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/testing/internal/mutant"
+	"github.com/millrace/millrace/testing/simulate"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
+)
+
+func TestSimulatedLongStepsLoseAndDoubleNothing(t *testing.T) {
+	simulated(t, longStepPipelines, 4000)
+}
+
+type count = model.KV[int, int]
+
+// longStepPipelines spend most of their steps in closing windows or firing timers. So barriers pass them there.
+var longStepPipelines = []pipeline{
+	{name: "sliding windows, summed again", build: func(p *model.Pipeline) {
+		sumAgain(sumsIn(crowds(p, false), in(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})))
+	}},
+	{name: "sessions, summed again", build: func(p *model.Pipeline) {
+		sumAgain(sumsIn(crowds(p, false), in(windowing.Sessions{Gap: 4 * time.Second})))
+	}},
+	{name: "late panes of fixed windows", build: latePanes(fixed)},
+	{name: "late panes of sliding windows", build: latePanes(windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second})},
+	{name: "late panes of windows that end together", build: latePanes(nested{})},
+	{name: "what is too late for a trigger", build: func(p *model.Pipeline) {
+		var late model.LateData[count]
+		s := model.WindowingStrategy{Windows: fixed, Panes: model.Discarding, Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: 100}}}
+		sums := transforms.CombinePerKey(transforms.Window(crowds(p, true), s), transforms.Sum[int], late.To())
+		dropped := transforms.Map(late.Collection(), func(l model.LateElement[count]) count { return l.Value })
+		all := model.WindowingStrategy{Windows: windowing.Global{}}
+		simulate.Output(transforms.Reshuffle(transforms.Flatten(transforms.Window(sums, all), transforms.Window(dropped, all))), simulate.Reduce(sumByKey))
+	}},
+	{name: "timers of both clocks", build: func(p *model.Pipeline) {
+		d := flusher{state.NewValue[int]("sum"), state.NewValue[model.Timestamp]("due"), state.NewEventTimer("round"), state.NewProcessingTimer("soon")}
+		simulate.Output(transforms.Reshuffle(transforms.ParDoKeyed(crowds(p, true), d)), simulate.Reduce(sumByKey))
+	}},
+}
+
+// crowds has many keys at each of a few times. With late, every other time is behind the watermark.
+func crowds(p *model.Pipeline, late bool) model.PCollection[count] {
+	var list []simulate.Timed[int]
+	for i := range 12 {
+		at := model.Timestamp(i) * 5_000_000
+		if late && i%2 == 1 {
+			at = at.Add(-11 * time.Second)
+		}
+		list = append(list, simulate.At(at, i))
+	}
+	times := transforms.Read(p, source.WithWatermarks(simulate.Stream[int]{Events: list, Partitions: 1}, source.BoundedOutOfOrderness(0)))
+	return transforms.FlatMap(times, func(i int) iter.Seq[count] {
+		return func(yield func(count) bool) {
+			for k := 0; k < 12 && yield(model.KVOf((k+5*i)%16, 1<<i)); k++ {
+			}
+		}
+	})
+}
+
+func sumsIn(c model.PCollection[count], s model.WindowingStrategy) model.PCollection[count] {
+	return transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(c, s), transforms.Sum[int]))
+}
+
+// sumAgain drops what comes behind the watermark.
+func sumAgain(c model.PCollection[count]) {
+	simulate.Output(transforms.CombinePerKey(transforms.Window(c, in(windowing.Fixed{Size: time.Second})), transforms.Sum[int]))
+}
+
+// latePanes compares the sum of each key and window, and wants its panes in order.
+func latePanes(windows model.WindowFn) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		s := model.WindowingStrategy{Windows: windows, Panes: model.Discarding, Lateness: time.Hour}
+		simulate.Output(sumsIn(crowds(p, true), s), simulate.Reduce(func(results []simulate.Result[count]) (lines []string) {
+			sums, panes := map[string]int{}, map[string]bool{}
+			for _, r := range results {
+				of := fmt.Sprint(r.Value.Key, " in ", r.Window)
+				sums[of] += r.Value.Value
+				pane := fmt.Sprint(of, ": pane ", r.Pane.Index)
+				if panes[pane] || r.Pane.Timing == model.OnTime && r.Pane.Index > 0 {
+					lines = append(lines, pane+" is out of order")
+				}
+				panes[pane] = true
+			}
+			for of, sum := range sums {
+				lines = append(lines, fmt.Sprint(of, ": ", sum))
+			}
+			return lines
+		}))
+	}
+}
+
+func sumByKey(results []simulate.Result[count]) (lines []string) {
+	sums := map[int]int{}
+	for _, r := range results {
+		sums[r.Value.Key] += r.Value.Value
+	}
+	for key, sum := range sums {
+		lines = append(lines, fmt.Sprint(key, ": ", sum))
+	}
+	return lines
+}
+
+// nested has fixed windows, and each again without its first one, two and three seconds.
+type nested struct{}
+
+func (nested) Validate() error { return nil }
+func (nested) String() string  { return "nested" }
+
+func (nested) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
+	w := fixed.AssignWindows(nil, t)[0]
+	for i := 0; i < 4 && w.Start <= t; i++ {
+		dst, w.Start = append(dst, w), w.Start.Add(time.Second)
+	}
+	return dst
+}
+
+// A flusher emits the sum of a key at the next full ten seconds, or after a while. No element may come before a timer that is due.
+type flusher struct {
+	sum   state.Value[int]
+	due   state.Value[model.Timestamp]
+	round state.EventTimer
+	soon  state.ProcessingTimer
+}
+
+func (d flusher) Cells() []state.Cell { return []state.Cell{d.sum, d.due, d.round, d.soon} }
+
+func (d flusher) Process(_ context.Context, e *transforms.Keyed[int, int], _ transforms.Output[count]) error {
+	if due := d.due.Get(e); due != 0 && due < state.Now(e) {
+		return fmt.Errorf("the timer for %v has not fired", due)
+	}
+	d.sum.Set(e, d.sum.Get(e)+e.Value)
+	d.round.Set(e, fixed.AssignWindows(nil, e.Timestamp)[0].End)
+	d.due.Set(e, state.Now(e).Add(3*time.Millisecond))
+	d.soon.Set(e, d.due.Get(e))
+	return nil
+}
+
+func (d flusher) OnTimer(_ context.Context, f *transforms.Firing[int], out transforms.Output[count]) error {
+	out.Emit(model.KVOf(f.Key, d.sum.Get(f)))
+	d.sum.Clear(f)
+	d.due.Clear(f)
+	return nil
+}
+
+func (d flusher) OnWindowExpiration(ctx context.Context, f *transforms.Firing[int], out transforms.Output[count]) error {
+	return d.OnTimer(ctx, f, out)
+}
+
+// Bugs in barriers that pass a long step.
+var midwayMutations = []mutant.Bug{
+	bug("a checkpoint does not say that a step is half done", finishes, "		if p.Midway != nil {\n", "		if false {\n"),
+	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.on || t.yielding.on {\n", "	if t.pause.on {\n"),
+	bug("elements meet keys that are half way", "internal/engine/panedtime.go", "; i < len(g.windows.open(k)) && !g.op.Failed(); {", "; false; {"),
+	bug("elements come before timers that are due", "internal/engine/keyedtime.go", "w != nil && w.look().wakeNow <= g.now &&", "false &&"),
+	bug("a restored window fires again for all key groups", midways, "		g.reach(groups...)\n", "		_ = g\n"),
+	bug("a window fires again for all key groups after a barrier", byWindowMidway, "		g.reach(m)\n", ""),
+	bug("a late pane comes before the one that is on time", "internal/engine/bywindow.go", " || g.awaits(w, row):", ":"),
+	bug("a window yields within a key group", walks, "k.nextGroup(), k.nextGroup() > k.group", "k.nextGroup(), true"),
+	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastEnd < g.watermark\n", "\n"),
+}

@@ -166,5 +166,4 @@ var midwayMutations = []mutant.Bug{
 	bug("a window fires again for all key groups after a barrier", byWindowMidway, "		g.reach(m)\n", ""),
 	bug("a late pane comes before the one that is on time", "internal/engine/bywindow.go", " || g.awaits(w, row):", ":"),
 	bug("a window yields within a key group", walks, "k.nextGroup(), k.nextGroup() > k.group", "k.nextGroup(), true"),
-	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastEnd < g.watermark\n", "\n"),
 }

@@ -1,0 +1,56 @@
+package engine
+
+import (
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/engine/cells/cellstest"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+)
+
+// yieldsOf fires windows that are on the disk, and returns the first unfired key group wherever it could yield.
+func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
+	const keys, groups = 2000, 4
+	spec := &CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt}
+	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, int]](), Windowing: &model.Windowing{Assigned: true, Strategy: model.WindowingStrategy{Windows: tenTicks}}}
+	node := &model.Node{Name: "Sum", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
+	task := &Task{cfg: Config{Store: cellstest.New().Open(16 << 10), Stage: &plan.Stage{Head: node}, KeyGroups: groups, Of: 1}}
+	var unfired [groups]int
+	note := Emit[model.KV[int, int]](func(_ *model.Meta, kv *model.KV[int, int]) { unfired[cells.KeyGroup(hashInt(&kv.Key), groups)]-- })
+	g := spec.Receiver(&Op{task: task, Node: node}, [][]any{{note}}).(*byWindow)
+	var batch Records[Record[int, int]]
+	for _, w := range windows {
+		for k := range keys {
+			batch.Rows = append(batch.Rows, Record[int, int]{Hash: hashInt(&k), Key: k, Window: w, N: 1, Part: 1})
+			unfired[cells.KeyGroup(hashInt(&k), groups)]++
+		}
+	}
+	g.Receive(0, &batch)
+	all := unfired
+	for task.pause.on = true; task.pause.on; {
+		task.pause = pause{may: true, work: mostWork}
+		g.Advance(0, 10)
+		if m, ok := g.midway(); ok && task.pause.on {
+			if slices.Max(append(unfired[:m.Fired:m.Fired], 0)) > 0 || !slices.Equal(unfired[m.Fired:], all[m.Fired:]) {
+				t.Errorf("it yields at %+v, where %v of %v are still to fire", m, unfired, all)
+			}
+			yields = append(yields, m.Fired)
+		}
+	}
+	return yields
+}
+
+func TestAWindowOnTheDiskYieldsBetweenItsKeyGroups(t *testing.T) {
+	if got, want := yieldsOf(t, model.Window{End: 10}), []int{0, 1, 2, 3, 4}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestWindowsOnTheDiskThatEndTogetherYieldOnlyAfterTheLast(t *testing.T) {
+	if got, want := yieldsOf(t, model.Window{End: 10}, model.Window{Start: 5, End: 10}), []int{4}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

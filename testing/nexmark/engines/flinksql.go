@@ -23,7 +23,7 @@ func flinkSQL() (jars, classes string, err error) {
 	if err := errors.Join(pomErr, streamErr, sourceErr); err != nil {
 		return "", "", err
 	}
-	if jars, err = jvm.Jars(dataStreamVersion+"-sql", pom); err != nil {
+	if jars, err = jvm.Jars(dataStreamVersion+"-sql-kafka", pom); err != nil {
 		return "", "", err
 	}
 	shared, err := jvm.Classes("Queries", stream, jars) // it has the generator

@@ -28,6 +28,7 @@ type byWindow struct {
 	// reached has, by key group, the watermark up to which windows have fired. It is nil unless the groups are apart
 	// (bywindowmidway.go).
 	reached  []model.Timestamp
+	level    model.Timestamp // the highest watermark that a key group has had then; no element may meet a lower one
 	lastEnd  model.Timestamp // of the last window that has fired for all keys
 	pending  *cells.Windows  // of accumulators
 	closed   *cells.Windows  // of closedValues
@@ -127,6 +128,7 @@ func newByWindow(op *Op, w *model.Windowing, acc accumulate, ports ...intake) *b
 		acc:       acc,
 		ports:     ports,
 		watermark: model.MinTimestamp,
+		level:     model.MinTimestamp,
 		lastEnd:   model.MinTimestamp,
 		pending:   cells.OpenPagedWindows(op.store(), op.declare("pending", cells.Plain(acc.value)), accs, pendingKind(&acc, slicing(w) != nil)),
 		closed:    cells.OpenPagedWindows(op.store(), op.declare("closed", closedForm(acc.value)), closed, cells.ValueKind{Type: acc.value, Beside: 16}),

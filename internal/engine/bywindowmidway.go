@@ -14,7 +14,7 @@ import (
 // windows with the same end.
 func (g *byWindow) midway() (Midway, bool) {
 	m := g.op.owned(g.watermark)
-	if g.due.next() <= g.watermark {
+	if g.due.next() <= g.watermark || g.level > g.watermark {
 		return m, false
 	}
 	if g.walk.Walk == nil {
@@ -38,12 +38,13 @@ func (g *byWindow) yield(m Midway) {
 	}
 }
 
-func (*byWindow) catchUp(any, model.Timestamp) {}
+func (g *byWindow) receiveMidway(port int, batch any) { g.Receive(port, batch) }
 
 // reach notes how far the key groups are.
 func (g *byWindow) reach(groups ...Midway) {
 	g.reached = make([]model.Timestamp, g.op.task.cfg.KeyGroups)
 	for _, m := range groups {
+		g.level = max(g.level, m.At)
 		for group := m.First; group < m.End; group++ {
 			g.reached[group] = m.reached(group)
 		}

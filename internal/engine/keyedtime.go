@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
@@ -167,30 +165,34 @@ func (g *keyedOp) endKey(k cells.Entry) {
 		c.k = k
 		g.enter(g.windows.at(open[0]))
 		g.end(c.w)
-		g.expire(c.w)
+		if g.fire(c.w); !g.op.Failed() { // processing time may have passed while the task has yielded
+			g.expire(c.w)
+		}
 	}
 }
 
 // midway implements [yielder], as do the next two.
-func (g *keyedOp) midway() (Midway, bool) {
-	return g.op.owned(g.watermark), g.NextWatermark() >= g.watermark
+func (g *keyedOp) midway() (Midway, bool) { return g.op.owned(g.watermark), true }
+
+func (g *keyedOp) yield(Midway) { g.resumed, g.now = false, max(g.now, g.op.task.now) }
+
+func (g *keyedOp) receiveMidway(port int, batch any) {
+	g.now, g.ending = max(g.now, g.op.task.now), g.op.Received() >= g.strategy.Expiry(model.GlobalWindow)
+	catchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
-func (g *keyedOp) yield(Midway) { g.resumed = false }
+// wakeOf implements [waker], as does the next.
+func (g *keyedOp) wakeOf(k cells.Entry, window model.Window, clock int) model.Timestamp {
+	if w := g.windows.find(k, window); w != nil {
+		return w.wakeBy(clock)
+	}
+	return never
+}
 
-func (g *keyedOp) catchUp(batch any, now model.Timestamp) {
-	g.now = max(g.now, now)
-	g.op.eachKey(g.keys, batch, func(k cells.Entry) {
-		for _, n := range slices.Clone(g.windows.open(k)) { // a look removes no other window
-			due := queued[cells.Entry]{of: k, window: g.windows.at(n).window}
-			if w := g.windows.at(n); w.wake <= g.watermark && !g.op.Failed() {
-				due.number = w.queued
-				g.look(&due, cellhost.EventTime)
-			}
-			if w := g.windows.find(k, due.window); w != nil && w.look().wakeNow <= g.now && !g.op.Failed() {
-				due.number = w.look().queuedNow
-				g.look(&due, cellhost.ProcessingTime)
-			}
-		}
-	})
+func (g *keyedOp) wakeUp(due queued[cells.Entry], clock int) {
+	w := g.windows.find(due.of, due.window)
+	if due.number = w.queued; clock == cells.ProcessingTime {
+		due.number = w.look().queuedNow
+	}
+	g.look(&due, cellhost.Clock(clock))
 }

@@ -1,19 +1,16 @@
 package engine
 
 import (
-	"reflect"
-
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
 
 // This file lets a barrier pass a task that has paused in a long step of time (taskpaged.go). The barrier is behind
-// elements, so the task yields: it takes those at the watermark that the step has reached, as if the higher one were still to come.
-// Then it crosses the barrier, and goes on with the step.
+// elements, so the task yields: it takes those, crosses the barrier, and goes on with the step.
 //
-// A million keys may be due at one instant, so the step may have done only a part of what is due at that watermark. The
-// invariant: no element meets a key that is half way. A receiver with a queue first does what is due for the keys of a batch. One that
-// fires a window for all keys stops between two key groups.
+// The invariant: no element meets a key that is half way. A receiver with a queue first finishes the step for the keys of a batch
+// (catchup.go). One that fires a window for all keys stops between two key groups, and takes the elements as if the higher
+// watermark were still to come (bywindowmidway.go).
 
 // A Midway says how far some key groups were in a step of time. Those from First up to End had done all that was due before At.
 // Those before Fired had done what was due at At, too.
@@ -36,19 +33,17 @@ type yielder interface {
 	midway() (m Midway, ok bool)
 	// yield makes it ready for elements. M is what midway has just returned.
 	yield(m Midway)
-	// catchUp does what is due for the keys of a batch that it is about to get.
-	catchUp(batch any, now model.Timestamp)
+	// receiveMidway is Receive until the step goes on.
+	receiveMidway(port int, batch any)
 }
 
 // A yielding is what a task keeps for that.
 type yielding struct {
-	urged bool // by the host
-	on    bool // it has yielded, and not crossed the barrier yet
-	at    Midway
-	ended bool // the input has ended meanwhile
-	late  bool // processing time has passed, and nothing that is due by it was done
-	// level is the highest watermark that a key group had at the checkpoint from which the task goes on. No element may meet a lower one.
-	level model.Timestamp
+	urged     bool // by the host
+	on        bool // it has yielded, and not crossed the barrier yet
+	at        Midway
+	ended     bool // the input has ended meanwhile
+	timersDue bool // processing time has passed, and not all that is due by it was done
 }
 
 // Urge makes a paused task yield to the barrier that is on its way, where it can. The host calls it after [Task.AllowPauses].
@@ -63,7 +58,7 @@ func (t *Task) mayYield() (m Midway, ok bool) {
 	if y, yields := t.receiver.(yielder); yields {
 		m, ok = y.midway()
 	}
-	return m, ok && m.At >= t.yielding.level
+	return m, ok
 }
 
 // yield ends the pause until the barrier is crossed, if it can.
@@ -73,7 +68,7 @@ func (t *Task) yield() bool {
 		return false
 	}
 	t.receiver.(yielder).yield(m)
-	t.pause.on, t.yielding.on, t.yielding.at, t.yielding.late = false, true, m, true
+	t.pause.on, t.yielding.on, t.yielding.at, t.yielding.timersDue = false, true, m, true
 	t.takeKept()
 	return true
 }
@@ -95,9 +90,9 @@ func (t *Task) RestoreMidway(groups []Midway, watermark, out, now model.Timestam
 		return
 	}
 	least := watermark
-	t.yielding.late, t.pause.on, t.pause.port = true, true, 0
+	t.yielding.timersDue, t.pause.on, t.pause.port = true, true, 0
 	for _, m := range groups {
-		least, t.yielding.level = min(least, m.reached(m.End-1)), max(t.yielding.level, m.At)
+		least = min(least, m.reached(m.End-1))
 	}
 	t.Restore(least, out, now)
 	t.in.restore(watermark)
@@ -111,17 +106,4 @@ func (o *Op) owned(at model.Timestamp) Midway {
 	c := &o.task.cfg
 	first, end := cells.OwnedGroups(c.KeyGroups, c.Index, c.Of)
 	return Midway{First: first, Fired: first, End: end, At: at}
-}
-
-// eachKey visits the entries that keys has for the rows of a batch, also those that are not in memory. It uses reflection, since it is
-// seldom called, and generic code would be compiled for each type.
-func (o *Op) eachKey(keys *cells.Table, batch any, visit func(k cells.Entry)) {
-	rows := reflect.ValueOf(batch).Elem().FieldByName("Rows")
-	for i := 0; i < rows.Len() && !o.Failed(); i++ {
-		row := rows.Index(i)
-		if k, known := keys.Open(row.FieldByName("Hash").Uint(), row.FieldByName("Key")); known {
-			visit(k)
-		}
-		o.relieve(keys)
-	}
 }

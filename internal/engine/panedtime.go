@@ -81,26 +81,27 @@ func (g *paned) wake(due queued[cells.Entry], processing bool) {
 }
 
 // midway implements [yielder], as do the next two.
-func (g *paned) midway() (Midway, bool) {
-	return g.op.owned(g.watermark), g.NextWatermark() >= g.watermark
+func (g *paned) midway() (Midway, bool) { return g.op.owned(g.watermark), true }
+
+func (g *paned) yield(Midway) { g.resumed, g.now = false, max(g.now, g.op.task.now) }
+
+func (g *paned) receiveMidway(port int, batch any) {
+	g.now = max(g.now, g.op.task.now)
+	catchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
-func (g *paned) yield(Midway) { g.resumed = false }
+// wakeOf implements [waker], as does the next.
+func (g *paned) wakeOf(k cells.Entry, w model.Window, clock int) model.Timestamp {
+	switch i, found := g.windows.search(k, w); {
+	case !found:
+		return never
+	case clock == cells.EventTime:
+		return g.windows.of(k, i).wake
+	default:
+		return g.windows.of(k, i).wakeNow
+	}
+}
 
-func (g *paned) catchUp(batch any, now model.Timestamp) {
-	g.now = max(g.now, now)
-	g.op.eachKey(g.keys, batch, func(k cells.Entry) {
-		for i := 0; i < len(g.windows.open(k)) && !g.op.Failed(); {
-			o := g.windows.of(k, i)
-			at, processing := o.wake, o.wake > g.watermark
-			if processing {
-				at = o.wakeNow
-			}
-			if processing && at > g.now {
-				i++
-			} else { // which leaves another window at i, or this one with a later time
-				g.wake(queued[cells.Entry]{at: at, window: o.window, of: k}, processing)
-			}
-		}
-	})
+func (g *paned) wakeUp(due queued[cells.Entry], clock int) {
+	g.wake(due, clock == cells.ProcessingTime)
 }

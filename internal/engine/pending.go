@@ -126,9 +126,9 @@ func (o *Op) Heard() model.Timestamp { return o.task.heard }
 // Step is how many steps the task has begun, if Config.Ready is set.
 func (o *Op) Step() uint64 { return o.task.steps }
 
-// catchUp raises the processing time from one timer to the next, as long as there is room for what they emit. So
+// passTime raises the processing time from one timer to the next, as long as there is room for what they emit. So
 // a timer that repeats does not make up for a long time in one step.
-func (t *Task) catchUp(now model.Timestamp) {
+func (t *Task) passTime(now model.Timestamp) {
 	for t.now < now && t.err == nil && t.Room() > 0 {
 		t.now = min(now, max(t.receiver.NextProcessingTime(), t.now+1))
 		t.receiver.AdvanceProcessingTime(t.now)

@@ -92,7 +92,6 @@ type sender interface {
 // is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
 	t := &Task{cfg: cfg, sent: model.MinTimestamp, late: model.MinTimestamp, heard: model.MinTimestamp, floor: model.MinTimestamp, now: model.MinTimestamp, behind: model.MaxTimestamp, first: cfg.firstGroup()}
-	t.yielding.level = model.MinTimestamp
 	if err := t.guard(nil, t.build); err != nil {
 		return nil, err
 	}
@@ -197,11 +196,10 @@ func (t *Task) take(m Message) {
 	}
 	if m.Batch != nil {
 		if t.yielding.on {
-			if t.receiver.(yielder).catchUp(m.Batch, t.now); t.err != nil {
-				return
-			}
+			t.receiver.(yielder).receiveMidway(m.Port, m.Batch)
+		} else {
+			t.receiver.Receive(m.Port, m.Batch)
 		}
-		t.receiver.Receive(m.Port, m.Batch)
 		m.Batch.(interface{ Reset() }).Reset()
 		t.pools[m.Port].Put(m.Batch)
 		t.cursor.op = nil // it may point to a row that another task uses by now
@@ -263,7 +261,7 @@ func (t *Task) SetAhead(by time.Duration) { t.ahead = by }
 func (t *Task) advanceProcessingTime(now model.Timestamp) {
 	defer t.recover()
 	if t.pends && t.cfg.Ready != nil {
-		t.catchUp(now)
+		t.passTime(now)
 	} else {
 		t.now = now
 		t.stepTime(processingTime)

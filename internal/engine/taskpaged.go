@@ -50,7 +50,7 @@ func (t *Task) relieve(relieve func()) {
 	t.unreadable()
 }
 
-// Paused reports whether the task has paused. Until [Task.Resume] ends that, the host may only save its cells.
+// Paused reports whether the task has paused. Until [Task.Resume] ends that, the host may only save its cells, and urge it.
 func (t *Task) Paused() bool { return t.pause.on }
 
 // PausedInTimers reports whether the task has paused in a step of processing time.
@@ -72,8 +72,9 @@ func (t *Task) resume() {
 	if t.stepTime(t.pause.port); t.pause.on {
 		return
 	}
-	if t.yielding.late && t.err == nil && !t.pends {
-		t.yielding.late = false
+	if t.yielding.timersDue && t.err == nil && !t.pends {
+		t.yielding.timersDue = false
+		t.forward() // or a lasting backlog of timers would hold the watermark
 		if t.stepTime(processingTime); t.pause.on {
 			return
 		}

@@ -98,6 +98,14 @@ func rewindowed(was checkpoint.Transform, n *model.Node) (changes []string) {
 	return changes
 }
 
+// raisedMidway reports whether n has a higher lateness now, and was in a step of time. No one watermark then says which windows
+// have expired under the old one.
+func raisedMidway(from *checkpoint.Manifest, was checkpoint.Transform, n *model.Node) bool {
+	now := strategyOf(n)
+	return now != nil && now.Lateness > was.Lateness &&
+		slices.ContainsFunc(from.Stages, func(s checkpoint.Stage) bool { return s.Name == n.Name && len(s.Midway) > 0 })
+}
+
 // noteGone notes which windows have expired under a smaller lateness than they have now.
 func (f *Fit) noteGone(pl *plan.Plan) {
 	for i := range f.Transforms {

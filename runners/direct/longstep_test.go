@@ -3,6 +3,7 @@ package direct_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -101,6 +103,80 @@ func TestWhatMustBeExactWaitsForALongStep(t *testing.T) {
 				t.Errorf("%d batches were committed: %v", len(b.committed), err)
 			}
 		})
+	})
+}
+
+// A task lets the others go first once it has done its part of a checkpoint. It must get its turn again after that.
+func TestALongStepGoesOnBesideBusySources(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, r := &book{}, savedIn(vfs.NewMem())
+		p := slowEnd(1000, allAtTheEnd["timers"], b)
+		for range r.Parallelism {
+			transforms.Read(p, &counter{n: 15_000, onRead: func(context.Context, int) error { time.Sleep(time.Millisecond); return nil }})
+		}
+		r.Checkpoints.Timeout = 5 * time.Second
+		if _, err := r.Run(t.Context(), p); err != nil {
+			t.Fatal(err)
+		}
+		b.want(t, 1000)
+	})
+}
+
+// Windows that the step has not reached would count as expired, and lose their timers.
+func TestALatenessIsNotRaisedInALongStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, r, stop := &book{}, savedIn(vfs.NewMem()), make(chan struct{})
+		run := func(lateness time.Duration) error {
+			s := model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: lateness, Panes: model.Discarding}
+			_, err := r.Run(t.Context(), slowEnd(1000, func(c tallies) tallies {
+				return transforms.ParDoKeyed(transforms.Window(c, s), newReminder(10*time.Minute))
+			}, b))
+			return err
+		}
+		r.Stop = stop
+		time.AfterFunc(2500*time.Millisecond, func() { close(stop) })
+		if err := run(time.Hour); !errors.Is(err, runners.ErrStopped) {
+			t.Fatal(err)
+		}
+		r.Stop = nil
+		if err := run(2 * time.Hour); err == nil || !strings.Contains(err.Error(), "go on with the old lateness") {
+			t.Fatal(err)
+		}
+		if err := run(time.Hour / 2); err != nil {
+			t.Fatal(err)
+		}
+		b.want(t, 1000)
+	})
+}
+
+// An onlyAlarm emits nothing but by its timer.
+type onlyAlarm struct{ alarm }
+
+func (onlyAlarm) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[model.KV[int64, int64]]) error {
+	return nil
+}
+
+// The end of the input is in front of the barrier, but has come after the timers were due.
+func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 1000
+		var p model.Pipeline
+		b, r := &book{onWrite: func(context.Context, int) { time.Sleep(100 * time.Millisecond) }}, savedIn(vfs.NewMem())
+		begun, c := time.Now(), &counter{n: keys + 1, pause: time.Microsecond}
+		c.waits = func(next int) bool {
+			if next == keys {
+				c.pause = time.Second
+			}
+			return next == keys && time.Since(begun) < 65*time.Second
+		}
+		keyed := transforms.Map(transforms.Read(&p, c), func(v int) model.KV[int64, int64] { return model.KVOf(int64(v%keys), int64(1)) })
+		fired := transforms.ParDoKeyed(keyed, onlyAlarm{alarm{newTally(), state.NewProcessingTimer("timer")}})
+		transforms.Write(transforms.Map(fired, func(kv model.KV[int64, int64]) int { return int(kv.Key) }), b)
+		r.Parallelism, r.Checkpoints.Every = 3, 5*time.Second
+		if _, err := r.Run(t.Context(), &p); err != nil {
+			t.Fatal(err)
+		}
+		b.want(t, keys)
 	})
 }
 

@@ -42,6 +42,9 @@ var longStepPipelines = []pipeline{
 		all := model.WindowingStrategy{Windows: windowing.Global{}}
 		simulate.Output(transforms.Reshuffle(transforms.Flatten(transforms.Window(sums, all), transforms.Window(dropped, all))), simulate.Reduce(sumByKey))
 	}},
+	{name: "CombineOver, which looks at the watermark", build: func(p *model.Pipeline) {
+		simulate.Output(transforms.Reshuffle(transforms.CombineOver(crowds(p, true), transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum[int])))
+	}},
 	{name: "timers of both clocks", build: func(p *model.Pipeline) {
 		d := flusher{state.NewValue[int]("sum"), state.NewValue[model.Timestamp]("due"), state.NewEventTimer("round"), state.NewProcessingTimer("soon")}
 		simulate.Output(transforms.Reshuffle(transforms.ParDoKeyed(crowds(p, true), d)), simulate.Reduce(sumByKey))
@@ -160,8 +163,8 @@ func (d flusher) OnWindowExpiration(ctx context.Context, f *transforms.Firing[in
 var midwayMutations = []mutant.Bug{
 	bug("a checkpoint does not say that a step is half done", finishes, "		if p.Midway != nil {\n", "		if false {\n"),
 	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.on || t.yielding.on {\n", "	if t.pause.on {\n"),
-	bug("elements meet keys that are half way", "internal/engine/panedtime.go", "; i < len(g.windows.open(k)) && !g.op.Failed(); {", "; false; {"),
-	bug("elements come before timers that are due", "internal/engine/keyedtime.go", "w != nil && w.look().wakeNow <= g.now &&", "false &&"),
+	bug("elements meet keys that are half way", catchUps, "			c.bring(k, cells.EventTime, target)\n", ""),
+	bug("elements come before timers that are due", catchUps, "			c.bring(k, cells.ProcessingTime, c.op.task.now)\n", ""),
 	bug("a restored window fires again for all key groups", midways, "		g.reach(groups...)\n", "		_ = g\n"),
 	bug("a window fires again for all key groups after a barrier", byWindowMidway, "		g.reach(m)\n", ""),
 	bug("a late pane comes before the one that is on time", "internal/engine/bywindow.go", " || g.awaits(w, row):", ":"),

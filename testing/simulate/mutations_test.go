@@ -36,6 +36,7 @@ const (
 	rooms      = "internal/engine/cells/room.go"
 
 	midways        = "internal/engine/midway.go"
+	catchUps       = "internal/engine/catchup.go"
 	byWindowMidway = "internal/engine/bywindowmidway.go"
 )
 

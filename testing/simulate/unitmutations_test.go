@@ -48,7 +48,9 @@ func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	t.Setenv("RAPID_NOFAILFILE", "1")
 	t.Setenv("RAPID_SHRINKTIME", "1ms")
 	t.Run("cells", func(t *testing.T) { noticedIn(t, "internal/engine/cells", cellMutations, "-rapid.checks=3000") })
-	t.Run("engine", func(t *testing.T) { noticedIn(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield") })
+	t.Run("engine", func(t *testing.T) {
+		noticedIn(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield")
+	})
 	t.Run("steps", func(t *testing.T) { noticedIn(t, "runners/direct/internal/steps", stepMutations) })
 }
 

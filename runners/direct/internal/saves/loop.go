@@ -116,7 +116,7 @@ func (d *directory) take(why purpose, done <-chan struct{}) error {
 // begin begins a checkpoint, unless the run is over.
 func (d *directory) begin() { d.beginFor(purpose{}) }
 
-// beginFor is begin. A savepoint waits for long steps of time, so that other runners and earlier versions can go on from it.
+// beginFor is begin. A named savepoint waits for long steps of time, so that other runners and earlier versions can go on from it.
 func (d *directory) beginFor(why purpose) {
 	d.crossing = d.Steps.Cross(d.nextID(), why.savepoint != "")
 }

@@ -88,8 +88,8 @@ func (s *Scheduler) cross(id uint64) *Crossing {
 // barrierComes reports whether a barrier is on its way to t.
 func (s *Scheduler) barrierComes(t *seat) bool { return s.crossing != nil && !t.passage.crossed }
 
-// urges reports whether t is to yield to the barrier in a long step of time. Elements then meet a lower watermark than they would
-// have. So it is not for runs that promise the same late elements each time: those with a script, or with one element after another.
+// urges reports whether t is to yield to the barrier in a long step of time. Elements may then meet a lower watermark than they
+// would have. So it is not for runs that promise the same late elements each time: those with a script, or with one element after another.
 func (s *Scheduler) urges(t *seat) bool {
 	exact := s.scripted || s.cfg.Parallelism == 1 && s.cfg.SourceBatch == 1
 	return t.room.midway && s.barrierComes(t) && !s.crossing.patient && !exact &&
@@ -129,6 +129,7 @@ func (s *Scheduler) endIfThrough() {
 		for _, t := range s.seats {
 			t.passage.crossed = false
 		}
+		s.rankAnew()
 		s.enqueueAll(s.stages...)
 		close(c.Done)
 	}

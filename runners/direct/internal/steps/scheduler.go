@@ -363,6 +363,14 @@ func (s *Scheduler) rankOf(t *seat) int {
 	return t.stage.rank
 }
 
+// rankAnew gives the ready tasks the ranks that they have now.
+func (s *Scheduler) rankAnew() {
+	for i := range s.ready {
+		s.ready[i].rank = s.rankOf(s.ready[i].seat)
+	}
+	heap.Init(&s.ready)
+}
+
 // enqueueAll calls enqueue for each task of the stages.
 func (s *Scheduler) enqueueAll(stages ...*stage) {
 	for _, st := range stages {

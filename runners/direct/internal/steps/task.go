@@ -196,9 +196,9 @@ func (t *task) process(o orders) error {
 	}
 	if !o.saves { // timers would emit, also on the way to a barrier
 		// After timers, messages have their turn. Else timers that are always due would keep them out, and each barrier.
-		yields := t.PausedInTimers() && len(o.messages) > 0
+		messagesFirst := t.PausedInTimers() && len(o.messages) > 0
 		err := t.Resume()
-		if err == nil && !t.Paused() && !yields {
+		if err == nil && !t.Paused() && !messagesFirst {
 			err = t.AdvanceProcessingTime(o.now)
 		}
 		if err != nil {

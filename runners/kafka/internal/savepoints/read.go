@@ -117,7 +117,7 @@ func (f *Found) Check(groups int) error {
 	case m.Finished || m.Draining:
 		return errors.New("its input has ended, or was drained, so nothing goes on from it; name an earlier one")
 	case m.Midway():
-		return errors.New("it was taken while many windows or timers fired; " + again + ", and take a savepoint")
+		return errors.New("it was taken while many windows or timers fired; " + again + ", and take a named savepoint")
 	case !f.committed && len(m.Sinks) > 0:
 		return errors.New("its sinks may not have committed; " + again + ", and stop it")
 	}

@@ -139,7 +139,7 @@ func TestALatenessIsNotRaisedInALongStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Stop = nil
-		if err := run(2 * time.Hour); err == nil || !strings.Contains(err.Error(), "go on with the old lateness") {
+		if err := run(2 * time.Hour); err == nil || !strings.Contains(err.Error(), "go on with the old version") {
 			t.Fatal(err)
 		}
 		if err := run(time.Hour / 2); err != nil {

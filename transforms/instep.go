@@ -91,6 +91,7 @@ func steps(cs []model.Input, edges []rowEdge) (rows []*model.Node) {
 	}
 	all := Flatten(changes...)
 	verb := lateDeletions{state.NewValue[[]rowChange]("waiting"), state.NewEventTimer("due")}
+	embedRows(verb.waiting, encode...)
 	layout, errCells := cellhost.Bind(reflect.TypeOf(verb), verb.Cells())
 	hash, errKey := hashOf[string]()
 	n := p.Add(model.Definition{

@@ -46,7 +46,9 @@ func mirrored(c model.Input, edge rowEdge, s any, opts []model.Option) (last *mo
 			return log.take
 		})
 		w := carried(c)
-		rows := addKeyed(changes, remainingRows{newPresentRows(w), state.NewMap[string, moreRows]("more")}, model.Definition{Kind: "Rows", Windowing: w})
+		verb := remainingRows{newPresentRows(w, encode), state.NewMap[string, moreRows]("more")}
+		embedRows(verb.more, encode)
+		rows := addKeyed(changes, verb, model.Definition{Kind: "Rows", Windowing: w})
 		last = decodedRows(rows, edge, model.Traits{KeepsAll: true, OneRow: true}, func(c *loggedChange, to any) error { return c.decode(encode, to.(loggedRow)) })
 	})
 	return last

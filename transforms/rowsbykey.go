@@ -103,7 +103,7 @@ func rowsByKey(c model.Input, edge rowEdge, kind string, opts []model.Option, ke
 	}
 	w := carried(c)
 	inScope(c, kind, opts, func() {
-		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newPresentRows(w), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true}})
+		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newPresentRows(w, encode), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true}})
 		last = writtenRows(rows, edge, encode, model.Traits{KeepsAll: true, OneRow: true})
 	})
 	return last
@@ -197,8 +197,10 @@ type presentRows struct {
 	forgets  state.EventTimer // set if a row is in a window that ends
 }
 
-func newPresentRows(table *model.Windowing) presentRows {
-	return presentRows{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets")}
+func newPresentRows(table *model.Windowing, encode *coder.Untyped) presentRows {
+	p := presentRows{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets")}
+	embedRows(p.rows, encode)
+	return p
 }
 
 func (p presentRows) Cells() []state.Cell { return []state.Cell{p.rows, p.forgets} }

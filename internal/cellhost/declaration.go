@@ -130,6 +130,9 @@ func (h Handle) Name() string {
 // A Cell is a type that embeds a [Handle].
 type Cell interface{ declaration() *Declaration }
 
+// DeclarationOf returns the declaration of a cell.
+func DeclarationOf(c Cell) *Declaration { return c.declaration() }
+
 // declarations returns the declaration of each cell, or nil for a cell that no constructor
 // made.
 func declarations[C Cell](cells []C) []*Declaration {

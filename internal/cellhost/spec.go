@@ -37,6 +37,9 @@ type Spec struct {
 	Lends bool
 	// Slots is the code for this kind of slot; nil for a timer.
 	Slots SlotType
+
+	embedded []Embedded // see Embed, as for the next
+	recode   func(v any, by []*Recoder) error
 }
 
 // A TypeSpec describes one of the types of a cell's contents: its role in the cell, such
@@ -120,6 +123,7 @@ func (s *Spec) Expires() bool { return s.TTL > 0 }
 // differences between the types.
 func (s *Spec) From(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
 	h := &History{stored: stored, later: later}
+	h.embed(s)
 	slots := s.Slots.Migrated(h)
 	if h.err != nil {
 		return nil, nil, h.err
@@ -132,6 +136,9 @@ func (s *Spec) From(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes 
 
 // A History lists the types that the contents of a cell had in earlier versions.
 type History struct {
+	// Recode converts the embedded values in a key or value that was read. It is nil if they are as they were.
+	Recode func(v any) error
+
 	stored  []TypeSpec   // of the saved slots
 	later   [][]TypeSpec // of the versions since then, oldest first
 	changes []string

@@ -13,8 +13,9 @@ import (
 
 // A codec encodes one of the types that a cell holds.
 type codec[T any] struct {
-	coder *coder.Coder[T]
-	from  *coder.Migration[T] // reads state that was saved with other types; nil without such state
+	coder  *coder.Coder[T]
+	from   *coder.Migration[T] // reads state that was saved with other types; nil without such state
+	recode func(v any) error   // of its embedded values, or nil
 }
 
 // encode returns the codec of T, and lists T among the types of d. What names the type's
@@ -33,15 +34,18 @@ func encode[T any](d *decl, what string, make func() (*coder.Coder[T], error)) c
 func (c codec[T]) append(dst []byte, v *T) ([]byte, error) { return c.coder.Append(dst, v) }
 
 func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
-	if c.from != nil {
-		return c.from.Decode(src, v)
+	if c.from == nil {
+		return c.coder.Decode(src, v)
 	}
-	return c.coder.Decode(src, v)
+	if rest, err = c.from.Decode(src, v); err == nil && c.recode != nil {
+		err = c.recode(v)
+	}
+	return rest, err
 }
 
 // migrated returns a codec that reads state that was saved with the types of h.
 func (c codec[T]) migrated(h *cellhost.History, role string) codec[T] {
-	c.from = cellhost.Migration(h, c.coder, role)
+	c.from, c.recode = cellhost.Migration(h, c.coder, role), h.Recode
 	return c
 }
 

@@ -128,6 +128,7 @@ var commonMutations = []mutant.Bug{
 
 	// Bugs in the order of rows, and of inputs.
 	bug("the deletion of a row undoes the one that has its key now", "transforms/rowsbykey.go", "	edge := edgeOf[model.KV[K, V]]()\n", "	if edge := edgeOf[model.KV[K, V]](); edge.typ != nil {\n		return table\n	}\n	edge := edgeOf[model.KV[K, V]]()\n"),
+	bug("remembered rows keep their old encoding", "transforms/rowupgrade.go", "		recode(*v, 0)\n", ""),
 	bug("of equal timestamps, the first one that came counts", "transforms/latest.go", "b.At >= a.At", "b.At > a.At"),
 	bug("a row expires before the other input of a join is as far", "transforms/instep.go", "	if !expires(a) || !expires(b) {\n", "	if true {\n"),
 

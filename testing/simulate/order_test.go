@@ -26,6 +26,28 @@ var orderPipelines = []pipeline{
 		often, rare := transforms.ExpiringTable(spaced(p, 12, 1), lasts), transforms.ExpiringTable(spaced(p, 7, 2), lasts)
 		simulate.Output(transforms.Join(often, rare, func(word string, a, b sighting) [2]sighting { return [2]sighting{a, b} }), simulate.Reduce(met))
 	}},
+	{
+		name:  "remembered rows of an earlier version",
+		build: rememberedAs(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
+		later: rememberedAs(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
+	},
+}
+
+// rememberedAs has the verbs that keep rows as bytes, with rows of another type.
+func rememberedAs[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		lockers := transforms.Map(transforms.Table(seen(p, apart(50, 11)), model.Name("table")), func(kv model.KV[string, sighting]) model.KV[string, V] {
+			return model.KVOf(fmt.Sprint("locker ", kv.Value.N%3), value(kv.Value))
+		})
+		latest := transforms.LatestRow(lockers, model.Name("latest"))
+		simulate.Output(transforms.Map(latest, func(kv model.KV[string, V]) string { return fmt.Sprint(kv.Key, number(kv.Value)) }), simulate.Rows)
+
+		often := transforms.Map(transforms.ExpiringTable(spaced(p, 8, 1), lasts, model.Name("often")), func(kv model.KV[string, sighting]) model.KV[string, V] {
+			return model.KVOf(kv.Key, value(kv.Value))
+		}, transforms.KeepsKeys())
+		rare := transforms.ExpiringTable(spaced(p, 5, 2), lasts, model.Name("rare"))
+		simulate.Output(transforms.Join(rare, often, func(word string, a sighting, b V) string { return fmt.Sprint(word, a.N, number(b)) }, model.Name("pairs")), simulate.Rows)
+	}
 }
 
 // lastOfTies has, for each word and window, the sighting that came last. The run fails if it is another one.

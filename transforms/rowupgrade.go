@@ -1,0 +1,52 @@
+package transforms
+
+import (
+	"fmt"
+
+	"github.com/millrace/millrace/internal/cellhost"
+	"github.com/millrace/millrace/model/coder"
+	"github.com/millrace/millrace/model/state"
+)
+
+// This file converts the rows that are kept as bytes ([writtenRow]) when a later version of the program has another type for them.
+
+// embedRows notes that a cell has rows, with a type for each input. It notes nothing if some type has no coder: that is a
+// mistake already.
+func embedRows(cell state.Cell, rows ...*coder.Untyped) {
+	var types []cellhost.Embedded
+	for i, by := range rows {
+		if by == nil {
+			return
+		}
+		types = append(types, cellhost.Embedded{Role: fmt.Sprint("row", i), Coder: by})
+	}
+	cellhost.DeclarationOf(cell).Embed(recodeRows, types...)
+}
+
+// recodeRows converts what v points to.
+func recodeRows(v any, by []*cellhost.Recoder) (err error) {
+	recode := func(rows []writtenRow, side int) {
+		for i := 0; i < len(rows) && err == nil; i++ {
+			err = by[side].Recode(&rows[i].Row)
+		}
+	}
+	switch v := v.(type) {
+	case *[]writtenRow:
+		recode(*v, 0)
+	case *[]rowChange:
+		for _, c := range *v {
+			if c.Side < len(by) { // a later version may have fewer inputs
+				recode(c.Old, c.Side)
+				recode(c.New, c.Side)
+			}
+		}
+	case *string: // a key of remainingRows.more
+		if by[0].Merges() {
+			return fmt.Errorf("more than %d rows have this key, and their type has lost a field; keep the field", fewRows)
+		}
+		row := []byte(*v)
+		err = by[0].Recode(&row)
+		*v = string(row)
+	}
+	return err
+}

@@ -1,0 +1,104 @@
+package transforms_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/transforms"
+)
+
+// The versions of a row. The second has its fields in another order, and a new one.
+type (
+	ownerV1 struct{ ID, Twice int }
+	ownerV2 struct {
+		Note      string
+		Twice, ID int
+	}
+)
+
+// An ownerRegister is a register for rows of any type.
+type ownerRegister[V any] struct {
+	*register
+	id func(V) int
+}
+
+func (r ownerRegister[V]) Open(context.Context, sink.Shard) (sink.Writer[transforms.Change[model.KV[string, V]]], error) {
+	return &ownerWriter[V]{id: r.id}, nil
+}
+
+type ownerWriter[V any] struct {
+	registerWriter
+	id func(V) int
+}
+
+func (w *ownerWriter[V]) Write(ctx context.Context, c *transforms.Change[model.KV[string, V]], m *model.Meta) error {
+	return w.registerWriter.Write(ctx, &transforms.Change[order]{Kind: c.Kind, Old: buy(c.Old.Key, 0), New: buy(c.New.Key, w.id(c.New.Value))}, m)
+}
+
+// owners come into one locker. Then all but the second one move to lockers of their own.
+const owners = 40
+
+// mirrorOwners runs until the owners have all come, or to the end.
+func mirrorOwners[V any](t *testing.T, dir string, db *register, stops bool, row func(id int) V, id func(V) int) error {
+	var p model.Pipeline
+	var numbers []int
+	for i := range 2 * owners {
+		numbers = append(numbers, i)
+	}
+	stop := make(chan struct{})
+	inOrder := transforms.WithTimestamps(transforms.Create(&p, numbers...), func(i int) model.Timestamp { return model.Timestamp(i) * second })
+	lockerOf := transforms.Map(inOrder, func(i int) model.KV[int, int] {
+		if i == owners-1 && stops {
+			close(stop)
+		}
+		if i < owners || i == owners+1 {
+			return model.KVOf(i%owners, -1)
+		}
+		return model.KVOf(i-owners, i-owners)
+	})
+	byLocker := transforms.Map(transforms.Table(lockerOf, model.Name("lockers")), func(kv model.KV[int, int]) model.KV[string, V] {
+		return model.KVOf(fmt.Sprint("locker", kv.Value), row(kv.Key))
+	})
+	transforms.Write(transforms.Changes(byLocker, model.Name("log")), ownerRegister[V]{db, id}, model.Name("db"))
+	_, err := direct.Runner{Parallelism: 1, SourceBatch: 1, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
+	return err
+}
+
+func firstOwners(t *testing.T) (dir string, db *register) {
+	dir, db = t.TempDir(), new(register)
+	err := mirrorOwners(t, dir, db, true, func(id int) ownerV1 { return ownerV1{id, 2 * id} }, func(o ownerV1) int { return o.ID })
+	if !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
+	return dir, db
+}
+
+func TestRememberedRowsFollowTheirType(t *testing.T) {
+	dir, db := firstOwners(t)
+	if err := mirrorOwners(t, dir, db, false, func(id int) ownerV2 { return ownerV2{"", 2 * id, id} }, func(o ownerV2) int { return o.ID }); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]string{"locker-1": "1"}
+	for id := range owners {
+		if id != 1 {
+			want[fmt.Sprint("locker", id)] = fmt.Sprint(id)
+		}
+	}
+	wantAll(t, "database", kept(db.log), want)
+}
+
+func TestRememberedRowsOfAnUnfitTypeAreRefused(t *testing.T) {
+	dir, db := firstOwners(t)
+	err := mirrorOwners(t, dir, db, false, func(id int) int { return id }, func(id int) int { return id })
+	if err == nil || !strings.Contains(err.Error(), `the value "rows"`) {
+		t.Error(err)
+	}
+}

@@ -32,6 +32,8 @@ var accesses = map[string]logs.Access{
 var messages = map[string]logs.Message{
 	"Feb  9 12:00:10 gate sshd(pam)[812]: a: b":              {Facility: -1, Severity: -1, Host: "gate", App: "sshd(pam)", Process: "812", Text: "a: b"},
 	"<38>Feb 09 12:00:10 cron: ran":                          {Facility: 4, Severity: 6, App: "cron", Text: "ran"},
+	"Feb  9 12:00:10 gate cron[12]:job a[1]: done":           {Facility: -1, Severity: -1, Host: "gate", App: "cron", Process: "12", Text: "job a[1]: done"},
+	"Feb  9 12:00:10 gate [::1]:80 is up":                    {Facility: -1, Severity: -1, Host: "gate", Text: "[::1]:80 is up"},
 	"<0>Feb 9 2024 12:00:10 gate last message repeated":      {Host: "gate", Text: "last message repeated"},
 	"2024-02-09T17:30:10.000000+05:30 gate kernel: [1.5] up": {Facility: -1, Severity: -1, Host: "gate", App: "kernel", Text: "[1.5] up"},
 	"<9>1 2024-02-09T12:00:10Z - - - - -":                    {Facility: 1, Severity: 1},

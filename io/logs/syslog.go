@@ -190,6 +190,9 @@ func (m *Message) setOld(s string) {
 		m.Host, s = orNothing(word), strings.TrimLeft(rest, " ")
 	}
 	word, text, _ := strings.Cut(s, " ")
+	if end := strings.Index(word, "]:"); end > 0 && end+2 < len(word) && isProcess(word[:end]) { // no space follows the colon
+		word, text = s[:end+2], s[end+2:]
+	}
 	tag, ok := strings.CutSuffix(word, ":")
 	if app, process, found := strings.Cut(tag, "["); found && app != "" && strings.HasSuffix(process, "]") {
 		m.App, m.Process, m.Text = app, process[:len(process)-1], text
@@ -198,6 +201,12 @@ func (m *Message) setOld(s string) {
 	} else {
 		m.Text = s
 	}
+}
+
+// isProcess reports whether s is like "app[12".
+func isProcess(s string) bool {
+	app, digits, _ := strings.Cut(s, "[")
+	return app != "" && digits != "" && number(digits) >= 0
 }
 
 // structured reads the structured data that s begins with.

@@ -96,7 +96,7 @@ type Stage struct {
 }
 
 // A Midway says how far some key groups were in a step of time. Those from First up to End had done all that was due before At.
-// Those before Fired had done what was due at At, too.
+// Those before Fired had done what was due at At, too. Single keys may have finished the step.
 type Midway struct {
 	First, Fired, End int
 	At                model.Timestamp

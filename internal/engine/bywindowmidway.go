@@ -38,7 +38,10 @@ func (g *byWindow) yield(m Midway) {
 	}
 }
 
-func (g *byWindow) receiveMidway(port int, batch any) { g.Receive(port, batch) }
+func (g *byWindow) receiveMidway(port int, batch any) bool {
+	g.Receive(port, batch)
+	return true
+}
 
 // reach notes how far the key groups are.
 func (g *byWindow) reach(groups ...Midway) {

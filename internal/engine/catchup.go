@@ -8,7 +8,8 @@ import (
 )
 
 // This file is how keyedOp and paned take elements in a step of time (midway.go). Their keys do not depend on each other. So they
-// finish the step for the keys of a batch first, and each key sees what it would have seen had the batch waited.
+// finish the step for the keys of a batch first, and each key sees the event times that it would have seen had the batch waited.
+// Processing time jumps to the present.
 
 // A waker is a Receiver whose windows are due one by one.
 type waker interface {
@@ -28,10 +29,11 @@ type catchUp struct {
 	watermark *model.Timestamp
 }
 
-// receive takes a batch at the watermark that the step goes to. It uses reflection, since it is seldom called, and generic code
-// would be compiled for each type.
-func (c catchUp) receive(port int, batch any) {
+// receive takes a batch at the watermark that the step goes to. It returns false if the task has to pause before that; it is called
+// again then. It uses reflection, since it is seldom called, and generic code would be compiled for each type.
+func (c catchUp) receive(port int, batch any) (taken bool) {
 	step, target := *c.watermark, c.op.Received()
+	defer func() { *c.watermark = step }()
 	rows, done := reflect.ValueOf(batch).Elem().FieldByName("Rows"), map[any]bool{}
 	for i := 0; i < rows.Len() && !c.op.Failed(); i++ {
 		key := rows.Index(i).FieldByName("Key")
@@ -39,22 +41,24 @@ func (c catchUp) receive(port int, batch any) {
 			continue
 		}
 		done[key.Interface()] = true
-		if k, known := c.keys.Open(rows.Index(i).FieldByName("Hash").Uint(), key); known {
-			*c.watermark = step
-			c.bring(k, cells.EventTime, target)
-			*c.watermark = target
-			c.bring(k, cells.ProcessingTime, c.op.task.now)
+		k, known := c.keys.Open(rows.Index(i).FieldByName("Hash").Uint(), key)
+		*c.watermark = step
+		if known && !c.bring(k, cells.EventTime, target) {
+			return false
+		}
+		if *c.watermark = target; known && !c.bring(k, cells.ProcessingTime, c.op.task.now) {
+			return false
 		}
 		c.op.relieve(c.keys)
 	}
 	if *c.watermark = target; !c.op.Failed() {
 		c.Receive(port, batch)
 	}
-	*c.watermark = step
+	return true
 }
 
-// bring does what is due for a key by a time, in order.
-func (c catchUp) bring(k cells.Entry, clock int, to model.Timestamp) {
+// bring does what is due for a key by a time, in order. It returns false if the task has done much for one step.
+func (c catchUp) bring(k cells.Entry, clock int, to model.Timestamp) bool {
 	var q queue[cells.Entry]
 	note := func(w model.Window) {
 		if at := c.wakeOf(k, w, clock); at <= to {
@@ -69,6 +73,10 @@ func (c catchUp) bring(k cells.Entry, clock int, to model.Timestamp) {
 			*c.watermark = max(*c.watermark, due.at)
 		}
 		c.wakeUp(due, clock)
+		if c.op.worked(1); c.op.task.didMuch() && !c.op.Failed() {
+			return false
+		}
 		note(due.window)
 	}
+	return true
 }

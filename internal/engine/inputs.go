@@ -51,6 +51,17 @@ func (in *inputs) advance(channel int, t model.Timestamp) (port int, rose bool) 
 	return port, in.ports[port].advance(in.index[channel], t)
 }
 
+// after returns the watermark that the only port would have after m.
+func (in *inputs) after(m Message) model.Timestamp {
+	w := *in.main()
+	w.channel, w.idle = slices.Clone(w.channel), slices.Clone(w.idle)
+	w.advance(m.Channel, m.Watermark)
+	if m.Idle {
+		w.setIdle(m.Channel, true)
+	}
+	return w.min
+}
+
 // setIdle notes whether a channel is idle, and returns what advance does.
 func (in *inputs) setIdle(channel int, idle bool) (port int, rose bool) {
 	port = in.port[channel]

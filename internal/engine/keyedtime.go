@@ -165,9 +165,7 @@ func (g *keyedOp) endKey(k cells.Entry) {
 		c.k = k
 		g.enter(g.windows.at(open[0]))
 		g.end(c.w)
-		if g.fire(c.w); !g.op.Failed() { // processing time may have passed while the task has yielded
-			g.expire(c.w)
-		}
+		g.expire(c.w)
 	}
 }
 
@@ -176,9 +174,15 @@ func (g *keyedOp) midway() (Midway, bool) { return g.op.owned(g.watermark), true
 
 func (g *keyedOp) yield(Midway) { g.resumed, g.now = false, max(g.now, g.op.task.now) }
 
-func (g *keyedOp) receiveMidway(port int, batch any) {
+func (g *keyedOp) receiveMidway(port int, batch any) bool {
 	g.now, g.ending = max(g.now, g.op.task.now), g.op.Received() >= g.strategy.Expiry(model.GlobalWindow)
-	catchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+	return catchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+}
+
+// joins reports whether a step to one watermark may go on to another. Timers would else take the input for ended too early.
+func (g *keyedOp) joins(from, to model.Timestamp) bool {
+	end := g.strategy.Expiry(model.GlobalWindow)
+	return from >= end || to < end
 }
 
 // wakeOf implements [waker], as does the next.

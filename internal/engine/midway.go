@@ -13,7 +13,7 @@ import (
 // watermark were still to come (bywindowmidway.go).
 
 // A Midway says how far some key groups were in a step of time. Those from First up to End had done all that was due before At.
-// Those before Fired had done what was due at At, too.
+// Those before Fired had done what was due at At, too. Single keys may have finished the step (catchup.go).
 type Midway struct {
 	First, Fired, End int
 	At                model.Timestamp
@@ -33,8 +33,8 @@ type yielder interface {
 	midway() (m Midway, ok bool)
 	// yield makes it ready for elements. M is what midway has just returned.
 	yield(m Midway)
-	// receiveMidway is Receive until the step goes on.
-	receiveMidway(port int, batch any)
+	// receiveMidway is Receive until the step goes on. It returns false if the task has to pause first.
+	receiveMidway(port int, batch any) (taken bool)
 }
 
 // A yielding is what a task keeps for that.
@@ -43,6 +43,7 @@ type yielding struct {
 	on        bool // it has yielded, and not crossed the barrier yet
 	at        Midway
 	ended     bool // the input has ended meanwhile
+	barred    bool // it has to finish the step before it takes the next message
 	timersDue bool // processing time has passed, and not all that is due by it was done
 }
 
@@ -52,7 +53,7 @@ func (t *Task) Urge() { t.yielding.urged = true }
 // mayYield reports whether the task is urged and able to yield. One with pending operators is not, since it would have to
 // settle them.
 func (t *Task) mayYield() (m Midway, ok bool) {
-	if !t.yielding.urged || t.pends {
+	if !t.yielding.urged || t.yielding.barred || t.pends {
 		return m, false
 	}
 	if y, yields := t.receiver.(yielder); yields {
@@ -71,6 +72,15 @@ func (t *Task) yield() bool {
 	t.pause.on, t.yielding.on, t.yielding.at, t.yielding.timersDue = false, true, m, true
 	t.takeKept()
 	return true
+}
+
+// takeMidway takes the batch of m, in a task that has yielded. If it cannot take m yet, it pauses.
+func (t *Task) takeMidway(m Message) {
+	g, ends := t.receiver.(*keyedOp)
+	t.yielding.barred = ends && !g.joins(t.in.main().min, t.in.after(m))
+	if t.yielding.barred || m.Batch != nil && !t.receiver.(yielder).receiveMidway(m.Port, m.Batch) {
+		t.yielding.on, t.pause.on, t.pause.port = false, true, 0
+	}
 }
 
 // pauseAgain notes in the snapshot how far a task that has yielded is, and pauses it.

@@ -85,9 +85,9 @@ func (g *paned) midway() (Midway, bool) { return g.op.owned(g.watermark), true }
 
 func (g *paned) yield(Midway) { g.resumed, g.now = false, max(g.now, g.op.task.now) }
 
-func (g *paned) receiveMidway(port int, batch any) {
+func (g *paned) receiveMidway(port int, batch any) bool {
 	g.now = max(g.now, g.op.task.now)
-	catchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+	return catchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
 // wakeOf implements [waker], as does the next.

@@ -191,13 +191,15 @@ func (t *Task) take(m Message) {
 	if !m.Idle && !m.End && !t.pause.on {
 		t.advance(t.in.setIdle(m.Channel, false))
 	}
+	midway := t.yielding.on
+	if midway {
+		t.takeMidway(m)
+	}
 	if t.pause.keeps(m) {
 		return
 	}
 	if m.Batch != nil {
-		if t.yielding.on {
-			t.receiver.(yielder).receiveMidway(m.Port, m.Batch)
-		} else {
+		if !midway {
 			t.receiver.Receive(m.Port, m.Batch)
 		}
 		m.Batch.(interface{ Reset() }).Reset()
@@ -246,6 +248,7 @@ func (t *Task) advance(port int, rose bool) {
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 	switch {
 	case t.err != nil || now <= t.now:
+	case t.yielding.on && t.in.main().min >= model.EndOfGlobalWindow: // timers do not fire after the end
 	case t.receiver == nil || t.yielding.on:
 		t.now = now
 	default:

@@ -83,6 +83,7 @@ func (t *Task) resume() {
 		t.yielding.ended = false
 		t.finish()
 	}
+	t.yielding.barred = false
 	t.takeKept()
 }
 

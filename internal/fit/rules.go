@@ -151,7 +151,7 @@ func (m *matching) cells(s *plan.Stage, claimed map[string]bool) error {
 		case m.unclear(n) != "": // before the types, which may only differ since it is the state of another transform
 			m.add(runners.Refused, "state", n, u.Cell, m.unclear(n))
 		case changedMidway(m.in.Manifest, was, n):
-			m.add(runners.Refused, "state", n, u.Cell, "it has a higher lateness or another trigger, but the checkpoint was taken while its windows or timers fired; go on with the old version, and stop it with a named savepoint")
+			m.add(runners.Refused, "state", n, u.Cell, "it has another lateness or trigger, but the checkpoint was taken while its windows or timers fired; go on with the old version, and stop it with a named savepoint")
 		case u.Refused != nil:
 			m.add(runners.Refused, "state", n, u.Cell, strings.Split(u.Refused.Error(), "\n")...)
 		case len(u.Changes)+len(u.Added)+len(rewindowed(was, n)) > 0:

@@ -98,11 +98,11 @@ func rewindowed(was checkpoint.Transform, n *model.Node) (changes []string) {
 	return changes
 }
 
-// changedMidway reports whether n has a higher lateness or another trigger now, and was in a step of time. Its keys were at
+// changedMidway reports whether n has another lateness or trigger now, and was in a step of time. Its keys were at
 // different watermarks then. No one watermark says which windows have expired, or at which a trigger is to start over.
 func changedMidway(from *checkpoint.Manifest, was checkpoint.Transform, n *model.Node) bool {
 	now := strategyOf(n)
-	return now != nil && (now.Lateness > was.Lateness || triggerOf(now) != was.Trigger) &&
+	return now != nil && (now.Lateness != was.Lateness || triggerOf(now) != was.Trigger) &&
 		slices.ContainsFunc(from.Stages, func(s checkpoint.Stage) bool { return s.Name == n.Name && len(s.Midway) > 0 })
 }
 

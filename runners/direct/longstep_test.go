@@ -123,7 +123,7 @@ func TestALongStepGoesOnBesideBusySources(t *testing.T) {
 }
 
 // Windows that the step has not reached would count as expired, and lose their timers.
-func TestALatenessIsNotRaisedInALongStep(t *testing.T) {
+func TestALatenessIsNotChangedInALongStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r, stop := &book{}, savedIn(vfs.NewMem()), make(chan struct{})
 		run := func(lateness time.Duration) error {
@@ -142,7 +142,7 @@ func TestALatenessIsNotRaisedInALongStep(t *testing.T) {
 		if err := run(2 * time.Hour); err == nil || !strings.Contains(err.Error(), "go on with the old version") {
 			t.Fatal(err)
 		}
-		if err := run(time.Hour / 2); err != nil {
+		if err := run(time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		b.want(t, 1000)
@@ -171,7 +171,12 @@ func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 		}
 		keyed := transforms.Map(transforms.Read(&p, c), func(v int) model.KV[int64, int64] { return model.KVOf(int64(v%keys), int64(1)) })
 		fired := transforms.ParDoKeyed(keyed, onlyAlarm{alarm{newTally(), state.NewProcessingTimer("timer")}})
-		transforms.Write(transforms.Map(fired, func(kv model.KV[int64, int64]) int { return int(kv.Key) }), b)
+		transforms.Write(transforms.MapElement(fired, func(e model.Element[model.KV[int64, int64]]) int {
+			if e.Timestamp > keys {
+				t.Errorf("a timer has fired at %v", e.Timestamp)
+			}
+			return int(e.Value.Key)
+		}), b)
 		r.Parallelism, r.Checkpoints.Every = 3, 5*time.Second
 		if _, err := r.Run(t.Context(), &p); err != nil {
 			t.Fatal(err)

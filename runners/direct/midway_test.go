@@ -1,0 +1,168 @@
+package direct_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/transforms"
+)
+
+// A handTask is the task of a keyed transform, which the test steps. It pauses whenever it may.
+type handTask struct {
+	*engine.Task
+	t      *testing.T
+	outbox int // the most messages of a step
+}
+
+func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
+	var p model.Pipeline
+	transforms.Reshuffle(build(keyedDraws(&p, draws{})))
+	pl, err := plan.New(&p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	task, err := engine.NewTask(engine.Config{
+		Context: t.Context(), Stage: pl.Stages[1], Of: 1, KeyGroups: 4, BatchSize: 1, Outbox: 16,
+		Pool: func(*model.Node, int) engine.Pool { return new(sync.Pool) },
+	})
+	if err == nil {
+		err = errors.Join(task.Begin(), task.AdvanceProcessingTime(1))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &handTask{Task: task, t: t}
+}
+
+// step does one thing.
+func (h *handTask) step(urged bool, do func() error) {
+	h.t.Helper()
+	if h.AllowPauses(urged); urged {
+		h.Urge()
+	}
+	if err := do(); err != nil {
+		h.t.Fatal(err)
+	}
+	h.outbox = max(h.outbox, len(h.Outbox()))
+}
+
+func (h *handTask) take(m engine.Message) { h.step(false, func() error { return h.Receive(m) }) }
+
+// pass brings a barrier behind some messages, and urges the task until it has crossed.
+func (h *handTask) pass(messages ...engine.Message) {
+	messages = append(messages, engine.Message{Watermark: model.MinTimestamp, Barrier: 1})
+	for h.Snapshot() == nil {
+		if h.Paused() {
+			h.step(true, h.Resume)
+		} else {
+			h.step(true, func() error { return h.Receive(messages[0]) })
+			messages = messages[1:]
+		}
+	}
+}
+
+func (h *handTask) finish() {
+	for h.Paused() {
+		h.step(false, h.Resume)
+	}
+}
+
+// elementsOf returns an element for each of n keys.
+func elementsOf(n int64) engine.Message {
+	b := &engine.Records[engine.KeyedElement[int64, int64]]{}
+	for k := range n {
+		b.Rows = append(b.Rows, engine.KeyedElement[int64, int64]{Hash: uint64(k) * 0x9E3779B97F4A7C15, Key: k, Meta: model.Meta{Timestamp: 1, Window: model.GlobalWindow, Pane: model.NoPane}})
+	}
+	return engine.Message{Batch: b, Watermark: model.MinTimestamp}
+}
+
+var endOfInput = engine.Message{Watermark: model.MaxTimestamp}
+
+// timestampsOf counts the elements of c by their timestamps.
+func timestampsOf(c tallies, counts map[model.Timestamp]int) tallies {
+	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.KV[int64, int64]]) error {
+		counts[e.Timestamp]++
+		return nil
+	})
+	return c
+}
+
+func TestTimersThatWereDueBeforeTheEndDoNotSeeIt(t *testing.T) {
+	t.Run("by processing time", func(t *testing.T) {
+		got := map[model.Timestamp]int{}
+		h := newHandTask(t, func(c tallies) tallies {
+			return timestampsOf(transforms.ParDoKeyed(c, onlyAlarm{alarm{newTally(), state.NewProcessingTimer("timer")}}), got)
+		})
+		h.take(elementsOf(100))
+		h.take(engine.Message{Watermark: 50})
+		h.step(false, func() error { return h.AdvanceProcessingTime(model.Timestamp(0).Add(time.Hour)) })
+		h.pass(endOfInput)
+		if h.finish(); !maps.Equal(got, map[model.Timestamp]int{50: 100}) {
+			t.Errorf("got %v", got)
+		}
+	})
+	t.Run("by event time", func(t *testing.T) {
+		deleted := 0
+		h := newHandTask(t, func(c tallies) tallies {
+			return transforms.Map(transforms.Changes(transforms.ExpiringTable(c, time.Second)), func(c transforms.Change[model.KV[int64, int64]]) model.KV[int64, int64] {
+				if c.Kind == transforms.Delete {
+					deleted++
+				}
+				return c.New
+			})
+		})
+		h.take(elementsOf(100))
+		h.take(engine.Message{Watermark: model.Timestamp(0).Add(time.Minute)})
+		h.pass(endOfInput)
+		if h.finish(); deleted != 100 {
+			t.Errorf("%d rows were deleted", deleted)
+		}
+	})
+}
+
+// A pulse emits a thousand times for each key.
+type pulse struct{ next state.EventTimer }
+
+func (d pulse) Cells() []state.Cell { return []state.Cell{d.next} }
+
+func (d pulse) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[model.KV[int64, int64]]) error {
+	if e.Value == 0 {
+		d.next.Set(e, 2)
+	}
+	return nil
+}
+
+func (d pulse) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[model.KV[int64, int64]]) error {
+	if out.Emit(model.KVOf(f.Key, int64(f.At))); f.At <= 1000 {
+		d.next.Set(f, f.At+1)
+	}
+	return nil
+}
+
+func TestATaskPausesWhileItFinishesAStepForABatch(t *testing.T) {
+	got := map[model.Timestamp]int{}
+	h := newHandTask(t, func(c tallies) tallies {
+		return timestampsOf(transforms.ParDoKeyed(c, pulse{state.NewEventTimer("next")}), got)
+	})
+	h.take(elementsOf(10))
+	h.take(engine.Message{Watermark: 5000})
+	again := elementsOf(5)
+	for i := range 5 {
+		again.Batch.(*engine.Records[engine.KeyedElement[int64, int64]]).Rows[i].Value = 1
+	}
+	h.pass(again)
+	if got[1001] != 5 {
+		t.Errorf("the step is done for %d keys at the barrier", got[1001])
+	}
+	if h.finish(); len(got) != 1000 || got[2] != 10 || got[1001] != 10 || h.outbox > 32 {
+		t.Errorf("%d times, %d keys at the last; a step has sent %d messages", len(got), got[1001], h.outbox)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -46,15 +47,42 @@ func (w *ownerWriter[V]) Write(ctx context.Context, c *transforms.Change[model.K
 // owners come into one locker. Then all but the second one move to lockers of their own.
 const owners = 40
 
+// turns is a source of two numbers for each owner, a second apart, and its reader. If it waits, it has only the first half.
+type turns struct {
+	waits bool
+	next  int
+}
+
+func (*turns) Bounded() bool { return true }
+func (*turns) Splits(context.Context, int) ([]source.Split, error) {
+	return []source.Split{new(turns).Position()}, nil
+}
+func (r *turns) Position() source.Split {
+	return source.Split{ID: "all", Position: []byte{byte(r.next)}}
+}
+func (r *turns) Watermark() model.Timestamp { return model.Timestamp(r.next) * second }
+func (*turns) Progress() source.Progress    { return source.Progress{} }
+func (*turns) Close() error                 { return nil }
+
+func (r *turns) Open(_ context.Context, s source.Split) (source.Reader[int], error) {
+	return &turns{r.waits, int(s.Position[0])}, nil
+}
+
+func (r *turns) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
+	if r.waits && r.next == owners {
+		return source.Status{ResumeAfter: time.Millisecond}, nil
+	}
+	i, at := r.next, r.Watermark()
+	r.next++
+	emit(&i, at)
+	return source.Status{Done: r.next == 2*owners}, nil
+}
+
 // mirrorOwners runs until the owners have all come, or to the end.
 func mirrorOwners[V any](t *testing.T, dir string, db *register, stops bool, row func(id int) V, id func(V) int) error {
 	var p model.Pipeline
-	var numbers []int
-	for i := range 2 * owners {
-		numbers = append(numbers, i)
-	}
 	stop := make(chan struct{})
-	inOrder := transforms.WithTimestamps(transforms.Create(&p, numbers...), func(i int) model.Timestamp { return model.Timestamp(i) * second })
+	inOrder := transforms.Read(&p, source.Source[int](&turns{waits: stops}))
 	lockerOf := transforms.Map(inOrder, func(i int) model.KV[int, int] {
 		if i == owners-1 && stops {
 			close(stop)
@@ -68,7 +96,7 @@ func mirrorOwners[V any](t *testing.T, dir string, db *register, stops bool, row
 		return model.KVOf(fmt.Sprint("locker", kv.Value), row(kv.Key))
 	})
 	transforms.Write(transforms.Changes(byLocker, model.Name("log")), ownerRegister[V]{db, id}, model.Name("db"))
-	_, err := direct.Runner{Parallelism: 1, SourceBatch: 1, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
+	_, err := direct.Runner{Parallelism: 2, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
 	return err
 }
 
@@ -99,6 +127,15 @@ func TestRememberedRowsOfAnUnfitTypeAreRefused(t *testing.T) {
 	dir, db := firstOwners(t)
 	err := mirrorOwners(t, dir, db, false, func(id int) int { return id }, func(id int) int { return id })
 	if err == nil || !strings.Contains(err.Error(), `the value "rows"`) {
+		t.Error(err)
+	}
+}
+
+func TestManyRememberedRowsOfAKeyCannotLoseAField(t *testing.T) {
+	type onlyID struct{ ID int }
+	dir, db := firstOwners(t)
+	err := mirrorOwners(t, dir, db, false, func(id int) onlyID { return onlyID{id} }, func(o onlyID) int { return o.ID })
+	if err == nil || !strings.Contains(err.Error(), "keep the field") {
 		t.Error(err)
 	}
 }

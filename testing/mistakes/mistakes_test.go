@@ -148,6 +148,8 @@ func pattern(format string) *regexp.Regexp {
 // are no mistakes of the pipeline. The value is the reason.
 var elsewhere = map[string]string{
 	"model/coder":                          "what it refuses is in its own testdata/refusals; the rest is about values",
+	"internal/cellhost.Recoder.Recode":     "of saved state",
+	"transforms.recodeRows":                "of saved state",
 	"internal/cellhost.Frame.entered":      "of a run",
 	"internal/cellhost.Frame.fail":         "of a run",
 	"internal/engine/cells":                "of a run: a view may read its key from the disk",

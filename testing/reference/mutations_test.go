@@ -71,8 +71,8 @@ var partMutations = []mutation{
 var mutations = []mutation{
 	// Bugs in messages between tasks.
 	{"the watermark overtakes the batch that it comes with", []change{{task,
-		"	if m.Batch != nil {\n		t.receiver.Receive",
-		"	if m.Watermark > model.MinTimestamp {\n		t.advance(t.in.advance(m.Channel, m.Watermark))\n	}\n	if m.Batch != nil {\n		t.receiver.Receive"}}},
+		"	if m.Batch != nil {\n		if !midway",
+		"	if m.Watermark > model.MinTimestamp {\n		t.advance(t.in.advance(m.Channel, m.Watermark))\n	}\n	if m.Batch != nil {\n		if !midway"}}},
 	{"a watermark goes without the batch that is not full yet", []change{{exchange,
 		"	for task := range l.tasks {\n		l.send(task, watermark, false)",
 		"	for task := range l.tasks {\n		l.post(task, Message{Watermark: watermark})"}}},
@@ -97,7 +97,7 @@ var mutations = []mutation{
 		{byWindow, "if s.End <= g.watermark ||", "if s.End < g.watermark ||"},
 		{winPaged, "if s.End <= g.watermark {", "if s.End < g.watermark {"}}},
 	{"by window: a window that ends right at the watermark is still to fire", []change{{byWindow,
-		"case w.End > g.watermark:\n			kept", "case w.End >= g.watermark:\n			kept"}}},
+		"case w.End > g.watermark ||", "case w.End >= g.watermark ||"}}},
 	{"by window: what comes right at the expiry is taken", []change{{byWindow,
 		"case g.strategy.Expiry(w) <= g.watermark:", "case g.strategy.Expiry(w) < g.watermark:"}}},
 	{"by window: drops are not counted", []change{{byWindow, "g.op.Counts.Dropped += n", "g.op.Counts.Dropped += 0"}}},
@@ -107,7 +107,7 @@ var mutations = []mutation{
 	{"by window: an on-time pane is never the last", []change{{byWindow, "Last: keep == nil", "Last: false"}}},
 	{"by window: discarding panes accumulate", []change{{byWindow, "		values.accs.Free(i)\n		values.panes[i].Live = false\n", ""}}},
 	{"by window: windows that end together fire one", []change{{byWindow,
-		"g.due.add(w.End, w)\n		}", "g.due.add(w.End, w)\n			break\n		}"}}},
+		"g.enqueue(w)\n		}", "g.enqueue(w)\n			break\n		}"}}},
 
 	// Bugs in the windows of a key.
 	{"what comes right at the expiry is taken", []change{{paned,

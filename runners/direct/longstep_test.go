@@ -185,7 +185,7 @@ func TestTimersThatACheckpointPassesFireBeforeTheEnd(t *testing.T) {
 	})
 }
 
-// BenchmarkLongStep has some million keys due at once, with memory for a tenth of them. Each result takes 20 µs. It prints the longest
+// BenchmarkLongStep has a million keys due at once, with memory for about a tenth of them. Each result takes 20 µs. It prints the longest
 // checkpoint, its share of the step, and the most memory in shares of the budget.
 func BenchmarkLongStep(b *testing.B) {
 	for name, keep := range allAtTheEnd {

@@ -14,11 +14,16 @@ type KV[K comparable, V any] struct {
 // KVOf pairs a key and a value.
 func KVOf[K comparable, V any](k K, v V) KV[K, V] { return KV[K, V]{k, v} }
 
-func (kv KV[K, V]) String() string {
-	if t := reflect.TypeFor[V](); t.Kind() == reflect.Func { // a sequence, not an address
-		return fmt.Sprintf("%v: %v", kv.Key, t)
+func (kv KV[K, V]) String() string { return keyedText(kv.Key, kv.Value, (*V)(nil)) }
+
+// keyedText is not inlined, since Go would compile it for each type. Of is a nil pointer to the type of the value.
+//
+//go:noinline
+func keyedText(key, value, of any) string {
+	if t := reflect.TypeOf(of).Elem(); t.Kind() == reflect.Func { // a sequence, not an address
+		value = t
 	}
-	return fmt.Sprintf("%v: %v", kv.Key, kv.Value)
+	return fmt.Sprintf("%v: %v", key, value)
 }
 
 // AnyKey is the key, for messages about an element of unknown type.

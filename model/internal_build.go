@@ -110,6 +110,8 @@ func (p *Pipeline) Add(d Definition) *Node {
 // Add1 adds a node with one output.
 //
 // Not for users.
+//
+//go:noinline
 func Add1[T any](p *Pipeline, d Definition) PCollection[T] {
 	d.Outputs = []reflect.Type{reflect.TypeFor[T]()}
 	return OutputOf[T](p, p.Add(d), 0)
@@ -118,6 +120,8 @@ func Add1[T any](p *Pipeline, d Definition) PCollection[T] {
 // OutputOf returns an output of node n, by port. N comes from [Pipeline.Add], and may be nil.
 //
 // Not for users.
+//
+//go:noinline
 func OutputOf[T any](p *Pipeline, n *Node, port int) PCollection[T] {
 	if n == nil {
 		return PCollection[T]{pipeline: p}
@@ -244,6 +248,8 @@ func PartLate(opts []Option) (late, others []Option) {
 // belongs to another grouping, GiveLate records a mistake and returns false, without a call of dropped.
 //
 // Not for users.
+//
+//go:noinline
 func GiveLate[T any](p *Pipeline, late []Option, dropped func() PCollection[LateElement[T]]) bool {
 	to, err := lateOutputs(late, reflect.TypeFor[T]())
 	if err != nil {

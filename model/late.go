@@ -64,7 +64,10 @@ func (r DropReason) String() string {
 // Elements without a window are not in the collection: the report only counts them.
 //
 // A combine with a LateData does not fold its elements before the exchange.
-type LateData[T any] struct {
+type LateData[T any] struct{ place latePlace }
+
+// A latePlace is the output that a LateData was given.
+type latePlace struct {
 	pipeline *Pipeline
 	node     *Node
 	port     int
@@ -72,22 +75,29 @@ type LateData[T any] struct {
 
 // To returns the option that sends the elements that a grouping drops to l.
 func (l *LateData[T]) To() Option {
+	return l.place.option(reflect.TypeFor[T](), reflect.TypeFor[LateElement[T]]())
+}
+
+// option is not inlined, since Go would compile its closures for each type.
+//
+//go:noinline
+func (l *latePlace) option(typ, element reflect.Type) Option {
 	return func(d *Definition) {
 		d.late = append(d.late, lateOutput{
-			typ:     reflect.TypeFor[T](),
-			element: reflect.TypeFor[LateElement[T]](),
+			typ:     typ,
+			element: element,
 			taken:   l.pipeline != nil,
-			attach:  func(p *Pipeline, n *Node, port int) { l.pipeline, l.node, l.port = p, n, port },
+			attach:  func(p *Pipeline, n *Node, port int) { *l = latePlace{p, n, port} },
 		})
 	}
 }
 
 // Collection returns the dropped elements. Call it after the grouping was built.
 func (l *LateData[T]) Collection() PCollection[LateElement[T]] {
-	if l.pipeline == nil {
+	if l.place.pipeline == nil {
 		return PCollection[LateElement[T]]{} // the zero value: its first use panics, and says why
 	}
-	return OutputOf[LateElement[T]](l.pipeline, l.node, l.port)
+	return OutputOf[LateElement[T]](l.place.pipeline, l.place.node, l.place.port)
 }
 
 // A lateOutput is a LateData without its type parameter.

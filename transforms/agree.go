@@ -108,6 +108,8 @@ func agreed(cs ...model.Input) *model.Windowing {
 }
 
 // conform brings the elements of c to the stage of w.
+//
+//go:noinline
 func conform[T any](c model.PCollection[T], w *model.Windowing) model.PCollection[T] {
 	col := c.Collection()
 	if col == nil || w == nil {

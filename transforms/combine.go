@@ -7,6 +7,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 )
 
 // CombinePerKey combines the values of each key in each window into one result, such as
@@ -38,39 +39,55 @@ func CombinePerKey[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]
 	return combine(c, "CombinePerKey", by, opts)
 }
 
+//go:noinline
 func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kind string, by func() model.Combiner[V, A, O], opts []model.Option) model.PCollection[model.KV[K, O]] {
-	d := model.Definition{
+	hash, err := hashOf[K]()
+	spec := &engine.CombineSpec[K, V, A, O]{Hash: hash, CodersHash: true}
+	if by != nil {
+		spec.Combiner = by()
+	}
+	p, n := addCombine(c, kind, opts, combination{
+		spec: spec, encode: &spec.Encode, combiner: spec.Combiner, missing: by == nil, keyErr: err,
+		value: reflect.TypeFor[V](), accumulator: reflect.TypeFor[A](), out: reflect.TypeFor[model.KV[K, O]](),
+	})
+	return model.OutputOf[model.KV[K, O]](p, n, 0)
+}
+
+// A combination is what addCombine must know of a combine's types.
+type combination struct {
+	spec                    any
+	encode                  **coder.Untyped // that of spec
+	combiner                any
+	missing                 bool // there is no function that makes the combiner
+	keyErr                  error
+	value, accumulator, out reflect.Type
+}
+
+//go:noinline
+func addCombine(c model.Input, kind string, opts []model.Option, of combination) (*model.Pipeline, *model.Node) {
+	err := errors.Join(constructed(of.missing, of.combiner), of.keyErr, canEncode(of.accumulator, "accumulator"), groupable(c))
+	if col := c.Collection(); col != nil && !engine.Lifts(col.Windowing) { // values cross, not accumulators
+		var errV error
+		*of.encode, errV = encodeOf(of.value, "value")
+		err = errors.Join(err, errV)
+	}
+	p, n := add1(c.Pipeline(), of.out, model.Definition{
 		Kind:      kind,
 		Class:     model.Exchange,
 		TakesLate: true,
 		Detail:    placed(c, true),
+		Spec:      of.spec,
 		Inputs:    in(c),
 		Windowing: grouped(c),
 		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true, OneRow: true, AwaitsWindows: true},
+		Functions: []any{of.combiner},
+		Err:       err,
 		Options:   opts,
-	}
-	hash, err := hashOf[K]()
-	var combiner model.Combiner[V, A, O]
-	if by != nil {
-		combiner = by()
-	}
-	d.Functions = []any{combiner}
-	mistake := constructed(by == nil, combiner)
-	spec := &engine.CombineSpec[K, V, A, O]{Combiner: combiner, Hash: hash, CodersHash: true}
-	err = errors.Join(mistake, err, canEncode(reflect.TypeFor[A](), "accumulator"), groupable(c))
-	if col := c.Collection(); col != nil && !engine.Lifts(col.Windowing) { // values cross, not accumulators
-		var errV error
-		spec.Encode, errV = encodeOf(reflect.TypeFor[V](), "value")
-		err = errors.Join(err, errV)
-	}
-	d.Spec, d.Err = spec, err
-	d.Outputs = []reflect.Type{reflect.TypeFor[model.KV[K, O]]()}
-	p := c.Pipeline()
-	n := p.Add(d)
+	})
 	if n != nil && len(n.Outputs) > 1 { // LateData needs whole elements, so none are folded before the exchange
 		n.Detail = placed(c, false)
 	}
-	return model.OutputOf[model.KV[K, O]](p, n, 0)
+	return p, n
 }
 
 // constructed returns an error if a combiner, or the function that makes it, is missing. It
@@ -117,6 +134,8 @@ func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.
 
 // droppedTo returns the option that sends dropped elements to l. It returns none if late is
 // empty.
+//
+//go:noinline
 func droppedTo[T any](l *model.LateData[T], late []model.Option) []model.Option {
 	if len(late) == 0 {
 		return nil
@@ -126,20 +145,28 @@ func droppedTo[T any](l *model.LateData[T], late []model.Option) []model.Option 
 
 // giveLate gives the dropped elements to late, the LateData options of a verb over c. Value
 // turns a dropped element into one of c. It returns false after a mistake.
+//
+//go:noinline
 func giveLate[T, G any](c model.PCollection[T], dropped *model.LateData[G], late []model.Option, value func(G) T) bool {
 	if len(late) == 0 {
 		return true
 	}
 	return model.GiveLate(c.Pipeline(), late, func() model.PCollection[model.LateElement[T]] {
-		return mapKind(dropped.Collection(), "Dropped", func(l model.LateElement[G]) model.LateElement[T] {
-			return model.LateElement[T]{
-				Value: value(l.Value), Timestamp: l.Timestamp, Window: l.Window, Watermark: l.Watermark, Reason: l.Reason, Retraction: l.Retraction,
+		// No Map, since dropped elements are few, and its runs would be compiled for each verb.
+		return fused(dropped.Collection(), "Dropped", model.Traits{KeepsAll: true}, false, func(_ *engine.Op, next engine.Emit[model.LateElement[T]]) engine.Emit[model.LateElement[G]] {
+			var out model.LateElement[T]
+			return func(m *model.Meta, l *model.LateElement[G]) {
+				out.Value, out.Timestamp, out.Window = value(l.Value), l.Timestamp, l.Window
+				out.Watermark, out.Reason, out.Retraction = l.Watermark, l.Reason, l.Retraction
+				next(m, &out)
 			}
 		}, nil)
 	})
 }
 
 // inScope builds a verb from others. Its name is put in front of theirs.
+//
+//go:noinline
 func inScope(c model.Input, kind string, opts []model.Option, build func()) {
 	p := c.Pipeline()
 	p.InScope(p.ScopeName(kind, opts), build)

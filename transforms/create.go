@@ -26,14 +26,17 @@ func Create[T any](p *model.Pipeline, values ...T) model.PCollection[T] {
 
 // CreateList is [Create] for values that are in a slice, and takes options:
 // []T -> PCollection[T]. The values must not change while the pipeline runs.
+//
+//go:noinline
 func CreateList[T any](p *model.Pipeline, values []T, opts ...model.Option) model.PCollection[T] {
-	return model.Add1[T](p, model.Definition{
-		Kind:    "Create",
-		Class:   model.Source,
-		Detail:  count(len(values)),
-		Spec:    &engine.ReadSpec[T]{Source: created[T](values)},
-		Options: opts,
-	})
+	spec := engine.NewReadSpec[T]((*created[T])(&values))
+	return model.OutputOf[T](p, addCreate(p, spec, reflect.TypeFor[T](), len(values), opts), 0)
+}
+
+//go:noinline
+func addCreate(p *model.Pipeline, spec *engine.ReadSpec, t reflect.Type, values int, opts []model.Option) *model.Node {
+	_, n := add1(p, t, model.Definition{Kind: "Create", Class: model.Source, Detail: count(values), Spec: spec, Options: opts})
+	return n
 }
 
 // Read reads a source: source.Source[T] -> PCollection[T]. Files have a Read of their own,
@@ -50,32 +53,36 @@ func Read[T any](p *model.Pipeline, src source.Source[T], opts ...model.Option) 
 	return read(p, "Read", src, opts)
 }
 
+//go:noinline
 func read[T any](p *model.Pipeline, kind string, src source.Source[T], opts []model.Option) model.PCollection[T] {
-	d := model.Definition{Kind: kind, Class: model.Source, Options: opts}
-	if src == nil {
-		d.Err = errors.New("the source is nil")
-		return model.Add1[T](p, d)
-	}
-	if v, ok := source.As[source.Validator](src); ok {
-		if d.Err = v.Validate(); d.Err != nil {
-			return model.Add1[T](p, d)
-		}
-	}
-	d.Spec = &engine.ReadSpec[T]{Source: src}
-	d.Unbounded = !src.Bounded()
-	if s, ok := src.(fmt.Stringer); ok {
-		d.Detail = s.String()
-	}
-	return model.Add1[T](p, d)
+	return model.OutputOf[T](p, addRead(p, kind, engine.NewReadSpec(src), reflect.TypeFor[T](), opts), 0)
 }
 
-// created is the source of Create. Each split is a range of the values.
+//go:noinline
+func addRead(p *model.Pipeline, kind string, spec *engine.ReadSpec, t reflect.Type, opts []model.Option) *model.Node {
+	d, src := model.Definition{Kind: kind, Class: model.Source, Options: opts}, spec.Reads()
+	if src == nil {
+		d.Err = errors.New("the source is nil")
+	} else if v, ok := source.As[source.Validator](src); ok {
+		d.Err = v.Validate()
+	}
+	if d.Err == nil {
+		d.Spec, d.Unbounded = spec, !spec.Bounded()
+		if s, ok := src.(fmt.Stringer); ok {
+			d.Detail = s.String()
+		}
+	}
+	_, n := add1(p, t, d)
+	return n
+}
+
+// created is the source of a Create. Its methods take pointers, since Go would compile twice as many for values.
 type created[T any] []T
 
-func (created[T]) Bounded() bool { return true }
+func (*created[T]) Bounded() bool { return true }
 
 // Describe implements [source.Described].
-func (c created[T]) Describe() string { return described(len(c), (*[]T)(&c)) }
+func (c *created[T]) Describe() string { return described(len(*c), (*[]T)(c)) }
 
 // described tells a slice of n values from others. Values of a type without an encoding are
 // only counted.
@@ -100,48 +107,70 @@ func count(values int) string {
 	return fmt.Sprintf("%d values", values)
 }
 
-func (c created[T]) Splits(_ context.Context, hint int) ([]source.Split, error) {
-	const worthwhile = 1000
-	n := max(1, min(hint, len(c)/worthwhile))
-	splits := make([]source.Split, n)
-	for i := range splits {
-		from, to := len(c)*i/n, len(c)*(i+1)/n
-		splits[i] = source.Split{ID: strconv.Itoa(i), Position: fmt.Appendf(nil, "%d %d", from, to), Size: int64(to - from)}
-	}
-	return splits, nil
+func (c *created[T]) Splits(_ context.Context, hint int) ([]source.Split, error) {
+	return stretches(len(*c), hint), nil
 }
 
-func (c created[T]) Open(_ context.Context, s source.Split) (source.Reader[T], error) {
-	r := &createdReader[T]{id: s.ID, values: c}
-	if _, err := fmt.Sscanf(string(s.Position), "%d %d", &r.next, &r.end); err != nil || r.next < 0 || r.end > len(c) {
-		return nil, fmt.Errorf("the position %q is not in this Create of %d values", s.Position, len(c))
+// stretches divides so many values into splits.
+//
+//go:noinline
+func stretches(values, hint int) []source.Split {
+	const worthwhile = 1000
+	n := max(1, min(hint, values/worthwhile))
+	splits := make([]source.Split, n)
+	for i := range splits {
+		splits[i] = (&stretch{id: strconv.Itoa(i), next: values * i / n, end: values * (i + 1) / n}).position()
 	}
-	r.start = r.next
+	return splits
+}
+
+func (c *created[T]) Open(_ context.Context, s source.Split) (source.Reader[T], error) {
+	r := &createdReader[T]{values: *c}
+	if err := r.at.seek(s, len(*c)); err != nil {
+		return nil, err
+	}
 	return r, nil
 }
 
-type createdReader[T any] struct {
+// A stretch is the part of a Create's values that a reader reads.
+type stretch struct {
 	id               string
-	values           []T
 	start, next, end int
 }
 
-func (r *createdReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	stop := min(r.end, r.next+max)
-	for ; r.next < stop; r.next++ {
-		emit(&r.values[r.next], model.MinTimestamp)
+//go:noinline
+func (r *stretch) seek(s source.Split, values int) error {
+	if _, err := fmt.Sscanf(string(s.Position), "%d %d", &r.next, &r.end); err != nil || r.next < 0 || r.end > values {
+		return fmt.Errorf("the position %q is not in this Create of %d values", s.Position, values)
 	}
-	return source.Status{Done: r.next >= r.end}, nil
+	r.id, r.start = s.ID, r.next
+	return nil
 }
 
-func (r *createdReader[T]) Position() source.Split {
+//go:noinline
+func (r *stretch) position() source.Split {
 	return source.Split{ID: r.id, Position: fmt.Appendf(nil, "%d %d", r.next, r.end), Size: int64(r.end - r.next)}
 }
+
+type createdReader[T any] struct {
+	values []T
+	at     stretch
+}
+
+func (r *createdReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
+	at := &r.at
+	for stop := min(at.end, at.next+max); at.next < stop; at.next++ {
+		emit(&r.values[at.next], model.MinTimestamp)
+	}
+	return source.Status{Done: at.next >= at.end}, nil
+}
+
+func (r *createdReader[T]) Position() source.Split { return r.at.position() }
 
 func (r *createdReader[T]) Watermark() model.Timestamp { return model.MinTimestamp }
 
 func (r *createdReader[T]) Progress() source.Progress {
-	return source.Progress{Done: int64(r.next - r.start), Total: int64(r.end - r.start)}
+	return source.Progress{Done: int64(r.at.next - r.at.start), Total: int64(r.at.end - r.at.start)}
 }
 
 func (r *createdReader[T]) Close() error { return nil }

@@ -51,8 +51,17 @@ func (in *doInput) flush(ctx context.Context, f Flusher) error {
 }
 
 // misplaced notes that Flush has emitted an element where it cannot.
+//
+//go:noinline
 func (in *doInput) misplaced() {
 	in.err = errors.New("Flush has emitted an element, but its window is not known there, unless it is the global one; emit it in Process, or keep it in a cell of a ParDoKeyed until a timer fires")
+}
+
+// tooEarly notes that EmitAt was given t, which is before the element's timestamp.
+//
+//go:noinline
+func (in *doInput) tooEarly(t model.Timestamp) {
+	in.err = fmt.Errorf("EmitAt(%v) is before the element's own timestamp, %v: what is emitted may not be earlier, since the watermark may have passed", t, in.meta.Timestamp)
 }
 
 // Emit emits v with the timestamp, window and pane of the function's element.
@@ -77,7 +86,7 @@ func (o Output[T]) EmitAt(t model.Timestamp, v T) {
 		return
 	}
 	if t < s.in.meta.Timestamp {
-		s.in.err = fmt.Errorf("EmitAt(%v) is before the element's own timestamp, %v: what is emitted may not be earlier, since the watermark may have passed", t, s.in.meta.Timestamp)
+		s.in.tooEarly(t)
 		return
 	}
 	s.meta, s.v = *s.in.meta, v
@@ -225,11 +234,13 @@ func Do3[T, A, B, C any](c model.PCollection[T], fn func(ctx context.Context, e 
 	return model.OutputOf[A](p, n, 0), model.OutputOf[B](p, n, 1), model.OutputOf[C](p, n, 2)
 }
 
+//go:noinline
 func newOutput[U any](op *engine.Op, in *doInput, outs []any) Output[U] {
 	return Output[U]{&outputState[U]{op: op, in: in, next: engine.Tee[U](outs)}}
 }
 
-func doDefinition[T any](c model.PCollection[T], kind string, missing bool, opts []model.Option) model.Definition {
+//go:noinline
+func doDefinition(c model.Input, kind string, missing bool, opts []model.Option) model.Definition {
 	return model.Definition{
 		Kind:      kind,
 		Class:     model.Fused,
@@ -240,27 +251,28 @@ func doDefinition[T any](c model.PCollection[T], kind string, missing bool, opts
 	}
 }
 
-// A doSpec makes, for each task, the function that processes an element.
-type doSpec[T any] func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error
-
-// Fuse implements engine.FusedSpec.
-func (s doSpec[T]) Fuse(op *engine.Op, outs [][]any) any {
-	in := &doInput{}
-	process := s(op, outs, in)
-	return engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) {
-		if op.Failed() {
-			return
-		}
-		in.take(m, v)
-		op.Enter(m, v)
-		err := process(op.Context(), model.Element[T]{Meta: *m, Value: *v})
-		if err == nil {
-			err = in.err
-		}
-		if err != nil {
-			op.Fail(m, *v, err)
-		}
-	}))
+// doSpec returns the spec of a transform for which build makes, in each task, the function that processes an element.
+//
+//go:noinline
+func doSpec[T any](build func(op *engine.Op, outs [][]any, in *doInput) func(context.Context, model.Element[T]) error) engine.FuseFunc {
+	return func(op *engine.Op, outs [][]any) any {
+		in := &doInput{}
+		process := build(op, outs, in)
+		return engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) {
+			if op.Failed() {
+				return
+			}
+			in.take(m, v)
+			op.Enter(m, v)
+			err := process(op.Context(), model.Element[T]{Meta: *m, Value: *v})
+			if err == nil {
+				err = in.err
+			}
+			if err != nil {
+				op.Fail(m, *v, err)
+			}
+		}))
+	}
 }
 
 // lifecycle registers the methods Open, Flush and Close of fn, if it has them.
@@ -331,6 +343,7 @@ func ForEachElement[T any](c model.PCollection[T], fn func(context.Context, mode
 	forEach(c, "ForEach", fn, opts)
 }
 
+//go:noinline
 func forEach[T any](c model.PCollection[T], kind string, fn func(context.Context, model.Element[T]) error, opts []model.Option) {
 	d := doDefinition(c, kind, fn == nil, opts)
 	d.Appends = true

@@ -27,16 +27,34 @@ import (
 func in(cs ...model.Input) []model.Input { return cs }
 
 // fused adds a transform that works element by element.
+//
+// Go compiles a generic function again for each set of types, and copies into it what it can inline. So the
+// definitions of common verbs are made by plain functions that are not inlined.
+//
+//go:noinline
 func fused[T, U any](c model.PCollection[T], kind string, traits model.Traits, missing bool, f func(*engine.Op, engine.Emit[U]) engine.Emit[T], opts []model.Option) model.PCollection[U] {
-	return model.Add1[U](c.Pipeline(), model.Definition{
+	spec := func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) } // a call of fuse would compile one function more
+	p, n := addFused(c, kind, traits, missing, spec, reflect.TypeFor[U](), opts)
+	return model.OutputOf[U](p, n, 0)
+}
+
+//go:noinline
+func addFused(c model.Input, kind string, traits model.Traits, missing bool, spec engine.FuseFunc, out reflect.Type, opts []model.Option) (*model.Pipeline, *model.Node) {
+	return add1(c.Pipeline(), out, model.Definition{
 		Kind:    kind,
 		Class:   model.Fused,
-		Spec:    engine.FuseFunc(func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) }), // a call of fuse would compile one function more
+		Spec:    spec,
 		Inputs:  in(c),
 		Err:     required(missing),
 		Traits:  traits,
 		Options: opts,
 	})
+}
+
+// add1 adds a transform with one output, of type out.
+func add1(p *model.Pipeline, out reflect.Type, d model.Definition) (*model.Pipeline, *model.Node) {
+	d.Outputs = []reflect.Type{out}
+	return p, p.Add(d)
 }
 
 // fuse returns the FusedSpec of a transform with one output.
@@ -47,6 +65,8 @@ func fuse[T, U any](f func(op *engine.Op, next engine.Emit[U]) engine.Emit[T]) e
 }
 
 // required returns an error if a function is missing.
+//
+//go:noinline
 func required(missing bool) error {
 	if missing {
 		return errors.New("the function is nil")
@@ -162,6 +182,8 @@ func endless(cs ...model.Input) string {
 
 // carried returns the output windowing of a transform that emits into the window of its
 // element.
+//
+//go:noinline
 func carried(c model.Input) *model.Windowing {
 	if col := c.Collection(); col != nil {
 		return col.Windowing.Carried()

@@ -9,20 +9,35 @@ import (
 	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/model/state"
 )
 
 // checkKeyed returns the layout of fn's cells, or an error if fn cannot run on c.
 func checkKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], fn KeyedDoFn[K, V, U]) (*cellhost.Layout, error) {
+	return checkDoFn(c, fn, keyedTypes{
+		key: reflect.TypeFor[K](), value: reflect.TypeFor[V](), firing: reflect.TypeFor[Firing[K]](), output: reflect.TypeFor[Output[U]](),
+		timer: reflect.TypeFor[timerDoFn[K, U]](), expiry: reflect.TypeFor[expiryDoFn[K, U]](), instancer: reflect.TypeFor[KeyedInstancer[K, V, U]](),
+	})
+}
+
+// keyedTypes are the types that belong to a KeyedDoFn.
+type keyedTypes struct {
+	key, value, firing, output reflect.Type
+	timer, expiry, instancer   reflect.Type // its optional interfaces
+}
+
+//go:noinline
+func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, of keyedTypes) (*cellhost.Layout, error) {
 	if fn == nil {
 		return nil, required(true)
 	}
-	_, err := hashOf[K]()
-	err = errors.Join(err, canEncode(reflect.TypeFor[V](), "value"))
+	_, err := coder.ForKeyType(of.key)
+	err = errors.Join(err, canEncode(of.value, "value"))
 	layout, errCells := bindCells(fn, fn.Cells())
-	err = errors.Join(err, errCells, signatures[K, V, U](fn))
+	err = errors.Join(err, errCells, signatures(fn, of))
 	if errCells == nil {
-		err = errors.Join(err, checkTimers[K, V, U](fn, layout), mergeableCells(c, layout))
+		err = errors.Join(err, checkTimers(fn, of, layout), mergeableCells(c, layout))
 	}
 	if w := windowingOf(c); w != nil {
 		switch from := w.TakenBack; {
@@ -46,7 +61,7 @@ func bindCells(fn any, cells []state.Cell) (*cellhost.Layout, error) {
 }
 
 // checkTimers returns an error if there are timers, but no method to call for them.
-func checkTimers[K comparable, V, U any](fn KeyedDoFn[K, V, U], layout *cellhost.Layout) error {
+func checkTimers(fn any, of keyedTypes, layout *cellhost.Layout) error {
 	var names, processing []string
 	for _, t := range layout.Timers {
 		names = append(names, fmt.Sprintf("%q", t.Name))
@@ -55,35 +70,35 @@ func checkTimers[K comparable, V, U any](fn KeyedDoFn[K, V, U], layout *cellhost
 		}
 	}
 	var err error
-	if _, ok := fn.(timerDoFn[K, U]); !ok && len(names) > 0 && !hasMethod(fn, "OnTimer") {
+	if len(names) > 0 && !hasMethod(fn, "OnTimer") {
 		err = fmt.Errorf("it has the timer %s but no method OnTimer; add OnTimer(context.Context, *%s, %s) error, which is called when a timer fires",
-			strings.Join(names, ", "), typeName[Firing[K]](), typeName[Output[U]]())
+			strings.Join(names, ", "), plan.TypeName(of.firing), plan.TypeName(of.output))
 	}
-	if _, ok := fn.(expiryDoFn[K, U]); !ok && len(processing) > 0 && !hasMethod(fn, "OnWindowExpiration") {
+	if len(processing) > 0 && !hasMethod(fn, "OnWindowExpiration") {
 		err = errors.Join(err, fmt.Errorf("its processing-time timer %s does not fire any more once the window has expired or the input has ended; say what to do then in a method OnWindowExpiration(context.Context, *%s, %s) error, which may do nothing",
-			strings.Join(processing, ", "), typeName[Firing[K]](), typeName[Output[U]]()))
+			strings.Join(processing, ", "), plan.TypeName(of.firing), plan.TypeName(of.output)))
 	}
 	return err
 }
 
 // signatures returns an error if an optional method has the wrong type, and so would never
 // be called.
-func signatures[K comparable, V, U any](fn KeyedDoFn[K, V, U]) error {
+func signatures(fn any, of keyedTypes) error {
 	return errors.Join(
-		signature[timerDoFn[K, U]](fn, "OnTimer"),
-		signature[expiryDoFn[K, U]](fn, "OnWindowExpiration"),
-		signature[KeyedInstancer[K, V, U]](fn, "Instance"),
-		signature[Opener](fn, "Open"),
-		signature[Flusher](fn, "Flush"),
+		signature(fn, of.timer, "OnTimer"),
+		signature(fn, of.expiry, "OnWindowExpiration"),
+		signature(fn, of.instancer, "Instance"),
+		signature(fn, reflect.TypeFor[Opener](), "Open"),
+		signature(fn, reflect.TypeFor[Flusher](), "Flush"),
 	)
 }
 
-func signature[I any](fn any, method string) error {
-	if _, ok := fn.(I); ok || !hasMethod(fn, method) {
+func signature(fn any, optional reflect.Type, method string) error {
+	if reflect.TypeOf(fn).Implements(optional) || !hasMethod(fn, method) {
 		return nil
 	}
 	m, _ := reflect.TypeOf(fn).MethodByName(method)
-	want, _ := reflect.TypeFor[I]().MethodByName(method)
+	want, _ := optional.MethodByName(method)
 	return fmt.Errorf("its method %s is a %v; it must be a %v to be called", method, plan.TypeName(withoutReceiver(m.Type)), plan.TypeName(want.Type))
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/coder"
 )
 
 // GroupByKey gathers the values of each key in each window: PCollection[KV[K, V]] ->
@@ -29,17 +30,27 @@ import (
 // State: every value, until its window has ended and its allowed lateness is over.
 func GroupByKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[model.KV[K, iter.Seq[V]]] {
 	hash, err := hashOf[K]()
-	encode, errV := encodeOf(reflect.TypeFor[V](), "value")
-	return model.Add1[model.KV[K, iter.Seq[V]]](c.Pipeline(), model.Definition{
+	spec := &engine.GroupSpec[K, V]{Hash: hash}
+	p, n := addGroup(c, spec, &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
+	return model.OutputOf[model.KV[K, iter.Seq[V]]](p, n, 0)
+}
+
+// addGroup adds a GroupByKey for values of a type, and sets the encode of its spec.
+//
+//go:noinline
+func addGroup(c model.Input, spec any, encode **coder.Untyped, keyErr error, value, out reflect.Type, opts []model.Option) (*model.Pipeline, *model.Node) {
+	var err error
+	*encode, err = encodeOf(value, "value")
+	return add1(c.Pipeline(), out, model.Definition{
 		Kind:      "GroupByKey",
 		Class:     model.Exchange,
 		TakesLate: true,
 		Detail:    placed(c, false),
-		Spec:      &engine.GroupSpec[K, V]{Hash: hash, Encode: encode},
+		Spec:      spec,
 		Inputs:    in(c),
 		Windowing: grouped(c),
 		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true, OneRow: true, AwaitsWindows: true},
-		Err:       errors.Join(err, errV, groupable(c)),
+		Err:       errors.Join(keyErr, err, groupable(c)),
 		Options:   opts,
 	})
 }

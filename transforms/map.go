@@ -23,6 +23,8 @@ func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts [
 }
 
 // mapRuns is mapKind. All, if not nil, does for a run what fn does for each element, without a call for each. It must not panic.
+//
+//go:noinline
 func mapRuns[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
 	return fused(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U

@@ -2,6 +2,7 @@ package transforms
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
@@ -20,16 +21,24 @@ func Reshuffle[T any](c model.PCollection[T], opts ...model.Option) model.PColle
 	return reshuffle(c, 0, opts)
 }
 
+//go:noinline
 func reshuffle[T any](c model.PCollection[T], tasks int, opts []model.Option) model.PCollection[T] {
+	p, n := addReshuffle(c, engine.NewReshuffleSpec[T](), reflect.TypeFor[T](), tasks, opts)
+	return model.OutputOf[T](p, n, 0)
+}
+
+//go:noinline
+func addReshuffle(c model.Input, spec *engine.ReshuffleSpec, t reflect.Type, tasks int, opts []model.Option) (*model.Pipeline, *model.Node) {
+	spec.Tasks = tasks
 	detail := ""
 	if tasks > 0 {
 		detail = fmt.Sprintf("to %d tasks", tasks)
 	}
-	return model.Add1[T](c.Pipeline(), model.Definition{
+	return add1(c.Pipeline(), t, model.Definition{
 		Kind:    "Reshuffle",
 		Class:   model.Exchange,
 		Detail:  detail,
-		Spec:    &engine.ReshuffleSpec[T]{Tasks: tasks},
+		Spec:    spec,
 		Inputs:  in(c),
 		Traits:  model.Traits{KeepsAll: true, KeepsKeys: true, Reorders: true},
 		Options: opts,

@@ -19,6 +19,7 @@ type rowEdge struct {
 	give func(next []any) func(m *model.Meta, v any)
 }
 
+//go:noinline
 func edgeOf[T any]() rowEdge {
 	return rowEdge{
 		reflect.TypeFor[T](),

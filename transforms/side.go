@@ -80,9 +80,12 @@ import (
 // lags behind the main input, the more memory it takes. The report of the run has their
 // number.
 type Side[S any] struct {
-	leaves []sideLeaf
+	leaves sideLeaves
 	view   engine.SideView[S] // of no input if there is none
 }
+
+// sideLeaves are the collections that a Side shows.
+type sideLeaves []sideLeaf
 
 // A sideLeaf is one collection of a Side.
 type sideLeaf struct {
@@ -185,40 +188,47 @@ func Both[A, B any](a Side[A], b Side[B]) Side[Pair[A, B]] {
 // asSide makes the Side of c. Err is a mistake that the caller found. Empty makes the
 // contents of a window, which compare values of type Q, and see reads them.
 func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind string, err error, empty func(engine.Same) C, see func(C) (S, error)) Side[S] {
-	p, site := c.Pipeline(), model.UserSite()
-	what := fmt.Sprintf("%s at %v", kind, site)
-	side := Side[S]{
-		view:   engine.NewSideView[E](what, reflect.TypeFor[Q](), empty, see),
-		leaves: []sideLeaf{{in: c, what: what, kind: kind}},
+	view := engine.NewSideView[E](reflect.TypeFor[Q](), empty, see)
+	leaf := leafOf(c, kind, err, reflect.TypeFor[E](), view.Inputs[0], model.OutputOf[E](c.Pipeline(), nil, 0))
+	if view.Inputs[0].Whole {
+		leaf.in = panesOf(c, kind)
 	}
-	leaf, in := &side.leaves[0], side.view.Inputs[0]
+	return Side[S]{sideLeaves{leaf}, view}
+}
+
+// leafOf checks c as a side input, and says in in how to keep it. After a mistake, the leaf has the input none.
+//
+//go:noinline
+func leafOf(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, none model.Input) sideLeaf {
+	site := model.UserSite()
+	in.What = fmt.Sprintf("%s at %v", kind, site)
+	leaf := sideLeaf{in: c, what: in.What, kind: kind}
 	w := windowingOf(c)
 	if w == nil {
-		return side
+		return leaf
 	}
 	encode, errQ := coder.ForType(in.Equal)
-	if errE := canEncode(reflect.TypeFor[E](), "element"); errE != nil {
+	if errE := canEncode(element, "element"); errE != nil {
 		errQ = errE // it says more
 	}
 	if !w.Grouped { // otherwise a pane replaces the one before it
 		err = errors.Join(err, countsOnce(w))
 	}
 	if err = errors.Join(err, errQ, viewable(c, kind)); err != nil {
-		p.Fail(site, kind, err)
-		leaf.in = model.OutputOf[E](p, nil, 0)
-		return side
+		c.Pipeline().Fail(site, kind, err)
+		leaf.in = none
+		return leaf
 	}
 	leaf.changes = normal(w.Strategy).Trigger != nil || w.Strategy.Lateness > 0
 	if !w.Grouped && normal(w.Strategy).Trigger != nil {
 		in.Whole = true
-		leaf.in = panesOf(c, kind)
 	} else if w.Retractions {
 		in.Encode, in.Empty = encode, kind != "AsSingleton" && atOnce(c.Collection()) // a singleton fails without a row
 	}
 	in.Keyed, in.Single, in.Appends = kind == "AsMap" || kind == "AsMultimap", kind == "AsMap", kind == "AsIterable"
 	in.Log = isLog(w)
 	in.Newest = in.Log && kind != "AsMultimap" && !moved(c.Collection())
-	return side
+	return leaf
 }
 
 // atOnce reports whether rows get to c as soon as their elements are read. Triggers and timers may keep them for a while. Then a table
@@ -328,25 +338,25 @@ func windowingOf(c model.Input) *model.Windowing {
 }
 
 // inputs returns the collections of s.
-func (s Side[S]) inputs() (ins []model.Input) {
-	for _, l := range s.leaves {
+func (s sideLeaves) inputs() (ins []model.Input) {
+	for _, l := range s {
 		ins = append(ins, l.in)
 	}
 	return ins
 }
 
 // detail lists the views of s.
-func (s Side[S]) detail() string {
+func (s sideLeaves) detail() string {
 	var kinds []string
-	for _, l := range s.leaves {
+	for _, l := range s {
 		kinds = append(kinds, l.kind)
 	}
 	return "side inputs: " + strings.Join(kinds, ", ")
 }
 
 // beside returns an error if s cannot be shown beside the elements of c.
-func (s Side[S]) beside(c model.Input) error {
-	if len(s.view.Inputs) == 0 {
+func (s sideLeaves) beside(c model.Input, zero bool) error {
+	if zero {
 		return errors.New("the side input is a zero transforms.Side; make one with transforms.AsSingleton, AsSingletonOr, AsIterable, AsMap or AsMultimap")
 	}
 	main := windowingOf(c)
@@ -354,7 +364,7 @@ func (s Side[S]) beside(c model.Input) error {
 		return nil
 	}
 	var errs []error
-	for _, l := range s.leaves {
+	for _, l := range s {
 		if w := windowingOf(l.in); w != nil {
 			errs = append(errs, l.beside(main, w))
 		}

@@ -29,34 +29,51 @@ import (
 //
 // State: none here. Groupings that follow keep each window until the watermark passes its
 // end plus s.Lateness.
+//
+//go:noinline
 func Window[T any](c model.PCollection[T], s model.WindowingStrategy, opts ...model.Option) model.PCollection[T] {
-	d := model.Definition{
-		Kind:      "Window",
-		Class:     model.Fused,
-		Inputs:    in(c),
-		Err:       checkStrategy[T](s),
-		Windowing: &model.Windowing{Strategy: s},
-		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true, Rewindows: true},
-		Options:   opts,
-	}
 	byElement, looks := s.Windows.(model.ElementWindowFn[T])
-	if !looks {
-		d.Err = errors.Join(d.Err, keepsRows(c, s))
-	}
-	// If windows depend on the element, they must be assigned before it changes.
-	_, global := s.Windows.(windowing.Global)
-	d.Windowing.Assigned = looks || global
-	d.Spec = fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+	p, n := addWindow(c, s, reflect.TypeFor[T](), looks, opts, func(op *engine.Op, outs [][]any) any {
+		next := engine.Tee[T](outs[0])
 		if looks {
 			return engine.ExplodeBy(op, byElement, next)
 		}
-		if global {
-			return engine.Explode(op, &model.Windowing{}, next)
-		}
-		op.PassRuns()
-		return next
+		return engine.Explode(op, toAssign(op), next)
 	})
-	return model.Add1[T](c.Pipeline(), d)
+	return model.OutputOf[T](p, n, 0)
+}
+
+// addWindow adds a Window for elements of type t. Looks says that its windows look at such elements.
+//
+//go:noinline
+func addWindow(c model.Input, s model.WindowingStrategy, t reflect.Type, looks bool, opts []model.Option, spec engine.FuseFunc) (*model.Pipeline, *model.Node) {
+	// If windows depend on the element, they must be assigned before it changes.
+	_, global := s.Windows.(windowing.Global)
+	d := model.Definition{
+		Kind:      "Window",
+		Class:     model.Fused,
+		Spec:      spec,
+		Inputs:    in(c),
+		Err:       checkStrategy(s, t, looks),
+		Windowing: &model.Windowing{Strategy: s, Assigned: looks || global},
+		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true, Rewindows: true},
+		Options:   opts,
+	}
+	if !looks {
+		d.Err = errors.Join(d.Err, keepsRows(c, s))
+	}
+	return add1(c.Pipeline(), t, d)
+}
+
+// toAssign returns the windows that the op of a Window assigns: only the global one. A grouping assigns the others.
+//
+//go:noinline
+func toAssign(op *engine.Op) *model.Windowing {
+	if op.Node.Outputs[0].Windowing.Assigned {
+		return &model.Windowing{}
+	}
+	op.PassRuns()
+	return &model.Windowing{Assigned: true}
 }
 
 // keepsRows returns an error if windows without a lateness would divide a table. A row has the timestamp of its last
@@ -82,15 +99,13 @@ func keepsRows(c model.Input, s model.WindowingStrategy) error {
 	return fmt.Errorf("its input is a table (made at %v), and a window that has ended would keep rows that change afterwards; put the stream that the table is made of into windows, with transforms.LatestPerKey behind them, or the log of the table, from transforms.Changes; or set Lateness to how long a row may change; or, if each row has a time of its own that stays the same, set that in front, with transforms.WithTimestamps", from.Site)
 }
 
-func checkStrategy[T any](s model.WindowingStrategy) error {
+func checkStrategy(s model.WindowingStrategy, t reflect.Type, looks bool) error {
 	if s.Windows == nil {
 		return errors.New("WindowingStrategy.Windows is not set; use a value of package windowing, such as windowing.Fixed{Size: time.Minute}")
 	}
 	err := s.Windows.Validate()
-	if aware, ok := s.Windows.(model.ElementAware); ok {
-		if _, ok := s.Windows.(model.ElementWindowFn[T]); !ok {
-			err = errors.Join(err, fmt.Errorf("the windows %v look at each element, which must be %s, and the elements here are %v; use other windows, or convert the elements first", s.Windows, aware.ElementType(), reflect.TypeFor[T]()))
-		}
+	if aware, ok := s.Windows.(model.ElementAware); ok && !looks {
+		err = errors.Join(err, fmt.Errorf("the windows %v look at each element, which must be %s, and the elements here are %v; use other windows, or convert the elements first", s.Windows, aware.ElementType(), t))
 	}
 	if s.Trigger != nil {
 		terr := s.Trigger.Validate()

@@ -30,30 +30,38 @@ import (
 //
 // State: none here, except for such rows. The sink keeps the elements that are written and not yet committed.
 func Write[T any](c model.PCollection[T], s sink.Sink[T], opts ...model.Option) {
-	d := model.Definition{Kind: "Write", Class: model.Fused, Options: opts}
-	if d.Err = errors.Join(checkSink(s), shared(c, s), checkChanges(s, c, &d)); d.Err != nil {
-		d.Inputs = in(c)
-		c.Pipeline().Add(d)
-		return
-	}
-	c = keptByKey(c, s, opts)
-	shards := 0
-	if sharded, ok := s.(sink.Sharded); ok {
-		shards = sharded.Shards()
-	}
-	if shards > 0 {
-		c = reshuffle(c, shards, nil)
+	_, keyed := s.(sink.Keyed[T])
+	d, shards := writeDefinition(c, s, keyed, opts)
+	if d.Err == nil {
+		if c = keptByKey(c, s, opts); shards > 0 {
+			c = reshuffle(c, shards, nil)
+		}
+		spec := engine.NewWriteSpec(s)
+		d.Spec, spec.Shards = spec, shards
 	}
 	d.Inputs = in(c)
-	d.Spec = &engine.WriteSpec[T]{Sink: s, Shards: shards}
+	c.Pipeline().Add(*d)
+}
+
+// writeDefinition returns the definition of a Write without its input and its spec, and how many shards s wants.
+//
+//go:noinline
+func writeDefinition(c model.Input, s any, keyed bool, opts []model.Option) (d *model.Definition, shards int) {
+	d = &model.Definition{Kind: "Write", Class: model.Fused, Options: opts}
+	if d.Err = errors.Join(checkSink(s, keyed), shared(c, s), checkChanges(s, c, d)); d.Err != nil {
+		return d, 0
+	}
 	if str, ok := s.(fmt.Stringer); ok {
 		d.Detail = str.String()
 	}
-	c.Pipeline().Add(d)
+	if sharded, ok := s.(sink.Sharded); ok {
+		shards = sharded.Shards()
+	}
+	return d, shards
 }
 
 // shared returns an error if another Write of the pipeline has the same target as s.
-func shared[T any](c model.PCollection[T], s sink.Sink[T]) error {
+func shared(c model.Input, s any) error {
 	target := targetOf(s)
 	if target == "" {
 		return nil
@@ -94,11 +102,10 @@ func targetOf(s any) string {
 	return ""
 }
 
-func checkSink[T any](s sink.Sink[T]) error {
+func checkSink(s any, keyed bool) error {
 	if s == nil {
 		return errors.New("the sink is nil")
 	}
-	_, keyed := s.(sink.Keyed[T])
 	err := checkUpserts(s, keyed)
 	if v, ok := s.(sink.Validator); ok {
 		err = errors.Join(v.Validate(), err)

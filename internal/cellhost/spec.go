@@ -147,22 +147,39 @@ type History struct {
 
 // Migration returns a Migration that reads values of type T which the cell of h saved in the
 // given role.
+//
+//go:noinline
 func Migration[T any](h *History, c *coder.Coder[T], role string) *coder.Migration[T] {
-	stored := schemaOf(h.stored, role)
-	var later []*coder.Schema
+	stored, later := h.schemas(role)
+	m, err := c.From(stored, later...)
+	if err != nil {
+		h.note(nil, err)
+		return nil
+	}
+	h.note(m.Changes(), nil)
+	return m
+}
+
+// schemas returns the schema of the saved values of a role, and those of later versions.
+//
+//go:noinline
+func (h *History) schemas(role string) (stored *coder.Schema, later []*coder.Schema) {
 	for _, types := range h.later {
 		later = append(later, schemaOf(types, role))
 	}
-	m, err := c.From(stored, later...)
-	switch {
-	case err != nil && h.err == nil:
+	return schemaOf(h.stored, role), later
+}
+
+// note keeps the changes of a migration, or the first error.
+//
+//go:noinline
+func (h *History) note(changes []coder.Difference, err error) {
+	if h.err == nil {
 		h.err = err
-	case err == nil:
-		for _, d := range m.Changes() {
-			h.changes = append(h.changes, d.String())
-		}
 	}
-	return m
+	for _, d := range changes {
+		h.changes = append(h.changes, d.String())
+	}
 }
 
 func schemaOf(types []TypeSpec, role string) *coder.Schema {

@@ -12,6 +12,8 @@ type droppedOutlet func(row any, w model.Window, watermark model.Timestamp, reas
 
 // droppedOut returns the outlet for the elements KV[K, V] that op's node drops. It is nil
 // if the pipeline does not ask for them.
+//
+//go:noinline
 func droppedOut[K comparable, V any](op *Op, outs [][]any) droppedOutlet {
 	port := droppedPort(op, reflect.TypeFor[model.LateElement[model.KV[K, V]]]())
 	if port == 0 {
@@ -37,6 +39,8 @@ func droppedOut[K comparable, V any](op *Op, outs [][]any) droppedOutlet {
 }
 
 // droppedPort returns the output port of op's node that has type t, or 0 if there is none.
+//
+//go:noinline
 func droppedPort(op *Op, t reflect.Type) int {
 	for port := 1; port < len(op.Node.Outputs); port++ {
 		if op.Node.Outputs[port].Type == t {

@@ -37,6 +37,8 @@ type accumulate struct {
 }
 
 // folding returns an accumulate without tables.
+//
+//go:noinline
 func folding[K comparable, A any](fold *cells.Fold[A], out firer) accumulate {
 	return accumulate{
 		keys:   new(cells.Index[K]),
@@ -63,6 +65,8 @@ type firer struct {
 }
 
 // firing1 returns a firer whose panes are one element: the key and the result.
+//
+//go:noinline
 func firing1[K comparable, A, O any](next Emit[model.KV[K, O]], result func(*A) O) firer {
 	var out model.KV[K, O]
 	return firer{
@@ -79,6 +83,8 @@ func firing1[K comparable, A, O any](next Emit[model.KV[K, O]], result func(*A) 
 }
 
 // firingMany returns a firer whose panes are the elements that call emits.
+//
+//go:noinline
 func firingMany[K comparable, A, O any](op *Op, next Emit[O], call func(k K, acc *A, emit func(O))) firer {
 	var meta *model.Meta
 	var out O

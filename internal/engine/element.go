@@ -15,17 +15,15 @@ import (
 type Emit[T any] func(m *model.Meta, v *T)
 
 // Tee is an Emit to each of outs, which must be Emit[T]s.
+//
+//go:noinline
 func Tee[T any](outs []any) Emit[T] {
 	if len(outs) == 1 {
 		return outs[0].(Emit[T])
 	}
-	nexts := make([]Emit[T], len(outs))
-	for i, o := range outs {
-		nexts[i] = o.(Emit[T])
-	}
 	return func(m *model.Meta, v *T) {
-		for _, next := range nexts {
-			next(m, v)
+		for _, next := range outs {
+			next.(Emit[T])(m, v)
 		}
 	}
 }
@@ -33,19 +31,20 @@ func Tee[T any](outs []any) Emit[T] {
 // Explode returns an Emit that passes each element to next once for each of its windows,
 // with that window in its Meta. An element without a window is only counted. If w says that
 // elements carry their window already, Explode returns next itself.
+//
+//go:noinline
 func Explode[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
 	if w.Assigned {
 		return next
 	}
-	var em model.Meta
+	x := &exploder{op: op, w: w}
 	if isGlobal(w.Strategy.Windows) {
 		return func(m *model.Meta, v *T) {
-			em = *m
-			em.Window = model.GlobalWindow
-			next(&em, v)
+			x.em = *m
+			x.em.Window = model.GlobalWindow
+			next(&x.em, v)
 		}
 	}
-	x := exploder{op: op, w: w}
 	return func(m *model.Meta, v *T) {
 		for _, x.em.Window = range x.windows(m, v) {
 			next(&x.em, v)
@@ -64,12 +63,16 @@ type exploder struct {
 // windows returns the windows of an element, and copies its Meta to em.
 func (x *exploder) windows(m *model.Meta, v any) []model.Window {
 	x.op.Enter(m, v)
-	x.em = *m
 	if isGlobal(x.w.Strategy.Windows) {
-		x.scratch = append(x.scratch[:0], model.GlobalWindow)
+		x.em, x.scratch = *m, append(x.scratch[:0], model.GlobalWindow)
 		return x.scratch
 	}
-	x.scratch = x.w.Strategy.Windows.AssignWindows(x.scratch[:0], m.Timestamp)
+	return x.checked(m, v, x.w.Strategy.Windows.AssignWindows(x.scratch[:0], m.Timestamp))
+}
+
+// checked returns the windows that an element was given, or fails if one is wrong. It copies the element's Meta to em.
+func (x *exploder) checked(m *model.Meta, v any, windows []model.Window) []model.Window {
+	x.em, x.scratch = *m, windows
 	if err := misassigned(x.w, x.scratch, m.Timestamp); err != nil {
 		x.op.Fail(m, pointee(v), err)
 		return nil
@@ -84,25 +87,18 @@ func (x *exploder) windows(m *model.Meta, v any) []model.Window {
 //
 //go:noinline
 func ExplodeBy[T any](op *Op, fn model.ElementWindowFn[T], next Emit[T]) Emit[T] {
-	var em model.Meta
-	var scratch []model.Window
-	w := &model.Windowing{Strategy: model.WindowingStrategy{Windows: fn}, Site: op.Node.Site}
+	x := explodedBy(op, fn)
 	return func(m *model.Meta, v *T) {
 		op.Enter(m, v)
-		scratch = fn.AssignElementWindows(scratch[:0], *v, m.Timestamp)
-		if err := misassigned(w, scratch, m.Timestamp); err != nil {
-			op.Fail(m, *v, err)
-			return
-		}
-		if len(scratch) == 0 {
-			op.Counts.Windowless++
-		}
-		em = *m
-		for _, win := range scratch {
-			em.Window = win
-			next(&em, v)
+		for _, x.em.Window = range x.checked(m, v, fn.AssignElementWindows(x.scratch[:0], *v, m.Timestamp)) {
+			next(&x.em, v)
 		}
 	}
+}
+
+//go:noinline
+func explodedBy(op *Op, fn model.WindowFn) *exploder {
+	return &exploder{op: op, w: &model.Windowing{Strategy: model.WindowingStrategy{Windows: fn}, Site: op.Node.Site}}
 }
 
 // isGlobal reports whether fn is the global window. A strategy without a WindowFn means the

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"reflect"
+
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
@@ -20,6 +22,7 @@ type Record[K comparable, P any] struct {
 // incomparable, as a field, keeps Go from compiling a comparison function for each type of the struct.
 type incomparable [0]func()
 
+//go:noinline
 func (r *Record[K, P]) told() (key, part any) { return r.Key, r.Part }
 
 func (r *Record[K, P]) when() (at, end model.Timestamp) { return r.At, r.Window.End }
@@ -35,6 +38,8 @@ type Records[R any] struct {
 }
 
 // Reset empties b for reuse.
+//
+//go:noinline
 func (b *Records[R]) Reset() {
 	clear(b.Rows)
 	b.Rows = b.Rows[:0]
@@ -49,6 +54,8 @@ type outlet[R any] struct {
 }
 
 // newOutlet makes the outlet of op for an input of its node and registers it.
+//
+//go:noinline
 func newOutlet[R any](op *Op, port int) *outlet[R] {
 	o := &outlet[R]{link: newLink(op, port)}
 	o.batches = make([]*Records[R], o.link.tasks)
@@ -76,31 +83,51 @@ func (o *outlet[R]) rowFor(task int) *R {
 // room returns a batch for a task that has room for one more row. B is the task's current
 // batch. It is full, or nil.
 func (o *outlet[R]) room(task int, b *Records[R]) *Records[R] {
-	l := o.link
-	limit := l.room()
-	if b != nil && l.task.update != 0 && b.Updates.last == l.task.update {
-		limit = 2 * len(b.Rows) // an update stays in one batch
-	}
-	if b != nil && len(b.Rows) < limit {
-		l.size = min(2*cap(b.Rows), limit)
-		b.Rows = append(make([]R, 0, l.size), b.Rows...)
+	if b != nil && o.link.grows(task, &b.Rows, len(b.Rows), &b.Updates) {
 		return b
 	}
-	if b != nil {
-		l.send(task, model.MinTimestamp, false)
-	}
-	b, ok := l.pool.Get().(*Records[R])
+	b, ok := o.link.pool.Get().(*Records[R])
 	if !ok {
-		b = &Records[R]{Rows: make([]R, 0, min(l.size, limit))}
+		b = new(Records[R])
 	}
-	switch {
-	case cap(b.Rows) > 2*l.limit: // a large update has made it so, and would keep its memory
-		b.Rows = make([]R, 0, limit)
-	case cap(b.Rows) > limit:
-		b.Rows = b.Rows[:0:limit]
-	}
+	o.link.fit(&b.Rows, cap(b.Rows))
 	o.batches[task] = b
 	return b
+}
+
+// grows makes room in the full batch for a task, or sends it and returns false. Rows points to its n rows.
+func (l *link) grows(task int, rows any, n int, updates *Updates) bool {
+	limit := l.room()
+	if l.task.update != 0 && updates.last == l.task.update {
+		limit = 2 * n // an update stays in one batch
+	}
+	if n >= limit {
+		l.send(task, model.MinTimestamp, false)
+		return false
+	}
+	l.size = min(2*n, limit)
+	moveTo(rows, l.size)
+	return true
+}
+
+// fit gives an empty batch the room that a batch may have now. Rows points to its rows, which have room for so many.
+func (l *link) fit(rows any, has int) {
+	switch limit := l.room(); {
+	case has == 0:
+		moveTo(rows, min(l.size, limit))
+	case has > 2*l.limit: // a large update has made it so, and would keep its memory
+		moveTo(rows, limit)
+	case has > limit:
+		reflect.ValueOf(rows).Elem().SetCap(limit)
+	}
+}
+
+// moveTo moves the slice that rows points to into new memory, with room for exactly n.
+func moveTo(rows any, n int) {
+	old := reflect.ValueOf(rows).Elem()
+	moved := reflect.MakeSlice(old.Type(), old.Len(), n)
+	reflect.Copy(moved, old)
+	old.Set(moved)
 }
 
 // A link is the part of an outlet that does not depend on the type of its rows. It

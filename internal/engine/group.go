@@ -33,6 +33,8 @@ func OnePane(w *model.Windowing) bool { return Lifts(w) && w.Strategy.Lateness =
 
 // lifts is Lifts for a node. A node with an output for dropped elements does not fold them
 // before the exchange, since that output needs each element.
+//
+//go:noinline
 func lifts(n *model.Node) bool { return len(n.Outputs) == 1 && keepsByWindow(windowingOf(n)) }
 
 // keepsByWindow reports whether a grouping over w is simple enough for byWindow.
@@ -51,6 +53,8 @@ func keepsByWindow(w *model.Windowing) bool {
 
 // windowingOf returns the windowing of the input of a grouping. It has retractions if any
 // of the grouping's inputs has.
+//
+//go:noinline
 func windowingOf(n *model.Node) *model.Windowing {
 	w := *n.Inputs[0].Windowing
 	for _, c := range n.Inputs[1:] {
@@ -144,6 +148,8 @@ type Retracting[V, O any] struct {
 }
 
 // retained is the fold that keeps every value.
+//
+//go:noinline
 func retained[V any]() *cells.Fold[[]V] {
 	return &cells.Fold[[]V]{
 		Init:  func(into *[]V) { *into = nil },
@@ -156,6 +162,8 @@ func retain[V any](into *[]V, part *V) { *into = append(*into, *part) }
 // removal returns a function that takes out one value, which has the encoding of the
 // retracted one. It searches all values, and begins with the last one: what has changed just now changes again most
 // often. Lent says that panes which were emitted may still be read from the values.
+//
+//go:noinline
 func removal[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]V, part *V) {
 	c := comparer{op: op, by: encode}
 	plain := isPlain(reflect.TypeFor[V]())
@@ -170,13 +178,16 @@ func removal[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]V, pa
 			for i = len(values) - 1; i >= 0 && !c.same(&values[i]); i-- {
 			}
 		}
-		switch {
-		case i < 0:
-		case lent:
-			*into = append(slices.Clone(values[:i]), values[i+1:]...)
-		default:
-			*into = slices.Delete(values, i, i+1)
+		if i < 0 {
+			return
 		}
+		last := len(values) - 1
+		if lent {
+			values = append([]V(nil), values...)
+		}
+		copy(values[i:], values[i+1:])
+		clear(values[last:])
+		*into = values[:last]
 	}
 }
 
@@ -205,7 +216,9 @@ type comparer struct {
 	wanted, had []byte
 }
 
-func (c *comparer) want(v any)      { c.wanted = c.encoded(c.wanted, v) }
+func (c *comparer) want(v any) { c.wanted = c.encoded(c.wanted, v) }
+
+//go:noinline
 func (c *comparer) same(v any) bool { c.had = c.encoded(c.had, v); return bytes.Equal(c.had, c.wanted) }
 
 func (c *comparer) encoded(dst []byte, v any) []byte {

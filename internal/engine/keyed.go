@@ -36,6 +36,7 @@ type KeyedElement[K comparable, V any] struct {
 	Value V
 }
 
+//go:noinline
 func (e *KeyedElement[K, V]) told() (key, part any) { return e.Key, model.KVOf(e.Key, e.Value) }
 
 // A KeyedFiring is a timer that fires, or a window that expires.

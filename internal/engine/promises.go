@@ -9,18 +9,18 @@ import (
 )
 
 // Repeats says why the sink may take a repeated commit for a new one. It is "" if it does not.
-func (s *WriteSpec[T]) Repeats() string {
-	if r, ok := any(s.Sink).(sink.Repeating); ok {
+func (s *WriteSpec) Repeats() string {
+	if r, ok := s.sink.(sink.Repeating); ok {
 		return r.Repeats()
 	}
 	return ""
 }
 
 // Writes returns the sink, to ask which optional interfaces it has.
-func (s *WriteSpec[T]) Writes() any { return s.Sink }
+func (s *WriteSpec) Writes() any { return s.sink }
 
 // Reads returns the source, to ask which optional interfaces it has.
-func (s *ReadSpec[T]) Reads() any { return s.Source }
+func (s *ReadSpec) Reads() any { return s.source }
 
 // Growing returns what s reads, if that may get more splits while it is read. Otherwise it
 // returns nil.
@@ -86,8 +86,8 @@ func Movable(n *model.Node) source.Movable {
 }
 
 // Immediate reports whether the sink writes at once in a run without a state directory.
-func (s *WriteSpec[T]) Immediate() bool {
-	i, ok := any(s.Sink).(sink.Immediate)
+func (s *WriteSpec) Immediate() bool {
+	i, ok := s.sink.(sink.Immediate)
 	return ok && i.Immediate()
 }
 

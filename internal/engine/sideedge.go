@@ -39,8 +39,8 @@ type SideView[S any] struct {
 // function empty makes contents without elements, and see makes the view of contents. Equal
 // is the type of the values that contents compare to find a retracted element: whole
 // elements, or a part of them.
-func NewSideView[E any, C SideContents, S any](what string, equal reflect.Type, empty func(Same) C, see func(C) (S, error)) SideView[S] {
-	in := &SideInput{What: what, Equal: equal, element: reflect.TypeFor[E]()}
+func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Same) C, see func(C) (S, error)) SideView[S] {
+	in := &SideInput{Equal: equal, element: reflect.TypeFor[E]()}
 	in.empty = func(same Same) SideContents { return empty(same) }
 	in.send = func(op *Op, port int) any {
 		if in.Whole {

@@ -30,37 +30,65 @@ type untypedReader interface {
 }
 
 // ReadSpec is the SourceSpec of a [source.Source].
-type ReadSpec[T any] struct{ Source source.Source[T] }
+type ReadSpec struct {
+	source untypedSource
+	head   func(op *Op, outs [][]any) SourceHead
+}
+
+// An untypedSource is the part of a [source.Source] that does not depend on the type of elements.
+type untypedSource interface {
+	Bounded() bool
+	Splits(ctx context.Context, hint int) ([]Split, error)
+}
+
+// NewReadSpec returns the spec of src.
+//
+//go:noinline
+func NewReadSpec[T any](src source.Source[T]) *ReadSpec {
+	return &ReadSpec{src, func(op *Op, outs [][]any) SourceHead { return headOf(src, op, outs) }}
+}
 
 // Bounded implements [SourceSpec].
-func (s *ReadSpec[T]) Bounded() bool { return s.Source.Bounded() }
+func (s *ReadSpec) Bounded() bool { return s.source.Bounded() }
 
 // Lockstep implements [SourceSpec].
-func (s *ReadSpec[T]) Lockstep() bool {
-	_, ok := source.As[source.Lockstep](s.Source)
+func (s *ReadSpec) Lockstep() bool {
+	_, ok := source.As[source.Lockstep](s.source)
 	return ok
 }
 
 // Splits implements [SourceSpec].
-func (s *ReadSpec[T]) Splits(ctx context.Context, hint int) ([]Split, error) {
-	return s.Source.Splits(ctx, hint)
+func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
+	return s.source.Splits(ctx, hint)
 }
 
 // Head implements [SourceSpec].
-func (s *ReadSpec[T]) Head(op *Op, outs [][]any) SourceHead {
+func (s *ReadSpec) Head(op *Op, outs [][]any) SourceHead { return s.head(op, outs) }
+
+// opened checks what the Open of a source has returned. Timed says that the pipeline needs event times.
+func opened(r untypedReader, err error, timed bool) error {
+	if err != nil {
+		return err
+	}
+	if r == nil {
+		return errors.New("the source returned neither a reader nor an error")
+	}
+	if n, ok := source.As[interface{ NeedTimes() }](r); ok && timed {
+		n.NeedTimes()
+	}
+	return nil
+}
+
+//go:noinline
+func headOf[T any](src source.Source[T], op *Op, outs [][]any) SourceHead {
 	next, timed := Tee[T](outs[0]), needsTimes(op.Node)
 	var vs []T // of run, which the readers of the task share
 	var run Elements
 	return func(ctx context.Context, split Split) (*SplitReader, error) {
-		r, err := s.Source.Open(ctx, split)
-		if err == nil && r == nil {
-			err = errors.New("the source returned neither a reader nor an error")
-		}
-		if err != nil {
+		typed, err := src.Open(ctx, split)
+		var r untypedReader = typed
+		if err := opened(r, err, timed); err != nil {
 			return nil, err
-		}
-		if n, ok := source.As[interface{ NeedTimes() }](r); ok && timed {
-			n.NeedTimes()
 		}
 		m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 		first := int64(-1) // what Counts.Read is at the first element of a Poll
@@ -75,7 +103,7 @@ func (s *ReadSpec[T]) Head(op *Op, outs [][]any) SourceHead {
 		}
 		read := func(ctx context.Context, max int) (source.Status, error) {
 			first = op.Counts.Read
-			return r.Read(ctx, max, emit)
+			return typed.Read(ctx, max, emit)
 		}
 		filler, fills := r.(source.Filler[T]) // not source.As: a wrapper must see each element
 		if !fills {

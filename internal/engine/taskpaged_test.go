@@ -12,7 +12,7 @@ import (
 
 // A diarist is a receiver that notes its calls, and pauses whenever it may.
 type diarist struct {
-	passOn[int]
+	passOn
 	op    *Op
 	calls []string
 }

@@ -17,64 +17,121 @@ type SinkSpec interface {
 }
 
 // WriteSpec is the SinkSpec of a [sink.Sink]. Each task is a shard.
-type WriteSpec[T any] struct {
-	Sink sink.Sink[T]
+type WriteSpec struct {
 	// Shards is how many tasks get elements; 0 is all of them.
 	Shards int
+
+	sink      untypedSink
+	fuse      func(out *shardWriter) any
+	reshuffle func() *ReshuffleSpec
+}
+
+// An untypedSink is the part of a [sink.Sink] that does not depend on the type of elements.
+type untypedSink interface {
+	Commit(ctx context.Context, prepared []sink.Committable) error
+	Abort(ctx context.Context, prepared []sink.Committable) error
+}
+
+// NewWriteSpec returns the spec of s.
+//
+//go:noinline
+func NewWriteSpec[T any](s sink.Sink[T]) *WriteSpec {
+	return &WriteSpec{
+		sink:      s,
+		fuse:      func(out *shardWriter) any { return writerOf(s, out) },
+		reshuffle: func() *ReshuffleSpec { return NewReshuffleSpec[T]() },
+	}
 }
 
 // Spread returns the spec of an exchange that hands the sink's elements to tasks of its own. It
 // is nil if there is one already. Tasks is how many of them get elements; 0 is all.
-func (s *WriteSpec[T]) Spread(tasks int) any {
+func (s *WriteSpec) Spread(tasks int) any {
 	if s.Shards > 0 {
 		return nil
 	}
-	return &ReshuffleSpec[T]{Tasks: tasks, Ordered: takesUpserts(s.Sink), Turn: spreadTurn}
+	spread := s.reshuffle()
+	spread.Tasks, spread.Ordered, spread.Turn = tasks, takesUpserts(s.sink), spreadTurn
+	return spread
 }
 
 // spreadTurn is large, since engines have a cost for each batch.
 const spreadTurn = 1024
 
 // Target names what no other sink may write to, or is "". See [sink.Exclusive].
-func (s *WriteSpec[T]) Target() string {
-	if e, ok := any(s.Sink).(sink.Exclusive); ok {
+func (s *WriteSpec) Target() string {
+	if e, ok := s.sink.(sink.Exclusive); ok {
 		return e.Target()
 	}
 	return ""
 }
 
 // Commit implements [SinkSpec].
-func (s *WriteSpec[T]) Commit(ctx context.Context, prepared []sink.Committable) error {
-	return s.Sink.Commit(ctx, prepared)
+func (s *WriteSpec) Commit(ctx context.Context, prepared []sink.Committable) error {
+	return s.sink.Commit(ctx, prepared)
 }
 
 // Abort implements [SinkSpec].
-func (s *WriteSpec[T]) Abort(ctx context.Context, prepared []sink.Committable) error {
-	return s.Sink.Abort(ctx, prepared)
+func (s *WriteSpec) Abort(ctx context.Context, prepared []sink.Committable) error {
+	return s.sink.Abort(ctx, prepared)
 }
 
 // Sweep removes what earlier attempts of owner have left, if the sink can find it. It
 // returns how many things it removed.
-func (s *WriteSpec[T]) Sweep(ctx context.Context, owner string) (int, error) {
-	if sweeper, ok := any(s.Sink).(sink.Sweeper); ok {
+func (s *WriteSpec) Sweep(ctx context.Context, owner string) (int, error) {
+	if sweeper, ok := s.sink.(sink.Sweeper); ok {
 		return sweeper.Sweep(ctx, owner)
 	}
 	return 0, nil
 }
 
 // Fuse implements [FusedSpec].
-func (s *WriteSpec[T]) Fuse(op *Op, _ [][]any) any {
-	w := &writer[T]{op: op, sink: s.Sink, ctx: op.Context(), out: &shardWriter{op: op, shard: op.number()}}
+func (s *WriteSpec) Fuse(op *Op, _ [][]any) any {
+	out := &shardWriter{op: op, shard: op.number()}
 	if s.Shards > 0 {
-		w.out.shard.Of = min(w.out.shard.Of, s.Shards)
+		out.shard.Of = min(out.shard.Of, s.Shards)
 	}
-	w.out.register()
-	op.OnBegin(w.begin)
-	windowing, write := op.Node.Inputs[0].Windowing, Emit[T](w.write)
-	if keyed, ok := any(s.Sink).(sink.Keyed[T]); ok && windowing.TakenBack != nil && takesUpserts(s.Sink) {
-		write, w.upserts = upserts(op, keyed.AppendKey, write), true
+	out.upserts = op.Node.Inputs[0].Windowing.TakenBack != nil && takesUpserts(s.sink)
+	op.OnPrepare(out.shard, out.prepare)
+	op.OnClose(out.close)
+	op.OnBegin(out.begin)
+	return s.fuse(out)
+}
+
+// writerOf returns the Emit that writes to out's shard of s.
+//
+//go:noinline
+func writerOf[T any](s sink.Sink[T], out *shardWriter) Emit[T] {
+	op, ctx := out.op, out.op.Context()
+	keyed, hasKeys := s.(sink.Keyed[T])
+	oneByOne := hasKeys && out.upserts
+	var to sink.Writer[T]
+	out.open = func() (_ untypedWriter, err error) {
+		if to, err = s.Open(ctx, out.shard); err != nil {
+			return nil, err
+		}
+		if all, ok := to.(sink.AllWriter[T]); ok && !oneByOne {
+			op.writeRuns(func(values any, m *sink.Metas) error {
+				n := len(m.Times)
+				return all.WriteAll(ctx, values.([]T)[:n:n], m)
+			})
+		}
+		return to, nil
 	}
-	return Explode(op, windowing, write)
+	write := Emit[T](func(m *model.Meta, v *T) {
+		if op.Failed() {
+			return
+		}
+		op.Enter(m, v)
+		if err := to.Write(ctx, v, m); err != nil {
+			op.Fail(m, *v, err)
+			return
+		}
+		op.Counts.Written++
+	})
+	if oneByOne {
+		write = upserts(op, keyed.AppendKey, write)
+	}
+	return Explode(op, op.Node.Inputs[0].Windowing, write)
 }
 
 func takesUpserts(s any) bool {
@@ -86,32 +143,19 @@ func takesUpserts(s any) bool {
 	return takes == sink.Upserts
 }
 
-type writer[T any] struct {
-	op   *Op
-	sink sink.Sink[T]
-	out  *shardWriter
-	to   sink.Writer[T]
-	ctx  context.Context
-	// upserts says that elements reach write through the function of that name, and so one by one.
-	upserts bool
-}
-
 // A shardWriter is the part of a writer that does not depend on the type of elements.
 type shardWriter struct {
-	op    *Op
-	shard sink.Shard
-	to    interface {
-		Prepare(context.Context) ([]byte, error)
-		Close() error
-	}
+	op      *Op
+	shard   sink.Shard
+	upserts bool // the sink takes upserts, and its input has retractions
+	open    func() (untypedWriter, error)
+	to      untypedWriter
 }
 
-// register is not inlined, since Go would compile its method values for each type of elements.
-//
-//go:noinline
-func (w *shardWriter) register() {
-	w.op.OnPrepare(w.shard, w.prepare)
-	w.op.OnClose(w.close)
+// An untypedWriter is the part of a [sink.Writer] that does not depend on the type of elements.
+type untypedWriter interface {
+	Prepare(context.Context) ([]byte, error)
+	Close() error
 }
 
 // number returns the shard of the op. It is numbered among all tasks, of all stages, that
@@ -129,38 +173,19 @@ func (o *Op) number() sink.Shard {
 
 // begin opens the writer before the first element. So a place that cannot be written to is
 // found before the work is done, and an empty result is written, too.
-func (w *writer[T]) begin() error {
-	shard := w.out.shard
-	if shard.Index >= shard.Of {
+func (w *shardWriter) begin() error {
+	if w.shard.Index >= w.shard.Of {
 		return nil
 	}
-	to, err := w.sink.Open(w.op.Context(), shard)
+	to, err := w.open()
 	if err == nil && to == nil {
 		err = errors.New("the sink returned neither a writer nor an error")
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, shard.Index, shard.Of, err)
+		return fmt.Errorf("%s: %s: opening shard %d of %d: %w", w.op.Node.Site, w.op.Node.Name, w.shard.Index, w.shard.Of, err)
 	}
-	w.to, w.out.to = to, to
-	if all, ok := to.(sink.AllWriter[T]); ok && !w.upserts {
-		w.op.writeRuns(func(values any, m *sink.Metas) error {
-			n := len(m.Times)
-			return all.WriteAll(w.ctx, values.([]T)[:n:n], m)
-		})
-	}
+	w.to = to
 	return nil
-}
-
-func (w *writer[T]) write(m *model.Meta, v *T) {
-	if w.op.Failed() {
-		return
-	}
-	w.op.Enter(m, v)
-	if err := w.to.Write(w.ctx, v, m); err != nil {
-		w.op.Fail(m, *v, err)
-		return
-	}
-	w.op.Counts.Written++
 }
 
 func (w *shardWriter) prepare() ([]byte, error) {

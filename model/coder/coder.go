@@ -42,6 +42,7 @@ func check(t reflect.Type, m mode) error {
 // coders holds the coders made so far, by request.
 var coders sync.Map
 
+//go:noinline
 func coderOf[T any](m mode) (*Coder[T], error) {
 	r := request{reflect.TypeFor[T](), m}
 	if known, ok := coders.Load(r); ok {

@@ -20,6 +20,8 @@ type codec[T any] struct {
 
 // encode returns the codec of T, and lists T among the types of d. What names the type's
 // role in the cell.
+//
+//go:noinline
 func encode[T any](d *decl, what string, make func() (*coder.Coder[T], error)) codec[T] {
 	c, err := make()
 	if err != nil {
@@ -44,6 +46,8 @@ func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
 }
 
 // migrated returns a codec that reads state that was saved with the types of h.
+//
+//go:noinline
 func (c codec[T]) migrated(h *cellhost.History, role string) codec[T] {
 	c.from, c.recode = cellhost.Migration(h, c.coder, role), h.Recode
 	return c

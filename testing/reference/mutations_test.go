@@ -84,7 +84,7 @@ var mutations = []mutation{
 	{"a full batch is not sent", []change{{exchange,
 		"	if b != nil {\n		l.send(task, model.MinTimestamp, false)\n	}\n", ""}}},
 	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n				g.awaitRest(k)", "if false {\n				g.awaitRest(k)"}}},
-	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * len(b.Rows)", "limit = l.room()"}}},
+	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * n", "limit = l.room()"}}},
 	{"a retraction counts as an element", []change{{"internal/engine/direct.go", "n = -1", "n = 1"}}},
 
 	// Bugs in folding before the exchange.

@@ -2,16 +2,11 @@ package simulate
 
 import (
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
@@ -37,8 +32,10 @@ type OutputOption[T any] func(*committing[T])
 //
 // If panes fire before the end of a window and there are no retractions, the results
 // depend on timing. Then use [Latest] or [Reduce]. For a table, use [Rows].
+//
+//go:noinline
 func Output[T any](c model.PCollection[T], opts ...OutputOption[T]) {
-	s := &committing[T]{reduce: net[T]}
+	s := &committing[T]{reduce: net[T], files: new(outputFiles)}
 	for _, o := range opts {
 		o(s)
 	}
@@ -48,10 +45,10 @@ func Output[T any](c model.PCollection[T], opts ...OutputOption[T]) {
 	}
 	n := c.Pipeline().Add(model.Definition{
 		Kind: "Output", Class: model.Fused, Inputs: []model.Input{c}, Err: err,
-		Spec: &outputSpec[T]{engine.WriteSpec[T]{Sink: s}, s},
+		Spec: &outputSpec{engine.NewWriteSpec[T](s), s},
 	})
 	if n != nil {
-		s.name = n.Name
+		s.files.name = n.Name
 	}
 }
 
@@ -105,17 +102,32 @@ func net[T any](results []Result[T]) []string {
 
 // balance returns the line of each result, minus those of its retractions. A retraction takes back only a
 // result for which text returns the same line and the same details.
-func balance[T any](results []Result[T], text func(Result[T]) (line, details string)) (lines []string) {
-	type said struct{ line, details string }
-	count := map[said]int{}
+//
+//go:noinline
+func balance[T any](results []Result[T], text func(Result[T]) (line, details string)) []string {
+	count := saidCount{}
 	for _, r := range results {
-		n := 1
-		if r.Pane.Retraction {
-			n = -1
-		}
 		line, details := text(r)
-		count[said{line, details}] += n
+		count.add(said{line, details}, r.Pane.Retraction)
 	}
+	return count.lines()
+}
+
+type said struct{ line, details string }
+
+// A saidCount has how often each result was said, minus its retractions.
+type saidCount map[said]int
+
+func (count saidCount) add(s said, retraction bool) {
+	if retraction {
+		count[s]--
+	} else {
+		count[s]++
+	}
+}
+
+//go:noinline
+func (count saidCount) lines() (lines []string) {
 	for s, n := range count {
 		for range n {
 			lines = append(lines, s.line)
@@ -128,9 +140,9 @@ func balance[T any](results []Result[T], text func(Result[T]) (line, details str
 }
 
 // An outputSpec is the spec of an Output. The simulation finds the sink by it.
-type outputSpec[T any] struct {
-	engine.WriteSpec[T]
-	sink *committing[T]
+type outputSpec struct {
+	*engine.WriteSpec
+	sink output
 }
 
 // An output returns the committed results at the end of a simulation.
@@ -138,165 +150,68 @@ type output interface {
 	committed(fs vfs.FS) (name string, lines []string, err error)
 }
 
-func (s *outputSpec[T]) output() output { return s.sink }
+func (s *outputSpec) output() output { return s.sink }
 
 // A committing sink writes each prepared part to a file. Commit renames the file.
 type committing[T any] struct {
-	name   string
+	files  *outputFiles
 	coder  *coder.Coder[Result[T]]
 	reduce func([]Result[T]) []string
 }
 
-const (
-	outputsDir = "/outputs"
-	prepared   = ".prepared" // the end of the names of files that are not committed
-)
-
-func (s *committing[T]) dir() string { return outputsDir + "/" + strings.ReplaceAll(s.name, "/", "_") }
-
 // Open implements [sink.Sink].
 func (s *committing[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
-	d := drive.From(ctx)
-	if d == nil {
-		return nil, errors.New("simulate.Output is written by simulate.Run only; leave it out of other pipelines")
+	to, err := s.files.open(ctx, shard)
+	if to == nil {
+		return nil, err
 	}
-	err := d.FS().MkdirAll(s.dir(), 0o755)
-	for _, dir := range []string{"/", outputsDir, s.dir()} {
-		if err == nil {
-			err = syncDir(d.FS(), dir)
-		}
-	}
-	return &committer[T]{sink: s, fs: d.FS(), shard: shard}, err
+	return &committer[T]{s.coder, to}, err
 }
 
 // Commit implements [sink.Sink].
 func (s *committing[T]) Commit(ctx context.Context, list []sink.Committable) error {
-	fs := drive.From(ctx).FS()
-	for _, c := range list {
-		name := s.dir() + "/" + string(c.Data)
-		err := fs.Rename(name+prepared, name)
-		if err == nil {
-			continue
-		}
-		if _, statErr := fs.Stat(name); statErr == nil {
-			continue // an earlier Commit renamed it
-		}
-		if errors.Is(err, os.ErrNotExist) {
-			err = fmt.Errorf("cannot commit %s, which is neither prepared nor committed: %w", name, err)
-		}
-		return err
-	}
-	return syncDir(fs, s.dir())
+	return s.files.commit(ctx, list)
 }
 
 // Abort implements [sink.Sink].
 func (s *committing[T]) Abort(ctx context.Context, list []sink.Committable) error {
-	fs := drive.From(ctx).FS()
-	for _, c := range list {
-		if err := fs.Remove(s.dir() + "/" + string(c.Data) + prepared); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
+	return s.files.abort(ctx, list)
 }
 
 // committed reads the committed results.
 func (s *committing[T]) committed(fs vfs.FS) (name string, lines []string, err error) {
-	files, err := fs.List(s.dir())
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return s.name, nil, err
-	}
-	slices.Sort(files) // by the time of their prepare, so the results of a task are in order
 	var results []Result[T]
-	for _, file := range files {
-		if strings.HasSuffix(file, prepared) {
-			continue
-		}
-		rest := read(fs, s.dir()+"/"+file)
-		for len(rest) > 0 {
-			n, w := binary.Uvarint(rest)
-			if w <= 0 || uint64(len(rest)-w) < n {
-				return s.name, nil, fmt.Errorf("the committed file %s of %s is cut short", file, s.name)
-			}
-			var r Result[T]
-			if _, err := s.coder.Decode(rest[w:w+int(n)], &r); err != nil {
-				return s.name, nil, err
-			}
-			results = append(results, r)
-			rest = rest[w+int(n):]
-		}
+	err = s.files.each(fs, func(encoded []byte) error {
+		var r Result[T]
+		_, err := s.coder.Decode(encoded, &r)
+		results = append(results, r)
+		return err
+	})
+	if err == nil {
+		lines = sorted(s.reduce(results))
 	}
-	lines = s.reduce(results)
+	return s.files.name, lines, err
+}
+
+//go:noinline
+func sorted(lines []string) []string {
 	slices.Sort(lines)
-	return s.name, lines, nil
+	return lines
 }
 
 // A committer writes a shard.
 type committer[T any] struct {
-	sink  *committing[T]
-	fs    vfs.FS
-	shard sink.Shard
-	buf   []byte
-	one   []byte
+	coder *coder.Coder[Result[T]]
+	to    *shardFiles
 }
 
 // Write implements [sink.Writer].
-func (w *committer[T]) Write(_ context.Context, v *T, m *model.Meta) (err error) {
-	r := Result[T]{*v, m.Timestamp, m.Window, m.Pane}
-	if w.one, err = w.sink.coder.Append(w.one[:0], &r); err != nil {
-		return err
-	}
-	w.buf = append(binary.AppendUvarint(w.buf, uint64(len(w.one))), w.one...)
-	return nil
+func (w *committer[T]) Write(_ context.Context, v *T, m *model.Meta) error {
+	return w.to.add(w.coder.Append(w.to.one[:0], &Result[T]{*v, m.Timestamp, m.Window, m.Pane}))
 }
 
 // Prepare implements [sink.Writer].
-func (w *committer[T]) Prepare(context.Context) ([]byte, error) {
-	if len(w.buf) == 0 {
-		return nil, nil
-	}
-	files, err := w.fs.List(w.sink.dir())
-	if err != nil {
-		return nil, err
-	}
-	name := fmt.Sprintf("%06d-%d", nextNumber(files), w.shard.Index)
-	path := w.sink.dir() + "/" + name + prepared
-	f, err := w.fs.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return nil, err
-	}
-	_, err = f.Write(slices.Clone(w.buf))
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = syncDir(w.fs, w.sink.dir())
-	}
-	if err != nil {
-		return nil, err
-	}
-	w.buf = w.buf[:0]
-	return []byte(name), nil
-}
-
-// nextNumber returns a number that none of the files has.
-func nextNumber(files []string) (n int) {
-	for _, f := range files {
-		var i int
-		if _, err := fmt.Sscanf(f, "%06d-", &i); err == nil {
-			n = max(n, i+1)
-		}
-	}
-	return n
-}
+func (w *committer[T]) Prepare(context.Context) ([]byte, error) { return w.to.prepare() }
 
 // Close implements [sink.Writer].
 func (w *committer[T]) Close() error { return nil }
-
-func syncDir(fs vfs.FS, path string) error {
-	f, err := fs.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}

@@ -17,9 +17,13 @@ type Captured[T any] struct{ all *recording }
 // Capture keeps what c emits when the pipeline is [Run]. It compares values by go-cmp,
 // including unexported fields, and protobuf messages by protocmp. Empty slices and maps are equal to nil ones, and NaN is
 // equal to itself. Opts add to that, for example cmpopts.EquateApprox, and [Exactly] takes it away.
+//
+//go:noinline
 func Capture[T any](c model.PCollection[T], opts ...gocmp.Option) *Captured[T] {
 	all := newRecording(c, reflect.TypeFor[T](), opts)
-	all.join(&captureSpec[T]{all})
+	all.join(&captureSpec{all, func(op *engine.Op, _ [][]any) any {
+		return engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) { all.take(m, *v) }))
+	}})
 	return &Captured[T]{all}
 }
 
@@ -52,15 +56,12 @@ func holdsFunc(t reflect.Type, seen map[reflect.Type]bool) bool {
 }
 
 // A captureSpec is the spec of a Capture's node. [Run] finds the recording by it.
-type captureSpec[T any] struct{ all *recording }
-
-// Fuse implements engine.FusedSpec.
-func (s *captureSpec[T]) Fuse(op *engine.Op, _ [][]any) any {
-	all := s.all
-	return engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) { all.take(m, *v) }))
+type captureSpec struct {
+	all *recording
+	engine.FuseFunc
 }
 
-func (s *captureSpec[T]) begin(o *outcome) { s.all.begin(o) }
+func (s *captureSpec) begin(o *outcome) { s.all.begin(o) }
 
 // Elements returns all that the collection emitted, by steps and windows. Those of the same step and window are in
 // the order in which they came; tasks emit side by side. It is for checks that the assertions cannot make.

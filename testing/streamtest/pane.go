@@ -28,6 +28,7 @@ type demands struct {
 // type that a test uses.
 //
 //go:noinline
+//go:noinline
 func (d *demands) copied() *demands {
 	var own demands
 	if d != nil {

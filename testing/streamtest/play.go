@@ -29,16 +29,16 @@ type play struct {
 }
 
 // A streamSpec is the spec of a stream's node. The play is found by it.
-type streamSpec[T any] struct {
-	engine.ReadSpec[T]
+type streamSpec struct {
+	*engine.ReadSpec
 	script *Script
 }
 
-func (s *streamSpec[T]) scriptOfStream() *Script { return s.script }
+func (s *streamSpec) scriptOfStream() *Script { return s.script }
 
 // Lockstep implements engine.SourceSpec. A play that waits lets the other sources go on
 // meanwhile.
-func (s *streamSpec[T]) Lockstep() bool { return !s.script.play.waits }
+func (s *streamSpec) Lockstep() bool { return !s.script.play.waits }
 
 // playOf returns the play of p's scripts, or a new one if p has none.
 func playOf(p *model.Pipeline) *play {

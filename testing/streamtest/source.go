@@ -13,8 +13,6 @@ import (
 type scripted[T any] struct {
 	bounded bool
 	stream  *Stream[T]
-	play    *play
-	track   *track
 }
 
 var (
@@ -31,99 +29,125 @@ func (s *scripted[T]) Bounded() bool { return s.bounded }
 
 // Splits implements [source.Source]. It begins the script anew.
 func (s *scripted[T]) Splits(context.Context, int) ([]source.Split, error) {
-	if err := s.stream.script.unended(); err != nil {
-		return nil, err
-	}
-	s.play.seek(s.track, 0)
-	return []source.Split{position(0, 0)}, nil
+	return rewind(s.stream.script, s.stream.track)
 }
 
 // Open implements [source.Source].
 func (s *scripted[T]) Open(_ context.Context, split source.Split) (source.Reader[T], error) {
-	r := &player[T]{scripted: s, watermark: model.MinTimestamp}
-	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &r.next, &r.offset); err != nil || !s.has(r.next, r.offset) {
-		return nil, fmt.Errorf("the position %q is not in this script of %d steps", split.Position, len(s.track.events))
+	at, err := seek(s.stream.script.play, s.stream.track, split)
+	if err != nil {
+		return nil, err
 	}
-	s.play.seek(s.track, r.next)
-	for _, e := range s.track.events[:r.next] {
-		r.advance(e)
-	}
-	return r, nil
+	return &player[T]{s.stream, at}, nil
 }
 
-// has reports whether a reader can be at this element of this step.
-func (s *scripted[T]) has(step, offset int) bool {
-	switch {
-	case step < 0 || offset < 0 || step > len(s.track.events):
-		return false
-	case step == len(s.track.events):
-		return offset == 0
-	}
-	return offset == 0 || offset < s.track.events[step].count
-}
-
-// position returns the split that begins with the given element of the given step.
-func position(step, offset int) source.Split {
-	return source.Split{ID: "script", Position: fmt.Appendf(nil, "%d %d", step, offset)}
-}
-
-// A player reads a script.
+// A player reads a stream.
 type player[T any] struct {
-	*scripted[T]
+	stream *Stream[T]
+	at     *playhead
+}
+
+// Read implements [source.Reader].
+func (r *player[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
+	return r.at.read(max, func(e *event, i int) {
+		v := r.stream.values[e.values][i] // a copy, so that the pipeline cannot change the script
+		emit(&v, e.at)
+	}), nil
+}
+
+// Position implements [source.Reader].
+func (r *player[T]) Position() source.Split { return position(r.at.next, r.at.offset) }
+
+// Watermark implements [source.Reader].
+func (r *player[T]) Watermark() model.Timestamp { return r.at.watermark }
+
+// Now implements [source.Timekeeper].
+func (r *player[T]) Now() model.Timestamp { return r.at.play.now() }
+
+// Progress implements [source.Reader].
+func (r *player[T]) Progress() source.Progress {
+	return source.Progress{Done: int64(r.at.next), Total: int64(len(r.at.track.events))}
+}
+
+// Close implements [source.Reader].
+func (r *player[T]) Close() error { return nil }
+
+// A playhead is the part of a player that does not depend on the type of elements.
+type playhead struct {
+	play      *play
+	track     *track
 	next      int // the step to play
 	offset    int // how many of its elements have been read
 	watermark model.Timestamp
 }
 
-// Read implements [source.Reader]. It reads nothing while it is another stream's turn.
-func (r *player[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	if r.next == len(r.track.events) {
-		return source.Status{Done: true}, nil
+// rewind returns the split that begins a track of s.
+func rewind(s *Script, t *track) ([]source.Split, error) {
+	if err := s.unended(); err != nil {
+		return nil, err
 	}
-	if later, begun := r.play.begin(r.track); !begun {
-		return source.Status{ResumeAfter: later}, nil
-	}
-	e := &r.track.events[r.next]
-	if e.kind == addition {
-		rest := r.stream.values[e.values][r.offset:]
-		rest = rest[:min(max, len(rest))]
-		for i := range rest {
-			v := rest[i] // a copy, so that the pipeline cannot change the script
-			emit(&v, e.at)
-		}
-		if r.offset += len(rest); r.offset < e.count {
-			return source.Status{}, nil
-		}
-	}
-	r.advance(*e)
-	r.next, r.offset = r.next+1, 0
-	r.play.finish(r.track)
-	return source.Status{Done: r.next == len(r.track.events)}, nil
+	s.play.seek(t, 0)
+	return []source.Split{position(0, 0)}, nil
 }
 
-// advance moves the watermark as e does.
-func (r *player[T]) advance(e event) {
+// seek returns a playhead at the position of split.
+func seek(p *play, t *track, split source.Split) (*playhead, error) {
+	h := &playhead{play: p, track: t, watermark: model.MinTimestamp}
+	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.has(h.next, h.offset) {
+		return nil, fmt.Errorf("the position %q is not in this script of %d steps", split.Position, len(t.events))
+	}
+	p.seek(t, h.next)
+	for _, e := range t.events[:h.next] {
+		h.advance(e)
+	}
+	return h, nil
+}
+
+// has reports whether a reader can be at an offset in a step.
+func (t *track) has(step, offset int) bool {
+	switch {
+	case step < 0 || offset < 0 || step > len(t.events):
+		return false
+	case step == len(t.events):
+		return offset == 0
+	}
+	return offset == 0 || offset < t.events[step].count
+}
+
+//go:noinline
+func position(step, offset int) source.Split {
+	return source.Split{ID: "script", Position: fmt.Appendf(nil, "%d %d", step, offset)}
+}
+
+// read plays the next step, and calls emit with the index of each element that it adds, up to most.
+func (h *playhead) read(most int, emit func(e *event, i int)) source.Status {
+	if h.next == len(h.track.events) {
+		return source.Status{Done: true}
+	}
+	if later, begun := h.play.begin(h.track); !begun {
+		return source.Status{ResumeAfter: later}
+	}
+	e := &h.track.events[h.next]
+	if e.kind == addition {
+		n := min(most, e.count-h.offset)
+		for i := range n {
+			emit(e, h.offset+i)
+		}
+		if h.offset += n; h.offset < e.count {
+			return source.Status{}
+		}
+	}
+	h.advance(*e)
+	h.next, h.offset = h.next+1, 0
+	h.play.finish(h.track)
+	return source.Status{Done: h.next == len(h.track.events)}
+}
+
+func (h *playhead) advance(e event) {
 	switch e.kind {
 	case advance:
-		r.watermark = e.at
+		h.watermark = e.at
 	case end:
-		r.watermark = model.MaxTimestamp
+		h.watermark = model.MaxTimestamp
 	}
 }
-
-// Position implements [source.Reader].
-func (r *player[T]) Position() source.Split { return position(r.next, r.offset) }
-
-// Watermark implements [source.Reader].
-func (r *player[T]) Watermark() model.Timestamp { return r.watermark }
-
-// Now implements [source.Timekeeper].
-func (r *player[T]) Now() model.Timestamp { return r.play.now() }
-
-// Progress implements [source.Reader].
-func (r *player[T]) Progress() source.Progress {
-	return source.Progress{Done: int64(r.next), Total: int64(len(r.track.events))}
-}
-
-// Close implements [source.Reader].
-func (r *player[T]) Close() error { return nil }

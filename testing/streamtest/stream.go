@@ -132,11 +132,11 @@ func (s *Stream[T]) join() {
 	if sc.play == nil {
 		sc.play = playOf(sc.p)
 	}
-	src := &scripted[T]{bounded: s.bounded, stream: s, play: sc.play, track: s.track}
+	src := &scripted[T]{bounded: s.bounded, stream: s}
 	s.node = sc.p.Add(model.Definition{
 		Kind:      streamKind,
 		Class:     model.Source,
-		Spec:      &streamSpec[T]{engine.ReadSpec[T]{Source: src}, sc},
+		Spec:      &streamSpec{engine.NewReadSpec[T](src), sc},
 		Outputs:   []reflect.Type{reflect.TypeFor[T]()},
 		Unbounded: !s.bounded,
 		Options:   s.opts,

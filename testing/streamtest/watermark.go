@@ -34,7 +34,7 @@ func CaptureWatermark[T any](c model.PCollection[T]) *CapturedWatermark {
 	c.Pipeline().Add(model.Definition{
 		Kind:    "CaptureWatermark",
 		Class:   model.Exchange,
-		Spec:    &watermarkSpec[T]{captured: k},
+		Spec:    &watermarkSpec{engine.NewReshuffleSpec[T](), k},
 		Inputs:  []model.Input{c},
 		Outputs: []reflect.Type{reflect.TypeFor[T]()},
 	})
@@ -147,12 +147,12 @@ func (k *CapturedWatermark) after(n int) model.Timestamp {
 
 // A watermarkSpec is the spec of a CaptureWatermark's node. [Run] finds the
 // CapturedWatermark by it.
-type watermarkSpec[T any] struct {
-	engine.ReshuffleSpec[T]
+type watermarkSpec struct {
+	*engine.ReshuffleSpec
 	captured *CapturedWatermark
 }
 
-func (s *watermarkSpec[T]) begin(o *outcome) {
+func (s *watermarkSpec) begin(o *outcome) {
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -160,7 +160,7 @@ func (s *watermarkSpec[T]) begin(o *outcome) {
 }
 
 // Receiver implements engine.ExchangeSpec.
-func (s *watermarkSpec[T]) Receiver(op *engine.Op, outs [][]any) engine.Receiver {
+func (s *watermarkSpec) Receiver(op *engine.Op, outs [][]any) engine.Receiver {
 	index, of := op.Instance()
 	k := s.captured
 	k.mu.Lock()

@@ -69,6 +69,8 @@ func (s *Slab[A]) Free(i Entry) {
 }
 
 // Like implements [Folds].
+//
+//go:noinline
 func (s *Slab[A]) Like() Folds { return &Slab[A]{f: s.f} }
 
 // Value implements [Folds].
@@ -83,6 +85,8 @@ func (s *Slab[A]) Merge(into Entry, other Folds, from Entry) {
 }
 
 // Clear implements [Values].
+//
+//go:noinline
 func (s *Slab[A]) Clear(keep bool) {
 	if !keep {
 		s.at = nil

@@ -1,0 +1,161 @@
+package simulate
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/model/sink"
+)
+
+const (
+	outputsDir = "/outputs"
+	prepared   = ".prepared" // the end of the names of files that are not committed
+)
+
+// outputFiles are the files of an Output, which do not depend on the type of its elements.
+type outputFiles struct{ name string }
+
+func (s *outputFiles) dir() string { return outputsDir + "/" + strings.ReplaceAll(s.name, "/", "_") }
+
+func (s *outputFiles) open(ctx context.Context, shard sink.Shard) (*shardFiles, error) {
+	d := drive.From(ctx)
+	if d == nil {
+		return nil, errors.New("simulate.Output is written by simulate.Run only; leave it out of other pipelines")
+	}
+	err := d.FS().MkdirAll(s.dir(), 0o755)
+	for _, dir := range []string{"/", outputsDir, s.dir()} {
+		if err == nil {
+			err = syncDir(d.FS(), dir)
+		}
+	}
+	return &shardFiles{sink: s, fs: d.FS(), shard: shard}, err
+}
+
+func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error {
+	fs := drive.From(ctx).FS()
+	for _, c := range list {
+		name := s.dir() + "/" + string(c.Data)
+		err := fs.Rename(name+prepared, name)
+		if err == nil {
+			continue
+		}
+		if _, statErr := fs.Stat(name); statErr == nil {
+			continue // an earlier Commit renamed it
+		}
+		if errors.Is(err, os.ErrNotExist) {
+			err = fmt.Errorf("cannot commit %s, which is neither prepared nor committed: %w", name, err)
+		}
+		return err
+	}
+	return syncDir(fs, s.dir())
+}
+
+func (s *outputFiles) abort(ctx context.Context, list []sink.Committable) error {
+	fs := drive.From(ctx).FS()
+	for _, c := range list {
+		if err := fs.Remove(s.dir() + "/" + string(c.Data) + prepared); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// each calls visit with the encoding of each committed result.
+func (s *outputFiles) each(fs vfs.FS, visit func(encoded []byte) error) error {
+	files, err := fs.List(s.dir())
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	slices.Sort(files) // by the time of their prepare, so the results of a task are in order
+	for _, file := range files {
+		if strings.HasSuffix(file, prepared) {
+			continue
+		}
+		rest := read(fs, s.dir()+"/"+file)
+		for len(rest) > 0 {
+			n, w := binary.Uvarint(rest)
+			if w <= 0 || uint64(len(rest)-w) < n {
+				return fmt.Errorf("the committed file %s of %s is cut short", file, s.name)
+			}
+			if err := visit(rest[w : w+int(n)]); err != nil {
+				return err
+			}
+			rest = rest[w+int(n):]
+		}
+	}
+	return nil
+}
+
+// shardFiles writes the files of a shard.
+type shardFiles struct {
+	sink  *outputFiles
+	fs    vfs.FS
+	shard sink.Shard
+	buf   []byte
+	one   []byte // the last result
+}
+
+// add takes an encoded result, or the error of its coder.
+//
+//go:noinline
+func (w *shardFiles) add(one []byte, err error) error {
+	if w.one = one; err == nil {
+		w.buf = append(binary.AppendUvarint(w.buf, uint64(len(one))), one...)
+	}
+	return err
+}
+
+func (w *shardFiles) prepare() ([]byte, error) {
+	if len(w.buf) == 0 {
+		return nil, nil
+	}
+	files, err := w.fs.List(w.sink.dir())
+	if err != nil {
+		return nil, err
+	}
+	name := fmt.Sprintf("%06d-%d", nextNumber(files), w.shard.Index)
+	path := w.sink.dir() + "/" + name + prepared
+	f, err := w.fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	_, err = f.Write(slices.Clone(w.buf))
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = syncDir(w.fs, w.sink.dir())
+	}
+	if err != nil {
+		return nil, err
+	}
+	w.buf = w.buf[:0]
+	return []byte(name), nil
+}
+
+// nextNumber returns a number that none of the files has.
+func nextNumber(files []string) (n int) {
+	for _, f := range files {
+		var i int
+		if _, err := fmt.Sscanf(f, "%06d-", &i); err == nil {
+			n = max(n, i+1)
+		}
+	}
+	return n
+}
+
+func syncDir(fs vfs.FS, path string) error {
+	f, err := fs.OpenDir(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -18,6 +19,7 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/triggers"
 	"github.com/millrace/millrace/windowing"
 )
 
@@ -147,6 +149,55 @@ func TestALatenessIsNotChangedInALongStep(t *testing.T) {
 		}
 		b.want(t, 1000)
 	})
+}
+
+// A quitter commits its first checkpoint as soon as it can, and then ends the run.
+type quitter struct {
+	dawdler
+	committed bool
+}
+
+var errQuit = errors.New("the driver has quit")
+
+func (d *quitter) Next(m drive.Moment) (drive.Action, error) {
+	switch {
+	case m.Phase == drive.Crossed:
+		d.committed = true
+		return drive.Action{Do: drive.Commit}, nil
+	case m.Phase == drive.Between && d.committed:
+		return drive.Action{}, errQuit
+	}
+	return d.dawdler.Next(m)
+}
+
+// The keys are at different watermarks, so none says where the new trigger is to start over.
+func TestATriggerIsNotChangedInALongStep(t *testing.T) {
+	const keys = 2000
+	fs, b := vfs.NewMem(), &book{}
+	driver := &quitter{dawdler: dawdler{fs: &failingFS{FS: fs}, now: time.Unix(1e9, 0)}}
+	run := func(ctx context.Context, early int64, onWrite func(context.Context, int)) error {
+		s := model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Hour}, Panes: model.Discarding, Trigger: triggers.AfterWatermark{Early: triggers.AfterCount{N: early}}}
+		p := slowEnd(keys, func(c tallies) tallies {
+			return transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(c, s), transforms.Sum[int64]))
+		}, b)
+		b.onWrite = onWrite
+		_, err := savedIn(fs).Run(ctx, p)
+		return err
+	}
+	err := run(drive.With(t.Context(), driver), 2, func(context.Context, int) { driver.begins = !driver.committed })
+	if !errors.Is(err, errQuit) || !isMidway(t, fs) {
+		t.Fatalf("no checkpoint has passed the step: %v", err)
+	}
+	if err := run(t.Context(), 3, nil); err == nil || !strings.Contains(err.Error(), "go on with the old version") {
+		t.Fatalf("another trigger in the step: %v", err)
+	}
+	if err := run(t.Context(), 2, nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := run(t.Context(), 3, nil); err != nil {
+		t.Fatalf("another trigger after the step: %v", err)
+	}
+	b.want(t, keys)
 }
 
 // An onlyAlarm emits nothing but by its timer.

@@ -136,6 +136,23 @@ func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 	}
 }
 
+// The group is far from filling the memory, so no warning explains the wait.
+func TestTheLogSaysThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
+	d, value := draws{n: 900_000, keys: 1}, int64(1)<<62+1 // each takes 10 bytes
+	var p model.Pipeline
+	large := transforms.Map(keyedDraws(&p, d), func(kv model.KV[int64, int64]) model.KV[int64, int64] { return model.KVOf(kv.Key, value) })
+	got := sums(groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})(large))
+	log, driver := newLogged(), &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), begins: true}
+	r := direct.Runner{Parallelism: 1, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 30}}
+	if _, err := r.Run(drive.With(t.Context(), driver), &p); err != nil || got[0] != d.n*value {
+		t.Fatalf("the sums are %v: %v", got, err)
+	}
+	const line = `"a large group is to go to the disk; until a checkpoint is durable the task waits" transform=GroupByKey task=0 times=1`
+	if log.count(line) != 1 || log.count("the task waits") != 1 {
+		t.Errorf("the log is\n%s", log.text())
+	}
+}
+
 // One stage has many keys, and four others have one. An equal share would not do for the first.
 func TestATaskGetsTheMemoryThatOthersLeave(t *testing.T) {
 	d := draws{n: 1000, keys: 1 << 40}

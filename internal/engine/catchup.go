@@ -65,9 +65,13 @@ func (c catchUp) bring(k cells.Entry, clock int, to model.Timestamp) bool {
 			q.add(at, w, k)
 		}
 	}
-	for _, n := range c.lists.open(k) {
+	open := c.lists.open(k)
+	for _, n := range open {
 		note(c.lists.owner.boundsOf(n))
 	}
+	// That loop is repeated after each pause, and may alone make a step long. So a share of the windows is done in any case.
+	p := &c.op.task.pause
+	p.asked = max(p.asked, p.work+len(open)/16)
 	for due, ok := q.due(to); ok && !c.op.Failed(); due, ok = q.due(to) {
 		if clock == cells.EventTime {
 			*c.watermark = max(*c.watermark, due.at)

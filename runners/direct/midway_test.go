@@ -13,13 +13,16 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
 )
 
 // A handTask is the task of a keyed transform, which the test steps. It pauses whenever it may.
 type handTask struct {
 	*engine.Task
 	t      *testing.T
-	outbox int // the most messages of a step
+	outbox int  // the most messages of a step
+	steps  int  // so far
+	slow   bool // each step takes long
 }
 
 func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
@@ -29,9 +32,11 @@ func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
 	if err != nil {
 		t.Fatal(err)
 	}
+	h := &handTask{t: t}
 	task, err := engine.NewTask(engine.Config{
 		Context: t.Context(), Stage: pl.Stages[1], Of: 1, KeyGroups: 4, BatchSize: 1, Outbox: 16,
 		Pool: func(*model.Node, int) engine.Pool { return new(sync.Pool) },
+		Long: func() bool { return h.slow },
 	})
 	if err == nil {
 		err = errors.Join(task.Begin(), task.AdvanceProcessingTime(1))
@@ -39,7 +44,8 @@ func newHandTask(t *testing.T, build func(tallies) tallies) *handTask {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &handTask{Task: task, t: t}
+	h.Task = task
+	return h
 }
 
 // step does one thing.
@@ -51,7 +57,7 @@ func (h *handTask) step(urged bool, do func() error) {
 	if err := do(); err != nil {
 		h.t.Fatal(err)
 	}
-	h.outbox = max(h.outbox, len(h.Outbox()))
+	h.outbox, h.steps = max(h.outbox, len(h.Outbox())), h.steps+1
 }
 
 func (h *handTask) take(m engine.Message) { h.step(false, func() error { return h.Receive(m) }) }
@@ -164,5 +170,28 @@ func TestATaskPausesWhileItFinishesAStepForABatch(t *testing.T) {
 	}
 	if h.finish(); len(got) != 1000 || got[2] != 10 || got[1001] != 10 || h.outbox > 32 {
 		t.Errorf("%d times, %d keys at the last; a step has sent %d messages", len(got), got[1001], h.outbox)
+	}
+}
+
+// After each pause, the task looks through all windows of the key again. If they are very many, that alone makes a step long.
+func TestAStepIsFinishedForAKeyWithManyWindowsInFewGoes(t *testing.T) {
+	const windows = 8000
+	fired := 0
+	h := newHandTask(t, func(c tallies) tallies {
+		told := transforms.ParDoKeyed(transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Microsecond}}), newTally())
+		return transforms.Filter(told, func(model.KV[int64, int64]) bool { fired++; return false })
+	})
+	inWindows := func(first, end model.Timestamp) engine.Message {
+		b := &engine.Records[engine.KeyedElement[int64, int64]]{}
+		for at := first; at < end; at++ {
+			b.Rows = append(b.Rows, engine.KeyedElement[int64, int64]{Meta: model.Meta{Timestamp: at, Window: model.Window{Start: at, End: at + 1}, Pane: model.NoPane}})
+		}
+		return engine.Message{Batch: b, Watermark: model.MinTimestamp}
+	}
+	h.take(inWindows(0, windows))
+	h.slow = true
+	h.take(engine.Message{Watermark: windows})
+	if h.pass(inWindows(windows, windows+1)); fired != windows || h.steps < 10 || h.steps > 60 {
+		t.Errorf("%d windows have ended in %d steps", fired, h.steps)
 	}
 }

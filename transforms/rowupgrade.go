@@ -18,7 +18,11 @@ func embedRows(cell state.Cell, rows ...*coder.Untyped) {
 		if by == nil {
 			return
 		}
-		types = append(types, cellhost.Embedded{Role: fmt.Sprint("row", i), Coder: by})
+		row := cellhost.Embedded{Role: fmt.Sprint("row", i), Coder: by}
+		if keyOf(by.Type()) != nil {
+			row.Key = "Key"
+		}
+		types = append(types, row)
 	}
 	cellhost.DeclarationOf(cell).Embed(recodeRows, types...)
 }
@@ -30,19 +34,30 @@ func recodeRows(v any, by []*cellhost.Recoder) (err error) {
 			err = by[side].Recode(&rows[i].Row)
 		}
 	}
+	change := func(c *rowChange) {
+		if c.Side < len(by) { // a later version may have fewer inputs
+			recode(c.Old, c.Side)
+			recode(c.New, c.Side)
+		}
+	}
 	switch v := v.(type) {
 	case *[]writtenRow:
 		recode(*v, 0)
 	case *[]rowChange:
-		for _, c := range *v {
-			if c.Side < len(by) { // a later version may have fewer inputs
-				recode(c.Old, c.Side)
-				recode(c.New, c.Side)
+		for i := range *v {
+			change(&(*v)[i])
+		}
+	case *rowChange: // an element that was on its way, as is the next
+		change(v)
+	case *loggedChange:
+		for _, row := range []*writtenRow{&v.Old, &v.New} {
+			if row.Some && err == nil {
+				err = by[0].Recode(&row.Row)
 			}
 		}
 	case *string: // a key of remainingRows.more
 		if by[0].Merges() {
-			return fmt.Errorf("more than %d rows have this key, and their type has lost a field; keep the field", fewRows)
+			return fmt.Errorf("more than %d rows have this key, and their type has lost a field; keep the field, and restore a savepoint from before it was removed", fewRows)
 		}
 		row := []byte(*v)
 		err = by[0].Recode(&row)

@@ -67,9 +67,11 @@ func (w *world) runs(build func(*model.Pipeline, *feed) model.PCollection[string
 }
 
 // leavesWork runs version 1 until it has state, and blocks on their way. Between is called while it hangs.
-func (w *world) leavesWork(between func()) {
+func (w *world) leavesWork(between func()) { w.leavesWorkOf(version1, between) }
+
+func (w *world) leavesWorkOf(version func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string], between func()) {
 	hang, hangs := make(chan struct{}), make(chan struct{}, groups)
-	w.runs(version1(func(ctx context.Context) error {
+	w.runs(version(func(ctx context.Context) error {
 		select {
 		case <-hang:
 			hangs <- struct{}{}
@@ -102,6 +104,30 @@ func TestANewVersionWaitsForTheOldAndReadsWhatThatHasLeft(t *testing.T) {
 		w.until("the new version says why it waits", func() bool { return strings.Contains(next.about().Waits, "another pipeline") })
 	})
 	w.finishAs(version2, next)
+}
+
+// latestRows is a version of a pipeline whose blocks have rows of type R as bytes.
+func latestRows[R any](row func(int64) R, number func(R) int64, seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
+	return func(p *model.Pipeline, f *feed) model.PCollection[string] {
+		table := transforms.Table(transforms.KeyBy(transforms.Read(p, f, model.Name("numbers")), func(n int64) int64 { return n }), model.Name("table"))
+		rows := transforms.Map(table, func(kv model.KV[int64, int64]) model.KV[int64, R] { return model.KVOf(-kv.Key, row(kv.Value)) })
+		numbers := transforms.Map(transforms.LatestRow(rows, model.Name("latest")), func(kv model.KV[int64, R]) int64 { return number(kv.Value) })
+		return transforms.TryMap(transforms.Changes(numbers), func(ctx context.Context, c transforms.Change[int64]) (string, error) {
+			return fmt.Sprint(c.New), seen(ctx)
+		})
+	}
+}
+
+// Read as they are, the old rows would all have the number 0.
+func TestEncodedRowsOnTheirWayFollowTheirType(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 1600
+	w.leavesWorkOf(func(seen func(context.Context) error) func(*model.Pipeline, *feed) model.PCollection[string] {
+		return latestRows(func(n int64) rowV2 { return rowV2{"", n} }, func(r rowV2) int64 { return r.N }, seen)
+	}, func() {})
+	next := latestRows(func(n int64) rowV1 { return rowV1{n} }, func(r rowV1) int64 { return r.N }, quickly)
+	w.runs(next)
+	w.finishAs(next, w.start(nil))
 }
 
 func TestAVersionThatDoesNotFitIsRefusedAndChangesNothing(t *testing.T) {

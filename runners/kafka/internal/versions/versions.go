@@ -124,6 +124,9 @@ func Coders(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) 
 		if list[i], err = c.From(was.Inputs[i]); err != nil {
 			return nil, err
 		}
+		if list[i], err = job.Recoded(stage, list[i], was.Identity); err != nil {
+			return nil, err
+		}
 	}
 	return list, nil
 }

@@ -1,0 +1,14 @@
+package blocks
+
+import "github.com/millrace/millrace/internal/engine"
+
+// Recoded is [engine.Recoded] for blocks that were sent to a stage when it had that Identity of a [Fit].
+func (j *Job) Recoded(stage int, c engine.BatchCoder, identified []byte) (engine.BatchCoder, error) {
+	was, err := decodeIdentity(identified)
+	if err != nil {
+		return nil, err
+	}
+	head := j.Plan.Stages[stage].Head
+	was, _ = was.renamed(head.Name)
+	return engine.Recoded(head, c, was.schemas)
+}

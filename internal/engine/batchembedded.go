@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/millrace/millrace/internal/cellhost"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+)
+
+// This file converts the values that elements have as bytes ([cellhost.Embedded]), if an earlier version of the pipeline has
+// sent them. The schema of a batch says nothing of those. That of the cells which they are for does.
+
+// Recoded extends c, which reads batches that an earlier version has sent to the exchange n. Stored returns the schemas
+// that cells had up to that version, oldest first.
+func Recoded(n *model.Node, c BatchCoder, stored func(cell string) []string) (BatchCoder, error) {
+	layout, schemas := layoutOf(n), stored(n.Name+"/cells")
+	if layout == nil || len(schemas) == 0 {
+		return c, nil
+	}
+	parts, err := cells.StoredCells(schemas[len(schemas)-1])
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range layout.Specs {
+		i := slices.IndexFunc(parts, func(p cells.CellPart) bool { return p.Name == s.Name })
+		if i < 0 {
+			continue
+		}
+		// Several cells may have the same values. Those are converted once.
+		if recode, err := s.Recoding(parts[i].Types); recode != nil || err != nil {
+			return recodingCoder{c, recode}, err
+		}
+	}
+	return c, nil
+}
+
+// layoutOf returns the Layout of a [KeyedSpec], or nil. It uses reflection, since a method would be compiled for each type.
+func layoutOf(n *model.Node) (l *cellhost.Layout) {
+	if spec := reflect.Indirect(reflect.ValueOf(n.Spec)); spec.Kind() == reflect.Struct {
+		if f := spec.FieldByName("Layout"); f.IsValid() {
+			l, _ = f.Interface().(*cellhost.Layout)
+		}
+	}
+	return l
+}
+
+// A recodingCoder reads Records of KeyedElements.
+type recodingCoder struct {
+	BatchCoder
+	recode func(v any) error
+}
+
+func (c recodingCoder) Decode(src []byte) (batch any, rows int, err error) {
+	if batch, rows, err = c.BatchCoder.Decode(src); err != nil {
+		return nil, 0, err
+	}
+	list := reflect.ValueOf(batch).Elem().FieldByName("Rows")
+	for i := range rows {
+		if err := c.recode(list.Index(i).FieldByName("Value").Addr().Interface()); err != nil {
+			return nil, 0, err
+		}
+	}
+	return batch, rows, nil
+}

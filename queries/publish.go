@@ -33,7 +33,7 @@ func Publish[K comparable, V any](c model.PCollection[model.KV[K, V]], name stri
 	if err == nil && c.Collection() != nil {
 		var table engine.Publication
 		table, d.Err = publication(c, name, reflect.TypeFor[K](), reflect.TypeFor[V]())
-		d.Spec = &engine.PublishSpec[K, V]{KeyedSpec: engine.KeyedSpec[K, V]{Hash: hash}, Publication: table}
+		d.Spec = engine.NewPublish[K, V](&table, hash)
 	}
 	c.Pipeline().Add(d)
 	return Table[K, V]{name}

@@ -47,7 +47,7 @@ func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kin
 		spec.Combiner = by()
 	}
 	p, n := addCombine(c, kind, opts, combination{
-		spec: spec, encode: &spec.Encode, combiner: spec.Combiner, missing: by == nil, keyErr: err,
+		spec: engine.NewCombine(spec), encode: &spec.Encode, combiner: spec.Combiner, missing: by == nil, keyErr: err,
 		value: reflect.TypeFor[V](), accumulator: reflect.TypeFor[A](), out: reflect.TypeFor[model.KV[K, O]](),
 	})
 	return model.OutputOf[model.KV[K, O]](p, n, 0)
@@ -56,7 +56,7 @@ func combine[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]], kin
 // A combination is what addCombine must know of a combine's types.
 type combination struct {
 	spec                    any
-	encode                  **coder.Untyped // that of spec
+	encode                  **coder.Untyped // where spec expects the coder of values
 	combiner                any
 	missing                 bool // there is no function that makes the combiner
 	keyErr                  error

@@ -165,13 +165,13 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 	}
 	hash, _ := hashOf[K]() // checked
 	d.Detail = layout.String()
-	d.Spec = &engine.KeyedSpec[K, V]{
+	d.Spec = engine.NewKeyed(&engine.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s cellhost.Scope) engine.KeyedCalls[K, V] {
 			return keyedCalls(op, outs, s, layout, fn)
 		},
-	}
+	})
 	return model.Add1[U](c.Pipeline(), d)
 }
 

@@ -110,16 +110,20 @@ func endsOrIsTable(c model.Input, side string) error {
 	return fmt.Errorf("its %s input is a stream without an end, not a table, and each element would be a row for ever; put transforms.Table in front, so that the latest element of a key replaces the others", side)
 }
 
-// A sidesSpec is a KeyedSpec with two inputs, each of a type of its own.
-type sidesSpec[K comparable, V any] struct {
-	engine.KeyedSpec[K, V]
-	// sides return the Emit that takes an input, and gives next what becomes of it.
-	sides [2]func(next engine.Emit[model.KV[K, V]]) any
+// A sidesSpec is the exchange of a KeyedSpec with two inputs, each of a type of its own.
+type sidesSpec struct {
+	*engine.Exchange
+	side func(port int, next any) any
+}
+
+// twoInputs returns a sidesSpec. Sides return the Emit that takes an input, and gives next what becomes of it.
+func twoInputs[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *sidesSpec {
+	return &sidesSpec{engine.NewKeyed(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
 }
 
 // Sender implements engine.ExchangeSpec.
-func (s *sidesSpec[K, V]) Sender(op *engine.Op, port int) any {
-	return s.sides[port](s.KeyedSpec.Sender(op, port).(engine.Emit[model.KV[K, V]]))
+func (s *sidesSpec) Sender(op *engine.Op, port int) any {
+	return s.side(port, s.Exchange.Sender(op, port))
 }
 
 // addSides adds an exchange with two inputs. Owner is what errors name as the owner of the cells.
@@ -130,7 +134,7 @@ func addSides[U any, K comparable, V any](inputs []model.Input, kind string, tra
 		Kind:      kind,
 		Class:     model.Exchange,
 		Detail:    layout.String(),
-		Spec:      &sidesSpec[K, V]{spec, sides},
+		Spec:      twoInputs(&spec, sides),
 		Inputs:    inputs,
 		Windowing: w,
 		Traits:    traits,

@@ -31,7 +31,7 @@ import (
 func GroupByKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[model.KV[K, iter.Seq[V]]] {
 	hash, err := hashOf[K]()
 	spec := &engine.GroupSpec[K, V]{Hash: hash}
-	p, n := addGroup(c, spec, &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
+	p, n := addGroup(c, engine.NewGroup(spec), &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
 	return model.OutputOf[model.KV[K, iter.Seq[V]]](p, n, 0)
 }
 

@@ -98,9 +98,9 @@ func steps(cs []model.Input, edges []rowEdge) (rows []*model.Node) {
 		Kind:   "Rows",
 		Class:  model.Exchange,
 		Detail: layout.String(),
-		Spec: &engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s cellhost.Scope) engine.KeyedCalls[string, rowChange] {
+		Spec: engine.NewKeyed(&engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s cellhost.Scope) engine.KeyedCalls[string, rowChange] {
 			return verb.calls(op, s, outs)
-		}},
+		}}),
 		Inputs:    in(all),
 		Windowing: carried(cs[0]),
 		Traits:    model.Traits{AwaitsTime: true},

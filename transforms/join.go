@@ -47,7 +47,7 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 		Class:     model.Exchange,
 		TakesLate: true,
 		Detail:    placed(inputs[0], false),
-		Spec:      &engine.CoGroupSpec[K, A, B, R]{Hash: hash, EncodeA: encodeA, EncodeB: encodeB, Fire: fn, Outer: of.outer},
+		Spec:      engine.NewCoGroup(&engine.CoGroupSpec[K, A, B, R]{Hash: hash, EncodeA: encodeA, EncodeB: encodeB, Fire: fn, Outer: of.outer}),
 		Inputs:    inputs,
 		Windowing: grouped(inputs[0]),
 		Traits:    model.Traits{KeepsAll: of.outer[0], AwaitsWindows: true, Pairs: of.pairs},

@@ -40,13 +40,13 @@ func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 	layout, err := cellhost.Bind(reflect.TypeOf(by), by.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	d.Spec = &sidesSpec[K, leftOrRight[A, B]]{engine.KeyedSpec[K, leftOrRight[A, B]]{
+	d.Spec = twoInputs(&engine.KeyedSpec[K, leftOrRight[A, B]]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s cellhost.Scope) engine.KeyedCalls[K, leftOrRight[A, B]] {
 			return timeJoinCalls(op, outs, s, by, fn)
 		},
-	}, leftAndRight[K, A, B]()}
+	}, leftAndRight[K, A, B]())
 	return model.Add1[R](a.Pipeline(), d)
 }
 

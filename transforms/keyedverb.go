@@ -32,13 +32,13 @@ func addKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], verb 
 	layout, err := cellhost.Bind(reflect.TypeOf(verb), verb.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	d.Spec = &engine.KeyedSpec[K, V]{
+	d.Spec = engine.NewKeyed(&engine.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s cellhost.Scope) engine.KeyedCalls[K, V] {
 			return verb.calls(op, s, engine.Tee[U](outs[0]), droppedByTime[K, V](op, outs))
 		},
-	}
+	})
 	return model.Add1[U](c.Pipeline(), d)
 }
 

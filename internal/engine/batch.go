@@ -33,7 +33,7 @@ func migrated(by *coder.Untyped, stored *coder.Schema) (decoder, error) {
 
 // SendsAccumulators reports whether the batches of the exchange n have accumulators in place of elements.
 func SendsAccumulators(n *model.Node) bool {
-	_, combines := n.Spec.(interface{ combines() })
+	combines := exchangeOf(n).folded != nil
 	return combines && lifts(n)
 }
 

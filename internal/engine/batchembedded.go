@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/model"
 )
@@ -15,7 +14,7 @@ import (
 // Recoded extends c, which reads batches that an earlier version has sent to the exchange n. Stored returns the schemas
 // that cells had up to that version, oldest first.
 func Recoded(n *model.Node, c BatchCoder, stored func(cell string) []string) (BatchCoder, error) {
-	layout, schemas := layoutOf(n), stored(n.Name+"/cells")
+	layout, schemas := exchangeOf(n).layout, stored(n.Name+"/cells")
 	if layout == nil || len(schemas) == 0 {
 		return c, nil
 	}
@@ -34,16 +33,6 @@ func Recoded(n *model.Node, c BatchCoder, stored func(cell string) []string) (Ba
 		}
 	}
 	return c, nil
-}
-
-// layoutOf returns the Layout of a [KeyedSpec], or nil. It uses reflection, since a method would be compiled for each type.
-func layoutOf(n *model.Node) (l *cellhost.Layout) {
-	if spec := reflect.Indirect(reflect.ValueOf(n.Spec)); spec.Kind() == reflect.Struct {
-		if f := spec.FieldByName("Layout"); f.IsValid() {
-			l, _ = f.Interface().(*cellhost.Layout)
-		}
-	}
-	return l
 }
 
 // A recodingCoder reads Records of KeyedElements.

@@ -14,7 +14,7 @@ import (
 // yieldsOf fires windows that are on the disk, and returns the first unfired key group wherever it could yield.
 func yieldsOf(t *testing.T, windows ...model.Window) (yields []int) {
 	const keys, groups = 2000, 4
-	spec := &CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt}
+	spec := NewCombine(&CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt})
 	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, int]](), Windowing: &model.Windowing{Assigned: true, Strategy: model.WindowingStrategy{Windows: tenTicks}}}
 	node := &model.Node{Name: "Sum", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
 	task := &Task{cfg: Config{Store: cellstest.New().Open(16 << 10), Stage: &plan.Stage{Head: node}, KeyGroups: groups, Of: 1}}

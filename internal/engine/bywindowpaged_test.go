@@ -19,7 +19,7 @@ func (unmergeable) Merge(int, int) int { panic("no merge") }
 // An element that is blamed may be set aside, and so would be one after another.
 func TestAPanicWhileSegmentsAreMergedIsBlamedOnNoElement(t *testing.T) {
 	const keys, rounds = 2000, 50
-	spec := &CombineSpec[int, int, int, int]{Combiner: unmergeable{}, Hash: hashInt}
+	spec := NewCombine(&CombineSpec[int, int, int, int]{Combiner: unmergeable{}, Hash: hashInt})
 	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, int]](), Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: tenTicks}}}
 	// With an output for dropped elements, the task gets single elements.
 	node := &model.Node{Name: "Sum", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}, {}}}
@@ -47,7 +47,7 @@ func TestAPanicWhileSegmentsAreMergedIsBlamedOnNoElement(t *testing.T) {
 // The backing copies a value several times, so one part with all of a large group would multiply its memory.
 func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
 	const values, memory, part = 3_000_000, 1 << 30, 4 << 20 // each value takes 8 bytes
-	spec, disk := &GroupSpec[int, float64]{Hash: hashInt}, cellstest.New()
+	spec, disk := NewGroup(&GroupSpec[int, float64]{Hash: hashInt}), cellstest.New()
 	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, float64]](), Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: tenTicks}}}
 	node := &model.Node{Name: "Group", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
 	task := &Task{cfg: Config{Store: disk.Open(memory), Stage: &plan.Stage{Head: node}}}

@@ -14,7 +14,7 @@ func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Em
 			n = -1
 		}
 		if w, ok := assign.one(m); ok {
-			*out.rowFor(task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			*rowFor(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
 			if op.InUpdate() {
 				b := out.batches[task]
 				b.Updates.add(len(b.Rows), op)
@@ -28,7 +28,7 @@ func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Em
 			return
 		}
 		for _, w := range ws {
-			*out.rowFor(task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
+			*rowFor(out, task) = Record[K, V]{Hash: hash, Key: kv.Key, Window: w, N: n, At: m.Timestamp, Part: kv.Value}
 			if op.InUpdate() {
 				b := out.batches[task]
 				b.Updates.add(len(b.Rows), op)
@@ -47,7 +47,7 @@ func newDirect[K comparable, V any](op *Op, port int, hashOf func(*K) uint64) Em
 				in.At = i
 				kv := &kvs[i]
 				hash := hashOf(&kv.Key)
-				r := out.rowFor(out.link.taskOf(hash))
+				r := rowFor(out, out.link.taskOf(hash))
 				r.Hash, r.Key, r.Window, r.N, r.At, r.Part = hash, kv.Key, w, 1, in.Times[i], kv.Value
 				if assign.gap > 0 {
 					r.Window.Start, r.Window.End = r.At, r.At+assign.gap

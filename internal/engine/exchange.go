@@ -71,18 +71,18 @@ func newOutlet[R any](op *Op, port int) *outlet[R] {
 }
 
 // rowFor returns a new row in the batch for a task. The caller fills it before it calls rowFor again.
-func (o *outlet[R]) rowFor(task int) *R {
+func rowFor[R any](o *outlet[R], task int) *R {
 	b := o.batches[task]
 	if b == nil || len(b.Rows) == cap(b.Rows) {
-		b = o.room(task, b)
+		b = batchWithRoom(o, task, b)
 	}
 	b.Rows = b.Rows[:len(b.Rows)+1]
 	return &b.Rows[len(b.Rows)-1]
 }
 
-// room returns a batch for a task that has room for one more row. B is the task's current
+// batchWithRoom returns a batch for a task that has room for one more row. B is the task's current
 // batch. It is full, or nil.
-func (o *outlet[R]) room(task int, b *Records[R]) *Records[R] {
+func batchWithRoom[R any](o *outlet[R], task int, b *Records[R]) *Records[R] {
 	if b != nil && o.link.grows(task, &b.Rows, len(b.Rows), &b.Updates) {
 		return b
 	}

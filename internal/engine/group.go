@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// A CombineSpec is the ExchangeSpec of a combine per key.
+// A CombineSpec describes a combine per key.
 type CombineSpec[K comparable, V, A, O any] struct {
 	Combiner model.Combiner[V, A, O]
 	Hash     func(*K) uint64
@@ -63,21 +63,24 @@ func windowingOf(n *model.Node) *model.Windowing {
 	return &w
 }
 
-// Batch implements [ExchangeSpec].
-func (s *CombineSpec[K, V, A, O]) Batch(n *model.Node, _ int) any {
-	if lifts(n) {
-		return (*Records[Record[K, A]])(nil)
+// NewCombine returns the exchange that s describes.
+//
+//go:noinline
+func NewCombine[K comparable, V, A, O any](s *CombineSpec[K, V, A, O]) *Exchange {
+	return &Exchange{
+		sender:   func(op *Op, port int) any { return combineSender(s, op, port) },
+		receiver: func(op *Op, outs [][]any) Receiver { return combineReceiver(s, op, outs) },
+		batches:  [2]any{(*Records[Record[K, V]])(nil)},
+		folded:   (*Records[Record[K, A]])(nil),
 	}
-	return (*Records[Record[K, V]])(nil)
 }
 
-// Receiver implements [ExchangeSpec].
-func (s *CombineSpec[K, V, A, O]) Receiver(op *Op, outs [][]any) Receiver {
+func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any) Receiver {
 	c := s.Combiner
 	next := Tee[model.KV[K, O]](outs[0])
 	inverse, invertible := c.(model.Inverter[V, A])
 	if windowingOf(op.Node).Retractions && !invertible {
-		return s.recomputing(op, outs, next)
+		return recomputing(s, op, outs, next)
 	}
 	fold := &cells.Fold[A]{
 		Init:  func(into *A) { *into = c.New() },
@@ -117,7 +120,7 @@ func (s *CombineSpec[K, V, A, O]) Receiver(op *Op, outs [][]any) Receiver {
 // recomputing returns a Receiver for combiners that cannot take a value out of an
 // accumulator. It keeps all values, and computes the result anew without the retracted
 // ones. A Retractor keeps fewer values.
-func (s *CombineSpec[K, V, A, O]) recomputing(op *Op, outs [][]any, next Emit[model.KV[K, O]]) Receiver {
+func recomputing[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]]) Receiver {
 	c := s.Combiner
 	fold, add, remove := retained[V](), retain[V], removal[V](op, s.Encode, false)
 	read := func(values *[]V) O {
@@ -229,20 +232,24 @@ func (c *comparer) encoded(dst []byte, v any) []byte {
 	return b
 }
 
-// A GroupSpec is the ExchangeSpec of a grouping by key.
+// A GroupSpec describes a grouping by key.
 type GroupSpec[K comparable, V any] struct {
 	Hash   func(*K) uint64
 	Encode *coder.Untyped // of V
 }
 
-// Sender implements [ExchangeSpec].
-func (s *GroupSpec[K, V]) Sender(op *Op, port int) any { return newDirect[K, V](op, port, s.Hash) }
+// NewGroup returns the exchange that s describes.
+//
+//go:noinline
+func NewGroup[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
+	return &Exchange{
+		sender:   func(op *Op, port int) any { return newDirect[K, V](op, port, s.Hash) },
+		receiver: func(op *Op, outs [][]any) Receiver { return groupReceiver(s, op, outs) },
+		batches:  [2]any{(*Records[Record[K, V]])(nil)},
+	}
+}
 
-// Batch implements [ExchangeSpec].
-func (s *GroupSpec[K, V]) Batch(*model.Node, int) any { return (*Records[Record[K, V]])(nil) }
-
-// Receiver implements [ExchangeSpec].
-func (s *GroupSpec[K, V]) Receiver(op *Op, outs [][]any) Receiver {
+func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any) Receiver {
 	next := Tee[model.KV[K, iter.Seq[V]]](outs[0])
 	out := firing1(next, func(values *[]V) iter.Seq[V] {
 		// Values that are appended later must not show up in a sequence that someone kept.
@@ -267,7 +274,7 @@ func (s *GroupSpec[K, V]) Receiver(op *Op, outs [][]any) Receiver {
 	return newGrouping(op, acc, intake{byWindowRows[K](retain[V], drop), panedRows[K](retain[V], removal[V](op, s.Encode, true), drop)})
 }
 
-// A CoGroupSpec is the ExchangeSpec of two collections grouped by a common key.
+// A CoGroupSpec describes two collections grouped by a common key.
 type CoGroupSpec[K comparable, A, B, O any] struct {
 	Hash    func(*K) uint64
 	EncodeA *coder.Untyped
@@ -289,24 +296,28 @@ type Both[A, B any] struct {
 // reusedValues is up to how many values of a side a key of the next window gets the memory. Most keys of a join have few.
 const reusedValues = 4
 
-// Sender implements [ExchangeSpec].
-func (s *CoGroupSpec[K, A, B, O]) Sender(op *Op, port int) any {
-	if port == 0 {
-		return newDirect[K, A](op, port, s.Hash)
-	}
-	return newDirect[K, B](op, port, s.Hash)
+// NewCoGroup returns the exchange that s describes.
+func NewCoGroup[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O]) *Exchange {
+	return twoSided[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return coGroupReceiver(s, op, outs) })
 }
 
-// Batch implements [ExchangeSpec].
-func (s *CoGroupSpec[K, A, B, O]) Batch(_ *model.Node, port int) any {
-	if port == 0 {
-		return (*Records[Record[K, A]])(nil)
+// twoSided returns an exchange that sends the elements of two inputs as they are.
+//
+//go:noinline
+func twoSided[K comparable, A, B any](hash func(*K) uint64, receiver func(*Op, [][]any) Receiver) *Exchange {
+	return &Exchange{
+		sender: func(op *Op, port int) any {
+			if port == 0 {
+				return newDirect[K, A](op, port, hash)
+			}
+			return newDirect[K, B](op, port, hash)
+		},
+		receiver: receiver,
+		batches:  [2]any{(*Records[Record[K, A]])(nil), (*Records[Record[K, B]])(nil)},
 	}
-	return (*Records[Record[K, B]])(nil)
 }
 
-// Receiver implements [ExchangeSpec].
-func (s *CoGroupSpec[K, A, B, O]) Receiver(op *Op, outs [][]any) Receiver {
+func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
 	// The function of a join never sees the slices, and a window with one pane carries none of them on.
 	reuses := op.Node.Traits.Pairs && OnePane(windowingOf(op.Node))
 	fold := &cells.Fold[Both[A, B]]{

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A KeyedSpec is the ExchangeSpec of a user's DoFn with state and timers.
+// A KeyedSpec describes a user's DoFn with state and timers.
 type KeyedSpec[K comparable, V any] struct {
 	Hash   func(*K) uint64
 	Layout *cellhost.Layout
@@ -65,50 +65,55 @@ func (f KeyedFiring) String() string {
 	return fmt.Sprintf("the timer %q at %v", f.Timer, f.At)
 }
 
-// Sender implements [ExchangeSpec]. It sends an element once for each of its windows, since
-// state is kept by window.
-func (s *KeyedSpec[K, V]) Sender(op *Op, port int) any {
+// NewKeyed returns the exchange that s describes.
+//
+//go:noinline
+func NewKeyed[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
+	return &Exchange{
+		sender:   func(op *Op, port int) any { return keyedSender[K, V](op, port, s.Hash) },
+		receiver: func(op *Op, outs [][]any) Receiver { return keyedReceiver(s, op, outs) },
+		batches:  [2]any{(*Records[KeyedElement[K, V]])(nil)},
+		layout:   s.Layout,
+	}
+}
+
+// keyedSender sends an element once for each of its windows, since state is kept by window.
+//
+//go:noinline
+func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) any {
 	out := newOutlet[KeyedElement[K, V]](op, port)
-	hash := s.Hash
 	return Explode(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
-		r := out.rowFor(out.link.taskOf(h))
+		r := rowFor(out, out.link.taskOf(h))
 		r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
 	}))
 }
 
-// Batch implements [ExchangeSpec].
-func (s *KeyedSpec[K, V]) Batch(*model.Node, int) any {
-	return (*Records[KeyedElement[K, V]])(nil)
+func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any) Receiver {
+	g, drop := newKeyedOp(op, s.Layout, new(cells.Index[K])), droppedOut[K, V](op, outs)
+	calls := s.Calls(op, outs, g.frame)
+	g.rows = func(batch any) { keyedRows(g, batch, calls.Process, drop) }
+	g.calling(calls.OnTimer, calls.OnExpiry)
+	return g
 }
 
-// Receiver implements [ExchangeSpec].
-func (s *KeyedSpec[K, V]) Receiver(op *Op, outs [][]any) Receiver {
-	e := &keyedEdge[K, V]{g: newKeyedOp(op, s.Layout, new(cells.Index[K])), drop: droppedOut[K, V](op, outs)}
-	calls := s.Calls(op, outs, e.g.frame)
-	e.process, e.g.onTimer, e.g.onExpiry = calls.Process, calls.OnTimer, calls.OnExpiry
-	e.g.rows = e
+// calling gives g the calls that do not depend on types, once the user's code has registered what it has.
+func (g *keyedOp) calling(onTimer, onExpiry func(m *model.Meta, f *KeyedFiring) error) {
+	op := g.op
+	g.onTimer, g.onExpiry = onTimer, onExpiry
 	flush := op.flush
 	op.OnFlush(func() {
 		if flush != nil {
 			flush()
 		}
-		if err := e.g.frame.End(); err != nil { // cells were used outside of a call
+		if err := g.frame.End(); err != nil { // cells were used outside of a call
 			op.Fail(&model.Meta{}, nil, err)
 		}
 	})
-	return e.g
 }
 
-// A keyedEdge is the part of a keyedOp that knows the types. It takes the rows.
-type keyedEdge[K comparable, V any] struct {
-	g       *keyedOp
-	process func(m *model.Meta, e *KeyedElement[K, V]) error
-	drop    droppedOutlet
-}
-
-func (e *keyedEdge[K, V]) receive(batch any) {
-	g := e.g
+// keyedRows is the part of a keyedOp that knows the types. It takes the rows of a batch.
+func keyedRows[K comparable, V any](g *keyedOp, batch any, process func(m *model.Meta, e *KeyedElement[K, V]) error, drop droppedOutlet) {
 	keys := g.keys.Keys.(*cells.Index[K])
 	rows := batch.(*Records[KeyedElement[K, V]]).Rows
 	for i := range rows {
@@ -134,12 +139,12 @@ func (e *keyedEdge[K, V]) receive(batch any) {
 			if g.op.SamplesDropped() {
 				g.op.NoteDropped(r.Key, r.Value, r.Meta.Timestamp, g.watermark)
 			}
-			if e.drop != nil {
-				e.drop(&Record[K, V]{Key: r.Key, At: r.Meta.Timestamp, Part: r.Value}, r.Meta.Window, g.watermark, model.WindowExpired)
+			if drop != nil {
+				drop(&Record[K, V]{Key: r.Key, At: r.Meta.Timestamp, Part: r.Value}, r.Meta.Window, g.watermark, model.WindowExpired)
 			}
 			g.leave(k)
 		} else {
-			err := e.process(&g.call.meta, r)
+			err := process(&g.call.meta, r)
 			if misuse := g.frame.End(); err == nil {
 				err = misuse
 			}

@@ -24,7 +24,7 @@ type keyedOp struct {
 	onTimer  func(*model.Meta, *KeyedFiring) error
 	onExpiry func(*model.Meta, *KeyedFiring) error
 	frame    *cellhost.Frame
-	rows     interface{ receive(batch any) }
+	rows     func(batch any) // keyedRows
 
 	watermark, now model.Timestamp
 	ending         bool        // the watermark has passed the expiry of the global window
@@ -164,7 +164,7 @@ func (g *keyedOp) Receive(_ int, batch any) {
 		g.resumed = false
 		g.Advance(0, g.watermark)
 	}
-	g.rows.receive(batch)
+	g.rows(batch)
 }
 
 // take begins the call for an element of the call's key. It returns the window in which the

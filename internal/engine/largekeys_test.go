@@ -159,9 +159,9 @@ func groups(w model.Windowing, two bool) func(testing.TB, *cells.Store) *subject
 			Node: &model.Node{Name: "Group", Inputs: []*model.Collection{{Windowing: &w}}},
 		}
 		ints, _ := coder.ForType(reflect.TypeFor[int]())
-		var spec ExchangeSpec = &GroupSpec[string, int]{Encode: ints}
+		spec := NewGroup(&GroupSpec[string, int]{Encode: ints})
 		if two {
-			spec = &CoGroupSpec[string, int, int, int]{Fire: func(_ string, a, _ []int, _ func(int)) { slices.Sort(a) }}
+			spec = NewCoGroup(&CoGroupSpec[string, int, int, int]{Fire: func(_ string, a, _ []int, _ func(int)) { slices.Sort(a) }})
 		}
 		g := spec.Receiver(op, [][]any{nil}).(*paned)
 		form, err := g.form()

@@ -57,13 +57,13 @@ type lifted[A any] struct {
 // liftLimit bounds the accumulators that a lift holds back.
 const liftLimit = 1 << 16
 
-// Sender implements [ExchangeSpec]. What takes elements are closures, since Go compiles two functions for a method value.
-func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
+// combineSender returns the Emit of a combine. What belongs to a lift are functions: see [Exchange].
+func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
 	if !lifts(op.Node) {
 		return newDirect[K, V](op, port, s.Hash)
 	}
 	l := &lift[K, V, A]{op: op, out: newOutlet[Record[K, A]](op, port), hash: s.Hash, by: s.Combiner}
-	l.out.link.before = l.release
+	l.out.link.before = func(watermark model.Timestamp) { releaseLift(l, watermark) }
 	if _, ok := s.Combiner.(Counter); ok {
 		l.counted, _ = any(itself).(func(int64) A)
 	}
@@ -75,7 +75,7 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 	take := func(m *model.Meta, kv *model.KV[K, V]) {
 		op.Enter(m, kv)
 		if w, ok := assign.one(m); ok {
-			l.fold(w, kv)
+			liftOne(l, w, kv)
 			return
 		}
 		ws, err := assign.assign(op, m)
@@ -84,7 +84,7 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 			return
 		}
 		for _, w := range ws {
-			l.fold(w, kv)
+			liftOne(l, w, kv)
 		}
 	}
 	var hashes [RunLength]uint64
@@ -108,7 +108,7 @@ func (s *CombineSpec[K, V, A, O]) Sender(op *Op, port int) any {
 				c.folded[0].acc = acc
 				c.folded[0].n += int64(end - i)
 			} else {
-				l.foldRun(w, in, kvs[i:end], hashes[:end-i], entries[:end-i])
+				liftRun(l, w, in, kvs[i:end], hashes[:end-i], entries[:end-i])
 			}
 			i = end
 		}
@@ -125,11 +125,11 @@ func hashIntegers(hashes []uint64, keys *peek.Field, in *Elements) {
 	}
 }
 
-// foldRun is fold for elements of one window that are on time. They begin at in.At. Each loop is short, so the processor works on several elements at once.
-func (l *lift[K, V, A]) foldRun(w model.Window, in *Elements, kvs []model.KV[K, V], hashes []uint64, entries []cells.Entry) {
+// liftRun is liftOne for elements of one window that are on time. They begin at in.At. Each loop is short, so the processor works on several elements at once.
+func liftRun[K comparable, V, A any](l *lift[K, V, A], w model.Window, in *Elements, kvs []model.KV[K, V], hashes []uint64, entries []cells.Entry) {
 	c, first := l.current, in.At
 	if c == nil || c.window != w {
-		c = l.switchTo(w)
+		c = liftWindowOf(l, w)
 	}
 	if l.integers != nil {
 		hashIntegers(hashes, l.integers, in)
@@ -157,20 +157,20 @@ func (l *lift[K, V, A]) foldRun(w model.Window, in *Elements, kvs []model.KV[K, 
 		}
 	}
 	if l.held >= liftLimit {
-		l.release(model.MaxTimestamp)
+		releaseLift(l, model.MaxTimestamp)
 	}
 }
 
-func (l *lift[K, V, A]) fold(w model.Window, kv *model.KV[K, V]) {
+func liftOne[K comparable, V, A any](l *lift[K, V, A], w model.Window, kv *model.KV[K, V]) {
 	hash := l.hash(&kv.Key)
 	if w.End <= l.op.task.late {
-		r := l.out.rowFor(l.out.link.taskOf(hash))
+		r := rowFor(l.out, l.out.link.taskOf(hash))
 		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.by.Add(l.by.New(), kv.Value)}
 		return
 	}
 	c := l.current
 	if c == nil || c.window != w {
-		c = l.switchTo(w)
+		c = liftWindowOf(l, w)
 	}
 	i, fresh := c.keys.Place(hash, &kv.Key)
 	if fresh {
@@ -181,11 +181,11 @@ func (l *lift[K, V, A]) fold(w model.Window, kv *model.KV[K, V]) {
 	v.n++
 	v.acc = l.by.Add(v.acc, kv.Value)
 	if l.held >= liftLimit {
-		l.release(model.MaxTimestamp)
+		releaseLift(l, model.MaxTimestamp)
 	}
 }
 
-func (l *lift[K, V, A]) switchTo(w model.Window) *liftWindow[K, A] {
+func liftWindowOf[K comparable, V, A any](l *lift[K, V, A], w model.Window) *liftWindow[K, A] {
 	for _, o := range l.open {
 		if o.window == w {
 			l.current = o
@@ -193,7 +193,7 @@ func (l *lift[K, V, A]) switchTo(w model.Window) *liftWindow[K, A] {
 		}
 	}
 	if len(l.open) >= liftWindows {
-		l.release(model.MaxTimestamp)
+		releaseLift(l, model.MaxTimestamp)
 	}
 	var o *liftWindow[K, A]
 	if n := len(l.free); n > 0 {
@@ -211,8 +211,8 @@ func (l *lift[K, V, A]) switchTo(w model.Window) *liftWindow[K, A] {
 // the window of an element.
 const liftWindows = 64
 
-// release sends the windows that end at or before watermark.
-func (l *lift[K, V, A]) release(watermark model.Timestamp) {
+// releaseLift sends the windows that end at or before watermark.
+func releaseLift[K comparable, V, A any](l *lift[K, V, A], watermark model.Timestamp) {
 	kept := l.open[:0]
 	for _, o := range l.open {
 		if o.window.End > watermark {
@@ -224,7 +224,7 @@ func (l *lift[K, V, A]) release(watermark model.Timestamp) {
 			if l.counted != nil {
 				v.acc = l.counted(v.n)
 			}
-			r := l.out.rowFor(l.out.link.taskOf(hash))
+			r := rowFor(l.out, l.out.link.taskOf(hash))
 			r.Hash, r.Key, r.Window, r.N, r.Part = hash, *o.keys.At(cells.Entry(i)), o.window, v.n, v.acc
 		}
 		l.held -= len(o.folded)

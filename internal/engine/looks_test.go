@@ -64,19 +64,19 @@ func (adding) Add(a, v int) int   { return a + v }
 func (adding) Merge(a, b int) int { return a + b }
 func (adding) Result(a int) int   { return a }
 
-func summing() *CombineSpec[int, int, int, int] {
-	return &CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt}
+func summing() *Exchange {
+	return NewCombine(&CombineSpec[int, int, int, int]{Combiner: adding{}, Hash: hashInt})
 }
 
 // reminding returns a DoFn that moves a timer of its key with each element. The timer holds
 // the watermark.
-func reminding(t *testing.T) *KeyedSpec[int, int] {
+func reminding(t *testing.T) *Exchange {
 	timer := state.NewEventTimer("timer")
 	layout, err := cellhost.Bind(nil, []state.Cell{timer})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &KeyedSpec[int, int]{Hash: hashInt, Layout: layout, Calls: func(_ *Op, _ [][]any, s cellhost.Scope) KeyedCalls[int, int] {
+	return NewKeyed(&KeyedSpec[int, int]{Hash: hashInt, Layout: layout, Calls: func(_ *Op, _ [][]any, s cellhost.Scope) KeyedCalls[int, int] {
 		return KeyedCalls[int, int]{
 			Process: func(m *model.Meta, e *KeyedElement[int, int]) error {
 				timer.SetWithOutput(s, m.Timestamp.Add(time.Hour), m.Timestamp)
@@ -84,7 +84,7 @@ func reminding(t *testing.T) *KeyedSpec[int, int] {
 			},
 			OnTimer: func(*model.Meta, *KeyedFiring) error { return nil },
 		}
-	}}
+	}})
 }
 
 var intKeys, _ = coder.ForKey[int]()

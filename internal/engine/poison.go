@@ -128,11 +128,8 @@ func (o *Op) input(v any, at *model.Timestamp) (none reflect.Value) {
 
 // folded reports whether the rows that o receives are accumulators.
 func (o *Op) folded() bool {
-	_, combines := o.Node.Spec.(interface{ combines() })
-	return combines && lifts(o.Node)
+	return exchangeOf(o.Node).folded != nil && lifts(o.Node)
 }
-
-func (*CombineSpec[K, V, A, O]) combines() {}
 
 // unpacked returns a pointer to the KV that a [Record] or a [KeyedElement] was made of. It returns the zero Value if
 // that is not of type typ.

@@ -22,19 +22,20 @@ type Publication struct {
 
 // PublicationOf returns the table that n publishes, or nil.
 func PublicationOf(n *model.Node) *Publication {
-	if s, ok := n.Spec.(interface{ publication() *Publication }); ok {
-		return s.publication()
+	return exchangeOf(n).publication
+}
+
+// NewPublish returns the exchange of a table that can be queried. Elements travel as they do to a DoFn with state.
+//
+//go:noinline
+func NewPublish[K comparable, V any](p *Publication, hash func(*K) uint64) *Exchange {
+	return &Exchange{
+		sender:      func(op *Op, port int) any { return keyedSender[K, V](op, port, hash) },
+		receiver:    func(op *Op, _ [][]any) Receiver { return publishReceiver[K, V](op, p, hash) },
+		batches:     [2]any{(*Records[KeyedElement[K, V]])(nil)},
+		publication: p,
 	}
-	return nil
 }
-
-// A PublishSpec is the ExchangeSpec of a table that can be queried. Elements travel as they do to a DoFn with state.
-type PublishSpec[K comparable, V any] struct {
-	KeyedSpec[K, V]
-	Publication
-}
-
-func (s *PublishSpec[K, V]) publication() *Publication { return &s.Publication }
 
 // A publishedRow has the results of a key. Others are those of the same window that are not taken back yet. They are
 // kept only if the input has retractions, and are in the order of their arrival.
@@ -49,12 +50,11 @@ type publishedResult[V any] struct {
 	Window    model.Window
 }
 
-// Receiver implements [ExchangeSpec].
-func (s *PublishSpec[K, V]) Receiver(op *Op, _ [][]any) Receiver {
+func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) uint64) Receiver {
 	keys, rows, stored := new(cells.Index[K]), cells.NewSlab[publishedRow[V]](nil), cells.NewSlab[publishedRow[V]](nil)
-	shelf := newShelf(op, &s.Publication, keys, rows, reflect.TypeFor[publishedRow[V]]())
+	shelf := newShelf(op, s, keys, rows, reflect.TypeFor[publishedRow[V]]())
 	shelf.order.compare = func(a, b cells.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
-	shelf.find = func(key any) (cells.Entry, bool) { return keys.Find(s.Hash(key.(*K)), key.(*K)) }
+	shelf.find = func(key any) (cells.Entry, bool) { return keys.Find(hash(key.(*K)), key.(*K)) }
 	shelf.stored = stored
 	shelf.row = func(key any, of cells.Values, i cells.Entry) Row {
 		k, latest := *key.(*K), of.(*cells.Slab[publishedRow[V]]).At(i).Latest

@@ -36,7 +36,7 @@ func NewReshuffleSpec[T any]() *ReshuffleSpec {
 			out := newOutlet[shuffled[T]](op, port)
 			return Emit[T](func(m *model.Meta, v *T) {
 				task := d.taskOf(m, out.batches[d.next] == nil)
-				r := out.rowFor(task)
+				r := rowFor(out, task)
 				r.meta, r.v = *m, *v
 				if d.byOrigin {
 					b := out.batches[task]

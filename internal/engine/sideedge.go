@@ -10,7 +10,7 @@ import (
 // This file is the typed edge of side inputs: the code that is compiled for each type of
 // elements and of views. The rest is in sided and sideTable.
 
-// A SideSpec is the ExchangeSpec of a transform that reads side inputs while it goes
+// A SideSpec describes a transform that reads side inputs while it goes
 // through its main input, port 0. Elements of the main input stay in the task that they
 // come from. The other ports are the inputs of View. Their elements go to every task.
 type SideSpec[T, S any] struct {
@@ -21,12 +21,7 @@ type SideSpec[T, S any] struct {
 }
 
 // OnlyLooksUp reports whether n is an exchange that reads side inputs, and does nothing else. Its elements keep their order.
-func OnlyLooksUp(n *model.Node) bool {
-	_, ok := n.Spec.(interface{ onlyLooksUp() })
-	return ok
-}
-
-func (s *SideSpec[T, S]) onlyLooksUp() {}
+func OnlyLooksUp(n *model.Node) bool { return exchangeOf(n).sides != nil }
 
 // A SideView is what a transform sees of one side input, or of several together.
 type SideView[S any] struct {
@@ -94,15 +89,26 @@ func broadcasting[P any](op *Op, port, chunk int) any {
 	})
 }
 
-// Sender implements [ExchangeSpec].
-func (s *SideSpec[T, S]) Sender(op *Op, port int) any {
-	if port > 0 {
-		return s.View.Inputs[port-1].send(op, port)
+// NewSided returns the exchange that s describes.
+//
+//go:noinline
+func NewSided[T, S any](s *SideSpec[T, S]) *Exchange {
+	return &Exchange{
+		sender:   func(op *Op, port int) any { return mainSender[T](op, port) },
+		receiver: func(op *Op, outs [][]any) Receiver { return sidedReceiver(s, op, outs) },
+		batches:  [2]any{(*Records[shuffled[T]])(nil)},
+		sides:    s.View.Inputs,
 	}
+}
+
+// mainSender returns the Emit for the main input.
+//
+//go:noinline
+func mainSender[T any](op *Op, port int) any {
 	out := newOutlet[shuffled[T]](op, port)
 	task, _ := op.Instance()
 	return Emit[T](func(m *model.Meta, v *T) {
-		r := out.rowFor(task)
+		r := rowFor(out, task)
 		r.meta, r.v = *m, *v
 		b := out.batches[task]
 		if b.Updates.comes(len(b.Rows), op.Origin()); op.InUpdate() {
@@ -111,16 +117,7 @@ func (s *SideSpec[T, S]) Sender(op *Op, port int) any {
 	})
 }
 
-// Batch implements [ExchangeSpec].
-func (s *SideSpec[T, S]) Batch(_ *model.Node, port int) any {
-	if port > 0 {
-		return sideBatch{s.View.Inputs[port-1].sent()}
-	}
-	return (*Records[shuffled[T]])(nil)
-}
-
-// Receiver implements [ExchangeSpec].
-func (s *SideSpec[T, S]) Receiver(op *Op, outs [][]any) Receiver {
+func sidedReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiver {
 	op.apart = true
 	g := newSided(op, s.View.Inputs, waitingType[T]())
 	process := s.Process(op, outs)

@@ -105,7 +105,7 @@ func (b *broadcast) take(m *model.Meta, v any) {
 func (b *broadcast) send(r sideRow) {
 	r.back, b.back = b.back, nil
 	for task := range b.out.link.tasks {
-		*b.out.rowFor(task) = r
+		*rowFor(b.out, task) = r
 		if to := b.out.batches[task]; b.op.InUpdate() {
 			to.Updates.add(len(to.Rows), b.op)
 		}

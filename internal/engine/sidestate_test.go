@@ -29,7 +29,7 @@ func newRig(lateness time.Duration, side model.WindowingStrategy) *rig {
 	op := &Op{Node: n, task: &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: cells.DefaultKeyGroups, Store: nil}}}
 	r := &rig{}
 	spec := &SideSpec[int, []int]{
-		View: NewSideView[int]("AsIterable", reflect.TypeFor[int](), NewSideList[int], func(l *SideList[int]) ([]int, error) { return l.Values(), nil }),
+		View: NewSideView[int](reflect.TypeFor[int](), NewSideList[int], func(l *SideList[int]) ([]int, error) { return l.Values(), nil }),
 		Process: func(*Op, [][]any) func(*model.Meta, *int, *[]int) {
 			return func(_ *model.Meta, _ *int, side *[]int) {
 				if !r.quiet {
@@ -38,7 +38,7 @@ func newRig(lateness time.Duration, side model.WindowingStrategy) *rig {
 			}
 		},
 	}
-	r.sided = spec.Receiver(op, [][]any{nil}).(*sided)
+	r.sided = NewSided(spec).Receiver(op, [][]any{nil}).(*sided)
 	return r
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/millrace/millrace/internal/cellhost"
 	"github.com/millrace/millrace/model"
 )
 
@@ -31,6 +32,53 @@ type ExchangeSpec interface {
 	Receiver(op *Op, outs [][]any) Receiver
 	// Batch returns a nil batch of the type that the senders of node n make for a port.
 	Batch(n *model.Node, port int) any
+}
+
+// An Exchange is an [ExchangeSpec] whose typed parts are closures. Go would compile the methods of a generic
+// type twice where a verb derives its types from others, and with them all that they call.
+type Exchange struct {
+	sender   func(op *Op, port int) any
+	receiver func(op *Op, outs [][]any) Receiver
+	batches  [2]any // by port; the second is nil if all ports have the first
+
+	folded      any              // the batch of accumulators, for a combine
+	sides       []*SideInput     // by port, from 1 on
+	layout      *cellhost.Layout // of a DoFn
+	publication *Publication
+}
+
+// Sender implements [ExchangeSpec].
+func (x *Exchange) Sender(op *Op, port int) any {
+	if x.sides != nil && port > 0 {
+		return x.sides[port-1].send(op, port)
+	}
+	return x.sender(op, port)
+}
+
+// Receiver implements [ExchangeSpec].
+func (x *Exchange) Receiver(op *Op, outs [][]any) Receiver { return x.receiver(op, outs) }
+
+// Batch implements [ExchangeSpec].
+func (x *Exchange) Batch(n *model.Node, port int) any {
+	switch {
+	case x.folded != nil && lifts(n):
+		return x.folded
+	case x.sides != nil && port > 0:
+		return sideBatch{x.sides[port-1].sent()}
+	case x.batches[1] != nil && port > 0:
+		return x.batches[1]
+	}
+	return x.batches[0]
+}
+
+func (x *Exchange) exchange() *Exchange { return x }
+
+// exchangeOf returns the Exchange that n's spec is or embeds, or else an empty one.
+func exchangeOf(n *model.Node) *Exchange {
+	if s, ok := n.Spec.(interface{ exchange() *Exchange }); ok {
+		return s.exchange()
+	}
+	return &Exchange{}
 }
 
 // A SourceSpec is the Spec of a [model.Source] node.

@@ -51,7 +51,7 @@ type slider[A any] struct {
 func newSlider[A any](s model.WindowingStrategy, by model.Combiner[int64, A, int64], out Emit[model.KV[int, int64]]) *slider[A] {
 	task := &Task{cfg: Config{Context: context.Background(), Of: 1, KeyGroups: 1}, in: &inputs{}}
 	node := &model.Node{Name: "sum", Inputs: []*model.Collection{{Windowing: &model.Windowing{Strategy: s}}}, Outputs: []*model.Collection{{}}}
-	spec := &CombineSpec[int, int64, A, int64]{Combiner: by}
+	spec := NewCombine(&CombineSpec[int, int64, A, int64]{Combiner: by})
 	return &slider[A]{byWindow: spec.Receiver(&Op{Node: node, task: task}, [][]any{{out}}).(*byWindow), by: by}
 }
 

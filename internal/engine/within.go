@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A WithinSpec is the ExchangeSpec of a join of the elements of two collections that have the same
+// A WithinSpec describes a join of the elements of two collections that have the same
 // key and are near each other in time: b comes from Before before a until After after a.
 type WithinSpec[K comparable, A, B, O any] struct {
 	Hash          func(*K) uint64
@@ -17,24 +17,12 @@ type WithinSpec[K comparable, A, B, O any] struct {
 	Pair          func(K, A, B) O
 }
 
-// Sender implements [ExchangeSpec].
-func (s *WithinSpec[K, A, B, O]) Sender(op *Op, port int) any {
-	if port == 0 {
-		return newDirect[K, A](op, port, s.Hash)
-	}
-	return newDirect[K, B](op, port, s.Hash)
+// NewWithin returns the exchange that s describes.
+func NewWithin[K comparable, A, B, O any](s *WithinSpec[K, A, B, O]) *Exchange {
+	return twoSided[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return withinReceiver(s, op, outs) })
 }
 
-// Batch implements [ExchangeSpec].
-func (s *WithinSpec[K, A, B, O]) Batch(_ *model.Node, port int) any {
-	if port == 0 {
-		return (*Records[Record[K, A]])(nil)
-	}
-	return (*Records[Record[K, B]])(nil)
-}
-
-// Receiver implements [ExchangeSpec].
-func (s *WithinSpec[K, A, B, O]) Receiver(op *Op, outs [][]any) Receiver {
+func withinReceiver[K comparable, A, B, O any](s *WithinSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
 	j := &within{op: op, watermark: model.MinTimestamp}
 	j.sides[0] = newWithinSide(op, "left", s.After, sliceLength(s.Before, s.After), reflect.TypeFor[stampedList[A]](), nearby[K, A])
 	j.sides[1] = newWithinSide(op, "right", s.Before, sliceLength(s.Before, s.After), reflect.TypeFor[stampedList[B]](), nearby[K, B])

@@ -47,7 +47,7 @@ type player[T any] struct {
 	at     *playhead
 }
 
-// Read implements [source.Reader].
+// Read implements [source.Reader]. It reads nothing while it is another stream's turn.
 func (r *player[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
 	return r.at.read(max, func(e *event, i int) {
 		v := r.stream.values[e.values][i] // a copy, so that the pipeline cannot change the script
@@ -114,6 +114,8 @@ func (t *track) has(step, offset int) bool {
 	return offset == 0 || offset < t.events[step].count
 }
 
+// position returns the split that begins with the given element of the given step.
+//
 //go:noinline
 func position(step, offset int) source.Split {
 	return source.Split{ID: "script", Position: fmt.Appendf(nil, "%d %d", step, offset)}
@@ -143,6 +145,7 @@ func (h *playhead) read(most int, emit func(e *event, i int)) source.Status {
 	return source.Status{Done: h.next == len(h.track.events)}
 }
 
+// advance moves the watermark as e does.
 func (h *playhead) advance(e event) {
 	switch e.kind {
 	case advance:

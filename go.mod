@@ -2,6 +2,16 @@ module github.com/millrace/millrace
 
 go 1.26.0
 
+// These import the SDKs of clouds, which take long to compile. So ./... leaves them out, and
+// .ci/run names them. All else works as for any package: go run, go install, go test.
+ignore (
+	./cmd/millrace
+	./testing/internal/s3
+)
+
+// Without this, go mod tidy would drop what the ignored packages need.
+tool github.com/millrace/millrace/cmd/millrace
+
 require (
 	github.com/DataDog/sketches-go v1.4.8
 	github.com/apache/beam/sdks/v2 v2.77.0

@@ -1,4 +1,4 @@
-package main
+package command
 
 import (
 	"context"
@@ -12,15 +12,11 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	_ "gocloud.dev/blob/azureblob"
-	_ "gocloud.dev/blob/gcsblob"
-	_ "gocloud.dev/blob/s3blob"
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/objectstore"
-	_ "github.com/millrace/millrace/objectstore/blobs"
 )
 
 func copyTo(args []string, _, _ io.Writer) error {

@@ -1,0 +1,30 @@
+package layering
+
+import (
+	"io/fs"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Nothing would vet or test a package that ./... leaves out, unless the scripts name it.
+func TestTheScriptsNameWhatGoModIgnores(t *testing.T) {
+	read := func(name string) string {
+		text, err := fs.ReadFile(module, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	ignored := regexp.MustCompile(`(?m)^(?:ignore)?\s+(\./\S+)`).FindAllStringSubmatch(read("go.mod"), -1)
+	all := []string{"./..."}
+	for _, m := range ignored {
+		all = append(all, m[1])
+	}
+	want := `ALL="` + strings.Join(all, " ") + `"`
+	for _, script := range []string{".ci/run", ".ci/soak"} {
+		if !strings.Contains(read(script), want) {
+			t.Errorf("%s must have the line %s", script, want)
+		}
+	}
+}

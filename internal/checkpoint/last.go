@@ -7,7 +7,6 @@ import (
 	"iter"
 	"os"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -41,11 +40,10 @@ func (s *Store) openBase() (*live, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &live{log: quietLog, compactions: newCompactions(), cache: pebble.NewCache(lastCacheBytes)}
-	defer l.cache.Unref()
+	l := &live{log: quietLog, compactions: newCompactions()}
 	o := pebbleOptions(unlockedFS{s.fs}, l)
 	o.ReadOnly, o.ErrorIfNotExists = true, true
-	l.db, err = pebble.Open(s.join(checkpointsName, s.base.dir), o)
+	l.db, err = openDatabase(s.join(checkpointsName, s.base.dir), o, lastCacheBytes)
 	return l, err
 }
 

@@ -18,9 +18,8 @@ import (
 // live is the database that the next checkpoint is made of. It has the last checkpoint, and
 // the tables that were ingested since.
 type live struct {
-	db    *pebble.DB
-	cache *pebble.Cache // which db holds
-	log   *slog.Logger
+	db  database
+	log *slog.Logger
 	// failed says that Pebble met an error at which it ends the process. Here the database is
 	// made anew instead.
 	failed      atomic.Bool
@@ -52,7 +51,6 @@ func pebbleOptions(fs vfs.FS, l *live) *pebble.Options {
 		FS:                  fs,
 		DisableWAL:          true,
 		FormatMajorVersion:  formatVersion,
-		Cache:               l.cache,
 		MemTableSize:        256 << 10, // nothing is written to it
 		MaxManifestFileSize: maxPebbleManifest,
 		Logger:              pebbleLog{l},
@@ -95,8 +93,7 @@ func (d directory) openLive(from *saved, cacheBytes int64, log *slog.Logger) (*l
 	if err := d.fs.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
-	l := &live{log: log, compactions: newCompactions(), same: from != nil, cache: pebble.NewCache(cacheBytes)}
-	defer l.cache.Unref()
+	l := &live{log: log, compactions: newCompactions(), same: from != nil}
 	scratch := newScratchFS(d.fs, path)
 	o := pebbleOptions(scratch, l)
 	if from != nil {
@@ -106,7 +103,7 @@ func (d directory) openLive(from *saved, cacheBytes int64, log *slog.Logger) (*l
 		}
 	}
 	var err error
-	if l.db, err = pebble.Open(path, o); err != nil {
+	if l.db, err = openDatabase(path, o, cacheBytes); err != nil {
 		return nil, fmt.Errorf("opening its database: %w", err)
 	}
 	return l, nil
@@ -153,7 +150,7 @@ const gatheredTables = 6
 // memory make many tables over all keys, and Pebble would rewrite the state for every two. The logs answer most reads.
 func (l *live) gatherTables() (ingested func()) {
 	l.compactions.hold(true)
-	return func() { l.compactions.hold(l.db.Metrics().Levels[0].Sublevels < gatheredTables) }
+	return func() { l.compactions.hold(l.db.sublevels() < gatheredTables) }
 }
 
 // wrap adds to err which file of the database is damaged, if one is.

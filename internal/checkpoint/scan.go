@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"iter"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Entries iterates over entries of a store, in the order of keys. It sees everything that
@@ -14,7 +12,7 @@ import (
 type Entries struct {
 	store *Store
 	live  *live
-	it    *pebble.Iterator // nil: it could not be opened
+	it    iterator // nil: it could not be opened
 	begun bool
 	value []byte
 	err   error
@@ -131,7 +129,7 @@ func (e *Entries) open(start, end []byte, whole bool) runs {
 	if e.err != nil {
 		return nil
 	}
-	it, err := s.live.db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
+	it, err := s.live.db.iterate(start, end)
 	if err != nil {
 		e.err = s.live.wrap(err)
 		return nil

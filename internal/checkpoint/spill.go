@@ -105,7 +105,7 @@ func (s *Store) slotBytes() int {
 func (s *Store) openLogs() {
 	all, free := allocate(s.slotBytes())
 	s.spill.free = free
-	s.live.cache.Reserve(len(all))
+	s.live.db.reserve(len(all))
 	for i := range s.spill.logs {
 		l, n := &s.spill.logs[i], len(all)/logCount
 		l.mu.Lock()
@@ -124,7 +124,7 @@ func (s *Store) admit(cell uint64) error {
 	if err := s.flushRuns(); err != nil {
 		return err
 	}
-	it, err := s.live.db.NewIter(nil)
+	it, err := s.live.db.iterate(nil, nil)
 	if err != nil {
 		return s.live.wrap(err)
 	}

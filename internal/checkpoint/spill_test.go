@@ -298,7 +298,7 @@ func TestNewKeysAreKnownWithoutTheTables(t *testing.T) {
 	if err := errors.Join(s.Apply(saved), s.Commit(&Manifest{ID: s.NextID()}), s.Write(evicted)); err != nil {
 		t.Fatal(err)
 	}
-	blocks := func() int64 { m := s.live.cache.Metrics(); return m.Hits + m.Misses }
+	blocks := func() int64 { m := s.live.db.(*pebbleDB).cache.Metrics(); return m.Hits + m.Misses }
 	before := blocks()
 	for i := 2999; i >= 0; i-- {
 		if _, found, err := s.Get([]byte(cellKey(1, i)), nil); err != nil || found != (i < 2000) {
@@ -325,13 +325,13 @@ func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
 	if err := errors.Join(s.Write(evicted), s.Apply(drop), s.Commit(&Manifest{ID: s.NextID()})); err != nil {
 		t.Fatal(err)
 	}
-	before := s.live.cache.Metrics()
+	before := s.live.db.(*pebbleDB).cache.Metrics()
 	for _, put := range evicted.puts {
 		if value, found, err := s.Get([]byte(put[0]), nil); err != nil || found != (put[1] == "kept") {
 			t.Fatalf("%q is %q, %t, %v", put[0], value, found, err)
 		}
 	}
-	if after := s.live.cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
+	if after := s.live.db.(*pebbleDB).cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
 		t.Errorf("%d blocks were read", after.Hits+after.Misses-before.Hits-before.Misses)
 	}
 	if s.logOf([]byte(key(2, 0))) == s.logOf([]byte(key(2, 7))) {

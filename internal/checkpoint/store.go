@@ -333,7 +333,7 @@ func (s *Store) revive() error {
 		l.tables = s.base.tables
 	}
 	if s.spill.free != nil {
-		l.cache.Reserve(s.slotBytes())
+		l.db.reserve(s.slotBytes())
 	}
 	s.live, s.applied = l, 0
 	if s.begun {

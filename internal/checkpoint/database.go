@@ -1,0 +1,65 @@
+package checkpoint
+
+import (
+	"context"
+	"io"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// A database is an open [pebble.DB]. No field of a [Store] names Pebble's own types, since Go
+// would compile their generic parts again in each package that uses a Store.
+type database interface {
+	Get(key []byte) ([]byte, io.Closer, error)
+	Ingest(ctx context.Context, paths []string) error
+	Checkpoint(path string, o ...pebble.CheckpointOption) error
+	EstimateDiskUsage(start, end []byte) (uint64, error)
+	Close() error
+
+	// iterate opens an iterator over the keys from start up to end. Nil means no limit.
+	iterate(start, end []byte) (iterator, error)
+	// sublevels is how many tables lie on top of each other.
+	sublevels() int
+	// reserve takes so many bytes from the cache of blocks.
+	reserve(bytes int)
+}
+
+// An iterator is a [pebble.Iterator].
+type iterator interface {
+	First() bool
+	SeekGE(key []byte) bool
+	Next() bool
+	Valid() bool
+	Key() []byte
+	ValueAndErr() ([]byte, error)
+	Error() error
+	Close() error
+}
+
+type pebbleDB struct {
+	*pebble.DB
+	cache *pebble.Cache // which DB holds
+}
+
+// openDatabase opens the database at path, with a cache of its own.
+func openDatabase(path string, o *pebble.Options, cacheBytes int64) (database, error) {
+	o.Cache = pebble.NewCache(cacheBytes)
+	defer o.Cache.Unref()
+	db, err := pebble.Open(path, o)
+	if err != nil {
+		return nil, err
+	}
+	return &pebbleDB{db, o.Cache}, nil
+}
+
+func (p *pebbleDB) iterate(start, end []byte) (iterator, error) {
+	it, err := p.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
+	if err != nil {
+		return nil, err
+	}
+	return it, nil
+}
+
+func (p *pebbleDB) sublevels() int { return int(p.Metrics().Levels[0].Sublevels) }
+
+func (p *pebbleDB) reserve(bytes int) { p.cache.Reserve(bytes) }

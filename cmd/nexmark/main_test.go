@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
@@ -98,7 +100,7 @@ func TestJSON(t *testing.T) {
 
 func TestStateInPebble(t *testing.T) {
 	for _, query := range []string{"q1", "q5", "q8", "within"} {
-		code, stdout, stderr := nexmarkCommand("-query " + query + " -events 300000 -runner direct -state pebble -checkpoint 1ms -json")
+		code, stdout, stderr := nexmarkCommand(fmt.Sprintf("-query %s -events %d -runner direct -state pebble -checkpoint 1ms -json", query, thorough.Size(30_000, 300_000)))
 		if code != exitOK {
 			t.Fatalf("%s: exit code %d, %s", query, code, stderr)
 		}
@@ -121,7 +123,7 @@ func TestEventsFromATopic(t *testing.T) {
 	}
 	defer cluster.Close()
 	for _, query := range []string{"q1", "q5", "q8", "within"} {
-		code, stdout, stderr := nexmarkCommand("-query " + query + " -events 100000 -source kafka -brokers " + cluster.ListenAddrs()[0] + " -state pebble -json")
+		code, stdout, stderr := nexmarkCommand(fmt.Sprintf("-query %s -events %d -source kafka -brokers %s -state pebble -json", query, thorough.Size(20_000, 100_000), cluster.ListenAddrs()[0]))
 		var got report
 		if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != exitOK || got.Oracle != equal {
 			t.Errorf("%s: exit code %d, %s%s", query, code, stdout, stderr)

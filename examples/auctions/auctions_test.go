@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/millrace/millrace/examples/auctions"
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -28,14 +28,14 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-var most = flag.Int64("events", 30_000, "how many events the questions are about")
+var eventCount = flag.Int64("events", 30_000, "how many events the questions are about")
 
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if testing.Short() { // the race detector makes them many times slower
-		*most /= 3
+// most returns the number of events: a third in a quick test, as under the race detector.
+func most() int64 {
+	if thorough.Quick() {
+		return *eventCount / 3
 	}
-	os.Exit(m.Run())
+	return *eventCount
 }
 
 // A question is a program with its naive answer. Both are lines of text, in any order. The program may take lines back.
@@ -140,11 +140,11 @@ func generated(n int64) []nexmark.Event {
 func read(p *model.Pipeline, n int64) auctions.Events { return transforms.Read(p, pipeline.Events(n)) }
 
 func TestAnswersAreThoseOfNaivePrograms(t *testing.T) {
-	events := generated(*most)
+	events := generated(most())
 	for name, q := range questions {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
-			got, err := direct.Collect(t.Context(), steps(q.program(read(&p, *most))))
+			got, err := direct.Collect(t.Context(), steps(q.program(read(&p, most()))))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -155,22 +155,22 @@ func TestAnswersAreThoseOfNaivePrograms(t *testing.T) {
 
 // The run is stopped when half of the events are read, and goes on from its last checkpoint.
 func TestAnswersAreTheSameAfterARestart(t *testing.T) {
-	events := generated(*most)
+	events := generated(most())
 	for name, q := range questions {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			run := func(n int64) error {
-				src := &pausing{Source: pipeline.Events(*most), paused: make(chan struct{})}
+				src := &pausing{Source: pipeline.Events(most()), paused: make(chan struct{})}
 				src.left.Store(n)
 				var p model.Pipeline
 				textio.Write(steps(q.program(transforms.Read(&p, src))), filepath.Join(dir, "answers"), textio.WriteOptions{})
 				_, err := direct.Runner{Stop: src.paused, Checkpoints: direct.Checkpoints{Dir: filepath.Join(dir, "state"), Every: 50 * time.Millisecond}}.Run(t.Context(), &p)
 				return err
 			}
-			if err := run(*most / 2); !errors.Is(err, runners.ErrStopped) {
+			if err := run(most() / 2); !errors.Is(err, runners.ErrStopped) {
 				t.Fatalf("the run was not stopped: %v", err)
 			}
-			if err := run(*most); err != nil {
+			if err := run(most()); err != nil {
 				t.Fatal(err)
 			}
 			var p model.Pipeline
@@ -219,7 +219,7 @@ func TestAveragePrices(t *testing.T) {
 	var p model.Pipeline
 	var mu sync.Mutex
 	table := map[int64]float64{}
-	transforms.ForEachElement(transforms.Changes(auctions.AveragePrices(auctions.Sales(read(&p, *most)))), func(_ context.Context, e model.Element[transforms.Change[model.KV[int64, float64]]]) error {
+	transforms.ForEachElement(transforms.Changes(auctions.AveragePrices(auctions.Sales(read(&p, most())))), func(_ context.Context, e model.Element[transforms.Change[model.KV[int64, float64]]]) error {
 		mu.Lock()
 		defer mu.Unlock()
 		c := e.Value
@@ -232,7 +232,7 @@ func TestAveragePrices(t *testing.T) {
 	if err := direct.Run(t.Context(), &p); err != nil {
 		t.Fatal(err)
 	}
-	if want := averagePrices(generated(*most)); !maps.Equal(table, want) {
+	if want := averagePrices(generated(most())); !maps.Equal(table, want) {
 		t.Errorf("got %v, want %v", table, want)
 	}
 }

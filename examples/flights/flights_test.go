@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,9 +26,36 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-func rows(t *testing.T) []expect.Row {
-	t.Helper()
+// writeTable writes the table of flights to path: the year, or its first weeks in a quick run.
+func writeTable(path string) error {
 	r, err := data.Open("")
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	table, err := io.ReadAll(io.LimitReader(r, thorough.Size[int64](2<<20, math.MaxInt64)))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, table[:bytes.LastIndexByte(table, '\n')+1], 0o600)
+}
+
+// input returns a value of -input: none, which means the year, or the first weeks in a quick run.
+func input(t *testing.T) (path string) {
+	t.Helper()
+	if thorough.Asked() {
+		return ""
+	}
+	path = filepath.Join(t.TempDir(), "flights.csv")
+	if err := writeTable(path); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func rows(t *testing.T, input string) []expect.Row {
+	t.Helper()
+	r, err := data.Open(input)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +108,7 @@ func sorted(t *testing.T, hours []report.Hour) string {
 }
 
 func TestEveryFlightIsInItsHourWhateverTheParallelism(t *testing.T) {
-	want := sorted(t, expect.Hours(rows(t), time.Hour))
+	want := sorted(t, expect.Hours(rows(t, ""), time.Hour))
 	parallelisms := []int{1, 2, 5}
 	if thorough.Quick() {
 		parallelisms = parallelisms[1:2]
@@ -108,18 +137,23 @@ func TestWatermarkAfterEveryFlight(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reads a year, flight by flight; go test without -short does")
 	}
-	all := rows(t)
+	in := input(t)
+	all := rows(t, in)
 	bound, lateness := time.Hour, 3*time.Hour
 	found, delays := runWith(t, direct.Runner{Parallelism: 1, SourceBatch: 1},
-		Settings{Window: time.Hour, Bound: bound, Lateness: lateness}, buildHours)
-	if delays.OnTime != 312_497 || delays.Late != 15_315 || delays.Dropped != 709 {
+		Settings{Input: in, Window: time.Hour, Bound: bound, Lateness: lateness}, buildHours)
+	if in == "" && (delays.OnTime != 312_497 || delays.Late != 15_315 || delays.Dropped != 709) {
 		t.Errorf("%d on time, %d late, %d dropped; want 312,497, 15,315 and 709", delays.OnTime, delays.Late, delays.Dropped)
 	}
 	var kept []expect.Row
+	n := map[expect.Arrival]int64{}
 	for i, a := range expect.Arrivals(all, time.Hour, bound, lateness) {
-		if a != expect.Dropped {
+		if n[a]++; a != expect.Dropped {
 			kept = append(kept, all[i])
 		}
+	}
+	if delays.OnTime != n[expect.OnTime] || delays.Late != n[expect.Late] || delays.Dropped != n[expect.Dropped] || delays.Dropped == 0 {
+		t.Errorf("%d on time, %d late, %d dropped; the rules say %v", delays.OnTime, delays.Late, delays.Dropped, n)
 	}
 	want := sorted(t, expect.Hours(kept, time.Hour))
 	if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(sorted(t, found.Hours), "\n")); diff != "" {

@@ -4,14 +4,12 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace"
-	"github.com/millrace/millrace/examples/flights/data"
 	"github.com/millrace/millrace/examples/flights/report"
 	"github.com/millrace/millrace/io/csvio"
 	"github.com/millrace/millrace/io/textio"
@@ -27,7 +25,7 @@ var kills = flag.Int("kills", 5, "how many processes are killed")
 // and the flights all the time.
 var flightsToFiles = killtest.Program{
 	Name:    "flights",
-	Prepare: func(folder string) error { return unpackTable(filepath.Join(folder, "flights.csv")) },
+	Prepare: func(folder string) error { return writeTable(filepath.Join(folder, "flights.csv")) },
 	Run:     runToFiles,
 	Outputs: []string{"hours*", "departed*", "cancelled*", "bad*"},
 }
@@ -35,22 +33,6 @@ var flightsToFiles = killtest.Program{
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, flightsToFiles)) }
 
 func TestFlightsKilledLoseAndDoubleNothing(t *testing.T) { flightsToFiles.Test(t, *kills) }
-
-func unpackTable(path string) error {
-	in, err := data.Open("")
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	out, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	if _, err := io.Copy(out, in); err != nil {
-		return err
-	}
-	return out.Close()
-}
 
 func runToFiles(folder string) error {
 	s := Settings{Input: filepath.Join(folder, "flights.csv"), Window: time.Hour, Bound: time.Hour, Lateness: 24 * time.Hour}

@@ -23,8 +23,9 @@ import (
 
 // Each result of the year is that of a loop over the tables.
 func TestResultsOfTheYear(t *testing.T) {
-	all := rows(t)
-	found, _ := runWith(t, direct.Runner{Parallelism: 2}, Settings{Window: time.Hour, Bound: time.Hour, Lateness: 24 * time.Hour}, Build)
+	in := input(t)
+	all := rows(t, in)
+	found, _ := runWith(t, direct.Runner{Parallelism: 2}, Settings{Input: in, Window: time.Hour, Bound: time.Hour, Lateness: 24 * time.Hour}, Build)
 	for _, tc := range []struct {
 		name      string
 		got, want []Delays

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // A wreck is a disk as a crash left it, and the checkpoints that may be on it.
@@ -164,7 +166,7 @@ func (w wreck) repair(r *rand.Rand) ([]wreck, error) {
 
 func TestACrashAnywhereLeavesTheNewestCheckpointOrTheOneInTheMaking(t *testing.T) {
 	seeds := uint64(2)
-	if testing.Short() {
+	if thorough.Quick() {
 		seeds = 1
 	}
 	for seed := range seeds {
@@ -242,7 +244,9 @@ func TestPlantedMistakesAreNoticed(t *testing.T) {
 			for seed := range uint64(4) {
 				j, err := travel(seed, 4, p.lie)
 				for _, w := range j.wrecks {
-					err = errors.Join(err, w.inspect())
+					if err == nil {
+						err = w.inspect()
+					}
 				}
 				if err != nil {
 					t.Log(strings.SplitN(err.Error(), "\n", 2)[0])

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // withCheckpoints returns a file system whose state directory has checkpoints 1 to n; in
@@ -280,7 +282,7 @@ func TestADamagedTableIsAnErrorThatNamesIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	step := 1
-	if testing.Short() {
+	if thorough.Quick() {
 		step = 5
 	}
 	noticed, flipped := 0, 0

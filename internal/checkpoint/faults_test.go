@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // A fault is a disk that fails for a while, from some operation on.
@@ -107,7 +109,7 @@ func endure(f *fault) error {
 
 func TestAFaultOfTheDiskAnywhereIsAnErrorAndLosesNothing(t *testing.T) {
 	every := 1
-	if testing.Short() {
+	if thorough.Quick() {
 		every = 5
 	}
 	for _, length := range []int{1, 4, 40} {

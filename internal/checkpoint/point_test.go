@@ -9,11 +9,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // TestGetSeesWhatWasWritten writes at random, takes checkpoints, reopens, and reads
 // every key after each.
 func TestGetSeesWhatWasWritten(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		s, err := openOn(fs)

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 var ordeals = flag.Int("ordeals", 6, "how many seeds the test of paging on a failing disk takes")
@@ -146,8 +148,8 @@ func (o *ordeal) step() {
 }
 
 func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
-	failures := 0
-	for seed := range uint64(*ordeals) {
+	failures, seeds := 0, thorough.Size(3, *ordeals)
+	for seed := range uint64(seeds) {
 		d := newDisk(vfs.NewCrashableMem())
 		o := &ordeal{pager: newPager(t, halvingDisk{d}, seed), disk: d, taken: map[string]bool{}, unsure: map[string]bool{}}
 		for range 2 {
@@ -164,7 +166,7 @@ func TestNoReadIsWrongWhileTheDiskFailsNowAndThen(t *testing.T) {
 		}
 		failures += o.failures
 	}
-	if failures < *ordeals {
+	if failures < seeds {
 		t.Errorf("only %d calls met a fault", failures)
 	}
 }

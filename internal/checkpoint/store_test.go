@@ -20,6 +20,7 @@ import (
 	"pgregory.net/rapid"
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -37,6 +38,7 @@ func mustOpen(t testing.TB, fs vfs.FS) *Store {
 // Changes of any shape read as they would from a map, however they are split over calls,
 // tables and checkpoints.
 func TestStateIsWhatWasApplied(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		s, err := openOn(fs)

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/shipping"
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 func sum(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
@@ -56,6 +57,7 @@ func TestOfTwoCopiesOfADirectoryOneShips(t *testing.T) {
 // every checkpoint that was reported as shipped. Whatever the first one still does, the
 // other's checkpoints are whole.
 func TestWhoeverIsTakenForLostIsFenced(t *testing.T) {
+	thorough.Cases(t, 20)
 	fenced := 0
 	rapid.Check(t, func(t *rapid.T) {
 		b, first := newBucket(), newMachine(t)
@@ -127,7 +129,7 @@ func TestWhoeverIsTakenForLostIsFenced(t *testing.T) {
 		second.close()
 	})
 	t.Logf("fenced %d times", fenced)
-	if fenced == 0 && !testing.Short() {
+	if fenced == 0 && !thorough.Quick() {
 		t.Error("nobody was ever fenced")
 	}
 }
@@ -135,6 +137,7 @@ func TestWhoeverIsTakenForLostIsFenced(t *testing.T) {
 // Checkpoints, shipping, restarts and losses of the machine come in any order, with an
 // object store that fails now and then.
 func TestWhatWasShippedIsWhatWasThere(t *testing.T) {
+	thorough.Cases(t, 10)
 	rapid.Check(t, func(t *rapid.T) {
 		b, m := newBucket(), newMachine(t)
 		faults := rapid.IntRange(0, 8).Draw(t, "faults")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/shipping"
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 func TestAnotherMachineGoesOnFromWhatWasShipped(t *testing.T) {
@@ -118,7 +119,7 @@ var errCrashed = errors.New("the machine is gone")
 // before or after any of its operations.
 func TestACrashAtAnyOperationLeavesACheckpointThatIsWhole(t *testing.T) {
 	for _, done := range []bool{false, true} {
-		for n := 0; ; n++ {
+		for n := 0; ; n += thorough.Size(5, 1) {
 			b, m := newBucket(), newMachine(t)
 			ops := 0
 			b.before = func(string, string) (error, bool) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/model/state"
@@ -33,13 +34,14 @@ func numbersAt(begun time.Time, times ...time.Duration) *numbers {
 }
 
 // firstAhead runs a pipeline for half a minute with a clock that is ahead, then for five seconds with the right clock, and
-// once more for ten minutes. It returns what the last run said.
+// once more for some minutes. It returns what the last run said.
 func firstAhead(t *testing.T, ahead time.Duration, build func(out *byTheClock, begun time.Time) *model.Pipeline) (out *byTheClock) {
 	t.Helper()
 	// Sources read each second, and a watermark by the clock is that of the last read. A stop at the same instant might come first.
 	const afterTheRead = time.Millisecond
 	fs, begun := vfs.NewMem(), time.Now()
-	for _, r := range []struct{ ahead, lasts time.Duration }{{ahead, 30 * time.Second}, {0, 5 * time.Second}, {0, 10 * time.Minute}} {
+	last := time.Duration(thorough.Size(3, 10)) * time.Minute
+	for _, r := range []struct{ ahead, lasts time.Duration }{{ahead, 30 * time.Second}, {0, 5 * time.Second}, {0, last}} {
 		out = &byTheClock{}
 		runner := savedIn(fs).By(newWall(r.ahead).read)
 		runner.Stop, runner.SourceBatch = after(r.lasts+afterTheRead), 1

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -192,7 +193,7 @@ func (g *growing) copied(b *book) *model.Pipeline {
 
 // Parts are added at random, also while a checkpoint is under way, and runs fail at random.
 func TestNewSplitsAreReadOnceThoughRunsFail(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range thorough.Size[uint64](4, 20) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -105,7 +106,7 @@ func TestAGroupingIsReadBeforeItIsLookedUp(t *testing.T) {
 		for _, tasks := range []int{1, 3} {
 			synctest.Test(t, func(t *testing.T) {
 				var p model.Pipeline
-				const n = 20_000
+				n := thorough.Size(4000, 20_000)
 				names := transforms.Map(transforms.Read(&p, &numbers{n: n, unbounded: true}, model.Name("Names")), func(i int) model.KV[int, string] { return model.KVOf(i, "a name") })
 				sales := transforms.Map(transforms.Read(&p, &numbers{n: 100, unbounded: true}, model.Name("Sales")), func(i int) int { return n - 1 - i })
 				stop := make(chan struct{})

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners/direct"
@@ -99,7 +100,7 @@ func varied(p *model.Pipeline) (lines func() []string) {
 
 func TestResultsDoNotDependOnParallelism(t *testing.T) {
 	var want []string
-	for parallelism := 1; parallelism <= 8; parallelism++ {
+	for parallelism := 1; parallelism <= 8; parallelism += thorough.Size(3, 1) {
 		for _, sourceBatch := range []int{0, 7} {
 			var p model.Pipeline
 			lines := varied(&p)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/runners"
@@ -95,7 +96,8 @@ func TestCheckpointsAndStopsCompleteUnderSlowCode(t *testing.T) {
 				start := time.Now()
 				r.ProgressEvery = 100 * time.Millisecond
 				r.Progress = func(rep runners.Report) { longest = max(longest, rep.Checkpoints.Last) }
-				time.AfterFunc(10500*time.Millisecond, func() {
+				seconds := thorough.Size[int64](3, 10)
+				time.AfterFunc(time.Duration(seconds)*time.Second+time.Second/2, func() {
 					asked = time.Since(start)
 					close(stop)
 				})
@@ -107,7 +109,7 @@ func TestCheckpointsAndStopsCompleteUnderSlowCode(t *testing.T) {
 				c := report.Checkpoints
 				t.Logf("%d checkpoints, of which the longest took %v; the longest pause was %v, the longest alignment %v; the stop took %v",
 					c.Taken, longest, c.LongestPause, c.LongestAlignment, took)
-				if c.Taken < 10 || longest > time.Second/2 || took > time.Second/2 {
+				if c.Taken < seconds || longest > time.Second/2 || took > time.Second/2 {
 					t.Errorf("%d checkpoints were taken, want one a second; the longest took %v, and the stop %v", c.Taken, longest, took)
 				}
 			})
@@ -143,7 +145,7 @@ func TestSlowCodeLosesNothing(t *testing.T) {
 	for name, pipeline := range slowPipelines {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				out, n := &book{}, 2000
+				out, n := &book{}, thorough.Size(500, 2000)
 				if _, err := savedIn(vfs.NewMem()).Run(t.Context(), pipeline(&counter{n: n}, out)); err != nil {
 					t.Fatal(err)
 				}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
@@ -46,7 +47,7 @@ func TestLostOutputFailsTheJob(t *testing.T) {
 
 // While commits fail, a job on Flink prepares only so much.
 func TestWhatWaitsForASinkIsBounded(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range thorough.Size[uint64](2, 4) { // seed 1 is the first on Flink
 		luck := rand.New(rand.NewPCG(seed, 1))
 		f, l := events(luck, some(luck)), ledger{refusals: 400}
 		var p model.Pipeline

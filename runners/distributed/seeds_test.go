@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/millrace/millrace/internal/fnapi"
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/testing/fnengine"
@@ -31,7 +32,7 @@ var (
 // The results are always those of the direct runner. Each seed runs one of the pipelines.
 func TestWhateverAnEngineDoes(t *testing.T) {
 	var tried, failed int
-	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+thorough.Size(len(stories), *seeds); seed++ {
 		s := stories[seed%len(stories)]
 		t.Run(fmt.Sprintf("%d %s", seed, s.name), func(t *testing.T) {
 			j := s.check(t, uint64(seed))

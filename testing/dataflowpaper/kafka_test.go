@@ -3,9 +3,13 @@ package dataflowpaper
 import (
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/internal/onkafka"
 )
 
 func init() { onkafka.Adopt() }
 
-func TestAllAgainOnKafka(t *testing.T) { onkafka.Again(t) }
+func TestAllAgainOnKafka(t *testing.T) {
+	thorough.Only(t, "plays the tests again on Kafka")
+	onkafka.Again(t)
+}

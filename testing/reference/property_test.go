@@ -16,6 +16,7 @@ import (
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/reference"
@@ -46,7 +47,7 @@ func check(t *testing.T, property func(*rapid.T)) {
 
 // demandCases passes the demanded number on to rapid, whose flags the tests share.
 var demandCases = sync.OnceValue(func() error {
-	n := *cases
+	n := thorough.Size(200, *cases)
 	if testing.Short() {
 		n /= 2
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/testing/internal/mutant"
 )
 
@@ -59,6 +60,7 @@ func bug(name, old, replaced string) mutant.Bug {
 
 // Each run has one of the bugs, wherever that is.
 func TestRunsHaveTheirBug(t *testing.T) {
+	thorough.Only(t, "builds a program")
 	enterModule(t)
 	tests, err := mutant.Compile(".", t.TempDir(), []mutant.Bug{
 		bug("it subtracts", "c.n += b", "c.n -= b"),

@@ -59,6 +59,9 @@ func TestKnownResults(t *testing.T) {
 	}
 	for _, l := range loops {
 		for events, want := range want[l.query] {
+			if events > 100_000 && !thorough.Asked() {
+				continue
+			}
 			got, err := l.run(t.Context(), nexmark.Config{Events: events, Parallelism: 2})
 			if err != nil || got.Checksum() != want {
 				t.Errorf("%s of %d events: got %q, %v, want %q", l.name, events, got.Checksum(), err, want)
@@ -80,7 +83,7 @@ func TestAgreesWithOracle(t *testing.T) {
 				t.Fatal(err)
 			}
 			parallelisms := []int{1, 2, 3, 7, 50, 64}
-			if events > 20_001 && !*full {
+			if events > 20_001 && !*full || !thorough.Asked() {
 				parallelisms = []int{3, 50}
 			}
 			for _, p := range parallelisms {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/examples/flights/data"
+	"github.com/millrace/millrace/internal/thorough"
 )
 
 // TestPack checks that pack makes the committed files from their text. The output of a
@@ -21,7 +22,11 @@ func TestPack(t *testing.T) {
 	if !strings.HasPrefix(runtime.Version(), "go1.26") {
 		t.Skipf("enable with: GOTOOLCHAIN=go1.26.8 go test ./examples/flights/data/prepare (the files were made with go1.26, this is %s)", runtime.Version())
 	}
-	for name, want := range map[string][]byte{"flights.csv.gz": data.Compressed(), "weather.csv.gz": data.Weather()} {
+	files := map[string][]byte{"weather.csv.gz": data.Weather()}
+	if thorough.Asked() {
+		files["flights.csv.gz"] = data.Compressed()
+	}
+	for name, want := range files {
 		zr, err := gzip.NewReader(bytes.NewReader(want))
 		if err != nil {
 			t.Fatal(err)

@@ -65,6 +65,8 @@ func (s *captureSpec) begin(o *outcome) { s.all.begin(o) }
 
 // Elements returns all that the collection emitted, by steps and windows. Those of the same step and window are in
 // the order in which they came; tasks emit side by side. It is for checks that the assertions cannot make.
+//
+//go:noinline
 func (k *Captured[T]) Elements() []Fired[T] {
 	var fired []Fired[T]
 	for _, e := range k.all.elements() {
@@ -77,6 +79,8 @@ func (k *Captured[T]) Elements() []Fired[T] {
 // Panes returns all that the collection emitted, as panes to want of another collection
 // or run. Firings of different indices are different panes. Each pane wants every
 // property that all its elements share.
+//
+//go:noinline
 func (k *Captured[T]) Panes() (panes []Pane[T]) {
 	for _, p := range k.all.panes() {
 		panes = append(panes, Pane[T]{p.window, p.timing, typed(k.all.of, p.values).([]T), &p.demands})

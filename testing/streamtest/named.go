@@ -53,8 +53,7 @@ func (s *Script) rename(transform string, st *step, name string) {
 
 // AtStepNamed wants the pane to fire in the step that [Stream.Named] gave this name.
 func (p Pane[T]) AtStepNamed(name string) Pane[T] {
-	p.further = p.further.copied()
-	p.further.step, p.further.stepName = nil, name
+	p.further = p.further.withStepNamed(name)
 	return p
 }
 

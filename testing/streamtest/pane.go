@@ -14,29 +14,6 @@ type Pane[T any] struct {
 	further *demands // nil if there are none
 }
 
-// Demands are what a wanted pane has to be beside its window, timing and values.
-type demands struct {
-	index, nonSpeculative *int64
-	first, last           *bool
-	retracted             bool
-	step                  *int
-	stepName              string // replaces step until the script is known
-	stamp                 *model.Timestamp
-}
-
-// copied returns a copy of d. It is not inlined, so that the methods of [Pane] stay small: they are compiled for each
-// type that a test uses.
-//
-//go:noinline
-//go:noinline
-func (d *demands) copied() *demands {
-	var own demands
-	if d != nil {
-		own = *d
-	}
-	return &own
-}
-
 // Early wants a pane that fires before the watermark passes the end of w.
 func Early[T any](w model.Window, values ...T) Pane[T] {
 	return Pane[T]{Window: w, Timing: model.Early, Values: values}
@@ -60,69 +37,60 @@ func Unfired[T any](w model.Window, values ...T) Pane[T] {
 
 // Index wants the pane to be the i'th of its window, counted from 0, for every key in it.
 func (p Pane[T]) Index(i int64) Pane[T] {
-	p.further = p.further.copied()
-	p.further.index = &i
+	p.further = p.further.withIndex(i)
 	return p
 }
 
 // NonSpeculativeIndex wants the pane to be the i'th of its window, counted from 0 without
 // the early panes, for every key in it. An early pane has -1.
 func (p Pane[T]) NonSpeculativeIndex(i int64) Pane[T] {
-	p.further = p.further.copied()
-	p.further.nonSpeculative = &i
+	p.further = p.further.withNonSpeculative(i)
 	return p
 }
 
 // First wants the pane to be the first of its window for every key in it.
 func (p Pane[T]) First() Pane[T] {
-	p.further = p.further.copied()
-	p.further.first = new(true)
+	p.further = p.further.withFirst(true)
 	return p
 }
 
 // NotFirst wants the window to have had another pane before, for every key in this one.
 func (p Pane[T]) NotFirst() Pane[T] {
-	p.further = p.further.copied()
-	p.further.first = new(false)
+	p.further = p.further.withFirst(false)
 	return p
 }
 
 // Last wants the pane to be marked as the last of its window, for every key in it: no
 // other can follow.
 func (p Pane[T]) Last() Pane[T] {
-	p.further = p.further.copied()
-	p.further.last = new(true)
+	p.further = p.further.withLast(true)
 	return p
 }
 
 // NotLast wants another pane to be possible after this one, for every key in it.
 func (p Pane[T]) NotLast() Pane[T] {
-	p.further = p.further.copied()
-	p.further.last = new(false)
+	p.further = p.further.withLast(false)
 	return p
 }
 
 // Retracted wants the values to be taken back. A retraction has the timing and index of
 // the pane that it takes back, and fires in a later step.
 func (p Pane[T]) Retracted() Pane[T] {
-	p.further = p.further.copied()
-	p.further.retracted = true
+	p.further = p.further.withRetraction()
 	return p
 }
 
 // Stamped wants every element of the pane to have the timestamp at. A following grouping
 // assigns windows by this timestamp.
 func (p Pane[T]) Stamped(at model.Timestamp) Pane[T] {
-	p.further = p.further.copied()
-	p.further.stamp = &at
+	p.further = p.further.withStamp(at)
 	return p
 }
 
 // AtStep wants the pane to fire in step n of the script, counted from 1. Step 0 is before
 // the script; only other sources emit there.
 func (p Pane[T]) AtStep(n int) Pane[T] {
-	p.further = p.further.copied()
-	p.further.step, p.further.stepName = &n, ""
+	p.further = p.further.withStep(n)
 	return p
 }
 
@@ -141,6 +109,7 @@ type pane struct {
 	demands
 }
 
+//go:noinline
 func untypedPanes[T any](panes []Pane[T]) []pane {
 	out := make([]pane, len(panes))
 	for i, p := range panes {

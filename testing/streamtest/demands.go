@@ -1,0 +1,81 @@
+package streamtest
+
+import "github.com/millrace/millrace/model"
+
+// Demands are what a wanted pane has to be beside its window, timing and values.
+type demands struct {
+	index, nonSpeculative *int64
+	first, last           *bool
+	retracted             bool
+	step                  *int
+	stepName              string // replaces step until the script is known
+	stamp                 *model.Timestamp
+}
+
+// copied returns a copy of d. It is not inlined, so that the methods of [Pane] stay small: they are compiled for each
+// type that a test uses.
+func (d *demands) copied() *demands {
+	var own demands
+	if d != nil {
+		own = *d
+	}
+	return &own
+}
+
+// These return d with one more demand. They are not inlined, since Go would compile them four times for each type of a Pane.
+
+//go:noinline
+func (d *demands) withIndex(i int64) *demands {
+	d = d.copied()
+	d.index = &i
+	return d
+}
+
+//go:noinline
+func (d *demands) withNonSpeculative(i int64) *demands {
+	d = d.copied()
+	d.nonSpeculative = &i
+	return d
+}
+
+//go:noinline
+func (d *demands) withFirst(is bool) *demands {
+	d = d.copied()
+	d.first = &is
+	return d
+}
+
+//go:noinline
+func (d *demands) withLast(is bool) *demands {
+	d = d.copied()
+	d.last = &is
+	return d
+}
+
+//go:noinline
+func (d *demands) withRetraction() *demands {
+	d = d.copied()
+	d.retracted = true
+	return d
+}
+
+//go:noinline
+func (d *demands) withStamp(at model.Timestamp) *demands {
+	d = d.copied()
+	d.stamp = &at
+	return d
+}
+
+//go:noinline
+func (d *demands) withStep(n int) *demands {
+	d = d.copied()
+	d.step, d.stepName = &n, ""
+	return d
+}
+
+//go:noinline
+func (d *demands) withStepNamed(name string) *demands {
+	d = d.copied()
+	d.step, d.stepName = nil, name
+	return d
+}

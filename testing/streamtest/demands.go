@@ -12,8 +12,7 @@ type demands struct {
 	stamp                 *model.Timestamp
 }
 
-// copied returns a copy of d. It is not inlined, so that the methods of [Pane] stay small: they are compiled for each
-// type that a test uses.
+// copied returns a copy of d, which may be nil.
 func (d *demands) copied() *demands {
 	var own demands
 	if d != nil {

@@ -28,19 +28,16 @@ const (
 	mostHeld = 10_000
 )
 
-// An early is what a reader needs before it knows the first event time.
-type early[T any] struct {
-	held []T // elements that wait
-	search
-}
-
-// A search is the part of an early that does not depend on the type of elements.
+// A search is what a reader needs before it knows the first event time.
 type search struct {
-	begun Split           // the split of the wrapped source, as the reader got it
-	ctx   context.Context // of the Read that is under way
-	look  searched        // nil if the source cannot be read again
-	first *firstTime
-	err   error // of lookAhead
+	early    bool // each element needs a time, and the first event time is not known
+	held     int  // how many elements wait
+	emitHeld func(model.Timestamp)
+	source   *timing
+	begun    Split           // the split of the wrapped source, as the reader got it
+	ctx      context.Context // of the Read that is under way
+	look     searched        // nil if the source cannot be read again
+	err      error           // of lookAhead
 }
 
 // A searched source can look for an event time.
@@ -50,36 +47,33 @@ type searched interface {
 
 // NeedTimes says that elements go into windows by event time, so each needs a time. The engine calls it
 // before the first Read. Otherwise elements go on at once, with or without a time.
-func (r *eventTimeReader[T]) NeedTimes() {
-	if r.basis == eventTimes && r.latest == model.MinTimestamp {
-		r.early = &early[T]{search: search{begun: r.begun, look: r.look, first: r.first}}
+//
+//go:noinline
+func (r *estimating) NeedTimes() {
+	e := &r.estimate
+	e.early = e.basis == eventTimes && e.latest == model.MinTimestamp
+}
+
+// holds reports whether an element without an event time must wait.
+func (s *search) holds() bool { return s.early && s.look == nil }
+
+// releaseIfKnown follows an event time. A reader that can look ahead stays early if that time has not moved the watermark.
+func (e *estimate) releaseIfKnown() {
+	if e.look == nil || e.latest > model.MinTimestamp {
+		e.release()
 	}
 }
 
 // release emits the elements that wait.
-func (r *eventTimeReader[T]) release() {
-	e := r.early
-	r.early = nil
-	at := streamTime(r.Watermark(), r.clock, r.timed && r.mostAhead > 0)
-	for i := range e.held {
-		r.emit(&e.held[i], at)
-	}
-}
-
-// streamTime is the time for an element that has none. That is the watermark w, or the clock's time as long as MaxAhead has kept all
-// event times from moving the watermark.
-func streamTime(w, clock model.Timestamp, limited bool) model.Timestamp {
-	if w == model.MinTimestamp && limited {
-		return clock
-	}
-	return w
+//
+//go:noinline
+func (e *estimate) release() {
+	e.early, e.held = false, 0
+	e.emitHeld(e.lend())
 }
 
 // A firstTime is the first event time of a whole source, if a reader has asked for it.
 type firstTime struct {
-	src interface { // the wrapped source
-		Splits(ctx context.Context, hint int) ([]Split, error)
-	}
 	mu    sync.Mutex
 	time  model.Timestamp
 	known bool
@@ -95,12 +89,13 @@ func (s *search) lookAhead(most model.Timestamp) (t model.Timestamp) {
 	if t, s.err = s.look.firstIn(s.ctx, s.begun, most, &left); s.err != nil || t > model.MinTimestamp {
 		return t
 	}
-	s.first.mu.Lock()
-	defer s.first.mu.Unlock()
-	if s.first.known {
-		return s.first.time
+	first := &s.source.first
+	first.mu.Lock()
+	defer first.mu.Unlock()
+	if first.known {
+		return first.time
 	}
-	splits, err := s.first.src.Splits(s.ctx, 1)
+	splits, err := s.source.inner.Splits(s.ctx, 1)
 	for i := 0; i < len(splits) && err == nil && t == model.MinTimestamp && left > 0; i++ {
 		t, err = s.look.firstIn(s.ctx, splits[i], most, &left)
 	}
@@ -108,7 +103,7 @@ func (s *search) lookAhead(most model.Timestamp) (t model.Timestamp) {
 		s.err = fmt.Errorf("looking for the first event time: %w", err)
 		return t
 	}
-	s.first.time, s.first.known = t, true
+	first.time, first.known = t, true
 	return t
 }
 

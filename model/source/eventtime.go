@@ -30,56 +30,80 @@ import (
 // How src is cut into splits affects the times of elements without an event time, and which
 // elements are late.
 func WithEventTime[T any](src Source[T], at func(T) model.Timestamp, w Watermarks) Source[T] {
-	s := &eventTime[T]{src: src, at: at, watermarks: w, first: firstTime{src: src}}
-	if at == nil {
-		s.err = errors.New("source.WithEventTime: the function that returns the event time is nil")
-	}
-	return s
+	return newEventTime(src, at, w, at == nil)
 }
 
 // WithWatermarks is like [WithEventTime], but keeps the event times that src gives its
 // elements. An element with NoTimestamp has none. Only the watermarks are estimated anew.
 func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
-	return &eventTime[T]{src: src, watermarks: w, first: firstTime{src: src}}
+	return newEventTime(src, nil, w, false)
 }
 
+// Go compiles the generic code here for each type of element, and with it each method of what it embeds. So
+// it has only what touches an element, and embeds only methods that runners look for. go:noinline keeps
+// the rest from being copied into it.
+
 type eventTime[T any] struct {
-	src        Source[T]
-	at         func(T) model.Timestamp // nil for the timestamps of src
+	timing
+	src Source[T]
+	at  func(T) model.Timestamp // nil for the timestamps of src
+}
+
+//go:noinline
+func newEventTime[T any](src Source[T], at func(T) model.Timestamp, w Watermarks, lacksAt bool) Source[T] {
+	s := &eventTime[T]{src: src, at: at}
+	s.inner, s.watermarks, s.lacksAt = src, w, lacksAt
+	return s
+}
+
+// A timing is what an eventTime is, whatever its elements are.
+type timing struct {
+	inner      untypedSource
 	watermarks Watermarks
-	err        error // of the arguments that it was made with
+	lacksAt    bool // WithEventTime got no function
 	first      firstTime
 }
 
-// Unwrap lets [As] find what the wrapped source can do.
-func (s *eventTime[T]) Unwrap() any { return wrapped{s.src, s.watermarks} }
+// An untypedSource is a [Source] without Open.
+type untypedSource interface {
+	Bounded() bool
+	Splits(ctx context.Context, hint int) ([]Split, error)
+}
 
-func (s *eventTime[T]) Validate() error {
+// Unwrap lets [As] find what the wrapped source can do.
+//
+//go:noinline
+func (s *timing) Unwrap() any { return wrapped{s.inner, s.watermarks} }
+
+func (s *timing) Validate() error {
 	var errs []error
-	if s.src == nil {
+	if s.inner == nil {
 		errs = append(errs, errors.New("source.WithEventTime: the source is nil"))
 	}
-	errs = append(errs, s.err, s.watermarks.Validate())
-	if v, ok := As[Validator](s.src); ok {
+	if s.lacksAt {
+		errs = append(errs, errors.New("source.WithEventTime: the function that returns the event time is nil"))
+	}
+	errs = append(errs, s.watermarks.Validate())
+	if v, ok := As[Validator](s.inner); ok {
 		errs = append(errs, v.Validate())
 	}
 	return errors.Join(errs...)
 }
 
-func (s *eventTime[T]) String() string {
-	if n, ok := s.src.(fmt.Stringer); ok {
+func (s *timing) String() string {
+	if n, ok := s.inner.(fmt.Stringer); ok {
 		return fmt.Sprintf("%v, %v", n, s.watermarks)
 	}
 	return s.watermarks.String()
 }
 
-func (s *eventTime[T]) Bounded() bool { return s.src.Bounded() }
+func (s *timing) Bounded() bool { return s.inner.Bounded() }
 
-func (s *eventTime[T]) Splits(ctx context.Context, hint int) ([]Split, error) {
+func (s *timing) Splits(ctx context.Context, hint int) ([]Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	return begun(s.src.Splits(ctx, hint))
+	return begun(s.inner.Splits(ctx, hint))
 }
 
 // begun turns splits that a wrapped source has listed into splits that have no watermark yet.
@@ -96,215 +120,101 @@ func begun(inner []Split, err error) ([]Split, error) {
 }
 
 func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error) {
-	if err := s.Validate(); err != nil {
-		return nil, err
+	clocked := new(clockedReader[T])
+	r, e, at := &clocked.eventTimeReader, &clocked.estimate, s.at
+	err := e.resume(&s.timing, &split)
+	if err == nil {
+		r.inner, err = s.src.Open(ctx, e.begun)
 	}
-	latest, timed, position, err := unwrapPosition(split.Position)
-	if err != nil {
-		return nil, fmt.Errorf("split %q: %w", split.ID, err)
-	}
-	split.Position = position
-	inner, err := s.src.Open(ctx, split)
 	if err != nil {
 		return nil, err
 	}
-	r := &eventTimeReader[T]{Reader: inner, at: s.at, basis: s.watermarks.basis, slack: s.watermarks.slack, latest: latest, timed: timed, most: model.MaxTimestamp, mostAhead: s.watermarks.ahead, quiet: s.watermarks.quiet, clock: model.MinTimestamp}
-	r.stamped = r.stamp
-	r.splitter, _ = As[Splitter](inner)
-	r.begun = split
-	if again, ok := As[repeatable](s.src); ok && again.Repeats() {
-		r.look, r.first = s, &s.first
+	var held []T
+	e.emitHeld = func(t model.Timestamp) {
+		for i := range held {
+			r.emit(&held[i], t)
+		}
+		held = nil
 	}
-	if r.basis == processingTime || r.mostAhead > 0 || r.quiet > 0 {
-		r.clocked, _ = As[Clocked](inner)
-		r.caughtUp, _ = As[CaughtUp](inner)
-		return clockedReader[T]{r}, nil
+	r.stamp = func(v *T, t model.Timestamp) {
+		if at != nil {
+			t = at(*v)
+		}
+		if t > model.MinTimestamp {
+			if t = e.note(t); e.early {
+				e.releaseIfKnown()
+			}
+		} else if e.holds() {
+			held = append(held, *v)
+			e.held++
+			return
+		} else if t = e.lend(); e.err != nil {
+			return // Read returns the error
+		}
+		r.emit(v, t)
+	}
+	if e.watch(r.inner, s) {
+		return clocked, nil
 	}
 	return r, nil
 }
 
-// A clockedReader has a watermark for which it must know the processing time.
-type clockedReader[T any] struct{ *eventTimeReader[T] }
-
-// AdvanceProcessingTime implements [Clocked].
-func (r clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) { r.advance(now) }
-
-// SetAhead implements [Corrected].
-func (r clockedReader[T]) SetAhead(by time.Duration) {
-	r.corrected = by
-	if c, ok := As[Corrected](r.clocked); ok {
-		c.SetAhead(by)
-	}
-}
-
-// Unwrap lets [As] find what the wrapped reader can do.
-func (r *eventTimeReader[T]) Unwrap() any { return r.Reader }
-
-// An eventTimeReader passes elements through. It remembers the latest time of the kind that
-// its watermark goes by, or MinTimestamp before there is any.
+// An eventTimeReader passes elements through, and gives them their times.
 type eventTimeReader[T any] struct {
-	Reader[T]
-	splitter Splitter // the same reader, if it can be cut
-	clocked  Clocked  // the same reader, if only this one tells it the time
-	at       func(T) model.Timestamp
-	basis    basis
-	slack    time.Duration
-	latest   model.Timestamp
-	emit     func(*T, model.Timestamp)
-
-	// Event times beyond most do not move the watermark. It is mostAhead after the clock.
-	most      model.Timestamp
-	mostAhead time.Duration
-
-	// While there is nothing to read, the watermark is quiet behind the clock.
-	quiet    time.Duration
-	clock    model.Timestamp
-	caughtUp CaughtUp // the same reader, if it can say whether there is really nothing
-
-	// For a watermark that goes by processing time:
-	told      bool            // the reader was told the time
-	ahead     model.Timestamp // how far the position was ahead of the time that was first told
-	corrected time.Duration   // how far processing time is ahead of the clock; also for most
-	timed     bool            // some element had an event time of its own
-
-	// stamped is the method value r.stamp, made once and not at each Read.
-	stamped func(*T, model.Timestamp)
-
-	// early is not nil while each element needs a time, and the first event time is not known. The others are for it.
-	early *early[T]
-	begun Split
-	look  searched
-	first *firstTime
+	estimating
+	inner Reader[T]
+	stamp func(*T, model.Timestamp) // gets the elements of inner
+	emit  func(*T, model.Timestamp) // of the Read that is under way
 }
 
 func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (Status, error) {
-	r.emit = emit
-	early := r.early
-	if early != nil {
-		early.ctx = ctx
-	}
-	status, err := r.Reader.Read(ctx, limit, r.stamped)
-	if early != nil && early.err != nil {
-		status, err = Status{}, early.err
-	}
-	if r.quiet > 0 && status.ResumeAfter > 0 && r.clock > model.MinTimestamp {
-		r.followClock()
-		status.ResumeAfter = min(status.ResumeAfter, quietEvery)
-	}
-	if r.early != nil && err == nil && (status.Done || r.latest > model.MinTimestamp || len(early.held) >= mostHeld) {
-		r.release()
-	}
+	r.emit, r.estimate.ctx = emit, ctx
+	status, err := r.estimate.after(r.inner.Read(ctx, limit, r.stamp))
 	r.emit = nil
 	return status, err
 }
 
-// followClock raises the watermark, since there is nothing to read.
-func (r *eventTimeReader[T]) followClock() {
-	at := r.clock
-	if r.caughtUp != nil {
-		ago, known := r.caughtUp.CaughtUp()
-		if !known {
-			return
-		}
-		at = at.Add(-ago)
-	}
-	r.latest = max(r.latest, at.Add(r.slack-r.quiet))
-}
+// A clockedReader has a watermark for which it must know the processing time.
+type clockedReader[T any] struct{ eventTimeReader[T] }
 
-// quietEvery is how often the watermark goes on by the clock.
-const quietEvery = 200 * time.Millisecond
+// AdvanceProcessingTime implements [Clocked].
+func (r *clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) { r.estimate.advance(now) }
 
-func (r *eventTimeReader[T]) stamp(v *T, t model.Timestamp) {
-	if r.at != nil {
-		t = r.at(*v)
-	}
-	if t <= model.MinTimestamp {
-		if e := r.early; e != nil && e.look == nil {
-			e.held = append(e.held, *v)
-			return
-		} else if e != nil {
-			if r.latest = e.lookAhead(r.most); e.err != nil {
-				return // Read returns the error
-			}
-			r.early = nil
-		}
-		r.emit(v, streamTime(r.Watermark(), r.clock, r.timed && r.mostAhead > 0))
-		return
-	}
-	r.timed = true
-	if t > r.latest {
-		t = min(t, model.MaxTimestamp)
-		if r.basis == eventTimes && t <= r.most {
-			r.latest = t
-		}
-	}
-	if r.early != nil && (r.early.look == nil || r.latest > model.MinTimestamp) {
-		r.release()
-	}
-	r.emit(v, t)
-}
+// SetAhead implements [Corrected].
+func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimate.setAhead(by) }
 
-func (r *eventTimeReader[T]) advance(now model.Timestamp) {
-	if r.clocked != nil {
-		r.clocked.AdvanceProcessingTime(now)
-	}
-	if r.basis == eventTimes {
-		r.clock = now.Add(-r.corrected)
-		if r.mostAhead > 0 {
-			r.most = r.clock.Add(r.mostAhead)
-		}
-		return
-	}
-	if back := r.latest.Sub(now); !r.told && back > setBack {
-		r.ahead = r.latest - now
-	}
-	r.told = true
-	if r.timed {
-		// Event times follow clocks that are right. So the watermark waits for the clock here:
-		// if it stayed ahead of it, each later element would be late.
-		r.latest = max(r.latest, min(now.Add(-r.corrected), model.MaxTimestamp))
-		return
-	}
-	r.latest = max(r.latest, min(now, model.MaxTimestamp-r.ahead)+r.ahead)
-}
+// An estimating has the methods of an eventTimeReader that touch no element.
+type estimating struct{ estimate estimate }
 
-// setBack is how far a position may be ahead of a reader's clock, since other readers may have been
-// told the time a little later. If it is further ahead, the clock was set back in between.
-const setBack = time.Second
+// Unwrap lets [As] find what the wrapped reader can do.
+func (r *estimating) Unwrap() any { return r.estimate.reader }
 
-func (r *eventTimeReader[T]) Watermark() model.Timestamp {
-	if r.basis == readers {
-		r.latest = max(r.latest, r.Reader.Watermark())
+func (r *estimating) Watermark() model.Timestamp { return r.estimate.watermark() }
+func (r *estimating) Close() error               { return r.estimate.reader.Close() }
+func (r *estimating) Progress() Progress         { return r.estimate.reader.Progress() }
+
+func (r *estimating) Position() Split {
+	e := &r.estimate
+	e.watermark() // brings latest up to date
+	if e.held > 0 {
+		return e.placed(e.begun)
 	}
-	return r.latest.Add(-r.slack)
-}
-
-func (r *eventTimeReader[T]) Position() Split {
-	r.Watermark() // brings latest up to date
-	if r.early != nil && len(r.early.held) > 0 {
-		return r.placed(r.early.begun)
-	}
-	return r.placed(r.Reader.Position())
-}
-
-// placed turns a split of the wrapped source into one of this source.
-func (r *eventTimeReader[T]) placed(s Split) Split {
-	s.Position = wrapPosition(r.latest, r.timed && r.basis == processingTime, s.Position)
-	return s
+	return e.placed(e.reader.Position())
 }
 
 // TrySplit implements [Splitter]. The watermark of the whole split holds for the residual,
 // too.
-func (r *eventTimeReader[T]) TrySplit(fraction float64) (Split, bool, error) {
-	if r.splitter == nil || r.early != nil && len(r.early.held) > 0 {
+func (r *estimating) TrySplit(fraction float64) (Split, bool, error) {
+	e := &r.estimate
+	if e.splitter == nil || e.held > 0 {
 		return Split{}, false, nil
 	}
-	r.Watermark() // brings latest up to date while the reader has the whole split
-	residual, ok, err := r.splitter.TrySplit(fraction)
+	e.watermark() // brings latest up to date while the reader has the whole split
+	residual, ok, err := e.splitter.TrySplit(fraction)
 	if !ok || err != nil {
 		return Split{}, false, err
 	}
-	return r.placed(residual), true, nil
+	return e.placed(residual), true, nil
 }
 
 // A position is the line "eventtime 1 <latest>", with latest in microseconds, and then the

@@ -1,15 +1,13 @@
 package sourcetest
 
 import (
-	"context"
 	"fmt"
 
-	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
 // fills checks that Fill gives the elements of the whole split, as Read gave them.
-func (c *checker[T]) fills(s source.Split, whole []element[T]) error {
+func (c *checker) fills(s source.Split, whole []element) error {
 	for _, room := range []int{1, 3, 128} {
 		if err := c.fill(s, room, false, whole); err != nil {
 			return fmt.Errorf("read by Fill, with room for %d: %w", room, err)
@@ -22,16 +20,15 @@ func (c *checker[T]) fills(s source.Split, whole []element[T]) error {
 }
 
 // fill reads a split by Fill, and checks that reading can go on from each position. In turns, each second call is a Read.
-func (c *checker[T]) fill(s source.Split, room int, inTurns bool, whole []element[T]) error {
+func (c *checker) fill(s source.Split, room int, inTurns bool, whole []element) error {
 	r, err := c.open(s)
 	if err != nil {
 		return err
 	}
-	filler, fills := r.Reader.(source.Filler[T])
-	if !fills {
+	if r.filling == nil {
 		return r.close()
 	}
-	ways := []read[T]{filling(filler, room)}
+	ways := []read{r.filling(room)}
 	if inTurns {
 		ways = append(ways, r.Read)
 	}
@@ -57,22 +54,4 @@ func (c *checker[T]) fill(s source.Split, room int, inTurns bool, whole []elemen
 		}
 	}
 	return nil
-}
-
-// filling returns a read that calls Fill. Its slice keeps the earlier elements, as that of a runner does.
-func filling[T any](f source.Filler[T], room int) read[T] {
-	vs, times := make([]T, room), make([]model.Timestamp, room)
-	return func(ctx context.Context, _ int, emit func(*T, model.Timestamp)) (source.Status, error) {
-		for i := range times {
-			times[i] = model.MaxTimestamp - 1 // shows a timestamp that Fill does not set
-		}
-		n, status, err := f.Fill(ctx, vs, times)
-		if n < 0 || n > room {
-			return status, fmt.Errorf("Fill says that it has set %d elements", n)
-		}
-		for i := range n {
-			emit(&vs[i], times[i])
-		}
-		return status, err
-	}
 }

@@ -10,7 +10,7 @@ import (
 
 // growing checks the methods of source.Growing, if the source has them. The source does not grow
 // during the check. So each of its splits is once said to be new.
-func (c *checker[T]) growing(splits []source.Split) error {
+func (c *checker) growing(splits []source.Split) error {
 	g, ok := source.As[source.Growing](c.src)
 	if !ok || c.src.Bounded() || g.RefreshEvery() <= 0 {
 		return nil
@@ -46,7 +46,7 @@ func (c *checker[T]) growing(splits []source.Split) error {
 }
 
 // whole checks that added, which is s as a new split, has at least the elements of s.
-func (c *checker[T]) whole(s, added source.Split) error {
+func (c *checker) whole(s, added source.Split) error {
 	part, err := c.readAll(s)
 	if err != nil {
 		return err

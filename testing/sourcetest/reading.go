@@ -13,11 +13,11 @@ import (
 var ctx = context.Background()
 
 // A reading wraps a reader. It checks each Read against what the reader said before.
-type reading[T any] struct {
-	*checker[T]
-	source.Reader[T]
+type reading struct {
+	*checker
+	opened
 	id        string
-	read      []element[T]
+	read      []element
 	watermark model.Timestamp // the highest one so far
 	done      int64           // the Done of its last Progress
 	ended     bool            // a Read has returned Done
@@ -26,37 +26,37 @@ type reading[T any] struct {
 	cutAt     model.Timestamp // the watermark at the last TrySplit
 }
 
-func (c *checker[T]) open(s source.Split) (*reading[T], error) {
-	r, err := c.src.Open(ctx, s)
+func (c *checker) open(s source.Split) (*reading, error) {
+	r, err := c.opener(s)
 	if err != nil {
 		return nil, fmt.Errorf("opening: %w", err)
 	}
-	rd := &reading[T]{checker: c, Reader: r, id: s.ID, watermark: model.MinTimestamp}
+	rd := &reading{checker: c, opened: r, id: s.ID, watermark: model.MinTimestamp}
 	rd.tellTime()
 	return rd, rd.look()
 }
 
-func (r *reading[T]) tellTime() {
-	if k, ok := source.As[source.Clocked](r.Reader); ok {
+func (r *reading) tellTime() {
+	if k, ok := source.As[source.Clocked](r.untypedReader); ok {
 		k.AdvanceProcessingTime(r.now)
 	}
 }
 
 // step reads up to n elements.
-func (r *reading[T]) step(n int) error { return r.stepBy(r.Read, n) }
+func (r *reading) step(n int) error { return r.stepBy(r.Read, n) }
 
 // A read is the Read of a reader, or does the same.
-type read[T any] func(ctx context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error)
+type read func(ctx context.Context, max int, emit func(any, model.Timestamp)) (source.Status, error)
 
 // stepBy is step, with read in place of Read.
-func (r *reading[T]) stepBy(read read[T], n int) error {
+func (r *reading) stepBy(read read, n int) error {
 	r.tellTime()
 	var err error
 	before := len(r.read)
-	status, rerr := read(ctx, n, func(v *T, at model.Timestamp) {
-		r.read = append(r.read, element[T]{*v, at})
+	status, rerr := read(ctx, n, func(v any, at model.Timestamp) {
+		r.read = append(r.read, element{v, at})
 		if at < r.watermark && !r.late && err == nil && at > model.MinTimestamp {
-			err = fmt.Errorf("the element %+v has the timestamp %v, and the watermark was at %v before: Watermark is a lower bound, or the element is late", *v, at, r.watermark)
+			err = fmt.Errorf("the element %+v has the timestamp %v, and the watermark was at %v before: Watermark is a lower bound, or the element is late", v, at, r.watermark)
 		}
 	})
 	got := len(r.read) - before
@@ -75,7 +75,7 @@ func (r *reading[T]) stepBy(read read[T], n int) error {
 		return fmt.Errorf("the split goes on after %d elements, which is more than the source should have", r.most)
 	}
 	r.ended = status.Done
-	_, clocked := source.As[source.Clocked](r.Reader) // its time stands still
+	_, clocked := source.As[source.Clocked](r.untypedReader) // its time stands still
 	if waits := got == 0 && status.ResumeAfter > 0; waits && r.src.Bounded() && !clocked {
 		if err := r.wait(status.ResumeAfter); err != nil {
 			return err
@@ -90,7 +90,7 @@ func (r *reading[T]) stepBy(read read[T], n int) error {
 const mostWaiting = 30 * time.Second
 
 // wait lets the time pass that a bounded source has asked for. Its rest is still to come.
-func (r *reading[T]) wait(d time.Duration) error {
+func (r *reading) wait(d time.Duration) error {
 	if r.waited += d; r.waited > mostWaiting {
 		return fmt.Errorf("after %d elements, Read has asked for %v in all until it has more; a source that ends should be quick in a test", len(r.read), r.waited)
 	}
@@ -99,7 +99,7 @@ func (r *reading[T]) wait(d time.Duration) error {
 }
 
 // look checks the reader's watermark, progress and position between two Reads.
-func (r *reading[T]) look() error {
+func (r *reading) look() error {
 	w, p, at := r.Watermark(), r.Progress(), r.Position()
 	switch {
 	case w < r.watermark:
@@ -120,7 +120,7 @@ func (r *reading[T]) look() error {
 }
 
 // rest reads to the end, or until the reader has nothing for now.
-func (r *reading[T]) rest() error {
+func (r *reading) rest() error {
 	for idle := 0; !r.ended && !r.dry; {
 		before := len(r.read)
 		if err := r.step(3); err != nil {
@@ -140,7 +140,7 @@ func (r *reading[T]) rest() error {
 }
 
 // upTo reads n elements, one at a time, or fewer if there are no more.
-func (r *reading[T]) upTo(n int) error {
+func (r *reading) upTo(n int) error {
 	for tries := 0; len(r.read) < n && !r.ended && !r.dry && tries < 1000*(n+1); tries++ {
 		if err := r.step(1); err != nil {
 			return err
@@ -149,7 +149,7 @@ func (r *reading[T]) upTo(n int) error {
 	return nil
 }
 
-func (r *reading[T]) close() error {
+func (r *reading) close() error {
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("closing: %w", err)
 	}
@@ -157,7 +157,7 @@ func (r *reading[T]) close() error {
 }
 
 // sameOrder returns an error if got is not equal to want.
-func sameOrder[T any](want, got []element[T]) error {
+func sameOrder(want, got []element) error {
 	for i := range min(len(want), len(got)) {
 		if !reflect.DeepEqual(want[i], got[i]) {
 			return fmt.Errorf("element %d is %+v, and was %+v when the split was read in one go", i, got[i], want[i])
@@ -170,8 +170,8 @@ func sameOrder[T any](want, got []element[T]) error {
 }
 
 // trySplit cuts the rest of the split, if the reader can do that.
-func (r *reading[T]) trySplit(fraction float64) (residual source.Split, ok bool, err error) {
-	s, can := source.As[source.Splitter](r.Reader)
+func (r *reading) trySplit(fraction float64) (residual source.Split, ok bool, err error) {
+	s, can := source.As[source.Splitter](r.untypedReader)
 	if !can {
 		return source.Split{}, false, nil
 	}
@@ -191,7 +191,7 @@ func (r *reading[T]) trySplit(fraction float64) (residual source.Split, ok bool,
 
 // restOfResidual is rest for the reader of a residual. Its watermark may begin below that
 // of the reader that was cut.
-func (r *reading[T]) restOfResidual() error {
+func (r *reading) restOfResidual() error {
 	bound := r.watermark
 	r.watermark = model.MinTimestamp
 	if err := r.rest(); err != nil {

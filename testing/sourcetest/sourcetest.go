@@ -57,11 +57,15 @@ func Check[T any](t testing.TB, src source.Source[T], want []T, opts ...Option) 
 
 // verify is Check, but returns the first broken promise.
 func verify[T any](src source.Source[T], want []T, opts ...Option) error {
+	return check(src, openerOf(src), boxed(want), opts)
+}
+
+func check(src untypedSource, open opener, want []any, opts []Option) error {
 	o := options{now: time.Unix(3600, 0)}
 	for _, opt := range opts {
 		opt(&o)
 	}
-	c := &checker[T]{src: src, options: o, now: model.TimestampOf(o.now), most: len(want) + 1}
+	c := &checker{src: src, opener: open, options: o, now: model.TimestampOf(o.now), most: len(want) + 1}
 	if v, ok := source.As[source.Validator](src); ok {
 		if err := v.Validate(); err != nil {
 			return fmt.Errorf("validating: %w", err)
@@ -94,20 +98,21 @@ func verify[T any](src source.Source[T], want []T, opts ...Option) error {
 }
 
 // A checker checks one source.
-type checker[T any] struct {
+type checker struct {
 	options
-	src  source.Source[T]
-	now  model.Timestamp
-	most int // the most elements that a reader may have
+	src    untypedSource
+	opener opener
+	now    model.Timestamp
+	most   int // the most elements that a reader may have
 }
 
 // An element is an element that a reader emitted.
-type element[T any] struct {
-	Value T
+type element struct {
+	Value any
 	At    model.Timestamp
 }
 
-func (c *checker[T]) splits(hint int) ([]source.Split, error) {
+func (c *checker) splits(hint int) ([]source.Split, error) {
 	splits, err := c.src.Splits(ctx, hint)
 	if err != nil {
 		return nil, err
@@ -123,8 +128,8 @@ func (c *checker[T]) splits(hint int) ([]source.Split, error) {
 }
 
 // covers checks that the splits have the elements of want, each once.
-func (c *checker[T]) covers(splits []source.Split, want []T) error {
-	var got []T
+func (c *checker) covers(splits []source.Split, want []any) error {
+	var got []any
 	for _, s := range splits {
 		elements, err := c.readAll(s)
 		if err != nil {
@@ -138,7 +143,7 @@ func (c *checker[T]) covers(splits []source.Split, want []T) error {
 }
 
 // readAll returns all elements of a split.
-func (c *checker[T]) readAll(s source.Split) ([]element[T], error) {
+func (c *checker) readAll(s source.Split) ([]element, error) {
 	r, err := c.open(s)
 	if err != nil {
 		return nil, err
@@ -150,7 +155,7 @@ func (c *checker[T]) readAll(s source.Split) ([]element[T], error) {
 }
 
 // sameElements returns an error if an element of want is missing in got, or the reverse.
-func sameElements[T any](want, got []T) error {
+func sameElements(want, got []any) error {
 	used := make([]bool, len(got))
 next:
 	for _, w := range want {

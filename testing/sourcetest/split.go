@@ -21,7 +21,7 @@ type place struct {
 
 // split checks that reading can go on from each position of a split, and that the split
 // can be cut at each.
-func (c *checker[T]) split(s source.Split) error {
+func (c *checker) split(s source.Split) error {
 	r, err := c.open(s)
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (c *checker[T]) split(s source.Split) error {
 			return fmt.Errorf("resumed after %d elements: %w", p.read, err)
 		}
 	}
-	if _, fills := r.Reader.(source.Filler[T]); fills {
+	if r.filling != nil {
 		if err := c.fills(s, r.read); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func (c *checker[T]) split(s source.Split) error {
 }
 
 // readWithNothing checks that a Read of no elements reads none.
-func (c *checker[T]) readWithNothing(s source.Split) error {
+func (c *checker) readWithNothing(s source.Split) error {
 	r, err := c.open(s)
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func (c *checker[T]) readWithNothing(s source.Split) error {
 }
 
 // resume opens a reader at p. It checks its elements against those of the whole split.
-func (c *checker[T]) resume(p place, whole []element[T]) error {
+func (c *checker) resume(p place, whole []element) error {
 	r, err := c.open(p.split)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (c *checker[T]) resume(p place, whole []element[T]) error {
 }
 
 // cut cuts a split after n elements. It checks both parts against the whole split.
-func (c *checker[T]) cut(s source.Split, n int, fraction float64, whole []element[T]) error {
+func (c *checker) cut(s source.Split, n int, fraction float64, whole []element) error {
 	r, err := c.open(s)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (c *checker[T]) cut(s source.Split, n int, fraction float64, whole []elemen
 }
 
 // random reads all splits. At random places, the readers stop, are resumed, or are cut.
-func (c *checker[T]) random(splits []source.Split, want []T) error {
+func (c *checker) random(splits []source.Split, want []any) error {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, uint64(len(splits))))
 		got, err := c.randomly(splits, rng)
@@ -149,7 +149,7 @@ func (c *checker[T]) random(splits []source.Split, want []T) error {
 	return nil
 }
 
-func (c *checker[T]) randomly(splits []source.Split, rng *rand.Rand) (got []T, err error) {
+func (c *checker) randomly(splits []source.Split, rng *rand.Rand) (got []any, err error) {
 	ids := map[string]bool{}
 	for _, s := range splits {
 		ids[s.ID] = true

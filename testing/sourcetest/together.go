@@ -11,7 +11,7 @@ import (
 
 // together reads all splits side by side, as tasks do: first a few elements of one after the other, then each in a goroutine of its
 // own. So the race detector sees what readers share.
-func (c *checker[T]) together(splits []source.Split, want []T) error {
+func (c *checker) together(splits []source.Split, want []any) error {
 	got, err := c.inTurns(splits)
 	if err == nil {
 		err = sameElements(want, got)
@@ -19,7 +19,7 @@ func (c *checker[T]) together(splits []source.Split, want []T) error {
 	if err != nil {
 		return err
 	}
-	parts, errs := make([][]element[T], len(splits)), make([]error, len(splits))
+	parts, errs := make([][]element, len(splits)), make([]error, len(splits))
 	var readers sync.WaitGroup
 	for i, s := range splits {
 		readers.Go(func() { parts[i], errs[i] = c.readAll(s) })
@@ -31,8 +31,8 @@ func (c *checker[T]) together(splits []source.Split, want []T) error {
 	return sameElements(want, values(slices.Concat(parts...)))
 }
 
-func (c *checker[T]) inTurns(splits []source.Split) (got []T, err error) {
-	var open []*reading[T]
+func (c *checker) inTurns(splits []source.Split) (got []any, err error) {
+	var open []*reading
 	for _, s := range splits {
 		r, err := c.open(s)
 		if err != nil {
@@ -57,7 +57,7 @@ func (c *checker[T]) inTurns(splits []source.Split) (got []T, err error) {
 	return got, nil
 }
 
-func values[T any](elements []element[T]) (values []T) {
+func values(elements []element) (values []any) {
 	for _, e := range elements {
 		values = append(values, e.Value)
 	}

@@ -1,0 +1,78 @@
+package sourcetest
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// The checks get each element as an any. So Go compiles only this file for each type of element.
+
+// An untypedSource is a [source.Source] without Open.
+type untypedSource interface {
+	Bounded() bool
+	Splits(ctx context.Context, hint int) ([]source.Split, error)
+}
+
+// An untypedReader is a [source.Reader] without Read.
+type untypedReader interface {
+	Position() source.Split
+	Watermark() model.Timestamp
+	Progress() source.Progress
+	Close() error
+}
+
+// An opened is a reader that the source has returned.
+type opened struct {
+	untypedReader
+	Read    read
+	filling func(room int) read // nil unless the reader is a [source.Filler]
+}
+
+// An opener is the Open of a source.
+type opener func(source.Split) (opened, error)
+
+func openerOf[T any](src source.Source[T]) opener {
+	return func(s source.Split) (opened, error) {
+		r, err := src.Open(ctx, s)
+		if err != nil {
+			return opened{}, err
+		}
+		o := opened{untypedReader: r}
+		o.Read = func(ctx context.Context, max int, emit func(any, model.Timestamp)) (source.Status, error) {
+			return r.Read(ctx, max, func(v *T, at model.Timestamp) { emit(*v, at) })
+		}
+		if f, fills := r.(source.Filler[T]); fills {
+			o.filling = func(room int) read { return filling(f, room) }
+		}
+		return o, nil
+	}
+}
+
+// filling returns a read that calls Fill. Its slice keeps the earlier elements, as that of a runner does.
+func filling[T any](f source.Filler[T], room int) read {
+	vs, times := make([]T, room), make([]model.Timestamp, room)
+	return func(ctx context.Context, _ int, emit func(any, model.Timestamp)) (source.Status, error) {
+		for i := range times {
+			times[i] = model.MaxTimestamp - 1 // shows a timestamp that Fill does not set
+		}
+		n, status, err := f.Fill(ctx, vs, times)
+		if n < 0 || n > room {
+			return status, fmt.Errorf("Fill says that it has set %d elements", n)
+		}
+		for i := range n {
+			emit(vs[i], times[i])
+		}
+		return status, err
+	}
+}
+
+func boxed[T any](values []T) []any {
+	all := make([]any, len(values))
+	for i, v := range values {
+		all[i] = v
+	}
+	return all
+}

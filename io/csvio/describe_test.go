@@ -9,14 +9,12 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-type described struct{ A, B string }
-
 // The description has the options that change the rows. It leaves out those that only make
 // reading faster, or allow for more.
 func TestFilesSayHowTheyAreReadAndWritten(t *testing.T) {
-	for want, o := range map[string]csvio.Options[described]{
+	for want, o := range map[string]csvio.Options[pair]{
 		"/in.csv, csv":            {AllowNoFiles: true, MaxRecordBytes: 100, MinSplitBytes: 100},
-		"/in.csv, csv, comma ';'": {Comma: ';', EventTime: func(described) model.Timestamp { return 0 }},
+		"/in.csv, csv, comma ';'": {Comma: ';', EventTime: func(pair) model.Timestamp { return 0 }},
 		`/in.csv, csv, comment '#', columns ["A" "B"], 2 lines skipped, null ["NA"], lazy quotes, trimmed, single-line records`: {
 			Comment: '#', Columns: []string{"A", "B"}, SkipLines: 2, Null: []string{"NA"}, LazyQuotes: true, TrimSpace: true, SingleLineRecords: true,
 		},
@@ -31,7 +29,7 @@ func TestFilesSayHowTheyAreReadAndWritten(t *testing.T) {
 		`/out-*, csv, changes in "op"`:          {ChangeColumn: "op"},
 		"/out-*-of-00004.csv.gz, gzip, csv":     {Suffix: ".csv.gz", Shards: 4},
 	} {
-		if got := csvio.Sink[described]("/out", o).(sink.Described).Describe(); got != want {
+		if got := csvio.Sink[pair]("/out", o).(sink.Described).Describe(); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -1,10 +1,14 @@
 package csvio
 
 import (
+	"context"
 	"reflect"
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/readtest"
+	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -19,23 +23,50 @@ func OutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome
 	return outcomeSource(pattern, opts)
 }
 
-// Untimed is Source for options without EventTime. Go compiles half as much for it, which counts
-// in tests of many types of rows.
-func Untimed[T any](pattern string, opts Options[T]) source.Source[T] {
-	refuseTimes(opts.EventTime != nil)
-	return untimedRows(pattern, opts)
-}
-
-// UntimedOutcomes is the same for OutcomeSource.
-func UntimedOutcomes[T any](pattern string, opts Options[T]) source.Source[Outcome[T]] {
-	refuseTimes(opts.EventTime != nil)
-	return untimedOutcomes(pattern, opts)
-}
-
-func refuseTimes(timed bool) {
-	if timed {
+// Untyped is OutcomeSource for options without EventTime, with each row in an any. Go compiles next to
+// nothing for its type of rows, which counts in tests of many types.
+func Untyped[T any](pattern string, opts Options[T]) source.Source[Outcome[any]] {
+	if opts.EventTime != nil {
 		panic("EventTime is set; use Source or OutcomeSource")
 	}
+	return untypedSource(planOf(pattern, &opts), reflect.TypeFor[T](), true)
+}
+
+// Rows reads what Source would, as cheaply as Untyped, and returns what came before an error.
+func Rows[T any](pattern string, opts Options[T], hint int) ([]T, error) {
+	var rows []T
+	err := appendRows(&rows, planOf(pattern, &opts), hint)
+	return rows, err
+}
+
+func appendRows(to any, p *plan, hint int) error {
+	rows := reflect.ValueOf(to).Elem()
+	all, err := readtest.Try(untypedSource(p, rows.Type().Elem(), false), hint)
+	for _, o := range all {
+		rows.Set(reflect.Append(rows, reflect.ValueOf(o.Row)))
+	}
+	return err
+}
+
+func untypedSource(p *plan, typ reflect.Type, withBad bool) source.Source[Outcome[any]] {
+	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[Outcome[any]], error) {
+		row := reflect.New(typ).Elem()
+		dec, _, err := p.decoder(ctx, in, row.Addr().Interface(), nil)
+		return func(max int, emit func(*Outcome[any], model.Timestamp)) error {
+			for range max {
+				row.SetZero()
+				err := dec.next()
+				o := Outcome[any]{Row: row.Interface()}
+				if bad, ok := err.(*RowError); ok && withBad {
+					o = Outcome[any]{Bad: reportOf(bad)}
+				} else if err != nil {
+					return advised(err)
+				}
+				emit(&o, model.NoTimestamp)
+			}
+			return nil
+		}, err
+	})
 }
 
 // LayoutMistake says what is wrong with a field of this layout, or returns "".

@@ -52,7 +52,7 @@ func TestAFileOfLessLinesThanAreSkippedHasNoRows(t *testing.T) {
 func TestABadRowBehindSkippedLinesKnowsItsLine(t *testing.T) {
 	type row struct{ A int }
 	path := write(t, filepath.Join(t.TempDir(), "f"), "one\ntwo\na\n1\nx\n")
-	_, err := readtest.Try(csvio.Untimed(path, csvio.Options[row]{SkipLines: 2}), 1)
+	_, err := csvio.Rows(path, csvio.Options[row]{SkipLines: 2}, 1)
 	if err == nil || !strings.Contains(err.Error(), "f:5:1: column \"a\": ") {
 		t.Error(err)
 	}
@@ -69,14 +69,14 @@ func TestWordsForAnEmptyCell(t *testing.T) {
 	text, null, n := "x", "NULL", 7
 	path := write(t, filepath.Join(t.TempDir(), "f"), "id,note,n,opt,at\n"+
 		"NULL,NULL,\\N,NULL,NULL\n"+"a,\"NULL\",7,1.5,\n"+"null,x,,\\N,\"\"\n"+"\"q\",NULL,NULL,NULL,NULL\n")
-	got := readtest.All(t, csvio.Untimed(path, csvio.Options[row]{Null: []string{"NULL", `\N`}}), 1)
+	got := rowsOf(t, path, csvio.Options[row]{Null: []string{"NULL", `\N`}})
 	want := []row{{ID: ""}, {ID: "a", Note: &null, N: &n, Opt: 1.5}, {ID: "null", Note: &text}, {ID: "q"}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
 	type strict struct{ N int }
 	write(t, path, "n\nNA\n")
-	_, err := readtest.Try(csvio.Untimed(path, csvio.Options[strict]{Null: []string{"NA"}}), 1)
+	_, err := csvio.Rows(path, csvio.Options[strict]{Null: []string{"NA"}}, 1)
 	if err == nil || !strings.Contains(err.Error(), `column "n": it is empty; if it may be, make the field a pointer, or optional in its tag`) {
 		t.Error(err)
 	}
@@ -84,7 +84,7 @@ func TestWordsForAnEmptyCell(t *testing.T) {
 		A string `csv:"NULL"`
 	}
 	write(t, path, "NULL\nx\n")
-	if rows := readtest.All(t, csvio.Untimed(path, csvio.Options[named]{Null: []string{"NULL"}}), 1); len(rows) != 1 || rows[0].A != "x" {
+	if rows := rowsOf(t, path, csvio.Options[named]{Null: []string{"NULL"}}); len(rows) != 1 || rows[0].A != "x" {
 		t.Errorf("a column of this name: %v", rows)
 	}
 }
@@ -136,7 +136,7 @@ func TestTrimmingNullsAndNumbers(t *testing.T) {
 		F float64
 	}
 	path := write(t, filepath.Join(t.TempDir(), "f"), "n, f\n 7 , 1.5\n NULL , 2 \n  , 3\n")
-	got := readtest.All(t, csvio.Untimed(path, csvio.Options[row]{TrimSpace: true, Null: []string{"NULL"}}), 1)
+	got := rowsOf(t, path, csvio.Options[row]{TrimSpace: true, Null: []string{"NULL"}})
 	seven := 7
 	if diff := cmp.Diff([]row{{&seven, 1.5}, {nil, 2}, {nil, 3}}, got); diff != "" {
 		t.Error(diff)

@@ -1,6 +1,7 @@
 package csvio
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/io/charset"
@@ -137,9 +138,13 @@ type WriteOptions struct {
 	MaxOpenFiles int
 }
 
-// untyped returns the options for rows of any type. So Go compiles what looks at them once, and
+// planOf hands the options on as those for rows of any type. So Go compiles what looks at them once, and
 // not for each type.
-func (o Options[T]) untyped() Options[any] {
+func planOf[T any](pattern string, o *Options[T]) *plan {
+	return newPlan(reflect.TypeFor[T](), pattern, untyped(o))
+}
+
+func untyped[T any](o *Options[T]) Options[any] {
 	u := Options[any]{
 		Columns: o.Columns, Comma: o.Comma, Comment: o.Comment, SkipLines: o.SkipLines, Null: o.Null,
 		LazyQuotes: o.LazyQuotes, TrimSpace: o.TrimSpace, SingleLineRecords: o.SingleLineRecords, Zone: o.Zone,
@@ -150,10 +155,13 @@ func (o Options[T]) untyped() Options[any] {
 		Decimal: o.Decimal, Thousands: o.Thousands, Encoding: o.Encoding, LineEnd: o.LineEnd, LastDay: o.LastDay,
 	}
 	if o.EventTime != nil {
-		u.EventTime = func(any) model.Timestamp { return model.MinTimestamp } // only whether it is set matters
+		u.EventTime = someTime
 	}
 	return u
 }
+
+// someTime stands for an EventTime where it only matters whether that is set.
+func someTime(any) model.Timestamp { return model.MinTimestamp }
 
 func filesOf(o Options[any], text filesource.Text) filesource.Options {
 	return filesource.Options{

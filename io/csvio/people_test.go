@@ -25,17 +25,32 @@ import (
 // begins with "!" is a part of the message of a bad row, with its line, or of the error that ends the run.
 func reads[T any](t *testing.T, content string, opts csvio.Options[T], want ...string) {
 	t.Helper()
-	readsBy(t, csvio.UntimedOutcomes, content, opts, want...)
+	all, err := readtest.Try(csvio.Untyped(written(t, content), opts), 1)
+	wantOutcomes(t, content, all, err, want)
 }
 
-// readsBy is reads with the source that open returns.
-func readsBy[T any](t *testing.T, open func(string, csvio.Options[T]) source.Source[csvio.Outcome[T]], content string, opts csvio.Options[T], want ...string) {
+// readsTimed is reads for options with an EventTime.
+func readsTimed[T any](t *testing.T, content string, opts csvio.Options[T], want ...string) {
+	t.Helper()
+	typed, err := readtest.Try(csvio.OutcomeSource(written(t, content), opts), 1)
+	var all []csvio.Outcome[any]
+	for _, o := range typed {
+		all = append(all, csvio.Outcome[any]{Row: o.Row, Bad: o.Bad})
+	}
+	wantOutcomes(t, content, all, err, want)
+}
+
+func written(t *testing.T, content string) string {
 	t.Helper()
 	path := write(t, filepath.Join(t.TempDir(), "f.csv"), content)
 	if err := os.Chtimes(path, time.Time{}, time.Date(2025, 1, 3, 1, 0, 0, 0, time.UTC)); err != nil {
 		t.Fatal(err)
 	}
-	all, err := readtest.Try(open(path, opts), 1)
+	return path
+}
+
+func wantOutcomes(t *testing.T, content string, all []csvio.Outcome[any], err error, want []string) {
+	t.Helper()
 	var got []string
 	for _, o := range all {
 		if o.Bad != nil {
@@ -254,8 +269,8 @@ func TestTimesWithoutAYear(t *testing.T) {
 	in := func(year int) func(row) model.Timestamp {
 		return func(r row) model.Timestamp { return model.TimestampOf(r.V.AddDate(year, 0, 0)) }
 	}
-	readsBy(t, csvio.OutcomeSource, log, csvio.Options[row]{EventTime: in(0)}, "!set LastDay to the last day that they can be from; by the time of the file, that is time.Date(2025, 1, 3,")
-	readsBy(t, csvio.OutcomeSource, log, csvio.Options[row]{EventTime: in(2024)}, "{0000-12-31 23:59:59 0000-05-01 00:00:00}", "{0000-01-03 09:00:00 0000-05-01 00:00:00}")
+	readsTimed(t, log, csvio.Options[row]{EventTime: in(0)}, "!set LastDay to the last day that they can be from; by the time of the file, that is time.Date(2025, 1, 3,")
+	readsTimed(t, log, csvio.Options[row]{EventTime: in(2024)}, "{0000-12-31 23:59:59 0000-05-01 00:00:00}", "{0000-01-03 09:00:00 0000-05-01 00:00:00}")
 	last := time.Date(2005, 12, 31, 0, 0, 0, 0, time.UTC)
 	reads(t, log, csvio.Options[row]{LastDay: last}, "{2005-12-31 23:59:59 2005-05-01 00:00:00}", "{2005-01-03 09:00:00 2005-05-01 00:00:00}")
 	reads(t, log, pairs{LastDay: last}, "!no field has dates without a year")
@@ -404,14 +419,14 @@ func FuzzCells(f *testing.F) {
 	f.Fuzz(func(t *testing.T, cell string) {
 		content := "v\n\"" + strings.ReplaceAll(cell, `"`, `""`) + "\"\n"
 		write(t, path, content)
-		readtest.Try(csvio.Untimed(path, csvio.Options[stamps]{}), 1)
-		readtest.Try(csvio.Untimed(path, csvio.Options[counts]{}), 1)
-		readtest.Try(csvio.Untimed(path, ones[time.Time]{}), 1)
-		readtest.Try(csvio.Untimed(path, ones[time.Duration]{}), 1)
-		readtest.Try(csvio.Untimed(path, ones[int]{}), 1)
-		want, _ := readtest.Try(csvio.Untimed(path, ones[float64]{Thousands: ','}), 1)
+		csvio.Rows(path, csvio.Options[stamps]{}, 1)
+		csvio.Rows(path, csvio.Options[counts]{}, 1)
+		csvio.Rows(path, ones[time.Time]{}, 1)
+		csvio.Rows(path, ones[time.Duration]{}, 1)
+		csvio.Rows(path, ones[int]{}, 1)
+		want, _ := csvio.Rows(path, ones[float64]{Thousands: ','}, 1)
 		write(t, path, strings.NewReplacer(".", ",", ",", ".").Replace(content))
-		got, _ := readtest.Try(csvio.Untimed(path, ones[float64]{Decimal: ',', Thousands: '.'}), 1)
+		got, _ := csvio.Rows(path, ones[float64]{Decimal: ',', Thousands: '.'}, 1)
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%v, and with a point %v", got, want)
 		}

@@ -43,22 +43,25 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // cost an allocation for each text in them, and none otherwise. The line number of an error
 // in a piece of a file costs a pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
-	src := untimedRows(pattern, opts)
-	if opts.EventTime == nil {
+	p, at := planOf(pattern, &opts), opts.EventTime
+	src := untimedRows(p, at)
+	if at == nil {
 		return src
 	}
-	return filesource.Timed(src, func(row T) model.Timestamp { return orNone(opts.EventTime(row)) }, opts.OutOfOrderness)
+	return filesource.Timed(src, func(row T) model.Timestamp { return orNone(at(row)) }, opts.OutOfOrderness)
 }
 
-// untimedRows is [Source] before its rows get their event times.
-func untimedRows[T any](pattern string, opts Options[T]) *filesource.Source[T] {
-	return newSource(pattern, opts, func(ctx context.Context, s *schema, d dialect, in *filesource.Input) (filesource.Decoder[T], error) {
+// untimedRows is [Source] before its rows get their event times. Here and below, go:noinline keeps Go from compiling
+// copies for each type of row.
+//
+//go:noinline
+func untimedRows[T any](p *plan, at func(T) model.Timestamp) *filesource.Source[T] {
+	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
 		row, zero := new(T), *new(T)
-		dec, err := newDecoder(ctx, s, d, in, reflect.ValueOf(row).Elem())
+		dec, year, err := p.decoder(ctx, in, row, func() model.Timestamp { return at(*row) })
 		if err != nil {
 			return nil, err
 		}
-		year := yearCheck(s, in.File, opts)
 		return func(max int, emit func(*T, model.Timestamp)) error {
 			for range max {
 				*row = zero
@@ -66,7 +69,7 @@ func untimedRows[T any](pattern string, opts Options[T]) *filesource.Source[T] {
 					return advised(err)
 				}
 				if year != nil {
-					if err := year(row); err != nil {
+					if err := year(); err != nil {
 						return err
 					}
 				}
@@ -89,6 +92,8 @@ func orNone(t model.Timestamp) model.Timestamp {
 }
 
 // advised adds to a *RowError what to do about it.
+//
+//go:noinline
 func advised(err error) error {
 	if bad, ok := err.(*RowError); ok {
 		return fmt.Errorf("%w; correct the row, or have such rows set aside with a csvio.BadRows", bad)
@@ -102,29 +107,37 @@ type outcome[T any] struct {
 	Bad *BadRow
 }
 
+//go:noinline
+func reportOf(bad *RowError) *BadRow {
+	row := bad.badRow()
+	return &row
+}
+
 // outcomeSource is like [Source], with the bad rows among the good ones.
 func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
-	src := untimedOutcomes(pattern, opts)
-	if opts.EventTime == nil {
+	p, at := planOf(pattern, &opts), opts.EventTime
+	src := untimedOutcomes(p, at)
+	if at == nil {
 		return src
 	}
 	return filesource.Timed(src, func(o outcome[T]) model.Timestamp {
 		if o.Bad != nil {
 			return model.NoTimestamp
 		}
-		return orNone(opts.EventTime(o.Row))
+		return orNone(at(o.Row))
 	}, opts.OutOfOrderness)
 }
 
 // untimedOutcomes is outcomeSource before its rows get their event times.
-func untimedOutcomes[T any](pattern string, opts Options[T]) *filesource.Source[outcome[T]] {
-	return newSource(pattern, opts, func(ctx context.Context, s *schema, d dialect, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
+//
+//go:noinline
+func untimedOutcomes[T any](p *plan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
+	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
 		o, zero := new(outcome[T]), *new(outcome[T])
-		dec, err := newDecoder(ctx, s, d, in, reflect.ValueOf(&o.Row).Elem())
+		dec, year, err := p.decoder(ctx, in, &o.Row, func() model.Timestamp { return at(o.Row) })
 		if err != nil {
 			return nil, err
 		}
-		year := yearCheck(s, in.File, opts)
 		return func(max int, emit func(*outcome[T], model.Timestamp)) error {
 			for range max {
 				*o = zero
@@ -133,10 +146,9 @@ func untimedOutcomes[T any](pattern string, opts Options[T]) *filesource.Source[
 					if !ok {
 						return err
 					}
-					row := bad.badRow()
-					*o = outcome[T]{Bad: &row}
+					*o = outcome[T]{Bad: reportOf(bad)}
 				} else if year != nil {
-					if err := year(&o.Row); err != nil {
+					if err := year(); err != nil {
 						return err
 					}
 				}
@@ -147,16 +159,26 @@ func untimedOutcomes[T any](pattern string, opts Options[T]) *filesource.Source[
 	})
 }
 
-// newSource returns a source of the elements that open's decoders make of rows T.
-func newSource[T, E any](pattern string, opts Options[T], open func(context.Context, *schema, dialect, *filesource.Input) (filesource.Decoder[E], error)) *filesource.Source[E] {
-	files, s, d := plan(reflect.TypeFor[T](), pattern, opts.untyped())
-	return filesource.New(files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
-		return open(ctx, s, d, in)
-	})
+// A plan says which files are read, and how their records become rows.
+type plan struct {
+	files   *filesource.Files
+	schema  *schema
+	dialect dialect
+	// checksYear says that event times may be dates without a year. That of a followed file is given by the file's time.
+	checksYear bool
 }
 
-// plan says which files are read, and how their records become rows.
-func plan(row reflect.Type, pattern string, opts Options[any]) (*filesource.Files, *schema, dialect) {
+// decoder returns a decoder of in that fills what row points to. At returns the event time of that row, if rows have one.
+// Year is nil, or must follow each good row; see yearCheck.
+func (p *plan) decoder(ctx context.Context, in *filesource.Input, row any, at func() model.Timestamp) (dec *decoder, year func() error, err error) {
+	dec, err = newDecoder(ctx, p.schema, p.dialect, in, reflect.ValueOf(row).Elem())
+	if p.checksYear {
+		year = yearCheck(in.File, at)
+	}
+	return dec, year, err
+}
+
+func newPlan(row reflect.Type, pattern string, opts Options[any]) *plan {
 	s, err := schemaOf(row, calendar{zone: opts.Zone, lastDay: opts.LastDay})
 	if err == nil {
 		err = errors.Join(s.readable(), s.placeable())
@@ -165,9 +187,10 @@ func plan(row reflect.Type, pattern string, opts Options[any]) (*filesource.File
 	if err == nil && d.columns != nil {
 		_, err = s.match(d.columns)
 	}
-	return &filesource.Files{
+	files := &filesource.Files{
 		Name: "csvio", Pattern: pattern, Options: filesOf(opts, d.text), Format: d.String(), Err: errors.Join(err, dialectErr),
 		DatesByFile: opts.LastDay.IsZero(),
 		Check:       func(ctx context.Context, files []filesource.File) error { return d.check(ctx, s, files) },
-	}, s, d
+	}
+	return &plan{files, s, d, err == nil && opts.EventTime != nil && opts.Follow == nil && s.yearless() && s.lastDay.IsZero()}
 }

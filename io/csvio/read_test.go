@@ -156,6 +156,16 @@ func TestABadRowEndsARun(t *testing.T) {
 	}
 }
 
+// rowsOf returns the rows of a file, none of which is bad.
+func rowsOf[T any](t *testing.T, path string, opts csvio.Options[T]) []T {
+	t.Helper()
+	rows, err := csvio.Rows(path, opts, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rows
+}
+
 func TestRawIsBounded(t *testing.T) {
 	long := strings.Repeat("é", 600)
 	path := write(t, filepath.Join(t.TempDir(), "f"), "x"+long+",1\n")
@@ -178,7 +188,7 @@ func TestHeadersOfSeveralFiles(t *testing.T) {
 		for i, content := range files {
 			write(t, fmt.Sprintf("%s/%d.csv", d, i+1), content)
 		}
-		all, err := readtest.Try(csvio.Source(d+"/*.csv", csvio.Options[row]{}), 4)
+		all, err := csvio.Rows(d+"/*.csv", csvio.Options[row]{}, 4)
 		if err != nil {
 			return all, strings.ReplaceAll(err.Error(), d+"/", "")
 		}
@@ -262,7 +272,7 @@ func TestZoneNames(t *testing.T) {
 		At time.Time `csv:",layout=2006-01-02 15:04 -0700 MST"`
 	}
 	path := write(t, filepath.Join(t.TempDir(), "f"), "at\n2024-01-02 03:04 +0100 ABC\n2024-01-02 03:04 +0200 XYZ\n"+strings.Repeat("2024-01-02 03:04 +0000 QQQ\n", 50_000))
-	rows := readtest.All(t, csvio.Source(path, csvio.Options[row]{MaxRecordBytes: 30}), 1)
+	rows := rowsOf(t, path, csvio.Options[row]{MaxRecordBytes: 30})
 	for i, want := range []string{"ABC", "XYZ", "QQQ"} {
 		if zone, _ := rows[i].At.Zone(); zone != want {
 			t.Errorf("row %d is in zone %q", i, zone)

@@ -118,7 +118,7 @@ func TestTimesAreReadAsTheInstantsThatWereWritten(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := readtest.All(t, csvio.Untimed(path, csvio.Options[stamped]{}), 1)[0]
+			got := rowsOf(t, path, csvio.Options[stamped]{})[0]
 			v, shown := reflect.ValueOf(got), content
 			for i := range v.NumField() {
 				read := reflect.Indirect(v.Field(i)).Interface().(time.Time)
@@ -174,7 +174,7 @@ func TestTimesThatALayoutHasNoPlaceFor(t *testing.T) {
 		if _, err := output(t, path, csvio.WriteOptions{}, short{year(y)}); err != nil {
 			t.Error(err)
 		}
-		if got := readtest.All(t, csvio.Untimed(path, csvio.Options[short]{}), 1); !got[0].At.Equal(year(y)) {
+		if got := rowsOf(t, path, csvio.Options[short]{}); !got[0].At.Equal(year(y)) {
 			t.Errorf("%d is read as %v", y, got[0].At)
 		}
 	}
@@ -199,8 +199,9 @@ func TestTheRareFormsOfRFC3339(t *testing.T) {
 		{"2024-01-01T24:00:00Z", "2024-01-02T00:00:00Z"},
 		{"2024-01-01T00:00:00", ""}, {"2024-01-01", ""}, {"2024-01-02x03:04:05Z", ""}, {"2024-01-02t03:04:0éz", ""},
 	} {
-		rows := readtest.All(t, csvio.UntimedOutcomes(write(t, path, "at\n"+c.cell+"\n"), csvio.Options[row]{}), 1)
-		got := rows[0].Row.At.Format(time.RFC3339Nano)
+		rows := readtest.All(t, csvio.Untyped(write(t, path, "at\n"+c.cell+"\n"), csvio.Options[row]{}), 1)
+		read, _ := rows[0].Row.(row)
+		got := read.At.Format(time.RFC3339Nano)
 		want := c.want
 		if rows[0].Bad != nil {
 			got = rows[0].Bad.Reason
@@ -220,7 +221,7 @@ func TestADayThatThereIsNotSaysWhy(t *testing.T) {
 	type row struct {
 		At time.Time `csv:",layout=2006-01-02"`
 	}
-	rows := readtest.All(t, csvio.UntimedOutcomes(write(t, filepath.Join(t.TempDir(), "f"), "at\n2024-02-30\n30.02.2024\n"), csvio.Options[row]{}), 1)
+	rows := readtest.All(t, csvio.Untyped(write(t, filepath.Join(t.TempDir(), "f"), "at\n2024-02-30\n30.02.2024\n"), csvio.Options[row]{}), 1)
 	for i, want := range []string{`"2024-02-30" is no time: day out of range`, `"30.02.2024" is not a time like "2006-01-02"`} {
 		if rows[i].Bad == nil || rows[i].Bad.Reason != want {
 			t.Errorf("%+v", rows[i])

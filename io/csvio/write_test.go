@@ -241,7 +241,7 @@ func TestASingleEmptyColumn(t *testing.T) {
 	if err != nil || content != "A\n\"\"\nx\n\"\"\n" {
 		t.Fatalf("%q, %v", content, err)
 	}
-	if diff := cmp.Diff([]row{{""}, {"x"}, {""}}, readtest.All(t, csvio.Source(path, csvio.Options[row]{}), 1)); diff != "" {
+	if diff := cmp.Diff([]row{{""}, {"x"}, {""}}, rowsOf(t, path, csvio.Options[row]{})); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -263,7 +263,7 @@ func (*onlyIn) UnmarshalText([]byte) error   { return nil }
 func (onlyOut) MarshalText() ([]byte, error) { return nil, fmt.Errorf("out of order") }
 
 func sourceMistake[T any](opts csvio.Options[T]) string {
-	return mistakeOf(csvio.Untimed("nothing", opts))
+	return mistakeOf(csvio.Untyped("nothing", opts))
 }
 
 func mistakeOf[T any](src source.Source[T]) string {

@@ -24,18 +24,14 @@ func (s *schema) yearless() bool {
 	return slices.ContainsFunc(s.fields, func(f field) bool { return f.codec.yearless })
 }
 
-// yearCheck returns a function that refuses a row of f whose event time is a date without a year. It
-// returns nil if rows have no such time, or if f is followed: its time then gives the year.
-func yearCheck[T any](s *schema, f filesource.File, opts Options[T]) func(*T) error {
-	if opts.EventTime == nil || opts.Follow != nil || !s.yearless() || !s.lastDay.IsZero() {
-		return nil
-	}
+// yearCheck returns a function that refuses the current row of f if its event time, which at returns, is a date without a year.
+func yearCheck(f filesource.File, at func() model.Timestamp) func() error {
 	checked := false // one time is enough, since the same function makes all
-	return func(row *T) error {
+	return func() error {
 		if checked {
 			return nil
 		}
-		t := orNone(opts.EventTime(*row))
+		t := orNone(at())
 		checked = t != model.NoTimestamp
 		return f.NoYear(t)
 	}

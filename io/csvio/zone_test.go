@@ -42,10 +42,12 @@ func TestTimesWithoutAZoneInBerlin(t *testing.T) {
 		{"2026-10-25 03:00:00", "2026-10-25T03:00:00+01:00"},
 	} {
 		opts := csvio.Options[local]{Zone: zone(t, "Europe/Berlin")}
-		o := readtest.All(t, csvio.OutcomeSource(write(t, path, "at\n"+c.cell+"\n"), opts), 1)[0]
-		got := o.Row.At.Format(time.RFC3339)
+		o := readtest.All(t, csvio.Untyped(write(t, path, "at\n"+c.cell+"\n"), opts), 1)[0]
+		var got string
 		if o.Bad != nil {
 			got = o.Bad.Reason
+		} else {
+			got = o.Row.(local).At.Format(time.RFC3339)
 		}
 		if got != c.want {
 			t.Errorf("%s\n got %s\nwant %s", c.cell, got, c.want)
@@ -89,13 +91,13 @@ func TestTimesWithoutAZoneAreWhatClocksShowFirst(t *testing.T) {
 		}
 		write(t, path, "at\n"+strings.Join(cells, "\n")+"\n")
 		skipped := 0
-		for i, o := range readtest.All(t, csvio.OutcomeSource(path, csvio.Options[local]{Zone: z}), 1) {
+		for i, o := range readtest.All(t, csvio.Untyped(path, csvio.Options[local]{Zone: z}), 1) {
 			want, shown := first[cells[i]]
 			if !shown {
 				skipped++
 			}
-			if shown != (o.Bad == nil) || shown && !o.Row.At.Equal(want) {
-				t.Errorf("%s: %s is read as %v %+v, want %v", c.zone, cells[i], o.Row.At, o.Bad, want)
+			if shown != (o.Bad == nil) || shown && !o.Row.(local).At.Equal(want) {
+				t.Errorf("%s: %s is read as %v %+v, want %v", c.zone, cells[i], o.Row, o.Bad, want)
 			}
 		}
 		if skipped != c.skipped || repeated != c.repeated {
@@ -112,7 +114,7 @@ func TestADayWithoutAMidnightBeginsLater(t *testing.T) {
 	path := write(t, filepath.Join(t.TempDir(), "f"), "day\n2018-11-03\n2018-11-04\n2018-11-05\n")
 	z := zone(t, "America/Sao_Paulo")
 	got := ""
-	days := readtest.All(t, csvio.Source(path, csvio.Options[row]{Zone: z}), 1)
+	days := rowsOf(t, path, csvio.Options[row]{Zone: z})
 	for _, r := range days {
 		got += r.Day.Format(time.RFC3339) + " "
 	}
@@ -154,7 +156,7 @@ func TestTimesAreWrittenForAZone(t *testing.T) {
 	if err != nil || content != want {
 		t.Errorf("got %s%v\nwant %s", content, err, want)
 	}
-	for i, r := range readtest.All(t, csvio.Source(path, csvio.Options[row]{Zone: berlin}), 1) {
+	for i, r := range rowsOf(t, path, csvio.Options[row]{Zone: berlin}) {
 		at := rows[i].Local
 		if i == 3 {
 			at = at.Add(-time.Hour) // the first of the two

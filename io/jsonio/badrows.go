@@ -51,6 +51,8 @@ func (r badRowsRequest) attach(rows model.PCollection[BadRow]) {
 }
 
 // checkBadRows returns an option that notes the mistakes in asked.
+//
+//go:noinline
 func checkBadRows(asked []badRowsRequest) model.Option {
 	return func(d *model.Definition) {
 		if len(asked) > 1 {

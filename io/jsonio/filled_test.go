@@ -7,7 +7,7 @@ import (
 )
 
 func refusal[T any](t *testing.T, content string) error {
-	return errorOf(try(t, content, jsonio.Options[T]{RefuseMissing: true}))
+	return errorOf(tryRare(t, content, jsonio.Options[T]{RefuseMissing: true}))
 }
 
 func TestRefuseMissingSeesEachFieldAmongFilledOnes(t *testing.T) {
@@ -41,5 +41,5 @@ func TestRefuseMissingSeesEachFieldAmongFilledOnes(t *testing.T) {
 		N int
 		P *point
 	}](t, `{"N":1,"P":{"X":1}}`), lacksY)
-	says(t, errorOf(try(t, `{"X":1,"Y":2,"Z":3}`, jsonio.Options[point]{RefuseMissing: true, RefuseUnknown: true})), "no such field")
+	says(t, errorOf(tryRare(t, `{"X":1,"Y":2,"Z":3}`, jsonio.Options[point]{RefuseMissing: true, RefuseUnknown: true})), "no such field")
 }

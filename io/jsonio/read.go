@@ -33,10 +33,15 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // Plain files of lines are cut into pieces that are read at the same time. Any other file is one piece. A reader
 // holds one row in memory, and resumes behind any row. Rows share no memory with each other.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
-	p := planOf(pattern, opts)
-	return newSource(p, opts.eventTime(p), func(row *T) any { return row }, func(_ *T, bad *RowError) error {
-		return fmt.Errorf("%w; correct the row, or have such rows set aside with a jsonio.BadRows", bad)
-	})
+	p := planOf(pattern, &opts)
+	return newSource(p, eventTime(p, opts.EventTime), func(row *T) any { return row }, func(_ *T, bad *RowError) error { return advised(bad) })
+}
+
+// advised adds to bad what to do about it. In this package, go:noinline keeps Go from compiling copies for each type of row.
+//
+//go:noinline
+func advised(bad *RowError) error {
+	return fmt.Errorf("%w; correct the row, or have such rows set aside with a jsonio.BadRows", bad)
 }
 
 // An outcome is a row, or the report of one that could not be read.
@@ -47,9 +52,9 @@ type outcome[T any] struct {
 
 // outcomeSource is like [Source], with the bad rows among the good ones.
 func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
-	p := planOf(pattern, opts)
+	p := planOf(pattern, &opts)
 	var at func(outcome[T]) model.Timestamp
-	if ofRow := opts.eventTime(p); ofRow != nil {
+	if ofRow := eventTime(p, opts.EventTime); ofRow != nil {
 		at = func(o outcome[T]) model.Timestamp {
 			if o.Bad != nil {
 				return model.NoTimestamp
@@ -63,12 +68,14 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 	})
 }
 
-// eventTime returns the function of event times, or nil.
-func (o Options[T]) eventTime(p *plan) func(T) model.Timestamp {
+// eventTime returns the function of event times, or nil. At is that of the options.
+//
+//go:noinline
+func eventTime[T any](p *plan, at func(T) model.Timestamp) func(T) model.Timestamp {
 	if field := p.time; field != nil {
 		return func(row T) model.Timestamp { return field.at(unsafe.Pointer(&row)) }
 	}
-	if at := o.EventTime; at != nil {
+	if at != nil {
 		return func(row T) model.Timestamp { return orNone(at(row)) }
 	}
 	return nil
@@ -110,24 +117,33 @@ func newSource[E any](p *plan, at func(E) model.Timestamp, rowOf func(*E) any, o
 	return filesource.Timed(&src.Source, at, p.slack)
 }
 
-func planOf[T any](pattern string, o Options[T]) *plan {
+// planOf hands the options on as those for rows of any type. So Go compiles what looks at them once.
+func planOf[T any](pattern string, o *Options[T]) *plan {
+	return newPlan(reflect.TypeFor[T](), pattern, o.EventTime != nil, Options[any]{
+		Layout: o.Layout, RefuseUnknown: o.RefuseUnknown, RefuseMissing: o.RefuseMissing, TimeField: o.TimeField, TimeUnit: o.TimeUnit,
+		OutOfOrderness: o.OutOfOrderness, Encoding: o.Encoding, Compression: o.Compression, AllowNoFiles: o.AllowNoFiles,
+		MaxRecordBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes, Follow: o.Follow,
+	})
+}
+
+func newPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[any]) *plan {
 	p := &plan{
 		layout: o.Layout, encoding: o.Encoding, strict: strictness{o.RefuseUnknown, o.RefuseMissing}, slack: o.OutOfOrderness,
 		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), checked: o.Encoding != charset.Bytes,
 	}
 	var shapeErr, timeErr, layoutErr error
-	p.shape, shapeErr = shapeOf(reflect.TypeFor[T](), false)
+	p.shape, shapeErr = shapeOf(row, false)
 	if p.strict == (strictness{missing: true}) {
 		p.required, _ = requiredSpans(p.shape, 0)
 	}
 	switch {
-	case o.TimeField != "" && o.EventTime != nil:
+	case o.TimeField != "" && hasEventTime:
 		timeErr = errors.New("both TimeField and EventTime are set; leave one out")
 	case o.TimeField != "":
-		p.time, timeErr = timeFieldOf(reflect.TypeFor[T](), p.shape, o.TimeField, o.TimeUnit)
+		p.time, timeErr = timeFieldOf(row, p.shape, o.TimeField, o.TimeUnit)
 	case o.TimeUnit != 0:
 		timeErr = errors.New("TimeUnit is set and TimeField is not; set TimeField, too")
-	case o.OutOfOrderness != 0 && o.EventTime == nil:
+	case o.OutOfOrderness != 0 && !hasEventTime:
 		timeErr = errors.New("OutOfOrderness is set, and rows have no event time; set TimeField or EventTime, too")
 	}
 	if o.Layout > Sequence {

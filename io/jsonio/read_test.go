@@ -133,17 +133,26 @@ func try[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, e
 	return readtest.Try(jsonio.Source(file(t, content), append(opts, jsonio.Options[T]{})[0]), 1)
 }
 
+// tryRare is try for a type of rows that few cases have. It does not compile a source for that type.
+func tryRare[T any](t testing.TB, content string, opts ...jsonio.Options[T]) ([]T, error) {
+	return jsonio.Rows(file(t, content), append(opts, jsonio.Options[T]{})[0])
+}
+
 func errorOf[T any](_ T, err error) error { return err }
 
 func TestRowsThatAreArrays(t *testing.T) {
 	for content, want := range map[string][][]int{
 		"[1,2]\n[3]\n": {{1, 2}, {3}}, "[[1,2],[3]]": {{1, 2}, {3}}, "[1,2]": {{1, 2}}, "[]\n[3]": {{}, {3}}, "[\n[]\n]": {{}},
 	} {
-		same(t, readtest.All(t, jsonio.Source(file(t, content), jsonio.Options[[]int]{}), 1), want)
+		got, err := tryRare[[]int](t, content)
+		same(t, err, nil)
+		same(t, got, want)
 	}
-	says(t, errorOf(try[[]int](t, "[]")), "set Layout")
-	says(t, errorOf(try[any](t, "[1,2]")), "set Layout")
-	same(t, readtest.All(t, jsonio.Source(file(t, "[1,2]"), jsonio.Options[any]{Layout: jsonio.Array}), 1), []any{1.0, 2.0})
+	says(t, errorOf(tryRare[[]int](t, "[]")), "set Layout")
+	says(t, errorOf(tryRare[any](t, "[1,2]")), "set Layout")
+	got, err := tryRare(t, "[1,2]", jsonio.Options[any]{Layout: jsonio.Array})
+	same(t, err, nil)
+	same(t, got, []any{1.0, 2.0})
 }
 
 func TestRowsShareNoMemory(t *testing.T) {
@@ -177,11 +186,11 @@ func TestErrorsNameTheCause(t *testing.T) {
 	type at = jsonio.Options[timed]
 	for want, err := range map[string]error{
 		`in:2: the row at byte 8: it is null`:    errorOf(try[item](t, "{\"n\":1}\nnull")),
-		`which are n, text, tags, next; it has `: errorOf(try[*item](t, `{"data":[{"n":1}]}`)),
+		`which are n, text, tags, next; it has `: errorOf(tryRare[*item](t, `{"data":[{"n":1}]}`)),
 		`none of the fields`:                     errorOf(try[item](t, `{}`)),
 		`"next.n": the number 300 of JSON`:       errorOf(try[item](t, `{"next":{"n":300}}`)),
 		`the number 1.5 of`:                      errorOf(try[item](t, `{"n":1.5}`)),
-		`the number 28446744073709551616 of`:     errorOf(try[uint64](t, `28446744073709551616`)),
+		`the number 28446744073709551616 of`:     errorOf(tryRare[uint64](t, `28446744073709551616`)),
 		`invalid character '\x00'`:               errorOf(try[item](t, "{\"n\":1}\x00\x00{\"n\":2}")),
 		`not UTF-8; set Encoding`:                errorOf(try[item](t, "{\"text\":\"\xe4\"}")),
 		`set Layout to jsonio.Sequence`:          errorOf(try[item](t, "{\"n\":1}\n{\n\"n\":2}")),
@@ -194,13 +203,13 @@ func TestErrorsNameTheCause(t *testing.T) {
 		`"next.x": jsonio_test.item has no such`: errorOf(try(t, `{"N":1,"\u006eext":{"x":2}}`, o{RefuseUnknown: true})),
 		`"next.text": it is missing`:             errorOf(try(t, `{"n":1,"text":"}","next":{"n":2}}`, o{RefuseMissing: true})),
 		`"n": it is null`:                        errorOf(try(t, `{"tags":null, "n" : null }`, o{RefuseMissing: true})),
-		`field "at": parsing time`:               errorOf(try[timed](t, `{"ms":1,"at":"noon"}`)),
-		`its fields in JSON are at, text, ms`:    errorOf(try(t, "", at{TimeField: "At"})),
-		`is a number; set TimeUnit`:              errorOf(try(t, "", at{TimeField: "ms"})),
-		`check TimeUnit`:                         errorOf(try(t, `{"ms":1709208010000}`, at{TimeField: "ms", TimeUnit: time.Second})),
-		`"ms": the event time is missing`:        errorOf(try(t, `{"text":"a"}`, at{TimeField: "ms", TimeUnit: time.Second})),
-		`"text": it is no time like`:             errorOf(try(t, `{"text":"noon"}`, at{TimeField: "text"})),
-		`has no field that JSON can have`:        errorOf(try[struct{ n int }](t, "")),
+		`field "at": parsing time`:               errorOf(tryRare[timed](t, `{"ms":1,"at":"noon"}`)),
+		`its fields in JSON are at, text, ms`:    errorOf(tryRare(t, "", at{TimeField: "At"})),
+		`is a number; set TimeUnit`:              errorOf(tryRare(t, "", at{TimeField: "ms"})),
+		`check TimeUnit`:                         errorOf(tryRare(t, `{"ms":1709208010000}`, at{TimeField: "ms", TimeUnit: time.Second})),
+		`"ms": the event time is missing`:        errorOf(tryRare(t, `{"text":"a"}`, at{TimeField: "ms", TimeUnit: time.Second})),
+		`"text": it is no time like`:             errorOf(tryRare(t, `{"text":"noon"}`, at{TimeField: "text"})),
+		`has no field that JSON can have`:        errorOf(tryRare[struct{ n int }](t, "")),
 	} {
 		says(t, err, want)
 	}

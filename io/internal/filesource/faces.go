@@ -10,7 +10,8 @@ import (
 
 // Go compiles each method of what a generic type embeds again for each type argument, unexported
 // ones too: four times if a pointer is embedded, and twice if a value is. So the generic types here
-// embed a face by value. It has only the methods that runners look for.
+// embed a face by value. It has only the methods that runners look for. In this package, go:noinline keeps
+// code from being copied into generic code.
 
 // A face is what a [Source] shows of its files.
 type face struct{ Files *Files }

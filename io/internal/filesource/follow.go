@@ -46,13 +46,18 @@ func validateFollow(f *files.Follow) error {
 // Timed returns src with the event times that at takes from the elements. They may be out of order by
 // slack within each file.
 func Timed[T any](src *Source[T], at func(T) model.Timestamp, slack time.Duration) source.Source[T] {
-	w := source.BoundedOutOfOrderness(slack)
 	if src.Bounded() {
-		return source.WithEventTime(src, at, w)
+		return source.WithEventTime(src, at, source.BoundedOutOfOrderness(slack))
 	}
-	src.Files.Err = errors.Join(src.Files.Err, w.Validate())
-	src.eventTime, src.slack = at, slack
+	src.Files.timeFollowed(slack)
+	src.eventTime = at
 	return src
+}
+
+//go:noinline
+func (s *Files) timeFollowed(slack time.Duration) {
+	s.Err = errors.Join(s.Err, source.BoundedOutOfOrderness(slack).Validate())
+	s.slack = slack
 }
 
 // A follower is what the reader of followed files is, whatever its elements are. It has at most one file open.

@@ -24,7 +24,7 @@ func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Times
 	if r.done {
 		return source.Status{Done: true}, nil
 	}
-	return r.after(r.decode(max, emit))
+	return outcome(&r.opened, r.decode(max, emit))
 }
 
 // An opened is what a reader is, whatever its elements are.
@@ -35,8 +35,8 @@ type opened struct {
 	done  bool
 }
 
-// after returns the outcome of a Read whose decoder has returned err.
-func (r *opened) after(err error) (source.Status, error) {
+// outcome returns that of a Read whose decoder has returned err. As a method, it would be compiled for each type of reader.
+func outcome(r *opened, err error) (source.Status, error) {
 	if err == nil {
 		return source.Status{}, nil
 	}
@@ -63,6 +63,7 @@ func (r *opened) Position() source.Split {
 
 func (r *opened) Watermark() model.Timestamp { return model.MinTimestamp }
 
+//go:noinline
 func (r *opened) Progress() source.Progress {
 	done, total := r.in.progress()
 	if r.done {

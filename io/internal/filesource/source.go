@@ -52,11 +52,8 @@ type Decoder[T any] func(max int, emit func(*T, model.Timestamp)) error
 // A Source is a source of the elements that decoders make of files. Its fields do not change.
 type Source[T any] struct {
 	face
-	decoder func(context.Context, *Input) (Decoder[T], error)
-
-	// Of followed files, see Timed:
-	eventTime func(T) model.Timestamp
-	slack     time.Duration
+	decoder   func(context.Context, *Input) (Decoder[T], error)
+	eventTime func(T) model.Timestamp // of followed files, see Timed
 }
 
 // New returns a source of files. It calls decoder for each split that was opened.
@@ -80,6 +77,7 @@ type Files struct {
 	// Err says what is wrong with the connector's own options, or is nil.
 	Err error
 
+	slack   time.Duration // of followed files, see Timed
 	storing sync.Once
 	stored  store
 	counts  lineCounts
@@ -287,33 +285,40 @@ func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader
 	if !s.Bounded() {
 		return openFollowing(ctx, s, split)
 	}
-	o, err := s.Files.open(ctx, split)
+	r := new(reader[T])
+	err := s.Files.open(ctx, &split, &r.opened)
 	if err != nil {
 		return nil, err
 	}
-	decode, err := s.decoder(ctx, o.in)
-	if err != nil {
-		o.in.Close()
-		return nil, fmt.Errorf("%s: %w", s.Files.Name, err)
+	if r.decode, err = s.decoder(ctx, r.in); err != nil {
+		return nil, s.Files.abandon(r.in, err)
 	}
-	return &reader[T]{o, decode}, nil
+	return r, nil
 }
 
-func (s *Files) open(ctx context.Context, split source.Split) (opened, error) {
+// open opens a split into o.
+func (s *Files) open(ctx context.Context, split *source.Split, o *opened) error {
 	if err := s.Validate(); err != nil {
-		return opened{}, err
+		return err
 	}
 	p, err := decodePosition(split.Position)
 	if err != nil {
-		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
+		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	if s.store().remote() {
 		p.from = s.store()
 	}
 	in, err := s.input(ctx, p)
 	if err != nil {
-		return opened{}, fmt.Errorf("%s: %w", s.Name, err)
+		return fmt.Errorf("%s: %w", s.Name, err)
 	}
 	in.counts = &s.counts
-	return opened{files: s, id: split.ID, in: in}, nil
+	*o = opened{files: s, id: split.ID, in: in}
+	return nil
+}
+
+// abandon closes an input for which there is no decoder, because of err.
+func (s *Files) abandon(in *Input, err error) error {
+	in.Close()
+	return fmt.Errorf("%s: %w", s.Name, err)
 }

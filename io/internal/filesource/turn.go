@@ -58,7 +58,7 @@ func openFollowing[T any](ctx context.Context, s *Source[T], split source.Split)
 		return nil, err
 	}
 	at := s.eventTime
-	f.timed, f.slack = at != nil, s.slack
+	f.timed, f.slack = at != nil, s.Files.slack
 	r := &followReader[T]{followerFace: followerFace{f}}
 	stamp := func(v *T, t model.Timestamp) {
 		f.noteElement()

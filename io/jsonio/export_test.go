@@ -1,0 +1,35 @@
+package jsonio
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/io/internal/readtest"
+	"github.com/millrace/millrace/model"
+)
+
+// Rows reads the rows that Source would, and returns those before an error. Go compiles next to nothing for
+// their type, which counts in tests of many types.
+func Rows[T any](pattern string, opts Options[T]) ([]T, error) {
+	var rows []T
+	err := appendRows(&rows, planOf(pattern, &opts))
+	return rows, err
+}
+
+func appendRows(to any, p *plan) error {
+	rows := reflect.ValueOf(to).Elem()
+	_, err := readtest.Try(filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[any], error) {
+		row := reflect.New(rows.Type().Elem())
+		d, err := p.decoder(ctx, in, row.Interface())
+		return func(int, func(*any, model.Timestamp)) error {
+			row.Elem().SetZero()
+			err := d.next()
+			if err == nil {
+				rows.Set(reflect.Append(rows, row.Elem()))
+			}
+			return err
+		}, err
+	}), 1)
+	return err
+}

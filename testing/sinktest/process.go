@@ -13,16 +13,16 @@ import (
 )
 
 // A process writes to a place until it ends or dies.
-type process[T any] struct {
-	*checker[T]
-	sink    sink.Sink[T]
+type process struct {
+	*checker
+	sink    opener
 	shards  []sink.Shard
-	writers []sink.Writer[T]
+	writers []writer
 }
 
 // process does what a runner does: it goes on from the last checkpoint, writes, and takes
 // checkpoints. It returns false if it has died.
-func (c *checker[T]) process(ctx context.Context, mayDie bool) (ended bool, err error) {
+func (c *checker) process(ctx context.Context, mayDie bool) (ended bool, err error) {
 	p, err := c.start(ctx)
 	if err != nil {
 		return false, err
@@ -80,20 +80,20 @@ func (c *checker[T]) process(ctx context.Context, mayDie bool) (ended bool, err 
 }
 
 // start commits what the last checkpoint has prepared, and opens the writers.
-func (c *checker[T]) start(ctx context.Context) (*process[T], error) {
-	p := &process[T]{checker: c, sink: c.place.Sink()}
+func (c *checker) start(ctx context.Context) (*process, error) {
+	p := &process{checker: c, sink: c.place.sink()}
 	c.tell("a process begins")
 	if err := p.commit(ctx, c.saved.prepared); err != nil {
 		return nil, err
 	}
 	c.saved.prepared = nil
-	if s, ok := p.sink.(sink.Sweeper); ok && c.owner != "" {
+	if s, ok := p.sink.untypedSink.(sink.Sweeper); ok && c.owner != "" {
 		if _, err := s.Sweep(ctx, c.owner); err != nil {
 			return nil, fmt.Errorf("Sweep: %w", err)
 		}
 	}
 	n := 1 + c.rng.IntN(3)
-	if s, ok := p.sink.(sink.Sharded); ok && s.Shards() > 0 {
+	if s, ok := p.sink.untypedSink.(sink.Sharded); ok && s.Shards() > 0 {
 		n = min(n, s.Shards())
 	}
 	for i := range n {
@@ -101,7 +101,7 @@ func (c *checker[T]) start(ctx context.Context) (*process[T], error) {
 		if c.saved.id > 0 {
 			shard.Resumed, shard.FirstPrepare = true, c.saved.id+1
 		}
-		w, err := p.sink.Open(ctx, shard)
+		w, err := p.sink.open(ctx, shard)
 		if err != nil {
 			return nil, fmt.Errorf("opening writer %d of %d: %w", i, n, err)
 		}
@@ -114,36 +114,34 @@ func (c *checker[T]) start(ctx context.Context) (*process[T], error) {
 }
 
 // write gives each element to one of the writers.
-func (p *process[T]) write(ctx context.Context, elements []T) error {
+func (p *process) write(ctx context.Context, elements []any) error {
 	if len(elements) > 0 {
 		p.tell("%d writers write %d elements", len(p.writers), len(elements))
 	}
-	var v T // one for all, since a writer may not keep its address
 	m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	for n := 0; len(elements) > 0; elements = elements[n:] {
 		w := p.writers[p.rng.IntN(len(p.writers))]
-		if all, ok := w.(sink.AllWriter[T]); ok && p.rng.IntN(2) == 0 {
+		if w.writeAll != nil && p.rng.IntN(2) == 0 {
 			n = 1 + p.rng.IntN(min(len(elements), 128))
-			if err := p.writeAll(ctx, all, elements[:n]); err != nil {
+			if err := p.writeAll(ctx, w, elements[:n]); err != nil {
 				return err
 			}
 			continue
 		}
-		v, n = elements[0], 1
-		if err := w.Write(ctx, &v, m); err != nil {
-			return fmt.Errorf("writing %+v: %w", v, err)
+		n = 1
+		if err := w.write(ctx, elements[0], m); err != nil {
+			return fmt.Errorf("writing %+v: %w", elements[0], err)
 		}
 	}
 	return nil
 }
 
 // writeAll gives elements to w in one call.
-func (p *process[T]) writeAll(ctx context.Context, w sink.AllWriter[T], elements []T) error {
+func (p *process) writeAll(ctx context.Context, w writer, elements []any) error {
 	p.tell("WriteAll takes %d of them", len(elements))
-	vs := slices.Clone(elements)
-	defer clear(vs) // a writer may not keep them
-	m := &sink.Metas{Window: model.GlobalWindow, Pane: model.NoPane, Times: make([]model.Timestamp, len(vs)), At: -1}
-	if err := w.WriteAll(ctx, vs, m); err != nil {
+	m := &sink.Metas{Window: model.GlobalWindow, Pane: model.NoPane, Times: make([]model.Timestamp, len(elements)), At: -1}
+	vs, err := w.writeAll(ctx, elements, m)
+	if err != nil {
 		return fmt.Errorf("WriteAll of %+v: %w", elements, err)
 	}
 	if !reflect.DeepEqual(vs, elements) {
@@ -152,7 +150,7 @@ func (p *process[T]) writeAll(ctx context.Context, w sink.AllWriter[T], elements
 	return nil
 }
 
-func (p *process[T]) prepare(ctx context.Context) (prepared []sink.Committable, err error) {
+func (p *process) prepare(ctx context.Context) (prepared []sink.Committable, err error) {
 	for i, w := range p.writers {
 		data, err := w.Prepare(ctx)
 		if err != nil {
@@ -165,7 +163,7 @@ func (p *process[T]) prepare(ctx context.Context) (prepared []sink.Committable, 
 	return prepared, nil
 }
 
-func (p *process[T]) commit(ctx context.Context, prepared []sink.Committable) error {
+func (p *process) commit(ctx context.Context, prepared []sink.Committable) error {
 	if len(prepared) == 0 {
 		return nil
 	}
@@ -176,7 +174,7 @@ func (p *process[T]) commit(ctx context.Context, prepared []sink.Committable) er
 	return nil
 }
 
-func (p *process[T]) abort(ctx context.Context, prepared []sink.Committable) error {
+func (p *process) abort(ctx context.Context, prepared []sink.Committable) error {
 	if len(prepared) == 0 {
 		return nil
 	}
@@ -192,7 +190,7 @@ func inShardOrder(prepared []sink.Committable) []sink.Committable {
 	return prepared
 }
 
-func (p *process[T]) close() error {
+func (p *process) close() error {
 	var errs []error
 	for _, w := range p.writers {
 		if err := w.Close(); err != nil {
@@ -203,7 +201,7 @@ func (p *process[T]) close() error {
 }
 
 // haunt lets a process that was thought dead write something. Nobody commits it.
-func (c *checker[T]) haunt(ctx context.Context) {
+func (c *checker) haunt(ctx context.Context) {
 	if !c.zombies || len(c.dead) == 0 || c.rng.IntN(2) == 0 {
 		return
 	}
@@ -215,7 +213,7 @@ func (c *checker[T]) haunt(ctx context.Context) {
 }
 
 // bury releases what dead processes have kept open in this one.
-func (c *checker[T]) bury(ctx context.Context) error {
+func (c *checker) bury(ctx context.Context) error {
 	for _, p := range c.dead {
 		_ = p.close() // it may fail, as the place belongs to others by now
 	}

@@ -76,12 +76,16 @@ func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], o
 
 // verify is Check, but returns the first broken promise.
 func verify[T any](ctx context.Context, elements []T, place func() Place[T], opts ...Option) error {
+	return checkPlaces(ctx, boxed(elements), func() untypedPlace { return untyped(place()) }, opts)
+}
+
+func checkPlaces(ctx context.Context, elements []any, place func() untypedPlace, opts []Option) error {
 	o := options{places: 40}
 	for _, opt := range opts {
 		opt(&o)
 	}
 	for seed := range uint64(o.places) {
-		c := &checker[T]{
+		c := &checker{
 			options: o, place: place(), elements: elements, rng: rand.New(rand.NewPCG(seed, 0)),
 			owner: fmt.Sprintf("%016x", rand.Uint64()), // of no other run that writes to the same medium
 		}
@@ -97,14 +101,14 @@ func verify[T any](ctx context.Context, elements []T, place func() Place[T], opt
 }
 
 // A checker checks a sink in one place.
-type checker[T any] struct {
+type checker struct {
 	options
-	place    Place[T]
-	elements []T
+	place    untypedPlace
+	elements []any
 	rng      *rand.Rand
 	owner    string
 	saved    checkpoint
-	dead     []*process[T]
+	dead     []*process
 	story    []string // for whoever must find the fault
 }
 
@@ -115,13 +119,13 @@ type checkpoint struct {
 	prepared []sink.Committable // that may not be committed yet
 }
 
-func (c *checker[T]) tell(format string, args ...any) {
+func (c *checker) tell(format string, args ...any) {
 	c.story = append(c.story, fmt.Sprintf(format, args...))
 }
 
 // check lets processes follow each other until all elements are written.
-func (c *checker[T]) check(ctx context.Context) error {
-	if v, ok := c.place.Sink().(sink.Validator); ok {
+func (c *checker) check(ctx context.Context) error {
+	if v, ok := c.place.sink().untypedSink.(sink.Validator); ok {
 		if err := v.Validate(); err != nil {
 			return fmt.Errorf("validating: %w", err)
 		}
@@ -142,7 +146,7 @@ func (c *checker[T]) check(ctx context.Context) error {
 }
 
 // withoutCheckpoints writes all elements in a run that has no state directory.
-func (c *checker[T]) withoutCheckpoints(ctx context.Context) error {
+func (c *checker) withoutCheckpoints(ctx context.Context) error {
 	c.owner = ""
 	for _, fails := range []bool{true, false} {
 		p, err := c.start(ctx)
@@ -156,7 +160,7 @@ func (c *checker[T]) withoutCheckpoints(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if i, ok := p.sink.(sink.Immediate); ok && i.Immediate() {
+		if i, ok := p.sink.untypedSink.(sink.Immediate); ok && i.Immediate() {
 			c.tell("its readers may see elements before a commit")
 			return errors.Join(p.commit(ctx, prepared), p.close(), c.sees(len(c.elements), "at the end"))
 		}
@@ -175,8 +179,8 @@ func (c *checker[T]) withoutCheckpoints(ctx context.Context) error {
 }
 
 // sees checks that readers see the first n elements, once each, and no others.
-func (c *checker[T]) sees(n int, when string) error {
-	got, err := c.place.Read()
+func (c *checker) sees(n int, when string) error {
+	got, err := c.place.read()
 	if err != nil {
 		return fmt.Errorf("reading %s: %w", when, err)
 	}
@@ -191,7 +195,7 @@ next:
 		}
 		return fmt.Errorf("%s, readers see %+v, which is no element", when, v)
 	}
-	r, ok := c.place.Sink().(sink.Repeating)
+	r, ok := c.place.sink().untypedSink.(sink.Repeating)
 	repeats := ok && r.Repeats() != ""
 	for i, seen := range times {
 		v := c.elements[i]

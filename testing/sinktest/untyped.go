@@ -1,0 +1,87 @@
+package sinktest
+
+import (
+	"context"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
+)
+
+// The checks have each element in an any. So Go compiles only this file for each type of element.
+
+// An untypedPlace is a [Place].
+type untypedPlace struct {
+	sink func() opener
+	read func() ([]any, error)
+}
+
+// An opener is a sink that a place has made.
+type opener struct {
+	untypedSink
+	open func(context.Context, sink.Shard) (writer, error)
+}
+
+// An untypedSink is a [sink.Sink] without Open.
+type untypedSink interface {
+	Commit(ctx context.Context, prepared []sink.Committable) error
+	Abort(ctx context.Context, prepared []sink.Committable) error
+}
+
+// A writer is one that a sink has opened.
+type writer struct {
+	untypedWriter
+	write func(context.Context, any, *model.Meta) error
+	// writeAll is nil unless the writer is a [sink.AllWriter]. It returns the elements as WriteAll has left them.
+	writeAll func(context.Context, []any, *sink.Metas) ([]any, error)
+}
+
+// An untypedWriter is a [sink.Writer] without Write.
+type untypedWriter interface {
+	Prepare(ctx context.Context) ([]byte, error)
+	Close() error
+}
+
+func untyped[T any](p Place[T]) untypedPlace {
+	return untypedPlace{
+		sink: func() opener {
+			s := p.Sink()
+			v := new(T) // one for all elements and writers, since a writer may not keep its address
+			return opener{s, func(ctx context.Context, shard sink.Shard) (writer, error) {
+				w, err := s.Open(ctx, shard)
+				return writerOf(w, v), err
+			}}
+		},
+		read: func() ([]any, error) {
+			seen, err := p.Read()
+			return boxed(seen), err
+		},
+	}
+}
+
+// writerOf returns a writer that hands each element to w in v.
+func writerOf[T any](w sink.Writer[T], v *T) writer {
+	u := writer{untypedWriter: w, write: func(ctx context.Context, element any, m *model.Meta) error {
+		*v, _ = element.(T) // not ok for a nil interface
+		return w.Write(ctx, v, m)
+	}}
+	if all, ok := w.(sink.AllWriter[T]); ok {
+		u.writeAll = func(ctx context.Context, elements []any, m *sink.Metas) ([]any, error) {
+			vs := make([]T, len(elements))
+			defer clear(vs) // a writer may not keep them
+			for i, element := range elements {
+				vs[i], _ = element.(T)
+			}
+			err := all.WriteAll(ctx, vs, m)
+			return boxed(vs), err
+		}
+	}
+	return u
+}
+
+func boxed[T any](values []T) []any {
+	all := make([]any, len(values))
+	for i, v := range values {
+		all[i] = v
+	}
+	return all
+}

@@ -18,15 +18,20 @@ type sale struct {
 
 func soldAt(s sale) model.Timestamp { return model.TimestampOf(s.At) }
 
-func readJSON[T any](o jsonio.Options[T]) func(*model.Pipeline) {
+func readJSON(o jsonio.Options[sale]) func(*model.Pipeline) {
 	return func(p *model.Pipeline) { jsonio.Read(p, "*.json", o) }
+}
+
+// readOddJSON is like readOdd.
+func readOddJSON[T any](o jsonio.Options[T]) func(*model.Pipeline) {
+	return func(p *model.Pipeline) { transforms.Read(p, jsonio.Source("*.json", o)) }
 }
 
 type withChannel struct{ C chan int }
 
 var objects = []mistake{
-	{"rows without fields", readJSON(jsonio.Options[noFields]{})},
-	{"a field that JSON cannot hold", readJSON(jsonio.Options[withChannel]{})},
+	{"rows without fields", readOddJSON(jsonio.Options[noFields]{})},
+	{"a field that JSON cannot hold", readOddJSON(jsonio.Options[withChannel]{})},
 	{"an unknown layout", readJSON(jsonio.Options[sale]{Layout: 9})},
 	{"disorder without times", readJSON(jsonio.Options[sale]{OutOfOrderness: time.Second})},
 	{"a unit without a field", readJSON(jsonio.Options[sale]{TimeUnit: time.Second})},
@@ -36,7 +41,7 @@ var objects = []mistake{
 	{"a number without a unit", readJSON(jsonio.Options[sale]{TimeField: "cents"})},
 	{"a time field that is no time", readJSON(jsonio.Options[sale]{TimeField: "paid"})},
 	{"a time field that there is not", readJSON(jsonio.Options[sale]{TimeField: "when"})},
-	{"a time field in a map", readJSON(jsonio.Options[map[string]int]{TimeField: "at"})},
+	{"a time field in a map", readOddJSON(jsonio.Options[map[string]int]{TimeField: "at"})},
 	{"changes in the field of the row", func(p *model.Pipeline) {
 		jsonio.Write(transforms.Create(p, sale{}), "out", jsonio.WriteOptions{ChangeColumn: "row"})
 	}},

@@ -191,7 +191,9 @@ func (f Format[T]) part(ctx context.Context, r *kafkaio.Record, name string, b [
 	return v, err
 }
 
-// of says which part of which record err is about.
+// of says which part of which record err is about. Inlined, it would be compiled for each type of value.
+//
+//go:noinline
 func of(r *kafkaio.Record, part string, err error) error {
 	return fmt.Errorf("topic %s, partition %d, offset %d: %s: %w", r.Topic, r.Partition, r.Offset, part, err)
 }

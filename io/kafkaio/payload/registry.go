@@ -30,16 +30,14 @@ import (
 //
 // Cost: the schemas that were used are in memory.
 func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject string) (Format[T], error) {
-	latest, err := client.SchemaByVersion(ctx, subject, -1)
-	if code := codeOf(err); code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code {
-		return f, fmt.Errorf("payload: the schema registry does not know the subject %q: check its name, which is usually that of the topic with -value or -key behind it, and whether the schema was registered: %w", subject, err)
-	}
-	r := &registry[T]{client: client, kind: f.kind, bind: f.bind, id: latest.ID}
-	if err == nil {
-		r.latest, err = r.layoutOf(ctx, latest.Schema)
-	}
+	r := &registry[T]{server: &server{client: client, kind: f.kind}, bind: f.bind}
+	var err error
+	r.id, err = r.server.latest(ctx, subject, func(schemas []string) (err error) {
+		r.latest, err = r.bind(schemas)
+		return err
+	})
 	if err != nil {
-		return f, fmt.Errorf("payload: subject %q: %w", subject, explain(err))
+		return f, err
 	}
 	r.known.Store(&map[int]layout[T]{r.id: r.latest})
 	f.registry = r
@@ -69,19 +67,27 @@ func (m mismatch) Unwrap() error { return m.error }
 
 // A registry knows the layouts of the schemas that were seen.
 type registry[T any] struct {
-	client *sr.Client
-	kind   sr.SchemaType
+	server *server
 	bind   func(schemas []string) (layout[T], error)
 
 	id     int // of latest
 	latest layout[T]
 
-	mu    sync.Mutex                        // held by who changes what is below
+	mu    sync.Mutex                        // held by who changes known, or asks server
 	known atomic.Pointer[map[int]layout[T]] // by ID; a map does not change after it is stored
+}
+
+// A server asks a registry for schemas. It knows no type of values, so Go compiles it once.
+type server struct {
+	client *sr.Client
+	kind   sr.SchemaType
 	// vain has the IDs that were waited for in vain since then.
 	vain  map[int]bool
 	since time.Time
 }
+
+// A binder makes the layout of the last of the schemas. Those before it are what it refers to.
+type binder func(schemas []string) error
 
 const (
 	// mostLag is how long a node of a registry may take to learn of a schema that another one has registered.
@@ -126,20 +132,16 @@ func (r *registry[T]) ask(ctx context.Context, id int) (layout[T], error) {
 	if l, ok := known[id]; ok {
 		return l, nil
 	}
-	schema, err := r.schemaByID(ctx, id)
-	if codeOf(err) == sr.ErrSchemaNotFound.Code {
-		return layout[T]{}, fmt.Errorf("the schema registry has no schema with the ID %d", id)
-	}
 	var l layout[T]
-	if err == nil {
-		l, err = r.layoutOf(ctx, schema)
-	}
+	misfit, err := r.server.byID(ctx, id, func(schemas []string) (err error) {
+		l, err = r.bind(schemas)
+		return err
+	})
 	if err != nil {
-		err = fmt.Errorf("schema %d: %w", id, explain(err))
-		if !errors.As(err, new(mismatch)) {
-			return l, transforms.NoDeadLetter(err)
-		}
-		l.decode = func([]byte) (v T, _ error) { return v, err }
+		return l, err
+	}
+	if misfit != nil {
+		l.decode = func([]byte) (v T, _ error) { return v, misfit }
 	}
 	known = maps.Clone(known)
 	known[id] = l
@@ -147,9 +149,42 @@ func (r *registry[T]) ask(ctx context.Context, id int) (layout[T], error) {
 	return l, nil
 }
 
+// latest binds the latest schema of a subject, and returns its ID.
+func (r *server) latest(ctx context.Context, subject string, bind binder) (id int, err error) {
+	latest, err := r.client.SchemaByVersion(ctx, subject, -1)
+	if code := codeOf(err); code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code {
+		return 0, fmt.Errorf("payload: the schema registry does not know the subject %q: check its name, which is usually that of the topic with -value or -key behind it, and whether the schema was registered: %w", subject, err)
+	}
+	if err == nil {
+		err = r.offer(ctx, latest.Schema, bind)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("payload: subject %q: %w", subject, explain(err))
+	}
+	return latest.ID, nil
+}
+
+// byID binds the schema with an ID. Misfit says that it does not fit the type, so that it is no use to ask again.
+func (r *server) byID(ctx context.Context, id int, bind binder) (misfit, err error) {
+	schema, err := r.schemaByID(ctx, id)
+	if codeOf(err) == sr.ErrSchemaNotFound.Code {
+		return nil, fmt.Errorf("the schema registry has no schema with the ID %d", id)
+	}
+	if err == nil {
+		err = r.offer(ctx, schema, bind)
+	}
+	if err == nil {
+		return nil, nil
+	}
+	if err = fmt.Errorf("schema %d: %w", id, explain(err)); errors.As(err, new(mismatch)) {
+		return err, nil
+	}
+	return nil, transforms.NoDeadLetter(err)
+}
+
 // schemaByID gets a schema from the registry. A producer may have registered it just now, and written with it at
 // once. So an ID that is not known is asked for again for a while.
-func (r *registry[T]) schemaByID(ctx context.Context, id int) (sr.Schema, error) {
+func (r *server) schemaByID(ctx context.Context, id int) (sr.Schema, error) {
 	for began := time.Now(); ; {
 		schema, err := r.client.SchemaByID(ctx, id)
 		if codeOf(err) != sr.ErrSchemaNotFound.Code {
@@ -173,25 +208,24 @@ func (r *registry[T]) schemaByID(ctx context.Context, id int) (sr.Schema, error)
 	}
 }
 
-// layoutOf returns the layout of values that were written with a schema.
-func (r *registry[T]) layoutOf(ctx context.Context, s sr.Schema) (layout[T], error) {
+// offer gives bind a schema that values were written with.
+func (r *server) offer(ctx context.Context, s sr.Schema, bind binder) error {
 	if s.Type != r.kind {
-		return layout[T]{}, mismatch{fmt.Errorf("it is a schema for %v, not for %v", s.Type, r.kind)}
+		return mismatch{fmt.Errorf("it is a schema for %v, not for %v", s.Type, r.kind)}
 	}
 	schemas, err := r.withReferences(ctx, s, nil)
 	if err != nil {
-		return layout[T]{}, err
+		return err
 	}
-	l, err := r.bind(schemas)
-	if err != nil {
-		return l, mismatch{err}
+	if err := bind(schemas); err != nil {
+		return mismatch{err}
 	}
-	return l, nil
+	return nil
 }
 
 // withReferences appends the text of s to schemas, after those that it refers to. Only Avro
 // needs them.
-func (r *registry[T]) withReferences(ctx context.Context, s sr.Schema, schemas []string) ([]string, error) {
+func (r *server) withReferences(ctx context.Context, s sr.Schema, schemas []string) ([]string, error) {
 	if s.Type == sr.TypeAvro {
 		for _, to := range s.References {
 			referred, err := r.client.SchemaByVersion(ctx, to.Subject, to.Version)

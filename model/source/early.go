@@ -57,6 +57,13 @@ func (r *estimating) NeedTimes() {
 // holds reports whether an element without an event time must wait.
 func (s *search) holds() bool { return s.early && s.look == nil }
 
+// findFirst looks ahead for the first event time. It returns false after an error.
+func (e *estimate) findFirst() bool {
+	e.latest = e.lookAhead(e.most)
+	e.early = e.err != nil
+	return !e.early
+}
+
 // releaseIfKnown follows an event time. A reader that can look ahead stays early if that time has not moved the watermark.
 func (e *estimate) releaseIfKnown() {
 	if e.look == nil || e.latest > model.MinTimestamp {
@@ -69,7 +76,7 @@ func (e *estimate) releaseIfKnown() {
 //go:noinline
 func (e *estimate) release() {
 	e.early, e.held = false, 0
-	e.emitHeld(e.lend())
+	e.emitHeld(e.lend(e.watermark()))
 }
 
 // A firstTime is the first event time of a whole source, if a reader has asked for it.

@@ -88,16 +88,9 @@ func (e *estimate) note(t model.Timestamp) model.Timestamp {
 	return t
 }
 
-// lend returns the time for an element that has none, unless it sets e.err. That is the watermark, or the clock's
-// time as long as MaxAhead has kept all event times from moving the watermark.
-func (e *estimate) lend() model.Timestamp {
-	if e.early {
-		if e.latest = e.lookAhead(e.most); e.err != nil {
-			return model.MinTimestamp
-		}
-		e.early = false
-	}
-	w := e.watermark()
+// lend returns the time for an element that has none. That is the watermark w, or the clock's time as long as
+// MaxAhead has kept all event times from moving the watermark.
+func (e *estimate) lend(w model.Timestamp) model.Timestamp {
 	if w == model.MinTimestamp && e.timed && e.mostAhead > 0 {
 		return e.clock
 	}

@@ -148,8 +148,10 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 			held = append(held, *v)
 			e.held++
 			return
-		} else if t = e.lend(); e.err != nil {
+		} else if e.early && !e.findFirst() {
 			return // Read returns the error
+		} else {
+			t = e.lend(e.watermark())
 		}
 		r.emit(v, t)
 	}

@@ -33,11 +33,19 @@ type level struct {
 func (s *Sink[T]) By(by folders.By[T]) *Sink[T] {
 	for _, l := range by {
 		s.keys = append(s.keys, l.Key)
-		s.Files.levels = append(s.Files.levels, level{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
+		s.Files.addLevel(level{l.Name, l.Window, l.Time, l.Zone, l.Key != nil, l.KeepCase})
 	}
-	s.Files.Err = errors.Join(s.Files.Err, checkLevels(s.Files.levels))
+	s.Files.endLevels()
 	return s
 }
+
+// These two are not inlined, or they would be compiled into By for each type of element.
+
+//go:noinline
+func (s *Files) addLevel(l level) { s.levels = append(s.levels, l) }
+
+//go:noinline
+func (s *Files) endLevels() { s.Err = errors.Join(s.Err, checkLevels(s.levels)) }
 
 var levelName = regexp.MustCompile(`^([A-Za-z]\w{0,31})?$`)
 

@@ -48,6 +48,7 @@ func appendRows(to any, p *plan, hint int) error {
 	return err
 }
 
+//go:noinline
 func untypedSource(p *plan, typ reflect.Type, withBad bool) source.Source[Outcome[any]] {
 	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[Outcome[any]], error) {
 		row := reflect.New(typ).Elem()

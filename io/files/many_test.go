@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -52,6 +53,9 @@ func TestCheckpointsDoNotListManyFiles(t *testing.T) {
 	const n = 3000
 	for name, opts := range map[string]textio.Options{"plain": {}, "timed": {EventTime: func(string) model.Timestamp { return 1 }}} {
 		t.Run(name, func(t *testing.T) {
+			if opts.EventTime == nil && thorough.Quick() {
+				t.Skip("the timed files take the same way, and more; enable with MILLRACE_THOROUGH=1")
+			}
 			w := newWorld(t)
 			fill(t, w.path("in"), n)
 			for life := 1; ; life++ {

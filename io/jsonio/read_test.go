@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/readtest"
@@ -104,6 +105,9 @@ var storages = map[string]func(string) string{
 func TestEachRowIsReadOnceInEachLayout(t *testing.T) {
 	for layout, text := range layouts() {
 		for storage, store := range storages {
+			if thorough.Quick() && storage != "plain" && layout != "pretty array" {
+				continue
+			}
 			t.Run(layout+" "+storage, func(t *testing.T) {
 				// The buffer is smaller than the file.
 				src := jsonio.Source(file(t, store(text)), jsonio.Options[item]{MinSplitBytes: 16, MaxRecordBytes: 160})

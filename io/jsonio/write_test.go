@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/jsonio"
@@ -19,6 +20,10 @@ import (
 )
 
 func TestFilesHaveEachRowOnce(t *testing.T) {
+	places := 6
+	if thorough.Quick() {
+		places = 2
+	}
 	var rows []item
 	for i := range 40 {
 		rows = append(rows, item{N: int8(i), Text: "a\n"})
@@ -37,7 +42,7 @@ func TestFilesHaveEachRowOnce(t *testing.T) {
 						return readtest.Try(jsonio.Source(path+"*", jsonio.Options[item]{AllowNoFiles: true}), 1)
 					},
 				}
-			}, sinktest.Zombies(), sinktest.Places(6))
+			}, sinktest.Zombies(), sinktest.Places(places))
 		})
 	}
 }

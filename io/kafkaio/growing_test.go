@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -186,9 +187,13 @@ func TestNewPartitionsAreReadFromTheirFirstRecord(t *testing.T) {
 // All readers share a client, which is closed with the last one. One that is just being opened
 // must not lose it.
 func TestAReaderIsOpenedWhileTheOthersEnd(t *testing.T) {
+	rounds := 100
+	if thorough.Quick() {
+		rounds = 10
+	}
 	c := inProcess(t)
 	a, b := c.topic(t, 1), c.topic(t, 1)
-	for range 100 {
+	for range rounds {
 		src := kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{a, b}, Start: kafkaio.Earliest()})
 		splits, err := src.Splits(t.Context(), 1)
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -44,7 +45,13 @@ var counting = killtest.Program{
 
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, counting)) }
 
-func TestKilledProcessesWriteEachRecordOnce(t *testing.T) { counting.Test(t, *kills) }
+func TestKilledProcessesWriteEachRecordOnce(t *testing.T) {
+	n := *kills
+	if thorough.Quick() {
+		n = 1
+	}
+	counting.Test(t, n)
+}
 
 // fillTopic makes the topics, and notes in the folder where they are.
 func fillTopic(folder string) error {

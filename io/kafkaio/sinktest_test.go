@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -38,6 +39,10 @@ func (w promptWriter) Write(ctx context.Context, r *kafkaio.Record, m *model.Met
 
 // Readers with read_committed see each record once, whenever a process dies.
 func TestTopicsHaveEachRecordOnce(t *testing.T) {
+	places := 15
+	if thorough.Quick() {
+		places = 3
+	}
 	c := inProcess(t)
 	var records []kafkaio.Record
 	for i := range 20 {
@@ -56,5 +61,5 @@ func TestTopicsHaveEachRecordOnce(t *testing.T) {
 				return direct.Collect(ctx, transforms.Map(all, func(r kafkaio.Record) kafkaio.Record { return kafkaio.Record{Value: r.Value} }))
 			},
 		}
-	}, sinktest.Places(15))
+	}, sinktest.Places(places))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/kafkaio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
@@ -18,12 +19,16 @@ import (
 )
 
 func TestTheSourceKeepsItsPromises(t *testing.T) {
+	counts := []int{4, 2}
+	if thorough.Quick() {
+		counts = []int{2, 1}
+	}
 	c := inProcess(t)
 	topic := c.topic(t, 3) // the last partition stays empty
-	c.put(t, topic, 0, numbered("a", 4)...)
-	c.put(t, topic, 1, numbered("b", 2)...)
+	c.put(t, topic, 0, numbered("a", counts[0])...)
+	c.put(t, topic, 1, numbered("b", counts[1])...)
 	want := []kafkaio.Record{}
-	for i, n := range []int{4, 2} {
+	for i, n := range counts {
 		for o := range n {
 			key := string(rune('a' + i))
 			want = append(want, kafkaio.Record{Topic: topic, Partition: int32(i), Offset: int64(o), Key: []byte(key), Value: fmt.Appendf(nil, "%s %d", key, o)})
@@ -33,8 +38,12 @@ func TestTheSourceKeepsItsPromises(t *testing.T) {
 		t.Run(fmt.Sprint("bounded: ", bounded), func(t *testing.T) {
 			t.Parallel()
 			src := kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}, ToEnd: bounded})
-			sourcetest.Check(t, src, want)
-			sourcetest.Check(t, source.WithWatermarks(src, source.Monotonic()), want)
+			if bounded || !thorough.Quick() {
+				sourcetest.Check(t, src, want)
+			}
+			if !bounded || !thorough.Quick() {
+				sourcetest.Check(t, source.WithWatermarks(src, source.Monotonic()), want)
+			}
 		})
 	}
 }

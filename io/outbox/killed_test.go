@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/outbox"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -37,7 +38,13 @@ var letters = killtest.Program{
 
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, letters)) }
 
-func TestLettersOfKilledProcessesArriveOnce(t *testing.T) { letters.Test(t, *kills) }
+func TestLettersOfKilledProcessesArriveOnce(t *testing.T) {
+	n := *kills
+	if thorough.Quick() {
+		n = 1
+	}
+	letters.Test(t, n)
+}
 
 func deliverLines(folder string) error {
 	inbox := filepath.Join(folder, "inbox")

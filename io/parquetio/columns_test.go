@@ -17,6 +17,7 @@ import (
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/parquetio"
 	"github.com/millrace/millrace/model"
@@ -232,17 +233,21 @@ func TestListsOfOlderWritersAreRead(t *testing.T) {
 }
 
 func TestNoDamagedByteEndsTheProcess(t *testing.T) {
+	every := 3
+	if thorough.Quick() {
+		every = 13
+	}
 	b := content(t, "testdata/kinds-arrow.parquet")
 	refused := 0
-	for i := 0; i < len(b); i += 3 {
+	for i := 0; i < len(b); i += every {
 		b[i] ^= 0x15
 		if _, err := parquetio.Scan(reflect.TypeFor[kinds](), parquetio.Options[any]{}, bytes.NewReader(b), int64(len(b))); err != nil {
 			refused++
 		}
 		b[i] ^= 0x15
 	}
-	if refused < len(b)/12 {
-		t.Errorf("only %d of %d damaged files were refused", refused, len(b)/3)
+	if refused < len(b)/(4*every) {
+		t.Errorf("only %d of %d damaged files were refused", refused, len(b)/every)
 	}
 }
 

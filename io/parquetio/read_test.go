@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/runlog"
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/files"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/parquetio"
@@ -77,7 +78,9 @@ func TestTheSourceKeepsItsPromises(t *testing.T) {
 	put(t, dir, "b.parquet", fileOf(t, want[14:], 9, 16))
 	put(t, dir, "none.parquet", fileOf(t, nil, 9, 16))
 	put(t, dir, "_started_1", []byte("{}"))
-	sourcetest.Check(t, parquetio.Source(dir+"/*", options{MinSplitBytes: 16}), want)
+	if !thorough.Quick() {
+		sourcetest.Check(t, parquetio.Source(dir+"/*", options{MinSplitBytes: 16}), want)
+	}
 	sourcetest.Check(t, parquetio.Source(dir+"/*", options{MinSplitBytes: 16, TimeColumn: "at", From: hour(5), Until: hour(11)}), want[5:11])
 }
 

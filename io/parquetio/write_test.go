@@ -15,6 +15,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/parquetio"
@@ -108,6 +109,10 @@ func TestFilesAndRowGroupsEndAtTheirSizes(t *testing.T) {
 var byNote = folders.By[event]{{Name: "note", Key: func(e event) string { return e.Note[:min(1, len(e.Note))] }}}
 
 func TestFilesHaveEachRowOnce(t *testing.T) {
+	places := 5
+	if thorough.Quick() {
+		places = 2
+	}
 	for name, open := range map[string]func(string) sink.Sink[event]{
 		"shards": func(path string) sink.Sink[event] {
 			return parquetio.Sink[event](path, parquetio.WriteOptions{Shards: 2})
@@ -124,7 +129,7 @@ func TestFilesHaveEachRowOnce(t *testing.T) {
 						return readtest.Try(parquetio.Source(dir+"/**/*", options{AllowNoFiles: true}), 1)
 					},
 				}
-			}, sinktest.Zombies(), sinktest.Places(5))
+			}, sinktest.Zombies(), sinktest.Places(places))
 		})
 	}
 }
@@ -169,6 +174,7 @@ func TestAValueThatNoColumnHoldsIsRefused(t *testing.T) {
 }
 
 func TestOnlyThisPackageLinksTheLibrary(t *testing.T) {
+	thorough.Only(t, "lists all packages")
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.ImportPath}} {{.Deps}}", "github.com/millrace/millrace/...").Output()
 	must(t, err)
 	for line := range strings.Lines(string(out)) {

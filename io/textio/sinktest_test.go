@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -13,6 +14,10 @@ import (
 )
 
 func TestFilesHaveEachLineOnce(t *testing.T) {
+	places := 12
+	if thorough.Quick() {
+		places = 3
+	}
 	var lines []string
 	for i := range 40 {
 		lines = append(lines, fmt.Sprint("line ", i))
@@ -33,7 +38,7 @@ func TestFilesHaveEachLineOnce(t *testing.T) {
 						return direct.Collect(t.Context(), textio.Read(&p, path+"*", textio.Options{AllowNoFiles: true}))
 					},
 				}
-			}, sinktest.Zombies(), sinktest.Places(12))
+			}, sinktest.Zombies(), sinktest.Places(places))
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/io/textio"
 	"github.com/millrace/millrace/model"
@@ -21,6 +22,10 @@ import (
 func asItIs(line string) string { return line }
 
 func TestFoldersOfKeysHaveEachLineOnce(t *testing.T) {
+	places := 8
+	if thorough.Quick() {
+		places = 2
+	}
 	keys := []string{"a", "A", "../../up", "", ".", "\x00", "\xff", "nul", strings.Repeat("é", 400)}
 	var lines []string
 	for i := range 30 {
@@ -51,7 +56,7 @@ func TestFoldersOfKeysHaveEachLineOnce(t *testing.T) {
 						return direct.Collect(t.Context(), textio.Read(&p, dir+tt.pattern, textio.Options{AllowNoFiles: true}))
 					},
 				}
-			}, sinktest.Zombies(), sinktest.Places(8))
+			}, sinktest.Zombies(), sinktest.Places(places))
 		})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/objectstore"
 	_ "github.com/millrace/millrace/objectstore/blobs"
@@ -41,6 +42,10 @@ func objects(t testing.TB, b objectstore.Bucket) map[string]string {
 }
 
 func TestABucketHasEachLineOnce(t *testing.T) {
+	places := 8
+	if thorough.Quick() {
+		places = 2
+	}
 	var all []string
 	for i := range 200 {
 		all = append(all, fmt.Sprint("../", i, " x"))
@@ -62,7 +67,7 @@ func TestABucketHasEachLineOnce(t *testing.T) {
 						return found, nil
 					},
 				}
-			}, sinktest.Zombies(), sinktest.Places(8))
+			}, sinktest.Zombies(), sinktest.Places(places))
 		}
 	}
 }

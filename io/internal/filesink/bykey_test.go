@@ -16,6 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/io/folders"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
@@ -134,10 +135,14 @@ func TestKeysByTurnsHaveAFileEachWithFewOpen(t *testing.T) {
 }
 
 func TestManyKeys(t *testing.T) {
+	keys := *manyKeys
+	if thorough.Quick() {
+		keys = mostNamed + 36
+	}
 	dir := t.TempDir()
 	s := lines(dir+"/out", Options{Shards: 1}, true)
 	w := opened(t, s)
-	byTurns(t, w, *manyKeys, 20)
+	byTurns(t, w, keys, 20)
 	prepared := prepare(t, w)
 	if n := len(prepared[0].Data); n > 400 {
 		t.Errorf("the committable has %d bytes", n)
@@ -145,8 +150,8 @@ func TestManyKeys(t *testing.T) {
 	check(t, s.Commit(t.Context(), prepared))
 	check(t, s.Commit(t.Context(), prepared))
 	files := tree(t, dir)
-	for key := range *manyKeys {
-		if got := files[fmt.Sprintf("k=%d/out", key)]; got != rowsOf(key, 20) || len(files) != *manyKeys {
+	for key := range keys {
+		if got := files[fmt.Sprintf("k=%d/out", key)]; got != rowsOf(key, 20) || len(files) != keys {
 			t.Fatalf("of %d files, that of key %d has %q", len(files), key, got)
 		}
 	}

@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/millrace/millrace/io/internal/filesink"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -67,6 +69,19 @@ func untypedSource(p *plan, typ reflect.Type, withBad bool) source.Source[Outcom
 			}
 			return nil
 		}, err
+	})
+}
+
+// UntypedSink is Sink with each row in an any, for the same reason as Untyped.
+func UntypedSink(typ reflect.Type, path string, opts WriteOptions) sink.Sink[any] {
+	files, bind := planned(typ, path, opts)
+	return filesink.New(files, func() filesink.Encoder[any] {
+		row := reflect.New(typ).Elem()
+		r := bind(row)
+		return func(dst []byte, from *any) ([]byte, error) {
+			row.Set(reflect.ValueOf(*from))
+			return r.append(dst)
+		}
 	})
 }
 

@@ -43,12 +43,19 @@ func Write[T any](c model.PCollection[T], path string, opts WriteOptions, more .
 // take the files in the order of their part numbers; one without a number is the first. In a
 // file, the rows of a key and window are in order. Of the files with the same part number, only one has them.
 func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
-	files, s, comma := planned(reflect.TypeFor[T](), path, opts)
-	return filesink.New(files, func() filesink.Encoder[T] { return newEncoder[T](s, comma, opts.Spreadsheet) })
+	files, bind := planned(reflect.TypeFor[T](), path, opts)
+	return filesink.New(files, func() filesink.Encoder[T] {
+		row := new(T) // all rows go through one variable, to whose fields the record is bound
+		r := bind(reflect.ValueOf(row).Elem())
+		return func(dst []byte, from *T) ([]byte, error) {
+			*row = *from
+			return r.append(dst)
+		}
+	})
 }
 
 // planned says which files are written, and how rows become their records.
-func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Files, s *schema, comma byte) {
+func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Files, bind func(variable reflect.Value) *record) {
 	s, err := schemaOf(row, calendar{zone: opts.Zone})
 	if err == nil {
 		err = errors.Join(s.writable(), s.placeable())
@@ -62,7 +69,7 @@ func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Fi
 		Options: filesink.Options{Suffix: opts.Suffix, Shards: opts.Shards, Compression: opts.Compression, Overwrite: opts.Overwrite, MaxFileBytes: opts.MaxFileBytes, MaxOpenFiles: opts.MaxOpenFiles},
 	}
 	if out.Err != nil {
-		return out, s, comma
+		return out, nil
 	}
 	names := s.names()
 	if opts.ChangeColumn != "" {
@@ -79,7 +86,7 @@ func planned(row reflect.Type, path string, opts WriteOptions) (out *filesink.Fi
 		out.Format += ", for spreadsheets"
 		out.Header = append([]byte(byteOrderMark), out.Header...)
 	}
-	return out, s, comma
+	return out, func(variable reflect.Value) *record { return recordOf(s, variable, comma, opts.Spreadsheet) }
 }
 
 func header(names []string, comma byte, spreadsheet bool) []byte {
@@ -96,17 +103,6 @@ func header(names []string, comma byte, spreadsheet bool) []byte {
 		}
 	}
 	return append(line, '\n')
-}
-
-// newEncoder returns an encoder of rows. All rows go through one variable, to whose fields
-// it is bound.
-func newEncoder[T any](s *schema, comma byte, spreadsheet bool) filesink.Encoder[T] {
-	row := new(T)
-	r := recordOf(s, reflect.ValueOf(row).Elem(), comma, spreadsheet)
-	return func(dst []byte, from *T) ([]byte, error) {
-		*row = *from
-		return r.append(dst)
-	}
 }
 
 // A record writes a row. It does not know its type, so Go compiles it once.

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,15 +29,20 @@ import (
 // output writes rows to one file and returns its content.
 func output[T any](t readtest.TB, path string, opts csvio.WriteOptions, rows ...T) (string, error) {
 	t.Helper()
+	return outputOf(path, opts, reflect.ValueOf(rows))
+}
+
+func outputOf(path string, opts csvio.WriteOptions, rows reflect.Value) (string, error) {
 	opts.Shards, opts.Overwrite = 1, true
-	s := csvio.Sink[T](path, opts)
+	s := csvio.UntypedSink(rows.Type().Elem(), path, opts)
 	w, err := s.Open(context.Background(), sink.Shard{Index: 0, Of: 1})
 	if err != nil {
 		return "", err
 	}
 	defer w.Close()
-	for i := range rows {
-		if err := w.Write(context.Background(), &rows[i], &model.Meta{}); err != nil {
+	for i := range rows.Len() {
+		row := rows.Index(i).Interface()
+		if err := w.Write(context.Background(), &row, &model.Meta{}); err != nil {
 			return "", err
 		}
 	}
@@ -272,7 +278,7 @@ func mistakeOf[T any](src source.Source[T]) string {
 }
 
 func sinkMistake[T any](opts csvio.WriteOptions) string {
-	_, err := csvio.Sink[T]("nothing", opts).Open(context.Background(), sink.Shard{Of: 1})
+	_, err := csvio.UntypedSink(reflect.TypeFor[T](), "nothing", opts).Open(context.Background(), sink.Shard{Of: 1})
 	return fmt.Sprint(err)
 }
 

@@ -38,6 +38,7 @@ func (p *plan) decoder(ctx context.Context, in *filesource.Input, pointer any) (
 	}
 	if layout != Lines {
 		d.values = newValues(in, layout, encoding, p.limit)
+		in.Whole = true // only lines can be found from the middle
 	}
 	return d, nil
 }

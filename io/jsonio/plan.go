@@ -10,7 +10,6 @@ import (
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/compression"
 	"github.com/millrace/millrace/io/internal/filesource"
-	"github.com/millrace/millrace/model/source"
 )
 
 // A plan says which files are read, and how they become rows.
@@ -54,42 +53,4 @@ func (p *plan) noteWhole(ctx context.Context, files []filesource.File) error {
 		}
 	}
 	return nil
-}
-
-// A mixedSource is a source of files of which only some can be cut: those of lines.
-type mixedSource[E any] struct {
-	filesource.Source[E] // by value, which halves the methods that Go compiles for each E
-
-	plan   *plan
-	decode func(context.Context, *filesource.Input) (_ filesource.Decoder[E], whole bool, _ error)
-}
-
-// telling returns a source that tells whether the file that it opens must stay whole, unless whole is nil.
-func (s *mixedSource[E]) telling(whole *bool) *filesource.Source[E] {
-	return filesource.New(s.plan.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
-		decoder, is, err := s.decode(ctx, in)
-		if whole != nil {
-			*whole = is
-		}
-		return decoder, err
-	})
-}
-
-// Splits cuts no file if one must stay whole. Those of lines are then cut while they are read.
-func (s *mixedSource[E]) Splits(ctx context.Context, hint int) ([]source.Split, error) {
-	splits, err := s.Source.Splits(ctx, hint)
-	if err == nil && hint > 1 && s.plan.whole.Load() {
-		return s.Source.Splits(ctx, 1)
-	}
-	return splits, err
-}
-
-// Open returns a reader that is a [source.Splitter] only if its file can be cut.
-func (s *mixedSource[E]) Open(ctx context.Context, split source.Split) (source.Reader[E], error) {
-	var whole bool
-	r, err := s.telling(&whole).Open(ctx, split)
-	if err == nil && whole {
-		return struct{ source.Reader[E] }{r}, nil
-	}
-	return r, err
 }

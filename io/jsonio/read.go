@@ -83,11 +83,11 @@ func eventTime[T any](p *plan, at func(T) model.Timestamp) func(T) model.Timesta
 
 // newSource returns a source of elements E. rowOf returns a pointer to the row in one. onBad makes one of a bad row, or an error.
 func newSource[E any](p *plan, at func(E) model.Timestamp, rowOf func(*E) any, onBad func(*E, *RowError) error) source.Source[E] {
-	decode := func(ctx context.Context, in *filesource.Input) (_ filesource.Decoder[E], whole bool, _ error) {
+	src := filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[E], error) {
 		e, zero := new(E), *new(E)
 		d, err := p.decoder(ctx, in, rowOf(e))
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		return func(max int, emit func(*E, model.Timestamp)) error {
 			for range max {
@@ -102,19 +102,12 @@ func newSource[E any](p *plan, at func(E) model.Timestamp, rowOf func(*E) any, o
 				emit(e, model.NoTimestamp)
 			}
 			return nil
-		}, d.values != nil, nil
-	}
-	src := &mixedSource[E]{plan: p, decode: decode}
-	src.Source = *src.telling(nil)
-	switch {
-	case at == nil && p.files.Bounded():
+		}, nil
+	})
+	if at == nil {
 		return src
-	case at == nil:
-		return &src.Source
-	case p.files.Bounded():
-		return source.WithEventTime(src, at, source.BoundedOutOfOrderness(p.slack))
 	}
-	return filesource.Timed(&src.Source, at, p.slack)
+	return filesource.Timed(src, at, p.slack)
 }
 
 // planOf hands the options on as those for rows of any type. So Go compiles what looks at them once.
@@ -150,7 +143,7 @@ func newPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[any]
 		layoutErr = fmt.Errorf("Layout is %v; use a value of the package, such as jsonio.Lines", o.Layout)
 	}
 	p.files = &filesource.Files{
-		Name: "jsonio", Pattern: pattern, Format: p.format(), Err: errors.Join(shapeErr, timeErr, layoutErr), Check: p.noteWhole,
+		Name: "jsonio", Pattern: pattern, Format: p.format(), Err: errors.Join(shapeErr, timeErr, layoutErr), Check: p.noteWhole, SomeWhole: p.whole.Load,
 		Options: filesource.Options{
 			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
 			Whole: o.Layout > Lines, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.sniff, CheckUTF8: true},

@@ -14,6 +14,8 @@ import (
 type Input struct {
 	*Cursor
 	File File
+	// Whole says that this file must not be cut. Its decoder may set it when it is made.
+	Whole bool
 	// Fresh says that the cursor stands at the first line of the file.
 	Fresh    bool
 	stream   *stream

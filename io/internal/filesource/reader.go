@@ -79,7 +79,7 @@ func (r *opened) TrySplit(fraction float64) (source.Split, bool, error) {
 	if !(fraction >= 0 && fraction < 1) {
 		return source.Split{}, false, fmt.Errorf("%s: a split cannot be cut at the fraction %v; it must be at least 0 and less than 1", r.files.Name, fraction)
 	}
-	if r.done || r.files.Options.Whole {
+	if r.done || r.files.Options.Whole || r.in.Whole {
 		return source.Split{}, false, nil
 	}
 	p, ok := r.in.cut(fraction, r.files.minSplit())

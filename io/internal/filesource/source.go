@@ -72,6 +72,9 @@ type Files struct {
 	Format string
 	// Check, if set, looks at all files before any is read.
 	Check func(context.Context, []File) error
+	// SomeWhole, if set, is asked after Check whether a file must stay whole (see Input.Whole). Then Splits cuts
+	// none, and the others are cut while they are read.
+	SomeWhole func() bool
 	// DatesByFile gives the event times of followed files a year if they have none. Check does not see such files.
 	DatesByFile bool
 	// Err says what is wrong with the connector's own options, or is nil.
@@ -188,6 +191,9 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name, err)
+	}
+	if s.SomeWhole != nil && s.SomeWhole() {
+		hint = 1
 	}
 	var total int64
 	for _, f := range files {

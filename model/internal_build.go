@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/millrace/millrace/internal/usercode"
 )
 
 // This file has the means by which verbs add nodes to the graph. Nothing in it is for users.
@@ -288,12 +290,6 @@ func lateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
 	return to, err
 }
 
-const modulePath = "github.com/millrace/millrace"
-
-// notLibrary lists the packages of this module that count as user code: a mistake in an
-// example is the example's.
-var notLibrary = []string{"/examples/", "/cmd/", "/testing/nexmark", "/internal/night"}
-
 // UserSite returns the innermost caller outside this library.
 //
 // Not for users.
@@ -302,23 +298,10 @@ func UserSite() Site {
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
 		f, more := frames.Next()
-		if !inLibrary(f.Function, f.File) || !more {
+		if !usercode.InLibrary(f.Function, f.File) || !more {
 			return Site{f.File, f.Line}
 		}
 	}
-}
-
-func inLibrary(function, file string) bool {
-	rest, ok := strings.CutPrefix(function, modulePath)
-	if !ok || strings.HasSuffix(file, "_test.go") {
-		return false
-	}
-	for _, p := range notLibrary {
-		if strings.HasPrefix(rest, p) {
-			return false
-		}
-	}
-	return rest != "" && (rest[0] == '/' || rest[0] == '.')
 }
 
 // A Request is an option that only some verbs understand, such as that for dead letters. Such a verb

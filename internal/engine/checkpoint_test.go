@@ -28,7 +28,7 @@ func TestARestoredRunEndsAsIfUndisturbed(t *testing.T) {
 }
 
 func liveThrough(t *testing.T, prepare func(l *life)) {
-	n := *cases / 2
+	n := someCases() / 2
 	if testing.Short() {
 		n /= 2
 	}

@@ -13,6 +13,7 @@ import (
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 )
 
@@ -21,10 +22,13 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the first of their seeds")
 )
 
+// someCases is how many cases are drawn.
+func someCases() int { return thorough.Size(*cases/4, *cases) }
+
 // TestEngineAgreesWithReference runs random pipelines over random scripts, in a random
 // order of steps. It compares the output with that of a reference, which searches all of the input.
 func TestEngineAgreesWithReference(t *testing.T) {
-	n := *cases
+	n := someCases()
 	if testing.Short() {
 		n /= 2
 	}

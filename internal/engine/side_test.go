@@ -79,7 +79,7 @@ type sight struct {
 // element sees with a search through all of the side input. A grouping after that must not
 // find an element late that was on time before.
 func TestSideInputsAgreeWithReference(t *testing.T) {
-	n := *cases / 4
+	n := someCases() / 4
 	if testing.Short() {
 		n /= 2
 	}

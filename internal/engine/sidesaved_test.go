@@ -17,7 +17,7 @@ import (
 // elements wait for them, and throws them away. Other pipelines go on, with as many tasks,
 // or more, or fewer. Each element must see, once, what it sees in an undisturbed run.
 func TestARestoredRunSeesItsSideInputs(t *testing.T) {
-	n := *cases / 4
+	n := someCases() / 4
 	if testing.Short() {
 		n /= 2
 	}

@@ -22,7 +22,7 @@ type Row struct {
 // engine, because they make instances of its generic operators. In Go, this is possible
 // only where the types are known.
 var Table = []Row{
-	{Packages: []string{"internal/oneline", "internal/ballast", "internal/thorough", "internal/runlog", "internal/peek"}, Only: []string{}},
+	{Packages: []string{"internal/oneline", "internal/ballast", "internal/thorough", "internal/runlog", "internal/peek", "internal/usercode"}, Only: []string{}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/typename", "internal/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/typename"}}, // knows nothing of graphs

@@ -82,7 +82,7 @@ var mutations = []mutation{
 		"	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {",
 		"	task = (task + len(o.link.task.outbox)) % o.link.tasks\n	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {"}}},
 	{"a full batch is not sent", []change{{exchange,
-		"	if b != nil {\n		l.send(task, model.MinTimestamp, false)\n	}\n", ""}}},
+		"		l.send(task, model.MinTimestamp, false)\n		return false\n", "		return false\n"}}},
 	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n				g.awaitRest(k)", "if false {\n				g.awaitRest(k)"}}},
 	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * n", "limit = l.room()"}}},
 	{"a retraction counts as an element", []change{{"internal/engine/direct.go", "n = -1", "n = 1"}}},

@@ -130,14 +130,14 @@ func TestBatchesAreNotLongerThanTheyMay(t *testing.T) {
 
 func TestBatchesSurviveStops(t *testing.T) {
 	sum := sumAfterStops(t, func(numbers model.PCollection[int64]) model.PCollection[int64] {
-		byThree := transforms.KeyBy(numbers, func(n int64) int64 { return n % 3 })
+		byThree := transforms.Map(numbers, func(n int64) order { return buy(fmt.Sprint(n%3), int(n)) })
 		batches := transforms.GroupIntoBatches(byThree, transforms.Batches{Values: 7, Bytes: 13})
-		return transforms.Map(batches, func(b model.KV[int64, []int64]) (sum int64) {
+		return transforms.Map(batches, func(b batch) (sum int64) {
 			if len(b.Value) > 7 {
 				t.Errorf("a batch of %d values", len(b.Value))
 			}
 			for _, n := range b.Value {
-				sum += n
+				sum += int64(n)
 			}
 			return sum
 		})

@@ -118,7 +118,7 @@ func TestALateValueChangesATableNow(t *testing.T) {
 		Add(20*second, model.KVOf("tea", 2)).
 		Watermark(120 * second).
 		End()
-	changes := transforms.Window(transforms.Changes(transforms.Table(s)), model.WindowingStrategy{Windows: minutes})
+	changes := transforms.Window(kinds(transforms.Table(s)), model.WindowingStrategy{Windows: minutes})
 	streamtest.Collect(t, transforms.CombineGlobally(changes, transforms.Counting)).WantPanes(t,
 		streamtest.OnTime(firstMinute, int64(1)).AtStep(2),
 		streamtest.OnTime(fromTo(60, 120), int64(1)).AtStep(4))
@@ -156,9 +156,7 @@ func TestAJoinOfTables(t *testing.T) {
 
 func TestChangesNeedPanesThatTakeBack(t *testing.T) {
 	var p model.Pipeline
-	transforms.Changes(transforms.Count(transforms.Window(transforms.Create(&p, 1), model.WindowingStrategy{
-		Windows: minutes, Lateness: time.Minute, Panes: model.Accumulating,
-	})))
+	transforms.Changes(transforms.CombinePerKey(intoPanes(pairs(&p), model.Accumulating), transforms.Sum))
 	if err := p.Err(); err == nil || !strings.Contains(err.Error(), "set Panes to model.Retracting there") {
 		t.Errorf("got %v", err)
 	}
@@ -227,8 +225,7 @@ func TestARowWhoseKeyIsNoNumberIsDeleted(t *testing.T) {
 	var p model.Pipeline
 	s := streamtest.NewStream[upsert](&p).Add(10*second, set("tea", 1)).Add(20*second, gone("tea")).End()
 	rows := transforms.KeyBy(transforms.UpsertTable(s, time.Hour), func(order) float64 { return math.NaN() })
-	kinds := transforms.Map(transforms.Changes(rows), func(c transforms.Change[model.KV[float64, order]]) string { return c.Kind.String() })
-	streamtest.Collect(t, kinds).Want(t, "insert", "delete")
+	streamtest.Collect(t, kinds(rows)).Want(t, "insert", "delete")
 }
 
 // pricesOnly leaves out the deletions.

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -15,6 +17,7 @@ import (
 
 // The last pane of each key and window has the values that a loop over all inputs finds, also the late ones.
 func TestCoGroupsOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	type group struct {
 		key    string
 		window model.Window
@@ -57,7 +60,8 @@ func TestCoGroupsOfRandomScripts(t *testing.T) {
 		got, want := map[group]string{}, map[group]string{}
 		for _, e := range grouped.Elements() {
 			if !e.Pane.Retraction {
-				got[group{e.Value.Key, e.Window}] = e.Value.Value
+				key, values, _ := strings.Cut(e.Value, " ")
+				got[group{key, e.Window}] = values
 			}
 		}
 		for g, values := range lists {
@@ -69,19 +73,19 @@ func TestCoGroupsOfRandomScripts(t *testing.T) {
 	})
 }
 
-// coGrouped has the sorted values of each key, by input.
-func coGrouped(c []orders) model.PCollection[record] {
-	text := func(key string, emit func(record), lists ...[]int) {
+// coGrouped has each key and its sorted values, by input.
+func coGrouped(c []orders) model.PCollection[string] {
+	text := func(key string, emit func(string), lists ...[]int) {
 		for _, list := range lists {
 			slices.Sort(list)
 		}
-		emit(model.KVOf(key, fmt.Sprint(lists)))
+		emit(key + " " + fmt.Sprint(lists))
 	}
 	switch len(c) {
 	case 3:
-		return transforms.CoGroup3(c[0], c[1], c[2], func(key string, a, b, c []int, emit func(record)) { text(key, emit, a, b, c) })
+		return transforms.CoGroup3(c[0], c[1], c[2], func(key string, a, b, c []int, emit func(string)) { text(key, emit, a, b, c) })
 	case 4:
-		return transforms.CoGroup4(c[0], c[1], c[2], c[3], func(key string, a, b, c, d []int, emit func(record)) { text(key, emit, a, b, c, d) })
+		return transforms.CoGroup4(c[0], c[1], c[2], c[3], func(key string, a, b, c, d []int, emit func(string)) { text(key, emit, a, b, c, d) })
 	}
-	return transforms.CoGroup5(c[0], c[1], c[2], c[3], c[4], func(key string, a, b, c, d, e []int, emit func(record)) { text(key, emit, a, b, c, d, e) })
+	return transforms.CoGroup5(c[0], c[1], c[2], c[3], c[4], func(key string, a, b, c, d, e []int, emit func(string)) { text(key, emit, a, b, c, d, e) })
 }

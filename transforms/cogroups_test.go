@@ -2,6 +2,7 @@ package transforms_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,20 +13,18 @@ import (
 
 func ExampleCoGroup3() {
 	var p model.Pipeline
-	names := transforms.Create(&p, model.KVOf(1, "ann"), model.KVOf(2, "bob"))
-	orders := transforms.Create(&p, model.KVOf(1, 30), model.KVOf(1, 12), model.KVOf(2, 5))
-	payments := transforms.Create(&p, model.KVOf(1, 40))
-	open := transforms.CoGroup3(names, orders, payments, func(_ int, names []string, orders, payments []int, emit func(string)) {
+	orders := transforms.Create(&p, model.KVOf("ann", 30), model.KVOf("ann", 12), model.KVOf("bob", 8))
+	payments := transforms.Create(&p, model.KVOf("ann", 40))
+	vouchers := transforms.Create(&p, model.KVOf("bob", 3))
+	open := transforms.CoGroup3(orders, payments, vouchers, func(name string, orders, payments, vouchers []int, emit func(string)) {
 		owed := 0
 		for _, o := range orders {
 			owed += o
 		}
-		for _, p := range payments {
-			owed -= p
+		for _, paid := range slices.Concat(payments, vouchers) {
+			owed -= paid
 		}
-		for _, name := range names {
-			emit(fmt.Sprint(name, " owes ", owed))
-		}
+		emit(fmt.Sprint(name, " owes ", owed))
 	})
 
 	printAll(open)
@@ -87,7 +86,7 @@ func TestMistakesOfCoGroup3(t *testing.T) {
 	a := transforms.Create(&p, model.KVOf("k", 1))
 	f := transforms.Create(&p, model.KVOf("k", func() {}))
 	transforms.CoGroup3(a, a, f, func(string, []int, []int, []func(), func(int)) {})
-	transforms.CoGroup3(a, a, a, (func(string, []int, []int, []int, func(int)))(nil))
+	transforms.CoGroup3(a, a, a, (func(string, []int, []int, []int, func(string)))(nil))
 	err := fmt.Sprint(p.Err())
 	for _, want := range []string{"CoGroup3: the value cannot be encoded", "CoGroup3#2: the function is nil"} {
 		if !strings.Contains(err, want) {

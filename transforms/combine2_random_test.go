@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -18,6 +19,7 @@ import (
 // Several aggregates of one pass are those that loops find. The second grouping takes back what late values change in the
 // first one. For that, its sum and count subtract, and the greatest value is found anew.
 func TestAggregatesOfOnePass(t *testing.T) {
+	thorough.Cases(t, 25)
 	type part struct {
 		key    string
 		window model.Window

@@ -77,12 +77,14 @@ func TestALateElementCorrectsLaterResults(t *testing.T) {
 		Add(99*second, buy("tea", 100)). // 61 s late
 		End()
 	over := transforms.CombineOver(s, transforms.Preceding{Time: time.Minute, Lateness: 80 * time.Second}, transforms.Sum, late.To())
-	results := streamtest.Capture(transforms.Changes(over))
+	results := streamtest.Capture(transforms.Map(transforms.Changes(over), func(c transforms.Change[model.KV[string, transforms.Pair[int, int]]]) string {
+		return fmt.Sprintf("%v %v %v", c.Kind, c.Old, c.New)
+	}))
 	var log []string
 	streamtest.Replay(t, &p, func(testing.TB) {
 		log = nil
 		for _, e := range results.Elements() {
-			log = append(log, fmt.Sprintf("%d s: %v %v %v", e.Timestamp/second, e.Value.Kind, e.Value.Old, e.Value.New))
+			log = append(log, fmt.Sprintf("%d s: %s", e.Timestamp/second, e.Value))
 		}
 	})
 	wantChanges(t, log,
@@ -101,10 +103,10 @@ func TestAnElementThatIsTooLateForCombineOver(t *testing.T) {
 		var late model.LateData[order]
 		s := orderScript(&p).Add(40*second, buy("tea", 1)).Watermark(60*second).Add(49*second, buy("tea", 2)).End()
 		over := transforms.CombineOver(s, transforms.Preceding{Time: time.Minute, Lateness: lateness}, transforms.Sum, late.To())
-		sums := streamtest.Capture(over)
+		sums := streamtest.Capture(asLines(over))
 		dropped := streamtest.CaptureDropped(late.Collection())
 		streamtest.Replay(t, &p, func(t testing.TB) {
-			sums.Want(t, model.KVOf("tea", transforms.Pair[int, int]{1, 1}))
+			sums.Want(t, "tea: {1 1}")
 			dropped.WantDropped(t, streamtest.TooLate(buy("tea", 2)))
 		})
 	}
@@ -196,7 +198,7 @@ func TestCombineOverOfRandomScripts(t *testing.T) {
 				came = append(came, e)
 			}
 		}
-		c := rapid.SampledFrom(overCases).Draw(rt, "combiner")
+		c := drawOne(rt, "combiner", overCases)
 		results := streamtest.Capture(c.over(script.End(), over))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 

@@ -15,16 +15,15 @@ import (
 // folded combines values as a run may do it: in parts, which are merged in some order. It
 // also reads results in between.
 func folded[V, A, O any](t *rapid.T, c model.Combiner[V, A, O], values []V) O {
-	values = slices.Clone(values)
 	accs := []A{c.New()}
-	for _, v := range rapid.Permutation(values).Draw(t, "order") {
+	for _, v := range drawOrder(t, "order", values) {
 		if rapid.Bool().Draw(t, "cut") {
 			accs = append(accs, c.New())
 		}
 		i := len(accs) - 1
 		accs[i] = c.Add(accs[i], v)
 	}
-	accs = rapid.Permutation(accs).Draw(t, "parts")
+	accs = drawOrder(t, "parts", accs)
 	all := accs[0]
 	for _, a := range accs[1:] {
 		if len(values) > 0 && rapid.Bool().Draw(t, "look") {
@@ -109,21 +108,21 @@ func TestTopKeepsWhatItMergesAsItIs(t *testing.T) {
 
 // Of equal values, those that came first are kept, in their order. Some are merged, as after a lift.
 func TestTopKeepsTheFirstOfEqualValues(t *testing.T) {
-	type scored struct{ score, came int }
-	byScore := func(a, b scored) int { return cmp.Compare(a.score, b.score) }
+	// The hundreds of a value are its score. The rest says when it came.
+	byScore := func(a, b int) int { return cmp.Compare(a/100, b/100) }
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(rt, "n")
 		top := transforms.Top(n, byScore)()
 		acc, part := top.New(), top.New()
-		var all []scored
+		var all []int
 		for i := range rapid.IntRange(1, 20).Draw(rt, "values") {
-			v := scored{rapid.IntRange(0, 3).Draw(rt, "score"), i}
+			v := 100*rapid.IntRange(0, 3).Draw(rt, "score") + i
 			all, part = append(all, v), top.Add(part, v)
 			if rapid.Bool().Draw(rt, "merges") {
 				acc, part = top.Merge(acc, part), top.New()
 			}
 		}
-		slices.SortStableFunc(all, func(a, b scored) int { return byScore(b, a) })
+		slices.SortStableFunc(all, func(a, b int) int { return byScore(b, a) })
 		if got, want := top.Result(top.Merge(acc, part)), all[:min(n, len(all))]; !slices.Equal(got, want) {
 			rt.Fatalf("got %v, want %v", got, want)
 		}
@@ -210,7 +209,7 @@ func TestOnlyExactCombinersUnmerge(t *testing.T) {
 		"Sum of uint8":     {unmerges(transforms.Sum[uint8]), true},
 		"Sum of float64":   {unmerges(transforms.Sum[float64]), false},
 		"Sum of own float": {unmerges(transforms.Sum[celsius]), false},
-		"Mean":             {unmerges(transforms.Mean[int32]), false},
+		"Mean":             {unmerges(transforms.Mean[int]), false},
 		"Max":              {unmerges(transforms.Max[int]), false},
 		"Top":              {unmerges(transforms.Top(1, cmp.Compare[int])), false},
 	} {

@@ -98,16 +98,17 @@ func TestElementsThatFailBecomeDeadLetters(t *testing.T) {
 	var bad transforms.DeadLetters[string]
 	good := transforms.TryMap(windowed, try, bad.AfterAttempts(3))
 	goods := streamtest.Capture(transforms.Count(good))
-	bads := streamtest.Capture(transforms.Count(bad.Collection()))
+	bads := streamtest.Capture(transforms.Map(transforms.Count(bad.Collection()), func(kv model.KV[transforms.DeadLetter[string], int64]) string {
+		return fmt.Sprintf("%d of %q, by %q after %d attempts", kv.Value, kv.Key.Element, kv.Key.Cause, kv.Key.Attempts)
+	}))
 	streamtest.Run(t, &p)
 	count := model.KVOf[string, int64]
-	letter := model.KVOf[transforms.DeadLetter[string], int64]
 	goods.WantPanes(t,
 		streamtest.OnTime(minute(0), count("FINE", 1)),
 		streamtest.OnTime(minute(1), count("FAILS TWICE", 1)))
 	bads.WantPanes(t,
-		streamtest.OnTime(minute(0), letter(transforms.DeadLetter[string]{Element: "fails", Cause: "attempt 3", Attempts: 3}, 1)),
-		streamtest.OnTime(minute(1), letter(transforms.DeadLetter[string]{Element: "panics", Cause: "panic: of panics", Attempts: 3}, 1)))
+		streamtest.OnTime(minute(0), `1 of "fails", by "attempt 3" after 3 attempts`),
+		streamtest.OnTime(minute(1), `1 of "panics", by "panic: of panics" after 3 attempts`))
 	for s, want := range map[string]int{"fine": 1, "fails": 3, "fails twice": 3, "panics": 3} {
 		if tries[s] != want {
 			t.Errorf("%q was tried %d times, want %d", s, tries[s], want)

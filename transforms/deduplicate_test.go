@@ -2,6 +2,7 @@ package transforms_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,18 +14,15 @@ import (
 )
 
 func ExampleDeduplicate() {
-	type payment struct {
-		id    string
-		cents int
-	}
+	type payment = model.KV[string, int] // an ID, and cents
 	var p model.Pipeline
-	payments := transforms.Create(&p, payment{"a", 120}, payment{"b", 80}, payment{"a", 120})
-	once := transforms.Deduplicate(payments, func(p payment) string { return p.id }, 24*time.Hour)
+	payments := transforms.Create(&p, model.KVOf("a", 120), model.KVOf("b", 80), model.KVOf("a", 120))
+	once := transforms.Deduplicate(payments, func(p payment) string { return p.Key }, 24*time.Hour)
 
 	printAll(once)
 	// Unordered output:
-	// {a 120}
-	// {b 80}
+	// a: 120
+	// b: 80
 }
 
 // firstOrders drops repeated orders of a customer for a minute.
@@ -91,15 +89,15 @@ func TestDeduplicateInWindows(t *testing.T) {
 }
 
 func ExampleDeduplicateByProcessingTime() {
-	type alert struct{ host, text string }
+	host := func(alert string) string { return strings.Fields(alert)[0] }
 	var p model.Pipeline
-	alerts := transforms.Create(&p, alert{"db1", "disk full"}, alert{"web", "down"}, alert{"db1", "disk full"})
-	once := transforms.DeduplicateByProcessingTime(alerts, func(a alert) string { return a.host }, time.Hour)
+	alerts := transforms.Create(&p, "db1 is full", "web is down", "db1 is full")
+	once := transforms.DeduplicateByProcessingTime(alerts, host, time.Hour)
 
 	printAll(once)
 	// Unordered output:
-	// {db1 disk full}
-	// {web down}
+	// db1 is full
+	// web is down
 }
 
 // Only the clock counts, whatever the timestamps and the watermark are.
@@ -125,17 +123,17 @@ func TestDeduplicateByProcessingTimeGoesByTheClock(t *testing.T) {
 }
 
 func TestDeduplicateRemembersAfterStops(t *testing.T) {
-	lastDigit := func(n int64) int64 { return n % 10 }
-	for name, first := range map[string]func(model.PCollection[int64]) model.PCollection[int64]{
-		"by event time": func(c model.PCollection[int64]) model.PCollection[int64] {
+	lastDigit := func(n string) string { return n[len(n)-1:] }
+	for name, first := range map[string]func(model.PCollection[string]) model.PCollection[string]{
+		"by event time": func(c model.PCollection[string]) model.PCollection[string] {
 			return transforms.Deduplicate(c, lastDigit, time.Hour)
 		},
-		"by processing time": func(c model.PCollection[int64]) model.PCollection[int64] {
+		"by processing time": func(c model.PCollection[string]) model.PCollection[string] {
 			return transforms.DeduplicateByProcessingTime(c, lastDigit, time.Hour)
 		},
 	} {
 		ones := func(c model.PCollection[int64]) model.PCollection[int64] {
-			return transforms.Map(first(c), func(int64) int64 { return 1 })
+			return transforms.Map(first(asLines(c)), func(string) int64 { return 1 })
 		}
 		if n := sumAfterStops(t, ones); n != 10 {
 			t.Errorf("%s: %d numbers passed, want one for each last digit", name, n)

@@ -18,9 +18,9 @@ import (
 // drawWindows draws windows that do not merge.
 func drawWindows(rt *rapid.T, panes ...model.PaneMode) model.WindowingStrategy {
 	return model.WindowingStrategy{
-		Windows:  rapid.SampledFrom([]model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}}).Draw(rt, "windows"),
+		Windows:  drawOne(rt, "windows", []model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}}),
 		Lateness: time.Duration(rapid.SampledFrom([]int{0, 10}).Draw(rt, "lateness")) * time.Second,
-		Panes:    rapid.SampledFrom(panes).Draw(rt, "panes"),
+		Panes:    drawOne(rt, "panes", panes),
 	}
 }
 

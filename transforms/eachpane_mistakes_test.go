@@ -49,17 +49,17 @@ func TestWhatHasSeveralPanes(t *testing.T) {
 // A grouping with one pane sends no retractions on.
 func TestWhatMayBeTakenBack(t *testing.T) {
 	var p model.Pipeline
-	counts := transforms.Count(transforms.Keys(intoPanes(pairs(&p), model.Retracting)))
-	perHour := transforms.Window(counts, model.WindowingStrategy{Windows: hours, Panes: model.Retracting})
+	perMinute := transforms.CombinePerKey(intoPanes(pairs(&p), model.Retracting), transforms.Sum)
+	perHour := transforms.Window(perMinute, model.WindowingStrategy{Windows: hours, Panes: model.Retracting})
 	sums := transforms.CombinePerKey(perHour, transforms.Sum)
-	nothing := func(context.Context, model.Element[model.KV[string, int64]]) error { return nil }
+	nothing := func(context.Context, model.Element[order]) error { return nil }
 	transforms.ForEachElement(sums, nothing)
 	if err := p.Err(); err != nil {
 		t.Error(err)
 	}
 	transforms.ForEachElement(perHour, nothing)
 	if p.Err() == nil {
-		t.Error("the retractions of the counts are taken for new elements")
+		t.Error("the retractions of the minutes are taken for new elements")
 	}
 	transforms.ForEachElement(perHour, nothing, model.WithRetractions())
 }

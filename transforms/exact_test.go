@@ -65,7 +65,7 @@ func leftOver[V, O any](t *rapid.T, r engine.Retracting[V, O], value *rapid.Gene
 		}
 	}
 	parts := make([][]V, 3)
-	for _, c := range rapid.Permutation(changes).Draw(t, "changes") {
+	for _, c := range drawOrder(t, "changes", changes) {
 		i := rapid.IntRange(0, len(parts)-1).Draw(t, "part")
 		if c.take {
 			r.Take(&parts[i], &c.v)

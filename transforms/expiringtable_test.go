@@ -17,14 +17,14 @@ import (
 // Ann is heard of twice, and Bob once. How many are online changes when Bob has been silent for a minute.
 func ExampleExpiringTable() {
 	var p model.Pipeline
-	heartbeats := streamtest.NewStream[model.KV[string, string]](&p).
-		Add(0, model.KVOf("ann", "phone"), model.KVOf("bob", "tablet")).
-		Add(50*second, model.KVOf("ann", "phone")).
-		Watermark(70 * second).
-		End()
+	heartbeats := streamtest.NewStream[model.KV[string, int]](&p). // with the version of the app
+									Add(0, model.KVOf("ann", 7), model.KVOf("bob", 6)).
+									Add(50*second, model.KVOf("ann", 7)).
+									Watermark(70 * second).
+									End()
 
 	online := transforms.ExpiringTable(heartbeats, time.Minute)
-	transforms.ForEachElement(transforms.Changes(online), func(_ context.Context, e model.Element[transforms.Change[model.KV[string, string]]]) error {
+	transforms.ForEachElement(transforms.Changes(online), func(_ context.Context, e model.Element[transforms.Change[model.KV[string, int]]]) error {
 		_, err := fmt.Println(e.Value.Kind, e.Value.Old.Key+e.Value.New.Key)
 		return err
 	})

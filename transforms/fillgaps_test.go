@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -138,6 +139,7 @@ func filled(values []timedValue, every, most model.Timestamp, linear bool) (out 
 
 // However values come, FillGaps emits what filled finds in them. Nothing that it emits is late.
 func TestFillGapsOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		c, came := irregular(rt, &p)

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -102,6 +103,7 @@ func valuesOf(c *streamtest.Captured[string]) (all []string) {
 // Each row expires before the next one of its key comes. Two rows are a pair if they are there at the same time, whichever
 // input is read first. In the end, all are deleted.
 func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
+	thorough.Cases(t, 25)
 	names := slices.Sorted(maps.Keys(joinsOfTwo))
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
@@ -136,6 +138,7 @@ func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
 
 // Each way has the rows that are there at the same time, in all inputs that it takes. In the end, none is left.
 func TestAllThatWasThereTogetherIsJoined(t *testing.T) {
+	thorough.Cases(t, 25)
 	pair := func(k string, a, b int) order { return buy(k, 1000*a+b) }
 	ways := []struct {
 		name   string
@@ -156,7 +159,7 @@ func TestAllThatWasThereTogetherIsJoined(t *testing.T) {
 		{"spread", func(a, b, _ orders) orders { return transforms.Join(transforms.Reshuffle(a), b, pair) }, []int{0, 1}},
 	}
 	rapid.Check(t, func(rt *rapid.T) {
-		way := rapid.SampledFrom(ways).Draw(rt, "way")
+		way := drawOne(rt, "way", ways)
 		const lasts = 10
 		var p model.Pipeline
 		s := streamtest.NewScript(&p)

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -56,7 +57,7 @@ func drawJoinScript(rt *rapid.T, p *model.Pipeline, late int) (s joinScript) {
 }
 
 func drawJoinWindows(rt *rapid.T) model.WindowFn {
-	return rapid.SampledFrom([]model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}, windowing.Sessions{Gap: 5 * time.Second}}).Draw(rt, "windows")
+	return drawOne(rt, "windows", []model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}, windowing.Sessions{Gap: 5 * time.Second}})
 }
 
 // Whatever the order of the elements and the windows are, the joins emit what nested loops over each window find.
@@ -81,13 +82,14 @@ func TestJoinsInWindowsOfRandomScripts(t *testing.T) {
 // If a window has several panes, each takes back the one before. What is left in the end is what the loops find, also
 // of late values. An early pane never says that a value has no match.
 func TestJoinsInSeveralPanesOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	again := triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		s := drawJoinScript(rt, &p, 40)
 		strategy := model.WindowingStrategy{
 			Windows: drawJoinWindows(rt), Lateness: time.Hour, Panes: model.Retracting,
-			Trigger: rapid.SampledFrom([]model.Trigger{nil, triggers.Always{}, again, triggers.AfterWatermark{Early: again, Late: again}}).Draw(rt, "trigger"),
+			Trigger: drawOne(rt, "trigger", []model.Trigger{nil, triggers.Always{}, again, triggers.AfterWatermark{Early: again, Late: again}}),
 		}
 		verb := rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "verb")
 		joined := streamtest.Capture(joinedBy(verb, transforms.Window(s.left, strategy), transforms.Window(s.right, strategy)))

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -157,6 +158,7 @@ func TestJoinAsOfAtTheEndOfTime(t *testing.T) {
 
 // TestJoinAsOfIsASearchThroughAll compares JoinAsOf with a search through all versions.
 func TestJoinAsOfIsASearchThroughAll(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawJoinSteps(rt)
 		validFor := rapid.SampledFrom([]int{3, 10, 2 * endOfSteps}).Draw(rt, "valid for")
@@ -214,21 +216,21 @@ func TestJoinAsOfIsASearchThroughAll(t *testing.T) {
 func ExampleValidFor() {
 	var p model.Pipeline
 	s := streamtest.NewScript(&p)
-	flights, winds := streamtest.Input[model.KV[string, string]](s, "flights"), streamtest.Input[model.KV[string, int]](s, "winds")
+	flights, winds := streamtest.Input[model.KV[string, int]](s, "flights"), streamtest.Input[model.KV[string, int]](s, "winds")
 	hour := 3600 * second
 	winds.Add(9*hour, model.KVOf("JFK", 20))
-	flights.Add(10*hour, model.KVOf("JFK", "DL 12"))
-	flights.Add(12*hour, model.KVOf("JFK", "AA 7"))
+	flights.Add(10*hour, model.KVOf("JFK", 12))
+	flights.Add(12*hour, model.KVOf("JFK", 7))
 	s.End()
 
-	transforms.ForEach(transforms.JoinAsOf(flights.Collection(), winds.Collection(), func(_, flight string, knots int, found bool) string {
+	transforms.ForEach(transforms.JoinAsOf(flights.Collection(), winds.Collection(), func(_ string, flight, knots int, found bool) string {
 		if !found {
-			return flight + ": unknown"
+			return fmt.Sprintf("flight %d: unknown", flight)
 		}
-		return fmt.Sprint(flight, ": ", knots, " knots")
+		return fmt.Sprintf("flight %d: %d knots", flight, knots)
 	}, transforms.ValidFor(2*time.Hour)), func(line string) { fmt.Println(line) })
 	runExample(&p)
 	// Output:
-	// DL 12: 20 knots
-	// AA 7: unknown
+	// flight 12: 20 knots
+	// flight 7: unknown
 }

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -128,6 +129,7 @@ func TestResultsOfFullJoinWithinAreOnTime(t *testing.T) {
 
 // TestJoinWithinIsANestedLoop compares the joins with a loop over all pairs of elements.
 func TestJoinWithinIsANestedLoop(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawJoinSteps(rt)
 		before := rapid.IntRange(-5, 10).Draw(rt, "before")

@@ -14,16 +14,13 @@ import (
 )
 
 func ExampleLatestPerKey() {
-	type quote struct {
-		minute int
-		share  string
-		price  int
-	}
 	var p model.Pipeline
-	quotes := transforms.WithTimestamps(
-		transforms.Create(&p, quote{2, "mill", 31}, quote{5, "mill", 33}, quote{3, "mill", 30}, quote{1, "race", 8}),
-		func(q quote) model.Timestamp { return model.Timestamp(0).Add(time.Duration(q.minute) * time.Minute) })
-	prices := transforms.Map(quotes, func(q quote) model.KV[string, int] { return model.KVOf(q.share, q.price) })
+	prices := streamtest.NewStream[model.KV[string, int]](&p).Bounded().
+		Add(2*minute, model.KVOf("mill", 31)).
+		Add(5*minute, model.KVOf("mill", 33)).
+		Add(3*minute, model.KVOf("mill", 30)).
+		Add(1*minute, model.KVOf("race", 8)).
+		End()
 
 	printAll(transforms.LatestPerKey(prices))
 	// Unordered output:
@@ -115,7 +112,7 @@ func TestLatestPerKeyOfRandomScripts(t *testing.T) {
 		last := streamtest.Capture(transforms.LatestPerKey(transforms.Window(script.End(), model.WindowingStrategy{
 			Windows:  windowing.Sliding{Size: time.Minute, Every: time.Duration(every) * time.Microsecond},
 			Lateness: 30 * time.Second,
-			Panes:    rapid.SampledFrom([]model.PaneMode{model.Accumulating, model.Retracting}).Draw(rt, "panes"),
+			Panes:    drawOne(rt, "panes", []model.PaneMode{model.Accumulating, model.Retracting}),
 		})))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 		got := map[keyAndWindow]int{}

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -203,6 +204,7 @@ func drawPattern(rt *rapid.T) *plainPattern {
 
 // However values come, MatchPattern finds what trying out everything finds. Nothing that it emits is late.
 func TestMatchPatternTriesOutEverything(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		plain := drawPattern(rt)
 		var ties func(a, b int) int

@@ -19,19 +19,21 @@ import (
 
 // Readings of a meter come in any order. What was used is the difference to the one before.
 func ExampleOrderByTime() {
-	type reading struct{ hour, meter int }
+	const hour = 60 * minute
 	var p model.Pipeline
-	readings := transforms.WithTimestamps(
-		transforms.Create(&p, reading{2, 120}, reading{1, 100}, reading{3, 125}),
-		func(r reading) model.Timestamp { return model.Timestamp(0).Add(time.Duration(r.hour) * time.Hour) })
-	inOrder := transforms.OrderByTime(transforms.KeyBy(readings, func(reading) string { return "kitchen" }), nil)
+	readings := streamtest.NewStream[model.KV[string, int]](&p).
+		Add(2*hour, model.KVOf("kitchen", 120)).
+		Add(1*hour, model.KVOf("kitchen", 100)).
+		Add(3*hour, model.KVOf("kitchen", 125)).
+		End()
+	inOrder := transforms.OrderByTime(readings, nil)
 
 	last := state.NewValue[int]("last")
-	used := transforms.DoKeyed(inOrder, []state.Cell{last}, func(_ context.Context, e *transforms.Keyed[string, reading], out transforms.Output[string]) error {
+	used := transforms.DoKeyed(inOrder, []state.Cell{last}, func(_ context.Context, e *transforms.Keyed[string, int], out transforms.Output[string]) error {
 		if before := last.Get(e); before > 0 {
-			out.Emit(fmt.Sprintf("hour %d: %d", e.Value.hour, e.Value.meter-before))
+			out.Emit(fmt.Sprintf("hour %d: %d", e.Timestamp/hour, e.Value-before))
 		}
-		last.Set(e, e.Value.meter)
+		last.Set(e, e.Value)
 		return nil
 	})
 
@@ -65,7 +67,7 @@ func TestValuesAreInOrder(t *testing.T) {
 			c = transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}, Lateness: time.Duration(rapid.IntRange(0, 1).Draw(rt, "lateness")) * time.Minute, Panes: model.Discarding})
 		}
 		list := state.NewBag[int]("list")
-		lists := transforms.DoKeyed(transforms.OrderByTime(c, rapid.SampledFrom([]func(a, b int) int{nil, cmp.Compare[int]}).Draw(rt, "ties")), []state.Cell{list}, func(_ context.Context, e *transforms.Keyed[string, int], out transforms.Output[model.KV[string, []int]]) error {
+		lists := transforms.DoKeyed(transforms.OrderByTime(c, drawOne(rt, "ties", []func(a, b int) int{nil, cmp.Compare[int]})), []state.Cell{list}, func(_ context.Context, e *transforms.Keyed[string, int], out transforms.Output[model.KV[string, []int]]) error {
 			list.Add(e, e.Value)
 			out.Emit(model.KVOf(e.Key, slices.Collect(list.All(e))))
 			return nil

@@ -6,11 +6,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 )
 
 // An overKey holds what a sorted list does. It gives back the memory of elements that it has forgotten.
 func TestOverKeyIsASortedList(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var k overKey[int, int, int]
 		var want []overElement[int]

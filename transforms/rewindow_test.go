@@ -197,17 +197,14 @@ func TestJoinOfGroupedAndUngroupedWindows(t *testing.T) {
 	}
 }
 
-// A trip lasts as long as it says.
-type trip struct {
-	Name    string
-	Minutes int
-}
+// A trip has a name, and says how many minutes it lasts.
+type trip = model.KV[string, int]
 
 // trips are windows as long as the element says, which do not merge.
 type trips struct{}
 
 func (trips) AssignElementWindows(dst []model.Window, v trip, t model.Timestamp) []model.Window {
-	return append(dst, model.Window{Start: t, End: t.Add(time.Duration(v.Minutes) * time.Minute)})
+	return append(dst, model.Window{Start: t, End: t.Add(time.Duration(v.Value) * time.Minute)})
 }
 
 func (trips) AssignWindows(dst []model.Window, t model.Timestamp) []model.Window {
@@ -220,10 +217,10 @@ func (trips) ElementType() string { return "a trip" }
 func TestWindowsThatDependOnTheElementStayWithWhatBecomesOfIt(t *testing.T) {
 	var p model.Pipeline
 	all := streamtest.NewStream[trip](&p).
-		Add(0, trip{"bus", 1}, trip{"train", 2}, trip{"tram", 1}).
+		Add(0, model.KVOf("bus", 1), model.KVOf("train", 2), model.KVOf("tram", 1)).
 		Watermark(60 * second).
 		End()
-	names := transforms.Map(windowed(all, trips{}), func(v trip) string { return v.Name })
+	names := transforms.Map(windowed(all, trips{}), func(v trip) string { return v.Key })
 	perWindow := transforms.CombineGlobally(names, transforms.Counting)
 	streamtest.Collect(t, perWindow).WantPanes(t,
 		streamtest.OnTime(between(0, 60), int64(2)).AtStep(2),

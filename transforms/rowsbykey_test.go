@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/runners"
@@ -183,6 +184,7 @@ func TestAllOwnersMoveOnByOneLocker(t *testing.T) {
 
 // In the end, each owner has a locker of its own or none.
 func TestRowsThatChangeTheirKeysAreAllWritten(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		owners := rapid.IntRange(1, 8).Draw(rt, "owners")
 		var moves []move

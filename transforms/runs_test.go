@@ -46,9 +46,10 @@ func trialSides(c trialNumbers, s model.WindowingStrategy) (left, right model.PC
 	return left, transforms.KeyBy(c, func(i int) int { return max(0, i%500-10) })
 }
 
-func trialJoin(c trialNumbers, s model.WindowingStrategy) model.PCollection[[3]int] {
+// trialJoin has a number for each pair. Its digits are those of the key and of both values.
+func trialJoin(c trialNumbers, s model.WindowingStrategy) trialNumbers {
 	left, right := trialSides(c, s)
-	return transforms.Join(left, right, func(k, a, b int) [3]int { return [3]int{k, a, b} })
+	return transforms.Join(left, right, func(k, a, b int) int { return (k*10_000+a)*10_000 + b })
 }
 
 func trialThirds(i, out *int) bool {
@@ -108,12 +109,12 @@ var runScenarios = map[string]struct {
 		writeTrial(x, transforms.Map(transforms.CombineGlobally(windows, transforms.Counting), func(n int64) int { return int(n) }))
 	}},
 	"a join by time": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
-		keyed := transforms.KeyBy(c, func(i int) int { return i % 100 })
-		writeTrial(x, transforms.JoinWithin(keyed, keyed, transforms.Within{After: 250 * time.Millisecond}, func(_, a, b int) [2]int { return [2]int{a, b} }))
+		keyed := transforms.KeyBy(c, func(i int) string { return fmt.Sprint(i % 100) })
+		writeTrial(x, transforms.JoinWithin(keyed, keyed, transforms.Within{After: 250 * time.Millisecond}, func(_ string, a, b int) int { return a*10_000 + b }))
 	}},
 	"groups of what a combine fires": {writes: true, build: func(x *runTrial, c trialNumbers) {
-		groups := transforms.GroupByKey(transforms.KeyBy(trialSums(c, 301, trialSeconds), func(kv trialPair) int { return kv.Key % 7 }))
-		writeTrial(x, transforms.Map(groups, func(kv model.KV[int, iter.Seq[trialPair]]) []trialPair { return slices.Collect(kv.Value) }))
+		groups := transforms.GroupByKey(transforms.Map(trialSums(c, 301, trialSeconds), func(kv trialPair) trialPair { return model.KVOf(kv.Key%7, kv.Value*1000+kv.Key) }))
+		writeTrial(x, transforms.Map(groups, func(kv model.KV[int, iter.Seq[int]]) []int { return slices.Collect(kv.Value) }))
 	}},
 	"a CoGroup that reuses the memory of its results": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
 		left, right := trialSides(c, trialSeconds)
@@ -389,7 +390,7 @@ func TestAJoinFiresInRunsWhatItFiresSingly(t *testing.T) {
 	writeTrial(x, trialJoin(x.numbers(), trialSeconds))
 	pairs := trialJoin(singly.numbers(), trialSeconds)
 	writeTrial(singly, pairs)
-	transforms.ForEach(pairs, func([3]int) {})
+	transforms.ForEach(pairs, func(int) {})
 	got, err := x.run(t)
 	want, errSingly := singly.run(t)
 	if err := errors.Join(err, errSingly); err != nil || x.runsWritten == 0 || singly.runsWritten > 0 {

@@ -39,9 +39,9 @@ func ExampleSamplePerKey() {
 func TestSamplesAreEven(t *testing.T) {
 	const keys, values, n = 4000, 10, 3
 	var p model.Pipeline
-	var all []model.KV[int, int]
+	var all []order
 	for i := range keys * values {
-		all = append(all, model.KVOf(i%keys, i/keys))
+		all = append(all, buy(fmt.Sprint(i%keys), i/keys))
 	}
 	samples := streamtest.Capture(transforms.SamplePerKey(transforms.Create(&p, all...), n))
 	streamtest.Run(t, &p, streamtest.Parallelism(1))
@@ -87,15 +87,16 @@ func TestEqualElementsAreDrawnApart(t *testing.T) {
 	}
 	for _, tasks := range []int{1, 2, 5} {
 		var p model.Pipeline
-		sample := streamtest.Capture(transforms.Sample(transforms.Create(&p, answers...), n))
-		streamtest.Run(t, &p, streamtest.Parallelism(tasks))
-		yes := 0
-		for _, a := range sample.Elements()[0].Value {
-			if a == "yes" {
-				yes++
+		yeses := streamtest.Capture(transforms.Map(transforms.Sample(transforms.Create(&p, answers...), n), func(sample []string) (yes int) {
+			for _, a := range sample {
+				if a == "yes" {
+					yes++
+				}
 			}
-		}
-		if yes < 180 || yes > 320 { // five deviations are 67
+			return yes
+		}))
+		streamtest.Run(t, &p, streamtest.Parallelism(tasks))
+		if yes := yeses.Elements()[0].Value; yes < 180 || yes > 320 { // five deviations are 67
 			t.Errorf("with %d tasks, %d of %d are yes, want about %d", tasks, yes, n, n/4)
 		}
 	}
@@ -124,11 +125,11 @@ func TestSamplesOfRandomScripts(t *testing.T) {
 			came[key] = append(came[key], event{at, i})
 		}
 		n := rapid.IntRange(1, 5).Draw(rt, "n")
-		windows := rapid.SampledFrom([]model.WindowFn{
+		windows := drawOne(rt, "windows", []model.WindowFn{
 			windowing.Fixed{Size: time.Minute},
 			windowing.Sliding{Size: time.Minute, Every: 20 * time.Second},
 			windowing.Sessions{Gap: 30 * time.Second},
-		}).Draw(rt, "windows")
+		})
 		samples := streamtest.Capture(transforms.SamplePerKey(transforms.Window(script.End(), model.WindowingStrategy{Windows: windows}), n))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 		for _, e := range samples.Elements() {
@@ -165,14 +166,14 @@ func TestSampleOfATable(t *testing.T) {
 // does.
 func TestSampleOfATableIsSteady(t *testing.T) {
 	var p model.Pipeline
-	rows := streamtest.NewStream[model.KV[int, int]](&p)
+	rows := streamtest.NewStream[order](&p)
 	for i := range 1000 {
-		rows.Add(model.Timestamp(i)*second, model.KVOf(i, 0))
+		rows.Add(model.Timestamp(i)*second, buy(fmt.Sprint(i), 0))
 	}
-	rows.Add(1000*second, model.KVOf(500, 1))
+	rows.Add(1000*second, buy("500", 1))
 	samples := streamtest.Capture(transforms.Sample(transforms.Table(rows.End()), 100))
 	streamtest.Run(t, &p)
-	var panes [][]model.KV[int, int]
+	var panes [][]order
 	for _, e := range samples.Elements() {
 		if !e.Pane.Retraction {
 			panes = append(panes, e.Value)

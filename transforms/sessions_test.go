@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -126,6 +127,7 @@ func TestSessionsNeedEventTime(t *testing.T) {
 
 // The sessions are those of a dumb list, also of late values. None of them is late for the second that its timestamp is in.
 func TestSessionsOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		script := orderScript(&p)

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -16,10 +17,11 @@ import (
 
 // Each element sees the side input of its window, whichever comes first.
 func TestSideInputsOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		s := drawJoinScript(rt, &p, 0)
-		windows := rapid.SampledFrom([]model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}}).Draw(rt, "windows")
+		windows := drawOne(rt, "windows", []model.WindowFn{windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 20 * time.Second, Every: 10 * time.Second}})
 		main, side := transforms.Window(s.left, model.WindowingStrategy{Windows: windows}), transforms.Window(s.right, model.WindowingStrategy{Windows: windows})
 		views := map[string]*streamtest.Captured[string]{
 			"total": streamtest.Capture(beside(main, transforms.AsSingletonOr(transforms.CombineGlobally(transforms.Values(side), transforms.Sum), -1))),

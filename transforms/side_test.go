@@ -195,7 +195,7 @@ func TestElementKeepsItsPlaceInTime(t *testing.T) {
 		Windows: windowing.Fixed{Size: time.Minute}, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 1}}, Panes: model.Accumulating,
 	}))
 	side := transforms.AsSingleton(transforms.Create(&p, "side"))
-	out := transforms.DoWith(perMinute, side, func(_ context.Context, e model.Element[model.KV[string, int64]], s string, out transforms.Output[string]) error {
+	out := transforms.DoWith(asLines(perMinute), side, func(_ context.Context, e model.Element[string], s string, out transforms.Output[string]) error {
 		out.Emit(fmt.Sprintf("%v %s", e.Value, s))
 		out.EmitAt(e.Timestamp+1, e.Timestamp.Time().Format("04:05"))
 		return nil
@@ -234,10 +234,10 @@ func TestSideInputsTogetherGoEachByItsOwnWindows(t *testing.T) {
 func TestCollectionBesideItself(t *testing.T) {
 	var p model.Pipeline
 	numbers := transforms.Create(&p, 1, 2, 6)
-	mean := transforms.AsSingleton(transforms.CombineGlobally(numbers, transforms.Mean))
+	total := transforms.AsSingleton(transforms.CombineGlobally(numbers, transforms.Sum))
 	all := transforms.AsIterable(numbers)
-	out := transforms.MapWith(numbers, transforms.Both(mean, all), func(n int, s transforms.Pair[float64, []int]) string {
-		return fmt.Sprint(float64(n)-s.A, len(s.B))
+	out := transforms.MapWith(numbers, transforms.Both(total, all), func(n int, s transforms.Pair[int, []int]) string {
+		return fmt.Sprint(n-s.A/len(s.B), len(s.B))
 	})
 	streamtest.Collect(t, out).Want(t, "-2 3", "-1 3", "3 3")
 }

@@ -164,7 +164,8 @@ func TestLateElementsOfTheSideInputJoinTheView(t *testing.T) {
 		Add(30*sec, "too late"). // step 10
 		End()
 	raw := streamtest.Capture(beside(transforms.Window(words, every(60)), transforms.AsIterable(transforms.Window(notes, late))))
-	total := transforms.CombineGlobally(transforms.Window(notes, late), transforms.Counting)
+	ones := transforms.Map(notes, func(string) int { return 1 })
+	total := transforms.CombineGlobally(transforms.Window(ones, late), transforms.Sum)
 	grouped := streamtest.Capture(beside(transforms.Window(words, every(60)), transforms.AsSingleton(total)))
 	streamtest.Run(t, &p)
 	raw.WantPanes(t,

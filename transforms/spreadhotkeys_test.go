@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -16,17 +17,17 @@ import (
 
 func ExampleSpreadHotKeys() {
 	var p model.Pipeline
-	visits := transforms.Create(&p, model.KVOf("/", "ann"), model.KVOf("/", "bob"), model.KVOf("/jobs", "ann"))
-	titles := transforms.Create(&p, model.KVOf("/", "Home"), model.KVOf("/jobs", "Jobs"))
+	sales := transforms.Create(&p, model.KVOf("tea", 1), model.KVOf("tea", 2), model.KVOf("salt", 5))
+	prices := transforms.Create(&p, model.KVOf("tea", 30), model.KVOf("salt", 4))
 
-	spreadVisits, spreadTitles := transforms.SpreadHotKeys(visits, titles)
-	printAll(transforms.Join(spreadVisits, spreadTitles, func(page transforms.KeyPart[string], who, title string) string {
-		return who + " saw " + title + " at " + page.Key
+	spreadSales, spreadPrices := transforms.SpreadHotKeys(sales, prices)
+	printAll(transforms.Join(spreadSales, spreadPrices, func(what transforms.KeyPart[string], pieces, price int) string {
+		return fmt.Sprintf("%d of %s for %d", pieces, what.Key, pieces*price)
 	}))
 	// Unordered output:
-	// ann saw Home at /
-	// bob saw Home at /
-	// ann saw Jobs at /jobs
+	// 1 of tea for 30
+	// 2 of tea for 60
+	// 5 of salt for 20
 }
 
 // several returns n elements of a key, with the values from first on.
@@ -48,15 +49,16 @@ func TestAHotKeyIsSpreadOverTheTasks(t *testing.T) {
 	b.Add(10*second, buy("hot", 1))
 	s.End()
 	as, bs := transforms.SpreadHotKeys(byMinute(a.Collection(), 0), byMinute(b.Collection(), 0))
-	lefts, rights := streamtest.Capture(as), streamtest.Capture(bs)
+	keyAndPart := func(kv model.KV[transforms.KeyPart[string], int]) order { return buy(kv.Key.Key, int(kv.Key.Part)) }
+	lefts, rights := streamtest.Capture(transforms.Map(as, keyAndPart)), streamtest.Capture(transforms.Map(bs, keyAndPart))
 	streamtest.Run(t, &p, streamtest.Parallelism(4))
-	sizes := map[uint32]int{}
+	sizes := map[int]int{}
 	for _, e := range lefts.Elements() {
-		switch k := e.Value.Key; {
-		case k.Key == "hot":
-			sizes[k.Part]++
-		case k.Part != 0:
-			t.Errorf("the key %s is not hot, and has a part %d", k.Key, k.Part)
+		switch key, part := e.Value.Key, e.Value.Value; {
+		case key == "hot":
+			sizes[part]++
+		case part != 0:
+			t.Errorf("the key %s is not hot, and has a part %d", key, part)
 		}
 	}
 	for part, size := range sizes {
@@ -128,9 +130,9 @@ type drawnJoin struct {
 func drawJoin(rt *rapid.T) drawnJoin {
 	return drawnJoin{
 		rapid.SampledFrom([]string{"Join", "LeftJoin", "FullJoin"}).Draw(rt, "verb"),
-		rapid.SampledFrom([]model.WindowFn{
+		drawOne(rt, "windows", []model.WindowFn{
 			windowing.Fixed{Size: time.Minute}, windowing.Fixed{Size: 10 * time.Second}, windowing.Sliding{Size: 10 * time.Second, Every: 5 * time.Second},
-		}).Draw(rt, "windows"),
+		}),
 	}
 }
 
@@ -168,6 +170,7 @@ func drawBursts(rt *rapid.T, p *model.Pipeline) (a, b orders) {
 
 // TestSpreadHotKeysChangesNoResult compares joins with and without it, step by step.
 func TestSpreadHotKeysChangesNoResult(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		join := drawJoin(rt)
@@ -180,7 +183,8 @@ func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 		want := streamtest.Capture(joinedAs(join.verb, a, b, func(k string) string { return k }, late.To()))
 		as, bs := transforms.SpreadHotKeys(a, b, lateRight.To())
 		got := streamtest.Capture(joinedAs(join.verb, as, bs, func(k transforms.KeyPart[string]) string { return k.Key }, latePart.To()))
-		wantLate, gotRight, gotLeft := streamtest.Capture(late.Collection()), streamtest.Capture(lateRight.Collection()), streamtest.Capture(latePart.Collection())
+		wantLate, gotRight := streamtest.Capture(late.Collection()), streamtest.Capture(lateRight.Collection())
+		gotLeft := streamtest.Capture(transforms.Map(latePart.Collection(), func(l model.LateElement[model.KV[transforms.KeyPart[string], int]]) int { return l.Value.Value }))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.SampledFrom([]int{1, 3, 8}).Draw(rt, "parallelism")))
 
 		wantAlike(rt, "results", elementLines(got), elementLines(want))
@@ -192,7 +196,7 @@ func TestSpreadHotKeysChangesNoResult(t *testing.T) {
 			dropped = append(dropped, e.Value.Value.Value)
 		}
 		for _, e := range gotLeft.Elements() {
-			dropped = append(dropped, e.Value.Value.Value)
+			dropped = append(dropped, e.Value)
 		}
 		wantAlike(rt, "dropped", dropped, wantDropped)
 	})

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -15,12 +16,13 @@ import (
 
 // Each row that is sent is the one that the table has at that moment. In the end, the rows are those of the table.
 func TestSuppressOfRandomTables(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		s := drawTables(rt, &p, time.Hour)
 		few := transforms.Suppress(transforms.UpsertTable(s.inputs[0].Collection(), time.Hour), triggers.AfterCount{N: rapid.Int64Range(1, 5).Draw(rt, "changes")})
 		sent := streamtest.Capture(transforms.Changes(few))
-		streamtest.Capture(s.inputs[1].Collection())
+		streamtest.Capture(pricesOnly(s.inputs[1].Collection()))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 
 		rows := map[string]int{}

@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -223,6 +224,7 @@ func (j *plainAsOf) join(watermark model.Timestamp) (joined []string) {
 // Whatever comes, and in whatever order, tables have the rows that plain ones have, after each step. Each change
 // says what was there.
 func TestTablesOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		lateness := time.Duration(rapid.SampledFrom([]int{0, 10, 1000}).Draw(rt, "lateness")) * time.Second
@@ -246,12 +248,11 @@ func TestTablesOfRandomScripts(t *testing.T) {
 		for _, b := range behindTables {
 			changes = append(changes, streamtest.Capture(transforms.Changes(b.build(lefts, rights))))
 		}
-		values := transforms.Filter(l, func(kv upsert) bool { return kv.Value != nil })
-		joined := streamtest.Capture(transforms.JoinAsOf(values, r, func(key string, a, b *int, found bool) string {
+		joined := streamtest.Capture(transforms.JoinAsOf(pricesOnly(l), r, func(key string, a int, b *int, found bool) string {
 			if !found {
-				return fmt.Sprint(key, *a, " with nothing")
+				return fmt.Sprint(key, a, " with nothing")
 			}
-			return fmt.Sprint(key, *a, " with ", *b)
+			return fmt.Sprint(key, a, " with ", *b)
 		}))
 		streamtest.Run(t, &p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 		for i, b := range behindTables {

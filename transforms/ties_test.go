@@ -1,7 +1,6 @@
 package transforms_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -12,34 +11,43 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-type doors = model.PCollection[model.KV[string, string]]
+type doors = model.PCollection[model.KV[string, int]]
+
+// What a door does.
+const opens, closes = 1, 2
 
 // latestDoor returns the latest value under a strategy.
 func latestDoor(s model.WindowingStrategy) func(doors) doors {
 	return func(c doors) doors { return transforms.LatestPerKey(transforms.Window(c, s)) }
 }
 
-// lastTwo is a pair of values that Top has found. It takes all values for equal.
+// lastTwo has the two values that Top has found as its digits. It takes all values for equal.
 func lastTwo(c doors) doors {
-	two := transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: minutes}), transforms.Top(2, func(_, _ string) int { return 0 }))
-	return transforms.Map(two, func(kv model.KV[string, []string]) model.KV[string, string] {
-		return model.KVOf(kv.Key, strings.Join(kv.Value, " "))
+	two := transforms.CombinePerKey(transforms.Window(c, model.WindowingStrategy{Windows: minutes}), transforms.Top(2, func(_, _ int) int { return 0 }))
+	return transforms.Map(two, func(kv model.KV[string, []int]) model.KV[string, int] {
+		digits := 0
+		for _, v := range kv.Value {
+			digits = 10*digits + v
+		}
+		return model.KVOf(kv.Key, digits)
 	})
 }
 
 // A door opens and closes, or closes and opens, within one instant. A match of the pattern is a door that stays open.
 func TestOfEqualTimestampsTheOrderOfArrivalDecides(t *testing.T) {
-	open := letter("open")
-	stays := transforms.Pattern[string]{Steps: []step{open, not(letter("close"))}, Within: time.Minute}
+	stays := transforms.Pattern[int]{Within: time.Minute, Steps: []transforms.Step[int]{
+		{Name: "open", Where: func(door int, _ transforms.Match[int]) bool { return door == opens }},
+		{Name: "close", Where: func(door int, _ transforms.Match[int]) bool { return door == closes }, Not: true},
+	}}
 	grid := transforms.Grid{Every: 10 * time.Second, MaxGap: time.Second}
 	for _, tt := range []struct {
 		name string
 		of   func(doors) doors
-		want map[string]string // by the last value; nil wants that
+		want map[int]int // by the last value; nil wants that
 	}{
 		{"MatchPattern", func(c doors) doors {
-			return transforms.MatchPattern(c, stays, func(k string, m letters) model.KV[string, string] { return model.KVOf(k, m.Last("open")) })
-		}, map[string]string{"open": "open"}},
+			return transforms.MatchPattern(c, stays, func(k string, m transforms.Match[int]) model.KV[string, int] { return model.KVOf(k, m.Last("open")) })
+		}, map[int]int{opens: opens}},
 		{"LatestPerKey", latestDoor(model.WindowingStrategy{Windows: minutes}), nil},
 		{"LatestPerKey in sessions", latestDoor(model.WindowingStrategy{Windows: windowing.Sessions{Gap: time.Minute}}), nil},
 		{"LatestPerKey by a trigger", latestDoor(model.WindowingStrategy{Windows: windowing.Global{}, Trigger: triggers.AfterWatermark{}, Panes: model.Discarding}), nil},
@@ -48,20 +56,20 @@ func TestOfEqualTimestampsTheOrderOfArrivalDecides(t *testing.T) {
 		{"FillGaps", func(c doors) doors { return transforms.FillGaps(c, grid, nil) }, nil},
 		{"OrderByTime", func(c doors) doors { return transforms.OrderByTime(c, nil) }, nil},
 		{"JoinAsOf", func(c doors) doors {
-			return transforms.JoinAsOf(c, c, func(k, _, door string, _ bool) model.KV[string, string] { return model.KVOf(k, door) })
+			return transforms.JoinAsOf(c, c, func(k string, _, door int, _ bool) model.KV[string, int] { return model.KVOf(k, door) })
 		}, nil},
-		{"Top", lastTwo, map[string]string{"open": "close open", "close": "open close"}},
+		{"Top", lastTwo, map[int]int{opens: 10*closes + opens, closes: 10*opens + closes}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			for _, came := range [][]string{{"open", "close"}, {"close", "open"}} {
+			for _, came := range [][]int{{opens, closes}, {closes, opens}} {
 				var p model.Pipeline
-				s := streamtest.NewStream[model.KV[string, string]](&p)
+				s := streamtest.NewStream[model.KV[string, int]](&p)
 				for _, door := range came {
 					s.Add(10*second, model.KVOf("door", door))
 				}
 				out := streamtest.Capture(tt.of(s.End()))
 				streamtest.Run(t, &p)
-				got, want := "", came[1]
+				got, want := 0, came[1]
 				for _, e := range out.Elements() {
 					got = e.Value.Value
 				}
@@ -69,7 +77,7 @@ func TestOfEqualTimestampsTheOrderOfArrivalDecides(t *testing.T) {
 					want = tt.want[want]
 				}
 				if got != want {
-					t.Errorf("after %v, it says %q, want %q", came, got, want)
+					t.Errorf("after %v, it says %d, want %d", came, got, want)
 				}
 			}
 		})

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -51,6 +52,7 @@ func means(values []timedValue, every, most model.Timestamp) (out []timedValue) 
 
 // However values come, TimeWeightedMean emits what means finds in them. Nothing that it emits is late.
 func TestTimeWeightedMeanOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		c, came := irregular(rt, &p)
@@ -86,8 +88,8 @@ func irregular(rt *rapid.T, p *model.Pipeline) (model.PCollection[model.KV[strin
 // wantTimes runs p, and wants c to have what is computed from the values of each key, and nothing late.
 func wantTimes(t *testing.T, rt *rapid.T, p *model.Pipeline, c model.PCollection[model.KV[string, float64]], came map[string][]timedValue, compute func([]timedValue) []timedValue) {
 	all := streamtest.Capture(c)
-	each := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
-	counted := streamtest.Capture(transforms.CombinePerKey(each, transforms.Counting))
+	each := transforms.Window(transforms.Keys(c), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Second}})
+	counted := streamtest.Capture(transforms.Count(each))
 	streamtest.Run(t, p, streamtest.Parallelism(rapid.IntRange(1, 3).Draw(rt, "tasks")))
 	got := map[string][]timedValue{}
 	for _, e := range all.Elements() {

@@ -110,7 +110,7 @@ func TestALateDeletionChangesTheTotalNow(t *testing.T) {
 		Watermark(150 * second).
 		End()
 	total := transforms.CombineGlobally(transforms.Values(transforms.UpsertTable(s, time.Hour)), transforms.Sum)
-	minutes := transforms.Window(transforms.Changes(total), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
+	minutes := transforms.Window(kinds(total), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}})
 	out := streamtest.Capture(transforms.CombineGlobally(minutes, transforms.Counting))
 	streamtest.Replay(t, &p, func(t testing.TB) {
 		out.WantFinal(t, model.Window{Start: 0, End: 60 * second}, 2)

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -14,6 +15,7 @@ import (
 
 // An element comes when the watermark of the other input has passed its window there, whatever else happens.
 func TestWaitOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawJoinSteps(rt)
 		size, lateness := rapid.SampledFrom([]int{5, 10, 20}).Draw(rt, "size"), rapid.IntRange(0, 5).Draw(rt, "lateness")

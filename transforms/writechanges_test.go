@@ -110,23 +110,23 @@ func TestAnUpsertSaysWhenItsRowWasDeleted(t *testing.T) {
 func TestUpsertsOfPanesWithSeveralElements(t *testing.T) {
 	var p model.Pipeline
 	script := streamtest.NewScript(&p)
-	shops, prices := streamtest.Input[model.KV[string, string]](script, "shops"), streamtest.Input[model.KV[string, int]](script, "prices")
-	shops.Add(10*second, model.KVOf("tea", "Lima"), model.KVOf("tea", "Oslo"))
+	shops, prices := streamtest.Input[model.KV[string, int]](script, "shops"), streamtest.Input[model.KV[string, int]](script, "prices")
+	shops.Add(10*second, model.KVOf("tea", 1), model.KVOf("tea", 2))
 	prices.Add(20*second, model.KVOf("tea", 3))
 	script.Watermark(60 * second)
 	prices.Add(30*second, model.KVOf("tea", 4)) // late
 	script.End()
 	latest := transforms.LatestPerKey(intoPanes(prices.Collection(), model.Retracting))
 	open := transforms.Window(shops.Collection(), model.WindowingStrategy{Windows: minutes, Lateness: time.Minute, Panes: model.Retracting})
-	perShop := transforms.Join(open, latest, func(_, shop string, price int) model.KV[string, int] {
-		return model.KVOf(shop, price)
+	perShop := transforms.Join(open, latest, func(_ string, shop, price int) model.KV[string, int] {
+		return model.KVOf(fmt.Sprint("shop", shop), price)
 	})
 	var to shelf
 	transforms.Write(perShop, &to)
 	streamtest.Replay(t, &p, func(t testing.TB) {
 		got := to.take()
 		slices.Sort(got)
-		if want := []string{"Lima 3", "Lima 4", "Oslo 3", "Oslo 4"}; !slices.Equal(got, want) {
+		if want := []string{"shop1 3", "shop1 4", "shop2 3", "shop2 4"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

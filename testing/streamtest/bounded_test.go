@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 )
@@ -15,13 +16,13 @@ import (
 // Thousands of elements are compared quickly, in any order. A failure prints only the
 // first.
 func TestFailuresOfThousandsAreShort(t *testing.T) {
-	const n = 5000
+	n := thorough.Size(1000, 5000)
 	var p model.Pipeline
 	s := streamtest.NewStream[int](&p)
 	for i := range n {
 		s.Add(model.Timestamp(i)*second, i, n+i)
 	}
-	many := streamtest.Capture(s.Add(n*second, slices.Repeat([]int{7}, n)...).End())
+	many := streamtest.Capture(s.Add(model.Timestamp(n)*second, slices.Repeat([]int{7}, n)...).End())
 	behind := streamtest.CaptureWatermark(s.Collection())
 	streamtest.Run(t, &p)
 

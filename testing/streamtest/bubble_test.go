@@ -17,6 +17,11 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
+// hour is the unit of the tests that last a day. A run does work for each moment of a bubble's time, so in a quick one it is a minute.
+func hour() time.Duration {
+	return time.Duration(thorough.Size(int64(time.Minute), int64(time.Hour)))
+}
+
 // A poller is a source without an end that finds a new element at regular intervals: the
 // whole hours since it was first asked. It uses package time.
 type poller struct{ every time.Duration }
@@ -40,7 +45,7 @@ type polling struct {
 func (p *polling) Read(_ context.Context, _ int, emit func(*int, model.Timestamp)) (source.Status, error) {
 	now := time.Now()
 	if !now.Before(p.next) {
-		hours := int(now.Sub(p.start).Hours())
+		hours := int(now.Sub(p.start) / hour())
 		emit(&hours, model.TimestampOf(now))
 		p.next = p.next.Add(p.every)
 	}
@@ -64,8 +69,8 @@ func early(d time.Duration) model.WindowingStrategy {
 func TestSourceThatPollsForADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p model.Pipeline
-		hours := streamtest.Capture(transforms.Read(&p, poller{8 * time.Hour}))
-		streamtest.Run(t, &p, streamtest.StopAfter(24*time.Hour+time.Minute))
+		hours := streamtest.Capture(transforms.Read(&p, poller{8 * hour()}))
+		streamtest.Run(t, &p, streamtest.StopAfter(24*hour()+time.Minute))
 		hours.Want(t, 8, 16, 24)
 	})
 }
@@ -78,13 +83,13 @@ func TestSourceThatPollsBesideAScript(t *testing.T) {
 	for _, n := range parallelisms {
 		synctest.Test(t, func(t *testing.T) {
 			var p model.Pipeline
-			polled := transforms.Read(&p, poller{8 * time.Hour})
+			polled := transforms.Read(&p, poller{8 * hour()})
 			words := streamtest.NewStream[int](&p).
-				Add(0, -1).           // step 1
-				Elapse(12*time.Hour). // step 2
-				Add(0, -2).           // step 3
-				Elapse(12*time.Hour). // step 4
-				Add(0, -3).           // step 5
+				Add(0, -1).        // step 1
+				Elapse(12*hour()). // step 2
+				Add(0, -2).        // step 3
+				Elapse(12*hour()). // step 4
+				Add(0, -3).        // step 5
 				End()
 			all := streamtest.Capture(transforms.Flatten(polled, words))
 			streamtest.Run(t, &p, streamtest.BubbleClock(), streamtest.Parallelism(n))
@@ -108,7 +113,7 @@ func TestElapseWaitsForSourcesAndTimersInABubble(t *testing.T) {
 			Add(10*second, "a").          // step 1
 			Elapse(9*time.Second).        // step 2
 			Add(20*second, "a").          // step 3
-			Elapse(24*time.Hour).         // step 4
+			Elapse(24*hour()).            // step 4
 			Add(30*second, "a").          // step 5
 			Elapse(10*time.Second - 1e3). // step 6
 			Elapse(time.Microsecond).     // step 7
@@ -126,7 +131,7 @@ func TestElapseWaitsForSourcesAndTimersInABubble(t *testing.T) {
 		counted.WantPanes(t,
 			streamtest.Early(between(0, 60), of("a", 1)).AtStep(4),
 			streamtest.OnTime(between(0, 60), of("a", 2)).AtStep(8))
-		if took := time.Since(began).Truncate(time.Millisecond); took != 24*time.Hour+19*time.Second {
+		if took := time.Since(began).Truncate(time.Millisecond); took != 24*hour()+19*time.Second {
 			t.Errorf("took %v of the bubble's time", took)
 		}
 	})

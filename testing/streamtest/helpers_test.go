@@ -1,6 +1,7 @@
 package streamtest_test
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -43,6 +44,11 @@ func count(c model.PCollection[string], s model.WindowingStrategy) model.PCollec
 }
 
 var of = model.KVOf[string, int64]
+
+// countCounts counts the keys that have each count. The keys of the result are the counts, as text.
+func countCounts(counts model.PCollection[model.KV[string, int64]]) model.PCollection[model.KV[string, int64]] {
+	return transforms.Count(transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Value) }))
+}
 
 // collected groups by key, with the values of each key in order.
 func collected[V interface{ ~int | ~string }](c model.PCollection[model.KV[string, V]]) model.PCollection[model.KV[string, []V]] {

@@ -1,6 +1,7 @@
 package streamtest_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -121,12 +122,11 @@ func TestCoGroupSeesKeysOfEitherSide(t *testing.T) {
 		End()
 	w := minutes(0, 0)
 	sizes := transforms.CoGroup(transforms.Window(payments, w), transforms.Window(titles, w),
-		func(who string, payments []int, titles []string, emit func(model.KV[string, [2]int])) {
-			emit(model.KVOf(who, [2]int{len(payments), len(titles)}))
+		func(who string, payments []int, titles []string, emit func(string)) {
+			emit(fmt.Sprintf("%s: %d and %d", who, len(payments), len(titles)))
 		})
-	size := model.KVOf[string, [2]int]
 	streamtest.Collect(t, sizes).WantPanes(t,
-		streamtest.OnTime(between(0, 60), size("ann", [2]int{2, 1}), size("bob", [2]int{1, 0}), size("cid", [2]int{0, 1})))
+		streamtest.OnTime(between(0, 60), "ann: 2 and 1", "bob: 1 and 0", "cid: 0 and 1"))
 }
 
 func TestJoinOfSessionsMergesBothSides(t *testing.T) {

@@ -134,7 +134,7 @@ func TestFunctionsDeepInsideCannotBeCaptured(t *testing.T) {
 		Visit       []map[string]func()
 	}
 	var p model.Pipeline
-	streamtest.Capture(streamtest.NewStream[tree](&p).Add(0, tree{}).End())
+	streamtest.Capture(transforms.Create(&p, tree{}))
 	wantMistakes(t, &p, here(-1, "Capture: streamtest_test.tree has a function, which cannot be compared, or a sequence, which cannot be read after the run; turn it into data first: transforms.Map(groups, ...slices.Sorted(g.Value)...)"))
 }
 

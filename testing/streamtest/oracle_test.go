@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
 	"github.com/millrace/millrace/transforms"
@@ -18,6 +19,7 @@ import (
 // The engine and a simple model play random scripts. The model keeps all elements, and
 // looks at every window at each step.
 func TestPanesOfRandomScripts(t *testing.T) {
+	thorough.Cases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawStrategy(rt)
 		scripts := drawScripts(rt)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/testing/streamtest"
-	"github.com/millrace/millrace/transforms"
 )
 
 func TestRetractingPanesTakeBackTheLast(t *testing.T) {
@@ -58,8 +57,7 @@ func TestRetractionsCorrectASecondGrouping(t *testing.T) {
 		Add(20*second, "a").
 		End()
 	counts := count(words, minutes(time.Minute, model.Retracting))
-	howMany := streamtest.Capture(transforms.Count(transforms.Values(counts)))
+	howMany := streamtest.Capture(countCounts(counts))
 	streamtest.Run(t, &p)
-	times := model.KVOf[int64, int64]
-	howMany.Want(t, times(1, 1), times(2, 2))
+	howMany.Want(t, of("1", 1), of("2", 2))
 }

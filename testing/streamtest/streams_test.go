@@ -120,7 +120,7 @@ func everything(p *model.Pipeline) []*streamtest.Captured[model.KV[string, int64
 		streamtest.Capture(perMinute),
 		streamtest.Capture(count(both, sliding(time.Minute, 20*time.Second, 30*time.Second))),
 		streamtest.Capture(count(both, sessions(30*time.Second, time.Minute, model.Discarding))),
-		streamtest.Capture(transforms.CombinePerKey(transforms.EachPane(perMinute), transforms.Max)),
+		streamtest.Capture(transforms.CombinePerKey(transforms.EachPane(perMinute), transforms.Sum)),
 	}
 }
 

@@ -102,8 +102,7 @@ func TestFinalPanesBehindRetractions(t *testing.T) {
 		Add(20*second, "a", "b").
 		End()
 	counts := count(words, minutes(time.Minute, model.Retracting))
-	times := model.KVOf[int64, int64]
-	streamtest.Collect(t, transforms.Count(transforms.Values(counts))).WantFinal(t, between(0, 60), times(2, 2))
+	streamtest.Collect(t, countCounts(counts)).WantFinal(t, between(0, 60), of("2", 2))
 }
 
 func TestFinalPanesWithoutKeys(t *testing.T) {

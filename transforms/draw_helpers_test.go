@@ -1,0 +1,27 @@
+package transforms_test
+
+import "pgregory.net/rapid"
+
+// These helpers draw indices, since rapid's generators are compiled again for each type.
+
+// drawOne draws one of the choices.
+func drawOne[T any](rt *rapid.T, label string, choices []T) T {
+	return choices[rapid.SampledFrom(indices(len(choices))).Draw(rt, label)]
+}
+
+// drawOrder returns a copy of the values in any order.
+func drawOrder[T any](rt *rapid.T, label string, values []T) []T {
+	shuffled := make([]T, len(values))
+	for to, from := range rapid.Permutation(indices(len(values))).Draw(rt, label) {
+		shuffled[to] = values[from]
+	}
+	return shuffled
+}
+
+func indices(n int) []int {
+	all := make([]int, n)
+	for i := range all {
+		all[i] = i
+	}
+	return all
+}

@@ -125,25 +125,25 @@ func (r *reader) open(envelope *kgo.Record) error {
 	return nil
 }
 
-// readOpened emits up to most records of the open batch.
-func (r *reader) readOpened(most int, emit func(*Record, model.Timestamp)) (n int, err error) {
-	b, rec := &r.opened, &r.record
-	for n < most && b.left > 0 && !r.ended() {
+// readOpened reads records of the open batch, until out is full.
+func (r *reader) readOpened(out *output) error {
+	b := &r.opened
+	for out.n < out.most && b.left > 0 && !r.ended() {
+		rec := out.place(&r.record)
 		at, ok := b.next(rec)
 		switch {
 		case !ok:
-			return n, r.damaged(b, errDamagedRecord)
+			return r.damaged(b, errDamagedRecord)
 		case r.takes(rec.Offset, b.epoch):
 			rec.Topic, rec.Partition = r.topic, r.partition
-			emit(rec, at)
-			n++
+			out.put(rec, at)
 		}
 	}
 	if b.left == 0 {
 		r.takes(b.last, b.epoch) // it has no record if the batch was compacted
 		b.records = nil
 	}
-	return n, nil
+	return nil
 }
 
 var errDamagedRecord = errors.New("a record in it cannot be decoded")

@@ -28,10 +28,10 @@ func TestSimulatedJoinsWithinLoseAndDoubleNothing(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			opts := []simulate.Option{
-				simulate.Seeds((*seeds + 7) / 8), simulate.From(uint64(100+i) * 1_000_000), simulate.Upgrade(sightingsWithin(c.later)),
+				simulate.Seeds((simulate.Schedules() + 7) / 8), simulate.From(uint64(100+i) * 1_000_000), simulate.Upgrade(sightingsWithin(c.later)),
 			}
-			if *replay != "" {
-				opts = append(opts, simulate.Replay(*replay))
+			if *simulate.ReplayFlag != "" {
+				opts = append(opts, simulate.Replay(*simulate.ReplayFlag))
 			}
 			simulate.Run(t, sightingsWithin(c.first), opts...)
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/millrace/millrace/internal/thorough"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
@@ -46,7 +47,7 @@ func TestPoisonIsSetAsideOnceInEverySchedule(t *testing.T) {
 	if err := c.undisturbed(); err != nil {
 		t.Fatal(err)
 	}
-	for seed := range uint64(60) {
+	for seed := range thorough.Size[uint64](10, 60) {
 		s, disk := draw(seed, 3*c.steps, false), newMedium()
 		var l *life
 		for n, ended := 0, false; !ended; n++ {

@@ -1,18 +1,12 @@
 package simulate_test
 
 import (
-	"flag"
 	"slices"
 	"testing"
 
 	_ "github.com/millrace/millrace/internal/ballast" // fewer collections
 	"github.com/millrace/millrace/testing/internal/mutant"
 	"github.com/millrace/millrace/testing/simulate"
-)
-
-var (
-	seeds  = flag.Int("seeds", 200, "how many schedules each test draws, over all its pipelines")
-	replay = flag.String("replay", "", "the one `schedule` that is played; choose the pipeline by -run")
 )
 
 func TestSimulatedPipelinesLoseAndDoubleNothing(t *testing.T) {
@@ -33,7 +27,7 @@ func TestSimulatedVerbsLoseAndDoubleNothing(t *testing.T) {
 
 // simulated runs the pipelines with equally many schedules. First is the number of the first one, from which its seeds follow.
 func simulated(t *testing.T, list []pipeline, first uint64) {
-	n := *seeds
+	n := simulate.Schedules()
 	if testing.Short() { // the race detector makes them many times slower
 		n /= 2
 	}
@@ -41,8 +35,8 @@ func simulated(t *testing.T, list []pipeline, first uint64) {
 	for i, p := range list {
 		t.Run(p.name, func(t *testing.T) {
 			opts := []simulate.Option{simulate.Seeds(each), simulate.From((first + uint64(i)) * 1_000_000)}
-			if *replay != "" {
-				opts = append(opts, simulate.Replay(*replay))
+			if *simulate.ReplayFlag != "" {
+				opts = append(opts, simulate.Replay(*simulate.ReplayFlag))
 			}
 			if p.later != nil {
 				opts = append(opts, simulate.Upgrade(p.later))

@@ -1,0 +1,256 @@
+package simulate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/queries"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/testing/internal/mutant"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/triggers"
+	"github.com/millrace/millrace/windowing"
+)
+
+// A published table is no Output, and Run keeps its jobs to itself. So this test starts the processes, and asks them.
+func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
+	for i, name := range []string{"rows that are replaced", "rows that come and go"} {
+		t.Run(name, func(t *testing.T) {
+			v, calm := newVisits(i == 1), born(0, nil, newMedium(), 0, nil)
+			if _, err := v.live(calm); err != nil || v.wrong != nil {
+				t.Fatalf("the undisturbed run failed: %v", cmp.Or(v.wrong, err))
+			}
+			if *ReplayFlag != "" {
+				s, err := parseSchedule(*ReplayFlag)
+				if err = cmp.Or(err, v.play(s, &trace{t})); err != nil {
+					t.Fatal(err)
+				}
+				return
+			}
+			for n := range uint64(max(4, Schedules()/10)) {
+				seed := uint64(5000+i)*1_000_000 + n
+				s := draw(seed, calm.steps, false)
+				mutant.Watch(func() {
+					if err := v.play(s, nil); err != nil {
+						t.Fatalf("seed %d: %v\nto replay it:\n\tsimulate.Replay(%q)", seed, err, s)
+					}
+				})
+			}
+			t.Logf("%v; %d tables ended with rows on the disk", &v.sum, v.onDisk)
+			if v.onDisk == 0 || v.sum.loaded == 0 || v.sum.resumed == 0 {
+				t.Error("the schedules are too kind: rows must leave memory and return, and processes go on from checkpoints")
+			}
+		})
+	}
+}
+
+// visits is a pipeline that publishes how often each key has come.
+type visits struct {
+	keys        []int // that come, by time
+	retractions bool  // with them, each third visit takes its row out
+
+	wrong  error // the first wrong answer
+	sum    tally
+	onDisk int // tables that had rows on the disk in the end
+}
+
+const visitedKeys = 40
+
+var visitTable = queries.Named[int, int64]("visits")
+
+func newVisits(retractions bool) *visits {
+	v, r := &visits{retractions: retractions}, rand.New(rand.NewPCG(1, 5))
+	for range 4 * visitedKeys {
+		v.keys = append(v.keys, r.IntN(visitedKeys)-visitedKeys/2)
+	}
+	return v
+}
+
+func (v *visits) build(p *model.Pipeline) {
+	var stream Stream[int]
+	for i := range v.keys {
+		stream.Events = append(stream.Events, At(model.Timestamp(i), i))
+	}
+	times := transforms.Read(p, stream)
+	if !v.retractions {
+		queries.Publish(transforms.Map(times, func(i int) model.KV[int, int64] {
+			return model.KVOf(v.keys[i], v.before(model.Timestamp(i + 1))[v.keys[i]])
+		}), visitTable.Name())
+		return
+	}
+	each := model.WindowingStrategy{Windows: windowing.Global{}, Panes: model.Retracting, Trigger: triggers.Repeatedly{Trigger: triggers.AfterCount{N: 1}}}
+	counts := transforms.Count(transforms.Window(transforms.Map(times, func(i int) int { return v.keys[i] }), each))
+	queries.Publish(transforms.Filter(counts, func(kv model.KV[int, int64]) bool { return v.shows(kv.Value) }), visitTable.Name())
+}
+
+func (v *visits) shows(count int64) bool { return count > 0 && (!v.retractions || count%3 != 0) }
+
+// before is the reference: the counts before a time.
+func (v *visits) before(t model.Timestamp) map[int]int64 {
+	counts := map[int]int64{}
+	for i, key := range v.keys {
+		if model.Timestamp(i) < t {
+			counts[key]++
+		}
+	}
+	return counts
+}
+
+// play lets processes follow one another until one ends well.
+func (v *visits) play(s schedule, t *trace) error {
+	v.sum.seeds++
+	l := born(0, s, newMedium(), 0, t)
+	for saved := false; ; {
+		t.life(l.number)
+		job, err := v.live(l)
+		t.ended(err)
+		v.sum.lived(l, saved)
+		switch {
+		case v.wrong != nil:
+			return fmt.Errorf("process %d: %w", l.number, v.wrong)
+		case err == nil:
+			return v.ended(l, job)
+		case !l.disturbed() && !errors.Is(err, errFailed): // which ends a run in its pause
+			return fmt.Errorf("process %d failed, and the simulation did not cause it: %w", l.number, err)
+		case err == runners.ErrStopped && !l.harmed() && l.failed == 0:
+			if err := v.check(job, model.MinTimestamp); err != nil {
+				return fmt.Errorf("process %d, after its stop: %w", l.number, err)
+			}
+		}
+		before := l
+		l = born(l.number+1, s, l.left(), l.passed, t)
+		l.wall, saved = before.wall, saved || before.commits > 0
+	}
+}
+
+// ended checks the last rows, and notes whether some are on the disk.
+func (v *visits) ended(l *life, job runners.Job) error {
+	if l.Dead() { // while it cleaned up
+		return nil
+	}
+	err := v.check(job, model.MaxTimestamp)
+	if err != nil && (l.number > 0 || l.again > 0) && strings.Contains(err.Error(), "had ended before this start") {
+		return nil // the failure came behind the last checkpoint
+	}
+	if err != nil {
+		return fmt.Errorf("process %d, after its end: %w", l.number, err)
+	}
+	must(l.disk.mem.RemoveAll(stateDir))
+	if _, err := visitTable.First(context.Background(), job, 0); err != nil && strings.Contains(err.Error(), "had rows on the disk") {
+		v.onDisk++
+	}
+	return nil
+}
+
+// live is that of a life, with queries between its steps.
+func (v *visits) live(l *life) (runners.Job, error) {
+	var p model.Pipeline
+	v.build(&p)
+	r := direct.Runner{
+		Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger(),
+		Checkpoints: direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerate, Memory: l.memory},
+	}
+	if l.restarts > 0 {
+		r.Restart = direct.FixedDelay{Attempts: l.restarts, Delay: 5 * time.Millisecond}
+	}
+	a := &asker{life: l, visits: v, started: make(chan struct{})}
+	a.job = r.Start(drive.With(context.Background(), a), &p)
+	close(a.started)
+	report, err := a.job.Wait()
+	l.again, l.paged = report.Restart.Restarts, report.Checkpoints.Paging
+	return a.job, err
+}
+
+// An asker is a life that queries its job: when it has started, when a checkpoint gets further, and now and then.
+type asker struct {
+	*life
+	visits  *visits
+	started chan struct{}
+	job     runners.Job
+	phase   drive.Phase
+}
+
+func (a *asker) Next(m drive.Moment) (drive.Action, error) {
+	<-a.started
+	due := m.Phase != a.phase || a.steps%50 == 0
+	a.phase = m.Phase
+	if due && !a.Dead() && m.Phase != drive.Committing && m.Phase != drive.Failed && a.visits.wrong == nil { // else a query would wait
+		if err := a.visits.check(a.job, model.MinTimestamp); err != nil {
+			a.visits.wrong = fmt.Errorf("at step %d: %w", a.steps, err)
+		}
+	}
+	return a.life.Next(m)
+}
+
+// check asks a job that stands still. Each row must be as new as the watermark and as the time given, and all ways to ask must agree.
+func (v *visits) check(job runners.Job, complete model.Timestamp) error {
+	ctx := context.Background()
+	all, err := visitTable.First(ctx, job, 0)
+	if err != nil {
+		return err
+	}
+	over := complete == model.MaxTimestamp
+	complete = max(complete, all.Watermark)
+	least, most, rows := v.before(complete), v.before(model.MaxTimestamp), map[int]int64{}
+	for key := -visitedKeys / 2; key < visitedKeys/2; key++ {
+		row, found, err := visitTable.Get(ctx, job, key)
+		if err != nil {
+			return err
+		}
+		if found {
+			rows[key] = row.Value
+		}
+		// A row that has more to come may be between its retraction and its next value.
+		missing := !found && v.shows(least[key]) && (!v.retractions || least[key] == most[key])
+		if missing || found && (!v.shows(row.Value) || row.Value < least[key] || row.Value > most[key]) {
+			return fmt.Errorf("key %d has %d (%v); it came %d times before %d, and %d in all", key, row.Value, found, least[key], complete, most[key])
+		}
+	}
+	keys := slices.Sorted(maps.Keys(rows))
+	if err := isPage(all, keys, len(keys), rows); err != nil {
+		return fmt.Errorf("all rows: %w", err)
+	}
+	// The report of a task is that of its last step, so it lags while the job runs.
+	if n := job.Report().Tables[0].Rows; over && n != int64(len(rows)) {
+		return fmt.Errorf("the report has %d rows of %d", n, len(rows))
+	}
+	const from, to, limit = -7, 9, 11
+	some, err := visitTable.Range(ctx, job, from, to, limit)
+	keys = slices.DeleteFunc(keys, func(key int) bool { return key < from || key >= to })
+	if err = cmp.Or(err, isPage(some, keys, limit, rows)); err != nil {
+		return fmt.Errorf("a range: %w", err)
+	}
+	return nil
+}
+
+// isPage returns an error unless the page has the rows of the first keys, and says which is next.
+func isPage(page queries.Page[int, int64], keys []int, limit int, rows map[int]int64) error {
+	var got, want []string
+	for _, r := range page.Rows {
+		got = append(got, fmt.Sprint(r.Key, "=", r.Value))
+	}
+	if page.More {
+		got = append(got, fmt.Sprint("next:", page.Next))
+	}
+	for _, key := range keys[:min(limit, len(keys))] {
+		want = append(want, fmt.Sprint(key, "=", rows[key]))
+	}
+	if len(keys) > limit {
+		want = append(want, fmt.Sprint("next:", keys[limit]))
+	}
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("the page has %v, and the keys one by one have %v", got, want)
+	}
+	return nil
+}

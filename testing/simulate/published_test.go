@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -186,11 +187,16 @@ func (a *asker) Next(m drive.Moment) (drive.Action, error) {
 	due := m.Phase != a.phase || a.steps%50 == 0
 	a.phase = m.Phase
 	if due && !a.Dead() && m.Phase != drive.Committing && m.Phase != drive.Failed && a.visits.wrong == nil { // else a query would wait
-		if err := a.visits.check(a.job, model.MinTimestamp); err != nil {
+		if err := a.visits.check(a.job, model.MinTimestamp); err != nil && (!a.harmed() || !ofDisk(err)) {
 			a.visits.wrong = fmt.Errorf("at step %d: %w", a.steps, err)
 		}
 	}
 	return a.life.Next(m)
+}
+
+// ofDisk reports whether the simulated disk has failed a query. A range first writes the rows that have left memory.
+func ofDisk(err error) bool {
+	return errors.Is(err, errCrashed) || errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC)
 }
 
 // check asks a job that stands still. Each row must be as new as the watermark and as the time given, and all ways to ask must agree.

@@ -103,8 +103,8 @@ func TestCellsOfAClockThatWasAheadExpireInTime(t *testing.T) {
 			value, sum, bag := state.NewValue[int]("value", minute), state.NewCombining("sum", transforms.Sum[int](), minute), state.NewBag[int]("bag", minute)
 			set, table, many := state.NewSet[int]("set", minute), state.NewMap[int, int]("map", minute), state.NewMultimap[int, int]("multimap", minute)
 			list := state.NewOrderedList[int]("list", minute)
-			keyed := transforms.KeyBy(numbersAt(begun, 10*time.Second, 65*time.Second, 75*time.Second).read(&p), func(int) string { return "all" })
-			transforms.DoKeyed(keyed, []state.Cell{value, sum, bag, set, table, many, list}, func(_ context.Context, e *transforms.Keyed[string, int], _ transforms.Output[int]) error {
+			keyed := transforms.KeyBy(numbersAt(begun, 10*time.Second, 65*time.Second, 75*time.Second).read(&p), func(int) int { return 0 })
+			transforms.DoKeyed(keyed, []state.Cell{value, sum, bag, set, table, many, list}, func(_ context.Context, e *transforms.Keyed[int, int], _ transforms.Output[int]) error {
 				_, hasValue := value.Lookup(e)
 				_, hasSum := sum.Lookup(e)
 				_, hasEntry := table.Lookup(e, 1)

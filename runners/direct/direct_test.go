@@ -17,8 +17,8 @@ func TestCountsWords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	slices.SortFunc(got, func(x, y model.KV[string, int64]) int { return int(y.Value - x.Value) })
-	if len(got) != 3 || got[0] != model.KVOf("a", int64(3)) {
+	has := func(word string, n int64) bool { return slices.Contains(got, model.KVOf(word, n)) }
+	if len(got) != 3 || !has("a", 3) || !has("b", 1) || !has("c", 1) {
 		t.Fatalf("got %v", got)
 	}
 }

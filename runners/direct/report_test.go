@@ -62,8 +62,8 @@ func TestTheReportCounts(t *testing.T) {
 	//                    on time   late      dropped
 	events := disordered{1, 2, 3, 12, 4, 15, 25, 5, 33, 6, 7}
 	c := transforms.Read(&p, events, model.Name("Events"))
-	counts := transforms.CombinePerKey(transforms.KeyBy(transforms.Window(c, strategy), func(int) string { return "all" }), transforms.Counting, model.Name("Count"))
-	transforms.Write(transforms.Map(counts, func(kv model.KV[string, int64]) int { return int(kv.Value) }), &ledger{}, model.Name("Books"))
+	counts := transforms.CombinePerKey(transforms.KeyBy(transforms.Window(c, strategy), func(int) int { return 0 }), transforms.Counting, model.Name("Count"))
+	transforms.Write(transforms.Map(counts, func(kv model.KV[int, int64]) int { return int(kv.Value) }), &ledger{}, model.Name("Books"))
 	var progress []runners.Report
 	// There is one task. With two, the one without a split would hold the watermark until it was stepped.
 	runner := direct.Runner{Parallelism: 1, SourceBatch: 1, Progress: func(r runners.Report) { progress = append(progress, r) }}

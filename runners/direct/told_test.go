@@ -159,7 +159,7 @@ func TestTheLogTellsOfWindowsThatDoNotFire(t *testing.T) {
 			transforms.Count(transforms.Window(c, minutes), model.Name("Counts"))
 		}, "Counts/CombinePerKey"},
 		{"two groupings", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
-			transforms.Count(transforms.Count(transforms.Window(c, minutes)), model.Name("Counts"))
+			transforms.Count(transforms.Keys(transforms.Count(transforms.Window(c, minutes))), model.Name("Counts"))
 		}, "Counts/CombinePerKey"},
 		{"groups, when the watermark says so", &numbers{n: 10, unbounded: true}, func(c model.PCollection[int]) {
 			transforms.GroupByKey(byKey(transforms.Window(c, onTime)), model.Name("Groups"))

@@ -127,18 +127,22 @@ var functions = []mistake{
 		transforms.Async(someInts(p), transforms.Calls{AtOnce: 1, Timeout: -1}, func(_ context.Context, n int) (int, error) { return n, nil })
 	}},
 	{"Async behind a table", func(p *model.Pipeline) {
-		transforms.Async(transforms.Table(somePairs(p)), transforms.Calls{AtOnce: 1}, func(_ context.Context, v pair) (pair, error) { return v, nil })
+		transforms.Async(transforms.Values(transforms.Table(somePairs(p))), transforms.Calls{AtOnce: 1}, succeed)
 	}},
 	{"Async that lets panes overtake each other", func(p *model.Pipeline) {
 		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), corrected(model.Accumulating)), transforms.Sum)
-		transforms.Async(sums, transforms.Calls{AtOnce: 1, Unordered: true}, func(_ context.Context, v pair) (pair, error) { return v, nil })
+		transforms.Async(transforms.Values(sums), transforms.Calls{AtOnce: 1, Unordered: true}, succeed)
 	}},
 	{"AsyncBatches of nothing", func(p *model.Pipeline) {
 		transforms.AsyncBatches(someInts(p), transforms.Calls{AtOnce: 1}, 0, func(_ context.Context, ns []int) ([]int, error) { return ns, nil })
 	}},
 	{"LimitRate without a rate", func(p *model.Pipeline) { transforms.LimitRate(someInts(p), 0, time.Second) }},
-	{"SplitAhead behind a table", func(p *model.Pipeline) { transforms.SplitAhead(transforms.Table(somePairs(p)), time.Hour) }},
-	{"LimitRate behind a table", func(p *model.Pipeline) { transforms.LimitRate(transforms.Table(somePairs(p)), 1, time.Second) }},
+	{"SplitAhead behind a table", func(p *model.Pipeline) {
+		transforms.SplitAhead(transforms.Values(transforms.Table(somePairs(p))), time.Hour)
+	}},
+	{"LimitRate behind a table", func(p *model.Pipeline) {
+		transforms.LimitRate(transforms.Values(transforms.Table(somePairs(p))), 1, time.Second)
+	}},
 	{"Combine2 without a function for the result", func(p *model.Pipeline) {
 		transforms.CombineGlobally(someInts(p), transforms.Combine2[int, int, int, int64, int64, string](transforms.Sum, transforms.Counting, nil))
 	}},
@@ -146,8 +150,8 @@ var functions = []mistake{
 		transforms.CombineGlobally(someInts(p), transforms.Field[int](nil, transforms.Sum[int]))
 	}},
 	{"Changes of panes that do not take each other back", func(p *model.Pipeline) {
-		counts := transforms.Count(transforms.Window(someInts(p), model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Minute}, Lateness: time.Hour, Panes: model.Accumulating}))
-		transforms.Changes(counts)
+		sums := transforms.CombinePerKey(transforms.Window(somePairs(p), strategy{Windows: minutes, Lateness: time.Hour, Panes: model.Accumulating}), transforms.Sum)
+		transforms.Changes(sums)
 	}},
 	{"SplitAhead below 0", func(p *model.Pipeline) { transforms.SplitAhead(someInts(p), -time.Second) }},
 	{"JoinWithin no time", func(p *model.Pipeline) {
@@ -231,7 +235,7 @@ var functions = []mistake{
 		visits := transforms.Window(someInts(p), strategy{Windows: sessions})
 		transforms.Wait(visits, visits)
 	}},
-	{"Wait without an end", func(p *model.Pipeline) { transforms.Wait(somePairs(p), transforms.Read(p, events{})) }},
+	{"Wait without an end", func(p *model.Pipeline) { transforms.Wait(someInts(p), transforms.Values(transforms.Read(p, events{}))) }},
 	{"Deduplicate for no time", func(p *model.Pipeline) { transforms.Deduplicate(someInts(p), same, 0) }},
 	{"GroupIntoBatches without a limit", func(p *model.Pipeline) { transforms.GroupIntoBatches(somePairs(p), transforms.Batches{}) }},
 	{"GroupIntoBatches with a wait below 0", func(p *model.Pipeline) {

@@ -10,40 +10,45 @@ import (
 
 func succeed[T any](_ context.Context, v T) (T, error) { return v, nil }
 
+// countAll puts a grouping behind c. It counts ints, since Go would compile another Count for each T.
+func countAll[T any](c model.PCollection[T]) {
+	transforms.Count(transforms.Map(c, func(T) int { return 0 }))
+}
+
 // Those that use the collection show that it adds no second mistake.
 var letters = []mistake{
 	{"DeadLetters without a function", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap[int, int](someInts(p), nil, bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"DeadLetters without an attempt", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.TryMap(someInts(p), succeed, bad.AfterAttempts(0))
 	}},
 	{"DeadLetters behind a table", func(p *model.Pipeline) {
-		var bad transforms.DeadLetters[pair]
-		transforms.TryMap(transforms.Table(somePairs(p)), succeed, bad.To())
+		var bad transforms.DeadLetters[int]
+		transforms.TryMap(transforms.Values(transforms.Table(somePairs(p))), succeed, bad.To())
 	}},
 	{"DeadLetters of Map", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.Map(someInts(p), same, bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"DeadLetters of Count, which is made of others", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.Count(someInts(p), bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"DeadLetters behind a mistake", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
 		transforms.Map(transforms.Filter(someInts(p), nil), same, bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"DeadLetters of other elements", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[string]
 		transforms.TryMap(someInts(p), succeed, bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"DeadLetters of two transforms", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
@@ -53,7 +58,7 @@ var letters = []mistake{
 	{"two DeadLetters", func(p *model.Pipeline) {
 		var one, bad transforms.DeadLetters[int]
 		transforms.TryMap(someInts(p), succeed, one.To(), bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"attempts of DeadLetters for Async", func(p *model.Pipeline) {
 		var bad transforms.DeadLetters[int]
@@ -66,7 +71,7 @@ var letters = []mistake{
 	{"BadRows of another source", func(p *model.Pipeline) {
 		var bad csvio.BadRows
 		transforms.Read(p, csvio.Source("*.csv", csvio.Options[flight]{}), bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 	{"BadRows of two sources", func(p *model.Pipeline) {
 		var bad csvio.BadRows
@@ -76,6 +81,6 @@ var letters = []mistake{
 	{"two BadRows", func(p *model.Pipeline) {
 		var one, bad csvio.BadRows
 		csvio.Read(p, "*.csv", csvio.Options[flight]{}, one.To(), bad.To())
-		transforms.Count(bad.Collection())
+		countAll(bad.Collection())
 	}},
 }

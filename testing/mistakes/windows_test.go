@@ -77,7 +77,7 @@ var panes = []mistake{
 	{"a count of panes", func(p *model.Pipeline) {
 		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: soon, Panes: model.Accumulating})
 		sums := transforms.CombinePerKey(early, transforms.Sum)
-		transforms.Count(transforms.Keys(sums))
+		transforms.Count(transforms.Values(sums))
 	}},
 	{"Join of discarding panes", func(p *model.Pipeline) {
 		early := transforms.Window(somePairs(p), strategy{Windows: minutes, Trigger: soon, Panes: model.Discarding})
@@ -184,7 +184,7 @@ var inputs = []mistake{
 		self := func(key string, _ int) string { return key }
 		transforms.JoinByForeignKey(transforms.Read(p, events{}), transforms.Table(transforms.Read(p, events{})), self, join)
 	}},
-	{"Count without an end", func(p *model.Pipeline) { transforms.Count(transforms.Keys(transforms.Read(p, events{}))) }},
+	{"Count without an end", func(p *model.Pipeline) { transforms.Count(transforms.Values(transforms.Read(p, events{}))) }},
 	{"Join without an end on the left", func(p *model.Pipeline) { transforms.Join(transforms.Read(p, events{}), somePairs(p), join) }},
 	{"Join without an end on the right", func(p *model.Pipeline) { transforms.Join(somePairs(p), transforms.Read(p, events{}), join) }},
 	{"Join without an end on both sides", func(p *model.Pipeline) {

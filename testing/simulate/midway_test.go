@@ -43,7 +43,7 @@ var longStepPipelines = []pipeline{
 		simulate.Output(transforms.Reshuffle(transforms.Flatten(transforms.Window(sums, all), transforms.Window(dropped, all))), simulate.Reduce(sumByKey))
 	}},
 	{name: "CombineOver, which looks at the watermark", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.Reshuffle(transforms.CombineOver(crowds(p, true), transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum[int])))
+		outputText(transforms.Reshuffle(transforms.CombineOver(crowds(p, true), transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum[int])))
 	}},
 	{name: "timers of both clocks", build: func(p *model.Pipeline) {
 		d := flusher{state.NewValue[int]("sum"), state.NewValue[model.Timestamp]("due"), state.NewEventTimer("round"), state.NewProcessingTimer("soon")}

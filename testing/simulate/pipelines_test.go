@@ -85,7 +85,8 @@ var pipelines = []pipeline{
 	}},
 	{name: "two groupings, one behind the other", build: func(p *model.Pipeline) {
 		counts := transforms.Count(transforms.Window(words(p, 60), in(windowing.Fixed{Size: 4 * time.Second})))
-		simulate.Output(transforms.Count(transforms.Window(transforms.Values(counts), in(windowing.Fixed{Size: 20 * time.Second}))))
+		sizes := transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Value) })
+		simulate.Output(transforms.Count(transforms.Window(sizes, in(windowing.Fixed{Size: 20 * time.Second}))))
 	}},
 	{name: "two sinks, of a bounded input", build: func(p *model.Pipeline) {
 		all := transforms.Read(p, simulate.Stream[string]{Events: events(40, 1), Ends: true, Partitions: 2})
@@ -207,6 +208,11 @@ func byWord(words model.PCollection[string]) model.PCollection[model.KV[string, 
 	return transforms.KeyBy(words, func(w string) string { return w })
 }
 
+// outputText is an Output of the elements as they print. Go would compile a sink for each of their types.
+func outputText[T any](c model.PCollection[T]) { simulate.Output(transforms.Map(c, text[T])) }
+
+func text[T any](v T) string { return fmt.Sprint(v) }
+
 func wordOf(count model.KV[string, int64]) string { return count.Key }
 
 // total adds up the panes of each window and word.
@@ -276,12 +282,12 @@ func (h *hoarder) Flush(context.Context) error {
 // buckets counts the elements of a key in intervals of two seconds. It emits each count
 // when the interval is over.
 type buckets struct {
-	counts state.Map[string, int64]
+	counts state.Map[string, int]
 	over   state.EventTimerFamily
 }
 
 func newBuckets() *buckets {
-	return &buckets{state.NewMap[string, int64]("counts"), state.NewEventTimerFamily("over")}
+	return &buckets{state.NewMap[string, int]("counts"), state.NewEventTimerFamily("over")}
 }
 
 func (b *buckets) Cells() []state.Cell { return []state.Cell{b.counts, b.over} }
@@ -305,12 +311,12 @@ func (b *buckets) OnTimer(_ context.Context, f *transforms.Firing[string], out t
 // ticks counts the elements of a key, and emits the count some processing time after an
 // element.
 type ticks struct {
-	seen state.Value[int64]
+	seen state.Value[int]
 	tell state.ProcessingTimer
 }
 
 func newTicks() *ticks {
-	return &ticks{state.NewValue[int64]("seen"), state.NewProcessingTimer("tell")}
+	return &ticks{state.NewValue[int]("seen"), state.NewProcessingTimer("tell")}
 }
 
 func (c *ticks) Cells() []state.Cell { return []state.Cell{c.seen, c.tell} }
@@ -322,13 +328,13 @@ func (c *ticks) Process(_ context.Context, e *transforms.Keyed[string, string], 
 }
 
 func (c *ticks) OnTimer(_ context.Context, f *transforms.Firing[string], out transforms.Output[model.KV[string, int64]]) error {
-	out.Emit(model.KVOf(f.Key, c.seen.Get(f)))
+	out.Emit(model.KVOf(f.Key, int64(c.seen.Get(f))))
 	c.seen.Clear(f)
 	return nil
 }
 
 func (c *ticks) OnWindowExpiration(_ context.Context, f *transforms.Firing[string], out transforms.Output[model.KV[string, int64]]) error {
-	out.Emit(model.KVOf(f.Key, c.seen.Get(f)))
+	out.Emit(model.KVOf(f.Key, int64(c.seen.Get(f))))
 	return nil
 }
 

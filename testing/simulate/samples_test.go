@@ -18,23 +18,23 @@ import (
 var samplePipelines = []pipeline{
 	{name: "sessions that end with a value", build: func(p *model.Pipeline) {
 		sessions := transforms.GroupIntoSessions(seen(p, sightings(80, 21)), 9*time.Second, func(s sighting) bool { return s.N%5 == 0 })
-		simulate.Output(transforms.Map(sessions, func(kv model.KV[string, transforms.Session[sighting]]) model.KV[string, transforms.Session[sighting]] {
+		simulate.Output(transforms.Map(sessions, func(kv model.KV[string, transforms.Session[sighting]]) string {
 			slices.SortFunc(kv.Value.Values, func(a, b sighting) int { return cmp.Compare(a.N, b.N) }) // those of the same time come in any order
-			return kv
+			return fmt.Sprint(kv)
 		}))
 	}},
 	{name: "samples and sketches", build: func(p *model.Pipeline) {
 		all := numbered(transforms.Window(seen(p, sightings(80, 22)), in(fixed)))
 		simulate.Output(transforms.CombinePerKey(all, sketches.CountDistinct[int]))
-		simulate.Output(transforms.CombinePerKey(all, sketches.Quantiles[int](0.01, 0, 0.5, 1)))
-		simulate.Output(transforms.Map(transforms.SamplePerKey(all, 3), func(kv model.KV[string, []int]) model.KV[string, int] {
+		outputText(transforms.CombinePerKey(all, sketches.Quantiles[int](0.01, 0, 0.5, 1)))
+		simulate.Output(transforms.Map(transforms.SamplePerKey(all, 3), func(kv model.KV[string, []int]) string {
 			distinct := slices.Compact(slices.Sorted(slices.Values(kv.Value)))
-			return model.KVOf(kv.Key, len(distinct)) // which ones they are depends on what a task has read before
+			return fmt.Sprint(kv.Key, ": ", len(distinct)) // which ones they are depends on what a task has read before
 		}))
 	}},
 	{name: "repeats by processing time", build: func(p *model.Pipeline) {
 		all := transforms.Values(seen(p, inOneSplit(80, 23)))
-		simulate.Output(transforms.DeduplicateByProcessingTime(all, wordSeen, time.Hour))
+		outputText(transforms.DeduplicateByProcessingTime(all, wordSeen, time.Hour))
 	}},
 	{name: "elements that wait for another collection", build: func(p *model.Pipeline) {
 		waiting := transforms.Wait(transforms.Window(words(p, 40), in(fixed)), transforms.Window(words(p, 60), in(fixed)))
@@ -53,17 +53,17 @@ var samplePipelines = []pipeline{
 		one, many := &service{}, &service{}
 		all := transforms.Values(seen(p, sightings(60, 24)))
 		var letters transforms.DeadLetters[sighting]
-		answers := transforms.Async(all, calls, func(_ context.Context, s sighting) (int, error) {
-			return s.N, one.refuses(s)
+		answers := transforms.Async(all, calls, func(_ context.Context, s sighting) (string, error) {
+			return fmt.Sprint(s.N), one.refuses(s)
 		}, letters.To())
 		simulate.Output(answers)
-		simulate.Output(letters.Collection())
+		outputText(letters.Collection())
 		var alone transforms.DeadLetters[sighting]
 		same := transforms.AsyncBatches(all, calls, 3, func(_ context.Context, list []sighting) ([]sighting, error) {
 			return list, many.refuses(list...)
 		}, alone.To())
-		simulate.Output(same)
-		simulate.Output(transforms.Map(alone.Collection(), func(d transforms.DeadLetter[sighting]) sighting { return d.Element })) // the attempts depend on the batch
+		outputText(same)
+		simulate.Output(transforms.Map(alone.Collection(), func(d transforms.DeadLetter[sighting]) string { return fmt.Sprint(d.Element) })) // the attempts depend on the batch
 	}},
 }
 

@@ -17,7 +17,7 @@ var tablePipelines = []pipeline{
 		simulate.Output(transforms.Table(seen(p, inPairs(60, 1))), simulate.Rows)
 	}},
 	{name: "the changes of a table", build: func(p *model.Pipeline) {
-		simulate.Output(transforms.Changes(transforms.Table(seen(p, inOneSplit(60, 2)))))
+		outputText(transforms.Changes(transforms.Table(seen(p, inOneSplit(60, 2)))))
 	}},
 	{name: "a table whose rows expire", build: func(p *model.Pipeline) {
 		simulate.Output(transforms.ExpiringTable(seen(p, closing(120)), 20*time.Second), simulate.Rows)
@@ -65,8 +65,9 @@ func worth(p *model.Pipeline) {
 	products := transforms.FullJoin(prices, stock, func(word string, price, pieces sighting, _, _ bool) model.KV[string, int] {
 		return model.KVOf(word, price.N*pieces.N)
 	})
-	simulate.Output(products, simulate.Rows)
-	simulate.Output(transforms.CombineGlobally(transforms.Values(products), transforms.Sum), simulate.Rows)
+	simulate.Output(transforms.Map(products, text), simulate.Rows)
+	sum := transforms.CombineGlobally(transforms.Values(products), transforms.Sum)
+	simulate.Output(transforms.Map(sum, text), simulate.Rows)
 }
 
 func references(p *model.Pipeline) {
@@ -78,7 +79,7 @@ func references(p *model.Pipeline) {
 	referring := transforms.LeftJoin(byReference, b, func(_ string, kv model.KV[string, sighting], to sighting, _ bool) model.KV[string, int] {
 		return model.KVOf(kv.Key, to.N)
 	})
-	simulate.Output(transforms.Table(referring), simulate.Rows)
+	simulate.Output(transforms.Map(transforms.Table(referring), text), simulate.Rows)
 }
 
 // There is memory for a few rows only. So the join waits until the checkpoint is durable, and takes nothing from the

@@ -23,20 +23,20 @@ var verbPipelines = []pipeline{
 	{name: "values on a grid", build: func(p *model.Pipeline) {
 		grid := transforms.Grid{Every: 2 * time.Second, MaxGap: 7 * time.Second}
 		all := numbered(seen(p, inPairs(60, 2)))
-		simulate.Output(transforms.FillGaps(all, grid, nil))
-		simulate.Output(transforms.FillGaps(all, grid, transforms.Linear))
-		simulate.Output(transforms.TimeWeightedMean(all, grid))
+		outputText(transforms.FillGaps(all, grid, nil))
+		outputText(transforms.FillGaps(all, grid, transforms.Linear))
+		outputText(transforms.TimeWeightedMean(all, grid))
 	}},
 	{name: "what came before each element", build: func(p *model.Pipeline) {
 		all := numbered(seen(p, sightings(80, 8)))
-		simulate.Output(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Sum))
-		simulate.Output(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Max))
-		simulate.Output(transforms.CombineOver(all, transforms.Preceding{Window: windowing.Fixed{Size: 20 * time.Second}}, transforms.Max))
+		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Sum))
+		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second}, transforms.Max))
+		outputText(transforms.CombineOver(all, transforms.Preceding{Window: windowing.Fixed{Size: 20 * time.Second}}, transforms.Max))
 	}},
 	{name: "what came before each element, with late ones", build: func(p *model.Pipeline) {
 		all := numbered(seenLate(p, sightings(60, 9)))
-		simulate.Output(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum))
-		simulate.Output(transforms.CombineOver(all, transforms.Preceding{Window: windowing.Fixed{Size: 20 * time.Second}, Lateness: time.Hour}, transforms.Max))
+		outputText(transforms.CombineOver(all, transforms.Preceding{Time: 9 * time.Second, Lateness: time.Hour}, transforms.Sum))
+		outputText(transforms.CombineOver(all, transforms.Preceding{Window: windowing.Fixed{Size: 20 * time.Second}, Lateness: time.Hour}, transforms.Max))
 	}},
 	{name: "values that are too late", build: func(p *model.Pipeline) {
 		var unmatched, unfilled model.LateData[model.KV[string, sighting]]
@@ -48,7 +48,7 @@ var verbPipelines = []pipeline{
 	}},
 	{name: "repeats", build: func(p *model.Pipeline) {
 		all := transforms.Values(seen(p, inOneSplit(80, 4)))
-		simulate.Output(transforms.Deduplicate(all, wordSeen, 15*time.Second))
+		outputText(transforms.Deduplicate(all, wordSeen, 15*time.Second))
 	}},
 	{name: "five inputs", build: func(p *model.Pipeline) {
 		side := func(n int, seed uint64) model.PCollection[model.KV[string, sighting]] {

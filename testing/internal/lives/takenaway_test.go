@@ -30,7 +30,7 @@ func init() {
 		})))
 		fixed := transforms.Window(words, model.WindowingStrategy{Windows: windowing.Fixed{Size: 5 * time.Second}})
 		putAs(folder, "out-tallies", transforms.ParDoKeyed(transforms.KeyBy(fixed, func(s string) string { return s }), newTally()))
-		putAs(folder, "out-letters", transforms.Count(transforms.Map(fixed, func(s string) int { return len(s) })))
+		putAs(folder, "out-letters", transforms.Count(transforms.Map(fixed, func(s string) int64 { return int64(len(s)) })))
 		putAs(folder, "out-words", transforms.Filter(words, func(s string) bool { return s[len(s)-1] == '7' }))
 	}
 }

@@ -79,8 +79,8 @@ var laterVersions = []version{
 	{"with another grouping and another sink", 1, func(folder string, words model.PCollection[string]) {
 		counts := transforms.CombinePerKey(hourly(words), count2, model.Name("count"))
 		put(folder, counts)
-		more := transforms.CombineGlobally(transforms.Map(counts, func(kv model.KV[string, int64]) int64 { return kv.Value }), transforms.Sum, model.Name("all"))
-		lines := transforms.Map(more, func(n int64) string { return fmt.Sprint("all ", n) })
+		more := transforms.CombineGlobally(transforms.Map(counts, func(kv model.KV[string, int64]) int { return int(kv.Value) }), transforms.Sum, model.Name("all"))
+		lines := transforms.Map(more, func(n int) string { return fmt.Sprint("all ", n) })
 		textio.Write(lines, filepath.Join(folder, "out-all"), textio.WriteOptions{}, model.Name("totals"))
 	}},
 }

@@ -62,8 +62,8 @@ func yearlyVersion[A any](name string, parallelism int, y yearly, count func() m
 		lines := transforms.Map(counts, func(kv model.KV[string, int64]) string { return fmt.Sprint(kv.Key, " ", kv.Value) })
 		transforms.Write(lines, textio.Sink(filepath.Join(folder, "out"), textio.WriteOptions{}), y.sink...)
 		if y.totals {
-			totals := transforms.CombineGlobally(transforms.Map(transforms.EachPane(counts), func(kv model.KV[string, int64]) int64 { return kv.Value }), transforms.Sum, model.Name("totals"))
-			lines := transforms.Map(totals, func(n int64) string { return fmt.Sprint(n) })
+			totals := transforms.CombineGlobally(transforms.Map(transforms.EachPane(counts), func(kv model.KV[string, int64]) int { return int(kv.Value) }), transforms.Sum, model.Name("totals"))
+			lines := transforms.Map(totals, func(n int) string { return fmt.Sprint(n) })
 			textio.Write(lines, filepath.Join(folder, "totals"), textio.WriteOptions{}, model.Name("write totals"))
 		}
 	}}

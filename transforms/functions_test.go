@@ -2,7 +2,6 @@ package transforms_test
 
 import (
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -48,15 +47,14 @@ func TestFunctions(t *testing.T) {
 	})
 }
 
-// functionsByVerb builds testdata/functions. It counts the functions whose names have a
+// functionsByVerb compiles testdata/functions. It counts the functions whose names have a
 // field of a verb's types.
 func functionsByVerb(t *testing.T) map[string]int {
-	program := filepath.Join(t.TempDir(), "functions")
-	// Debug information takes time, and changes no count. The flag is for this package only.
-	goTool(t, "build", "-gcflags=-dwarf=false", "-ldflags=-w", "-o", program, "./testdata/functions")
+	// The archive has all that was compiled, also what the linker drops. Debug information takes time, and changes no count.
+	archive := strings.TrimSpace(goTool(t, "list", "-export", "-f={{.Export}}", "-gcflags=-dwarf=false", "./testdata/functions"))
 	field := regexp.MustCompile(`\b(\w+)(?:K|V|L|R|S|T|O|Key|Value|Left|Right|Side|To|Out)\b`)
 	counts := map[string]int{}
-	for line := range strings.Lines(goTool(t, "tool", "nm", program)) {
+	for line := range strings.Lines(goTool(t, "tool", "nm", archive)) {
 		parts := strings.SplitN(strings.TrimSpace(line), " ", 3)
 		if len(parts) < 3 || !strings.EqualFold(parts[1], "t") {
 			continue

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 	"strconv"
 	"strings"
 )
@@ -48,7 +49,18 @@ func uvarint(src []byte) (uint64, []byte, error) {
 	return longUvarint(src)
 }
 
+// longUvarint takes up to eight bytes at once, since timestamps have that many.
 func longUvarint(src []byte) (uint64, []byte, error) {
+	if len(src) >= 8 {
+		w := binary.LittleEndian.Uint64(src)
+		if ends := ^w & 0x8080808080808080; ends != 0 {
+			w &= ends ^ (ends - 1) // up to the first end; then the groups of seven bits move together
+			w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1
+			w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
+			w = w&0x000000000fffffff | w&0x0fffffff00000000>>4
+			return w, src[bits.TrailingZeros64(ends)/8+1:], nil
+		}
+	}
 	u, n := binary.Uvarint(src)
 	switch {
 	case n > 0:

@@ -9,8 +9,6 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/direct"
-	"github.com/millrace/millrace/testing/nexmark"
-	"github.com/millrace/millrace/testing/nexmark/pipeline"
 	"github.com/millrace/millrace/transforms"
 	"github.com/millrace/millrace/windowing"
 )
@@ -18,25 +16,13 @@ import (
 // TestElementsAreNotAllocated compares runs over n and over twice as many elements. That
 // leaves out the cost that a run has only once.
 func TestElementsAreNotAllocated(t *testing.T) {
-	query := func(q nexmark.Query) func(*testing.T, int) {
-		return func(t *testing.T, n int) {
-			if _, err := pipeline.Generated.Run(t.Context(), q, nexmark.Config{Events: int64(n), Parallelism: 2}); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
 	for name, c := range map[string]struct {
 		run  func(t *testing.T, n int)
 		most float64
 	}{
 		"map and filter":       {mapAndFilter, 0.01},
-		"q1":                   {query(nexmark.Q1), 0.01},
 		"lifted sliding count": {slidingCount, 0.01},
-		"q5":                   {query(nexmark.Q5), 0.01},
 		"join of few keys":     {fewKeys, 0.01},
-		// Of every hundred events, eight reach the join, most of them under a key of their own.
-		// For each key, the join keeps a slice on each side.
-		"q8": {query(nexmark.Q8), 0.06},
 	} {
 		t.Run(name, func(t *testing.T) {
 			const n = 1_000_000

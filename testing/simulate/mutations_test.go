@@ -21,6 +21,7 @@ const (
 	opens      = "internal/checkpoint/store.go"
 	barrier    = "internal/engine/barrier.go"
 	exchange   = "internal/engine/exchange.go"
+	ordered    = "internal/engine/cells/ordered.go"
 	tables     = "internal/engine/cells/table.go"
 	windows    = "internal/engine/cells/windows.go"
 	loads      = "internal/engine/cells/load.go"
@@ -47,16 +48,27 @@ func bug(name, file, old, replaced string) mutant.Bug {
 // mutations are bugs that lose or double results when a process goes on from another. The
 // simulation must notice each of them with three tenths of the seeds that are run before
 // a change lands.
-var mutations = slices.Concat(commonMutations, sideMutations, journalMutations, windowMutations, midwayMutations)
+var mutations = slices.Concat(commonMutations, sideMutations, journalMutations, windowMutations, midwayMutations, publishedMutations)
 
 // likeliest returns the tests that are asked first about a bug. The others would take minutes to find nothing.
 func likeliest(bug string) string {
-	for tests, bugs := range map[string][]mutant.Bug{"PipelinesWithSideInputs": sideMutations, "LargeKeys": journalMutations, "PipelinesThatPage": windowMutations, "LongSteps": midwayMutations} {
+	for tests, bugs := range map[string][]mutant.Bug{"PipelinesWithSideInputs": sideMutations, "LargeKeys": journalMutations, "PipelinesThatPage": windowMutations, "LongSteps": midwayMutations, "PublishedTables": publishedMutations} {
 		if slices.ContainsFunc(bugs, func(b mutant.Bug) bool { return b.Name == bug }) {
 			return "^TestSimulated" + tests
 		}
 	}
 	return "^TestSimulatedPipelinesLose"
+}
+
+// Bugs in published tables whose rows leave memory.
+var publishedMutations = []mutant.Bug{
+	bug("a row that is taken back keeps its rank", ordered, "		c.gone = append(c.gone, s)\n", "		_ = s\n"),
+	bug("a restored table forgets its rows on the disk", ordered, "p.order.counts, p.stored = found, true", "p.order.counts, p.stored = found, false"),
+	bug("rows that were saved before the first one left get no rank", ordered, "p.count(p.hash(i), 1); p.marks[i]&savedMark != 0 {", "p.count(p.hash(i), 1); false {"),
+	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.paged.isGone(hash, b[head:])", "err != nil || false && t.paged.isGone(hash, b[head:])"),
+	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putRank(l.ranks, hash, p.Keys.scratch())\n", ""),
+	bug("a row that is taken back is still counted", ordered, "	if p.count(p.hash(i), -1); p.ranked()", "	if p.ranked()"),
+	bug("a range has a row from memory and from the disk", "internal/engine/shelf.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
 
 var commonMutations = []mutant.Bug{

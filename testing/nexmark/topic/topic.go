@@ -169,9 +169,7 @@ func decode(_ context.Context, r kafkaio.Record) (e nexmark.Event, err error) {
 	b := r.Value
 	if len(b) > numbers {
 		e.Kind = nexmark.Kind(b[0])
-		for i, v := range [...]*int64{&e.Time, &e.ID, &e.Ref, &e.Price} {
-			*v = int64(binary.BigEndian.Uint64(b[1+8*i:]))
-		}
+		e.Time, e.ID, e.Ref, e.Price = number(b[1:]), number(b[9:]), number(b[17:]), number(b[25:])
 		var ok1, ok2 bool
 		texts := string(b[numbers:]) // one allocation for both
 		e.S1, texts, ok1 = text(texts)
@@ -182,6 +180,8 @@ func decode(_ context.Context, r kafkaio.Record) (e nexmark.Event, err error) {
 	}
 	return e, fmt.Errorf("offset %d of partition %d of the topic %s has no event, but %q", r.Offset, r.Partition, r.Topic, r.Value)
 }
+
+func number(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
 
 func text(b string) (s, rest string, ok bool) {
 	if len(b) == 0 || len(b) <= int(b[0]) {

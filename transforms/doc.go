@@ -8,7 +8,7 @@
 //
 // Many tasks call the function of a verb at once. So it needs a lock to change a variable
 // that they share. It must not change the elements that it is given, since other transforms
-// may see them, nor a result that it has returned earlier. If it panics, the run ends with an error.
+// may see them. If it panics, the run ends with an error.
 package transforms
 
 import (

@@ -74,7 +74,6 @@ func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, er
 		return tryMapLetters(c, asked, fn, opts)
 	}
 	return fused(c, "TryMap", model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
-		op.OnRun(tryRuns(op, fn, next))
 		var u U
 		return func(m *model.Meta, v *T) {
 			if op.Failed() {
@@ -89,38 +88,4 @@ func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, er
 			next(m, &u)
 		}
 	}, calls(fn, opts))
-}
-
-// tryRuns returns the function that takes the runs of a TryMap. The results in front of an error are emitted.
-//
-//go:noinline
-func tryRuns[T, U any](op *engine.Op, fn func(context.Context, T) (U, error), next engine.Emit[U]) func(*engine.Elements) {
-	var results []U
-	var run engine.Elements
-	return func(in *engine.Elements) {
-		if op.Failed() {
-			return
-		}
-		if results == nil {
-			results = make([]U, engine.RunLength)
-			run.Values = results
-		}
-		vs, us := in.Values.([]T)[:len(in.Times)], results[:len(in.Times)]
-		ctx, n := op.Context(), 0
-		var err error
-		for op.EnterRun(in); n < len(vs); n++ {
-			in.At = n
-			if us[n], err = fn(ctx, vs[n]); err != nil {
-				break
-			}
-		}
-		if run.Meta, run.Times = in.Meta, in.Times[:n]; n > 0 && !op.EmitRun(&run) {
-			for i := range n {
-				next(op.EnterAt(in, i), &us[i])
-			}
-		}
-		if clear(us); err != nil {
-			op.Fail(op.EnterAt(in, n), vs[n], err)
-		}
-	}
 }

@@ -57,18 +57,6 @@ func trialThirds(i, out *int) bool {
 	return *i%3 == 0
 }
 
-func trialNegative(_ context.Context, i int) (int, error) { return -i, nil }
-
-// retimed reads the numbers with the event times that at gives. The first twenty have none, nor has each eleventh.
-func (x *runTrial) retimed(w source.Watermarks) trialNumbers {
-	return transforms.Read(&x.Pipeline, source.WithEventTime(trialSource{x}, func(i int) model.Timestamp {
-		if i < 20 || i%11 == 0 {
-			return model.NoTimestamp
-		}
-		return trialTime(i).Add(time.Minute)
-	}, w))
-}
-
 var runScenarios = map[string]struct {
 	build func(x *runTrial, c trialNumbers)
 	// n is how many numbers there are, if not 5000.
@@ -82,18 +70,11 @@ var runScenarios = map[string]struct {
 		some := transforms.Filter(c, func(i int) bool { return i%7 != 0 && i/400 != 3 }) // some runs are dropped whole
 		writeTrial(x, transforms.Map(transforms.FilterMap(some, trialThirds), func(i int) int { return -i }))
 	}},
-	"a TryMap": {build: func(x *runTrial, c trialNumbers) { writeTrial(x, transforms.TryMap(c, trialNegative)) }},
-	"event times that a wrapper gives": {build: func(x *runTrial, _ trialNumbers) {
-		writeTrial(x, x.retimed(source.BoundedOutOfOrderness(50*time.Millisecond)))
-	}},
-	"windows behind such a wrapper, where the first elements wait for a time": {build: func(x *runTrial, _ trialNumbers) {
-		writeTrial(x, trialSums(x.retimed(source.BoundedOutOfOrderness(50*time.Millisecond)), 301, trialSeconds))
-	}},
 	"branches that meet again": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
 		writeTrial(x, transforms.Flatten(c, transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i })))
 	}},
 	"each verb in front of one that takes single elements": {writes: true, anyOrder: true, build: func(x *runTrial, c trialNumbers) {
-		all := transforms.Flatten(transforms.Filter(c, func(i int) bool { return i%2 == 0 }), transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i }), transforms.TryMap(c, trialNegative))
+		all := transforms.Flatten(transforms.Filter(c, func(i int) bool { return i%2 == 0 }), transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i }))
 		writeTrial(x, transforms.Window(all, model.WindowingStrategy{Windows: windowing.Global{}}))
 	}},
 	"one branch takes single elements": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
@@ -188,7 +169,7 @@ func TestRunsGiveWhatSingleCallsGive(t *testing.T) {
 func TestRunsHashIntegersAsSingleCallsDo(t *testing.T) {
 	x := &runTrial{inRuns: true, n: 500}
 	negative := func(i int) int { return -(i % 5) }
-	singly := transforms.MapElement(x.numbers(), func(e model.Element[int]) int { return negative(e.Value) })
+	singly := transforms.TryMap(x.numbers(), func(_ context.Context, i int) (int, error) { return negative(i), nil })
 	writeTrial(x, transforms.Count(transforms.Flatten(transforms.Map(x.numbers(), negative), singly)))
 	if _, err := x.run(t); err != nil || x.fills == 0 || len(x.written) != 5 {
 		t.Errorf("got %v, after %d calls of Fill: %v", err, x.fills, x.written)
@@ -234,16 +215,6 @@ func groupSingly(c model.PCollection[trialPair]) {
 var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)){
 	"Map": func(x *runTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.Map(c, func(i int) int { check(i); return i }))
-	},
-	"TryMap that panics": func(x *runTrial, c trialNumbers, check func(int)) {
-		writeTrial(x, transforms.TryMap(c, func(_ context.Context, i int) (int, error) { check(i); return i, nil }))
-	},
-	"TryMap that returns an error": func(x *runTrial, c trialNumbers, check func(int)) {
-		writeTrial(x, transforms.TryMap(c, func(_ context.Context, i int) (_ int, err error) {
-			defer func() { err, _ = recover().(error) }()
-			check(i)
-			return i, nil
-		}))
 	},
 	"Filter": func(x *runTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.Filter(c, func(i int) bool { check(i); return i%2 == 0 }))

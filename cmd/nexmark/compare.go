@@ -137,7 +137,7 @@ func (o options) again(ctx context.Context, args ...string) ([]byte, error) {
 		return nil, err
 	}
 	args = append(args, "-query", string(o.query), "-events", strconv.FormatInt(o.config.Events, 10), "-source", o.source, "-brokers", strings.Join(o.brokers, ","), "-endpoint", o.config.Endpoint,
-		"-partitions", strconv.Itoa(o.partitions), "-key-groups", strconv.Itoa(o.config.KeyGroups), "-step-every", o.config.StepEvery.String(), "-broker-pid", strconv.Itoa(o.brokerPID))
+		"-partitions", strconv.Itoa(o.partitions), "-key-groups", strconv.Itoa(o.config.KeyGroups), "-broker-pid", strconv.Itoa(o.brokerPID))
 	cmd := exec.CommandContext(ctx, self, args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

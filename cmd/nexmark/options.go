@@ -154,7 +154,6 @@ func (o *options) kafkaFlags(flags *flag.FlagSet) {
 	flags.IntVar(&o.partitions, "partitions", topic.Partitions, "with -source kafka: how many `partitions` the topic has")
 	flags.IntVar(&o.brokerPID, "broker-pid", 0, "count the CPU time of the broker with this `process` id, too, except for what it uses when idle")
 	flags.IntVar(&o.config.KeyGroups, "key-groups", 0, "with -runner kafka: how many key `groups` there are (default 32)")
-	flags.DurationVar(&o.config.StepEvery, "step-every", 0, "with -runner kafka: the `time` between two transactions (default 500ms)")
 	flags.StringVar(&o.config.App, "app", "", "with -runner kafka: share the work with the other processes that have this `name` (default a new one)")
 }
 

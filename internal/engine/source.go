@@ -79,14 +79,6 @@ func opened(r untypedReader, err error, timed bool) error {
 	return nil
 }
 
-// runsOf returns what a reader of [source.WithEventTime] has in place of Fill. That must not be called while *early is set.
-func runsOf(r untypedReader) (fill any, early *bool) {
-	if wrapper, ok := r.(interface{ Runs() (any, *bool) }); ok {
-		return wrapper.Runs()
-	}
-	return nil, nil
-}
-
 //go:noinline
 func headOf[T any](src source.Source[T], op *Op, outs [][]any) SourceHead {
 	next, timed := Tee[T](outs[0]), needsTimes(op.Node)
@@ -113,21 +105,17 @@ func headOf[T any](src source.Source[T], op *Op, outs [][]any) SourceHead {
 			first = op.Counts.Read
 			return typed.Read(ctx, max, emit)
 		}
-		wrapped, early := runsOf(r)
-		fill, _ := wrapped.(func(context.Context, []T, []model.Timestamp) (int, source.Status, error))
-		if filler, ok := r.(source.Filler[T]); ok { // not source.As: a wrapper must see each element
-			fill = filler.Fill
-		}
-		if fill == nil {
+		filler, fills := r.(source.Filler[T]) // not source.As: a wrapper must see each element
+		if !fills {
 			return &SplitReader{r, read}, nil
 		}
-		return &SplitReader{r, op.polling(&run, early, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
+		return &SplitReader{r, op.polling(&run, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
 			if vs == nil {
 				vs = make([]T, RunLength)
 				run.Values = vs
 			}
 			n := len(times)
-			return fill(ctx, vs[:n:n], times[:n:n])
+			return filler.Fill(ctx, vs[:n:n], times[:n:n])
 		}, read)}, nil
 	}
 }

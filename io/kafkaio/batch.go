@@ -125,25 +125,25 @@ func (r *reader) open(envelope *kgo.Record) error {
 	return nil
 }
 
-// readOpened reads records of the open batch, until out is full.
-func (r *reader) readOpened(out *output) error {
-	b := &r.opened
-	for out.n < out.most && b.left > 0 && !r.ended() {
-		rec := out.place(&r.record)
+// readOpened emits up to most records of the open batch.
+func (r *reader) readOpened(most int, emit func(*Record, model.Timestamp)) (n int, err error) {
+	b, rec := &r.opened, &r.record
+	for n < most && b.left > 0 && !r.ended() {
 		at, ok := b.next(rec)
 		switch {
 		case !ok:
-			return r.damaged(b, errDamagedRecord)
+			return n, r.damaged(b, errDamagedRecord)
 		case r.takes(rec.Offset, b.epoch):
 			rec.Topic, rec.Partition = r.topic, r.partition
-			out.put(rec, at)
+			emit(rec, at)
+			n++
 		}
 	}
 	if b.left == 0 {
 		r.takes(b.last, b.epoch) // it has no record if the batch was compacted
 		b.records = nil
 	}
-	return nil
+	return n, nil
 }
 
 var errDamagedRecord = errors.New("a record in it cannot be decoded")

@@ -170,9 +170,9 @@ func readerOf(p kgo.FetchPartition, from, end int64) *reader {
 func readAll(t fataler, r *reader, most int) (all []seen, err error) {
 	for n := 1; n > 0 && err == nil; {
 		before := len(all)
-		out := output{most: most, emit: func(rec *Record, at model.Timestamp) { all = append(all, seen{*rec, at, r.next, r.epoch}) }}
-		err = r.readFetched(context.Background(), &out)
-		n = out.n
+		n, err = r.readFetched(context.Background(), most, func(rec *Record, at model.Timestamp) {
+			all = append(all, seen{*rec, at, r.next, r.epoch})
+		})
 		if n > most || n != len(all)-before {
 			t.Fatalf("asked for %d records, it emits %d and counts %d", most, len(all)-before, n)
 		}
@@ -307,7 +307,7 @@ func TestARecordInAnEnvelopeCostsNoAllocation(t *testing.T) {
 	r := readerOf(got, 0, -1)
 	var errs error
 	if n := testing.AllocsPerRun(10, func() {
-		err := r.readFetched(t.Context(), &output{most: 100, emit: func(*Record, model.Timestamp) {}})
+		_, err := r.readFetched(t.Context(), 100, func(*Record, model.Timestamp) {})
 		errs = errors.Join(errs, err)
 	}); n > 0 || errs != nil || r.next != 1100 {
 		t.Errorf("100 records cost %v allocations, and the reader is at %d with %v", n, r.next, errs)

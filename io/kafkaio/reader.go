@@ -205,61 +205,25 @@ func (s *records) askBounds(ctx context.Context, admin *kadm.Client, topic strin
 	return b, nil
 }
 
-// An output takes what a reader reads: by emit, or into a run if that is nil.
-type output struct {
-	emit    func(*Record, model.Timestamp)
-	run     []Record
-	times   []model.Timestamp
-	n, most int
-}
-
-// place returns where the next record is to be decoded. Single is the place for emit.
-func (o *output) place(single *Record) *Record {
-	if o.emit != nil {
-		return single
-	}
-	return &o.run[o.n]
-}
-
-// put takes the record that is in its place.
-func (o *output) put(rec *Record, at model.Timestamp) {
-	if o.n++; o.emit != nil {
-		o.emit(rec, at)
-	} else {
-		o.times[o.n-1] = at
-	}
-}
-
 // Read implements source.Reader.
 func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Timestamp)) (source.Status, error) {
-	return r.read(ctx, &output{emit: emit, most: max})
-}
-
-// Fill implements source.Filler.
-func (r *reader) Fill(ctx context.Context, run []Record, times []model.Timestamp) (int, source.Status, error) {
-	out := output{run: run, times: times, most: len(run)}
-	status, err := r.read(ctx, &out)
-	return out.n, status, err
-}
-
-func (r *reader) read(ctx context.Context, out *output) (source.Status, error) {
 	if r.queue == nil && !r.ended() {
 		if back, err := r.back(ctx); !back || err != nil {
 			return source.Status{ResumeAfter: longPause}, err
 		}
 	}
-	if err := r.readFetched(ctx, out); err != nil {
+	n, err := r.readFetched(ctx, max, emit)
+	if err != nil {
 		return source.Status{}, err
 	}
-	none := out.n == 0 && out.most > 0
-	if none && r.queue != nil && !r.ended() {
+	if n == 0 && max > 0 && r.queue != nil && !r.ended() {
 		r.fetcher.look()
 		r.passTail()
 	}
 	switch {
 	case r.ended():
 		return source.Status{Done: true}, r.Close() // so that nothing is fetched for it any more
-	case none && !r.mayHaveMore():
+	case n == 0 && max > 0 && !r.mayHaveMore():
 		if r.wake != nil {
 			return source.Status{ResumeAfter: longPause}, nil
 		}
@@ -268,44 +232,45 @@ func (r *reader) read(ctx context.Context, out *output) (source.Status, error) {
 	return source.Status{}, nil
 }
 
-// readFetched reads records that were fetched, until out is full.
-func (r *reader) readFetched(ctx context.Context, out *output) (err error) {
-	for out.n < out.most && !r.ended() && err == nil {
+// readFetched emits up to most records of those that were fetched.
+func (r *reader) readFetched(ctx context.Context, most int, emit func(*Record, model.Timestamp)) (n int, err error) {
+	for n < most && !r.ended() && err == nil {
+		var emitted int
 		switch {
 		case r.opened.left > 0:
-			err = r.readOpened(out)
+			emitted, err = r.readOpened(most-n, emit)
 		case len(r.batch) > 0:
-			err = r.readFirst(out)
+			emitted, err = r.readFirst(emit)
 		default:
-			if r.batch, err = r.more(ctx, out.n == 0); len(r.batch) == 0 {
-				return err
+			if r.batch, err = r.more(ctx, n == 0); len(r.batch) == 0 {
+				return n, err
 			}
 			r.known = 0
 		}
+		n += emitted
 	}
-	return err
+	return n, err
 }
 
-// readFirst reads the first record of r.batch, or opens it if it is an envelope.
-func (r *reader) readFirst(out *output) error {
+// readFirst emits the first record of r.batch, or opens it if it is an envelope.
+func (r *reader) readFirst(emit func(*Record, model.Timestamp)) (n int, err error) {
 	rec := r.batch[0]
-	var taken *Record
 	var at model.Timestamp
 	if isEnvelope(rec) {
 		if err := r.open(rec); err != nil {
-			return err
+			return 0, err
 		}
 	} else if r.takes(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl() {
-		taken, at = out.place(&r.record), eventTime(rec.Timestamp)
-		*taken = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
+		r.record = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
+		at, n = eventTime(rec.Timestamp), 1
 	}
 	r.batch[0] = nil
 	r.batch = r.batch[1:]
 	rec.Recycle()
-	if taken != nil {
-		out.put(taken, at)
+	if n > 0 {
+		emit(&r.record, at)
 	}
-	return nil
+	return n, nil
 }
 
 // takes moves the position behind an offset, and reports whether that was still to be read.

@@ -13,7 +13,6 @@ type estimate struct {
 	reader   untypedReader // the wrapped one
 	splitter Splitter      // the same reader, if it can be cut
 	clocked  Clocked       // the same reader, if only this one tells it the time
-	fill     any           // see Runs
 	basis    basis
 	slack    time.Duration
 	latest   model.Timestamp
@@ -112,18 +111,6 @@ func (e *estimate) after(status Status, err error) (Status, error) {
 	}
 	e.ctx = nil
 	return status, err
-}
-
-// afterRun is note or lend for the times of a run, and then after.
-func (e *estimate) afterRun(times []model.Timestamp, status Status, err error) (Status, error) {
-	for i, t := range times {
-		if t > model.MinTimestamp {
-			times[i] = e.note(t)
-		} else {
-			times[i] = e.lend(e.watermark())
-		}
-	}
-	return e.after(status, err)
 }
 
 // followClock raises the watermark, since there is nothing to read.

@@ -155,19 +155,6 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 		}
 		r.emit(v, t)
 	}
-	if inner, ok := r.inner.(Filler[T]); ok {
-		e.fill = func(ctx context.Context, vs []T, times []model.Timestamp) (int, Status, error) {
-			n, status, err := inner.Fill(ctx, vs, times)
-			if n < 0 || n > len(vs) { // the runner says what is wrong
-				return n, status, err
-			}
-			for i := 0; i < n && at != nil; i++ {
-				times[i] = at(vs[i])
-			}
-			status, err = e.afterRun(times[:n], status, err)
-			return n, status, err
-		}
-	}
 	if e.watch(r.inner, s) {
 		return clocked, nil
 	}
@@ -203,16 +190,6 @@ type estimating struct{ estimate estimate }
 
 // Unwrap lets [As] find what the wrapped reader can do.
 func (r *estimating) Unwrap() any { return r.estimate.reader }
-
-// Runs is for the engine. If the wrapped reader is a [Filler], it returns a function like its Fill, which may be
-// called while *early is false. The reader cannot be a Filler itself, since that would have to hold for all readers.
-func (r *estimating) Runs() (fill any, early *bool) {
-	e := &r.estimate
-	if e.basis == readers { // an element without a time takes the watermark from before the next one
-		return nil, nil
-	}
-	return e.fill, &e.early
-}
 
 func (r *estimating) Watermark() model.Timestamp { return r.estimate.watermark() }
 func (r *estimating) Close() error               { return r.estimate.reader.Close() }

@@ -69,10 +69,9 @@ type Config struct {
 	CheckpointEvery time.Duration
 	// Endpoint is the address of the engine, for a runner that needs one.
 	Endpoint string
-	// App, KeyGroups and StepEvery are those of the runner on Kafka. Without an App, the run is the only member of a new one.
+	// App and KeyGroups are those of the runner on Kafka. Without an App, the run is the only member of a new one.
 	App       string
 	KeyGroups int
-	StepEvery time.Duration
 	// Saved, if set, is filled with numbers about the checkpoints.
 	Saved *Saved
 }

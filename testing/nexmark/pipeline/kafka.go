@@ -25,7 +25,7 @@ func (in Input) runOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Confi
 		return nexmark.Result{}, err
 	}
 	app := cmp.Or(c.App, fmt.Sprintf("nexmark-%s-%08x", q, rand.Uint32()))
-	report, err := kafka.Runner{Brokers: []string{c.Endpoint}, App: app, KeyGroups: c.KeyGroups, StepEvery: c.StepEvery, Logger: slog.New(slog.DiscardHandler)}.Run(ctx, &p)
+	report, err := kafka.Runner{Brokers: []string{c.Endpoint}, App: app, KeyGroups: c.KeyGroups, Logger: slog.New(slog.DiscardHandler)}.Run(ctx, &p)
 	if err != nil {
 		return nexmark.Result{}, err
 	}

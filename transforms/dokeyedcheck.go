@@ -136,5 +136,3 @@ func mergeableCells(c model.Input, layout *cellhost.Layout) error {
 	return fmt.Errorf("its input is in windows that merge (%v, set at %v), and this state cannot be merged: %s; use state.NewCombining for a value, state.NewMultimap for a map and OnWindowExpiration for a timer, or put the input into windows that do not merge",
 		col.Windowing.Strategy, col.Windowing.Site, strings.Join(cells, ", "))
 }
-
-func typeName[T any]() string { return plan.TypeName(reflect.TypeFor[T]()) }

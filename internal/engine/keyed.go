@@ -98,6 +98,8 @@ func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any
 }
 
 // calling gives g the calls that do not depend on types, once the user's code has registered what it has.
+//
+//go:noinline
 func (g *keyedOp) calling(onTimer, onExpiry func(m *model.Meta, f *KeyedFiring) error) {
 	op := g.op
 	g.onTimer, g.onExpiry = onTimer, onExpiry

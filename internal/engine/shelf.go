@@ -19,7 +19,7 @@ type Row struct {
 	Window     model.Window
 }
 
-// A Shelf is the Receiver of a PublishSpec: the rows of one task. Its exported methods that a Receiver does not have
+// A Shelf is the Receiver of [NewPublish]: the rows of one task. Its exported methods that a Receiver does not have
 // only read. A host may call them between two steps, and after Close.
 type Shelf struct {
 	op        *Op

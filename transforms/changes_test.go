@@ -1,6 +1,7 @@
 package transforms_test
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -42,13 +43,17 @@ func ExampleTable() {
 	// + mill: 18
 }
 
-// changesOf returns the changes of each step, in words.
+// changesOf returns the changes of each step, in words. Those of a step are in the order of their keys, since tasks emit side by side.
 func changesOf(t *testing.T, p *model.Pipeline, c model.PCollection[model.KV[string, int]]) (steps []string) {
 	t.Helper()
 	k := streamtest.Capture(transforms.Changes(c))
 	streamtest.Replay(t, p, func(testing.TB) {
 		steps = nil
-		for _, e := range k.Elements() {
+		all := k.Elements()
+		slices.SortStableFunc(all, func(a, b streamtest.Fired[transforms.Change[order]]) int {
+			return cmp.Compare(cmp.Or(a.Value.New.Key, a.Value.Old.Key), cmp.Or(b.Value.New.Key, b.Value.Old.Key))
+		})
+		for _, e := range all {
 			for len(steps) <= e.Step {
 				steps = append(steps, "")
 			}

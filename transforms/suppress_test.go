@@ -48,7 +48,7 @@ func TestSuppressByTime(t *testing.T) {
 		Add(7*second, set("tea", 5)).
 		End()
 	few := transforms.Suppress(transforms.UpsertTable(s, time.Hour), triggers.AfterProcessingTime{Delay: time.Minute})
-	wantChanges(t, changesOf(t, &p, few), "insert : 0 tea: 3; ", "delete tea: 3 : 0; insert : 0 milk: 2; ", "insert : 0 tea: 5; ")
+	wantChanges(t, changesOf(t, &p, few), "insert : 0 tea: 3; ", "insert : 0 milk: 2; delete tea: 3 : 0; ", "insert : 0 tea: 5; ")
 }
 
 // A new row and a deletion count once, and a row that replaces another counts twice.

@@ -51,6 +51,8 @@ type PagingReport struct {
 	// Over is how often those of a task outgrew what it may take of Budget by half. It then waits
 	// until a checkpoint is durable, and can evict.
 	Over int64 `json:"over"`
+	// Compressed counts the entries that were compressed, so that they could stay in memory.
+	Compressed int64 `json:"compressed"`
 }
 
 // A ShippingReport is how far checkpoints were shipped.

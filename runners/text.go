@@ -45,12 +45,15 @@ func (r Report) String() string {
 	if c := r.Checkpoints; c.Taken > 0 {
 		fmt.Fprintf(&b, "; %d checkpoints, the last in %v", c.Taken, c.Last.Round(time.Millisecond))
 	}
-	if p := r.Checkpoints.Paging; p.Evicted > 0 || p.Over > 0 {
+	if p := r.Checkpoints.Paging; p.Evicted > 0 || p.Over > 0 || p.Compressed > 0 {
 		unit, shift := "MB", 20
 		if p.Budget < 10<<20 {
 			unit, shift = "kB", 10
 		}
 		fmt.Fprintf(&b, "; %d %s of %d for state in use, %d entries written out and %d read back", p.Resident>>shift, unit, p.Budget>>shift, p.Evicted, p.Loaded)
+		if p.Compressed > 0 {
+			fmt.Fprintf(&b, ", %d compressed", p.Compressed)
+		}
 		if p.Over > 0 {
 			fmt.Fprintf(&b, ", %d times over", p.Over)
 		}

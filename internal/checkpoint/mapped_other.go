@@ -2,5 +2,5 @@
 
 package checkpoint
 
-// allocate returns n bytes of zeros, and the function that frees them.
-func allocate(n int) (b []byte, free func()) { return make([]byte, n), func() {} }
+// Allocate returns n bytes of zeros, and the function that frees them.
+func Allocate(n int) (b []byte, free func()) { return make([]byte, n), func() {} }

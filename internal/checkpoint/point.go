@@ -9,8 +9,8 @@ import (
 
 // Write adds one task's changes to the next checkpoint, as [Store.Apply] does. When it
 // returns, Get and Scan see them. It is for cells that are no longer kept in memory.
-// Between the first Apply for a checkpoint and its Commit there must be no Write: its
-// changes would be in that checkpoint.
+// The next Commit has them. So once a task has fixed its part of a checkpoint, it may
+// only write changes of that part, until the Commit.
 //
 // Cost: Write appends to some files, and syncs none. It is meant for many changes at once.
 // With a range that is dropped, it writes, syncs and ingests tables.

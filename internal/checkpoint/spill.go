@@ -101,9 +101,13 @@ func (s *Store) slotBytes() int {
 	return max(1, int(min(s.o.CacheBytes/8*7, 1<<31-1))/unit) * unit
 }
 
+// leastBlockBytes is the least memory for blocks of tables. If the filters and indexes of the tables do not fit, each
+// key that has no slot reads them again, which takes ten times as long.
+const leastBlockBytes = 16 << 20
+
 // openLogs makes the slots. A run whose cells all stay in memory never gets here.
 func (s *Store) openLogs() {
-	all, free := allocate(s.slotBytes())
+	all, free := Allocate(s.slotBytes())
 	s.spill.free = free
 	s.live.db.reserve(len(all))
 	for i := range s.spill.logs {

@@ -25,6 +25,7 @@ type Options struct {
 	// anything in the directory changes. Open returns its error.
 	Accept func(Inspection) error
 	// CacheBytes is the memory for blocks of tables that were read, and for finding what Write wrote; 0 means 8 MiB.
+	// Blocks get 16 MiB in any case.
 	CacheBytes int64
 	// Synchronous makes a checkpoint wait for compactions, so that the files on the disk
 	// depend on the calls alone.
@@ -324,7 +325,7 @@ func (s *Store) revive() error {
 	if s.live != nil {
 		return nil
 	}
-	l, err := s.openLive(s.base, s.o.CacheBytes, s.log)
+	l, err := s.openLive(s.base, max(s.o.CacheBytes, int64(s.slotBytes())+leastBlockBytes), s.log)
 	if err != nil {
 		return err
 	}

@@ -43,8 +43,11 @@ func (l *lookout) readRows(batch any, i int) {
 }
 
 // readKeys reads what t needs to find the keys of those rows. It returns an entry for each: mostly that of its key, if t has one.
-// T must not be empty.
+// It returns none if t has few entries beside compressed ones.
 func (l *lookout) readKeys(t *cells.Table) []cells.Entry {
+	if l.seen = t.LookAheadCompressed(l.hashes[:l.rows]); t.Len() <= cachedKeys/8 {
+		return nil
+	}
 	entries := l.entries[:l.rows]
 	cells.Guess(t.Keys, l.hashes[:], entries)
 	l.seen = cells.ReadKeys(t.Keys, entries)
@@ -63,7 +66,7 @@ func (g *byWindow) lookAhead(batch any, i int) {
 // lookAhead reads the keys, windows and accumulators of some rows.
 func (g *paned) lookAhead(batch any, i int) {
 	l := &g.lookout
-	if l.readRows(batch, i); g.keys.Len() <= cachedKeys {
+	if l.readRows(batch, i); g.keys.Len() <= cachedKeys && !g.keys.Compresses() {
 		return
 	}
 	entries := l.readKeys(g.keys)

@@ -8,7 +8,7 @@ import (
 // This file is how a DoFn with state looks ahead (ahead.go): for the windows of a key, their cells and their timers.
 
 // looksAhead reports whether lookAhead saves time.
-func (g *keyedOp) looksAhead() bool { return g.keys.Len() > cachedKeys }
+func (g *keyedOp) looksAhead() bool { return g.keys.Len() > cachedKeys || g.keys.Compresses() }
 
 // lookAhead reads what is needed soon of some keys.
 func (g *keyedOp) lookAhead(keys []cells.Entry) {

@@ -21,8 +21,12 @@ func (g *keyedOp) Free(k cells.Entry) {
 	g.windows.forget(k, 0, len(open))
 }
 
-// Clear implements [cells.Values].
-func (g *keyedOp) Clear(bool) {}
+// Clear implements [cells.Values]. No key is left.
+func (g *keyedOp) Clear(bool) {
+	g.windows.clearLists()
+	g.windows.clearChunks()
+	g.due, g.holds, g.call = [2]keyQueue{}, keyedHolds{}, keyedCall{}
+}
 
 // DueAt implements [cells.Pager], as do the next three.
 func (g *keyedOp) DueAt(k cells.Entry) cells.DueTimes {

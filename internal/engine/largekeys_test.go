@@ -192,6 +192,26 @@ func (s *subject) contents(t *testing.T) map[string][]byte {
 	return all
 }
 
+// postponed is contents as if all keys had been evicted: that may queue their windows for later.
+func (s *subject) postponed(t *testing.T) map[string][]byte {
+	if g, ok := s.Receiver.(*paned); ok {
+		wakes := map[*openWindow]model.Timestamp{}
+		s.keys.Each(func(k cells.Entry) bool {
+			for _, n := range g.windows.open(k) {
+				wakes[g.windows.at(n)] = g.windows.at(n).wake
+			}
+			g.Postpone(k)
+			return true
+		})
+		defer func() {
+			for o, at := range wakes {
+				o.wake = at
+			}
+		}()
+	}
+	return s.contents(t)
+}
+
 // loadAll reads saved state into an operator that does not page.
 func (kind subjectKind) loadAll(t *testing.T, saved map[string][]byte) (*subject, *cells.Store, error) {
 	d := cells.NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
@@ -231,14 +251,14 @@ func (kind subjectKind) live(t *testing.T, seed uint64, steps int, visit func(sa
 	save := func(budget int, fails bool) {
 		if !dir.Frozen {
 			dir.Freeze()
-			frozen = twin.contents(t)
+			frozen = twin.postponed(t)
 		} else if dir.Save(t, budget, fails) {
 			loaded, _, err := kind.loadAll(t, dir.Durable)
 			if err != nil {
 				t.Fatal(err)
 			}
-			sameContents(t, loaded.contents(t), frozen)
-			visit(dir.Durable, frozen)
+			sameContents(t, loaded.postponed(t), frozen)
+			visit(dir.Durable, loaded.contents(t))
 		}
 	}
 	for range steps {

@@ -105,6 +105,9 @@ func (p *windowChunks[W, C]) give(n cells.Entry) {
 	}
 }
 
+// clearChunks gives back all memory. No window may be open.
+func (p *windowChunks[W, C]) clearChunks() { *p = windowChunks[W, C]{cells: p.cells} }
+
 // A windowOwner is the operator that knows what is in the windows.
 type windowOwner interface {
 	// boundsOf returns the bounds of the window with a number.
@@ -154,6 +157,9 @@ func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowL
 	_, p.overlapping = p.merging.(model.OverlapMerging)
 	return p
 }
+
+// clearLists gives back all memory. No key may be left.
+func (p *windowLists) clearLists() { p.byKey, p.lists, p.freeLists = nil, nil, nil }
 
 // newKey makes room for a key.
 func (p *windowLists) newKey(k cells.Entry) {

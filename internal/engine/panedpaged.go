@@ -16,8 +16,24 @@ func (g *paned) New(k cells.Entry) { g.windows.newKey(k) }
 // Free implements [cells.Values].
 func (g *paned) Free(k cells.Entry) { g.windows.forgetKey(k, g.accs) }
 
-// Clear implements [cells.Values].
-func (g *paned) Clear(bool) {}
+// Clear implements [cells.Values]. No key is left.
+func (g *paned) Clear(bool) {
+	p := &g.windows
+	p.clearLists()
+	p.clearChunks()
+	p.last, g.into = 0, nil
+	g.accs.Clear(false)
+	g.accs.New(0)
+	g.due, g.dueNow, g.holds = keyQueue{}, keyQueue{}, keyQueue{}
+}
+
+// Postpone implements [cells.Postponer]. A session that has grown would else come back only to be queued again.
+func (g *paned) Postpone(k cells.Entry) {
+	for _, n := range g.windows.open(k) {
+		o := g.windows.at(n)
+		o.wake = max(o.wake, g.next(o))
+	}
+}
 
 // DueAt implements [cells.Pager], as do the next three.
 func (g *paned) DueAt(k cells.Entry) cells.DueTimes {

@@ -65,6 +65,9 @@ func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) 
 	shelf.receive = func(batch any) {
 		elements := batch.(*Records[KeyedElement[K, V]]).Rows
 		for j := 0; j < len(elements) && !op.Failed(); j++ {
+			if j%aheadKeys == 0 {
+				shelf.lookAhead(batch, j)
+			}
 			e := &elements[j]
 			op.Enter(&e.Meta, e)
 			i, fresh := keys.Place(e.Hash, &e.Key)

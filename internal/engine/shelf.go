@@ -28,6 +28,7 @@ type Shelf struct {
 	order     sortedEntries // of the entries in memory
 	stored    cells.Values  // for a row that a reader takes from the backing
 	watermark model.Timestamp
+	lookout   lookout
 
 	receive func(batch any)
 	find    func(key any) (cells.Entry, bool)
@@ -127,6 +128,14 @@ func (s *Shelf) PageOut(i cells.Entry) { s.order.remove(i) }
 
 // PagedOut implements [cells.Pager].
 func (*Shelf) PagedOut() {}
+
+// lookAhead reads the compressed rows of some elements.
+func (s *Shelf) lookAhead(batch any, i int) {
+	if s.table.Compresses() {
+		s.lookout.readRows(batch, i)
+		s.lookout.readKeys(s.table)
+	}
+}
 
 // relieve evicts rows that do not fit into memory.
 func (s *Shelf) relieve() {

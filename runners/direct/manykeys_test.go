@@ -24,15 +24,16 @@ func TestManyKeysKeepTheirOwnSums(t *testing.T) {
 	}{
 		"fixed windows": {groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}}), sum, 8 << 20},
 		"sessions":      {sumBy(windowing.Sessions{Gap: time.Hour}), sum, 16 << 20},
-		"a join":        {func(c keyedInts) keyedInts { return joinWithin(c, c, time.Hour) }, squares, 16 << 20},
+		"sessions that do not fit when compressed": {sumBy(windowing.Sessions{Gap: time.Hour}), sum, 1 << 19},
+		"a join": {func(c keyedInts) keyedInts { return joinWithin(c, c, time.Hour) }, squares, 16 << 20},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var p model.Pipeline
 			got := sums(c.build(keyedDraws(&p, d)))
 			r := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: t.TempDir(), Memory: c.memory}}
 			report, err := r.Run(t.Context(), &p)
-			if err != nil || !maps.Equal(got, c.want) || report.Checkpoints.Paging.Evicted == 0 {
-				t.Errorf("got %v, %d keys of %d, and %+v", err, len(got), len(c.want), report.Checkpoints.Paging)
+			if paged := report.Checkpoints.Paging; err != nil || !maps.Equal(got, c.want) || paged.Evicted == 0 && (paged.Compressed == 0 || c.memory < 1<<20) {
+				t.Errorf("got %v, %d keys of %d, and %+v", err, len(got), len(c.want), paged)
 			}
 		})
 	}

@@ -4,6 +4,7 @@ package direct_test
 
 import (
 	"context"
+	"flag"
 	"os"
 	"runtime/debug"
 	"strconv"
@@ -21,10 +22,12 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
+var memoryShare = flag.Int64("memory-share", 10, "BenchmarkStateLargerThanMemory has memory for one key in so many")
+
 // BenchmarkStateLargerThanMemory counts four million elements of a million keys, with
 // memory for all of the keys, and then for a tenth. It prints the rate with a tenth, in
 // elements per CPU-second, as a share of the other. It also prints how far the process grew
-// beyond its limit.
+// beyond its limit. Most small keys fit into a tenth once they are compressed; with -memory-share 40, most are on the disk.
 func BenchmarkStateLargerThanMemory(b *testing.B) {
 	for _, skew := range []struct {
 		name string
@@ -61,9 +64,9 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 				}
 				for b.Loop() {
 					all, allTook, report, _ := run(64 << 30)
-					room := max(report.Paging.Most/10, 1<<20)
+					room := max(report.Paging.Most / *memoryShare, 1<<20)
 					some, someTook, paged, grown := run(room)
-					b.Logf("all in memory: %v, at most %d MB; a tenth: %v, %+v", all, report.Paging.Most>>20, some, paged)
+					b.Logf("all in memory: %v, at most %d MB; with %d MB: %v, %+v", all, report.Paging.Most>>20, room>>20, some, paged)
 					ratio += float64(all) / float64(some)
 					wall += float64(allTook) / float64(someTook)
 					beyond = max(beyond, float64(grown-room)/(1<<20))

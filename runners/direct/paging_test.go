@@ -181,8 +181,8 @@ func long(n int64) int64 {
 // hardly is how many keys must be moved out of memory and back for a test to mean something.
 func hardly() int64 { return min(1000, long(1600)) }
 
-// little is memory for a few hundred keys, of a few thousand.
-var little = int64(1 << 18)
+// little is memory for a few hundred keys, of a few thousand, even if they are compressed.
+var little = int64(1 << 16)
 
 func TestStateLargerThanItsMemory(t *testing.T) {
 	d := draws{n: long(20_000), keys: 4000}

@@ -181,7 +181,7 @@ var mutations = []mutation{
 	{"a key that changed is evicted without being written", []change{{evict,
 		"	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i]&^savedMark != 0 && p.marks[i]&savedMark == 0 {\n"}}},
 	{"what a key was due at stays in the index", []change{{"internal/engine/cells/dueindex.go",
-		"		if was < Never {\n			key := p.dueKey(c, what, was, i)\n			c.gone = append(c.gone, key)\n		}\n", ""}}},
+		"		if was[what] < Never {\n			s := p.dueKey(c, what, was[what], group, key)\n			c.gone = append(c.gone, s)\n		}\n", ""}}},
 	{"a key that was deleted is read again", []change{{"internal/engine/cells/paged.go",
 		"err == nil && !p.isGone(p.hash(i), p.key[head:]) {", "err == nil && head > 0 {"}}},
 	{"keys that are not in memory are not looked at", []change{{"internal/engine/queue.go",

@@ -25,6 +25,7 @@ const (
 	tables     = "internal/engine/cells/table.go"
 	windows    = "internal/engine/cells/windows.go"
 	loads      = "internal/engine/cells/load.go"
+	compresses = "internal/engine/cells/compress.go"
 	evicts     = "internal/engine/cells/evict.go"
 	savedKeyed = "internal/engine/savedkeyed.go"
 	forms      = "internal/engine/cells/form.go"
@@ -67,6 +68,7 @@ var publishedMutations = []mutant.Bug{
 	bug("rows that were saved before the first one left get no rank", ordered, "p.count(p.hash(i), 1); p.marks[i]&savedMark != 0 {", "p.count(p.hash(i), 1); false {"),
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.paged.isGone(hash, b[head:])", "err != nil || false && t.paged.isGone(hash, b[head:])"),
 	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putRank(l.ranks, hash, p.Keys.scratch())\n", ""),
+	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.marks[i]&savedMark == 0 {", "	if false {"),
 	bug("a row that is taken back is still counted", ordered, "	if p.count(p.hash(i), -1); p.ranked()", "	if p.ranked()"),
 	bug("a range has a row from memory and from the disk", "internal/engine/shelf.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
@@ -155,6 +157,8 @@ var commonMutations = []mutant.Bug{
 		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
+	bug("a compressed entry that has changed leaves memory unwritten", compresses, "	if r.mark()&^savedMark != 0 {\n", "	if r.mark() == 0 {\n"),
+	bug("a checkpoint lacks the compressed entries", compresses, "!p.pages.empty() {\n		p.early,", "false {\n		p.early,"),
 }
 
 // Bugs in side inputs that one task saves for all.

@@ -25,13 +25,24 @@ type dueGroup struct {
 	after []byte
 	// changed is the first time at which the index changes, among those still to be read. The backing may not have that change yet.
 	changed model.Timestamp
+	// No key that is not in memory is due after last. So reading ends there, and not behind all keys that are.
+	last model.Timestamp
 }
 
-// rewind makes the index read from its beginning.
-func (x *dueIndex) rewind() {
-	x.from = model.MinTimestamp
+// rewindIndex makes the index read all of it, from its beginning.
+func (p *paged) rewindIndex() {
+	for what := range p.index {
+		p.index[what].readFrom(model.MinTimestamp)
+	}
+}
+
+// exhaust notes that all keys are in memory.
+func (x *dueIndex) exhaust() { x.readFrom(Never) }
+
+func (x *dueIndex) readFrom(t model.Timestamp) {
+	x.from = t
 	for g := range x.groups {
-		x.groups[g] = dueGroup{next: model.MinTimestamp, changed: Never}
+		x.groups[g] = dueGroup{next: t, changed: Never, last: Never}
 	}
 }
 
@@ -74,22 +85,17 @@ func (p *paged) openIndex(id uint32) {
 	p.prefix = binary.BigEndian.AppendUint32(nil, id)
 	for i := range p.index {
 		p.index[i].groups = make([]dueGroup, max(0, p.cell.hi-p.cell.lo))
-		p.index[i].rewind()
+		p.index[i].exhaust()
 	}
 }
 
-// dueKey appends the key that the index has for an entry, since that is added or removed.
-func (p *paged) dueKey(c *Changes, what int, at model.Timestamp, i Entry) span {
-	start, group := c.begin(), KeyGroup(p.hash(i), p.cell.groups)
+// dueKey appends the key that the index has for an encoded key, since that is added or removed.
+func (p *paged) dueKey(c *Changes, what int, at model.Timestamp, group int, key []byte) span {
+	start := c.begin()
 	if g := &p.index[what].groups[group-p.cell.lo]; at >= g.first() {
 		g.changed = min(g.changed, at)
 	}
-	c.bytes = p.dueFrom(c.bytes, what, group)
-	c.bytes = binary.BigEndian.AppendUint64(c.bytes, ordered(at))
-	var err error
-	if c.bytes, err = p.cell.keys.Append(c.bytes, p.Keys.Key(i)); err != nil {
-		p.cell.unsaved(fmt.Errorf("saving %s of key %s: %w", p.cell.name, p.keyText(i), err))
-	}
+	c.bytes = append(binary.BigEndian.AppendUint64(p.dueFrom(c.bytes, what, group), ordered(at)), key...)
 	return span{start, len(c.bytes)}
 }
 
@@ -99,41 +105,55 @@ func (p *paged) dueFrom(dst []byte, what, group int) []byte {
 }
 
 // reindex makes the index say when an entry is due. C already has the entry itself.
-func (p *paged) reindex(i Entry, c *Changes) {
-	now := p.pager.DueAt(i)
-	for what, at := range now {
-		was := p.indexed[what].at(i)
-		if was == at {
-			continue
-		}
-		if was < Never {
-			key := p.dueKey(c, what, was, i)
-			c.gone = append(c.gone, key)
-		}
-		if at < Never {
-			key := p.dueKey(c, what, at, i)
-			c.puts = append(c.puts, putSpan{key: key})
-		}
+func (p *paged) reindex(i Entry, c *Changes) { p.indexAt(i, p.pager.DueAt(i), c) }
+
+// unindex takes an entry out of the index.
+func (p *paged) unindex(i Entry, c *Changes) { p.indexAt(i, NotDue, c) }
+
+func (p *paged) indexAt(i Entry, now DueTimes, c *Changes) {
+	was := p.indexed.of(i)
+	if was == now {
+		return
 	}
+	var err error
+	if p.dueBytes, err = p.cell.keys.Append(p.dueBytes[:0], p.Keys.Key(i)); err != nil {
+		p.cell.unsaved(fmt.Errorf("saving %s of key %s: %w", p.cell.name, p.keyText(i), err))
+	}
+	p.moveInIndex(c, KeyGroup(p.hash(i), p.cell.groups), p.dueBytes, was, now)
 	p.indexed.set(i, now)
 }
 
-// unindex takes an entry out of the index.
-func (p *paged) unindex(i Entry, c *Changes) {
-	for what, at := range p.indexed.of(i) {
+// moveInIndex gives an encoded key other times in the index.
+func (p *paged) moveInIndex(c *Changes, group int, key []byte, was, now DueTimes) {
+	for what, at := range now {
+		if was[what] == at {
+			continue
+		}
+		if was[what] < Never {
+			s := p.dueKey(c, what, was[what], group, key)
+			c.gone = append(c.gone, s)
+		}
 		if at < Never {
-			key := p.dueKey(c, what, at, i)
-			c.gone = append(c.gone, key)
+			s := p.dueKey(c, what, at, group, key)
+			c.puts = append(c.puts, putSpan{key: s})
 		}
 	}
-	p.indexed.set(i, NotDue)
 }
 
-// noteEvicted notes that from now on a key has to be found in the index.
+// noteEvicted notes that a key leaves memory. From now on it has to be found in the index.
 func (p *paged) noteEvicted(group int, at DueTimes) {
+	p.cell.paging.Evicted++
+	p.stored, p.all = true, nil // RecallAny may be past the key
 	for what, t := range at {
 		x := &p.index[what]
-		if g := &x.groups[group-p.cell.lo]; t < Never && t <= g.next {
+		g := &x.groups[group-p.cell.lo]
+		if t == Never {
+			continue
+		}
+		if g.last < t || g.first() == Never {
+			g.last = t
+		}
+		if t <= g.next {
 			g.forgetAhead()
 			g.next, g.after, x.from = min(g.next, t), nil, min(x.from, t)
 		}
@@ -201,7 +221,7 @@ func (p *paged) next(what int) (d *due, hash uint64) {
 			p.unreadableIndex(g, err)
 			return nil, 0
 		}
-		if _, here := p.Keys.findScratch(hash); !here && !p.isGone(hash, d.key) {
+		if p.onlyStored(hash, d.key) {
 			return d, hash
 		}
 		g.at++
@@ -218,7 +238,8 @@ func (p *paged) readAhead(what, group int) bool {
 	if start == nil {
 		start = binary.BigEndian.AppendUint64(from, ordered(g.next))
 	}
-	seq, failed := p.cell.paging.Backing.Scan(start, p.dueFrom(nil, what, p.cell.lo+group+1))
+	end := binary.BigEndian.AppendUint64(p.dueFrom(nil, what, p.cell.lo+group), ordered(min(g.last, Never-1)+1))
+	seq, failed := p.cell.paging.Backing.Scan(start, end)
 	g.next = Never
 	for key := range seq {
 		n := len(g.ahead)
@@ -246,21 +267,22 @@ func (p *paged) unreadableIndex(g *dueGroup, err error) {
 	g.next = model.MinTimestamp // so that the watermark stays
 }
 
-// NextDue returns when the first key that is not in memory is due. It is MaxTimestamp if
+// NextDue returns when the first key is due that is compressed or not in memory. It is MaxTimestamp if
 // there is none.
 func (t *Table) NextDue(what int) model.Timestamp {
 	p := t.paged
 	if p == nil {
 		return model.MaxTimestamp
 	}
+	_, compressed := p.pages.firstDue(what, Never-1)
 	d, _ := p.next(what)
 	switch {
 	case p.cell.failed != nil:
 		return model.MinTimestamp
 	case d == nil:
-		return model.MaxTimestamp
+		return min(compressed, model.MaxTimestamp)
 	}
-	return d.at
+	return min(compressed, d.at)
 }
 
 // Recall reads keys that are due by now, and earlier than queued: the time at which the
@@ -268,13 +290,17 @@ func (t *Table) NextDue(what int) model.Timestamp {
 // them, so call it again before each key that is due.
 func (t *Table) Recall(what int, queued, now model.Timestamp) bool {
 	p := t.paged
-	if p == nil || !p.stored || p.index[what].from >= queued || p.index[what].from > now {
+	if p == nil {
 		return false
 	}
-	read := false
+	now = min(now, queued-1)
+	read := p.recallCompressed(what, now)
+	if !p.stored || p.index[what].from > now {
+		return read
+	}
 	for range p.most() {
 		d, hash := p.next(what)
-		if d == nil || d.at >= queued || d.at > now || p.cell.failed != nil {
+		if d == nil || d.at > now || p.cell.failed != nil {
 			break
 		}
 		at := d.at

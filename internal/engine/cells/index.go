@@ -135,8 +135,13 @@ func (x *Index[K]) Clear() (kept bool) {
 	return kept
 }
 
-// KeyOf returns the key of an entry, for errors.
-func KeyOf(keys Keys, i Entry) any { return reflect.ValueOf(keys.Key(i)).Elem().Interface() }
+// KeyOf returns the key of an entry, for errors. It is the zero key if the entry is gone.
+func KeyOf(keys Keys, i Entry) any {
+	if int(i) >= len(keys.slots().hashes) { // its table has given back its memory
+		return reflect.Zero(keyType(keys)).Interface()
+	}
+	return reflect.ValueOf(keys.Key(i)).Elem().Interface()
+}
 
 // setScratch copies the key that key points to into the scratch.
 func setScratch(keys Keys, key any) {

@@ -214,7 +214,7 @@ func (l orderedLoader) load(key, value []byte) error {
 	return p.read(i, value)
 }
 
-// ReadStored reads the value of a key that is not in memory into the first entry of other values. Like [Table.StoredKeys], it changes
+// ReadStored reads the value of a key that is compressed or not in memory into the first entry of other values. Like [Table.StoredKeys], it changes
 // nothing, so its error does not concern the task.
 func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if t.paged == nil || !t.paged.stored {
@@ -226,7 +226,13 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	if b, err = c.keys.Append(b, key); err != nil || t.paged.isGone(hash, b[head:]) {
 		return false, err
 	}
-	if b, found, err = c.paging.Backing.Get(b, nil); err == nil && found {
+	if _, r := t.paged.pages.find(hash, b[head:]); r != nil {
+		b, _, _ = t.paged.pages.appendValue(nil, r)
+		found = true
+	} else {
+		b, found, err = c.paging.Backing.Get(b, nil)
+	}
+	if err == nil && found {
 		into.New(0)
 		err = whole(c.form.Decode(b, into, 0))
 	}

@@ -53,7 +53,7 @@ func (c orderedInts) read(t interface{ Fatal(...any) }, from, to, n int) map[int
 
 func TestOrderedCellsAreASortedMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, keys, rooms := cellstest.New(), rapid.IntRange(0, 15), rapid.SampledFrom([]int64{1, 500, 1000, 1 << 20})
+		s, keys, rooms := cellstest.New(), rapid.IntRange(0, 15), rapid.SampledFrom([]int64{1, 500, 1000, 1100, 2100, 1 << 20})
 		c := openOrdered(t, s, rooms.Draw(t, "room"))
 		want, atFreeze, durable := map[int]int{}, map[int]int{}, map[int]int{}
 		checkpoint := func(t *rapid.T, budget int, fails bool) {

@@ -16,7 +16,8 @@ type Backing interface {
 	// Scan iterates over the entries with keys from start up to end, in order. The bytes are
 	// valid until the next step. The function returns the error that ended it early.
 	Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error)
-	// Write makes changes, so that Get and Scan see them. They belong to the next checkpoint.
+	// Write makes changes, so that Get and Scan see them. They belong to the next checkpoint that is committed. During Save,
+	// it gets changes of that checkpoint.
 	Write(c *Changes) error
 }
 
@@ -35,8 +36,11 @@ type Paging struct {
 	// needs on top.
 	Bytes int64
 
-	// Evicted and Loaded count entries. Resident is about how much memory the entries take.
-	Evicted, Loaded, Resident int64
+	// Allocate, if set, returns n bytes of zeros for compressed entries. They must be valid until free is called, or is garbage.
+	Allocate func(n int) (b []byte, free func())
+
+	// Compressed, Evicted and Loaded count entries. Resident is about how much memory the entries take.
+	Compressed, Evicted, Loaded, Resident int64
 }
 
 // Page makes d page the cells that are opened from now on.
@@ -56,8 +60,8 @@ func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, er
 // Pages reports whether some of the cells page.
 func (d *Store) Pages() bool { return len(d.indexes)+len(d.room.all)+len(d.pagedShared) > 0 }
 
-// Settle says that the checkpoint that was frozen last has been committed. Until then, nothing is
-// evicted: an eviction would get into that checkpoint, and the entries that were saved for it cannot
+// Settle says that the checkpoint that was frozen last has been committed. Until then, nothing
+// leaves memory: an eviction would get into that checkpoint, and the entries that were saved for it cannot
 // be read yet. If a checkpoint fails, there is no Settle, and the next one has its changes, too.
 func (d *Store) Settle() {
 	d.unsettled = false
@@ -100,12 +104,12 @@ type Pager interface {
 	// PageIn queues an entry that was read, PageOut forgets one that is evicted.
 	PageIn(i Entry)
 	PageOut(i Entry)
-	// PagedOut makes the queues forget entries that no longer exist.
+	// PagedOut makes the queues forget entries that no longer exist. If none is left, Clear of the [Values] may follow.
 	PagedOut()
 }
 
 // paged is the part of a Table that has only some of its entries in memory. The hand goes round
-// the entries, cools them, and evicts the cold ones. A key that an element brings begins cold, so rare keys do not push out
+// the entries, cools them, and compresses (compress.go) or evicts the cold ones. A key that an element brings begins cold, so rare keys do not push out
 // frequent ones.
 //
 // The invariants: the backing has each entry that is not in memory in its present form, unless
@@ -116,6 +120,7 @@ type paged struct {
 	heat    []uint8 // by entry: each use raises it, up to mostHeat
 	indexed indexedTimes
 	hand    int
+	seen    int  // of looking ahead
 	stored  bool // some entries may not be in memory
 	// gone has the encoded keys that were deleted: gone[1] in the present interval, and gone[0] in
 	// the intervals before it that are not in a committed checkpoint yet, up to the frozen one.
@@ -141,7 +146,11 @@ type paged struct {
 	parted   Parted             // nil if the form saves nothing in parts
 	journals map[Entry]*journal // of the entries in memory that are saved in parts
 
-	key, value []byte // scratch
+	pages   pages
+	early   *Changes // of compressed entries, while a checkpoint saves them
+	refused bool     // the backing has failed to take some of those
+
+	key, value, record, dueBytes []byte // scratch
 }
 
 // EntrySize says how many bytes the operator's own fields take for a usual entry: in memory,
@@ -160,6 +169,7 @@ func OpenPaged(d *Store, decl Declaration, keys Keys, values Values, pager Pager
 	p.openIndex(index)
 	p.outdated = d.outdatedIndex(decl.Name)
 	p.parted = partedOf(t.cell.form)
+	p.pages = pages{owner: p, allocate: d.paging.Allocate}
 	t.paged = p
 	return t
 }
@@ -172,6 +182,7 @@ func (p *paged) begin(open func(start, end []byte) Entries, goOn func() error) e
 		return p.loadOrdered(open, goOn)
 	}
 	p.stored = true
+	p.rewindIndex()
 	if !p.outdated {
 		return nil
 	}
@@ -181,6 +192,7 @@ func (p *paged) begin(open func(start, end []byte) Entries, goOn func() error) e
 // freeze keeps the deleted keys of earlier intervals: if their checkpoint failed, the
 // backing still has them.
 func (p *paged) freeze() {
+	p.freezeCompressed()
 	p.freezeCounts()
 	if p.gone[0].s.len() == 0 {
 		p.gone[0], p.gone[1] = p.gone[1], p.gone[0]
@@ -195,6 +207,7 @@ func (p *paged) freeze() {
 func (p *paged) settle() {
 	p.indexChanged(false)
 	p.gone[0].Clear()
+	p.tolerated = 0
 }
 
 const mostHeat = 3
@@ -233,15 +246,28 @@ func (p *paged) isGone(hash uint64, key []byte) bool {
 	return gone
 }
 
-// fetch reads the value of a fresh entry from the backing, if there is one. The caller touches the entry then.
+// onlyStored reports whether the key in the scratch exists in no form in memory, and was not deleted. Key is its encoding.
+func (p *paged) onlyStored(hash uint64, key []byte) bool {
+	if _, here := p.Keys.findScratch(hash); here || p.isGone(hash, key) {
+		return false
+	}
+	_, r := p.pages.find(hash, key)
+	return r == nil
+}
+
+// fetch reads the value of a fresh entry from its page or the backing, if there is one. The caller touches the entry then.
 func (p *paged) fetch(i Entry) (found bool) {
-	if !p.stored || p.cell.failed != nil {
+	if !p.stored && p.pages.empty() || p.cell.failed != nil {
 		return false
 	}
 	p.key = p.cell.group(p.key[:0], model.Window{}, KeyGroup(p.hash(i), p.cell.groups))
 	head := len(p.key)
 	var err error
-	if p.key, err = p.cell.keys.Append(p.key, p.Keys.Key(i)); err == nil && !p.isGone(p.hash(i), p.key[head:]) {
+	p.key, err = p.cell.keys.Append(p.key, p.Keys.Key(i))
+	if at, r := p.pages.find(p.hash(i), p.key[head:]); err == nil && r != nil {
+		return p.expand(i, at, r)
+	}
+	if p.stored && err == nil && !p.isGone(p.hash(i), p.key[head:]) {
 		p.value, found, err = p.cell.get(p.key, p.value[:0], true)
 	}
 	if err != nil {

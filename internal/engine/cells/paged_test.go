@@ -83,7 +83,19 @@ func TestPagedCellsAreAMap(t *testing.T) {
 				}
 				delete(want, k)
 			},
+			"upsert many": func(t *rapid.T) {
+				for k := range rapid.IntRange(0, 20).Draw(t, "keys") {
+					p, _ := c.Upsert(k)
+					if *p != want[k] {
+						t.Fatalf("key %d was %d, want %d", k, *p, want[k])
+					}
+					*p = (*p+7*k+50)%101 - 50
+					want[k] = *p
+					c.Relieve()
+				}
+			},
 			"relieve": func(*rapid.T) { c.Relieve() },
+			"room":    func(t *rapid.T) { s.Paging.Bytes = rapid.Int64Range(1, 5000).Draw(t, "room") },
 			"recall": func(t *rapid.T) {
 				now := model.Timestamp(rapid.IntRange(-60, 60).Draw(t, "now"))
 				for c.Recall(eventTime, cells.Never, now) {
@@ -118,6 +130,8 @@ func TestPagedCellsAreAMap(t *testing.T) {
 			},
 			"save": func(t *rapid.T) {
 				if s.Frozen {
+					s.Full = rapid.IntRange(0, 3).Draw(t, "full") == 0
+					defer func() { s.Full = false }()
 					if s.Save(t, rapid.IntRange(1, 10).Draw(t, "budget"), rapid.IntRange(0, 2).Draw(t, "fails") == 0) {
 						durable = atFreeze
 					}
@@ -211,7 +225,7 @@ func TestWhatAFailedCheckpointLetGoOfStaysGone(t *testing.T) {
 	})
 }
 
-// Keys that come in turn, again and again, are mostly in memory if most of them fit into it.
+// Keys that come in turn, again and again, are seldom compressed if most of them fit into memory.
 func TestKeysInTurnAreMostlyInMemory(t *testing.T) {
 	const keys, rounds = 1000, 20
 	s := cellstest.New()
@@ -227,8 +241,8 @@ func TestKeysInTurnAreMostlyInMemory(t *testing.T) {
 	for range rounds {
 		turn()
 	}
-	if s.Paging.Evicted == 0 || s.Paging.Loaded > keys*rounds/4 {
-		t.Fatalf("%d evictions; %d of %d keys were read", s.Paging.Evicted, s.Paging.Loaded, keys*rounds)
+	if n := s.Paging.Compressed; n == 0 || n > keys*rounds/3 || s.Paging.Evicted > 0 {
+		t.Fatalf("%d of %d keys were compressed, and %d evicted", n, keys*rounds, s.Paging.Evicted)
 	}
 }
 

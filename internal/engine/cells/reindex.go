@@ -59,9 +59,7 @@ func (t *Table) Revise(change func(i Entry)) {
 	if err := p.rebuildIndex(change); err != nil {
 		p.cell.fail(err)
 	}
-	for what := range p.index { // some may have been read already
-		p.index[what].rewind()
-	}
+	p.rewindIndex() // some may have been read already
 }
 
 // dropIndex removes the task's entries of one kind from the index.
@@ -123,12 +121,7 @@ func (p *paged) indexSaved(c *Changes, key, value []byte, change func(i Entry)) 
 		p.outdate(i)
 		p.write(i, c)
 	default:
-		for what, at := range p.pager.DueAt(i) {
-			if at < Never {
-				key := p.dueKey(c, what, at, i)
-				c.puts = append(c.puts, putSpan{key: key})
-			}
-		}
+		p.reindex(i, c)
 	}
 	p.marks[i] = 0
 	p.leave(i)

@@ -267,6 +267,9 @@ func (t *Table) save(budget int) (spent int) {
 	if t.at == len(t.frozen) && cap(t.frozen) > keptChanges {
 		t.frozen, t.at = nil, 0
 	}
+	if t.paged != nil && spent < budget {
+		spent += t.paged.saveCompressed(budget - spent)
+	}
 	return spent
 }
 

@@ -2,6 +2,7 @@
 package cellstest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -21,6 +22,8 @@ type State struct {
 	Frozen  bool
 	failed  []cells.Changes // of failed checkpoints: not to be read yet
 	unsafe  bool            // the last checkpoint was not committed
+	saving  bool            // Save is at work
+	Full    bool            // Write fails
 	Fails   error           // the error of all calls
 	Paging  *cells.Paging   // of the store that was opened last
 }
@@ -77,11 +80,22 @@ func (s *State) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 
 // Write implements [cells.Backing].
 func (s *State) Write(c *cells.Changes) error {
-	if s.unsafe {
+	switch {
+	case s.unsafe && !s.saving:
 		return errors.New("something was written before the last checkpoint was committed")
+	case s.Fails != nil || s.Full:
+		return cmp.Or(s.Fails, errors.New("the disk is full"))
 	}
+	s.applyFailed()
 	s.apply(c)
-	return s.Fails
+	return nil
+}
+
+func (s *State) applyFailed() {
+	for i := range s.failed {
+		s.apply(&s.failed[i])
+	}
+	s.failed = nil
 }
 
 func (s *State) apply(c *cells.Changes) {
@@ -108,7 +122,9 @@ func (s *State) Freeze() {
 // Save saves some of the frozen entries. Once all are saved, it commits the checkpoint.
 // If fails is set, it does not, and the next checkpoint has them, too.
 func (s *State) Save(t fataler, budget int, fails bool) (committed bool) {
+	s.saving = true
 	done, err := s.store.Save(budget)
+	s.saving = false
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,10 +136,8 @@ func (s *State) Save(t fataler, budget int, fails bool) (committed bool) {
 	if fails {
 		return false
 	}
-	for i := range s.failed {
-		s.apply(&s.failed[i])
-	}
-	s.Durable, s.failed, s.unsafe = maps.Clone(s.Now), nil, false
+	s.applyFailed()
+	s.Durable, s.unsafe = maps.Clone(s.Now), false
 	s.store.Settle()
 	return true
 }

@@ -96,7 +96,7 @@ func (d *directory) NewTask(cfg engine.Config) (*engine.Task, *cells.Paging, err
 	store := cells.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
 	store.Upgrade(d.fit.Schemas)
 	store.DueAnew(d.fit.DueAnew)
-	paging := &cells.Paging{Backing: &d.backing, Bytes: d.Memory}
+	paging := &cells.Paging{Backing: &d.backing, Bytes: d.Memory, Allocate: checkpoint.Allocate}
 	store.Page(paging)
 	cfg.Store, cfg.Resumed, cfg.Gone = store, d.fit.Knows, d.fit.Gone
 	cfg.FirstPrepare, cfg.Owner = d.peekID(), d.store.ID()

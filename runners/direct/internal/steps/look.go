@@ -36,7 +36,7 @@ type reading struct {
 }
 
 // memory has the figures of a task's paging. They are zero if it does not page.
-type memory struct{ evicted, loaded, resident, budget int64 }
+type memory struct{ compressed, evicted, loaded, resident, budget int64 }
 
 // books are what the scheduler keeps of a task for reports.
 type books struct {
@@ -128,6 +128,7 @@ func (v *View) add(b *books) {
 	}
 	c, m := &v.Checkpoints, b.last.memory
 	c.LongestPause, c.LongestAlignment = max(c.LongestPause, b.pause), max(c.LongestAlignment, b.alignment)
+	c.Paging.Compressed += m.compressed
 	c.Paging.Evicted += m.evicted
 	c.Paging.Loaded += m.loaded
 	c.Paging.Resident += m.resident

@@ -343,6 +343,6 @@ func (t *task) fill(a *account, sound bool) {
 		a.read = reading{t.progress, t.AppendSplits(a.read.splits[:0])}
 	}
 	if t.pages() {
-		a.memory = memory{t.paging.Evicted, t.paging.Loaded, t.paging.Resident, t.paging.Bytes}
+		a.memory = memory{t.paging.Compressed, t.paging.Evicted, t.paging.Loaded, t.paging.Resident, t.paging.Bytes}
 	}
 }

@@ -16,7 +16,7 @@ func (s *session) fetch() error {
 	fetched, paused := map[int32]*unit{}, map[int32]bool{}
 	for s.ctx.Err() == nil {
 		s.refetchFor(fetched, paused)
-		fetches := pollUntil(s.ctx, s.fetcher, s.refetch)
+		fetches := s.fetcher.pollUntil(s.ctx, s.refetch)
 		for _, e := range fetches.Errors() {
 			if u := fetched[e.Partition]; u != nil && u.ctx.Err() != nil {
 				continue // it has moved on, and its next owner deletes blocks
@@ -59,18 +59,17 @@ func (s *session) refetchFor(fetched map[int32]*unit, paused map[int32]bool) {
 		}
 	}
 	s.mu.Unlock()
-	topic := s.blocksTopic()
 	if gone != nil {
-		s.fetcher.RemoveConsumePartitions(map[string][]int32{topic: gone})
+		s.fetcher.remove(gone...)
 	}
 	if pause != nil {
-		s.fetcher.PauseFetchPartitions(map[string][]int32{topic: pause})
+		s.fetcher.pause(pause...)
 	}
 	if resume != nil {
-		s.fetcher.ResumeFetchPartitions(map[string][]int32{topic: resume})
+		s.fetcher.resume(resume...)
 	}
 	if len(from) > 0 {
-		s.fetcher.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: from})
+		s.fetcher.add(from)
 	}
 }
 

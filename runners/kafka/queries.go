@@ -43,7 +43,7 @@ type slip struct {
 
 // A desk has the questions of a session that wait for answers.
 type desk struct {
-	client  *kgo.Client
+	*consumer
 	opened  chan struct{}         // is closed once that is set
 	trouble atomic.Pointer[error] // the last one with the topic
 
@@ -82,10 +82,11 @@ func (s *session) openDesk() (opened bool) {
 	for pause := time.Second; ; pause = min(2*pause, time.Hour) {
 		end, err := s.provide(s.ctx, topic, map[string]string{"retention.ms": "60000", "segment.ms": "60000", mostBytesSetting: settings[mostBytesSetting]})
 		if err == nil {
-			s.desk.client, err = s.connect(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(end)}}), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
+			s.desk.consumer, err = s.consume(topic, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
 				kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.ProducerLinger(0))
 		}
 		if err == nil {
+			s.desk.add(map[int32]kgo.Offset{0: kgo.NewOffset().At(end)})
 			close(s.desk.opened)
 			return true
 		}
@@ -110,7 +111,7 @@ func (s *session) serve() error {
 	if !hasTables(s.blocks.Plan) || s.errand != nil || !s.openDesk() {
 		return nil
 	}
-	defer s.desk.client.Close()
+	defer s.desk.close()
 	room := make(chan struct{}, mostAnswering)
 	for s.ctx.Err() == nil {
 		fetches := s.desk.client.PollFetches(s.ctx)

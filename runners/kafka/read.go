@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -38,19 +37,20 @@ func (a *app) read(ctx context.Context, topic string, spans map[int32]span, take
 	if len(from) == 0 {
 		return nil
 	}
-	cl, err := a.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(50*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
+	cl, err := a.consume(topic, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(50*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
 		kgo.KeepControlRecords(), // the last offset may be that of one
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: maps.Clone(from)}))
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	defer cl.close()
+	cl.add(from)
 	drop := func(p int32) {
 		delete(from, p)
-		cl.PauseFetchPartitions(map[string][]int32{topic: {p}})
+		cl.pause(p)
 	}
 	for len(from) > 0 {
-		fetches := cl.PollFetches(ctx)
+		fetches := cl.client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
 			return fmt.Errorf("reading topic %s: %w", topic, err)
 		}
@@ -105,20 +105,4 @@ func (a *app) spans(ctx context.Context, topic string, partitions []int32) (map[
 		}
 		return nil
 	})
-}
-
-// pollUntil polls until there are records, or stop is sent.
-func pollUntil(ctx context.Context, cl *kgo.Client, stop signal) kgo.Fetches {
-	ctx, cancel := context.WithCancel(ctx)
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		select {
-		case <-stop:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	defer func() { cancel(); <-watched }()
-	return cl.PollFetches(ctx)
 }

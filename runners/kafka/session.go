@@ -31,12 +31,13 @@ type session struct {
 	working     sync.WaitGroup // those
 
 	membership
-	producer, fetcher *kgo.Client
-	largest           brokers.Largest
-	flow              flow
-	desk              desk
-	script            *script // nil unless the pipeline has a lockstep source, or the session saves the app
-	errand            *errand // nil unless the session is for one
+	producer *kgo.Client
+	fetcher  *consumer
+	largest  brokers.Largest
+	flow     flow
+	desk     desk
+	script   *script // nil unless the pipeline has a lockstep source, or the session saves the app
+	errand   *errand // nil unless the session is for one
 
 	hurry    signal // a step is to begin now
 	answered signal // a unit has answered for the step
@@ -134,8 +135,8 @@ func (s *session) open() (err error) {
 	if err := s.openProducer(); err != nil {
 		return err
 	}
-	if s.fetcher, err = s.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxBytes(16<<20),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{})); err != nil {
+	if s.fetcher, err = s.consume(s.blocksTopic(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxBytes(16<<20),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset())); err != nil {
 		return err
 	}
 	return s.join()
@@ -149,10 +150,11 @@ func (s *session) close() {
 	s.mu.Unlock()
 	s.running.Wait()
 	s.leave()
-	for _, cl := range []*kgo.Client{s.producer, s.fetcher} {
-		if cl != nil {
-			cl.Close()
-		}
+	if s.producer != nil {
+		s.producer.Close()
+	}
+	if s.fetcher != nil {
+		s.fetcher.close()
 	}
 	closed := make(chan struct{})
 	go func() { s.working.Wait(); close(closed) }()

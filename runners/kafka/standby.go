@@ -65,12 +65,12 @@ func (s *session) follow() error {
 	if s.Standbys == 0 || s.errand != nil {
 		return nil
 	}
-	cl, err := s.connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{}))
+	cl, err := s.consume(s.stateTopic(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxPartitionBytes(8<<20),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
+	defer cl.close()
 	followed := map[int32]*standby{}
 	for s.ctx.Err() == nil {
 		err := errors.Join(s.followAnew(cl, followed), s.catchUp(followed))
@@ -82,7 +82,7 @@ func (s *session) follow() error {
 				s.refollow.send()
 			}
 		}
-		pollUntil(s.ctx, cl, s.refollow).EachPartition(func(p kgo.FetchTopicPartition) {
+		cl.pollUntil(s.ctx, s.refollow).EachPartition(func(p kgo.FetchTopicPartition) {
 			if b := followed[p.Partition]; b != nil && len(p.Records) > 0 {
 				b.take(p.Records)
 				b.end = p.LastStableOffset
@@ -106,7 +106,7 @@ func (b *standby) take(records []*kgo.Record) {
 }
 
 // followAnew makes the client fetch the logs of the standbys. It leaves those of the member's own key groups to them.
-func (s *session) followAnew(cl *kgo.Client, followed map[int32]*standby) error {
+func (s *session) followAnew(cl *consumer, followed map[int32]*standby) error {
 	topic, added := s.stateTopic(), []int32(nil)
 	s.mu.Lock()
 	for g := range int32(s.KeyGroups) {
@@ -115,7 +115,7 @@ func (s *session) followAnew(cl *kgo.Client, followed map[int32]*standby) error 
 			b = nil
 		}
 		if followed[g] != nil && followed[g] != b {
-			cl.RemoveConsumePartitions(map[string][]int32{topic: {g}})
+			cl.remove(g)
 			delete(followed, g)
 		}
 		if b != nil && followed[g] == nil {
@@ -137,7 +137,7 @@ func (s *session) followAnew(cl *kgo.Client, followed map[int32]*standby) error 
 		}
 		b.next, b.end = max(b.copy.Next(), spans[g].begin), spans[g].end
 		followed[g] = b
-		cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {g: kgo.NewOffset().At(b.next)}})
+		cl.add(map[int32]kgo.Offset{g: kgo.NewOffset().At(b.next)})
 	}
 	return nil
 }

@@ -1,0 +1,70 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A consumer is a client that fetches some partitions of one topic. Only one goroutine at a time may change which.
+type consumer struct {
+	client *kgo.Client
+	topic  string
+	has    map[int32]bool
+}
+
+// consume returns a consumer that fetches nothing yet.
+func (r Runner) consume(topic string, opts ...kgo.Opt) (*consumer, error) {
+	client, err := r.connect(append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{}))...)
+	if err != nil {
+		return nil, err
+	}
+	return &consumer{client: client, topic: topic, has: map[int32]bool{}}, nil
+}
+
+func (c *consumer) add(from map[int32]kgo.Offset) {
+	for p := range from {
+		c.has[p] = true
+	}
+	c.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: maps.Clone(from)})
+}
+
+func (c *consumer) remove(partitions ...int32) {
+	for _, p := range partitions {
+		delete(c.has, p)
+	}
+	c.client.RemoveConsumePartitions(map[string][]int32{c.topic: partitions})
+}
+
+func (c *consumer) pause(partitions ...int32) {
+	c.client.PauseFetchPartitions(map[string][]int32{c.topic: partitions})
+}
+
+func (c *consumer) resume(partitions ...int32) {
+	c.client.ResumeFetchPartitions(map[string][]int32{c.topic: partitions})
+}
+
+// close removes the partitions first. A client begins to fetch one that was added when it next gets metadata, even while it closes.
+// That is a data race.
+func (c *consumer) close() {
+	c.remove(slices.Collect(maps.Keys(c.has))...)
+	c.client.Close()
+}
+
+// pollUntil polls until there are records, or stop is sent.
+func (c *consumer) pollUntil(ctx context.Context, stop signal) kgo.Fetches {
+	ctx, cancel := context.WithCancel(ctx)
+	watched := make(chan struct{})
+	go func() {
+		defer close(watched)
+		select {
+		case <-stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	defer func() { cancel(); <-watched }()
+	return c.client.PollFetches(ctx)
+}

@@ -237,16 +237,22 @@ func (l *keyLog) visitSome(at int64, buf *[]byte, visit func(r record, b *bucket
 	if *buf, err = l.readAt(*buf, at, 8*mostRecord); err != nil {
 		return at, err
 	}
-	rest := *buf
-	for r := recordIn(rest); r != nil; r = recordIn(rest) {
+	var ahead lookout
+	n := 0 // the size of the records that are whole
+	for r := recordIn(*buf); r != nil; r = recordIn((*buf)[n:]) {
+		ahead.add(l.slots, r.key())
+		n += len(r)
+	}
+	if n == 0 {
+		return at, l.errDamaged(at)
+	}
+	for rest := (*buf)[:n]; len(rest) > 0; {
+		r := record(rest[:record(rest).size()])
 		b, tag := l.slots.of(r.key())
 		if i := b.pointingAt(tag, at); i >= 0 {
 			visit(r, b, i)
 		}
 		rest, at = rest[len(r):], at+int64(len(r))
-	}
-	if len(rest) == len(*buf) {
-		return at, l.errDamaged(at)
 	}
 	return at, nil
 }

@@ -28,6 +28,25 @@ func (s slots) of(key []byte) (*bucket, byte) {
 	return (*bucket)(s[n*bucketBytes:]), max(byte(h), 1)
 }
 
+// A lookout reads some buckets at once, so that the processor waits for their memory only once. It reads only their filters.
+// So the goroutine that holds [Store.mu] needs no other lock.
+type lookout struct {
+	buckets [32]*bucket
+	n       int
+	seen    byte // means nothing
+}
+
+func (l *lookout) add(s slots, key []byte) {
+	l.buckets[l.n], _ = s.of(key)
+	if l.n++; l.n < len(l.buckets) {
+		return
+	}
+	for _, b := range &l.buckets {
+		l.seen += b[filterAt]
+	}
+	l.n = 0
+}
+
 func (b *bucket) offset(i int) int64 { return int64(binary.LittleEndian.Uint32(b[offsetsAt+4*i:])) }
 
 func (b *bucket) set(i int, tag byte, offset int64) {

@@ -171,6 +171,7 @@ func (s *Store) spillChanges(c Changes) error {
 			}
 		}
 	}
+	s.lookAhead(c)
 	defer p.batch.reuse()
 	var failed error
 	change := func(key, value []byte, gone bool) bool {
@@ -205,6 +206,22 @@ func (s *Store) spillChanges(c Changes) error {
 	return failed
 }
 
+// lookAhead reads the buckets of some changes.
+func (s *Store) lookAhead(c Changes) {
+	var ahead lookout
+	add := func(key []byte) {
+		if slices.Contains(s.spill.cells, cellOf(key)) {
+			ahead.add(s.logOf(key).slots, key)
+		}
+	}
+	for key := range c.Gone() {
+		add(key)
+	}
+	for key := range c.Puts() {
+		add(key)
+	}
+}
+
 // trimSpill keeps the memory and the files of spill within their bounds.
 func (s *Store) trimSpill() error {
 	p := &s.spill
@@ -237,13 +254,16 @@ func (s *Store) flush() error {
 		return err
 	}
 	w := stager{store: s}
+	// Windows that have come and gone since the last checkpoint are not worth sorting. What is pending is written next.
+	dropping := pending{drops: slices.Clone(s.pending.drops)}
+	dropping.settle()
 	var sorted pending
 	var err error
 	for _, cell := range p.cells {
 		w.byWindow = slices.Contains(p.byWindow, cell)
 		for i := 0; i < logCount && err == nil; i++ {
 			// Logs follow each other in the order of keys, but only within a window.
-			if err = w.addLog(&p.logs[i], cell, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
+			if err = w.addLog(&p.logs[i], cell, &dropping, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
 				err = w.addAll(&sorted)
 			}
 		}

@@ -46,13 +46,13 @@ func (w *stager) endsWindow(next []byte) bool {
 	return w.byWindow && w.n >= tableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowEnd, len(w.last))])
 }
 
-// addLog adds the entries of a cell that only l has. It leaves the last of them in sorted.
-func (w *stager) addLog(l *keyLog, cell uint64, sorted *pending) error {
+// addLog adds the entries of a cell that only l has, and that are not about to be dropped. It leaves the last of them in sorted.
+func (w *stager) addLog(l *keyLog, cell uint64, dropping, sorted *pending) error {
 	err := l.writeTail()
 	for at := l.clean; at < l.written && err == nil; {
 		l.mu.Lock()
 		at, err = l.visitSome(at, &w.store.spill.buf, func(r record, _ *bucket, _ int) {
-			if cellOf(r.key()) == cell {
+			if cellOf(r.key()) == cell && !dropping.dropped(r.key()) {
 				sorted.change(r.key(), r.value(), false)
 			}
 		})

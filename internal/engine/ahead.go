@@ -90,6 +90,9 @@ func (s *withinSide) lookAhead(l *lookout, from, to model.Timestamp) {
 			if t.Window().Start > to {
 				break
 			}
+			if t.Stored() {
+				l.seen = t.LookAheadStored(l.hashes[:l.rows])
+			}
 			if t.Len() > cachedKeys/8 { // several slices share the caches, and lists are large
 				entries := l.readKeys(t)
 				l.seen = cells.ReadSlab(t.Values, entries) + s.readRuns(t.Values, entries)

@@ -24,8 +24,8 @@ func NewWithin[K comparable, A, B, O any](s *WithinSpec[K, A, B, O]) *Exchange {
 
 func withinReceiver[K comparable, A, B, O any](s *WithinSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
 	j := &within{op: op, watermark: model.MinTimestamp}
-	j.sides[0] = newWithinSide(op, "left", s.After, sliceLength(s.Before, s.After), reflect.TypeFor[stampedList[A]](), nearby[K, A])
-	j.sides[1] = newWithinSide(op, "right", s.Before, sliceLength(s.Before, s.After), reflect.TypeFor[stampedList[B]](), nearby[K, B])
+	j.sides[0] = newWithinSide(op, "left", s.After, sliceLength(s.Before, s.After), listKind[A](), nearby[K, A])
+	j.sides[1] = newWithinSide(op, "right", s.Before, sliceLength(s.Before, s.After), listKind[B](), nearby[K, B])
 	next := Tee[O](outs[0])
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var row model.KV[K, A] // for errors
@@ -137,6 +137,13 @@ func (l *stampedList[T]) each(from, to model.Timestamp, near func(*stamped[T])) 
 	}
 }
 
+// listKind describes the lists of a side.
+func listKind[T any]() cells.ValueKind {
+	return cells.ValueKind{Type: reflect.TypeFor[stampedList[T]](), Small: func(lists cells.Values, k cells.Entry) bool {
+		return len(lists.(*cells.Slab[stampedList[T]]).At(k).Runs) <= 1
+	}}
+}
+
 // nearby makes the table of a slice.
 func nearby[K comparable, T any]() (cells.Keys, cells.Values) {
 	return new(cells.Index[K]), cells.NewSlab[stampedList[T]](nil)
@@ -184,12 +191,13 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 					if t.Window().Start > to {
 						break
 					}
+					lists := t.Values
 					k, found := t.Keys.(*cells.Index[K]).Find(r.Hash, &r.Key)
 					if !found && t.Stored() {
-						k, found = t.Fetch(r.Hash, &r.Key)
+						lists, k, found = t.Fetch(r.Hash, &r.Key)
 					}
 					if found {
-						t.Values.(*cells.Slab[stampedList[U]]).At(k).each(from, to, near)
+						lists.(*cells.Slab[stampedList[U]]).At(k).each(from, to, near)
 					}
 				}
 			}
@@ -253,10 +261,10 @@ const (
 	longest = 100 * 365 * 24 * time.Hour
 )
 
-func newWithinSide(op *Op, name string, reach, size time.Duration, value reflect.Type, table func() (cells.Keys, cells.Values)) withinSide {
+func newWithinSide(op *Op, name string, reach, size time.Duration, kind cells.ValueKind, table func() (cells.Keys, cells.Values)) withinSide {
 	return withinSide{
 		reach: reach, size: size,
-		slices: cells.OpenPagedWindows(op.store(), op.declare(name, cells.Plain(value)), table, cells.ValueKind{Type: value}),
+		slices: cells.OpenPagedWindows(op.store(), op.declare(name, cells.Plain(kind.Type)), table, kind),
 	}
 }
 
@@ -372,6 +380,7 @@ func (j *within) Advance(_ int, watermark model.Timestamp) {
 	for i := range j.sides {
 		j.sides[i].release(watermark)
 	}
+	j.relieve() // for the compressed entries of those slices
 	j.op.warm()
 }
 

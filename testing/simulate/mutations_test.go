@@ -33,6 +33,7 @@ const (
 	panedPaged = "internal/engine/panedpaged.go"
 	pending    = "internal/engine/pending.go"
 	byWindows  = "internal/engine/cells/pagedwindows.go"
+	tenants    = "internal/engine/cells/tenants.go"
 	parts      = "internal/engine/cells/parts.go"
 	walks      = "internal/engine/cells/walk.go"
 	rooms      = "internal/engine/cells/room.go"
@@ -124,7 +125,7 @@ var commonMutations = []mutant.Bug{
 	bug("keys that are let go of stay in the checkpoint", tables,
 		"		next.gone = append(next.gone, s)\n", ""),
 	bug("a window that is let go of before it is saved is not", windows,
-		"	if d.frozen != 0 {\n		t.save(maxBudget)\n	}\n", ""),
+		"		t.save(maxBudget)\n", ""),
 	{Name: "a task that passes over what others have passes over what is its own", Changes: []mutant.Change{
 		{File: loads, Old: "fewSkipped = 8\n", New: "fewSkipped = 0\n"},
 		{File: loads, Old: "/ d.groups)\n", New: "/ d.groups) + 40\n"},
@@ -158,7 +159,7 @@ var commonMutations = []mutant.Bug{
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
 	bug("a compressed entry that has changed leaves memory unwritten", compresses, "	if r.mark()&^savedMark != 0 {\n", "	if r.mark() == 0 {\n"),
-	bug("a checkpoint lacks the compressed entries", compresses, "!p.pages.empty() {\n		p.early,", "false {\n		p.early,"),
+	bug("a checkpoint lacks the compressed entries", "internal/engine/cells/early.go", "if !p.empty() {", "if false {"),
 }
 
 // Bugs in side inputs that one task saves for all.
@@ -186,7 +187,10 @@ var windowMutations = []mutant.Bug{
 	bug("an entry that comes back forgets its parts", byWindows, "	t.setParts(i, parts)\n", "	_ = parts\n"),
 	bug("a walk prefers the value on the disk to that in memory", walks,
 		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
-	bug("a table that has evicted is taken for whole", byWindows, "			t.setStored(true)\n", ""),
+	bug("a table that has evicted is taken for whole", byWindows, "	t.setStored(true)\n", ""),
+	bug("a restored table has an empty filter", warms, "			t.evicted.blind = true\n", ""),
+	bug("a checkpoint lacks the compressed entries of slices", "internal/engine/cells/store.go", "	d.room.early.freeze(d, &d.room.pages)\n", ""),
+	bug("a compressed entry of a slice leaves memory unwritten", tenants, "	if rec.mark()&^savedMark != 0 {", "	if false {"),
 	bug("a table evicts while it is walked", rooms, "if !t.walked && t.Len() > 0 {", "if t.Len() > 0 {"),
 	bug("windows leave memory while a checkpoint is under way", rooms, "r.tolerated) || d.unsettled:", "r.tolerated):"),
 	bug("values become parts while a checkpoint is under way", rooms, "if !d.unsettled && !r.walking {", "if !r.walking {"),

@@ -1,10 +1,6 @@
 package cells
 
-import (
-	"fmt"
-
-	"github.com/millrace/millrace/model"
-)
+import "github.com/millrace/millrace/model"
 
 // Small entries of a paged table are compressed before they leave memory. They then take a tenth of the room or less, and
 // come back without a call of the system. Compressed entries take their room from the others, up to seven eighths.
@@ -160,49 +156,12 @@ func (p *paged) writeRecord(r record, group int, c *Changes) {
 	r.noteWritten()
 }
 
-// freezeCompressed makes the checkpoint save the compressed entries that have changed. Saved, they may take several times the
-// room of the table. So they go to the backing bit by bit, behind the removals of their interval.
-func (p *paged) freezeCompressed() {
-	if d := p.cell.Store; !p.pages.empty() {
-		p.early, d.saving = new(d.saving), Changes{}
-		p.pages.saving, p.refused = place{}, false
-	}
-}
-
 // saveCompressed saves about budget frozen records.
 func (p *paged) saveCompressed(budget int) (spent int) {
-	d, c := p.cell.Store, p.early
-	if c == nil {
-		return 0
-	}
-	for done := false; !done; {
-		if spent >= budget {
-			return spent
+	d := p.cell.Store
+	return p.early.save(d, &p.pages, budget, func(r record, c *Changes) {
+		if hash := p.hashOf(r.key()); d.failed == nil {
+			p.writeRecord(r, KeyGroup(hash, d.groups), c)
 		}
-		some := min(budget-spent, savedRecords)
-		n := p.pages.save(d.now&^savedMark^3, some, func(r record) {
-			if hash := p.hashOf(r.key()); d.failed == nil {
-				p.writeRecord(r, KeyGroup(hash, d.groups), c)
-			}
-		})
-		if spent, done = spent+n, n < some; d.failed != nil {
-			d.unsaved(fmt.Errorf("saving %s: %w", p.cell.name, d.failed))
-			return spent
-		}
-		// An error does not end the task. The checkpoint then gets the changes in the usual way, and may fail.
-		if !p.refused && (c.Size() >= p.earlyBytes() || done && c.Len() > 0) {
-			if p.refused = d.paging.Backing.Write(c) != nil; !p.refused {
-				c.clear()
-			}
-		}
-	}
-	d.saving.full = append(append(d.saving.full, c.full...), c.batch)
-	d.saving.format4, p.early = d.saving.format4 || c.format4, nil
-	return spent
+	})
 }
-
-// savedRecords is how many records are saved between two looks at their size.
-const savedRecords = 256
-
-// earlyBytes is how much of a checkpoint goes to the backing at once.
-func (p *paged) earlyBytes() int { return int(min(batchBytes/8*7, p.cell.paging.Bytes/4)) }

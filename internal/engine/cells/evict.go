@@ -221,7 +221,7 @@ func (p *paged) lookAheadOfHand() {
 			hashes = append(hashes, p.hash(Entry(i)))
 		}
 	}
-	p.seen = p.pages.lookAhead(hashes, false)
+	p.seen = p.pages.lookAheadOfPut(hashes)
 }
 
 // evict compresses an entry. If it cannot, it writes the entry, unless the backing has that version. Then it forgets the entry.

@@ -146,9 +146,8 @@ type paged struct {
 	parted   Parted             // nil if the form saves nothing in parts
 	journals map[Entry]*journal // of the entries in memory that are saved in parts
 
-	pages   pages
-	early   *Changes // of compressed entries, while a checkpoint saves them
-	refused bool     // the backing has failed to take some of those
+	pages pages
+	early early
 
 	key, value, record, dueBytes []byte // scratch
 }
@@ -192,7 +191,7 @@ func (p *paged) begin(open func(start, end []byte) Entries, goOn func() error) e
 // freeze keeps the deleted keys of earlier intervals: if their checkpoint failed, the
 // backing still has them.
 func (p *paged) freeze() {
-	p.freezeCompressed()
+	p.early.freeze(p.cell.Store, &p.pages)
 	p.freezeCounts()
 	if p.gone[0].s.len() == 0 {
 		p.gone[0], p.gone[1] = p.gone[1], p.gone[0]

@@ -18,6 +18,8 @@ type ValueKind struct {
 	Merges bool
 	// Appends says that they merge, and that a merge keeps all of both. Large ones are saved in parts (parts.go).
 	Appends bool
+	// Small, if set, says that tables are only read by key. It reports whether a value may be worth compressing (tenants.go).
+	Small func(values Values, i Entry) bool
 }
 
 // pagedWindows is the part of Windows whose tables may have only some of their entries in memory. It keeps nothing by entry,
@@ -25,7 +27,7 @@ type ValueKind struct {
 //
 // A table evicts its newest entries first. Frequent keys come early, so they stay. And the numbers of the entries stay dense.
 //
-// The invariant: unless a table is stored, all its entries are in memory or aside. If it is, the backing has the others. Segments
+// The invariant: unless a table is stored, all its entries are in memory, compressed or aside. If it is, the backing has the others. Segments
 // come on top of that.
 type pagedWindows struct {
 	*Windows
@@ -44,7 +46,11 @@ type pagedWindows struct {
 	dropped   []droppedWindow
 	isDropped map[model.Window]bool
 
+	// evicted is how many keys the table that was dropped last had evicted.
+	evicted int
+
 	key, value []byte // scratch
+	peek       Table  // has a copy of the compressed entry that was fetched last
 }
 
 type droppedWindow struct {
@@ -62,7 +68,9 @@ type away struct {
 	parts   map[Entry]uint32 // how many an entry has; nil if no key of the table is known to have any
 	// Aside has the hashes of entries with parts that a table with segments has evicted. So other keys need no read.
 	aside     map[uint64]bool
-	segmented bool // the backing may have segments
+	segmented bool    // the backing may have segments
+	evicted   filter  // while it is stored
+	tenant    *tenant // nil until it compresses
 }
 
 // windowedBytes is the size of an entry in the index of a table and beside it.
@@ -75,7 +83,7 @@ func OpenPagedWindows(d *Store, decl Declaration, make func() (Keys, Values), ki
 	if ws.cell == nil || d.paging == nil {
 		return ws
 	}
-	keys, _ := make()
+	keys, values := make()
 	key := keyType(keys)
 	size := int(key.Size()+kind.Type.Size()) + kind.Beside + windowedBytes
 	if !isFlat(key) {
@@ -83,6 +91,7 @@ func OpenPagedWindows(d *Store, decl Declaration, make func() (Keys, Values), ki
 	}
 	ws.paged = &pagedWindows{Windows: ws, kind: kind, entryBytes: collectorFactor * int64(size), isDropped: map[model.Window]bool{}}
 	ws.paged.meter, ws.until = meter{flat: isFlat(kind.Type), rows: 1}, 0
+	ws.paged.peek = Table{Keys: keys, Values: values, cell: ws.cell}
 	d.room.all = append(d.room.all, ws.paged)
 	return ws
 }
@@ -114,11 +123,11 @@ func (d *Store) PagedWindows() (ids []uint32) {
 	return ids
 }
 
-// Stored reports whether some keys may not be in memory. [Table.Came] and [Table.Fetch] read them.
-func (t *Table) Stored() bool { return t.stored }
+// Stored reports whether some keys may be compressed or not in memory. [Table.Came] and [Table.Fetch] read them.
+func (t *Table) Stored() bool { return t.stored || t.compressed() }
 
 // Whole reports whether all that a table has is in memory. If not, a [Walk] goes through it.
-func (t *Table) Whole() bool { return !t.stored && t.parts == nil && !t.segmented }
+func (t *Table) Whole() bool { return !t.Stored() && t.parts == nil && !t.segmented }
 
 func (t *Table) setStored(stored bool) {
 	switch {
@@ -127,8 +136,37 @@ func (t *Table) setStored(stored bool) {
 		t.of.stored++
 	default:
 		t.of.stored--
+		t.cell.room.filters -= t.evicted.bytes()
+		t.evicted = filter{}
 	}
 	t.stored, t.saved = stored, t.saved || stored
+}
+
+// noteEvicted notes that only the backing has a key.
+func (t *Table) noteEvicted(hash uint64) {
+	d := t.cell.Store
+	t.setStored(true)
+	d.paging.Evicted++
+	r, had := &d.room, t.evicted.bytes()
+	t.evicted.add(hash, t.expectedAway(), d.paging.Bytes/4-r.filters)
+	r.filters += t.evicted.bytes() - had
+}
+
+// expectedAway guesses how many keys t will evict. Windows that follow each other are mostly alike.
+func (t *Table) expectedAway() int {
+	keys := t.Len()
+	if t.tenant != nil {
+		keys += int(t.tenant.bytes / slotBytes)
+	}
+	return max(t.of.evicted+t.of.evicted/4, keys/2)
+}
+
+// LookAheadStored reads what [Table.Fetch] needs for some hashes.
+func (t *Table) LookAheadStored(hashes []uint64) (seen int) {
+	if t.compressed() {
+		seen = t.cell.room.pages.lookAhead(t.recordHashes(hashes), true)
+	}
+	return seen + t.evicted.lookAhead(hashes)
 }
 
 // bytes is about the size of the entries in memory, as is the next.
@@ -153,21 +191,44 @@ func (t *Table) charge(n int64) {
 func (t *Table) arrive(i Entry) (found bool) {
 	t.of.entries++
 	t.arrived = true
-	return (t.stored || t.aside != nil && t.aside[t.hash(i)]) && t.get(t.hash(i), t.Keys.Key(i), true) && t.took(i, t.of.value)
+	if !t.Stored() && t.aside == nil {
+		return false
+	}
+	if t.compressed() && t.expand(i) {
+		return true
+	}
+	hash := t.hash(i)
+	if !t.evicted.mayHave(hash) && !t.aside[hash] || !t.get(hash, t.Keys.Key(i), true) {
+		return false
+	}
+	if size := len(t.of.value); size > mostRecord {
+		t.cell.room.returned += int64(size)
+	}
+	return t.took(i, t.of.value)
 }
 
-// Fetch reads the entry of a key that is not in memory, to look at it. Key is a pointer. The table must be [Table.Stored].
-func (t *Table) Fetch(hash uint64, key any) (i Entry, found bool) {
-	if !t.get(hash, key, false) {
-		return 0, false
+// Fetch reads the value of a key that t does not have in memory, to look at it. It is valid until the next Fetch.
+// Key is a pointer. The table must be [Table.Stored].
+func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
+	if p := t.of; t.hasRecord(hash, key) {
+		p.peek.Values.New(0)
+		if err := whole(t.cell.form.Decode(p.value, p.peek.Values, 0)); err != nil {
+			t.cell.fail(fmt.Errorf("reading %s of key %s: %w", t.cell.name, text(key), err))
+			return nil, 0, false
+		}
+		return p.peek.Values, 0, true
+	}
+	if !t.evicted.mayHave(hash) || !t.get(hash, key, false) {
+		return nil, 0, false
 	}
 	t.arrived = true
 	t.cell.room.rows++ // its element may not be kept, and nothing else counts it then
 	if _, err := t.cell.scanKey(t.of.key[t.cell.headBytes()+groupBytes:], t.Keys); err != nil {
 		t.cell.fail(err)
-		return 0, false
+		return nil, 0, false
 	}
-	return t.bring(hash, t.of.value)
+	i, found = t.bring(hash, t.of.value)
+	return t.Values, i, found
 }
 
 // get reads the saved value of a key into the scratch.
@@ -221,8 +282,10 @@ func (t *Table) shrink(by int64) {
 		t.shrinkToSegments(most)
 	} else {
 		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
-			t.setStored(true)
-			t.evict(Entry(n - 1))
+			if n%aheadOfHand == 0 && t.compressed() {
+				t.lookAheadOfEnd()
+			}
+			t.giveUp(Entry(n - 1))
 		}
 	}
 	if t.Len() == 0 {
@@ -230,6 +293,18 @@ func (t *Table) shrink(by int64) {
 		t.Keys, t.Values = t.of.make()
 		t.marks, t.changed, t.frozen, t.at = nil, nil, nil, 0
 	}
+}
+
+// giveUp compresses or evicts the last entry.
+func (t *Table) giveUp(i Entry) {
+	if size, taken := t.compress(i); taken {
+		t.cell.paging.Compressed++
+		t.charge(-size)
+		t.forget(i)
+		return
+	}
+	t.noteEvicted(t.hash(i))
+	t.evict(i)
 }
 
 // evict writes the last entry, if the backing has another version of it, and forgets it.
@@ -252,13 +327,16 @@ func (t *Table) forget(i Entry) {
 	t.Values.Free(i)
 	t.Keys.remove(i)
 	t.of.entries--
-	t.cell.paging.Evicted++
 }
 
 // leave notes that a table is dropped.
 func (p *pagedWindows) leave(t *Table) {
 	t.charge(-t.values)
 	p.entries -= int64(t.Len())
+	if t.tenant != nil {
+		p.cell.room.leave(t.tenant)
+	}
+	p.evicted = t.evicted.keys
 	t.setStored(false)
 	if p.warming != nil && p.warming.table == t {
 		p.warming = nil

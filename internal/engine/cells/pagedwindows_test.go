@@ -83,14 +83,15 @@ func (l *lists) add(w model.Window, k int, values ...int) {
 
 // lookAt returns the values of a key, as JoinWithin finds them.
 func lookAt(t *cells.Table, k int) []int {
+	in := t.Values
 	i, found := t.Keys.(*cells.Index[int]).Find(hashOf(k), &k)
 	if !found && t.Stored() {
-		i, found = t.Fetch(hashOf(k), &k)
+		in, i, found = t.Fetch(hashOf(k), &k)
 	}
 	if !found {
 		return nil
 	}
-	return *t.Values.(*cells.Slab[[]int]).At(i)
+	return *in.(*cells.Slab[[]int]).At(i)
 }
 
 // merged returns the values of each key in some windows. It calls between after every few keys.
@@ -173,7 +174,7 @@ func TestPagedWindowsKeepEachValueInItsOrder(t *testing.T) {
 			},
 			"fetch": func(t *rapid.T) {
 				w, k := window.Draw(t, "window"), rapid.IntRange(0, 20).Draw(t, "key")
-				if of := l.Lookup(w); of != nil && kind == readBack {
+				if of := l.Lookup(w); of != nil && !kind.Merges {
 					if got := lookAt(of, k); !slices.Equal(got, now[w][k]) {
 						t.Fatalf("key %d of %v has %v, want %v", k, w, got, now[w][k])
 					}
@@ -277,7 +278,7 @@ func TestARestartReadsWindowsWhileItGoesOn(t *testing.T) {
 		t.Errorf("the restart has read %d keys of its last window", last.Len())
 	}
 	k := 77
-	if i, found := last.Fetch(hashOf(k), &k); !found || !slices.Equal(*last.Values.(*cells.Slab[[]int]).At(i), want[nth(1)][k]) {
+	if !slices.Equal(lookAt(last, k), want[nth(1)][k]) {
 		t.Errorf("key %d was not read when it was needed", k)
 	}
 	for range 100 {

@@ -107,6 +107,13 @@ func (p *pages) find(hash uint64, key []byte) (at place, r record) {
 	return at, r
 }
 
+// mayHave reports whether a hash has a tag in its page. That saves most other keys their encoding.
+func (p *pages) mayHave(hash uint64) bool {
+	at, tag := p.locate(hash)
+	page := p.page(at)
+	return page != nil && bytes.IndexByte(page.tags(), tag) >= 0
+}
+
 // lookAhead reads the heads of the pages of some hashes, all at once. With records, it then reads what may be theirs.
 func (p *pages) lookAhead(hashes []uint64, records bool) (seen int) {
 	for _, hash := range hashes {
@@ -120,6 +127,18 @@ func (p *pages) lookAhead(hashes []uint64, records bool) (seen int) {
 				r := p.page(at).record(slot)
 				seen += int(r[0]) + int(r[len(r)-1])
 			}
+		}
+	}
+	return seen
+}
+
+// lookAheadOfPut reads the heads of the pages of some hashes, and then where their next records go.
+func (p *pages) lookAheadOfPut(hashes []uint64) (seen int) {
+	seen = p.lookAhead(hashes, false)
+	for _, hash := range hashes {
+		at, _ := p.locate(hash)
+		if page := p.page(at); page != nil {
+			seen += int(page[min(len(page)/8+page.used()+slotBytes/2, len(page)-1)])
 		}
 	}
 	return seen
@@ -199,6 +218,17 @@ func (p *pages) trim(at place, slots, size int) {
 		p.owner.spill(r)
 		p.remove(at, r)
 		slots, size = slots-1, size-len(r)
+	}
+}
+
+// sweep removes the records of a shard that go.
+func (p *pages) sweep(shard int, goes func(r record) bool) {
+	for n := range p.shards[shard].marks {
+		p.page(place{shard: shard, page: n}).each(func(slot int, r record) {
+			if goes(r) {
+				p.remove(place{shard, n, slot}, r)
+			}
+		})
 	}
 }
 

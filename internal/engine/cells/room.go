@@ -7,9 +7,15 @@ import (
 
 // A room keeps all the paged windows of a task within its memory.
 type room struct {
-	all     []*pagedWindows
-	walking bool
-	evicts  bool // it has evicted at some time
+	all []*pagedWindows
+	tenants
+	filters int64 // the size of those of all tables
+	// Returned is the size of the large values that came back for new elements since the last eviction.
+	returned int64
+	// PagesRoom is how many bytes the pages may take. It only falls until so many entries were given up.
+	pagesRoom, fallsUntil int64
+	walking               bool
+	evicts                bool // it has evicted at some time
 	// tolerated is how many bytes the entries may take before the next eviction, if that is more than they should.
 	tolerated int64
 	// Since the last eviction, so many elements came, and so many bytes were read for them.
@@ -24,7 +30,30 @@ func (r *room) bytes() (n int64) {
 	for _, p := range r.all {
 		n += p.bytes()
 	}
-	return n
+	return n + r.pages.bytes + r.filters
+}
+
+// fitFilters gives up filters if the task has far less memory than when they were made.
+func (d *Store) fitFilters() {
+	r := &d.room
+	for _, p := range r.all {
+		for t := p.oldest; t != nil && r.filters > d.paging.Bytes/3; t = t.newer {
+			r.filters -= t.evicted.bytes()
+			t.evicted = filter{blind: t.stored}
+		}
+	}
+}
+
+// fitPages gives the pages what filters and large values leave. Large values that grow on cost far more to evict than small ones.
+// All records move when the pages change their size, so those do not follow each rise.
+func (d *Store) fitPages() {
+	r, paging := &d.room, d.paging
+	room := compressedRoom(max(0, paging.Bytes-r.filters-collectorFactor*valueFactor*r.returned*3/2))
+	if given := paging.Compressed + paging.Evicted; given >= r.fallsUntil {
+		r.pagesRoom, r.fallsUntil = room, given+paging.Bytes // enough to fill them some sixteen times
+	}
+	r.pagesRoom, r.returned = min(r.pagesRoom, room), 0
+	r.pages.fit(r.pagesRoom)
 }
 
 // stored reports whether some entries may not be in memory.
@@ -56,6 +85,10 @@ func (d *Store) RelieveWindows() (lost bool) {
 		for _, p := range r.all {
 			lost = p.shed() || lost
 		}
+		if r.purge(); r.pages.sparse() {
+			d.evictWindows(d.paging.Bytes)
+			lost = true
+		}
 	}
 	n, budget := r.bytes(), d.paging.Bytes
 	r.tolerated = min(r.tolerated, n+max(n/4, budget/8)) // windows may be gone
@@ -67,11 +100,13 @@ func (d *Store) RelieveWindows() (lost bool) {
 		most := budget - budget/8
 		if r.all[0].kind.Merges { // few large segments are less work than many small ones
 			most = budget / 8 * 5
+		} else if r.pages.bytes > 0 {
+			most = budget - max((budget-r.pages.bytes-r.filters)/8, budget/32)
 		}
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
 		r.tolerated, r.rows, r.fetched = 0, 0, 0
-		if n > budget-budget/8 { // what a Walk reads has stayed
+		if n-r.filters > budget-budget/8 && r.pages.bytes == 0 { // what a Walk reads has stayed
 			r.tolerated = n + budget/8
 		}
 	}
@@ -82,6 +117,8 @@ func (d *Store) RelieveWindows() (lost bool) {
 // evictWindows evicts down to most bytes. Tables that got no entry since the last time go first. The others give alike.
 func (d *Store) evictWindows(most int64) {
 	r := &d.room
+	d.fitFilters()
+	d.fitPages()
 	busy := int64(0)
 	r.each(func(t *Table) {
 		if t.arrived {

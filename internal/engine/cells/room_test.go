@@ -34,7 +34,7 @@ func TestKeysThatAreOnlyLookedUpStayWithinTheMemory(t *testing.T) {
 		if _, here := table.Keys.(*cells.Index[int]).Find(hashOf(k), &k); here {
 			continue
 		}
-		if _, found := table.Fetch(hashOf(k), &k); !found {
+		if _, _, found := table.Fetch(hashOf(k), &k); !found {
 			t.Fatalf("key %d is missing: %v", k, l.store.Failure())
 		}
 		l.store.RelieveWindows()

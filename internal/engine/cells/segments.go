@@ -191,7 +191,7 @@ func (t *Table) evictToSegments(from Entry) {
 		}
 	}
 	for n := Entry(t.Len()); n > from && c.failed == nil; n-- {
-		if t.parts != nil && t.parts[n-1] > 0 { // a segment would come before its parts
+		if c.paging.Evicted++; t.parts != nil && t.parts[n-1] > 0 { // a segment would come before its parts
 			t.setAside(n - 1)
 			continue
 		}

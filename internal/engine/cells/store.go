@@ -140,6 +140,7 @@ func (d *Store) Freeze() {
 	for _, c := range d.cells {
 		c.freeze()
 	}
+	d.room.early.freeze(d, &d.room.pages)
 }
 
 // Touch makes the next checkpoint have all cells, as the first one does. So it needs none of those
@@ -161,7 +162,10 @@ func (d *Store) Save(budget int) (done bool, err error) {
 			d.at++
 		}
 	}
-	if d.at < len(d.cells) && d.err == nil {
+	if d.at == len(d.cells) {
+		d.room.save(d, budget)
+	}
+	if (d.at < len(d.cells) || d.room.early.changes != nil) && d.err == nil {
 		return false, nil
 	}
 	d.frozen = 0

@@ -42,6 +42,7 @@ func (p *pagedWindows) list(entries Entries, goOn func() error) (err error) {
 		case group < hi:
 			t, _ := p.Window(savedWindow(key[idBytes:]))
 			t.setStored(true)
+			t.evicted.blind = true
 			next = segmentsBit + lo
 		case group < segmentsBit+lo:
 			next = segmentsBit + lo
@@ -112,7 +113,7 @@ func (p *pagedWindows) warm() (read int) {
 		return 0
 	}
 	hash := p.cell.keys.Hash(k)
-	if _, here := t.Keys.findScratch(hash); !here {
+	if _, here := t.Keys.findScratch(hash); !here && !t.hasRecord(hash, k) {
 		t.bring(hash, value)
 	}
 	return p.cell.headBytes() + len(key) + len(value)

@@ -144,6 +144,7 @@ func (ws *Windows) dropSaved(t *Table) {
 	d := ws.cell.Store
 	if d.frozen != 0 {
 		t.save(maxBudget)
+		t.saved = t.saved || t.compressed() // the checkpoint may still save those
 	}
 	switch {
 	case !t.saved:

@@ -25,6 +25,7 @@ type State struct {
 	saving  bool            // Save is at work
 	Full    bool            // Write fails
 	Fails   error           // the error of all calls
+	Reads   int             // of single keys
 	Paging  *cells.Paging   // of the store that was opened last
 }
 
@@ -51,6 +52,7 @@ func (s *State) Open(n int64) *cells.Store {
 
 // Get implements [cells.Backing], as do the next two.
 func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
+	s.Reads++
 	v, ok := s.Now[string(key)]
 	return append(dst, v...), ok, s.Fails
 }

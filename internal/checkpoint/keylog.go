@@ -26,7 +26,7 @@ type keyLog struct {
 	name string // of the file, without its number
 	// number tells the file from the one before it.
 	number int
-	// clean is the offset before which the database has what the records say.
+	// clean is the offset before which the database has what the records say, unless their range is being dropped.
 	clean int64
 	kept  int64  // the size after the last tidy
 	sent  int    // how much of tail the file has, after a write that failed

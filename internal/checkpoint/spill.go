@@ -247,7 +247,7 @@ func (s *Store) trimSpill() error {
 	return nil
 }
 
-// flush brings all of spill into the database.
+// flush brings spill into the database. It may leave out what a pending range drops.
 func (s *Store) flush() error {
 	p := &s.spill
 	if err := s.flushRuns(); err != nil || len(p.dirty) == 0 {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,9 +27,10 @@ func TestAConsumerThatClosesBeginsNoFetch(t *testing.T) {
 	c.client.PollFetches(t.Context())
 
 	asked, goodbye := make(chan struct{}), make(chan struct{})
+	ask := sync.OnceFunc(func() { close(asked) })
 	cluster.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.DropControl()
-		close(asked)
+		ask()
 		cluster.SleepControl(func() { <-goodbye })
 		return nil, nil, false
 	})
@@ -38,7 +40,7 @@ func TestAConsumerThatClosesBeginsNoFetch(t *testing.T) {
 		case r.SessionEpoch == -1 && !sleeps.Swap(true):
 			close(goodbye)
 			cluster.SleepControl(func() { time.Sleep(50 * time.Millisecond) }) // time for the client to go wrong
-		case len(r.Topics) > 0 && r.Topics[0].Partitions[0].Partition == 1:
+		case sleeps.Load() && len(r.Topics) > 0 && r.Topics[0].Partitions[0].Partition == 1:
 			fetches.Store(true)
 		}
 		return nil, nil, false

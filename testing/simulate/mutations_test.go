@@ -189,7 +189,7 @@ var windowMutations = []mutant.Bug{
 		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
 	bug("a table that has evicted is taken for whole", byWindows, "	t.setStored(true)\n", ""),
 	bug("a restored table has an empty filter", warms, "			t.evicted.blind = true\n", ""),
-	bug("a checkpoint lacks the compressed entries of slices", "internal/engine/cells/store.go", "	d.room.early.freeze(d, &d.room.pages)\n", ""),
+	bug("a checkpoint lacks the compressed entries of slices", "internal/engine/cells/store.go", "d.room.early.freeze(d, &d.room.pages)", "_ = d"),
 	bug("a compressed entry of a slice leaves memory unwritten", tenants, "	if rec.mark()&^savedMark != 0 {", "	if false {"),
 	bug("a table evicts while it is walked", rooms, "if !t.walked && t.Len() > 0 {", "if t.Len() > 0 {"),
 	bug("windows leave memory while a checkpoint is under way", rooms, "r.tolerated) || d.unsettled:", "r.tolerated):"),

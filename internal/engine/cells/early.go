@@ -9,7 +9,7 @@ type early struct {
 	refused bool     // the backing has refused some of them
 }
 
-// freeze makes the checkpoint save the records that have changed. All removals of its interval must be in it.
+// freeze makes the checkpoint save the records that have changed. It must have the removals of their keys by now.
 func (e *early) freeze(d *Store, p *pages) {
 	if !p.empty() {
 		*e, d.saving, p.saving = early{changes: new(d.saving)}, Changes{}, place{}

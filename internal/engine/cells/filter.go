@@ -43,7 +43,10 @@ func (f *filter) add(hash uint64, expected int, most int64) {
 		return
 	}
 	if f.keys == f.room {
-		words := max(f.room, expected)/keysInWord + 1
+		words := f.room / keysInWord
+		if words == 0 { // the guess may be far too high, and other tables need filters, too
+			words = 1 + min(expected/keysInWord, int(max(0, most)/wordBytes/4))
+		}
 		if int64(words)*wordBytes > most {
 			*f = filter{blind: true}
 			return

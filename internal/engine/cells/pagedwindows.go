@@ -207,7 +207,7 @@ func (t *Table) arrive(i Entry) (found bool) {
 	return t.took(i, t.of.value)
 }
 
-// Fetch reads the value of a key that t does not have in memory, to look at it. It is valid until the next Fetch.
+// Fetch reads the value of a key that t does not have in memory, to look at it. It is valid until a table of the store is used again.
 // Key is a pointer. The table must be [Table.Stored].
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	if p := t.of; t.hasRecord(hash, key) {

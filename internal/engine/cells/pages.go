@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// pages keep the compressed entries of a table in memory. The hash of a key says in which page its record is, so no memory
+// pages keep the compressed entries of a table, or of [tenants], in memory. The hash of a key says in which page its record is, so no memory
 // goes into finding it. They grow as far as they may. After that, a full page gives its oldest records to the owner.
 type pages struct {
 	owner    pagesOwner
@@ -29,7 +29,7 @@ type pages struct {
 	drains bool  // any has been at work since the last record came
 }
 
-// A pagesOwner is the table whose entries are in pages.
+// A pagesOwner has the entries that are in pages.
 type pagesOwner interface {
 	// hashOf returns the hash of an encoded key.
 	hashOf(key []byte) uint64

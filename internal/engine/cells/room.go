@@ -48,11 +48,12 @@ func (d *Store) fitFilters() {
 // All records move when the pages change their size, so those do not follow each rise.
 func (d *Store) fitPages() {
 	r, paging := &d.room, d.paging
-	room := compressedRoom(max(0, paging.Bytes-r.filters-collectorFactor*valueFactor*r.returned*3/2))
+	most := compressedRoom(max(0, paging.Bytes-r.filters))
 	if given := paging.Compressed + paging.Evicted; given >= r.fallsUntil {
-		r.pagesRoom, r.fallsUntil = room, given+paging.Bytes // enough to fill them some sixteen times
+		r.pagesRoom, r.fallsUntil = most, given+paging.Bytes/4 // enough to fill them some four times
 	}
-	r.pagesRoom, r.returned = min(r.pagesRoom, room), 0
+	left := most - collectorFactor*valueFactor*r.returned*3/2
+	r.pagesRoom, r.returned = min(r.pagesRoom, most, max(left, r.pagesRoom/2)), 0 // one burst takes only half
 	r.pages.fit(r.pagesRoom)
 }
 
@@ -103,10 +104,11 @@ func (d *Store) RelieveWindows() (lost bool) {
 		} else if r.pages.bytes > 0 {
 			most = budget - max((budget-r.pages.bytes-r.filters)/8, budget/32)
 		}
+		filters := r.filters
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
 		r.tolerated, r.rows, r.fetched = 0, 0, 0
-		if n-r.filters > budget-budget/8 && r.pages.bytes == 0 { // what a Walk reads has stayed
+		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // what a Walk reads has stayed
 			r.tolerated = n + budget/8
 		}
 	}

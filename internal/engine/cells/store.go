@@ -137,10 +137,10 @@ func (d *Store) Freeze() {
 	d.epoch, d.now = (d.frozen+1)|savedStamp, d.now^3
 	d.saving, d.next = d.next, Changes{}
 	d.at, d.unsettled = 0, true
+	d.room.early.freeze(d, &d.room.pages) // before windows add their drops, which cost the backing least with the commit
 	for _, c := range d.cells {
 		c.freeze()
 	}
-	d.room.early.freeze(d, &d.room.pages)
 }
 
 // Touch makes the next checkpoint have all cells, as the first one does. So it needs none of those

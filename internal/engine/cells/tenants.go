@@ -19,7 +19,7 @@ type tenant struct {
 	of        *pagedWindows
 	table     *Table // nil once it is dropped
 	window    model.Window
-	droppedIn stamp
+	droppedIn stamp // the interval; the checkpoint of the one before still has its records
 	pattern   pattern
 	bytes     int64 // of its records
 }
@@ -74,7 +74,8 @@ func (t *Table) recordKey(key any) (err error) {
 // compress gives the pages the record of an entry, and returns the size of its value if they have taken it. It leaves errors to the next writing.
 func (t *Table) compress(i Entry) (size int64, taken bool) {
 	p, d := t.of, t.cell.Store
-	if p.kind.Small == nil || d.room.pagesRoom == 0 || !p.kind.Small(t.Values, i) {
+	// Values that are mostly large are not worth encoding twice.
+	if p.kind.Small == nil || d.room.pagesRoom == 0 || t.values > 4*mostRecord*int64(t.Len()) || !p.kind.Small(t.Values, i) {
 		return 0, false
 	}
 	r := &d.room.tenants

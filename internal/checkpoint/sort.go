@@ -66,12 +66,15 @@ func sortFrom(entries []entry, keys []sortKey, depth int) {
 
 // word returns the eight bytes of key from depth on, with zeros where it is shorter.
 func word(key []byte, depth int) uint64 {
-	if len(key) >= depth+8 {
+	switch missing := depth + 8 - len(key); {
+	case missing <= 0:
 		return binary.BigEndian.Uint64(key[depth:])
+	case len(key) >= 8:
+		return binary.BigEndian.Uint64(key[len(key)-8:]) << (8 * missing)
 	}
-	var w [8]byte
-	if len(key) > depth {
-		copy(w[:], key[depth:])
+	var w uint64
+	for i := depth; i < len(key); i++ {
+		w |= uint64(key[i]) << (56 - 8*(i-depth))
 	}
-	return binary.BigEndian.Uint64(w[:])
+	return w
 }

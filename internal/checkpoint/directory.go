@@ -87,7 +87,7 @@ func (d directory) inspect() (used bool, err error) {
 			switch n {
 			case lockName, ownerName, identityName + tmpSuffix, "lost+found":
 			default:
-				return false, fmt.Errorf("%w, and has other files, such as %s; name an empty directory, or one that does not exist yet", ErrForeign, n)
+				return false, otherFiles{n, "name an empty directory, or one that does not exist yet"}
 			}
 		}
 		return false, nil
@@ -244,4 +244,23 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 	}
 	defer f.Close()
 	return io.ReadAll(f)
+}
+
+// otherFiles is the [ErrForeign] of a directory with files of others.
+type otherFiles struct{ first, advice string }
+
+func (e otherFiles) Error() string {
+	return fmt.Sprintf("%v, and has other files, such as %s; %s", ErrForeign, e.first, e.advice)
+}
+
+func (otherFiles) Unwrap() error { return ErrForeign }
+
+// inspectForReading is inspect for a caller that looks for checkpoints. An empty directory would not help that one.
+func (d directory) inspectForReading() (used bool, err error) {
+	used, err = d.inspect()
+	if others, ok := err.(otherFiles); ok {
+		others.advice = "name the directory that a run had as its -state-dir"
+		return false, others
+	}
+	return used, err
 }

@@ -52,6 +52,7 @@
 //
 // The hash table takes seven eighths of [Options.CacheBytes]. Keys for which it has no room are read from the tables.
 // Its buckets have filters of those keys, so that a new key needs no read.
+// The cache keeps 16 MB for blocks in any case.
 //
 // # Blocks and filters
 //

@@ -50,7 +50,7 @@ type Listed struct {
 // List lists the checkpoints of a state directory, newest first. It changes nothing.
 func List(fs vfs.FS, dir string) (list []Listed, err error) {
 	d := directory{fs, dir}
-	used, err := d.inspect()
+	used, err := d.inspectForReading()
 	if err == nil && !used {
 		err = fmt.Errorf("%w: there is none yet", ErrForeign)
 	}
@@ -108,7 +108,7 @@ func find(fs vfs.FS, path string, keyGroups int) (*Copied, error) {
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	} else {
-		used, err := d.inspect()
+		used, err := d.inspectForReading()
 		if err != nil {
 			return nil, err
 		}

@@ -107,3 +107,17 @@ func TestTheNewestOfAStateDirectoryIsFound(t *testing.T) {
 		t.Errorf("%+v, %v", list, err)
 	}
 }
+
+func TestWhoLooksForCheckpointsIsNotSentToAnEmptyDirectory(t *testing.T) {
+	fs := vfs.NewMem()
+	if err := fs.MkdirAll("home/thesis", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	_, listing := List(fs, "home")
+	_, finding := Find(fs, "home", 4)
+	for _, err := range []error{listing, finding} {
+		if !errors.Is(err, ErrForeign) || !strings.HasSuffix(err.Error(), "such as thesis; name the directory that a run had as its -state-dir") {
+			t.Errorf("the error is: %v", err)
+		}
+	}
+}

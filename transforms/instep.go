@@ -2,6 +2,7 @@ package transforms
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -136,8 +137,7 @@ func (l lateDeletions) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 			waiting := l.waiting.Get(s)
 			behind := slices.ContainsFunc(waiting, func(w rowChange) bool { return w.Side == c.Side })
 			if early := c.At > op.Received() && !inputEnded(s); !behind && (len(c.New) > 0 || !early) {
-				out.say(c)
-				return nil
+				return out.say(c)
 			}
 			i := len(waiting)
 			for i > 0 && waiting[i-1].At > c.At && waiting[i-1].Side != c.Side {
@@ -151,7 +151,9 @@ func (l lateDeletions) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 		OnTimer: func(_ *model.Meta, f *engine.KeyedFiring) error {
 			waiting := l.waiting.Get(s)
 			for len(waiting) > 0 && (waiting[0].At <= f.At || inputEnded(s)) {
-				out.say(&waiting[0])
+				if err := out.say(&waiting[0]); err != nil {
+					return err
+				}
 				waiting = waiting[1:]
 			}
 			if len(waiting) == 0 {
@@ -175,7 +177,10 @@ type stepOutput struct {
 	fresh []bool // by input, whether new rows may still gather
 }
 
-func (o *stepOutput) say(c *rowChange) {
+func (o *stepOutput) say(c *rowChange) error {
+	if c.Side >= len(o.next) { // no upgrade was refused, if the state had no schemas of its rows
+		return fmt.Errorf("its state has a change of input %d, and now there are %d inputs; go on with all inputs, or give the transform another name and start it empty (-allow-dropped-state)", c.Side+1, len(o.next))
+	}
 	for side, fresh := range o.fresh {
 		if fresh && side != c.Side && len(c.Old) > 0 {
 			o.op.Send()
@@ -196,4 +201,5 @@ func (o *stepOutput) say(c *rowChange) {
 	}
 	o.op.EndUpdate()
 	o.fresh[c.Side] = o.fresh[c.Side] || len(c.New) > 0
+	return nil
 }

@@ -35,7 +35,7 @@ func recodeRows(v any, by []*cellhost.Recoder) (err error) {
 		}
 	}
 	change := func(c *rowChange) {
-		if c.Side < len(by) { // a later version may have fewer inputs
+		if c.Side < len(by) { // else stepOutput fails at it
 			recode(c.Old, c.Side)
 			recode(c.New, c.Side)
 		}

@@ -139,3 +139,52 @@ func TestManyRememberedRowsOfAKeyCannotLoseAField(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A laggard is turns that has nothing at all while it waits.
+type laggard struct{ turns }
+
+func (l *laggard) Open(context.Context, source.Split) (source.Reader[int], error) {
+	return &laggard{l.turns}, nil
+}
+
+func (l *laggard) Read(context.Context, int, func(*int, model.Timestamp)) (source.Status, error) {
+	if l.waits {
+		return source.Status{ResumeAfter: time.Millisecond}, nil
+	}
+	return source.Status{Done: true}, nil
+}
+
+// The values have no fields, so the types do not tell that an input is gone. Its deletions wait for the other inputs.
+func TestACoGroupOfExpiringTablesCannotLoseAnInput(t *testing.T) {
+	type none = struct{}
+	dir := t.TempDir()
+	run := func(inputs int, stops bool) error {
+		var p model.Pipeline
+		stop := make(chan struct{})
+		present := func(name string, from source.Source[int]) model.PCollection[model.KV[int, none]] {
+			return transforms.ExpiringTable(transforms.Map(transforms.Read(&p, from, model.Name(name)), func(i int) model.KV[int, none] {
+				if i == owners-1 && stops {
+					close(stop)
+				}
+				return model.KVOf(i, none{})
+			}), time.Second, model.Name(name+" rows"))
+		}
+		slow, fast := present("slow", &laggard{turns{waits: stops}}), present("fast", &turns{waits: stops})
+		if inputs == 4 {
+			transforms.CoGroup4(slow, slow, slow, fast, func(int, []none, []none, []none, []none, func(int)) {}, model.Name("all"))
+		} else {
+			transforms.CoGroup3(slow, slow, slow, func(int, []none, []none, []none, func(int)) {}, model.Name("all"))
+		}
+		_, err := direct.Runner{Parallelism: 2, Stop: stop, Checkpoints: direct.Checkpoints{Dir: dir, Every: time.Hour}}.Run(t.Context(), &p)
+		return err
+	}
+	if err := run(4, true); !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
+	if err := run(3, false); err == nil || !strings.Contains(err.Error(), "it has rows of 4 inputs, and now there are 3") {
+		t.Errorf("with three inputs: %v", err)
+	}
+	if err := run(4, false); err != nil {
+		t.Errorf("with all inputs again: %v", err)
+	}
+}

@@ -2,6 +2,7 @@ package cellhost
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -100,8 +101,22 @@ func (s *Spec) Recoding(stored []TypeSpec) (recode func(v any) error, err error)
 	return h.Recode, h.err
 }
 
+// fewerInputs returns an error if the last version had more embedded types than s: there is one for each input. An older version
+// does not count, since the step from that one has been taken.
+func (h *History) fewerInputs(s *Spec) error {
+	gone := len(h.stored) - len(s.Types)
+	if len(s.embedded) == 0 || len(h.later) > 0 || gone <= 0 {
+		return nil
+	}
+	return fmt.Errorf("it has rows of %d inputs, and now there are %d, so some rows would never be deleted; keep all inputs, or give the transform another name and start it empty (-allow-dropped-state)",
+		len(s.embedded)+gone, len(s.embedded))
+}
+
 // embed prepares h for the embedded types of s. A cell that was saved without the schema of one had it as it was first saved.
 func (h *History) embed(s *Spec) {
+	if h.err = h.fewerInputs(s); h.err != nil {
+		return
+	}
 	by := make([]*Recoder, len(s.embedded))
 	for i, t := range s.embedded {
 		var schemas []*coder.Schema

@@ -72,3 +72,20 @@ func TestTheKeyInAnEmbeddedValueKeepsItsEncoding(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheStepToFewerInputsIsRefused(t *testing.T) {
+	by, _ := coder.ForType(reflect.TypeFor[int]())
+	var two, three Declaration
+	two.Embed(nil, Embedded{Role: "row0", Coder: by}, Embedded{Role: "row1", Coder: by})
+	three.Embed(nil, append(two.embedded, Embedded{Role: "row2", Coder: by})...)
+	if _, err := two.Recoding(three.Types); err == nil {
+		t.Error("an input may go")
+	}
+	if _, err := three.Recoding(two.Types); err != nil {
+		t.Errorf("one more input: %v", err)
+	}
+	h := &History{stored: three.Types, later: [][]TypeSpec{two.Types}}
+	if h.embed(&two.Spec); h.err != nil {
+		t.Errorf("a checkpoint from after that step: %v", h.err)
+	}
+}

@@ -35,6 +35,11 @@ func (a *keyedAccess) Drop(i int) {
 
 // Wake implements [cellhost.Access].
 func (a *keyedAccess) Wake(c cellhost.Clock, t model.Timestamp) {
+	// An OrderedList may get a value that has expired already. If the key has finished a step before the others (catchup.go), the rest
+	// of that step must not come back to it: its timers would see an earlier watermark than it has had.
+	if t <= a.watermark && c == cellhost.EventTime && a.op.task.yielding.on && a.watermark == a.op.Received() {
+		t = min(a.watermark, never-1) + 1
+	}
 	(*keyedOp)(a).expireAt(a.call.w, int(c), t)
 }
 

@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/internal/cellhost"
+	"github.com/millrace/millrace/internal/plan"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/windowing"
@@ -267,5 +270,55 @@ func TestASmallerLatenessEndsSessions(t *testing.T) {
 	want := []string{"k has 7 in " + model.Window{Start: 5, End: 15}.String()}
 	if got := second.said(); !slices.Equal(got, want) || second.op.Counts.Dropped != 1 || second.keys.Len() != 0 || second.err() != nil {
 		t.Errorf("%q, want %q; %d dropped, %d keys, %v", got, want, second.op.Counts.Dropped, second.keys.Len(), second.err())
+	}
+}
+
+// The watermark goes to 100, and a late element adds a value that expires at 50. A timer in processing time must not see it.
+func TestAnExpiredValueStaysGoneIfABarrierPassesTheStep(t *testing.T) {
+	for _, passes := range []bool{false, true} {
+		list := state.NewOrderedList[int]("list", state.ExpireAfterEventTime(ticks(10)))
+		early, soon := state.NewEventTimer("early"), state.NewProcessingTimer("soon")
+		k := newKeyedTest(t, global(), []state.Cell{list, early, soon}, func(k *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
+			return KeyedCalls[string, int]{
+				Process: func(m *model.Meta, e *KeyedElement[string, int]) error {
+					switch e.Key {
+					case "early":
+						early.Set(s, 10)
+					case "late":
+						list.Add(s, 40, 1)
+						list.Add(s, 45, 2)
+						soon.SetAfter(s, ticks(5))
+					}
+					return nil
+				},
+				OnTimer: func(_ *model.Meta, f *KeyedFiring) error {
+					k.log = append(k.log, fmt.Sprint(f.Timer, " sees ", list.Len(s)))
+					return nil
+				},
+			}
+		})
+		task := k.op.task
+		task.receiver, task.pools = k.keyedOp, []Pool{new(sync.Pool)}
+		task.in = newInputs(&plan.Stage{Feeds: make([]plan.Feed, 1)}, 1, false)
+		task.cfg.KeyGroups, task.cfg.Of = 1, 1
+		send := func(key string) error {
+			return task.Receive(Message{Watermark: model.MinTimestamp, Batch: &Records[KeyedElement[string, int]]{Rows: []KeyedElement[string, int]{{
+				Hash: hashOfString(key), Key: key, Meta: model.Meta{Timestamp: 5, Window: model.GlobalWindow, Pane: model.NoPane},
+			}}}})
+		}
+		err := errors.Join(task.AdvanceProcessingTime(1), send("early"))
+		if task.AllowPauses(true); passes {
+			task.Urge()
+		}
+		err = errors.Join(err, task.Receive(Message{Watermark: 100}), task.Resume(), send("late"), task.AdvanceProcessingTime(10), send("other"),
+			task.Receive(Message{Watermark: model.MinTimestamp, Barrier: 1}))
+		if err != nil || (task.Snapshot().Midway != nil) != passes {
+			t.Fatalf("the barrier was to pass: %t; %v", passes, err)
+		}
+		task.AllowPauses(false)
+		err = errors.Join(task.Resume(), task.Receive(Message{Watermark: 101}))
+		if got, want := k.said(), []string{"early sees 0", "soon sees 0"}; !slices.Equal(got, want) || k.keys.Len() > 0 || err != nil {
+			t.Errorf("the barrier passes: %t: %q, want %q; %d keys are left; %v", passes, got, want, k.keys.Len(), err)
+		}
 	}
 }

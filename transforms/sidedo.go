@@ -23,7 +23,7 @@ func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx conte
 		out := newOutput[U](op, in, outs[0])
 		next := out.s.next
 		out.s.next = func(m *model.Meta, u *U) {
-			if !op.Failed() { // a key may have been unreadable
+			if !op.LookupFailed() {
 				next(m, u)
 			}
 		}
@@ -52,7 +52,7 @@ func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U,
 		var u U
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
-			if u = fn(*v, *side); !op.Failed() { // a key may have been unreadable
+			if u = fn(*v, *side); !op.LookupFailed() {
 				next(m, &u)
 			}
 		}
@@ -68,7 +68,7 @@ func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) 
 		next := engine.Tee[T](outs[0])
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
-			if keep(*v, *side) && !op.Failed() {
+			if keep(*v, *side) && !op.LookupFailed() {
 				next(m, v)
 			}
 		}

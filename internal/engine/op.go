@@ -114,7 +114,7 @@ func (o *Op) OnPrepare(shard sink.Shard, f func() ([]byte, error)) { o.shard, o.
 
 // Fail ends the task with an error of user code about v. Only the first error counts.
 func (o *Op) Fail(m *model.Meta, v any, err error) {
-	if o.task.err == nil {
+	if !o.LookupFailed() { // else the code may only have missed a key
 		o.task.err = o.userError(m, v, err)
 	}
 }
@@ -149,6 +149,7 @@ func (t *Task) recover() {
 	if r == nil {
 		return
 	}
+	t.hearLookups()
 	if e := t.panicked(r); t.err == nil {
 		t.err = e
 	}

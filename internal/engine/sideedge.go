@@ -126,7 +126,7 @@ func sidedReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiver {
 	g.see = func(windows []model.Window) { side, unseen = s.View.read(g.tables, windows) }
 	hand := func(m *model.Meta, v *T) {
 		switch {
-		case op.Failed():
+		case op.LookupFailed():
 		case unseen != nil:
 			op.Fail(m, *v, unseen)
 		default:

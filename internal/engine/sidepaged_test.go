@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"sync"
 	"testing"
 
 	"github.com/millrace/millrace/model"
@@ -101,11 +102,19 @@ func TestATaskGivesBackTheMemoryOfASideWindowThatIsGone(t *testing.T) {
 	}
 }
 
-func TestAKeyOfASideInputThatCannotBeReadFailsTheTaskAtOnce(t *testing.T) {
+func TestAKeyOfASideInputThatCannotBeReadFailsTheTaskAndNoElement(t *testing.T) {
+	lookUp := func(task *sided) { byKey, _, _ := viewsOf(task); byKey.Get(1) }
 	for name, read := range map[string]func(*sided){
-		"lookup": func(task *sided) { byKey, _, _ := viewsOf(task); byKey.Get(1) },
-		"all":    func(task *sided) { shown(task, false) },
-		"change": func(task *sided) { takePair(task, 1, 1, false) },
+		"lookup":       func(task *sided) { lookUp(task); task.relieve() },
+		"all":          func(task *sided) { shown(task, false); task.relieve() },
+		"change":       func(task *sided) { takePair(task, 1, 1, false) },
+		"and an error": func(task *sided) { lookUp(task); task.op.Fail(&model.Meta{}, 1, errors.New("no such key")) },
+		"and a panic": func(task *sided) {
+			defer task.op.task.recover()
+			task.op.Enter(&model.Meta{}, new(int))
+			lookUp(task)
+			panic("no such key")
+		},
 	} {
 		s := filled(t, 5, 0)
 		s.disk.Fails = errors.New("the disk is gone")
@@ -113,6 +122,37 @@ func TestAKeyOfASideInputThatCannotBeReadFailsTheTaskAtOnce(t *testing.T) {
 		if task := s.tasks[0].op.task; !errors.Is(task.err, s.disk.Fails) || task.Culprit() != nil {
 			t.Errorf("%s: %v, because of %v", name, task.err, task.Culprit())
 		}
+	}
+}
+
+// The task's goroutine reads its error without a lock, and may emit while others look keys up.
+func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
+	s := filled(t, 5, 0)
+	s.disk.Fails = errors.New("the disk is gone")
+	op := s.tasks[0].op
+	byKey, _, _ := viewsOf(s.tasks[0])
+	var lookups sync.WaitGroup
+	for key := range 3 {
+		lookups.Go(func() { byKey.Get(key) })
+	}
+	during := op.Failed()
+	if lookups.Wait(); during || op.Failed() {
+		t.Error("another goroutine has written the task's error")
+	}
+	if !op.LookupFailed() || !errors.Is(op.task.err, s.disk.Fails) {
+		t.Errorf("the task goes on: %v", op.task.err)
+	}
+}
+
+func TestATaskHearsOfALookupInAnotherGoroutineWhileItEmits(t *testing.T) {
+	s := filled(t, 5, 0)
+	s.disk.Fails = errors.New("the disk is gone")
+	byKey, _, _ := viewsOf(s.tasks[0])
+	var lookup sync.WaitGroup
+	lookup.Go(func() { byKey.Get(1) })
+	s.tasks[0].op.LookupFailed() // for the race detector
+	if lookup.Wait(); !s.tasks[0].op.LookupFailed() {
+		t.Error("the task goes on")
 	}
 }
 

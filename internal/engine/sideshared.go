@@ -14,7 +14,7 @@ import (
 // openCells opens the cells of the input at a port.
 func (t *sideTable) openCells(port int) {
 	op, in := t.op, t.in
-	how := cells.SharedKind{Freezes: t.tell, Single: in.Single, RowBytes: int(in.element.Size()), Fails: func() { op.task.unreadable() }}
+	how := cells.SharedKind{Freezes: t.tell, Single: in.Single, RowBytes: int(in.element.Size())}
 	if t.byKey = in.Keyed && !in.Whole; t.byKey { // a whole pane changes all keys
 		how.Key = in.element.Field(0).Type
 	}
@@ -31,6 +31,21 @@ func (t *sideTable) openCells(port int) {
 func (s *sided) relieve() {
 	if d := s.op.store(); d != nil && !s.op.Failed() {
 		d.RelieveShared()
+		s.op.task.unreadable()
+	}
+}
+
+// LookupFailed is [Op.Failed] for code that reads side inputs. It first fails the task if a key could not be read.
+func (o *Op) LookupFailed() bool {
+	o.task.hearLookups()
+	return o.Failed()
+}
+
+// hearLookups fails the task if a key of a side input could not be read. Lookups cannot do that themselves: user code may
+// make them in other goroutines, while the task's own one emits.
+func (t *Task) hearLookups() {
+	if d := t.Store(); d != nil && d.SharedFailure() != nil {
+		t.unreadable()
 	}
 }
 

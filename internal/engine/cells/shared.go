@@ -60,8 +60,6 @@ type SharedKind struct {
 	Single bool
 	// RowBytes is the size of a row in memory, without what it points to.
 	RowBytes int
-	// Fails is called at once when a key could not be read ([Store.Failure]).
-	Fails func()
 }
 
 // Pieces is a value that has entries: keys with their rows, or else single rows.

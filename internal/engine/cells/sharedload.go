@@ -96,6 +96,7 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 	case t.tooLarge(l):
 		c := l.cell.copy
 		c.stored, c.away, c.awayRows, c.savedKeys = true, int(l.pieces), int(l.rows), int(l.pieces)
+		c.of.cell.sharedRoom.stored = true
 		s.loading, s.skip = nil, t.cell.group(nil, w, lastGroup)
 	case uint64(len(l.read)) == l.pieces:
 		s.loading = nil

@@ -17,6 +17,7 @@ type sharedRoom struct {
 	durable   stamp // as of the last look
 	tolerated int64 // bytes before the next eviction, if the last one could not make enough room
 	overdue   bool
+	stored    bool         // some key has been out of memory
 	taken     int64        // rows that came or went since the last Freeze
 	fetched   []fetchedKey // since the last look
 	bytes     int64        // of fetched
@@ -172,6 +173,7 @@ func (c *Copy) evictEntry(i int) (freed int64) {
 	c.value.Forget(i)
 	c.remove(i)
 	c.stored, c.away, c.awayRows = true, c.away+1, c.awayRows+int(e.rows)
+	d.sharedRoom.stored = true
 	d.paging.Evicted++
 	return s.bytesOf(1, int64(e.rows))
 }
@@ -245,11 +247,24 @@ func (c *Copy) follow() {
 	}
 }
 
-// fails fails the task if err is not nil.
+// SharedFailure is [Store.Failure] while goroutines of user code may read shared cells.
+func (d *Store) SharedFailure() error {
+	if !d.sharedRoom.stored {
+		return nil
+	}
+	return d.lockedFailure()
+}
+
+func (d *Store) lockedFailure() error {
+	d.peers.Lock()
+	defer d.peers.Unlock()
+	return d.failed
+}
+
+// fails notes err, if it is not nil. It must leave the task alone, since it may run in a goroutine of user code.
 func (c *Copy) fails(err error) bool {
 	if err != nil {
 		c.of.cell.fail(c.of.unreadable(err))
-		c.of.shared.Fails()
 	}
 	return err != nil
 }

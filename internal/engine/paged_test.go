@@ -1,11 +1,16 @@
 package engine
 
 import (
+	"cmp"
+	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/millrace/millrace/internal/engine/cells/cellstest"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
 )
 
 // TestTimersOfPagedKeysFireAsASortedListSays is TestTimersFireAsASortedListSays for an
@@ -42,4 +47,63 @@ func TestTimersOfPagedKeysFireAsASortedListSays(t *testing.T) {
 		}
 		t.Repeat(actions)
 	})
+}
+
+// A brittle is a value whose encoder panics if it is 1, and whose decoder if it is 2.
+type brittle struct{ n byte }
+
+func (b brittle) MarshalBinary() ([]byte, error) {
+	if b.n == 1 {
+		panic("brittle")
+	}
+	return []byte{b.n}, nil
+}
+
+func (b *brittle) UnmarshalBinary(from []byte) error {
+	if b.n = from[0]; b.n == 2 {
+		panic("brittle")
+	}
+	return nil
+}
+
+// An element that is blamed may be set aside, and so would be one after another.
+func TestAPanicOfACoderOfStateIsBlamedOnNoElement(t *testing.T) {
+	const keys = 200
+	for name, c := range map[string]struct {
+		value          int // of the key "1"
+		room           int64
+		frozen, blamed bool
+	}{
+		"evicted":             {value: 1, room: 2000},
+		"read back":           {value: 2, room: 2000},
+		"saved for a change":  {value: 1, room: plenty, frozen: true},
+		"the element's fault": {value: 3, room: 2000, blamed: true},
+	} {
+		disk, value := cellstest.New(), state.NewValue[brittle]("value")
+		k := newKeyedTestIn(disk.Open(c.room), t, global(), []state.Cell{value}, func(_ *keyedTest[int], s state.Scope) KeyedCalls[string, int] {
+			return KeyedCalls[string, int]{Process: func(_ *model.Meta, e *KeyedElement[string, int]) error {
+				if e.Value == 3 {
+					panic("brittle")
+				}
+				value.Set(s, brittle{byte(e.Value)})
+				return nil
+			}}
+		})
+		func() {
+			defer k.op.task.recover()
+			k.element("0", 0, model.GlobalWindow, 0)
+			k.element("1", 0, model.GlobalWindow, c.value)
+			for key := 2; key < keys; key++ {
+				k.element(strconv.Itoa(key), 0, model.GlobalWindow, 0)
+			}
+			if c.frozen {
+				disk.Freeze()
+			}
+			k.element("1", 0, model.GlobalWindow, 0)
+		}()
+		err := cmp.Or(k.err(), k.op.store().Err()) // the second fails the checkpoint
+		if err == nil || !strings.Contains(err.Error(), "brittle") || (k.op.task.Culprit() != nil) != c.blamed {
+			t.Errorf("%s: %v, because of %v", name, err, k.op.task.Culprit())
+		}
+	}
 }

@@ -13,8 +13,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/millrace/millrace/internal/drive"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/transforms"
@@ -233,5 +235,35 @@ func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 	jobs <- job
 	if _, err := job.Wait(); err != nil {
 		t.Error(err)
+	}
+}
+
+// A refuser lets no task take a step.
+type refuser struct{ dawdler }
+
+func (*refuser) Next(drive.Moment) (drive.Action, error) { return drive.Action{}, errQuit }
+
+func TestTheRowsOfARestoredTableAreReportedBeforeItsFirstStep(t *testing.T) {
+	const rows = 50
+	fs, stop := vfs.NewMem(), make(chan struct{})
+	run := func(ctx context.Context, r direct.Runner) (runners.Report, error) {
+		var p model.Pipeline
+		numbers := transforms.Read(&p, &counter{n: rows + 1, pause: time.Microsecond, waits: func(next int) bool { return next == rows }})
+		queries.Publish(transforms.Map(numbers, func(v int) model.KV[int64, int64] {
+			if v == rows-1 {
+				close(stop)
+			}
+			return model.KVOf(int64(v), int64(1))
+		}), "rows")
+		return r.Run(ctx, &p)
+	}
+	first := savedIn(fs)
+	first.Stop = stop
+	if _, err := run(t.Context(), first); !errors.Is(err, runners.ErrStopped) {
+		t.Fatal(err)
+	}
+	report, err := run(drive.With(t.Context(), &refuser{dawdler{fs: &failingFS{FS: fs}, now: time.Now()}}), savedIn(fs))
+	if !errors.Is(err, errQuit) || len(report.Tables) != 1 || report.Tables[0].Rows != rows {
+		t.Errorf("%+v, %v", report.Tables, err)
 	}
 }

@@ -40,7 +40,8 @@ type memory struct{ compressed, evicted, loaded, resident, budget int64 }
 
 // books are what the scheduler keeps of a task for reports.
 type books struct {
-	last, spare *account // last is nil before the first step
+	last, spare *account     // last is nil before the first step
+	restored    []nodeCounts // until then
 	rows        int64
 	busy        time.Duration
 	began       time.Time // the step under way, or the last one
@@ -119,13 +120,10 @@ func (s *Scheduler) Look() View {
 
 func (v *View) add(b *books) {
 	if b.last == nil {
+		v.count(b.restored)
 		return
 	}
-	for _, c := range b.last.counts {
-		sum := v.Counts[c.node]
-		sum.Add(c.counts)
-		v.Counts[c.node] = sum
-	}
+	v.count(b.last.counts)
 	c, m := &v.Checkpoints, b.last.memory
 	c.LongestPause, c.LongestAlignment = max(c.LongestPause, b.pause), max(c.LongestAlignment, b.alignment)
 	c.Paging.Compressed += m.compressed
@@ -133,6 +131,14 @@ func (v *View) add(b *books) {
 	c.Paging.Loaded += m.loaded
 	c.Paging.Resident += m.resident
 	c.Paging.Over += b.tooBig
+}
+
+func (v *View) count(counts []nodeCounts) {
+	for _, c := range counts {
+		sum := v.Counts[c.node]
+		sum.Add(c.counts)
+		v.Counts[c.node] = sum
+	}
 }
 
 func (s *Scheduler) stageReport(st *stage) runners.StageReport {

@@ -134,6 +134,7 @@ func (s *Scheduler) readyAll() {
 		t.wakeAt, t.march.watermark, t.settles = r.wakeAt, r.watermark, r.settles
 		t.room.share, t.room.midway = r.share, r.midway
 		s.memory.all += r.share
+		t.books.restored = r.counts
 		s.enqueue(t)
 	}
 	if !s.scripted {

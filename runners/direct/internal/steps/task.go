@@ -107,13 +107,14 @@ type Part struct {
 type beginning struct {
 	outbox            []engine.Envelope // what it sent while it was restored
 	wakeAt, watermark model.Timestamp
-	settles           bool  // results of calls were still to come at the checkpoint
-	midway            bool  // it was in a step of time
-	share             int64 // of the memory, if its cells page
+	settles           bool         // results of calls were still to come at the checkpoint
+	midway            bool         // it was in a step of time
+	share             int64        // of the memory, if its cells page
+	counts            []nodeCounts // such as the rows of a table
 }
 
 func (t *task) restored() beginning {
-	b := beginning{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0}
+	b := beginning{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0, t.appendCounts(nil)}
 	if t.pages() {
 		b.share = t.paging.Bytes
 	}
@@ -332,8 +333,7 @@ func (t *task) observe(e engine.Event) {
 
 // fill says in a how the task is. If the step was not sound, it does not ask the readers.
 func (t *task) fill(a *account, sound bool) {
-	a.counts = a.counts[:0]
-	t.Counts(func(n *model.Node, c engine.Counts) { a.counts = append(a.counts, nodeCounts{n, c}) })
+	a.counts = t.appendCounts(a.counts[:0])
 	a.watermark = t.Watermark()
 	a.awaits = t.starved && t.splits.Growing() != nil
 	if sound {
@@ -345,4 +345,9 @@ func (t *task) fill(a *account, sound bool) {
 	if t.pages() {
 		a.memory = memory{t.paging.Compressed, t.paging.Evicted, t.paging.Loaded, t.paging.Resident, t.paging.Bytes}
 	}
+}
+
+func (t *task) appendCounts(to []nodeCounts) []nodeCounts {
+	t.Counts(func(n *model.Node, c engine.Counts) { to = append(to, nodeCounts{n, c}) })
+	return to
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/distributed"
@@ -252,7 +253,7 @@ func readSASL(path string) (sasl.Mechanism, error) {
 	}
 	lines := strings.FieldsFunc(strings.TrimPrefix(string(text), "\ufeff"), func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) != 3 {
-		return nil, fmt.Errorf("it has %d lines, and must have three: the mechanism, the user and the password", len(lines))
+		return nil, fmt.Errorf("it has %s, and must have three: the mechanism, the user and the password", plural.Of(len(lines), "line"))
 	}
 	switch user, password := lines[1], lines[2]; strings.ToUpper(strings.TrimSpace(lines[0])) {
 	case "PLAIN":

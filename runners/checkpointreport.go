@@ -3,6 +3,8 @@ package runners
 import (
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/plural"
 )
 
 // A CheckpointReport is what the checkpoints of a run came to.
@@ -79,7 +81,7 @@ func (r ShippingReport) String() string {
 		s = fmt.Sprintf("checkpoint %d shipped, %v behind", r.Checkpoint, r.Lag.Round(time.Millisecond))
 	}
 	if r.InARow > 0 {
-		s += fmt.Sprintf("; shipping failed %d times: %s", r.InARow, r.LastFailure)
+		s += fmt.Sprintf("; shipping failed %s: %s", plural.Of(r.InARow, "time"), r.LastFailure)
 	}
 	return s
 }

@@ -3,6 +3,8 @@ package runners
 import (
 	"fmt"
 	"time"
+
+	"github.com/millrace/millrace/internal/plural"
 )
 
 // A MemberReport is about one process of the runner on Kafka. The rest of its [Report] is about the key groups that it has, or had.
@@ -62,7 +64,7 @@ func (m *MemberReport) String() string {
 			slowest = g
 		}
 	}
-	s := fmt.Sprintf("%d of %d key groups", len(m.KeyGroups), m.Of)
+	s := fmt.Sprintf("%d of %s", len(m.KeyGroups), plural.Of(m.Of, "key group"))
 	if restoring > 0 {
 		s += fmt.Sprintf(", %d being restored (%d MB read)", restoring, restored>>20)
 	}

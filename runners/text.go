@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -18,12 +19,12 @@ func (r Report) String() string {
 		if b.Len() > 0 {
 			b.WriteString("; ")
 		}
-		fmt.Fprintf(&b, "%s: %d elements", s.Name, s.Elements)
+		fmt.Fprintf(&b, "%s: %s", s.Name, plural.Of(s.Elements, "element"))
 		if s.Total > 0 {
 			fmt.Fprintf(&b, ", %d%%", min(100, s.Done*100/s.Total))
 		}
 		if n := s.idle(); n > 0 {
-			fmt.Fprintf(&b, ", %d of %d splits idle", n, len(s.Splits))
+			fmt.Fprintf(&b, ", %d of %s idle", n, plural.Of(len(s.Splits), "split"))
 		}
 		switch {
 		case s.Watermark == 0, r.Member != nil && s.Watermark <= model.MinTimestamp && len(s.Splits) == 0: // not known, or not here
@@ -39,35 +40,14 @@ func (r Report) String() string {
 	if n := r.windowless(); n > 0 {
 		fmt.Fprintf(&b, "; %d in no window", n)
 	}
-	if n := r.Waiting(); n > 0 {
+	if n := r.Waiting(); n == 1 {
+		b.WriteString("; 1 waits for side inputs")
+	} else if n > 0 {
 		fmt.Fprintf(&b, "; %d wait for side inputs", n)
 	}
-	if c := r.Checkpoints; c.Taken > 0 {
-		fmt.Fprintf(&b, "; %d checkpoints, the last in %v", c.Taken, c.Last.Round(time.Millisecond))
-	}
-	if p := r.Checkpoints.Paging; p.Evicted > 0 || p.Over > 0 || p.Compressed > 0 {
-		unit, shift := "MB", 20
-		if p.Budget < 10<<20 {
-			unit, shift = "kB", 10
-		}
-		fmt.Fprintf(&b, "; %d %s of %d for state in use, %d entries written out and %d read back", p.Resident>>shift, unit, p.Budget>>shift, p.Evicted, p.Loaded)
-		if p.Compressed > 0 {
-			fmt.Fprintf(&b, ", %d compressed", p.Compressed)
-		}
-		if p.Over > 0 {
-			fmt.Fprintf(&b, ", %d times over", p.Over)
-		}
-	}
-	if c := r.Checkpoints; c.InARow > 0 {
-		text, _, _ := strings.Cut(c.LastFailure, "\n")
-		fmt.Fprintf(&b, "; the last %d checkpoints failed: %s", c.InARow, text)
-	}
-	if s := r.Checkpoints.Shipping; s.To != "" {
-		text, _, _ := strings.Cut(s.String(), "\n")
-		b.WriteString("; " + text)
-	}
+	r.Checkpoints.tell(&b)
 	if n := r.Restart.Restarts; n > 0 {
-		fmt.Fprintf(&b, "; started again %d times", n)
+		fmt.Fprintf(&b, "; started again %s", plural.Of(n, "time"))
 	}
 	if r.SetAside > 0 {
 		fmt.Fprintf(&b, "; %d set aside", r.SetAside)
@@ -80,4 +60,36 @@ func (r Report) String() string {
 	}
 	fmt.Fprintf(&b, "; %v", r.Elapsed.Round(time.Millisecond))
 	return b.String()
+}
+
+// tell adds the part about checkpoints to the line of a report.
+func (c CheckpointReport) tell(b *strings.Builder) {
+	if c.Taken > 0 {
+		fmt.Fprintf(b, "; %s, the last in %v", plural.Of(c.Taken, "checkpoint"), c.Last.Round(time.Millisecond))
+	}
+	if p := c.Paging; p.Evicted > 0 || p.Over > 0 || p.Compressed > 0 {
+		unit, shift := "MB", 20
+		if p.Budget < 10<<20 {
+			unit, shift = "kB", 10
+		}
+		fmt.Fprintf(b, "; %d %s of %d for state in use, %s written out and %d read back", p.Resident>>shift, unit, p.Budget>>shift, plural.Of(p.Evicted, "entry"), p.Loaded)
+		if p.Compressed > 0 {
+			fmt.Fprintf(b, ", %d compressed", p.Compressed)
+		}
+		if p.Over > 0 {
+			fmt.Fprintf(b, ", %s over", plural.Of(p.Over, "time"))
+		}
+	}
+	if c.InARow > 0 {
+		text, _, _ := strings.Cut(c.LastFailure, "\n")
+		which := "checkpoint"
+		if c.InARow > 1 {
+			which = plural.Of(c.InARow, which)
+		}
+		fmt.Fprintf(b, "; the last %s failed: %s", which, text)
+	}
+	if s := c.Shipping; s.To != "" {
+		text, _, _ := strings.Cut(s.String(), "\n")
+		b.WriteString("; " + text)
+	}
 }

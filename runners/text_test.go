@@ -1,6 +1,7 @@
 package runners_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -29,5 +30,25 @@ func TestAWatermarkIsToldIfItIsKnown(t *testing.T) {
 		if got := r.String(); got != want {
 			t.Errorf("with the watermark %d, got %q, want %q", watermark, got, want)
 		}
+	}
+}
+
+func TestOneOfAThingHasNoPlural(t *testing.T) {
+	r := runners.Report{
+		Elapsed: time.Second, Member: &runners.MemberReport{Of: 1},
+		Sources:   []runners.SourceReport{{Name: "Flights", Elements: 1, Splits: []runners.SplitReport{{Idle: true}}}},
+		Groupings: []runners.GroupingReport{{Waiting: 1}},
+	}
+	c := &r.Checkpoints
+	c.Taken, c.InARow, c.LastFailure, c.Paging.Evicted, c.Paging.Over, r.Restart.Restarts = 1, 1, "full", 1, 1, 1
+	c.Shipping.To, c.Shipping.InARow, c.Shipping.LastFailure = "bucket", 1, "gone"
+	want := "0 of 1 key group; Flights: 1 element, 1 of 1 split idle; 1 waits for side inputs; 1 checkpoint, the last in 0s; " +
+		"0 kB of 0 for state in use, 1 entry written out and 0 read back, 1 time over; the last checkpoint failed: full; " +
+		"no checkpoint shipped yet; shipping failed 1 time: gone; started again 1 time; 1s"
+	if got := r.String(); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	if c.Paging.Evicted = 2; !strings.Contains(r.String(), " 2 entries ") {
+		t.Error(r)
 	}
 }

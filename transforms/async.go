@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -117,7 +118,7 @@ func oneForEach[T, U any](fn func(context.Context, []T) ([]U, error)) func(conte
 type miscount struct{ results, elements int }
 
 func (m miscount) Error() string {
-	return fmt.Sprintf("the function returned %d results for %d elements; it must return one for each, in the same order, even if there is nothing to say of an element", m.results, m.elements)
+	return fmt.Sprintf("the function returned %s for %s; it must return one for each, in the same order, even if there is nothing to say of an element", plural.Of(m.results, "result"), plural.Of(m.elements, "element"))
 }
 
 func asynchronous[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {

@@ -231,7 +231,7 @@ func TestBatchesThatEndTheRun(t *testing.T) {
 	}{
 		"too few results": {
 			func(ns []int) ([]int, error) { return ns[1:], nil },
-			[]string{"the function returned 1 results for 2 elements", "one for each"},
+			[]string{"the function returned 1 result for 2 elements", "one for each"},
 			1, // another attempt would not help
 		},
 		"an error that makes no dead letter": {

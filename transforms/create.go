@@ -141,7 +141,7 @@ type stretch struct {
 //go:noinline
 func (r *stretch) seek(s source.Split, values int) error {
 	if _, err := fmt.Sscanf(string(s.Position), "%d %d", &r.next, &r.end); err != nil || r.next < 0 || r.end > values {
-		return fmt.Errorf("the position %q is not in this Create of %d values", s.Position, values)
+		return fmt.Errorf("the position %q is not in this Create of %s", s.Position, count(values))
 	}
 	r.id, r.start = s.ID, r.next
 	return nil

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -53,7 +54,7 @@ func call(name string, ts ...model.Trigger) string {
 func several(name string, atLeast int, ts []model.Trigger) error {
 	var errs []error
 	if len(ts) < atLeast {
-		errs = append(errs, fmt.Errorf("%s has %d triggers; it needs at least %d", name, len(ts), atLeast))
+		errs = append(errs, fmt.Errorf("%s has %s; it needs at least %d", name, plural.Of(len(ts), "trigger"), atLeast))
 	}
 	for i, t := range ts {
 		if t == nil {

@@ -232,7 +232,7 @@ func TestInputThatCannotBeRead(t *testing.T) {
 	if code := program(&stdout, &stderr).Run([]string{"-out", dir, "-input", bad}, &stdout, &stderr); code != millrace.ExitOK {
 		t.Fatalf("exit code %d:\n%s", code, stderr.String())
 	}
-	for _, want := range []string{"1 rows could not be read", "bad.csv:3:1", "1 flights never left", "1 results", "  ZZ  "} {
+	for _, want := range []string{"1 row could not be read", "bad.csv:3:1", "1 flight never left", "1 result in", "  ZZ  "} {
 		if !strings.Contains(stdout.String(), want) {
 			t.Errorf("stdout lacks %q:\n%s", want, stdout.String())
 		}

@@ -139,13 +139,25 @@ func present(w io.Writer, out string, s Settings, found *Found, delays groupingR
 	means(w, "The worst routes with at least 100 flights", found.Routes)
 	fmt.Fprintf(w, "\nThe stream, with the watermark %v behind and windows kept for %v:\n", s.Bound, s.Lateness)
 	fmt.Fprintf(w, "  %s on time, %s late, %s dropped as too late\n", thousands(delays.OnTime), thousands(delays.Late), thousands(delays.Dropped))
-	fmt.Fprintf(w, "  %s flights never left, and are left out\n", thousands(found.Cancelled))
+	are := "are"
+	if found.Cancelled == 1 {
+		are = "is"
+	}
+	fmt.Fprintf(w, "  %s never left, and %s left out\n", counted(found.Cancelled, "flight"), are)
 	if n := len(found.BadRows); n > 0 {
 		b := found.BadRows[0]
-		fmt.Fprintf(w, "  %s rows could not be read; one is at %s:%d:%d: %s\n", thousands(int64(n)), b.File, b.Line, b.Column, b.Reason)
+		fmt.Fprintf(w, "  %s could not be read; one is at %s:%d:%d: %s\n", counted(int64(n), "row"), b.File, b.Line, b.Column, b.Reason)
 	}
-	fmt.Fprintf(w, "\n%s results in %v\n  %s\n  %s (open it in a browser)\n", thousands(int64(len(found.Hours))), elapsed.Round(time.Millisecond), csv, page)
+	fmt.Fprintf(w, "\n%s in %v\n  %s\n  %s (open it in a browser)\n", counted(int64(len(found.Hours)), "result"), elapsed.Round(time.Millisecond), csv, page)
 	return nil
+}
+
+// counted writes a number with its noun.
+func counted(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return thousands(n) + " " + noun
 }
 
 // means prints mean delays, the largest first.

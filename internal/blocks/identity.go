@@ -12,6 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/origin"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -85,7 +86,7 @@ func (of *identity) fits(now *identity, upgrades []cells.Upgrade, allowDropped b
 	case of.Unsaved:
 		return errUnsaved
 	case of.Groups != now.Groups:
-		return fmt.Errorf("the savepoint was taken with %d key groups, and the program has %d; their number stays for the life of a job's state: set it to %[1]d (-key-groups, or distributed.Runner.KeyGroups)", of.Groups, now.Groups)
+		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; their number stays for the life of a job's state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Of(of.Groups, "key group"), now.Groups, of.Groups)
 	case of.Stage != now.Stage:
 		return fmt.Errorf("the savepoint has the state of %s in this place; transforms must keep their names and their order, so put %[1]s back, or begin anew without the savepoint", of.Stage)
 	case of.Kind != now.Kind:

@@ -118,7 +118,7 @@ func TestTheStateOfAnotherPipelineIsRefused(t *testing.T) {
 	}{
 		{"the same", sums(t, 1, "sums", 1, same, transforms.Sum[int]), ""},
 		{"a wider type", sums(t, 1, "sums", 1, wide, transforms.Sum[int64]), ""},
-		{"other key groups", sums(t, 2, "sums", 1, same, transforms.Sum[int]), "the savepoint was taken with 1 key groups, and the program has 2"},
+		{"other key groups", sums(t, 2, "sums", 1, same, transforms.Sum[int]), "the savepoint was taken with 1 key group, and the program has 2"},
 		{"another name", sums(t, 1, "totals", 1, same, transforms.Sum[int]), "the savepoint has the state of sums in this place"},
 		{"other windows", sums(t, 1, "sums", 5, same, transforms.Sum[int]), "they are now"},
 		{"another type", sums(t, 1, "sums", 1, text, transforms.Max[string]), "cannot be read"},

@@ -11,6 +11,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/cells"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/coder"
 	"github.com/millrace/millrace/runners"
@@ -75,11 +76,7 @@ func transformOf(cell string) string {
 func (m *matching) source(n *model.Node) {
 	for _, s := range m.in.Manifest.Sources {
 		if s.Name == n.Name {
-			detail := fmt.Sprintf("%d splits to be read on", len(s.Splits))
-			if len(s.Splits) == 1 {
-				detail = "1 split to be read on"
-			}
-			m.addSame("source", n, detail)
+			m.addSame("source", n, plural.Of(len(s.Splits), "split")+" to be read on")
 			return
 		}
 	}

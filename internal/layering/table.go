@@ -22,14 +22,14 @@ type Row struct {
 // engine, because they make instances of its generic operators. In Go, this is possible
 // only where the types are known.
 var Table = []Row{
-	{Packages: []string{"internal/oneline", "internal/ballast", "internal/thorough", "internal/runlog", "internal/peek", "internal/usercode"}, Only: []string{}},
+	{Packages: []string{"internal/oneline", "internal/plural", "internal/ballast", "internal/thorough", "internal/runlog", "internal/peek", "internal/usercode"}, Only: []string{}},
 	{Packages: []string{"model"}},
 	{Packages: []string{"internal/typename", "internal/splitmix"}, Only: []string{}},
 	{Packages: []string{"model/coder"}, Only: []string{"internal/typename"}}, // knows nothing of graphs
 	{Packages: []string{"internal/cellhost"}},                                // knows cells, but not their kinds
 	{Packages: []string{"model/state"}},
 	{Packages: []string{"model/source", "model/sink"}, Only: []string{"model"}},
-	{Packages: []string{"windowing", "triggers"}, Only: []string{"model"}},
+	{Packages: []string{"windowing", "triggers"}, Only: []string{"model", "internal/plural"}},
 	{Packages: []string{"internal/plan"}, Only: []string{"model", "internal/typename"}}, // knows nothing of execution
 	{Packages: []string{"internal/origin"}, Only: []string{"model", "internal/typename"}},
 	{Packages: []string{"internal/engine/cells"}, Except: []string{"internal/plan"}}, // knows nothing of operators
@@ -45,19 +45,19 @@ var Table = []Row{
 	{Packages: []string{"internal/drive"}, Only: []string{"model"}},                                    // knows drivers, but not what they drive
 	{Packages: []string{"internal/control"}, Only: []string{}},
 	{Packages: []string{"internal/fnapi"}, Only: []string{}},                                                                            // knows the protocol, but not what it carries
-	{Packages: []string{"runners"}, Only: []string{"model"}},                                                                            // knows runs, but not what runs them
+	{Packages: []string{"runners"}, Only: []string{"model", "internal/plural"}},                                                         // knows runs, but not what runs them
 	{Packages: []string{"internal/lookup"}, Except: []string{"transforms", "internal/blocks", "internal/checkpoint", "internal/drive"}}, // knows tasks, but not how they are reached
 	{Packages: []string{"queries"}, Only: []string{"model", "model/coder", "internal/engine", "internal/lookup", "runners"}},
-	{Packages: []string{"internal/night"}, Except: []string{"internal/engine", "internal/lookup"}},                                                                    // a pipeline for tests, written as users write them
-	{Packages: []string{"internal/reports"}, Only: []string{"model", "model/source", "internal/typename", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
-	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}}, // knows saved state, but not who saves it
-	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                       // knows reports, but not who makes them
-	{Packages: []string{"runners/status"}, Only: []string{"model", "runners", "runners/metrics"}},                                                                     // knows reports and answers, but not who makes them
-	{Packages: []string{"internal/aside"}, Only: []string{"model", "internal/engine"}},                                                                                // knows elements, but not where they are written
-	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                // knows sources, but not the scheduler
+	{Packages: []string{"internal/night"}, Except: []string{"internal/engine", "internal/lookup"}}, // a pipeline for tests, written as users write them
+	{Packages: []string{"internal/reports"}, Only: []string{"model", "model/source", "internal/plural", "internal/typename", "triggers", "internal/plan", "internal/engine", "runners"}}, // knows runs, but not who runs them
+	{Packages: []string{"internal/fit"}, Except: []string{"transforms", "internal/blocks", "internal/drive", "internal/control", "internal/shipping", "objectstore"}},                    // knows saved state, but not who saves it
+	{Packages: []string{"runners/metrics"}, Only: []string{"model", "runners"}},                                                                                                          // knows reports, but not who makes them
+	{Packages: []string{"runners/status"}, Only: []string{"model", "runners", "runners/metrics"}},                                                                                        // knows reports and answers, but not who makes them
+	{Packages: []string{"internal/aside"}, Only: []string{"model", "internal/engine"}},                                                                                                   // knows elements, but not where they are written
+	{Packages: []string{"runners/direct/internal/splits"}, Only: []string{"model", "model/source", "internal/engine"}},                                                                   // knows sources, but not the scheduler
 	{ // knows tasks, but no disks, commits or requests
 		Packages: []string{"runners/direct/internal/steps"},
-		Only:     []string{"model", "model/source", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "internal/reports", "internal/aside", "runners/direct/internal/splits"},
+		Only:     []string{"model", "model/source", "internal/plural", "internal/plan", "internal/engine/cells", "internal/engine", "internal/drive", "runners", "internal/reports", "internal/aside", "runners/direct/internal/splits"},
 	},
 	{Packages: []string{"runners/direct/internal/saves"}, Except: []string{"transforms", "internal/blocks", "internal/fnapi", "internal/reports"}}, // does not know whose turn it is
 	{Packages: []string{"runners/direct", "runners/distributed"}},

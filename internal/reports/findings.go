@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 	"github.com/millrace/millrace/runners"
@@ -78,7 +79,7 @@ func (t *trial) runFails() []runners.Finding {
 	if last.Transform != "" {
 		in, who = " in "+last.Transform, "`"+last.Line+"`"
 	}
-	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoted(last.Error), some(last.Times, "time"), t.clock(last.At))
+	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoted(last.Error), plural.Of(last.Times, "time"), t.clock(last.At))
 	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangsAfter {
 		f.Severity, f.What = runners.Watch, "The run has failed"+in+", and runs again"
 		f.Why += " Nothing is lost."
@@ -133,7 +134,7 @@ func (t *trial) checkpointsFail() []runners.Finding {
 	return []runners.Finding{{
 		Kind: runners.CheckpointsFail, Severity: runners.Wrong, Stage: -1,
 		What: "Results are not committed: checkpoints fail",
-		Why:  fmt.Sprintf("%s failed in a row, the last with %s. The next one has all that they had. Nothing is lost.", some(c.InARow, "checkpoint"), quoted(c.LastFailure)),
+		Why:  fmt.Sprintf("%s failed in a row, the last with %s. The next one has all that they had. Nothing is lost.", plural.Of(c.InARow, "checkpoint"), quoted(c.LastFailure)),
 		ToDo: append(diskFull(c.LastFailure), "The run goes on by itself when a checkpoint succeeds. After more failures than `-checkpoint-failures`, it starts again from "+t.checkpoint()+"."),
 	}}
 }
@@ -145,7 +146,7 @@ func (t *trial) shippingFails() []runners.Finding {
 	}
 	f := runners.Finding{
 		Kind: runners.ShippingFails, Severity: runners.Watch, Stage: -1, What: "Checkpoints are not shipped",
-		Why:  fmt.Sprintf("Shipping failed %s, last with %s. If this machine is lost, the work since the last shipped checkpoint is done again.", some(s.InARow, "time"), quoted(s.LastFailure)),
+		Why:  fmt.Sprintf("Shipping failed %s, last with %s. If this machine is lost, the work since the last shipped checkpoint is done again.", plural.Of(s.InARow, "time"), quoted(s.LastFailure)),
 		ToDo: []string{"See to the object store of `-checkpoint-ship`. Shipping goes on by itself when it answers."},
 	}
 	if s.Ended {

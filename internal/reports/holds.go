@@ -9,6 +9,7 @@ import (
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners"
 )
@@ -182,7 +183,7 @@ func (t *trial) follow(s *plan.Stage, first, stands bool) []runners.Link {
 	}
 	link.Text += t.inputs(feeds, from)
 	if queued := t.Report.Stages[s.ID].Queued; queued > 0 && t.Report.Stages[s.ID].Busiest > 0.9 {
-		link.Text += fmt.Sprintf(" It is busy, and %s wait for it.", some(queued, "element"))
+		link.Text += fmt.Sprintf(" It is busy, and %s wait for it.", plural.Of(queued, "element"))
 	}
 	return append([]runners.Link{link}, rest...)
 }
@@ -265,7 +266,7 @@ func (t *trial) source(s *plan.Stage, stands bool) []runners.Link {
 	last, front := slices.MinFunc(awake, byMark), slices.MaxFunc(awake, byMark)
 	switch {
 	case l.Watermark < last.Watermark && src.Waiting > 0:
-		l.Text = fmt.Sprintf("No task has begun %s yet, which may have earlier elements.", some(src.Waiting, "split"))
+		l.Text = fmt.Sprintf("No task has begun %s yet, which may have earlier elements.", plural.Of(src.Waiting, "split"))
 		return []runners.Link{l}
 	case len(awake) == 1:
 		l.Text = "It has one split that is not idle."

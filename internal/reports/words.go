@@ -52,14 +52,6 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%.0f days", d.Hours()/24)
 }
 
-// some writes a number with its noun, whose plural has an s.
-func some[N int | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // quoted returns the first line of a user's text, in quotes. Its backticks would pass for code.
 func quoted(text string) string {
 	line, _, _ := strings.Cut(text, "\n")

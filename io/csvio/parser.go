@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
@@ -289,7 +290,7 @@ func (p *parser) strayText(at, stray int) error {
 		advice := p.strayAdvice(end == len(p.record) || p.record[end] == p.comma)
 		return p.giveUp(stray, "text behind the closing quote of a field"+p.quoteAdvice("; double the quotes that are part of it"+advice))
 	}
-	return p.giveUp(at, fmt.Sprintf("the quote is not closed before its field ends, unless by the one %d lines further on, and that has text behind it", lines))
+	return p.giveUp(at, fmt.Sprintf("the quote is not closed before its field ends, unless by the one %s further on, and that has text behind it", plural.Of(lines, "line")))
 }
 
 // strayQuote returns the error for the quote at at, in a field that does not begin with one.

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/internal/letters"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -136,7 +137,7 @@ func (o *outbox[T]) deliverAll(ctx context.Context, batches []letters.Batch) err
 			key := fmt.Sprintf("%s-%s-%d", o.name, b.Token, i)
 			if err := o.deliverOne(ctx, key, encoded); err != nil {
 				o.note(b.Token, i)
-				return fmt.Errorf("outbox: delivering %s, after %d of the %d elements of its batch: %w", key, i, len(b.Elements), err)
+				return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, i, plural.Of(len(b.Elements), "element"), err)
 			}
 		}
 		o.note(b.Token, len(b.Elements)) // if another batch fails, this one is not delivered again

@@ -14,6 +14,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/internal/filesource"
 	"github.com/millrace/millrace/model"
 )
@@ -181,7 +182,7 @@ func newDecoder(p *plan, in *filesource.Input) (d *decoder, err error) {
 		row = d.firsts[sort.Search(len(d.firsts)-1, func(g int) bool { return d.place(d.firsts[g]) >= in.Offset() })]
 	}
 	if row > d.rows() {
-		return nil, d.named(fmt.Errorf("it has %d rows, and %d were read of it before; put the old file back, or give this one another name", d.rows(), row))
+		return nil, d.named(fmt.Errorf("it has %s, and %d were read of it before; put the old file back, or give this one another name", plural.Of(d.rows(), "row"), row))
 	}
 	d.row, d.groupEnd = row, row
 	return d, nil

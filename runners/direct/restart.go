@@ -12,6 +12,7 @@ import (
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/drive"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/internal/reports"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/model"
@@ -43,9 +44,9 @@ type FailureCount struct {
 
 func (e *RestartsError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "the run failed %d times in %v and is not started again: %s; its failures:", e.Restarts+1, e.Elapsed.Round(time.Millisecond), e.Why)
+	fmt.Fprintf(&b, "the run failed %s in %v and is not started again: %s; its failures:", plural.Of(e.Restarts+1, "time"), e.Elapsed.Round(time.Millisecond), e.Why)
 	for _, f := range e.Failures {
-		fmt.Fprintf(&b, "\n  %d times: %s", f.Count, f.Text)
+		fmt.Fprintf(&b, "\n  %s: %s", plural.Of(f.Count, "time"), f.Text)
 	}
 	fmt.Fprintf(&b, "\nthe last one:\n%v", e.Err)
 	return b.String()
@@ -136,11 +137,18 @@ func (NoRestart) begin() decider {
 	}
 }
 
+func usedUp(restarts int, which string) string {
+	if restarts == 1 {
+		return "the one restart " + which + " is used up"
+	}
+	return fmt.Sprintf("the %d restarts %s are used up", restarts, which)
+}
+
 func (f FixedDelay) begin() decider {
 	left := f.Attempts
 	return func(time.Time, time.Duration) (time.Duration, string) {
 		if f.Attempts > 0 && left == 0 {
-			return 0, fmt.Sprintf("the %d restarts of %v are used up", f.Attempts, f)
+			return 0, usedUp(f.Attempts, fmt.Sprintf("of %v", f))
 		}
 		left--
 		return f.Delay, ""
@@ -155,7 +163,7 @@ func (e ExponentialDelay) begin() decider {
 			delay, left = e.Initial, e.Attempts
 		}
 		if e.Attempts > 0 && left == 0 {
-			return 0, fmt.Sprintf("the %d restarts in a row of %v are used up", e.Attempts, e)
+			return 0, usedUp(e.Attempts, fmt.Sprintf("in a row of %v", e))
 		}
 		left--
 		d := jittered(delay, e.Jitter, rand.Float64())

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -56,7 +57,7 @@ func (c *checker) process(ctx context.Context, mayDie bool) (ended bool, err err
 			c.tell("checkpoint %d fails, and the run goes on", id)
 			continue
 		}
-		c.tell("checkpoint %d is durable, with %d elements", id, next)
+		c.tell("checkpoint %d is durable, with %s", id, plural.Of(next, "element"))
 		c.saved, carried, owed = checkpoint{id, next, slices.Concat(owed, carried)}, nil, nil
 		if dies("before the commit") {
 			return false, nil
@@ -116,7 +117,7 @@ func (c *checker) start(ctx context.Context) (*process, error) {
 // write gives each element to one of the writers.
 func (p *process) write(ctx context.Context, elements []any) error {
 	if len(elements) > 0 {
-		p.tell("%d writers write %d elements", len(p.writers), len(elements))
+		p.tell("%s written by %s", plural.Of(len(elements), "element"), plural.Of(len(p.writers), "writer"))
 	}
 	m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	for n := 0; len(elements) > 0; elements = elements[n:] {

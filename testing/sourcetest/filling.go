@@ -3,6 +3,7 @@ package sourcetest
 import (
 	"fmt"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model/source"
 )
 
@@ -35,7 +36,7 @@ func (c *checker) fill(s source.Split, room int, inTurns bool, whole []element) 
 	var places []place
 	for calls := 0; !r.ended && !r.dry; calls++ {
 		if calls > 1000*(len(r.read)+1) {
-			return fmt.Errorf("after %d elements, Fill sets nothing and says neither Done nor ResumeAfter", len(r.read))
+			return fmt.Errorf("after %s, Fill sets nothing and says neither Done nor ResumeAfter", plural.Of(len(r.read), "element"))
 		}
 		if err := r.stepBy(ways[calls%len(ways)], room); err != nil {
 			return err
@@ -50,7 +51,7 @@ func (c *checker) fill(s source.Split, room int, inTurns bool, whole []element) 
 	}
 	for _, p := range places {
 		if err := c.resume(p, whole); err != nil {
-			return fmt.Errorf("resumed after %d elements: %w", p.read, err)
+			return fmt.Errorf("resumed after %s: %w", plural.Of(p.read, "element"), err)
 		}
 	}
 	return nil

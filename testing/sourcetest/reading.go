@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -66,13 +67,13 @@ func (r *reading) stepBy(read read, n int) error {
 	case err != nil:
 		return err
 	case got > n:
-		return fmt.Errorf("a Read was asked for %d elements and emitted %d", n, got)
+		return fmt.Errorf("a Read was asked for %s and emitted %d", plural.Of(n, "element"), got)
 	case r.ended && got > 0:
 		return fmt.Errorf("a Read emitted %+v after it had said Done", r.read[before].Value)
 	case r.ended && !status.Done:
 		return fmt.Errorf("a Read said Done, and at the next call said that it is not")
 	case len(r.read) > r.most:
-		return fmt.Errorf("the split goes on after %d elements, which is more than the source should have", r.most)
+		return fmt.Errorf("the split goes on after %s, which is more than the source should have", plural.Of(r.most, "element"))
 	}
 	r.ended = status.Done
 	_, clocked := source.As[source.Clocked](r.untypedReader) // its time stands still
@@ -92,7 +93,7 @@ const mostWaiting = 30 * time.Second
 // wait lets the time pass that a bounded source has asked for. Its rest is still to come.
 func (r *reading) wait(d time.Duration) error {
 	if r.waited += d; r.waited > mostWaiting {
-		return fmt.Errorf("after %d elements, Read has asked for %v in all until it has more; a source that ends should be quick in a test", len(r.read), r.waited)
+		return fmt.Errorf("after %s, Read has asked for %v in all until it has more; a source that ends should be quick in a test", plural.Of(len(r.read), "element"), r.waited)
 	}
 	time.Sleep(d)
 	return nil
@@ -103,17 +104,17 @@ func (r *reading) look() error {
 	w, p, at := r.Watermark(), r.Progress(), r.Position()
 	switch {
 	case w < r.watermark:
-		return fmt.Errorf("after %d elements, the watermark went back from %v to %v", len(r.read), r.watermark, w)
+		return fmt.Errorf("after %s, the watermark went back from %v to %v", plural.Of(len(r.read), "element"), r.watermark, w)
 	case p.Done < r.done:
-		return fmt.Errorf("after %d elements, Progress went back from %d to %d done", len(r.read), r.done, p.Done)
+		return fmt.Errorf("after %s, Progress went back from %d to %d done", plural.Of(len(r.read), "element"), r.done, p.Done)
 	case p.Total > 0 && p.Done > p.Total:
-		return fmt.Errorf("after %d elements, Progress is %d of %d", len(r.read), p.Done, p.Total)
+		return fmt.Errorf("after %s, Progress is %d of %d", plural.Of(len(r.read), "element"), p.Done, p.Total)
 	case r.ended && p.Total > 0 && p.Done != p.Total:
 		return fmt.Errorf("the split is done, and Progress is %d of %d", p.Done, p.Total)
 	case r.ended && at.Size != 0:
 		return fmt.Errorf("the split is done, and the Size of its Position is %d", at.Size)
 	case at.ID != r.id:
-		return fmt.Errorf("after %d elements, Position is of the split %q, and the reader was opened for %q", len(r.read), at.ID, r.id)
+		return fmt.Errorf("after %s, Position is of the split %q, and the reader was opened for %q", plural.Of(len(r.read), "element"), at.ID, r.id)
 	}
 	r.watermark, r.done = w, p.Done
 	return nil
@@ -130,7 +131,7 @@ func (r *reading) rest() error {
 			idle = 0
 		}
 		if idle > 1000 {
-			return fmt.Errorf("after %d elements, Read emits nothing and says neither Done nor ResumeAfter", len(r.read))
+			return fmt.Errorf("after %s, Read emits nothing and says neither Done nor ResumeAfter", plural.Of(len(r.read), "element"))
 		}
 	}
 	if r.ended {
@@ -164,7 +165,7 @@ func sameOrder(want, got []element) error {
 		}
 	}
 	if len(want) != len(got) {
-		return fmt.Errorf("%d elements came, and %d did when the split was read in one go", len(got), len(want))
+		return fmt.Errorf("%s came, and %d did when the split was read in one go", plural.Of(len(got), "element"), len(want))
 	}
 	return nil
 }

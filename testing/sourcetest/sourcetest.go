@@ -23,6 +23,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -77,7 +78,7 @@ func check(src untypedSource, open opener, want []any, opts []Option) error {
 			return fmt.Errorf("listing splits with hint %d: %w", hint, err)
 		}
 		if err := c.covers(splits, want); err != nil {
-			return fmt.Errorf("with hint %d, in %d splits: %w", hint, len(splits), err)
+			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Of(len(splits), "split"), err)
 		}
 		for _, s := range splits {
 			if err := c.split(s); err != nil {
@@ -85,10 +86,10 @@ func check(src untypedSource, open opener, want []any, opts []Option) error {
 			}
 		}
 		if err := c.together(splits, want); err != nil {
-			return fmt.Errorf("with hint %d, %d splits read side by side: %w", hint, len(splits), err)
+			return fmt.Errorf("with hint %d, %s read side by side: %w", hint, plural.Of(len(splits), "split"), err)
 		}
 		if err := c.random(splits, want); err != nil {
-			return fmt.Errorf("with hint %d, in %d splits: %w", hint, len(splits), err)
+			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Of(len(splits), "split"), err)
 		}
 		if err := c.growing(splits); err != nil {
 			return fmt.Errorf("with hint %d: %w", hint, err)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -41,7 +42,7 @@ func (c *checker) split(s source.Split) error {
 	}
 	for _, p := range places { // after all positions were taken, to check that later reads do not change them
 		if err := c.resume(p, r.read); err != nil {
-			return fmt.Errorf("resumed after %d elements: %w", p.read, err)
+			return fmt.Errorf("resumed after %s: %w", plural.Of(p.read, "element"), err)
 		}
 	}
 	if r.filling != nil {
@@ -52,7 +53,7 @@ func (c *checker) split(s source.Split) error {
 	for _, p := range places {
 		for _, f := range fractions {
 			if err := c.cut(s, p.read, f, r.read); err != nil {
-				return fmt.Errorf("cut at fraction %v after %d elements: %w", f, p.read, err)
+				return fmt.Errorf("cut at fraction %v after %s: %w", f, plural.Of(p.read, "element"), err)
 			}
 		}
 	}

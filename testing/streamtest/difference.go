@@ -205,7 +205,11 @@ func cut(rows []row) []row {
 			differ++
 		}
 	}
-	return append(rows[:longTable:longTable], row{elided: fmt.Sprintf("  ... and %d more lines that differ", differ)})
+	more := fmt.Sprintf("  ... and %d more lines that differ", differ)
+	if differ == 1 {
+		more = "  ... and 1 more line that differs"
+	}
+	return append(rows[:longTable:longTable], row{elided: more})
 }
 
 func (c cell) indented() cell {

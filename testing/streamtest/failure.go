@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	gocmp "github.com/google/go-cmp/cmp"
+
+	"github.com/millrace/millrace/internal/plural"
 )
 
 // explainPanes says how the emitted panes differ from the wanted ones.
@@ -162,7 +164,7 @@ func (k *recording) writeStory(b *strings.Builder) {
 		}
 		for ; i < len(panes) && panes[i][0].Step == step; i++ {
 			if i == longStory {
-				fmt.Fprintf(b, "      ... and %d more panes, in this step and later ones\n", len(panes)-i)
+				fmt.Fprintf(b, "      ... and %s, in this step and later ones\n", plural.Of(len(panes)-i, "more pane"))
 				return
 			}
 			title := panes[i].title(pane{}) + k.saidAt(panes[i])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/source"
 )
@@ -94,7 +95,7 @@ func rewind(s *Script, t *track) ([]source.Split, error) {
 func seek(p *play, t *track, split source.Split) (*playhead, error) {
 	h := &playhead{play: p, track: t, watermark: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.has(h.next, h.offset) {
-		return nil, fmt.Errorf("the position %q is not in this script of %d steps", split.Position, len(t.events))
+		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Of(len(t.events), "step"))
 	}
 	p.seek(t, h.next)
 	for _, e := range t.events[:h.next] {

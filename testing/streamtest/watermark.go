@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -86,7 +87,7 @@ func (k *CapturedWatermark) has(t testing.TB, n int) bool {
 		t.Fatal("no watermark was captured yet; call streamtest.Run after CaptureWatermark and before the assertions")
 	}
 	if steps := len(k.run.lines()); n < 0 || n > steps {
-		t.Fatalf("the test wants a watermark after step %d, but the script has only %d steps", n, steps)
+		t.Fatalf("the test wants a watermark after step %d, but the script has only %s", n, plural.Of(steps, "step"))
 	}
 	return k.run != nil
 }

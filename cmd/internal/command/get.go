@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/millrace/millrace/internal/control"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/runners"
 )
 
@@ -67,7 +68,7 @@ func listTables(dir string, stdout io.Writer) error {
 	}
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	for _, t := range r.Tables {
-		fmt.Fprintf(w, "%s\t%s -> %s\t%d rows\twatermark %v\n", t.Name, t.Key, t.Value, t.Rows, t.Watermark)
+		fmt.Fprintf(w, "%s\t%s -> %s\t%s\twatermark %v\n", t.Name, t.Key, t.Value, plural.Of(t.Rows, "row"), t.Watermark)
 	}
 	return w.Flush()
 }

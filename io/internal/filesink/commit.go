@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/internal/stored"
 	"github.com/millrace/millrace/model/sink"
 )
@@ -95,7 +96,7 @@ func (b *batch) replace(ctx context.Context, files []preparedFile) error {
 func (b *batch) publish(ctx context.Context, overwrite bool) (gone *sink.Gone, other bool, err error) {
 	gone = &sink.Gone{Lost: len(b.unlisted) > 0}
 	for _, c := range b.unlisted {
-		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %d files)", b.names.path(string(c.List.Name)), c.List.Files))
+		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %s)", b.names.path(string(c.List.Name)), plural.Of(c.List.Files, "file")))
 	}
 	for _, c := range b.all {
 		there := make([]bool, len(c.Files))

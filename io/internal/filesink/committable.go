@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/internal/stored"
 )
 
@@ -124,7 +125,7 @@ func (l *list) read(ctx context.Context, n *names) (c committable, there bool, e
 		return c, false, err
 	}
 	if crc32.Checksum(content, castagnoli) != l.Checksum {
-		return c, false, fmt.Errorf("%s lists %d prepared files, and was changed by something else, or the disk lost some of it; go back to an earlier checkpoint", n.path(string(l.Name)), l.Files)
+		return c, false, fmt.Errorf("%s lists %s, and was changed by something else, or the disk lost some of it; go back to an earlier checkpoint", n.path(string(l.Name)), plural.Of(l.Files, "prepared file"))
 	}
 	return c, true, stored.Decode("list of files", content, committableVersion, &c)
 }

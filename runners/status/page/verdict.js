@@ -103,7 +103,7 @@ function progress(run) {
     const done = run.state === "finished" || timeOf(source.watermark) === Infinity;
     const share = done ? 1 : source.total > 0 ? Math.min(1, source.done / source.total) : null;
     return html`<li>
-      <p><b class="one-line">${source.name}</b><span>${short(source.elements)} elements${share !== null && `, ${percent(share)}`}</span></p>
+      <p><b class="one-line">${source.name}</b><span>${short(source.elements)} ${source.elements === 1 ? "element" : "elements"}${share !== null && `, ${percent(share)}`}</span></p>
       ${share !== null && html`<div class="meter"><b><i style="width:${100 * share}%"></i></b></div>`}
     </li>`;
   })}</ul>`;

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/internal/shipping"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners"
@@ -183,7 +184,7 @@ func (s *ships) await(ctx context.Context, patience <-chan time.Time, is func() 
 			return context.Cause(ctx)
 		case <-patience:
 			if inARow > 0 {
-				return fmt.Errorf("it took too long and failed %d times, the last time with: %w", inARow, last)
+				return fmt.Errorf("it took too long and failed %s, the last time with: %w", plural.Of(inARow, "time"), last)
 			}
 			return errors.New("it takes too long")
 		}

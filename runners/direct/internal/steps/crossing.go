@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/runners/direct/internal/splits"
 )
 
@@ -169,7 +170,7 @@ func (s *Scheduler) awaits(c *Crossing) string {
 		if left == 0 {
 			continue
 		}
-		text := fmt.Sprintf("%s: %d of %d tasks", strings.Join(st.transforms(), " > "), left, len(st.seats))
+		text := fmt.Sprintf("%s: %d of %s", strings.Join(st.transforms(), " > "), left, plural.Of(len(st.seats), "task"))
 		if inStep > 0 {
 			text += fmt.Sprintf(", %d in a step", inStep)
 		}

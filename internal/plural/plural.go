@@ -1,0 +1,23 @@
+// Package plural writes numbers with their nouns, for messages.
+package plural
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Of returns n and the noun, which is given in the singular: "1 entry", "2 entries".
+func Of[N ~int | ~int64 | ~uint64](n N, noun string) string { return of(int64(n), noun) }
+
+func of(n int64, noun string) string {
+	number := strconv.FormatInt(n, 10) + " "
+	switch {
+	case n == 1:
+		return number + noun
+	case strings.HasSuffix(noun, "ry"):
+		return number + strings.TrimSuffix(noun, "y") + "ies"
+	case strings.HasSuffix(noun, "s"):
+		return number + noun + "es"
+	}
+	return number + noun + "s"
+}

@@ -6,7 +6,6 @@ import (
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -18,7 +17,7 @@ func Partition[T any](c model.PCollection[T], n int, part func(T) int, opts ...m
 	d := model.Definition{
 		Kind:    "Partition",
 		Class:   model.Fused,
-		Detail:  ways(n),
+		Detail:  fmt.Sprintf("%d ways", n),
 		Spec:    partition[T]{part},
 		Inputs:  in(c),
 		Err:     required(part == nil),
@@ -58,6 +57,3 @@ func (s partition[T]) Fuse(op *engine.Op, outs [][]any) any {
 		nexts[i](m, v)
 	})
 }
-
-//go:noinline
-func ways(n int) string { return plural.Of(n, "way") }

@@ -1,10 +1,10 @@
 package transforms
 
 import (
+	"fmt"
 	"reflect"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -32,7 +32,7 @@ func addReshuffle(c model.Input, spec *engine.ReshuffleSpec, t reflect.Type, tas
 	spec.Tasks = tasks
 	detail := ""
 	if tasks > 0 {
-		detail = "to " + plural.Of(tasks, "task")
+		detail = fmt.Sprintf("to %d tasks", tasks)
 	}
 	return add1(c.Pipeline(), t, model.Definition{
 		Kind:    "Reshuffle",

@@ -1,11 +1,11 @@
 package streamtest
 
 import (
+	"fmt"
 	"reflect"
 	"time"
 
 	"github.com/millrace/millrace/internal/engine"
-	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/model"
 )
 
@@ -153,7 +153,7 @@ func (s *Stream[T]) join() {
 // detail adds the number of steps to the output of Explain, once it is known.
 func (s *Stream[T]) detail() {
 	if s.node != nil && s.track.ended {
-		s.node.Detail = plural.Of(len(s.track.events), "step")
+		s.node.Detail = fmt.Sprintf("%d steps", len(s.track.events))
 	}
 }
 

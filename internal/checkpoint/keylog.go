@@ -231,42 +231,50 @@ func (l *keyLog) writeTail() (err error) {
 	return err
 }
 
-// visitSome visits some of the file's records from an offset on: those that are the latest of their keys, with their slots.
-// It returns where to go on. The caller holds mu. Buf is scratch.
-func (l *keyLog) visitSome(at int64, buf *[]byte, visit func(r record, b *bucket, i int)) (next int64, err error) {
+// visitSome visits some of the file's records from an offset on, with their slots: those that are wanted, and the latest of
+// their keys. It returns where to go on. The caller holds mu. Buf is scratch.
+func (l *keyLog) visitSome(at int64, buf *[]byte, wanted func(key []byte) bool, visit func(r record, b *bucket, i int)) (next int64, err error) {
 	if *buf, err = l.readAt(*buf, at, 8*mostRecord); err != nil {
 		return at, err
 	}
-	var ahead lookout
+	var (
+		ahead  lookout
+		starts [len(ahead.buckets)]int
+	)
+	visitAhead := func() {
+		for j := range ahead.look() {
+			if i := ahead.buckets[j].pointingAt(ahead.tags[j], at+int64(starts[j])); i >= 0 {
+				r := record((*buf)[starts[j]:])
+				visit(r[:r.size()], ahead.buckets[j], i)
+			}
+		}
+	}
 	n := 0 // the size of the records that are whole
 	for r := recordIn(*buf); r != nil; r = recordIn((*buf)[n:]) {
-		ahead.add(l.slots, r.key())
+		if wanted(r.key()) {
+			if starts[ahead.n] = n; ahead.add(l.slots, r.key()) {
+				visitAhead()
+			}
+		}
 		n += len(r)
 	}
 	if n == 0 {
 		return at, l.errDamaged(at)
 	}
-	for rest := (*buf)[:n]; len(rest) > 0; {
-		r := record(rest[:record(rest).size()])
-		b, tag := l.slots.of(r.key())
-		if i := b.pointingAt(tag, at); i >= 0 {
-			visit(r, b, i)
-		}
-		rest, at = rest[len(r):], at+int64(len(r))
-	}
-	return at, nil
+	visitAhead()
+	return at + int64(n), nil
 }
+
+func anyKey([]byte) bool { return true }
 
 // forget frees the slots of the keys that are dropped. It reads the whole log. Buf is scratch.
 func (l *keyLog) forget(dropped func(key []byte) bool, buf *[]byte) error {
 	err := l.writeTail()
 	for at := int64(0); at < l.written && err == nil; {
 		l.mu.Lock()
-		at, err = l.visitSome(at, buf, func(r record, b *bucket, i int) {
-			if dropped(r.key()) {
-				b.set(i, 0, 0)
-				l.kept = max(0, l.kept-int64(len(r))) // so that it is tidied sooner
-			}
+		at, err = l.visitSome(at, buf, dropped, func(r record, b *bucket, i int) {
+			b.set(i, 0, 0)
+			l.kept = max(0, l.kept-int64(len(r))) // so that it is tidied sooner
 		})
 		l.mu.Unlock()
 	}
@@ -287,7 +295,7 @@ func (l *keyLog) tidy(buf *[]byte) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for at := int64(0); at < l.written; {
-		at, err = l.visitSome(at, buf, func(r record, b *bucket, i int) {
+		at, err = l.visitSome(at, buf, anyKey, func(r record, b *bucket, i int) {
 			moves = append(moves, move{b, uint8(i), uint32(to.size())})
 			if to.tail = append(to.tail, r...); b.offset(i) < l.clean {
 				to.clean = to.size()

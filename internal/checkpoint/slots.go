@@ -32,19 +32,25 @@ func (s slots) of(key []byte) (*bucket, byte) {
 // So the goroutine that holds [Store.mu] needs no other lock.
 type lookout struct {
 	buckets [32]*bucket
+	tags    [32]byte
 	n       int
 	seen    byte // means nothing
 }
 
-func (l *lookout) add(s slots, key []byte) {
-	l.buckets[l.n], _ = s.of(key)
-	if l.n++; l.n < len(l.buckets) {
-		return
-	}
-	for _, b := range &l.buckets {
+// add adds the bucket of a key, and reports whether it is time to look.
+func (l *lookout) add(s slots, key []byte) (full bool) {
+	l.buckets[l.n], l.tags[l.n] = s.of(key)
+	l.n++
+	return l.n == len(l.buckets)
+}
+
+// look reads the buckets that were added since the last time, and returns their number.
+func (l *lookout) look() (n int) {
+	for _, b := range l.buckets[:l.n] {
 		l.seen += b[filterAt]
 	}
-	l.n = 0
+	n, l.n = l.n, 0
+	return n
 }
 
 func (b *bucket) offset(i int) int64 { return int64(binary.LittleEndian.Uint32(b[offsetsAt+4*i:])) }

@@ -21,7 +21,7 @@ func sortEntries(entries []entry) []entry {
 	for i := range keys {
 		keys[i].i = uint32(i)
 	}
-	sortFrom(entries, keys, 0)
+	sortFrom(entries, keys, make([]sortKey, len(keys)), 0)
 	out := make([]entry, len(entries))
 	for i, k := range keys {
 		out[i] = entries[k.i]
@@ -32,8 +32,8 @@ func sortEntries(entries []entry) []entry {
 // fewKeys is the number of keys up to which they are compared whole.
 const fewKeys = 16
 
-// sortFrom sorts keys that are equal in the bytes before depth.
-func sortFrom(entries []entry, keys []sortKey, depth int) {
+// sortFrom sorts keys that are equal in the bytes before depth. Spare is scratch, and at least as long.
+func sortFrom(entries []entry, keys, spare []sortKey, depth int) {
 	whole := func(a, b sortKey) int {
 		x, y := &entries[a.i], &entries[b.i]
 		if c := bytes.Compare(x.key, y.key); c != 0 {
@@ -51,17 +51,53 @@ func sortFrom(entries []entry, keys []sortKey, depth int) {
 		slices.SortFunc(keys, whole)
 		return
 	}
-	slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.word, b.word) })
+	sortWords(keys, spare[:len(keys)])
 	for start := 0; start < len(keys); {
 		end := start + 1
 		for end < len(keys) && keys[end].word == keys[start].word {
 			end++
 		}
 		if end-start > 1 {
-			sortFrom(entries, keys[start:end], depth+8)
+			sortFrom(entries, keys[start:end], spare, depth+8)
 		}
 		start = end
 	}
+}
+
+// fewWords is the number of words up to which comparing them is quicker than counting their bytes.
+const fewWords = 96
+
+// sortWords sorts by word, one byte after the other. Keys have much in common, so it leaves out the bytes in which all are alike.
+func sortWords(keys, spare []sortKey) {
+	if len(keys) <= fewWords {
+		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.word, b.word) })
+		return
+	}
+	var differ uint64
+	for _, k := range keys {
+		differ |= k.word ^ keys[0].word
+	}
+	from, to := keys, spare
+	for shift := 0; shift < 64; shift += 8 {
+		if byte(differ>>shift) == 0 {
+			continue
+		}
+		var next [256]int
+		for _, k := range from {
+			next[byte(k.word>>shift)]++
+		}
+		before := 0
+		for b, n := range next {
+			next[b], before = before, before+n
+		}
+		for _, k := range from {
+			at := &next[byte(k.word>>shift)]
+			to[*at] = k
+			*at++
+		}
+		from, to = to, from
+	}
+	copy(keys, from)
 }
 
 // word returns the eight bytes of key from depth on, with zeros where it is shorter.

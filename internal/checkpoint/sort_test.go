@@ -1,7 +1,11 @@
 package checkpoint
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
+	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -12,6 +16,28 @@ func TestAWordIsFilledWithZeros(t *testing.T) {
 			padded := append([]byte(all[:size]), make([]byte, len(all)+8)...)
 			if got, want := word([]byte(all[:size]), depth), binary.BigEndian.Uint64(padded[depth:]); got != want {
 				t.Errorf("%q has %x at %d, want %x", all[:size], got, depth, want)
+			}
+		}
+	}
+}
+
+// Keys are drawn from few bytes, so that many are equal, or begin alike.
+func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, n := range []int{0, 1, fewKeys + 1, fewWords, fewWords + 1, 5000} {
+		for _, alike := range []int{0, 3, 8, 21} {
+			entries := make([]entry, n)
+			for i := range entries {
+				key := bytes.Repeat([]byte{7}, alike)
+				for range random.IntN(12) {
+					key = append(key, []byte{0, 1, 255}[random.IntN(3)])
+				}
+				entries[i] = entry{key: key, order: uint32(i + 1)}
+			}
+			got := sortEntries(entries)
+			slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(b.order, a.order)) })
+			if !slices.EqualFunc(got, entries, func(a, b entry) bool { return a.order == b.order }) {
+				t.Errorf("%d keys that begin with %d like bytes are out of order", n, alike)
 			}
 		}
 	}

@@ -210,8 +210,8 @@ func (s *Store) spillChanges(c Changes) error {
 func (s *Store) lookAhead(c Changes) {
 	var ahead lookout
 	add := func(key []byte) {
-		if slices.Contains(s.spill.cells, cellOf(key)) {
-			ahead.add(s.logOf(key).slots, key)
+		if slices.Contains(s.spill.cells, cellOf(key)) && ahead.add(s.logOf(key).slots, key) {
+			ahead.look()
 		}
 	}
 	for key := range c.Gone() {

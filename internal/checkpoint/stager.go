@@ -48,14 +48,11 @@ func (w *stager) endsWindow(next []byte) bool {
 
 // addLog adds the entries of a cell that only l has, and that are not about to be dropped. It leaves the last of them in sorted.
 func (w *stager) addLog(l *keyLog, cell uint64, dropping, sorted *pending) error {
+	wanted := func(key []byte) bool { return cellOf(key) == cell && !dropping.dropped(key) }
 	err := l.writeTail()
 	for at := l.clean; at < l.written && err == nil; {
 		l.mu.Lock()
-		at, err = l.visitSome(at, &w.store.spill.buf, func(r record, _ *bucket, _ int) {
-			if cellOf(r.key()) == cell && !dropping.dropped(r.key()) {
-				sorted.change(r.key(), r.value(), false)
-			}
-		})
+		at, err = l.visitSome(at, &w.store.spill.buf, wanted, func(r record, _ *bucket, _ int) { sorted.change(r.key(), r.value(), false) })
 		l.mu.Unlock()
 		if err == nil && sorted.size >= sortedAtOnce {
 			err = w.addAll(sorted)

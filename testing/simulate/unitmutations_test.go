@@ -39,6 +39,7 @@ var cellMutations = []mutant.Bug{
 // engineMutations and stepMutations need a case that the simulation does not reach in its seeds. Their packages' tests play it.
 var engineMutations = []mutant.Bug{
 	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "		a.windows.large.reset(a.call.w.number, i)\n", ""),
+	bug("a step comes back to a key that has finished it", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
 	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastEnd < g.watermark\n", "\n"),
 }
 
@@ -55,7 +56,7 @@ func TestUnitTestsNoticeTheirMutations(t *testing.T) {
 	t.Setenv("RAPID_SHRINKTIME", "1ms")
 	t.Run("cells", func(t *testing.T) { noticedIn(t, "internal/engine/cells", cellMutations, "-rapid.checks=3000") })
 	t.Run("engine", func(t *testing.T) {
-		noticedIn(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield")
+		noticedIn(t, "internal/engine", engineMutations, "-test.run=Side|Journal|Large|Yield|Expired")
 	})
 	t.Run("steps", func(t *testing.T) { noticedIn(t, "runners/direct/internal/steps", stepMutations) })
 }

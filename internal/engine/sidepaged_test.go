@@ -125,6 +125,18 @@ func TestAKeyOfASideInputThatCannotBeReadFailsTheTaskAndNoElement(t *testing.T) 
 	}
 }
 
+// A filter passes the old row of an update, and misses the key of the new one. A sink by key must not delete the row.
+func TestAnUpdateDoesNotEndAfterAKeyCouldNotBeRead(t *testing.T) {
+	s := filled(t, 5, 0)
+	s.disk.Fails = errors.New("the disk is gone")
+	op := s.tasks[0].op
+	op.OnUpdate(func() { t.Error("the update has ended") })
+	op.BeginUpdate(0)
+	byKey, _, _ := viewsOf(s.tasks[0])
+	byKey.Get(1)
+	op.EndUpdate()
+}
+
 // The task's goroutine reads its error without a lock, and may emit while others look keys up.
 func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
 	s := filled(t, 5, 0)

@@ -127,7 +127,7 @@ func (t *Task) beginUpdate(at model.Timestamp) {
 // endUpdate is not called if the update is incomplete because the task has failed.
 func (t *Task) endUpdate() {
 	for _, f := range slices.Backward(t.updated) { // those upstream were added last
-		if t.err == nil {
+		if t.hearLookups(); t.err == nil { // a row that is missing for an unreadable key would look like a deletion
 			f()
 		}
 	}

@@ -441,6 +441,7 @@ func TestWritingToATopicThatIsNotThere(t *testing.T) {
 	if err := p.w.Write(ctx, &kafkaio.Record{}, &model.Meta{}); err == nil || !strings.Contains(err.Error(), "neither the record nor WriteOptions has a Topic") {
 		t.Errorf("got %v", err)
 	}
+	wantError(t, p.w.Write(ctx, &kafkaio.Record{Topic: strings.Repeat("t", 250)}, &model.Meta{}), "a name of 250 bytes, and Kafka allows 249")
 }
 
 // Of two transactions, one cannot be committed for a while. So both are committed again with each checkpoint, until that

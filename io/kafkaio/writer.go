@@ -56,6 +56,9 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 	return nil
 }
 
+// longestTopic is the limit of Kafka for a name. The client's own error for it would pass for trouble with the cluster.
+const longestTopic = 249
+
 // record returns what is written for r.
 func (s *topics) record(r *Record, m *model.Meta) (*kgo.Record, error) {
 	out := &kgo.Record{Topic: s.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: stamp(m.Timestamp)}
@@ -63,6 +66,9 @@ func (s *topics) record(r *Record, m *model.Meta) (*kgo.Record, error) {
 		if out.Topic = r.Topic; out.Topic == "" {
 			return nil, errors.New("kafkaio: neither the record nor WriteOptions has a Topic; set one of them")
 		}
+	}
+	if len(out.Topic) > longestTopic {
+		return nil, fmt.Errorf("kafkaio: the topic %.40q... has a name of %d bytes, and Kafka allows %d; check what sets the Topic", out.Topic, len(out.Topic), longestTopic)
 	}
 	if s.Upserts {
 		if r.Key == nil {

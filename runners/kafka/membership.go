@@ -161,18 +161,26 @@ func (s *session) bury() error {
 		if !strings.HasPrefix(name, s.names()) {
 			continue
 		}
-		req := kmsg.NewPtrInitProducerIDRequest()
-		req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = &name, int32(transactionTimeout/time.Millisecond), -1, -1
-		resp, err := req.RequestWith(ctx, s.client)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if err != nil && !errors.Is(err, kerr.ConcurrentTransactions) { // which says that it is being aborted
+		if err := s.fence(ctx, name); err != nil {
 			return fmt.Errorf("aborting the transaction of %s: %w", name, err)
 		}
 		s.Logger.Info("the transaction of a member that is gone is aborted", "member", name)
 	}
 	return nil
+}
+
+// fence aborts the transaction of a member, unless the cluster is committing it. The member can write nothing afterwards.
+func (s *session) fence(ctx context.Context, name string) error {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = &name, int32(transactionTimeout/time.Millisecond), -1, -1
+	resp, err := req.RequestWith(ctx, s.client)
+	if err != nil {
+		return err
+	}
+	if err = kerr.ErrorForCode(resp.ErrorCode); errors.Is(err, kerr.ConcurrentTransactions) { // which says that it is being aborted
+		return nil
+	}
+	return err
 }
 
 // heartbeat is how soon a member hears that another one has come or gone. Key groups that move wait for that.

@@ -141,6 +141,19 @@ func TestRule6TheTransactionOfADeadMemberIsAborted(t *testing.T) {
 	}
 }
 
+func TestRule6AMemberAbortsItsOwnCommitThatIsInDoubt(t *testing.T) {
+	w := newWorld(t)
+	w.noFunerals()
+	a := w.start(nil)
+	w.reads(500)
+	doubt := w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: kerr.UnknownServerError, Count: 1})
+	w.reads(1000)
+	w.finish(a)
+	if doubt.Hits() == 0 {
+		t.Error("no commit was in doubt")
+	}
+}
+
 // hoard keeps a kilobyte for each number until the end. One block is larger than a record may be.
 func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
 	fat := transforms.Map(transforms.Read(p, f), func(n int64) model.KV[int64, string] {

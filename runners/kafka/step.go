@@ -403,7 +403,7 @@ func (t *transaction) commitOffsets(ctx context.Context) error {
 func (s *session) abort() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if s.producer.AbortBufferedRecords(ctx) == nil {
-		_ = s.producer.EndTransaction(ctx, kgo.TryAbort)
+	if s.producer.AbortBufferedRecords(ctx) == nil && s.producer.EndTransaction(ctx, kgo.TryAbort) != nil {
+		_ = s.fence(ctx, s.name) // the client refuses to abort a commit that is in doubt
 	}
 }

@@ -61,6 +61,7 @@ func (f *fetcher) learnEnds(req *kmsg.ListOffsetsRequest) {
 	ctx, cancel := context.WithTimeout(f.ctx, brokers.AnswerLimit)
 	defer cancel()
 	shards := f.client.RequestSharded(ctx, req)
+	f.endUnknown(shards)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.looking = false

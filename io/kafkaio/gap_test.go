@@ -141,23 +141,42 @@ func TestRecordsThatAreDeletedWhileReading(t *testing.T) {
 	})
 }
 
-// The client waits for some ten seconds before it takes a missing topic for deleted. So
-// this test runs with the real broker alone.
+// Another topic keeps the client's fetch session alive.
 func TestATopicThatIsDeletedWhileReading(t *testing.T) {
 	t.Parallel()
-	t.Run("real", func(t *testing.T) {
-		c := realBroker(t)
-		topic := c.topic(t, 1)
+	everyBroker(t, func(t *testing.T, c *testCluster) {
+		topic, other := c.topic(t, 1), c.topic(t, 1)
 		c.put(t, topic, 0, "a 0")
-		_, r := open(t, kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic}})
-		if got, err := until(t, r); err != nil || len(got) != 1 {
-			t.Fatal(got, err)
+		c.put(t, other, 0, "b 0")
+		src := kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster, Topics: []string{topic, other}})
+		splits, err := src.Splits(t.Context(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		readers := map[string]source.Reader[kafkaio.Record]{}
+		for _, split := range splits {
+			r, err := src.Open(t.Context(), split)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer r.Close()
+			got, err := until(t, r)
+			if err != nil || len(got) != 1 {
+				t.Fatal(got, err)
+			}
+			readers[got[0]] = r
 		}
 		if _, err := c.admin.DeleteTopics(t.Context(), topic); err != nil {
 			t.Fatal(err)
 		}
-		_, err := until(t, r)
+		_, err = until(t, readers["a 0"])
 		wantError(t, err, "there is no such topic", "deleted")
+		c.put(t, other, 0, "b 1")
+		got, err := until(t, readers["b 0"])
+		if err != nil {
+			t.Fatal(err)
+		}
+		want(t, got, "b 1")
 	})
 }
 

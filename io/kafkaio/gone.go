@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // This file deals with topics that are deleted, if OnGap lets a run go on without their
@@ -82,6 +83,42 @@ func (s *records) endAnew(places []place) {
 			}
 		}
 	}
+}
+
+// endUnknown ends the queues of partitions that the cluster has not known for a while. Their readers then find out whether
+// those are gone for good. The client may never tell: within a fetch session, a deleted topic looks like one that is moving.
+func (f *fetcher) endUnknown(ends []kgo.ResponseShard) {
+	end := func(topic string, partition int32, err error) {
+		if isGone(err) && f.unheardOf(partitionKey{topic, partition}) {
+			f.deliver(kgo.FetchTopicPartition{Topic: topic, FetchPartition: kgo.FetchPartition{Partition: partition, Err: err}})
+		}
+	}
+	for _, shard := range ends {
+		if resp, ok := shard.Resp.(*kmsg.ListOffsetsResponse); ok && shard.Err == nil {
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					end(t.Topic, p.Partition, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		} else if req, ok := shard.Req.(*kmsg.ListOffsetsRequest); ok {
+			for _, t := range req.Topics {
+				for _, p := range t.Partitions {
+					end(t.Topic, p.Partition, shard.Err)
+				}
+			}
+		}
+	}
+}
+
+// unheardOf reports whether no leader has said lately where a partition ends.
+func (f *fetcher) unheardOf(k partitionKey) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if q := f.queues[k]; q != nil {
+		looked := q.looked.Load()
+		return looked != nil && time.Since(*looked) > sureFor
+	}
+	return false
 }
 
 // hasOther reports whether f fetches the partition of an earlier topic with the same name.

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -312,19 +313,28 @@ func bytesFlag(fs *flag.FlagSet, to *int64, name, usage string) {
 	})
 }
 
-// parseBytes reads a size such as 256MB. Units are powers of 1024.
+// sizeText matches a size in upper case: its number, its fraction, and the first letter of its unit.
+var sizeText = regexp.MustCompile(`^\+?(\d+)(\.\d+)? ?(?:([KMGT])I?)?B?$`)
+
+// parseBytes reads a size such as 256MB, 1.5g or 512Mi. Units are powers of 1024.
 func parseBytes(s string) (int64, error) {
-	number, unit := s, int64(1)
-	for i, suffix := range []string{"KB", "MB", "GB", "TB"} {
-		if n, ok := strings.CutSuffix(s, suffix); ok {
-			number, unit = n, 1<<(10*(i+1))
-		}
+	m := sizeText.FindStringSubmatch(strings.ToUpper(s))
+	if m == nil {
+		return 0, errors.New("it must be a number of bytes, or of KB, MB, GB or TB, such as 256MB or 1.5GB")
 	}
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n < 1 || n > math.MaxInt64/unit {
-		return 0, errors.New("it must be a number of bytes, such as 256MB or 2GB")
+	unit := int64(1)
+	if m[3] != "" {
+		unit <<= 10 * (1 + strings.Index("KMGT", m[3]))
 	}
-	return n * unit, nil
+	whole, err := strconv.ParseInt(m[1], 10, 64)
+	if err != nil || whole > math.MaxInt64/unit {
+		return 0, errors.New("it is more than any machine has")
+	}
+	fraction, _ := strconv.ParseFloat("0"+m[2], 64)
+	if n := whole*unit + min(int64(fraction*float64(unit)), unit-1); n > 0 {
+		return n, nil
+	}
+	return 0, errors.New("it must be more than 0; leave the flag out for its default")
 }
 
 // What follows defines the flags that yield to a program's own. Programs may use any name that Main did not have when they

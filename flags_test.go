@@ -15,6 +15,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io"
+	"log/slog"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -161,7 +162,8 @@ func TestAnErrorDoesNotForgeLines(t *testing.T) {
 func TestStateMemoryIsANumberOfBytes(t *testing.T) {
 	for s, want := range map[string]int64{
 		"4096": 4096, "16KB": 16 << 10, "256MB": 256 << 20, "2GB": 2 << 30, "1TB": 1 << 40,
-		"": 0, "MB": 0, "0": 0, "-1GB": 0, "1.5GB": 0, "12 MB": 0, "9999999999999GB": 0,
+		"1kB": 1 << 10, "8mb": 8 << 20, "8MiB": 8 << 20, "8Mi": 8 << 20, "8m": 8 << 20, "1.5GB": 3 << 29, "12 MB": 12 << 20, "+010": 10,
+		"": 0, "MB": 0, "0": 0, "0.1": 0, "-1GB": 0, "1,5GB": 0, "8i": 0, "lots": 0, "9999999999999GB": 0,
 	} {
 		var o Options
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
@@ -169,6 +171,20 @@ func TestStateMemoryIsANumberOfBytes(t *testing.T) {
 		o.AddFlags(fs)
 		if err := fs.Parse([]string{"-state-memory", s}); (err == nil) != (want > 0) || o.StateMemory != want {
 			t.Errorf("%q is %d bytes, %v; want %d", s, o.StateMemory, err, want)
+		}
+	}
+}
+
+func TestAStateMemoryThatIsHardlyMeantIsLogged(t *testing.T) {
+	for want, o := range map[string]Options{
+		"no effect without -state-dir": {StateMemory: 1 << 30},
+		"is its unit missing?":         {StateMemory: 256, StateDir: "state"},
+		"":                             {StateMemory: 1 << 20, StateDir: "state"},
+	} {
+		var log strings.Builder
+		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		if o.warnOfMemory(); !strings.Contains(log.String(), want) || want == "" && log.Len() > 0 {
+			t.Errorf("with %d bytes, the log has %q", o.StateMemory, &log)
 		}
 	}
 }

@@ -11,6 +11,7 @@
 package millrace
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,7 +164,19 @@ func (o Options) start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	case kafkaRunner:
 		return o.startKafka(ctx, p), nil
 	}
+	o.warnOfMemory()
 	return o.direct().Start(ctx, p), nil
+}
+
+// warnOfMemory tells of a StateMemory that is hardly meant. It cannot refuse one: earlier versions ran with it.
+func (o Options) warnOfMemory() {
+	switch log := cmp.Or(o.Logger, slog.Default()); {
+	case o.StateMemory <= 0:
+	case o.StateDir == "":
+		log.Warn("-state-memory has no effect without -state-dir: all state stays in memory")
+	case o.StateMemory < 1<<20:
+		log.Warn("-state-memory is less than 1MB, which makes a run very slow; is its unit missing?", "bytes", o.StateMemory)
+	}
 }
 
 // wait waits for a job of these options. The direct runner gives Progress its last report itself.

@@ -77,7 +77,7 @@ func (c CheckpointReport) tell(b *strings.Builder) {
 			fmt.Fprintf(b, ", %d compressed", p.Compressed)
 		}
 		if p.Over > 0 {
-			fmt.Fprintf(b, ", %s over", plural.Of(p.Over, "time"))
+			fmt.Fprintf(b, ", %s for room", plural.Of(p.Over, "wait"))
 		}
 	}
 	if c.InARow > 0 {

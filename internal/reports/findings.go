@@ -400,6 +400,9 @@ func (t *trial) blameSlow(f *runners.Finding, busiest int) {
 	if t.Report.Member != nil {
 		f.ToDo = []string{"If that stage waits for a slow sink or service, see to that. If it computes, start more members."}
 	}
+	if p := t.Report.Checkpoints.Paging; p.Evicted+p.Compressed > 0 && p.Resident > p.Budget/2 {
+		f.ToDo = slices.Insert(f.ToDo, 0, "The state does not fit into memory, which slows the stages that keep it. Raise `-state-memory`, if the machine has more.")
+	}
 }
 
 func (t *trial) setAside() []runners.Finding {

@@ -152,7 +152,7 @@ func (s *Scheduler) noteMemory(t *seat, r *result) {
 	if tooBig && !t.room.tooBig {
 		t.books.tooBig++
 		if n := t.books.tooBig; n&(n-1) == 0 { // the first, and then ever more seldom
-			s.cfg.Log.Warn("state takes more memory than it may; until a checkpoint is durable the task waits",
+			s.cfg.Log.Warn("state takes more memory than it may; until a checkpoint is durable the task waits; nothing is lost, and more -state-memory makes that rarer",
 				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
 
@@ -136,7 +137,7 @@ func (d *decoder) fit() error {
 	default:
 		advice = strings.TrimPrefix(p.quoteAdvice(advice), "; ")
 	}
-	return p.fault(at, "", fmt.Errorf("the record has %s and should have %d; %s", count(n, "field"), p.width, advice))
+	return p.fault(at, "", fmt.Errorf("the record has %s and should have %d; %s", plural.Of(n, "field"), p.width, advice))
 }
 
 // checkUTF8 returns the error for the first cell that is not UTF-8. Columns without a field may have any bytes.
@@ -181,11 +182,4 @@ func (d *decoder) advice(c *cell, field []byte) string {
 		return numberAdvice(field, c.whole)
 	}
 	return ""
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

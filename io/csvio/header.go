@@ -8,6 +8,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/millrace/millrace/internal/plural"
 	"github.com/millrace/millrace/io/charset"
 	"github.com/millrace/millrace/io/internal/filesource"
 )
@@ -116,5 +117,5 @@ func (d dialect) check(ctx context.Context, s *schema, files []filesource.File) 
 	if empty == 1 {
 		return fmt.Errorf("%s has no header: it has no line that is not empty or a comment; %s", files[0].Path, advice)
 	}
-	return errors.New("none of the " + count(empty, "file") + ", such as " + files[0].Path + ", has a header: they have no line that is not empty or a comment; " + advice)
+	return errors.New("none of the " + plural.Of(empty, "file") + ", such as " + files[0].Path + ", has a header: they have no line that is not empty or a comment; " + advice)
 }

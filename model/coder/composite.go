@@ -1,6 +1,8 @@
 package coder
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"reflect"
 	"unsafe"
 
@@ -13,6 +15,7 @@ type field struct {
 	offset uintptr
 	enc    encodeFunc
 	dec    decodeFunc
+	long   bool // it is an int64, which most fields are; such a one needs no call
 }
 
 // structure compiles a struct. It takes the fields of inner structs into the struct's own
@@ -39,7 +42,7 @@ func (b *builder) structure(c *codec, t reflect.Type, m mode, path string) {
 			}
 			continue
 		}
-		c.fields = append(c.fields, field{name: f.Name, offset: f.Offset, enc: inner.enc, dec: inner.dec})
+		c.fields = append(c.fields, field{name: f.Name, offset: f.Offset, enc: inner.enc, dec: inner.dec, long: inner.node.kind == kindInt64 && f.Type.Size() == 8})
 	}
 	c.flat = true
 	c.least = saturate(least)
@@ -59,7 +62,9 @@ func encodeStruct(fields []field) encodeFunc {
 		var err error
 		for i := range fields {
 			f := &fields[i]
-			if dst, err = f.enc(dst, unsafe.Add(p, f.offset), depth); err != nil {
+			if q := unsafe.Add(p, f.offset); f.long {
+				dst = binary.AppendUvarint(dst, zigzag(*(*int64)(q)))
+			} else if dst, err = f.enc(dst, q, depth); err != nil {
 				return nil, at(f.name, err)
 			}
 		}
@@ -72,6 +77,13 @@ func decodeStruct(fields []field) decodeFunc {
 		var err error
 		for i := range fields {
 			f := &fields[i]
+			if f.long && len(src) >= 8 {
+				w := binary.LittleEndian.Uint64(src)
+				if ends := ^w & continues; ends != 0 {
+					*(*int64)(unsafe.Add(p, f.offset)), src = unzigzag(gather(w, ends)), src[bits.TrailingZeros64(ends)/8+1:]
+					continue
+				}
+			}
 			if src, err = f.dec(src, unsafe.Add(p, f.offset), depth); err != nil {
 				return nil, at(f.name, err)
 			}

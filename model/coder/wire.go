@@ -53,12 +53,8 @@ func uvarint(src []byte) (uint64, []byte, error) {
 func longUvarint(src []byte) (uint64, []byte, error) {
 	if len(src) >= 8 {
 		w := binary.LittleEndian.Uint64(src)
-		if ends := ^w & 0x8080808080808080; ends != 0 {
-			w &= ends ^ (ends - 1) // up to the first end; then the groups of seven bits move together
-			w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1
-			w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
-			w = w&0x000000000fffffff | w&0x0fffffff00000000>>4
-			return w, src[bits.TrailingZeros64(ends)/8+1:], nil
+		if ends := ^w & continues; ends != 0 {
+			return gather(w, ends), src[bits.TrailingZeros64(ends)/8+1:], nil
 		}
 	}
 	u, n := binary.Uvarint(src)
@@ -70,6 +66,17 @@ func longUvarint(src []byte) (uint64, []byte, error) {
 	default:
 		return 0, nil, errOverflow
 	}
+}
+
+// continues has the bits of eight bytes that say that a varint goes on.
+const continues = 0x8080808080808080
+
+// gather returns the varint with which the bytes of w begin. Ends has the bits of continues that w lacks.
+func gather(w, ends uint64) uint64 {
+	w &= ends ^ (ends - 1) // up to the first end; then the groups of seven bits move together
+	w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1
+	w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
+	return w&0x000000000fffffff | w&0x0fffffff00000000>>4
 }
 
 func zigzag(i int64) uint64   { return uint64(i)<<1 ^ uint64(i>>63) }

@@ -87,15 +87,7 @@ func (s *Store) prepare(m *Manifest, dir string) (*Manifest, string, error) {
 		return nil, "", err
 	}
 	c := *m
-	c.Format, c.KeyGroups = Format, s.o.KeyGroups
-	switch {
-	case c.Midway():
-		c.Format = midwayFormat
-	case s.format4 || s.base != nil && s.base.manifest.Format >= cellsFormat:
-		c.Format = cellsFormat
-	case c.Draining:
-		c.Format = drainingFormat
-	}
+	c.Format, c.KeyGroups = s.formatOf(m), s.o.KeyGroups
 	var err error
 	if c.Files, err = s.files(dir); err != nil {
 		return nil, "", err

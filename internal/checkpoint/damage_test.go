@@ -201,9 +201,9 @@ func TestWhatCannotBeOpenedIsLeftAsItIs(t *testing.T) {
 			overwrite(t, fs, pathOf(3, manifestName), flip)
 			overwrite(t, fs, pathOf(2, manifestName), flip)
 		}},
-		{"the newest is by a newer version", ErrNewer, "checkpoint 3: it was written by a newer version: it has format 6, and this one reads formats up to 5; run the newer version", func(fs vfs.FS) {
+		{"the newest is by a newer version", ErrNewer, "checkpoint 3: it was written by a newer version: it has format 7, and this one reads formats up to 6; run the newer version", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestName), func(b []byte) []byte {
-				body := bytes.Replace(b[:len(b)-sealLen], []byte(`"format": 2`), []byte(`"format": 6`), 1)
+				body := bytes.Replace(b[:len(b)-sealLen], []byte(`"format": 2`), []byte(`"format": 7`), 1)
 				return append(body, seal(body)...)
 			})
 		}},

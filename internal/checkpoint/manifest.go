@@ -27,7 +27,26 @@ const (
 	cellsFormat = 4
 	// midwayFormat is that of a checkpoint with a [Midway]. Older versions would take the step for done, and lose its results.
 	midwayFormat = 5
+	// listsFormat is cellsFormat for cells that the versions with format 5 would pass over.
+	listsFormat = 6
 )
+
+// formatOf returns the least format that the next checkpoint needs.
+func (s *Store) formatOf(m *Manifest) int {
+	format := max(Format, s.format)
+	if s.base != nil && s.base.manifest.Format >= listsFormat {
+		format = max(format, listsFormat)
+	} else if s.base != nil && s.base.manifest.Format >= cellsFormat {
+		format = max(format, cellsFormat)
+	}
+	if m.Draining {
+		format = max(format, drainingFormat)
+	}
+	if m.Midway() {
+		format = max(format, midwayFormat)
+	}
+	return format
+}
 
 // A Manifest describes a checkpoint, and lists its files. [Store.Commit] sets Format,
 // KeyGroups and Files.
@@ -344,8 +363,8 @@ func decode(b []byte) (*Manifest, error) {
 	if head.Format < Format {
 		return nil, fmt.Errorf("%w: it has format %d, and this one reads format %d", ErrOlder, head.Format, Format)
 	}
-	if head.Format > midwayFormat {
-		return nil, fmt.Errorf("%w: it has format %d, and this one reads formats up to %d", ErrNewer, head.Format, midwayFormat)
+	if head.Format > listsFormat {
+		return nil, fmt.Errorf("%w: it has format %d, and this one reads formats up to %d", ErrNewer, head.Format, listsFormat)
 	}
 	var e encodedManifest
 	if err := json.Unmarshal(b, &e); err != nil {

@@ -15,7 +15,7 @@ import (
 // from start up to end. Then Gone removes keys, and then Puts adds entries. The bytes are
 // valid during the iteration only.
 //
-// If they have a method Format4 that returns true, the next checkpoint gets that format.
+// If they have a method Format, the next checkpoint gets that format at least, and so do all after it.
 type Changes interface {
 	Drops() iter.Seq2[[]byte, []byte]
 	Gone() iter.Seq[[]byte]
@@ -24,8 +24,8 @@ type Changes interface {
 
 // noteFormat notes the format that c needs.
 func (s *Store) noteFormat(c Changes) {
-	if c, ok := c.(interface{ Format4() bool }); ok && c.Format4() {
-		s.format4 = true
+	if c, ok := c.(interface{ Format() int }); ok {
+		s.format = max(s.format, c.Format())
 	}
 }
 

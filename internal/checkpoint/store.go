@@ -71,7 +71,7 @@ type Store struct {
 	last    string   // the name of the file that says so, or ""
 	scans   int      // how many are going on
 	begun   bool     // the state is read; live may compact
-	format4 bool     // some changes needed it
+	format  int      // the highest that some changes have needed
 
 	bytes atomic.Int64 // the size of base
 

@@ -208,21 +208,24 @@ func TestARecoveredManifestIsTheOneCommitted(t *testing.T) {
 	}
 }
 
-// ofFormat4 are changes with cells that older versions would pass over.
-type ofFormat4 struct{ changes }
+// ofFormat are changes with cells that older versions would pass over.
+type ofFormat struct {
+	changes
+	format int
+}
 
-func (ofFormat4) Format4() bool { return true }
+func (c ofFormat) Format() int { return c.format }
 
 func TestACheckpointKeepsTheFormatThatItsCellsNeed(t *testing.T) {
 	for name, add := range map[string]func(*Store, Changes) error{"applied": (*Store).Apply, "written": (*Store).Write} {
 		fs := vfs.NewMem()
-		for i, c := range []Changes{changes{}, ofFormat4{}, changes{}} {
+		for i, c := range []Changes{changes{}, ofFormat{format: 4}, changes{}, ofFormat{format: 6}, ofFormat{format: 4}, changes{}} {
 			s := mustOpen(t, fs)
 			if err := errors.Join(add(s, c), s.Commit(&Manifest{ID: s.NextID()}), s.Close()); err != nil {
 				t.Fatal(err)
 			}
 			s = mustOpen(t, fs)
-			if got, want := s.Recovered().Format, []int{2, 4, 4}[i]; got != want {
+			if got, want := s.Recovered().Format, []int{2, 4, 4, 6, 6, 6}[i]; got != want {
 				t.Errorf("%s: checkpoint %d has format %d, want %d", name, i+1, got, want)
 			}
 			if err := s.Close(); err != nil {

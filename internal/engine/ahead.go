@@ -28,6 +28,7 @@ type lookout struct {
 	hashes  [aheadKeys]uint64
 	rows    int // how many hashes are set
 	entries [aheadKeys]cells.Entry
+	rare    []uint64 // some of hashes; see findRare
 	// seen gets the sum of what is read, so that the compiler leaves no read out.
 	seen int
 }
@@ -83,6 +84,22 @@ func (g *paned) lookAhead(batch any, i int) {
 	l.seen = seen + cells.ReadSlab(g.accs, entries)
 }
 
+// findRare leaves out the hashes of the keys that t has uncompressed while others are not. Those keys are frequent, so the caches
+// have their places in pages and filters. T may be nil.
+func (l *lookout) findRare(t *cells.Table) {
+	if l.rare = append(l.rare[:0], l.hashes[:l.rows]...); t == nil || !t.Stored() {
+		return
+	}
+	cells.Guess(t.Keys, l.rare, l.entries[:l.rows])
+	n := 0
+	for i, hash := range l.rare {
+		if l.rare[n] = hash; l.entries[i] == 0 {
+			n++
+		}
+	}
+	l.rare = l.rare[:n]
+}
+
 // lookAhead reads the keys and lists of the rows that l has read, in the slices from a time up to another.
 func (s *withinSide) lookAhead(l *lookout, from, to model.Timestamp) {
 	for i := range s.lengths {
@@ -91,7 +108,7 @@ func (s *withinSide) lookAhead(l *lookout, from, to model.Timestamp) {
 				break
 			}
 			if t.Stored() {
-				l.seen = t.LookAheadStored(l.hashes[:l.rows])
+				l.seen = t.LookAheadStored(l.rare)
 			}
 			if t.Len() > cachedKeys/8 { // several slices share the caches, and lists are large
 				entries := l.readKeys(t)

@@ -50,7 +50,7 @@ func sliceLength(before, after time.Duration) time.Duration {
 
 // A stampedList has the elements of a key in a slice, in the order of their timestamps. Most keys have
 // one, which needs no memory of its own. The others lie in runs, so that an element that comes
-// out of order moves only a few.
+// out of order moves only a few. A list whose elements have become a part is empty: its First is at [cells.Never].
 type stampedList[T any] struct {
 	First stamped[T]
 	Runs  [][]stamped[T]
@@ -67,7 +67,7 @@ const runLen = 128
 // add adds an element behind those of the same time. Known says that the list has one already.
 func (l *stampedList[T]) add(e stamped[T], known bool) {
 	switch {
-	case !known:
+	case !known || l.First.At == cells.Never:
 		l.First = e
 		return
 	case e.At < l.First.At:
@@ -139,14 +139,31 @@ func (l *stampedList[T]) each(from, to model.Timestamp, near func(*stamped[T])) 
 
 // listKind describes the lists of a side.
 func listKind[T any]() cells.ValueKind {
-	return cells.ValueKind{Type: reflect.TypeFor[stampedList[T]](), Small: func(lists cells.Values, k cells.Entry) bool {
-		return len(lists.(*cells.Slab[stampedList[T]]).At(k).Runs) <= 1
+	return cells.ValueKind{Type: reflect.TypeFor[stampedList[T]](), Appends: true, Len: func(lists cells.Values, k cells.Entry) int {
+		switch l := lists.(*cells.Slab[stampedList[T]]).At(k); {
+		case l.First.At == cells.Never:
+			return 0
+		case len(l.Runs) == 0:
+			return 1
+		default:
+			return 1 + len(l.Runs[0]) + (len(l.Runs)-1)*runLen
+		}
 	}}
 }
 
 // nearby makes the table of a slice.
 func nearby[K comparable, T any]() (cells.Keys, cells.Values) {
-	return new(cells.Index[K]), cells.NewSlab[stampedList[T]](nil)
+	return new(cells.Index[K]), cells.NewSlab(&cells.Fold[stampedList[T]]{
+		Init: func(l *stampedList[T]) { *l = stampedList[T]{First: stamped[T]{At: cells.Never}} },
+		Merge: func(into, from *stampedList[T]) {
+			into.add(from.First, true)
+			for _, run := range from.Runs {
+				for _, e := range run {
+					into.add(e, true)
+				}
+			}
+		},
+	})
 }
 
 // withinRows returns the function that takes the batches of a side. It calls pair for each element of the
@@ -178,6 +195,7 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 			from, to := r.At.Add(-other.reach), r.At.Add(own.reach)
 			if i%aheadKeys == 0 {
 				j.lookout.readRows(batch, i)
+				j.lookout.findRare(own.last)
 				other.lookAhead(&j.lookout, from, to)
 				own.lookAhead(&j.lookout, r.At, r.At)
 			}
@@ -196,9 +214,13 @@ func withinRows[K comparable, T, U any](j *within, side int, drop droppedOutlet,
 					if !found && t.Stored() {
 						lists, k, found = t.Fetch(r.Hash, &r.Key)
 					}
-					if found {
-						lists.(*cells.Slab[stampedList[U]]).At(k).each(from, to, near)
+					if !found {
+						continue
 					}
+					if earlier := t.Earlier(lists, k); earlier != nil {
+						earlier.(*cells.Slab[stampedList[U]]).At(0).each(from, to, near)
+					}
+					lists.(*cells.Slab[stampedList[U]]).At(k).each(from, to, near)
 				}
 			}
 			if t := own.slice(r.At, j.watermark); t != nil {

@@ -52,6 +52,10 @@ func BenchmarkOneLargeKey(b *testing.B) {
 	}{
 		{"window", group(windowing.Fixed{Size: time.Hour})},
 		{"session", group(windowing.Sessions{Gap: time.Hour})},
+		{"JoinWithin", func(_ *testing.B, in keyedBytes) {
+			other := keyedDraws(in.Pipeline(), draws{n: 1, keys: 2, skew: 2, shift: 1})
+			transforms.JoinWithin(in, other, transforms.Within{Before: time.Hour, After: time.Hour}, func(k int64, _ []byte, _ int64) int64 { return k })
+		}},
 		{"Bag", func(_ *testing.B, in keyedBytes) {
 			bag := state.NewBag[[]byte]("bag")
 			keep(in, bag, bag.Add)

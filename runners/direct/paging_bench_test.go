@@ -46,6 +46,9 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 			{"JoinWithin", func(c keyedInts) keyedInts { // the other side has even keys, or there would be too many pairs
 				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003}), 500*time.Millisecond)
 			}},
+			{"JoinWithin of like sides", func(c keyedInts) keyedInts { // with other frequent keys, for the same reason
+				return joinWithin(c, keyedDraws(c.Pipeline(), draws{n: 4_000_000, keys: 1_000_003, skew: skew.by, shift: 500_000}), 500*time.Millisecond)
+			}},
 		} {
 			b.Run(kind.name+", "+skew.name, func(b *testing.B) {
 				var ratio, wall, beyond float64

@@ -32,6 +32,7 @@ import (
 type draws struct {
 	n, keys int64
 	skew    float64
+	shift   int64           // makes other keys the frequent ones
 	waits   int64           // if it is more than 0, no more of them are there yet
 	closed  <-chan struct{} // nothing comes any more, once it is closed
 }
@@ -56,7 +57,7 @@ type drawsReader struct {
 
 // keyOf returns the i'th key.
 func (d draws) keyOf(i int64) int64 {
-	x := uint64(i) * 0x9E3779B97F4A7C15
+	x := uint64(i+d.shift) * 0x9E3779B97F4A7C15
 	x = (x ^ x>>30) * 0xBF58476D1CE4E5B9
 	x = (x ^ x>>27) * 0x94D049BB133111EB
 	u := float64((x^x>>31)>>11) / (1 << 53)
@@ -65,7 +66,7 @@ func (d draws) keyOf(i int64) int64 {
 	}
 	a := 1 - d.skew // by the inverse of the integral
 	k := math.Pow(1+u*(math.Pow(float64(d.keys), a)-1), 1/a)
-	return int64(k-1) * 7919 % d.keys // the frequent ones are not side by side
+	return (int64(k-1)*7919 + d.shift) % d.keys // the frequent ones are not side by side
 }
 
 func (r *drawsReader) Read(_ context.Context, max int, emit func(*int64, model.Timestamp)) (source.Status, error) {

@@ -48,6 +48,7 @@ var samples = []sample{
 	{name: "paged", flags: []string{"-state-memory", "256KB"}},
 	{name: "large", flags: []string{"-state-memory", "256KB"}},
 	{name: "midway", ending: inStep, flags: []string{"-state-memory", "256KB"}},
+	{name: "lists", flags: []string{"-state-memory", "256KB"}},
 	{name: "sinks", ending: inCommit},
 	{name: "sql", ending: inCommit},
 	{name: "kafka", ending: inTransaction},

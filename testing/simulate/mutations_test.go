@@ -34,6 +34,7 @@ const (
 	pending    = "internal/engine/pending.go"
 	byWindows  = "internal/engine/cells/pagedwindows.go"
 	tenants    = "internal/engine/cells/tenants.go"
+	lists      = "internal/engine/cells/lists.go"
 	parts      = "internal/engine/cells/parts.go"
 	walks      = "internal/engine/cells/walk.go"
 	rooms      = "internal/engine/cells/room.go"
@@ -197,6 +198,11 @@ var windowMutations = []mutant.Bug{
 	bug("a window is read only as far as the first read ahead", warms,
 		"			r.from = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
 	bug("JoinWithin looks only at keys in memory", "internal/engine/within.go", "if !found && t.Stored() {", "if false {"),
+	bug("JoinWithin does not look at parts", "internal/engine/within.go", "earlier != nil {", "earlier != nil && false {"),
+	bug("a look at a list passes over its chunks", lists, "	if t.chunksOf(i) != nil {\n		t.cell.fail", "	if false {\n		t.cell.fail"),
+	bug("a list that has become a part is not saved again", parts, "			t.Touch(i)\n", ""),
+	bug("chunks that have become a part stay in their entry, too", parts, "			t.forgetChunks(i)\n", ""),
+	bug("another key gets the copy of an evicted one", byWindows, "		t.forgetCopy(i)\n", ""),
 	bug("a key that goes into a segment keeps its own value, too", segments, "		t.dropOwn(n - 1)\n", ""),
 	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.number, b.number)", "cmp.Compare(b.number, a.number)"),
 	bug("merged segments stay in their list", compacts, "	w.finish(list[:from])\n", "	w.finish(list[:from+1])\n"),

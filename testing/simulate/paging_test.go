@@ -56,6 +56,25 @@ var pagedPipelines = []pipeline{
 		simulate.Output(transforms.Reshuffle(transforms.CombinePerKey(transforms.Window(numbers, sliding), transforms.Sum[int])))
 	}},
 	{name: "JoinWithin", build: sightingsWithin(near)},
+	{
+		name:  "JoinWithin of long lists",
+		build: longLists(func(s sighting) tallyV1 { return tallyV1{N: int32(s.N), Last: s.Word} }, func(t tallyV1) int { return int(t.N) }),
+		later: longLists(func(s sighting) tallyV2 { return tallyV2{N: int64(s.N)} }, func(t tallyV2) int { return int(t.N) }),
+	},
+}
+
+// longLists joins keys that have many elements in a slice. After an upgrade, their parts and chunks have different schemas.
+func longLists[V any](value func(sighting) V, number func(V) int) func(*model.Pipeline) {
+	return func(p *model.Pipeline) {
+		values := transforms.Map(seen(p, sightings(90, 7)), func(kv model.KV[string, sighting]) model.KV[string, V] {
+			return model.KVOf(kv.Key, value(kv.Value))
+		})
+		within := transforms.Within{Before: 40 * time.Second, After: 30 * time.Second}
+		few := transforms.Filter(seen(p, sightings(90, 8)), func(kv model.KV[string, sighting]) bool { return kv.Value.N%4 == 0 })
+		simulate.Output(transforms.JoinWithin(values, few, within, func(word string, a V, b sighting) string {
+			return fmt.Sprintf("%s: %d and %d", word, number(a), b.N)
+		}))
+	}
 }
 
 // listNumbers has the numbers of each group, in their order.

@@ -10,11 +10,19 @@ import "iter"
 type Changes struct {
 	full []batch
 	batch
-	format4 bool
+	format int
 }
 
-// Format4 reports whether the changes have a form that only a checkpoint of format 4 may have. Older versions would pass over it.
-func (c *Changes) Format4() bool { return c.format4 }
+// The formats of checkpoints that some cells need. Older versions would pass over those.
+const (
+	cellsFormat = 4 // segments, parts, journals, ranks, and side inputs in pieces
+	listsFormat = 6 // parts and chunks of lists that are read by key
+)
+
+// Format returns the least format of a checkpoint with these changes, or 0 if any will do.
+func (c *Changes) Format() int { return c.format }
+
+func (c *Changes) need(format int) { c.format = max(c.format, format) }
 
 // A batch has some changes. Its spans lie in its own bytes.
 type batch struct {
@@ -112,7 +120,7 @@ func (c *Changes) begin() int {
 
 // clear removes all changes, and keeps some memory for the next ones.
 func (c *Changes) clear() {
-	*c = Changes{batch: batch{drops: c.drops[:0], gone: c.gone[:0], puts: c.puts[:0], bytes: c.bytes[:0]}}
+	*c = Changes{batch: batch{drops: c.drops[:0], gone: c.gone[:0], puts: c.puts[:0], bytes: c.bytes[:0]}, format: c.format}
 }
 
 // put adds an entry. Its key is in c.bytes already; value appends the value.

@@ -26,7 +26,7 @@ func (t *Table) LookAheadCompressed(hashes []uint64) (seen int) {
 	if !t.Compresses() {
 		return 0
 	}
-	return t.paged.pages.lookAhead(hashes, true)
+	return t.paged.pages.lookAhead(hashes)
 }
 
 // Compresses reports whether some entries are compressed.

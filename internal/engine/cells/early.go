@@ -40,7 +40,8 @@ func (e *early) save(d *Store, p *pages, budget int, write func(r record, c *Cha
 		}
 	}
 	d.saving.full = append(append(d.saving.full, c.full...), c.batch)
-	d.saving.format4, e.changes = d.saving.format4 || c.format4, nil
+	d.saving.need(c.format)
+	e.changes = nil
 	return spent
 }
 

@@ -224,7 +224,7 @@ func (p *paged) putParts(w *PartWriter, j *journal, to *Changes) error {
 		to.full = append(to.full, batch{puts: []putSpan{{span{0, keyEnd}, span{keyEnd, len(part)}}}, bytes: part}) // so it is not copied
 	}
 	j.stored += w.size
-	to.format4 = true
+	to.need(cellsFormat)
 	start := to.begin()
 	to.bytes = append(to.bytes, w.key...)
 	return to.put(span{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {

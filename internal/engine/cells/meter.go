@@ -76,7 +76,7 @@ func (m *meter) sample(after int) (missed float64) {
 
 // encodedSize leaves errors to the next checkpoint.
 func (t *Table) encodedSize(i Entry) int {
-	b, _ := t.cell.form.Append(t.of.value[:0], t.Values, i)
+	b, _ := t.appendOwn(t.of.value[:0], i)
 	if cap(b) <= batchBytes || t.of.kind.Appends && cap(b) <= 3*t.cell.hugeBytes() { // such a value is measured again and again
 		t.of.value = b
 	}

@@ -139,7 +139,8 @@ func (p *paged) freezeCounts() {
 		return
 	}
 	c := &p.cell.saving
-	p.order.changed, c.format4 = false, true // older versions would not keep the ranks up to date
+	p.order.changed = false
+	c.need(cellsFormat) // older versions would not keep the ranks up to date
 	for g, n := range p.order.counts {
 		start := c.begin()
 		c.bytes = p.dueFrom(c.bytes, countKind, p.cell.lo+g)

@@ -118,7 +118,7 @@ const (
 	// hasDue, moved left by the index of one of the DueTimes, says that the record has that time.
 	hasDue = 1 << 2
 	// indexedAsDue says that the backing's index has the record's times. Otherwise it has those that follow them, if
-	// hasIndexed is set, or none. In front of these is a byte with their hasDue.
+	// hasIndexed is set, or none. In front of these is a byte with their hasDue. Their base is one of the record's times.
 	indexedAsDue = 1 << 5
 	hasIndexed   = 1 << 6
 )
@@ -139,7 +139,7 @@ func beginRecord(dst, key []byte, m mark, due, indexed DueTimes, base model.Time
 	case NotDue:
 		return appendTimes(dst, byte(m), due, base)
 	}
-	return appendTimes(appendTimes(dst, byte(m)|hasIndexed, due, base), 0, indexed, base)
+	return appendTimes(appendTimes(dst, byte(m)|hasIndexed, due, base), 0, indexed, due.some(base))
 }
 
 func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) []byte {
@@ -159,7 +159,7 @@ func cutTimes(src []byte, base model.Timestamp) (times DueTimes, rest []byte) {
 	times, rest = NotDue, src[1:]
 	for what, has := 0, src[0]/hasDue&7; has != 0; what, has = what+1, has>>1 {
 		if has&1 != 0 {
-			t, size := binary.Varint(rest)
+			t, size := varint(rest)
 			times[what], rest = base+model.Timestamp(t), rest[size:]
 		}
 	}
@@ -178,10 +178,10 @@ func (r record) due(what int, base model.Timestamp) model.Timestamp {
 	}
 	times = times[1:]
 	for range bits.OnesCount8(flags / hasDue & (1<<what - 1)) {
-		_, size := binary.Uvarint(times)
+		_, size := uvarint(times)
 		times = times[size:]
 	}
-	t, _ := binary.Varint(times)
+	t, _ := varint(times)
 	return base + model.Timestamp(t)
 }
 
@@ -189,7 +189,7 @@ func (r record) due(what int, base model.Timestamp) model.Timestamp {
 func (r record) cut(base model.Timestamp) (due, indexed DueTimes, difference []byte) {
 	due, difference = cutTimes(r[1+int(r[0]):], base)
 	if indexed = NotDue; *r.flags()&hasIndexed != 0 {
-		indexed, difference = cutTimes(difference, base)
+		indexed, difference = cutTimes(difference, due.some(base))
 	}
 	if *r.flags()&indexedAsDue != 0 {
 		indexed = due

@@ -16,10 +16,11 @@ type ValueKind struct {
 	// Merges says that the values are [Folds], and that only a [Walk] reads a table that is not whole. They are evicted into
 	// segments (segments.go).
 	Merges bool
-	// Appends says that they merge, and that a merge keeps all of both. Large ones are saved in parts (parts.go).
+	// Appends says that the values are Folds whose merge keeps all of both. Large ones are saved in parts (parts.go).
 	Appends bool
-	// Small, if set, says that tables are only read by key. It reports whether a value may be worth compressing (tenants.go).
-	Small func(values Values, i Entry) bool
+	// Len, if set, says that the values append, and are lists that are only read by key (lists.go). Short ones are compressed (tenants.go).
+	// It returns about how many elements one has; 0 only if it has none.
+	Len func(values Values, i Entry) int
 }
 
 // pagedWindows is the part of Windows whose tables may have only some of their entries in memory. It keeps nothing by entry,
@@ -71,6 +72,10 @@ type away struct {
 	segmented bool    // the backing may have segments
 	evicted   filter  // while it is stored
 	tenant    *tenant // nil until it compresses
+	// Copies are those of the lists whose parts were looked at. Copied has those that have elements.
+	copies map[Entry]*copyOfParts
+	copied []*copyOfParts
+	chunks [][]byte // by entry, as far as any has some (chunks.go)
 }
 
 // windowedBytes is the size of an entry in the index of a table and beside it.
@@ -80,10 +85,16 @@ const windowedBytes = 32
 // [Windows.Due] for each element, and [Store.RelieveWindows] after those that were due.
 func OpenPagedWindows(d *Store, decl Declaration, make func() (Keys, Values), kind ValueKind) *Windows {
 	ws := OpenWindows(d, decl, make)
-	if ws.cell == nil || d.paging == nil {
+	if ws.cell == nil {
 		return ws
 	}
 	keys, values := make()
+	if kind.Len != nil {
+		ws.cell.form = &chunked{ws.cell.form, values.(Folds).Like()}
+	}
+	if d.paging == nil {
+		return ws
+	}
 	key := keyType(keys)
 	size := int(key.Size()+kind.Type.Size()) + kind.Beside + windowedBytes
 	if !isFlat(key) {
@@ -164,7 +175,7 @@ func (t *Table) expectedAway() int {
 // LookAheadStored reads what [Table.Fetch] needs for some hashes.
 func (t *Table) LookAheadStored(hashes []uint64) (seen int) {
 	if t.compressed() {
-		seen = t.cell.room.pages.lookAhead(t.recordHashes(hashes), true)
+		seen = t.cell.room.pages.lookAhead(t.recordHashes(hashes))
 	}
 	return seen + t.evicted.lookAhead(hashes)
 }
@@ -194,23 +205,23 @@ func (t *Table) arrive(i Entry) (found bool) {
 	if !t.Stored() && t.aside == nil {
 		return false
 	}
-	if t.compressed() && t.expand(i) {
+	if t.compressed() && t.expand(i, true) {
 		return true
 	}
 	hash := t.hash(i)
 	if !t.evicted.mayHave(hash) && !t.aside[hash] || !t.get(hash, t.Keys.Key(i), true) {
 		return false
 	}
-	if size := len(t.of.value); size > mostRecord {
-		t.cell.room.returned += int64(size)
-	}
-	return t.took(i, t.of.value)
+	return t.took(i, t.of.value, true)
 }
 
 // Fetch reads the value of a key that t does not have in memory, to look at it. It is valid until a table of the store is used again.
 // Key is a pointer. The table must be [Table.Stored].
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	if p := t.of; t.hasRecord(hash, key) {
+		if _, parts := cutParts(p.value); parts > 0 { // its copy needs an entry
+			return t.fetchRecord(hash, key)
+		}
 		p.peek.Values.New(0)
 		if err := whole(t.cell.form.Decode(p.value, p.peek.Values, 0)); err != nil {
 			t.cell.fail(fmt.Errorf("reading %s of key %s: %w", t.cell.name, text(key), err))
@@ -228,6 +239,17 @@ func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 		return nil, 0, false
 	}
 	i, found = t.bring(hash, t.of.value)
+	return t.Values, i, found
+}
+
+// fetchRecord makes an entry of the record of a key.
+func (t *Table) fetchRecord(hash uint64, key any) (in Values, i Entry, found bool) {
+	setScratch(t.Keys, key)
+	i = t.addFresh(hash)
+	if found = t.expand(i, false); found {
+		t.saveEntry(i) // the checkpoint under way may be past the entry, and looks for it in its page
+	}
+	t.arrived = true
 	return t.Values, i, found
 }
 
@@ -254,23 +276,36 @@ func (t *Table) get(hash uint64, key any, changes bool) (found bool) {
 
 // bring makes an entry with a saved value for the key in the scratch, which has none yet.
 func (t *Table) bring(hash uint64, value []byte) (i Entry, ok bool) {
-	i, _ = t.Keys.placeScratch(hash)
+	i = t.addFresh(hash)
+	return i, t.took(i, value, false)
+}
+
+// addFresh makes an entry without a value for the key in the scratch, which has none yet.
+func (t *Table) addFresh(hash uint64) Entry {
+	i, _ := t.Keys.placeScratch(hash)
 	t.Values.New(i)
 	t.mark(i, savedMark)
 	t.of.entries++
-	return i, t.took(i, value)
+	return i
 }
 
-// took fills in a fresh entry with the value that was read.
-func (t *Table) took(i Entry, value []byte) bool {
-	value, parts := cutParts(value)
-	if err := t.read(i, value); err != nil {
-		t.cell.fail(err)
-		return false
+// took fills in a fresh entry with the value that was read. Grows says that it is read for a new element.
+func (t *Table) took(i Entry, value []byte, grows bool) bool {
+	own, parts := cutParts(value)
+	switch {
+	case t.of.lists() && parts > 0 && len(own) == 0:
+		t.Values.(Folds).Start(i)
+	case t.of.lists() && grows && t.cell.room.evicts && len(own) >= t.cell.leastChunk(): // state that fits keeps its format
+		t.keepChunks(i, own)
+	default:
+		if err := t.read(i, own); err != nil {
+			t.cell.fail(err)
+			return false
+		}
 	}
 	t.setParts(i, parts)
 	t.marks[i] = savedMark
-	t.charge(int64(len(value)))
+	t.charge(int64(len(own)))
 	return true
 }
 
@@ -292,29 +327,47 @@ func (t *Table) shrink(by int64) {
 		t.charge(-t.values)
 		t.Keys, t.Values = t.of.make()
 		t.marks, t.changed, t.frozen, t.at = nil, nil, nil, 0
+		t.copied, t.chunks = nil, nil
 	}
 }
 
 // giveUp compresses or evicts the last entry.
 func (t *Table) giveUp(i Entry) {
-	if size, taken := t.compress(i); taken {
-		t.cell.paging.Compressed++
-		t.charge(-size)
-		t.forget(i)
-		return
+	size, taken := t.compress(i)
+	if !taken {
+		parts := t.parts[i]
+		if size = t.writeIfChanged(i); t.parts[i] > parts { // what is left of it is small
+			if _, taken = t.compress(i); !taken {
+				t.writeIfChanged(i)
+			}
+		}
 	}
-	t.noteEvicted(t.hash(i))
-	t.evict(i)
+	if taken {
+		t.cell.paging.Compressed++
+	} else {
+		t.noteEvicted(t.hash(i))
+	}
+	t.letLeave(i, size)
 }
 
-// evict writes the last entry, if the backing has another version of it, and forgets it.
-func (t *Table) evict(i Entry) {
-	size := t.values / int64(i+1)
-	if t.marks[i]&^savedMark != 0 {
-		size = t.writeOut(i, t.cell.partBytes())
+// writeIfChanged writes the last entry, if the backing has another version of it. It returns about the size of its value.
+func (t *Table) writeIfChanged(i Entry) (size int64) {
+	switch {
+	case t.marks[i]&^savedMark == 0:
+		return t.values / int64(i+1)
+	case t.of.lists():
+		return t.writeOut(i, t.leastListPart(i))
 	}
-	t.charge(-size)
-	delete(t.parts, i)
+	return t.writeOut(i, t.cell.partBytes())
+}
+
+// letLeave forgets an entry that is kept elsewhere, and whose value had some size.
+func (t *Table) letLeave(i Entry, size int64) {
+	if t.charge(-size); t.parts[i] > 0 {
+		t.forgetCopy(i)
+		delete(t.parts, i)
+	}
+	t.forgetChunks(i)
 	t.forget(i)
 	if d := t.cell.Store; len(d.next.full) > 0 {
 		d.writeNext(t.cell.name)
@@ -344,7 +397,7 @@ func (p *pagedWindows) leave(t *Table) {
 	if p.emptying == t {
 		p.emptying = nil
 	}
-	if t.of = nil; cap(p.value) > batchBytes {
+	if t.away = (away{}); cap(p.value) > batchBytes {
 		p.value = nil
 	}
 }

@@ -91,7 +91,11 @@ func lookAt(t *cells.Table, k int) []int {
 	if !found {
 		return nil
 	}
-	return *in.(*cells.Slab[[]int]).At(i)
+	var all []int
+	if earlier := t.Earlier(in, i); earlier != nil {
+		all = *earlier.(*cells.Slab[[]int]).At(0)
+	}
+	return slices.Concat(all, *in.(*cells.Slab[[]int]).At(i))
 }
 
 // merged returns the values of each key in some windows. It calls between after every few keys.
@@ -310,17 +314,17 @@ func sampleIn(t *testing.T, name string) (saved map[string][]byte, keys []string
 }
 
 // openSaved opens saved cells with windows that page, and with others.
-func openSaved(saved map[string][]byte) map[string]*lists {
+func openSaved(saved map[string][]byte, kind cells.ValueKind) map[string]*lists {
 	s := cellstest.New()
 	s.Durable = saved
-	return map[string]*lists{"paged": openLists(s.Open(1<<20), appended), "in memory": openLists(unpaged(), appended)}
+	return map[string]*lists{"paged": openLists(s.Open(1<<20), kind), "in memory": openLists(unpaged(), kind)}
 }
 
 // Key 7 of the sample has two parts and a value of its own, and key 8 has no parts.
 func TestTheStoredSampleOfPartsOpens(t *testing.T) {
 	saved, _ := sampleIn(t, "parts.txt")
 	want := listed{nth(0): {7: {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17}, 8: {80}}}
-	for name, l := range openSaved(saved) {
+	for name, l := range openSaved(saved, appended) {
 		if err := l.load(saved); err != nil {
 			t.Fatal(name, err)
 		}
@@ -334,7 +338,7 @@ func TestAPartThatIsMissingIsAnError(t *testing.T) {
 	for _, part := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
 		saved := maps.Clone(all)
 		delete(saved, part)
-		for name, l := range openSaved(saved) {
+		for name, l := range openSaved(saved, appended) {
 			err := l.load(saved)
 			if err == nil {
 				l.merged(func() {}, nth(0))

@@ -19,6 +19,7 @@ type pages struct {
 	filled   int64 // bytes of all records, with their tags and sizes
 
 	pattern pattern
+	shapes  shapes
 	// base is when the pattern is due, or 0.
 	base model.Timestamp
 
@@ -114,32 +115,45 @@ func (p *pages) mayHave(hash uint64) bool {
 	return page != nil && bytes.IndexByte(page.tags(), tag) >= 0
 }
 
-// lookAhead reads the heads of the pages of some hashes, all at once. With records, it then reads what may be theirs.
-func (p *pages) lookAhead(hashes []uint64, records bool) (seen int) {
-	for _, hash := range hashes {
-		if at, _ := p.locate(hash); p.page(at) != nil {
-			seen += int(p.page(at)[0]) + int(p.page(at)[p.pageSize/slotBytes])
+// lookAhead reads the heads of the pages of some hashes, all at once, and then what may be their records.
+func (p *pages) lookAhead(hashes []uint64) (seen int) {
+	var of [aheadOfHand]page
+	var tags [aheadOfHand]byte
+	n, seen := p.readHeads(hashes, &of, &tags)
+	found := 0
+	for i, page := range of[:n] {
+		if slot := bytes.IndexByte(page.tags(), tags[i]); slot >= 0 {
+			of[found] = []byte(page.record(slot))
+			found++
 		}
 	}
-	for i := 0; records && i < len(hashes); i++ {
-		if at, tag := p.locate(hashes[i]); p.page(at) != nil {
-			if slot := bytes.IndexByte(p.page(at).tags(), tag); slot >= 0 {
-				r := p.page(at).record(slot)
-				seen += int(r[0]) + int(r[len(r)-1])
-			}
-		}
+	for _, r := range of[:found] {
+		seen += int(r[0]) + int(r[len(r)-1])
 	}
 	return seen
 }
 
+// readHeads finds the pages and tags of the first hashes, and reads the heads of those pages.
+func (p *pages) readHeads(hashes []uint64, of *[aheadOfHand]page, tags *[aheadOfHand]byte) (n, seen int) {
+	for _, hash := range hashes[:min(len(hashes), aheadOfHand)] {
+		at, tag := p.locate(hash)
+		if of[n], tags[n] = p.page(at), tag; of[n] != nil {
+			n++
+		}
+	}
+	for _, page := range of[:n] { // so short a loop lets the processor wait for all of them at once
+		seen += int(page[0]) + int(page[len(page)/slotBytes])
+	}
+	return n, seen
+}
+
 // lookAheadOfPut reads the heads of the pages of some hashes, and then where their next records go.
 func (p *pages) lookAheadOfPut(hashes []uint64) (seen int) {
-	seen = p.lookAhead(hashes, false)
-	for _, hash := range hashes {
-		at, _ := p.locate(hash)
-		if page := p.page(at); page != nil {
-			seen += int(page[min(len(page)/8+page.used()+slotBytes/2, len(page)-1)])
-		}
+	var of [aheadOfHand]page
+	var tags [aheadOfHand]byte
+	n, seen := p.readHeads(hashes, &of, &tags)
+	for _, page := range of[:n] {
+		seen += int(page[min(len(page)/8+page.used()+slotBytes/2, len(page)-1)])
 	}
 	return seen
 }
@@ -336,9 +350,9 @@ func (p *pages) appendRecord(dst, key, value []byte, m mark, due, indexed DueTim
 		return nil
 	}
 	if p.empty() {
-		p.pattern, p.base = append(p.pattern[:0], value...), due.some(0)
+		p.pattern, p.base, p.shapes = append(p.pattern[:0], value...), due.some(0), shapes{}
 	}
-	dst = p.pattern.appendDifference(beginRecord(dst, key, m, due, indexed, p.base), value, p.shift(due))
+	dst = p.pattern.appendDifference(beginRecord(dst, key, m, due, indexed, p.base), value, p.shift(due), &p.shapes)
 	if len(dst) > p.mostRecord() {
 		return nil
 	}
@@ -348,7 +362,7 @@ func (p *pages) appendRecord(dst, key, value []byte, m mark, due, indexed DueTim
 // appendValue appends the saved value of a record. It also returns when that is due, and what the backing's index says of that.
 func (p *pages) appendValue(dst []byte, r record) (value []byte, due, indexed DueTimes) {
 	due, indexed, difference := r.cut(p.base)
-	return p.pattern.appendValue(dst, difference, p.shift(due)), due, indexed
+	return p.pattern.appendValue(dst, difference, p.shift(due), &p.shapes), due, indexed
 }
 
 // shift is how much later than the pattern a value is due. A varint doubles that.

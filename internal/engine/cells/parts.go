@@ -52,6 +52,19 @@ func isPart(key, of []byte, n uint32) bool {
 	return ok && len(number) == partNumberBytes && binary.BigEndian.Uint32(number) == n
 }
 
+// appendOwn appends the saved value of an entry, without its parts.
+func (t *Table) appendOwn(dst []byte, i Entry) ([]byte, error) {
+	if t.split() {
+		if dst = append(appendParts(dst, t.parts[i]), t.chunksOf(i)...); t.of.lists() && t.of.kind.Len(t.Values, i) == 0 {
+			return dst, nil
+		}
+	}
+	return t.cell.form.Append(dst, t.Values, i)
+}
+
+// split reports whether some entries may have parts or chunks.
+func (t *Table) split() bool { return t.parts != nil || t.chunks != nil }
+
 func (t *Table) setParts(i Entry, n uint32) {
 	if n == 0 {
 		return
@@ -77,9 +90,14 @@ func (t *Table) writeOut(i Entry, least int) (size int64) {
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.at(put.key)...), n)
 		put.key, put.value.start = span{start, len(to.bytes)}, put.value.end-len(value)
 		t.setParts(i, n+1)
-		to.format4 = true
 		t.Values.(Folds).Start(i)
-		t.write(i, to)
+		if to.need(cellsFormat); t.of.lists() { // many more parts may come before the entry is written
+			to.need(listsFormat)
+			t.forgetChunks(i)
+			t.Touch(i)
+		} else {
+			t.write(i, to)
+		}
 	}
 	return int64(len(value))
 }
@@ -138,6 +156,16 @@ type joiner struct {
 	i       Entry
 	begun   bool
 	scratch Folds
+	// Of, if set, has the key for errors, as its entry named.
+	of    *Table
+	named Entry
+}
+
+func (j *joiner) keyText() string {
+	if j.of != nil {
+		return j.of.keyText(j.named)
+	}
+	return j.into.keyText(j.i)
 }
 
 // begin begins the value of an entry anew.
@@ -162,7 +190,7 @@ func (j *joiner) saved(value []byte) (err error) {
 		j.scratch.Free(0)
 	}
 	if err != nil {
-		return fmt.Errorf("reading %s of key %s: %w", j.cell.name, j.into.keyText(j.i), err)
+		return fmt.Errorf("reading %s of key %s: %w", j.cell.name, j.keyText(), err)
 	}
 	return nil
 }
@@ -178,7 +206,7 @@ func (j *joiner) entry(t *Table, i Entry) {
 }
 
 func (j *joiner) errMissing(part, of uint32) error {
-	return fmt.Errorf("reading %s of key %s: part %d of its %d is missing", j.cell.name, j.into.keyText(j.i), part+1, of)
+	return fmt.Errorf("reading %s of key %s: part %d of its %d is missing", j.cell.name, j.keyText(), part+1, of)
 }
 
 // A joining is an entry with parts that is being loaded into windows which do not page.
@@ -204,6 +232,8 @@ func (ws *Windows) loadPart(key, value []byte) error {
 		return err
 	}
 	ws.joining = nil
-	j.into.Touch(j.i)
+	if j.into.Touch(j.i); len(j.value) == 0 {
+		return nil
+	}
 	return j.saved(j.value)
 }

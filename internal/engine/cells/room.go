@@ -10,8 +10,8 @@ type room struct {
 	all []*pagedWindows
 	tenants
 	filters int64 // the size of those of all tables
-	// Returned is the size of the large values that came back for new elements since the last eviction.
-	returned int64
+	// Copied is the size of the parts whose copies have outlasted the present eviction.
+	copied int64
 	// PagesRoom is how many bytes the pages may take. It only falls until so many entries were given up.
 	pagesRoom, fallsUntil int64
 	walking               bool
@@ -44,7 +44,7 @@ func (d *Store) fitFilters() {
 	}
 }
 
-// fitPages gives the pages what filters and large values leave. Large values that grow on cost far more to evict than small ones.
+// fitPages gives the pages what filters and copies in use leave. Those cost far more to read again than small entries.
 // All records move when the pages change their size, so those do not follow each rise.
 func (d *Store) fitPages() {
 	r, paging := &d.room, d.paging
@@ -52,8 +52,8 @@ func (d *Store) fitPages() {
 	if given := paging.Compressed + paging.Evicted; given >= r.fallsUntil {
 		r.pagesRoom, r.fallsUntil = most, given+paging.Bytes/4 // enough to fill them some four times
 	}
-	left := most - collectorFactor*valueFactor*r.returned*3/2
-	r.pagesRoom, r.returned = min(r.pagesRoom, most, max(left, r.pagesRoom/2)), 0 // one burst takes only half
+	left := most - collectorFactor*valueFactor*r.copied*3/2
+	r.pagesRoom, r.copied = min(r.pagesRoom, most, max(left, r.pagesRoom/2)), 0 // one burst takes only half
 	r.pages.fit(r.pagesRoom)
 }
 
@@ -120,6 +120,9 @@ func (d *Store) RelieveWindows() (lost bool) {
 func (d *Store) evictWindows(most int64) {
 	r := &d.room
 	d.fitFilters()
+	if r.all[0].lists() {
+		r.each((*Table).shorten)
+	}
 	d.fitPages()
 	busy := int64(0)
 	r.each(func(t *Table) {

@@ -125,7 +125,8 @@ func (w *segmentWriter) add(key []byte, value func(dst []byte) ([]byte, error)) 
 		start := to.begin()
 		to.bytes = appendBlockNumbers(w.table.listKey(to.bytes, w.group), w.number, w.blocks)
 		to.puts = append(to.puts, putSpan{span{start, len(to.bytes)}, span{start: len(to.bytes)}})
-		w.block, to.format4 = &to.puts[len(to.puts)-1], true
+		w.block = &to.puts[len(to.puts)-1]
+		to.need(cellsFormat)
 	}
 	b := append(binary.AppendUvarint(to.bytes, uint64(len(key))), key...)
 	at := len(b)
@@ -214,7 +215,7 @@ func (t *Table) setAside(i Entry) {
 		t.aside = map[uint64]bool{}
 	}
 	t.aside[t.hash(i)] = true
-	t.evict(i)
+	t.letLeave(i, t.writeIfChanged(i))
 }
 
 // dropSegments removes all segments that the task has of a window.

@@ -200,7 +200,7 @@ var sampleInSegments = func() listed {
 
 func TestTheStoredSampleOfSegmentsOpens(t *testing.T) {
 	saved, _ := sampleIn(t, "segments.txt")
-	for name, l := range openSaved(saved) {
+	for name, l := range openSaved(saved, appended) {
 		if err := l.load(saved); err != nil {
 			t.Fatal(name, err)
 		}
@@ -214,7 +214,7 @@ func TestABlockThatIsMissingIsAnError(t *testing.T) {
 	for _, block := range slices.DeleteFunc(keys, func(k string) bool { return len(k) < longest }) {
 		saved := maps.Clone(all)
 		delete(saved, block)
-		for name, l := range openSaved(saved) {
+		for name, l := range openSaved(saved, appended) {
 			err := l.load(saved)
 			if err == nil {
 				l.merged(func() {}, nth(0))

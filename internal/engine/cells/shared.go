@@ -316,7 +316,7 @@ func (c *Copy) writeKeys(to *Changes) {
 
 // put adds an entry whose key is at the end of to, from start on.
 func (c *Copy) put(to *Changes, start int, packed any, numbers ...uint64) {
-	to.format4 = true
+	to.need(cellsFormat)
 	err := to.put(span{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
 		dst = append(dst, inPieces)
 		for _, n := range numbers {

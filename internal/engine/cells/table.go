@@ -216,12 +216,7 @@ func (t *Table) write(i Entry, to *Changes) {
 func (t *Table) writeWhole(i Entry, to *Changes) (size int, err error) {
 	key, err := t.cell.key(to, t.window, t.Keys, i)
 	if err == nil {
-		err = to.put(key, func(dst []byte) ([]byte, error) {
-			if t.parts != nil {
-				dst = appendParts(dst, t.parts[i])
-			}
-			return t.cell.form.Append(dst, t.Values, i)
-		})
+		err = to.put(key, func(dst []byte) ([]byte, error) { return t.appendOwn(dst, i) })
 	}
 	return len(to.bytes) - key.end, err
 }

@@ -75,11 +75,11 @@ func (t *Table) recordKey(key any) (err error) {
 func (t *Table) compress(i Entry) (size int64, taken bool) {
 	p, d := t.of, t.cell.Store
 	// Values that are mostly large are not worth encoding twice.
-	if p.kind.Small == nil || d.room.pagesRoom == 0 || t.values > 4*mostRecord*int64(t.Len()) || !p.kind.Small(t.Values, i) {
+	if !p.lists() || d.room.pagesRoom == 0 || t.values > 4*mostRecord*int64(t.Len()) || t.listBytes(i) > 2*mostRecord {
 		return 0, false
 	}
 	r := &d.room.tenants
-	value, err := t.cell.form.Append(p.value[:0], t.Values, i)
+	value, err := t.appendOwn(p.value[:0], i)
 	if err != nil || len(value) > 4*mostRecord {
 		return 0, false
 	}
@@ -93,7 +93,7 @@ func (t *Table) compress(i Entry) (size int64, taken bool) {
 	if t.recordKey(t.Keys.Key(i)) != nil || len(p.key) >= r.pages.mostRecord() {
 		return 0, false
 	}
-	r.record = t.tenant.pattern.appendDifference(beginRecord(r.record[:0], p.key, t.marks[i], NotDue, NotDue, 0), value, 0)
+	r.record = t.tenant.pattern.appendDifference(beginRecord(r.record[:0], p.key, t.marks[i], NotDue, NotDue, 0), value, 0, &r.pages.shapes)
 	if len(r.record) > r.pages.mostRecord() || !r.pages.put(t.tenant.hash(t.hash(i)), r.record, d.room.pagesRoom) {
 		return 0, false
 	}
@@ -128,11 +128,11 @@ func (t *Table) hasRecord(hash uint64, key any) bool {
 }
 
 func (o *tenant) appendValue(dst []byte, r record) []byte {
-	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0)
+	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0, &o.of.cell.room.pages.shapes)
 }
 
-// expand fills in a fresh entry with its record, if it has one, and removes that. The entry is about to change.
-func (t *Table) expand(i Entry) (found bool) {
+// expand fills in a fresh entry with its record, if it has one, and removes that. Grows is that of took.
+func (t *Table) expand(i Entry, grows bool) (found bool) {
 	at, rec := t.findRecord(t.hash(i), t.Keys.Key(i))
 	if rec == nil {
 		return false
@@ -140,7 +140,7 @@ func (t *Table) expand(i Entry) (found bool) {
 	r, m := &t.cell.room.tenants, rec.mark()
 	r.pages.remove(at, rec)
 	r.noteGone(t.tenant, rec)
-	if !t.took(i, t.of.value) {
+	if !t.took(i, t.of.value, grows) {
 		return false
 	}
 	if t.marks[i] = m; m|savedMark == t.cell.now {

@@ -13,7 +13,7 @@ import (
 )
 
 // byKey is the kind of lists that are only read by key, as those of JoinWithin are.
-var byKey = cells.ValueKind{Small: func(in cells.Values, i cells.Entry) bool { return len(*in.(*cells.Slab[[]int]).At(i)) < 100 }}
+var byKey = cells.ValueKind{Appends: true, Len: func(in cells.Values, i cells.Entry) int { return len(*in.(*cells.Slab[[]int]).At(i)) }}
 
 // wantByKey looks at each key below a number in each of the first windows.
 func (l *lists) wantByKey(t interface{ Fatalf(string, ...any) }, all listed, windows, keys int) {
@@ -155,19 +155,4 @@ func TestAWindowWithTooManyKeysForAFilterStillFindsThem(t *testing.T) {
 		t.Errorf("the entries take %d bytes of %d", s.Paging.Resident, room)
 	}
 	l.wantByKey(t, all, 1, keys)
-}
-
-func TestCompressedKeysLeaveRoomForLargeOnesThatGrow(t *testing.T) {
-	const room, elements = 1 << 20, 100_000
-	s := cellstest.New()
-	l := openLists(s.Open(room), byKey)
-	l.add(nth(0), -1, slices.Repeat([]int{1 << 40}, 8000)...)
-	for k := range elements {
-		if l.add(nth(0), k, k); k%100 == 0 {
-			l.add(nth(0), -1, k)
-		}
-	}
-	if s.Paging.Loaded > 20 {
-		t.Errorf("the large key was read %d times", s.Paging.Loaded)
-	}
 }

@@ -241,11 +241,16 @@ func (ws *Windows) load(key, value []byte) error {
 	}
 	t, _ := ws.Window(savedWindow(key))
 	value, parts := cutParts(value)
-	err := t.load(key[windowBytes:], value)
-	if err == nil && parts > 0 {
-		ws.joining = &joining{joiner: joiner{cell: ws.cell}, key: bytes.Clone(key), value: bytes.Clone(value), parts: parts}
-		ws.joining.begin(t, Entry(t.Len()-1))
+	if parts == 0 {
+		return t.load(key[windowBytes:], value)
 	}
+	hash, _, err := ws.cell.scan(key[windowBytes:], t.Keys)
+	if err != nil {
+		return err
+	}
+	i, err := t.addEmpty(hash)
+	ws.joining = &joining{joiner: joiner{cell: ws.cell}, key: bytes.Clone(key), value: bytes.Clone(value), parts: parts}
+	ws.joining.begin(t, i)
 	return err
 }
 

@@ -21,7 +21,7 @@ import (
 var cases = map[string]func(*millrace.Pipeline){
 	"windows": windows, "sessions": sessionWindows, "triggers": triggered, "retractions": retractions,
 	"keyed": keyed, "joins": joins, "tables": tables, "sides": sides, "services": services, "sequences": sequences,
-	"paged": paged, "large": large, "midway": midway, "sources": sources, "sinks": sinks, "kafka": kafka, "draining": draining, "sql": database,
+	"paged": paged, "large": large, "midway": midway, "lists": lists, "sources": sources, "sinks": sinks, "kafka": kafka, "draining": draining, "sql": database,
 }
 
 var (

@@ -25,6 +25,7 @@ type State struct {
 	saving  bool            // Save is at work
 	Full    bool            // Write fails
 	Fails   error           // the error of all calls
+	Format  int             // the highest that some changes have needed
 	Reads   int             // of single keys
 	Paging  *cells.Paging   // of the store that was opened last
 }
@@ -101,6 +102,7 @@ func (s *State) applyFailed() {
 }
 
 func (s *State) apply(c *cells.Changes) {
+	s.Format = max(s.Format, c.Format())
 	for k := range c.Gone() {
 		if _, ok := s.Now[string(k)]; !ok {
 			panic(fmt.Sprintf("the key %x goes, which is not there", k))

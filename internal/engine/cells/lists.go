@@ -18,7 +18,7 @@ type copyOfParts struct {
 	parts  uint32 // that it has
 	bytes  int64  // of those
 	// Idle counts the evictions since the last look. The copy outlasts as many as its patience. That doubles each time, so a
-	// list that is looked at again and again is read only a few times.
+	// list that is looked at again and again is read only a few times while its entry stays.
 	idle, patience int
 }
 
@@ -26,7 +26,7 @@ type copyOfParts struct {
 func (p *pagedWindows) lists() bool { return p.kind.Len != nil }
 
 // elementBytes is about the size of an encoded element.
-func (p *pagedWindows) elementBytes() int { return max(4, int(p.meter.growth)) }
+func (p *pagedWindows) elementBytes() int { return max(4, int(p.meter.guess)) }
 
 // listBytes is about the size of what an entry has beside its parts.
 func (t *Table) listBytes(i Entry) int {
@@ -90,9 +90,9 @@ func (t *Table) readParts(i Entry, c *copyOfParts, parts uint32) (err error) {
 			return err
 		}
 		n := int64(len(p.value))
-		c.bytes, cell.room.fetched = c.bytes+n, cell.room.fetched+n
+		t.chargeCopy(c, n)
+		cell.room.fetched += n + readBytes
 		cell.paging.Loaded++
-		t.charge(n)
 	}
 	if err != nil {
 		return fmt.Errorf("reading %s of key %s: %w", cell.name, t.keyText(i), err)
@@ -102,9 +102,19 @@ func (t *Table) readParts(i Entry, c *copyOfParts, parts uint32) (err error) {
 	return nil
 }
 
+// readBytes is what it costs to read a part, in bytes decoded.
+const readBytes = 1 << 10
+
+// chargeCopy notes that a copy has grown by n bytes.
+func (t *Table) chargeCopy(c *copyOfParts, n int64) {
+	c.bytes += n
+	t.copiedBytes += n
+	t.of.values += n
+}
+
 // giveUpCopy forgets the elements of a copy.
 func (t *Table) giveUpCopy(c *copyOfParts) {
-	t.charge(-c.bytes)
+	t.chargeCopy(c, -c.bytes)
 	*c = copyOfParts{patience: min(2*c.patience+1, math.MaxInt32)}
 }
 

@@ -70,6 +70,17 @@ func TestTheCopyOfAListThatIsLookedAtOnceGoesFirst(t *testing.T) {
 	}
 }
 
+func TestAWindowThatIsDroppedGivesBackTheRoomOfItsCopies(t *testing.T) {
+	s := cellstest.New()
+	l, all := openLists(s.Open(1<<20), byKey), listed{nth(0): {}}
+	l.grow(all, 3000, 10, func() {})
+	l.wantByKey(t, all, 1, 1)
+	l.Drop(nth(0))
+	if l.store.RelieveWindows(); s.Paging.Loaded == 0 || s.Paging.Resident > 0 {
+		t.Errorf("without a window: %+v", *s.Paging)
+	}
+}
+
 func TestACheckpointWritesOnlyTheNewElementsOfALongList(t *testing.T) {
 	s := cellstest.New()
 	l, all := openLists(s.Open(1<<30), byKey), listed{nth(0): {}}

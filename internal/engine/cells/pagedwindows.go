@@ -73,9 +73,10 @@ type away struct {
 	evicted   filter  // while it is stored
 	tenant    *tenant // nil until it compresses
 	// Copies are those of the lists whose parts were looked at. Copied has those that have elements.
-	copies map[Entry]*copyOfParts
-	copied []*copyOfParts
-	chunks [][]byte // by entry, as far as any has some (chunks.go)
+	copies      map[Entry]*copyOfParts
+	copied      []*copyOfParts
+	copiedBytes int64    // its other share of pagedWindows.values
+	chunks      [][]byte // by entry, as far as any has some (chunks.go)
 }
 
 // windowedBytes is the size of an entry in the index of a table and beside it.
@@ -183,7 +184,7 @@ func (t *Table) LookAheadStored(hashes []uint64) (seen int) {
 // bytes is about the size of the entries in memory, as is the next.
 func (p *pagedWindows) bytes() int64 { return p.size(p.entries, p.values) }
 
-func (t *Table) bytes() int64 { return t.of.size(int64(t.Len()), t.values) }
+func (t *Table) bytes() int64 { return t.of.size(int64(t.Len()), t.values+t.copiedBytes) }
 
 func (p *pagedWindows) size(entries, values int64) int64 {
 	return entries*p.entryBytes + collectorFactor*valueFactor*values
@@ -385,7 +386,7 @@ func (t *Table) forget(i Entry) {
 // leave notes that a table is dropped.
 func (p *pagedWindows) leave(t *Table) {
 	t.charge(-t.values)
-	p.entries -= int64(t.Len())
+	p.entries, p.values = p.entries-int64(t.Len()), p.values-t.copiedBytes
 	if t.tenant != nil {
 		p.cell.room.leave(t.tenant)
 	}

@@ -22,7 +22,7 @@ type room struct {
 	rows, fetched int64
 }
 
-// thrashBytes is how much may be read for each element, on average. Large values that cannot be saved in parts would
+// thrashBytes is how much may be read for each element, on average. Large values that are read whole would
 // go back and forth for every element, which takes a thousand times as long as to keep them.
 const thrashBytes = 32 << 10
 

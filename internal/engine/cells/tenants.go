@@ -78,6 +78,9 @@ func (t *Table) compress(i Entry) (size int64, taken bool) {
 	if !p.lists() || d.room.pagesRoom == 0 || t.values > 4*mostRecord*int64(t.Len()) || t.listBytes(i) > 2*mostRecord {
 		return 0, false
 	}
+	if t.tenant == nil && t.parts[i] > 0 { // it would be a poor pattern for the others
+		return 0, false
+	}
 	r := &d.room.tenants
 	value, err := t.appendOwn(p.value[:0], i)
 	if err != nil || len(value) > 4*mostRecord {

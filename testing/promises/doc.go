@@ -16,6 +16,7 @@
 // Those of 15d1c06 have manifests of formats 2 and 3, layout 1 of a state directory, and format 1 of shipping.
 // Those of 6fe4480 have manifests of format 4, with segments, parts, journals and side inputs in pieces.
 // That of ae5e195 has a manifest of format 5: a checkpoint that has passed a long step.
+// That of 7604610 has one of format 6: lists of JoinWithin in parts and chunks.
 //
 // The topics of the runner on Kafka have format 1. Their sample is runners/kafka/testdata/format1.json, which a test there opens.
 //

@@ -1,12 +1,12 @@
 package blocks
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"hash/fnv"
 	"sync"
-	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/engine"
 	"github.com/millrace/millrace/internal/engine/cells"
@@ -45,16 +45,25 @@ type portKey struct {
 type port struct {
 	coder engine.BatchCoder
 	pool  sync.Pool
-	last  atomic.Int64 // the size of the last block
 }
 
+// encodings has memory in which blocks are encoded. Their sizes vary too much to be guessed.
+var encodings = sync.Pool{New: func() any { return new([]byte) }}
+
 // encode returns the block of a batch.
-func (p *port) encode(number int, batch any) ([]byte, error) {
-	data := append(make([]byte, 0, p.last.Load()*9/8+64), byte(number))
-	data, err := p.coder.Append(data, batch)
-	p.last.Store(int64(len(data)))
-	return data, err
+func (p *port) encode(number int, batch any) (_ []byte, err error) {
+	b := encodings.Get().(*[]byte)
+	defer encodings.Put(b)
+	*b, err = p.coder.Append(append((*b)[:0], byte(number)), batch)
+	if block := *b; len(block) > largeBlock {
+		*b = nil
+		return block, err
+	}
+	return bytes.Clone(*b), err
 }
+
+// largeBlock is the size from which a block is not copied, and its memory is not kept.
+const largeBlock = 1 << 20
 
 // Get implements [engine.Pool].
 func (p *port) Get() any { return p.pool.Get() }

@@ -71,6 +71,9 @@ func (g *Group) openSpool(s *stage, n *model.Node, local bool) error {
 }
 
 func (sp *spool) add(fingerprint uint64, f frame) {
+	if len(sp.blocks)+len(f.body) > cap(sp.blocks) { // append would copy a large spool five times as often
+		sp.blocks = slices.Grow(sp.blocks, len(f.body)+min(len(sp.blocks), fullSpool/2))
+	}
 	sp.blocks = binary.BigEndian.AppendUint64(binary.AppendUvarint(sp.blocks, uint64(8+2+len(f.body))), fingerprint)
 	sp.blocks = append(binary.BigEndian.AppendUint16(sp.blocks, uint16(f.stage)), f.body...)
 }

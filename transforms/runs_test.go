@@ -366,6 +366,29 @@ func TestAWrapperSeesEachElementOfAFiller(t *testing.T) {
 	}
 }
 
+// The first 500 numbers have no event time, so they wait for one. Later, every 17th has none.
+func TestRunsGetTheEventTimesThatSingleElementsGet(t *testing.T) {
+	at := func(i int) model.Timestamp {
+		if i < 500 || i%17 == 0 {
+			return model.NoTimestamp
+		}
+		return trialTime(i)
+	}
+	var written [2][]string
+	for i, inRuns := range []bool{false, true} {
+		x := &runTrial{inRuns: inRuns, n: 5000}
+		timed := source.WithEventTime(trialSource{x}, at, source.BoundedOutOfOrderness(300*time.Millisecond))
+		writeTrial(x, trialSums(transforms.Read(&x.Pipeline, timed), 301, trialSeconds))
+		if _, err := x.run(t); err != nil || len(x.written) == 0 || inRuns != (x.fills > 0) {
+			t.Fatalf("in runs: %v; %d fills gave %d results and %v", inRuns, x.fills, len(x.written), err)
+		}
+		written[i] = x.written
+	}
+	if diff := gocmp.Diff(written[0], written[1]); diff != "" {
+		t.Errorf("single elements (-) and runs (+) differ:\n%.2000s", diff)
+	}
+}
+
 func TestAnElementOfAFillerIsSetAside(t *testing.T) {
 	x := &runTrial{inRuns: true, n: 500}
 	checked := transforms.Map(x.numbers(), func(i int) int {

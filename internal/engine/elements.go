@@ -117,12 +117,13 @@ type poll = func(ctx context.Context, max int) (source.Status, error)
 // A fill is the Fill of a [source.Filler], into the Values of a run.
 type fill func(ctx context.Context, times []model.Timestamp) (int, source.Status, error)
 
-// polling returns a poll that reads runs into e by f, or single elements by read if the stage takes no runs.
+// polling returns a poll that reads runs into e by f, or single elements by read if the stage takes no runs, or r has none now.
 //
 //go:noinline
-func (o *Op) polling(e *Elements, f fill, read poll) poll {
+func (o *Op) polling(r untypedReader, e *Elements, f fill, read poll) poll {
+	wrapper, wraps := r.(fillsNow)
 	return func(ctx context.Context, max int) (source.Status, error) {
-		if max < 1 || !o.emitsRuns() {
+		if max < 1 || wraps && !wrapper.Fills() || !o.emitsRuns() {
 			return read(ctx, max)
 		}
 		if e.Times == nil {

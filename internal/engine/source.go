@@ -106,19 +106,31 @@ func headOf[T any](src source.Source[T], op *Op, outs [][]any) SourceHead {
 			return typed.Read(ctx, max, emit)
 		}
 		filler, fills := r.(source.Filler[T]) // not source.As: a wrapper must see each element
-		if !fills {
+		wrapper, wraps := r.(fillsWrapped[T])
+		if !fills && !wraps {
 			return &SplitReader{r, read}, nil
 		}
-		return &SplitReader{r, op.polling(&run, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
+		return &SplitReader{r, op.polling(r, &run, func(ctx context.Context, times []model.Timestamp) (int, source.Status, error) {
 			if vs == nil {
 				vs = make([]T, RunLength)
 				run.Values = vs
 			}
 			n := len(times)
+			if wraps {
+				return wrapper.FillWrapped(ctx, vs[:n:n], times[:n:n])
+			}
 			return filler.Fill(ctx, vs[:n:n], times[:n:n])
 		}, read)}, nil
 	}
 }
+
+// fillsWrapped is a reader of [source.WithEventTime]. It can take the place of a [source.Filler] only at some times.
+type fillsWrapped[T any] interface {
+	fillsNow
+	FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error)
+}
+
+type fillsNow interface{ Fills() bool }
 
 // AddSplit gives the task a split to read. Again says that a task of this run has read the
 // split up to here, and gave it back by [Task.PutBack]. That task's progress already counts

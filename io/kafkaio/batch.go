@@ -121,29 +121,31 @@ func (r *reader) open(envelope *kgo.Record) error {
 	if err != nil {
 		return r.damaged(&b, fmt.Errorf("it cannot be decompressed: %w", err))
 	}
-	r.opened = b
+	if r.opened = b; codecOf(envelope.Value) != kgo.CodecNone {
+		spare(envelope.Value)
+	}
 	return nil
 }
 
-// readOpened emits up to most records of the open batch.
-func (r *reader) readOpened(most int, emit func(*Record, model.Timestamp)) (n int, err error) {
-	b, rec := &r.opened, &r.record
-	for n < most && b.left > 0 && !r.ended() {
+// readOpened hands over records of the open batch.
+func (r *reader) readOpened(to *taker) error {
+	b := &r.opened
+	for to.n < to.most && b.left > 0 && !r.ended() {
+		rec := to.next()
 		at, ok := b.next(rec)
 		switch {
 		case !ok:
-			return n, r.damaged(b, errDamagedRecord)
+			return r.damaged(b, errDamagedRecord)
 		case r.takes(rec.Offset, b.epoch):
 			rec.Topic, rec.Partition = r.topic, r.partition
-			emit(rec, at)
-			n++
+			to.take(at)
 		}
 	}
 	if b.left == 0 {
 		r.takes(b.last, b.epoch) // it has no record if the batch was compacted
 		b.records = nil
 	}
-	return n, nil
+	return nil
 }
 
 var errDamagedRecord = errors.New("a record in it cannot be decoded")

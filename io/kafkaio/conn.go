@@ -27,12 +27,13 @@ func (c Cluster) enveloping() ([]kgo.Opt, error) {
 	if !ok { // a later version of the client; it decodes all records then
 		return nil, nil
 	}
-	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
+	d := new(depot)
+	return []kgo.Opt{kgo.WithHooks(d), kgo.DialTLSConfig(nil), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
 		conn, err := inner(ctx, network, host)
 		if err != nil {
 			return nil, err
 		}
-		return newEnvelopingConn(conn), nil
+		return newEnvelopingConn(conn, d), nil
 	})}, nil
 }
 
@@ -41,9 +42,11 @@ func (c Cluster) enveloping() ([]kgo.Opt, error) {
 // The invariant: all other bytes pass unchanged, and so does an answer that it does not understand or get whole.
 type envelopingConn struct {
 	net.Conn
+	depot *depot
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // the versions of those without an answer, by correlation ID
+	tickets []ticket        // of the last answer
 
 	// Only Read uses the rest.
 	in      *bufio.Reader
@@ -67,8 +70,22 @@ const (
 	largestRewritten = 2 * mostFetched
 )
 
-func newEnvelopingConn(conn net.Conn) *envelopingConn {
-	return &envelopingConn{Conn: conn, fetches: map[int32]int16{}, in: bufio.NewReader(conn)}
+func newEnvelopingConn(conn net.Conn, d *depot) *envelopingConn {
+	return &envelopingConn{Conn: conn, depot: d, fetches: map[int32]int16{}, in: bufio.NewReader(conn)}
+}
+
+// Close discards what the client has not taken of the last answer.
+func (c *envelopingConn) Close() error {
+	c.issued(nil)
+	return c.Conn.Close()
+}
+
+// issued notes the tickets of an answer. The client is done with the one before, since it has asked again.
+func (c *envelopingConn) issued(tickets []ticket) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.depot.discard(c.tickets)
+	c.tickets = append(c.tickets[:0], tickets...)
 }
 
 // Write notes fetches. The client writes each request at once: its size, key, version and correlation ID come first.
@@ -132,13 +149,15 @@ func (c *envelopingConn) nextAnswer() error {
 		return nil
 	}
 	a := spareAnswers.Get().(*answer)
-	*a = answer{sent: slices.Grow(a.sent[:0], int(size)), pieces: pieces{list: a.list[:0], added: a.added[:0]}}
+	*a = answer{sent: slices.Grow(a.sent[:0], int(size)), pieces: pieces{list: a.list[:0], added: a.added[:0], depot: c.depot, tickets: a.tickets[:0]}}
 	n, err := io.ReadFull(c.in, a.sent[:size]) // after an error, the client gets what there is, and then meets the fault itself
 	a.sent, c.answer, c.passing = a.sent[:n], a, size-int64(n)
 	if err != nil || !a.rewrite(version) {
 		clear(a.list)
 		a.list = append(a.list[:0], a.sent)
 	}
+	c.issued(a.tickets)
+	a.depot = nil // a spare answer must not keep it
 	return nil
 }
 

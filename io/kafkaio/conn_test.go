@@ -22,11 +22,12 @@ type playback struct {
 }
 
 func (p playback) Read(b []byte) (int, error) { return p.answers.Read(b) }
+func (playback) Close() error                 { return nil }
 func (playback) Write(b []byte) (int, error)  { return len(b), nil }
 
 // asked returns a connection on which requests were written. Their correlation IDs count from 0.
 func asked(answers io.Reader, requests ...kmsg.Request) net.Conn {
-	c := newEnvelopingConn(playback{answers: answers})
+	c := newEnvelopingConn(playback{answers: answers}, new(depot))
 	for id, r := range requests {
 		c.Write(new(kmsg.RequestFormatter).AppendRequest(nil, r, int32(id)))
 	}
@@ -51,16 +52,20 @@ func TestOnlyTheBatchesOfAnAnswerChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var requests []kmsg.Request
 		var sent, want []byte
+		var same depot // it issues the same tickets
 		for id := range rapid.IntRange(1, 3).Draw(t, "answers") {
 			version := rapid.Int16Range(4, new(kmsg.FetchRequest).MaxVersion()).Draw(t, "version")
 			var plain, with []kmsg.FetchResponseTopicPartition
 			for range rapid.IntRange(0, 2).Draw(t, "partitions") {
 				p, _ := drawPartition(t)
 				p.UnknownTags.Set(99, []byte("of a later broker"))
-				plain, with = append(plain, p), append(with, enveloped(p))
+				plain = append(plain, p)
 			}
 			if rapid.IntRange(0, 3).Draw(t, "kind") > 0 {
 				requests = append(requests, &kmsg.FetchRequest{Version: version})
+				for _, p := range plain {
+					with = append(with, envelopedBy(&same, p))
+				}
 			} else { // it only looks like the answer to a fetch
 				requests, with = append(requests, new(kmsg.MetadataRequest)), plain
 			}
@@ -74,6 +79,19 @@ func TestOnlyTheBatchesOfAnAnswerChange(t *testing.T) {
 			t.Fatalf("got\n%x, %v, want\n%x", got, err, want)
 		}
 	})
+}
+
+// The client never asks for the batches of aborted transactions.
+func TestBatchesThatNobodyTakesAreDiscarded(t *testing.T) {
+	p := kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 5, kgo.SnappyCompression())}
+	fetch := &kmsg.FetchRequest{Version: 12}
+	c := asked(bytes.NewReader(slices.Concat(framed(0, answerWith(12, p, p, p)), framed(1, answerWith(12, p)))), fetch, fetch).(*envelopingConn)
+	if _, err := io.ReadAll(c); err != nil || len(c.depot.batches) != 1 {
+		t.Errorf("after an answer with one batch, the depot has %d (%v)", len(c.depot.batches), err)
+	}
+	if err := c.Close(); err != nil || len(c.depot.batches) > 0 {
+		t.Errorf("without a connection, the depot has %d batches (%v)", len(c.depot.batches), err)
+	}
 }
 
 func TestAnAnswerThatBreaksOffPassesAsItIs(t *testing.T) {

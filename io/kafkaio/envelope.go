@@ -11,7 +11,7 @@ import (
 
 // This file spares the client the decoding of records, which costs more than most pipelines do with them. The client has
 // no option for that. So a fetcher's connections put each batch into an envelope (conn.go): a batch with the same header
-// and a single record, whose value is the whole original batch.
+// and a single record, which stands for the whole original batch (depot.go).
 //
 // The client goes by the header, and so does all that it would do otherwise. It drops aborted batches, follows leaders,
 // notices lost records and moves on to the next offset. The reader opens the envelope (batch.go).
@@ -62,11 +62,14 @@ func codecOf(batch []byte) kgo.CompressionCodecType {
 	return kgo.CompressionCodecType(attributesOf(batch) & codecBits)
 }
 
-// pieces are bytes that follow each other. So a batch gets into its envelope without being copied.
+// pieces are bytes that follow each other.
 type pieces struct {
 	list  [][]byte
 	size  int    // of all
 	added []byte // has those that the broker did not send
+
+	depot   *depot
+	tickets []ticket // of the envelopes
 }
 
 func (p *pieces) add(b []byte) {
@@ -108,26 +111,25 @@ func fitsEnvelope(batch []byte) bool {
 // addEnvelope adds the envelope of a batch. Its record has the batch's last offset, so the client keeps it
 // wherever in the batch a fetch begins.
 func (p *pieces) addEnvelope(batch []byte) {
-	var room [64]byte
-	front := append(room[:0], 0) // of the record: its attributes, and all else up to the value
-	front = binary.AppendVarint(front, int64At(batch, latestTimeAt)-int64At(batch, firstTimeAt))
-	front = binary.AppendVarint(front, int64(int32At(batch, lastDeltaAt)))
-	front = append(binary.AppendVarint(front, int64(len(envelopeKey))), envelopeKey...)
-	front = binary.AppendVarint(front, int64(len(batch)))
+	t := p.depot.put(batch)
+	p.tickets = append(p.tickets, t)
+
+	var room [96]byte
+	record := append(room[:0], 0) // its attributes
+	record = binary.AppendVarint(record, int64At(batch, latestTimeAt)-int64At(batch, firstTimeAt))
+	record = binary.AppendVarint(record, int64(int32At(batch, lastDeltaAt)))
+	record = append(binary.AppendVarint(record, int64(len(envelopeKey))), envelopeKey...)
+	record = binary.BigEndian.AppendUint64(binary.AppendVarint(record, ticketBytes), uint64(t))
+	record = append(record, 0) // no headers
 
 	begin := len(p.added)
 	p.added = append(p.added, batch[:recordsAt]...)
-	p.added = append(binary.AppendVarint(p.added, int64(len(front)+len(batch)+len(noHeaders))), front...)
+	p.added = append(binary.AppendVarint(p.added, int64(len(record))), record...)
 
-	head := p.added[begin:]
-	binary.BigEndian.PutUint32(head[lengthAt:], uint32(len(head)+len(batch)+len(noHeaders)-epochAt))
-	binary.BigEndian.PutUint16(head[attributesAt:], attributesOf(batch)&^codecBits)
-	binary.BigEndian.PutUint32(head[countAt:], 1)
-	sum := crc32.Update(crc32.Checksum(head[attributesAt:], castagnoli), castagnoli, batch)
-	binary.BigEndian.PutUint32(head[checksumAt:], crc32.Update(sum, castagnoli, noHeaders))
-	p.add(head)
-	p.add(batch)
-	p.add(noHeaders)
+	envelope := p.added[begin:]
+	binary.BigEndian.PutUint32(envelope[lengthAt:], uint32(len(envelope)-epochAt))
+	binary.BigEndian.PutUint16(envelope[attributesAt:], attributesOf(batch)&^codecBits)
+	binary.BigEndian.PutUint32(envelope[countAt:], 1)
+	binary.BigEndian.PutUint32(envelope[checksumAt:], crc32.Checksum(envelope[attributesAt:], castagnoli))
+	p.add(envelope)
 }
-
-var noHeaders = []byte{0}

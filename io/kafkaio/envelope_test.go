@@ -125,8 +125,15 @@ func drawPartition(t *rapid.T) (p kmsg.FetchResponseTopicPartition, offsets []in
 	return p, offsets
 }
 
+// inTransit has the batches of the envelopes that enveloped makes.
+var inTransit depot
+
 func enveloped(p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
-	var all pieces
+	return envelopedBy(&inTransit, p)
+}
+
+func envelopedBy(d *depot, p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
+	all := pieces{depot: d}
 	all.addEnveloped(p.RecordBatches)
 	p.RecordBatches = slices.Concat(all.list...)
 	return p
@@ -145,7 +152,11 @@ var modest = sync.OnceValue(func() kgo.Decompressor {
 // process is what a fetcher's client does with what it gets of a partition.
 func process(p kmsg.FetchResponseTopicPartition, from int64, level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: from, IsolationLevel: level, Topic: "t"}
-	return kgo.ProcessFetchPartition(opts, &p, modest(), nil)
+	got, next := kgo.ProcessFetchPartition(opts, &p, modest(), nil)
+	for _, r := range got.Records {
+		inTransit.OnFetchRecordBuffered(r)
+	}
+	return got, next
 }
 
 // A seen is a record as a reader has emitted it, and the reader's position then.
@@ -170,11 +181,23 @@ func readerOf(p kgo.FetchPartition, from, end int64) *reader {
 func readAll(t fataler, r *reader, most int) (all []seen, err error) {
 	for n := 1; n > 0 && err == nil; {
 		before := len(all)
-		n, err = r.readFetched(context.Background(), most, func(rec *Record, at model.Timestamp) {
-			all = append(all, seen{*rec, at, r.next, r.epoch})
-		})
-		if n > most || n != len(all)-before {
+		to := taker{most: most, one: new(Record), emit: func(rec *Record, at model.Timestamp) { all = append(all, seen{*rec, at, r.next, r.epoch}) }}
+		err = r.readFetched(context.Background(), &to)
+		if n = to.n; n > most || n != len(all)-before {
 			t.Fatalf("asked for %d records, it emits %d and counts %d", most, len(all)-before, n)
+		}
+	}
+	return all, err
+}
+
+// fillAll is readAll as Fill does it, into places that have other records. It does not see positions.
+func fillAll(r *reader, most int) (all []seen, err error) {
+	other := Record{"other", 9, 9, []byte("key"), []byte("value"), []Header{{Key: "header"}}}
+	for n := 1; n > 0 && err == nil; {
+		to := taker{most: most, run: slices.Repeat([]Record{other}, most), times: make([]model.Timestamp, most)}
+		err = r.readFetched(context.Background(), &to)
+		for n = 0; n < to.n; n++ {
+			all = append(all, seen{Record: to.run[n], at: to.times[n]})
 		}
 	}
 	return all, err
@@ -197,7 +220,6 @@ func TestEnvelopesGiveWhatTheClientGives(t *testing.T) {
 	envelopes := 0
 	rapid.Check(t, func(t *rapid.T) {
 		p, offsets := drawPartition(t)
-		with := enveloped(p)
 		for _, from := range offsets {
 			level := rapid.SampledFrom([]kgo.IsolationLevel{kgo.ReadCommitted(), kgo.ReadUncommitted()}).Draw(t, "level")
 			end := rapid.OneOf(rapid.Just(int64(-1)), rapid.SampledFrom(offsets)).Draw(t, "end")
@@ -205,7 +227,7 @@ func TestEnvelopesGiveWhatTheClientGives(t *testing.T) {
 				end = -1
 			}
 			plain, wantNext := process(p, from, level)
-			got, next := process(with, from, level)
+			got, next := process(enveloped(p), from, level)
 			if next != wantNext || !reflect.DeepEqual(got.Err, plain.Err) {
 				t.Fatalf("from %d, the client goes on at %d with %v, want %d with %v", from, next, got.Err, wantNext, plain.Err)
 			}
@@ -216,6 +238,13 @@ func TestEnvelopesGiveWhatTheClientGives(t *testing.T) {
 			all, err := readAll(t, r, rapid.IntRange(1, 12).Draw(t, "most"))
 			if want := decodedByClient(plain, end); err != nil || !reflect.DeepEqual(all, want) {
 				t.Fatalf("from %d to %d, got\n%v, %v, want\n%v", from, end, all, err, want)
+			}
+			again, _ := process(enveloped(p), from, level)
+			filler := readerOf(again, from, end)
+			filled, err := fillAll(filler, rapid.IntRange(1, 12).Draw(t, "room"))
+			same := func(a, b seen) bool { return reflect.DeepEqual(a.Record, b.Record) && a.at == b.at }
+			if err != nil || !slices.EqualFunc(filled, all, same) || filler.place != r.place {
+				t.Fatalf("from %d to %d, Fill gives\n%v, %v, and Read\n%v", from, end, filled, err, all)
 			}
 			if r.next > next || end >= 0 && r.next > end {
 				t.Fatalf("the reader is at %d, the client at %d, and the end at %d", r.next, next, end)
@@ -240,6 +269,7 @@ func FuzzEnvelopesGiveWhatTheClientGives(f *testing.F) {
 		}
 		p := kmsg.FetchResponseTopicPartition{RecordBatches: sealed(bytes.Clone(batch))}
 		with := enveloped(p)
+		defer clear(inTransit.batches)
 		if bytes.Equal(with.RecordBatches, p.RecordBatches) {
 			return
 		}
@@ -307,7 +337,7 @@ func TestARecordInAnEnvelopeCostsNoAllocation(t *testing.T) {
 	r := readerOf(got, 0, -1)
 	var errs error
 	if n := testing.AllocsPerRun(10, func() {
-		_, err := r.readFetched(t.Context(), 100, func(*Record, model.Timestamp) {})
+		_, err := r.Read(t.Context(), 100, func(*Record, model.Timestamp) {})
 		errs = errors.Join(errs, err)
 	}); n > 0 || errs != nil || r.next != 1100 {
 		t.Errorf("100 records cost %v allocations, and the reader is at %d with %v", n, r.next, errs)
@@ -329,5 +359,19 @@ func TestCompressedTransactionsThatWaitKeepNoAnswerInMemory(t *testing.T) {
 	}
 	if all, err := readAll(t, r, 7); len(all) != 100 || err != nil || r.next != 101 {
 		t.Errorf("after %d records, the reader is at %d with %v", len(all), r.next, err)
+	}
+}
+
+func TestABatchThatWasDiscardedEndsItsQueueAndIsNotPassed(t *testing.T) {
+	p := enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: slices.Concat(
+		plainBatch(0, 5, kgo.SnappyCompression()), plainBatch(5, 5, kgo.SnappyCompression()), plainBatch(10, 5, kgo.SnappyCompression()))})
+	inTransit.discard([]ticket{inTransit.last - 1})
+	got, _ := process(p, 0, kgo.ReadCommitted())
+	r := readerOf(got, 0, -1)
+	if first, err := r.fetcher.take(r.queue); len(first) != 1 || first[0].Offset != 4 || err != nil {
+		t.Fatalf("the queue begins with %d envelopes and %v", len(first), err)
+	}
+	if rest, err := r.fetcher.take(r.queue); len(rest) > 0 || !errors.Is(err, errDiscarded) {
+		t.Errorf("the queue goes on with %d envelopes and %v", len(rest), err)
 	}
 }

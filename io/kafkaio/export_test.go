@@ -2,6 +2,7 @@ package kafkaio
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,4 +40,13 @@ func Age(w sink.Writer[Record], by time.Duration) { w.(*writer).began = w.(*writ
 func (c Cluster) AskingAgain(every time.Duration) Cluster {
 	c.again = every
 	return c
+}
+
+// A Discarding is a hook that takes the batch out of the next envelopes, as a depot does whose connection is closed too early.
+type Discarding struct{ Left atomic.Int32 }
+
+func (d *Discarding) OnFetchRecordUnbuffered(r *kgo.Record, polled bool) {
+	if polled && isEnvelope(r) && d.Left.Add(-1) >= 0 {
+		r.Value = nil
+	}
 }

@@ -1,7 +1,6 @@
 package kafkaio
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -277,14 +276,15 @@ func (f *fetcher) deliver(p kgo.FetchTopicPartition) {
 func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 	const overhead = 160 // of a record, beside what the user put into it
 	var size int64
-	for _, r := range p.Records {
-		switch { // or these would keep the whole answer in memory while they wait
-		case r.Attrs.IsControl():
-			r.Key, r.Value = nil, nil
-		case isEnvelope(r) && codecOf(r.Value) != kgo.CodecNone:
-			r.Key, r.Value = envelopeKey, bytes.Clone(r.Value)
+	for n, r := range p.Records {
+		if isEnvelope(r) && r.Value == nil {
+			p.Records, p.Err = p.Records[:n], errDiscarded
+			break
 		}
-		size += overhead + int64(len(r.Key)+len(r.Value))
+		if r.Attrs.IsControl() { // or it would keep the whole answer in memory while it waits
+			r.Key, r.Value = nil, nil
+		}
+		size += overhead + int64(len(r.Key)+cap(r.Value))
 		for i := range r.Headers {
 			size += int64(len(r.Headers[i].Key) + len(r.Headers[i].Value))
 		}

@@ -207,23 +207,34 @@ func (s *records) askBounds(ctx context.Context, admin *kadm.Client, topic strin
 
 // Read implements source.Reader.
 func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Timestamp)) (source.Status, error) {
+	return r.read(ctx, &taker{most: max, emit: emit, one: &r.record})
+}
+
+// Fill implements source.Filler.
+func (r *reader) Fill(ctx context.Context, records []Record, times []model.Timestamp) (int, source.Status, error) {
+	to := taker{most: len(records), run: records, times: times}
+	status, err := r.read(ctx, &to)
+	return to.n, status, err
+}
+
+func (r *reader) read(ctx context.Context, to *taker) (source.Status, error) {
 	if r.queue == nil && !r.ended() {
 		if back, err := r.back(ctx); !back || err != nil {
 			return source.Status{ResumeAfter: longPause}, err
 		}
 	}
-	n, err := r.readFetched(ctx, max, emit)
-	if err != nil {
+	if err := r.readFetched(ctx, to); err != nil {
 		return source.Status{}, err
 	}
-	if n == 0 && max > 0 && r.queue != nil && !r.ended() {
+	none := to.n == 0 && to.most > 0
+	if none && r.queue != nil && !r.ended() {
 		r.fetcher.look()
 		r.passTail()
 	}
 	switch {
 	case r.ended():
 		return source.Status{Done: true}, r.Close() // so that nothing is fetched for it any more
-	case n == 0 && max > 0 && !r.mayHaveMore():
+	case none && !r.mayHaveMore():
 		if r.wake != nil {
 			return source.Status{ResumeAfter: longPause}, nil
 		}
@@ -232,45 +243,42 @@ func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Tim
 	return source.Status{}, nil
 }
 
-// readFetched emits up to most records of those that were fetched.
-func (r *reader) readFetched(ctx context.Context, most int, emit func(*Record, model.Timestamp)) (n int, err error) {
-	for n < most && !r.ended() && err == nil {
-		var emitted int
+// readFetched hands over records that were fetched.
+func (r *reader) readFetched(ctx context.Context, to *taker) (err error) {
+	for to.n < to.most && !r.ended() && err == nil {
 		switch {
 		case r.opened.left > 0:
-			emitted, err = r.readOpened(most-n, emit)
+			err = r.readOpened(to)
 		case len(r.batch) > 0:
-			emitted, err = r.readFirst(emit)
+			err = r.readFirst(to)
 		default:
-			if r.batch, err = r.more(ctx, n == 0); len(r.batch) == 0 {
-				return n, err
+			if r.batch, err = r.more(ctx, to.n == 0); len(r.batch) == 0 {
+				return err
 			}
 			r.known = 0
 		}
-		n += emitted
 	}
-	return n, err
+	return err
 }
 
-// readFirst emits the first record of r.batch, or opens it if it is an envelope.
-func (r *reader) readFirst(emit func(*Record, model.Timestamp)) (n int, err error) {
-	rec := r.batch[0]
+// readFirst hands over the first record of r.batch, or opens it if it is an envelope.
+func (r *reader) readFirst(to *taker) error {
+	rec, taken := r.batch[0], false
 	var at model.Timestamp
 	if isEnvelope(rec) {
 		if err := r.open(rec); err != nil {
-			return 0, err
+			return err
 		}
-	} else if r.takes(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl() {
-		r.record = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
-		at, n = eventTime(rec.Timestamp), 1
+	} else if taken = r.takes(rec.Offset, rec.LeaderEpoch) && !rec.Attrs.IsControl(); taken {
+		*to.next() = Record{rec.Topic, rec.Partition, rec.Offset, rec.Key, rec.Value, rec.Headers}
+		at = eventTime(rec.Timestamp)
 	}
 	r.batch[0] = nil
 	r.batch = r.batch[1:]
-	rec.Recycle()
-	if n > 0 {
-		emit(&r.record, at)
+	if rec.Recycle(); taken {
+		to.take(at)
 	}
-	return n, nil
+	return nil
 }
 
 // takes moves the position behind an offset, and reports whether that was still to be read.
@@ -327,7 +335,7 @@ func (r *reader) more(ctx context.Context, wait bool) ([]*kgo.Record, error) {
 // returns the error, with what to check.
 func (r *reader) failed(ctx context.Context, err error) error {
 	var lost *kgo.ErrDataLoss
-	if isGone(err) {
+	if isGone(err) || errors.Is(err, errDiscarded) {
 		return r.beginAgain(ctx)
 	}
 	if !errors.Is(err, kerr.OffsetOutOfRange) && !errors.As(err, &lost) {

@@ -370,3 +370,18 @@ func TestAPartitionThatIsNotReadKeepsNoOtherWaiting(t *testing.T) {
 		}
 	})
 }
+
+func TestBatchesThatWereDiscardedAreFetchedAgain(t *testing.T) {
+	c := inProcess(t)
+	topic := c.topic(t, 1)
+	want := numbered("a", 30)
+	for batch := range slices.Chunk(want, 10) {
+		c.put(t, topic, 0, batch...)
+	}
+	var d kafkaio.Discarding
+	d.Left.Store(2)
+	got := read(t, kafkaio.Source(kafkaio.ReadOptions{Cluster: c.Cluster.With(kgo.WithHooks(&d)), Topics: []string{topic}, ToEnd: true}))
+	if !slices.Equal(got, want) || d.Left.Load() > 0 {
+		t.Errorf("with %d of 2 batches still to be discarded, the source gives %q", d.Left.Load(), got)
+	}
+}

@@ -13,6 +13,7 @@ type estimate struct {
 	reader   untypedReader // the wrapped one
 	splitter Splitter      // the same reader, if it can be cut
 	clocked  Clocked       // the same reader, if only this one tells it the time
+	fills    bool          // it is a Filler
 	basis    basis
 	slack    time.Duration
 	latest   model.Timestamp
@@ -86,6 +87,17 @@ func (e *estimate) note(t model.Timestamp) model.Timestamp {
 		}
 	}
 	return t
+}
+
+// noteAll gives the elements of a run their times. The first event time must be known, if it is needed.
+func (e *estimate) noteAll(times []model.Timestamp) {
+	for i, t := range times {
+		if t > model.MinTimestamp {
+			times[i] = e.note(t)
+		} else {
+			times[i] = e.lend(e.watermark())
+		}
+	}
 }
 
 // lend returns the time for an element that has none. That is the watermark w, or the clock's time as long as

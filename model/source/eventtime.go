@@ -136,6 +136,8 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 		}
 		held = nil
 	}
+	r.at = at
+	r.filler, e.fills = r.inner.(Filler[T])
 	r.stamp = func(v *T, t model.Timestamp) {
 		if at != nil {
 			t = at(*v)
@@ -167,6 +169,9 @@ type eventTimeReader[T any] struct {
 	inner Reader[T]
 	stamp func(*T, model.Timestamp) // gets the elements of inner
 	emit  func(*T, model.Timestamp) // of the Read that is under way
+
+	at     func(T) model.Timestamp
+	filler Filler[T] // inner, or nil
 }
 
 func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (Status, error) {
@@ -174,6 +179,20 @@ func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, 
 	status, err := r.estimate.after(r.inner.Read(ctx, limit, r.stamp))
 	r.emit = nil
 	return status, err
+}
+
+// FillWrapped is the Fill of a [Filler]. The engine calls it only while Fills says so.
+func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, Status, error) {
+	n, status, err := r.filler.Fill(ctx, vs, times)
+	if n < 0 || n > len(vs) { // the engine says what is wrong
+		return n, status, err
+	}
+	for i := 0; i < n && r.at != nil; i++ {
+		times[i] = r.at(vs[i])
+	}
+	r.estimate.noteAll(times[:n])
+	status, err = r.estimate.after(status, err)
+	return n, status, err
 }
 
 // A clockedReader has a watermark for which it must know the processing time.
@@ -190,6 +209,12 @@ type estimating struct{ estimate estimate }
 
 // Unwrap lets [As] find what the wrapped reader can do.
 func (r *estimating) Unwrap() any { return r.estimate.reader }
+
+// Fills reports whether the wrapped reader is a [Filler], and each of its elements gets its time at once and without its help.
+func (r *estimating) Fills() bool {
+	e := &r.estimate
+	return e.fills && !e.early && e.basis != readers
+}
 
 func (r *estimating) Watermark() model.Timestamp { return r.estimate.watermark() }
 func (r *estimating) Close() error               { return r.estimate.reader.Close() }

@@ -10,8 +10,8 @@ import (
 // work through the run in one loop, which saves some nanoseconds for each element.
 //
 // A runner may call Fill in place of any Read, and may change between the two. It looks for Fill only in the reader that
-// [Source.Open] returns, not in what that wraps. A reader that embeds a Filler and has a Read of its own needs a Fill
-// of its own, too.
+// [Source.Open] returns, not in what that wraps. Only [WithEventTime] and [WithWatermarks] pass it on. A reader that embeds a
+// Filler and has a Read of its own needs a Fill of its own, too.
 type Filler[T any] interface {
 	// Fill sets the first n elements of vs, and their timestamps in times, which is as long as vs. Both still hold
 	// earlier elements, so Fill must set all fields. It must not keep them. The n elements count as read, also with an error.

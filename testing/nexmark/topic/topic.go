@@ -65,7 +65,7 @@ func (at Place) Name(n int64) string {
 // Events reads the first n events from their topic.
 func (at Place) Events(p *model.Pipeline, n int64) model.PCollection[nexmark.Event] {
 	records := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: at.Brokers}, Topics: []string{at.Name(n)}, ToEnd: true})
-	return transforms.TryMap(transforms.Read(p, source.WithWatermarks(records, source.Monotonic())), decode)
+	return transforms.FilterMap(transforms.Read(p, source.WithWatermarks(records, source.Monotonic())), decode)
 }
 
 // Filled reports whether the topic with the first n events is complete.
@@ -165,28 +165,25 @@ func encode(b []byte, e *nexmark.Event) []byte {
 // numbers is the length of what encode puts in front of the texts.
 const numbers = 1 + 4*8
 
-func decode(_ context.Context, r kafkaio.Record) (e nexmark.Event, err error) {
+// decode is a FilterMap, since both of its structs are large. A foreign record ends the run.
+func decode(r *kafkaio.Record, e *nexmark.Event) bool {
 	b := r.Value
-	if len(b) > numbers {
-		e.Kind = nexmark.Kind(b[0])
-		e.Time, e.ID, e.Ref, e.Price = number(b[1:]), number(b[9:]), number(b[17:]), number(b[25:])
-		var ok1, ok2 bool
-		texts := string(b[numbers:]) // one allocation for both
-		e.S1, texts, ok1 = text(texts)
-		e.S2, texts, ok2 = text(texts)
-		if ok1 && ok2 && texts == "" {
-			return e, nil
-		}
+	first := textEnd(b, numbers)
+	if textEnd(b, first) != len(b) {
+		panic(fmt.Errorf("offset %d of partition %d of the topic %s has no event, but %q", r.Offset, r.Partition, r.Topic, r.Value))
 	}
-	return e, fmt.Errorf("offset %d of partition %d of the topic %s has no event, but %q", r.Offset, r.Partition, r.Topic, r.Value)
+	texts := string(b[numbers+1:]) // one allocation for both
+	e.Kind, e.Time, e.ID, e.Ref, e.Price = nexmark.Kind(b[0]), number(b[1:]), number(b[9:]), number(b[17:]), number(b[25:])
+	e.S1, e.S2 = texts[:first-numbers-1], texts[first-numbers:]
+	return true
 }
 
 func number(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
 
-func text(b string) (s, rest string, ok bool) {
-	if len(b) == 0 || len(b) <= int(b[0]) {
-		return "", "", false
+// textEnd returns where the text ends whose length is at an index. That is behind b if the text is cut off.
+func textEnd(b []byte, at int) int {
+	if at >= len(b) {
+		return len(b) + 1
 	}
-	end := 1 + int(b[0])
-	return b[1:end], b[end:], true
+	return at + 1 + int(b[at])
 }

@@ -17,7 +17,7 @@ import (
 type dial = func(ctx context.Context, network, host string) (net.Conn, error)
 
 // enveloping returns the options of a client that gets batches in envelopes (envelope.go).
-func (c Cluster) enveloping() ([]kgo.Opt, error) {
+func (c Cluster) enveloping(d *depot) ([]kgo.Opt, error) {
 	plain, err := c.connect() // it connects to nothing, and only tells how it would: with TLS, for example
 	if err != nil {
 		return nil, err
@@ -27,7 +27,6 @@ func (c Cluster) enveloping() ([]kgo.Opt, error) {
 	if !ok { // a later version of the client; it decodes all records then
 		return nil, nil
 	}
-	d := new(depot)
 	return []kgo.Opt{kgo.WithHooks(d), kgo.DialTLSConfig(nil), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
 		conn, err := inner(ctx, network, host)
 		if err != nil {
@@ -46,7 +45,8 @@ type envelopingConn struct {
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // the versions of those without an answer, by correlation ID
-	tickets []ticket        // of the last answer
+	tickets []ticket        // of the last answer, or more after a probe
+	closed  bool
 
 	// Only Read uses the rest.
 	in      *bufio.Reader
@@ -74,18 +74,26 @@ func newEnvelopingConn(conn net.Conn, d *depot) *envelopingConn {
 	return &envelopingConn{Conn: conn, depot: d, fetches: map[int32]int16{}, in: bufio.NewReader(conn)}
 }
 
-// Close discards what the client has not taken of the last answer.
+// Close discards what the client has not taken.
 func (c *envelopingConn) Close() error {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
 	c.issued(nil)
 	return c.Conn.Close()
 }
 
-// issued notes the tickets of an answer. The client is done with the one before, since it has asked again.
+// issued notes the tickets of an answer. The client is done with those before, since it has asked again.
 func (c *envelopingConn) issued(tickets []ticket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.depot.discard(c.tickets)
-	c.tickets = append(c.tickets[:0], tickets...)
+	if c.depot.probes.Load() == 0 {
+		c.depot.discard(c.tickets)
+		c.tickets = c.tickets[:0]
+	}
+	if c.tickets = append(c.tickets, tickets...); c.closed {
+		c.depot.discard(c.tickets)
+	}
 }
 
 // Write notes fetches. The client writes each request at once: its size, key, version and correlation ID come first.

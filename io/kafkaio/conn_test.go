@@ -94,6 +94,20 @@ func TestBatchesThatNobodyTakesAreDiscarded(t *testing.T) {
 	}
 }
 
+// A probe's answer may come right behind one that the client is still reading.
+func TestTheAnswerToAProbeDiscardsNothing(t *testing.T) {
+	p := kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 5, kgo.SnappyCompression())}
+	fetch := &kmsg.FetchRequest{Version: 12}
+	c := asked(bytes.NewReader(slices.Concat(framed(0, answerWith(12, p, p, p)), framed(1, answerWith(12, p)))), fetch, fetch).(*envelopingConn)
+	c.depot.probes.Add(1)
+	if _, err := io.ReadAll(c); err != nil || len(c.depot.batches) != 4 {
+		t.Errorf("of 4 batches, the depot has %d (%v)", len(c.depot.batches), err)
+	}
+	if err := c.Close(); err != nil || len(c.depot.batches) > 0 {
+		t.Errorf("without a connection, the depot has %d batches (%v)", len(c.depot.batches), err)
+	}
+}
+
 func TestAnAnswerThatBreaksOffPassesAsItIs(t *testing.T) {
 	sent := framed(0, answerWith(12, kmsg.FetchResponseTopicPartition{RecordBatches: plainBatch(0, 5, kgo.NoCompression())}))
 	broken := errors.New("broken")

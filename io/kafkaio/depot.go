@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -18,6 +19,8 @@ type depot struct {
 	mu      sync.Mutex
 	batches map[ticket][]byte
 	last    ticket
+	// probes counts the fetches under way that are not the client's own (tail.go). Their answers say nothing of what it has read.
+	probes atomic.Int32
 }
 
 type ticket uint64

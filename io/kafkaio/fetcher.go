@@ -20,6 +20,7 @@ import (
 // others were full. Those others are paused until they are read.
 type fetcher struct {
 	client *kgo.Client
+	depot  *depot
 	limit  int64
 	// decompressor is the client's, with its limit for a batch.
 	decompressor kgo.Decompressor
@@ -93,7 +94,8 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 	if limit == 0 {
 		limit = defaultBuffered
 	}
-	opts, err := s.enveloping()
+	batches := new(depot)
+	opts, err := s.enveloping(batches)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +114,7 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f := &fetcher{
-		client: client, limit: limit, uncommitted: s.Uncommitted, ctx: ctx, cancel: cancel, done: make(chan struct{}),
+		client: client, depot: batches, limit: limit, uncommitted: s.Uncommitted, ctx: ctx, cancel: cancel, done: make(chan struct{}),
 		queues: map[partitionKey]*queue{}, had: map[partitionKey]bool{}, ids: map[string]kadm.TopicID{},
 	}
 	if f.decompressor, _ = client.OptValue(kgo.WithDecompressor).(kgo.Decompressor); f.decompressor == nil {

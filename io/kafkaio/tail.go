@@ -78,6 +78,8 @@ func (f *fetcher) nextRecord(ctx context.Context, p place) int64 {
 	if !f.uncommitted {
 		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
 	}
+	f.depot.probes.Add(1)
+	defer f.depot.probes.Add(-1)
 	resp, err := req.RequestWith(ctx, f.client.Broker(int(leader)))
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return p.next

@@ -12,6 +12,26 @@ import (
 //
 // An entry that has no elements beside its parts is saved as their number alone.
 
+// besideLists is what a table keeps beside its lists. It is apart, since there may be a million tables of other values.
+type besideLists struct {
+	// Copies are those of the lists whose parts were looked at. Copied has those that have elements.
+	copies      map[Entry]*copyOfParts
+	copied      []*copyOfParts
+	copiedBytes int64    // the table's other share of pagedWindows.values
+	chunks      [][]byte // by entry, as far as any has some (chunks.go)
+}
+
+// away returns what a new table knows. P may be nil.
+func (p *pagedWindows) away() away {
+	switch {
+	case p == nil:
+		return away{}
+	case p.lists():
+		return away{of: p, besideLists: new(besideLists)}
+	}
+	return away{of: p, besideLists: &p.noLists}
+}
+
 // A copyOfParts has the elements of an entry's first parts.
 type copyOfParts struct {
 	joiner        // its table has one entry; nil while the copy is given up

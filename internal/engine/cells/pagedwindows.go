@@ -50,6 +50,8 @@ type pagedWindows struct {
 	// evicted is how many keys the table that was dropped last had evicted.
 	evicted int
 
+	noLists besideLists // for all tables, if they have no lists; it stays empty
+
 	key, value []byte // scratch
 	peek       Table  // has a copy of the compressed entry that was fetched last
 }
@@ -61,22 +63,18 @@ type droppedWindow struct {
 
 // away is what a table of paged windows knows of its entries in the backing.
 type away struct {
-	of      *pagedWindows // nil: the table does not page, or was dropped
-	stored  bool
-	arrived bool             // an entry has come since the last eviction
-	walked  bool             // a Walk reads it, so it must not change
-	values  int64            // its share of pagedWindows.values
-	parts   map[Entry]uint32 // how many an entry has; nil if no key of the table is known to have any
+	of        *pagedWindows // nil: the table does not page, or was dropped
+	stored    bool
+	arrived   bool             // an entry has come since the last eviction
+	walked    bool             // a Walk reads it, so it must not change
+	segmented bool             // the backing may have segments
+	values    int64            // its share of pagedWindows.values
+	parts     map[Entry]uint32 // how many an entry has; nil if no key of the table is known to have any
 	// Aside has the hashes of entries with parts that a table with segments has evicted. So other keys need no read.
-	aside     map[uint64]bool
-	segmented bool    // the backing may have segments
-	evicted   filter  // while it is stored
-	tenant    *tenant // nil until it compresses
-	// Copies are those of the lists whose parts were looked at. Copied has those that have elements.
-	copies      map[Entry]*copyOfParts
-	copied      []*copyOfParts
-	copiedBytes int64    // its other share of pagedWindows.values
-	chunks      [][]byte // by entry, as far as any has some (chunks.go)
+	aside        map[uint64]bool
+	evicted      filter  // while it is stored
+	tenant       *tenant // nil until it compresses
+	*besideLists         // nil unless the table pages
 }
 
 // windowedBytes is the size of an entry in the index of a table and beside it.

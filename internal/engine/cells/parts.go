@@ -63,7 +63,7 @@ func (t *Table) appendOwn(dst []byte, i Entry) ([]byte, error) {
 }
 
 // split reports whether some entries may have parts or chunks.
-func (t *Table) split() bool { return t.parts != nil || t.chunks != nil }
+func (t *Table) split() bool { return t.parts != nil || t.of != nil && t.chunks != nil }
 
 func (t *Table) setParts(i Entry, n uint32) {
 	if n == 0 {

@@ -65,7 +65,7 @@ func (ws *Windows) open(w model.Window) *Table {
 		t = &Table{cell: ws.cell}
 		t.Keys, t.Values = ws.make()
 	}
-	t.window, t.away = w, away{of: ws.paged}
+	t.window, t.away = w, ws.paged.away()
 	ws.tables[w] = t
 	if ws.cell != nil {
 		ws.link(t)

@@ -18,7 +18,7 @@ import (
 // journalPart is no number of a schema. It tells parts from entries, also where an entry was taken ([Taker]).
 const journalPart = 254
 
-// mostValueBytes bounds each value that cells by key give to the backing. Offsets in its tables have 31 bits.
+// mostValueBytes bounds each value that cells give to the backing. Offsets in its tables have 31 bits.
 var mostValueBytes = 1 << 30
 
 // A Parted is a [Form] that can save entries as journals. It watches an entry from WriteParts or from a reading of its

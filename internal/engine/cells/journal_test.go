@@ -23,3 +23,24 @@ func TestAValueThatTheBackingCannotTakeIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestSuchAValueOfAWindowIsRefused(t *testing.T) {
+	defer func(was int) { *cells.MostValueBytes = was }(*cells.MostValueBytes)
+	*cells.MostValueBytes = 1000
+	for name, c := range map[string]struct {
+		room int64
+		kind cells.ValueKind
+	}{"in a checkpoint": {1 << 62, merging}, "in an eviction": {1, readBack}, "in a segment": {1, merging}} {
+		l := openLists(cellstest.New().Open(c.room), c.kind)
+		l.add(nth(0), 7, make([]int, 1000)...)
+		l.store.RelieveWindows()
+		err := l.store.Failure()
+		if err == nil {
+			l.store.Freeze()
+			_, err = l.store.Save(10)
+		}
+		if err == nil || !strings.Contains(err.Error(), "saving lists of key 7") || !strings.Contains(err.Error(), "at most 1000 can be") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

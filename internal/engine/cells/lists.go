@@ -111,7 +111,7 @@ func (t *Table) readParts(i Entry, c *copyOfParts, parts uint32) (err error) {
 		}
 		n := int64(len(p.value))
 		t.chargeCopy(c, n)
-		cell.room.fetched += n + readBytes
+		cell.room.fetched += n
 		cell.paging.Loaded++
 	}
 	if err != nil {
@@ -121,9 +121,6 @@ func (t *Table) readParts(i Entry, c *copyOfParts, parts uint32) (err error) {
 	c.scratch = nil
 	return nil
 }
-
-// readBytes is what it costs to read a part, in bytes decoded.
-const readBytes = 1 << 10
 
 // chargeCopy notes that a copy has grown by n bytes.
 func (t *Table) chargeCopy(c *copyOfParts, n int64) {

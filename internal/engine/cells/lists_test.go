@@ -56,6 +56,31 @@ func TestTheListThatIsLookedAtAllTheTimeStaysInMemory(t *testing.T) {
 	}
 }
 
+// Each list has some 10 kB, so that it takes many reads. All of them would take many times the room.
+func TestManyListsOfSmallPartsStayWithinTheRoomWhileTheyAreLookedAt(t *testing.T) {
+	const room, keys, parts = 1 << 20, 200, 40
+	s := cellstest.New()
+	l := openLists(s.Open(room), byKey)
+	for range parts {
+		for k := range keys {
+			l.add(nth(0), k, slices.Repeat([]int{1 << 60}, 30)...)
+			if k%50 == 49 {
+				s.Paging.Bytes = 1
+				l.store.RelieveWindows()
+				s.Paging.Bytes = room
+			}
+		}
+	}
+	for n := range 5 * keys {
+		if got := len(lookAt(l.Lookup(nth(0)), n%keys)); got != 30*parts {
+			t.Fatalf("a list has %d elements", got)
+		}
+		if l.store.RelieveWindows(); s.Paging.Resident > room+room/4 {
+			t.Fatalf("after %d looks and %d reads, the entries take %d bytes of %d", n, s.Paging.Loaded, s.Paging.Resident, room)
+		}
+	}
+}
+
 func TestTheCopyOfAListThatIsLookedAtOnceGoesFirst(t *testing.T) {
 	const room = 1 << 18
 	s := cellstest.New()

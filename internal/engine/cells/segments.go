@@ -135,6 +135,8 @@ func (w *segmentWriter) add(key []byte, value func(dst []byte) ([]byte, error)) 
 	}
 	if size = len(b) - at - 1; size < 0x80 {
 		b[at] = byte(size)
+	} else if err := fitsBacking(size); err != nil {
+		return 0, err
 	} else {
 		b = slices.Replace(b, at, at+1, binary.AppendUvarint(nil, uint64(size))...)
 	}

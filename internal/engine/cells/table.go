@@ -204,8 +204,10 @@ func (t *Table) write(i Entry, to *Changes) {
 	var err error
 	if t.paged != nil {
 		err = t.paged.writeEntry(i, to)
-	} else {
-		_, err = t.writeWhole(i, to)
+	} else if size, unsaved := t.writeWhole(i, to); unsaved != nil {
+		err = unsaved
+	} else if t.of != nil {
+		err = fitsBacking(size)
 	}
 	if err != nil {
 		t.cell.unsaved(fmt.Errorf("saving %s of key %s: %w", t.cell.name, t.keyText(i), err))

@@ -3,7 +3,6 @@ package kafka
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,13 +17,13 @@ type balancer struct {
 	s *session
 }
 
-// ProtocolName has the fingerprint of the pipeline. Brokers let only those into a group that share a name, so another version
+// ProtocolName has the team of the version. Brokers let only those into a group that share a name, so another version
 // cannot join until this one has left.
 func (b balancer) ProtocolName() string {
 	if b.s.errand != nil { // it works alone
 		return b.s.name
 	}
-	return fmt.Sprintf("millrace-%016x", b.s.fingerprint)
+	return "millrace-" + b.s.team
 }
 
 // ownData stands between the sticky balancer's data and ours, which that passes over.

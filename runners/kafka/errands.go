@@ -169,7 +169,7 @@ func (j *job) restore(ctx context.Context, a *app, from *savepoints.Found) error
 	if from == nil {
 		return nil
 	}
-	if err := j.sessions(ctx, a, 0, &errand{
+	if err := j.sessions(ctx, a, version{}, &errand{
 		does: "restores the app", done: "restored", first: true, run: func(s *session) error { return s.bringIn(from) },
 		needless: func() bool { all, _ := a.readPlans(ctx); return all != nil },
 	}); err != nil {

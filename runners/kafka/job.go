@@ -15,6 +15,7 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
 // A job is a member from its start to its end. It runs one session after another (rule 8).
@@ -93,7 +94,7 @@ func (j *job) work(ctx context.Context) error {
 	if err != nil {
 		return j.explain(err)
 	}
-	return j.sessions(ctx, a, all[len(all)-1].Fingerprint, j.errand())
+	return j.sessions(ctx, a, version{all[len(all)-1].Fingerprint, versions.Team(all)}, j.errand())
 }
 
 // prepare checks and opens all that a member needs before it joins.
@@ -110,11 +111,11 @@ func (j *job) prepare(ctx context.Context, a *app) error {
 }
 
 // sessions runs one after another, until one ends well or for good.
-func (j *job) sessions(ctx context.Context, a *app, fingerprint uint64, e *errand) (err error) {
+func (j *job) sessions(ctx context.Context, a *app, v version, e *errand) (err error) {
 	defer func() { err = e.outcome(err) }()
 	decide, _ := direct.Delays(j.Restart) // Check has seen its error
 	for troubles := 0; ; {
-		s := newSession(ctx, j, a, fingerprint, e)
+		s := newSession(ctx, j, a, v, e)
 		err := j.attempt(s)
 		if err == nil || err == runners.ErrStopped || ctx.Err() != nil {
 			return err

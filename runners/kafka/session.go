@@ -25,10 +25,10 @@ type session struct {
 	jobCtx, ctx context.Context
 	end         context.CancelCauseFunc
 	name        string // of the member, and of its transactions
-	fingerprint uint64
-	began       time.Time
-	running     sync.WaitGroup // all goroutines but those of units
-	working     sync.WaitGroup // those
+	version
+	began   time.Time
+	running sync.WaitGroup // all goroutines but those of units
+	working sync.WaitGroup // those
 
 	membership
 	producer *kgo.Client
@@ -60,6 +60,12 @@ type session struct {
 	figures  figures
 }
 
+// A version is that of a member's pipeline. Only members of one team are in the group at a time.
+type version struct {
+	fingerprint uint64
+	team        string
+}
+
 // A signal wakes a goroutine. Several count as one.
 type signal chan struct{}
 
@@ -81,9 +87,9 @@ func randomHex(bytes int) string {
 // names begins the names of all members of the app, and of no others.
 func (a *app) names() string { return a.App + "-" + a.id + "-" }
 
-func newSession(ctx context.Context, j *job, a *app, fingerprint uint64, e *errand) *session {
+func newSession(ctx context.Context, j *job, a *app, v version, e *errand) *session {
 	s := &session{
-		app: a, job: j, jobCtx: ctx, errand: e, name: a.names() + randomHex(6), fingerprint: fingerprint, began: time.Now(), units: map[int]*unit{},
+		app: a, job: j, jobCtx: ctx, errand: e, name: a.names() + randomHex(6), version: v, began: time.Now(), units: map[int]*unit{},
 		hurry: newSignal(), answered: newSignal(), refetch: newSignal(), refollow: newSignal(), funeral: newSignal(), ended: newSignal(),
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)

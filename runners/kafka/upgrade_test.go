@@ -165,6 +165,37 @@ func TestStateAndBlocksFollowTheirFormerNames(t *testing.T) {
 	w.finishAs(version2, w.start(nil))
 }
 
+// A placed ledger says where it is.
+type placed struct {
+	*ledger
+	at string
+}
+
+func (l placed) Describe() string { return l.at }
+
+func TestMembersWhoseSinkHasMovedWaitForTheOthers(t *testing.T) {
+	w := newWorld(t)
+	startAt := func(place string, moved bool) *member {
+		w.build = func(p *model.Pipeline) {
+			transforms.Write(sums(p, w.feed), placed{w.ledger, place}, model.Name("ledger"))
+		}
+		return w.start(func(r *kafka.Runner) { r.AllowChangedIO = moved })
+	}
+	old := startAt("here", false)
+	w.reads(500)
+	next := startAt("there", true)
+	w.until("the new member waits", func() bool { return next.about().Waits != "" || len(next.about().KeyGroups) > 0 })
+	old.has(groups)
+	old.stop()
+	next.has(groups)
+	later := startAt("there", false)
+	later.has(groups / 2)
+	w.feed.release(w.feed.each)
+	if next.endsWell(); !slices.Equal(w.ledger.lines(), w.expected(sums)) {
+		t.Error("the results are not those of the direct runner")
+	}
+}
+
 // A sharded ledger has one shard.
 type sharded struct{ *ledger }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"slices"
 
 	"github.com/millrace/millrace/internal/blocks"
@@ -103,6 +104,25 @@ func Of(job *blocks.Job) (*Version, error) {
 		}
 	}
 	return v, nil
+}
+
+// Team returns what those have in common that can work side by side with the last of all versions. That is its fingerprint,
+// and the places of the sources and sinks that have moved: one member must not commit what another has prepared elsewhere.
+func Team(all []*Version) string {
+	last := all[len(all)-1]
+	team := fmt.Sprintf("%016x", last.Fingerprint)
+	h, moved := fnv.New64a(), false
+	for _, name := range slices.Sorted(maps.Keys(last.Places)) {
+		first := all[slices.IndexFunc(all, func(v *Version) bool { return v.Places[name] != "" })]
+		if first.Places[name] != last.Places[name] {
+			fmt.Fprintf(h, "%q %q", name, last.Places[name])
+			moved = true
+		}
+	}
+	if moved {
+		return fmt.Sprintf("%s-%016x", team, h.Sum64())
+	}
+	return team
 }
 
 // Find returns the place of a stage in v, or -1.

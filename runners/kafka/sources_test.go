@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -66,6 +67,36 @@ func TestTheWatermarkWaitsForAnIdleSplitThatIsBeingRestored(t *testing.T) {
 	idle(second, 2)
 	close(src.stuck)
 	w.finish(second)
+}
+
+// An acknowledged feed notes the last position that it was told of each split.
+type acknowledged struct {
+	*feed
+	told *sync.Map
+}
+
+func (acknowledged) Acknowledges() bool { return true }
+
+func (f acknowledged) Acknowledge(_ context.Context, left []source.Split) error {
+	for _, s := range left {
+		f.told.Store(s.ID, string(s.Position))
+	}
+	return nil
+}
+
+func TestASplitThatEndsJustBeforeItsKeyGroupMovesIsAcknowledged(t *testing.T) {
+	w := newWorld(t)
+	src := acknowledged{w.feed, new(sync.Map)}
+	w.build = func(p *model.Pipeline) { w.write(sumsOf(p, src)) }
+	told := func(position string) {
+		w.until("the short split is acknowledged at "+position, func() bool { at, _ := src.told.Load("3"); return at == position })
+	}
+	w.feed.release(5)
+	a := w.start(mortal)
+	told("5")
+	w.reads(500)
+	a.kill()
+	told("10")
 }
 
 // The topic has fewer partitions than there are key groups, and one of them stays empty.

@@ -289,6 +289,9 @@ func (g *Group) saveReader(s *stage, result blocks.Result) {
 	r := s.reader
 	r.saved.Left, r.saved.Watermark, r.ended = stored(result.Splits), int64(s.out.Watermark), append(r.ended, result.Ended...)
 	r.moved = g.books.write(s.named("reader"), r.saved) || r.moved
+	if len(result.Ended) > 0 { // the log does not have those, so the next owner could not tell them
+		r.acknowledged = model.MinTimestamp
+	}
 }
 
 // acknowledgeEvery is longer than a step, since each key group makes a call of its own.

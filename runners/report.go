@@ -80,7 +80,8 @@ type StageReport struct {
 	// Transforms are their names, in order.
 	Transforms []string `json:"transforms"`
 	// Tasks is how many tasks share the work. Ended of them are done, and Blocked have work
-	// and wait for room in a later stage: that one is too slow, or one behind it.
+	// and wait for room in a later stage: that one is too slow, or one behind it. A source's
+	// tasks also count while they pause for side inputs.
 	Tasks   int `json:"tasks"`
 	Ended   int `json:"ended"`
 	Blocked int `json:"blocked"`

@@ -1,6 +1,7 @@
 package direct_test
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,64 @@ func times(p *model.Pipeline, d draws) keyedInts {
 	return transforms.MapElement(transforms.Read(p, source.Source[int64](d)), func(e model.Element[int64]) model.KV[int64, int64] {
 		return model.KVOf(int64(e.Timestamp), 3*int64(e.Timestamp))
 	})
+}
+
+// Both sources are as quick.
+func TestASourcePausesWhileItsSideInputLoads(t *testing.T) {
+	const keys, tasks = 300_000, 2
+	for name, through := range map[string]func(keyedInts) keyedInts{
+		"from its source": func(c keyedInts) keyedInts { return c },
+		"from a grouping": func(c keyedInts) keyedInts { return transforms.CombinePerKey(c, transforms.Sum[int64]) },
+	} {
+		var p model.Pipeline
+		var read, waited, sum atomic.Int64
+		main := transforms.Map(keyedDraws(&p, draws{n: 2 * keys, keys: keys}), func(kv model.KV[int64, int64]) int64 { read.Add(1); return kv.Key })
+		transforms.MapWith(main, transforms.AsMap(through(times(&p, draws{n: keys, keys: 1}))), func(k int64, side transforms.MapView[int64, int64]) int64 {
+			waited.CompareAndSwap(0, read.Load())
+			v, _ := side.Get(k)
+			return sum.Add(v - 3*k)
+		})
+		_, err := (direct.Runner{Parallelism: tasks, Logger: quietly}).Run(t.Context(), &p)
+		if most := int64(4 * tasks * 16384); err != nil || sum.Load() != 0 || read.Load() != 2*keys || waited.Load() > most {
+			t.Errorf("%s: %d of %d elements have waited, and the lookups are off by %d: %v", name, waited.Load(), read.Load(), sum.Load(), err)
+		}
+	}
+}
+
+// The side input ends only after all of the main input is read.
+func TestASourceGoesOnWhileItsSideInputHasNothingToRead(t *testing.T) {
+	const elements = 100_000
+	var p model.Pipeline
+	var read, looked atomic.Int64
+	main := transforms.Map(keyedDraws(&p, draws{n: elements, keys: 1}), func(model.KV[int64, int64]) int64 { return read.Add(1) })
+	late := transforms.Read(&p, source.Source[int64](heldBack{draws{n: 1, keys: 1}, func() bool { return read.Load() == elements }}))
+	transforms.MapWith(main, transforms.AsSingleton(late), func(int64, int64) int64 { return looked.Add(1) })
+	if _, err := (direct.Runner{Parallelism: 2, Logger: quietly}).Run(t.Context(), &p); err != nil || looked.Load() != elements {
+		t.Errorf("%d elements have seen the side input: %v", looked.Load(), err)
+	}
+}
+
+// A heldBack has no elements until it is time.
+type heldBack struct {
+	draws
+	time func() bool
+}
+
+func (e heldBack) Open(ctx context.Context, s source.Split) (source.Reader[int64], error) {
+	r, err := e.draws.Open(ctx, s)
+	return waitingReader{r, e.time}, err
+}
+
+type waitingReader struct {
+	source.Reader[int64]
+	time func() bool
+}
+
+func (r waitingReader) Read(ctx context.Context, most int, emit func(*int64, model.Timestamp)) (source.Status, error) {
+	if !r.time() {
+		return source.Status{ResumeAfter: time.Millisecond}, nil
+	}
+	return r.Reader.Read(ctx, most, emit)
 }
 
 // No checkpoint is ever due, so the tasks have to ask for those that let their keys leave memory.

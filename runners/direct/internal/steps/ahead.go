@@ -44,7 +44,7 @@ func (m *march) note(to model.Timestamp) {
 // ahead reports whether t, a source's task, is more than a stride ahead of a source that it is joined with. The splits of
 // one source are read in order already.
 func (s *Scheduler) ahead(t *seat) bool {
-	if !s.paced {
+	if !s.paced || s.awaited(t) {
 		return false
 	}
 	limit := t.march.watermark.Add(-t.march.stride)

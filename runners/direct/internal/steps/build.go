@@ -173,6 +173,7 @@ func (s *Scheduler) link() {
 		}
 	}
 	s.linkSources()
+	s.linkSides()
 }
 
 // pools has a pool of batches for each port of an exchange. All tasks share it.

@@ -78,6 +78,20 @@ func (b *books) enter(r *result) {
 	}
 }
 
+// waiting returns how many elements wait for the side inputs of n.
+func (b *books) waiting(n *model.Node) int64 {
+	counts := b.restored
+	if b.last != nil {
+		counts = b.last.counts
+	}
+	for _, c := range counts {
+		if c.node == n {
+			return c.counts.Waiting
+		}
+	}
+	return 0
+}
+
 // A View is what the tasks have done so far.
 type View struct {
 	Counts  map[*model.Node]engine.Counts
@@ -148,7 +162,7 @@ func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 		switch {
 		case t.finished:
 			rep.Ended++
-		case t.state == idle && s.hasWork(t) && s.blocked(t):
+		case t.state == idle && (s.hasWork(t) && s.blocked(t) || !t.parked && s.yields(t)):
 			rep.Blocked++
 		}
 		rep.Queued += t.mailbox.rows()

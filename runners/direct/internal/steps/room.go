@@ -95,10 +95,10 @@ func (s *Scheduler) blocked(t *seat) bool {
 // They may have none until the checkpoint is durable, so it cannot wait for them. Only results of calls still come out.
 func (s *Scheduler) onlySaves(t *seat) bool { return t.passage.saving && s.blocked(t) }
 
-// waitsToRead reports whether t, a source's task, must wait until the source's other tasks have crossed, or until it
-// has room for more elements.
+// waitsToRead reports whether t, a source's task, must wait until the source's other tasks have crossed, until it
+// has room for more elements, or for side inputs (sides.go).
 func (s *Scheduler) waitsToRead(t *seat) bool {
-	return t.stage.splits != nil && t.room.sated || t.passage.crossed && t.stage.uncrossed > 0
+	return t.stage.splits != nil && t.room.sated || t.passage.crossed && t.stage.uncrossed > 0 || s.yields(t)
 }
 
 // noteHeld notes how many messages t holds back.

@@ -74,6 +74,8 @@ type stage struct {
 	// How many of its tasks have a full mailbox, are overfed, and hold back as much as they may (room.go).
 	full, overfed, holding int
 
+	sides sides
+
 	// For reports:
 	sent    []int64 // elements sent to each stage
 	dropped []runners.DroppedElement
@@ -317,6 +319,7 @@ func (s *Scheduler) note(t *seat, r *result) {
 	s.order(t)
 	s.noteHeld(t, r.held)
 	s.noteSated(t, r.sated)
+	s.noteWaiting(t)
 	s.enqueue(t)
 	s.feed(t)
 	if s.stepping == 0 && len(s.lockstep) > 0 {

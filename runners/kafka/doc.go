@@ -10,7 +10,7 @@
 // what it adds to its log, and its records for topics of the same cluster.
 //
 // The invariant: only the member that has a key group can commit a part of it. These rules keep it, and each has a test in
-// rules_test.go:
+// rules_test.go. Package testing/internal/members breaks each, and sees that test fail:
 //
 //  1. A watermark follows all blocks that it could overtake, in the same transaction.
 //  2. Each transaction commits an offset with the generation of the consumer group. Kafka refuses that of a member which has

@@ -80,6 +80,9 @@ type ledger struct {
 	made   int
 	// commit, if set, is called before each commit, and may fail it.
 	commit func(*ledger) error
+	// Each of these, if set, is called when that is done.
+	prepared  func()
+	committed func(again bool)
 }
 
 type page struct {
@@ -113,11 +116,15 @@ func (l *ledger) Commit(_ context.Context, prepared []sink.Committable) error {
 				return err
 			}
 		}
+		again := l.pages[p] != nil
 		if lines := l.drafts[p]; lines != nil {
 			l.pages[p] = lines
 			delete(l.drafts, p)
-		} else if l.pages[p] == nil {
+		} else if !again {
 			return &sink.Gone{Things: []string{fmt.Sprint("page ", p.N)}}
+		}
+		if l.committed != nil {
+			l.committed(again)
 		}
 	}
 	return nil
@@ -160,6 +167,9 @@ func (w *pen) Prepare(context.Context) ([]byte, error) {
 	}
 	p := page{w.owner, l.made}
 	l.drafts[p], w.lines = w.lines, nil
+	if l.prepared != nil {
+		l.prepared()
+	}
 	return json.Marshal(p)
 }
 

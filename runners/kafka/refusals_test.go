@@ -55,6 +55,7 @@ func TestWhatGoesWrongIsSaid(t *testing.T) {
 		"a bad name":             {change: func(r *kafka.Runner) { r.App = "a b" }, want: "cannot begin that of a topic"},
 		"no right to create":     {before: denies(kmsg.CreateTopics, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
 		"no right to write":      {before: denies(kmsg.Produce, kerr.TopicAuthorizationFailed), want: "topics that begin with app-"},
+		"no right to delete":     {before: denies(kmsg.DeleteRecords, kerr.TopicAuthorizationFailed), want: "DELETE"},
 		"no right to transact":   {before: denies(kmsg.InitProducerID, kerr.TransactionalIDAuthorizationFailed), want: "transactional IDs that begin with app-"},
 		"no right to join":       {before: denies(kmsg.JoinGroup, kerr.GroupAuthorizationFailed), want: "on the group app"},
 		"a session that is long": {change: func(r *kafka.Runner) { r.SessionTimeout = 24 * time.Hour }, want: "-session-timeout"},

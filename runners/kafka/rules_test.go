@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -87,6 +88,28 @@ func TestRule3ANewOwnerWaitsForTheLastTransactionOfTheOld(t *testing.T) {
 	w.finish(w.start(nil)) // which would find a step twice in the log
 }
 
+// If its offsets came before its log, they would pass while it still had its key groups, and the new owner would see no transaction.
+func TestRule3AMemberThatIsLateWithItsLogCommitsNothing(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(mortal)
+	w.reads(500)
+	w.noFunerals()
+	a.stalls(kmsg.Produce, 1000)
+	a.hold(kmsg.Heartbeat, kmsg.JoinGroup)
+	b := w.start(nil)
+	b.has(groups)
+	aborts, before := w.aborts(), a.about()
+	a.release(kmsg.Produce)
+	w.until("the old member ends its step", func() bool {
+		if now := a.about(); now.Name == before.Name && now.Steps > before.Steps {
+			t.Fatal("it has committed")
+		}
+		return aborts.Hits() > 0
+	})
+	a.release()
+	w.finish(a, b)
+}
+
 func TestRule4MembersComeAndGoWithoutAnAbort(t *testing.T) {
 	w := newWorld(t)
 	aborts := w.aborts()
@@ -154,9 +177,11 @@ func TestRule6AMemberAbortsItsOwnCommitThatIsInDoubt(t *testing.T) {
 	}
 }
 
-// hoard keeps a kilobyte for each number until the end. One block is larger than a record may be.
+// hoard keeps a kilobyte for each number until the end. One block is larger than a record may be. A second source ends at once.
 func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
-	fat := transforms.Map(transforms.Read(p, f), func(n int64) model.KV[int64, string] {
+	short := &feed{each: 10}
+	short.release(short.each)
+	fat := transforms.Map(transforms.Flatten(transforms.Read(p, f), transforms.Read(p, short, model.Name("short"))), func(n int64) model.KV[int64, string] {
 		return model.KVOf(n%3, strings.Repeat(fmt.Sprintf("%10d", n), 100))
 	})
 	return lines(transforms.Map(transforms.GroupByKey(fat), func(kv model.KV[int64, iter.Seq[string]]) model.KV[int64, int64] {
@@ -165,16 +190,20 @@ func hoard(p *model.Pipeline, f *feed) model.PCollection[string] {
 }
 
 func TestRule7APurgedLogHasAllThatWasSaved(t *testing.T) {
-	w := newWorld(t)
-	w.build = func(p *model.Pipeline) { w.write(hoard(p, w.feed)) }
-	a := w.start(func(r *kafka.Runner) { mortal(r); r.KeyGroups = 1 })
-	w.feed.release(2900) // the short split has ended
-	w.until("old records are deleted", func() bool {
-		state, blocks := w.cluster.PartitionInfo("app-state", 0), w.cluster.PartitionInfo("app-blocks", 0)
-		return state != nil && state.LogStartOffset > 0 && blocks.LogStartOffset > 0
-	})
-	a.stop()
-	w.finishAs(hoard, w.start(func(r *kafka.Runner) { r.KeyGroups = 0 }))
+	for name, read := range map[string]int64{"one snapshot": 450, "several": 2900} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.runs(hoard)
+			a := w.start(func(r *kafka.Runner) { mortal(r); r.KeyGroups = 1 })
+			w.feed.release(read)
+			w.until("old records are deleted", func() bool {
+				state, blocks := w.cluster.PartitionInfo("app-state", 0), w.cluster.PartitionInfo("app-blocks", 0)
+				return state != nil && state.LogStartOffset > 0 && blocks.LogStartOffset > 0
+			})
+			a.stop()
+			w.finishAs(hoard, w.start(func(r *kafka.Runner) { r.KeyGroups = 0 }))
+		})
+	}
 }
 
 func TestRule8EachRequestOfAStepFailsInTurn(t *testing.T) {
@@ -193,6 +222,65 @@ func TestRule8EachRequestOfAStepFailsInTurn(t *testing.T) {
 	w.finish(a)
 	if a.Report().Restart.Restarts == 0 {
 		t.Error("the member has never begun again")
+	}
+}
+
+func TestRule8TheAnswerToEachRequestOfAStepIsLostInTurn(t *testing.T) {
+	w := newWorld(t)
+	a, n := w.start(nil), int64(300)
+	w.reads(n)
+	for _, key := range []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.Produce, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn} {
+		n += 300
+		a.losesAnswer(key, n)
+	}
+	w.finish(a)
+}
+
+func TestRule9AnotherMemberRepeatsACommitThatTheLogDoesNotKnowOf(t *testing.T) {
+	w := newWorld(t)
+	var repeats atomic.Int64
+	dies := make(chan func(), 1)
+	w.ledger.committed = func(again bool) {
+		if again {
+			repeats.Add(1)
+		}
+		select {
+		case kill := <-dies:
+			kill()
+		default:
+		}
+	}
+	a := w.start(mortal)
+	w.reads(500)
+	dies <- a.kill
+	w.reads(1000)
+	<-a.Done()
+	if w.finish(w.start(nil)); repeats.Load() == 0 || len(w.ledger.drafts) > 0 {
+		t.Errorf("%d commits came twice, and %d drafts are left", repeats.Load(), len(w.ledger.drafts))
+	}
+}
+
+// The member cannot know whether its step is committed, so it leaves its draft.
+func TestRule9AnotherMemberSweepsWhatAnAbortedStepHasPrepared(t *testing.T) {
+	w := newWorld(t)
+	one, stalls := func(r *kafka.Runner) { mortal(r); r.KeyGroups = 1 }, make(chan *member, 1)
+	w.ledger.prepared = func() {
+		select {
+		case m := <-stalls:
+			m.hold(kmsg.EndTxn)
+		default:
+		}
+	}
+	a := w.start(one)
+	w.reads(500)
+	stalls <- a
+	w.feed.release(1000)
+	a.waitsWith(kmsg.EndTxn)
+	a.kill()
+	<-a.Done()
+	left := len(w.ledger.drafts)
+	if w.finish(w.start(one)); left == 0 || len(w.ledger.drafts) > 0 {
+		t.Errorf("%d of %d drafts are left", len(w.ledger.drafts), left)
 	}
 }
 

@@ -178,6 +178,7 @@ type member struct {
 	log  bytes.Buffer
 	held map[kmsg.Key]chan struct{} // requests wait until that is closed
 	hits map[kmsg.Key]int           // how many have waited
+	cuts map[kmsg.Key]bool          // the next such request gets no answer
 	dead bool
 }
 
@@ -200,7 +201,7 @@ func (w *world) pipeline() *model.Pipeline {
 // start starts a member.
 func (w *world) start(change func(*kafka.Runner)) *member {
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &member{w: w, cancel: cancel, held: map[kmsg.Key]chan struct{}{}, hits: map[kmsg.Key]int{}}
+	m := &member{w: w, cancel: cancel, held: map[kmsg.Key]chan struct{}{}, hits: map[kmsg.Key]int{}, cuts: map[kmsg.Key]bool{}}
 	m.kill = func() {
 		m.mu.Lock()
 		m.dead = true
@@ -326,10 +327,30 @@ func (m *member) stalls(key kmsg.Key, n int64) {
 	m.w.t.Helper()
 	m.hold(key)
 	m.w.feed.release(n)
+	m.waitsWith(key)
+}
+
+// waitsWith returns when a request of a kind is held.
+func (m *member) waitsWith(key kmsg.Key) {
+	m.w.t.Helper()
 	m.w.until("a member sends "+key.Name(), func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		return m.hits[key] > 0
+	})
+}
+
+// losesAnswer cuts the connection behind the next request of a kind that more input causes.
+func (m *member) losesAnswer(key kmsg.Key, n int64) {
+	m.w.t.Helper()
+	m.mu.Lock()
+	m.cuts[key] = true
+	m.mu.Unlock()
+	m.w.reads(n)
+	m.w.until("a member sends "+key.Name(), func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return !m.cuts[key]
 	})
 }
 
@@ -356,9 +377,13 @@ func (c conn) Write(p []byte) (int, error) {
 		<-held
 		m.mu.Lock()
 	}
-	dead := m.dead
+	dead, cut := m.dead, m.cuts[key]
+	delete(m.cuts, key)
 	if m.mu.Unlock(); dead {
 		return 0, net.ErrClosed
+	}
+	if cut {
+		defer c.Conn.Close()
 	}
 	return c.Conn.Write(p)
 }

@@ -1,0 +1,87 @@
+package kafka_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/state"
+	"github.com/millrace/millrace/transforms"
+)
+
+// This file tests that what a key has begun goes on in another member. The kill test does that for windows, joins and tables.
+
+// A snoozer sets the timer of a key again and again, until it is time to ring.
+type snoozer struct {
+	timer   state.ProcessingTimer
+	ring    *atomic.Bool
+	snoozes *atomic.Int64
+}
+
+func (d snoozer) Cells() []state.Cell { return []state.Cell{d.timer} }
+
+func (d snoozer) Process(_ context.Context, e *transforms.Keyed[int64, int64], _ transforms.Output[string]) error {
+	d.timer.SetAfter(e, 0)
+	return nil
+}
+
+func (d snoozer) OnTimer(_ context.Context, f *transforms.Firing[int64], out transforms.Output[string]) error {
+	if d.ring.Load() {
+		out.Emit(fmt.Sprint(f.Key))
+		return nil
+	}
+	d.snoozes.Add(1)
+	d.timer.SetAfter(f, 10*time.Millisecond)
+	return nil
+}
+
+func (snoozer) OnWindowExpiration(context.Context, *transforms.Firing[int64], transforms.Output[string]) error {
+	return nil
+}
+
+func TestTimersInProcessingTimeFireOnceInTheNextMember(t *testing.T) {
+	w := newWorld(t)
+	d := snoozer{state.NewProcessingTimer("timer"), new(atomic.Bool), new(atomic.Int64)}
+	w.build = func(p *model.Pipeline) {
+		transforms.Write(transforms.ParDoKeyed(transforms.KeyBy(transforms.Read(p, w.feed), func(n int64) int64 { return n }), d), w.ledger)
+	}
+	w.feed.release(2)
+	a := w.start(nil)
+	w.until("timers fire", func() bool { return d.snoozes.Load() > 50 })
+	a.stop()
+	d.ring.Store(true)
+	b := w.start(nil)
+	want := []string{"0", "1", "2", "3", "4", "5", "6", "7"}
+	w.until("all keys ring", func() bool { return len(w.ledger.lines()) >= len(want) })
+	if b.stop(); !slices.Equal(w.ledger.lines(), want) {
+		t.Errorf("these have rung: %v", w.ledger.lines())
+	}
+}
+
+// sequences finds, for each key, numbers of the first ten seconds with one after a minute.
+func sequences(p *model.Pipeline, f *feed) model.PCollection[string] {
+	type match = transforms.Match[int64]
+	keyed := transforms.KeyBy(transforms.Read(p, f), func(n int64) int64 { return n % 28 }) // each key has one split, so there are no ties
+	pattern := transforms.Pattern[int64]{Within: 10 * time.Minute, Overlapping: true, Steps: []transforms.Step[int64]{
+		{Name: "early", Where: func(n int64, _ match) bool { return n < 100*splits }},
+		{Name: "late", Where: func(n int64, sofar match) bool { return n >= sofar.Last("early")+600*splits }},
+	}}
+	return transforms.MatchPattern(keyed, pattern, func(_ int64, m match) string { return fmt.Sprint(m.Last("early"), " ", m.Last("late")) })
+}
+
+func TestMatchesThatHaveBegunGoOnInOtherMembers(t *testing.T) {
+	w := newWorld(t)
+	w.feed.each = 800
+	w.runs(sequences)
+	a := w.start(nil)
+	w.reads(620)
+	b := w.start(nil)
+	b.has(groups / 2)
+	w.reads(650)
+	a.stop()
+	w.finishAs(sequences, b)
+}

@@ -1,0 +1,83 @@
+package members
+
+import (
+	"bytes"
+	"flag"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/millrace/millrace/testing/internal/mutant"
+)
+
+var mutate = flag.Bool("mutate", false, "break each rule of the runner, and see that its tests fail")
+
+const root = "../../.."
+
+// breach returns a bug in a file of the runner. Its name begins with the number of the rule. Texts are the old and the new ones, by turns.
+func breach(name, file string, texts ...string) mutant.Bug {
+	b := mutant.Bug{Name: name}
+	for i := 0; i < len(texts); i += 2 {
+		b.Changes = append(b.Changes, mutant.Change{File: "runners/kafka/" + file, Old: texts[i], New: texts[i+1]})
+	}
+	return b
+}
+
+// breaches break the rules in the doc of the package runners/kafka.
+var breaches = []mutant.Bug{
+	breach("1: watermarks come before the blocks", "step.go",
+		"		for to, values := range p.Sent {\n", "		for _, v := range t.plan.News(nil, parts, false) {\n			for to := range t.KeyGroups {\n				put(blocks, to, nil, v)\n			}\n		}\n		for to, values := range p.Sent {\n"),
+	breach("2: the offsets have no generation", "membership.go", "	member, generation = s.group.GroupMetadata()\n", "	if true {\n		return \"\", -1, nil\n	}\n"),
+	breach("2: a step has no offsets", "step.go", "if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {"),
+	breach("3: the offsets come before the log", "step.go",
+		"if err := t.commitOffsets(ctx); err != nil {", "if err := ctx.Err(); err != nil {",
+		"	t.write(ctx)\n", "	if err := t.commitOffsets(ctx); err != nil {\n		return err\n	}\n	t.write(ctx)\n"),
+	breach("3: a new owner reads up to the last stable offset", "read.go", "a.admin.ListEndOffsets(", "a.admin.ListCommittedOffsets("),
+	breach("4: key groups are given up in the middle of a transaction", "membership.go", "		s.giveUp(units, false)\n", "		go s.giveUp(units, false)\n"),
+	breach("5: an illegal generation ends the session", "step.go", "case isAny(err, kerr.IllegalGeneration, kerr.RebalanceInProgress):", "case false:"),
+	breach("6: the transactions of dead members stay open", "membership.go", "		if !strings.HasPrefix(name, s.names()) {\n", "		if strings.HasPrefix(name, \"\") {\n"),
+	breach("6: a commit in doubt stays open", "step.go", "		_ = s.fence(ctx, s.name)", "		_ = ctx"),
+	breach("7: the first record of a snapshot is deleted", "step.go", "nil, x.first.Offset, x.step", "nil, x.first.Offset+1, x.step"),
+	breach("7: a snapshot lacks the positions of splits", "internal/keygroup/cut.go", "		e.Set(name, g.books.said[name])\n", "		if name[0] != 'r' {\n			e.Set(name, g.books.said[name])\n		}\n"),
+	breach("8: a member goes on after a step has failed", "step.go", "		t.end(err) // before anything else can begin\n		t.abort()\n", "		t.abort()\n		return nil\n"),
+	breach("9: the next owner does not commit what was prepared", "internal/keygroup/spool.go", "	if list != nil {\n", "	if !g.certain {\n		sp.saved.Prepared = nil\n	} else if list != nil {\n"),
+	breach("9: the next owner sweeps before it commits", "internal/keygroup/cut.go", "{g.commit, g.sweep}", "{g.sweep, g.commit}"),
+	breach("9: nobody sweeps", "internal/keygroup/cut.go", "{g.commit, g.sweep}", "{g.commit}"),
+}
+
+func TestTheBreachesAreUpToDate(t *testing.T) {
+	for _, b := range breaches {
+		if _, err := b.Patched(root); err != nil {
+			t.Errorf("%s: %v", b.Name, err)
+		}
+	}
+}
+
+func TestTheTestsOfARuleFailWhenItIsBroken(t *testing.T) {
+	if !*mutate {
+		t.Skip("enable with: go test ./testing/internal/members -run Broken -mutate")
+	}
+	module, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(filepath.Join(module, "runners/kafka"))
+	tests, err := mutant.Compile(module, t.TempDir(), breaches)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all sync.WaitGroup // most of them only wait
+	for _, b := range breaches {
+		all.Go(func() {
+			rule, _, _ := strings.Cut(b.Name, ":")
+			out, err := tests.Run(b.Name, "-test.run=^TestRule"+rule, "-test.timeout=5m")
+			if _, failure, failed := bytes.Cut(out, []byte("--- FAIL")); failed {
+				t.Logf("%s: noticed by%s", b.Name, bytes.Join(bytes.SplitN(failure, []byte("\n"), 3)[:2], nil))
+			} else {
+				t.Errorf("%s: not noticed: %v\n%s", b.Name, err, out[max(0, len(out)-2000):])
+			}
+		})
+	}
+	all.Wait()
+}

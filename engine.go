@@ -63,6 +63,11 @@ func (o *Options) leaveDefaults(fs *flag.FlagSet) {
 	case kafkaRunner:
 		unused = o.notForKafka()
 	}
+	clearDefaults(fs, unused)
+}
+
+// clearDefaults clears those of the options that the command line does not name.
+func clearDefaults(fs *flag.FlagSet, unused []directOption) {
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given["-"+strings.TrimPrefix(f.Name, yieldPrefix)] = true })
 	for _, d := range unused {

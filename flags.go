@@ -61,12 +61,12 @@ func (o *Options) AddFlags(fs *flag.FlagSet) {
 
 // addCheckpointFlags defines the flags about checkpoints and failures.
 func (o *Options) addCheckpointFlags(fs *flag.FlagSet) {
-	durationFlag(fs, &o.CheckpointEvery, "checkpoint-every", "`duration` between two checkpoints, at least 1ms (default 10s)", time.Millisecond)
-	durationFlag(fs, &o.CheckpointPause, "checkpoint-pause", "least `duration` from the end of a checkpoint to the beginning of the next (default none)", 0)
-	durationFlag(fs, &o.CheckpointTimeout, "checkpoint-timeout", "`duration` after which a checkpoint is given up, at least 1ms (default 10m)", time.Millisecond)
-	countFlag(fs, &o.CheckpointFailures, "checkpoint-failures", "how many checkpoints in a row may fail without the run failing (default 0)", 0)
-	countFlag(fs, &o.CheckpointRetain, "checkpoint-retain", "how many checkpoints are kept, at least 1 (default 2)", 1)
-	bytesFlag(fs, &o.StateMemory, "state-memory", "`bytes` of state to keep in memory, such as 256MB or 2GB (default 1GB)")
+	durationFlag(fs, &o.CheckpointEvery, "checkpoint-every", "`duration` between two checkpoints, at least 1ms; the direct runner needs -state-dir for it (default 10s)", time.Millisecond)
+	durationFlag(fs, &o.CheckpointPause, "checkpoint-pause", "least `duration` from the end of a checkpoint to the beginning of the next; the direct runner needs -state-dir for it (default none)", 0)
+	durationFlag(fs, &o.CheckpointTimeout, "checkpoint-timeout", "`duration` after which a checkpoint is given up, at least 1ms; the direct runner needs -state-dir for it (default 10m)", time.Millisecond)
+	countFlag(fs, &o.CheckpointFailures, "checkpoint-failures", "how many checkpoints in a row may fail without the run failing; it needs -state-dir (default 0)", 0)
+	countFlag(fs, &o.CheckpointRetain, "checkpoint-retain", "how many checkpoints are kept, at least 1; it needs -state-dir (default 2)", 1)
+	bytesFlag(fs, &o.StateMemory, "state-memory", "`bytes` of state to keep in memory, such as 256MB or 2GB; it needs -state-dir (default 1GB)")
 	fs.StringVar(&o.Restore, "restore", o.Restore, "start from a savepoint, from the newest checkpoint of another state `folder`, or from the URL of shipped checkpoints; it is copied to -state-dir, which must have no state; with -runner=kafka: a new app begins with it; with -runner=distributed: the path of a savepoint of Flink")
 	fs.StringVar(&o.CheckpointShip, "checkpoint-ship", o.CheckpointShip, "`URL` of an object store that gets a copy of each checkpoint, in case this machine is lost (default none)")
 	fs.BoolVar(&o.CommitShipped, "commit-shipped", o.CommitShipped, "commit output only after its checkpoint was shipped")

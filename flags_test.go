@@ -183,9 +183,43 @@ func TestAStateMemoryThatIsHardlyMeantIsLogged(t *testing.T) {
 	} {
 		var log strings.Builder
 		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		if o.warnOfMemory(); !strings.Contains(log.String(), want) || want == "" && log.Len() > 0 {
+		if o.warnOfOptions(); !strings.Contains(log.String(), want) || want == "" && log.Len() > 0 {
 			t.Errorf("with %d bytes, the log has %q", o.StateMemory, &log)
 		}
+	}
+}
+
+func TestAFlagThatNeedsAStateDirectoryIsLoggedWithoutOne(t *testing.T) {
+	for _, arg := range []string{
+		"-state-memory=16MB", "-checkpoint-every=1s", "-checkpoint-pause=1s", "-checkpoint-timeout=1m", "-checkpoint-failures=1",
+		"-checkpoint-retain=3", "-allow-dropped-state", "-allow-changed-io", "-set-aside-dir=" + t.TempDir(),
+	} {
+		want := "-" + flagName(arg) + " has no effect without -state-dir"
+		if got := main_(t, sums, nil, arg); got.code != ExitOK || strings.Count(got.stderr, want) != 1 || strings.Count(got.stderr, `"to do"=`) != 1 {
+			t.Errorf("%s: exit code %d, stderr:\n%s", arg, got.code, got.stderr)
+		}
+		if got := main_(t, sums, nil, arg, "-state-dir", t.TempDir()); got.code != ExitOK || strings.Contains(got.stderr, "no effect") {
+			t.Errorf("%s with -state-dir: exit code %d, stderr:\n%s", arg, got.code, got.stderr)
+		}
+	}
+	if help := main_(t, sums, nil, "-h").stderr; !regexp.MustCompile(`-state-memory bytes\n.*needs -state-dir`).MatchString(help) {
+		t.Errorf("-h says:\n%s", help)
+	}
+}
+
+func TestEachWayToRunWarnsOnce(t *testing.T) {
+	for _, server := range []string{"-metrics", "-status"} {
+		if got := main_(t, sums, nil, "-state-memory=16MB", server, "localhost:0"); got.code != ExitOK || strings.Count(got.stderr, "no effect") != 1 {
+			t.Errorf("%s: exit code %d, stderr:\n%s", server, got.code, got.stderr)
+		}
+	}
+}
+
+func TestAProgramsDefaultsForAStateDirectoryAreNotLogged(t *testing.T) {
+	var stderr bytes.Buffer
+	p := Program{Build: sums, Flags: flag.NewFlagSet("prog", flag.ContinueOnError), Options: Options{CheckpointEvery: time.Second, StateMemory: 1 << 30}}
+	if code := p.Run(nil, &stderr, &stderr); code != ExitOK || strings.Contains(stderr.String(), "WARN") {
+		t.Errorf("exit code %d, stderr:\n%s", code, &stderr)
 	}
 }
 

@@ -65,7 +65,8 @@ type Options struct {
 	Status       string
 	StatusAccess status.Access
 	// StateDir is the folder for the run's checkpoints. If it has some, the run goes on
-	// from the newest. "" keeps everything in memory only.
+	// from the newest. "" keeps everything in memory only; the run then warns of options
+	// that have no effect without a state directory.
 	StateDir string
 	// CheckpointEvery is the time between two checkpoints; 0 is 10 s.
 	CheckpointEvery time.Duration
@@ -139,6 +140,7 @@ func Run(ctx context.Context, p *model.Pipeline, o Options) (runners.Report, err
 	case kafkaRunner:
 		return o.wait(o.startKafka(ctx, p))
 	}
+	o.warnOfOptions()
 	return o.direct().Run(ctx, p)
 }
 
@@ -164,17 +166,39 @@ func (o Options) start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	case kafkaRunner:
 		return o.startKafka(ctx, p), nil
 	}
-	o.warnOfMemory()
+	o.warnOfOptions()
 	return o.direct().Start(ctx, p), nil
 }
 
-// warnOfMemory tells of a StateMemory that is hardly meant. It cannot refuse one: earlier versions ran with it.
-func (o Options) warnOfMemory() {
-	switch log := cmp.Or(o.Logger, slog.Default()); {
-	case o.StateMemory <= 0:
-	case o.StateDir == "":
-		log.Warn("-state-memory has no effect without -state-dir: all state stays in memory")
-	case o.StateMemory < 1<<20:
+// idleOptions returns the options that the direct runner ignores, since there is no state directory. The others that
+// need one are errors.
+func (o *Options) idleOptions() []directOption {
+	if o.StateDir != "" || o.Runner == distributedRunner || o.Runner == kafkaRunner {
+		return nil
+	}
+	return []directOption{
+		{"-state-memory", o.StateMemory != 0, func() { o.StateMemory = 0 }},
+		{"-checkpoint-every", o.CheckpointEvery != 0, func() { o.CheckpointEvery = 0 }},
+		{"-checkpoint-pause", o.CheckpointPause != 0, func() { o.CheckpointPause = 0 }},
+		{"-checkpoint-timeout", o.CheckpointTimeout != 0, func() { o.CheckpointTimeout = 0 }},
+		{"-checkpoint-failures", o.CheckpointFailures != 0, func() { o.CheckpointFailures = 0 }},
+		{"-checkpoint-retain", o.CheckpointRetain != 0, func() { o.CheckpointRetain = 0 }},
+		{"-allow-dropped-state", o.AllowDroppedState, func() { o.AllowDroppedState = false }},
+		{"-allow-changed-io", o.AllowChangedIO, func() { o.AllowChangedIO = false }},
+		{"-set-aside-dir", o.SetAsideDir != "", func() { o.SetAsideDir = "" }},
+	}
+}
+
+// warnOfOptions tells of options of the direct runner that are hardly meant. It cannot refuse them: earlier versions ran with them.
+func (o Options) warnOfOptions() {
+	log := cmp.Or(o.Logger, slog.Default())
+	for _, d := range o.idleOptions() {
+		if d.isSet {
+			log.Warn(d.flag+" has no effect without -state-dir: all state stays in memory, and no checkpoint is taken",
+				"to do", "name a folder with -state-dir, or millrace.Options.StateDir; or leave "+d.flag+" out")
+		}
+	}
+	if o.StateDir != "" && o.StateMemory > 0 && o.StateMemory < 1<<20 {
 		log.Warn("-state-memory is less than 1MB, which makes a run very slow; is its unit missing?", "bytes", o.StateMemory)
 	}
 }

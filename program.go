@@ -176,6 +176,7 @@ func (p Program) run(args []string, notify func() (<-chan os.Signal, func()), st
 	if m.planDiff {
 		return printDiff(&pl, o, m.strict, stdout, fail)
 	}
+	clearDefaults(cmp.Or(p.Flags, flag.CommandLine), o.idleOptions()) // a default for runs with a state directory is worth no warning
 	m.report(&o, logger)
 	o.Engine.Arguments = args
 	if o.Work || o.Runner == kafkaRunner && o.Kafka.SaveTo != "" {

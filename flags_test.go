@@ -207,6 +207,13 @@ func TestAFlagThatNeedsAStateDirectoryIsLoggedWithoutOne(t *testing.T) {
 	}
 }
 
+func TestAStateMemoryWithoutItsUnitIsLogged(t *testing.T) {
+	got := main_(t, sums, nil, "-state-memory", "16", "-state-dir", t.TempDir())
+	if want := `is its unit missing?" bytes=16 "to do"="give it a unit`; got.code != ExitOK || strings.Count(got.stderr, want) != 1 {
+		t.Errorf("exit code %d, stderr:\n%s", got.code, got.stderr)
+	}
+}
+
 func TestEachWayToRunWarnsOnce(t *testing.T) {
 	for _, server := range []string{"-metrics", "-status"} {
 		if got := main_(t, sums, nil, "-state-memory=16MB", server, "localhost:0"); got.code != ExitOK || strings.Count(got.stderr, "no effect") != 1 {

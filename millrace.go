@@ -199,7 +199,8 @@ func (o Options) warnOfOptions() {
 		}
 	}
 	if o.StateDir != "" && o.StateMemory > 0 && o.StateMemory < 1<<20 {
-		log.Warn("-state-memory is less than 1MB, which makes a run very slow; is its unit missing?", "bytes", o.StateMemory)
+		log.Warn("-state-memory is less than 1MB, which makes a run very slow; is its unit missing?", "bytes", o.StateMemory,
+			"to do", "give it a unit, as in -state-memory 256MB; a bare number counts bytes, and so does millrace.Options.StateMemory")
 	}
 }
 

@@ -52,7 +52,7 @@ func TestMistakesInWhatIsRead(t *testing.T) {
 		{"fake.gz", textio.Options{Compression: compression.None}, "no error"},
 		{"plain.txt", textio.Options{Compression: compression.Zstd}, "textio: plain.txt does not begin like zstd data; leave the compression to compression.Auto, or say what the file is"},
 		{"empty.zst", textio.Options{}, "textio: empty.zst is empty, and zstd data never is: the file is cut short; write it again"},
-		{"plain.txt", textio.Options{MaxLineBytes: 7}, "textio: plain.txt: the line at byte 4: it is longer than the limit of 7 bytes; raise the limit if it is meant to be"},
+		{"plain.txt", textio.Options{MaxLineBytes: 7}, "textio: plain.txt: the line at byte 4: it is longer than the limit of 7 bytes; raise MaxLineBytes if it is meant to be"},
 		{"plain.txt", textio.Options{MaxLineBytes: 8}, "no error"},
 		{"plain.txt", textio.Options{MaxLineBytes: math.MaxInt, MinSplitBytes: math.MaxInt64}, "no error"},
 		{"plain.txt", textio.Options{MaxLineBytes: -1}, "textio: a limit in bytes is negative; 0 means the default"},

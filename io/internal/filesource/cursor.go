@@ -53,7 +53,7 @@ const bufferBytes = 256 << 10
 type TooLong struct{ Limit int }
 
 func (e *TooLong) Error() string {
-	return fmt.Sprintf("it is longer than the limit of %d bytes; raise the limit if it is meant to be", e.Limit)
+	return fmt.Sprintf("it is longer than the limit of %d bytes; raise MaxLineBytes if it is meant to be", e.Limit)
 }
 
 // newCursor returns a cursor over in, whose first byte is at offset. buffer is the size of

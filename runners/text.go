@@ -65,7 +65,13 @@ func (r Report) String() string {
 // tell adds the part about checkpoints to the line of a report.
 func (c CheckpointReport) tell(b *strings.Builder) {
 	if c.Taken > 0 {
-		fmt.Fprintf(b, "; %s, the last in %v", plural.Of(c.Taken, "checkpoint"), c.Last.Round(time.Millisecond))
+		b.WriteString("; " + plural.Of(c.Taken, "checkpoint"))
+		switch {
+		case c.Last >= time.Millisecond:
+			fmt.Fprintf(b, ", the last in %v", c.Last.Round(time.Millisecond))
+		case c.Last > 0: // 0 is not known: the sinks may still be committing the first
+			b.WriteString(", the last in less than 1ms")
+		}
 	}
 	if p := c.Paging; p.Evicted > 0 || p.Over > 0 || p.Compressed > 0 {
 		unit, shift := "MB", 20

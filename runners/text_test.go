@@ -42,7 +42,7 @@ func TestOneOfAThingHasNoPlural(t *testing.T) {
 	c := &r.Checkpoints
 	c.Taken, c.InARow, c.LastFailure, c.Paging.Evicted, c.Paging.Over, r.Restart.Restarts = 1, 1, "full", 1, 1, 1
 	c.Shipping.To, c.Shipping.InARow, c.Shipping.LastFailure = "bucket", 1, "gone"
-	want := "0 of 1 key group; Flights: 1 element, 1 of 1 split idle; 1 waits for side inputs; 1 checkpoint, the last in 0s; " +
+	want := "0 of 1 key group; Flights: 1 element, 1 of 1 split idle; 1 waits for side inputs; 1 checkpoint; " +
 		"0 kB of 0 for state in use, 1 entry written out and 0 read back, 1 wait for room; the last checkpoint failed: full; " +
 		"no checkpoint shipped yet; shipping failed 1 time: gone; started again 1 time; 1s"
 	if got := r.String(); got != want {
@@ -50,5 +50,18 @@ func TestOneOfAThingHasNoPlural(t *testing.T) {
 	}
 	if c.Paging.Evicted = 2; !strings.Contains(r.String(), " 2 entries ") {
 		t.Error(r)
+	}
+}
+
+func TestNoCheckpointIsSaidToTakeNoTime(t *testing.T) {
+	for last, want := range map[time.Duration]string{
+		0:                       "; 1 checkpoint; 1s",
+		300 * time.Microsecond:  "; 1 checkpoint, the last in less than 1ms; 1s",
+		2400 * time.Microsecond: "; 1 checkpoint, the last in 2ms; 1s",
+	} {
+		r := runners.Report{Elapsed: time.Second, Checkpoints: runners.CheckpointReport{Taken: 1, Last: last}}
+		if got := r.String(); got != want {
+			t.Errorf("after %v, got %q, want %q", last, got, want)
+		}
 	}
 }

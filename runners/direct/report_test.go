@@ -238,6 +238,18 @@ func TestAReportDoesNotWaitForACheckpoint(t *testing.T) {
 	}
 }
 
+func TestTheCheckpointAtTheEndOfARunIsTimed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow = 3 * time.Second
+		r := savedIn(renaming{vfs.NewMem(), func() { time.Sleep(slow) }})
+		r.Checkpoints.Every = time.Hour
+		report, err := r.Run(t.Context(), copied(&counter{n: 10}, nil, &book{}))
+		if c := report.Checkpoints; err != nil || c.Taken != 1 || c.Last < slow {
+			t.Errorf("%d checkpoints, the last in %v; %v", c.Taken, c.Last, err)
+		}
+	})
+}
+
 // A refuser lets no task take a step.
 type refuser struct{ dawdler }
 

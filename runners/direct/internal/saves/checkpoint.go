@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/millrace/millrace/internal/checkpoint"
 	"github.com/millrace/millrace/internal/engine/cells"
@@ -80,6 +81,7 @@ func (d *directory) End(err error) error {
 	if err != nil {
 		return err
 	}
+	begun := time.Now()
 	if d.crossing != nil { // it was late, and the workers have completed it before they ended
 		if err := d.gather(d.crossing); err != nil {
 			return err
@@ -94,6 +96,9 @@ func (d *directory) End(err error) error {
 	}
 	if err := d.finish(d.crossing, why); err != nil {
 		return err
+	}
+	if d.Host.Driver == nil { // a simulation times no checkpoint
+		d.tally.took(time.Since(begun))
 	}
 	if d.drainer != nil {
 		d.drainer.answer <- d.answer()

@@ -99,6 +99,16 @@ groups:
           summary: The input grows faster than it is read
           description: The run falls behind {{ $labels.source }}. See to the busiest stage, or raise -parallelism.
 
+      # The second part spares a run that has just started, and reads its keys for the first time.
+      - alert: MillraceStateDoesNotFit
+        expr: rate(millrace_paging_loaded_keys_total[5m]) > 0.5 * sum without (source) (rate(millrace_source_elements_total[5m])) and rate(millrace_paging_evicted_keys_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The state does not fit into memory
+          description: A key is read back from the disk for every second element, or more often. Raise -state-memory, if the machine has more.
+
       - alert: MillraceElementsDropped
         expr: rate(millrace_grouping_elements_total{came="dropped"}[5m]) > 0
         labels:

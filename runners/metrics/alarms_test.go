@@ -77,6 +77,11 @@ var nights = []struct {
 		within{"SomethingIsWrong": 2 * minute, "NoCheckpoint": 6 * minute}, []string{"step-hangs wrong"},
 	},
 	{"a service hangs", trouble{callTakes: forever}, 6 * minute, within{"SomethingIsWrong": 2 * minute}, []string{"call-hangs wrong"}},
+	{"the state fits", trouble{customers: 100}, 15 * minute, nil, nil},
+	{
+		"the state does not fit", trouble{customers: 100, runner: func(_ *testing.T, r *direct.Runner) { r.Checkpoints.Memory = 256 << 10 }}, 15 * minute,
+		within{"StateDoesNotFit": 15 * minute}, nil,
+	},
 	{"the process is killed", trouble{killed: true}, 2 * minute, within{"Down": 2 * minute}, nil},
 }
 

@@ -84,6 +84,20 @@ func (s samples) commits(r runners.Report) {
 	}
 }
 
+// paging sends nothing if no state can move to the disk, as without a state directory.
+func (s samples) paging(x runners.PagingReport) {
+	if x == (runners.PagingReport{}) {
+		return
+	}
+	s.add(pagingBudget, float64(x.Budget))
+	s.add(pagingResident, float64(x.Resident))
+	s.add(pagingMost, float64(x.Most))
+	s.add(pagingEvicted, float64(x.Evicted))
+	s.add(pagingLoaded, float64(x.Loaded))
+	s.add(pagingCompressed, float64(x.Compressed))
+	s.add(pagingWaits, float64(x.Over))
+}
+
 func (s samples) histogram(m metric, h *runners.Histogram) {
 	count, upTo := uint64(0), map[float64]uint64{}
 	for i, n := range h.Counts {

@@ -95,6 +95,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if !r.Now.IsZero() { // an engine tells none of this, and a 0 would say that all is well
 		s.health(r)
 		s.commits(r)
+		s.paging(r.Checkpoints.Paging)
 		for _, x := range r.Sources {
 			s.splits(x, c.listing, r.Now)
 		}

@@ -104,6 +104,7 @@ func full() runners.Report {
 		}},
 		Checkpoints: runners.CheckpointReport{Taken: 9, Failed: 3, InARow: 1, Last: 20 * time.Millisecond, LongestPause: 4 * time.Millisecond, Bytes: 4096,
 			At: now.Add(-12 * time.Second), Every: 10 * time.Second,
+			Paging:   runners.PagingReport{Budget: 6000, Resident: 5000, Most: 7000, Evicted: 95, Loaded: 31, Compressed: 62, Over: 13},
 			Shipping: runners.ShippingReport{To: "s3://backups", Lag: 12 * time.Second, InARow: 2}},
 		Restart: runners.RestartReport{Restarts: 2},
 	}
@@ -194,6 +195,18 @@ func TestARunWithoutAStateDirectoryHasNoCommits(t *testing.T) {
 	want := []string{
 		"checkpoint_interval_seconds", "checkpoint_timestamp_seconds", "commit_latency_seconds",
 		"sink_committing_seconds", "sink_complete_timestamp_seconds", "sink_last_commit_timestamp_seconds", "stage_state_bytes",
+	}
+	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestARunWhoseStateCannotMoveToTheDiskHasNoPaging(t *testing.T) {
+	r := full()
+	r.Checkpoints.Paging = runners.PagingReport{}
+	want := []string{
+		"paging_budget_bytes", "paging_compressed_keys_total", "paging_evicted_keys_total", "paging_loaded_keys_total",
+		"paging_most_resident_bytes", "paging_resident_bytes", "paging_waits_total",
 	}
 	if diff := cmp.Diff(want, missing(t, r)); diff != "" {
 		t.Error(diff)

@@ -61,7 +61,7 @@ var (
 	shippingFailures = gauge("shipping_failures_in_a_row", "How often shipping has failed since it last succeeded.")
 )
 
-// The direct runner has these. That on Kafka has those that are not about checkpoints or commits.
+// The direct runner has these. That on Kafka has those that are not about checkpoints, commits or paging.
 var (
 	findings   = gauge("findings", "How many things of a kind are wrong now. The status page and the report say what.", "kind", "severity")
 	catchingUp = gauge("run_catching_up", "1 until the run has processed all that its sources had when it started, or started again.")
@@ -85,6 +85,14 @@ var (
 	stageState      = gauge("stage_state_bytes", "About how much of the newest checkpoint is the state of the stage.", "stage")
 	stageCalls      = gauge("stage_waiting_calls", "Calls of services that are under way, or wait for their turn.", "stage")
 	stageOldestCall = gauge("stage_oldest_call_seconds", "How long the oldest of these calls has been the oldest, or 0.", "stage")
+
+	pagingBudget     = gauge("paging_budget_bytes", "How much memory the state that can move to the disk may take: -state-memory, less the cache.")
+	pagingResident   = gauge("paging_resident_bytes", "About how much memory that state takes.")
+	pagingMost       = gauge("paging_most_resident_bytes", "The most memory that it has taken.")
+	pagingEvicted    = counter("paging_evicted_keys", "Keys that were written out to the disk to make room. A key counts each time, and in each window.")
+	pagingLoaded     = counter("paging_loaded_keys", "Keys that were read back from the disk.")
+	pagingCompressed = counter("paging_compressed_keys", "Keys that were compressed, so that they could stay in memory.")
+	pagingWaits      = counter("paging_waits", "How often a task outgrew its memory by half, and had to wait for room until a checkpoint was durable.")
 
 	tableRows = gauge("table_rows", "Rows of a table that can be queried.", "table")
 

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
 	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/model/state"
 	"github.com/millrace/millrace/queries"
 	"github.com/millrace/millrace/runners/direct"
 	"github.com/millrace/millrace/runners/metrics"
@@ -45,6 +48,7 @@ type trouble struct {
 	commitTakes time.Duration //
 	commitsFail bool          //
 	killed      bool          // nothing answers a scrape
+	customers   int64         // orders come from so many in turn, and each has state
 
 	// These are set from the start.
 	idleAfter time.Duration
@@ -89,6 +93,9 @@ func (n *night) pipeline() *model.Pipeline {
 		time.Sleep(20 * time.Millisecond) // so that the stage is a little busy, and takes small steps
 		return o.Number, n.take(ctx, n.parseTakes)
 	}, model.Name("parse"))
+	if n.customers > 0 {
+		parsed = n.remembered(parsed)
+	}
 	shops := transforms.Async(parsed, transforms.Calls{AtOnce: 8}, func(ctx context.Context, number int64) (int64, error) {
 		return number % 5, n.take(ctx, n.callTakes)
 	}, model.Name("shop"))
@@ -96,6 +103,25 @@ func (n *night) pipeline() *model.Pipeline {
 	transforms.Write(counts, ledger{n}, model.Name("totals"))
 	queries.Publish(counts, "latest")
 	return &p
+}
+
+// remembered keeps a kilobyte for each customer. Before the trouble, there is only one.
+func (n *night) remembered(numbers model.PCollection[int64]) model.PCollection[int64] {
+	var orders atomic.Int64
+	keyed := transforms.Map(numbers, func(number int64) model.KV[int64, int64] {
+		if !n.troubled() {
+			return model.KVOf(int64(0), number)
+		}
+		return model.KVOf(orders.Add(1)%n.customers, number)
+	})
+	notes := state.NewValue[string]("notes")
+	return transforms.DoKeyed(keyed, []state.Cell{notes}, func(_ context.Context, e *transforms.Keyed[int64, int64], out transforms.Output[int64]) error {
+		if notes.Get(e) == "" {
+			notes.Set(e, strings.Repeat("x", 1000))
+		}
+		out.Emit(e.Value)
+		return nil
+	}, model.Name("customers"))
 }
 
 type topic struct{ *night }

@@ -13,4 +13,8 @@ func init() {
 		queriesOf[name] = engines.Queries(name)
 	}
 	topicReaders["flink-datastream"] = func(at topic.Place) Runner { return engines.DataStreamsFrom(at) }
+
+	const streams = "kafka-streams"
+	topicReaders[streams] = func(at topic.Place) Runner { return engines.KafkaStreamsFrom(at).Run }
+	preparations[streams], queriesOf[streams] = engines.KafkaStreamsFrom(topic.Place{}).Prepare, engines.Queries(streams)
 }

@@ -59,7 +59,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.StringVar(&o.runner, "runner", "direct", "the `runner` to use: "+namesOf(runners))
 	flags.IntVar(&o.config.Parallelism, "parallelism", 2, "how many `cores` to use")
 	flags.StringVar(&o.state, "state", "mem", "where the direct runner keeps its state: mem, or pebble with checkpoints")
-	flags.DurationVar(&o.config.CheckpointEvery, "checkpoint", 5*time.Second, "time between two checkpoints, with -state pebble and -runner flink-datastream")
+	flags.DurationVar(&o.config.CheckpointEvery, "checkpoint", 5*time.Second, "time between two checkpoints, with -state pebble, and of Flink and Kafka Streams")
 	flags.StringVar(&o.config.StateDir, "state-dir", "", "with -state pebble: the `folder` to use, and to go on from (default a temporary one)")
 	flags.StringVar(&o.config.Endpoint, "endpoint", "", "with -runner distributed: the `address` of the engine's job service; with -runner kafka: of a broker")
 	flags.StringVar(&o.source, "source", "generator", "where the events come from: generator, or kafka")

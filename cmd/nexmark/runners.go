@@ -68,6 +68,9 @@ func namesOf(runners map[string]Runner) string {
 func (o options) checkRunner(name string) error {
 	known := o.runners()
 	if _, ok := known[name]; !ok {
+		if topicReaders[name] != nil {
+			return fmt.Errorf("%s reads only from a topic, so it needs -source kafka", name)
+		}
 		return fmt.Errorf("unknown runner %q, allowed: %s", name, namesOf(known))
 	}
 	return nil

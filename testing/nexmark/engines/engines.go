@@ -1,7 +1,7 @@
 //go:build unix
 
 // Package engines runs the benchmark's queries on other engines. It starts them on this machine, and
-// stops them after the run. For Flink, it needs Java 17 and Maven.
+// stops them after the run. For Flink and Kafka Streams, it needs Java 17 and Maven.
 //
 // The invariant: whatever a run has started has ended when it returns. So the CPU time of the engine is
 // in that of this process's children.
@@ -41,6 +41,8 @@ func Queries(engine string) []nexmark.Query {
 	switch engine {
 	case "flink-datastream":
 		return nexmark.Queries()
+	case "kafka-streams":
+		return []nexmark.Query{nexmark.Q5, nexmark.Q8}
 	case "flink-sql":
 		return slices.DeleteFunc(nexmark.AllQueries(), func(q nexmark.Query) bool { return slices.Contains(notInSQL, q) })
 	}
@@ -77,7 +79,7 @@ func onFlink(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nex
 	return pipeline.Generated.RunDistributed(ctx, q, c)
 }
 
-//go:embed flink flinksql
+//go:embed flink flinksql kafkastreams
 var sources embed.FS
 
 const dataStreamVersion = "flink-2.3.0"
@@ -119,7 +121,7 @@ func DataStreamsFrom(at topic.Place) func(context.Context, nexmark.Query, nexmar
 	}
 }
 
-// runJava runs the query by a class that has a Flink within its process. More has further arguments of the class.
+// runJava runs the query by a class that has an engine within its process. More has further arguments of the class.
 func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config, more ...string) (result nexmark.Result, err error) {
 	folder, remove, err := temporary()
 	if err != nil {
@@ -133,11 +135,11 @@ func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c ne
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return result, fmt.Errorf("flink: %w\n%s", err, stderr.Bytes())
+		return result, fmt.Errorf("java %s: %w\n%s", class, err, stderr.Bytes())
 	}
 	lines := bytes.Split(bytes.TrimSpace(out), []byte("\n"))
 	if err := json.Unmarshal(lines[len(lines)-1], &result); err != nil {
-		return result, fmt.Errorf("flink: reading its result: %w\n%s", err, out)
+		return result, fmt.Errorf("java %s: reading its result: %w\n%s", class, err, out)
 	}
 	return result, nil
 }

@@ -83,7 +83,9 @@ func atWork(t *seat) bool {
 }
 
 // awaited reports whether t is a source's task for whose elements many others wait.
-func (s *Scheduler) awaited(t *seat) bool { return slices.ContainsFunc(t.stage.sides.serves, s.backedUp) }
+func (s *Scheduler) awaited(t *seat) bool {
+	return slices.ContainsFunc(t.stage.sides.serves, s.backedUp)
+}
 
 // noteWaiting notes how many elements wait after a step of t, and readies the sources that may go on.
 func (s *Scheduler) noteWaiting(t *seat) {

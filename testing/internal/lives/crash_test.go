@@ -45,12 +45,12 @@ var killedAt *crashPoint
 
 func TestMain(m *testing.M) {
 	if name := os.Getenv(crashPipeline); name != "" {
-		os.Exit(runToBeKilled(crashPipelines[name], os.Getenv(crashFolder)))
+		os.Exit(runToBeKilled(name, os.Getenv(crashFolder)))
 	}
 	os.Exit(m.Run())
 }
 
-func runToBeKilled(build crashing, folder string) int {
+func runToBeKilled(name, folder string) int {
 	go func() { // ends when the test does, even if the test is killed
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
@@ -61,12 +61,25 @@ func runToBeKilled(build crashing, folder string) int {
 		return 1
 	}
 	var p model.Pipeline
-	build(&p, folder)
-	_, err = millrace.Run(context.Background(), &p, millrace.Options{
+	crashingNamed(name)(&p, folder)
+	o := millrace.Options{
 		StateDir: filepath.Join(folder, "state"), CheckpointEvery: 5 * time.Millisecond,
 		Parallelism: 1 + rand.IntN(4), SourceBatch: 64,
 		Restart: direct.NoRestart{}, // the test starts the next process itself
-	})
+	}
+	pages := pagedPipelines[name] != nil
+	if pages {
+		// Changed state goes to the disk only between checkpoints, so there must be time between them.
+		o.StateMemory, o.CheckpointEvery = littleMemory, 200*time.Millisecond
+		awaitsPaging.Store(true)
+	}
+	job, err := millrace.Start(context.Background(), &p, o)
+	if err == nil {
+		if pages {
+			go watchPaging(job)
+		}
+		_, err = job.Wait()
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -76,6 +89,13 @@ func runToBeKilled(build crashing, folder string) int {
 
 // A crashing pipeline reads folder/in and writes folder/out-*.
 type crashing func(p *model.Pipeline, folder string)
+
+func crashingNamed(name string) crashing {
+	if build := pagedPipelines[name]; build != nil {
+		return build
+	}
+	return crashPipelines[name]
+}
 
 var crashPipelines = map[string]crashing{
 	"fixed windows": func(p *model.Pipeline, folder string) {
@@ -223,7 +243,7 @@ func undisturbed(t *testing.T, name, folder string) []string {
 		t.Fatal(err)
 	}
 	var p model.Pipeline
-	crashPipelines[name](&p, elsewhere)
+	crashingNamed(name)(&p, elsewhere)
 	if _, err := millrace.Run(t.Context(), &p, millrace.Options{Parallelism: 1, SourceBatch: 64}); err != nil {
 		t.Fatal(err)
 	}

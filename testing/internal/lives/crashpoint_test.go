@@ -61,7 +61,7 @@ func parseCrashPoint(s string) (*crashPoint, error) {
 // read notes that an element was read.
 func (p *crashPoint) read() {
 	p.reach(atElement)
-	if isDurable.Load() {
+	if isDurable.Load() && !awaitsPaging.Load() {
 		p.reach(atLater)
 	}
 }

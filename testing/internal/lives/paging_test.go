@@ -1,0 +1,149 @@
+package lives_test
+
+import (
+	"fmt"
+	"hash/crc32"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/internal/thorough"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// littleMemory holds a few hundred of the manyKeys.
+const littleMemory, manyKeys = 64 << 10, 4000
+
+type keyedNumbers = model.PCollection[model.KV[int64, int64]]
+
+// pagedPipelines outgrow littleMemory. Their processes get no more than that.
+var pagedPipelines = map[string]crashing{
+	"groups in fixed windows": func(p *model.Pipeline, folder string) {
+		groups := transforms.GroupByKey(windowed(scattered(p, folder), windowing.Fixed{Size: 40 * time.Second}))
+		put(folder, transforms.Map(groups, func(g model.KV[int64, iter.Seq[int64]]) string {
+			return fmt.Sprint(g.Key, slices.Sorted(g.Value))
+		}))
+	},
+	"sums in sliding windows": func(p *model.Pipeline, folder string) {
+		sliding := windowed(scattered(p, folder), windowing.Sliding{Size: 40 * time.Second, Every: 20 * time.Second})
+		put(folder, transforms.CombinePerKey(sliding, transforms.Sum))
+	},
+	"sums in sessions": func(p *model.Pipeline, folder string) {
+		put(folder, transforms.CombinePerKey(windowed(scattered(p, folder), windowing.Sessions{Gap: 20 * time.Second}), transforms.Sum))
+	},
+	"cells and timers": func(p *model.Pipeline, folder string) {
+		named := transforms.Map(scattered(p, folder), func(kv model.KV[int64, int64]) model.KV[string, string] {
+			return model.KVOf(fmt.Sprint(kv.Key), "")
+		})
+		put(folder, transforms.ParDoKeyed(windowed(named, windowing.Fixed{Size: 40 * time.Second}), newTally()))
+	},
+	"a map as a side input": func(p *model.Pipeline, folder string) {
+		all := windowed(scattered(p, folder), windowing.Fixed{Size: 40 * time.Second})
+		// No grouping is in front, so it is the map that pages.
+		put(folder, transforms.MapWith(oneIn(7, all), transforms.AsMultimap(all), func(kv model.KV[int64, int64], side transforms.MultimapView[int64, int64]) string {
+			return fmt.Sprint(kv, slices.Sorted(slices.Values(side.Get(kv.Key))))
+		}))
+	},
+	longLists: func(p *model.Pipeline, folder string) {
+		skewed := transforms.Map(scattered(p, folder), func(kv model.KV[int64, int64]) model.KV[int64, int64] {
+			if kv.Key < manyKeys/4 {
+				kv.Key %= 10
+			}
+			return kv
+		})
+		within := transforms.Within{Before: 10 * time.Second, After: 10 * time.Second}
+		pairs := transforms.JoinWithin(skewed, oneIn(31, skewed), within, func(k, a, b int64) model.KV[int64, int64] { return model.KVOf(k, a^b) })
+		put(folder, transforms.CombinePerKey(windowed(pairs, windowing.Fixed{Size: time.Second}), transforms.Sum))
+	},
+}
+
+const longLists = "a join with long lists"
+
+// scattered makes a number of each fifth line, and gives it one of manyKeys. All lines would take too long
+// with so little memory.
+func scattered(p *model.Pipeline, folder string) keyedNumbers {
+	all := transforms.MapElement(crashInput(p, folder), func(e model.Element[string]) model.KV[int64, int64] {
+		n := int64(crc32.ChecksumIEEE(fmt.Append(nil, int64(e.Timestamp), e.Value)))
+		return model.KVOf(n%manyKeys, n/manyKeys)
+	})
+	return oneIn(5, all)
+}
+
+func oneIn(n int64, c keyedNumbers) keyedNumbers {
+	return transforms.Filter(c, func(kv model.KV[int64, int64]) bool { return kv.Value%n == 0 })
+}
+
+func windowed[T any](c model.PCollection[T], w model.WindowFn) model.PCollection[T] {
+	return transforms.Window(c, model.WindowingStrategy{Windows: w})
+}
+
+// awaitsPaging puts off the kills at atLater. So such a kill proves that its process has paged.
+var awaitsPaging atomic.Bool
+
+// watchPaging clears awaitsPaging once entries have left memory.
+func watchPaging(job runners.Job) {
+	for range time.Tick(2 * time.Millisecond) {
+		if job.Report().Checkpoints.Paging.Evicted > 0 {
+			awaitsPaging.Store(false)
+			return
+		}
+	}
+}
+
+// Processes are killed while most of their state is on the disk. Together they commit what one
+// undisturbed run in memory writes.
+func TestKilledProcessesThatPageLoseAndDoubleNothing(t *testing.T) {
+	thorough.Only(t, "kills processes at random")
+	if testing.Short() {
+		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short)")
+	}
+	input := filepath.Join(t.TempDir(), "in")
+	writeCrashInput(t, input, linesForKills())
+	for name := range pagedPipelines {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel() // the processes mostly wait for checkpoints
+			folder := t.TempDir()
+			if err := os.Symlink(input, filepath.Join(folder, "in")); err != nil {
+				t.Fatal(err)
+			}
+			want := undisturbed(t, name, folder)
+			killed, resumed := killUntilDone(t, name, folder)
+			if got := committed(t, folder); !slices.Equal(got, want) {
+				t.Errorf("after %d kills, %d lines were committed, and differ from the %d of an undisturbed run:\n%s", killed, len(got), len(want), firstDifference(got, want))
+			}
+			if killed == 0 && *kills > 0 {
+				t.Error("no state has left memory, so the first process was not killed")
+			}
+			if resumed < min(3, *kills/2) {
+				t.Errorf("of %d processes that were killed, only %d had gone on from a checkpoint", killed, resumed)
+			}
+			if name == longLists {
+				wantListsInParts(t, folder)
+			}
+			t.Logf("%d kills, %d of processes that had gone on from a checkpoint; %d lines", killed, resumed, len(want))
+		})
+	}
+}
+
+// wantListsInParts looks at the format, which a state directory keeps once it has had such lists.
+func wantListsInParts(t *testing.T, folder string) {
+	t.Helper()
+	found, err := checkpoint.Inspect(vfs.Default, filepath.Join(folder, "state"), cells.DefaultKeyGroups)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if found.Manifest.Format != 6 {
+		t.Errorf("the checkpoint has format %d, so no list was saved in parts", found.Manifest.Format)
+	}
+}

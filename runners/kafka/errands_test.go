@@ -81,9 +81,14 @@ func (l tally) OnTimer(_ context.Context, f *transforms.Firing[int64], out trans
 // alone runs the pipeline by the direct runner, until each split is read up to n.
 func (w *world) alone(dir string, n int64, tasks int) {
 	w.t.Helper()
+	w.aloneWith(direct.Checkpoints{Dir: dir}, n, tasks)
+}
+
+func (w *world) aloneWith(checkpoints direct.Checkpoints, n int64, tasks int) {
+	w.t.Helper()
 	w.feed.release(n)
 	w.feed.slow.Store(n < w.feed.each)
-	job := direct.Runner{Parallelism: tasks, Checkpoints: direct.Checkpoints{Dir: dir}, Logger: slog.New(slog.DiscardHandler)}.Start(w.t.Context(), w.pipeline())
+	job := direct.Runner{Parallelism: tasks, Checkpoints: checkpoints, Logger: slog.New(slog.DiscardHandler)}.Start(w.t.Context(), w.pipeline())
 	if n < w.feed.each {
 		w.until("the direct runner has read all", func() bool {
 			r := job.Report()

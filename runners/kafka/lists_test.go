@@ -1,0 +1,66 @@
+package kafka_test
+
+import (
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/checkpoint"
+	"github.com/millrace/millrace/internal/engine/cells"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners/direct"
+	"github.com/millrace/millrace/runners/kafka"
+	"github.com/millrace/millrace/transforms"
+	"github.com/millrace/millrace/windowing"
+)
+
+// longLists joins keys with hundreds of elements, with some, and with few. The pairs are many, so it adds them up.
+func longLists(p *model.Pipeline, f *feed) model.PCollection[string] {
+	left := transforms.KeyBy(transforms.Read(p, f, model.Name("numbers")), func(n int64) int64 {
+		at := n / splits
+		return [splits]int64{at % 2, 10 + at%40, 100 + at%400}[n%splits]
+	})
+	right := transforms.Filter(left, func(kv pair) bool { return kv.Value%7 == 0 })
+	within := transforms.Within{Before: 5 * time.Minute, After: 5 * time.Minute}
+	pairs := transforms.JoinWithin(left, right, within, func(k, a, b int64) pair { return model.KVOf(k, 1+a*b) }, model.Name("lists"))
+	return lines(transforms.CombinePerKey(in(pairs, windowing.Fixed{Size: 30 * time.Second}), transforms.Sum, model.Name("sums")))
+}
+
+// hasListsInParts wants a checkpoint of format 6, with some entries that have parts. Their values begin with 255.
+func (w *world) hasListsInParts(dir string) {
+	w.t.Helper()
+	found, err := checkpoint.Inspect(vfs.Default, dir, cells.DefaultKeyGroups)
+	w.must(err)
+	store, err := checkpoint.Open(vfs.Default, dir, checkpoint.Options{KeyGroups: cells.DefaultKeyGroups, Logger: slog.New(slog.DiscardHandler)})
+	w.must(err)
+	parted := 0
+	entries, failed := store.Scan(nil, nil)
+	for _, value := range entries {
+		if len(value) > 0 && value[0] == 255 {
+			parted++
+		}
+	}
+	w.must(errors.Join(failed(), store.Close()))
+	if found.Manifest.Format != 6 || parted == 0 {
+		w.t.Fatalf("the checkpoint has format %d, and %d lists in parts", found.Manifest.Format, parted)
+	}
+}
+
+func TestAnAppGoesOnFromListsThatWereSavedInParts(t *testing.T) {
+	w, dir := newWorld(t), t.TempDir()
+	w.feed.each = 2000
+	w.runs(longLists)
+	w.aloneWith(direct.Checkpoints{Dir: dir, Memory: 1 << 15}, 1430, 3)
+	w.hasListsInParts(dir)
+
+	restoring := func(r *kafka.Runner) { r.Restore = dir }
+	a, b := w.start(restoring), w.start(restoring)
+	a.has(groups / 2)
+	b.has(groups / 2)
+	w.reads(1700)
+	a.stop() // so the lists go through the logs of the app, too
+	w.finishAs(longLists, b)
+}

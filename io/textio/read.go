@@ -127,7 +127,7 @@ func Source(pattern string, opts Options) source.Source[string] {
 				if err != nil {
 					return err
 				}
-				text = string(line)
+				text = in.Keep(line)
 				emit(&text, model.NoTimestamp)
 			}
 			return nil
@@ -145,7 +145,7 @@ func LineSource(pattern string, opts Options) source.Source[Line] {
 				if err != nil {
 					return err
 				}
-				l = Line{string(line), in.File.Path, in.Start()}
+				l = Line{in.Keep(line), in.File.Path, in.Start()}
 				emit(&l, model.NoTimestamp)
 			}
 			return nil

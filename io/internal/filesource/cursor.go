@@ -42,6 +42,11 @@ type Cursor struct {
 	// With checks, the content is UTF-8 up to the offset checked, unless it is doubtful.
 	checks, doubtful bool
 	checked          int64
+
+	// measure, if set, counts the bytes of the line that are not read yet (longline.go).
+	measure func(most int) int
+	// shared says that a string has some of buf[:pos], so that must not be written to.
+	shared bool
 }
 
 // longestEnd is the size of "\r\n" in UTF-16. A buffer has room for it behind the longest line.
@@ -165,6 +170,7 @@ func (c *Cursor) advance() error {
 		}
 		seen += at
 		moved := c.start
+		c.roomForLine()
 		if err := c.fill(); err != nil {
 			return err
 		}
@@ -175,7 +181,7 @@ func (c *Cursor) advance() error {
 // fill reads more, keeping the current record.
 func (c *Cursor) fill() error {
 	if c.end == len(c.buf) {
-		c.makeRoom()
+		c.makeRoom(0)
 	}
 	for tries := 0; tries < 100; tries++ {
 		n, err := c.in.Read(c.buf[c.end:])
@@ -196,11 +202,20 @@ func (c *Cursor) fill() error {
 }
 
 // makeRoom moves the current record to the front of the buffer. If that gains less than
-// half of the buffer, its size doubles, up to what the limit needs.
-func (c *Cursor) makeRoom() {
-	to := c.buf
-	if size := min(2*len(c.buf), c.limit+longestEnd); c.start < len(c.buf)/2 && size > len(c.buf) {
-		to = make([]byte, size)
+// half of the buffer, or it has less than least bytes, it doubles or more, up to what the limit needs.
+// A shared buffer is left to its string.
+func (c *Cursor) makeRoom(least int) {
+	to, size := c.buf, len(c.buf)
+	if c.shared {
+		size = max(bufferBytes, 2*(c.end-c.start))
+	} else if c.start < size/2 || least > size {
+		size *= 2
+	}
+	if size = max(size, least); size >= c.limit && (c.shared || size > len(to)) {
+		size = c.limit + longestEnd
+	}
+	if c.shared || size > len(to) {
+		to, c.shared = make([]byte, size), false
 	}
 	c.end = copy(to, c.buf[c.start:c.end])
 	c.base += int64(c.start)
@@ -212,6 +227,9 @@ func (c *Cursor) makeRoom() {
 
 // Discard moves past the next line end, and keeps nothing of what is before it.
 func (c *Cursor) Discard() error {
+	if c.shared {
+		c.makeRoom(0)
+	}
 	for {
 		at, next := c.form.lineEnd(c.buf[c.pos:c.end], c.eof)
 		if next >= 0 {

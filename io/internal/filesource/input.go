@@ -60,6 +60,10 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 		File:   file, Fresh: p.Offset == 0, stream: s, position: p, counts: new(lineCounts),
 	}
 	in.form, in.unusual = stored, stored != form{}
+	// To read a line twice is cheap only on a disk.
+	if maxLine > DefaultMaxLineBytes && file.Format == compression.None && !in.unusual && !file.store().remote() {
+		in.measure = s.stored.restOfLine
+	}
 	if file.Format != compression.None {
 		err = s.skip(ctx, p.Offset, in.buf)
 	}

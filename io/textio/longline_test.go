@@ -1,0 +1,148 @@
+package textio_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/io/internal/readtest"
+	"github.com/millrace/millrace/io/textio"
+	"github.com/millrace/millrace/model"
+)
+
+const defaultLimit, hugeLine = 16 << 20, 200_000_000
+
+// oneLine makes a file with one line. Its size must be whole megabytes.
+func oneLine(t testing.TB, format compression.Format, size int) (path string) {
+	t.Helper()
+	const piece = 1_000_000
+	content := strings.Repeat(pack(format, strings.Repeat("x", piece)), size/piece) + pack(format, "\n")
+	return filepath.Join(dir(t, map[string]string{"line": content}), "line")
+}
+
+// allocatedBy returns how many bytes f allocates. No timing of the collector makes it need more.
+func allocatedBy(f func()) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+func TestALineOverTheLimitIsRefusedBeforeItsEnd(t *testing.T) {
+	path := filepath.Join(dir(t, map[string]string{"line": strings.Repeat("x", 1<<20)}), "line")
+	// The line goes on in a hole, which takes no room on the disk.
+	if err := os.Truncate(path, hugeLine); err != nil {
+		t.Fatal(err)
+	}
+	src := textio.Source(path, textio.Options{})
+	splits, err := src.Splits(t.Context(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := src.Open(t.Context(), splits[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	allocated := allocatedBy(func() {
+		_, err = r.Read(t.Context(), 1, func(*string, model.Timestamp) { t.Error("a line was read") })
+	})
+	wantError(t, filepath.Dir(path), err, "textio: line: the line at byte 0: it is longer than the limit of 16777216 bytes; raise the limit if it is meant to be")
+	if read := r.Progress().Done; read > defaultLimit+1<<20 {
+		t.Errorf("%d bytes were read", read)
+	}
+	// The buffer doubles up to the limit, so all its sizes add up to twice that.
+	if allocated > 2*defaultLimit+1<<20 {
+		t.Errorf("%d bytes were allocated", allocated)
+	}
+}
+
+func TestALongLineOfAPlainFileIsNotCopied(t *testing.T) {
+	const size = 20_000_000
+	src := textio.Source(oneLine(t, compression.None, size), textio.Options{MaxLineBytes: 1 << 30})
+	var got []string
+	allocated := allocatedBy(func() { got = readtest.All(t, src, 1) })
+	if len(got) != 1 || len(got[0]) != size {
+		t.Fatalf("%d lines were read, or not all of the one", len(got))
+	}
+	if allocated > size+4<<20 {
+		t.Errorf("%d bytes were allocated for a line of %d", allocated, size)
+	}
+}
+
+// A long line shares the buffer of its reader, which must not write there again.
+func TestLongLinesStayAsTheyWereRead(t *testing.T) {
+	long := func(s string) string { return strings.Repeat(s, defaultLimit/len(s)+1000) }
+	pieces := []string{"first\n", long("abc"), "\r\n", strings.Repeat(strings.Repeat("short", 200)+"\n", 1000), long("defg"), "\n", long("hijkl")}
+	for _, format := range []compression.Format{compression.None, compression.Zstd} {
+		path := filepath.Join(dir(t, map[string]string{"lines": pack(format, pieces...)}), "lines")
+		want := linesOf(path, strings.Join(pieces, ""))
+		for _, splits := range []int{1, 4} {
+			got := readtest.All(t, textio.LineSource(path, textio.Options{MaxLineBytes: 1 << 30}), splits)
+			if !slices.Equal(got, want) {
+				t.Errorf("%v, in %d splits: the %d lines are not the %d of the file", format, splits, len(got), len(want))
+			}
+		}
+	}
+}
+
+// BenchmarkALongLine reads a file with one line of 200 MB. As multiples of the line, it prints how far the process grew,
+// and how much was allocated.
+func BenchmarkALongLine(b *testing.B) {
+	for _, format := range []compression.Format{compression.None, compression.Gzip} {
+		b.Run(format.String(), func(b *testing.B) {
+			src := textio.Source(oneLine(b, format, hugeLine), textio.Options{MaxLineBytes: 1 << 30})
+			grown, allocated := 0, 0
+			for b.Loop() {
+				b.StopTimer()
+				debug.FreeOSMemory()
+				growth := watchMemory()
+				b.StartTimer()
+				allocated = allocatedBy(func() {
+					if got := readtest.All(b, src, 1); len(got) != 1 || len(got[0]) != hugeLine {
+						b.Errorf("%d lines were read, or not all of the one", len(got))
+					}
+				})
+				grown = max(grown, growth())
+			}
+			b.ReportMetric(float64(grown)/hugeLine, "x_of_line")
+			b.ReportMetric(float64(allocated)/hugeLine, "x_allocated")
+		})
+	}
+}
+
+// watchMemory finds the most that the process grows until stop is called.
+func watchMemory() (stop func() int) {
+	before, done, most := residentBytes(), make(chan struct{}), make(chan int)
+	go func() {
+		for peak := before; ; {
+			select {
+			case <-done:
+				most <- max(peak, residentBytes()) - before
+				return
+			case <-time.After(5 * time.Millisecond):
+				peak = max(peak, residentBytes())
+			}
+		}
+	}()
+	return func() int {
+		close(done)
+		return <-most
+	}
+}
+
+// residentBytes returns the resident size of the process, or 0 without /proc.
+func residentBytes() int {
+	var size, pages int
+	statm, _ := os.ReadFile("/proc/self/statm")
+	_, _ = fmt.Sscan(string(statm), &size, &pages)
+	return pages * os.Getpagesize()
+}

@@ -126,6 +126,20 @@ func TestACheckpointWritesOnlyTheNewElementsOfALongList(t *testing.T) {
 	}
 }
 
+func TestALookSeesThePartsThatCameSinceTheLastOne(t *testing.T) {
+	s := cellstest.New()
+	l, all := openLists(s.Open(1<<30), byKey), listed{nth(0): {}}
+	for range 2 {
+		l.grow(all, 100_000, 0, func() {})
+		commit(t, s)
+		l.store.RelieveWindows()
+		l.wantByKey(t, all, 1, 1)
+	}
+	if s.Paging.Loaded < 2 {
+		t.Errorf("%d parts were read", s.Paging.Loaded)
+	}
+}
+
 // Older versions can go on from such state.
 func TestShortListsNeedNoNewFormat(t *testing.T) {
 	s := cellstest.New()

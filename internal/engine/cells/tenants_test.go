@@ -112,6 +112,29 @@ func TestWindowsThatComeAndGoStayInMemoryWhenCompressed(t *testing.T) {
 	}
 }
 
+// The disk has older values of them.
+func TestARestartDoesNotReadKeysThatAreCompressedMeanwhile(t *testing.T) {
+	const keys = 2000
+	s, all := cellstest.New(), listed{}
+	openLists(s.Open(1<<30), byKey).fill(all, nth(0), keys)
+	commit(t, s)
+	l := openLists(s.Open(1<<16), byKey)
+	if err := l.load(s.Durable); err != nil {
+		t.Fatal(err)
+	}
+	l.fill(all, nth(0), keys)
+	s.Paging.Bytes = 1 << 20
+	for range 20_000 { // so it knows that the room stays free
+		l.add(nth(1), 0)
+	}
+	for range 100 {
+		l.store.Warm()
+	}
+	if l.wantByKey(t, all, 1, keys); s.Paging.Compressed == 0 {
+		t.Errorf("no key was compressed: %+v", *s.Paging)
+	}
+}
+
 func TestACheckpointHasTheCompressedKeysOfAWindowThatIsDroppedMeanwhile(t *testing.T) {
 	const keys = 5000
 	s := cellstest.New()

@@ -31,6 +31,7 @@ type keyLog struct {
 	kept  int64  // the size after the last tidy
 	sent  int    // how much of tail the file has, after a write that failed
 	out   []byte // a copy of tail, since a vfs.File may change what it writes
+	near  nearby
 
 	mu    sync.Mutex // held to use slots, and to change what follows
 	slots slots
@@ -39,6 +40,13 @@ type keyLog struct {
 	file    vfs.File // nil until something is written
 	written int64    // the size of the file
 	tail    []byte   // the records behind the file
+}
+
+// A nearby is a piece of the file, around a record that a change has replaced. Checkpoints save compressed keys in much the
+// same order each time. So the next changes often replace records there, and need no call of the system to compare their keys.
+type nearby struct {
+	at    int64
+	bytes []byte
 }
 
 // A record is a checksum of the rest, the sizes of the key and of the value, the key, and the value.
@@ -50,6 +58,8 @@ const (
 	mostRecord = 16 << 10
 	// usualRecord is how much is read before the size is known.
 	usualRecord = 256
+	// nearBytes is the size of a nearby.
+	nearBytes = 2 << 10
 	// mostTail is the size at which the tail is written.
 	mostTail = 32 << 10
 	// mostLog is the size at which a log is full. Its offsets have 32 bits.
@@ -121,13 +131,32 @@ func (l *keyLog) read(buf []byte, at int64) (record, error) {
 	return nil, l.errDamaged(at)
 }
 
+// readNear is read by way of l.near.
+func (l *keyLog) readNear(buf []byte, at int64) (r record, err error) {
+	n := &l.near
+	if at >= l.written {
+		return l.read(buf, at)
+	}
+	if at < n.at || at >= n.at+int64(len(n.bytes)) {
+		n.at = max(0, at-nearBytes/4)
+		if n.bytes, err = l.readAt(n.bytes, n.at, nearBytes); err != nil {
+			n.bytes = nil
+			return nil, err
+		}
+	}
+	if r = recordIn(n.bytes[min(at-n.at, int64(len(n.bytes))):]); r == nil { // it may go on behind
+		return l.read(buf, at)
+	}
+	return append(buf[:0], r...), nil
+}
+
 // find returns the slot of a key in its bucket, or -1. It leaves the key's record in buf.
-func (l *keyLog) find(b *bucket, tag byte, key []byte, buf *[]byte) (int, error) {
+func (l *keyLog) find(b *bucket, tag byte, key []byte, buf *[]byte, read func(*keyLog, []byte, int64) (record, error)) (int, error) {
 	for i := range bucketSlots {
 		if b[i] != tag {
 			continue
 		}
-		r, err := l.read(*buf, b.offset(i))
+		r, err := read(l, *buf, b.offset(i))
 		if err != nil {
 			return -1, err
 		}
@@ -149,7 +178,7 @@ func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found, sure bool
 	b, tag := l.slots.of(key)
 	dst = slices.Grow(dst, usualRecord)
 	buf := dst[len(dst):]
-	i, err := l.find(b, tag, key, &buf)
+	i, err := l.find(b, tag, key, &buf, (*keyLog).read)
 	if i < 0 {
 		return dst, false, !b.mayBeElsewhere(tag) && slices.Contains(l.whole, cellOf(key)), err
 	}
@@ -185,7 +214,7 @@ func (l *keyLog) change(key, value []byte, gone bool, buf *[]byte) (taken bool, 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b, tag := l.slots.of(key)
-	i, err := l.find(b, tag, key, buf)
+	i, err := l.find(b, tag, key, buf, (*keyLog).readNear)
 	if err != nil {
 		return false, err
 	}
@@ -313,7 +342,7 @@ func (l *keyLog) tidy(buf *[]byte) (err error) {
 	}
 	l.file, to.file = to.file, l.file
 	l.number, to.number = to.number, l.number
-	l.written, l.kept, l.clean = to.written, to.written, to.clean
+	l.written, l.kept, l.clean, l.near = to.written, to.written, to.clean, nearby{}
 	return nil
 }
 
@@ -324,7 +353,7 @@ func (l *keyLog) reset() {
 	clear(l.slots)
 	l.whole = nil
 	l.removeFile()
-	l.written, l.kept, l.clean, l.tail, l.sent = 0, 0, 0, nil, 0
+	l.written, l.kept, l.clean, l.tail, l.sent, l.near = 0, 0, 0, nil, 0, nearby{}
 }
 
 // removeFile ignores errors: nothing needs the file, and the next Open removes it.

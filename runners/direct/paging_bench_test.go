@@ -22,7 +22,10 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-var memoryShare = flag.Int64("memory-share", 10, "BenchmarkStateLargerThanMemory has memory for one key in so many")
+var (
+	memoryShare = flag.Int64("memory-share", 10, "BenchmarkStateLargerThanMemory has memory for one key in so many")
+	pagingEvery = flag.Duration("paging-every", 5*time.Second, "the time between two of its checkpoints")
+)
 
 // BenchmarkStateLargerThanMemory counts four million elements of a million keys, with
 // memory for all of the keys, and then for a tenth. It prints the rate with a tenth, in
@@ -59,7 +62,7 @@ func BenchmarkStateLargerThanMemory(b *testing.B) {
 					debug.FreeOSMemory()
 					stop := watchMemory()
 					begun, used := time.Now(), cpuTime()
-					report, err := (direct.Runner{Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: 5 * time.Second, Memory: memory}}).Run(context.Background(), &p)
+					report, err := (direct.Runner{Logger: quietly, Checkpoints: direct.Checkpoints{Dir: b.TempDir(), Every: *pagingEvery, Memory: memory}}).Run(context.Background(), &p)
 					if err != nil {
 						b.Fatal(err)
 					}

@@ -21,6 +21,9 @@ func measure(ctx context.Context, o options) (report, error) {
 		return report{}, err
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(o.config.Parallelism))
+	if o.memProfile == "" { // as in a program that cannot write such a profile
+		runtime.MemProfileRate = 0
+	}
 	stopProfile, err := startCPUProfile(o.cpuProfile)
 	if err != nil {
 		return report{}, err

@@ -1,0 +1,42 @@
+//go:build unix
+
+package engines
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/millrace/millrace/testing/internal/jvm"
+	"github.com/millrace/millrace/testing/nexmark"
+	"github.com/millrace/millrace/testing/nexmark/topic"
+)
+
+// kafkaStreams returns the class path of Kafka Streams and of the compiled queries.
+func kafkaStreams() (string, error) {
+	pom, pomErr := sources.ReadFile("kafkastreams/pom.xml")
+	source, sourceErr := sources.ReadFile("kafkastreams/Streams.java")
+	if err := errors.Join(pomErr, sourceErr); err != nil {
+		return "", err
+	}
+	jars, err := jvm.Jars("kafka-streams-4.3.1", pom)
+	if err != nil {
+		return "", err
+	}
+	classes, err := jvm.Classes("Streams", source, jars)
+	return classes + ":" + jars + "/*", err
+}
+
+// KafkaStreamsFrom returns the engine kafka-streams. It reads the events only from their topic, and its own topics stay there.
+func KafkaStreamsFrom(at topic.Place) Engine {
+	return Engine{
+		Prepare: func(context.Context) error { _, err := kafkaStreams(); return err },
+		Run: func(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+			classPath, err := kafkaStreams()
+			if err != nil {
+				return nexmark.Result{}, err
+			}
+			return runJava(ctx, classPath, "Streams", q, c, strings.Join(at.Brokers, ","), at.Name(c.Events))
+		},
+	}
+}

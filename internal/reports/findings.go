@@ -403,6 +403,9 @@ func (t *trial) blameSlow(f *runners.Finding, busiest int) {
 	if p := t.Report.Checkpoints.Paging; p.Evicted+p.Compressed > 0 && p.Resident > p.Budget/2 {
 		f.ToDo = slices.Insert(f.ToDo, 0, "The state does not fit into memory, which slows the stages that keep it. Raise `-state-memory`, if the machine has more.")
 	}
+	if t.Report.Member == nil && t.Report.Waiting() > 0 {
+		f.ToDo = slices.Insert(f.ToDo, 0, "Elements wait for side inputs, and their source may pause while those are read. That ends by itself once they have caught up.")
+	}
 }
 
 func (t *trial) setAside() []runners.Finding {

@@ -24,3 +24,14 @@ func TestARunThatFallsBehindIsToldIfItsStateDoesNotFit(t *testing.T) {
 		}
 	}
 }
+
+func TestARunThatFallsBehindIsToldIfElementsWaitForSideInputs(t *testing.T) {
+	var run trial
+	run.Sight = Sight{Report: runners.Report{
+		Stages: []runners.StageReport{{Transforms: []string{"Read"}, Busiest: 1}}, Groupings: []runners.GroupingReport{{Waiting: 40_000}},
+	}}
+	var f runners.Finding
+	if run.blameSlow(&f, 0); !strings.Contains(f.ToDo[0], "side inputs") {
+		t.Errorf("the advice is %q", f.ToDo)
+	}
+}

@@ -253,7 +253,7 @@ func TestRule9AnotherMemberRepeatsACommitThatTheLogDoesNotKnowOf(t *testing.T) {
 	a := w.start(mortal)
 	w.reads(500)
 	dies <- a.kill
-	w.reads(1000)
+	w.feed.release(1000)
 	<-a.Done()
 	if w.finish(w.start(nil)); repeats.Load() == 0 || len(w.ledger.drafts) > 0 {
 		t.Errorf("%d commits came twice, and %d drafts are left", repeats.Load(), len(w.ledger.drafts))

@@ -48,7 +48,7 @@ var (
 	stageBusy    = counter("stage_busy_seconds", "Time that the tasks of the stage have worked, added up.", "stage")
 	stageQueued  = gauge("stage_queued_elements", "Elements that wait for the stage.", "stage")
 	stageTasks   = gauge("stage_tasks", "Tasks that share the work and are not done.", "stage")
-	stageBlocked = gauge("stage_blocked_tasks", "Tasks that wait for room in a later stage.", "stage")
+	stageBlocked = gauge("stage_blocked_tasks", "Tasks that wait for room in a later stage, or pause for side inputs.", "stage")
 
 	checkpointsTaken   = counter("checkpoints_taken", "Checkpoints that are durable.")
 	checkpointsFailed  = counter("checkpoints_failed", "Checkpoints that failed.")

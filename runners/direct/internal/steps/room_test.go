@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/model"
 )
 
 // With 64 joins in a row, each of two branches, there are 2^64 paths to the last stage. No test of a task may walk them.
 func TestOverfedTasksAreFoundBehindManyJoins(t *testing.T) {
 	s := &Scheduler{}
 	add := func(feeds ...*stage) *stage {
-		st := &stage{Stage: &plan.Stage{ID: len(s.stages)}}
+		st := &stage{Stage: &plan.Stage{ID: len(s.stages), Head: new(model.Node)}}
 		for _, f := range feeds {
 			f.Tails = append(f.Tails, plan.Tail{To: st.Stage})
 		}

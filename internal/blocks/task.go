@@ -204,7 +204,7 @@ func (t *Task) TakeBy(data []byte, by []engine.BatchCoder) error {
 	if by != nil {
 		c = by[data[0]]
 	}
-	batch, rows, err := c.Decode(data[1:])
+	batch, rows, err := c.Decode(data[1:], p.Get())
 	if err != nil {
 		return fmt.Errorf("%v: %s: reading a block: %w", n.Site, n.Name, err)
 	}

@@ -12,8 +12,8 @@ import (
 type BatchCoder interface {
 	// Append appends the encoding of a batch.
 	Append(dst []byte, batch any) ([]byte, error)
-	// Decode reads all of src, which is what Append appended.
-	Decode(src []byte) (batch any, rows int, err error)
+	// Decode reads all of src, which is what Append appended. Spare is an empty batch to fill, or nil.
+	Decode(src []byte, spare any) (batch any, rows int, err error)
 	// Schema describes the encoding of the rows.
 	Schema() *coder.Schema
 	// From returns a coder that decodes the batches of another version of the pipeline, which had that schema.
@@ -46,7 +46,7 @@ func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 	}
 	// The type of the rows is enough. So no code is compiled for each of them.
 	records := reflect.TypeOf(batch).Elem()
-	rows, err := coder.ForType(records.Field(0).Type)
+	rows, err := coder.ForRows(records.Field(0).Type)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +76,11 @@ func (c *rowCoder) Append(dst []byte, batch any) ([]byte, error) {
 	return records.Field(1).Addr().Interface().(*Updates).encode(dst), nil
 }
 
-func (c *rowCoder) Decode(src []byte) (batch any, rows int, err error) {
-	v := reflect.New(c.records)
+func (c *rowCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
+	v := reflect.ValueOf(spare)
+	if spare == nil {
+		v = reflect.New(c.records)
+	}
 	list := v.Elem().Field(0)
 	rest, err := c.decode(src, list.Addr().Interface())
 	if err != nil {
@@ -150,8 +153,11 @@ func (c *sideCoder) Append(dst []byte, batch any) (_ []byte, err error) {
 	return dst, nil
 }
 
-func (c *sideCoder) Decode(src []byte) (batch any, n int, err error) {
-	rows := &Records[sideRow]{}
+func (c *sideCoder) Decode(src []byte, spare any) (batch any, n int, err error) {
+	rows, ok := spare.(*Records[sideRow])
+	if !ok {
+		rows = new(Records[sideRow])
+	}
 	for len(src) > 0 {
 		var h sideHead
 		if src, err = c.head.Decode(src, &h); err != nil {

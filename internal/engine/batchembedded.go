@@ -41,8 +41,8 @@ type recodingCoder struct {
 	recode func(v any) error
 }
 
-func (c recodingCoder) Decode(src []byte) (batch any, rows int, err error) {
-	if batch, rows, err = c.BatchCoder.Decode(src); err != nil {
+func (c recodingCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
+	if batch, rows, err = c.BatchCoder.Decode(src, spare); err != nil {
 		return nil, 0, err
 	}
 	list := reflect.ValueOf(batch).Elem().FieldByName("Rows")

@@ -63,7 +63,7 @@ func encodeStruct(fields []field) encodeFunc {
 		for i := range fields {
 			f := &fields[i]
 			if q := unsafe.Add(p, f.offset); f.long {
-				dst = binary.AppendUvarint(dst, zigzag(*(*int64)(q)))
+				dst = appendUvarint(dst, zigzag(*(*int64)(q)))
 			} else if dst, err = f.enc(dst, q, depth); err != nil {
 				return nil, at(f.name, err)
 			}
@@ -175,7 +175,7 @@ func (b *builder) slice(c *codec, t reflect.Type, m mode, path string) {
 		b.refuse(path+"[]", paddingReason(t.Elem()))
 	}
 	c.node.kind, c.node.elem = kindSlice, elem.node
-	c.enc, c.dec = encodeSlice(elem, size), decodeSlice(elem, t)
+	c.enc, c.dec = encodeSlice(elem, size), decodeSlice(elem, t, false)
 }
 
 func encodeSlice(elem *codec, size uintptr) encodeFunc {
@@ -202,7 +202,8 @@ func encodeSlice(elem *codec, size uintptr) encodeFunc {
 	}
 }
 
-func decodeSlice(elem *codec, t reflect.Type) decodeFunc {
+// decodeSlice decodes into new memory. With reuse, it takes that of the slice if that has room.
+func decodeSlice(elem *codec, t reflect.Type, reuse bool) decodeFunc {
 	dec, least, size := elem.dec, elem.least, t.Elem().Size()
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		n, src, err := count(src, least)
@@ -210,7 +211,9 @@ func decodeSlice(elem *codec, t reflect.Type) decodeFunc {
 			return nil, err
 		}
 		s := (*sliceHeader)(p)
-		s.data, s.len, s.cap = nil, 0, 0
+		if s.len = 0; !reuse || n < 0 || n > s.cap {
+			s.data, s.cap = nil, 0
+		}
 		switch {
 		case n < 0:
 			return src, nil

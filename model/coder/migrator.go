@@ -116,7 +116,7 @@ func (b *migrator) slice(stored *node, t reflect.Type, m mode, path string) deco
 		// Otherwise each byte of input could claim any amount of memory.
 		b.refused = append(b.refused, Difference{Path: path, Kind: Incompatible, Stored: mention(stored.elem) + ", stored as nothing,", Current: typename.Of(t.Elem())})
 	}
-	return decodeSlice(elem, t)
+	return decodeSlice(elem, t, false)
 }
 
 func (b *migrator) array(stored *node, t reflect.Type, m mode, path string) decodeFunc {

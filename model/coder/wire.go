@@ -39,7 +39,25 @@ func appendUvarint(dst []byte, u uint64) []byte {
 	if u < 0x80 {
 		return append(dst, byte(u))
 	}
-	return binary.AppendUvarint(dst, u)
+	return appendLongUvarint(dst, u)
+}
+
+// appendLongUvarint writes eight bytes at once, since timestamps have that many, and hashes more.
+func appendLongUvarint(dst []byte, u uint64) []byte {
+	switch {
+	case u < 1<<49:
+		return binary.AppendUvarint(dst, u)
+	case u < 1<<56:
+		return binary.LittleEndian.AppendUint64(dst, spread(u)|continues>>8)
+	}
+	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, spread(u)|continues), u>>56)
+}
+
+// spread puts the lowest eight groups of seven bits into a byte each.
+func spread(u uint64) uint64 {
+	u = u&0x000000000fffffff | u<<4&0x0fffffff00000000
+	u = u&0x00003fff00003fff | u<<2&0x3fff00003fff0000
+	return u&0x007f007f007f007f | u<<1&0x7f007f007f007f00
 }
 
 func uvarint(src []byte) (uint64, []byte, error) {
@@ -55,6 +73,9 @@ func longUvarint(src []byte) (uint64, []byte, error) {
 		w := binary.LittleEndian.Uint64(src)
 		if ends := ^w & continues; ends != 0 {
 			return gather(w, ends), src[bits.TrailingZeros64(ends)/8+1:], nil
+		}
+		if high, n := binary.Uvarint(src[8:]); n > 0 && n <= 2 && high < 1<<8 {
+			return gather(w, 0) | high<<56, src[8+n:], nil
 		}
 	}
 	u, n := binary.Uvarint(src)

@@ -1,10 +1,22 @@
 package coder
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/rand/v2"
 	"testing"
 )
+
+func TestVarintsAreWrittenAsPackageBinaryWritesThem(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for bits := range 65 {
+		for _, u := range []uint64{1<<bits - 1, 1 << bits, rng.Uint64() >> bits, rng.Uint64() >> bits} {
+			if got, want := appendUvarint([]byte{9}, u), binary.AppendUvarint([]byte{9}, u); !bytes.Equal(got, want) {
+				t.Errorf("%#x: got %x, want %x", u, got, want)
+			}
+		}
+	}
+}
 
 // Any bytes count: numbers of each length, with zeros behind their digits, cut off, or too large.
 func TestVarintsAreReadAsPackageBinaryReadsThem(t *testing.T) {

@@ -41,28 +41,39 @@ const (
 	appends
 )
 
-// Set replaces a value.
-func (e *Entry) Set(name string, value []byte) { e.add(sets, name, value) }
+// Set replaces a value, which may be given in pieces.
+func (e *Entry) Set(name string, value ...[]byte) { e.add(sets, name, value) }
 
 // Append appends to a value.
-func (e *Entry) Append(name string, more []byte) {
-	if len(more) > 0 {
+func (e *Entry) Append(name string, more ...[]byte) {
+	if sizeOf(more) > 0 {
 		e.add(appends, name, more)
 	}
 }
 
-func (e *Entry) add(op byte, name string, value []byte) {
-	*e = AppendBytes(AppendBytes(append(*e, op), []byte(name)), value)
+func (e *Entry) add(op byte, name string, value [][]byte) {
+	*e = AppendBytes(AppendBytes(append(*e, op), []byte(name)), value...)
 }
 
-// AppendBytes appends the length of v, and v.
-func AppendBytes(b, v []byte) []byte {
-	if b = binary.AppendUvarint(b, uint64(len(v))); len(v) <= MostBytes {
-		return append(b, v...)
+func sizeOf(pieces [][]byte) (n int) {
+	for _, p := range pieces {
+		n += len(p)
+	}
+	return n
+}
+
+// AppendBytes appends the length of v, and v, which may be given in pieces.
+func AppendBytes(b []byte, v ...[]byte) []byte {
+	n := sizeOf(v)
+	if b = binary.AppendUvarint(b, uint64(n)); n <= MostBytes {
+		for _, piece := range v {
+			b = append(b, piece...)
+		}
+		return b
 	}
 	// Nothing interrupts a copy. A long one would stop all goroutines, once the garbage collector waits for it.
-	large := make([]byte, 0, len(b)+len(v)+MostBytes)
-	for _, from := range [][]byte{b, v} {
+	large := make([]byte, 0, len(b)+n+MostBytes)
+	for _, from := range append([][]byte{b}, v...) {
 		for piece := range slices.Chunk(from, MostBytes) {
 			large = append(large, piece...)
 			runtime.Gosched()

@@ -137,7 +137,7 @@ func (g *Group) snapshot() (*Snapshot, error) {
 		e.Set(s.named("marks"), appendMarks(nil, s.marks...))
 		switch {
 		case s.spool != nil:
-			e.Set(s.named("spool"), s.spool.blocks)
+			e.Set(s.named("spool"), s.spool.blocks.pieces...)
 		case s.reader != nil:
 			e.Set(s.named("splits"), s.reader.listed)
 		default:

@@ -240,7 +240,7 @@ func (g *Group) takeFrame(fingerprint uint64, version translation, sender int, f
 	case f.kind == splitsFrame && s.reader != nil:
 		return g.takeSplits(s, f.body)
 	case f.kind == blockFrame && s.spool != nil:
-		s.spool.add(fingerprint, f)
+		s.spool.blocks.add(fingerprint, f)
 		return nil
 	case f.kind == blockFrame && f.number < len(version):
 		return g.takeBlock(s, version[f.stage], version[f.number].stage, sender, f.body)
@@ -328,7 +328,7 @@ func (g *Group) send(from *stage, list []blocks.Block) {
 	for _, b := range list {
 		f := frame{blockFrame, b.Stage, from.ID, b.Data}
 		if to := g.stages[b.Stage].spool; to != nil && to.local {
-			to.add(g.plan.Fingerprint, f)
+			to.blocks.add(g.plan.Fingerprint, f)
 			g.bytes += len(b.Data)
 			continue
 		}

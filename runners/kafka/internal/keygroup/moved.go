@@ -90,7 +90,7 @@ func (g *Group) takeCalls() (calls *blocks.Calls, err error) {
 // Settled reports whether the sinks have committed all that has come for them.
 func (g *Group) Settled() bool {
 	return !slices.ContainsFunc(g.stages, func(s *stage) bool {
-		return s.spool != nil && (len(s.spool.blocks) > 0 || s.spool.saved.Prepared != nil || !s.spool.saved.Written)
+		return s.spool != nil && (s.spool.blocks.size > 0 || s.spool.saved.Prepared != nil || !s.spool.saved.Written)
 	})
 }
 

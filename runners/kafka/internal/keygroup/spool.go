@@ -24,8 +24,7 @@ import (
 type spool struct {
 	sink   *model.Node
 	local  bool
-	blocks []byte // frames, each with the fingerprint of its version in front of its block
-	logged int    // how much of that the log has
+	blocks waiting
 	saved  writing
 	due    model.Timestamp // MaxTimestamp until the next cut sets it
 	lost   error           // ends the key group, once the log says so
@@ -56,8 +55,8 @@ type prepared struct {
 const fullSpool, mostSpool = 16 << 20, 32 << 20
 
 func (g *Group) openSpool(s *stage, n *model.Node, local bool) error {
-	sp := &spool{sink: n, local: local, blocks: g.books.take(s.named("spool")), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
-	if s.spool, sp.logged = sp, len(sp.blocks); sp.logged > 0 { // so that key groups which move often write all the same
+	sp := &spool{sink: n, local: local, blocks: waitingOf(g.books.take(s.named("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
+	if s.spool = sp; sp.blocks.size > 0 { // so that key groups which move often write all the same
 		sp.due = model.MinTimestamp
 	}
 	if err := g.books.read(s.named("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
@@ -70,16 +69,8 @@ func (g *Group) openSpool(s *stage, n *model.Node, local bool) error {
 	return t.Close()
 }
 
-func (sp *spool) add(fingerprint uint64, f frame) {
-	if len(sp.blocks)+len(f.body) > cap(sp.blocks) { // append would copy a large spool five times as often
-		sp.blocks = slices.Grow(sp.blocks, len(f.body)+min(len(sp.blocks), fullSpool/2))
-	}
-	sp.blocks = binary.BigEndian.AppendUint64(binary.AppendUvarint(sp.blocks, uint64(8+2+len(f.body))), fingerprint)
-	sp.blocks = append(binary.BigEndian.AppendUint16(sp.blocks, uint16(f.stage)), f.body...)
-}
-
 func (g *Group) crowded() bool {
-	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.spool != nil && len(s.spool.blocks) >= mostSpool })
+	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.spool != nil && s.spool.blocks.size >= mostSpool })
 }
 
 // reached returns the watermark of the elements that have come for a sink.
@@ -100,23 +91,22 @@ func (g *Group) reached(s *stage) model.Timestamp {
 
 func (g *Group) cutSpool(s *stage, last bool) error {
 	sp, over := s.spool, g.reached(s) == model.MaxTimestamp
-	wants := len(sp.blocks) > 0 || !sp.saved.Written
+	wants := sp.blocks.size > 0 || !sp.saved.Written
 	if wants && sp.due == model.MaxTimestamp {
 		sp.due = g.now.Add(g.plan.CommitEvery)
 	}
 	may := g.certain && sp.saved.Prepared == nil && (g.index == 0 || s.marks[0].begun)
-	if wants && may && (over || last || g.now >= sp.due || len(sp.blocks) >= fullSpool) {
+	if wants && may && (over || last || g.now >= sp.due || sp.blocks.size >= fullSpool) {
 		if err := g.write(s); err != nil {
 			return err
 		}
 		g.books.entry.Set(s.named("spool"), nil)
-		sp.blocks, sp.logged, sp.due = nil, 0, model.MaxTimestamp
+		sp.blocks, sp.due = waiting{}, model.MaxTimestamp
 	}
-	g.books.entry.Append(s.named("spool"), sp.blocks[sp.logged:])
+	g.books.entry.Append(s.named("spool"), sp.blocks.unlogged()...)
 	g.books.write(s.named("sink"), sp.saved)
-	sp.logged = len(sp.blocks)
 	settled := sp.saved.Written && sp.saved.Prepared == nil
-	if settled && over && len(sp.blocks) == 0 {
+	if settled && over && sp.blocks.size == 0 {
 		s.out = s.out.then(endMark)
 	}
 	s.out.begun = s.out.begun || settled && g.index == 0
@@ -135,9 +125,25 @@ func (g *Group) write(s *stage) (err error) {
 		return err
 	}
 	defer func() { g.culprit, err = t.Engine().Culprit(), errors.Join(err, t.Close()) }()
-	for rest := sp.blocks; len(rest) > 0; {
+	for _, piece := range sp.blocks.pieces {
+		if err := g.hand(sp, t, piece); err != nil {
+			return err
+		}
+	}
+	result, err := t.Finish()
+	for _, p := range result.Prepared {
+		sp.saved.Prepared = append(sp.saved.Prepared, prepared{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
+	}
+	sp.saved.Written, g.aside = true, append(g.aside, result.Aside...)
+	count(sp.counts, t)
+	return err
+}
+
+// hand gives the blocks in a piece to a writer.
+func (g *Group) hand(sp *spool, t *blocks.Task, piece []byte) error {
+	for len(piece) > 0 {
 		var b []byte
-		if b, rest, _ = journal.CutBytes(rest); len(b) < 8+2 {
+		if b, piece, _ = journal.CutBytes(piece); len(b) < 8+2 {
 			return Permanent(fmt.Errorf("%w: elements for %s cannot be read", journal.ErrDamaged, sp.sink.Name))
 		}
 		version, err := g.version(binary.BigEndian.Uint64(b))
@@ -152,13 +158,7 @@ func (g *Group) write(s *stage) (err error) {
 			return err
 		}
 	}
-	result, err := t.Finish()
-	for _, p := range result.Prepared {
-		sp.saved.Prepared = append(sp.saved.Prepared, prepared{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
-	}
-	sp.saved.Written, g.aside = true, append(g.aside, result.Aside...)
-	count(sp.counts, t)
-	return err
+	return nil
 }
 
 // commit makes a sink commit what the log has for it. Like sweep, it waits

@@ -33,7 +33,7 @@ const (
 func (s *session) openProducer() (err error) {
 	// The requests of Kafka 3 work on all clusters, and tell in which order a transaction gets its offsets.
 	s.producer, err = s.connect(kgo.ClientID(s.name), kgo.MaxVersions(kversion.V3_7_0()), kgo.TransactionalID(s.name), kgo.TransactionTimeout(transactionTimeout),
-		kgo.RecordPartitioner(router{s}), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytesFn(s.largest.Of),
+		kgo.RecordPartitioner(router{s}), kgo.WithCompressor(smallFrames{}), kgo.ProducerBatchMaxBytesFn(s.largest.Of),
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<30))
 	return err
 }

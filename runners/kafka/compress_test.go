@@ -1,0 +1,26 @@
+package kafka
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestBatchesAreCompressedAsByJava(t *testing.T) {
+	var batch []byte
+	for _, size := range []int{1000, 1 << 20, 1 << 20} { // a writer is used again
+		for i := 0; len(batch) < size; i++ {
+			batch = fmt.Append(batch, "record ", i)
+		}
+		frame, codec := smallFrames{}.Compress(new(bytes.Buffer), batch)
+		// The magic number; independent blocks without checksums; 64 kB.
+		if head := "\x04\x22\x4d\x18\x60\x40"; !bytes.HasPrefix(frame, []byte(head)) || len(frame) >= len(batch) {
+			t.Fatalf("%d bytes become %d, which begin with %.6x; want fewer, and %x", len(batch), len(frame), frame, head)
+		}
+		if got, err := kgo.DefaultDecompressor().Decompress(frame, codec); err != nil || !bytes.Equal(got, batch) {
+			t.Errorf("%d bytes come back as %d others, with %v", len(batch), len(got), err)
+		}
+	}
+}

@@ -35,6 +35,7 @@ func (t *Task) Sift(port int, batch any) {
 		rows.Index(kept).Set(row)
 		kept++
 	}
+	rows.Slice(kept, rows.Len()).Clear() // or the pool of batches would keep those elements
 	rows.SetLen(kept)
 }
 

@@ -41,6 +41,7 @@ const (
 	checkpointsName = "checkpoints"
 	liveName        = "live"
 	stagedName      = "staged"
+	discardedName   = "discarded"
 	manifestName    = "manifest.json"
 	committedName   = "COMMITTED"
 	idName          = "ID"

@@ -17,6 +17,7 @@
 //	checkpoints/last-000000000009 the highest number of a checkpoint so far, in the name of an empty file
 //	live/                         the tables of the database that the next checkpoint is made of
 //	staged/                       tables that were applied since the last checkpoint, and logs of cells that left memory
+//	discarded/                    what an earlier process has left, while it is being removed
 //
 // No process needs the live and staged of another: [Open] makes both anew from a checkpoint. So the
 // only writes that must be ordered are those that make and remove checkpoints, and each of these

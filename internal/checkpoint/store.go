@@ -55,6 +55,9 @@ type Store struct {
 	skipped            []Skipped
 	id                 string
 
+	discards bool // Open has moved files into discardedName
+	removing sync.WaitGroup
+
 	mu      sync.Mutex
 	closed  bool
 	saved   []*saved // newest first
@@ -108,7 +111,13 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	s.spill.limit(o.CacheBytes)
 	err := s.open()
 	if err == nil {
+		if s.discards {
+			s.removing.Go(s.removeDiscarded)
+		}
 		return s, nil
+	}
+	if s.discards {
+		s.removeDiscarded()
 	}
 	if s.live != nil {
 		err = errors.Join(err, s.live.db.Close())
@@ -195,12 +204,11 @@ func (s *Store) settleIn(used bool, leftovers []string) error {
 	if err := s.sync(checkpointsName); err != nil {
 		return err
 	}
+	needless := []string{s.join(stagedName), s.join(liveName)}
 	for _, n := range leftovers {
-		if err := s.fs.RemoveAll(s.join(checkpointsName, n)); err != nil {
-			return err
-		}
+		needless = append(needless, s.join(checkpointsName, n))
 	}
-	if err := s.fs.RemoveAll(s.join(stagedName)); err != nil {
+	if err := s.discard(needless...); err != nil {
 		return err
 	}
 	return s.fs.MkdirAll(s.join(stagedName), 0o755)
@@ -424,6 +432,7 @@ func (s *Store) Close() error {
 	s.reading.Lock()
 	defer s.reading.Unlock()
 	s.spill.close()
+	s.removing.Wait() // before another may have the directory
 	var err error
 	if s.live != nil {
 		err = s.live.db.Close()

@@ -1,0 +1,101 @@
+package checkpoint
+
+import (
+	"errors"
+	"os"
+	"path"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A slowToFree is a disk that frees no folder of an earlier process until it may.
+type slowToFree struct {
+	vfs.FS
+	free uint64
+	may  chan struct{}
+}
+
+func (d slowToFree) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: d.free}, nil
+}
+
+func (d slowToFree) RemoveAll(name string) error {
+	if len(leftIn(d.FS, name)) > 0 {
+		<-d.may
+	}
+	return d.FS.RemoveAll(name)
+}
+
+// leftIn returns the files named "left" in a folder, at any depth.
+func leftIn(fs vfs.FS, dir string) (left []string) {
+	names, _ := fs.List(dir)
+	slices.Sort(names)
+	for _, n := range names {
+		if n == "left" {
+			left = append(left, path.Join(dir, n))
+		}
+		left = append(left, leftIn(fs, path.Join(dir, n))...)
+	}
+	return left
+}
+
+// afterACrash returns a disk with a checkpoint, and with a file in each place where a process may leave some.
+func afterACrash(t *testing.T, free uint64) slowToFree {
+	fs := withCheckpoints(t, 1)
+	for _, dir := range []string{liveName, stagedName, discardedName + "/earlier", checkpointsName + "/" + checkpointDir(2, "") + tmpSuffix} {
+		d := directory{fs, path.Join(stateDir, dir)}
+		if err := errors.Join(fs.MkdirAll(d.path, 0o755), d.write("left", []byte("gigabytes"), false)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return slowToFree{fs, free, make(chan struct{})}
+}
+
+func TestARestartDoesNotWaitUntilLeftoversAreRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := afterACrash(t, leastFree)
+		s := mustOpen(t, disk)
+		if err := s.Commit(&Manifest{ID: s.NextID()}); err != nil {
+			t.Error(err)
+		}
+		if got, err := read(s); err != nil || got["key"] != "1" {
+			t.Errorf("the state is %v: %v", got, err)
+		}
+		left := leftIn(disk, stateDir)
+		if len(left) != 4 || !slices.Equal(left, leftIn(disk, path.Join(stateDir, discardedName))) {
+			t.Errorf("what was left is at %q, want all four in %s", left, discardedName)
+		}
+		closed := make(chan error, 1)
+		go func() { closed <- s.Close() }()
+		if synctest.Wait(); len(closed) > 0 {
+			t.Error("the directory is given up while files in it are removed")
+		}
+		close(disk.may)
+		if err := <-closed; err != nil {
+			t.Error(err)
+		}
+		if _, err := disk.Stat(path.Join(stateDir, discardedName)); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s is still there: %v", discardedName, err)
+		}
+	})
+}
+
+func TestARestartMakesRoomFirstOnADiskThatIsNearlyFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := afterACrash(t, leastFree-1)
+		go func() {
+			synctest.Wait()
+			close(disk.may)
+		}()
+		s := mustOpen(t, disk)
+		if left := leftIn(disk, stateDir); left != nil {
+			t.Errorf("%q are left", left)
+		}
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -98,7 +98,7 @@ var commonMutations = []mutant.Bug{
 	bug("the name of a checkpoint is not synced", commits,
 		"	if err == nil {\n		err = s.sync(checkpointsName)\n	}\n", ""),
 	bug("the name of the checkpoint that a run goes on from is not synced", opens,
-		"	if err := s.sync(checkpointsName); err != nil {\n		return err\n	}\n	for _, n := range leftovers", "	for _, n := range leftovers"),
+		"	if err := s.sync(checkpointsName); err != nil {\n		return err\n	}\n	needless :=", "	needless :="),
 
 	// Bugs in positions and barriers.
 	bug("the position is that of the element before", "testing/simulate/stream.go",

@@ -94,7 +94,22 @@ func (j *job) work(ctx context.Context) error {
 	if err != nil {
 		return j.explain(err)
 	}
-	return j.sessions(ctx, a, version{all[len(all)-1].Fingerprint, versions.Team(all)}, j.errand())
+	e := j.errand()
+	err = j.sessions(ctx, a, version{all[len(all)-1].Fingerprint, versions.Team(all)}, e)
+	if e == nil && !j.worked.Load() {
+		j.endsIdle(err, len(all) == 1)
+	}
+	return err
+}
+
+// endsIdle says what the app remembers, when a member ends without having had an element. The app may be new.
+func (j *job) endsIdle(err error, isNew bool) {
+	switch {
+	case isNew && errors.As(err, new(failure)):
+		j.Logger.Warn("the app remembers the inputs and outputs of this first start", "to do", "if you correct one, start once with -allow-changed-io, or choose another -app")
+	case !isNew && err == nil:
+		j.Logger.Info("the app's input has ended, and nothing was left for this member", "to do", "to read the input again, choose another -app")
+	}
 }
 
 // prepare checks and opens all that a member needs before it joins.

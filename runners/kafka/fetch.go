@@ -18,11 +18,12 @@ func (s *session) fetch() error {
 		s.refetchFor(fetched, paused)
 		fetches := s.fetcher.pollUntil(s.ctx, s.refetch)
 		for _, e := range fetches.Errors() {
-			if u := fetched[e.Partition]; u != nil && u.ctx.Err() != nil {
-				continue // it has moved on, and its next owner deletes blocks
+			u := fetched[e.Partition]
+			if u != nil && u.ctx.Err() != nil { // it has moved on, and its next owner deletes blocks
+				continue
 			}
 			if !errors.Is(e.Err, context.Canceled) {
-				return fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), e.Err)
+				return s.withGap(u, fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), e.Err))
 			}
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {

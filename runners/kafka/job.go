@@ -27,6 +27,7 @@ type job struct {
 	done     chan struct{}
 	worked   atomic.Bool // it has had an element, so the pipeline is not simply set up wrongly
 
+	gaps     map[gap]bool // those that a session has met; only run uses it
 	poison   poison
 	warnings *reports.Warnings
 
@@ -42,7 +43,7 @@ type job struct {
 }
 
 func newJob(r Runner, p *model.Pipeline) *job {
-	j := &job{Runner: r, pipeline: p, stopping: make(chan struct{}), done: make(chan struct{}), changed: make(chan struct{}), last: runners.Report{State: runners.Starting}}
+	j := &job{Runner: r, pipeline: p, gaps: map[gap]bool{}, stopping: make(chan struct{}), done: make(chan struct{}), changed: make(chan struct{}), last: runners.Report{State: runners.Starting}}
 	j.stop = sync.OnceFunc(func() { close(j.stopping) })
 	return j
 }

@@ -102,31 +102,6 @@ func (s *session) generation() (member string, generation int32, err error) {
 	return member, generation, context.Cause(s.ctx)
 }
 
-// doubt returns errLost in place of an error that could end the job, if the group no longer knows the member. The next owner of
-// its key groups may have deleted records and files meanwhile. If the fault is real, that owner meets it, too.
-func (s *session) doubt(err error) error {
-	id := s.first.Load()
-	if id == nil || !isPermanent(s.explain(err)) && !errors.As(err, new(failure)) {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), brokers.AnswerLimit)
-	defer cancel()
-	req := kmsg.NewPtrHeartbeatRequest()
-	req.Group, req.MemberID = s.App, *id
-	_, req.Generation = s.group.GroupMetadata()
-	answer := brokers.Retried(ctx, func() error {
-		resp, err := req.RequestWith(ctx, s.client)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
-	})
-	if errors.Is(answer, kerr.UnknownMemberID) {
-		return fmt.Errorf("%w; before it knew that, it met this: %v", errLost, err)
-	}
-	return err
-}
-
 // leave tells the others at once. If no broker answers, they notice after the session timeout.
 func (s *session) leave() {
 	if s.group == nil {

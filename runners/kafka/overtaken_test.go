@@ -2,6 +2,7 @@ package kafka_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,29 +13,96 @@ import (
 
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/model/sink"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 	"github.com/millrace/millrace/transforms"
 )
 
-func TestAMemberThatWakesAndMissesWhatItsHeirHasDeletedJoinsAgain(t *testing.T) {
-	w := newWorld(t)
-	a := w.start(mortal)
-	w.reads(500)
-	a.hold(kmsg.Heartbeat, kmsg.JoinGroup, kmsg.Fetch, kmsg.AddPartitionsToTxn)
-	b := w.start(mortal)
-	b.has(groups)
-	end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
-	w.reads(1500)
-	w.until("the heir deletes blocks", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LogStartOffset > end })
-	a.release(kmsg.Fetch)
-	w.until("the old member asks whether it still is one", func() bool {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return a.hits[kmsg.Heartbeat] > 1
+// asksTheGroup waits until m asks whether it still is a member. Its heartbeats are held. It gets that answer, or with nil the true one.
+func (m *member) asksTheGroup(answer *kerr.Error) {
+	m.w.t.Helper()
+	m.w.until("the member asks whether it still is one", func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.hits[kmsg.Heartbeat] > 1
 	})
+	if name := m.about().Name; answer != nil {
+		m.w.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Heartbeat}, Err: answer, Count: -1, When: func(r kmsg.Request) bool {
+			return strings.HasPrefix(r.(*kmsg.HeartbeatRequest).MemberID, name)
+		}})
+	}
+	m.release()
+}
+
+func TestAMemberThatWakesAndMissesWhatItsHeirHasDeletedJoinsAgain(t *testing.T) {
+	for said, answer := range map[string]*kerr.Error{"for dead": nil, "REBALANCE_IN_PROGRESS": kerr.RebalanceInProgress, "UNKNOWN_SERVER_ERROR": kerr.UnknownServerError} {
+		t.Run(said, func(t *testing.T) {
+			w := newWorld(t)
+			a := w.start(mortal)
+			w.reads(500)
+			a.hold(kmsg.Heartbeat, kmsg.JoinGroup, kmsg.Fetch, kmsg.AddPartitionsToTxn)
+			b := w.start(mortal)
+			b.has(groups)
+			end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
+			w.reads(1500)
+			w.until("the heir deletes blocks", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LogStartOffset > end })
+			a.release(kmsg.Fetch)
+			a.asksTheGroup(answer)
+			w.finish(a, b)
+			if log := a.said(); !strings.Contains(log, "OFFSET_OUT_OF_RANGE") || !strings.Contains(log, said) {
+				t.Error("the old member has missed no block, or has had another answer")
+			}
+		})
+	}
+}
+
+func TestAMemberFailsAtTheSecondLookIfBlocksWereDeleted(t *testing.T) {
+	w := newWorld(t)
+	a := w.start(nil)
+	w.reads(500)
+	a.hold(kmsg.Fetch)
+	a.waitsWith(kmsg.Fetch)
+	end := w.cluster.PartitionInfo("app-blocks", 0).HighWatermark
+	w.feed.release(1000)
+	w.until("more blocks are sent", func() bool { return w.cluster.PartitionInfo("app-blocks", 0).LastStableOffset > end })
+	w.must(w.cluster.DeleteRecords("app-blocks", 0, w.cluster.PartitionInfo("app-blocks", 0).LastStableOffset))
 	a.release()
-	w.finish(a, b)
-	if !strings.Contains(a.said(), "OFFSET_OUT_OF_RANGE") {
-		t.Error("the old member has missed no block")
+	a.fails("elements are lost")
+	if !strings.Contains(a.said(), "joins again") {
+		t.Error("the member has not looked again")
+	}
+}
+
+// A forgetful ledger fails once for good, as if a file that it needs were gone.
+type forgetful struct {
+	*ledger
+	forgets atomic.Bool
+}
+
+func (f *forgetful) Open(ctx context.Context, s sink.Shard) (sink.Writer[string], error) {
+	if f.forgets.Swap(false) {
+		return nil, keygroup.Permanent(errors.New("the file is gone"))
+	}
+	return f.ledger.Open(ctx, s)
+}
+
+func TestAMemberThatIsNotToldWhetherItStillIsOneJoinsAgain(t *testing.T) {
+	w := newWorld(t)
+	f := &forgetful{ledger: new(ledger)}
+	w.build = func(p *model.Pipeline) {
+		results := sums(p, w.feed)
+		w.write(results)
+		transforms.Write(results, f, model.Name("forgetful"))
+	}
+	a := w.start(nil)
+	w.reads(500)
+	a.hold(kmsg.Heartbeat)
+	a.waitsWith(kmsg.Heartbeat)
+	f.forgets.Store(true)
+	w.feed.release(1000)
+	a.asksTheGroup(kerr.UnknownServerError)
+	w.finish(a)
+	if !strings.Contains(a.said(), "the file is gone") {
+		t.Error("the log lacks the error")
 	}
 }
 

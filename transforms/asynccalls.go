@@ -16,7 +16,7 @@ import (
 )
 
 // asyncCalls is the operator of [Async] and related transforms. It tracks calls independently of their element
-// types. Only attempt and try run outside the task's goroutine.
+// types. Only runAttempt and invokeWithRecover run outside the task's goroutine.
 //
 // It queues elements until a call slot is free, and blocks the task only if the runner requests it.
 type asyncCalls struct {
@@ -409,7 +409,7 @@ func (a *asyncCalls) runAttempt(q *asyncCall) {
 		}
 		defer a.pool.Release()
 	}
-	q.err = errExited // unless try returns
+	q.err = errExited // unless invokeWithRecover returns
 	q.err = a.invokeWithRecover(q)
 }
 

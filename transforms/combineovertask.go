@@ -44,7 +44,7 @@ func (t *overTask[K, V, A, O]) setTimer(first model.Timestamp) {
 	t.due.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
 }
 
-// initFrame initializes the fold with the elements before index end that are in the frame of timestamp at.
+// initFrame initializes the aggregator with the elements before index end that are in the frame of timestamp at.
 func (t *overTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
 	since := t.over.frameStart(at)
 	first := min(k.search(since), end)

@@ -26,7 +26,7 @@ type Inverter[V, A any] = model.Inverter[V, A]
 
 // TryMapWithDeadLetters is [TryMap] that returns its dead letters.
 //
-// Deprecated: Give TryMap the option To or AfterAttempts of a [DeadLetters]. The transform keeps its name and its state.
+// Deprecated: Pass [DeadLetters.To] or [DeadLetters.AfterAttempts] to TryMap. The transform keeps its name and its state.
 func TryMapWithDeadLetters[T, U any](c model.PCollection[T], attempts int, fn func(context.Context, T) (U, error), opts ...model.Option) (model.PCollection[U], model.PCollection[DeadLetter[T]]) {
 	var letters DeadLetters[T]
 	results := TryMap(c, fn, append(slices.Clip(opts), letters.AfterAttempts(attempts))...)
@@ -35,7 +35,7 @@ func TryMapWithDeadLetters[T, U any](c model.PCollection[T], attempts int, fn fu
 
 // AsyncWithDeadLetters is [Async] that returns its dead letters.
 //
-// Deprecated: Give Async the option To of a [DeadLetters]. The transform keeps its name and its state.
+// Deprecated: Pass [DeadLetters.To] to Async. The transform keeps its name and its state.
 func AsyncWithDeadLetters[T, U any](c model.PCollection[T], calls Calls, fn func(context.Context, T) (U, error), opts ...model.Option) (model.PCollection[U], model.PCollection[DeadLetter[T]]) {
 	var letters DeadLetters[T]
 	results := Async(c, calls, fn, append(slices.Clip(opts), letters.To())...)
@@ -44,7 +44,7 @@ func AsyncWithDeadLetters[T, U any](c model.PCollection[T], calls Calls, fn func
 
 // AsyncBatchesWithDeadLetters is [AsyncBatches] that returns its dead letters.
 //
-// Deprecated: Give AsyncBatches the option To of a [DeadLetters]. The transform keeps its name and its state.
+// Deprecated: Pass [DeadLetters.To] to AsyncBatches. The transform keeps its name and its state.
 func AsyncBatchesWithDeadLetters[T, U any](c model.PCollection[T], calls Calls, n int, fn func(context.Context, []T) ([]U, error), opts ...model.Option) (model.PCollection[U], model.PCollection[DeadLetter[T]]) {
 	var letters DeadLetters[T]
 	results := AsyncBatches(c, calls, n, fn, append(slices.Clip(opts), letters.To())...)

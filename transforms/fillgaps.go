@@ -134,8 +134,8 @@ func (g *fillGaps[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[mo
 	}
 }
 
-// dropUnneededValue removes a value that no point needs. A point needs only the nearest values on both sides. So
-// between two points, the first and the last value are enough.
+// dropUnneededValue removes a value that no point needs. A point needs only the nearest values on both sides, so
+// only the first and the last value between two points are kept.
 func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
 	to := nextGridPoint(g.every, at) + 1
 	n, second := 0, at

@@ -46,7 +46,7 @@ type referredRows[K, F comparable, A, B any] struct {
 	delayed   *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
 }
 
-// holdback delays the deletion of right rows and of references. References are only counted, so their order is irrelevant.
+// holdback returns a delayer for deletions of right rows and of references. References are only counted, so their order is irrelevant.
 func (referredRows[K, F, A, B]) holdback() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
 		deletes: func(_ state.Scope, c *referral[K, B]) bool {
@@ -92,7 +92,7 @@ func (r referredRows[K, F, A, B]) calls(_ *engine.Op, outs [][]any, s binding.Sc
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	var out model.KV[K, rightRows[F, B]]
 	return r.delayed.calls(s, func(m *model.Meta, e *engine.KeyedElement[F, referral[K, B]]) {
-		if meta.Timestamp = m.Timestamp; r.delayed == nil { // a holdback downstream orders the answers by their original times
+		if meta.Timestamp = m.Timestamp; r.delayed == nil { // a downstream deletionDelayer orders the responses by their original times
 			meta.Timestamp = binding.CurrentEventTime(s)
 		}
 		rows := r.rows.Get(s)
@@ -149,7 +149,7 @@ type referringRows[K, F comparable, A, B, R any] struct {
 	delayed                     *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
 }
 
-// holdback delays the deletion of left rows, and answers that remove right rows. The two arrive on different paths, so either
+// holdback returns a delayer for deletions of left rows and for responses that remove right rows. The two arrive on different paths, so either
 // could overtake a partner that is still in transit.
 func (r referringRows[K, F, A, B, R]) holdback() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{

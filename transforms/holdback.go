@@ -10,7 +10,7 @@ import (
 // Without it, an expiring table that is read faster would delete rows before their join partners arrive. Later changes
 // of the same row queue up after a delayed deletion; all other changes take effect at once.
 //
-// A nil holdback delays nothing and has no state.
+// A nil deletionDelayer delays nothing and has no state.
 type deletionDelayer[K comparable, V any] struct {
 	// deletes reports whether a change removes a row. sameRow reports whether two changes must stay in order.
 	deletes func(s state.Scope, change *V) bool

@@ -95,7 +95,7 @@ func (f *hotKeyFinder) halveCounts() {
 }
 
 // partsOf returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to another
-// task. Hash returns the hash of a part.
+// task. The hash argument hashes a part.
 func (f *hotKeyFinder) partsOf(hash func(part uint32) uint64) []uint32 {
 	_, tasks := f.op.Instance()
 	parts := []uint32{0}

@@ -262,7 +262,7 @@ func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at model.Timestamp, em
 	}
 }
 
-// versionSearchStart returns a time that is not after the version valid at the time at, and close to it, so that a
+// versionSearchStart returns a time at or shortly before the version that is valid at the given time, so that a
 // lookup does not scan the whole history.
 func (j *asOf[A, B]) versionSearchStart(s state.Scope, at model.Timestamp) model.Timestamp {
 	for span := time.Millisecond; span < j.history/8; span *= 8 {

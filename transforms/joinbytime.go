@@ -16,7 +16,7 @@ import (
 // watermark. All tasks share it.
 type timeJoin[A, B any] interface {
 	Cells() []state.Cell
-	// processLeft and right process an element with timestamp at. They return false if it is too late to join and must be
+	// processLeft and processRight process an element with timestamp at. They return false if it is too late to join and must be
 	// dropped.
 	processLeft(s state.Scope, at, watermark model.Timestamp, a A, emit emitJoined[A, B]) bool
 	processRight(s state.Scope, at, watermark model.Timestamp, b B, emit emitJoined[A, B]) bool

@@ -174,11 +174,11 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 
 // remainingRows is the keyedTransform that passes changes on, and restates the row that a deletion leaves.
 //
-// Its invariant: if a key has rows, some are in rows.
+// Invariant: if a key has any rows, the rows cell is not empty.
 type remainingRows struct {
 	presentRows
 	more state.Map[string, moreRows] // overflow rows, unordered, keyed by encoding
-	// perWindow is set if all rows of a key have the same window. Otherwise only rows of the global window may be in more.
+	// perWindow is set if all rows of a key have the same window. Otherwise only rows of the global window may overflow.
 	perWindow bool
 }
 
@@ -252,12 +252,12 @@ func (r remainingRows) apply(s state.Scope, c *loggedChange) (latest writtenRow)
 	return latest
 }
 
-// maxSearched is the most rows in more that are searched for a row whose value has changed in an upgrade. Rows from before the
+// maxSearched limits the overflow rows that are searched for a row whose value has changed in an upgrade. Rows from before the
 // state existed cause the same search, so it must stay cheap.
 const maxSearched = 1024
 
-// findReplaced returns the index in rows of the row that old refers to. If that row is in more, it removes the row
-// there. It returns -1 then, and for an unknown row.
+// findReplaced returns the index in rows of the row that old refers to. An overflow row is removed
+// instead. The result is -1 for an overflow row or an unknown row.
 func (r remainingRows) findReplaced(s state.Scope, rows []writtenRow, old *writtenRow) int {
 	if i := findEqualRow(rows, old); i >= 0 || r.removeOverflowRow(s, old) {
 		return i
@@ -286,7 +286,7 @@ func (r remainingRows) putOverflowRow(s state.Scope, row writtenRow) {
 	r.more.Put(s, k, moreRows{r.more.Get(s, k).N + 1, row})
 }
 
-// removeOverflowRow removes a row from more. It returns false if the row is not there.
+// removeOverflowRow removes an overflow row, and reports whether it existed.
 func (r remainingRows) removeOverflowRow(s state.Scope, row *writtenRow) bool {
 	k := string(row.Row)
 	m, ok := r.more.Lookup(s, k)
@@ -302,7 +302,7 @@ func (r remainingRows) removeOverflowRow(s state.Scope, row *writtenRow) bool {
 	return true
 }
 
-// popOverflowRows removes up to maxOrderedRows rows from more and returns them in timestamp order.
+// popOverflowRows removes up to maxOrderedRows overflow rows and returns them in timestamp order.
 func (r remainingRows) popOverflowRows(s state.Scope) (rows []writtenRow) {
 	for k, m := range r.more.All(s) {
 		if len(rows) == maxOrderedRows {

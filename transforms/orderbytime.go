@@ -10,7 +10,7 @@ import (
 
 // OrderByTime emits the values of each key in timestamp order: PCollection[KV[K, V]] -> PCollection[KV[K, V]].
 //
-//	checkPaneOrder := transforms.OrderByTime(positions, nil)
+//	ordered := transforms.OrderByTime(positions, nil)
 //
 // Use it upstream of a [DoKeyed] that compares consecutive values. Only stateless, key-preserving transforms, such
 // as [Map] and [Filter], may be in between.

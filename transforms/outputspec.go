@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 )
 
-// An outputMark marks the spec of a transform that passes elements out of the pipeline. A rehearsal replaces such a spec
+// An outputMark marks the spec of a transform that passes elements out of the pipeline. A rehearsal (dry run) replaces such a spec
 // with a recorder, which it builds by reflection, so that programs compile no code for it per element type.
 type outputMark struct{ emit reflect.Type }
 

@@ -30,7 +30,7 @@ func rowAdapterFor[T any]() rowAdapter {
 	}
 }
 
-// An appendKey appends the key of a row to dst. V points to the row.
+// An appendKey appends the key of a row to dst. The argument v points to the row.
 type appendKey func(dst []byte, v any) ([]byte, error)
 
 // keyOf returns the appendKey for rows of type t, or nil if t is not a [model.KV] with an encodable key.

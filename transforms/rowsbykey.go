@@ -100,7 +100,7 @@ type rowChange struct {
 	At       model.Timestamp
 }
 
-// rowsByKey adds the transforms that show the latest row of each key in c, and returns the last one.
+// rowsByKey adds the transforms that emit the latest row of each key in c, and returns the last one.
 func rowsByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option, key appendKey) (last *model.Node) {
 	encode, err := coderForType(edge.typ, "row")
 	if err != nil {

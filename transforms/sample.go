@@ -146,7 +146,7 @@ func mix64(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// sampling makes the combiner that keeps the n values with the highest ranks.
+// sampling returns a constructor for the combiner that keeps the n values with the highest ranks.
 func sampling[V any, K comparable](n int, c model.PCollection[model.KV[K, V]]) func() model.Combiner[ranked[V], []ranked[V], []V] {
 	retractions := windowingOf(c).Retractions
 	encode, _ := coderForType(reflect.TypeFor[V](), "value") // checkSample has reported any error

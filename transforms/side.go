@@ -187,7 +187,7 @@ func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind
 }
 
 // newSideCollection validates c as a side input and configures its storage in in. After a construction error, the
-// leaf's input is none.
+// result's input is the placeholder argument none.
 //
 //go:noinline
 func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, none model.Input) sideCollection {

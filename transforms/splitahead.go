@@ -14,7 +14,7 @@ import (
 // PCollection[T], PCollection[T]. Use it upstream of windowing, where a record dated 2099 would keep its window open
 // until then.
 //
-//	records, wrong := transforms.SplitAhead(records, time.Hour)
+//	records, future := transforms.SplitAhead(records, time.Hour)
 //
 // Set source.Watermarks.MaxAhead as well, so that such elements do not make others late.
 //

@@ -33,8 +33,8 @@ func checkChanges(s any, c model.Input, d *model.Definition) error {
 	return nil
 }
 
-// checkPaneOrder returns an error if panes may be reordered between c and the aggregation that has the windowing
-// several.
+// checkPaneOrder returns an error if panes may be reordered between c and the upstream aggregation with the given
+// multi-pane windowing.
 func checkPaneOrder(c model.Input, several *model.Windowing) error {
 	for col := c.Collection(); col.Windowing.Several == several; col = col.Producer.Inputs[0] {
 		if n := col.Producer; n.Traits.Reorders {
@@ -73,7 +73,7 @@ func checkUpserts(s any, keyed bool) error {
 	return nil
 }
 
-// checkMirror returns an error if s mirrors a table and cannot have its changes in order.
+// checkMirror returns an error if s mirrors a table and cannot receive its changes in order.
 func checkMirror(s any) error {
 	_, mirrors := s.(sink.Mirroring)
 	if sharded, ok := s.(sink.Sharded); ok && mirrors && sharded.Shards() > 1 {

@@ -26,7 +26,7 @@ type dialect struct {
 	nulls      []string // null markers
 	lazy       bool     // misplaced quotes are accepted
 	trim       bool     // whitespace around fields is trimmed
-	// short and long allow records with fewer or more fields than there are columns.
+	// allowShortRows and allowLongRows allow records with fewer or more fields than there are columns.
 	short, long bool
 	keepEmpty   bool // a line of commas is a row
 	numbers     numberFormat

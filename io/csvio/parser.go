@@ -328,7 +328,7 @@ func (p *parser) strayQuoteAdvice(blanks bool) string {
 
 const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '\\'`
 
-// quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent, and usual
+// quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent, and the usual argument
 // otherwise.
 func (p *parser) quoteAdvice(usual string) string {
 	if what := detectNonCSVFormat(p.record); what != "" {

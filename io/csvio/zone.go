@@ -97,7 +97,7 @@ func impliesUTC(all []layoutToken) bool {
 	return false
 }
 
-// checkCalendar returns an error if the calendar of s is invalid or applies to no field.
+// checkCalendar returns an error if the Zone or LastDay of s is invalid or applies to no field.
 func (s *schema) checkCalendar() error {
 	switch {
 	case !s.lastDay.IsZero() && !s.hasLayoutWithoutYear():

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A seen is the set of recent entry IDs. It is a function of the log's entries from the oldest remembered one on, so
+// A recentIDs is the set of recent entry IDs. It is a function of the log's entries from the oldest remembered one on, so
 // a reader rebuilds it by reading those again, and checkpoints need not store it.
 //
 // Its clock is the sum of the gaps between entry times, each limited to a tenth of the period. A queue redelivers its
@@ -21,7 +21,7 @@ type seen struct {
 	latest model.Timestamp // time of the newest entry
 }
 
-// A digest stands for an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
+// A digest is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
 type digest [16]byte
 
 type remembered struct {

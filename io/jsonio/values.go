@@ -103,7 +103,7 @@ type valueReader struct {
 	fresh    valueBoundaryScanner // initial state for each value
 
 	ahead []byte // buffered input after the cursor
-	last  bool   // ahead extends to the end of the input
+	last  bool   // buffered extends to the end of the input
 	// The byte size and newline count of the current row.
 	size  int
 	lines int64

@@ -194,7 +194,7 @@ func (s *records) removeQueue(f *fetcher, q *partitionQueue) {
 	f.closeIfUnused()
 }
 
-// borrowFetcher returns a fetcher whose client stays open until release, or nil if there is none.
+// borrowFetcher returns a fetcher whose client stays open until releaseFetcher, or nil if there is none.
 func (s *records) borrowFetcher() *fetcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()

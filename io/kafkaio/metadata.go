@@ -53,7 +53,7 @@ func isUnknownTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 }
 
-// retryStaleMetadata retries ask while it returns an unknownPartitionError that gone does not confirm.
+// retryStaleMetadata retries the request while it returns an unknownPartitionError that the gone callback does not confirm.
 func (c Cluster) retryStaleMetadata(ctx context.Context, gone func(context.Context, *unknownPartitionError) (bool, error), ask func() error) error {
 	var unknown *unknownPartitionError
 	for range maxMetadataAttempts {

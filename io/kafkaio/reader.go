@@ -72,7 +72,7 @@ func (r *reader) validateAndFetch(ctx context.Context) error {
 	return r.attachQueue(ctx, end, asked)
 }
 
-// attachQueue starts fetching at the reader's position. The partition's end offset was end at the time asked.
+// attachQueue starts fetching at the reader's position. The end argument is the partition's end offset, requested at the given time.
 func (r *reader) attachQueue(ctx context.Context, end int64, asked time.Time) (err error) {
 	if r.fetcher, r.queue, err = r.src.fetcherFor(ctx, r.partitionCursor); err != nil {
 		return err

@@ -308,7 +308,7 @@ func topicsOf(places []partitionCursor) (topics []string) {
 	return topics
 }
 
-// topicBounds holds a topic's offset ranges at the time asked.
+// topicBounds holds a topic's offset ranges as of requestedAt.
 type topicBounds struct {
 	asked    time.Time
 	id       kadm.TopicID

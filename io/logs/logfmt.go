@@ -90,7 +90,7 @@ func (f Logfmt) timeOf(s string) (time.Time, bool) {
 	if whole == "" {
 		return time.Time{}, false
 	}
-	// Nanosecond times have one more digit than number accepts.
+	// Nanosecond times have one more digit than parseDigits accepts.
 	tens, ones := parseDigits(cmp.Or(whole[:len(whole)-1], "0")), parseDigits(whole[len(whole)-1:])
 	n, perSecond := uint64(tens)*10+uint64(ones), uint64(time.Second/f.TimeUnit)
 	const year10000 = 253402300800

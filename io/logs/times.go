@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Times are parsed here, since time.Parse allocates for errors and for some zones.
+// This file parses times itself, because time.Parse allocates for errors and for some zones.
 
 func parseDigits(s string) (n int64) {
 	if s == "" || len(s) > 18 {

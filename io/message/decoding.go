@@ -39,7 +39,7 @@ func withOrigin(m Message, err error) error {
 	return fmt.Errorf("decoding %s: %w", origin, err)
 }
 
-// A decoding is a source that converts each element of another source. It has the same splits and positions.
+// A decodingSource is a source that converts each element of another source. It has the same splits and positions.
 type decoding[M, T any] struct {
 	source.Source[M]
 	decode func(context.Context, *M, *T) error

@@ -6,7 +6,7 @@
 //		Watermarks: source.BoundedOutOfOrderness(10 * time.Second),
 //	})
 //
-// Connectors produce raw messages and know nothing of formats. A [Codec] converts between bytes and values: [JSON]
+// Connectors produce raw messages and are independent of formats. A [Codec] converts between bytes and values: [JSON]
 // is the default, and the packages avrocodec and protocodec have the others.
 //
 // Invariant: a valid message is decoded once, and an invalid one fails the job or becomes a dead letter.

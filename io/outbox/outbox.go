@@ -142,7 +142,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	return nil
 }
 
-// An element is an element of a batch.
+// An element refers to one encoded element of a batch and to its delivery mark.
 type element struct {
 	batch     *commitbuffer.Batch
 	index     int

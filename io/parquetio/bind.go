@@ -26,7 +26,7 @@ type columnBinder struct {
 	rowBytes int64
 }
 
-// bindRow returns the filler of a whole row. Fields without a column take their values from the partitions.
+// bindRow returns the fieldReader of a whole row. Fields without a column take their values from the partitions.
 func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.Partitions) (fieldReader, error) {
 	fill, err := b.bindStruct(s, root, partitions)
 	var counted *columnReader
@@ -56,7 +56,7 @@ func (b *columnBinder) addRowBytes(n *schemaNode, size int) error {
 	return nil
 }
 
-// bind returns the filler that reads s from n. If n is repeated, element selects a single element instead of the
+// bind returns the fieldReader that reads s from n. If n is repeated, element selects a single element instead of the
 // list.
 func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldReader, error) {
 	first := len(b.columns)
@@ -163,7 +163,7 @@ func (b *columnBinder) bindPointer(s *typeShape, n *schemaNode, element bool) (f
 	return pointerFieldReader(s, fill), err
 }
 
-// pointerFieldReader returns the filler of the pointer s, given that of its target.
+// pointerFieldReader returns the fieldReader of the pointer s, given that of its target.
 func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
 	switch form := s.elem.form; {

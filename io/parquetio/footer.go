@@ -273,7 +273,7 @@ var physicalClasses = map[format.Type]logicalType{
 	format.Float: floats, format.Double: doubles, format.ByteArray: binaries, format.FixedLenByteArray: binaries,
 }
 
-// refineLogicalType sets the class of n to to if its current class is one of from, and to others otherwise.
+// refineLogicalType changes the class of n to the given type if it is one of from, and to logicalUnsupported otherwise.
 func (n *schemaNode) refineLogicalType(to logicalType, from ...logicalType) {
 	if !slices.Contains(from, n.class) {
 		to = others

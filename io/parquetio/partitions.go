@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// partitionFieldReader returns the filler of s from a Hive partition directory. It returns an error if the value does not
+// partitionFieldReader returns a fieldReader that fills s from a Hive partition directory. It returns an error if the value does not
 // fit the field, because that would affect every row of the file.
 func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, error) {
 	text, err := partition.Value()

@@ -117,7 +117,7 @@ type readPlan struct {
 	// time is the shape of timeField or its pointee; nil without a TimeColumn.
 	time      *typeShape
 	timeField field
-	// If ranged is set, only event times in [from, until) are read.
+	// If hasTimeRange is set, only event times in [from, until) are read.
 	ranged      bool
 	from, until model.Timestamp
 }

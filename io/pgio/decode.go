@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// A field is a field of the row type.
+// A field is a struct field of the row type that maps to a column.
 type field struct {
 	name, tag string
 	index     []int
@@ -85,7 +85,7 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 	return d, nil
 }
 
-// decode returns the row, and the fields of the omitted columns. Omitted may be nil.
+// decode returns the row, and the fields of the omitted columns. The omitted argument may be nil.
 func (d *decoder[T]) decode(values [][]byte, omitted []bool) (row T, missing []string, err error) {
 	d.row = row // earlier rows must not share memory with this one
 	for i := range d.targets {

@@ -97,7 +97,7 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 	}, nil
 }
 
-// A mark is the highest cursor that a poll has seen. All rows up to it are assumed to be committed one delay later.
+// A pollBound is the highest cursor that a poll has seen. All rows up to it are assumed to be committed one delay later.
 // Because the delay is measured on the reader's clock alone, it works for columns of any type.
 type mark struct {
 	poll    int // sequence number, from 1
@@ -105,7 +105,7 @@ type mark struct {
 	at      model.Timestamp // a time after the poll; MaxTimestamp until the clock next advances
 }
 
-// A pollReader extends the range of a pageReader to each mark whose delay has passed.
+// A pollReader extends the range of a pageReader to each pollBound whose delay has passed.
 type pollReader[T any] struct {
 	*pageReader[T]
 	every, delay  time.Duration
@@ -128,7 +128,7 @@ func (r *pollReader[T]) AdvanceProcessingTime(now model.Timestamp) {
 	r.now = now
 }
 
-// poll adds a mark, and adds the new rows to the lag.
+// poll adds a pollBound, and adds the new rows to the lag.
 func (r *pollReader[T]) poll(ctx context.Context) error {
 	highest, err := r.keys.lastCursor(ctx, r.highest)
 	if err != nil {
@@ -150,7 +150,7 @@ func (r *pollReader[T]) poll(ctx context.Context) error {
 	return nil
 }
 
-// nextReadTime returns when the oldest pending mark may be read.
+// nextReadTime returns when the oldest pending pollBound may be read.
 func (r *pollReader[T]) nextReadTime() model.Timestamp {
 	if len(r.pending) == 0 || r.pending[0].at == model.MaxTimestamp {
 		return model.MaxTimestamp
@@ -183,7 +183,7 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 	}
 	wait := min(r.nextPoll, r.nextReadTime()).Sub(r.now)
 	if n := len(r.pending); n > 0 && r.pending[n-1].at == model.MaxTimestamp {
-		wait = 0 // the mark's delay starts at the next call
+		wait = 0 // the bound's delay starts at the next call
 	}
 	return source.Status{ResumeAfter: max(wait, time.Millisecond)}, nil
 }

@@ -56,7 +56,7 @@ func (d *database[T]) ensureTokenTable(ctx context.Context) error {
 	return err
 }
 
-// tokenTime returns the committed_at value of a batch: its commit time, begun, or "" if it has no token.
+// tokenTime returns the committed_at value of a batch: its commit time, commitInProgress, or "" if it has no token.
 func tokenTime(ctx context.Context, tx *sql.Tx, token string) (at string, err error) {
 	err = tx.QueryRowContext(ctx, "SELECT committed_at FROM millrace_commits WHERE token = '"+token+"'").Scan(&at)
 	if errors.Is(err, sql.ErrNoRows) {

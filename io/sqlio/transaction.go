@@ -172,7 +172,7 @@ type misuseError struct{ error }
 // Permanent implements [model.PermanentError].
 func (misuseError) Permanent() bool { return true }
 
-// checkTxDone turns err into a misuse if the user's function ended the transaction, because a retry could duplicate
+// checkTxDone turns err into a misuseError if the user's function ended the transaction, because a retry could duplicate
 // rows.
 func checkTxDone(ctx context.Context, err error) error {
 	if errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {

@@ -136,13 +136,13 @@ func (j *Job) randomizePriorities() {
 	slices.SortStableFunc(j.ranks, func(a, b *executableStage) int { return cmp.Compare(min(len(a.from), 1), min(len(b.from), 1)) })
 }
 
-// reassignKeys reassigns an executable's keys to workers.
+// reassignKeys reassigns a stage's keys to workers.
 func (j *Job) reassignKeys(e *executableStage) {
 	clear(e.owners)
 	j.renewCacheTokens(e)
 }
 
-// renewCacheTokens replaces an executable's cache tokens.
+// renewCacheTokens replaces a stage's cache tokens.
 func (j *Job) renewCacheTokens(e *executableStage) {
 	for w := range j.workers {
 		j.names++

@@ -47,7 +47,7 @@ func (j *Job) chooseBundles() (list []*bundle) {
 	return list
 }
 
-// readyBundles groups an executable's ready work into bundles, for some of the workers.
+// readyBundles groups a stage's ready work into bundles, for some of the workers.
 func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
 	if len(e.tokens) == 0 {
 		j.renewCacheTokens(e)
@@ -115,7 +115,7 @@ func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedQueue) {
 	return lanes
 }
 
-// interleaveQueues randomly interleaves prefixes of the lanes whose keys belong to b's worker.
+// interleaveQueues randomly interleaves prefixes of the queues whose keys belong to b's worker.
 func (j *Job) interleaveQueues(b *bundle, lanes []*orderedQueue) (mixed []*element) {
 	var rest [][]*element
 	for _, l := range lanes {

@@ -15,11 +15,11 @@ type event struct {
 	kind       eventKind
 	wm, now    model.Timestamp
 	end        model.Timestamp // end of the window
-	value      int             // for arrived: the element's value
-	at         model.Timestamp // for arrived: the element's timestamp
-	retraction bool            // for arrived: the element is a retraction
-	pane       Pane            // for emitted: the pane
-	parts      []history       // for merged: the original windows' histories
+	value      int             // for eventArrived: the element's value
+	at         model.Timestamp // for eventArrived: the element's timestamp
+	retraction bool            // for eventArrived: the element is a retraction
+	pane       Pane            // for eventEmitted: the pane
+	parts      []history       // for eventMerged: the original windows' histories
 }
 
 type eventKind uint8

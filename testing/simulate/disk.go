@@ -94,7 +94,7 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 	return 100, nil
 }
 
-// applyFault applies a disk event. Its results have the same meaning as those of [logDiskOperation.beforeOperation].
+// applyFault applies a disk event. Its results have the same meaning as those of [simulatedDisk.beforeOperation].
 func (d *simulatedDisk) applyFault(e event) (part int, err error) {
 	switch e.kind {
 	case doDiskCrash, doNameCrash:

@@ -110,7 +110,7 @@ func TestInvalidUseIsReported(t *testing.T) {
 		{"needs to encode its elements", func(p *model.Pipeline) {
 			simulate.Output(transforms.Map(words(p, 3), func(string) func() { return nil }))
 		}, simulate.Seeds(1)},
-		{`is not of the form "life@at kind a b"`, func(p *model.Pipeline) { simulate.Output(words(p, 3)) }, simulate.Replay("0@1 earthquake")},
+		{`is not of the form "process@at kind a b"`, func(p *model.Pipeline) { simulate.Output(words(p, 3)) }, simulate.Replay("0@1 earthquake")},
 	} {
 		if text := failure(t, c.build, c.opt); !strings.Contains(text, c.want) {
 			t.Errorf("it says %q and not %q", text, c.want)

@@ -93,11 +93,11 @@ func parseSchedule(text string) (s schedule, err error) {
 		}
 		var e event
 		if len(fields) < 2 || len(fields) > 4 {
-			return nil, fmt.Errorf("the event %q is not of the form \"life@at kind a b\"", w)
+			return nil, fmt.Errorf("the event %q is not of the form \"process@at kind a b\"", w)
 		}
 		k := slices.Index(kinds, fields[1])
 		if _, err := fmt.Sscanf(fields[0], "%d@%d", &e.process, &e.at); err != nil || k < 0 || e.process < 0 || e.process > maxProcesses {
-			return nil, fmt.Errorf("the event %q is not of the form \"life@at kind a b\"", w)
+			return nil, fmt.Errorf("the event %q is not of the form \"process@at kind a b\"", w)
 		}
 		e.kind = eventKind(k)
 		for i, to := range []*int{&e.a, &e.b} {

@@ -101,7 +101,7 @@ type streamReader[T any] struct {
 	stream Stream[T]
 	split  int
 	events []Timed[T]
-	lows   []model.Timestamp // lows[i] is the earliest timestamp in events[i:]
+	lows   []model.Timestamp // element i is the earliest timestamp in events[i:]
 	next   int
 }
 

@@ -20,7 +20,7 @@ func (c *checker) checkFill(s source.Split, whole []element) error {
 	return nil
 }
 
-// readWithFill reads a split with Fill and checks that reading can resume from each position. If readInterleaved is set, every
+// readWithFill reads a split with Fill and checks that reading can resume from each position. If inTurns is set, every
 // second call is a Read.
 func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []element) error {
 	r, err := c.open(s)

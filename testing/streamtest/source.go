@@ -91,7 +91,7 @@ func rewindTrack(s *Script, t *inputTrack) ([]source.Split, error) {
 	return []source.Split{splitAt(0, 0)}, nil
 }
 
-// playheadAt returns a playhead at the position of split.
+// playheadAt returns a scriptCursor at the position of split.
 func playheadAt(p *playback, t *inputTrack, split source.Split) (*scriptCursor, error) {
 	h := &scriptCursor{play: p, track: t, watermark: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.isValidPosition(h.next, h.offset) {

@@ -96,7 +96,7 @@ func (k *keyPartitioner) writerForDir(in string) *shardWriter {
 	return &f
 }
 
-// addRow adds k.row to the directory k.in.
+// addRow adds k.row to the directory k.currentDir.
 func (k *keyPartitioner) addRow(ctx context.Context) error {
 	f := k.dirs[string(k.in)]
 	if f == nil {
@@ -118,7 +118,6 @@ func (k *keyPartitioner) addRow(ctx context.Context) error {
 	return nil
 }
 
-// writeRow writes a row.
 func (f *shardWriter) writeRow(ctx context.Context, row []byte) error {
 	if f.out == nil {
 		if err := f.beginFile(); err != nil {

@@ -22,7 +22,7 @@ const (
 	maxValueBytes, maxLevelsBytes = 200, 720
 )
 
-// A directoryLevel is a type-erased [dirs.Level].
+// A directoryLevel is a type-erased [folders.Level].
 type directoryLevel struct {
 	name, window, time string
 	zone               *time.Location

@@ -42,7 +42,7 @@ func otherNamesMessage(files []string) string {
 	return fmt.Sprintf("%q%s was prepared, but does not match this sink's file names: was its path, suffix or number of shards changed? Start once with the previous settings, or %s", files[0], more, allowLoss)
 }
 
-// wasWrittenElsewhere reports whether the files of c were written to a different directory than at is now.
+// wasWrittenElsewhere reports whether the files of c were written to a directory other than the destination at.
 func (c committable) wasWrittenElsewhere(at destination) bool {
 	now := at.id()
 	return c.Folder != 0 && now != 0 && c.Folder != now

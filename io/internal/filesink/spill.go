@@ -15,7 +15,7 @@ type spillFile struct {
 	size int64
 }
 
-// A spillChunk is a location in a spill. The zero value means no chunk.
+// A spillChunk is a location in a spillFile. The zero value means no chunk.
 type spillChunk struct{ offset, rows int64 }
 
 const chunkHead = 16

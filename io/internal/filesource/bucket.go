@@ -93,7 +93,7 @@ func (b *bucketStore) statObject(at string) (objectstore.File, error) {
 		return f, err
 	}
 	// The Azure driver lists an object that another tool gave such a name, but looks it up under an escaped name. A
-	// following source would take it for deleted, and skip it.
+	// source that follows its files would treat it as deleted, and skip it.
 	for listed, err := range b.bucket.List(ctx, name[:escaped]) {
 		if err != nil {
 			return f, err
@@ -211,7 +211,7 @@ func (o *objectHandle) fetchBlock(at, size int64) (cachedBlock, error) {
 	switch {
 	case isNotExist(err), err == nil && (now.Version != o.file.Version || now.Size != o.file.Size || !now.Modified.Equal(o.file.Modified)):
 		return cachedBlock{}, replacedError{changedErrorf("%s was replaced or removed while it was being read; %s", o.Name(), changedFileAdvice)}
-	case failed == io.EOF || failed == io.ErrUnexpectedEOF: // readers would take these for the end of the file
+	case failed == io.EOF || failed == io.ErrUnexpectedEOF: // readers would mistake these errors for the end of the file
 		return cachedBlock{}, fmt.Errorf("reading %s: the response ended before byte %d of the %d that the store lists; check the network, and that no proxy transforms the object", o.Name(), b.end(), o.file.Size)
 	case failed != nil:
 		return cachedBlock{}, failed
@@ -247,7 +247,7 @@ func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 	}
 }
 
-// A replacedError reports an object replaced during a read. A bounded job fails; a following source rescans.
+// A replacedError reports an object replaced during a read. A bounded job fails; a source that follows its files rescans.
 type replacedError struct{ error }
 
 func (r replacedError) Unwrap() []error { return []error{r.error, errStale} }

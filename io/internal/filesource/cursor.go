@@ -38,7 +38,7 @@ type Cursor struct {
 	// The value of lines before the current record and after its first line.
 	linesBefore, linesAtFirst int64
 
-	// If checks is set, the content is valid UTF-8 up to offset checked, unless maybeInvalid is set.
+	// If validatesUTF8 is set, the content is valid UTF-8 up to offset validatedUpTo, unless maybeInvalid is set.
 	checks, maybeInvalid bool
 	checked              int64
 

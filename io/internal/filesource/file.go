@@ -42,7 +42,7 @@ const sampleBytes = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Examine returns the File at path. Its compression is as, or is detected if as is Auto.
+// Examine returns the File at path. The argument as is its compression format; Auto detects it.
 func Examine(path string, as compression.Format) (File, error) {
 	return examineInStore(diskStore{}, path, as)
 }
@@ -117,7 +117,7 @@ func sampleFile(f Handle, info Info, as compression.Format) (_ File, err error) 
 	return file, nil
 }
 
-// detectCompression returns the compression of the file at path, which starts with head. It returns as, unless as is Auto.
+// detectCompression returns the compression of the file at path, which starts with head. A format other than Auto in the argument as overrides detection.
 func detectCompression(path string, head []byte, as compression.Format) (compression.Format, error) {
 	if as == compression.None {
 		return as, nil

@@ -55,7 +55,7 @@ func summarizeListing(found []Info) *listingSummary {
 	return l
 }
 
-// fileDigest hashes the file name and the attributes that File.same compares.
+// fileDigest hashes the file name and the attributes that File.checkSame compares.
 func fileDigest(name string, f File) uint64 {
 	if f.Size <= 2*sampleBytes {
 		f.Modified = 0

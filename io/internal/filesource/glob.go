@@ -173,7 +173,7 @@ type globber struct {
 	// fixed is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
 	fixed int
 
-	// With changing, targets has the targets of the files that are symbolic links, and skipped has
+	// With toleratesRemovals, targets has the targets of the files that are symbolic links, and skipped has
 	// the errors of the paths that could not be accessed.
 	targets map[string]string
 	skipped []error

@@ -63,7 +63,7 @@ func (r *splitReaderCore) Position() source.Split {
 	return source.Split{ID: r.id, Position: r.in.currentPosition().encode(), Size: total - done}
 }
 
-// Part returns the file and the offset at which the reader is, so that the disorder of a whole file can be measured.
+// Part returns the reader's file and offset, so that the out-of-orderness of a whole file can be measured.
 //
 //go:noinline
 func (r *splitReaderCore) Part() timestats.Part {

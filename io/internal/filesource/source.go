@@ -55,7 +55,7 @@ type Decoder[T any] func(max int, emit func(*T, model.Timestamp)) error
 type Source[T any] struct {
 	facade
 	decoder   func(context.Context, *Input) (Decoder[T], error)
-	eventTime func(T) model.Timestamp // for followed files; see Timed
+	eventTime func(T) model.Timestamp // for followed files; see WithEventTimes
 }
 
 // New returns a file source that calls decoder for each split it opens.
@@ -82,7 +82,7 @@ type Files struct {
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
-	timed          bool // see Timed
+	timed          bool // see WithEventTimes
 	outOfOrderness time.Duration
 	stats          timestats.Source // for followed files
 	storeOnce      sync.Once

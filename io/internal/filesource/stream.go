@@ -22,7 +22,7 @@ type contentStream struct {
 	content io.Reader
 	release func() // releases the decoder
 	hole    int64  // the number of leading NULs that were skipped
-	// ahead is content buffered by head but not yet returned by Read, and aheadErr is the error that followed it.
+	// peeked is content buffered by peekHead but not yet returned by Read, and aheadErr is the error that followed it.
 	ahead    []byte
 	aheadErr error
 }

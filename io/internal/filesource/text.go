@@ -170,7 +170,7 @@ func (t Text) detectEncoding(head []byte) (f lineFormat, mark int) {
 }
 
 // peekHead returns up to n leading bytes of content without consuming them. Read returns them, followed by any error
-// that head encountered.
+// that peekHead encountered.
 func (s *contentStream) peekHead(n int) []byte {
 	if s.file.Format == compression.None {
 		head := make([]byte, min(int64(n), s.file.Size-s.hole))

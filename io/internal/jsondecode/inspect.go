@@ -231,7 +231,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 var ignoredKey = []byte(`""`)
 
 // matchKey returns the field for the key at i or -1, the end of the key, and whether the match is exact.
-// Guess is the likeliest field: keys usually have the order of the fields.
+// The guess argument is the likeliest field: keys usually have the order of the fields.
 func (in *recordInspector) matchKey(s *Shape, i, guess int) (field, end int, exact bool) {
 	b := in.b
 	if guess < len(s.Fields) {

@@ -31,7 +31,7 @@ func ReadAll[T any](t TB, src source.Source[T], hint int) []T {
 	return all
 }
 
-// TryReadAll is like All but returns any error, along with the elements read before it.
+// TryReadAll is like ReadAll but returns any error, along with the elements read before it.
 func TryReadAll[T any](src source.Source[T], hint int) (all []T, err error) {
 	ctx := context.Background()
 	splits, err := src.Splits(ctx, hint)

@@ -42,7 +42,7 @@ type layout[T any] struct {
 	encode func(b []byte, v T) ([]byte, error)
 }
 
-// Avro returns the format of Avro values. The fields of schema must match those of T; see [parseAvroSchema.Schema.Decode] for
+// Avro returns the format of Avro values. The fields of schema must match those of T; see [avro.Schema.Decode] for
 // struct tags.
 //
 // With a registry, values written with another version of the schema are resolved: fields that T lacks are skipped,

@@ -166,7 +166,7 @@ func (r *registryClient) bindLatest(ctx context.Context, subject string, bind la
 	return latest.ID, nil
 }
 
-// bindByID binds the schema with the given ID. It returns misfit if the schema is incompatible with the Go type, which
+// bindByID binds the schema with the given ID. The first result is set if the schema is incompatible with the Go type, which
 // is permanent.
 func (r *registryClient) bindByID(ctx context.Context, id int, bind layoutBinder) (misfit, err error) {
 	schema, err := r.schemaByID(ctx, id)

@@ -41,14 +41,14 @@ type DiagnosticKind string
 const (
 	RunFails           DiagnosticKind = "run-fails"        // the job is waiting to restart, or failed recently
 	CheckpointsFail    DiagnosticKind = "checkpoints-fail" // the last checkpoint failed
-	UploadFails        DiagnosticKind = "shipping-fails"   //
+	UploadFails        DiagnosticKind = "shipping-fails"   // the last checkpoint upload failed
 	CommitHangs        DiagnosticKind = "commit-hangs"     // a sink's Commit does not return
 	StepHangs          DiagnosticKind = "step-hangs"       // user code, a source or a sink's Write does not return
 	CallHangs          DiagnosticKind = "call-hangs"       // a service does not respond
 	WatermarkStalled   DiagnosticKind = "watermark-stands" // the last link of its Hold gives the cause
 	FallsBehind        DiagnosticKind = "falls-behind"     // the input grows faster than it is read
 	ResultsLag         DiagnosticKind = "results-lag"      // the job makes progress, but results are delayed by 30 s or more
-	HotKeyFound        DiagnosticKind = "hot-key"          //
+	HotKeyFound        DiagnosticKind = "hot-key"          // one key overloads its task
 	ElementsDropped    DiagnosticKind = "elements-dropped" // as too late, in the last minute
 	ElementQuarantined DiagnosticKind = "set-aside"        // in the last hour
 )

@@ -64,7 +64,7 @@ func (d *PlanDiff) Lost() error {
 	return fmt.Errorf("this pipeline would lose values of checkpoint %d:%s\nif the loss is acceptable, take a savepoint and continue without this check (-strict)", d.Checkpoint, b.String())
 }
 
-// A lostStateCounts counts saved fields without a counterpart, new fields that start at zero, and dropped state.
+// lostStateCounts counts saved fields without a counterpart, new fields that start at zero, and dropped state.
 type lostStateCounts struct{ saved, zero, dropped int }
 
 func (d *PlanDiff) countLostState() (n lostStateCounts) {

@@ -39,7 +39,7 @@ type report struct {
 	Latency *latencyReport `json:"latency,omitempty"` // only with -latency
 }
 
-// A printableResult is a printable benchmark result.
+// A printableResult is the outcome of a measurement, a comparison or a suite of queries.
 type printableResult interface {
 	write(w io.Writer, asJSON bool) error
 	// mismatchError returns an error if a result differs from the oracle's.

@@ -103,7 +103,7 @@ func Alias(fs, from *flag.FlagSet, old string) {
 }
 
 // parseFlags parses args into fs, which holds the program's own flags. It returns the current names of Millrace's flags
-// that args set, and a test for the yielding flags among those of fs.
+// that args set, and a function that reports whether a flag of fs is a yielding one.
 //
 // Before parsing, it defines only those that args name, so that the usage of fs lists the program's flags and
 // printUsage can group the others. Yielding flags stay undefined, because the program may define flags in Build.
@@ -157,7 +157,7 @@ func checkReservedFlag(fs *flag.FlagSet) error {
 	return nil
 }
 
-// checkMisplacedFlags returns an error if one of the flags that counts selects follows a positional argument. Package flag
+// checkMisplacedFlags returns an error if a flag for which counts is true follows a positional argument. Package flag
 // stops parsing there: in "-verbose true -state-dir s", there would be no state directory. Arguments after "--" are not flags.
 func checkMisplacedFlags(fs *flag.FlagSet, args []string, counts func(name string) bool) error {
 	const end = "--"

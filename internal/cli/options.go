@@ -24,7 +24,7 @@ import (
 type Backend interface {
 	// AddFlags defines the backend's own flags. A program must not reuse the names of the fixed ones.
 	AddFlags(fixed, yielding *flag.FlagSet)
-	// Configure follows parsing. Given contains the current names of Millrace's flags that the command line sets.
+	// Configure is called after parsing. The given set has the current names of Millrace's flags that the command line sets.
 	Configure(given map[string]bool, args []string) error
 	// Role returns the selected runner, and the part that this process plays.
 	Role() Role

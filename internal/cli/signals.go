@@ -82,5 +82,5 @@ func (s *signalHandler) firstSignal() os.Signal {
 	return s.first
 }
 
-// stopWatching stops watching.
+// stopWatching ends signal handling and cancels ctx.
 func (s *signalHandler) stopWatching() { s.cancel(nil) }

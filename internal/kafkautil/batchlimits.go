@@ -30,7 +30,7 @@ func (l *BatchLimits) Of(topic string) int32 {
 	return defaultBatchLimit
 }
 
-// IsCached reports whether Learn was called for a topic.
+// IsCached reports whether Fetch was called for a topic.
 func (l *BatchLimits) IsCached(topic string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +39,7 @@ func (l *BatchLimits) IsCached(topic string) bool {
 }
 
 // Fetch fetches the limit of a topic from the cluster. The client must not have written to the topic yet, because it
-// calls Of only once. If the limit is unavailable, the default applies.
+// asks for the limit only once. If the limit is unavailable, the default applies.
 func (l *BatchLimits) Fetch(ctx context.Context, cl *kgo.Client, topic string) {
 	bytes := int32(defaultBatchLimit)
 	limited, cancel := context.WithTimeout(ctx, RequestTimeout)

@@ -24,7 +24,7 @@ func (e *PermissionError) Unwrap() error { return e.Err }
 // NamesPermission reports whether err has a [PermissionError].
 func NamesPermission(err error) bool { return errors.As(err, new(*PermissionError)) }
 
-// WithPermission wraps err in a [PermissionError] if it is the failure denied, and does not name a permission yet.
+// WithPermission wraps err in a [PermissionError] if it matches denied and does not name a permission yet.
 func WithPermission(err error, denied *kerr.Error, operation, resource string) error {
 	if !errors.Is(err, denied) || NamesPermission(err) {
 		return err

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// A download reads a range of an object, and survives cut connections.
+// A download reads a range of an object, and survives dropped connections.
 //
-// The drivers cannot request a specific version of an object. After a cut, a download therefore requests the whole
+// The drivers cannot request a specific version of an object. After a drop, a download therefore requests the whole
 // range again, and continues only if the new response starts with the bytes already delivered.
 type download struct {
 	ctx     context.Context

@@ -28,7 +28,7 @@ type job struct {
 	// Both are nil in Run, where the caller has no handle to the job.
 	stop   func()
 	cancel context.CancelCauseFunc
-	// over is closed after the last attempt, and done when Wait has its result. If a stop times out, done is closed
+	// attemptsDone is closed after the last attempt, and done when Wait has its result. If a stop times out, done is closed
 	// first.
 	over, done chan struct{}
 	// stopTimedOut is cancelled when a stop times out.

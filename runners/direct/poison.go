@@ -75,7 +75,7 @@ type countedFailure struct {
 	of  poison.Identity // zero if the failure has no element that can be quarantined
 }
 
-// maxCharges bounds the charges that are kept.
+// maxCharges bounds poisonState.countedFailures.
 const maxCharges = 10_000
 
 // decideRestart returns the delay before the next attempt after a has failed with err, or the reason for not
@@ -123,7 +123,7 @@ func (j *job) refundRestarts(id poison.Identity) {
 	}
 }
 
-// recordExemptionOnce reports whether the reason exempt is new for c's transform, and records it. C may be nil.
+// recordExemptionOnce reports whether the reason exempt is new for c's transform, and records it. The element c may be nil.
 func (p *poisonState) recordExemptionOnce(c *engine.FailedElement, exempt string) bool {
 	if c != nil {
 		exempt += c.Node.Name

@@ -46,13 +46,13 @@ type sinkCommitter struct {
 	// finalizations counts the completed ones.
 	finalized     map[string]bool
 	finalizations int
-	// fresh holds the entries that this committer received and has not tried to commit. If their output is missing,
+	// unattempted holds the entries that this committer received and has not tried to commit. If their output is missing,
 	// it is lost. Missing output of other entries may have been committed and then consumed.
 	fresh map[string]bool
-	// missed holds the entries whose output was missing on the first attempt. The next bundle marks them in the
+	// outputMissing holds the entries whose output was missing on the first attempt. The next bundle marks them in the
 	// state, so that they do not count as committed after a restart.
 	missed map[string]bool
-	// failing is when commits began to fail, or 0. failed is the error for the next bundle to return.
+	// failingSince is when commits began to fail, or 0. failed is the error for the next bundle to return.
 	failing     model.Timestamp
 	failed      error
 	requestedAt model.Timestamp // when finalization was last requested

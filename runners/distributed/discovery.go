@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// This file holds the watermark of a [addBoundedSource.Partitioned] source until a listing has confirmed it. After each listing,
-// the lister sends every group its new splits, and then a confirmation with the time at which the listing began. A group
+// This file holds the watermark of a [source.Partitioned] source until a listing has confirmed it. After each listing,
+// the enumerator sends every group its new splits, and then a confirmation with the time at which the listing began. A group
 // may then emit the watermarks that it had reached before that time.
 
 // confirmationID marks a confirmation, which travels as a split and is never stored.

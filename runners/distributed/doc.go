@@ -11,8 +11,8 @@
 // checkpoints, which does neither: it restarts a failed job from scratch, so stage state is kept only in memory.
 //
 // Start reading at translate.go, which builds the Beam pipeline proto. The runner sends fused stages of it back to
-// the workers, and stage.go compiles them into steps. Each kind of step has a file: begin.go, reads.go,
-// unbounded.go, follows.go, keyed.go, side.go, sinks.go, commits.go, and scripts.go for scripted test sources.
+// the workers, and stage.go compiles them into steps. Each kind of step has a file: keygroupinit.go, reads.go,
+// enumerator.go, unboundedread.go, keyed.go, side.go, sinks.go, commits.go, and scripts.go for scripted test sources.
 // keys.go encodes key groups. Runner.Start submits the pipeline, and job.go monitors it. Workers run in the
 // submitting process, in separately started processes (workers.go), or in processes that the runner launches
 // (launch.go).

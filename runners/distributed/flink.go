@@ -118,7 +118,7 @@ type statusError struct {
 func (e *statusError) Error() string { return e.text }
 
 // findJob returns the job's REST path and whether the job has ended. It searches by name, because Beam's job service
-// does not expose Flink's job ID. A new job may not be listed yet, so find polls until ctx is done.
+// does not expose Flink's job ID. A new job may not be listed yet, so it polls until ctx is done.
 func (f *flinkClient) findJob(ctx context.Context) (path string, ended bool, err error) {
 	for {
 		var all struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// An unboundedReadStep reads the splits of an unbounded source, in the groups assigned by the lister. Each group is a key
+// An unboundedReadStep reads the splits of an unbounded source, in the groups assigned by the enumerator. Each group is a key
 // whose state holds its unread splits. A processing-time timer schedules the next read, and an event-time timer
 // holds the watermark.
 type unboundedReadStep struct {
@@ -63,7 +63,7 @@ func (s *unboundedReadStep) recordBundleDelay(by time.Duration) bool {
 	return s.late == lateBundlesToWarn
 }
 
-// An unboundedReadBundle is the per-bundle state of a follower.
+// An unboundedReadBundle is the per-bundle state of an unboundedReadStep.
 type unboundedReadBundle struct {
 	*unboundedReadStep
 	run  *bundleContext
@@ -105,7 +105,7 @@ const (
 	maxReadPause = 5 * time.Second
 	// lateBundlesToWarn is the number of consecutive bundles a second late that triggers a warning.
 	lateBundlesToWarn = 30
-	// discoveryWait is how long a group waits, after the job was paused for a long time, for the lister to find new
+	// discoveryWait is how long a group waits, after the job was paused for a long time, for the enumerator to find new
 	// splits. Otherwise their records would be late.
 	discoveryWait = 2 * time.Second
 	// maxSharedPause is the longest delay for which groups share one read time, so that their timers fire together.

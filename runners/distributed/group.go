@@ -13,7 +13,7 @@ import (
 type keyGroupTask struct {
 	*blocks.Task
 	token string // cache token under which the task is cached
-	// size is the length of the group's state log in bytes, and compact its last known length after compaction.
+	// size is the length of the group's state log in bytes, and compactedSize its last known length after compaction.
 	size, compact int
 	counted       map[*model.Node]engine.Counts // counts already reported
 

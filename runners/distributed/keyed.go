@@ -25,7 +25,7 @@ type keyedStep struct {
 	mu     sync.Mutex
 	cached map[int]*keyGroupTask // cached tasks that no bundle is using
 
-	// clocked is set if the stage may ever have set a processing-time timer.
+	// hasClockTimer is set if the stage may ever have set a processing-time timer.
 	clocked atomic.Bool
 }
 

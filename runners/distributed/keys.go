@@ -21,7 +21,7 @@ const (
 	saltSize  = 7
 )
 
-// unsaltedKey is the plain key of a key group.
+// unsaltedKey returns the plain key of a key group: its number, without a salt.
 func unsaltedKey(group int) []byte { return binary.BigEndian.AppendUint16(nil, uint16(group)) }
 
 // evenlySpreadKeys returns the encoded keys of key groups, evenly spread over Flink's tasks.

@@ -10,7 +10,7 @@ import (
 )
 
 // A watermarkTimerSet is a set of timers from which a key group infers its watermark, which the Fn API does not expose. One
-// timer (rung) is set at the next whole second, one at the next multiple of four seconds, one of sixteen, and so on.
+// timer is set at the next whole second, one at the next multiple of four seconds, one of sixteen, and so on.
 // The highest timer that has fired approximates the watermark to within a few seconds, even after a jump of years.
 // Only fired timers are moved forward.
 //
@@ -28,14 +28,14 @@ func newWatermarkTimerSet(tick time.Duration) watermarkTimerSet {
 	return watermarkTimerSet{max(tick.Milliseconds(), 1)}
 }
 
-// setInitialTimers calls set with the initial time of each rung.
+// setInitialTimers calls set with the initial time of each timer.
 func (l watermarkTimerSet) setInitialTimers(set func(tag string, fire int64)) {
 	for i, step := 0, l.tick; step <= longestStep; i, step = i+1, step*rungFactor {
 		l.rescheduleTimer(rungTag+strconv.Itoa(i), fnapi.MinTime+firstTimer, set)
 	}
 }
 
-// rescheduleTimer calls set with the first firing time after at for the rung with this tag. It ignores other timers.
+// rescheduleTimer calls set with the first firing time after at for the timer with this tag. It ignores other timers.
 func (l watermarkTimerSet) rescheduleTimer(tag string, at int64, set func(tag string, fire int64)) {
 	number, ok := strings.CutPrefix(tag, rungTag)
 	i, err := strconv.Atoi(number)

@@ -69,7 +69,7 @@ type Runner struct {
 	// Logger receives the portable runner's messages; nil is slog.Default.
 	Logger *slog.Logger
 
-	tick time.Duration // for tests: the resolution of the timer ladder
+	tick time.Duration // for tests: the resolution of the watermarkTimerSet
 }
 
 // Security configures the encryption and authentication of connections.

@@ -53,7 +53,7 @@ type sideInputBundle struct {
 	fires  map[int]firedSideInputTimers
 }
 
-// A firedSideInputTimers records the timers of a key group that fired in a bundle.
+// firedSideInputTimers records the timers of a key group that fired in a bundle.
 type firedSideInputTimers struct {
 	watermark int64
 	tags      []string

@@ -63,7 +63,7 @@ func (o sourceIdentity) appendPrefix(b []byte) []byte {
 	return fnapi.AppendBytes(fnapi.AppendBytes(b, []byte(o.head.Name)), []byte(o.input))
 }
 
-// cutPrefix removes the prefix written by append. It returns an error if the prefix identifies another source or input.
+// cutPrefix removes the prefix written by appendPrefix. It returns an error if the prefix identifies another source or input.
 func (o sourceIdentity) cutPrefix(b []byte) (rest []byte, err error) {
 	name, rest, err := fnapi.CutBytes(b)
 	var input []byte

@@ -28,7 +28,7 @@ type worker struct {
 	tick      time.Duration
 	now       func() model.Timestamp
 	unbounded bool // the input is unbounded
-	// sent and lasts count the blocks sent and the end-of-input timers set.
+	// The numbers of blocks sent and of end-of-input timers set.
 	sent, lasts atomic.Int64
 	failures    bundleFailures
 	// scripted is set if processing time comes from scripted sources instead of now.
@@ -237,7 +237,7 @@ type bundleContext struct {
 	stepBundles map[string]stepBundle // by transform
 	buf         []byte
 	splits      int // number of bounded splits read
-	// plain is set if the job has unsalted keys; see evenlySpreadKeys.
+	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
 	plain bool
 }
 

@@ -82,7 +82,7 @@ type translator struct {
 	ticks     int           // number of TestStream ticks for scripted sources
 	common    planPart      // fields shared by all parts
 	out       *pipepb.Pipeline
-	// into maps an outlet to the collections that feed it.
+	// collectionsByOutlet maps an outlet to the collections that feed it.
 	into map[string][]string
 }
 
@@ -248,7 +248,7 @@ func (t *translator) readPart(stage int) planPart {
 	return planPart{Stage: stage, Input: engine.Describe(t.job.Plan.Stages[stage].Head)}
 }
 
-// addUnboundedSource adds an unbounded source. Each has its own anchor, because Flink names a stage after its input and
+// addUnboundedSource adds an unbounded source. Each has its own keepAliveStep, because Flink names a stage after its input and
 // could confuse two stages with the same input after a restart.
 func (t *translator) addUnboundedSource(stage int) {
 	p := t.readPart(stage)

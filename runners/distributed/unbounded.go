@@ -14,16 +14,16 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// An unbounded source is translated to two stateful transforms: a lister discovers its splits, and a follower reads
+// An unbounded source is translated to two stateful transforms: a split enumerator discovers its splits, and a reader reads
 // them. It is not a splittable DoFn, because Flink permanently keeps state for every restriction that such a DoFn
 // has read.
 //
-// Portable runners stop firing processing-time timers once the input has ended, so an anchor keeps the input open.
+// Portable runners stop firing processing-time timers once the input has ended, so a keepAliveStep keeps the input open.
 
-// anchored is the anchor's watermark hold. It precedes all end-of-input timers.
+// anchored is the keepAliveStep's watermark hold. It precedes all end-of-input timers.
 const anchored = beforeLast - 1000
 
-// spreadMark is the anchor's element. In jobs with plain keys, the element is empty.
+// spreadMark is the keepAliveStep's element. In jobs with plain keys, the element is empty.
 const spreadMark = "spread"
 
 // A keepAliveStep is a splittable DoFn that emits one empty block and never finishes.
@@ -70,11 +70,11 @@ func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte)
 	return err
 }
 
-// A splitEnumeratorStep assigns the splits of a source to groups for the follower. It has one key, whose state holds the IDs of
-// all splits ever assigned. It periodically polls a [addBoundedSource.Growing] for new splits, such as new Kafka partitions,
+// A splitEnumeratorStep assigns the splits of a source to groups for the reader. It has one key, whose state holds the IDs of
+// all splits ever assigned. It periodically polls a [source.Growing] for new splits, such as new Kafka partitions,
 // so a restored job also finds splits that were added while it was stopped.
 //
-// A group is a key of the follower, and the portable runner moves it only as a whole. Every group starts with a
+// A group is a key of the reader, and the portable runner moves it only as a whole. Every group starts with a
 // split, because Flink's watermark ignores tasks without one and does not regress when they get one. If the
 // watermark depends on all splits, because some may become idle, they form a single group.
 type splitEnumeratorStep struct {
@@ -94,7 +94,7 @@ func (s *splitEnumeratorStep) begin(r *bundleContext) stepBundle {
 	return &splitEnumeratorBundle{splitEnumeratorStep: s, run: r}
 }
 
-// A splitEnumeratorBundle is the per-bundle state of a lister.
+// A splitEnumeratorBundle is the per-bundle state of a splitEnumeratorStep.
 type splitEnumeratorBundle struct {
 	*splitEnumeratorStep
 	run           *bundleContext
@@ -117,11 +117,11 @@ const (
 	// staticListInterval is the timer interval for a source that does not grow. The timer is kept because an
 	// upgraded program may have a growing source.
 	staticListInterval = time.Minute
-	// confirmEvery is the shortest interval of listings for which watermarks wait. Each causes a bundle of the follower.
+	// confirmEvery is the shortest interval of listings for which watermarks wait. Each causes a bundle of the reader.
 	confirmEvery = time.Second
 )
 
-// splitEnumeratorState is the decoded state of a lister.
+// splitEnumeratorState is the decoded state of a splitEnumeratorStep.
 type splitEnumeratorState struct {
 	groups int // 0 until there are splits
 	known  map[string]bool
@@ -203,7 +203,7 @@ func (b *splitEnumeratorBundle) assignSplits(bag fnapi.Bag, list []source.Split,
 	return nil
 }
 
-// readState reads the lister's state.
+// readState reads the enumerator's state.
 func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, error) {
 	state := splitEnumeratorState{known: map[string]bool{}}
 	data, err := b.run.Get(bag).Bytes()

@@ -241,7 +241,7 @@ func (a *application) listTopics(ctx context.Context, names []string) (kadm.Topi
 	return found, err
 }
 
-// createTopic creates a topic. Late means that the plans topic, which is created last, already exists.
+// createTopic creates a topic. If late is set, the plans topic, which is created last, already exists.
 func (a *application) createTopic(ctx context.Context, name string, late bool) error {
 	if late {
 		switch ends, err := a.admin.ListEndOffsets(ctx, a.plansTopic()); {

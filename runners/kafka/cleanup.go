@@ -66,7 +66,7 @@ func (s *session) shouldAbortOrphans() bool {
 	return false
 }
 
-// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). Purged holds the offsets
+// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). The purged argument has the offsets
 // of earlier calls.
 func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	old := kadm.Offsets{}

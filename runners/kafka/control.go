@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// This file sends control requests to workers through the queries topic. Their slips have no pipeline fingerprint, so
+// This file sends control requests to workers through the queries topic. Their record keys have no pipeline fingerprint, so
 // versions of Millrace without control requests ignore them.
 
 // A controlOp is the kind of a control request.

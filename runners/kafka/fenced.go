@@ -16,7 +16,7 @@ import (
 // This file keeps a fenced worker from failing the job. The next owner of its key groups may have deleted records
 // and files meanwhile. If a fault is real, the next session of the key group's owner encounters it too.
 
-// A missingBlocks identifies missing blocks of a key group: its partition and committed offset.
+// missingBlocks identifies missing blocks of a key group: its partition and committed offset.
 type missingBlocks struct {
 	partition int32
 	committed int64

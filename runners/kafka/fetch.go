@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// runFetchLoop delivers records to the groupWorkers. Only fetch changes the fetched partitions, and only between polls, so
+// runFetchLoop delivers records to the groupWorkers. Only this loop changes the fetched partitions, and only between polls, so
 // a record fetched for an earlier groupWorker never reaches a later one.
 func (s *session) runFetchLoop() error {
 	fetched, paused, starts := map[int32]*groupWorker{}, map[int32]bool{}, map[int32]int64{}
@@ -107,7 +107,7 @@ func (b *fetchedRecordQueue) put(records []*kgo.Record) {
 	}
 }
 
-// take returns the next record, or nil. Room reports that the inbox has just stopped being full.
+// take returns the next record, or nil. The bool reports that the queue has just stopped being full.
 func (b *fetchedRecordQueue) take() (r *kgo.Record, room bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -25,7 +25,7 @@ type flowController struct {
 	lanes []inFlightBlocks // by key group
 }
 
-// An inFlightBlocks tracks the unacknowledged blocks sent to one key group.
+// inFlightBlocks tracks the unacknowledged blocks sent to one key group.
 type inFlightBlocks struct {
 	window, bytes int
 	sent          []sentBatch

@@ -36,8 +36,8 @@ type groupWorker struct {
 	visits      chan func()
 	leaving     chan struct{}
 	leave       func(last bool)
-	// asked means that a transaction is waiting for its part, durable that the part is committed, and woken that a
-	// reader has new input.
+	// In order: a transaction is waiting for its part; the part is committed; a reader has new input; the worker is
+	// stopping.
 	asked, durable, woken, last atomic.Bool
 	restored, local             atomic.Int64 // bytes
 	meter                       stageTimeMeter
@@ -302,7 +302,7 @@ const maxDeferredTransactions = 20
 
 // syncWithTransaction handles the commit of the last part, and cuts the next one if a transaction has requested it.
 func (u *groupWorker) syncWithTransaction() (err error) {
-	s, asked := u.s, u.asked.Load() // load before durable, which the previous transaction set earlier
+	s, asked := u.s, u.asked.Load() // load before partCommitted, which the previous transaction set earlier
 	if u.durable.Swap(false) {
 		u.pending, err = false, u.group.NotifyCommitted(u.last.Load())
 	}

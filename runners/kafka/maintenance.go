@@ -28,7 +28,7 @@ import (
 // so it gets all key groups or none, and its transactions are fenced like any worker's.
 type maintenanceOp struct {
 	does, done string
-	// If first is set, it runs before any key group is opened. If frozen is set, time does not advance and no source
+	// If beforeKeyGroups is set, it runs before any key group is opened. If frozen is set, time does not advance and no source
 	// is read.
 	first, frozen bool
 	run           func(*session) error // nil if the key groups finish by themselves
@@ -37,7 +37,7 @@ type maintenanceOp struct {
 }
 
 // finalError turns a graceful stop into an error, so that scripts do not mistake an interrupted operation for a
-// completed one. E may be nil.
+// completed one. The receiver may be nil.
 func (e *maintenanceOp) finalError(err error) error {
 	if e != nil && err == runners.ErrStopped {
 		return fmt.Errorf("the worker was stopped before the application was %s; start it again", e.done)
@@ -181,7 +181,7 @@ func (j *job) compatibleRestoreCheckpoint(ctx context.Context) (*savepoints.Loca
 	return from, nil
 }
 
-// restore writes the initial snapshots of a new application. From may be nil.
+// restore writes the initial snapshots of a new application. The checkpoint may be nil.
 func (j *job) restore(ctx context.Context, a *application, from *savepoints.LocatedCheckpoint) error {
 	if from == nil {
 		return nil

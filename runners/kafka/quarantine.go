@@ -40,7 +40,7 @@ func (p *poisonState) begin(ctx context.Context, a *application) error {
 	return err
 }
 
-// recordElementFailure counts a failure on an element, and annotates err with quarantine advice. Spared means that the failure
+// recordElementFailure counts a failure on an element, and annotates err with quarantine advice. If spared is true, the failure
 // does not count against the restart strategy, because the element will be quarantined.
 func (p *poisonState) recordElementFailure(a *application, err error) (spared bool, _ error) {
 	f, failed := errors.AsType[pipelineError](err)

@@ -21,11 +21,11 @@ import (
 // An offsetRange is the offset range [begin, end).
 type offsetRange struct{ begin, end int64 }
 
-// errElsewhere is returned by take to stop reading a partition before the given record. Done is then not called for
-// it.
+// errElsewhere is returned by the take callback of readCommitted to stop reading a partition before the given
+// record. The done callback is then not called for that partition.
 var errElsewhere = errors.New("the partition is read elsewhere")
 
-// readCommitted reads the committed records in the given spans, and so waits for the transactions open in them (rule 3). It
+// readCommitted reads the committed records in the given offset ranges, and so waits for the transactions open in them (rule 3). It
 // calls done for each completed partition.
 func (a *application) readCommitted(ctx context.Context, topic string, spans map[int32]offsetRange, take func(*kgo.Record) error, done func(int32)) error {
 	from := map[int32]kgo.Offset{}
@@ -83,7 +83,7 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 var staleLimit = 30 * time.Second
 
 // offsetRanges returns the offset ranges of some partitions, up to their high watermarks. For each partition, least has an
-// offset that is known to be committed. An end below it comes from a former leader, so spans retries (rule 11).
+// offset that is known to be committed. An end below it comes from a former leader, so the listing is retried (rule 11).
 func (a *application) offsetRanges(ctx context.Context, topic string, least map[int32]int64) (map[int32]offsetRange, error) {
 	for began := time.Now(); ; {
 		spans, err := a.listOffsetRanges(ctx, topic, slices.Sorted(maps.Keys(least)))

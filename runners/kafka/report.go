@@ -37,7 +37,7 @@ func (f *sessionStats) addClosedGroup(u *groupWorker, last bool) {
 		f.stages[id] = runners.StageReport{Elements: f.stages[id].Elements + l.Elements, Busy: f.stages[id].Busy + busy}
 		for n, c := range l.Counts {
 			c.Waiting, c.Rows = 0, 0 // these move to the next owner
-			// So are the totals of dropped elements, which must not count twice.
+			// So do the totals of dropped elements, which must not count twice.
 			c.DroppedRestored, c.WindowlessRestored = -c.Dropped, -c.Windowless
 			c.Add(f.counts[n])
 			f.counts[n] = c

@@ -89,7 +89,7 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringGroup, spans ma
 	}, func(g int32) { all[g].log <- all[g].reader })
 }
 
-// replayLocalCopy replays the local copy of a changelog, and returns the span that remains to be read.
+// replayLocalCopy replays the local copy of a changelog, and returns the offset range that remains to be read.
 func (u restoringGroup) replayLocalCopy(log offsetRange) (left offsetRange, err error) {
 	u.s.copyMu.Lock()
 	if u.ctx.Err() == nil {

@@ -87,7 +87,7 @@ func (a *application) awaitLeaders(ctx context.Context, topics []string) error {
 	})
 }
 
-// isRefusal reports whether a cluster has rejected a request on principle.
+// isRefusal reports whether a cluster has rejected a request as forbidden or unsupported, so that retrying cannot help.
 func isRefusal(err error) bool {
 	return isAnyError(err, kerr.PolicyViolation, kerr.InvalidConfig, kerr.InvalidRequest, kerr.UnsupportedVersion)
 }

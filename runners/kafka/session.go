@@ -263,7 +263,7 @@ func (s *session) logHandoverTimeout(u *groupWorker) {
 	}
 }
 
-// releaseKeyGroups lets key groups commit their pending work, and closes them. Last means that the worker is stopping.
+// releaseKeyGroups lets key groups commit their pending work, and closes them. If last is set, the worker is stopping.
 func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	ready := s.awaitHandoverReady(units)
 	for _, u := range units {

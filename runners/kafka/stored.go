@@ -128,7 +128,7 @@ func (u *groupWorker) loadStoredSnapshot(stored changelog.SnapshotRef) (changelo
 	return e, nil
 }
 
-// deleteObsoleteSnapshots deletes the objects that are older than their key group's last snapshot. Collected holds the
+// deleteObsoleteSnapshots deletes the objects that are older than their key group's last snapshot. The collected argument has the
 // transaction numbers handled by earlier calls.
 func (s *session) deleteObsoleteSnapshots(collected map[int]uint64) error {
 	if s.bucket == nil {

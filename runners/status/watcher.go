@@ -121,7 +121,7 @@ func (w *reportPoller) poll() {
 	}
 }
 
-// close stops the watcher. If the job hangs in Report, close times out, and the goroutine exits when Report returns.
+// close stops the poller. If the job hangs in Report, close times out, and the goroutine exits when Report returns.
 func (w *reportPoller) close() {
 	w.beginClose()
 	select {

@@ -22,7 +22,7 @@ type PendingCalls struct {
 	taken []string // names of the state cells claimed by tasks
 }
 
-// CallsOf returns a key group's share of the state cells in from, or nil if it is empty.
+// CallsOf returns a key group's pending calls in the imported state, or nil if it has none.
 func (j *Job) CallsOf(from ImportedState, group int) (*PendingCalls, error) {
 	c := &PendingCalls{Groups: from.Groups, Cells: slices.SortedFunc(slices.Values(from.Cells), func(a, b Cell) int { return int(a.ID) - int(b.ID) })}
 	for _, cell := range c.Cells {

@@ -31,7 +31,7 @@ type ImportedState struct {
 	Times Times
 }
 
-// Import returns a state log with a key group's share of from. The number of key groups in from must be a multiple
+// Import returns a state log with a key group's share of the imported state. The number of key groups in from must be a multiple
 // of the job's.
 func (j *Job) Import(stage, group int, from ImportedState) (log []byte, err error) {
 	s := j.Plan.Stages[stage]

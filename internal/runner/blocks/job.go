@@ -34,7 +34,7 @@ type Job struct {
 	calls    *PendingCalls // see [Job.WithPendingCalls]
 	siblings map[*plan.Stage]siblingSignature
 	ports    map[portKey]*exchangePort
-	// watermarks is the number of input watermarks of each stage; 0 for a source.
+	// watermarkCounts is the number of input watermarks of each stage; 0 for a source.
 	watermarks []int
 }
 

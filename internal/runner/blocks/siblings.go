@@ -9,10 +9,10 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A siblingSignature value distinguishes a stage head from other unnamed transforms that could be assigned its default name.
+// A siblingSignature distinguishes a stage head from other unnamed transforms that could be assigned its default name.
 type siblingSignature struct {
 	marks lineage.Signature // signature of the head
-	// saved maps the name of each such transform, including the head, to its distinguishing features. It is nil if
+	// featuresByName maps the name of each such transform, including the head, to its distinguishing features. It is nil if
 	// the user named the head.
 	saved map[string][]string
 }

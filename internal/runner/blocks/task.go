@@ -39,7 +39,7 @@ type Task struct {
 	Taken int64
 	// Live is the size of the state in bytes when the task was opened. The log may have been larger.
 	Live int
-	// of is the encoded identity that starts a full snapshot. pendingHeader is an identity that has yet to be
+	// snapshotHeader is the encoded identity that starts a full snapshot. pendingHeader is an identity that has yet to be
 	// logged.
 	of, pendingHeader []byte
 	out               []Block
@@ -144,7 +144,7 @@ func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
 	return j.ResumeRead(ctx, stage, index, model.MinTimestamp, nil)
 }
 
-// ResumeRead is like Read, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
+// ResumeRead is like OpenReader, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
 // when a split has new elements.
 func (j *Job) ResumeRead(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
 	t := &Task{job: j, reads: true, floor: model.MaxTimestamp}
@@ -187,7 +187,7 @@ func (t *Task) loadState(s *plan.Stage, saved *logState, goesOn bool) error {
 // Take processes the data of a block.
 func (t *Task) Take(data []byte) error { return t.ProcessBlockWithCoders(data, nil) }
 
-// ProcessBlockWithCoders is like Take for a block that may come from another pipeline version, in which case by holds a coder for
+// ProcessBlockWithCoders processes a block that may come from another pipeline version. If so, coders has a coder for
 // each port.
 func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) error {
 	if len(data) == 0 {

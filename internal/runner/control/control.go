@@ -151,8 +151,7 @@ func (s *Server) Close() error {
 	return errors.Join(err, os.RemoveAll(s.socketDir), os.Remove(s.file))
 }
 
-// SendRequest sends q to the process that runs on the state directory dir, and waits for the
-// answer.
+// SendRequest sends q to the process that runs on the state directory dir, and waits for the response.
 func SendRequest(dir string, q Request) (Response, error) {
 	path, err := os.ReadFile(filepath.Join(dir, fileName))
 	if errors.Is(err, fs.ErrNotExist) {

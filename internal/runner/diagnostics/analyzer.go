@@ -151,7 +151,7 @@ func (j *Analyzer) Analyze(s Observation) *Analysis {
 	return &Analysis{t.Report}
 }
 
-// Add copies the analysis into a newer report of the same job. V may be nil. Add sets rates, and so writes to the
+// Add copies the analysis into a newer report of the same job. The receiver may be nil. It sets rates, and so writes to the
 // slices of r, only if working is set.
 func (v *Analysis) Add(r *runners.Report, working bool) {
 	if v == nil {

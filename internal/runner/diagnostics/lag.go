@@ -81,7 +81,7 @@ func (t *analysisPass) capacityAdvice() string {
 	return "Speed up the busiest stage or the service that it calls, or raise `-parallelism`."
 }
 
-// steadyBacklogDiagnostic reports unread input that neither grows enough for laggingSourceDiagnostics nor drains, as that of a backfill does.
+// steadyBacklogDiagnostic reports unread input that is not shrinking, as a backfill would, but grows too slowly for laggingSourceDiagnostics.
 func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(lagLimit)
 	first, known := was.read[name]

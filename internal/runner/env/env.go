@@ -47,7 +47,7 @@ type Limits struct {
 	OvertakeAfter time.Duration
 }
 
-// A SchedulingChoices describes the actions that are currently possible.
+// SchedulingChoices describes the actions that are currently possible.
 type SchedulingChoices struct {
 	// Ready is the number of runnable tasks. A worker goroutine would pick the first.
 	Ready int
@@ -87,7 +87,7 @@ const (
 	// Wait does nothing: the driver has fired timers or advanced time.
 	Wait ActionKind = iota
 	Step
-	// Begin begins a checkpoint, Commit commits it.
+	// BeginCheckpoint starts a checkpoint, and CommitCheckpoint commits it.
 	Begin
 	Commit
 	// Stop stops the job gracefully.

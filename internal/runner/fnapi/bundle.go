@@ -23,10 +23,10 @@ type Bundle struct {
 
 	box      *bundleInbox
 	unclosed map[logicalStream]bool // inputs whose end has not arrived
-	port     *Port                  // the port that rest came from, if it has elements
-	family   *TimerFamily           // the family that rest came from, if it has timers
+	port     *Port                  // the port of the current block, if it has elements
+	family   *TimerFamily           // the timer family of the current block, if it has timers
 	rest     []byte                 // the unread rest of the current block
-	at       int                    // where rest begins in the block
+	at       int                    // offset of unread in the block
 	input    Input
 	reading  readPosition
 

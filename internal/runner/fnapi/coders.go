@@ -10,7 +10,7 @@ import (
 // from a coder of a descriptor.
 type encodedLenFunc func(b []byte) (int, error)
 
-// sizes holds the sizers of the leaf coders, for their nested encoding.
+// sizes holds the length functions of the leaf coders, for their nested encoding.
 var sizes = map[string]encodedLenFunc{
 	"beam:coder:bytes:v1":         skipBytes,
 	"beam:coder:string_utf8:v1":   skipBytes,

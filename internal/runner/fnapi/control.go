@@ -107,7 +107,7 @@ func (w *worker) withBundle(id string, f func(*Bundle)) error {
 	return callWithRecover(func() error { f(b); return nil })
 }
 
-// stageFor returns the stage with this ID, creating it if necessary. The descriptor sent may be nil.
+// stageFor returns the stage with this ID, creating it if necessary. The sent descriptor may be nil.
 func (w *worker) stageFor(id string, sent *fnpb.ProcessBundleDescriptor) *stage {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 // A dataStream is the data channel to one address, shared by all bundles of a worker.
 type dataStream struct {
 	url    string
-	mu     sync.Mutex // of sending
+	mu     sync.Mutex // guards Send
 	stream fnpb.BeamFnData_DataClient
 }
 

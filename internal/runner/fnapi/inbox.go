@@ -28,7 +28,7 @@ type inputBuffer struct {
 	mu        sync.Mutex
 	limit     int
 	held      int
-	unclaimed int // the part of held for bundles that have not started
+	unclaimed int // the part of bufferedBytes for bundles that have not started
 	waiting   int // number of bundles blocked on input
 	drained   *sync.Cond
 	boxes     map[string]*bundleInbox

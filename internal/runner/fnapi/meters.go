@@ -78,7 +78,7 @@ func (g *Gauge) payload() []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(g.at)), uint64(g.v))
 }
 
-// A metricKey identifies a meter by its urn, type and labels.
+// A metricKey identifies a metric by its urn, type and labels.
 type metricKey struct{ urn, kind, labels string }
 
 func (m metricKey) info() *pipepb.MonitoringInfo {
@@ -125,7 +125,7 @@ func (m *metricIDs) lookup(ids []string) map[string]*pipepb.MonitoringInfo {
 	return out
 }
 
-// bundleMetrics are the meters of one bundle.
+// bundleMetrics are the metrics of one bundle.
 type bundleMetrics struct {
 	ids *metricIDs
 	mu  sync.Mutex

@@ -26,7 +26,7 @@ type readPosition struct {
 	index    int64 // of the current element, counted from 0
 	begun    bool
 	cut      bool
-	limit    int64 // the first element that was split off, if cut
+	limit    int64 // the first element that was split off, if wasSplit
 	stopped  bool  // no element is being processed
 	splitter Splitter
 }
@@ -95,7 +95,7 @@ func (b *Bundle) handleSplitRequest(want *fnpb.ProcessBundleSplitRequest) *fnpb.
 	return none
 }
 
-// split keeps the wanted fraction of the rest. If the cut is within the current element,
+// split keeps the requested fraction of the remaining work. If the split point is within the current element,
 // the element is split if possible, or else kept whole.
 func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fnpb.ProcessBundleSplitResponse {
 	fraction := d.GetFractionOfRemainder()

@@ -132,7 +132,7 @@ func (w *worker) serve() error {
 	}
 }
 
-// ignoreError returns nil if err matches not, and err otherwise.
+// ignoreError returns nil if err matches the second argument, and err otherwise.
 func ignoreError(err, not error) error {
 	if errors.Is(err, not) {
 		return nil

@@ -73,7 +73,7 @@ func (t *Tally) Read() (count int64, transform string, at time.Time) {
 	return t.count, t.transform, t.at
 }
 
-// Record counts and logs an element whose record is committed, and disarms its rule. Where is added to the log
+// Record counts and logs an element whose record is committed, and disarms its rule. The where attribute is added to the log
 // message.
 func (t *Tally) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, where slog.Attr) {
 	rule := a.Note.(Note).Rule

@@ -56,7 +56,7 @@ func NewRules() *Rules {
 }
 
 // FirstMatch receives a value when a rule first matches an element. A checkpoint is then due; otherwise a job that fails
-// more often than it checkpoints would never commit, and would replay ever more input. Rs may be nil.
+// more often than it checkpoints would never commit, and would replay ever more input. The receiver may be nil.
 func (rs *Rules) FirstMatch() <-chan struct{} {
 	if rs == nil {
 		return nil
@@ -134,7 +134,7 @@ func (rs *Rules) CheckpointCount() int {
 // MatchCount returns the number of rules that have matched an element.
 func (rs *Rules) MatchCount() int64 { return rs.matches.Load() }
 
-// RecordDurableCheckpoint counts a checkpoint, and disarms old rules. Rs may be nil.
+// RecordDurableCheckpoint counts a checkpoint, and disarms old rules. The receiver may be nil.
 func (rs *Rules) RecordDurableCheckpoint() {
 	if rs == nil {
 		return

@@ -15,7 +15,7 @@ import (
 // use.
 type FailureCounts struct {
 	suspects map[Identity]*Suspect
-	// unmatched counts the rules armed since the last match. Matches is Rules.Matches at that time.
+	// unmatched counts the rules armed since the last match. matches is Rules.MatchCount at that time.
 	unmatched int
 	matches   int64
 }
@@ -30,7 +30,7 @@ type Identity struct {
 	digest string
 }
 
-// A Suspect is an element that has failed, but not often enough to be quarantined.
+// A FailureHistory tracks an element that has failed, but not often enough to be quarantined.
 type Suspect struct {
 	failures    int
 	at          model.Timestamp // of the last failure
@@ -97,7 +97,7 @@ func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, tim
 // countFailure counts a failure of c. Checkpoints is the job's checkpoint count.
 func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *Suspect {
 	id := Identity{c.Node, c.Digest}
-	// After a checkpoint, a suspect may have succeeded, and an equal value may be a different element. Only the
+	// After a checkpoint, a failed element may have succeeded, and an equal value may be a different element. Only the
 	// timestamp distinguishes them.
 	maps.DeleteFunc(p.suspects, func(other Identity, s *Suspect) bool {
 		since := checkpoints - s.checkpoints

@@ -8,7 +8,7 @@ import (
 // A Tracker follows the poison elements of one job across its attempts. Tally may be read by any goroutine; the rest
 // belongs to the goroutine that restarts the job.
 //
-// Runners differ only in how failures count against their restart strategy. The direct runner refunds the failures of
+// Runners differ only in how failures count against their restart strategy. The direct runner stops counting the failures of
 // an element once it is quarantined. The Kafka runner exempts a bounded number in advance, because its key groups may
 // move to other workers.
 type Tracker struct {

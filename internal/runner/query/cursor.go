@@ -13,7 +13,7 @@ import (
 // the key's encoding in base64.
 const cursorPrefix = "key64:"
 
-// boundText returns a valid UTF-8 text that bound resolves to the same key.
+// boundText returns a valid UTF-8 text that resolveRangeBound resolves to the same key.
 func (l *Lookup) boundText(key any) (runners.KeyText, error) {
 	if text, err := formatKey(key); err == nil && utf8.ValidString(string(text)) {
 		if parsed, err := l.resolveRangeBound(text); err == nil && l.table.Compare(key, parsed) == 0 {

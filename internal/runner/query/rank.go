@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// This file encodes keys as ranks: byte strings that sort in the keys' [CompareFunc]. Ranks are stored in checkpoints, so
+// This file encodes keys as sort keys: byte strings in the order of [CompareFunc]. They are stored in checkpoints, so
 // the encoding must not change.
 
-// A sortKeyEncoder appends the rank of the value that p points to.
+// A sortKeyEncoder appends the sort key of the value that p points to.
 type sortKeyEncoder func(dst []byte, p unsafe.Pointer) []byte
 
 // SortKeyEncoder returns the order-preserving encoder for keys of type t.
@@ -49,7 +49,7 @@ func appendNumber(dst []byte, n uint64, flip byte) []byte {
 	return dst
 }
 
-// appendPrefix appends the common rank prefix of all strings that start with s.
+// appendPrefix appends the common sort key prefix of all strings that start with s.
 func appendPrefix(dst []byte, s string) []byte {
 	return append(dst, strings.ReplaceAll(s, "\x00", "\x00\xFF")...)
 }

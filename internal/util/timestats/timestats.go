@@ -118,7 +118,7 @@ type Bounded interface {
 	DisorderBound() (Bound, bool)
 }
 
-// UnitChecker warns once about event times that look like Unix times in the wrong unit. The zero Units is ready to use.
+// UnitChecker warns once about event times that look like Unix times in the wrong unit. The zero value is ready to use.
 type UnitChecker struct{ warned atomic.Bool }
 
 const (

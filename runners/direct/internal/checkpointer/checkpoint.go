@@ -124,7 +124,7 @@ func (d *directorySaver) nextID() uint64 {
 // peekID returns a number above that of every checkpoint so far, including failed ones.
 func (d *directorySaver) peekID() uint64 { return max(d.jobState.lastID+1, d.store.NextID()) }
 
-// applyTaskParts applies the parts of all tasks to the store. It continues after an error, so that no part is lost.
+// applyTaskParts applies the snapshots of all tasks to the store. It continues after an error, so that none is lost.
 func (d *directorySaver) applyTaskParts(x *scheduler.PendingCheckpoint) (err error) {
 	d.pending = nil
 	d.collectPreparedOutput(x)

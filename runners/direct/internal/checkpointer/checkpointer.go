@@ -4,8 +4,8 @@
 // A [JobState] lasts for one call of Run. It gives each attempt a [Saver], with or without a state directory.
 //
 // A checkpoint proceeds as follows. The saver has the scheduler send a barrier through the tasks, at which sinks
-// prepare (loop.go). When all tasks have delivered their parts, finish persists and commits them (checkpoint.go). A
-// failed checkpoint passes its parts on to the next one (sinks.go).
+// prepare (loop.go). When all tasks have delivered their snapshots, the saver persists and commits them (checkpoint.go). A
+// failed checkpoint passes its snapshots on to the next one (sinks.go).
 //
 // Exactly-once output rests on one invariant: sinks commit only after the checkpoint that contains their output is
 // durable, and commit again when a job resumes from it.
@@ -130,7 +130,7 @@ type Saver interface {
 	// Settle commits or aborts the prepared output that is in no durable checkpoint. The tasks are closed, and left
 	// is their remaining output.
 	Settle(err error, left []engine.PreparedOutput) error
-	// Shutdown fails pending requests, rejects new ones, and stops uploads. Why is the attempt's result.
+	// Shutdown fails pending requests, rejects new ones, and stops uploads. The why argument is the attempt's result.
 	Shutdown(why error)
 	Close() error
 

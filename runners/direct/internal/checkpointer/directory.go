@@ -22,7 +22,7 @@ import (
 )
 
 // directorySaver is the Saver of a job with a state directory. It is owned by the checkpoint goroutine while the workers
-// run, and by the attempt otherwise. Concurrently, requests use asked and over, reports use stats, and reports and
+// run, and by the attempt otherwise. Concurrently, callers use requests and requestsClosed, reports use stats, and reports and
 // workers read the store.
 type directorySaver struct {
 	pendingOutputs
@@ -35,7 +35,7 @@ type directorySaver struct {
 	cells   []checkpoint.Cell
 	loading []pendingTask // the tasks, until they are loaded
 
-	pending  *scheduler.PendingCheckpoint // in progress or timed out; nil once its parts are gathered
+	pending  *scheduler.PendingCheckpoint // in progress or timed out; nil once its task snapshots are applied
 	newest   *checkpoint.Manifest         // the last checkpoint taken
 	arrivals scheduler.Arrivals           // read times of elements whose effects are uncommitted
 

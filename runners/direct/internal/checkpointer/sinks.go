@@ -26,7 +26,7 @@ type pendingOutputs struct {
 	Config
 	Attempt
 	jobState *JobState
-	// carried is output that is in no durable checkpoint. It is aborted if the job ends.
+	// notCheckpointed is output that is in no durable checkpoint. It is aborted if the job ends.
 	carried map[*model.Node][]sink.Committable
 	// pendingCommit is output in a checkpoint that is or may be durable. It is committed with the next checkpoint or
 	// on restore, and never aborted.
@@ -46,7 +46,7 @@ func newPendingOutputs(h *JobState, a Attempt) pendingOutputs {
 	}
 }
 
-// collectPreparedOutput collects the output from the parts of x.
+// collectPreparedOutput collects the output from the task snapshots of x.
 func (o *pendingOutputs) collectPreparedOutput(x *scheduler.PendingCheckpoint) {
 	for id, parts := range x.Stages {
 		head := o.Plan.Stages[id].Head
@@ -66,7 +66,7 @@ func (o *pendingOutputs) addPreparedOutput(list []engine.PreparedOutput) {
 	}
 }
 
-// markPending moves the carried output to pendingCommit.
+// markPending moves notCheckpointed to pendingCommit.
 func (o *pendingOutputs) markPending() {
 	for n, prepared := range o.carried {
 		o.pendingCommit[n] = append(o.pendingCommit[n], prepared...)
@@ -103,7 +103,7 @@ func (o *pendingOutputs) sinkNamed(name string) *model.Node {
 	return nil
 }
 
-// abort makes the sinks discard their carried output after the job has ended with err. It adds their errors to err.
+// abort makes the sinks discard the output that is in no durable checkpoint, after the job has ended with err. It adds their errors to err.
 func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 	if o.Host.Dead() {
 		return err
@@ -144,7 +144,7 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 }
 
 // commitSink commits the output that sink n prepared for m. Missing output counts as already committed and consumed,
-// unless lost is set, which returns the reason why it cannot have been. Elsewhere means that the output was prepared
+// unless lost is set, which returns the reason why it cannot have been. If elsewhere is set, the output was prepared
 // for another location, where this sink cannot find it.
 func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, elsewhere bool, lost func() string) error {
 	d.jobState.Commits.recordCommitStart(n.Name)

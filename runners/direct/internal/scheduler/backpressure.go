@@ -12,7 +12,7 @@ import (
 //   - Mailboxes. While one is full, the tasks upstream of its stage are blocked.
 //   - Messages buffered during barrier alignment. They block only tasks that have sent their barrier, so the others
 //     can always send theirs.
-//   - Asynchronous calls ([engine.Task.Room]). A task at its call capacity is saturated: it takes no messages and
+//   - Asynchronous calls ([engine.Task.Capacity]). A task at its call capacity is saturated: it takes no messages and
 //     reads nothing. Its processing time is frozen too, because timers would emit elements. Checkpoints do not wait
 //     for calls, so a saturated task still consumes its input up to the barrier and buffers it as state. It is then
 //     overloaded. Until it has capacity again, upstream tasks send only barriers, so state does not grow with each
@@ -30,7 +30,7 @@ type taskLoad struct {
 	saturated       bool
 	overloaded      bool
 	saturatedAt     time.Time     // when blockedTime was last updated, if saturated
-	blockedTime     time.Duration // saturated time not yet added to its pace
+	blockedTime     time.Duration // saturated time not yet added to its stage's row cost
 	overBudget      bool
 	needsCheckpoint bool
 	paused          bool // it has paused in a watermark or timer advance

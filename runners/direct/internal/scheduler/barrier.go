@@ -15,7 +15,7 @@ import (
 // the barrier, and the engine aligns it.
 //
 // After the barrier, a task saves its state incrementally, between its other work. A finished task is still
-// scheduled, but only for checkpoints. Every part, including those of the final checkpoint, is therefore produced in
+// scheduled, but only for checkpoints. Every task snapshot, including those of the final checkpoint, is therefore produced in
 // a step.
 
 // A PendingCheckpoint is a checkpoint whose barrier is in flight. The scheduler fills Stages. Other goroutines may
@@ -28,7 +28,7 @@ type PendingCheckpoint struct {
 	// Arrivals covers the elements read since the previous barrier.
 	Arrivals Arrivals
 
-	left        int  // tasks whose parts are missing
+	left        int  // tasks whose snapshots are missing
 	noInterrupt bool // never interrupts a long watermark advance
 }
 
@@ -60,7 +60,7 @@ func (s *Scheduler) StartCheckpoint(id uint64, patient bool) *PendingCheckpoint 
 	return c
 }
 
-// FinalCheckpoint takes the final checkpoint, after all tasks have finished. After an error, some parts are missing.
+// FinalCheckpoint takes the final checkpoint, after all tasks have finished. After an error, some task snapshots are missing.
 func (s *Scheduler) FinalCheckpoint(id uint64) (*PendingCheckpoint, error) {
 	s.mu.Lock()
 	c := s.newPendingCheckpoint(id)
@@ -128,7 +128,7 @@ func (s *Scheduler) updateBarrier(t *taskState, r *stepResult) {
 	s.completeCheckpointIfDone()
 }
 
-// completeCheckpointIfDone completes the pending checkpoint if it has all parts.
+// completeCheckpointIfDone completes the pending checkpoint if it has all task snapshots.
 func (s *Scheduler) completeCheckpointIfDone() {
 	if c := s.pending; c.left == 0 {
 		s.pending = nil

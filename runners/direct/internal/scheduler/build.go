@@ -44,11 +44,11 @@ type Config struct {
 type InitialStateProvider interface {
 	// Splits returns the splits to read for the source at the head of s.
 	Splits(s *plan.Stage) (*splits.Assigner, error)
-	// NewTask adds a state store to cfg and creates the task. Paging is nil if the state never spills.
+	// NewTask adds a state store to cfg and creates the task. The SpillConfig is nil if the state never spills.
 	NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error)
 }
 
-// New returns a scheduler without tasks. The caller then calls Build, Open, Start, Work, FinalCheckpoint and Close.
+// New returns a scheduler without tasks. The caller then calls Build, Open, Start, RunTasks, FinalCheckpoint and Close.
 func New(cfg Config) *Scheduler {
 	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, until: model.MinTimestamp, timerAt: model.MaxTimestamp}
 	s.cond.L, s.overdue = &s.mu, make(chan struct{}, 1)

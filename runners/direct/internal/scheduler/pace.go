@@ -86,7 +86,7 @@ func (p *rowCostEstimator) maxElementsPerStep() int {
 	return max(1, int(float64(stepTime)/p.cost))
 }
 
-// updateRowCost updates the pace of t's stage with a step's measurements. Caused is the estimated downstream time for
+// updateRowCost updates the row cost of t's stage with a step's measurements. Caused is the estimated downstream time for
 // the step's output.
 func (s *Scheduler) updateRowCost(t *taskState, w stepMeasurements, caused float64) {
 	if s.paced && w.rows > 0 {

@@ -136,7 +136,7 @@ func (t *task) pollWithinCapacity(limit, batch int) (status source.Status, err e
 	}
 }
 
-// statelessPart returns the part of a finished task without a state store. It is never restored, so it includes
+// statelessPart returns the snapshot of a finished task without a state store. It is never restored, so it includes
 // reader positions only if the source accepts acknowledgements.
 func (t *task) statelessPart() *TaskSnapshot {
 	part := &TaskSnapshot{Snapshot: &engine.Snapshot{}}

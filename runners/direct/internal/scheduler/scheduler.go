@@ -37,7 +37,7 @@ type Scheduler struct {
 	open       int // tasks that are not finished
 	overloaded int // tasks that have accepted elements beyond their call capacity
 	memory     memoryPool
-	overdue    chan struct{} // see Overdue
+	overdue    chan struct{} // see CheckpointNeeded
 
 	err         error
 	stopping    bool
@@ -399,7 +399,7 @@ func (s *Scheduler) recomputePriorities() {
 	heap.Init(&s.ready)
 }
 
-// enqueueAll calls enqueue for each task of the stages.
+// enqueueAll calls enqueueIfRunnable for each task of the stages.
 func (s *Scheduler) enqueueAll(stages ...*stage) {
 	for _, st := range stages {
 		for _, t := range st.tasks {

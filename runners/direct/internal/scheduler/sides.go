@@ -18,14 +18,13 @@ type sideInputDependencies struct {
 	// For a stage with side inputs: all stages upstream of them, and the number of waiting elements.
 	feeders []*stage
 	waiting int64
-	// Serves lists the stages whose side inputs this stage feeds. For a source that feeds none, needs lists the
-	// stages that it may pause for.
+	// The stages whose side inputs this stage feeds and, for a source that feeds none, the stages that it may pause for.
 	serves, needs []*stage
-	// wakes are the sources whose pause may end with a step of this stage.
+	// sourcesToWake are the sources whose pause may end with a step of this stage.
 	wakes []*stage
 }
 
-// linkSideInputs fills the sides of all stages.
+// linkSideInputs fills in the side-input dependencies of all stages.
 func (s *Scheduler) linkSideInputs() {
 	if s.scripted { // the script determines the order
 		return

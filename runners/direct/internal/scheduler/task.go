@@ -24,7 +24,7 @@ type task struct {
 	keys     engine.KeyTally         // the current key sample
 	aligning time.Time               // when the pending barrier arrived on the first channel
 	part     *TaskSnapshot           // held until its state is saved
-	prepared []engine.PreparedOutput // final sink output, held until it is added to a part
+	prepared []engine.PreparedOutput // final sink output, held until it is added to a snapshot
 
 	// Source tasks only.
 	splits          *splits.Assigner
@@ -35,7 +35,7 @@ type task struct {
 	cut             bool            // it was stopped before its end
 	progress        source.Progress // as of its last read
 	watermarkSentAt time.Time       // the last periodic watermark emission
-	// If padded is set, readerPadding is allocated before and after its readers. Takes counts those allocations.
+	// If padded is set, readerPadding is allocated before and after its readers. paddedAssignments counts those allocations.
 	padded        bool
 	readerPadding [2]cacheLinePadding
 	takes         int
@@ -66,7 +66,7 @@ type stepInput struct {
 	sample bool       // find the most common key of the next rows
 }
 
-// A stepResult is the outcome of a step. After an error, only outbox, work and stats are valid.
+// A stepResult is the outcome of a step. After an error, only outbox, measured and stats are valid.
 type stepResult struct {
 	err     error
 	done    bool
@@ -74,7 +74,7 @@ type stepResult struct {
 	outbox  []engine.Envelope
 	work    stepMeasurements
 	stats   *stepStats
-	reached model.Timestamp // a source's watermark without its ceiling
+	reached model.Timestamp // a source's watermark before the cap is applied
 
 	backlogRead bool
 
@@ -151,7 +151,7 @@ func (t *task) step(o stepInput) (r stepResult) {
 	return r
 }
 
-// execute does the work of a step. It reports whether the task's checkpoint part is complete.
+// execute does the work of a step. It reports whether the task's snapshot is complete.
 func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 	if t.Done() { // no timer may run any more
 		if r.crossed = o.barrier != 0; r.crossed {
@@ -279,7 +279,7 @@ func (t *task) processBarrier(barrier uint64) (crossed bool, err error) {
 	return snapshot != nil, nil
 }
 
-// beginFinalSnapshot starts the checkpoint part of a finished task.
+// beginFinalSnapshot starts the snapshot of a finished task.
 func (t *task) beginFinalSnapshot(id uint64) error {
 	if t.Store() == nil {
 		t.part = t.statelessPart()
@@ -293,7 +293,7 @@ func (t *task) beginFinalSnapshot(id uint64) error {
 	return nil
 }
 
-// saveStateIncrement saves some of the state for the task's part, and reports whether the part is complete. It spends about as
+// saveStateIncrement saves some of the state for the task's snapshot, and reports whether that is complete. It spends about as
 // much time as the step's rows took, so that the checkpoint progresses alongside them.
 func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 	if t.part == nil || t.Store() == nil {

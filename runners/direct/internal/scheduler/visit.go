@@ -18,7 +18,7 @@ func (t taskLock) acquire() { t <- struct{}{} }
 func (t taskLock) release() { <-t }
 
 // VisitTask calls f with a task after its current step, if any. The next step waits for f, so f must be brief and
-// read-only. Visit may be called any time after Start, even after Close.
+// read-only. It may be called any time after Start, even after Close.
 func (s *Scheduler) VisitTask(ctx context.Context, stage, index int, f func(*engine.Task)) error {
 	t := s.stages[stage].tasks[index].task
 	select {
@@ -41,7 +41,7 @@ func (s *Scheduler) FailedElement(err *model.UserError) *engine.FailedElement {
 	return nil
 }
 
-// WatermarkHolder returns what holds back a task's watermark. It returns the zero Holder if the task has failed, or if ctx
+// WatermarkHolder returns what holds back a task's watermark. It returns the zero HoldCause if the task has failed, or if ctx
 // ends before its current step does.
 func (s *Scheduler) WatermarkHolder(ctx context.Context, stage, index int) (h engine.HoldCause) {
 	_ = s.VisitTask(ctx, stage, index, func(t *engine.Task) { h = t.HoldCause() })

@@ -19,7 +19,7 @@ const minFolded = 1000
 // A Fold is the compact checkpoint form of a range of unread splits.
 type Fold struct {
 	as []source.Split
-	// The range starts when from splits remain, and has n splits.
+	// The range starts when remainingAtStart splits remain, and has n splits.
 	from, n int
 }
 

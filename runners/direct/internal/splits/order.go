@@ -52,14 +52,14 @@ func (b *startedSplitHeap) Pop() any {
 	return last
 }
 
-// requeue queues a split for the next free task. Again means that part of it was already read.
+// requeue queues a split for the next free task. If again is set, part of it was already read.
 func (d *Assigner) requeue(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
 	d.size += x.Size
 	heap.Push(&d.begun, startedSplit{x, watermark, d.seq, again})
 }
 
-// popLowestWatermarkSplit removes and returns the begun split that is to be read next.
+// popLowestWatermarkSplit removes and returns the started split that is to be read next.
 func (d *Assigner) popLowestWatermarkSplit() startedSplit { return heap.Pop(&d.begun).(startedSplit) }
 
 // idleTaskCount returns the number of other tasks that have nothing to read.

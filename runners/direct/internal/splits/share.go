@@ -95,7 +95,7 @@ func (d *Assigner) requestSplitPieces(task int, read int64, watermark model.Time
 	if !r.mayShare {
 		return 0, false
 	}
-	// A begun split's lower bound may be tighter than the watermark from the first elements of a batch.
+	// A started split's lower bound may be tighter than the watermark from the first elements of a batch.
 	r.watermark = max(r.initialWatermark, watermark)
 	pieces = d.starvedTaskCount()
 	d.asked += pieces

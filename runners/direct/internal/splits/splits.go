@@ -37,10 +37,10 @@ type Assigner struct {
 	mu sync.Mutex
 	// Used if tasks take one split at a time.
 	fresh   []source.Split   // not read by any task so far
-	folds   []Fold           // of fresh, in order
-	size    int64            // total size of fresh and begun
+	folds   []Fold           // of unstarted, in order
+	size    int64            // total size of unstarted and started
 	begun   startedSplitHeap // other unassigned splits
-	seq     int              // of the last begun split
+	seq     int              // of the last started split
 	readers []readerState    // by task
 	asked   int              // pieces requested from tasks
 	// Used if splits stay with their tasks.
@@ -49,7 +49,7 @@ type Assigner struct {
 	next     int              // the task that gets the next split
 	// known has the IDs of all splits that an unbounded source ever had. It is nil for others.
 	known map[string]bool
-	// behind holds each task's last engine.Task.Behind. MinTimestamp means unknown.
+	// behind holds each task's last engine.Task.SlowestWatermark. MinTimestamp means unknown.
 	behind []model.Timestamp
 }
 

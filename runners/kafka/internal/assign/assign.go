@@ -37,7 +37,7 @@ type Assignment struct {
 	Moving []int `json:"moving,omitempty"`
 }
 
-// Warmth levels: the higher, the less a member must read to open a key group.
+// Levels of a member's local copy: the higher, the less a member must read to open a key group.
 const (
 	cold = iota
 	copied

@@ -4,7 +4,7 @@
 // A key group's state is a set of named values. Each step, which is one committed transaction, writes an entry that
 // sets or appends to values. Steps are numbered from 1. An occasional snapshot holds all values as of one step. It
 // is written in parts, interleaved with later entries. Once its last part is committed, the records before its first
-// part may be deleted. A snapshot may instead be [SnapshotRef] externally; its first part is then empty, and its second
+// part may be deleted. A snapshot may instead be stored externally ([SnapshotRef]); its first part is then empty, and its second
 // gives the location.
 //
 // A record holds at most [MaxRecordBytes] of an entry or snapshot. Its key contains the format, kind, step, part number

@@ -2,7 +2,7 @@ package keygroup
 
 import "encoding/binary"
 
-// A blockBuffer holds the blocks of a spool, each prefixed with its length, version fingerprint and stage. It grows
+// A blockBuffer holds the blocks of a sinkBuffer, each prefixed with its length, version fingerprint and stage. It grows
 // in pieces, so that appending never copies. A block never spans pieces.
 type blockBuffer struct {
 	pieces       [][]byte

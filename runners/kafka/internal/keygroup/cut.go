@@ -39,7 +39,7 @@ type Snapshot struct {
 	Values changelog.Entry
 }
 
-// A CutOptions holds the options for cutting a part.
+// CutOptions holds the options for cutting a part.
 type CutOptions struct {
 	Now model.Timestamp
 	// Last makes sinks commit their buffered elements, because the worker is stopping.
@@ -236,7 +236,7 @@ func (b *changelogState) dropRemovedStages() {
 	b.saved = nil
 }
 
-// readValue decodes a value saved by write, if it exists.
+// readValue decodes a value saved by writeValue, if it exists.
 func (b *changelogState) readValue(name string, into any) error {
 	v := b.takeRestored(name)
 	if v == nil {

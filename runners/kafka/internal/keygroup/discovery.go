@@ -47,7 +47,7 @@ func (g *Group) nextListingTime(s *stage) model.Timestamp {
 	return r.listedAt.Add(r.growing.RefreshEvery())
 }
 
-// confirmWatermark follows a listing that has found nothing. The key group has received no marks during the listing.
+// confirmWatermark releases the held watermark after a listing without new splits. The key group has received no marks during the listing.
 func (g *Group) confirmWatermark(s *stage) {
 	r := s.reader
 	if !g.holdsSourceWatermark(s) || len(r.saved.Unopened) > 0 {

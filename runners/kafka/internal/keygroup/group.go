@@ -68,7 +68,7 @@ type Group struct {
 	urgent      bool
 }
 
-// A stage is one of: an exchange's task, a source reader with its task, or a sink's spool.
+// A stage is one of: an exchange's task, a source reader with its task, or a sink's buffer.
 type stage struct {
 	*plan.Stage
 	task   *blocks.Task
@@ -386,7 +386,7 @@ func (g *Group) FireTimers(now model.Timestamp) error {
 	return nil
 }
 
-// NextWorkTime returns when Fire, or Read if reads is set, next has work. MaxTimestamp means never.
+// NextWorkTime returns when FireTimers, or Read if reads is set, next has work. MaxTimestamp means never.
 func (g *Group) NextWorkTime(reads bool) model.Timestamp {
 	due := model.MaxTimestamp
 	for _, s := range g.stages {

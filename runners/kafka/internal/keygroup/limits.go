@@ -29,7 +29,7 @@ func (g *Group) demand(s *stage) int { return g.host.Shares[s.ID].Demand() }
 
 func (m mark) isActive() bool { return !m.Idle && !m.hasEnded() }
 
-// updateWeight follows a change in the marks of a stage.
+// updateWeight recomputes the key group's share of a stage's limits after the stage's marks have changed.
 func (g *Group) updateWeight(s *stage) {
 	active, weight := 0, 0.0
 	for _, m := range s.marks {

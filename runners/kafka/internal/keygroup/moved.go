@@ -34,7 +34,7 @@ type ImportSource interface {
 	Totals() totals.ByName
 }
 
-// Import returns the initial snapshot of a key group that resumes from past.
+// Import returns the initial snapshot of a key group that resumes from another runner's state.
 func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 	var e changelog.Entry
 	if calls, err := job.CallsOf(past.Calls(), index); err != nil {

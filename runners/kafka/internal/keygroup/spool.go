@@ -53,7 +53,7 @@ type prepared struct {
 	Data         []byte `json:"data"`
 }
 
-// A spool is flushed at fullSpool bytes. At maxSpool, it pauses the sources of its key group.
+// A sinkBuffer is flushed at fullSpool bytes. At maxSpool, it pauses the sources of its key group.
 const fullSpool, maxSpool = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
@@ -75,7 +75,7 @@ func (g *Group) isSinkBufferFull() bool {
 	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.spool != nil && s.spool.blocks.size >= maxSpool })
 }
 
-// sinkInputWatermark returns the input watermark of a sink's spool.
+// sinkInputWatermark returns the input watermark of a sink's buffer.
 func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 	w := model.MaxTimestamp
 	for _, f := range s.Feeds {
@@ -163,7 +163,7 @@ func (g *Group) writePiece(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
 	return nil
 }
 
-// commitSink commits a sink's prepared output from the changelog. Like sweep, it runs only after the first committed
+// commitSink commits a sink's prepared output from the changelog. Like removeUncommittedOutput, it runs only after the first committed
 // part, because until then another worker may own the key group.
 func (g *Group) commitSink(s *stage) error {
 	sp := s.spool

@@ -19,7 +19,7 @@ type StageStatus struct {
 	TaskStatus engine.TaskStatus
 	// Others holds the stage's last received mark from each key group. It is nil if the marks are not broadcast.
 	Others []blocks.Mark
-	// Dropped samples the elements dropped since the last call of Look.
+	// Dropped samples the elements dropped since the last call of Status.
 	Dropped []engine.DroppedSample
 	// For a source: the active splits, the number of waiting splits, and the overall progress.
 	Splits      []engine.SplitProgress
@@ -75,7 +75,7 @@ func addTaskCounts(into map[*model.Node]engine.Counts, t *blocks.Task) {
 	})
 }
 
-// EngineTask returns a stage's engine task, for read-only use. It is nil for a sink's spool.
+// EngineTask returns a stage's engine task, for read-only use. It is nil for a sink's buffer.
 func (g *Group) EngineTask(stage int) *engine.Task {
 	if t := g.stages[stage].task; t != nil {
 		return t.Engine()

@@ -94,7 +94,7 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	return records
 }
 
-// Broadcasts returns the broadcast records for the parts of a transaction. Waits requests a prompt acknowledgement.
+// Broadcasts returns the broadcast records for the parts of a transaction. Setting waits requests a prompt acknowledgement.
 //
 // Arrived lists the key groups assigned to the worker since its last transaction. They are marked active: their
 // splits may have received elements while unowned, and the watermark must not pass those during the restore.

@@ -239,7 +239,7 @@ func (l *groupCache) snapshotPath(s changelog.SnapshotRef) string {
 	return filepath.Join(l.path, fmt.Sprintf("%08x-%d%s", s.Sum, s.Size, snapshotSuffix))
 }
 
-// StoreSnapshot caches an externally stored snapshot. If reading from fails, it returns the error and caches nothing.
+// StoreSnapshot caches an externally stored snapshot. If reading it fails, it returns the error and caches nothing.
 func (c *Copy) StoreSnapshot(s changelog.SnapshotRef, from io.Reader) error {
 	var f *os.File
 	if !c.withLease(func(l *groupCache) (err error) {

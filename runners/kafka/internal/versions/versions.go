@@ -132,7 +132,7 @@ func (v *Version) StageIndex(name string) int {
 	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
 }
 
-// Coders returns the coders that decode blocks sent to a stage by the earlier version that was describes.
+// Coders returns the coders that decode blocks sent to a stage by an earlier version; was is the stage in that version.
 func Coders(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
 	list := job.Coders(stage)
 	if len(list) != len(was.Inputs) {

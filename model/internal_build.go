@@ -120,7 +120,7 @@ func Add1[T any](p *Pipeline, d Definition) PCollection[T] {
 	return OutputOf[T](p, p.Add(d), 0)
 }
 
-// OutputOf returns an output of node n, by port. N comes from [Pipeline.Add], and may be nil.
+// OutputOf returns an output of node n, by port. The node comes from [Pipeline.Add], and may be nil.
 //
 // Not for users.
 //

@@ -13,7 +13,7 @@ import (
 //
 // Accumulators of unfired windows are kept per slice. A slice is either the window itself or an interval that a
 // slicing WindowFn shares between several windows; it is dropped after its last window fires. A fired window stays
-// in closed until its allowed lateness ends.
+// in firedWindows until its allowed lateness ends.
 //
 // To fire, a window either merges its slices or updates a slidingTotal incrementally.
 type alignedWindowOp struct {
@@ -32,7 +32,7 @@ type alignedWindowOp struct {
 	unfiredSlices     *backend.Windows // accumulators of unfired slices
 	firedWindows      *backend.Windows // firedWindowValues of fired windows
 	due               windowQueue      // windows to fire at their end
-	expiring          windowQueue      // closed windows to drop at their expiry
+	expiring          windowQueue      // fired windows to drop at their expiry
 	queued            map[model.Window]struct{}
 	slicesToDrop      map[model.Window][]model.Window // the slices to drop after a window has fired
 	total             *slidingTotal                   // nil if the combiner cannot unmerge a slice
@@ -179,7 +179,7 @@ func (g *alignedWindowOp) tableForSlice(s model.Window, n int64) *backend.Table 
 	return g.lastTable
 }
 
-// openSlice makes s the current slice. If s is new, open schedules the windows that contain it.
+// openSlice makes s the current slice. If s is new, it schedules the windows that contain it.
 func (g *alignedWindowOp) openSlice(s model.Window) {
 	t, fresh := g.unfiredSlices.Window(s)
 	g.lastSlice, g.lastTable = s, t

@@ -28,7 +28,7 @@ func (g *alignedWindowOp) partialAdvance() (PartialAdvance, bool) {
 	return m, between && !ahead && g.lastEnd < g.watermark
 }
 
-// yield stops the walk, because new elements will modify its tables. The window is requeued and later fires for the
+// yield stops firing a spilled window, because new elements will modify its tables. The window is requeued and later fires for the
 // remaining key groups.
 func (g *alignedWindowOp) yield(m PartialAdvance) {
 	g.groupWatermarks = nil

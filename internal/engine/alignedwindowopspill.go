@@ -24,7 +24,7 @@ func sliceValueKind(acc *aggregator, slides bool) backend.ValueKind {
 	return kind
 }
 
-// addSlowPathRow processes a row for which slot returned nil.
+// addSlowPathRow processes a row for which tableForSlice returned nil.
 func (g *alignedWindowOp) addSlowPathRow(s model.Window, n int64, row *slowPathRow) {
 	if s.End <= g.watermark {
 		g.addLateElements(s, n, row)
@@ -49,7 +49,7 @@ func addRowToTable(ws *backend.Windows, t *backend.Table, row *slowPathRow, star
 	return i
 }
 
-// fireNextKeys fires the next keys of the walk, or ends the walk.
+// fireNextKeys fires the next keys of the spilled window, or finishes the window.
 func (g *alignedWindowOp) fireNextKeys() {
 	w := g.walk.window
 	g.setCurrentWindow(w)
@@ -84,10 +84,10 @@ func (o *Op) canSpillWindows() bool {
 	return d != nil && d.IsSpillable() && !o.task.checkStoreFailure() && !o.Failed()
 }
 
-// evictWindows calls [backend.Store.RelieveWindows] if spilling is enabled.
+// evictWindows calls [backend.Store.EvictExcessWindows] if spilling is enabled.
 func (o *Op) evictWindows() (lost bool) { return o.canSpillWindows() && o.store().EvictExcessWindows() }
 
-// preloadSpilledState calls [backend.Store.Warm] if spilling is enabled.
+// preloadSpilledState calls [backend.Store.PreloadSpilled] if spilling is enabled.
 func (o *Op) preloadSpilledState() {
 	if o.canSpillWindows() {
 		o.store().PreloadSpilled()

@@ -68,7 +68,7 @@ func UsesSlices(w *model.Windowing) bool {
 }
 
 // singleWindow returns the element's only window or slice. If the element may have zero or several windows, ok is
-// false and the caller must use assign.
+// false and the caller must use assignWindows.
 func (a *windowAssigner) singleWindow(m *model.Meta) (w model.Window, ok bool) {
 	switch {
 	case a.carried:

@@ -129,7 +129,7 @@ type Snapshot struct {
 	Ended []Split
 	// Prepared is the data that sinks can commit once the checkpoint is durable.
 	Prepared []PreparedOutput
-	// Waiting maps the state name of each [AsyncOperator] operator to whether it holds elements that await results.
+	// Waiting maps the state name of each [AsyncOperator] to whether it holds elements that await results.
 	Waiting map[string]bool
 	Done    bool
 	// Quarantined lists the elements quarantined since the previous snapshot.
@@ -212,7 +212,7 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 }
 
 // AlignWatermark raises the watermark of a rescaled task to the highest watermark among the tasks whose key groups it
-// inherited. The reached function returns the checkpointed watermark of a key group. Level must be called after
+// inherited. The reached function returns the checkpointed watermark of a key group. AlignWatermark must be called after
 // Restore, once the task may emit elements.
 func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int) model.Timestamp) error {
 	if g, ok := t.receiver.(*alignedWindowOp); ok && g.sharesSlices() { // otherwise fired windows leave no state that could fire again

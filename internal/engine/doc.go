@@ -17,7 +17,7 @@
 //     messages or through [Task.Advance]. A source task gets splits through [Task.AddSplit] and reads them in
 //     [Task.Poll]. Both get the processing time through [Task.AdvanceProcessingTime], no later than
 //     [Task.NextProcessingTime]. If Config.Ready is set, the runner calls [Task.Settle] in every step, schedules a
-//     step when a [AsyncOperator] operator calls Ready, and applies backpressure according to [Task.BatchLimit]. Otherwise
+//     step when an [AsyncOperator] calls Ready, and applies backpressure according to [Task.Capacity]. Otherwise
 //     every step blocks until the asynchronous results arrive.
 //  5. After each step, the runner drains [Task.Outbox] and delivers each [Message], preserving the order between
 //     each pair of tasks. Ownership of a batch passes to the runner and then to the receiving task. A [BatchCoder]
@@ -40,11 +40,11 @@
 //   - triggerOp aggregates with merging windows, other triggers or retractions.
 //   - keyedOp runs a DoFn with state and timers.
 //   - sideInputOp buffers elements until their side inputs are ready.
-//   - intervalJoin (within.go) joins elements that are close in event time.
+//   - intervalJoin (intervaljoin.go) joins elements that are close in event time.
 //   - [QueryableTable] serves interactive queries.
 //
 // The aggregations refer to keys and accumulators by entry number; their generic code is confined to typed.go.
 // triggerOp and keyedOp share windowChunks and windowLists for per-key windows. All state lives in package backend. The
-// operators form one package because they depend on task internals, such as the cursor and outlets, that should not be
+// operators form one package because they depend on task internals, such as the cursor and exchange outputs, that should not be
 // exported.
 package engine

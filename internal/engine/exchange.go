@@ -152,7 +152,7 @@ type exchangeWriter struct {
 }
 
 // firstBatch is the capacity of an exchangeOutput's first batches. It is small because high parallelism creates many
-// outlets, most of which send few rows at a time.
+// outputs, most of which send few rows at a time.
 const firstBatch = 16
 
 func newExchangeWriter(op *Op, port int) *exchangeWriter {

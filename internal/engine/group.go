@@ -33,7 +33,7 @@ func EmitsSinglePane(w *model.Windowing) bool {
 	return UsesCombinerLifting(w) && w.Strategy.Lateness == 0
 }
 
-// usesCombinerLifting is Lifts for a node. A node with a dropped-elements output is not lifted, because that output
+// usesCombinerLifting is UsesCombinerLifting for a node. A node with a dropped-elements output is not lifted, because that output
 // needs the individual elements.
 //
 //go:noinline

@@ -66,14 +66,14 @@ type Config struct {
 	Inspector Inspector
 	// Wake, if set, signals that the task has new elements to read. It may be called from any goroutine.
 	Wake func()
-	// Ready, if set, signals that a [AsyncOperator] operator has results and the runner should call [Task.Settle]. It may
+	// Ready, if set, signals that an [AsyncOperator] has results and the runner should call [Task.Settle]. It may
 	// be called from any goroutine. If Ready is nil, every step waits for all results.
 	Ready func()
 	// Resumes lets a runner without Ready restore in-flight elements that another runner checkpointed. It is loaded
 	// like Store.
 	Resumes *backend.Store
-	// After and Random replace time.AfterFunc and rand.Int64N in [AsyncOperator] operators. After returns the equivalent
-	// of [readTimestamp.Timer.Stop]. Only simulations set them.
+	// After and Random replace time.AfterFunc and rand.Int64N in each [AsyncOperator]. After returns the equivalent
+	// of [time.Timer.Stop]. Only simulations set them.
 	After  func(d time.Duration, f func()) (stop func() bool)
 	Random func(n int64) int64
 	// TracksInitialLoad is set if the runner propagates Message.Loaded. Unbounded side inputs then become ready only after their

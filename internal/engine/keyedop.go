@@ -49,9 +49,9 @@ type keyedOp struct {
 // many pipelines.
 type keyedWindow struct {
 	window model.Window
-	// latest is the highest element timestamp seen.
+	// latestTimestamp is the highest element timestamp seen.
 	latest model.Timestamp
-	// wake is the window's next event-time wakeup, or never, and queued is the sequence number of that queue entry.
+	// wake is the window's next event-time wakeup, or never, and eventQueueSeq is the sequence number of that queue entry.
 	// Stale entries remain in the queue for a while and have other numbers. If the number wraps around after 4
 	// billion entries and collides, the window wakes early, finds nothing due and is requeued.
 	wake   model.Timestamp
@@ -93,11 +93,11 @@ type keyedWindowExtra struct {
 	timers [2]timerHeap // by clock
 	// expires is the next TTL expiry in any state cell, per clock.
 	expires [2]model.Timestamp
-	// horizon is the effective end of an unbounded window. It is never until the input ends. beyond counts the
+	// horizon is the effective end of an unbounded window. It is never until the input ends. firingsPastHorizon counts the
 	// timers that have fired past the horizon.
 	horizon model.Timestamp
 	beyond  int32
-	// queuedNow and wakeNow are the processing-time equivalents of queued and wake.
+	// queuedNow and wakeNow are the processing-time equivalents of eventQueueSeq and eventWakeup.
 	queuedNow uint32
 	wakeNow   model.Timestamp
 }
@@ -165,7 +165,7 @@ func (g *keyedOp) Receive(_ int, batch any) {
 }
 
 // beginElement starts the callback for an element of the current key and returns the element's window. If that window
-// has expired, take returns nil and the element is dropped.
+// has expired, it returns nil and the element is dropped.
 func (g *keyedOp) beginElement(m *model.Meta) *keyedWindow {
 	c := &g.call
 	w := g.findOrCreateWindow(m.Window)

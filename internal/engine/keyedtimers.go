@@ -6,7 +6,7 @@ type timer struct {
 	cell   int // its index among the layout's timers
 	tag    string
 	at     model.Timestamp
-	output model.Timestamp // output timestamp; a lower bound unless fixed
+	output model.Timestamp // output timestamp; a lower bound unless fixedOutput is set
 	fixed  bool
 	hold   uint32 // sequence number of its watermark hold; 0 if none
 }

@@ -47,7 +47,7 @@ type largeKeyJournals struct {
 	owner   columnOwner
 	lists   *windowLists
 	columns int // columns per window; some may always be empty
-	// keys holds the keys whose changes are tracked. If there are none, keys, touched and big are nil.
+	// keys holds the keys whose changes are tracked. If there are none, keys, touched and piecewise are nil.
 	keys    map[backend.Entry]*largeKey
 	touched map[backend.Entry]*modifiedWindow  // by window number
 	big     map[backend.Entry]*piecewiseWindow // by window number
@@ -66,9 +66,9 @@ type largeKey struct {
 
 type modifiedWindow struct {
 	of    *largeKey
-	at    int           // index in of.touched
+	at    int           // index in key.touched
 	n     backend.Entry // 0 if the window was removed
-	saved bool          // the journal contains the window, with the bounds in was
+	saved bool          // the journal contains the window, with savedBounds
 	was   model.Window
 }
 
@@ -122,7 +122,7 @@ func (l *largeKeyJournals) markMergeableModified(k backend.Entry, i int, w model
 }
 
 // recordMerge records that window from is about to be merged into window into. If into is an element's new, empty
-// window, it inherits the tracking state of from and joins returns true.
+// window, it inherits the tracking state of from and the result is true.
 func (l *largeKeyJournals) recordMerge(into, from backend.Entry) (replaces bool) {
 	if !l.isTracking() || l.touched[from] == nil || l.touched[into] != nil {
 		return false

@@ -19,7 +19,7 @@ type Op struct {
 	Node *model.Node
 	// Counts is updated by the operator's implementation.
 	Counts Counts
-	// replaces is set while the op emits a changelog entry that replaces or deletes an element.
+	// replacedMeta is set while the op emits a changelog entry that replaces or deletes an element.
 	replaces *model.Meta
 
 	isSender          bool // the op is the sending side of an exchange
@@ -28,7 +28,7 @@ type Op struct {
 	flush             func()
 	close             func() error
 	pending           AsyncOperator
-	loadChecked       bool // loadChecked and newest belong to hasEmittedInitialCalls
+	loadChecked       bool // loadChecked and newestInitialCall are used only by hasEmittedInitialCalls
 	newest            uint64
 	// inFlight holds the elements whose results are outstanding, during checkpoint and restore only. It is nil if
 	// every step waits for all results.

@@ -144,7 +144,7 @@ const listFlag backend.Entry = 1 << 31
 // A windowList holds the open windows of a key that has more than one.
 type windowList struct {
 	open   []backend.Entry
-	bounds []model.Window // parallel to open, if windowLists.bounded is set
+	bounds []model.Window // parallel to open, if windowLists.cachesBounds is set
 }
 
 func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowLists {

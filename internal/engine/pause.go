@@ -14,7 +14,7 @@ type pauseState struct {
 	barrierPending  bool // a barrier is approaching the task
 	inResumableCall bool // the receiver is in a resumable call
 	work            int  // due keys processed in this step
-	lastLongCheck   int  // value of work at the last call of Config.Long
+	lastLongCheck   int  // value of work at the last call of Config.StepTooLong
 
 	paused   bool
 	port     int       // port whose watermark advanced, or processingTime
@@ -24,7 +24,7 @@ type pauseState struct {
 // maxStepWork is the maximum number of due keys processed in one step.
 const maxStepWork = 1 << 14
 
-// longCheckInterval is the number of keys between calls of Config.Long, which reads a clock.
+// longCheckInterval is the number of keys between calls of Config.StepTooLong, which reads a clock.
 const longCheckInterval = 32
 
 // processingTime is the pseudo-port of a processing-time advance.

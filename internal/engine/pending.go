@@ -37,7 +37,7 @@ type AsyncOperator interface {
 	Resume(from any)
 }
 
-// inFlightStateName is the state name for a Pending operator's in-flight elements.
+// inFlightStateName is the state name for an AsyncOperator's in-flight elements.
 const inFlightStateName = "waiting"
 
 // RegisterPending registers p as o's asynchronous operator. In-flight elements are saved as slices of type elements. When a
@@ -58,7 +58,7 @@ func (o *Op) RegisterPending(p AsyncOperator, elements reflect.Type) (ready func
 	return func() {}
 }
 
-// AsyncEnv returns Config.After and Config.Random, for use by a Pending operator.
+// AsyncEnv returns Config.After and Config.Random, for use by an AsyncOperator.
 func (o *Op) AsyncEnv() (after func(time.Duration, func()) (stop func() bool), random func(int64) int64) {
 	return o.task.cfg.After, o.task.cfg.Random
 }
@@ -148,7 +148,7 @@ func (t *Task) emitPendingResults() {
 	}
 }
 
-// pendingWatermarkHold is the lowest Hold of the pending operators.
+// pendingWatermarkHold returns the lowest Hold of the asynchronous operators.
 func (t *Task) pendingWatermarkHold() model.Timestamp {
 	w := model.MaxTimestamp
 	if t.hasPending {

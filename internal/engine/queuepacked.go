@@ -25,15 +25,15 @@ type queuedKey = queueEntry[backend.Entry]
 // A keyQueue is a queue of per-key windows. Entries may refer to keys that were removed or whose numbers were
 // reused, so consumers must check each entry against its window.
 //
-// The earliest entry is always at the top of the heap. Others may be in soon or in packs.
+// The earliest entry is always at the top of the heap. Others may be in unpacked or in packs.
 type keyQueue struct {
 	windowHeap[backend.Entry]
 	maxHeap int                  // maximum heap size; 0 disables packing
 	soon    []queuedKey          // sorted, and earlier than all packed entries; empty only if there are no packs
 	packs   []packedQueueEntries // min-heap ordered by first entry
-	packed  int                  // number of entries in soon and packs
+	packed  int                  // number of entries in unpacked and packs
 
-	soonBuf []queuedKey // backing array of soon
+	soonBuf []queuedKey // backing array of unpacked
 	bytes   []byte      // scratch
 }
 
@@ -127,7 +127,7 @@ func (p *packedQueueEntries) dropFirst() bool {
 	return true
 }
 
-// unpackEarliestEntries replaces soon with the first entries of the packs.
+// unpackEarliestEntries replaces q.unpacked with the first entries of the packs.
 func (q *keyQueue) unpackEarliestEntries() {
 	q.soonBuf = q.soonBuf[:0]
 	for len(q.soonBuf) < unpackBatchSize && len(q.packs) > 0 {

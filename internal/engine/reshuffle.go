@@ -11,7 +11,7 @@ import (
 // next stage. Elements keep their timestamp, window and pane.
 //
 // If elements may be retracted, the elements of a window that have one origin all go to
-// the same task. So no retraction overtakes its element.
+// the same task, so that no retraction overtakes its element.
 type ReshuffleSpec struct {
 	// Tasks is the number of tasks that receive elements; 0 means all.
 	Tasks int

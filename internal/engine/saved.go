@@ -327,7 +327,7 @@ func (g *triggerOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 
 // A paneCodec describes how to save panes that are retained for retraction.
 type paneCodec struct {
-	// typ is the type that is checkpointed. The paneEmitter's make returns a pointer to it, unless pack and unpack are set
+	// typ is the type that is checkpointed. The paneEmitter's buildPane returns a pointer to it, unless pack and unpack are set
 	// to convert between the two.
 	typ          reflect.Type
 	pack, unpack func(any) any

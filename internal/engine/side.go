@@ -31,10 +31,10 @@ type sideInputOp struct {
 	byWindow    map[model.Window]*waitingGroup
 	hold        model.Timestamp // earliest timestamp of a buffered element
 	made        uint64          // number of groups created
-	loadChecked bool            // asked and newest belong to initialWindowsProcessed
+	loadChecked bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
 	newest      uint64
 
-	// Cached disposition for the most recent window; valid if known is set.
+	// Cached disposition for the most recent window; valid if dispositionCached is set.
 	last        model.Window
 	known       bool
 	disposition elementDisposition
@@ -260,7 +260,7 @@ func (s *sideInputOp) processGroup(g *waitingGroup) {
 	}
 }
 
-// Loaded implements loader.
+// Loaded implements [initialLoadListener].
 func (s *sideInputOp) Loaded(port int) {
 	if port > 0 {
 		s.known = false

@@ -38,7 +38,7 @@ const newestPane = -1
 // An EqualFunc reports whether two values, given as pointers, have the same encoding.
 type EqualFunc func(a, b any) bool
 
-// equalByEncoding returns a Same that uses valueCoder. A value that cannot be encoded fails op's task.
+// equalByEncoding returns an EqualFunc that uses valueCoder. A value that cannot be encoded fails op's task.
 func equalByEncoding(op *Op, valueCoder *coder.Untyped) EqualFunc {
 	c := encodingComparer{op: op, by: valueCoder}
 	return func(a, b any) bool {
@@ -64,7 +64,7 @@ type SideList[E any] struct {
 	values []E
 }
 
-// NewSideList makes a SideList.
+// NewSideList returns an empty SideList that compares elements with same.
 func NewSideList[E any](same EqualFunc) *SideList[E] { return &SideList[E]{same: same} }
 
 // Values returns the elements. Callers may append to the slice without changing the SideList.
@@ -78,7 +78,7 @@ type singleValue[V any] struct {
 	pane int64
 	n    int
 	v    V
-	more []V // the n-1 others
+	more []V // the other n-1 values
 }
 
 func (s *singleValue[V]) add(v *V, pane int64) {
@@ -114,7 +114,7 @@ type SideValue[E any] struct {
 	sole singleValue[E]
 }
 
-// NewSideValue makes a SideValue.
+// NewSideValue returns an empty SideValue that compares elements with same.
 func NewSideValue[E any](same EqualFunc) *SideValue[E] { return &SideValue[E]{same: same} }
 
 // Value returns the first element, and the number of elements.
@@ -168,7 +168,7 @@ type SideMap[K comparable, V any] struct {
 	extra int // number of values minus number of keys
 }
 
-// NewSideMap makes a SideMap. Same compares values.
+// NewSideMap returns an empty SideMap that compares values with same.
 func NewSideMap[K comparable, V any](same EqualFunc) *SideMap[K, V] {
 	return &SideMap[K, V]{same: same}
 }
@@ -272,7 +272,7 @@ type panedValues[V any] struct {
 	values []V
 }
 
-// NewSideMultimap makes a SideMultimap. Same compares values.
+// NewSideMultimap returns an empty SideMultimap that compares values with same.
 func NewSideMultimap[K comparable, V any](same EqualFunc) *SideMultimap[K, V] {
 	return &SideMultimap[K, V]{same: same}
 }

@@ -26,12 +26,12 @@ type SideInput struct {
 	Empty bool
 	// Keyed is set for a map or multimap, Single for a map, and Appends for a list.
 	Keyed, Single, Appends bool
-	// Equal is the type of the values that are compared with a [EqualFunc], and Encode is their encoder. It is set if the
+	// Equal is the type of the values that are compared with an [EqualFunc], and Encode is their encoder. It is set if the
 	// collection has retractions.
 	Equal  reflect.Type
 	Encode *coder.Untyped
 
-	// Generic callbacks: send creates the sender, empty creates empty contents, and spread visits the elements of a
+	// Generic callbacks: newSender creates the sender, newContents creates empty contents, and forEachInPane visits the elements of a
 	// whole pane. Elements are passed as pointers.
 	element reflect.Type
 	send    func(op *Op, port int) any
@@ -191,7 +191,7 @@ func (in *SideInput) newTable(op *Op, port int) *sideTable {
 	return t
 }
 
-// receive takes the rows of a batch.
+// receive applies the rows of a batch.
 func (t *sideTable) receive(batch any) {
 	rows := batch.(*Records[sideRow]).Rows
 	for i := range rows {

@@ -202,7 +202,7 @@ type savedRow[E any] struct {
 	Value E
 }
 
-// A savedSideType turns sideCells into savedSides and back. Both are given as pointers.
+// A savedSideType converts between sideWindowState and savedSide. Both are given as pointers.
 type savedSideType struct {
 	typ  reflect.Type
 	save func(c *sideWindowState, from, to int) any

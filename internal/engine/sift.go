@@ -8,7 +8,7 @@ import (
 )
 
 // FilterPoison removes and quarantines the rows of a batch that match the poison filter. Senders also filter their elements,
-// but a runner that does not re-execute the sender after a failure must call Sift before delivering a batch.
+// but a runner that does not re-execute the sender after a failure must call FilterPoison before delivering a batch.
 func (t *Task) FilterPoison(port int, batch any) {
 	if t.cfg.PoisonFilter == nil || port > 0 {
 		return

@@ -12,7 +12,7 @@ import (
 type openSplit struct {
 	*SplitReader
 	id         string
-	timekeeper source.Timekeeper // keeper, clocked and splitter are the reader's optional interfaces, or nil
+	timekeeper source.Timekeeper // timekeeper, clocked and splitter are the reader's optional interfaces, or nil
 	clocked    source.Clocked
 	splitter   source.Splitter
 	progress   source.Progress // progress and watermark cache the reader's last answers
@@ -30,7 +30,7 @@ type openSplit struct {
 	read     int64           // number of elements read
 	from     int64           // Progress().Done when it was opened
 	backlog  drainBacklog
-	counted  int64 // portion of from already included in other tasks' progress
+	counted  int64 // portion of doneAtOpen already included in other tasks' progress
 }
 
 // syncReaderClock passes the processing time, if known, to a reader that implements source.Clocked.

@@ -64,7 +64,7 @@ type Task struct {
 	emitter         perKeyEmitter   // the head, or nil if it has no keys
 	originOverride  int             // see setOrigin
 	firstKeyGroup   int             // the first key group that the task owns
-	hasPending      bool            // the task has a Pending operator
+	hasPending      bool            // the task has an AsyncOperator
 	steps           uint64          // calls of Settle
 	inputWatermark  model.Timestamp // headWatermark as of the last step, if hasPending is set
 
@@ -190,7 +190,7 @@ func (t *Task) receive(m Message) {
 	t.processAlignedBarrier()
 }
 
-// processMessage processes a message.
+// processMessage applies the parts of m in order: batch, watermark, status, barrier and end of input.
 func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
 		t.advancePort(t.in.setIdle(m.Channel, false))

@@ -91,7 +91,7 @@ func (t *Task) pendingCallSummary() (c PendingCallStats) {
 // A HoldCauseKind classifies the cause of a watermark hold.
 type HoldCauseKind uint8
 
-// The kinds of holders.
+// The causes of a watermark hold.
 const (
 	TimerHolds HoldCauseKind = iota + 1 // a timer's output timestamp is earlier than its firing time
 	PaneHolds                           // a pending pane has an early timestamp or retracts an earlier pane
@@ -111,7 +111,7 @@ type HoldCause struct {
 }
 
 // HoldCause returns the cause of the hold reported in TaskStatus.Held. It formats a key, so it is too expensive to call
-// in every step. After an error, it returns the zero Holder.
+// in every step. After an error, it returns the zero HoldCause.
 func (t *Task) HoldCause() (h HoldCause) {
 	if t.err != nil {
 		return h

@@ -37,7 +37,7 @@ type totalSlice struct {
 	window  model.Window
 	table   *backend.Table  // nil after removal
 	entries []backend.Entry // maps each entry of table to the key's entry in the total
-	stays   bool            // during reallocate: the new window also contains the slice
+	stays   bool            // during slideTo: the new window also contains the slice
 }
 
 // newRunningTotal returns an empty slidingTotal, or nil if the combiner cannot unmerge.

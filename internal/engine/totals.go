@@ -2,7 +2,7 @@ package engine
 
 import "slices"
 
-// A Tally has the counts of one operator that runners save with the state; see package totals.
+// A Tally holds the counters of one operator that runners checkpoint; see package totals.
 type Tally struct {
 	Transform string
 	// Dropped and Windowless are as in [Counts].

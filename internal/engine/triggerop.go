@@ -109,7 +109,7 @@ func (g *triggerOp) Receive(port int, batch any) {
 
 // admitElement finds the open window for an element of key k that was assigned to w. A negative n indicates a
 // retraction, and known is true if k already has state. The caller must then add the element and call afterElement. If
-// the element is dropped, take returns nil and the reason.
+// the element is dropped, admitElement returns nil and the reason.
 func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n int64, at model.Timestamp) (*openWindow, model.DropReason) {
 	count := max(n, -n)
 	i, open := g.windowFor(k, w, n)
@@ -189,8 +189,8 @@ func (g *triggerOp) combineTimestamps(pane, at model.Timestamp) model.Timestamp 
 	return pane
 }
 
-// afterElement notifies the trigger of the element accepted by admitElement. Unless g.plain is set, it relies on the
-// trigger context that take prepared.
+// afterElement notifies the trigger of the element accepted by admitElement. Unless g.usesDefaultTrigger is set, it relies on the
+// trigger context that admitElement prepared.
 func (g *triggerOp) afterElement(k backend.Entry) {
 	if o := g.targetWindow; g.plain {
 		if o.window.End > g.watermark && !o.needsResize() { // the default trigger would only request a wakeup at the window end

@@ -59,7 +59,7 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 // reevaluateMerged evaluates the triggers of k's windows that a merge changed, except for the i'th, which receives
 // the element.
 func (g *triggerOp) reevaluateMerged(k backend.Entry, i int) {
-	for j := 0; j < len(g.windows.openWindows(k)); j++ { // reevaluate may remove a window
+	for j := 0; j < len(g.windows.openWindows(k)); j++ { // reevaluateTrigger may remove a window
 		o := g.windows.windowAt(k, j)
 		if o.changed && j != i {
 			g.reevaluateTrigger(k, j)

@@ -55,7 +55,7 @@ func (g *triggerOp) NextWatermark() model.Timestamp {
 // stale entries.
 func (g *triggerOp) processWakeup(due queueEntry[backend.Entry], processing bool) {
 	lo, hi := g.windows.mergeCandidates(due.of, due.window)
-	for i := hi - 1; i >= lo; i-- { // backwards, because reevaluate may remove the window
+	for i := hi - 1; i >= lo; i-- { // backwards, because reevaluateTrigger may remove the window
 		o := g.windows.windowAt(due.of, i)
 		at := &o.wake
 		if processing {

@@ -14,7 +14,7 @@ type openWindow struct {
 	newElements int64 // elements since the last pane
 	// wake is the time of the window's event-time queue entry, or never.
 	wake model.Timestamp
-	// All windows that need no windowExtra share one. Call ensureMutableExtra before you change any
+	// All windows that need no windowExtra share one. Call ensureMutableExtra before changing any
 	// of its fields.
 	*windowExtra
 	acc        backend.Entry // window number, which also indexes its accumulator
@@ -24,7 +24,7 @@ type openWindow struct {
 	nextWakeup wakeupKind
 }
 
-// A wakeupKind encodes when a window's trigger must next be evaluated. This may be later than wake, because a
+// A wakeupKind encodes when a window's trigger must next be evaluated. This may be later than eventWakeup, because a
 // growing window is not requeued on every change.
 type wakeupKind uint8
 
@@ -70,9 +70,9 @@ type windowExtra struct {
 	// at is the timestamp of the next pane, if it depends on element timestamps. It is never if the watermark had
 	// passed all of the elements on arrival.
 	at model.Timestamp
-	// wakeNow is the window's processing-time wakeup, or never. held is its watermark hold, or MaxTimestamp.
+	// wakeNow is the window's processing-time wakeup, or never. watermarkHold is its watermark hold, or MaxTimestamp.
 	wakeNow, held model.Timestamp
-	// queuedHold is the time of the window's entry in the hold queue. It may be earlier than held, because a hold
+	// queuedHold is the time of the window's entry in the hold queue. It may be earlier than watermarkHold, because a hold
 	// that rises with each element is not requeued every time.
 	queuedHold model.Timestamp
 	otherTime  model.Timestamp // next trigger evaluation, if at neither the window's end nor its expiry

@@ -58,7 +58,7 @@ type paneEmitter struct {
 	// make builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
 	make     func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) (pane any)
 	emitPane func(m *model.Meta, pane any)
-	// paneType is the type that the result of make points to.
+	// paneType is the type that the result of buildPane points to.
 	paneType reflect.Type
 }
 
@@ -246,7 +246,7 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 			k, fresh := keys.Place(r.Hash, &r.Key)
 			known := g.keys.Prepare(k, fresh)
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
-			g.op.enterRow(r.Window, r) // again: take may have fired a merged window
+			g.op.enterRow(r.Window, r) // again: admitElement may have fired a merged window
 			switch {
 			case o == nil:
 				g.op.recordDroppedRow(r, g.watermark)

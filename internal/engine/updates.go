@@ -28,7 +28,7 @@ type Updates struct {
 // A RowOrigin gives the origin of the rows from index From up to the next RowOrigin.
 type RowOrigin struct{ From, Group int32 }
 
-// A UpdateRange is the range [From, To) of rows that form one update. At is the update's event time, which a retraction does
+// An UpdateRange is the range [From, To) of rows that form one update. At is the update's event time, which a retraction does
 // not carry because it has the original element's timestamp.
 type UpdateRange struct {
 	From, To int
@@ -184,7 +184,7 @@ func (o *Op) Replaced() *model.Meta {
 	return nil
 }
 
-// InUpdate reports whether the element that the op gets is part of an update.
+// InUpdate reports whether the op's current input element is part of an update.
 func (o *Op) InUpdate() bool { return o.task.update != 0 }
 
 // UpdateTime is the event time of the update, or MinTimestamp if that is not known.

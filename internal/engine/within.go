@@ -240,7 +240,7 @@ func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, d
 	}
 }
 
-// intervalJoin is the Receiver of a IntervalJoinSpec. It stores each side's elements by event-time slice and drops a slice
+// intervalJoin is the Receiver of an IntervalJoinSpec. It stores each side's elements by event-time slice and drops a slice
 // once none of its elements can match. This needs no per-key timers and deletes a whole slice from the saved state
 // at once, at the cost of retaining elements for up to one extra slice length.
 type intervalJoin struct {
@@ -331,7 +331,7 @@ func sliceAt(at model.Timestamp, length time.Duration) model.Window {
 	return model.Window{Start: start, End: start.Add(length)}
 }
 
-// slicesWithLength returns the slices of a length.
+// slicesWithLength returns the slices of the given length.
 func (s *intervalJoinSide) slicesWithLength(size time.Duration) *equalLengthSlices {
 	for i := range s.lengths {
 		if s.lengths[i].size == size {

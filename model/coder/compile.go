@@ -97,7 +97,7 @@ func (b *codecBuilder) compile(t reflect.Type, m codecMode, path string) *codec 
 	return c
 }
 
-// decoderByKind compiles a type by its structure.
+// compileByKind compiles a type by its structure.
 func (b *codecBuilder) compileByKind(c *codec, t reflect.Type, m codecMode, path string) {
 	switch t.Kind() {
 	case reflect.Struct:

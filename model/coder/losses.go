@@ -30,7 +30,7 @@ func Losses(stored, current *Schema) []Loss {
 }
 
 // guessRenames pairs the added fields of a struct with type-compatible removed ones, preferring those at the same
-// position. from is the result of sources.
+// position. from is the result of storedFieldIndexes.
 func (c *schemaComparison) guessRenames(path string, stored, current *schemaNode, from []int) {
 	from = slices.Clone(from)
 	for _, anywhere := range []bool{false, true} {

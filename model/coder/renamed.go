@@ -18,7 +18,7 @@ const (
 // renameTagFor returns the tag of a field that was called name.
 func renameTagFor(name string) string { return fmt.Sprintf("`%s:\"%s=%s\"`", tagKey, tagWord, name) }
 
-// attachFormerNames returns the former names of f, newest first. before holds the preceding fields of the struct.
+// formerNames returns the former names of f, newest first. before holds the preceding fields of the struct.
 func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, path string) []string {
 	if b.probe {
 		return nil

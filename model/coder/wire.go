@@ -161,7 +161,7 @@ func writeLengthPrefix(dst []byte, start, bias int) []byte {
 // clampToInt keeps a lower bound on an encoding's length within an int on every machine.
 func clampToInt(n uint64) int { return int(min(n, math.MaxInt32)) }
 
-// A fieldPathError error records the field path at which encoding or decoding failed.
+// A fieldPathError records the field path at which encoding or decoding failed.
 type fieldPathError struct {
 	path  string
 	cause error

@@ -16,7 +16,7 @@ type Sink[T any] interface {
 	// Open returns a writer for one shard of one attempt. All writers of a job are opened before the first Commit.
 	Open(ctx context.Context, s Shard) (Writer[T], error)
 	// Commit makes prepared output visible, atomically if the destination allows it. It receives the committables of
-	// all shards, in shard order, and is called again with the same ones after a crash or error. A [Gone] error
+	// all shards, in shard order, and is called again with the same ones after a crash or error. A [MissingOutputError]
 	// means that some of the prepared output is missing and nothing remains to commit.
 	Commit(ctx context.Context, prepared []Committable) error
 	// Abort removes prepared output that will never be committed.

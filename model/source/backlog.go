@@ -2,7 +2,7 @@ package source
 
 import "context"
 
-// A Backlogged reader of an unbounded split can tell when it has read everything that existed at some moment. A drain
+// A Backlogged reader of an unbounded split can detect when it has read everything that existed at some moment. A drain
 // uses this to read the backlog before it ends the input.
 //
 // For other readers, a drain reads until Read returns a ResumeAfter, or until [Progress] reaches the Total that it had

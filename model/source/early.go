@@ -16,7 +16,7 @@ import (
 // If the source can be opened twice, the reader looks ahead to find that time. Otherwise it buffers the elements,
 // and its position stays at the start because nothing has been emitted.
 
-// A repeatableSource source can open a split that another reader is still reading.
+// A repeatableSource can open a split that another reader is still reading.
 type repeatableSource interface{ Repeats() bool }
 
 const (
@@ -39,7 +39,7 @@ type firstTimeSearch struct {
 	err      error            // error from scanForFirstTime
 }
 
-// A searchableSource source can scan a split for its first event time.
+// A searchableSource can scan a split for its first event time.
 type searchableSource interface {
 	firstEventTimeIn(ctx context.Context, split Split, most model.Timestamp, left *int) (model.Timestamp, error)
 }

@@ -41,7 +41,7 @@ func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
 }
 
 // eventTime is the source returned by WithEventTime. Go instantiates it, including the methods of its embedded
-// types, per element type. It therefore contains only per-element code and the methods that runners look up;
+// types, per element type. It therefore contains only per-element code and the methods that runners look up.
 // The noinline directive keeps the rest from being inlined into it.
 
 type eventTime[T any] struct {

@@ -36,7 +36,7 @@ type Sequence struct {
 
 func (s Sequence) isUnbounded() bool { return s.Unbounded || s.Endless }
 
-// Validate reports what is wrong with s.
+// Validate returns an error if s is invalid.
 func (s Sequence) Validate() error {
 	switch {
 	case !s.isUnbounded() && s.To < s.From:
@@ -87,7 +87,7 @@ func (s Sequence) Splits(_ context.Context, hint int) ([]Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	left := uint64(s.limit()) - uint64(s.From) // it may be more than an int64 holds
+	left := uint64(s.limit()) - uint64(s.From) // may overflow an int64
 	n := min(uint64(max(hint, 1)), left)
 	if s.hasRateLimit() {
 		n = min(n, 1)
@@ -115,10 +115,10 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 	}
 	r := &sequenceReader{Sequence: s, id: split.ID, now: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), sequencePosition, &r.first, &r.next, &r.end, &r.step, &r.start); err != nil {
-		return nil, fmt.Errorf("split %q: the position %s was not made by source.Sequence: use the source that made it, or start without the checkpoint", split.ID, quotePrefix(split.Position))
+		return nil, fmt.Errorf("split %q: the position %s was not written by source.Sequence: use the source that wrote it, or start without the checkpoint", split.ID, quotePrefix(split.Position))
 	}
 	if r.step < 1 || uint64(r.step) > uint64(s.limit())-uint64(s.From) || r.first < s.From || r.next < r.first || r.end > s.limit() {
-		return nil, fmt.Errorf("split %q: the position %s was made by another source.Sequence than %v: use that one, or start without the checkpoint", split.ID, quotePrefix(split.Position), s)
+		return nil, fmt.Errorf("split %q: the position %s was written by a source.Sequence other than %v: use that one, or start without the checkpoint", split.ID, quotePrefix(split.Position), s)
 	}
 	if s.hasRateLimit() {
 		return clockedSequence{r}, nil
@@ -126,7 +126,7 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 	return r, nil
 }
 
-// sequencePosition is the form in which numbers are stored.
+// sequencePosition is the stored format of a sequenceRange.
 const sequencePosition = "sequence 1 %d %d %d %d %d"
 
 // sequenceRange is the remainder of a split: from next to end, in increments of step. The split began at first. start
@@ -173,7 +173,7 @@ type clockedSequence struct{ *sequenceReader }
 
 // AdvanceProcessingTime implements [Clocked].
 func (r clockedSequence) AdvanceProcessingTime(now model.Timestamp) {
-	last := model.MinTimestamp // the last time that has passed for sure
+	last := model.MinTimestamp // the latest time known to have passed
 	if r.Start.IsZero() {
 		last = r.start
 	}
@@ -209,7 +209,7 @@ func (r *sequenceReader) Read(_ context.Context, max int, emit func(*int64, mode
 			return Status{ResumeAfter: at.Sub(r.now)}, nil
 		}
 		v = r.next
-		if r.next > r.end-r.step { // so as not to go beyond the last int64
+		if r.next > r.end-r.step { // avoid overflowing int64
 			r.next = r.end
 		} else {
 			r.next += r.step

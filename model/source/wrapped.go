@@ -17,7 +17,7 @@ type sourceForwarder struct {
 	stats      *timestats.Source
 }
 
-// Unwrap lets [As] find the interfaces that wrapped does not implement.
+// Unwrap lets [As] find the interfaces that sourceForwarder does not implement.
 func (w sourceForwarder) Unwrap() any { return w.src }
 
 // DisorderBound implements [timestats.Bounded]. A connector that wraps itself names its own option.

@@ -103,7 +103,7 @@ func (m Multimap[M, V]) Clear(s Scope) {
 	}
 }
 
-// A multimap is a table whose values expire individually rather than per entry.
+// A multimap is an orderedMap whose values expire individually rather than per entry.
 type multimap[M comparable, V any] struct{ orderedMap[M, bag[V]] }
 
 // EachExpiry implements [binding.Expiring].

@@ -38,7 +38,7 @@ const (
 	maxRetainedItems = 8
 )
 
-// A listPosition is the position of the item runs[sortedRun][i]. The end of a run is equivalent to the start of the next.
+// A listPosition is the position of the item runs[run].items[i]. The end of a run is equivalent to the start of the next.
 type listPosition struct{ run, i int }
 
 func (p listPosition) before(q listPosition) bool {

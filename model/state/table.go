@@ -11,7 +11,7 @@ import (
 // modified during a walk, which skips removed entries and omits new ones.
 type orderedMap[K comparable, V any] struct {
 	entries   []entry[K, V]
-	index     map[K]int // index into entries; nil for small tables
+	index     map[K]int // index into entries; nil for small maps
 	removed   int       // number of tombstones in entries
 	first     int       // all entries before this one were removed
 	iterators int       // walks in progress
@@ -23,7 +23,7 @@ type entry[K comparable, V any] struct {
 	expires model.Timestamp // dead if the entry was removed
 }
 
-// tableScan is the largest number of entries that a table searches without an index.
+// tableScan is the largest number of entries that an orderedMap searches without an index.
 const tableScan = 8
 
 // Empty implements [binding.Slot].
@@ -256,7 +256,7 @@ func (t *orderedMap[K, V]) decode(d *decl, c codec[K], src []byte, piece bool, v
 	return src, err
 }
 
-// decodePositions reads the first position and the number of positions. length is the table's current size.
+// decodePositions reads the first position and the number of positions. length is the map's current size.
 func decodePositions(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
 	if piece {
 		if n, src, err = decodeLen(src); err != nil {

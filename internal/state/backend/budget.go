@@ -19,7 +19,7 @@ type memoryBudget struct {
 	evicts                  bool // an eviction has occurred
 	// tolerated is the eviction threshold in bytes, if it was raised above the budget.
 	tolerated int64
-	// rows counts the elements since the last eviction, and fetched the bytes read for them.
+	// elementsSinceEviction counts input elements, and fetchedBytes the bytes read for them.
 	rows, fetched int64
 }
 
@@ -111,7 +111,7 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
 		r.tolerated, r.rows, r.fetched = 0, 0, 0
-		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // tables being read by a Walk could not be evicted
+		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // tables being read by a WindowMerger could not be evicted
 			r.tolerated = n + budget/8
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// This file reads and compacts segments. Compaction limits the number of segments that a Walk reads at once, and the
+// This file reads and compacts segments. Compaction limits the number of segments that a WindowMerger reads at once, and the
 // disk space used by repeatedly evicted keys.
 
 // compactionRate is the number of bytes that may be compacted per byte evicted. All key groups become eligible

@@ -18,8 +18,8 @@ type dueIndex struct {
 // A dueGroup is the read position in one key group of a dueIndex.
 type dueGroup struct {
 	ahead []dueEntry // read-ahead buffer
-	at    int        // index of the next unused entry in ahead
-	// next is a lower bound on the due times after the read-ahead buffer. after is the key at which to resume
+	at    int        // index of the next unused entry in readAheadBuf
+	// next is a lower bound on the due times after the read-ahead buffer. resumeKey is the key at which to resume
 	// reading, or nil to start at next.
 	next  model.Timestamp
 	after []byte

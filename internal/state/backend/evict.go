@@ -65,7 +65,7 @@ func (p *spillableTable) sampleEntrySize() {
 	}
 }
 
-// sampleEvery is the minimum number of Relieve calls between samples.
+// sampleEvery is the minimum number of EvictExcess calls between samples.
 const sampleEvery = 512
 
 // entryBytes estimates the in-memory size of an entry, excluding user values.

@@ -170,7 +170,7 @@ func (s *hashSlots) slotValue(i Entry) uint32 {
 	return uint32(s.hashes[i])&^uint32(len(s.table)-1) | (uint32(i) + 1)
 }
 
-// nonzeroHash maps hash 0 to 1, as slots.hashes requires. The key group is unaffected.
+// nonzeroHash maps hash 0 to 1, as hashSlots.hashes requires. The key group is unaffected.
 func nonzeroHash(hash uint64) uint64 { return max(hash, 1) }
 
 func (s *hashSlots) len() int { return len(s.hashes) - len(s.free) }

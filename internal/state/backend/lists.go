@@ -15,10 +15,10 @@ import (
 // listState is a table's bookkeeping for list values. It is allocated separately, because there may be a million
 // tables without lists.
 type listState struct {
-	// copies holds the cached parts of lists that were read. copied lists the copies that currently hold elements.
+	// copies holds the cached parts of lists that were read. filledCaches lists those that currently hold elements.
 	copies      map[Entry]*partsCache
 	copied      []*partsCache
-	copiedBytes int64    // size of the copies; included in spillableWindows.values
+	copiedBytes int64    // size of the caches; included in spillableWindows.values
 	chunks      [][]byte // encoded chunks per entry, grown on demand (chunks.go)
 }
 

@@ -11,7 +11,7 @@ type growthEstimator struct {
 	sinceSample int64
 	samples     int64 // number of samples taken
 	// growth is the moving average of encoded bytes added per element. Between samples, each element is charged
-	// guess, a deliberately low estimate, because overcharging would trigger evictions.
+	// chargePerElement, a deliberately low estimate, because overcharging would trigger evictions.
 	growth, guess float64
 	before        int
 }
@@ -26,7 +26,7 @@ const (
 )
 
 // ShouldSampleSize counts an element and reports whether its size must be measured. If so, the operator calls [Table.MeasureBeforeAdd]
-// after finding the entry and [Table.MeasureAfterAdd] after modifying it. Due stays true until then.
+// after finding the entry and [Table.MeasureAfterAdd] after modifying it. The result stays true until then.
 func (ws *Windows) ShouldSampleSize() bool {
 	ws.until--
 	return ws.until < 0

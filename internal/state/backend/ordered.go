@@ -37,7 +37,7 @@ type rankIndexState struct {
 }
 
 // OpenOrdered is [OpenSpillable] for tables that have no timers and support [Table.StoredKeys]. The codec must not be
-// [JournalCodec].
+// a [JournalCodec].
 func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager Pager, entrySize EntrySize, rank SortKeyEncoder) *Table {
 	entrySize.Memory -= queueBytes
 	t := OpenSpillable(d, decl, keys, values, pager, entrySize)

@@ -63,8 +63,8 @@ func (d *Store) IsSpillable() bool {
 }
 
 // NotifyCommitted notifies the store that the last frozen checkpoint was committed. Nothing is spilled between Freeze and
-// Settle, because an eviction would leak into that checkpoint and the entries saved for it are not yet readable. If
-// a checkpoint fails, Settle is not called, and the next checkpoint includes its changes.
+// NotifyCommitted, because an eviction would leak into that checkpoint and the entries saved for it are not yet readable. If
+// a checkpoint fails, NotifyCommitted is not called, and the next checkpoint includes its changes.
 func (d *Store) NotifyCommitted() {
 	d.commitPending = false
 	for _, c := range d.states {
@@ -75,7 +75,7 @@ func (d *Store) NotifyCommitted() {
 }
 
 // OverBudget reports whether, during a checkpoint, the state exceeds its memory budget by half or a value is too
-// large for one part. The task should then receive no more work until Settle.
+// large for one part. The task should then receive no more work until NotifyCommitted.
 func (d *Store) OverBudget() bool {
 	return d.spillConfig != nil && d.commitPending && (d.spillConfig.Resident > d.spillConfig.Bytes+d.spillConfig.Bytes/2 || d.HasOversizedValue())
 }

@@ -69,7 +69,7 @@ type spillState struct {
 	of        *spillableWindows // nil if the table is not spillable or was dropped
 	stored    bool
 	arrived   bool             // an entry was added since the last eviction
-	walked    bool             // a Walk is reading the table, so it must not change
+	walked    bool             // a WindowMerger is reading the table, so it must not change
 	segmented bool             // the spill store may hold segments
 	values    int64            // the table's share of spillableWindows.values
 	parts     map[Entry]uint32 // part count per entry; nil if no key is known to have parts
@@ -85,7 +85,7 @@ type spillState struct {
 const windowedBytes = 32
 
 // OpenSpillableWindows opens per-window state that can spill. Its entries cannot be removed individually. The operator
-// must call [Windows.ShouldSampleSize] for each element, and [Store.EvictExcessWindows] after each element that was due.
+// must call [Windows.ShouldSampleSize] for each element, and [Store.EvictExcessWindows] after each sampled element.
 func OpenSpillableWindows(d *Store, decl Declaration, make func() (Keys, Values), kind ValueKind) *Windows {
 	ws := OpenWindows(d, decl, make)
 	if ws.state == nil {
@@ -218,8 +218,8 @@ func (t *Table) admitEntry(i Entry) (found bool) {
 	return t.decodeIntoEntry(i, t.of.value, true)
 }
 
-// Fetch loads the value of a compressed or spilled key for reading. The key is passed as a pointer, and the table
-// must be [Table.HasSpilledKeys]. The result is valid until the next use of any table in the store.
+// Fetch loads the value of a compressed or spilled key for reading. The key is passed as a pointer, and [Table.HasSpilledKeys] must
+// be true. The result is valid until the next use of any table in the store.
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	if p := t.of; t.hasRecord(hash, key) {
 		if _, parts := cutPartCount(p.value); parts > 0 { // the parts cache needs a real entry
@@ -421,5 +421,5 @@ func (p *spillableWindows) applyDeferredDeletions(to *Changes) {
 	clear(p.isDropped)
 }
 
-// neverDue is the value of Windows.until for non-spillable state.
+// neverDue is the value of Windows.untilSample for non-spillable state.
 const neverDue = math.MaxInt64

@@ -27,8 +27,8 @@ type compressedPages struct {
 	due    [3]minTree // earliest due time per shard
 	first  [3]firstDue
 	saving recordLocation // position at which save resumes
-	next   recordLocation // position at which any resumes
-	drains bool           // any was called since the last record was added
+	next   recordLocation // position at which anyRecordLocation resumes
+	drains bool           // anyRecordLocation was called since the last record was added
 }
 
 // A pagesOwner owns the entries stored in pages.
@@ -278,7 +278,7 @@ func (p *compressedPages) resize(n, pages int) {
 	}
 }
 
-// isSparse reports whether the pages are mostly empty, so that shrinkTo would release memory. It is false while any is
+// isSparse reports whether the pages are mostly empty, so that shrinkTo would release memory. It is false while anyRecordLocation is
 // draining them, because the remaining pages are still full.
 func (p *compressedPages) isSparse() bool {
 	return p.bytes > 16*p.filled && p.bytes > int64(2*p.minPages*len(p.shards)*p.pageSize) && (!p.drains || p.isEmpty())

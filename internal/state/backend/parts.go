@@ -159,7 +159,7 @@ type valueMerger struct {
 	i       Entry
 	begun   bool
 	scratch Folds
-	// If of is set, its entry named supplies the key for error messages.
+	// If keyTable is set, its entry keyEntry supplies the key for error messages.
 	of    *Table
 	named Entry
 }

@@ -29,7 +29,7 @@ type segment struct{ number, blocks, bytes uint64 }
 // blockBytes is the size at which a block is full.
 func (d *Store) blockBytes() int { return int(max(16, min(8<<10, d.spillConfig.Bytes/256))) }
 
-// minSegmentedEntries is the minimum table size for which segments are worthwhile, given that a Walk reads the
+// minSegmentedEntries is the minimum table size for which segments are worthwhile, given that a WindowMerger reads the
 // segment list of every key group.
 func (d *Store) minSegmentedEntries() int { return int(min(256, d.spillConfig.Bytes/4096)) }
 

@@ -80,7 +80,7 @@ type Pieces interface {
 	Key(packed any) any
 	// Rows returns the number of rows in a packed value.
 	Rows(packed any) int
-	// Forget evicts entry i without notifying the Copy. The last entry moves to index i.
+	// Forget evicts entry i without notifying the ReplicaTracker. The last entry moves to index i.
 	Forget(i int)
 }
 
@@ -141,7 +141,7 @@ func (t *TaskCells) Passed(end model.Timestamp) model.Timestamp {
 // currentEpoch returns the stamp for changes since the last Freeze.
 func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ savedStamp }
 
-// A ReplicaTracker tracks how one task's value for a window differs from the saved value. A nil Copy ignores changes.
+// A ReplicaTracker tracks how one task's value for a window differs from the saved value. A nil ReplicaTracker ignores changes.
 //
 // The value may be modified only after a call to [TaskCells.Window].
 type ReplicaTracker struct {

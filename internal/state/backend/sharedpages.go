@@ -34,8 +34,8 @@ type sharedPages struct {
 	pages  compressedPages
 	users  []*pageTableRef // indexed by number; nil for unused numbers
 	vacant []int
-	// living is the size of the records of existing tables. dead is the size of the other records and their
-	// pageUsers.
+	// living is the size of the records of existing tables. deadBytes is the size of the other records and their
+	// pageTableRefs.
 	living, dead int64
 	purging      int // number of shards still to be swept for dead records
 	early        frozenRecordWriter

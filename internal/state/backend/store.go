@@ -37,7 +37,7 @@ type Store struct {
 	committedEpoch  checkpointEpoch // last committed interval as of the last Freeze
 
 	spillConfig   *SpillConfig     // nil if spilling is disabled
-	taker         TakingSpillStore // the spill store, if it is a Taker
+	taker         TakingSpillStore // the spill store, if it supports Take
 	commitPending bool             // the last frozen checkpoint may not be committed yet
 	failed        error            // first spill store error
 	indexes       []uint32         // state IDs of indexes
@@ -111,7 +111,7 @@ func (d *Store) Convert(groups int) { d.sourceKeyGroups = groups }
 // rebuilt.
 func (d *Store) SetDueTimesChanged(changed func(cell string) bool) { d.dueTimesChanged = changed }
 
-// Upgrades returns the migration outcome of each declared state. State whose Refused field is set cannot be loaded.
+// Upgrades returns the migration outcome of each declared state. State whose Incompatible field is set cannot be loaded.
 func (d *Store) Upgrades() []schema.Upgrade { return d.upgrades }
 
 // Schemas calls visit with the ID and schema history (oldest first) of each declared state and each index

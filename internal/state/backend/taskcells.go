@@ -10,7 +10,7 @@ import (
 
 // TaskCells is non-keyed operator state: one value per window and key group.
 //
-// After rescaling, each task loads the values of its key groups. If the state is replicated (TaskKind.Alike), each
+// After rescaling, each task loads the values of its key groups. If the state is replicated (TaskKind.Replicated), each
 // task saves only under its first key group but loads the values of all groups, merging those of the same window.
 // Its next checkpoint saves the result under its first group and deletes the values of its other groups. State
 // opened with [OpenShared] may be saved by one task on behalf of all.
@@ -18,7 +18,7 @@ type TaskCells struct {
 	kind  TaskKind
 	state *declaredState // nil if the state is not checkpointed
 	open  map[taskCellID]*TaskCell
-	// Checkpointed values are linked in the order they were opened. at is the next one to save.
+	// Checkpointed values are linked in the order they were opened. nextToSave is the next one to save.
 	oldest, newest, at *TaskCell
 	shared             *replicatedState // nil unless the state is shared and checkpointed
 }

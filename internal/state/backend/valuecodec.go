@@ -34,7 +34,7 @@ type versionedCodec struct {
 	ValueCodec
 	version byte           // version of newly written values
 	read    []Decoder      // by version
-	parts   []PartsDecoder // by version, if the codec is Parted
+	parts   []PartsDecoder // by version, if the codec is a JournalCodec
 }
 
 // maxVersions is the maximum length of a state's schema history.
@@ -138,10 +138,10 @@ func ValueOf(t reflect.Type) (Value, error) {
 	return Value{by}, err
 }
 
-// Append appends the encoding of what v points to.
+// Append appends the encoding of *v.
 func (e Value) Append(dst []byte, v any) ([]byte, error) { return e.by.Append(dst, v) }
 
-// Decode reads into what v points to.
+// Decode decodes one value into *v.
 func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.by.Decode(src, v) }
 
 // Schema returns the schema of the encoding.

@@ -13,7 +13,7 @@ import (
 // A WindowMerger merges the tables of several spillable windows a few keys at a time, without loading them fully. The values
 // must be [Folds]. It proceeds in stored key order, so each table is scanned once.
 //
-// The tables must not be modified until the walk ends, and they evict nothing in the meantime.
+// The tables must not be modified until the merge ends, and they evict nothing in the meantime.
 type WindowMerger struct {
 	of     *spillableWindows
 	tables []*Table
@@ -25,7 +25,7 @@ type WindowMerger struct {
 	group  int // key group of the current keys; -1 before the first
 }
 
-// maxWalkKeys is the number of keys that a Walk merges at a time, and maxWalkReadAhead is its read-ahead per table
+// maxWalkKeys is the number of keys that a WindowMerger merges at a time, and maxWalkReadAhead is its read-ahead per table
 // in bytes.
 const (
 	maxWalkKeys      = 1024
@@ -61,7 +61,7 @@ func (ws *Windows) Walk(windows []model.Window, from int) *WindowMerger {
 }
 
 // Next fills into, an empty in-memory table, with the next keys of one key group and their merged values. It returns
-// false if the walk has ended or the store has failed.
+// false if the merge has ended or the store has failed.
 func (k *WindowMerger) Next(into *Table) bool {
 	d := k.of.state.Store
 	most := min(maxWalkKeys, d.spillConfig.Bytes/16/k.of.entryBytes)
@@ -81,8 +81,8 @@ func (k *WindowMerger) Next(into *Table) bool {
 	return false
 }
 
-// AtGroupBoundary returns the key group of the next keys, and whether the walk is at the start of that group. At the end of
-// the walk, between is false.
+// AtGroupBoundary returns the key group of the next keys, and whether the merger is at the start of that group. At the end of
+// the merge, between is false.
 func (k *WindowMerger) AtGroupBoundary() (group int, between bool) {
 	if len(k.next) == 0 {
 		return k.group, false
@@ -92,7 +92,7 @@ func (k *WindowMerger) AtGroupBoundary() (group int, between bool) {
 
 func (k *WindowMerger) nextGroup() int { return keyGroupAt(k.next[0].key, 0) }
 
-// Stop ends the walk.
+// Stop ends the merge.
 func (k *WindowMerger) Stop() {
 	for _, t := range k.tables {
 		t.walked = false
@@ -210,10 +210,10 @@ func (w *tableCursor) compare(o *tableCursor) int {
 	return cmp.Or(bytes.Compare(w.key, o.key), w.order-o.order)
 }
 
-// tableCursorHeap is a heap.
+// A tableCursorHeap is a min-heap of cursors, ordered by key.
 type tableCursorHeap []*tableCursor
 
-// siftDown moves the first walker down to its place.
+// siftDown moves the first cursor down to restore the heap order.
 func (h tableCursorHeap) siftDown() {
 	for at, child := 0, 1; child < len(h); at, child = child, 2*child+1 {
 		if child+1 < len(h) && h[child+1].compare(h[child]) < 0 {

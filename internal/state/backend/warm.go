@@ -57,7 +57,7 @@ func (p *spillableWindows) openStoredWindows(entries Entries, checkCanceled func
 	return nil
 }
 
-// PreloadSpilled loads some spilled window entries if memory is available. It modifies only tables that are [Table.HasSpilledKeys],
+// PreloadSpilled loads some spilled window entries if memory is available. It modifies only tables with spilled keys,
 // and must not be called while an entry is in use.
 func (d *Store) PreloadSpilled() {
 	r, budget := &d.budget, warmStepBytes

@@ -19,13 +19,13 @@ type Windows struct {
 	make   func() (Keys, Values)
 	state  *declaredState // nil if the state is not checkpointed
 	tables map[model.Window]*Table
-	free   []*Table // tables to use again
+	free   []*Table // tables kept for reuse
 
 	spill     *spillableWindows // nil if the state cannot spill
-	until     int64             // elements until Due next returns true
+	until     int64             // elements until ShouldSampleSize next returns true
 	partsLoad *partsLoadState   // used during Load
 
-	// Checkpointed tables are linked in the order they were opened. at is the next one to save.
+	// Checkpointed tables are linked in the order they were opened. nextToSave is the next one to save.
 	oldest, newest, at *Table
 }
 

@@ -129,7 +129,7 @@ func (l *Layout) check() error {
 	return errors.Join(errs...)
 }
 
-// describeOwner and list describe the cells' owner and its cell list, for error messages.
+// describeOwner and describeCellList describe the cells' owner and its cell list, for error messages.
 func (l *Layout) describeOwner() string {
 	if l.plain {
 		return "the function"

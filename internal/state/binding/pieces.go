@@ -24,7 +24,7 @@ var Everywhere = Span{math.MinInt64, math.MaxInt64}
 type Piece struct {
 	Span
 	// MaxValues is the approximate maximum number of values in the piece. If it is 0, the slot only reports its size
-	// ([Piece.Measures]).
+	// ([Piece.ReportSizeIfRequested]).
 	MaxValues int
 	// Count is the number of values that the slot wrote to the piece.
 	Count int
@@ -63,9 +63,9 @@ func (s *Spec) DecodePiece(src []byte, slot Slot) (rest []byte, err error) {
 	return s.decode(src, slot, true)
 }
 
-// A ChangeLog records the positions at which a slot has changed since it was saved. A nil Log records nothing.
+// A ChangeLog records the positions at which a slot has changed since it was saved. A nil ChangeLog records nothing.
 type ChangeLog struct {
-	// Kept is set if the saved contents are still valid outside the recorded spans. The zero Log means that the
+	// Kept is set if the saved contents are still valid outside the recorded spans. The zero ChangeLog means that the
 	// whole slot must be saved.
 	Kept bool
 	// End is the position after the saved values. Values from End onward are new and need not be recorded.

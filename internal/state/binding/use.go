@@ -29,7 +29,7 @@ func Read[S any](d *Declaration, s Scope) (*Frame, *S) {
 }
 
 // Change is like Read, but for a cell that is about to change: an empty cell gets a new
-// slot. So the slot is nil only if the frame is.
+// slot. The slot is therefore nil only if the frame is.
 func Change[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {

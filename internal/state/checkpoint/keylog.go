@@ -131,7 +131,7 @@ func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 	return nil, l.errCorrupt(at)
 }
 
-// readCached is like read but uses the cache l.near.
+// readCached is like read but uses l.cache.
 func (l *keyLog) readCached(buf []byte, at int64) (r logRecord, err error) {
 	n := &l.near
 	if at >= l.written {

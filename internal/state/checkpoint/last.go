@@ -17,7 +17,7 @@ type LastCheckpointReader struct{ s *Store }
 // ErrRemoved indicates that a checkpoint is no longer in its directory.
 var ErrRemoved = errors.New("the checkpoint has since been removed")
 
-// lastCacheBytes is the block cache size of a Last.
+// lastCacheBytes is the block cache size of a LastCheckpointReader.
 const lastCacheBytes = 4 << 20
 
 // Last opens the checkpoint that s wrote last or, if there is none, the one it restored. s must be closed.

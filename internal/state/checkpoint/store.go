@@ -60,7 +60,7 @@ type Store struct {
 	saved          []*storedCheckpoint // newest first
 	renamed        []string            // old checkpoint directories awaiting deletion
 	base           *storedCheckpoint   // checkpoint that live is based on; nil if it started empty
-	live           *workingDB          // nil if it must be rebuilt; writes also require reading
+	live           *workingDB          // nil if it must be rebuilt; assigning it also requires readMu
 	pending        pendingChanges
 	spill          spillBuffer
 	flushThreshold int      // size at which pending is flushed
@@ -77,7 +77,7 @@ type Store struct {
 
 	// reading is read-locked by Get, and write-locked while live is missing written data.
 	reading sync.RWMutex
-	// rebuildErr is set if live is still missing data after a rebuild. Writes also require reading.
+	// rebuildErr is set if live is still missing data after a rebuild. Assigning it also requires readMu.
 	rebuildErr error
 }
 
@@ -168,7 +168,7 @@ func (s *Store) open() error {
 }
 
 // prepareDirectory creates missing files and directories and removes obsolete ones. The arguments are the results of
-// inspect and checkpoints.
+// inspect and listCheckpoints.
 func (s *Store) prepareDirectory(used bool, leftovers []string) error {
 	if err := s.writeOwner(); err != nil { // not fatal: the disk may be full until the cleanup below
 		s.log.Warn("cannot record the owner of the state directory; lock errors in other processes will not identify this one", "error", err)
@@ -346,7 +346,7 @@ func (s *Store) rebuildWorkingDB() error {
 	return nil
 }
 
-// EnableCompactions enables compactions. They are disabled until Begin or the first Commit, so that they do not compete with the
+// EnableCompactions enables compactions. They are disabled until this call or the first Commit, so that they do not compete with the
 // restore for CPU and disk.
 func (s *Store) EnableCompactions() {
 	s.mu.Lock()

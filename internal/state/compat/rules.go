@@ -135,7 +135,7 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 		}
 		if u.Fresh {
 			if known && was.Windows != "" && !hasCompatibleWindows(was, n) {
-				continue // unclaimed reports the state of the old windows
+				continue // addUnclaimedState reports the state of the old windows
 			}
 			m.addVerdict(runners.New, "state", n, u.Cell)
 			continue

@@ -29,7 +29,7 @@ func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node)
 }
 
 // Differences returns, for each transform in all, the sorted marks that at least one other transform lacks. These
-// are sufficient for Became.
+// are sufficient for MatchesFormer.
 func Differences(all map[string]Signature) map[string][]string {
 	out := map[string][]string{}
 	for name, marks := range all {

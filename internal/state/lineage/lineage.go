@@ -131,7 +131,7 @@ func DownstreamSignature(steps []Step, i int) Signature {
 
 // MatchesFormer reports whether a transform with signature now appears to be the former transform other, rather than was,
 // which previously had its name. Every mark that distinguishes was from other must favor other. If no mark
-// distinguishes them, Became returns false.
+// distinguishes them, it returns false.
 func MatchesFormer(now, was, other Signature) bool {
 	found := false
 	for m := range other {

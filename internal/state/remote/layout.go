@@ -107,7 +107,7 @@ type corruptionError struct{ error }
 
 func (e corruptionError) Unwrap() error { return e.error }
 
-// decodeWithChecksum verifies and decodes the output of seal.
+// decodeWithChecksum verifies and decodes the output of encodeWithChecksum.
 func decodeWithChecksum(name string, b []byte, v any) error {
 	const sumLen = 2*sha256.Size + 1
 	if len(b) < sumLen || checksumOf(b[:len(b)-sumLen])+"\n" != string(b[len(b)-sumLen:]) {
@@ -174,7 +174,7 @@ func (p bucketPrefix) create(ctx context.Context, name string, v any) error {
 	return p.Create(ctx, name, b)
 }
 
-// identityTries is the number of attempts that identity makes if another process creates the object concurrently.
+// identityTries is the number of attempts that readSequenceID makes if another process creates the object concurrently.
 const identityTries = 3
 
 // readSequenceID returns the ID of the prefix, or "" if it is unclaimed. It rejects a prefix that contains unrelated

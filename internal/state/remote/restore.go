@@ -45,7 +45,7 @@ func Find(ctx context.Context, b objectstore.Bucket, url, selector string, keyGr
 	return s, nil
 }
 
-// findTries is the number of attempts that find makes if the listed checkpoints are deleted concurrently.
+// findTries is the number of attempts that findCheckpoint makes if the listed checkpoints are deleted concurrently.
 const findTries = 10
 
 func findCheckpoint(ctx context.Context, p bucketPrefix, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {

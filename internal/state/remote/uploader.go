@@ -59,14 +59,14 @@ type claimRecord struct {
 	Tokens []string `json:"tokens"` // claims made from this directory; the last may have failed
 }
 
-// Options configure a [Uploader].
+// Options configure an [Uploader].
 type Options struct {
 	Retain int    // number of checkpoints to keep, excluding savepoints; 0 means 2
 	By     string // identifies this process in other processes' errors
 	Now    func() time.Time
 }
 
-// A Uploader uploads checkpoints and owns the prefix until another process claims it. It is not safe for concurrent
+// An Uploader uploads checkpoints and owns the prefix until another process claims it. It is not safe for concurrent
 // use.
 type Uploader struct {
 	bucketPrefix
@@ -284,7 +284,7 @@ func (s *Uploader) uploadCheckpoint(ctx context.Context, k *checkpoint.PinnedChe
 	return s.deleteUnretained(ctx, l)
 }
 
-// fileChecksum returns a file's checksum. If it is not cached, sum verifies and reads the file.
+// fileChecksum returns a file's checksum. If it is not cached, it verifies and reads the file.
 func (s *Uploader) fileChecksum(k *checkpoint.PinnedCheckpoint, f checkpoint.PinnedFile) (string, error) {
 	if sum, ok := s.sums[f.Identity]; ok && f.Identity > 0 {
 		return sum, nil

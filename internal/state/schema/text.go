@@ -69,7 +69,7 @@ func (s *Schema) Text() string {
 	return b.String()
 }
 
-// Parse reads the result of text.
+// Parse parses the output of [Schema.Text].
 func Parse(text string) (*Schema, error) {
 	s := new(Schema)
 	for text != "" {

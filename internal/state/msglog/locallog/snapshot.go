@@ -21,7 +21,7 @@ type snapshots struct {
 	needed msglog.Position
 	// awaited is set from the start of a checkpoint until the reader next reports its position.
 	awaited bool
-	// The store holds nothing before dropped, and all needed keys before copied.
+	// The store holds nothing before droppedBefore, and all needed keys before copiedBefore.
 	dropped msglog.Position
 	copied  int64
 }

@@ -50,7 +50,7 @@ func (o *Options) addDistributedFlags(fs *flag.FlagSet) {
 	}
 	cli.FileFlag(fs, launched, "tls-ca", "use TLS, and trust the CAs in this PEM `file`; system selects those of this machine", func(path string) (err error) {
 		if config := encrypted(); path != "system" {
-			config.RootCAs, err = cli.ReadAuthorities(path)
+			config.RootCAs, err = cli.ReadCACertificates(path)
 		}
 		return err
 	})

@@ -18,19 +18,19 @@ func FormerName(name string) Option {
 			d.Err = errors.Join(d.Err, errors.New("the name in model.FormerName is empty; pass the transform's previous name"))
 			return
 		}
-		d.former = append(d.former, name)
+		d.formerNames = append(d.formerNames, name)
 	}
 }
 
 // recordFormerNames records the former names in d for the transform called name. They are relative to the current
 // scope.
 func (p *Pipeline) recordFormerNames(d *Definition, name string, site Site, composite bool) error {
-	if len(d.former) == 0 {
+	if len(d.formerNames) == 0 {
 		return nil
 	}
 	r := Renaming{Name: name, Composite: composite}
 	var errs []error
-	for _, f := range d.former {
+	for _, f := range d.formerNames {
 		was := p.scopePrefix() + f
 		if was == name {
 			errs = append(errs, fmt.Errorf("former name %q is also the current name; remove the option model.FormerName", was))
@@ -40,15 +40,15 @@ func (p *Pipeline) recordFormerNames(d *Definition, name string, site Site, comp
 			errs = append(errs, fmt.Errorf("former name %q is now the name of the transform at %v; rename that transform with model.Name, or remove the option model.FormerName here", was, other))
 			continue
 		}
-		if other, taken := p.former[was]; taken {
+		if other, taken := p.formerNameSites[was]; taken {
 			errs = append(errs, fmt.Errorf("former name %q is also claimed by the transform at %v, and only one of them can restore the saved state; remove the option model.FormerName from the other", was, other))
 			continue
 		}
 		r.Was = append(r.Was, was)
-		if p.former == nil {
-			p.former = map[string]Site{}
+		if p.formerNameSites == nil {
+			p.formerNameSites = map[string]Site{}
 		}
-		p.former[was] = site
+		p.formerNameSites[was] = site
 	}
 	p.renamings = append(p.renamings, r)
 	return errors.Join(errs...)

@@ -55,10 +55,10 @@ type Definition struct {
 	// construction error without the option [WithRetractions].
 	Appends bool
 	// Instead is the remedy in that error; "" suggests other Panes or that option.
-	Instead  string
-	late     []lateOutput // set by the option LateData.To
-	former   []string     // set by the option FormerName
-	requests []Request    // set by Requesting and not consumed by the transform
+	Instead     string
+	late        []lateOutput // set by the option LateData.To
+	formerNames []string     // set by the option FormerName
+	requests    []Request    // set by Requesting and not consumed by the transform
 }
 
 // applyOptions applies d's options.
@@ -231,7 +231,7 @@ func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
 		name = strings.TrimPrefix(full, p.scopePrefix())
 	}
 	out := []Option{Name(name + suffix)}
-	for _, f := range d.former {
+	for _, f := range d.formerNames {
 		out = append(out, FormerName(f+suffix))
 	}
 	return out

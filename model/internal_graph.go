@@ -197,7 +197,7 @@ func (p *Pipeline) Renamings() []Renaming { return p.renamings }
 //
 // Not for users.
 func (p *Pipeline) Spread(spec func(*Node) any) *Pipeline {
-	q := &Pipeline{errs: p.errs, names: p.names, numbered: p.numbered, renamings: p.renamings, former: p.former}
+	q := &Pipeline{errs: p.errs, names: p.names, numbered: p.numbered, renamings: p.renamings, formerNameSites: p.formerNameSites}
 	copies := map[*Collection]*Collection{}
 	for _, n := range p.nodes {
 		c := *n

@@ -61,7 +61,7 @@ func (r DropReason) String() string {
 // Elements assigned to no window are counted in the report, but not collected.
 //
 // A LateData disables combiner lifting.
-type LateData[T any] struct{ place lateDataBinding }
+type LateData[T any] struct{ binding lateDataBinding }
 
 // A lateDataBinding is the output that a LateData is bound to.
 type lateDataBinding struct {
@@ -72,7 +72,7 @@ type lateDataBinding struct {
 
 // To returns the option that sends a transform's dropped elements to l.
 func (l *LateData[T]) To() Option {
-	return l.place.option(reflect.TypeFor[T](), reflect.TypeFor[LateElement[T]]())
+	return l.binding.option(reflect.TypeFor[T](), reflect.TypeFor[LateElement[T]]())
 }
 
 // option is not inlined, to avoid a copy of its closures per instantiation.
@@ -91,10 +91,10 @@ func (l *lateDataBinding) option(typ, element reflect.Type) Option {
 
 // Collection returns the dropped elements. Call it after the transform has been built.
 func (l *LateData[T]) Collection() PCollection[LateElement[T]] {
-	if l.place.pipeline == nil {
+	if l.binding.pipeline == nil {
 		return PCollection[LateElement[T]]{} // the zero value panics with an explanation on first use
 	}
-	return OutputOf[LateElement[T]](l.place.pipeline, l.place.node, l.place.port)
+	return OutputOf[LateElement[T]](l.binding.pipeline, l.binding.node, l.binding.port)
 }
 
 // A lateOutput is a LateData without its type parameter.

@@ -12,16 +12,16 @@ import (
 // collected, each with the user's line, and returned together by Err; a pipeline with errors does not start. A
 // Pipeline is not safe for concurrent use during construction, and is read-only afterwards.
 type Pipeline struct {
-	nodes          []*Node
-	collections    []*Collection
-	errs           []error
-	names          map[string]Site
-	numbered       []Numbered
-	scope          []string
-	renamings      []Renaming
-	former         map[string]Site   // site of the transform that claims each former name
-	helperSuffixes map[string]string // helper suffix by generated transform name; see Beside
-	metrics        []*usermetric.Metric
+	nodes           []*Node
+	collections     []*Collection
+	errs            []error
+	names           map[string]Site
+	numbered        []Numbered
+	scope           []string
+	renamings       []Renaming
+	formerNameSites map[string]Site   // site of the transform that claims each former name
+	helperSuffixes  map[string]string // helper suffix by generated transform name; see Beside
+	metrics         []*usermetric.Metric
 }
 
 // Err returns all construction errors, or nil if the graph is valid. Runners call it before they start.
@@ -86,7 +86,7 @@ func (p *Pipeline) nextName(base string) string {
 
 // checkFormerNameConflict returns an error if another transform claims name as its former name.
 func (p *Pipeline) checkFormerNameConflict(name string) error {
-	if other, ok := p.former[name]; ok {
+	if other, ok := p.formerNameSites[name]; ok {
 		return fmt.Errorf("the transform at %v claims %q as its former name; rename this transform with model.Name", other, name)
 	}
 	return nil

@@ -55,7 +55,7 @@ func (d *PlanDiff) Lost() error {
 	if n == (lostStateCounts{}) {
 		return nil
 	}
-	if n.saved+n.zero > 0 {
+	if n.removedFields+n.addedFields > 0 {
 		b.WriteString("\nif a field was renamed, give its former name in a tag: `millrace:\"was=OldName\"`")
 	}
 	if n.dropped > 0 {
@@ -65,7 +65,7 @@ func (d *PlanDiff) Lost() error {
 }
 
 // lostStateCounts counts saved fields without a counterpart, new fields that start at zero, and dropped state.
-type lostStateCounts struct{ saved, zero, dropped int }
+type lostStateCounts struct{ removedFields, addedFields, dropped int }
 
 func (d *PlanDiff) countLostState() (n lostStateCounts) {
 	for _, c := range d.Changes {
@@ -74,9 +74,9 @@ func (d *PlanDiff) countLostState() (n lostStateCounts) {
 		}
 		for _, l := range c.Lost {
 			if l.StartsAtZero {
-				n.zero++
+				n.addedFields++
 			} else {
-				n.saved++
+				n.removedFields++
 			}
 		}
 	}
@@ -94,8 +94,8 @@ func (n lostStateCounts) String() string {
 			parts = append(parts, fmt.Sprint(count, " ", many))
 		}
 	}
-	add(n.saved, "saved field without a counterpart", "saved fields without a counterpart")
-	add(n.zero, "new field that starts at zero", "new fields that start at zero")
+	add(n.removedFields, "saved field without a counterpart", "saved fields without a counterpart")
+	add(n.addedFields, "new field that starts at zero", "new fields that start at zero")
 	add(n.dropped, "dropped part of the checkpoint", "dropped parts of the checkpoint")
 	return strings.Join(parts, ", ")
 }

@@ -109,7 +109,7 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		Err:       errors.Join(err, errCells, errKey),
 	})
 	for i, c := range cs {
-		rows = append(rows, writtenRows(model.OutputOf[writtenRow](p, n, i), edges[i], encode[i], model.Traits{KeepsAll: true, OneRow: hasOneRowPerKey(c), Expires: true}))
+		rows = append(rows, addRowDecoder(model.OutputOf[writtenRow](p, n, i), edges[i], encode[i], model.Traits{KeepsAll: true, OneRow: hasOneRowPerKey(c), Expires: true}))
 	}
 	return rows
 }

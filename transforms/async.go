@@ -69,7 +69,7 @@ func (c Calls) validate() error {
 // results, all are queued at once. Pending elements stay in memory and do not count toward
 // millrace.Options.StateMemory. Every checkpoint writes all of them, and the task pauses while it does.
 func Async[T, U any](c model.PCollection[T], calls Calls, fn func(context.Context, T) (U, error), opts ...model.Option) model.PCollection[U] {
-	return asynchronous(c, "Async", calls, 1, fn == nil, one(fn), opts)
+	return addAsync(c, "Async", calls, 1, fn == nil, singleElementFunc(fn), opts)
 }
 
 // AsyncBatches is like [Async], but passes up to n elements to each call: PCollection[T] -> PCollection[U].
@@ -91,19 +91,19 @@ func Async[T, U any](c model.PCollection[T], calls Calls, fn func(context.Contex
 //
 // State: as for [Async], with up to n elements per call.
 func AsyncBatches[T, U any](c model.PCollection[T], calls Calls, n int, fn func(context.Context, []T) ([]U, error), opts ...model.Option) model.PCollection[U] {
-	return asynchronous(c, "AsyncBatches", calls, n, fn == nil, oneForEach(fn), opts)
+	return addAsync(c, "AsyncBatches", calls, n, fn == nil, requireOneResultEach(fn), opts)
 }
 
-// one adapts fn to batches of one element.
-func one[T, U any](fn func(context.Context, T) (U, error)) func(context.Context, []T) ([]U, error) {
+// singleElementFunc adapts fn to batches of one element.
+func singleElementFunc[T, U any](fn func(context.Context, T) (U, error)) func(context.Context, []T) ([]U, error) {
 	return func(ctx context.Context, in []T) ([]U, error) {
 		u, err := fn(ctx, in[0])
 		return []U{u}, err
 	}
 }
 
-// oneForEach wraps fn to fail unless it returns exactly one result per element.
-func oneForEach[T, U any](fn func(context.Context, []T) ([]U, error)) func(context.Context, []T) ([]U, error) {
+// requireOneResultEach wraps fn to fail unless it returns exactly one result per element.
+func requireOneResultEach[T, U any](fn func(context.Context, []T) ([]U, error)) func(context.Context, []T) ([]U, error) {
 	return func(ctx context.Context, in []T) ([]U, error) {
 		out, err := fn(ctx, slices.Clone(in)) // fn may reorder the slice
 		if err == nil && len(out) != len(in) {
@@ -120,7 +120,7 @@ func (m resultCountError) Error() string {
 	return fmt.Sprintf("the function returned %s for %s; it must return exactly one result per element, in the same order", plural.Of(m.results, "result"), plural.Of(m.elements, "element"))
 }
 
-func asynchronous[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
+func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
 	asked, opts := model.PartRequests[deadLetterRequest](opts)
 	if len(asked) > 0 {
 		kind += "WithDeadLetters" // stored in checkpoints

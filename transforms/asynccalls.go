@@ -124,7 +124,7 @@ func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved
 	}
 	var cancel context.CancelFunc
 	a.ctx, cancel = context.WithCancel(op.Context())
-	a.ready = op.RegisterPending(a, saved)
+	a.ready = op.RegisterAsync(a, saved)
 	op.OnBegin(func() error {
 		a.started = true
 		return nil

@@ -107,10 +107,10 @@ func commonWindowing(cs ...model.Input) *model.Windowing {
 	return w
 }
 
-// conform converts c to the assigned and merged status of w.
+// conformWindowing converts c to the assigned and merged status of w.
 //
 //go:noinline
-func conform[T any](c model.PCollection[T], w *model.Windowing) model.PCollection[T] {
+func conformWindowing[T any](c model.PCollection[T], w *model.Windowing) model.PCollection[T] {
 	col := c.Collection()
 	if col == nil || w == nil {
 		return c

@@ -118,7 +118,7 @@ func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.
 			}
 		}, nil)
 		var dropped model.LateData[model.KV[struct{}, T]]
-		out = Values(combine(keyed, "CombinePerKey", by, droppedTo(&dropped, late)))
+		out = Values(combine(keyed, "CombinePerKey", by, lateDataOptions(&dropped, late)))
 		if !forwardLate(c, &dropped, late, func(kv model.KV[struct{}, T]) T { return kv.Value }) {
 			out = model.OutputOf[O](c.Pipeline(), nil, 0)
 		}
@@ -126,11 +126,11 @@ func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.
 	return out
 }
 
-// droppedTo returns the option that sends dropped elements to l. It returns none if late is
+// lateDataOptions returns the option that sends dropped elements to l. It returns none if late is
 // empty.
 //
 //go:noinline
-func droppedTo[T any](l *model.LateData[T], late []model.Option) []model.Option {
+func lateDataOptions[T any](l *model.LateData[T], late []model.Option) []model.Option {
 	if len(late) == 0 {
 		return nil
 	}
@@ -147,7 +147,7 @@ func forwardLate[T, G any](c model.PCollection[T], dropped *model.LateData[G], l
 	}
 	return model.GiveLate(c.Pipeline(), late, func() model.PCollection[model.LateElement[T]] {
 		// Avoid Map: late elements are rare, and its batch path would be instantiated for every caller.
-		return fused(dropped.Collection(), "Dropped", model.Traits{KeepsAll: true}, false, func(_ *engine.Op, next engine.Emit[model.LateElement[T]]) engine.Emit[model.LateElement[G]] {
+		return addElementwise(dropped.Collection(), "Dropped", model.Traits{KeepsAll: true}, false, func(_ *engine.Op, next engine.Emit[model.LateElement[T]]) engine.Emit[model.LateElement[G]] {
 			var out model.LateElement[T]
 			return func(m *model.Meta, l *model.LateElement[G]) {
 				out.Value, out.Timestamp, out.Window = value(l.Value), l.Timestamp, l.Window
@@ -270,7 +270,7 @@ func keyedByItself[T comparable, A, O any](c model.PCollection[T], by func() mod
 		}
 	}, nil)
 	var dropped model.LateData[model.KV[T, struct{}]]
-	out := combine(keyed, "CombinePerKey", by, droppedTo(&dropped, late))
+	out := combine(keyed, "CombinePerKey", by, lateDataOptions(&dropped, late))
 	if !forwardLate(c, &dropped, late, func(kv model.KV[T, struct{}]) T { return kv.Key }) {
 		return model.OutputOf[model.KV[T, O]](c.Pipeline(), nil, 0)
 	}

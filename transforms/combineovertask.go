@@ -64,7 +64,7 @@ func (t *overTask[K, V, A, O]) emitReadyResults(k *overKey[V, A, O]) bool {
 	}
 	t.op.Enter(&t.meta, &t.element)
 	t.fold.end = k.Passed
-	if k.Fold.Mode == nothingFolded || k.Fold.Mode != t.fold.keeps || t.retainsElements() && t.over.frameStart(first) < k.Fold.Since {
+	if k.Fold.Mode == foldNone || k.Fold.Mode != t.fold.keeps || t.retainsElements() && t.over.frameStart(first) < k.Fold.Since {
 		t.initFrame(k, first, k.Passed)
 	}
 	last := first
@@ -137,7 +137,7 @@ func (t *overTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retract
 
 // discardBefore discards the elements earlier than before, which no future frame includes.
 func (t *overTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
-	if t.fold.keeps == nothingFolded {
+	if t.fold.keeps == foldNone {
 		k.Fold = foldedKey[V, A]{}
 	} else {
 		t.op.Enter(&t.meta, &t.element)

@@ -64,7 +64,7 @@ func deduplicate[T any, K comparable](c model.PCollection[T], kind string, key f
 				out.Emit(e.Value)
 			}
 			return nil
-		}, droppedTo(&dropped, late)...)
+		}, lateDataOptions(&dropped, late)...)
 		if !forwardLate(c, &dropped, late, func(kv model.KV[K, T]) T { return kv.Value }) {
 			out = model.OutputOf[T](c.Pipeline(), nil, 0)
 		}

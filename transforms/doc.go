@@ -25,13 +25,13 @@ import (
 
 func inputList(cs ...model.Input) []model.Input { return cs }
 
-// fused adds an element-wise transform.
+// addElementwise adds an element-wise transform.
 //
 // Go instantiates a generic function, including everything inlined into it, for each set of type arguments. To limit
 // code size, common transforms build their definitions in non-generic, non-inlined functions.
 //
 //go:noinline
-func fused[T, U any](c model.PCollection[T], kind string, traits model.Traits, missing bool, f func(*engine.Op, engine.Emit[U]) engine.Emit[T], opts []model.Option) model.PCollection[U] {
+func addElementwise[T, U any](c model.PCollection[T], kind string, traits model.Traits, missing bool, f func(*engine.Op, engine.Emit[U]) engine.Emit[T], opts []model.Option) model.PCollection[U] {
 	spec := func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) } // calling fuse would instantiate one more function
 	p, n := addFused(c, kind, traits, missing, spec, reflect.TypeFor[U](), opts)
 	return model.OutputOf[U](p, n, 0)

@@ -17,15 +17,15 @@ import (
 // between -4096 and 4096.
 const (
 	exactNaNs = 2 * iota
-	exactPlus
-	exactMinus
+	exactPositiveInfs
+	exactNegativeInfs
 	exactCount
 	exactPlace
 	exactDigits = exactPlace + 1
 
-	exactBits  = 12
-	exactLow   = -1074   // the exponent of the smallest float
-	exactCarry = 1 << 20 // the limit of a low part; a float32 counts up to 1<<24
+	exactBits        = 12
+	exactMinExponent = -1074   // the exponent of the smallest float
+	exactCarry       = 1 << 20 // the limit of a low part; a float32 counts up to 1<<24
 )
 
 // floatSum is the combiner of Sum for floats. It implements engine.Retractor instead of [model.Inverter].
@@ -38,7 +38,7 @@ func (floatSum[N]) Result(a N) N   { return a }
 
 // Retracting implements engine.Retractor.
 func (floatSum[N]) Retracting() engine.Retracting[N, N] {
-	return engine.Retracting[N, N]{Put: exactPut[N], Take: exactTake[N], Join: exactJoin[N], Read: exactSum[N]}
+	return engine.Retracting[N, N]{Put: exactAddValue[N], Take: exactRetractValue[N], Join: exactMerge[N], Read: exactSum[N]}
 }
 
 // floatMean is the combiner of Mean for floats. Like floatSum, it is an engine.Retractor.
@@ -46,11 +46,11 @@ type floatMean[N Number] struct{ mean[N] }
 
 // Retracting implements engine.Retractor.
 func (floatMean[N]) Retracting() engine.Retracting[N, float64] {
-	return engine.Retracting[N, float64]{Put: exactPut[N], Take: exactTake[N], Join: exactJoin[N], Read: exactMean[N]}
+	return engine.Retracting[N, float64]{Put: exactAddValue[N], Take: exactRetractValue[N], Join: exactMerge[N], Read: exactMean[N]}
 }
 
-func exactPut[N Number](into *[]N, v *N)  { exactAdd(into, *v, 1) }
-func exactTake[N Number](into *[]N, v *N) { exactAdd(into, *v, -1) }
+func exactAddValue[N Number](into *[]N, v *N)     { exactAdd(into, *v, 1) }
+func exactRetractValue[N Number](into *[]N, v *N) { exactAdd(into, *v, -1) }
 
 // isFloat reports whether N is a floating-point type.
 func isFloat[N Number]() bool {
@@ -75,9 +75,9 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 	case math.IsNaN(f):
 		exactAddToCount(*acc, exactNaNs, N(1), sign)
 	case math.IsInf(f, 1):
-		exactAddToCount(*acc, exactPlus, N(1), sign)
+		exactAddToCount(*acc, exactPositiveInfs, N(1), sign)
 	case math.IsInf(f, -1):
-		exactAddToCount(*acc, exactMinus, N(1), sign)
+		exactAddToCount(*acc, exactNegativeInfs, N(1), sign)
 	case f != 0:
 		if f < 0 {
 			f, sign = -f, -sign
@@ -85,7 +85,7 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 		fraction, exp := math.Frexp(f)
 		mantissa := uint64(fraction * (1 << 53))
 		zeros := bits.TrailingZeros64(mantissa)
-		mantissa, exp = mantissa>>zeros, exp-53+zeros-exactLow
+		mantissa, exp = mantissa>>zeros, exp-53+zeros-exactMinExponent
 		place := exp / exactBits
 		for m := mantissa << (exp % exactBits); m != 0; m >>= exactBits { // 53 bits, shifted by up to 11
 			exactAddToDigit(acc, place, float64(sign)*float64(m%(1<<exactBits)))
@@ -184,8 +184,8 @@ func exactTrim[N Number](acc *[]N) {
 	*acc = a
 }
 
-// exactJoin adds the sum other to the sum into.
-func exactJoin[N Number](into, other *[]N) {
+// exactMerge adds the sum other to the sum into.
+func exactMerge[N Number](into, other *[]N) {
 	from := *other
 	if from == nil {
 		return
@@ -194,7 +194,7 @@ func exactJoin[N Number](into, other *[]N) {
 		*into = append([]N(nil), from...)
 		return
 	}
-	for _, i := range []int{exactNaNs, exactPlus, exactMinus, exactCount} {
+	for _, i := range []int{exactNaNs, exactPositiveInfs, exactNegativeInfs, exactCount} {
 		(*into)[i] += from[i]
 		exactAddToCount(*into, i, from[i+1], 1)
 	}
@@ -211,7 +211,7 @@ func exactCountAt[N Number](acc []N, i int) int64 {
 
 // exactNonFiniteSum returns the sum of all infinities and NaNs, and whether there are any.
 func exactNonFiniteSum[N Number](acc []N) (sum float64, any bool) {
-	nan, plus, minus := exactCountAt(acc, exactNaNs) > 0, exactCountAt(acc, exactPlus) > 0, exactCountAt(acc, exactMinus) > 0
+	nan, plus, minus := exactCountAt(acc, exactNaNs) > 0, exactCountAt(acc, exactPositiveInfs) > 0, exactCountAt(acc, exactNegativeInfs) > 0
 	switch {
 	case nan || plus && minus:
 		return math.NaN(), true
@@ -230,7 +230,7 @@ func exactTotal[N Number](acc []N) *big.Float {
 		sum.Lsh(sum, exactBits).Add(sum, big.NewInt(int64(acc[i])))
 	}
 	total := new(big.Float).SetInt(sum)
-	return total.SetMantExp(total, int(acc[exactPlace])*exactBits+exactLow)
+	return total.SetMantExp(total, int(acc[exactPlace])*exactBits+exactMinExponent)
 }
 
 // exactSum returns the sum, rounded once.
@@ -276,30 +276,30 @@ type wideMean[N Number] struct{ mean[N] }
 
 // Retracting implements engine.Retractor.
 func (wideMean[N]) Retracting() engine.Retracting[N, float64] {
-	return engine.Retracting[N, float64]{Put: widePut[N], Take: wideTake[N], Join: wideJoin[N], Read: wideRead[N]}
+	return engine.Retracting[N, float64]{Put: wideAddValue[N], Take: wideRetractValue[N], Join: wideMerge[N], Read: wideResult[N]}
 }
 
-func widePut[N Number](into *[]N, v *N) {
+func wideAddValue[N Number](into *[]N, v *N) {
 	if *into == nil {
 		*into = make([]N, 3)
 	}
 	a := *into
 	low, carry := bits.Add64(uint64(a[1]), uint64(*v), 0)
-	high, _ := bits.Add64(uint64(a[2]), signOf(*v), carry)
+	high, _ := bits.Add64(uint64(a[2]), signExtension(*v), carry)
 	a[0], a[1], a[2] = a[0]+1, N(low), N(high)
 }
 
-func wideTake[N Number](into *[]N, v *N) {
+func wideRetractValue[N Number](into *[]N, v *N) {
 	if *into == nil {
 		*into = make([]N, 3)
 	}
 	a := *into
 	low, borrow := bits.Sub64(uint64(a[1]), uint64(*v), 0)
-	high, _ := bits.Sub64(uint64(a[2]), signOf(*v), borrow)
+	high, _ := bits.Sub64(uint64(a[2]), signExtension(*v), borrow)
 	a[0], a[1], a[2] = a[0]-1, N(low), N(high)
 }
 
-func wideJoin[N Number](into, from *[]N) {
+func wideMerge[N Number](into, from *[]N) {
 	a, b := *into, *from
 	switch {
 	case b == nil:
@@ -312,7 +312,7 @@ func wideJoin[N Number](into, from *[]N) {
 	}
 }
 
-func wideRead[N Number](acc *[]N) float64 {
+func wideResult[N Number](acc *[]N) float64 {
 	a := *acc
 	if a == nil || a[0] == 0 {
 		return math.NaN()
@@ -322,8 +322,8 @@ func wideRead[N Number](acc *[]N) float64 {
 	return quotient(new(big.Float).SetInt(sum), int64(a[0]))
 }
 
-// signOf returns the high half of v, extended to 128 bits.
-func signOf[N Number](v N) uint64 {
+// signExtension returns the high half of v, extended to 128 bits.
+func signExtension[N Number](v N) uint64 {
 	if v < 0 {
 		return math.MaxUint64
 	}

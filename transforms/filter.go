@@ -11,7 +11,7 @@ import (
 //
 // State: none.
 func Filter[T any](c model.PCollection[T], keep func(T) bool, opts ...model.Option) model.PCollection[T] {
-	return fused(c, "Filter", model.Traits{KeepsKeys: true}, keep == nil, func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+	return addElementwise(c, "Filter", model.Traits{KeepsKeys: true}, keep == nil, func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 		var kept []T // copied, because subslices between dropped elements would make short batches
 		var run engine.Elements
 		op.OnBatch(func(in *engine.Elements) {

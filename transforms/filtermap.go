@@ -14,7 +14,7 @@ import (
 //
 // State: none.
 func FilterMap[T, U any](c model.PCollection[T], fn func(v *T, out *U) (keep bool), opts ...model.Option) model.PCollection[U] {
-	return fused(c, "FilterMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+	return addElementwise(c, "FilterMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
 		var from [engine.MaxBatchLen]uint8 // the index of the element that each result comes from
 		var run engine.Elements

@@ -18,7 +18,7 @@ import (
 //
 // State: none.
 func FlatMap[T, U any](c model.PCollection[T], fn func(T) iter.Seq[U], opts ...model.Option) model.PCollection[U] {
-	return fused(c, "FlatMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+	return addElementwise(c, "FlatMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var u U
 		return func(m *model.Meta, v *T) {
 			op.Enter(m, v)

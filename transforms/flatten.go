@@ -20,7 +20,7 @@ func Flatten[T any](cs ...model.PCollection[T]) model.PCollection[T] {
 	err := requireSameWindows(inputs...)
 	w := commonWindowing(inputs...)
 	for i, c := range cs {
-		inputs[i] = conform(c, w)
+		inputs[i] = conformWindowing(c, w)
 	}
 	return model.Add1[T](cs[0].Pipeline(), model.Definition{
 		Kind:  "Flatten",

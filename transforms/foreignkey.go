@@ -92,7 +92,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 
 		referred := referredRows[K, F, A, B]{newEncodingComparer(encodeB), state.NewValue[[]B]("rows"), state.NewMap[K, int]("referrers"), nil}
 		if bothExpire {
-			referred.delayed = referred.holdback()
+			referred.delayed = referred.newDeletionDelayer()
 		}
 		answers := addTwoInputExchange[model.KV[K, rightRows[F, B]]](inputList(lefts, rights), "Referred", model.Traits{AwaitsTime: bothExpire}, preservedWindowing(rights), referred, referred.delayed.cells(referred.rows, referred.referrers), engine.KeyedSpec[F, referral[K, B]]{
 			Hash:  hashF,
@@ -101,7 +101,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 
 		referring := referringRows[K, F, A, B, R]{newEncodingComparer(encodeA), newEncodingComparer(encodeR), join, state.NewValue[referrer[F, A, B, R]]("row"), nil}
 		if bothExpire {
-			referring.delayed = referring.holdback()
+			referring.delayed = referring.newDeletionDelayer()
 		}
 		out = addTwoInputExchange[model.KV[K, R]](inputList(lefts, answers), "Rows", model.Traits{KeepsKeys: true, OneRow: hasOneRowPerKey(left) && hasOneRowPerKey(right), Expires: hasRowTTL(left) || hasRowTTL(right)}, windowingAfterGrouping(lefts), referring, referring.delayed.cells(referring.row), engine.KeyedSpec[K, leftNews[F, A, B]]{
 			Hash:  hashK,

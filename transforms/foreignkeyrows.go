@@ -46,8 +46,8 @@ type referredRows[K, F comparable, A, B any] struct {
 	delayed   *deletionDelayer[F, referral[K, B]] // nil unless both inputs expire
 }
 
-// holdback returns a delayer for deletions of right rows and of references. References are only counted, so their order is irrelevant.
-func (referredRows[K, F, A, B]) holdback() *deletionDelayer[F, referral[K, B]] {
+// newDeletionDelayer returns a delayer for deletions of right rows and of references. References are only counted, so their order is irrelevant.
+func (referredRows[K, F, A, B]) newDeletionDelayer() *deletionDelayer[F, referral[K, B]] {
 	return &deletionDelayer[F, referral[K, B]]{
 		deletes: func(_ state.Scope, c *referral[K, B]) bool {
 			return c.Right.Kind == Delete || c.Right.Kind == 0 && c.Refer < 0
@@ -149,9 +149,9 @@ type referringRows[K, F comparable, A, B, R any] struct {
 	delayed                     *deletionDelayer[K, leftNews[F, A, B]] // nil unless both inputs expire
 }
 
-// holdback returns a delayer for deletions of left rows and for responses that remove right rows. The two arrive on different paths, so either
+// newDeletionDelayer returns a delayer for deletions of left rows and for responses that remove right rows. The two arrive on different paths, so either
 // could overtake a partner that is still in transit.
-func (r referringRows[K, F, A, B, R]) holdback() *deletionDelayer[K, leftNews[F, A, B]] {
+func (r referringRows[K, F, A, B, R]) newDeletionDelayer() *deletionDelayer[K, leftNews[F, A, B]] {
 	return &deletionDelayer[K, leftNews[F, A, B]]{
 		deletes: func(s state.Scope, c *leftNews[F, A, B]) bool {
 			if c.Left.Kind != 0 {

@@ -34,7 +34,7 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 		if finder.parts > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
 			h := keys[kv.Key]
 			if h == nil {
-				h = &hotKey{turn: partBurst - 1, parts: finder.partsOf(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
+				h = &hotKey{turn: consecutivePerPart - 1, parts: finder.partsOf(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
 				keys[kv.Key] = h
 			}
 			part, fresh := h.nextPart(m.Window)
@@ -55,8 +55,8 @@ const (
 	minHotCount = 32
 	// hotDecayInterval is the total count at which a hotKeyFinder halves its counters.
 	hotDecayInterval = 4096
-	// partBurst is the number of consecutive elements sent to one part, which keeps batches full.
-	partBurst = 16
+	// consecutivePerPart is the number of consecutive elements sent to one part, which keeps batches full.
+	consecutivePerPart = 16
 )
 
 // A hotKeyFinder detects keys whose share of the recent elements exceeds a quarter of one task's fair share. It
@@ -132,7 +132,7 @@ func (h *hotKey) nextPart(w model.Window) (part uint32, fresh bool) {
 		return 0, false
 	}
 	h.turn++
-	i := h.turn / partBurst % uint32(len(h.parts))
+	i := h.turn / consecutivePerPart % uint32(len(h.parts))
 	if fresh = told&(1<<i) == 0; fresh {
 		h.announced[w] = told | 1<<i
 	}

@@ -39,7 +39,7 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 		a, b = alignExpiry(a, b, config.kind, opts)
 	}
 	w := commonWindowing(a, b)
-	inputs := inputList(conform(a, w), conform(b, w))
+	inputs := inputList(conformWindowing(a, w), conformWindowing(b, w))
 	return model.Add1[R](a.Pipeline(), model.Definition{
 		Kind:      config.kind,
 		Class:     model.Exchange,

@@ -177,8 +177,8 @@ func lateElementDropper[K comparable, V any](op *engine.Op, outs [][]any) func(a
 		op.Counts.OnTime-- // it was counted as on time, because the global window has not ended
 		op.Counts.Dropped++
 		op.TraceDropped()
-		if op.SamplesDropped() {
-			op.NoteDropped(kv.Key, kv.Value, at, op.FirstInputWatermark())
+		if op.NeedsDroppedSample() {
+			op.RecordDroppedSample(kv.Key, kv.Value, at, op.FirstInputWatermark())
 		}
 		if next == nil {
 			return

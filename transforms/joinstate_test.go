@@ -100,7 +100,7 @@ func TestJoinAsOfForgetsKeys(t *testing.T) {
 
 func TestLeftJoinWithinReleasesWhatCannotMatch(t *testing.T) {
 	for _, full := range []bool{false, true} {
-		by := newWithin[string, string](Within{Before: 2 * time.Microsecond, After: 5 * time.Microsecond}, full)
+		by := newJoinWithin[string, string](Within{Before: 2 * time.Microsecond, After: 5 * time.Microsecond}, full)
 		k := newJoinedKey(by)
 		by.processLeft(k, 10, 0, "a", k.emit)
 		by.processLeft(k, 20, 0, "b", k.emit)

@@ -52,7 +52,7 @@ func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 // State: each a until the watermark is After past it, and each b until it is Before past it. With a state directory,
 // idle keys may spill to disk.
 func LeftJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
-	return joinByTime(a, b, "LeftJoinWithin", errors.Join(requireFunction(fn == nil), within.check()), newWithin[A, B](within, false),
+	return joinByTime(a, b, "LeftJoinWithin", errors.Join(requireFunction(fn == nil), within.check()), newJoinWithin[A, B](within, false),
 		func(k K, a A, b B, _, found bool) R { return fn(k, a, b, found) }, opts)
 }
 
@@ -64,7 +64,7 @@ func LeftJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A
 //
 // State: each a until the watermark is After past it, and each b until it is Before past it.
 func FullJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(k K, a A, b B, inA, inB bool) R, opts ...model.Option) model.PCollection[R] {
-	return joinByTime(a, b, "FullJoinWithin", errors.Join(requireFunction(fn == nil), within.check()), newWithin[A, B](within, true), fn, opts)
+	return joinByTime(a, b, "FullJoinWithin", errors.Join(requireFunction(fn == nil), within.check()), newJoinWithin[A, B](within, true), fn, opts)
 }
 
 // joinWithin is the timeJoin of LeftJoinWithin and FullJoinWithin. JoinWithin needs no timers, so it has
@@ -75,7 +75,7 @@ type joinWithin[A, B any] struct {
 	rights intervalJoinSide[B]
 }
 
-func newWithin[A, B any](w Within, full bool) *joinWithin[A, B] {
+func newJoinWithin[A, B any](w Within, full bool) *joinWithin[A, B] {
 	return &joinWithin[A, B]{w, newIntervalJoinSide[A]("left", w.After, true), newIntervalJoinSide[B]("right", w.Before, full)}
 }
 

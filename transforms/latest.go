@@ -32,7 +32,7 @@ func latestBy[K comparable, V any](c model.PCollection[model.KV[K, V]], opts []m
 	late, opts := model.PartLate(opts)
 	inScope(c, "LatestPerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, stamped[V]]]
-		out = combine(withTimes(c), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, droppedTo(&dropped, late))
+		out = combine(withTimes(c), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, lateDataOptions(&dropped, late))
 		if !forwardLate(c, &dropped, late, func(kv model.KV[K, stamped[V]]) model.KV[K, V] {
 			return model.KV[K, V]{Key: kv.Key, Value: kv.Value.Value}
 		}) {
@@ -52,7 +52,7 @@ type stamped[V any] struct {
 // withTimes attaches each element's timestamp to its value. Unlike MapElement it does not explode windows, so
 // sliding windows can still share slices.
 func withTimes[K comparable, V any](c model.PCollection[model.KV[K, V]]) model.PCollection[model.KV[K, stamped[V]]] {
-	return fused(c, "WithTimes", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(_ *engine.Op, next engine.Emit[model.KV[K, stamped[V]]]) engine.Emit[model.KV[K, V]] {
+	return addElementwise(c, "WithTimes", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(_ *engine.Op, next engine.Emit[model.KV[K, stamped[V]]]) engine.Emit[model.KV[K, V]] {
 		var out model.KV[K, stamped[V]]
 		return func(m *model.Meta, kv *model.KV[K, V]) {
 			out.Key, out.Value = kv.Key, stamped[V]{true, m.Timestamp, kv.Value}

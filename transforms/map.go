@@ -28,7 +28,7 @@ func mapKind[T, U any](c model.PCollection[T], kind string, fn func(T) U, opts [
 //
 //go:noinline
 func mapBatched[T, U any](c model.PCollection[T], kind string, fn func(T) U, all func([]T, []U), opts []model.Option) model.PCollection[U] {
-	return fused(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+	return addElementwise(c, kind, model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var results []U
 		var run engine.Elements
 		op.OnBatch(func(in *engine.Elements) {
@@ -80,7 +80,7 @@ func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, er
 	if asked, opts := model.PartRequests[deadLetterRequest](opts); len(asked) > 0 {
 		return tryMapDeadLetters(c, asked, fn, opts)
 	}
-	return fused(c, "TryMap", model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
+	return addElementwise(c, "TryMap", model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var u U
 		return func(m *model.Meta, v *T) {
 			if op.Failed() {

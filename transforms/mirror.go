@@ -252,9 +252,9 @@ func (r remainingRows) apply(s state.Scope, c *loggedChange) (latest writtenRow)
 	return latest
 }
 
-// maxSearched limits the overflow rows that are searched for a row whose value has changed in an upgrade. Rows from before the
+// maxSearchedRows limits the overflow rows that are searched for a row whose value has changed in an upgrade. Rows from before the
 // state existed cause the same search, so it must stay cheap.
-const maxSearched = 1024
+const maxSearchedRows = 1024
 
 // findReplaced returns the index in rows of the row that old refers to. An overflow row is removed
 // instead. The result is -1 for an overflow row or an unknown row.
@@ -263,7 +263,7 @@ func (r remainingRows) findReplaced(s state.Scope, rows []writtenRow, old *writt
 		return i
 	}
 	all := slices.Clip(rows)
-	if r.more.Len(s) <= maxSearched {
+	if r.more.Len(s) <= maxSearchedRows {
 		for k, m := range r.more.All(s) {
 			m.Last.Row = []byte(k)
 			all = append(all, m.Last)

@@ -110,7 +110,7 @@ func rowsByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option,
 	w := preservedWindowing(c)
 	inScope(c, kind, opts, func() {
 		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newPresentRows(w, encode), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true}})
-		last = writtenRows(rows, edge, encode, model.Traits{KeepsAll: true, OneRow: true})
+		last = addRowDecoder(rows, edge, encode, model.Traits{KeepsAll: true, OneRow: true})
 	})
 	return last
 }
@@ -122,8 +122,8 @@ func changesByKey(c model.Input, edge rowAdapter, encode *coder.Untyped, key app
 	})
 }
 
-// writtenRows adds the transform that decodes rows.
-func writtenRows(rows model.PCollection[writtenRow], edge rowAdapter, encode *coder.Untyped, traits model.Traits) *model.Node {
+// addRowDecoder adds the transform that decodes rows.
+func addRowDecoder(rows model.PCollection[writtenRow], edge rowAdapter, encode *coder.Untyped, traits model.Traits) *model.Node {
 	return decodedRows(rows, edge, traits, func(r *writtenRow, to any) error {
 		_, err := encode.Decode(r.Row, to)
 		return err

@@ -38,7 +38,7 @@ func SamplePerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], n in
 	late, opts := model.PartLate(opts)
 	inScope(c, "SamplePerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, ranked[V]]]
-		out = combine(withRanks(c, encode), "CombinePerKey", sampling[V](n, c), droppedTo(&dropped, late))
+		out = combine(withRanks(c, encode), "CombinePerKey", sampling[V](n, c), lateDataOptions(&dropped, late))
 		if !forwardLate(c, &dropped, late, func(kv model.KV[K, ranked[V]]) model.KV[K, V] {
 			return model.KV[K, V]{Key: kv.Key, Value: kv.Value.Value}
 		}) {
@@ -61,7 +61,7 @@ func Sample[T any](c model.PCollection[T], n int, opts ...model.Option) (out mod
 	inScope(c, "Sample", opts, func() {
 		keyed := mapKind(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, nil)
 		var dropped model.LateData[model.KV[struct{}, ranked[T]]]
-		out = Values(combine(withRanks(keyed, encode), "CombinePerKey", sampling[T](n, keyed), droppedTo(&dropped, late)))
+		out = Values(combine(withRanks(keyed, encode), "CombinePerKey", sampling[T](n, keyed), lateDataOptions(&dropped, late)))
 		if !forwardLate(c, &dropped, late, func(kv model.KV[struct{}, ranked[T]]) T { return kv.Value.Value }) {
 			out = model.OutputOf[[]T](c.Pipeline(), nil, 0)
 		}
@@ -94,7 +94,7 @@ type ranked[V any] struct {
 // independently, except with retractions, which must get the rank of their element.
 func withRanks[K comparable, V any](c model.PCollection[model.KV[K, V]], encode *coder.Untyped) model.PCollection[model.KV[K, ranked[V]]] {
 	w := windowingOf(c)
-	return fused(c, "Rank", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(op *engine.Op, next engine.Emit[model.KV[K, ranked[V]]]) engine.Emit[model.KV[K, V]] {
+	return addElementwise(c, "Rank", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(op *engine.Op, next engine.Emit[model.KV[K, ranked[V]]]) engine.Emit[model.KV[K, V]] {
 		hash := newElementHasher(encode)
 		index, _ := op.Instance()
 		last := mix64(uint64(index))

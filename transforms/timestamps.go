@@ -39,7 +39,7 @@ func WithTimestamps[T any](c model.PCollection[T], fn func(T) model.Timestamp, o
 		}),
 	}
 	if col := c.Collection(); col != nil && normalizeStrategy(col.Windowing.Strategy).Windows != nil {
-		d.Inputs = inputList(conform(c, col.Windowing.Carried())) // assign windows by the old timestamps first
+		d.Inputs = inputList(conformWindowing(c, col.Windowing.Carried())) // assign windows by the old timestamps first
 	}
 	return model.Add1[T](c.Pipeline(), d)
 }

@@ -7,9 +7,9 @@ import (
 
 // A brokerMeter measures the broker CPU time caused by a job. A nil brokerMeter measures nothing.
 type brokerMeter struct {
-	cpu    func() (time.Duration, error) // cumulative since the broker started
-	idle   float64                       // cores used without a client
-	before time.Duration
+	cpu        func() (time.Duration, error) // cumulative since the broker started
+	idleCores  float64                       // cores used without a client
+	cpuAtStart time.Duration
 }
 
 // Idle usage is the minimum over several samples, because the broker may still be JIT-compiling or cleaning up.
@@ -18,7 +18,7 @@ const (
 	idleSampleInterval = time.Second
 )
 
-func (o options) watchBroker() (*brokerMeter, error) {
+func (o options) startBrokerMeter() (*brokerMeter, error) {
 	if o.brokerPID == 0 {
 		return nil, nil
 	}
@@ -39,10 +39,10 @@ func newBrokerMeter(cpu func() (time.Duration, error), sleep func(time.Duration)
 		if err != nil {
 			return nil, err
 		}
-		if share := (now - m.before).Seconds() / idleSampleInterval.Seconds(); look == 1 || share < m.idle {
-			m.idle = share
+		if share := (now - m.cpuAtStart).Seconds() / idleSampleInterval.Seconds(); look == 1 || share < m.idleCores {
+			m.idleCores = share
 		}
-		m.before = now
+		m.cpuAtStart = now
 	}
 	return m, nil
 }
@@ -56,7 +56,7 @@ func (m *brokerMeter) addTo(used *resourceUsage, wall time.Duration) (*float64, 
 	if err != nil {
 		return nil, fmt.Errorf("-broker-pid: %w", err)
 	}
-	caused := max(0, now-m.before-time.Duration(m.idle*float64(wall)))
+	caused := max(0, now-m.cpuAtStart-time.Duration(m.idleCores*float64(wall)))
 	used.cpu += caused
 	seconds := caused.Seconds()
 	return &seconds, nil

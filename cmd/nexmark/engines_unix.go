@@ -9,12 +9,12 @@ import (
 
 func init() {
 	for name, e := range engines.All() {
-		runners[name], preparations[name] = e.Run, e.Prepare
+		runners[name], runnerSetups[name] = e.Run, e.Prepare
 		queriesOf[name] = engines.Queries(name)
 	}
 	topicReaders["flink-datastream"] = func(at topic.Place) Runner { return engines.DataStreamsFrom(at) }
 
 	const streams = "kafka-streams"
 	topicReaders[streams] = func(at topic.Place) Runner { return engines.KafkaStreamsFrom(at).Run }
-	preparations[streams], queriesOf[streams] = engines.KafkaStreamsFrom(topic.Place{}).Prepare, engines.Queries(streams)
+	runnerSetups[streams], queriesOf[streams] = engines.KafkaStreamsFrom(topic.Place{}).Prepare, engines.Queries(streams)
 }

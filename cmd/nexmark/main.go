@@ -69,7 +69,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = out.mismatchError()
 	}
 	if err == nil && o.picture != "" {
-		err = o.writePicture(out)
+		err = o.writeChart(out)
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "nexmark:", err)

@@ -41,7 +41,7 @@ func measure(ctx context.Context, o options) (report, error) {
 	if err != nil {
 		return report{}, err
 	}
-	broker, err := o.watchBroker()
+	broker, err := o.startBrokerMeter()
 	if err != nil {
 		return report{}, err
 	}
@@ -111,7 +111,7 @@ func usageSince(before resourceUsage) (resourceUsage, error) {
 
 // prepareRunner downloads and builds what the runner needs. This is not measured.
 func (o options) prepareRunner(ctx context.Context) error {
-	if p := preparations[o.runner]; p != nil {
+	if p := runnerSetups[o.runner]; p != nil {
 		return p(ctx)
 	}
 	return nil

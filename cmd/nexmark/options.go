@@ -97,7 +97,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	}
 	given := map[string]bool{}
 	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	return o, cmp.Or(o.checkLatency(given), o.checkPicture())
+	return o, cmp.Or(o.checkLatency(given), o.checkChartPath())
 }
 
 // validate checks the constraints between flags.

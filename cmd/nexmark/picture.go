@@ -43,8 +43,8 @@ func (s suiteResults) bars() (groups [][]chartBar) {
 	return groups
 }
 
-// checkPicture validates the -picture path before the potentially long measurements.
-func (o options) checkPicture() error {
+// checkChartPath validates the -picture path before the potentially long measurements.
+func (o options) checkChartPath() error {
 	if o.picture == "" {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (o options) checkPicture() error {
 	return nil
 }
 
-func (o options) writePicture(out printableResult) error {
+func (o options) writeChart(out printableResult) error {
 	setting := fmt.Sprintf("-events %d -parallelism %d -state %s", o.config.Events, o.config.Parallelism, o.state)
 	if o.state == "pebble" {
 		setting += fmt.Sprint(" -checkpoint ", o.config.CheckpointEvery)
@@ -74,18 +74,18 @@ func (o options) writePicture(out printableResult) error {
 
 // Chart dimensions, in pixels.
 const (
-	pictureWidth = 760
-	margin       = 16
-	barsLeft     = 72
-	barsTop      = 100
-	longestBar   = 620
-	barHeight    = 14
-	barStep      = 16 // distance between the bars of one query
-	queryGap     = 10
+	chartWidth = 760
+	margin     = 16
+	barsLeft   = 72
+	barsTop    = 100
+	longestBar = 620
+	barHeight  = 14
+	barStep    = 16 // distance between the bars of one query
+	queryGap   = 10
 )
 
 // The chart has its own background, so it is readable on any page, even if the viewer ignores the dark color scheme.
-const pictureStyle = `<style>
+const chartStyle = `<style>
 .ground { fill: #ffffff } text { fill: #1f2328 } line { stroke: #1f2328 } .runner0 { fill: #4c9be8 } .runner1 { fill: #e69f00 }
 @media (prefers-color-scheme: dark) { .ground { fill: #0d1117 } text { fill: #e6edf3 } line { stroke: #e6edf3 } .runner0 { fill: #1f6feb } .runner1 { fill: #b87400 } }
 </style>
@@ -98,9 +98,9 @@ func drawChart(groups [][]chartBar, setting string) []byte {
 	var svg bytes.Buffer
 	groupHeight := len(groups[0])*barStep + queryGap
 	height := barsTop + len(groups)*groupHeight + margin - queryGap
-	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" font-family="sans-serif" font-size="12">`+"\n", pictureWidth, height)
-	fmt.Fprintf(&svg, "<title>%s</title>\n%s", title, pictureStyle)
-	fmt.Fprintf(&svg, `<rect class="ground" width="%d" height="%d" rx="6"/>`+"\n", pictureWidth, height)
+	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" font-family="sans-serif" font-size="12">`+"\n", chartWidth, height)
+	fmt.Fprintf(&svg, "<title>%s</title>\n%s", title, chartStyle)
+	fmt.Fprintf(&svg, `<rect class="ground" width="%d" height="%d" rx="6"/>`+"\n", chartWidth, height)
 	fmt.Fprintf(&svg, `<text x="%d" y="28" font-size="16" font-weight="bold">%s</text>`+"\n", margin, title)
 	drawText(&svg, margin, 46, setting)
 	if runs := len(groups[0][0].rates); runs > 1 {

@@ -29,8 +29,8 @@ func runnerSupportsQuery(runner string, q nexmark.Query) bool {
 	return !listed || slices.Contains(some, q)
 }
 
-// preparations holds the setup functions of the runners that need one, by name.
-var preparations = map[string]func(context.Context) error{}
+// runnerSetups holds the setup functions of the runners that need one, by name.
+var runnerSetups = map[string]func(context.Context) error{}
 
 // runnersOf returns the runners of pipelines that read the events from in.
 func runnersOf(in pipeline.Input) map[string]Runner {

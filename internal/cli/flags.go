@@ -81,7 +81,7 @@ func (o Options) addStatusAccessFlags(fs *flag.FlagSet, launched bool) {
 		return err
 	})
 	FileFlag(fs, launched, "status-client-ca", "admit clients whose certificates are signed by a CA in this PEM `file`; needs -status-cert", func(path string) (err error) {
-		encrypted().ClientCAs, err = ReadAuthorities(path)
+		encrypted().ClientCAs, err = ReadCACertificates(path)
 		return err
 	})
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// topics groups the flags for -h. A topic with runners is described only if one of them is selected.
-var topics = []struct {
+// usageSections groups the flags for -h. A topic with runners is described only if one of them is selected.
+var usageSections = []struct {
 	title   string
 	runners []string
 	flags   string
@@ -38,7 +38,7 @@ var Renamed = map[string]string{
 // YieldPrefix. Flags of other runners and deprecated flags are only named, so that programs can avoid their names.
 func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 	w := fs.Output()
-	for _, topic := range topics {
+	for _, topic := range usageSections {
 		section := flag.NewFlagSet("", flag.ContinueOnError)
 		section.SetOutput(w)
 		var names []string

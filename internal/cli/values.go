@@ -49,12 +49,12 @@ func bytesFlag(fs *flag.FlagSet, to *int64, name, usage string) {
 	})
 }
 
-// sizeText matches a size in upper case: its number, its fraction, and the first letter of its unit.
-var sizeText = regexp.MustCompile(`^\+?(\d+)(\.\d+)? ?(?:([KMGT])I?)?B?$`)
+// sizePattern matches a size in upper case: its number, its fraction, and the first letter of its unit.
+var sizePattern = regexp.MustCompile(`^\+?(\d+)(\.\d+)? ?(?:([KMGT])I?)?B?$`)
 
 // parseBytes reads a size such as 256MB, 1.5g or 512Mi. Units are powers of 1024.
 func parseBytes(s string) (int64, error) {
-	m := sizeText.FindStringSubmatch(strings.ToUpper(s))
+	m := sizePattern.FindStringSubmatch(strings.ToUpper(s))
 	if m == nil {
 		return 0, errors.New("it must be a number of bytes, or of KB, MB, GB or TB, such as 256MB or 1.5GB")
 	}
@@ -82,8 +82,8 @@ func ReadToken(path string) (string, error) {
 	return string(token), err
 }
 
-// ReadAuthorities returns the CA certificates in a PEM file.
-func ReadAuthorities(path string) (*x509.CertPool, error) {
+// ReadCACertificates returns the CA certificates in a PEM file.
+func ReadCACertificates(path string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err

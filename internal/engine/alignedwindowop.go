@@ -28,7 +28,7 @@ type alignedWindowOp struct {
 	// at different watermarks (see alignedwindowoppartial.go).
 	groupWatermarks   []model.Timestamp
 	maxGroupWatermark model.Timestamp  // highest value in groupWatermarks; elements must not be processed at a lower one
-	lastEnd           model.Timestamp  // end of the last window that fired for all keys
+	lastFiredEnd      model.Timestamp  // end of the last window that fired for all keys
 	unfiredSlices     *backend.Windows // accumulators of unfired slices
 	firedWindows      *backend.Windows // firedWindowValues of fired windows
 	due               windowQueue      // windows to fire at their end
@@ -46,7 +46,7 @@ type alignedWindowOp struct {
 	meta            model.Meta     // metadata of the pane being fired
 	firing          firingKey
 	batch           *paneBatch // nil until a window fires in batches
-	walk            spilledWindowIterator
+	spilledFiring   spilledWindowIterator
 	prefetcher      prefetcher
 }
 
@@ -130,7 +130,7 @@ func newAlignedWindowOp(op *Op, w *model.Windowing, acc aggregator, ports ...por
 		ports:             ports,
 		watermark:         model.MinTimestamp,
 		maxGroupWatermark: model.MinTimestamp,
-		lastEnd:           model.MinTimestamp,
+		lastFiredEnd:      model.MinTimestamp,
 		unfiredSlices:     backend.OpenSpillableWindows(op.store(), op.declareState("pending", backend.PlainCodec(acc.value)), accs, sliceValueKind(&acc, slicingWindowFnOf(w) != nil)),
 		firedWindows:      backend.OpenSpillableWindows(op.store(), op.declareState("closed", firedWindowCodecOf(acc.value)), closed, backend.ValueKind{Type: acc.value, Overhead: 16}),
 		queued:            map[model.Window]struct{}{},
@@ -140,13 +140,13 @@ func newAlignedWindowOp(op *Op, w *model.Windowing, acc aggregator, ports ...por
 	g.unfiredSlices.BeforeMerge = g.setCurrentWindow // otherwise a panic would be attributed to the last element, which might be quarantined
 	keys, values := accs()
 	g.merged = backend.OpenTable(nil, backend.Declaration{}, keys, values)
-	g.total = newRunningTotal(&g.acc)
+	g.total = newSlidingTotal(&g.acc)
 	return g
 }
 
 // Receive implements [Receiver].
 func (g *alignedWindowOp) Receive(port int, batch any) {
-	g.ports[port].byWindow(g, batch)
+	g.ports[port].aligned(g, batch)
 	g.op.preloadSpilledState()
 }
 
@@ -295,7 +295,7 @@ func (g *alignedWindowOp) emitPane(w model.Window, pane model.Pane, keys backend
 // Advance implements [Receiver]. It fires the windows that end at or before watermark, and drops those that expire by then.
 func (g *alignedWindowOp) Advance(_ int, watermark model.Timestamp) {
 	for !g.op.Failed() {
-		if g.walk.WindowMerger != nil {
+		if g.spilledFiring.WindowMerger != nil {
 			g.fireNextKeys()
 		} else if w, ok := g.due.popDue(watermark); ok {
 			delete(g.queued, w)
@@ -324,9 +324,9 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 	parts := g.slicesOf(w)
 	t := g.unfiredSlices.Lookup(parts[0])
 	shared := g.hasSharedSlices(w, parts)
-	if walk := g.unfiredSlices.Walk(parts, g.firstUnfiredKeyGroup(w)); walk != nil {
+	if walk := g.unfiredSlices.NewMerger(parts, g.firstUnfiredKeyGroup(w)); walk != nil {
 		g.resetTotal()
-		g.walk = spilledWindowIterator{walk, w}
+		g.spilledFiring = spilledWindowIterator{walk, w}
 		return
 	}
 	var order *slidingTotal
@@ -348,7 +348,7 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 
 // dropFinishedSlices drops the slices that no later window needs.
 func (g *alignedWindowOp) dropFinishedSlices(w model.Window) {
-	g.lastEnd = w.End
+	g.lastFiredEnd = w.End
 	if g.total != nil && g.total.inUse() {
 		g.setCurrentWindow(w)
 		g.firing = firingKey{} // release the reference to the running total's keys
@@ -381,7 +381,7 @@ func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
 	if g.total == nil {
 		return false
 	}
-	pays := g.accumulatorLoad >= totalCost/2 && g.total.isCheaperThanMerging(g.accumulatorLoad, max(1, len(g.windowsOf(parts[0]))))
+	pays := g.accumulatorLoad >= slidingTotalOverhead/2 && g.total.isCheaperThanMerging(g.accumulatorLoad, max(1, len(g.windowsOf(parts[0]))))
 	if !pays && g.total.inUse() {
 		g.total.reset()
 	}
@@ -441,7 +441,7 @@ func (g *alignedWindowOp) fireTable(w model.Window, t *backend.Table, order *sli
 		}
 		g.emitPane(w, pane, t.Keys, i, accs)
 		if keep != nil {
-			j := g.acc.tables.carry(keep, kept.accs, t, i)
+			j := g.acc.tables.copyAccumulator(keep, kept.accs, t, i)
 			kept.panes[j] = closedPanes{Live: true, Panes: 1}
 			if g.discardFiredAccumulator(kept, j); g.firedWindows.ShouldSampleSize() {
 				keep.MeasureAfterAdd(j)

@@ -72,10 +72,10 @@ func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backen
 
 // A joinResultBatch collects the results of a join into element batches. A pane may produce any number of results.
 type joinResultBatch struct {
-	op      *Op
-	gathers bool     // the typed code appends results to out.Values instead of emitting them
-	out     Elements // the first n Values are not emitted yet
-	n       int
+	op         *Op
+	collecting bool     // the typed code appends results to out.Values instead of emitting them
+	out        Elements // the first n Values are not emitted yet
+	n          int
 }
 
 // withBatchEmission adds fireBatch to f if the operator is a join. A CoGroup cannot batch, because its function calls
@@ -88,13 +88,13 @@ func (r *joinResultBatch) withBatchEmission(f paneEmitter) paneEmitter {
 	}
 	fire := f.fire
 	f.fireBatch = func(panes *Elements, at *firingKey, accs backend.Folds, entries []backend.Entry) {
-		r.gathers, r.out.Meta = true, panes.Meta
+		r.collecting, r.out.Meta = true, panes.Meta
 		for i := 0; i < len(entries) && !r.op.Failed(); i++ {
 			at.k = entries[i]
 			fire(&panes.Meta, at.keys, at.k, accs, at.k)
 		}
 		r.flush()
-		r.gathers = false
+		r.collecting = false
 	}
 	return f
 }

@@ -18,24 +18,24 @@ func (g *alignedWindowOp) partialAdvance() (PartialAdvance, bool) {
 	if g.due.earliestTime() <= g.watermark || g.maxGroupWatermark > g.watermark {
 		return m, false
 	}
-	if g.walk.WindowMerger == nil {
+	if g.spilledFiring.WindowMerger == nil {
 		m.Fired = m.End
 		return m, true
 	}
-	group, between := g.walk.AtGroupBoundary()
+	group, between := g.spilledFiring.AtGroupBoundary()
 	m.Fired = group
 	ahead := g.groupWatermarks != nil && between && slices.Max(g.groupWatermarks[group:m.End]) >= g.watermark
-	return m, between && !ahead && g.lastEnd < g.watermark
+	return m, between && !ahead && g.lastFiredEnd < g.watermark
 }
 
 // yield stops firing a spilled window, because new elements will modify its tables. The window is requeued and later fires for the
 // remaining key groups.
 func (g *alignedWindowOp) yield(m PartialAdvance) {
 	g.groupWatermarks = nil
-	if g.walk.WindowMerger != nil {
-		g.walk.Stop()
-		g.enqueue(g.walk.window)
-		g.walk = spilledWindowIterator{}
+	if g.spilledFiring.WindowMerger != nil {
+		g.spilledFiring.Stop()
+		g.enqueue(g.spilledFiring.window)
+		g.spilledFiring = spilledWindowIterator{}
 		g.setGroupWatermarks(m)
 	}
 }

@@ -51,15 +51,15 @@ func addRowToTable(ws *backend.Windows, t *backend.Table, row *slowPathRow, star
 
 // fireNextKeys fires the next keys of the spilled window, or finishes the window.
 func (g *alignedWindowOp) fireNextKeys() {
-	w := g.walk.window
+	w := g.spilledFiring.window
 	g.setCurrentWindow(w)
-	if g.walk.Next(g.merged) {
+	if g.spilledFiring.Next(g.merged) {
 		g.op.addWork(g.merged.Len())
 		g.fireTable(w, g.merged, nil)
 		g.clearMerged()
 		return
 	}
-	g.walk = spilledWindowIterator{}
+	g.spilledFiring = spilledWindowIterator{}
 	if !g.op.task.checkStoreFailure() {
 		g.dropFinishedSlices(w)
 	}

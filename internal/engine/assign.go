@@ -10,35 +10,35 @@ import (
 // A windowAssigner assigns windows to elements on the sending side of an aggregation. It yields the window that the
 // element already carries, the window slice containing its timestamp, or all windows returned by the WindowFn.
 type windowAssigner struct {
-	carried   bool
-	slicing   model.SlicingWindowFn // nil if windows are not sliced
-	fn        model.WindowFn
-	gap       model.Timestamp // session gap; 0 if elements carry their window
-	last      windowSlice     // slice of the previous element
-	recent    [recentSlices]windowSlice
-	windowing *model.Windowing
-	scratch   []model.Window
+	preassigned bool
+	slicing     model.SlicingWindowFn // nil if windows are not sliced
+	fn          model.WindowFn
+	sessionGap  model.Timestamp // session gap; 0 if elements carry their window
+	last        windowSlice     // slice of the previous element
+	sliceCache  [sliceCacheSize]windowSlice
+	windowing   *model.Windowing
+	scratch     []model.Window
 }
 
 // A windowSlice is a window slice, with a flag that is set if it belongs to no window.
 type windowSlice struct {
 	model.Window
-	outside bool
+	inNoWindow bool
 }
 
-// recentSlices is the size of the assigner's slice cache. Without the cache, every out-of-order element would
+// sliceCacheSize is the size of the assigner's slice cache. Without the cache, every out-of-order element would
 // require listing all windows of its slice.
-const recentSlices = 64
+const sliceCacheSize = 64
 
 func newWindowAssigner(w *model.Windowing) *windowAssigner {
-	a := &windowAssigner{carried: w.Assigned, fn: w.Strategy.Windows, windowing: w}
+	a := &windowAssigner{preassigned: w.Assigned, fn: w.Strategy.Windows, windowing: w}
 	if a.fn == nil {
 		a.fn = windowing.Global{}
 	}
-	if !a.carried {
+	if !a.preassigned {
 		a.slicing = slicingWindowFnOf(w)
 		if _, ok := a.fn.(windowing.Sessions); ok && !canUseAlignedWindowOp(w) { // combiner lifting needs consecutive elements that share a window
-			a.gap = a.fn.AssignWindows(nil, 0)[0].End
+			a.sessionGap = a.fn.AssignWindows(nil, 0)[0].End
 		}
 	}
 	return a
@@ -71,22 +71,22 @@ func UsesSlices(w *model.Windowing) bool {
 // false and the caller must use assignWindows.
 func (a *windowAssigner) singleWindow(m *model.Meta) (w model.Window, ok bool) {
 	switch {
-	case a.carried:
+	case a.preassigned:
 		return m.Window, true
 	case a.slicing != nil:
 		if !a.last.Contains(m.Timestamp) {
 			a.last = a.sliceAt(m.Timestamp)
 		}
-		return a.last.Window, !a.last.outside
-	case a.gap > 0:
-		return model.Window{Start: m.Timestamp, End: m.Timestamp + a.gap}, a.isInTimeRange(m.Timestamp)
+		return a.last.Window, !a.last.inNoWindow
+	case a.sessionGap > 0:
+		return model.Window{Start: m.Timestamp, End: m.Timestamp + a.sessionGap}, a.isInTimeRange(m.Timestamp)
 	}
 	return model.Window{}, false
 }
 
 // isInTimeRange reports whether a session window starting at t lies within the valid timestamp range.
 func (a *windowAssigner) isInTimeRange(t model.Timestamp) bool {
-	return model.MinTimestamp < t && t < model.MaxTimestamp-a.gap
+	return model.MinTimestamp < t && t < model.MaxTimestamp-a.sessionGap
 }
 
 // windowSpan is the batch form of singleWindow. The elements in [i, end) share one window or slice, or all get a
@@ -96,9 +96,9 @@ func (a *windowAssigner) windowSpan(op *Op, e *Elements, i int) (w model.Window,
 	switch {
 	case !ok:
 		return w, i
-	case a.carried:
+	case a.preassigned:
 		return w, len(e.Times)
-	case a.gap > 0:
+	case a.sessionGap > 0:
 		for end = i + 1; end < len(e.Times) && a.isInTimeRange(e.Times[end]); end++ {
 		}
 		return w, end
@@ -110,7 +110,7 @@ func (a *windowAssigner) windowSpan(op *Op, e *Elements, i int) (w model.Window,
 
 func (a *windowAssigner) sliceAt(t model.Timestamp) windowSlice {
 	w := a.slicing.Slice(t)
-	known := &a.recent[uint64(w.End)*0x9e3779b97f4a7c15>>58]
+	known := &a.sliceCache[uint64(w.End)*0x9e3779b97f4a7c15>>58]
 	if known.Window != w {
 		a.scratch = a.slicing.SliceWindows(a.scratch[:0], w)
 		*known = windowSlice{w, len(a.scratch) == 0 || t == model.MinTimestamp && !isGlobalWindowFn(a.fn)}

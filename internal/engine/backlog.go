@@ -8,10 +8,10 @@ import (
 
 // A drainBacklog is the part of a split that a drain must still read.
 type drainBacklog struct {
-	marked bool
-	reader source.Backlogged // nil if total marks the end of the backlog
-	total  int64             // Progress().Total when the backlog was marked
-	waited bool              // the reader has run out of data since the mark
+	marked       bool
+	reader       source.Backlogged // nil if total marks the end of the backlog
+	total        int64             // Progress().Total when the backlog was marked
+	ranOutOfData bool              // the reader has run out of data since the mark
 }
 
 // BacklogRead reports whether the task has read all data that its splits held when this method first saw them.
@@ -34,7 +34,7 @@ func (t *Task) BacklogRead() (all bool, err error) {
 func (t *Task) isBacklogRead(r *openSplit, bounded bool) (bool, error) {
 	b := &r.backlog
 	if !b.marked {
-		b.marked, b.total, r.waits = true, r.Progress().Total, false
+		b.marked, b.total, r.noDataAvailable = true, r.Progress().Total, false
 		if b.reader, _ = source.As[source.Backlogged](r.untypedReader); b.reader != nil {
 			t.syncReaderClock(r)
 			if err := b.reader.MarkBacklog(t.cfg.Context); err != nil {
@@ -45,6 +45,6 @@ func (t *Task) isBacklogRead(r *openSplit, bounded bool) (bool, error) {
 	if b.reader != nil {
 		return b.reader.BacklogRead(), nil
 	}
-	b.waited = b.waited || r.waits
-	return b.waited || !bounded && r.Progress().Done >= b.total, nil
+	b.ranOutOfData = b.ranOutOfData || r.noDataAvailable
+	return b.ranOutOfData || !bounded && r.Progress().Done >= b.total, nil
 }

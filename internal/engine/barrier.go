@@ -10,9 +10,9 @@ import (
 // barrierAligner implements barrier alignment: it buffers messages that follow a barrier until the barrier has arrived
 // on every channel, so that a checkpoint covers exactly the input that precedes the barrier.
 type barrierAligner struct {
-	barrier uint64 // barrier being aligned; 0 if none
-	arrived []bool // by channel
-	held    []Message
+	barrier  uint64 // barrier being aligned; 0 if none
+	arrived  []bool // by channel
+	buffered []Message
 }
 
 // bufferIfBlocked buffers m and returns true if the barrier has already arrived on m's channel.
@@ -20,7 +20,7 @@ func (a *barrierAligner) bufferIfBlocked(m Message) bool {
 	if a.barrier == 0 || !a.arrived[m.Channel] {
 		return false
 	}
-	a.held = append(a.held, m)
+	a.buffered = append(a.buffered, m)
 	return true
 }
 
@@ -50,7 +50,7 @@ func (a *barrierAligner) isAligned(in *inputChannels) bool {
 }
 
 // AlignmentBufferLen returns the number of messages buffered for barrier alignment.
-func (t *Task) AlignmentBufferLen() int { return len(t.aligner.held) }
+func (t *Task) AlignmentBufferLen() int { return len(t.aligner.buffered) }
 
 // processAlignedBarrier processes a barrier that has arrived on every channel, then replays the buffered messages.
 func (t *Task) processAlignedBarrier() {
@@ -58,8 +58,8 @@ func (t *Task) processAlignedBarrier() {
 		id := t.aligner.barrier
 		t.aligner.barrier = 0
 		t.processBarrier(id)
-		held := t.aligner.held
-		t.aligner.held = nil
+		held := t.aligner.buffered
+		t.aligner.buffered = nil
 		for i, m := range held {
 			if t.err != nil {
 				return

@@ -34,7 +34,7 @@ func migratingDecoder(valueCoder *coder.Untyped, stored *coder.Schema) (decoder,
 
 // SendsAccumulators reports whether the batches of exchange n carry accumulators instead of elements.
 func SendsAccumulators(n *model.Node) bool {
-	combines := exchangeOf(n).folded != nil
+	combines := exchangeOf(n).liftedBatch != nil
 	return combines && usesCombinerLifting(n)
 }
 
@@ -133,7 +133,7 @@ func (c *sideCoder) Append(dst []byte, batch any) (_ []byte, err error) {
 	rows := batch.(*Records[sideRow]).Rows
 	for i := range rows {
 		r := &rows[i]
-		if dst, err = c.head.Append(dst, &sideHead{r.has, len(r.retractions), r.meta}); err != nil {
+		if dst, err = c.head.Append(dst, &sideHead{r.hasElement, len(r.retractions), r.meta}); err != nil {
 			return dst, err
 		}
 		for j := range r.retractions {
@@ -144,7 +144,7 @@ func (c *sideCoder) Append(dst []byte, batch any) (_ []byte, err error) {
 				return dst, err
 			}
 		}
-		if r.has {
+		if r.hasElement {
 			if dst, err = c.value.Append(dst, r.v); err != nil {
 				return dst, err
 			}
@@ -163,7 +163,7 @@ func (c *sideCoder) Decode(src []byte, spare any) (batch any, n int, err error) 
 		if src, err = c.head.Decode(src, &h); err != nil {
 			return nil, 0, err
 		}
-		r := sideRow{has: h.Has, sideElement: sideElement{meta: h.Meta}}
+		r := sideRow{hasElement: h.Has, sideElement: sideElement{meta: h.Meta}}
 		for range h.Back {
 			var b sideHead
 			if src, err = c.head.Decode(src, &b); err != nil {

@@ -74,7 +74,7 @@ func (c keyCatchUp) advanceKey(k backend.Entry, clock int, to model.Timestamp) b
 	// The loop above repeats after every pause and can exhaust the step's time on its own. Always process a fraction
 	// of the windows to guarantee progress.
 	p := &c.op.task.pause
-	p.lastLongCheck = max(p.lastLongCheck, p.work+len(open)/16)
+	p.workAtLastTimeCheck = max(p.workAtLastTimeCheck, p.work+len(open)/16)
 	for due, ok := q.popDue(to); ok && !c.op.Failed(); due, ok = q.popDue(to) {
 		if clock == backend.EventTime {
 			*c.watermark = max(*c.watermark, due.at)

@@ -65,16 +65,16 @@ func (g *triggerOp) rewindClock(now model.Timestamp, offset time.Duration) {
 		for _, n := range g.windows.openWindows(k) {
 			o := g.windows.at(n)
 			g.rewindTriggers(g.triggerContext(o), offset)
-			if o.wakeNow < never { // make the trigger recompute its wakeup
-				o.wakeNow = model.MinTimestamp
+			if o.processingWakeup < never { // make the trigger recompute its wakeup
+				o.processingWakeup = model.MinTimestamp
 			}
 		}
 	})
 	g.wakeups = model.Wakeups{}
 	g.keys.Each(func(k backend.Entry) bool {
 		for _, n := range g.windows.openWindows(k) {
-			if o := g.windows.at(n); o.wakeNow < never {
-				g.processingTimeQueue.add(o.wakeNow, o.window, k)
+			if o := g.windows.at(n); o.processingWakeup < never {
+				g.processingTimeQueue.add(o.processingWakeup, o.window, k)
 			}
 		}
 		return true
@@ -138,7 +138,7 @@ func (g *keyedOp) rewindWindow(w *keyedWindow, offset time.Duration) {
 	const clock = binding.ProcessingTime
 	turn := func(t *model.Timestamp) { *t = shiftBack(*t, offset) }
 	if w.extra != nil {
-		turn(&w.extra.wakeNow)
+		turn(&w.extra.processingWakeup)
 		turn(&w.extra.expires[clock])
 		for i := range w.extra.timers[clock].items {
 			turn(&w.extra.timers[clock].items[i].at)

@@ -8,9 +8,9 @@ const sampledRows = 256
 // A KeyTally finds the most frequent key in a sample of rows. It formats keys, which costs as much as processing
 // thousands of elements, so use it only occasionally. The zero value is empty.
 type KeyTally struct {
-	counts  map[string]int
-	samples int
-	common  string
+	counts       map[string]int
+	samples      int
+	mostFrequent string
 }
 
 // Add samples rows from a batch. It reports whether the sample is large enough or the rows have no keys. Slow
@@ -28,8 +28,8 @@ func (t *KeyTally) Add(batch any) (enough bool) {
 		k, _ := row.keyAndValue()
 		text := formatTruncated(k)
 		t.samples++
-		if t.counts[text]++; t.counts[text] > t.counts[t.common] {
-			t.common = text
+		if t.counts[text]++; t.counts[text] > t.counts[t.mostFrequent] {
+			t.mostFrequent = text
 		}
 	}
 	return t.samples >= sampledRows/4
@@ -37,5 +37,5 @@ func (t *KeyTally) Add(batch any) (enough bool) {
 
 // MostFrequent returns the most frequent key and its fraction of the sampled rows, which is 0 if the rows have no keys.
 func (t *KeyTally) MostFrequent() (key string, part float64) {
-	return t.common, float64(t.counts[t.common]) / float64(max(1, t.samples))
+	return t.mostFrequent, float64(t.counts[t.mostFrequent]) / float64(max(1, t.samples))
 }

@@ -44,31 +44,31 @@ func Explode[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
 	x := &windowExploder{op: op, w: w}
 	if isGlobalWindowFn(w.Strategy.Windows) {
 		return func(m *model.Meta, v *T) {
-			x.em = *m
-			x.em.Window = model.GlobalWindow
-			next(&x.em, v)
+			x.elementMeta = *m
+			x.elementMeta.Window = model.GlobalWindow
+			next(&x.elementMeta, v)
 		}
 	}
 	return func(m *model.Meta, v *T) {
-		for _, x.em.Window = range x.windows(m, v) {
-			next(&x.em, v)
+		for _, x.elementMeta.Window = range x.windows(m, v) {
+			next(&x.elementMeta, v)
 		}
 	}
 }
 
 // A windowExploder is the part of Explode that does not depend on the type of the elements.
 type windowExploder struct {
-	op      *Op
-	w       *model.Windowing
-	em      model.Meta // the element's metadata in the current window
-	scratch []model.Window
+	op          *Op
+	w           *model.Windowing
+	elementMeta model.Meta // the element's metadata in the current window
+	scratch     []model.Window
 }
 
 // windows returns the windows of an element, and copies its Meta to em.
 func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
 	x.op.Enter(m, v)
 	if isGlobalWindowFn(x.w.Strategy.Windows) {
-		x.em, x.scratch = *m, append(x.scratch[:0], model.GlobalWindow)
+		x.elementMeta, x.scratch = *m, append(x.scratch[:0], model.GlobalWindow)
 		return x.scratch
 	}
 	return x.validateWindows(m, v, x.w.Strategy.Windows.AssignWindows(x.scratch[:0], m.Timestamp))
@@ -77,7 +77,7 @@ func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
 // validateWindows validates and returns the windows assigned to an element, failing the task if one is invalid. It
 // copies the element's Meta to em.
 func (x *windowExploder) validateWindows(m *model.Meta, v any, windows []model.Window) []model.Window {
-	x.em, x.scratch = *m, windows
+	x.elementMeta, x.scratch = *m, windows
 	if err := validateAssignment(x.w, x.scratch, m.Timestamp); err != nil {
 		x.op.Fail(m, pointee(v), err)
 		return nil
@@ -95,8 +95,8 @@ func ExplodeBy[T any](op *Op, fn model.ElementWindowFn[T], next Emit[T]) Emit[T]
 	x := newWindowExploder(op, fn)
 	return func(m *model.Meta, v *T) {
 		op.Enter(m, v)
-		for _, x.em.Window = range x.validateWindows(m, v, fn.AssignElementWindows(x.scratch[:0], *v, m.Timestamp)) {
-			next(&x.em, v)
+		for _, x.elementMeta.Window = range x.validateWindows(m, v, fn.AssignElementWindows(x.scratch[:0], *v, m.Timestamp)) {
+			next(&x.elementMeta, v)
 		}
 	}
 }

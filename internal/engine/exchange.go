@@ -49,7 +49,7 @@ func (b *Records[R]) Reset() {
 // An exchangeOutput is the upstream side of an exchange. It fills a batch for each downstream task.
 // Its exchangeWriter sends the batches.
 type exchangeOutput[R any] struct {
-	link    *exchangeWriter // not embedded: each of its methods would be compiled for each R
+	writer  *exchangeWriter // not embedded: each of its methods would be compiled for each R
 	batches []*Records[R]   // indexed by downstream task
 }
 
@@ -57,9 +57,9 @@ type exchangeOutput[R any] struct {
 //
 //go:noinline
 func newExchangeOutput[R any](op *Op, port int) *exchangeOutput[R] {
-	o := &exchangeOutput[R]{link: newExchangeWriter(op, port)}
-	o.batches = make([]*Records[R], o.link.tasks)
-	o.link.takeBatch = func(task int) (any, int) {
+	o := &exchangeOutput[R]{writer: newExchangeWriter(op, port)}
+	o.batches = make([]*Records[R], o.writer.tasks)
+	o.writer.takeBatch = func(task int) (any, int) {
 		b := o.batches[task]
 		if b == nil || len(b.Rows) == 0 {
 			return nil, 0
@@ -83,14 +83,14 @@ func appendRowForTask[R any](o *exchangeOutput[R], task int) *R {
 // batchWithCapacity returns a batch for task with capacity for one more row. b is the task's current batch, which is
 // full or nil.
 func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Records[R] {
-	if b != nil && o.link.growOrSend(task, &b.Rows, len(b.Rows), &b.Updates) {
+	if b != nil && o.writer.growOrSend(task, &b.Rows, len(b.Rows), &b.Updates) {
 		return b
 	}
-	b, ok := o.link.pool.Get().(*Records[R])
+	b, ok := o.writer.pool.Get().(*Records[R])
 	if !ok {
 		b = new(Records[R])
 	}
-	o.link.resizeBatch(&b.Rows, cap(b.Rows))
+	o.writer.resizeBatch(&b.Rows, cap(b.Rows))
 	o.batches[task] = b
 	return b
 }
@@ -106,8 +106,8 @@ func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates)
 		l.send(task, model.MinTimestamp, false)
 		return false
 	}
-	l.size = min(2*n, limit)
-	reallocate(rows, l.size)
+	l.initialCapacity = min(2*n, limit)
+	reallocate(rows, l.initialCapacity)
 	return true
 }
 
@@ -116,7 +116,7 @@ func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates)
 func (l *exchangeWriter) resizeBatch(rows any, capacity int) {
 	switch limit := l.batchLimit(); {
 	case capacity == 0:
-		reallocate(rows, min(l.size, limit))
+		reallocate(rows, min(l.initialCapacity, limit))
 	case capacity > 2*l.limit: // release the memory left by a large update
 		reallocate(rows, limit)
 	case capacity > limit:
@@ -137,23 +137,23 @@ func reallocate(rows any, n int) {
 type exchangeWriter struct {
 	task *Task
 	// takeBatch removes and returns the batch for a task and its row count. The batch is nil if it is empty.
-	takeBatch func(task int) (batch any, rows int)
-	stage     int
-	channel   int
-	port      int
-	tasks     int   // parallelism of the downstream stage
-	owner     []int // owning task of each key group
-	size      int   // initial capacity of a new batch
-	limit     int
-	pool      Pool
-	traced    bool // a batch has rows of traced elements; see senderTrace
+	takeBatch       func(task int) (batch any, rows int)
+	stage           int
+	channel         int
+	port            int
+	tasks           int   // parallelism of the downstream stage
+	groupOwners     []int // owning task of each key group
+	initialCapacity int   // initial capacity of a new batch
+	limit           int
+	pool            Pool
+	traced          bool // a batch has rows of traced elements; see senderTrace
 	// beforeWatermark, if set, is called before a watermark is sent.
 	beforeWatermark func(watermark model.Timestamp)
 }
 
-// firstBatch is the capacity of an exchangeOutput's first batches. It is small because high parallelism creates many
+// initialBatchCapacity is the capacity of an exchangeOutput's first batches. It is small because high parallelism creates many
 // outputs, most of which send few rows at a time.
-const firstBatch = 16
+const initialBatchCapacity = 16
 
 func newExchangeWriter(op *Op, port int) *exchangeWriter {
 	t := op.task
@@ -170,18 +170,18 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 		}
 	}
 	l := &exchangeWriter{
-		task:    t,
-		stage:   to.ID,
-		channel: feed*t.cfg.Of + t.cfg.Index,
-		port:    port,
-		tasks:   t.cfg.Of,
-		owner:   make([]int, t.cfg.KeyGroups),
-		size:    min(firstBatch, t.cfg.BatchSize),
-		limit:   t.cfg.BatchSize,
-		pool:    t.cfg.Pool(op.Node, port),
+		task:            t,
+		stage:           to.ID,
+		channel:         feed*t.cfg.Of + t.cfg.Index,
+		port:            port,
+		tasks:           t.cfg.Of,
+		groupOwners:     make([]int, t.cfg.KeyGroups),
+		initialCapacity: min(initialBatchCapacity, t.cfg.BatchSize),
+		limit:           t.cfg.BatchSize,
+		pool:            t.cfg.Pool(op.Node, port),
 	}
-	for g := range l.owner {
-		l.owner[g] = backend.OwnerOfGroup(g, t.cfg.KeyGroups, t.cfg.Of)
+	for g := range l.groupOwners {
+		l.groupOwners[g] = backend.OwnerOfGroup(g, t.cfg.KeyGroups, t.cfg.Of)
 	}
 	t.senders = append(t.senders, l)
 	return l
@@ -189,7 +189,7 @@ func newExchangeWriter(op *Op, port int) *exchangeWriter {
 
 // taskOf returns the task that owns hash.
 func (l *exchangeWriter) taskOf(hash uint64) int {
-	return l.owner[backend.KeyGroup(hash, len(l.owner))]
+	return l.groupOwners[backend.KeyGroup(hash, len(l.groupOwners))]
 }
 
 func (l *exchangeWriter) send(task int, watermark model.Timestamp, end bool) {

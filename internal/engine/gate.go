@@ -9,10 +9,10 @@ import (
 // A Gate quarantines elements that reach user code by another path than an operator's input: elements inside a
 // source's reader, and elements that an operator has buffered in its state. No input filter sees those.
 type Gate struct {
-	op      *Op
-	meta    model.Meta
-	element any
-	sieve   func(*model.Meta, reflect.Value) bool // nil if no rule was armed when the task was built
+	op            *Op
+	meta          model.Meta
+	element       any
+	matchesPoison func(*model.Meta, reflect.Value) bool // nil if no rule was armed when the task was built
 }
 
 // Gate returns the operator's gate.
@@ -20,19 +20,19 @@ func (o *Op) Gate() *Gate {
 	if o.gate == nil {
 		o.gate = &Gate{op: o, meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}}
 		if o.QuarantineEnabled() {
-			o.gate.sieve = o.task.cfg.PoisonFilter.Sieve(o)
+			o.gate.matchesPoison = o.task.cfg.PoisonFilter.Sieve(o)
 		}
 	}
 	return o.gate
 }
 
 // Armed reports whether Rejects can return true.
-func (g *Gate) Armed() bool { return g.sieve != nil }
+func (g *Gate) Armed() bool { return g.matchesPoison != nil }
 
 // Rejects quarantines the element that v points to, if a rule matches it. The caller must then discard the element.
 func (g *Gate) Rejects(at model.Timestamp, v any) bool {
 	g.meta.Timestamp = at
-	return g.sieve != nil && g.sieve(&g.meta, reflect.ValueOf(v))
+	return g.matchesPoison != nil && g.matchesPoison(&g.meta, reflect.ValueOf(v))
 }
 
 // Enter is [Op.Enter] for user code whose failure makes *v a candidate for quarantine.

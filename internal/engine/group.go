@@ -71,11 +71,11 @@ func windowingOf(n *model.Node) *model.Windowing {
 //go:noinline
 func NewCombine[K comparable, V, A, O any](s *CombineSpec[K, V, A, O]) *Exchange {
 	return &Exchange{
-		sender:   func(op *Op, port int) any { return combineSender(s, op, port) },
-		receiver: func(op *Op, outs [][]any) Receiver { return combineReceiver(s, op, outs) },
-		batches:  [2]any{(*Records[Record[K, V]])(nil)},
-		folded:   (*Records[Record[K, A]])(nil),
-		hash:     s.Hash,
+		sender:      func(op *Op, port int) any { return combineSender(s, op, port) },
+		receiver:    func(op *Op, outs [][]any) Receiver { return combineReceiver(s, op, outs) },
+		batches:     [2]any{(*Records[Record[K, V]])(nil)},
+		liftedBatch: (*Records[Record[K, A]])(nil),
+		hash:        s.Hash,
 	}
 }
 
@@ -113,7 +113,7 @@ func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *
 		}
 	}
 	if usesCombinerLifting(op.Node) {
-		return newAggregationReceiver(op, acc, portHandler{byWindow: alignedRowHandler[K](fold.Merge, nil)})
+		return newAggregationReceiver(op, acc, portHandler{aligned: alignedRowHandler[K](fold.Merge, nil)})
 	}
 	add := func(into *A, part *V) { *into = c.Add(*into, *part) }
 	remove := func(into *A, part *V) { *into = inverse.Subtract(*into, *part) }
@@ -171,7 +171,7 @@ func retainValue[V any](into *[]V, part *V) { *into = append(*into, *part) }
 //
 //go:noinline
 func valueRemover[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]V, part *V) {
-	c := encodingComparer{op: op, by: encode}
+	c := encodingComparer{op: op, valueCoder: encode}
 	plain := isReferenceFree(reflect.TypeFor[V]())
 	return func(into *[]V, part *V) {
 		values := *into
@@ -218,20 +218,20 @@ func isReferenceFree(t reflect.Type) bool {
 // An encodingComparer finds values that have the same encoding as a retracted one. Values are given as pointers.
 type encodingComparer struct {
 	op                *Op
-	by                *coder.Untyped
-	wanted, candidate []byte
+	valueCoder        *coder.Untyped
+	target, candidate []byte
 }
 
-func (c *encodingComparer) setTarget(v any) { c.wanted = c.appendEncoding(c.wanted, v) }
+func (c *encodingComparer) setTarget(v any) { c.target = c.appendEncoding(c.target, v) }
 
 //go:noinline
 func (c *encodingComparer) matchesTarget(v any) bool {
 	c.candidate = c.appendEncoding(c.candidate, v)
-	return bytes.Equal(c.candidate, c.wanted)
+	return bytes.Equal(c.candidate, c.target)
 }
 
 func (c *encodingComparer) appendEncoding(dst []byte, v any) []byte {
-	b, err := c.by.Append(dst[:0], v)
+	b, err := c.valueCoder.Append(dst[:0], v)
 	if err != nil {
 		c.op.Fail(&c.op.task.rowMeta, pointee(v), fmt.Errorf("encoding the value to match a retraction: %w", err))
 	}
@@ -249,11 +249,11 @@ type GroupSpec[K comparable, V any] struct {
 //go:noinline
 func NewGroup[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
 	return &Exchange{
-		sender:   func(op *Op, port int) any { return newUnliftedSender[K, V](op, port, s.Hash) },
-		receiver: func(op *Op, outs [][]any) Receiver { return groupReceiver(s, op, outs) },
-		batches:  [2]any{(*Records[Record[K, V]])(nil)},
-		hash:     s.Hash,
-		groups:   true,
+		sender:       func(op *Op, port int) any { return newUnliftedSender[K, V](op, port, s.Hash) },
+		receiver:     func(op *Op, outs [][]any) Receiver { return groupReceiver(s, op, outs) },
+		batches:      [2]any{(*Records[Record[K, V]])(nil)},
+		hash:         s.Hash,
+		isGroupByKey: true,
 	}
 }
 
@@ -301,9 +301,9 @@ type Both[A, B any] struct {
 	B []B
 }
 
-// reusedValues is the largest per-side capacity that is reused for a key in the next window. Most join keys have few
+// maxReusedJoinValues is the largest per-side capacity that is reused for a key in the next window. Most join keys have few
 // values.
-const reusedValues = 4
+const maxReusedJoinValues = 4
 
 // NewCoGroup returns the exchange that s describes.
 func NewCoGroup[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O]) *Exchange {
@@ -334,7 +334,7 @@ func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *
 	fold := &backend.Fold[Both[A, B]]{
 		Reuses: reuses,
 		Init: func(into *Both[A, B]) {
-			if !reuses || max(cap(into.A), cap(into.B)) > reusedValues {
+			if !reuses || max(cap(into.A), cap(into.B)) > maxReusedJoinValues {
 				*into = Both[A, B]{}
 			}
 			clear(into.A)

@@ -10,18 +10,18 @@ import (
 // inputChannels tracks the input channels and watermarks of a task whose stage begins with an exchange. All ports share
 // one watermark unless the Receiver requests one per port.
 type inputChannels struct {
-	ports  []*watermarkTracker // the main input first
-	port   []int               // per channel: index into ports
-	index  []int               // per channel: index within its port
-	ended  []bool              // by channel
-	loaded []bool              // by channel
-	loads  []int               // per port: number of channels still in their initial load
-	open   int                 // number of channels that have not ended
+	ports           []*watermarkTracker // the main input first
+	port            []int               // per channel: index into ports
+	index           []int               // per channel: index within its port
+	ended           []bool              // by channel
+	loaded          []bool              // by channel
+	loadingChannels []int               // per port: number of channels still in their initial load
+	openChannels    int                 // number of channels that have not ended
 }
 
 func newInputChannels(s *plan.Stage, parallelism int, perPortWatermarks bool) *inputChannels {
-	in := &inputChannels{open: len(s.Feeds) * parallelism}
-	in.ended, in.loaded = make([]bool, in.open), make([]bool, in.open)
+	in := &inputChannels{openChannels: len(s.Feeds) * parallelism}
+	in.ended, in.loaded = make([]bool, in.openChannels), make([]bool, in.openChannels)
 	channels := make([]int, 1)
 	if perPortWatermarks {
 		channels = make([]int, len(s.Head.Inputs))
@@ -38,7 +38,7 @@ func newInputChannels(s *plan.Stage, parallelism int, perPortWatermarks bool) *i
 		}
 	}
 	for _, n := range channels {
-		in.ports, in.loads = append(in.ports, newWatermarkTracker(n)), append(in.loads, n)
+		in.ports, in.loadingChannels = append(in.ports, newWatermarkTracker(n)), append(in.loadingChannels, n)
 	}
 	return in
 }
@@ -74,8 +74,8 @@ func (in *inputChannels) markLoaded(channel int) (port int, loaded bool) {
 		return port, false
 	}
 	in.loaded[channel] = true
-	in.loads[port]--
-	return port, in.loads[port] == 0
+	in.loadingChannels[port]--
+	return port, in.loadingChannels[port] == 0
 }
 
 // isExhausted reports whether a channel reached the end of its input, as opposed to being stopped.
@@ -85,7 +85,7 @@ func (in *inputChannels) isExhausted(channel int) bool {
 
 // allLoaded reports whether all ports are loaded.
 func (in *inputChannels) allLoaded() bool {
-	return !slices.ContainsFunc(in.loads, func(n int) bool { return n > 0 })
+	return !slices.ContainsFunc(in.loadingChannels, func(n int) bool { return n > 0 })
 }
 
 // markEnded records that a channel has ended. The channel keeps its last watermark, so one that was stopped early still
@@ -93,7 +93,7 @@ func (in *inputChannels) allLoaded() bool {
 func (in *inputChannels) markEnded(channel int) {
 	if !in.ended[channel] {
 		in.ended[channel] = true
-		in.open--
+		in.openChannels--
 	}
 }
 

@@ -45,8 +45,8 @@ func TestAnInputEndsWithItsLastChannel(t *testing.T) {
 	for i, want := range []int{2, 1, 0} {
 		in.markEnded(i)
 		in.markEnded(i) // which it may say again
-		if in.open != want {
-			t.Errorf("%d channels are open, want %d", in.open, want)
+		if in.openChannels != want {
+			t.Errorf("%d channels are open, want %d", in.openChannels, want)
 		}
 	}
 }

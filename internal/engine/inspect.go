@@ -29,18 +29,18 @@ type Sampler interface {
 
 // A SelectedKey is an immutable key to look for among [model.KV] elements. Each selection has its own pointer.
 type SelectedKey struct {
-	key     reflect.Value // addressable
-	integer *peek.Field   // set if batches can be searched without reflection
-	bits    uint64
+	key             reflect.Value // addressable
+	integerKeyField *peek.Field   // set if batches can be searched without reflection
+	integerKey      uint64
 }
 
 // SelectKey selects the key that p points to among elements of type kv, a [model.KV].
 func SelectKey(kv reflect.Type, p reflect.Value) *SelectedKey {
-	k := &SelectedKey{key: p.Elem(), integer: peek.FieldOf(reflect.SliceOf(kv), "Key")}
+	k := &SelectedKey{key: p.Elem(), integerKeyField: peek.FieldOf(reflect.SliceOf(kv), "Key")}
 	if k.key.CanInt() {
-		k.bits = uint64(k.key.Int())
+		k.integerKey = uint64(k.key.Int())
 	} else if k.key.CanUint() {
-		k.bits = k.key.Uint()
+		k.integerKey = k.key.Uint()
 	}
 	return k
 }
@@ -59,8 +59,8 @@ func (k *SelectedKey) Matches(kv reflect.Value) bool { return kv.Field(0).Equal(
 // index returns the index of the next element of e that has the key, starting at from, or -1.
 func (k *SelectedKey) index(e *Elements, from int) int {
 	values := reflect.ValueOf(e.Values)
-	if k.integer.Of(values.Type()) {
-		return k.integer.Index(values, from, len(e.Times), k.bits)
+	if k.integerKeyField.BelongsTo(values.Type()) {
+		return k.integerKeyField.Index(values, from, len(e.Times), k.integerKey)
 	}
 	for i := from; i < len(e.Times); i++ {
 		if k.Matches(values.Index(i)) {
@@ -82,10 +82,10 @@ const (
 
 // A sampleProbe passes elements to a Sampler at a limited rate.
 type sampleProbe struct {
-	task        *Task
-	to          Sampler
-	left, keyed int // remaining samples in this interval, of all keys and of the selected one
-	refillAt    model.Timestamp
+	task                        *Task
+	sampler                     Sampler
+	samplesLeft, keySamplesLeft int // remaining samples in this interval, of all keys and of the selected one
+	refillAt                    model.Timestamp
 }
 
 // IsSampled reports whether the inputs of n can be sampled. Only those of exchanges and sinks can, so that fused
@@ -98,7 +98,7 @@ func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []an
 	if to == nil {
 		return emits
 	}
-	p := &sampleProbe{task: t, to: to, refillAt: model.MinTimestamp}
+	p := &sampleProbe{task: t, sampler: to, refillAt: model.MinTimestamp}
 	if port == 0 {
 		from.consumers = append(from.consumers, &Op{task: t, Node: use.Node, processBatch: p.batch})
 	}
@@ -108,35 +108,35 @@ func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []an
 // refill starts a new interval if one is due, and returns the key to look for, or nil.
 func (p *sampleProbe) refill() *SelectedKey {
 	if now := p.task.now; now >= p.refillAt {
-		p.left, p.keyed, p.refillAt = sampleBurst, sampleBurst, now.Add(sampleInterval)
+		p.samplesLeft, p.keySamplesLeft, p.refillAt = sampleBurst, sampleBurst, now.Add(sampleInterval)
 	}
-	if p.keyed == 0 {
+	if p.keySamplesLeft == 0 {
 		return nil
 	}
-	return p.to.Key()
+	return p.sampler.Key()
 }
 
 func (p *sampleProbe) element(m *model.Meta, v any) {
 	if key := p.refill(); key != nil && key.Matches(reflect.ValueOf(v).Elem()) {
-		p.keyed--
-		p.to.Sample(key, m, reflect.ValueOf(v).Elem())
+		p.keySamplesLeft--
+		p.sampler.Sample(key, m, reflect.ValueOf(v).Elem())
 	}
-	if p.left > 0 {
-		p.left--
-		p.to.Sample(nil, m, reflect.ValueOf(v).Elem())
+	if p.samplesLeft > 0 {
+		p.samplesLeft--
+		p.sampler.Sample(nil, m, reflect.ValueOf(v).Elem())
 	}
 }
 
 func (p *sampleProbe) batch(e *Elements) {
 	if key := p.refill(); key != nil {
-		for i := key.index(e, 0); i >= 0 && p.keyed > 0; i = key.index(e, i+1) {
-			p.keyed--
-			p.to.Sample(key, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
+		for i := key.index(e, 0); i >= 0 && p.keySamplesLeft > 0; i = key.index(e, i+1) {
+			p.keySamplesLeft--
+			p.sampler.Sample(key, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
 		}
 	}
-	for i := 0; i < len(e.Times) && p.left > 0; i++ {
-		p.left--
-		p.to.Sample(nil, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
+	for i := 0; i < len(e.Times) && p.samplesLeft > 0; i++ {
+		p.samplesLeft--
+		p.sampler.Sample(nil, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
 	}
 }
 

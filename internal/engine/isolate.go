@@ -37,8 +37,8 @@ func Isolate(ctx context.Context, n *model.Node, tracer Tracer) (*Isolated, erro
 		to.Feeds = append(to.Feeds, plan.Feed{From: from, Port: port})
 	}
 	cfg := Config{
-		Context: ctx, Stage: to, Of: 1, KeyGroups: backend.DefaultKeyGroups, BatchSize: firstBatch,
-		Inspector: onlyTracer{tracer}, Pool: func(*model.Node, int) Pool { return noPool{} },
+		Context: ctx, Stage: to, Of: 1, KeyGroups: backend.DefaultKeyGroups, BatchSize: initialBatchCapacity,
+		Inspector: tracerOnlyInspector{tracer}, Pool: func(*model.Node, int) Pool { return noPool{} },
 	}
 	receiver, err := NewTask(cfg)
 	if err != nil {
@@ -59,10 +59,10 @@ func Isolate(ctx context.Context, n *model.Node, tracer Tracer) (*Isolated, erro
 	return x, nil
 }
 
-type onlyTracer struct{ tracer Tracer }
+type tracerOnlyInspector struct{ tracer Tracer }
 
-func (onlyTracer) Sampler(*model.Node, int) Sampler { return nil }
-func (o onlyTracer) Tracer(*model.Node) Tracer      { return o.tracer }
+func (tracerOnlyInspector) Sampler(*model.Node, int) Sampler { return nil }
+func (o tracerOnlyInspector) Tracer(*model.Node) Tracer      { return o.tracer }
 
 type noPool struct{}
 

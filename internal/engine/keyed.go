@@ -85,7 +85,7 @@ func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) an
 	out := newExchangeOutput[KeyedElement[K, V]](op, port)
 	return Explode(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
-		r := appendRowForTask(out, out.link.taskOf(h))
+		r := appendRowForTask(out, out.writer.taskOf(h))
 		r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
 	}))
 }
@@ -93,7 +93,7 @@ func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) an
 func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any) Receiver {
 	g, drop := newKeyedOp(op, s.Layout, new(backend.Index[K])), newDroppedEmitter[K, V](op, outs)
 	calls := s.Calls(op, outs, g.frame)
-	g.rows = func(batch any) { processKeyedRows(g, batch, calls.Process, drop) }
+	g.processBatch = func(batch any) { processKeyedRows(g, batch, calls.Process, drop) }
 	g.setCallbacks(calls.OnTimer, calls.OnExpiry)
 	return g
 }
@@ -141,8 +141,8 @@ func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m
 		if w == nil {
 			g.op.Counts.Dropped++
 			g.op.task.traceDropped(r)
-			if g.op.SamplesDropped() {
-				g.op.NoteDropped(r.Key, r.Value, r.Meta.Timestamp, g.watermark)
+			if g.op.NeedsDroppedSample() {
+				g.op.RecordDroppedSample(r.Key, r.Value, r.Meta.Timestamp, g.watermark)
 			}
 			if drop != nil {
 				drop(&Record[K, V]{Key: r.Key, At: r.Meta.Timestamp, Part: r.Value}, r.Meta.Window, g.watermark, model.WindowExpired)
@@ -175,7 +175,7 @@ func newKeyedOp(op *Op, layout *binding.Layout, keys backend.Keys) *keyedOp {
 		freeSlots: make([][]binding.Slot, len(layout.Specs)),
 	}
 	g.windows.windowLists, g.windows.cells = newWindowLists(g, w, false), len(layout.Specs)
-	g.keys = backend.OpenSpillable(op.store(), op.declareState("cells", g.newCodec), keys, g, g, keyedSize)
+	g.keys = backend.OpenSpillable(op.store(), op.declareState("cells", g.newCodec), keys, g, g, keyedEntrySize)
 	g.due[0].maxHeap, g.due[1].maxHeap = maxHeapLen, maxHeapLen
 	g.keys.BeforeSave = g.prefetch
 	for _, spec := range layout.Specs {

@@ -29,7 +29,7 @@ func (a *keyedAccess) Drop(i int) {
 	if slots := a.call.slots; slots[i] != nil {
 		(*keyedOp)(a).recycleSlot(i, slots[i])
 		slots[i] = nil
-		a.windows.large.invalidateColumn(a.call.w.number, i)
+		a.windows.journals.invalidateColumn(a.call.w.number, i)
 	}
 }
 
@@ -38,7 +38,7 @@ func (a *keyedAccess) Wake(c binding.Clock, t model.Timestamp) {
 	// An OrderedList may receive an already expired value. If this key completed the watermark advance early
 	// (catchup.go), the rest of the advance must not revisit it, or its timers would see the watermark move
 	// backward.
-	if t <= a.watermark && c == binding.EventTime && a.op.task.yieldState.on && a.watermark == a.op.FirstInputWatermark() {
+	if t <= a.watermark && c == binding.EventTime && a.op.task.yieldState.yielded && a.watermark == a.op.FirstInputWatermark() {
 		t = min(a.watermark, never-1) + 1
 	}
 	(*keyedOp)(a).scheduleTTLExpiry(a.call.w, int(c), t)
@@ -66,11 +66,11 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 		return err
 	}
 	c := &a.call
-	t := timer{cell: i, tag: tag, at: s.At, output: s.Output, fixed: true}
+	t := timer{cell: i, tag: tag, at: s.At, output: s.Output, fixedOutput: true}
 	switch {
 	case s.HasOutput:
 	case spec.Clock == binding.ProcessingTime:
-		t.output, t.fixed = c.meta.Timestamp, false
+		t.output, t.fixedOutput = c.meta.Timestamp, false
 	default:
 		t.output = max(min(s.At, c.w.window.MaxTimestamp()), c.meta.Timestamp)
 	}
@@ -100,7 +100,7 @@ func (a *keyedAccess) validateTimer(spec binding.TimerSpec, s binding.TimerSetti
 	c := &a.call
 	w := c.w.window
 	switch {
-	case c.last:
+	case c.windowExpiring:
 		return fmt.Errorf("the timer %q cannot be set in OnWindowExpiration: its window has expired", spec.Name)
 	case spec.Clock == binding.EventTime && s.At >= a.strategy.Expiry(w):
 		return fmt.Errorf("the timer %q cannot be set for %v: its window %v expires at %v, and its state is removed then; set timers for times before state.Expiry, and do the remaining work in OnWindowExpiration", spec.Name, s.At, w, a.strategy.Expiry(w))

@@ -12,9 +12,9 @@ import (
 // trackCallChanges enables change tracking for a callback in window w. It is needed only while some keys are large.
 func (g *keyedOp) trackCallChanges(w *keyedWindow) {
 	if g.isStored(w) {
-		g.windows.large.markWindowModified(g.call.k, w.number)
+		g.windows.journals.markWindowModified(g.call.k, w.number)
 	}
-	g.frame.Watch(g.windows.large.changeLogs(w.number))
+	g.frame.Watch(g.windows.journals.changeLogs(w.number))
 }
 
 // Unwatch implements [backend.JournalCodec].
@@ -52,7 +52,7 @@ func (g *keyedOp) discardWindow(n backend.Entry) { g.freeWindow(g.windows.at(n))
 
 // PartsFrom implements [backend.JournalCodec].
 func (e keyedCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder, err error) {
-	g, places := e.g, e.present
+	g, places := e.g, e.currentMapping
 	if history != nil {
 		if places, err = e.mappingFrom(history, new(schema.Upgrade)); err != nil { // From has already recorded the schema differences
 			return nil, err
@@ -70,7 +70,7 @@ func (e keyedCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder,
 		piece: func(src []byte, n backend.Entry, column int) ([]byte, error) {
 			to, slots := places.cells[column], g.windows.cellsOf(n)
 			if !to.spec.InPieces() {
-				return src, errJournal
+				return src, errCorruptJournal
 			}
 			if slots[to.index] == nil {
 				slots[to.index] = g.newSlot(to.index)

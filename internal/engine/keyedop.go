@@ -15,22 +15,22 @@ import (
 // window expires. The clock stays at an entry's time until all work due then is done, so timers that user code sets
 // in the meantime fire in order.
 type keyedOp struct {
-	op       *Op
-	layout   *binding.Layout
-	strategy windowLifetime
-	hasTTL   [2]bool // per clock: whether any state cell has a TTL
-	onTimer  func(*model.Meta, *KeyedFiring) error
-	onExpiry func(*model.Meta, *KeyedFiring) error
-	frame    *binding.Frame
-	rows     func(batch any) // calls processKeyedRows
+	op           *Op
+	layout       *binding.Layout
+	strategy     windowLifetime
+	hasTTL       [2]bool // per clock: whether any state cell has a TTL
+	onTimer      func(*model.Meta, *KeyedFiring) error
+	onExpiry     func(*model.Meta, *KeyedFiring) error
+	frame        *binding.Frame
+	processBatch func(batch any) // calls processKeyedRows
 
 	watermark, now    model.Timestamp
-	ending            bool          // the watermark has passed the expiry of the global window
+	inputEnded        bool          // the watermark has passed the expiry of the global window
 	justRestored      bool          // no batch has arrived since the restore
 	expiryCursor      backend.Entry // entry at which expireUnboundedWindows resumes
 	keys              *backend.Table
 	windows           keyedWindows
-	unstored          backend.Entry // window not yet added to its key's list, or 0
+	unstoredWindow    backend.Entry // window not yet added to its key's list, or 0
 	openWindowCount   int           // number of open windows
 	timersPastHorizon int           // number of timers fired past a window's horizon
 	due               [2]keyQueue   // by clock
@@ -50,41 +50,41 @@ type keyedOp struct {
 type keyedWindow struct {
 	window model.Window
 	// latestTimestamp is the highest element timestamp seen.
-	latest model.Timestamp
-	// wake is the window's next event-time wakeup, or never, and eventQueueSeq is the sequence number of that queue entry.
+	latestTimestamp model.Timestamp
+	// eventWakeup is the window's next event-time wakeup, or never, and eventQueueSeq is the sequence number of that queue entry.
 	// Stale entries remain in the queue for a while and have other numbers. If the number wraps around after 4
 	// billion entries and collides, the window wakes early, finds nothing due and is requeued.
-	wake   model.Timestamp
-	queued uint32
-	number backend.Entry
-	extra  *keyedWindowExtra // allocated on demand
+	eventWakeup   model.Timestamp
+	eventQueueSeq uint32
+	number        backend.Entry
+	extra         *keyedWindowExtra // allocated on demand
 }
 
 // nextWakeup returns w's next wakeup on the given clock, or never.
 func (w *keyedWindow) nextWakeup(clock int) model.Timestamp {
 	if clock == backend.EventTime {
-		return w.wake
+		return w.eventWakeup
 	}
-	return w.readExtra().wakeNow
+	return w.readExtra().processingWakeup
 }
 
 // isLiveQueueEntry reports whether number identifies w's live entry in the given clock's queue.
 func (w *keyedWindow) isLiveQueueEntry(clock int, number uint32) bool {
 	if clock == backend.EventTime {
-		return w.wake < never && w.queued == number
+		return w.eventWakeup < never && w.eventQueueSeq == number
 	}
 	r := w.readExtra()
-	return r.wakeNow < never && r.queuedNow == number
+	return r.processingWakeup < never && r.processingQueueSeq == number
 }
 
 // setWakeup records w's live entry in the given clock's queue. If at is never, w has no entry.
 func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, number uint32) {
 	switch {
 	case clock == backend.EventTime:
-		w.wake, w.queued = at, number
+		w.eventWakeup, w.eventQueueSeq = at, number
 	case at < never || w.extra != nil:
 		r := g.mutableExtra(w)
-		r.wakeNow, r.queuedNow = at, number
+		r.processingWakeup, r.processingQueueSeq = at, number
 	}
 }
 
@@ -95,23 +95,23 @@ type keyedWindowExtra struct {
 	expires [2]model.Timestamp
 	// horizon is the effective end of an unbounded window. It is never until the input ends. firingsPastHorizon counts the
 	// timers that have fired past the horizon.
-	horizon model.Timestamp
-	beyond  int32
-	// queuedNow and wakeNow are the processing-time equivalents of eventQueueSeq and eventWakeup.
-	queuedNow uint32
-	wakeNow   model.Timestamp
+	horizon            model.Timestamp
+	firingsPastHorizon int32
+	// processingQueueSeq and processingWakeup are the processing-time equivalents of eventQueueSeq and eventWakeup.
+	processingQueueSeq uint32
+	processingWakeup   model.Timestamp
 }
 
 // isEmpty reports whether r is equivalent to emptyKeyedExtra.
 func (r *keyedWindowExtra) isEmpty() bool {
-	return len(r.timers[0].items)+len(r.timers[1].items) == 0 && min(r.expires[0], r.expires[1], r.horizon, r.wakeNow) == never
+	return len(r.timers[0].items)+len(r.timers[1].items) == 0 && min(r.expires[0], r.expires[1], r.horizon, r.processingWakeup) == never
 }
 
 // emptyKeyedExtra stands in for windows that have no keyedWindowExtra. It must not be modified.
 var emptyKeyedExtra = newKeyedWindowExtra()
 
 func newKeyedWindowExtra() *keyedWindowExtra {
-	return &keyedWindowExtra{expires: [2]model.Timestamp{never, never}, horizon: never, wakeNow: never}
+	return &keyedWindowExtra{expires: [2]model.Timestamp{never, never}, horizon: never, processingWakeup: never}
 }
 
 // readExtra returns w's keyedWindowExtra for read-only use.
@@ -124,18 +124,18 @@ func (w *keyedWindow) readExtra() *keyedWindowExtra {
 
 // A keyedCall holds the key, window and time of the current user callback.
 type keyedCall struct {
-	k     backend.Entry
-	w     *keyedWindow
-	slots []binding.Slot // w's slots, cached to avoid a lookup on each state access
-	meta  model.Meta
-	at    model.Timestamp // event time
-	last  bool            // the window is expiring
+	k              backend.Entry
+	w              *keyedWindow
+	slots          []binding.Slot // w's slots, cached to avoid a lookup on each state access
+	meta           model.Meta
+	at             model.Timestamp // event time
+	windowExpiring bool            // the window is expiring
 }
 
 // setCurrentWindow makes w the window of the current callback.
 func (g *keyedOp) setCurrentWindow(w *keyedWindow) {
 	g.call.w, g.call.slots = w, g.windows.cellsOf(w.number)
-	if g.windows.large.isTracking() {
+	if g.windows.journals.isTracking() {
 		g.trackCallChanges(w)
 	}
 }
@@ -161,7 +161,7 @@ func (g *keyedOp) Receive(_ int, batch any) {
 		g.justRestored = false
 		g.Advance(0, g.watermark)
 	}
-	g.rows(batch)
+	g.processBatch(batch)
 }
 
 // beginElement starts the callback for an element of the current key and returns the element's window. If that window
@@ -177,9 +177,9 @@ func (g *keyedOp) beginElement(m *model.Meta) *keyedWindow {
 	} else {
 		g.op.Counts.OnTime++
 	}
-	w.latest = max(w.latest, m.Timestamp)
+	w.latestTimestamp = max(w.latestTimestamp, m.Timestamp)
 	g.setCurrentWindow(w)
-	c.at, c.last = m.Timestamp, false
+	c.at, c.windowExpiring = m.Timestamp, false
 	c.meta.Window = w.window
 	g.frame.Begin()
 	return w
@@ -237,11 +237,11 @@ func (g *keyedOp) fireDueTimers(w *keyedWindow) {
 
 func (g *keyedOp) fireTimer(w *keyedWindow, clock binding.Clock, t timer) {
 	c := &g.call
-	c.last = false
+	c.windowExpiring = false
 	c.meta = model.Meta{Timestamp: t.output, Window: w.window, Pane: model.NoPane}
 	c.at = t.at
 	if clock == binding.ProcessingTime {
-		if !t.fixed {
+		if !t.fixedOutput {
 			c.meta.Timestamp = max(t.output, min(g.watermark, w.window.MaxTimestamp()))
 		}
 		c.at = c.meta.Timestamp
@@ -253,9 +253,9 @@ func (g *keyedOp) fireTimer(w *keyedWindow, clock binding.Clock, t timer) {
 	g.invokeFiringCallback(g.onTimer)
 	if r := w.extra; clock == binding.EventTime && t.at >= r.horizon {
 		g.timersPastHorizon++
-		r.beyond++
-		if r.beyond > maxKeyTimerFirings && g.timersPastHorizon > maxTimerFirings {
-			g.op.Fail(&c.meta, g.firing, fmt.Errorf("timers for this key have fired %d times since the input ended and keep setting new timers; a repeating timer must stop at state.Expiry, which for this key is %v", r.beyond, r.horizon))
+		r.firingsPastHorizon++
+		if r.firingsPastHorizon > maxKeyTimerFirings && g.timersPastHorizon > maxTimerFirings {
+			g.op.Fail(&c.meta, g.firing, fmt.Errorf("timers for this key have fired %d times since the input ended and keep setting new timers; a repeating timer must stop at state.Expiry, which for this key is %v", r.firingsPastHorizon, r.horizon))
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // shouldPrefetch reports whether the state is large enough for prefetching to help.
 func (g *keyedOp) shouldPrefetch() bool {
-	return g.keys.Len() > cachedKeys || g.keys.HasCompressedKeys()
+	return g.keys.Len() > cpuCachedKeys || g.keys.HasCompressedKeys()
 }
 
 // prefetch loads the windows, timers and state cells of the given keys into the CPU caches.
@@ -44,10 +44,10 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 // recently.
 func (g *keyedOp) prefetchDue(q *keyQueue, now model.Timestamp) {
 	g.prefetchBuf = g.prefetchBuf[:0]
-	for _, next := range [][]queuedKey{q.soon, q.items} {
+	for _, next := range [][]queuedKey{q.unpacked, q.items} {
 		for i := range next[:min(prefetchKeys-len(g.prefetchBuf), len(next))] {
 			if next[i].at <= now {
-				g.prefetchBuf = append(g.prefetchBuf, next[i].of)
+				g.prefetchBuf = append(g.prefetchBuf, next[i].payload)
 			}
 		}
 	}

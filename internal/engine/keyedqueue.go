@@ -43,8 +43,8 @@ func (g *keyedOp) scheduleWakeups(w *keyedWindow) {
 		g.setWakeup(w, c, next, q.add(next, w.window, g.call.k))
 		if isMostlyStale(q.len(), g.openWindowCount) {
 			q.retain(func(u *queueEntry[backend.Entry]) bool {
-				o := g.windows.find(u.of, u.window)
-				return o != nil && o.isLiveQueueEntry(c, u.number)
+				o := g.windows.find(u.payload, u.window)
+				return o != nil && o.isLiveQueueEntry(c, u.seq)
 			})
 		}
 	}
@@ -55,22 +55,22 @@ func (g *keyedOp) addTimerHold(clock int, t *timer) {
 	h := &g.holds
 	h.add(g.call.k, g.call.w.window, clock, t)
 	if isMostlyStale(len(h.items), h.live) {
-		h.retain(func(e *queueEntry[holdingTimer]) bool { return e.number == t.hold || g.isLiveHold(e) })
+		h.retain(func(e *queueEntry[holdingTimer]) bool { return e.seq == t.hold || g.isLiveHold(e) })
 	}
 }
 
 // isLiveHold reports whether e is the current entry of a timer that holds the watermark.
 func (g *keyedOp) isLiveHold(e *queueEntry[holdingTimer]) bool {
-	w := g.windows.find(e.of.k, e.window)
-	if w == nil && g.call.w != nil && e.of.k == g.call.k && g.call.w.window == e.window {
+	w := g.windows.find(e.payload.k, e.window)
+	if w == nil && g.call.w != nil && e.payload.k == g.call.k && g.call.w.window == e.window {
 		w = g.call.w // not stored yet
 	}
 	if w == nil {
 		return false
 	}
-	h := &w.readExtra().timers[e.of.clock]
-	i := h.find(e.of.cell, e.of.tag)
-	return i >= 0 && h.items[i].hold == e.number
+	h := &w.readExtra().timers[e.payload.clock]
+	i := h.find(e.payload.cell, e.payload.tag)
+	return i >= 0 && h.items[i].hold == e.seq
 }
 
 // Hold implements [Receiver]. It is the earliest time at which a timer holds the watermark.

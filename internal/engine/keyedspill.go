@@ -7,8 +7,8 @@ import (
 // This file implements spilling for keyedOp: the callbacks through which the key table evicts and reloads a key's
 // state.
 
-// keyedSize is the size of a key with one window, without the contents of its cells.
-var keyedSize = backend.EntrySize{Memory: 90, Encoded: 76}
+// keyedEntrySize is the size of a key with one window, without the contents of its cells.
+var keyedEntrySize = backend.EntrySize{Memory: 90, Encoded: 76}
 
 // New implements [backend.Values].
 func (g *keyedOp) New(k backend.Entry) { g.windows.newKey(k) }
@@ -61,7 +61,7 @@ func (g *keyedOp) PagedOut() {
 	for c := range g.due {
 		g.due[c].retainResidentKeys(g.keys)
 	}
-	g.holds.retain(func(h *queueEntry[holdingTimer]) bool { return g.keys.Has(h.of.k) })
+	g.holds.retain(func(h *queueEntry[holdingTimer]) bool { return g.keys.Has(h.payload.k) })
 }
 
 // evictExcess evicts keys that exceed the memory budget. It is called between elements and between timer firings.

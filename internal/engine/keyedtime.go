@@ -10,7 +10,7 @@ import (
 
 // Advance implements [Receiver]. It processes every window that is due at or before watermark.
 func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
-	g.ending = watermark >= g.strategy.Expiry(model.GlobalWindow)
+	g.inputEnded = watermark >= g.strategy.Expiry(model.GlobalWindow)
 	for n := 0; !g.op.Failed(); n++ {
 		loadDueKeys(&g.due[binding.EventTime], g.keys, backend.EventTime, watermark)
 		if n%(prefetchKeys/2) == 0 && g.shouldPrefetch() {
@@ -30,7 +30,7 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 		return
 	}
 	g.watermark = watermark
-	if g.ending {
+	if g.inputEnded {
 		g.expireUnboundedWindows()
 	}
 }
@@ -64,13 +64,13 @@ func (g *keyedOp) NextWatermark() model.Timestamp {
 
 // processDueWindow runs the timers and expirations that are due in a queue entry's window. It skips stale entries.
 func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding.Clock) {
-	w := g.windows.find(due.of, due.window)
-	if w == nil || !w.isLiveQueueEntry(int(clock), due.number) {
+	w := g.windows.find(due.payload, due.window)
+	if w == nil || !w.isLiveQueueEntry(int(clock), due.seq) {
 		return
 	}
-	g.keys.Touch(due.of)
+	g.keys.Touch(due.payload)
 	g.setWakeup(w, int(clock), never, 0)
-	g.call.k = due.of
+	g.call.k = due.payload
 	g.setCurrentWindow(w)
 	g.setHorizon(w)
 	g.fireDueTimers(w)
@@ -84,8 +84,8 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 
 // setHorizon sets the horizon of an unbounded window once the input has ended.
 func (g *keyedOp) setHorizon(w *keyedWindow) {
-	if r := w.readExtra(); g.ending && r.horizon == never && isUnboundedWindow(w.window) {
-		g.mutableExtra(w).horizon = max(w.latest, r.timers[binding.EventTime].latestTime()) + 1
+	if r := w.readExtra(); g.inputEnded && r.horizon == never && isUnboundedWindow(w.window) {
+		g.mutableExtra(w).horizon = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
 	}
 }
 
@@ -103,7 +103,7 @@ func (g *keyedOp) purgeExpired(w *keyedWindow, last bool) {
 				continue
 			}
 			next := spec.Expire(slots[i], now)
-			g.windows.large.invalidateColumn(w.number, i)
+			g.windows.journals.invalidateColumn(w.number, i)
 			if slots[i].Empty() {
 				g.recycleSlot(i, slots[i])
 				slots[i] = nil
@@ -124,7 +124,7 @@ func (g *keyedOp) expireWindow(w *keyedWindow) {
 	g.purgeExpired(w, true)
 	if g.onExpiry != nil && !g.call.isEmpty() {
 		c := &g.call
-		c.last = true
+		c.windowExpiring = true
 		c.at = w.window.MaxTimestamp()
 		c.meta = model.Meta{Timestamp: c.at, Window: w.window, Pane: model.NoPane}
 		g.firing = KeyedFiring{keys: g.keys.Keys, k: c.k, At: g.strategy.Expiry(w.window), expiry: true}
@@ -176,7 +176,7 @@ func (g *keyedOp) partialAdvance() (PartialAdvance, bool) {
 func (g *keyedOp) yield(PartialAdvance) { g.justRestored, g.now = false, max(g.now, g.op.task.now) }
 
 func (g *keyedOp) receiveYielded(port int, batch any) bool {
-	g.now, g.ending = max(g.now, g.op.task.now), g.op.FirstInputWatermark() >= g.strategy.Expiry(model.GlobalWindow)
+	g.now, g.inputEnded = max(g.now, g.op.task.now), g.op.FirstInputWatermark() >= g.strategy.Expiry(model.GlobalWindow)
 	return keyCatchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
@@ -196,9 +196,9 @@ func (g *keyedOp) wakeupTime(k backend.Entry, window model.Window, clock int) mo
 }
 
 func (g *keyedOp) runWakeup(due queueEntry[backend.Entry], clock int) {
-	w := g.windows.find(due.of, due.window)
-	if due.number = w.queued; clock == backend.ProcessingTime {
-		due.number = w.readExtra().queuedNow
+	w := g.windows.find(due.payload, due.window)
+	if due.seq = w.eventQueueSeq; clock == backend.ProcessingTime {
+		due.seq = w.readExtra().processingQueueSeq
 	}
 	g.processDueWindow(&due, binding.Clock(clock))
 }

@@ -3,12 +3,12 @@ package engine
 import "github.com/millrace/millrace/model"
 
 type timer struct {
-	cell   int // its index among the layout's timers
-	tag    string
-	at     model.Timestamp
-	output model.Timestamp // output timestamp; a lower bound unless fixedOutput is set
-	fixed  bool
-	hold   uint32 // sequence number of its watermark hold; 0 if none
+	cell        int // its index among the layout's timers
+	tag         string
+	at          model.Timestamp
+	output      model.Timestamp // output timestamp; a lower bound unless fixedOutput is set
+	fixedOutput bool
+	hold        uint32 // sequence number of its watermark hold; 0 if none
 }
 
 type timerID struct {
@@ -33,8 +33,8 @@ type timerHeap struct {
 	index map[timerID]int // position in items; nil for small heaps
 }
 
-// timerScan is the largest heap that is searched linearly, without an index.
-const timerScan = 8
+// maxTimersWithoutIndex is the largest heap that is searched linearly, without an index.
+const maxTimersWithoutIndex = 8
 
 func (h *timerHeap) find(cell int, tag string) int {
 	if h.index != nil {
@@ -73,7 +73,7 @@ func (h *timerHeap) set(t timer) {
 	switch {
 	case h.index != nil:
 		h.index[timerID{t.cell, t.tag}] = last
-	case len(h.items) > timerScan:
+	case len(h.items) > maxTimersWithoutIndex:
 		h.index = make(map[timerID]int, 2*len(h.items))
 		for i := range h.items {
 			h.index[timerID{h.items[i].cell, h.items[i].tag}] = i
@@ -151,7 +151,7 @@ func (h *timerHeap) latestTime() model.Timestamp {
 
 // emptyHeap returns an empty heap that reuses h's memory.
 func (h timerHeap) emptyHeap() timerHeap {
-	if cap(h.items) > 8*timerScan {
+	if cap(h.items) > 8*maxTimersWithoutIndex {
 		return timerHeap{}
 	}
 	clear(h.items)

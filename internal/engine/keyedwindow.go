@@ -35,19 +35,19 @@ func (g *keyedOp) stateSlots(w *keyedWindow) []binding.Slot { return g.windows.c
 func (g *keyedOp) newWindow(w model.Window) *keyedWindow {
 	n, o := g.windows.allocate()
 	o.number, o.window = n, w
-	o.latest, o.wake = model.MinTimestamp, never
-	g.unstored = n
+	o.latestTimestamp, o.eventWakeup = model.MinTimestamp, never
+	g.unstoredWindow = n
 	return o
 }
 
 // isStored reports whether w has been added to its key's window list.
-func (g *keyedOp) isStored(w *keyedWindow) bool { return w.number != g.unstored }
+func (g *keyedOp) isStored(w *keyedWindow) bool { return w.number != g.unstoredWindow }
 
 // storeWindow adds w to the current key's window list.
 func (g *keyedOp) storeWindow(w *keyedWindow) {
 	i, _ := g.windows.search(g.call.k, w.window)
 	g.windows.insert(g.call.k, i, w.number, w.window)
-	g.unstored = 0
+	g.unstoredWindow = 0
 	g.openWindowCount++
 }
 
@@ -96,9 +96,9 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 		g.releaseExtra(w)
 	}
 	if !g.isStored(w) {
-		g.unstored = 0
+		g.unstoredWindow = 0
 	}
-	g.windows.large.recordWindowClosed(w.number)
+	g.windows.journals.recordWindowClosed(w.number)
 	g.windows.deallocate(w.number)
 	*w = keyedWindow{}
 }
@@ -106,7 +106,7 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 // releaseExtra detaches and recycles w's keyedWindowExtra.
 func (g *keyedOp) releaseExtra(w *keyedWindow) {
 	rest := w.extra
-	if w.extra = nil; len(g.freeExtras) == freeWindows {
+	if w.extra = nil; len(g.freeExtras) == maxFreeListLen {
 		return
 	}
 	timers := rest.timers
@@ -149,7 +149,7 @@ func (g *keyedOp) newSlot(i int) (s binding.Slot) {
 }
 
 func (g *keyedOp) recycleSlot(i int, s binding.Slot) {
-	if len(g.freeSlots[i]) < freeWindows && g.layout.Specs[i].Recycle(s) {
+	if len(g.freeSlots[i]) < maxFreeListLen && g.layout.Specs[i].Recycle(s) {
 		g.freeSlots[i] = append(g.freeSlots[i], s)
 	}
 }
@@ -164,9 +164,9 @@ func (g *keyedOp) findOrMergeWindow(w model.Window) *keyedWindow {
 	}
 	o := g.newWindow(w)
 	if len(g.windows.openWindows(k)) > 0 {
-		g.unstored = 0
+		g.unstoredWindow = 0
 		g.openWindowCount++
-		g.windows.large.markMergeableModified(k, i, w)
+		g.windows.journals.markMergeableModified(k, i, w)
 		i, merged, err := g.windows.insertMerging(k, i, o.number, w)
 		if err != nil {
 			g.op.failCurrentElement(err)
@@ -193,17 +193,17 @@ func (g *keyedOp) boundsOf(n backend.Entry) model.Window { return g.windows.at(n
 // extendWindow implements [windowOwner]. The window must be requeued, because its queue entries have the old bounds.
 func (g *keyedOp) extendWindow(n backend.Entry, target model.Window) {
 	o := g.windows.at(n)
-	o.window, o.wake = target, never
+	o.window, o.eventWakeup = target, never
 	g.setWakeup(o, backend.ProcessingTime, never, 0)
 }
 
 // mergeWindows implements [windowOwner]. There are no timers to merge, since a DoFn with timers has no merging windows.
 func (g *keyedOp) mergeWindows(first, second backend.Entry) backend.Entry {
 	n, o := g.windows.at(first), g.windows.at(second)
-	into, replaces := g.stateSlots(n), g.windows.large.recordMerge(first, second)
+	into, replaces := g.stateSlots(n), g.windows.journals.recordMerge(first, second)
 	for i, s := range g.stateSlots(o) {
 		if s != nil && !replaces && (into[i] == nil || g.layout.Specs[i].Kind != binding.KindBag) { // a Bag only appends
-			g.windows.large.invalidateColumn(first, i)
+			g.windows.journals.invalidateColumn(first, i)
 		}
 		switch {
 		case s == nil:
@@ -214,7 +214,7 @@ func (g *keyedOp) mergeWindows(first, second backend.Entry) backend.Entry {
 			g.recycleSlot(i, s)
 		}
 	}
-	n.latest = max(n.latest, o.latest)
+	n.latestTimestamp = max(n.latestTimestamp, o.latestTimestamp)
 	for c, at := range o.readExtra().expires {
 		g.scheduleTTLExpiry(n, c, at)
 	}

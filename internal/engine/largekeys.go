@@ -48,10 +48,10 @@ type largeKeyJournals struct {
 	lists   *windowLists
 	columns int // columns per window; some may always be empty
 	// keys holds the keys whose changes are tracked. If there are none, keys, touched and piecewise are nil.
-	keys    map[backend.Entry]*largeKey
-	touched map[backend.Entry]*modifiedWindow  // by window number
-	big     map[backend.Entry]*piecewiseWindow // by window number
-	piece   binding.Piece                      // scratch
+	keys      map[backend.Entry]*largeKey
+	touched   map[backend.Entry]*modifiedWindow  // by window number
+	piecewise map[backend.Entry]*piecewiseWindow // by window number
+	piece     binding.Piece                      // scratch
 }
 
 // A largeKey is the change-tracking state of one key.
@@ -60,21 +60,21 @@ type largeKey struct {
 	windows int               // window count at the last write
 	reading bool
 	// The key's size is estimated as the size of its big windows plus the average size for each small one.
-	bigs, bigBytes     int
-	smalls, smallBytes int // totals over all small windows ever written
+	bigWindows, bigBytes     int
+	smallWindows, smallBytes int // totals over all small windows ever written
 }
 
 type modifiedWindow struct {
-	of    *largeKey
-	at    int           // index in key.touched
-	n     backend.Entry // 0 if the window was removed
-	saved bool          // the journal contains the window, with savedBounds
-	was   model.Window
+	key         *largeKey
+	index       int           // index in key.touched
+	n           backend.Entry // 0 if the window was removed
+	saved       bool          // the journal contains the window, with savedBounds
+	savedBounds model.Window
 }
 
 // A piecewiseWindow is a window whose columns are saved in pieces.
 type piecewiseWindow struct {
-	of           *largeKey
+	key          *largeKey
 	logs         []binding.ChangeLog // one per column, like pieces
 	pieces       []pieceTotals
 	frame, bytes int // encoded size of the frame and of the whole window
@@ -105,7 +105,7 @@ func (l *largeKeyJournals) trackWindow(k, n backend.Entry, saved bool) {
 	if key == nil || key.reading || l.touched[n] != nil {
 		return
 	}
-	t := &modifiedWindow{of: key, at: len(key.touched), n: n, saved: saved, was: l.owner.boundsOf(n)}
+	t := &modifiedWindow{key: key, index: len(key.touched), n: n, saved: saved, savedBounds: l.owner.boundsOf(n)}
 	key.touched, l.touched[n] = append(key.touched, t), t
 }
 
@@ -130,9 +130,9 @@ func (l *largeKeyJournals) recordMerge(into, from backend.Entry) (replaces bool)
 	t := l.touched[from]
 	delete(l.touched, from)
 	t.n, l.touched[into] = into, t
-	if b := l.big[from]; b != nil {
-		delete(l.big, from)
-		l.big[into] = b
+	if b := l.piecewise[from]; b != nil {
+		delete(l.piecewise, from)
+		l.piecewise[into] = b
 	}
 	return true
 }
@@ -145,9 +145,9 @@ func (l *largeKeyJournals) recordWindowClosed(n backend.Entry) {
 }
 
 func (l *largeKeyJournals) untrackWindow(n backend.Entry) {
-	if b := l.big[n]; b != nil {
-		b.of.bigs, b.of.bigBytes = b.of.bigs-1, b.of.bigBytes-b.bytes
-		delete(l.big, n)
+	if b := l.piecewise[n]; b != nil {
+		b.key.bigWindows, b.key.bigBytes = b.key.bigWindows-1, b.key.bigBytes-b.bytes
+		delete(l.piecewise, n)
 	}
 	t := l.touched[n]
 	if t == nil {
@@ -155,15 +155,15 @@ func (l *largeKeyJournals) untrackWindow(n backend.Entry) {
 	}
 	delete(l.touched, n)
 	if t.n = 0; !t.saved { // never saved, so no removal record is needed
-		list := t.of.touched
+		list := t.key.touched
 		last := list[len(list)-1]
-		list[t.at], last.at, t.of.touched = last, t.at, list[:len(list)-1]
+		list[t.index], last.index, t.key.touched = last, t.index, list[:len(list)-1]
 	}
 }
 
 // changeLogs returns the change logs of window n's columns, or nil if the window is not big.
 func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
-	if b := l.big[n]; b != nil {
+	if b := l.piecewise[n]; b != nil {
 		return b.logs
 	}
 	return nil
@@ -171,14 +171,14 @@ func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
 
 // invalidateColumn records that a column of window n changed in a way that its log cannot represent, so it must be rewritten.
 func (l *largeKeyJournals) invalidateColumn(n backend.Entry, column int) {
-	if l.isTracking() && l.big[n] != nil {
-		l.big[n].logs[column].Reset()
+	if l.isTracking() && l.piecewise[n] != nil {
+		l.piecewise[n].logs[column].Reset()
 	}
 }
 
 func (l *largeKeyJournals) trackKey(k backend.Entry) *largeKey {
 	if l.keys == nil {
-		l.keys, l.touched, l.big = map[backend.Entry]*largeKey{}, map[backend.Entry]*modifiedWindow{}, map[backend.Entry]*piecewiseWindow{}
+		l.keys, l.touched, l.piecewise = map[backend.Entry]*largeKey{}, map[backend.Entry]*modifiedWindow{}, map[backend.Entry]*piecewiseWindow{}
 	}
 	l.keys[k] = new(largeKey)
 	return l.keys[k]
@@ -190,7 +190,7 @@ func (l *largeKeyJournals) Unwatch(k backend.Entry) {
 		return
 	}
 	if delete(l.keys, k); len(l.keys) == 0 {
-		l.keys, l.touched, l.big = nil, nil, nil
+		l.keys, l.touched, l.piecewise = nil, nil, nil
 		return
 	}
 	for _, n := range l.lists.openWindows(k) {
@@ -222,7 +222,7 @@ func (l *largeKeyJournals) WriteParts(w *backend.PartWriter, k backend.Entry) (s
 }
 
 func (key *largeKey) size() int {
-	return key.bigBytes + int(float64(key.windows-key.bigs)*float64(key.smallBytes)/float64(max(1, key.smalls)))
+	return key.bigBytes + int(float64(key.windows-key.bigWindows)*float64(key.smallBytes)/float64(max(1, key.smallWindows)))
 }
 
 // writeModifiedWindows writes the key's touched windows. The open argument is the key's current window count.
@@ -234,12 +234,12 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.PartWriter, key *larg
 			open++
 		}
 		if record, leaves := l.removalRecord(t); leaves {
-			w.Records = appendWindow(append(w.Records, record), t.was)
+			w.Records = appendWindow(append(w.Records, record), t.savedBounds)
 			w.Cut()
 		}
 	}
 	if open != key.windows {
-		return backend.ErrLostTrack
+		return backend.ErrTrackingInconsistent
 	}
 	for _, t := range key.touched {
 		if t.n == 0 {
@@ -262,9 +262,9 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.PartWriter, key *larg
 // type that removes them.
 func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves bool) {
 	switch {
-	case !t.saved || t.n != 0 && l.owner.boundsOf(t.n) == t.was:
+	case !t.saved || t.n != 0 && l.owner.boundsOf(t.n) == t.savedBounds:
 		return 0, false
-	case l.big[t.n] != nil:
+	case l.piecewise[t.n] != nil:
 		return recordDetached, true
 	}
 	return recordRemoved, true
@@ -272,12 +272,12 @@ func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves
 
 // writeWindow writes window n. If the window is big, record is the record type of its frame.
 func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n backend.Entry, record byte) (err error) {
-	b, start := l.big[n], len(w.Records)
+	b, start := l.piecewise[n], len(w.Records)
 	if b == nil {
 		if values := l.countValues(n); values < max(4, w.Bytes>>10) {
 			w.Records, err = l.owner.appendOpenWindow(append(w.Records, recordSmall), n, true)
 			if size := len(w.Records) - start; err != nil || values < 2 || size < max(128, w.Bytes>>6) {
-				key.smalls, key.smallBytes = key.smalls+1, key.smallBytes+size
+				key.smallWindows, key.smallBytes = key.smallWindows+1, key.smallBytes+size
 				w.Cut()
 				return err
 			}
@@ -296,9 +296,9 @@ func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n b
 }
 
 func (l *largeKeyJournals) makePiecewise(key *largeKey, n backend.Entry) *piecewiseWindow {
-	key.bigs++
-	l.big[n] = &piecewiseWindow{of: key, logs: make([]binding.ChangeLog, l.columns), pieces: make([]pieceTotals, l.columns)}
-	return l.big[n]
+	key.bigWindows++
+	l.piecewise[n] = &piecewiseWindow{key: key, logs: make([]binding.ChangeLog, l.columns), pieces: make([]pieceTotals, l.columns)}
+	return l.piecewise[n]
 }
 
 // writeColumn writes the changes to one column of a big window.
@@ -361,7 +361,7 @@ func (l *largeKeyJournals) estimateSize(b *piecewiseWindow, n backend.Entry) {
 		values, _ := l.measureColumn(n, c)
 		size += int(float64(values) * float64(p.bytes) / float64(max(1, p.values)))
 	}
-	b.of.bigBytes += size - b.bytes
+	b.key.bigBytes += size - b.bytes
 	b.bytes = size
 }
 

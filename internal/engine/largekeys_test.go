@@ -198,14 +198,14 @@ func (s *subject) postponed(t *testing.T) map[string][]byte {
 		wakes := map[*openWindow]model.Timestamp{}
 		s.keys.Each(func(k backend.Entry) bool {
 			for _, n := range g.windows.openWindows(k) {
-				wakes[g.windows.at(n)] = g.windows.at(n).wake
+				wakes[g.windows.at(n)] = g.windows.at(n).eventWakeup
 			}
 			g.Postpone(k)
 			return true
 		})
 		defer func() {
 			for o, at := range wakes {
-				o.wake = at
+				o.eventWakeup = at
 			}
 		}()
 	}

@@ -20,7 +20,7 @@ type windowDecoder struct {
 	columns []int
 }
 
-var errJournal = errors.New("corrupt journal: record is inconsistent with the preceding records")
+var errCorruptJournal = errors.New("corrupt journal: record is inconsistent with the preceding records")
 
 // A journalReader is the [backend.PartReader] of one key.
 type journalReader struct {
@@ -62,7 +62,7 @@ func (j *journalReader) readRemoval(src []byte, record byte) (rest []byte, err e
 	r := fieldReader{src: src}
 	i, found := j.lists.search(j.k, r.readWindow())
 	if r.err != nil || !found {
-		return src, errors.Join(r.err, errJournal)
+		return src, errors.Join(r.err, errCorruptJournal)
 	}
 	n := j.lists.openWindows(j.k)[i]
 	j.lists.removeRange(j.k, i, i+1)
@@ -83,7 +83,7 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 	i, found := j.lists.search(j.k, w)
 	switch {
 	case record == recordMoved && (found || len(j.detached) == 0):
-		return src, errJournal
+		return src, errCorruptJournal
 	case record == recordMoved:
 		old, j.detached = j.detached[0], j.detached[1:]
 	}
@@ -95,7 +95,7 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 	}
 	size := 1 + len(src) - len(rest)
 	if j.last = 0; record == recordSmall {
-		j.key.smalls, j.key.smallBytes = j.key.smalls+1, j.key.smallBytes+size
+		j.key.smallWindows, j.key.smallBytes = j.key.smallWindows+1, j.key.smallBytes+size
 	} else {
 		j.inheritColumns(n, old).frame, j.last = size, n
 	}
@@ -107,13 +107,13 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 
 // inheritColumns marks window n as big. If old is big, n takes over its columns.
 func (j *journalReader) inheritColumns(n, old backend.Entry) *piecewiseWindow {
-	b := j.big[old]
+	b := j.piecewise[old]
 	if b == nil {
 		return j.makePiecewise(j.key, n)
 	}
 	j.owner.moveColumns(n, old)
-	delete(j.big, old)
-	j.big[n] = b
+	delete(j.piecewise, old)
+	j.piecewise[n] = b
 	return b
 }
 
@@ -121,9 +121,9 @@ func (j *journalReader) readColumn(src []byte, record byte) (rest []byte, err er
 	r := fieldReader{src: src}
 	saved := r.readUint()
 	if r.err != nil || j.last == 0 || saved >= uint64(len(j.decode.columns)) {
-		return src, errors.Join(r.err, errJournal)
+		return src, errors.Join(r.err, errCorruptJournal)
 	}
-	c, b := j.decode.columns[saved], j.big[j.last]
+	c, b := j.decode.columns[saved], j.piecewise[j.last]
 	if record == recordClear {
 		if c >= 0 {
 			j.owner.clearColumn(j.last, c)
@@ -146,11 +146,11 @@ func (j *journalReader) readColumn(src []byte, record byte) (rest []byte, err er
 // Close implements [backend.PartReader].
 func (j *journalReader) Close() (size int, err error) {
 	if len(j.detached) > 0 {
-		return 0, errJournal
+		return 0, errCorruptJournal
 	}
 	open := j.lists.openWindows(j.k)
 	for _, n := range open {
-		b := j.big[n]
+		b := j.piecewise[n]
 		if b == nil {
 			continue
 		}

@@ -16,21 +16,21 @@ import (
 // watermark reaches the end of its window. An element that may be late is sent immediately and individually, so late
 // panes and drops still apply to single elements.
 type liftedCombiner[K comparable, V, A any] struct {
-	op   *Op
-	out  *exchangeOutput[Record[K, A]]
-	hash func(*K) uint64
-	by   valueAdder[V, A]
+	op    *Op
+	out   *exchangeOutput[Record[K, A]]
+	hash  func(*K) uint64
+	adder valueAdder[V, A]
 
-	open    []*liftWindow[K, A] // in order of opening
-	current *liftWindow[K, A]
-	held    int
-	free    []*liftWindow[K, A]
+	open             []*liftWindow[K, A] // in order of opening
+	current          *liftWindow[K, A]
+	accumulatorCount int
+	free             []*liftWindow[K, A]
 
-	// counted builds the accumulator for n values. It is set if the combiner only counts, so that batches can skip
+	// accumulatorFromCount builds the accumulator for n values. It is set if the combiner only counts, so that batches can skip
 	// Add.
-	counted  func(n int64) A
-	integers *peek.Field // accessor for a batch's keys, if hashIntegers supports them
-	oneKey   bool        // all keys are equal, as in a global combine
+	accumulatorFromCount func(n int64) A
+	integerKeyField      *peek.Field // accessor for a batch's keys, if hashIntegers supports them
+	oneKey               bool        // all keys are equal, as in a global combine
 }
 
 // A valueAdder is the subset of [model.Combiner] that a liftedCombiner needs.
@@ -43,32 +43,32 @@ type valueAdder[V, A any] interface {
 type Counter interface{ OnlyCounts() }
 
 type liftWindow[K comparable, A any] struct {
-	window model.Window
-	keys   backend.Index[K]
-	folded []lifted[A] // by entry
+	window       model.Window
+	keys         backend.Index[K]
+	accumulators []liftedAccumulator[A] // by entry
 }
 
-type lifted[A any] struct {
+type liftedAccumulator[A any] struct {
 	_   incomparable
 	n   int64
 	acc A
 }
 
-// liftLimit is the maximum number of accumulators that a liftedCombiner buffers.
-const liftLimit = 1 << 16
+// maxLiftedAccumulators is the maximum number of accumulators that a liftedCombiner buffers.
+const maxLiftedAccumulators = 1 << 16
 
 // combineSender returns the sending Emit of a combine. A liftedCombiner uses functions instead of methods; see [Exchange].
 func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
 	if !usesCombinerLifting(op.Node) {
 		return newUnliftedSender[K, V](op, port, s.Hash)
 	}
-	l := &liftedCombiner[K, V, A]{op: op, out: newExchangeOutput[Record[K, A]](op, port), hash: s.Hash, by: s.Combiner}
-	l.out.link.beforeWatermark = func(watermark model.Timestamp) { flushLiftedWindows(l, watermark) }
+	l := &liftedCombiner[K, V, A]{op: op, out: newExchangeOutput[Record[K, A]](op, port), hash: s.Hash, adder: s.Combiner}
+	l.out.writer.beforeWatermark = func(watermark model.Timestamp) { flushLiftedWindows(l, watermark) }
 	if _, ok := s.Combiner.(Counter); ok {
-		l.counted, _ = any(identity).(func(int64) A)
+		l.accumulatorFromCount, _ = any(identity).(func(int64) A)
 	}
 	if s.CodersHash {
-		l.integers = peek.FieldOf(reflect.TypeFor[[]model.KV[K, V]](), "Key")
+		l.integerKeyField = peek.FieldOf(reflect.TypeFor[[]model.KV[K, V]](), "Key")
 	}
 	l.oneKey = reflect.TypeFor[K]().Size() == 0
 	assign := newWindowAssigner(windowingOf(op.Node))
@@ -99,14 +99,14 @@ func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op
 				}
 				continue
 			}
-			if c := l.current; l.oneKey && c != nil && c.window == w && len(c.folded) > 0 {
-				acc, by := c.folded[0].acc, l.by
-				for k := i; k < end && l.counted == nil; k++ {
+			if c := l.current; l.oneKey && c != nil && c.window == w && len(c.accumulators) > 0 {
+				acc, by := c.accumulators[0].acc, l.adder
+				for k := i; k < end && l.accumulatorFromCount == nil; k++ {
 					in.At = k
 					acc = by.Add(acc, kvs[k].Value)
 				}
-				c.folded[0].acc = acc
-				c.folded[0].n += int64(end - i)
+				c.accumulators[0].acc = acc
+				c.accumulators[0].n += int64(end - i)
 			} else {
 				preAggregateBatch(l, w, in, kvs[i:end], hashes[:end-i], entries[:end-i])
 			}
@@ -132,8 +132,8 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 	if c == nil || c.window != w {
 		c = liftWindowOf(l, w)
 	}
-	if l.integers != nil {
-		hashIntegers(hashes, l.integers, in)
+	if l.integerKeyField != nil {
+		hashIntegers(hashes, l.integerKeyField, in)
 	} else {
 		for i := range kvs {
 			in.At = first + i
@@ -143,21 +143,21 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 	backend.GuessEntries(&c.keys, hashes, entries)
 	for i, j := range entries {
 		kv := &kvs[i]
-		if int(j) >= len(c.folded) || *c.keys.At(j) != kv.Key {
+		if int(j) >= len(c.accumulators) || *c.keys.At(j) != kv.Key {
 			in.At = first + i
 			fresh := false
 			if j, fresh = c.keys.Place(hashes[i], &kv.Key); fresh {
-				l.held++
-				c.folded = append(c.folded, lifted[A]{acc: l.by.New()})
+				l.accumulatorCount++
+				c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 			}
 		}
-		v := &c.folded[j]
-		if v.n++; l.counted == nil {
+		v := &c.accumulators[j]
+		if v.n++; l.accumulatorFromCount == nil {
 			in.At = first + i
-			v.acc = l.by.Add(v.acc, kv.Value)
+			v.acc = l.adder.Add(v.acc, kv.Value)
 		}
 	}
-	if l.held >= liftLimit {
+	if l.accumulatorCount >= maxLiftedAccumulators {
 		flushLiftedWindows(l, model.MaxTimestamp)
 	}
 }
@@ -165,8 +165,8 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, kv *model.KV[K, V]) {
 	hash := l.hash(&kv.Key)
 	if w.End <= l.op.task.lateBefore {
-		r := appendRowForTask(l.out, l.out.link.taskOf(hash))
-		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.by.Add(l.by.New(), kv.Value)}
+		r := appendRowForTask(l.out, l.out.writer.taskOf(hash))
+		*r = Record[K, A]{Hash: hash, Key: kv.Key, Window: w, N: 1, Part: l.adder.Add(l.adder.New(), kv.Value)}
 		return
 	}
 	c := l.current
@@ -175,13 +175,13 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	}
 	i, fresh := c.keys.Place(hash, &kv.Key)
 	if fresh {
-		l.held++
-		c.folded = append(c.folded, lifted[A]{acc: l.by.New()})
+		l.accumulatorCount++
+		c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 	}
-	v := &c.folded[i]
+	v := &c.accumulators[i]
 	v.n++
-	v.acc = l.by.Add(v.acc, kv.Value)
-	if l.held >= liftLimit {
+	v.acc = l.adder.Add(v.acc, kv.Value)
+	if l.accumulatorCount >= maxLiftedAccumulators {
 		flushLiftedWindows(l, model.MaxTimestamp)
 	}
 }
@@ -193,7 +193,7 @@ func liftWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Wi
 			return o
 		}
 	}
-	if len(l.open) >= liftWindows {
+	if len(l.open) >= maxLiftedWindows {
 		flushLiftedWindows(l, model.MaxTimestamp)
 	}
 	var o *liftWindow[K, A]
@@ -208,9 +208,9 @@ func liftWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Wi
 	return o
 }
 
-// liftWindows is the maximum number of windows that a liftedCombiner buffers. It also bounds the linear search for an
+// maxLiftedWindows is the maximum number of windows that a liftedCombiner buffers. It also bounds the linear search for an
 // element's window.
-const liftWindows = 64
+const maxLiftedWindows = 64
 
 // flushLiftedWindows sends the windows that end at or before watermark.
 func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], watermark model.Timestamp) {
@@ -220,19 +220,19 @@ func flushLiftedWindows[K comparable, V, A any](l *liftedCombiner[K, V, A], wate
 			kept = append(kept, o)
 			continue
 		}
-		for i := range o.folded {
-			hash, v := o.keys.Hash(backend.Entry(i)), &o.folded[i]
-			if l.counted != nil {
-				v.acc = l.counted(v.n)
+		for i := range o.accumulators {
+			hash, v := o.keys.Hash(backend.Entry(i)), &o.accumulators[i]
+			if l.accumulatorFromCount != nil {
+				v.acc = l.accumulatorFromCount(v.n)
 			}
-			r := appendRowForTask(l.out, l.out.link.taskOf(hash))
+			r := appendRowForTask(l.out, l.out.writer.taskOf(hash))
 			r.Hash, r.Key, r.Window, r.N, r.Part = hash, *o.keys.At(backend.Entry(i)), o.window, v.n, v.acc
 		}
-		l.held -= len(o.folded)
-		clear(o.folded)
-		o.folded = o.folded[:0]
+		l.accumulatorCount -= len(o.accumulators)
+		clear(o.accumulators)
+		o.accumulators = o.accumulators[:0]
 		if !o.keys.Clear() {
-			o.folded = nil
+			o.accumulators = nil
 		}
 		l.free = append(l.free, o)
 	}

@@ -77,7 +77,7 @@ func (p *windowLists) mergeableRange(l *windowList, i int, w model.Window) (lo, 
 // bounds and stores each window's merge target in p.targets.
 func (p *windowLists) callMergeWindows(l *windowList, lo, hi, i int, w model.Window) ([]model.Window, error) {
 	from := max(lo-1, 0) // include one neighbor on each side for validation
-	near := p.near[:0]
+	near := p.neighbors[:0]
 	for j := from; j < i; j++ {
 		near = append(near, p.boundsAt(l, j))
 	}
@@ -86,7 +86,7 @@ func (p *windowLists) callMergeWindows(l *windowList, lo, hi, i int, w model.Win
 		near = append(near, p.boundsAt(l, j))
 	}
 	was := near[lo-from : hi-from+1]
-	p.near, p.parts, p.targets = near, append(p.parts[:0], was...), append(p.targets[:0], was...)
+	p.neighbors, p.parts, p.targets = near, append(p.parts[:0], was...), append(p.targets[:0], was...)
 	p.merging.MergeWindows(p.parts, p.targets)
 	return was, validateMerge(p.windowing, p.merging, near, lo-from, p.targets)
 }

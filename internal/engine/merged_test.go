@@ -57,7 +57,7 @@ func sayer(say func(at *model.Meta, what string)) paneEmitter {
 		fire: func(at *model.Meta, _ backend.Keys, _ backend.Entry, accs backend.Folds, a backend.Entry) {
 			say(at, *accs.Value(a).(*string))
 		},
-		make: func(_ backend.Keys, _ backend.Entry, accs backend.Folds, a backend.Entry) any {
+		buildPane: func(_ backend.Keys, _ backend.Entry, accs backend.Folds, a backend.Entry) any {
 			pane := *accs.Value(a).(*string)
 			return &pane
 		},
@@ -84,7 +84,7 @@ func (m *merging) add(what string, n int64, at model.Timestamp) {
 	acc := m.accs.Value(o.acc).(*string)
 	change(acc, what, n)
 	if parts := m.windows.partAccs; parts != nil {
-		change(parts.Value(parts.into).(*string), what, n)
+		change(parts.Value(parts.selected).(*string), what, n)
 	}
 	m.afterElement(k)
 }

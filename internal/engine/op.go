@@ -20,16 +20,16 @@ type Op struct {
 	// Counts is updated by the operator's implementation.
 	Counts Counts
 	// replacedMeta is set while the op emits a changelog entry that replaces or deletes an element.
-	replaces *model.Meta
+	replacedMeta *model.Meta
 
 	isSender          bool // the op is the sending side of an exchange
 	perPortWatermarks bool // each input port has its own watermark
 	begin             func() error
 	flush             func()
 	close             func() error
-	pending           AsyncOperator
+	async             AsyncOperator
 	loadChecked       bool // loadChecked and newestInitialCall are used only by hasEmittedInitialCalls
-	newest            uint64
+	newestInitialCall uint64
 	// inFlight holds the elements whose results are outstanding, during checkpoint and restore only. It is nil if
 	// every step waits for all results.
 	inFlight *backend.TaskCells

@@ -16,8 +16,8 @@ import (
 const windowsPerChunk = 170
 
 const (
-	// freeWindows is the maximum length of each of an operator's free lists.
-	freeWindows = 1024
+	// maxFreeListLen is the maximum length of each of an operator's free lists.
+	maxFreeListLen = 1024
 	// maxReusedCap is the largest capacity of a list that is kept for reuse.
 	maxReusedCap = 16
 )
@@ -123,19 +123,19 @@ type windowLists struct {
 	byKey     []backend.Entry
 	lists     []windowList
 	freeLists []backend.Entry
-	// bounded is set if lists cache their windows' bounds, at 16 bytes each, so that a search touches few cache
+	// cachesBounds is set if lists cache their windows' bounds, at 16 bytes each, so that a search touches few cache
 	// lines. Otherwise the bounds come from the owner.
-	bounded bool
+	cachesBounds bool
 
 	owner       windowOwner
 	windowing   *model.Windowing
 	merging     model.MergingWindowFn // nil if windows never merge
 	overlapping bool                  // the WindowFn merges exactly the overlapping windows
 
-	large largeKeyJournals // initialized by the owner's codec
+	journals largeKeyJournals // initialized by the owner's codec
 
-	near, parts, targets []model.Window // scratch
-	merged               []mergedWindow // scratch
+	neighbors, parts, targets []model.Window // scratch
+	merged                    []mergedWindow // scratch
 }
 
 // listFlag marks a byKey value as a list index. It exceeds every window number.
@@ -148,7 +148,7 @@ type windowList struct {
 }
 
 func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowLists {
-	p := windowLists{bounded: bounded, owner: owner, windowing: w}
+	p := windowLists{cachesBounds: bounded, owner: owner, windowing: w}
 	if !w.Grouped {
 		p.merging, _ = w.Strategy.Windows.(model.MergingWindowFn)
 	}
@@ -237,7 +237,7 @@ func compareWindowStarts(a, b model.Window) int {
 
 // insert adds window n, with bounds w, at index i of k's open windows.
 func (p *windowLists) insert(k backend.Entry, i int, n backend.Entry, w model.Window) {
-	p.large.recordWindowAdded(k, n)
+	p.journals.recordWindowAdded(k, n)
 	l := p.listOf(k)
 	if l == nil {
 		if p.byKey[k] == 0 {
@@ -246,7 +246,7 @@ func (p *windowLists) insert(k backend.Entry, i int, n backend.Entry, w model.Wi
 		}
 		l = p.newList(k)
 	}
-	if l.open = slices.Insert(l.open, i, n); p.bounded {
+	if l.open = slices.Insert(l.open, i, n); p.cachesBounds {
 		l.bounds = slices.Insert(l.bounds, i, w)
 	}
 }
@@ -260,7 +260,7 @@ func (p *windowLists) newList(k backend.Entry) *windowList {
 		p.lists = append(p.lists, windowList{})
 	}
 	l := &p.lists[i]
-	if l.open = append(l.open, p.byKey[k]); p.bounded {
+	if l.open = append(l.open, p.byKey[k]); p.cachesBounds {
 		l.bounds = append(l.bounds, p.owner.boundsOf(p.byKey[k]))
 	}
 	p.byKey[k] = listFlag + i
@@ -269,13 +269,13 @@ func (p *windowLists) newList(k backend.Entry) *windowList {
 
 // set replaces k's i'th window with window n, whose bounds are w. The sort order must be preserved.
 func (p *windowLists) set(k backend.Entry, i int, n backend.Entry, w model.Window) {
-	p.large.recordWindowAdded(k, n)
+	p.journals.recordWindowAdded(k, n)
 	l := p.listOf(k)
 	if l == nil {
 		p.byKey[k] = n
 		return
 	}
-	if l.open[i] = n; p.bounded {
+	if l.open[i] = n; p.cachesBounds {
 		l.bounds[i] = w
 	}
 }
@@ -287,7 +287,7 @@ func (p *windowLists) removeRange(k backend.Entry, lo, hi int) {
 		p.byKey[k] = 0
 		return
 	}
-	if l.open = deleteWindows(l.open, lo, hi); p.bounded {
+	if l.open = deleteWindows(l.open, lo, hi); p.cachesBounds {
 		l.bounds = deleteWindows(l.bounds, lo, hi)
 	}
 	if len(l.open) > 1 {
@@ -305,7 +305,7 @@ func (p *windowLists) removeRange(k backend.Entry, lo, hi int) {
 // deleteWindows is like slices.Delete, but avoids copying when it removes a prefix of a long slice. Windows usually
 // expire in that order.
 func deleteWindows[E any](s []E, lo, hi int) []E {
-	if lo == 0 && len(s)-hi > freeWindows {
+	if lo == 0 && len(s)-hi > maxFreeListLen {
 		return s[hi:]
 	}
 	return slices.Delete(s, lo, hi)

@@ -43,8 +43,8 @@ type yieldingReceiver interface {
 // barrierYieldState is the state of a task that yields to a barrier.
 type barrierYieldState struct {
 	requested         bool // the runner called YieldToBarrier
-	on                bool // the task has yielded but not yet processed the barrier
-	at                PartialAdvance
+	yielded           bool // the task has yielded but not yet processed the barrier
+	progress          PartialAdvance
 	ended             bool // the input ended while yielding
 	mustFinishAdvance bool // the advance must complete before the next message
 	timersDue         bool // processing time advanced, but some due timers have not fired
@@ -57,7 +57,7 @@ func (t *Task) YieldToBarrier() { t.yieldState.requested = true }
 // canYield reports whether a yield was requested and is possible. A task with asynchronous operators cannot yield,
 // because it would have to wait for their results. Neither can one that traces a key, whose events would be out of order.
 func (t *Task) canYield() (m PartialAdvance, ok bool) {
-	if !t.yieldState.requested || t.yieldState.mustFinishAdvance || t.hasPending || t.isTracing() {
+	if !t.yieldState.requested || t.yieldState.mustFinishAdvance || t.hasAsync || t.isTracing() {
 		return m, false
 	}
 	if y, yields := t.receiver.(yieldingReceiver); yields {
@@ -73,7 +73,7 @@ func (t *Task) tryYield() bool {
 		return false
 	}
 	t.receiver.(yieldingReceiver).yield(m)
-	t.pause.paused, t.yieldState.on, t.yieldState.at, t.yieldState.timersDue = false, true, m, true
+	t.pause.paused, t.yieldState.yielded, t.yieldState.progress, t.yieldState.timersDue = false, true, m, true
 	t.replayDeferred()
 	return true
 }
@@ -83,16 +83,16 @@ func (t *Task) processWhileYielded(m Message) {
 	g, ends := t.receiver.(*keyedOp)
 	t.yieldState.mustFinishAdvance = ends && !g.canExtendAdvance(t.in.mainWatermarks().min, t.in.watermarkAfter(m))
 	if t.yieldState.mustFinishAdvance || m.Batch != nil && !t.receiver.(yieldingReceiver).receiveYielded(m.Port, m.Batch) {
-		t.yieldState.on, t.pause.paused, t.pause.port = false, true, 0
+		t.yieldState.yielded, t.pause.paused, t.pause.port = false, true, 0
 	}
 }
 
 // pauseAfterYield records a yielded task's progress in its snapshot and pauses the task again.
 func (t *Task) pauseAfterYield() {
-	if t.yieldState.requested = false; t.yieldState.on {
-		at := t.yieldState.at
+	if t.yieldState.requested = false; t.yieldState.yielded {
+		at := t.yieldState.progress
 		t.snapshot.PartialAdvance = &at
-		t.yieldState.on, t.pause.paused, t.pause.port = false, true, 0
+		t.yieldState.yielded, t.pause.paused, t.pause.port = false, true, 0
 	}
 }
 

@@ -10,31 +10,31 @@ package engine
 
 // pauseState records whether a task may pause and, if it has paused, its remaining work.
 type pauseState struct {
-	allowed         bool // the runner called AllowPauses
-	barrierPending  bool // a barrier is approaching the task
-	inResumableCall bool // the receiver is in a resumable call
-	work            int  // due keys processed in this step
-	lastLongCheck   int  // value of work at the last call of Config.StepTooLong
+	allowed             bool // the runner called AllowPauses
+	barrierPending      bool // a barrier is approaching the task
+	inResumableCall     bool // the receiver is in a resumable call
+	work                int  // due keys processed in this step
+	workAtLastTimeCheck int  // value of work at the last call of Config.StepTooLong
 
 	paused   bool
-	port     int       // port whose watermark advanced, or processingTime
+	port     int       // port whose watermark advanced, or processingTimePort
 	messages []Message // messages not yet fully processed
 }
 
 // maxStepWork is the maximum number of due keys processed in one step.
 const maxStepWork = 1 << 14
 
-// longCheckInterval is the number of keys between calls of Config.StepTooLong, which reads a clock.
-const longCheckInterval = 32
+// timeLimitCheckInterval is the number of keys between calls of Config.StepTooLong, which reads a clock.
+const timeLimitCheckInterval = 32
 
-// processingTime is the pseudo-port of a processing-time advance.
-const processingTime = -1
+// processingTimePort is the pseudo-port of a processing-time advance.
+const processingTimePort = -1
 
 // AllowPauses lets the task pause. The runner calls it before each step. If barrierPending is set, the task does not
 // pause for memory ([backend.Store.OverBudget]) until it has processed the barrier, because no checkpoint could
 // complete and end the pause.
 func (t *Task) AllowPauses(barrierPending bool) {
-	t.pause.allowed, t.pause.barrierPending, t.pause.work, t.pause.lastLongCheck = true, barrierPending, 0, 0
+	t.pause.allowed, t.pause.barrierPending, t.pause.work, t.pause.workAtLastTimeCheck = true, barrierPending, 0, 0
 	t.yieldState.requested = false
 }
 
@@ -57,7 +57,7 @@ func (t *Task) evictExcess(relieve func()) {
 func (t *Task) Paused() bool { return t.pause.paused }
 
 // PausedInTimers reports whether the task paused during a processing-time advance.
-func (t *Task) PausedInTimers() bool { return t.pause.paused && t.pause.port == processingTime }
+func (t *Task) PausedInTimers() bool { return t.pause.paused && t.pause.port == processingTimePort }
 
 // Resume continues a paused task, unless it is still over its memory budget. The task may pause again or yield.
 func (t *Task) Resume() error {
@@ -75,10 +75,10 @@ func (t *Task) resume() {
 	if t.advanceReceiverTime(t.pause.port); t.pause.paused {
 		return
 	}
-	if t.yieldState.timersDue && t.err == nil && !t.hasPending {
+	if t.yieldState.timersDue && t.err == nil && !t.hasAsync {
 		t.yieldState.timersDue = false
 		t.forwardWatermark() // otherwise a persistent timer backlog would stall the watermark
-		if t.advanceReceiverTime(processingTime); t.pause.paused {
+		if t.advanceReceiverTime(processingTimePort); t.pause.paused {
 			return
 		}
 	}
@@ -104,7 +104,7 @@ func (t *Task) replayDeferred() {
 func (t *Task) advanceReceiverTime(port int) {
 	t.pause.paused, t.pause.port, t.pause.inResumableCall = false, port, t.pause.allowed
 	t.traceTime()
-	if port == processingTime {
+	if port == processingTimePort {
 		t.receiver.AdvanceProcessingTime(t.now)
 	} else {
 		t.receiver.Advance(port, t.in.ports[port].min)
@@ -148,9 +148,9 @@ func (t *Task) workLimitReached() bool {
 }
 
 func (t *Task) isOverTimeLimit() bool {
-	if t.cfg.StepTooLong == nil || t.pause.work < t.pause.lastLongCheck+longCheckInterval {
+	if t.cfg.StepTooLong == nil || t.pause.work < t.pause.workAtLastTimeCheck+timeLimitCheckInterval {
 		return false
 	}
-	t.pause.lastLongCheck = t.pause.work
+	t.pause.workAtLastTimeCheck = t.pause.work
 	return t.cfg.StepTooLong()
 }

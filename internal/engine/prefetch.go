@@ -19,17 +19,17 @@ import (
 const (
 	// prefetchKeys is the number of keys prefetched together.
 	prefetchKeys = 32
-	// cachedKeys is the number of keys that probably fit in the CPU caches without prefetching.
-	cachedKeys = 1 << 14
+	// cpuCachedKeys is the number of keys that probably fit in the CPU caches without prefetching.
+	cpuCachedKeys = 1 << 14
 )
 
 // A prefetcher holds an operator's scratch buffers for prefetching.
 type prefetcher struct {
-	fields  []*peek.Field // accessor for the Hash field of each row type
-	hashes  [prefetchKeys]uint64
-	rows    int // number of valid hashes
-	entries [prefetchKeys]backend.Entry
-	rare    []uint64 // a subset of hashes; see collectNonResidentKeys
+	fields      []*peek.Field // accessor for the Hash field of each row type
+	hashes      [prefetchKeys]uint64
+	rows        int // number of valid hashes
+	entries     [prefetchKeys]backend.Entry
+	nonResident []uint64 // a subset of hashes; see collectNonResidentKeys
 	// checksum receives the sum of the values read, so that the compiler cannot eliminate the loads.
 	checksum int
 }
@@ -38,7 +38,7 @@ type prefetcher struct {
 // another core wrote the rows.
 func (l *prefetcher) loadRowHashes(batch any, i int) {
 	rows := reflect.ValueOf(batch).Elem().Field(0)
-	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.Of(rows.Type()) })
+	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.BelongsTo(rows.Type()) })
 	if at < 0 {
 		at, l.fields = len(l.fields), append(l.fields, peek.FieldOf(rows.Type(), "Hash"))
 	}
@@ -48,7 +48,7 @@ func (l *prefetcher) loadRowHashes(batch any, i int) {
 // prefetchKeys prefetches t's index for the hashes loaded by loadRowHashes and returns the likely entry of each key. It
 // returns nil if t has few uncompressed entries.
 func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
-	if l.checksum = t.PrefetchCompressed(l.hashes[:l.rows]); t.Len() <= cachedKeys/8 {
+	if l.checksum = t.PrefetchCompressed(l.hashes[:l.rows]); t.Len() <= cpuCachedKeys/8 {
 		return nil
 	}
 	entries := l.entries[:l.rows]
@@ -60,7 +60,7 @@ func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 // prefetch loads the keys and accumulators of upcoming rows, assuming that they fall in the previous row's window
 // slice.
 func (g *alignedWindowOp) prefetch(batch any, i int) {
-	if t := g.lastTable; t != nil && t.Len() > cachedKeys {
+	if t := g.lastTable; t != nil && t.Len() > cpuCachedKeys {
 		g.prefetcher.loadRowHashes(batch, i)
 		entries := g.prefetcher.prefetchKeys(t)
 		g.prefetcher.checksum = t.Prefetch(entries) + backend.PrefetchSlab(t.Values, entries)
@@ -70,7 +70,7 @@ func (g *alignedWindowOp) prefetch(batch any, i int) {
 // prefetch loads the keys, windows and accumulators of upcoming rows.
 func (g *triggerOp) prefetch(batch any, i int) {
 	l := &g.prefetcher
-	if l.loadRowHashes(batch, i); g.keys.Len() <= cachedKeys && !g.keys.HasCompressedKeys() {
+	if l.loadRowHashes(batch, i); g.keys.Len() <= cpuCachedKeys && !g.keys.HasCompressedKeys() {
 		return
 	}
 	entries := l.prefetchKeys(g.keys)
@@ -90,20 +90,20 @@ func (g *triggerOp) prefetch(batch any, i int) {
 // collectNonResidentKeys collects the hashes of keys that are not resident and uncompressed in t. Resident keys are
 // hot, so their page and filter slots are already in the CPU caches. t may be nil.
 func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
-	if l.rare = append(l.rare[:0], l.hashes[:l.rows]...); t == nil || !t.HasSpilledKeys() {
+	if l.nonResident = append(l.nonResident[:0], l.hashes[:l.rows]...); t == nil || !t.HasSpilledKeys() {
 		return
 	}
-	backend.GuessEntries(t.Keys, l.rare, l.entries[:l.rows])
+	backend.GuessEntries(t.Keys, l.nonResident, l.entries[:l.rows])
 	n := 0
-	for i, hash := range l.rare {
-		if l.rare[n] = hash; l.entries[i] == 0 {
+	for i, hash := range l.nonResident {
+		if l.nonResident[n] = hash; l.entries[i] == 0 {
 			n++
 		}
 	}
-	l.rare = l.rare[:n]
+	l.nonResident = l.nonResident[:n]
 }
 
-// prefetch loads the keys and element lists for the rows read by l, in the time slices that overlap [from, to].
+// prefetch loads the keys and element lists for the rows read by l, in the time slices that overlap [doneAtOpen, to].
 func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
 	for i := range s.lengths {
 		for _, t := range s.lengths[i].slicesFrom(from) {
@@ -111,9 +111,9 @@ func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
 				break
 			}
 			if t.HasSpilledKeys() {
-				l.checksum = t.PrefetchStored(l.rare)
+				l.checksum = t.PrefetchStored(l.nonResident)
 			}
-			if t.Len() > cachedKeys/8 { // several slices share the caches, and lists are large
+			if t.Len() > cpuCachedKeys/8 { // several slices share the caches, and lists are large
 				entries := l.prefetchKeys(t)
 				l.checksum = backend.PrefetchSlab(t.Values, entries) + s.prefetchChunks(t.Values, entries)
 			}

@@ -59,13 +59,13 @@ func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) 
 	table := newQueryableTable(op, s, keys, rows, reflect.TypeFor[publishedRow[V]]())
 	table.order.compare = func(a, b backend.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
 	table.find = func(key any) (backend.Entry, bool) { return keys.Find(hash(key.(*K)), key.(*K)) }
-	table.stored = stored
+	table.spilledRow = stored
 	table.row = func(key any, of backend.Values, i backend.Entry) Row {
 		k, latest := *key.(*K), of.(*backend.Slab[publishedRow[V]]).At(i).Latest
 		return Row{&k, &latest.Value, latest.Timestamp, latest.Window}
 	}
 	retractions := op.Node.Inputs[0].Windowing.Retractions
-	values := encodingComparer{op: op, by: s.Values}
+	values := encodingComparer{op: op, valueCoder: s.Values}
 	table.receive = func(batch any) {
 		elements := batch.(*Records[KeyedElement[K, V]]).Rows
 		for j := 0; j < len(elements) && !op.Failed(); j++ {
@@ -142,7 +142,7 @@ func (r *publishedRow[V]) findRetracted(m *model.Meta, values *encodingComparer)
 			case values.matchesTarget(&result.Value):
 				return i
 			case byTimestamp:
-				if n := Similarity(values.candidate, values.wanted); n > most {
+				if n := Similarity(values.candidate, values.target); n > most {
 					best, most = i, n
 				}
 			}

@@ -23,13 +23,13 @@ type Row struct {
 // A QueryableTable holds one task's rows of a published table. It is the Receiver of [NewPublish]. Its exported
 // query methods are read-only; a runner may call them between steps and after Close.
 type QueryableTable struct {
-	op         *Op
-	of         *Publication
-	table      *backend.Table
-	order      sortedEntries  // in-memory entries in key order
-	stored     backend.Values // scratch space for a row read from the spill store
-	watermark  model.Timestamp
-	prefetcher prefetcher
+	op          *Op
+	publication *Publication
+	table       *backend.Table
+	order       sortedEntries  // in-memory entries in key order
+	spilledRow  backend.Values // scratch space for a row read from the spill store
+	watermark   model.Timestamp
+	prefetcher  prefetcher
 	// expiryClock is the watermark by which rows expire. It does not follow the watermark to the end of time.
 	expiryClock model.Timestamp
 
@@ -39,7 +39,7 @@ type QueryableTable struct {
 }
 
 func newQueryableTable(op *Op, publication *Publication, keys backend.Keys, rows backend.Values, row reflect.Type) *QueryableTable {
-	s := &QueryableTable{op: op, of: publication, watermark: model.MinTimestamp, expiryClock: model.MinTimestamp}
+	s := &QueryableTable{op: op, publication: publication, watermark: model.MinTimestamp, expiryClock: model.MinTimestamp}
 	takes := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // memory includes the sort index; the encoding includes the timestamps
 	s.table = backend.OpenOrdered(op.store(), op.declareState("rows", backend.PlainCodec(row)), keys, rows, s, takes, publication.Rank)
 	return s
@@ -62,16 +62,16 @@ func (s *QueryableTable) Get(key any) (row Row, found bool, err error) {
 
 // isExpired reports whether a row is hidden from readers. Filtering on read needs no timers, and works for spilled rows.
 func (s *QueryableTable) isExpired(r Row) bool {
-	return s.of.Expires && r.Window.End.Add(s.of.ExpiresAfter) <= s.expiryClock
+	return s.publication.Expires && r.Window.End.Add(s.publication.ExpiresAfter) <= s.expiryClock
 }
 
 func (s *QueryableTable) get(key any) (row Row, found bool, err error) {
 	if i, found := s.find(key); found {
 		return s.row(key, s.table.Values, i), true, nil
 	}
-	defer s.stored.Clear(true)
-	if found, err = s.table.ReadStored(key, s.stored); found {
-		row = s.row(key, s.stored, 0)
+	defer s.spilledRow.Clear(true)
+	if found, err = s.table.ReadStored(key, s.spilledRow); found {
+		row = s.row(key, s.spilledRow, 0)
 	}
 	return row, found, err
 }
@@ -100,7 +100,7 @@ func (s *QueryableTable) Scan(r KeyRange, n int) (rows []Row, err error) {
 			return rows, nil
 		}
 		last := page[len(page)-1].Key // the next page begins with this key again
-		r.From, r.Before = s.of.Rank(nil, last), func(key any) bool { return s.of.Compare(key, last) < 0 }
+		r.From, r.Before = s.publication.Rank(nil, last), func(key any) bool { return s.publication.Compare(key, last) < 0 }
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *QueryableTable) mergeSpilledRows(rows []Row, keys []any, n int) ([]Row,
 			rows = append(rows, Row{Key: key})
 		}
 	}
-	slices.SortFunc(rows, func(a, b Row) int { return s.of.Compare(a.Key, b.Key) })
+	slices.SortFunc(rows, func(a, b Row) int { return s.publication.Compare(a.Key, b.Key) })
 	rows = rows[:min(n, len(rows))]
 	for i := range rows {
 		if rows[i].Value != nil {

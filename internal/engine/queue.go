@@ -12,23 +12,23 @@ const never = backend.Never
 // window start and insertion order. The order is total and therefore deterministic.
 type windowHeap[T any] struct {
 	items []queueEntry[T] // 4-ary min-heap
-	// added is the sequence number of the last entry. It wraps around after 4 billion entries, which can misorder
+	// lastSeq is the sequence number of the last entry. It wraps around after 4 billion entries, which can misorder
 	// entries with the same time and window, but does so deterministically.
-	added uint32
-	// cleared is the queue's length after stale entries were last removed.
-	cleared int
+	lastSeq uint32
+	// lenAfterCompaction is the queue's length after stale entries were last removed.
+	lenAfterCompaction int
 }
 
-// heapWidth is the arity of the heap. Siblings are adjacent in memory, so a large queue has half as many cache
+// heapArity is the arity of the heap. Siblings are adjacent in memory, so a large queue has half as many cache
 // misses as with a binary heap.
-const heapWidth = 4
+const heapArity = 4
 
 // queueEntry is a queue entry. It has no padding when T is a [backend.Entry].
 type queueEntry[T any] struct {
-	at     model.Timestamp
-	window model.Window
-	of     T
-	number uint32 // insertion sequence number; never 0
+	at      model.Timestamp
+	window  model.Window
+	payload T
+	seq     uint32 // insertion sequence number; never 0
 }
 
 func (a *queueEntry[T]) before(b *queueEntry[T]) bool {
@@ -38,23 +38,23 @@ func (a *queueEntry[T]) before(b *queueEntry[T]) bool {
 	if c := a.window.Compare(b.window); c != 0 {
 		return c < 0
 	}
-	return a.number < b.number
+	return a.seq < b.seq
 }
 
 // add queues w and returns the entry's sequence number.
 func (q *windowHeap[T]) add(at model.Timestamp, w model.Window, payload T) uint32 {
-	if q.added++; q.added == 0 {
-		q.added = 1
+	if q.lastSeq++; q.lastSeq == 0 {
+		q.lastSeq = 1
 	}
-	q.push(queueEntry[T]{at, w, payload, q.added})
-	return q.added
+	q.push(queueEntry[T]{at, w, payload, q.lastSeq})
+	return q.lastSeq
 }
 
 func (q *windowHeap[T]) push(e queueEntry[T]) {
 	q.items = append(q.items, e)
 	h := q.items
 	for i := len(h) - 1; i > 0; {
-		parent := (i - 1) / heapWidth
+		parent := (i - 1) / heapArity
 		if !h[i].before(&h[parent]) {
 			break
 		}
@@ -88,12 +88,12 @@ func (q *windowHeap[T]) popDue(t model.Timestamp) (first queueEntry[T], ok bool)
 func (q *windowHeap[T]) down(i int) {
 	h := q.items
 	for {
-		below := heapWidth*i + 1
+		below := heapArity*i + 1
 		if below >= len(h) {
 			return
 		}
 		c := below
-		for j := below + 1; j < min(below+heapWidth, len(h)); j++ {
+		for j := below + 1; j < min(below+heapArity, len(h)); j++ {
 			if h[j].before(&h[c]) {
 				c = j
 			}
@@ -116,7 +116,7 @@ func (q *windowHeap[T]) retain(keep func(*queueEntry[T]) bool) {
 	}
 	clear(q.items[len(kept):])
 	q.items = kept
-	for i := len(kept) / heapWidth; i >= 0; i-- {
+	for i := len(kept) / heapArity; i >= 0; i-- {
 		q.down(i)
 	}
 }

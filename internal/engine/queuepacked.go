@@ -28,13 +28,13 @@ type queuedKey = queueEntry[backend.Entry]
 // The earliest entry is always at the top of the heap. Others may be in unpacked or in packs.
 type keyQueue struct {
 	windowHeap[backend.Entry]
-	maxHeap int                  // maximum heap size; 0 disables packing
-	soon    []queuedKey          // sorted, and earlier than all packed entries; empty only if there are no packs
-	packs   []packedQueueEntries // min-heap ordered by first entry
-	packed  int                  // number of entries in unpacked and packs
+	maxHeap  int                  // maximum heap size; 0 disables packing
+	unpacked []queuedKey          // sorted, and earlier than all packed entries; empty only if there are no packs
+	packs    []packedQueueEntries // min-heap ordered by first entry
+	packed   int                  // number of entries in unpacked and packs
 
-	soonBuf []queuedKey // backing array of unpacked
-	bytes   []byte      // scratch
+	unpackedBuf []queuedKey // backing array of unpacked
+	bytes       []byte      // scratch
 }
 
 // A packedQueueEntries is a sorted, delta-encoded sequence of queue entries.
@@ -58,15 +58,15 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 	if q.packed == 0 || q.items[0].at > t {
 		return q.windowHeap.popDue(t)
 	}
-	next := &q.soon[0]
-	for i := 1; i <= heapWidth && i < len(q.items); i++ {
+	next := &q.unpacked[0]
+	for i := 1; i <= heapArity && i < len(q.items); i++ {
 		if q.items[i].before(next) {
 			return q.windowHeap.popDue(t)
 		}
 	}
 	first, q.items[0] = q.items[0], *next
 	q.packed--
-	if q.soon = q.soon[1:]; len(q.soon) == 0 {
+	if q.unpacked = q.unpacked[1:]; len(q.unpacked) == 0 {
 		q.unpackEarliestEntries()
 	}
 	return first, true
@@ -74,7 +74,7 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 
 // packLaterEntries packs the later three quarters of the heap.
 func (q *keyQueue) packLaterEntries() {
-	q.addPack(q.soon) // the new pack may begin before these
+	q.addPack(q.unpacked) // the new pack may begin before these
 	slices.SortFunc(q.items, func(a, b queuedKey) int {
 		if a.at != b.at {
 			return cmp.Compare(a.at, b.at)
@@ -82,7 +82,7 @@ func (q *keyQueue) packLaterEntries() {
 		if a.window != b.window {
 			return a.window.Compare(b.window)
 		}
-		return cmp.Compare(a.number, b.number)
+		return cmp.Compare(a.seq, b.seq)
 	})
 	kept := max(len(q.items)/4, 1)
 	q.addPack(q.items[kept:])
@@ -102,8 +102,8 @@ func (q *keyQueue) addPack(entries []queuedKey) {
 		b = binary.AppendVarint(b, int64(e.at-last.at)) // overflow is harmless: decoding wraps around too
 		b = binary.AppendVarint(b, int64(e.window.Start-last.window.Start))
 		b = binary.AppendVarint(b, int64(e.window.End-last.window.End))
-		b = binary.AppendVarint(b, int64(int32(e.of-last.of)))
-		b = binary.AppendVarint(b, int64(int32(e.number-last.number)))
+		b = binary.AppendVarint(b, int64(int32(e.payload-last.payload)))
+		b = binary.AppendVarint(b, int64(int32(e.seq-last.seq)))
 	}
 	q.bytes = b
 	q.packs = append(q.packs, packedQueueEntries{entries[0], slices.Clone(b)})
@@ -121,18 +121,18 @@ func (p *packedQueueEntries) dropFirst() bool {
 	e.at += r.readTimestamp()
 	e.window.Start += r.readTimestamp()
 	e.window.End += r.readTimestamp()
-	e.of += backend.Entry(r.readInt())
-	e.number += uint32(r.readInt())
+	e.payload += backend.Entry(r.readInt())
+	e.seq += uint32(r.readInt())
 	p.rest = r.rest()
 	return true
 }
 
 // unpackEarliestEntries replaces q.unpacked with the first entries of the packs.
 func (q *keyQueue) unpackEarliestEntries() {
-	q.soonBuf = q.soonBuf[:0]
-	for len(q.soonBuf) < unpackBatchSize && len(q.packs) > 0 {
+	q.unpackedBuf = q.unpackedBuf[:0]
+	for len(q.unpackedBuf) < unpackBatchSize && len(q.packs) > 0 {
 		h := q.packs
-		q.soonBuf = append(q.soonBuf, h[0].first)
+		q.unpackedBuf = append(q.unpackedBuf, h[0].first)
 		if last := len(h) - 1; !h[0].dropFirst() {
 			h[0], h[last] = h[last], packedQueueEntries{}
 			h = h[:last]
@@ -148,7 +148,7 @@ func (q *keyQueue) unpackEarliestEntries() {
 			h[i], h[c] = h[c], h[i]
 		}
 	}
-	q.soon = q.soonBuf
+	q.unpacked = q.unpackedBuf
 }
 
 // retain keeps the entries for which keep returns true. keep may change their times if it preserves their order.
@@ -157,7 +157,7 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 	if q.packed == 0 {
 		return
 	}
-	q.addPack(q.soon)
+	q.addPack(q.unpacked)
 	packs := q.packs
 	q.packs, q.packed = nil, 0
 	var kept []queuedKey
@@ -175,9 +175,9 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 	if q.unpackEarliestEntries(); q.packed == 0 {
 		return
 	}
-	q.push(q.soon[0]) // it may now be the earliest entry
+	q.push(q.unpacked[0]) // it may now be the earliest entry
 	q.packed--
-	if q.soon = q.soon[1:]; len(q.soon) == 0 {
+	if q.unpacked = q.unpacked[1:]; len(q.unpacked) == 0 {
 		q.unpackEarliestEntries()
 	}
 }
@@ -186,5 +186,5 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 // eviction and would have to rebuild all packs each time.
 func (q *keyQueue) retainResidentKeys(keys *backend.Table) {
 	q.maxHeap = 0
-	q.retain(func(e *queuedKey) bool { return keys.Has(e.of) })
+	q.retain(func(e *queuedKey) bool { return keys.Has(e.payload) })
 }

@@ -36,7 +36,7 @@ func TestPackingPreservesOrder(t *testing.T) {
 				from, not := drawTime(t, "from"), backend.Entry(rapid.IntRange(0, 4).Draw(t, "not"))
 				keep := func(e *queuedKey) bool {
 					e.at = shiftBack(e.at, ticks(1))
-					return e.at >= from && e.of%4 != not
+					return e.at >= from && e.payload%4 != not
 				}
 				q.retain(keep)
 				want.retain(keep)

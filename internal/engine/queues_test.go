@@ -80,9 +80,9 @@ func TestKeyQueueIsSortedAndStable(t *testing.T) {
 		next := 0
 		t.Repeat(map[string]func(*rapid.T){
 			"push": func(t *rapid.T) {
-				w := queueEntry[backend.Entry]{at: drawTime(t, "at"), window: drawWindow(t), of: backend.Entry(next)}
+				w := queueEntry[backend.Entry]{at: drawTime(t, "at"), window: drawWindow(t), payload: backend.Entry(next)}
 				next++
-				w.number = q.add(w.at, w.window, w.of)
+				w.seq = q.add(w.at, w.window, w.payload)
 				want = append(want, w)
 				slices.SortStableFunc(want, func(a, b queueEntry[backend.Entry]) int {
 					return cmp.Or(cmp.Compare(a.at, b.at), a.window.Compare(b.window))

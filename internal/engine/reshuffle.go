@@ -78,22 +78,22 @@ func (s *ReshuffleSpec) Sender(op *Op, port int) any {
 	w := op.Node.Inputs[port].Windowing
 	_, merging := w.Strategy.Windows.(model.MergingWindowFn) // a merged window retracts elements of other windows
 	return s.sender(op, port, &partitioner{
-		op: op, of: of, byOrigin: w.Retractions, byWindow: !merging && !s.Ordered,
-		next: first % of, maxTurn: cmp.Or(s.Turn, reshuffleTurn),
+		op: op, taskCount: of, byOrigin: w.Retractions, byWindow: !merging && !s.Ordered,
+		next: first % of, rowsPerTask: cmp.Or(s.Turn, defaultRowsPerTask),
 	})
 }
 
 // A partitioner chooses the destination task for each element of a reshuffle.
 type partitioner struct {
-	op *Op
-	of int // number of destination tasks
+	op        *Op
+	taskCount int // number of destination tasks
 
 	byOrigin bool // elements may be retracted
 	byWindow bool // the windows of an origin may go to different tasks
 	origin   int  // origin of the last element
 
-	next          int // current round-robin destination
-	turn, maxTurn int // rows sent to the current destination, and their limit
+	next                  int // current round-robin destination
+	rowsSent, rowsPerTask int // rows sent to the current destination, and their limit
 }
 
 // taskOf returns the destination task for an element. The sent argument is true if the current destination's batch
@@ -104,13 +104,13 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 		if d.origin = d.op.Origin(); d.byWindow {
 			d.origin = windowOrigin(d.origin, m.Window, groups)
 		}
-		return backend.OwnerOfGroup(d.origin, groups, d.of)
+		return backend.OwnerOfGroup(d.origin, groups, d.taskCount)
 	}
 	// Send several consecutive rows to each task, for locality. Also move on when the batch has been sent, or a slow
 	// stream would never reach the next task.
-	if d.turn++; d.turn > d.maxTurn || sent {
-		d.turn = 1
-		if d.next++; d.next == d.of {
+	if d.rowsSent++; d.rowsSent > d.rowsPerTask || sent {
+		d.rowsSent = 1
+		if d.next++; d.next == d.taskCount {
 			d.next = 0
 		}
 	}
@@ -126,8 +126,8 @@ func (d *partitioner) recordRow(updates *Updates, rows int) {
 	}
 }
 
-// reshuffleTurn is the default ReshuffleSpec.Turn.
-const reshuffleTurn = 16
+// defaultRowsPerTask is the default ReshuffleSpec.Turn.
+const defaultRowsPerTask = 16
 
 // windowOrigin spreads the windows of an origin over all key groups.
 func windowOrigin(origin int, w model.Window, groups int) int {

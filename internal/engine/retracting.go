@@ -21,12 +21,12 @@ type emittedPane struct {
 func (g *triggerOp) replacePanes(k backend.Entry, o *openWindow, last bool) {
 	var what any
 	at := g.rowTimestamp(o)
-	if o.net > 0 {
+	if o.netCount > 0 {
 		g.meta = model.Meta{Timestamp: at, Window: o.window}
 		g.op.Enter(&g.meta, &g.firing)
-		what = g.acc.out.make(g.keys.Keys, k, g.accs, o.acc)
+		what = g.acc.out.buildPane(g.keys.Keys, k, g.accs, o.acc)
 		if g.equalsLastPane(o, what) {
-			o.newElements, o.onTime, o.at = 0, false, never
+			o.newElements, o.onTime, o.paneTime = 0, false, never
 			return
 		}
 	}
@@ -80,7 +80,7 @@ func (g *triggerOp) isTableRow(o *openWindow) bool {
 // empty, has no panes to retract, and its trigger resets. Elements cancelled by retractions count as empty unless
 // the trigger, which must just have been evaluated, has a wakeup scheduled for them.
 func (g *triggerOp) isReclaimable(o *openWindow) bool {
-	return o.window == model.GlobalWindow && o.net == 0 && len(o.emitted) == 0 && (g.windowsAreRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
+	return o.window == model.GlobalWindow && o.netCount == 0 && len(o.emitted) == 0 && (g.windowsAreRows || g.triggerResets && (o.newElements == 0 || !g.hasWakeupBeforeEnd(o)))
 }
 
 // hasWakeupBeforeEnd reports whether the last trigger evaluation requested a wakeup before the end of o.

@@ -145,10 +145,10 @@ type savedPane struct {
 type triggerOpCodec struct {
 	frameCodec
 	*largeKeyJournals
-	g         *triggerOp
-	paneValue backend.Value // codec for panes retained for retraction
-	read      paneDecoder   // nil unless panes are retracting
-	window    *savedWindow  // scratch
+	g          *triggerOp
+	paneValue  backend.Value // codec for panes retained for retraction
+	decodePane paneDecoder   // nil unless panes are retracting
+	window     *savedWindow  // scratch
 }
 
 // newCodec returns the codec for a key's windows.
@@ -157,20 +157,20 @@ func (g *triggerOp) newCodec() (backend.ValueCodec, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := triggerOpCodec{frameCodec: framed, largeKeyJournals: &g.windows.large, g: g, window: new(savedWindow)}
+	f := triggerOpCodec{frameCodec: framed, largeKeyJournals: &g.windows.journals, g: g, window: new(savedWindow)}
 	if g.strategy.Panes == model.Retracting { // in other modes, pane elements need no coder
 		if f.paneValue, err = backend.ValueOf(g.acc.paneCodec.typ); err != nil {
 			return nil, err
 		}
-		f.read = g.acc.paneCodec.newDecoder(f.paneValue.Decode)
+		f.decodePane = g.acc.paneCodec.newDecoder(f.paneValue.Decode)
 	}
-	g.windows.large = largeKeyJournals{owner: &triggerOpColumns{g, f}, lists: &g.windows.windowLists, columns: accumulatorColumnCount(&g.acc)}
+	g.windows.journals = largeKeyJournals{owner: &triggerOpColumns{g, f}, lists: &g.windows.windowLists, columns: accumulatorColumnCount(&g.acc)}
 	return f, nil
 }
 
 func (f triggerOpCodec) Describe(s *schema.Schema) {
 	f.frameCodec.Describe(s)
-	if f.read != nil {
+	if f.decodePane != nil {
 		s.EmittedPanes = f.paneValue.Schema()
 	}
 }
@@ -191,7 +191,7 @@ func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) 
 	if o.parts != nil {
 		parts = o.parts.list
 	}
-	if dst, err = f.appendFrame(dst, o, parts); err == nil && o.live {
+	if dst, err = f.appendFrame(dst, o, parts); err == nil && o.hasAccumulator {
 		dst, err = f.value.Append(dst, acc)
 	}
 	for i := 0; i < len(parts) && err == nil; i++ {
@@ -201,7 +201,7 @@ func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) 
 }
 
 func (f triggerOpCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) {
-	return f.decode(src, k, frameDecoders{f.value.Decode, decodeSavedWindow}, f.read)
+	return f.decode(src, k, frameDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane)
 }
 
 func (f triggerOpCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.Decoder, error) {
@@ -215,7 +215,7 @@ func (f triggerOpCodec) From(history []*schema.Schema, u *schema.Upgrade) (backe
 // decodersFrom returns the decoders for windows saved with the schema history[0].
 func (f triggerOpCodec) decodersFrom(history []*schema.Schema, u *schema.Upgrade) (frameDecoders, paneDecoder, error) {
 	r, err := f.decodersForHistory(history, u)
-	if err != nil || f.read == nil {
+	if err != nil || f.decodePane == nil {
 		return r, nil, err
 	}
 	read, err := f.paneValue.From(history, func(s *schema.Schema) *coder.Schema { return s.EmittedPanes }, u, "the values emitted last: ")
@@ -263,19 +263,19 @@ func (f *triggerOpCodec) decodeWindow(src []byte, r frameDecoders, decodePane pa
 
 // restoreWindow fills o from a saved window.
 func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDecoder) error {
-	o.live, o.newElements, o.onTime = w.Live, w.Fresh, w.OnTime
+	o.hasAccumulator, o.newElements, o.onTime = w.Live, w.Fresh, w.OnTime
 	expiry := f.g.strategy.Expiry(w.Window) // earlier than the saved wakeup if the allowed lateness was reduced
-	o.wake = min(w.Wake, expiry)
+	o.eventWakeup = min(w.Wake, expiry)
 	f.g.setNextEvaluationTime(o, min(w.Next, expiry))
 	if w.Panes > 0 {
 		f.g.windows.ensureMutableExtra(o)
 		o.closed = w.Closed
 		o.panes, o.nonEarlyPanes = w.Panes, w.Settled
 	}
-	if f.g.windows.extra {
-		o.net, o.wakeNow, o.held = w.Net, w.WakeNow, w.Held
+	if f.g.windows.needsExtra {
+		o.netCount, o.processingWakeup, o.watermarkHold = w.Net, w.WakeNow, w.Held
 		if w.Fresh > 0 {
-			o.at = w.At
+			o.paneTime = w.At
 		}
 	}
 	f.g.restoreTriggerState(w, o)
@@ -302,17 +302,17 @@ func triggerID(t model.Trigger) uint32 {
 // restoreTriggerState restores o's trigger state. If the trigger has changed since the checkpoint, it is reset and
 // evaluated at the next advance of either clock. A finished window stays finished.
 func (g *triggerOp) restoreTriggerState(w *savedWindow, o *openWindow) {
-	if w.Trigger == g.trigger {
+	if w.Trigger == g.triggerHash {
 		copy(g.windows.triggerState(o), w.Cells)
 		return
 	}
 	if g.windows.cells > 0 && len(w.Cells) > 0 {
 		g.windows.triggerState(o)[0].Finished = w.Cells[0].Finished
 	}
-	o.wake = model.MinTimestamp
+	o.eventWakeup = model.MinTimestamp
 	g.setNextEvaluationTime(o, model.MinTimestamp)
-	if g.windows.extra {
-		o.wakeNow = model.MinTimestamp
+	if g.windows.needsExtra {
+		o.processingWakeup = model.MinTimestamp
 	}
 }
 

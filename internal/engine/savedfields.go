@@ -26,7 +26,7 @@ func appendWindow(dst []byte, w model.Window) []byte {
 	return appendTime(appendTime(dst, w.Start), w.End)
 }
 
-func appendFlag(dst []byte, set bool) []byte {
+func appendBool(dst []byte, set bool) []byte {
 	if set {
 		return append(dst, 1)
 	}
@@ -56,8 +56,8 @@ func writeBytesLength(dst []byte, at int) []byte {
 }
 
 var (
-	errFieldsEnd  = errors.New("truncated encoding")
-	errFieldRange = errors.New("encoded number is out of range for its type")
+	errTruncatedFields = errors.New("truncated encoding")
+	errFieldOutOfRange = errors.New("encoded number is out of range for its type")
 )
 
 // A fieldReader decodes fields sequentially. After an error, all reads return zero.
@@ -88,9 +88,9 @@ func (r *fieldReader) readUint() uint64 {
 	u, n := binary.Uvarint(src)
 	switch {
 	case n == 0:
-		r.fail(errFieldsEnd)
+		r.fail(errTruncatedFields)
 	case n < 0:
-		r.fail(errFieldRange)
+		r.fail(errFieldOutOfRange)
 	default:
 		r.at += n
 	}
@@ -101,7 +101,7 @@ func (r *fieldReader) readUint() uint64 {
 func (r *fieldReader) readUintAtMost(limit uint64) uint64 {
 	u := r.readUint()
 	if u > limit {
-		r.fail(errFieldRange)
+		r.fail(errFieldOutOfRange)
 		return 0
 	}
 	return u
@@ -121,7 +121,7 @@ func (r *fieldReader) readWindow() model.Window {
 func (r *fieldReader) readBool() bool {
 	b := r.readRaw(1)
 	if len(b) == 1 && b[0] > 1 {
-		r.fail(errFieldRange)
+		r.fail(errFieldOutOfRange)
 	}
 	return len(b) == 1 && b[0] == 1
 }
@@ -130,7 +130,7 @@ func (r *fieldReader) readBool() bool {
 func (r *fieldReader) readLen() int {
 	n := max(r.readUint(), 1) - 1
 	if n > uint64(len(r.rest())) {
-		r.fail(errFieldsEnd)
+		r.fail(errTruncatedFields)
 		return 0
 	}
 	return int(n)
@@ -149,7 +149,7 @@ func (r *fieldReader) readString() string { return string(r.readRaw(r.readUint()
 func (r *fieldReader) readRaw(n uint64) []byte {
 	src := r.rest()
 	if n > uint64(len(src)) {
-		r.fail(errFieldsEnd)
+		r.fail(errTruncatedFields)
 		return nil
 	}
 	r.at += int(n)

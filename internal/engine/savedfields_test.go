@@ -116,7 +116,7 @@ func drawSavedWindow(t *rapid.T, g *triggerOp, w model.Window) (s savedWindow, a
 	due := rapid.OneOf(anyTime, rapid.SampledFrom([]model.Timestamp{w.End, expiry}))
 	s = savedWindow{
 		Window: w, Live: rapid.Bool().Draw(t, "live"), Fresh: rapid.Int64Min(0).Draw(t, "fresh"), OnTime: rapid.Bool().Draw(t, "on time"),
-		Panes: rapid.Int64Min(0).Draw(t, "panes"), Cells: make([]model.TriggerCell, g.tree.Size()), Trigger: g.trigger,
+		Panes: rapid.Int64Min(0).Draw(t, "panes"), Cells: make([]model.TriggerCell, g.tree.Size()), Trigger: g.triggerHash,
 		At: never, Wake: min(due.Draw(t, "wake"), expiry), WakeNow: never, Held: model.MaxTimestamp, Next: min(due.Draw(t, "next"), expiry),
 	}
 	if s.Live {
@@ -125,7 +125,7 @@ func drawSavedWindow(t *rapid.T, g *triggerOp, w model.Window) (s savedWindow, a
 	if s.Panes > 0 {
 		s.Settled, s.Closed = rapid.Int64Min(0).Draw(t, "settled"), rapid.Bool().Draw(t, "closed")
 	}
-	if g.plain {
+	if g.usesDefaultTrigger {
 		return s, accs
 	}
 	s.Net, s.WakeNow, s.Held = rapid.Int64().Draw(t, "net"), anyTime.Draw(t, "wake now"), anyTime.Draw(t, "held")

@@ -34,8 +34,8 @@ type savedTimer struct {
 
 func (g *keyedOp) newCodec() (backend.ValueCodec, error) {
 	value, err := backend.ValueOf(reflect.TypeFor[[]savedKeyedWindow]())
-	g.windows.large = largeKeyJournals{owner: g, lists: &g.windows.windowLists, columns: len(g.layout.Specs)}
-	return keyedCodec{&g.windows.large, g, value, identityMapping(g.layout), new(savedKeyedWindow)}, err
+	g.windows.journals = largeKeyJournals{owner: g, lists: &g.windows.windowLists, columns: len(g.layout.Specs)}
+	return keyedCodec{&g.windows.journals, g, value, identityMapping(g.layout), new(savedKeyedWindow)}, err
 }
 
 // appendKey appends the windows of key k, as a []savedKeyedWindow.
@@ -66,7 +66,7 @@ func (g *keyedOp) appendOpenWindow(dst []byte, n backend.Entry, columns bool) (_
 	for c := range r.timers {
 		dst = appendTimers(dst, r.timers[c].items)
 	}
-	for _, t := range [...]model.Timestamp{w.latest, r.horizon, w.wake, r.wakeNow, r.expires[0], r.expires[1]} {
+	for _, t := range [...]model.Timestamp{w.latestTimestamp, r.horizon, w.eventWakeup, r.processingWakeup, r.expires[0], r.expires[1]} {
 		dst = appendTime(dst, t)
 	}
 	return dst, nil
@@ -79,7 +79,7 @@ func appendTimers(dst []byte, timers []timer) []byte {
 		dst = binary.AppendVarint(dst, int64(t.cell))
 		dst = append(binary.AppendUvarint(dst, uint64(len(t.tag))), t.tag...)
 		dst = appendTime(appendTime(dst, t.at), t.output)
-		dst = appendFlag(appendFlag(dst, t.fixed), t.hold != 0)
+		dst = appendBool(appendBool(dst, t.fixedOutput), t.hold != 0)
 	}
 	return dst
 }
@@ -121,12 +121,12 @@ func (g *keyedOp) restoreKeyWindow(from *cellMapping, s *savedKeyedWindow, k bac
 // restoreWindow restores a saved window without adding it to a key.
 func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend.Entry, error) {
 	w := g.newWindow(s.Window)
-	w.latest, w.wake = s.Latest, s.Wake[backend.EventTime]
+	w.latestTimestamp, w.eventWakeup = s.Latest, s.Wake[backend.EventTime]
 	if !isUnboundedWindow(s.Window) {
-		w.wake = min(w.wake, g.strategy.Expiry(s.Window)) // the expiry is earlier if the allowed lateness was reduced
+		w.eventWakeup = min(w.eventWakeup, g.strategy.Expiry(s.Window)) // the expiry is earlier if the allowed lateness was reduced
 	}
 	g.setWakeup(w, backend.ProcessingTime, s.Wake[backend.ProcessingTime], 0)
-	g.unstored = 0
+	g.unstoredWindow = 0
 	if s.Horizon != never {
 		g.mutableExtra(w).horizon = s.Horizon
 	}
@@ -145,7 +145,7 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 			if cell < 0 {
 				continue
 			}
-			set := timer{cell: cell, tag: t.Tag, at: t.At, output: t.Output, fixed: t.Fixed}
+			set := timer{cell: cell, tag: t.Tag, at: t.At, output: t.Output, fixedOutput: t.Fixed}
 			if t.Holds {
 				set.hold = 1 // placeholder until PageIn queues the hold
 			}
@@ -182,7 +182,7 @@ func (g *keyedOp) restoreSlots(from *cellMapping, saved [][]byte, w *keyedWindow
 // rebuildAfterRestore rebuilds the queues from the loaded state.
 func (g *keyedOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 	g.watermark, g.now, g.justRestored = watermark, now, true
-	g.ending = watermark >= g.strategy.Expiry(model.GlobalWindow)
+	g.inputEnded = watermark >= g.strategy.Expiry(model.GlobalWindow)
 	g.keys.Each(func(k backend.Entry) bool {
 		g.PageIn(k)
 		return true

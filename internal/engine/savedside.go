@@ -44,7 +44,7 @@ func (s *sideInputOp) saveWatermarks() {
 	over := p.Main == model.MaxTimestamp
 	for _, t := range s.tables {
 		p.Sides = append(p.Sides, t.currentWatermark())
-		p.Released = append(p.Released, max(t.released, p.Main.Add(-t.lateness)))
+		p.Released = append(p.Released, max(t.releasedUntil, p.Main.Add(-t.lateness)))
 		over = over && t.currentWatermark() == model.MaxTimestamp
 	}
 	if over { // the upstream tasks will send these watermarks again
@@ -65,14 +65,14 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 			at = p.Sides[i]
 		}
 		if t.rebuildAfterRestore(at, p.Main); i < len(p.Released) {
-			t.released = p.Released[i]
+			t.releasedUntil = p.Released[i]
 		}
 	}
 	s.waiting.EachSaved(func(c *backend.TaskCell) {
 		g := s.waitingGroupOf(c.Window(), func(t *sideTable, _ int) model.Window { return t.sideWindowFor(c.Window()) })
-		g.recordArrival(c, s.kind.len(c.V))
-		s.hold = min(s.hold, *s.kind.earliest(c.V))
-		s.op.Counts.Waiting += int64(s.kind.len(c.V))
+		g.recordArrival(c, s.cellOps.len(c.V))
+		s.hold = min(s.hold, *s.cellOps.earliest(c.V))
+		s.op.Counts.Waiting += int64(s.cellOps.len(c.V))
 	})
 	for _, t := range s.tables {
 		t.dropObsoleteWindows(s.watermark)
@@ -123,19 +123,19 @@ func (l *SideList[E]) each(from, to int, visit func(v any, pane int64)) int {
 func (s *SideValue[E]) each(from, to int, visit func(v any, pane int64)) int {
 	for i := from; i < to; i++ {
 		if i == 0 {
-			visit(&s.sole.v, s.sole.pane)
+			visit(&s.single.v, s.single.pane)
 		} else {
-			visit(&s.sole.more[i-1], s.sole.pane)
+			visit(&s.single.duplicates[i-1], s.single.pane)
 		}
 	}
-	return s.sole.n
+	return s.single.n
 }
 
 func (m *SideMap[K, V]) each(from, to int, visit func(v any, pane int64)) int {
 	for i := from; i < to; i++ {
 		e := &m.keyed.entries[i]
 		visit(&model.KV[K, V]{Key: e.key, Value: e.c.v}, e.c.pane)
-		for _, v := range e.c.more {
+		for _, v := range e.c.duplicates {
 			visit(&model.KV[K, V]{Key: e.key, Value: v}, e.c.pane)
 		}
 	}
@@ -154,5 +154,5 @@ func (m *SideMultimap[K, V]) each(from, to int, visit func(v any, pane int64)) i
 	return len(m.keyed.entries)
 }
 
-func (m *SideMap[K, V]) track(c *backend.ReplicaTracker)      { m.keyed.copy = c }
-func (m *SideMultimap[K, V]) track(c *backend.ReplicaTracker) { m.keyed.copy = c }
+func (m *SideMap[K, V]) track(c *backend.ReplicaTracker)      { m.keyed.tracker = c }
+func (m *SideMultimap[K, V]) track(c *backend.ReplicaTracker) { m.keyed.tracker = c }

@@ -23,30 +23,30 @@ type sideInputOp struct {
 	loadView func(windows []model.Window)
 	resume   func(waiting any, from, to int)
 
-	watermark   model.Timestamp // main input watermark
-	kind        waitingCellOps
-	waiting     *backend.TaskCells // a waitingCell per main input window
-	progress    *backend.TaskCells // a sideProgress in the global window
-	groups      []*waitingGroup    // ordered by arrival of their first element
-	byWindow    map[model.Window]*waitingGroup
-	hold        model.Timestamp // earliest timestamp of a buffered element
-	made        uint64          // number of groups created
-	loadChecked bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
-	newest      uint64
+	watermark          model.Timestamp // main input watermark
+	cellOps            waitingCellOps
+	waiting            *backend.TaskCells // a waitingCell per main input window
+	progress           *backend.TaskCells // a sideProgress in the global window
+	groups             []*waitingGroup    // ordered by arrival of their first element
+	byWindow           map[model.Window]*waitingGroup
+	hold               model.Timestamp // earliest timestamp of a buffered element
+	groupsCreated      uint64          // number of groups created
+	loadChecked        bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
+	newestInitialGroup uint64
 
 	// Cached disposition for the most recent window; valid if dispositionCached is set.
-	last        model.Window
-	known       bool
-	disposition elementDisposition
-	windows     []model.Window // matching window of each side input
-	droppedAt   model.Meta     // metadata of the last dropped element
+	cachedWindow      model.Window
+	dispositionCached bool
+	disposition       elementDisposition
+	windows           []model.Window // matching window of each side input
+	lastDroppedMeta   model.Meta     // metadata of the last dropped element
 }
 
 func newSideInputOp(op *Op, inputs []*SideInput, kind waitingCellOps) *sideInputOp {
 	s := &sideInputOp{
 		op:        op,
 		watermark: model.MinTimestamp,
-		kind:      kind,
+		cellOps:   kind,
 		hold:      model.MaxTimestamp,
 		byWindow:  map[model.Window]*waitingGroup{},
 	}
@@ -65,9 +65,9 @@ func newSideInputOp(op *Op, inputs []*SideInput, kind waitingCellOps) *sideInput
 type elementDisposition uint8
 
 const (
-	processed elementDisposition = iota
-	waits
-	dropped
+	dispositionProcess elementDisposition = iota
+	dispositionBuffer
+	dispositionDrop
 )
 
 // A waitingGroup is a main input window with buffered elements, and the side input windows that they wait for.
@@ -108,11 +108,11 @@ func (s *sideInputOp) Receive(port int, batch any) {
 
 // admitElement counts an element, which has exactly one window, and returns its disposition.
 func (s *sideInputOp) admitElement(m *model.Meta) elementDisposition {
-	if !s.known || m.Window != s.last {
+	if !s.dispositionCached || m.Window != s.cachedWindow {
 		s.classifyWindow(m.Window)
 	}
 	switch c := &s.op.Counts; {
-	case s.disposition == dropped:
+	case s.disposition == dispositionDrop:
 		c.Dropped++
 	case m.Window.End <= s.watermark:
 		c.Late++
@@ -124,17 +124,17 @@ func (s *sideInputOp) admitElement(m *model.Meta) elementDisposition {
 
 // classifyWindow determines the disposition of elements in main input window w.
 func (s *sideInputOp) classifyWindow(w model.Window) {
-	s.last, s.known, s.disposition = w, true, processed
+	s.cachedWindow, s.dispositionCached, s.disposition = w, true, dispositionProcess
 	for i, t := range s.tables {
 		s.windows[i] = t.sideWindowFor(w)
 		switch {
 		case t.isObsolete(s.windows[i]):
-			s.disposition = dropped
-		case s.disposition == processed && !t.isReady(s.windows[i]):
-			s.disposition = waits
+			s.disposition = dispositionDrop
+		case s.disposition == dispositionProcess && !t.isReady(s.windows[i]):
+			s.disposition = dispositionBuffer
 		}
 	}
-	if s.disposition == processed {
+	if s.disposition == dispositionProcess {
 		s.loadView(s.windows)
 	}
 }
@@ -142,15 +142,15 @@ func (s *sideInputOp) classifyWindow(w model.Window) {
 // droppedMeta returns the Meta for the dropped-elements output. Its timestamp is at least the watermark, so that the
 // element is not dropped again downstream.
 func (s *sideInputOp) droppedMeta(m *model.Meta) *model.Meta {
-	s.droppedAt = model.Meta{Timestamp: max(s.watermark, m.Timestamp), Window: model.GlobalWindow, Pane: model.NoPane}
-	return &s.droppedAt
+	s.lastDroppedMeta = model.Meta{Timestamp: max(s.watermark, m.Timestamp), Window: model.GlobalWindow, Pane: model.NoPane}
+	return &s.lastDroppedMeta
 }
 
 // bufferFor returns the waitingCell to which the caller must append an element being buffered.
 func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 	cell, _ := s.waiting.Of(m.Window, s.op.Origin())
 	s.waitingGroupOf(m.Window, func(_ *sideTable, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
-	if earliest := s.kind.earliest(cell.V); m.Timestamp < *earliest {
+	if earliest := s.cellOps.earliest(cell.V); m.Timestamp < *earliest {
 		*earliest = m.Timestamp
 		s.hold = min(s.hold, m.Timestamp)
 	}
@@ -163,8 +163,8 @@ func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 func (s *sideInputOp) waitingGroupOf(w model.Window, side func(t *sideTable, i int) model.Window) *waitingGroup {
 	g := s.byWindow[w]
 	if g == nil {
-		s.made++
-		g = &waitingGroup{window: w, number: s.made}
+		s.groupsCreated++
+		g = &waitingGroup{window: w, number: s.groupsCreated}
 		for i, t := range s.tables {
 			g.sides = append(g.sides, side(t, i))
 			t.pin(g.sides[i])
@@ -176,7 +176,7 @@ func (s *sideInputOp) waitingGroupOf(w model.Window, side func(t *sideTable, i i
 
 // releaseReadyElements processes the buffered elements whose side inputs are ready. It is called after a side input changes.
 func (s *sideInputOp) releaseReadyElements() {
-	s.known = false
+	s.dispositionCached = false
 	if s.readinessChanged() {
 		s.processReady()
 	}
@@ -191,7 +191,7 @@ func (s *sideInputOp) processReady() {
 		if s.op.Failed() || !s.areWindowsReady(g.sides) {
 			kept = append(kept, g)
 			for _, c := range g.cells {
-				hold = min(hold, *s.kind.earliest(c.V))
+				hold = min(hold, *s.cellOps.earliest(c.V))
 			}
 			for i, t := range s.tables {
 				t.scheduleReadinessCheck(g.sides[i])
@@ -211,7 +211,7 @@ func (s *sideInputOp) readinessChanged() (changed bool) {
 	}
 	if changed {
 		for _, t := range s.tables {
-			t.readinessChanged, t.nextReadyCheck, t.firstWanted = false, model.MaxTimestamp, model.MaxTimestamp
+			t.readinessChanged, t.nextReadyCheck, t.earliestAwaitedEnd = false, model.MaxTimestamp, model.MaxTimestamp
 		}
 	}
 	return changed
@@ -251,7 +251,7 @@ func (s *sideInputOp) processGroup(g *waitingGroup) {
 	}
 	s.op.task.clearOrigin()
 	for _, c := range g.cells {
-		s.op.Counts.Waiting -= int64(s.kind.len(c.V))
+		s.op.Counts.Waiting -= int64(s.cellOps.len(c.V))
 		s.waiting.Remove(c)
 	}
 	delete(s.byWindow, g.window)
@@ -263,7 +263,7 @@ func (s *sideInputOp) processGroup(g *waitingGroup) {
 // Loaded implements [initialLoadListener].
 func (s *sideInputOp) Loaded(port int) {
 	if port > 0 {
-		s.known = false
+		s.dispositionCached = false
 		s.tables[port-1].markLoaded()
 		s.releaseReadyElements()
 	}
@@ -271,7 +271,7 @@ func (s *sideInputOp) Loaded(port int) {
 
 // Advance implements [Receiver].
 func (s *sideInputOp) Advance(port int, watermark model.Timestamp) {
-	s.known = false
+	s.dispositionCached = false
 	if port > 0 {
 		s.tables[port-1].advance(watermark)
 		s.saveWatermarks()

@@ -17,7 +17,7 @@ type SideContents interface {
 	// earlier panes, such as those with the same key.
 	add(v any, pane int64)
 	remove(v any)
-	// each visits the elements of the entries in [from, to) and returns the total number of entries. An entry is a
+	// each visits the elements of the entries in [doneAtOpen, to) and returns the total number of entries. An entry is a
 	// key in keyed contents and an element otherwise. Adding the elements in this order reproduces the contents.
 	each(from, to int, visit func(v any, pane int64)) (entries int)
 }
@@ -40,7 +40,7 @@ type EqualFunc func(a, b any) bool
 
 // equalByEncoding returns an EqualFunc that uses valueCoder. A value that cannot be encoded fails op's task.
 func equalByEncoding(op *Op, valueCoder *coder.Untyped) EqualFunc {
-	c := encodingComparer{op: op, by: valueCoder}
+	c := encodingComparer{op: op, valueCoder: valueCoder}
 	return func(a, b any) bool {
 		c.setTarget(b)
 		return c.matchesTarget(a)
@@ -60,25 +60,25 @@ func withoutValue[V any](same EqualFunc, values []V, v *V) []V {
 // A SideList holds all elements in arrival order. Later panes do not replace earlier ones, because elements have no
 // identity.
 type SideList[E any] struct {
-	same   EqualFunc
+	equal  EqualFunc
 	values []E
 }
 
 // NewSideList returns an empty SideList that compares elements with same.
-func NewSideList[E any](same EqualFunc) *SideList[E] { return &SideList[E]{same: same} }
+func NewSideList[E any](same EqualFunc) *SideList[E] { return &SideList[E]{equal: same} }
 
 // Values returns the elements. Callers may append to the slice without changing the SideList.
 func (l *SideList[E]) Values() []E { return slices.Clip(l.values) }
 
 func (l *SideList[E]) add(v any, _ int64) { l.values = append(l.values, *v.(*E)) }
-func (l *SideList[E]) remove(v any)       { l.values = withoutValue(l.same, l.values, v.(*E)) }
+func (l *SideList[E]) remove(v any)       { l.values = withoutValue(l.equal, l.values, v.(*E)) }
 
 // singleValue holds a value that should be unique. It keeps duplicates so that they can be reported or retracted.
 type singleValue[V any] struct {
-	pane int64
-	n    int
-	v    V
-	more []V // the other n-1 values
+	pane       int64
+	n          int
+	v          V
+	duplicates []V // the other n-1 values
 }
 
 func (s *singleValue[V]) add(v *V, pane int64) {
@@ -91,7 +91,7 @@ func (s *singleValue[V]) add(v *V, pane int64) {
 		*s = singleValue[V]{pane: pane, n: 1, v: *v}
 	default:
 		s.n++
-		s.more = append(s.more, *v)
+		s.duplicates = append(s.duplicates, *v)
 	}
 }
 
@@ -99,36 +99,36 @@ func (s *singleValue[V]) remove(v *V, same EqualFunc) {
 	switch {
 	case s.n == 0:
 	case !same(&s.v, v):
-		s.more = withoutValue(same, s.more, v)
-		s.n = 1 + len(s.more)
+		s.duplicates = withoutValue(same, s.duplicates, v)
+		s.n = 1 + len(s.duplicates)
 	case s.n == 1:
 		*s = singleValue[V]{}
 	default:
-		*s = singleValue[V]{n: s.n - 1, v: s.more[0], more: slices.Clone(s.more[1:])}
+		*s = singleValue[V]{n: s.n - 1, v: s.duplicates[0], duplicates: slices.Clone(s.duplicates[1:])}
 	}
 }
 
 // A SideValue holds the element of a singleton side input.
 type SideValue[E any] struct {
-	same EqualFunc
-	sole singleValue[E]
+	equal  EqualFunc
+	single singleValue[E]
 }
 
 // NewSideValue returns an empty SideValue that compares elements with same.
-func NewSideValue[E any](same EqualFunc) *SideValue[E] { return &SideValue[E]{same: same} }
+func NewSideValue[E any](same EqualFunc) *SideValue[E] { return &SideValue[E]{equal: same} }
 
 // Value returns the first element, and the number of elements.
-func (s *SideValue[E]) Value() (v E, n int) { return s.sole.v, s.sole.n }
+func (s *SideValue[E]) Value() (v E, n int) { return s.single.v, s.single.n }
 
-func (s *SideValue[E]) add(v any, pane int64) { s.sole.add(v.(*E), pane) }
-func (s *SideValue[E]) remove(v any)          { s.sole.remove(v.(*E), s.same) }
+func (s *SideValue[E]) add(v any, pane int64) { s.single.add(v.(*E), pane) }
+func (s *SideValue[E]) remove(v any)          { s.single.remove(v.(*E), s.equal) }
 
 // orderedMap is a map that iterates in insertion order, except that deleting a key moves the last key into its place.
 // After evictions it holds only a subset of the keys, in unspecified order.
 type orderedMap[K comparable, C any] struct {
 	index   map[K]int
 	entries []orderedMapEntry[K, C]
-	copy    *backend.ReplicaTracker // may be nil
+	tracker *backend.ReplicaTracker // may be nil
 }
 
 type orderedMapEntry[K comparable, C any] struct {
@@ -138,7 +138,7 @@ type orderedMapEntry[K comparable, C any] struct {
 
 func (m *orderedMap[K, C]) upsert(k *K) (*C, int) {
 	i, ok := m.index[*k]
-	if !ok && m.copy.HasSpilledKeys() && m.copy.LoadKey(k) {
+	if !ok && m.tracker.HasSpilledKeys() && m.tracker.LoadKey(k) {
 		i, ok = m.index[*k]
 	}
 	if !ok {
@@ -163,14 +163,14 @@ func (m *orderedMap[K, C]) delete(i int) {
 
 // A SideMap has one value for each key.
 type SideMap[K comparable, V any] struct {
-	same  EqualFunc
-	keyed orderedMap[K, singleValue[V]]
-	extra int // number of values minus number of keys
+	equal          EqualFunc
+	keyed          orderedMap[K, singleValue[V]]
+	duplicateCount int // number of values minus number of keys
 }
 
 // NewSideMap returns an empty SideMap that compares values with same.
 func NewSideMap[K comparable, V any](same EqualFunc) *SideMap[K, V] {
-	return &SideMap[K, V]{same: same}
+	return &SideMap[K, V]{equal: same}
 }
 
 // Get returns the value of k.
@@ -178,9 +178,9 @@ func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
 	if i, ok := m.keyed.index[k]; ok {
 		return m.keyed.entries[i].c.v, true
 	}
-	if m.keyed.copy.HasSpilledKeys() {
+	if m.keyed.tracker.HasSpilledKeys() {
 		key := k // copy, so that k does not escape on the fast path
-		if saved, ok := m.keyed.copy.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+		if saved, ok := m.keyed.tracker.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
 			return saved.Rows[0].Value.Value, true
 		}
 	}
@@ -188,7 +188,7 @@ func (m *SideMap[K, V]) Get(k K) (v V, ok bool) {
 }
 
 // Len is the number of keys.
-func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.copy.SpilledKeys() }
+func (m *SideMap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.tracker.SpilledKeys() }
 
 // All returns every key with its value.
 func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
@@ -198,7 +198,7 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 				return
 			}
 		}
-		for s := m.keyed.copy.Scan(); s.Next(); {
+		for s := m.keyed.tracker.Scan(); s.Next(); {
 			kv := &s.Packed.(*savedSide[model.KV[K, V]]).Rows[0].Value
 			if _, here := m.keyed.index[kv.Key]; !here && !yield(kv.Key, kv.Value) {
 				return
@@ -210,7 +210,7 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 // Ambiguous returns a key that has more than one value, and its value count, or n == 0 if there is no such key. Such
 // keys are never evicted.
 func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
-	if m.extra > 0 {
+	if m.duplicateCount > 0 {
 		for i := range m.keyed.entries {
 			if e := &m.keyed.entries[i]; e.c.n > 1 {
 				return e.key, e.c.n
@@ -231,8 +231,8 @@ func (m *SideMap[K, V]) add(v any, pane int64) {
 	s, i := m.keyed.upsert(&kv.Key)
 	before := max(s.n, 1)
 	s.add(&kv.Value, pane)
-	m.extra += s.n - before
-	m.keyed.copy.RecordChange(i, s.n)
+	m.duplicateCount += s.n - before
+	m.keyed.tracker.RecordChange(i, s.n)
 }
 
 func (m *SideMap[K, V]) remove(v any) {
@@ -242,7 +242,7 @@ func (m *SideMap[K, V]) remove(v any) {
 	}
 	kv := v.(*model.KV[K, V])
 	i, ok := m.keyed.index[kv.Key]
-	if !ok && m.keyed.copy.HasSpilledKeys() && m.keyed.copy.LoadKey(&kv.Key) {
+	if !ok && m.keyed.tracker.HasSpilledKeys() && m.keyed.tracker.LoadKey(&kv.Key) {
 		i, ok = m.keyed.index[kv.Key]
 	}
 	if !ok {
@@ -250,31 +250,31 @@ func (m *SideMap[K, V]) remove(v any) {
 	}
 	s := &m.keyed.entries[i].c
 	before := s.n
-	s.remove(&kv.Value, m.same)
+	s.remove(&kv.Value, m.equal)
 	if s.n == 0 {
-		m.keyed.copy.RecordDeletion(i, &kv.Key)
+		m.keyed.tracker.RecordDeletion(i, &kv.Key)
 		m.keyed.delete(i)
 		return
 	}
-	m.extra += s.n - before
-	m.keyed.copy.RecordChange(i, s.n)
+	m.duplicateCount += s.n - before
+	m.keyed.tracker.RecordChange(i, s.n)
 }
 
 // A SideMultimap has every value of each key, in the order of arrival.
 type SideMultimap[K comparable, V any] struct {
-	same  EqualFunc
-	keyed orderedMap[K, panedValues[V]]
+	equal EqualFunc
+	keyed orderedMap[K, latestPaneValues[V]]
 }
 
-// panedValues are the values of a key's latest pane.
-type panedValues[V any] struct {
+// latestPaneValues are the values of a key's latest pane.
+type latestPaneValues[V any] struct {
 	pane   int64
 	values []V
 }
 
 // NewSideMultimap returns an empty SideMultimap that compares values with same.
 func NewSideMultimap[K comparable, V any](same EqualFunc) *SideMultimap[K, V] {
-	return &SideMultimap[K, V]{same: same}
+	return &SideMultimap[K, V]{equal: same}
 }
 
 // Get returns the values of k. Callers may append to the slice without changing the
@@ -283,9 +283,9 @@ func (m *SideMultimap[K, V]) Get(k K) []V {
 	if i, ok := m.keyed.index[k]; ok {
 		return slices.Clip(m.keyed.entries[i].c.values)
 	}
-	if m.keyed.copy.HasSpilledKeys() {
+	if m.keyed.tracker.HasSpilledKeys() {
 		key := k // copy, so that k does not escape on the fast path
-		if saved, ok := m.keyed.copy.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
+		if saved, ok := m.keyed.tracker.Fetch(&key).(*savedSide[model.KV[K, V]]); ok {
 			return valuesOf(saved)
 		}
 	}
@@ -301,7 +301,7 @@ func valuesOf[K comparable, V any](saved *savedSide[model.KV[K, V]]) []V {
 }
 
 // Len is the number of keys.
-func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.copy.SpilledKeys() }
+func (m *SideMultimap[K, V]) Len() int { return len(m.keyed.entries) + m.keyed.tracker.SpilledKeys() }
 
 // All returns every key with its values.
 func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
@@ -311,7 +311,7 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 				return
 			}
 		}
-		for s := m.keyed.copy.Scan(); s.Next(); {
+		for s := m.keyed.tracker.Scan(); s.Next(); {
 			saved := s.Packed.(*savedSide[model.KV[K, V]])
 			k := saved.Rows[0].Value.Key
 			if _, here := m.keyed.index[k]; !here && !yield(k, valuesOf(saved)) {
@@ -338,7 +338,7 @@ func (m *SideMultimap[K, V]) add(v any, pane int64) {
 		c.pane, c.values = pane, nil
 	}
 	c.values = append(c.values, kv.Value)
-	m.keyed.copy.RecordChange(i, len(c.values))
+	m.keyed.tracker.RecordChange(i, len(c.values))
 }
 
 func (m *SideMultimap[K, V]) remove(v any) {
@@ -348,17 +348,17 @@ func (m *SideMultimap[K, V]) remove(v any) {
 	}
 	kv := v.(*model.KV[K, V])
 	i, ok := m.keyed.index[kv.Key]
-	if !ok && m.keyed.copy.HasSpilledKeys() && m.keyed.copy.LoadKey(&kv.Key) {
+	if !ok && m.keyed.tracker.HasSpilledKeys() && m.keyed.tracker.LoadKey(&kv.Key) {
 		i, ok = m.keyed.index[kv.Key]
 	}
 	if !ok {
 		return
 	}
 	c := &m.keyed.entries[i].c
-	if c.values = withoutValue(m.same, c.values, &kv.Value); len(c.values) == 0 {
-		m.keyed.copy.RecordDeletion(i, &kv.Key)
+	if c.values = withoutValue(m.equal, c.values, &kv.Value); len(c.values) == 0 {
+		m.keyed.tracker.RecordDeletion(i, &kv.Key)
 		m.keyed.delete(i)
 		return
 	}
-	m.keyed.copy.RecordChange(i, len(c.values))
+	m.keyed.tracker.RecordChange(i, len(c.values))
 }

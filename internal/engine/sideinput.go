@@ -33,11 +33,11 @@ type SideInput struct {
 
 	// Generic callbacks: newSender creates the sender, newContents creates empty contents, and forEachInPane visits the elements of a
 	// whole pane. Elements are passed as pointers.
-	element reflect.Type
-	send    func(op *Op, port int) any
-	empty   func(EqualFunc) SideContents
-	spread  func(pane any, add func(v any))
-	saved   savedSideType
+	element       reflect.Type
+	newSender     func(op *Op, port int) any
+	newContents   func(EqualFunc) SideContents
+	forEachInPane func(pane any, add func(v any))
+	saved         savedSideType
 }
 
 // sentType is the type of the elements that are sent: single ones, or whole panes.
@@ -63,7 +63,7 @@ func (in *SideInput) annotateError(w model.Window, err error) error {
 // replacement is atomic.
 type sideRow struct {
 	retractions []sideElement
-	has         bool // the row has an element in addition to its retractions
+	hasElement  bool // the row has an element in addition to its retractions
 	sideElement
 }
 
@@ -82,7 +82,7 @@ type sideInputBroadcaster struct {
 func newSideInputBroadcaster(op *Op, port int) *sideInputBroadcaster {
 	b := &sideInputBroadcaster{op: op, out: newExchangeOutput[sideRow](op, port)}
 	op.OnUpdate(b.flushRetractions)
-	b.out.link.beforeWatermark = func(model.Timestamp) { b.flushRetractions() }
+	b.out.writer.beforeWatermark = func(model.Timestamp) { b.flushRetractions() }
 	return b
 }
 
@@ -99,12 +99,12 @@ func (b *sideInputBroadcaster) broadcastElement(m *model.Meta, v any) {
 		b.retractions = append(b.retractions, sideElement{*m, v})
 		return
 	}
-	b.send(sideRow{has: true, sideElement: sideElement{*m, v}})
+	b.send(sideRow{hasElement: true, sideElement: sideElement{*m, v}})
 }
 
 func (b *sideInputBroadcaster) send(r sideRow) {
 	r.retractions, b.retractions = b.retractions, nil
-	for task := range b.out.link.tasks {
+	for task := range b.out.writer.tasks {
 		*appendRowForTask(b.out, task) = r
 		if to := b.out.batches[task]; b.op.InUpdate() {
 			to.Updates.add(len(to.Rows), b.op)
@@ -122,8 +122,8 @@ type sideTable struct {
 	windows   windowExploder // assigns windows to the side input's elements
 	mapping   func(main model.Window) model.Window
 	lateness  time.Duration // allowed lateness of the main input
-	// replaces is set if an element replaces those of earlier panes.
-	replaces bool
+	// panesReplace is set if an element replaces those of earlier panes.
+	panesReplace bool
 	// completeAtEnd is set if a window is complete when the watermark reaches its end.
 	completeAtEnd bool
 	// unbounded is set for an unbounded input in the global window. An element without a pane then makes the window
@@ -136,7 +136,7 @@ type sideTable struct {
 
 	watermark     model.Timestamp
 	mainWatermark model.Timestamp    // watermark of the main input
-	released      model.Timestamp    // end of the last window dropped before the restore, possibly under a smaller allowed lateness
+	releasedUntil model.Timestamp    // end of the last window dropped before the restore, possibly under a smaller allowed lateness
 	cells         *backend.TaskCells // a sideWindowState by window
 	emptyContents SideContents       // contents of windows without elements
 	pins          map[model.Window]int
@@ -147,17 +147,17 @@ type sideTable struct {
 	nextReadyCheck   model.Timestamp
 
 	byKey bool // the contents are saved key by key
-	// firstWanted is the earliest end of a window that buffered elements wait for. No other task needs windows that
+	// earliestAwaitedEnd is the earliest end of a window that buffered elements wait for. No other task needs windows that
 	// end at or before peerProgress. retainedForPeers queues, by window end, the windows retained only for other tasks.
-	firstWanted, peerProgress model.Timestamp
-	retainedForPeers          windowQueue
+	earliestAwaitedEnd, peerProgress model.Timestamp
+	retainedForPeers                 windowQueue
 }
 
 // A sideWindowState holds the contents of one side input window.
 type sideWindowState struct {
 	contents SideContents
-	of       *sideTable
-	copy     *backend.ReplicaTracker
+	table    *sideTable
+	tracker  *backend.ReplicaTracker
 	// hasPane is set once any pane has arrived, and early once an early pane has.
 	hasPane, early bool
 }
@@ -172,19 +172,19 @@ func (in *SideInput) newTable(op *Op, port int) *sideTable {
 		windows:          windowExploder{op: op, w: w},
 		mapping:          sideWindowMapping(main, w),
 		lateness:         main.Strategy.Lateness,
-		replaces:         w.Grouped && !w.Retractions,
+		panesReplace:     w.Grouped && !w.Retractions,
 		completeAtEnd:    !w.Grouped || firesAtEnd(w.Strategy.Trigger),
 		unbounded:        side.Unbounded && isGlobalWindowFn(w.Strategy.Windows),
 		loaded:           !op.task.cfg.TracksInitialLoad || !isGlobalWindowFn(w.Strategy.Windows) || sharesSource(op.Node.Inputs[0].Producer, side.Producer),
 		watermark:        model.MinTimestamp,
 		mainWatermark:    model.MinTimestamp,
-		released:         model.MinTimestamp,
+		releasedUntil:    model.MinTimestamp,
 		pins:             map[model.Window]int{},
 		readinessChanged: true,
 		nextReadyCheck:   model.MaxTimestamp,
 
-		firstWanted:  model.MaxTimestamp,
-		peerProgress: model.MinTimestamp,
+		earliestAwaitedEnd: model.MaxTimestamp,
+		peerProgress:       model.MinTimestamp,
 	}
 	t.openCells(port)
 	t.emptyContents = t.newContents()
@@ -199,7 +199,7 @@ func (t *sideTable) receive(batch any) {
 		for j := range r.retractions {
 			t.addToWindows(&r.retractions[j])
 		}
-		if r.has {
+		if r.hasElement {
 			t.addToWindows(&r.sideElement)
 		}
 	}
@@ -212,7 +212,7 @@ func (t *sideTable) addToWindows(e *sideElement) {
 		t.applyElement(&e.meta, e.v)
 		return
 	}
-	m := &t.windows.em
+	m := &t.windows.elementMeta
 	for _, m.Window = range t.windows.windows(&e.meta, e.v) {
 		t.applyElement(m, e.v)
 	}
@@ -225,19 +225,19 @@ func (t *sideTable) applyElement(m *model.Meta, v any) {
 		return
 	}
 	if !t.byKey && (t.in.Whole || !t.in.Appends || m.Pane.Retraction) {
-		c.copy.Rewrite()
+		c.tracker.Rewrite()
 	}
 	switch {
 	case t.in.Whole:
 		c.contents = t.newContents()
 		if !m.Pane.Retraction {
-			t.in.spread(v, func(v any) { c.contents.add(v, 0) })
+			t.in.forEachInPane(v, func(v any) { c.contents.add(v, 0) })
 		}
 	case m.Pane.Retraction:
 		c.contents.remove(v)
 	case t.in.Newest, t.in.Log && m.Pane.Timing == model.Unknown:
 		c.contents.add(v, newestPane)
-	case t.replaces:
+	case t.panesReplace:
 		c.contents.add(v, m.Pane.Index)
 	default:
 		c.contents.add(v, 0)
@@ -275,9 +275,9 @@ func (t *sideTable) openWindowState(m *model.Meta) *sideWindowState {
 
 func (t *sideTable) newContents() SideContents {
 	if t.in.Encode == nil {
-		return t.in.empty(nil)
+		return t.in.newContents(nil)
 	}
-	return t.in.empty(equalByEncoding(t.op, t.in.Encode))
+	return t.in.newContents(equalByEncoding(t.op, t.in.Encode))
 }
 
 // contents returns the contents of window w.
@@ -342,7 +342,7 @@ func (t *sideTable) nextReadyWatermark(w model.Window) model.Timestamp {
 
 // isObsolete reports whether no future main input element can need w. Buffered elements may still need it.
 func (t *sideTable) isObsolete(w model.Window) bool {
-	return !w.IsZero() && (w.End <= t.released || w.End.Add(t.lateness) <= t.mainWatermark)
+	return !w.IsZero() && (w.End <= t.releasedUntil || w.End.Add(t.lateness) <= t.mainWatermark)
 }
 
 // pin retains w for buffered elements. Each call must be paired with unpin.
@@ -355,7 +355,7 @@ func (t *sideTable) pin(w model.Window) {
 func (t *sideTable) scheduleReadinessCheck(w model.Window) {
 	t.nextReadyCheck = min(t.nextReadyCheck, t.nextReadyWatermark(w))
 	if !w.IsZero() {
-		t.firstWanted = min(t.firstWanted, w.End)
+		t.earliestAwaitedEnd = min(t.earliestAwaitedEnd, w.End)
 	}
 }
 

@@ -20,7 +20,7 @@ func (t *sideTable) openCells(port int) {
 		how.Key = in.element.Field(0).Type
 	}
 	t.cells = backend.OpenShared(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
-		New:        func() any { return &sideWindowState{contents: t.newContents(), of: t} },
+		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
 		Replicated: true,
 		// All tasks have the same contents of a window, except for those that have dropped it.
 		Merge: func(_, _ any) {},
@@ -61,10 +61,10 @@ func (s *sideInputOp) publishProgress() {
 func (t *sideTable) publishProgress() {
 	end := model.MaxTimestamp
 	if t.mainWatermark < end {
-		end = max(t.released, t.mainWatermark.Add(-t.lateness))
+		end = max(t.releasedUntil, t.mainWatermark.Add(-t.lateness))
 	}
-	if t.firstWanted < model.MaxTimestamp {
-		end = min(end, t.firstWanted-1)
+	if t.earliestAwaitedEnd < model.MaxTimestamp {
+		end = min(end, t.earliestAwaitedEnd-1)
 	}
 	t.peerProgress = t.cells.Passed(end)
 	for w, ok := t.retainedForPeers.popDue(t.peerProgress); ok; w, ok = t.retainedForPeers.popDue(t.peerProgress) {
@@ -83,7 +83,7 @@ func (t *sideTable) dropWindow(w model.Window) {
 
 // Track implements [backend.Pieces].
 func (c *sideWindowState) Track(to *backend.ReplicaTracker) {
-	if c.copy = to; c.of.byKey {
+	if c.tracker = to; c.table.byKey {
 		c.contents.(keyedSideContents).track(to)
 	}
 }
@@ -92,9 +92,9 @@ func (c *sideWindowState) Forget(i int) { c.contents.remove(evictedEntry(i)) }
 
 func (c *sideWindowState) Len() int { return c.contents.each(0, 0, nil) }
 
-func (c *sideWindowState) Pack(from, to int) any { return c.of.in.saved.save(c, from, to) }
+func (c *sideWindowState) Pack(from, to int) any { return c.table.in.saved.save(c, from, to) }
 
-func (c *sideWindowState) Unpack(packed any) { c.of.in.saved.load(packed, c) }
+func (c *sideWindowState) Unpack(packed any) { c.table.in.saved.load(packed, c) }
 
 func (*sideWindowState) Rows(packed any) int { return reflect.ValueOf(packed).Elem().Field(0).Len() }
 

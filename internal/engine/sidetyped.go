@@ -33,14 +33,14 @@ type SideView[S any] struct {
 // element: the whole element or a part of it.
 func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(EqualFunc) C, toView func(C) (S, error)) SideView[S] {
 	in := &SideInput{Equal: equal, element: reflect.TypeFor[E]()}
-	in.empty = func(same EqualFunc) SideContents { return empty(same) }
-	in.send = func(op *Op, port int) any {
+	in.newContents = func(same EqualFunc) SideContents { return empty(same) }
+	in.newSender = func(op *Op, port int) any {
 		if in.Whole {
 			return broadcastSender[[]E](op, port, 1)
 		}
-		return broadcastSender[E](op, port, sideChunk)
+		return broadcastSender[E](op, port, sideElementsPerAlloc)
 	}
-	in.spread = func(pane any, add func(v any)) {
+	in.forEachInPane = func(pane any, add func(v any)) {
 		elements := *pane.(*[]E)
 		for i := range elements {
 			add(&elements[i])
@@ -69,8 +69,8 @@ func CombineViews[A, B, S any](a SideView[A], b SideView[B], pair func(A, B) S) 
 	}}
 }
 
-// sideChunk is the number of side input elements allocated at a time.
-const sideChunk = 32
+// sideElementsPerAlloc is the number of side input elements allocated at a time.
+const sideElementsPerAlloc = 32
 
 // broadcastSender returns the Emit for the upstream side of a side input. Rows point to copies
 // of the elements. All tasks share these copies, and none changes them.
@@ -142,12 +142,12 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 	}
 	each := Explode(op, op.Node.Inputs[0].Windowing, func(m *model.Meta, v *T) {
 		switch g.admitElement(m) {
-		case processed:
+		case dispositionProcess:
 			hand(m, v)
-		case waits:
+		case dispositionBuffer:
 			c := g.bufferFor(m).(*waitingCell[T])
 			c.Elements = append(c.Elements, waitingElement[T]{*m, *v})
-		case dropped:
+		case dispositionDrop:
 			if drop != nil {
 				drop(g.droppedMeta(m), &model.LateElement[T]{
 					Value: *v, Timestamp: m.Timestamp, Window: m.Window, Watermark: g.watermark, Reason: model.WindowExpired,

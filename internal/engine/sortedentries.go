@@ -14,13 +14,13 @@ type sortedEntries struct {
 	chunks  [][]backend.Entry
 }
 
-// sortedChunk is the size at which a chunk is split.
-const sortedChunk = 512
+// maxSortedChunkLen is the size at which a chunk is split.
+const maxSortedChunkLen = 512
 
 // replaceAll replaces the contents of s with all, taking ownership of the slice.
 func (s *sortedEntries) replaceAll(all []backend.Entry) {
 	slices.SortFunc(all, s.compare)
-	s.chunks = slices.Collect(slices.Chunk(all, sortedChunk/2))
+	s.chunks = slices.Collect(slices.Chunk(all, maxSortedChunkLen/2))
 }
 
 // seek returns the position of the first entry for which before is false, or the position after the last entry.
@@ -37,9 +37,9 @@ func (s *sortedEntries) insert(e backend.Entry) {
 	}
 	c, at := s.seek(func(x backend.Entry) bool { return s.compare(x, e) < 0 })
 	entries := slices.Insert(s.chunks[c], at, e)
-	if s.chunks[c] = entries; len(entries) >= sortedChunk {
-		s.chunks[c] = entries[:sortedChunk/2]
-		s.chunks = slices.Insert(s.chunks, c+1, slices.Clone(entries[sortedChunk/2:]))
+	if s.chunks[c] = entries; len(entries) >= maxSortedChunkLen {
+		s.chunks[c] = entries[:maxSortedChunkLen/2]
+		s.chunks = slices.Insert(s.chunks, c+1, slices.Clone(entries[maxSortedChunkLen/2:]))
 	}
 }
 

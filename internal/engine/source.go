@@ -169,8 +169,8 @@ func (t *Task) addSplit(s Split, again bool) {
 		w.WakeBy(t.cfg.Wake)
 	}
 	t.readers = append(t.readers, rd) // register first, so that Close closes it even after a panic
-	if rd.from = r.Progress().Done; again {
-		rd.counted = rd.from
+	if rd.doneAtOpen = r.Progress().Done; again {
+		rd.alreadyCounted = rd.doneAtOpen
 	}
 	t.syncReaderClock(rd)
 }
@@ -222,7 +222,7 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 	ahead := t.alignmentLimit()
 	for i := 0; i < len(t.readers); {
 		r := t.readers[0]
-		if r.watermark > ahead && !r.waits && t.readSinceWatermark == 0 {
+		if r.watermark > ahead && !r.noDataAvailable && t.readSinceWatermark == 0 {
 			t.readers = append(t.readers[1:], r)
 			if status.ResumeAfter == 0 || alignmentPollInterval < status.ResumeAfter {
 				status.ResumeAfter = alignmentPollInterval
@@ -242,8 +242,8 @@ func (t *Task) poll(limit, batch int) (status source.Status) {
 			p := r.Progress()
 			t.recordFinishedSplit(r)
 			t.readers = append(t.readers[:0], t.readers[1:]...)
-			t.finishedProgress.Done += max(p.Done, p.Total) - r.counted
-			t.finishedProgress.Total += max(p.Done, p.Total) - r.counted
+			t.finishedProgress.Done += max(p.Done, p.Total) - r.alreadyCounted
+			t.finishedProgress.Total += max(p.Done, p.Total) - r.alreadyCounted
 			if err := r.Close(); err != nil {
 				t.err = t.sourceError(r.id, fmt.Errorf("closing: %w", err))
 				return status
@@ -321,8 +321,8 @@ func (t *Task) endSource(stopped bool) {
 	}
 }
 
-// StopGrowing declares that the task will be assigned no more splits, even if its source discovers some.
-func (t *Task) StopGrowing() { t.expectsMoreSplits = false }
+// StopExpectingSplits declares that the task will be assigned no more splits, even if its source discovers some.
+func (t *Task) StopExpectingSplits() { t.expectsMoreSplits = false }
 
 // ReadCount is how many elements the task has read.
 func (t *Task) ReadCount() int64 { return t.head.Counts.Read }
@@ -352,8 +352,8 @@ func (t *Task) progress() source.Progress {
 	p := t.finishedProgress
 	for _, r := range t.readers {
 		r.progress = r.Progress()
-		p.Done += r.progress.Done - r.counted
-		p.Total += r.progress.Total - r.counted
+		p.Done += r.progress.Done - r.alreadyCounted
+		p.Total += r.progress.Total - r.alreadyCounted
 	}
 	return p
 }

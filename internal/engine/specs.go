@@ -41,12 +41,12 @@ type Exchange struct {
 	receiver func(op *Op, outs [][]any) Receiver
 	batches  [2]any // per port; the second is nil if all ports use the first
 
-	folded      any             // batch type for a lifted combine's accumulators
-	sides       []*SideInput    // side inputs, starting at port 1
-	layout      *binding.Layout // state layout of a DoFn
-	publication *Publication
-	hash        any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
-	groups      bool // the exchange is a GroupByKey
+	liftedBatch  any             // batch type for a lifted combine's accumulators
+	sides        []*SideInput    // side inputs, starting at port 1
+	layout       *binding.Layout // state layout of a DoFn
+	publication  *Publication
+	hash         any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
+	isGroupByKey bool // the exchange is a GroupByKey
 
 	// Late is for diagnostics only.
 	Late LateRule
@@ -55,7 +55,7 @@ type Exchange struct {
 // Sender implements [ExchangeSpec].
 func (x *Exchange) Sender(op *Op, port int) any {
 	if x.sides != nil && port > 0 {
-		return x.sides[port-1].send(op, port)
+		return x.sides[port-1].newSender(op, port)
 	}
 	return x.sender(op, port)
 }
@@ -66,8 +66,8 @@ func (x *Exchange) Receiver(op *Op, outs [][]any) Receiver { return x.receiver(o
 // Batch implements [ExchangeSpec].
 func (x *Exchange) Batch(n *model.Node, port int) any {
 	switch {
-	case x.folded != nil && usesCombinerLifting(n):
-		return x.folded
+	case x.liftedBatch != nil && usesCombinerLifting(n):
+		return x.liftedBatch
 	case x.sides != nil && port > 0:
 		return sideBatch{x.sides[port-1].sentType()}
 	case x.batches[1] != nil && port > 0:

@@ -21,16 +21,16 @@ type openSplit struct {
 	// read returned some.
 	emptySince model.Timestamp
 	// resumeAt is the processing time at which a clocked reader has elements again.
-	resumeAt model.Timestamp
-	idle     bool
-	caughtUp source.CaughtUp // optional interface, or nil
-	loaded   bool            // the initial contents have been read
-	atStart  int64           // Progress().Total at the start, or 0 if unknown
-	waits    bool            // the last read returned a ResumeAfter delay
-	read     int64           // number of elements read
-	from     int64           // Progress().Done when it was opened
-	backlog  drainBacklog
-	counted  int64 // portion of doneAtOpen already included in other tasks' progress
+	resumeAt        model.Timestamp
+	idle            bool
+	caughtUp        source.CaughtUp // optional interface, or nil
+	loaded          bool            // the initial contents have been read
+	totalAtStart    int64           // Progress().Total at the start, or 0 if unknown
+	noDataAvailable bool            // the last read returned a ResumeAfter delay
+	read            int64           // number of elements read
+	doneAtOpen      int64           // Progress().Done when it was opened
+	backlog         drainBacklog
+	alreadyCounted  int64 // portion of doneAtOpen already included in other tasks' progress
 }
 
 // syncReaderClock passes the processing time, if known, to a reader that implements source.Clocked.
@@ -49,7 +49,7 @@ func (t *Task) pollSplit(r *openSplit, limit int) (source.Status, error) {
 	before := t.head.Counts.Read
 	st, err := t.readFrom(r, limit)
 	r.read += t.head.Counts.Read - before
-	r.resumeAt, r.waits = model.MaxTimestamp, st.ResumeAfter > 0
+	r.resumeAt, r.noDataAvailable = model.MaxTimestamp, st.ResumeAfter > 0
 	if r.clocked != nil && st.ResumeAfter > 0 {
 		r.resumeAt = t.now.Add(max(st.ResumeAfter, time.Microsecond))
 	}
@@ -151,7 +151,7 @@ func (t *Task) splitAtFraction(s *SplitResult, fraction float64) {
 // the average size of those read so far. If there is no basis for an estimate, known is false.
 func (r *openSplit) estimateFraction(elements int) (fraction float64, known bool) {
 	p := r.Progress()
-	left, size := p.Total-p.Done, float64(p.Done-r.from)/float64(r.read)
+	left, size := p.Total-p.Done, float64(p.Done-r.doneAtOpen)/float64(r.read)
 	switch {
 	case left <= 0:
 		return 1, true
@@ -192,7 +192,7 @@ func (t *Task) releaseSplitIfAhead(ahead model.Timestamp) (s Split, watermark mo
 		return s, watermark, false
 	}
 	s = r.Position()
-	done := r.Progress().Done - r.counted
+	done := r.Progress().Done - r.alreadyCounted
 	t.finishedProgress.Done, t.finishedProgress.Total = t.finishedProgress.Done+done, t.finishedProgress.Total+done
 	t.readers, t.readSinceWatermark = t.readers[:0], 0
 	if err := r.Close(); err != nil {
@@ -218,7 +218,7 @@ func (t *Task) alignmentLimit() model.Timestamp {
 func (t *Task) SlowestWatermark() model.Timestamp {
 	w := model.MaxTimestamp
 	for _, r := range t.readers {
-		if !r.waits && (r.watermark > model.MinTimestamp || r.read == 0) {
+		if !r.noDataAvailable && (r.watermark > model.MinTimestamp || r.read == 0) {
 			w = min(w, r.watermark)
 		}
 	}

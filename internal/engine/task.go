@@ -64,9 +64,9 @@ type Task struct {
 	emitter         perKeyEmitter   // the head, or nil if it has no keys
 	originOverride  int             // see setOrigin
 	firstKeyGroup   int             // the first key group that the task owns
-	hasPending      bool            // the task has an AsyncOperator
+	hasAsync        bool            // the task has an AsyncOperator
 	steps           uint64          // calls of Settle
-	inputWatermark  model.Timestamp // headWatermark as of the last step, if hasPending is set
+	inputWatermark  model.Timestamp // headWatermark as of the last step, if hasAsync is set
 
 	snapshot       *Snapshot
 	droppedSamples []DroppedSample // samples awaiting TakeDropped
@@ -195,7 +195,7 @@ func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
 		t.advancePort(t.in.setIdle(m.Channel, false))
 	}
-	midway := t.yieldState.on
+	midway := t.yieldState.yielded
 	if midway {
 		t.processWhileYielded(m)
 	}
@@ -241,7 +241,7 @@ func (t *Task) processMessage(m Message) {
 	}
 	if m.End {
 		t.in.markEnded(m.Channel)
-		if t.yieldState.ended = t.in.open == 0 && t.yieldState.on; t.in.open == 0 && !t.yieldState.on && t.err == nil {
+		if t.yieldState.ended = t.in.openChannels == 0 && t.yieldState.yielded; t.in.openChannels == 0 && !t.yieldState.yielded && t.err == nil {
 			t.finish()
 		}
 	}
@@ -249,7 +249,7 @@ func (t *Task) processMessage(m Message) {
 
 // advancePort passes a port's watermark to the receiver if it rose. A yielding task defers this.
 func (t *Task) advancePort(port int, rose bool) {
-	if rose && !t.yieldState.on {
+	if rose && !t.yieldState.yielded {
 		t.advanceReceiverTime(port)
 	}
 }
@@ -258,8 +258,8 @@ func (t *Task) advancePort(port int, rose bool) {
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 	switch {
 	case t.err != nil || now <= t.now:
-	case t.yieldState.on && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // timers do not fire after the end
-	case t.receiver == nil || t.yieldState.on:
+	case t.yieldState.yielded && t.in.mainWatermarks().min >= model.EndOfGlobalWindow: // timers do not fire after the end
+	case t.receiver == nil || t.yieldState.yielded:
 		t.now = now
 	default:
 		t.advanceProcessingTime(now)
@@ -272,11 +272,11 @@ func (t *Task) SetAhead(offset time.Duration) { t.clockSkew = offset }
 
 func (t *Task) advanceProcessingTime(now model.Timestamp) {
 	defer t.recover()
-	if t.hasPending && t.cfg.Ready != nil {
+	if t.hasAsync && t.cfg.Ready != nil {
 		t.advanceWhileAsyncCapacity(now)
 	} else {
 		t.now = now
-		t.advanceReceiverTime(processingTime)
+		t.advanceReceiverTime(processingTimePort)
 	}
 	t.forwardWatermark()
 }
@@ -312,7 +312,7 @@ func (t *Task) Hold() model.Timestamp { return t.receiver.Hold() }
 // NextProcessingTime returns the task's next processing-time wakeup, or MaxTimestamp if there is none.
 func (t *Task) NextProcessingTime() model.Timestamp {
 	switch {
-	case t.done || t.yieldState.on:
+	case t.done || t.yieldState.yielded:
 		return model.MaxTimestamp
 	case t.receiver == nil:
 		return t.nextReaderWakeup()
@@ -323,7 +323,7 @@ func (t *Task) NextProcessingTime() model.Timestamp {
 // forwardWatermark sends the watermark and the task's idleness downstream if they changed. It does nothing during an
 // unfinished time advance.
 func (t *Task) forwardWatermark() {
-	if t.pause.paused || t.yieldState.on {
+	if t.pause.paused || t.yieldState.yielded {
 		return
 	}
 	if t.emitPendingResults(); t.err != nil {
@@ -355,7 +355,7 @@ func (t *Task) forwardWatermark() {
 // never be too high, so records are always sent before a watermark that passes them.
 func (t *Task) watermark() model.Timestamp {
 	w := t.headWatermark()
-	if !t.hasPending {
+	if !t.hasAsync {
 		return w
 	}
 	t.inputWatermark = max(t.inputWatermark, w)
@@ -392,7 +392,7 @@ func (t *Task) isIdle() bool {
 		return t.hasOnlyIdleSplits()
 	}
 	in := t.in.mainWatermarks()
-	return in.idles > 0 && in.isIdle() && t.receiver.Hold() >= in.min
+	return in.idleCount > 0 && in.isIdle() && t.receiver.Hold() >= in.min
 }
 
 // flushOps makes the operators emit output that is buffered only in memory, in topological order.
@@ -409,7 +409,7 @@ func (t *Task) flushOps() {
 // this later.
 func (t *Task) finish() {
 	t.flushOps()
-	if t.hasPending { // release the watermark held by asynchronous operators
+	if t.hasAsync { // release the watermark held by asynchronous operators
 		t.forwardWatermark()
 		t.awaitingAsync = t.Waits()
 	}

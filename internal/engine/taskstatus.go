@@ -63,7 +63,7 @@ func (t *Task) Status() TaskStatus {
 			s.Window = g.eventTimeQueue.items[0].window
 		}
 	}
-	if t.hasPending {
+	if t.hasAsync {
 		s.Calls = t.pendingCallSummary()
 		s.Calls.Hold = s.Calls.Of != nil && t.pendingWatermarkHold() < t.inputWatermark
 	}
@@ -74,15 +74,15 @@ func (t *Task) Status() TaskStatus {
 // may merely be backpressured.
 func (t *Task) pendingCallSummary() (c PendingCallStats) {
 	for _, o := range t.ops {
-		if o.pending == nil {
+		if o.async == nil {
 			continue
 		}
-		oldest, newest := o.pending.Outstanding()
+		oldest, newest := o.async.Outstanding()
 		if oldest == 0 {
 			continue
 		}
 		if c.Waiting += int64(max(newest, oldest) - oldest + 1); c.Of == nil {
-			c.Of, c.Oldest, c.CallLimits = o.Node, oldest, o.pending.Limits()
+			c.Of, c.Oldest, c.CallLimits = o.Node, oldest, o.async.Limits()
 		}
 	}
 	return c
@@ -93,9 +93,9 @@ type HoldCauseKind uint8
 
 // The causes of a watermark hold.
 const (
-	TimerHolds HoldCauseKind = iota + 1 // a timer's output timestamp is earlier than its firing time
-	PaneHolds                           // a pending pane has an early timestamp or retracts an earlier pane
-	SideHolds                           // elements wait for a side input
+	HoldByTimer     HoldCauseKind = iota + 1 // a timer's output timestamp is earlier than its firing time
+	HoldByPane                               // a pending pane has an early timestamp or retracts an earlier pane
+	HoldBySideInput                          // elements wait for a side input
 )
 
 // A HoldCause describes the cause of a task's watermark hold. Key is "" if the key is not in memory.
@@ -122,21 +122,21 @@ func (t *Task) HoldCause() (h HoldCause) {
 	}
 	switch g := t.receiver.(type) {
 	case *sideInputOp:
-		h.Kind = SideHolds
+		h.Kind = HoldBySideInput
 	case *triggerOp:
-		if h.Kind = PaneHolds; g.Hold() == g.holds.earliestTime() && len(g.holds.items) > 0 {
-			name(g.keys, g.holds.items[0].of, g.holds.items[0].window)
+		if h.Kind = HoldByPane; g.Hold() == g.holds.earliestTime() && len(g.holds.items) > 0 {
+			name(g.keys, g.holds.items[0].payload, g.holds.items[0].window)
 		}
 	case *keyedOp:
-		if h.Kind = TimerHolds; g.Hold() != g.holds.earliestTime() || len(g.holds.items) == 0 {
+		if h.Kind = HoldByTimer; g.Hold() != g.holds.earliestTime() || len(g.holds.items) == 0 {
 			break
 		}
 		first := &g.holds.items[0]
-		name(g.keys, first.of.k, first.window)
-		h.Timer, h.ByClock = g.layout.Timers[first.of.cell].Name, first.of.clock == backend.ProcessingTime
-		if w := g.windows.find(first.of.k, first.window); w != nil {
-			timers := &w.readExtra().timers[first.of.clock]
-			h.Due = timers.items[timers.find(first.of.cell, first.of.tag)].at
+		name(g.keys, first.payload.k, first.window)
+		h.Timer, h.ByClock = g.layout.Timers[first.payload.cell].Name, first.payload.clock == backend.ProcessingTime
+		if w := g.windows.find(first.payload.k, first.window); w != nil {
+			timers := &w.readExtra().timers[first.payload.clock]
+			h.Due = timers.items[timers.find(first.payload.cell, first.payload.tag)].at
 		}
 	}
 	return h
@@ -149,15 +149,15 @@ type DroppedSample struct {
 	At, Watermark model.Timestamp
 }
 
-// droppedSamples is the maximum number of dropped elements that a task records between calls to TakeDropped, which
+// maxDroppedSamples is the maximum number of dropped elements that a task records between calls to TakeDropped, which
 // keeps the cost low when many are dropped.
-const droppedSamples = 3
+const maxDroppedSamples = 3
 
-// SamplesDropped reports whether the task needs more samples from NoteDropped.
-func (o *Op) SamplesDropped() bool { return len(o.task.droppedSamples) < droppedSamples }
+// NeedsDroppedSample reports whether the task needs more samples from RecordDroppedSample.
+func (o *Op) NeedsDroppedSample() bool { return len(o.task.droppedSamples) < maxDroppedSamples }
 
-// NoteDropped records a sample of an element with timestamp at that the stage's head operator dropped.
-func (o *Op) NoteDropped(key, value any, at, watermark model.Timestamp) {
+// RecordDroppedSample records a sample of an element with timestamp at that the stage's head operator dropped.
+func (o *Op) RecordDroppedSample(key, value any, at, watermark model.Timestamp) {
 	d := DroppedSample{Key: formatTruncated(key), At: at, Watermark: watermark}
 	if value != nil {
 		d.Element = formatTruncated(value)
@@ -165,10 +165,10 @@ func (o *Op) NoteDropped(key, value any, at, watermark model.Timestamp) {
 	o.task.droppedSamples = append(o.task.droppedSamples, d)
 }
 
-// recordDroppedRow is NoteDropped for a *Record.
+// recordDroppedRow is RecordDroppedSample for a *Record.
 func (o *Op) recordDroppedRow(row any, watermark model.Timestamp) {
 	o.task.traceDropped(row)
-	if !o.SamplesDropped() {
+	if !o.NeedsDroppedSample() {
 		return
 	}
 	r := row.(interface {
@@ -180,7 +180,7 @@ func (o *Op) recordDroppedRow(row any, watermark model.Timestamp) {
 	if o.receivesAccumulators() {
 		value, at = nil, end
 	}
-	o.NoteDropped(key, value, at, watermark)
+	o.RecordDroppedSample(key, value, at, watermark)
 }
 
 // TakeDropped returns the first few elements that were dropped since the last call.

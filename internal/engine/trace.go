@@ -79,7 +79,7 @@ func KeyedTransformOf(n *model.Node) (k KeyedTransform, ok bool) {
 	}) {
 		return k, false
 	}
-	return KeyedTransform{UsesClock: x.layout != nil || windowingOf(n).Strategy.Trigger != nil, Groups: x.groups}, true
+	return KeyedTransform{UsesClock: x.layout != nil || windowingOf(n).Strategy.Trigger != nil, Groups: x.isGroupByKey}, true
 }
 
 func (t *Task) tracerOf(n *model.Node) Tracer {
@@ -225,13 +225,13 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 	}
 	var inOutput SelectedKey // r.key for the output's type, so that integer keys are found without reflection
 	if len(outs) > 0 && KeyTypeOf(head.Node.Outputs[0].Type) != nil {
-		inOutput.integer = peek.FieldOf(reflect.SliceOf(head.Node.Outputs[0].Type), "Key")
+		inOutput.integerKeyField = peek.FieldOf(reflect.SliceOf(head.Node.Outputs[0].Type), "Key")
 	}
 	head.consumers = slices.Insert(head.consumers, 0, &Op{task: t, Node: head.Node, processBatch: func(e *Elements) {
 		if !r.owns {
 			return
 		}
-		inOutput.key, inOutput.bits = r.key.key, r.key.bits
+		inOutput.key, inOutput.integerKey = r.key.key, r.key.integerKey
 		for i := inOutput.index(e, 0); i >= 0; i = inOutput.index(e, i+1) { // only a combine gets here; see canFireBatched
 			r.pane(0, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
 		}

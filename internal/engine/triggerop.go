@@ -16,23 +16,23 @@ import (
 // Windows are merged before the lateness check, so an element that falls into an open window is accepted however
 // late it is.
 type triggerOp struct {
-	op       *Op
-	strategy windowLifetime
-	tree     *model.TriggerTree
-	trigger  uint32 // result of triggerID
-	acc      aggregator
-	ports    []portHandler
+	op          *Op
+	strategy    windowLifetime
+	tree        *model.TriggerTree
+	triggerHash uint32 // result of triggerID
+	acc         aggregator
+	ports       []portHandler
 
 	watermark, now      model.Timestamp
 	keys                *backend.Table
-	windows             paneWindows   // the open windows of all keys
-	accs                backend.Folds // indexed by window number
-	eventTimeQueue      keyQueue      // event time
-	processingTimeQueue keyQueue      // processing time
-	holds               keyQueue      // watermark holds
-	mayHoldWatermark    bool          // whether windows may hold the watermark
-	plain               bool          // the trigger is the default one, and windows need no windowExtra
-	justRestored        bool          // no batch has arrived since the restore
+	windows             triggerOpWindows // the open windows of all keys
+	accs                backend.Folds    // indexed by window number
+	eventTimeQueue      keyQueue         // event time
+	processingTimeQueue keyQueue         // processing time
+	holds               keyQueue         // watermark holds
+	mayHoldWatermark    bool             // whether windows may hold the watermark
+	usesDefaultTrigger  bool             // the trigger is the default one, and windows need no windowExtra
+	justRestored        bool             // no batch has arrived since the restore
 	ctx                 *model.TriggerContext
 	wakeups             model.Wakeups
 	partialUpdates      []partialUpdate
@@ -56,14 +56,14 @@ type triggerOp struct {
 
 func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggregator, ports ...portHandler) *triggerOp {
 	g := &triggerOp{
-		op:        op,
-		strategy:  windowLifetimeOf(op, w),
-		tree:      model.NewTriggerTree(trigger),
-		trigger:   triggerID(trigger),
-		acc:       acc,
-		ports:     ports,
-		watermark: model.MinTimestamp,
-		now:       model.MinTimestamp,
+		op:          op,
+		strategy:    windowLifetimeOf(op, w),
+		tree:        model.NewTriggerTree(trigger),
+		triggerHash: triggerID(trigger),
+		acc:         acc,
+		ports:       ports,
+		watermark:   model.MinTimestamp,
+		now:         model.MinTimestamp,
 	}
 	g.accs = acc.accs.Like()
 	g.accs.New(0) // reserve the invalid window number 0
@@ -74,9 +74,9 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	}
 	none := make([]model.TriggerCell, g.tree.Size())
 	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
-	g.windows = paneWindows{windowLists: newWindowLists(g, w, true), shared: none, defaultExtra: new(windowExtra)}
-	*g.windows.defaultExtra = noExtra
-	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, panedSize)
+	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: none, defaultExtra: new(windowExtra)}
+	*g.windows.defaultExtra = emptyWindowExtra
+	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
 	changes := w.Strategy.Panes == model.Retracting && !g.strategy.emitsUnchangedPanes()
@@ -86,8 +86,8 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.windows.partAccs = newPartAccumulators(w, acc.accs)
 	_, g.sessions = g.windows.merging.(windowing.Sessions)
 	g.sessions = g.sessions && g.windows.partAccs == nil
-	g.windows.extra = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
-	g.plain = !g.windows.extra
+	g.windows.needsExtra = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
+	g.usesDefaultTrigger = !g.windows.needsExtra
 	if !g.needsCompaction() {
 		g.eventTimeQueue.maxHeap, g.holds.maxHeap = maxHeapLen, maxHeapLen
 	}
@@ -114,7 +114,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 	count := max(n, -n)
 	i, open := g.windowFor(k, w, n)
 	if g.lastWindow = w; open {
-		if g.windows.large.isTracking() {
+		if g.windows.journals.isTracking() {
 			g.trackLargeElement(k, g.windows.openWindows(k)[i], n < 0)
 		}
 		g.lastWindow = g.windows.windowAt(k, i).window
@@ -130,7 +130,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 		return nil, model.WindowExpired
 	}
 	o := g.windows.windowAt(k, i)
-	if !g.plain && g.triggerContext(o).Cell().Finished {
+	if !g.usesDefaultTrigger && g.triggerContext(o).Cell().Finished {
 		g.op.Counts.Dropped += count
 		g.wakeups = model.Wakeups{}
 		g.scheduleWakeups(k, o) // it may have merged
@@ -149,11 +149,11 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 		g.op.Counts.OnTime += count
 		o.onTime = true
 	}
-	if !o.live {
+	if !o.hasAccumulator {
 		g.accs.Start(o.acc)
-		o.live = true
+		o.hasAccumulator = true
 	}
-	if g.windows.extra {
+	if g.windows.needsExtra {
 		g.updateWindowExtra(o, n, at)
 	}
 	o.newElements += count
@@ -169,13 +169,13 @@ func (g *triggerOp) updateWindowExtra(o *openWindow, n int64, at model.Timestamp
 	if at >= g.watermark {
 		g.updatePaneTimestamp(o, at)
 	}
-	o.net += n
+	o.netCount += n
 	o.pastWakeups = 0
 }
 
 // updatePaneTimestamp updates the timestamp of o's next pane for an element whose timestamp, at, is not before the watermark.
 func (g *triggerOp) updatePaneTimestamp(o *openWindow, at model.Timestamp) {
-	o.at = g.combineTimestamps(o.at, at)
+	o.paneTime = g.combineTimestamps(o.paneTime, at)
 }
 
 // combineTimestamps combines the timestamp of a pane with that of one more element.
@@ -192,9 +192,9 @@ func (g *triggerOp) combineTimestamps(pane, at model.Timestamp) model.Timestamp 
 // afterElement notifies the trigger of the element accepted by admitElement. Unless g.usesDefaultTrigger is set, it relies on the
 // trigger context that admitElement prepared.
 func (g *triggerOp) afterElement(k backend.Entry) {
-	if o := g.targetWindow; g.plain {
+	if o := g.targetWindow; g.usesDefaultTrigger {
 		if o.window.End > g.watermark && !o.needsResize() { // the default trigger would only request a wakeup at the window end
-			o.nextWakeup = atEnd
+			o.nextWakeup = wakeAtWindowEnd
 			g.scheduleWakeup(k, o, o.window.End)
 			return
 		}
@@ -220,9 +220,9 @@ func (g *triggerOp) afterUpdateElement(k backend.Entry) {
 	g.ctx.Trigger().OnElement(g.ctx)
 	g.wakeups = model.Wakeups{}
 	g.scheduleWakeups(k, g.targetWindow) // merging treats only queued windows as non-empty
-	if !g.targetWindow.awaits {
+	if !g.targetWindow.inPartialUpdate {
 		g.windows.ensureMutableExtra(g.targetWindow)
-		g.targetWindow.awaits = true
+		g.targetWindow.inPartialUpdate = true
 		g.partialUpdates = append(g.partialUpdates, partialUpdate{k, g.targetWindow.window})
 	}
 }
@@ -232,8 +232,8 @@ func (g *triggerOp) finishUpdate() {
 	for _, a := range g.partialUpdates {
 		lo, hi := g.windows.mergeCandidates(a.k, a.window)
 		for i := lo; i < hi && !g.op.Failed(); i++ {
-			if o := g.windows.windowAt(a.k, i); o.awaits && containsWindow(o.window, a.window) {
-				o.awaits = false
+			if o := g.windows.windowAt(a.k, i); o.inPartialUpdate && containsWindow(o.window, a.window) {
+				o.inPartialUpdate = false
 				g.recomputeBounds(a.k, i)
 				break // the window list may have changed
 			}
@@ -310,21 +310,21 @@ func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
 	g.scheduleWakeup(k, o, next)
 	switch at := g.wakeups.ProcessingTime; {
 	case !g.wakeups.HasProcessing:
-		if o.wakeNow < never {
-			o.wakeNow = never // cancel earlier requests
+		if o.processingWakeup < never {
+			o.processingWakeup = never // cancel earlier requests
 		}
-	case at != o.wakeNow:
+	case at != o.processingWakeup:
 		g.windows.ensureMutableExtra(o)
-		o.wakeNow = at
-		g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.wakeNow })
+		o.processingWakeup = at
+		g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.processingWakeup })
 	}
 }
 
 // scheduleWakeup schedules o at an event time, unless it is already scheduled earlier.
 func (g *triggerOp) scheduleWakeup(k backend.Entry, o *openWindow, at model.Timestamp) {
-	if at < o.wake {
-		o.wake = at
-		g.compactQueue(&g.eventTimeQueue, g.eventTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.wake })
+	if at < o.eventWakeup {
+		o.eventWakeup = at
+		g.compactQueue(&g.eventTimeQueue, g.eventTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.eventWakeup })
 	}
 }
 
@@ -335,25 +335,25 @@ func (g *triggerOp) needsCompaction() bool { return g.windows.partAccs != nil ||
 // compactQueue removes stale entries from q each time it has doubled in size. It keeps the entry numbered last,
 // whose window may not yet be in its key's list. The at function returns a window's scheduled time in q.
 func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) model.Timestamp) {
-	if q != &g.processingTimeQueue && !g.needsCompaction() || !isMostlyStale(q.len(), q.cleared) {
+	if q != &g.processingTimeQueue && !g.needsCompaction() || !isMostlyStale(q.len(), q.lenAfterCompaction) {
 		return
 	}
 	globalQueued := map[backend.Entry]bool{} // keys whose global window already has an entry; a removed and reopened window may have duplicates
 	q.retain(func(u *queueEntry[backend.Entry]) bool {
-		if u.number == last {
+		if u.seq == last {
 			return true
 		}
-		lo, hi := g.windows.mergeCandidates(u.of, u.window)
+		lo, hi := g.windows.mergeCandidates(u.payload, u.window)
 		for i := lo; i < hi; i++ {
-			if o := g.windows.windowAt(u.of, i); at(o) == u.at && containsWindow(o.window, u.window) {
-				again := globalQueued[u.of]
-				globalQueued[u.of] = u.window == model.GlobalWindow
+			if o := g.windows.windowAt(u.payload, i); at(o) == u.at && containsWindow(o.window, u.window) {
+				again := globalQueued[u.payload]
+				globalQueued[u.payload] = u.window == model.GlobalWindow
 				return !again
 			}
 		}
 		return false
 	})
-	q.cleared = q.len()
+	q.lenAfterCompaction = q.len()
 }
 
 // maxPastWakeups is how often a window's trigger may request a wakeup in the past before the task fails on a
@@ -397,12 +397,12 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 
 func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 	g.firing = firingKey{g.keys.Keys, k}
-	if g.windows.large.isTracking() {
+	if g.windows.journals.isTracking() {
 		g.trackLargePane(o)
 	}
-	if !o.live {
+	if !o.hasAccumulator {
 		g.accs.Start(o.acc)
-		o.live = true
+		o.hasAccumulator = true
 	}
 	if g.strategy.Panes == model.Retracting {
 		g.replacePanes(k, o, last)
@@ -413,14 +413,14 @@ func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 	g.acc.out.fire(&g.meta, g.keys.Keys, k, g.accs, o.acc)
 	if g.strategy.Panes != model.Accumulating {
 		g.accs.Free(o.acc)
-		o.live = false
+		o.hasAccumulator = false
 	}
 }
 
 // beginPane sets up the metadata of o's next pane and resets its count of new elements.
 func (g *triggerOp) beginPane(o *openWindow, pane model.Pane) {
 	g.meta = model.Meta{Timestamp: g.paneTimestamp(o), Window: o.window, Pane: pane}
-	o.newElements, o.onTime, o.at = 0, false, never
+	o.newElements, o.onTime, o.paneTime = 0, false, never
 	g.op.Enter(&g.meta, &g.firing)
 }
 
@@ -448,7 +448,7 @@ func (g *triggerOp) nextPane(o *openWindow, last bool) model.Pane {
 // paneTimestamp returns the timestamp that a pane of o would have if it fired now. If all its elements arrived after
 // the watermark passed them, this is the current watermark, so that the pane is not late downstream.
 func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
-	if g.strategy.Timestamps != model.EndOfWindow && o.at == never {
+	if g.strategy.Timestamps != model.EndOfWindow && o.paneTime == never {
 		return min(max(g.watermark, o.window.Start), o.window.MaxTimestamp())
 	}
 	return g.heldTimestamp(o)
@@ -457,8 +457,8 @@ func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
 // heldTimestamp returns the timestamp that o's next pane has if it fires at or after the window end. The watermark
 // may be held there until then.
 func (g *triggerOp) heldTimestamp(o *openWindow) model.Timestamp {
-	if g.strategy.Timestamps == model.EndOfWindow || o.at == never {
+	if g.strategy.Timestamps == model.EndOfWindow || o.paneTime == never {
 		return o.window.MaxTimestamp()
 	}
-	return o.at
+	return o.paneTime
 }

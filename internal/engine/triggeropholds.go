@@ -28,14 +28,14 @@ func (g *triggerOp) updateHold(k backend.Entry, o *openWindow) {
 			at = min(at, g.strategy.Expiry(s.meta.Window)-1)
 		}
 	}
-	o.held = at
+	o.watermarkHold = at
 	g.queueHold(k, o)
 }
 
 func (g *triggerOp) queueHold(k backend.Entry, o *openWindow) {
-	if o.held < model.MaxTimestamp && o.held < o.queuedHold {
-		o.queuedHold = o.held
-		g.compactQueue(&g.holds, g.holds.add(o.held, o.window, k), func(o *openWindow) model.Timestamp { return o.queuedHold })
+	if o.watermarkHold < model.MaxTimestamp && o.watermarkHold < o.queuedHold {
+		o.queuedHold = o.watermarkHold
+		g.compactQueue(&g.holds, g.holds.add(o.watermarkHold, o.window, k), func(o *openWindow) model.Timestamp { return o.queuedHold })
 	}
 }
 
@@ -47,7 +47,7 @@ func (g *triggerOp) queuedHold() model.Timestamp {
 			return at
 		}
 		h := g.holds.items[0]
-		if g.hasHoldAt(h.of, h.window, at) {
+		if g.hasHoldAt(h.payload, h.window, at) {
 			return at
 		}
 		g.holds.popDue(at)
@@ -57,12 +57,12 @@ func (g *triggerOp) queuedHold() model.Timestamp {
 
 // requeueHold requeues the windows whose hold entry was h, if they now hold the watermark at a later time.
 func (g *triggerOp) requeueHold(h queueEntry[backend.Entry]) {
-	lo, hi := g.windows.mergeCandidates(h.of, h.window)
-	for _, n := range g.windows.openWindows(h.of)[lo:hi] {
+	lo, hi := g.windows.mergeCandidates(h.payload, h.window)
+	for _, n := range g.windows.openWindows(h.payload)[lo:hi] {
 		o := g.windows.at(n)
 		if o.queuedHold == h.at && containsWindow(o.window, h.window) {
 			o.queuedHold = never
-			g.queueHold(h.of, o)
+			g.queueHold(h.payload, o)
 		}
 	}
 }
@@ -73,6 +73,6 @@ func (g *triggerOp) hasHoldAt(k backend.Entry, w model.Window, t model.Timestamp
 	lo, hi := g.windows.mergeCandidates(k, w)
 	return slices.ContainsFunc(g.windows.openWindows(k)[lo:hi], func(n backend.Entry) bool {
 		o := g.windows.at(n)
-		return o.held == t && containsWindow(o.window, w)
+		return o.watermarkHold == t && containsWindow(o.window, w)
 	})
 }

@@ -38,15 +38,15 @@ func accumulatorColumn(acc any, c int) reflect.Value {
 // retains its values; a CoGroup function receives slices and may sort them.
 func (g *triggerOp) trackLargePane(o *openWindow) {
 	if g.strategy.Panes != model.Accumulating && g.strategy.Panes != model.Retracting || g.acc.value.Kind() == reflect.Struct {
-		clear(g.windows.large.changeLogs(o.acc))
+		clear(g.windows.journals.changeLogs(o.acc))
 	}
 }
 
 // trackLargeElement updates change tracking before window n of key k gains or loses an element. A window that can
 // split may have its values rebuilt, so its logs are reset.
 func (g *triggerOp) trackLargeElement(k, n backend.Entry, retraction bool) {
-	if g.windows.large.markWindowModified(k, n); retraction || g.windows.partAccs != nil {
-		clear(g.windows.large.changeLogs(n))
+	if g.windows.journals.markWindowModified(k, n); retraction || g.windows.partAccs != nil {
+		clear(g.windows.journals.changeLogs(n))
 	}
 }
 
@@ -65,7 +65,7 @@ func (g *triggerOpColumns) appendOpenWindow(dst []byte, n backend.Entry, columns
 
 func (g *triggerOpColumns) appendPiece(dst []byte, n backend.Entry, c int, p *binding.Piece) ([]byte, error) {
 	values := accumulatorColumn(g.accs.Value(n), c)
-	if p.Measures(values.Len(), int64(values.Len())) {
+	if p.ReportSizeIfRequested(values.Len(), int64(values.Len())) {
 		return dst, nil
 	}
 	from, to := p.Take(values.Len())
@@ -87,7 +87,7 @@ func (g *triggerOpColumns) discardWindow(n backend.Entry) { g.releaseWindow(g.wi
 
 // PartsFrom implements [backend.JournalCodec].
 func (f triggerOpCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder, err error) {
-	r, said := frameDecoders{f.value.Decode, decodeSavedWindow}, f.read
+	r, said := frameDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
 	if history != nil {
 		if r, said, err = f.decodersFrom(history, new(schema.Upgrade)); err != nil { // From has already recorded the schema differences
 			return nil, err

@@ -29,10 +29,10 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 		}
 		if g.sessions && o.window.Overlaps(w) { // the merge result is known, so skip allocating a window for w
 			if target := o.window.Span(w); target != o.window {
-				g.windows.large.markWindowModified(k, n)
+				g.windows.journals.markWindowModified(k, n)
 				g.extendWindow(n, target)
 			}
-			o.changed = true
+			o.changedByMerge = true
 			return 0
 		}
 	}
@@ -45,7 +45,7 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 		g.windows.insert(k, i, o.acc, w)
 		return i
 	}
-	g.windows.large.markMergeableModified(k, i, w)
+	g.windows.journals.markMergeableModified(k, i, w)
 	i, _, err := g.windows.insertMerging(k, i, o.acc, w)
 	if err != nil {
 		g.op.failCurrentElement(err)
@@ -61,10 +61,10 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 func (g *triggerOp) reevaluateMerged(k backend.Entry, i int) {
 	for j := 0; j < len(g.windows.openWindows(k)); j++ { // reevaluateTrigger may remove a window
 		o := g.windows.windowAt(k, j)
-		if o.changed && j != i {
+		if o.changedByMerge && j != i {
 			g.reevaluateTrigger(k, j)
 		}
-		o.changed = false
+		o.changedByMerge = false
 	}
 }
 
@@ -83,12 +83,12 @@ func (g *triggerOp) boundsOf(n backend.Entry) model.Window { return g.windows.at
 // restarts from the merged trigger state.
 func (g *triggerOp) extendWindow(n backend.Entry, target model.Window) {
 	o := g.windows.at(n)
-	o.window, o.changed = target, true
+	o.window, o.changedByMerge = target, true
 	if o.panes > 0 {
 		o.panes, o.nonEarlyPanes, o.closed = 0, 0, false
 	}
 	o.onTime = o.onTime || o.newElements > 0 && target.End > g.watermark
-	if g.plain {
+	if g.usesDefaultTrigger {
 		return
 	}
 	was := g.windows.triggerState(o)
@@ -105,7 +105,7 @@ func (g *triggerOp) mergeWindows(first, second backend.Entry) backend.Entry {
 	if o.window == n.window { // o keeps its bounds, so the windows before it are merged into o
 		n, o = o, n
 	}
-	g.windows.large.recordMerge(n.acc, o.acc)
+	g.windows.journals.recordMerge(n.acc, o.acc)
 	g.mergeWindowInto(n, o)
 	g.releaseWindow(o)
 	return n.acc
@@ -113,24 +113,24 @@ func (g *triggerOp) mergeWindows(first, second backend.Entry) backend.Entry {
 
 // mergeWindowInto merges o into n. Afterwards the caller releases o.
 func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
-	if o.live {
-		if !n.live {
+	if o.hasAccumulator {
+		if !n.hasAccumulator {
 			g.accs.Start(n.acc)
-			n.live = true
+			n.hasAccumulator = true
 		}
 		g.accs.Merge(n.acc, g.accs, o.acc)
 	}
-	if g.windows.extra {
+	if g.windows.needsExtra {
 		g.mergeWindowExtra(n, o)
 	}
-	if o.awaits {
+	if o.inPartialUpdate {
 		g.windows.ensureMutableExtra(n)
-		n.awaits = true
+		n.inPartialUpdate = true
 	}
-	n.changed = true
+	n.changedByMerge = true
 	n.newElements += o.newElements
 	n.onTime = n.onTime || o.onTime || o.newElements > 0 && n.window.End > g.watermark
-	n.wake = min(n.wake, o.wake)
+	n.eventWakeup = min(n.eventWakeup, o.eventWakeup)
 	if o.hasReceivedElement() {
 		g.mergeTriggerState(n, g.windows.triggerState(o))
 	}
@@ -138,18 +138,18 @@ func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
 
 // mergeWindowExtra merges the windowExtra of o into that of n.
 func (g *triggerOp) mergeWindowExtra(n, o *openWindow) {
-	if o.at < never {
-		g.updatePaneTimestamp(n, o.at)
+	if o.paneTime < never {
+		g.updatePaneTimestamp(n, o.paneTime)
 	}
 	g.windows.mergeParts(n, o)
 	n.emitted = append(n.emitted, o.emitted...)
-	n.net += o.net
-	n.wakeNow = min(n.wakeNow, o.wakeNow)
-	n.held, n.queuedHold = min(n.held, o.held), min(n.queuedHold, o.queuedHold)
+	n.netCount += o.netCount
+	n.processingWakeup = min(n.processingWakeup, o.processingWakeup)
+	n.watermarkHold, n.queuedHold = min(n.watermarkHold, o.watermarkHold), min(n.queuedHold, o.queuedHold)
 }
 
 // hasReceivedElement reports whether o has received an element. Until then, it has no trigger state to merge.
-func (o *openWindow) hasReceivedElement() bool { return o.wake < never }
+func (o *openWindow) hasReceivedElement() bool { return o.eventWakeup < never }
 
 // mergeTriggerState merges the trigger state of another window into n.
 func (g *triggerOp) mergeTriggerState(n *openWindow, from []model.TriggerCell) {

@@ -11,15 +11,15 @@ import (
 
 // appendFrame appends o with its parts, as a savedWindow.
 func (f triggerOpCodec) appendFrame(dst []byte, o *openWindow, parts []windowPart) (_ []byte, err error) {
-	dst = appendFlag(appendWindow(dst, o.window), o.live)
-	dst = appendFlag(binary.AppendVarint(binary.AppendVarint(dst, o.net), o.newElements), o.onTime)
-	dst = appendFlag(binary.AppendVarint(binary.AppendVarint(dst, o.panes), o.nonEarlyPanes), o.closed)
+	dst = appendBool(appendWindow(dst, o.window), o.hasAccumulator)
+	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.onTime)
+	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.panes), o.nonEarlyPanes), o.closed)
 	remembered := f.g.windows.triggerState(o)
 	dst = appendLen(dst, len(remembered))
 	for _, c := range remembered {
-		dst = appendTime(binary.AppendVarint(appendFlag(dst, c.Finished), c.Count), c.At)
+		dst = appendTime(binary.AppendVarint(appendBool(dst, c.Finished), c.Count), c.At)
 	}
-	dst = binary.AppendUvarint(dst, uint64(f.g.trigger))
+	dst = binary.AppendUvarint(dst, uint64(f.g.triggerHash))
 	dst = appendLenOrNil(dst, len(o.emitted))
 	for i := range o.emitted {
 		dst = appendMeta(dst, &o.emitted[i].meta)
@@ -31,12 +31,12 @@ func (f triggerOpCodec) appendFrame(dst []byte, o *openWindow, parts []windowPar
 			dst = writeBytesLength(dst, at)
 		}
 	}
-	for _, t := range [...]model.Timestamp{o.at, o.wake, o.wakeNow, o.held, f.g.nextEvaluationTime(o)} {
+	for _, t := range [...]model.Timestamp{o.paneTime, o.eventWakeup, o.processingWakeup, o.watermarkHold, f.g.nextEvaluationTime(o)} {
 		dst = appendTime(dst, t)
 	}
 	dst = appendLenOrNil(dst, len(parts))
 	for _, p := range parts {
-		dst = appendTime(binary.AppendVarint(appendWindow(dst, p.window), p.net), p.at)
+		dst = appendTime(binary.AppendVarint(appendWindow(dst, p.window), p.netCount), p.at)
 	}
 	return dst, nil
 }
@@ -46,7 +46,7 @@ func appendMeta(dst []byte, m *model.Meta) []byte {
 	dst = appendWindow(appendTime(dst, m.Timestamp), m.Window)
 	dst = binary.AppendVarint(binary.AppendVarint(dst, p.Index), p.NonSpeculativeIndex)
 	dst = binary.AppendUvarint(dst, uint64(p.Timing))
-	return appendFlag(appendFlag(appendFlag(dst, p.First), p.Last), p.Retraction)
+	return appendBool(appendBool(appendBool(dst, p.First), p.Last), p.Retraction)
 }
 
 func (r *fieldReader) readMeta() model.Meta {

@@ -8,8 +8,8 @@ import (
 // This file implements spilling for triggerOp: the callbacks through which the key table evicts and reloads a key's
 // state.
 
-// panedSize is the size of a key with one window, without its accumulator.
-var panedSize = backend.EntrySize{Memory: 68, Encoded: 64}
+// triggerOpEntrySize is the size of a key with one window, without its accumulator.
+var triggerOpEntrySize = backend.EntrySize{Memory: 68, Encoded: 64}
 
 // New implements [backend.Values].
 func (g *triggerOp) New(k backend.Entry) { g.windows.newKey(k) }
@@ -33,7 +33,7 @@ func (g *triggerOp) Clear(bool) {
 func (g *triggerOp) Postpone(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
-		o.wake = max(o.wake, g.nextEvaluationTime(o))
+		o.eventWakeup = max(o.eventWakeup, g.nextEvaluationTime(o))
 	}
 }
 
@@ -42,10 +42,10 @@ func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 	t := backend.NotDue
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
-		t[backend.EventTime] = min(t[backend.EventTime], o.wake)
-		t[backend.ProcessingTime] = min(t[backend.ProcessingTime], o.wakeNow)
-		if o.held < model.MaxTimestamp {
-			t[backend.Held] = min(t[backend.Held], o.held)
+		t[backend.EventTime] = min(t[backend.EventTime], o.eventWakeup)
+		t[backend.ProcessingTime] = min(t[backend.ProcessingTime], o.processingWakeup)
+		if o.watermarkHold < model.MaxTimestamp {
+			t[backend.Held] = min(t[backend.Held], o.watermarkHold)
 		}
 	}
 	return t
@@ -55,11 +55,11 @@ func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 func (g *triggerOp) PageIn(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
-		if o.wake < never {
-			g.eventTimeQueue.add(o.wake, o.window, k)
+		if o.eventWakeup < never {
+			g.eventTimeQueue.add(o.eventWakeup, o.window, k)
 		}
-		if o.wakeNow < never {
-			g.processingTimeQueue.add(o.wakeNow, o.window, k)
+		if o.processingWakeup < never {
+			g.processingTimeQueue.add(o.processingWakeup, o.window, k)
 		}
 		g.queueHold(k, o)
 	}

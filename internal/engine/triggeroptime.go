@@ -54,26 +54,26 @@ func (g *triggerOp) NextWatermark() model.Timestamp {
 // processWakeup evaluates the trigger of the queue entry's window, or of the window that it was merged into. It skips
 // stale entries.
 func (g *triggerOp) processWakeup(due queueEntry[backend.Entry], processing bool) {
-	lo, hi := g.windows.mergeCandidates(due.of, due.window)
+	lo, hi := g.windows.mergeCandidates(due.payload, due.window)
 	for i := hi - 1; i >= lo; i-- { // backwards, because reevaluateTrigger may remove the window
-		o := g.windows.windowAt(due.of, i)
-		at := &o.wake
+		o := g.windows.windowAt(due.payload, i)
+		at := &o.eventWakeup
 		if processing {
-			at = &o.wakeNow
+			at = &o.processingWakeup
 		}
 		if *at != due.at || !containsWindow(o.window, due.window) {
 			continue
 		}
-		g.keys.Touch(due.of)
-		g.windows.large.markWindowModified(due.of, o.acc)
+		g.keys.Touch(due.payload)
+		g.windows.journals.markWindowModified(due.payload, o.acc)
 		*at = never
 		if next := g.nextEvaluationTime(o); !processing && next > g.watermark {
-			o.wake = next
-			g.eventTimeQueue.add(o.wake, o.window, due.of)
+			o.eventWakeup = next
+			g.eventTimeQueue.add(o.eventWakeup, o.window, due.payload)
 			continue
 		}
-		last := len(g.windows.openWindows(due.of)) == 1
-		g.reevaluateTrigger(due.of, i)
+		last := len(g.windows.openWindows(due.payload)) == 1
+		g.reevaluateTrigger(due.payload, i)
 		if last || g.op.Failed() {
 			return // the key may have been removed
 		}
@@ -98,9 +98,9 @@ func (g *triggerOp) wakeupTime(k backend.Entry, w model.Window, clock int) model
 	case !found:
 		return never
 	case clock == backend.EventTime:
-		return g.windows.windowAt(k, i).wake
+		return g.windows.windowAt(k, i).eventWakeup
 	default:
-		return g.windows.windowAt(k, i).wakeNow
+		return g.windows.windowAt(k, i).processingWakeup
 	}
 }
 

@@ -12,16 +12,16 @@ import (
 type openWindow struct {
 	window      model.Window
 	newElements int64 // elements since the last pane
-	// wake is the time of the window's event-time queue entry, or never.
-	wake model.Timestamp
+	// eventWakeup is the time of the window's event-time queue entry, or never.
+	eventWakeup model.Timestamp
 	// All windows that need no windowExtra share one. Call ensureMutableExtra before changing any
 	// of its fields.
 	*windowExtra
-	acc        backend.Entry // window number, which also indexes its accumulator
-	live       bool          // the accumulator is not empty
-	onTime     bool          // an element since the last pane arrived before the watermark reached the window end
-	changed    bool          // modified by a merge
-	nextWakeup wakeupKind
+	acc            backend.Entry // window number, which also indexes its accumulator
+	hasAccumulator bool          // the accumulator is not empty
+	onTime         bool          // an element since the last pane arrived before the watermark reached the window end
+	changedByMerge bool          // modified by a merge
+	nextWakeup     wakeupKind
 }
 
 // A wakeupKind encodes when a window's trigger must next be evaluated. This may be later than eventWakeup, because a
@@ -29,17 +29,17 @@ type openWindow struct {
 type wakeupKind uint8
 
 const (
-	atOtherTime wakeupKind = iota // see windowExtra.otherTime
-	atEnd
-	atExpiry
+	wakeAtOtherTime wakeupKind = iota // see windowExtra.otherTime
+	wakeAtWindowEnd
+	wakeAtExpiry
 )
 
 // nextEvaluationTime returns the event time at which o's trigger must next be evaluated.
 func (g *triggerOp) nextEvaluationTime(o *openWindow) model.Timestamp {
 	switch o.nextWakeup {
-	case atEnd:
+	case wakeAtWindowEnd:
 		return o.window.End
-	case atExpiry:
+	case wakeAtExpiry:
 		return g.strategy.Expiry(o.window)
 	}
 	return o.otherTime
@@ -50,86 +50,88 @@ func (g *triggerOp) nextEvaluationTime(o *openWindow) model.Timestamp {
 func (g *triggerOp) setNextEvaluationTime(o *openWindow, at model.Timestamp) {
 	switch at {
 	case o.window.End:
-		o.nextWakeup = atEnd
+		o.nextWakeup = wakeAtWindowEnd
 	case g.strategy.Expiry(o.window):
-		o.nextWakeup = atExpiry
+		o.nextWakeup = wakeAtExpiry
 	default:
 		g.windows.ensureMutableExtra(o)
-		o.nextWakeup, o.otherTime = atOtherTime, at
+		o.nextWakeup, o.otherTime = wakeAtOtherTime, at
 	}
 }
 
 // A windowExtra holds the fields that a window under the default trigger does not need before its first pane.
 type windowExtra struct {
-	net   int64 // elements minus retractions
-	panes int64
+	netCount int64 // elements minus retractions
+	panes    int64
 	// nonEarlyPanes counts the panes that were not early.
 	nonEarlyPanes int64
 	// pastWakeups counts the trigger's requests for a wakeup in the past since the last element.
 	pastWakeups int
-	// at is the timestamp of the next pane, if it depends on element timestamps. It is never if the watermark had
+	// paneTime is the timestamp of the next pane, if it depends on element timestamps. It is never if the watermark had
 	// passed all of the elements on arrival.
-	at model.Timestamp
-	// wakeNow is the window's processing-time wakeup, or never. watermarkHold is its watermark hold, or MaxTimestamp.
-	wakeNow, held model.Timestamp
+	paneTime model.Timestamp
+	// processingWakeup is the window's processing-time wakeup, or never. watermarkHold is its watermark hold, or MaxTimestamp.
+	processingWakeup, watermarkHold model.Timestamp
 	// queuedHold is the time of the window's entry in the hold queue. It may be earlier than watermarkHold, because a hold
 	// that rises with each element is not requeued every time.
-	queuedHold model.Timestamp
-	otherTime  model.Timestamp // next trigger evaluation, if at neither the window's end nor its expiry
-	emitted    []emittedPane   // panes to retract before the next pane
-	parts      *windowParts    // nil if the window cannot split
-	awaits     bool            // the window has received part of an update
-	closed     bool            // the final pane was emitted
+	queuedHold      model.Timestamp
+	otherTime       model.Timestamp // next trigger evaluation, if at neither the window's end nor its expiry
+	emitted         []emittedPane   // panes to retract before the next pane
+	parts           *windowParts    // nil if the window cannot split
+	inPartialUpdate bool            // the window has received part of an update
+	closed          bool            // the final pane was emitted
 }
 
-var noExtra = windowExtra{at: never, wakeNow: never, held: model.MaxTimestamp, queuedHold: never}
+var emptyWindowExtra = windowExtra{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
 
-// paneWindows holds the open windows of all keys. A window's slots hold its trigger state.
-type paneWindows struct {
+// triggerOpWindows holds the open windows of all keys. A window's slots hold its trigger state.
+type triggerOpWindows struct {
 	windowLists
 	windowChunks[openWindow, model.TriggerCell]
 	last backend.Entry // highest window number with an allocated accumulator
 
-	shared       []model.TriggerCell // placeholder trigger state for stateless triggers
-	defaultExtra *windowExtra        // shared default windowExtra
-	extra        bool                // whether each window needs a windowExtra of its own
-	extras       []*windowExtra      // free list
-	partAccs     *partAccumulators   // nil if windows cannot split
+	statelessCells []model.TriggerCell // placeholder trigger state for stateless triggers
+	defaultExtra   *windowExtra        // shared default windowExtra
+	needsExtra     bool                // whether each window needs a windowExtra of its own
+	freeExtras     []*windowExtra      // free list
+	partAccs       *partAccumulators   // nil if windows cannot split
 }
 
 // windowAt returns k's i'th open window.
-func (p *paneWindows) windowAt(k backend.Entry, i int) *openWindow { return p.at(p.openWindows(k)[i]) }
+func (p *triggerOpWindows) windowAt(k backend.Entry, i int) *openWindow {
+	return p.at(p.openWindows(k)[i])
+}
 
 // triggerState returns the trigger state of o.
-func (p *paneWindows) triggerState(o *openWindow) []model.TriggerCell {
+func (p *triggerOpWindows) triggerState(o *openWindow) []model.TriggerCell {
 	if p.cells == 0 {
-		return p.shared
+		return p.statelessCells
 	}
 	return p.cellsOf(o.acc)
 }
 
 // ensureMutableExtra makes sure that o has a windowExtra of its own, which may be changed.
-func (p *paneWindows) ensureMutableExtra(o *openWindow) {
+func (p *triggerOpWindows) ensureMutableExtra(o *openWindow) {
 	if o.windowExtra != p.defaultExtra {
 		return
 	}
-	if n := len(p.extras); n > 0 {
-		o.windowExtra, p.extras = p.extras[n-1], p.extras[:n-1]
+	if n := len(p.freeExtras); n > 0 {
+		o.windowExtra, p.freeExtras = p.freeExtras[n-1], p.freeExtras[:n-1]
 		return
 	}
 	o.windowExtra = new(windowExtra)
-	*o.windowExtra = noExtra
+	*o.windowExtra = emptyWindowExtra
 }
 
 // newWindow returns a new open window, with a new accumulator in accs.
-func (p *paneWindows) newWindow(w model.Window, accs backend.Folds) *openWindow {
+func (p *triggerOpWindows) newWindow(w model.Window, accs backend.Folds) *openWindow {
 	n, o := p.allocate()
 	if n > p.last {
 		p.last = n
 		accs.New(n)
 	}
-	*o = openWindow{acc: n, window: w, wake: never, windowExtra: p.defaultExtra}
-	if p.extra {
+	*o = openWindow{acc: n, window: w, eventWakeup: never, windowExtra: p.defaultExtra}
+	if p.needsExtra {
 		p.ensureMutableExtra(o)
 	}
 	if p.partAccs != nil {
@@ -138,28 +140,28 @@ func (p *paneWindows) newWindow(w model.Window, accs backend.Folds) *openWindow 
 	return o
 }
 
-func (p *paneWindows) release(o *openWindow, accs backend.Folds) {
+func (p *triggerOpWindows) release(o *openWindow, accs backend.Folds) {
 	accs.Free(o.acc)
 	if p.cells == 0 {
-		clear(p.shared)
+		clear(p.statelessCells)
 	}
 	if o.parts != nil {
 		p.partAccs.release(o.parts.list...)
 	}
-	if x := o.windowExtra; x != p.defaultExtra && len(p.extras) < freeWindows {
+	if x := o.windowExtra; x != p.defaultExtra && len(p.freeExtras) < maxFreeListLen {
 		clear(x.emitted)
 		said := x.emitted[:0]
-		*x = noExtra
+		*x = emptyWindowExtra
 		x.emitted = said
-		p.extras = append(p.extras, x)
+		p.freeExtras = append(p.freeExtras, x)
 	}
 	o.windowExtra = p.defaultExtra
-	p.large.recordWindowClosed(o.acc)
+	p.journals.recordWindowClosed(o.acc)
 	p.deallocate(o.acc)
 }
 
 // releaseKey releases all of k's open windows.
-func (p *paneWindows) releaseKey(k backend.Entry, accs backend.Folds) {
+func (p *triggerOpWindows) releaseKey(k backend.Entry, accs backend.Folds) {
 	open := p.openWindows(k)
 	if len(open) == 0 {
 		return

@@ -30,7 +30,7 @@ func TestWakeupHasNoPadding(t *testing.T) {
 
 // manyWindows has the open windows of some keys, and the ones that are expected.
 type manyWindows struct {
-	paneWindows
+	triggerOpWindows
 	windowOwner // only boundsOf is called
 	accs        *backend.Slab[int]
 	want        [4][]wantWindow
@@ -47,12 +47,12 @@ type wantWindow struct {
 func newManyWindows(size int, extra bool) *manyWindows {
 	m := &manyWindows{accs: backend.NewSlab[int](nil)}
 	m.accs.New(0)
-	m.paneWindows = paneWindows{
+	m.triggerOpWindows = triggerOpWindows{
 		windowLists: newWindowLists(m, &model.Windowing{}, true), defaultExtra: new(windowExtra),
-		shared: make([]model.TriggerCell, max(size, 1)), extra: extra,
+		statelessCells: make([]model.TriggerCell, max(size, 1)), needsExtra: extra,
 	}
 	m.byKey, m.cells = make([]backend.Entry, len(m.want)), size
-	*m.defaultExtra = noExtra
+	*m.defaultExtra = emptyWindowExtra
 	return m
 }
 
@@ -67,7 +67,7 @@ func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 		return
 	}
 	o := m.newWindow(w, m.accs)
-	if v := *m.accs.At(o.acc); v != 0 || o.hasReceivedElement() || o.live || o.net != 0 || len(o.emitted) > 0 {
+	if v := *m.accs.At(o.acc); v != 0 || o.hasReceivedElement() || o.hasAccumulator || o.netCount != 0 || len(o.emitted) > 0 {
 		t.Fatalf("a new window is %+v with %d", *o, v)
 	}
 	m.made++
@@ -79,8 +79,8 @@ func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 		cells[0].Count, cells[len(cells)-1].At = int64(m.made), model.Timestamp(m.made)
 	}
 	m.insert(k, i, o.acc, w)
-	m.want[k] = slices.Insert(m.want[k], i, wantWindow{w, m.made, m.extra})
-	if m.extra {
+	m.want[k] = slices.Insert(m.want[k], i, wantWindow{w, m.made, m.needsExtra})
+	if m.needsExtra {
 		m.say(k, i)
 	}
 }
@@ -91,7 +91,7 @@ func (m *manyWindows) say(k backend.Entry, i int) {
 	m.ensureMutableExtra(o)
 	w := &m.want[k][i]
 	w.extra = true
-	o.net, o.emitted = int64(w.mark), append(o.emitted[:0], emittedPane{contents: w.mark})
+	o.netCount, o.emitted = int64(w.mark), append(o.emitted[:0], emittedPane{contents: w.mark})
 }
 
 // merge merges k's windows from lo up to hi into one that covers them all.
@@ -128,7 +128,7 @@ func (m *manyWindows) check(t *rapid.T) {
 			if cells := m.triggerState(o); m.cells > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {
 				t.Fatalf("the trigger of window %d of key %d remembers %v, want %d", i, k, cells, w.mark)
 			}
-			if own := o.windowExtra != m.defaultExtra; own != w.extra || own && (o.net != int64(w.mark) || o.emitted[0].contents != w.mark) {
+			if own := o.windowExtra != m.defaultExtra; own != w.extra || own && (o.netCount != int64(w.mark) || o.emitted[0].contents != w.mark) {
 				t.Fatalf("window %d of key %d has %+v, want %v", i, k, *o.windowExtra, w)
 			}
 		}
@@ -139,7 +139,7 @@ func (m *manyWindows) check(t *rapid.T) {
 		}
 		open -= c.open
 	}
-	if open != 0 || !reflect.DeepEqual(*m.defaultExtra, noExtra) {
+	if open != 0 || !reflect.DeepEqual(*m.defaultExtra, emptyWindowExtra) {
 		t.Fatalf("%d windows are in no chunk, and those of no extra share %+v", open, *m.defaultExtra)
 	}
 }
@@ -205,7 +205,7 @@ func TestSharedWindowStateIsImmutable(t *testing.T) {
 				m.Advance(0, max(m.watermark, 0)+model.Timestamp(rapid.IntRange(0, 9).Draw(t, "by")))
 			},
 			"": func(t *rapid.T) {
-				if !reflect.DeepEqual(*m.windows.defaultExtra, noExtra) {
+				if !reflect.DeepEqual(*m.windows.defaultExtra, emptyWindowExtra) {
 					t.Fatalf("it is %+v", *m.windows.defaultExtra)
 				}
 			},

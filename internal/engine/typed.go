@@ -55,9 +55,9 @@ type paneEmitter struct {
 	// fireBatch emits the panes of the given entries of f.keys and accs, all with the Meta of out. It sets f.k
 	// before calling user code. It is nil if panes must be fired one at a time.
 	fireBatch func(out *Elements, f *firingKey, accs backend.Folds, entries []backend.Entry)
-	// make builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
-	make     func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) (pane any)
-	emitPane func(m *model.Meta, pane any)
+	// buildPane builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
+	buildPane func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) (pane any)
+	emitPane  func(m *model.Meta, pane any)
 	// paneType is the type that the result of buildPane points to.
 	paneType reflect.Type
 }
@@ -72,7 +72,7 @@ func singleResultEmitter[K comparable, A, O any](next Emit[model.KV[K, O]], resu
 			out.Key, out.Value = *keys.(*backend.Index[K]).At(k), result(accs.(*backend.Slab[A]).At(a))
 			next(m, &out)
 		},
-		make: func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) any {
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) any {
 			return &model.KV[K, O]{Key: *keys.(*backend.Index[K]).At(k), Value: result(accs.(*backend.Slab[A]).At(a))}
 		},
 		emitPane: func(m *model.Meta, pane any) { next(m, pane.(*model.KV[K, O])) },
@@ -89,7 +89,7 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 	var results []O
 	pairs := &joinResultBatch{op: op}
 	emit := func(o O) {
-		if pairs.gathers {
+		if pairs.collecting {
 			if results == nil {
 				results = make([]O, MaxBatchLen)
 				pairs.out.Values = results
@@ -110,7 +110,7 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 			meta = m
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), emit)
 		},
-		make: func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) any {
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) any {
 			pane := new([]O)
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), func(o O) { *pane = append(*pane, o) })
 			return pane
@@ -133,9 +133,9 @@ type tableOps struct {
 	// unmerge subtracts accumulator i of from from accumulator j of into. It is nil if the combiner does not support
 	// this.
 	unmerge func(into backend.Folds, j backend.Entry, from backend.Folds, i backend.Entry)
-	// carry copies the accumulator of from's entry i into accs and returns its index, which is the key's entry in
+	// copyAccumulator copies the accumulator of from's entry i into accs and returns its index, which is the key's entry in
 	// to.
-	carry func(to *backend.Table, accs backend.Folds, from *backend.Table, i backend.Entry) backend.Entry
+	copyAccumulator func(to *backend.Table, accs backend.Folds, from *backend.Table, i backend.Entry) backend.Entry
 }
 
 // tableOpsFor is not inlined, for the same reason as alignedRowHandler.
@@ -157,7 +157,7 @@ func tableOpsFor[K comparable, A any](fold *backend.Fold[A]) tableOps {
 				}
 			}
 		},
-		carry: func(to *backend.Table, accs backend.Folds, from *backend.Table, i backend.Entry) backend.Entry {
+		copyAccumulator: func(to *backend.Table, accs backend.Folds, from *backend.Table, i backend.Entry) backend.Entry {
 			keys := from.Keys.(*backend.Index[K])
 			j, fresh := to.Keys.(*backend.Index[K]).Place(keys.Hash(i), keys.At(i))
 			to.Prepare(j, fresh)
@@ -169,7 +169,7 @@ func tableOpsFor[K comparable, A any](fold *backend.Fold[A]) tableOps {
 
 // A portHandler feeds the batches of one input port to alignedWindowOp or triggerOp.
 type portHandler struct {
-	byWindow  func(*alignedWindowOp, any)
+	aligned   func(*alignedWindowOp, any)
 	triggered func(*triggerOp, any)
 }
 
@@ -259,12 +259,12 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 			default:
 				add(accs.At(o.acc), &r.Part)
 			}
-			if parts != nil && parts.into != 0 {
+			if parts != nil && parts.selected != 0 {
 				fold := add
 				if r.N < 0 {
 					fold = remove
 				}
-				fold(parts.Folds.(*backend.Slab[A]).At(parts.into), &r.Part)
+				fold(parts.Folds.(*backend.Slab[A]).At(parts.selected), &r.Part)
 			}
 			if update {
 				g.afterUpdateElement(k)

@@ -96,26 +96,26 @@ func (u *Updates) decode(src []byte, rows int) error {
 	for len(src) > 0 {
 		from := next()
 		if from < 0 {
-			return errUpdates
+			return errCorruptUpdates
 		}
 		to, time := next(), model.MinTimestamp
 		if to == from {
 			v, size := binary.Varint(src)
 			if size <= 0 {
-				return errUpdates
+				return errCorruptUpdates
 			}
 			src, time = src[size:], model.Timestamp(v)
 			to = next()
 		}
 		if to <= from {
-			return errUpdates
+			return errCorruptUpdates
 		}
 		u.Runs = append(u.Runs, UpdateRange{from, to, time})
 	}
 	return nil
 }
 
-var errUpdates = errors.New("engine: corrupt batch: invalid update ranges in its trailer")
+var errCorruptUpdates = errors.New("engine: corrupt batch: invalid update ranges in its trailer")
 
 // beginUpdate starts an update that includes all output until endUpdate. Its event time is at, or MinTimestamp if
 // unknown.
@@ -172,13 +172,13 @@ func (o *Op) EndUpdate() { o.task.endUpdate() }
 
 // SetReplaced records the Meta of the element that the next changelog entry of o replaces or deletes. The entry itself has
 // the timestamp of the change. The caller resets it to nil after emitting.
-func (o *Op) SetReplaced(m *model.Meta) { o.replaces = m }
+func (o *Op) SetReplaced(m *model.Meta) { o.replacedMeta = m }
 
 // Replaced returns the Meta that an upstream operator of the task has passed to SetReplaced, or nil.
 func (o *Op) Replaced() *model.Meta {
 	for _, other := range o.task.ops {
-		if other.replaces != nil {
-			return other.replaces
+		if other.replacedMeta != nil {
+			return other.replacedMeta
 		}
 	}
 	return nil

@@ -14,10 +14,10 @@ import (
 // keyedCodec encodes a DoFn's state cells and timers.
 type keyedCodec struct {
 	*largeKeyJournals
-	g       *keyedOp
-	value   backend.Value // codec for []savedKeyedWindow
-	present *cellMapping
-	window  *savedKeyedWindow // scratch
+	g              *keyedOp
+	value          backend.Value // codec for []savedKeyedWindow
+	currentMapping *cellMapping
+	window         *savedKeyedWindow // scratch
 }
 
 // Append implements [backend.ValueCodec].
@@ -30,7 +30,7 @@ func (e keyedCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byt
 	r := fieldReader{src: src}
 	for n := r.readLen(); n > 0 && r.err == nil; n-- {
 		if e.window.read(&r); r.err == nil {
-			r.err = e.g.restoreKeyWindow(e.present, e.window, k)
+			r.err = e.g.restoreKeyWindow(e.currentMapping, e.window, k)
 		}
 	}
 	e.window.releaseBuffers()
@@ -64,11 +64,11 @@ func (e keyedCodec) Describe(s *schema.Schema) {
 
 // cellMapping maps saved state cells and timers to the current ones.
 type cellMapping struct {
-	cells  []keyedCell
+	cells  []mappedCell
 	timers []int // -1 for a removed timer
 }
 
-type keyedCell struct {
+type mappedCell struct {
 	spec  *binding.Spec // nil for a removed state cell
 	index int
 }
@@ -77,7 +77,7 @@ type keyedCell struct {
 func identityMapping(l *binding.Layout) *cellMapping {
 	k := &cellMapping{}
 	for i, s := range l.Specs {
-		k.cells = append(k.cells, keyedCell{s, i})
+		k.cells = append(k.cells, mappedCell{s, i})
 	}
 	for i := range l.Timers {
 		k.timers = append(k.timers, i)
@@ -123,38 +123,38 @@ func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*c
 
 // cellFrom returns the current state cell for the saved cell part. A cell that any intermediate version lacked stays
 // dropped.
-func (e keyedCodec) cellFrom(part schema.CellPart, history []*schema.Schema, u *schema.Upgrade) (keyedCell, error) {
+func (e keyedCodec) cellFrom(part schema.CellPart, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
 	var later [][]binding.TypeSpec
 	for _, h := range history[1:] {
 		i := slices.IndexFunc(h.Cells, func(c schema.CellPart) bool { return c.Name == part.Name })
 		if i < 0 {
-			return keyedCell{}, nil // already reported by an earlier upgrade
+			return mappedCell{}, nil // already reported by an earlier upgrade
 		}
 		later = append(later, h.Cells[i].Types)
 	}
 	i := slices.IndexFunc(e.g.layout.Specs, func(s *binding.Spec) bool { return s.Name == part.Name })
 	if i < 0 {
 		u.Note(&u.Dropped, fmt.Sprintf("the %s %q", part.Kind, part.Name))
-		return keyedCell{}, nil
+		return mappedCell{}, nil
 	}
 	spec := e.g.layout.Specs[i]
 	switch {
 	case spec.Kind.String() != part.Kind:
-		return keyedCell{}, fmt.Errorf("its kind is now %v", spec.Kind)
+		return mappedCell{}, fmt.Errorf("its kind is now %v", spec.Kind)
 	case spec.Expires() != part.Expires:
-		return keyedCell{}, fmt.Errorf("its expiry setting changed: enabled was %t when it was saved and is %t now", part.Expires, spec.Expires())
+		return mappedCell{}, fmt.Errorf("its expiry setting changed: enabled was %t when it was saved and is %t now", part.Expires, spec.Expires())
 	}
 	if part.Clock != "" && part.Clock != spec.Clock.String() {
-		return keyedCell{}, fmt.Errorf("its contents expired by %s when it was saved, and by %v now", part.Clock, spec.Clock)
+		return mappedCell{}, fmt.Errorf("its contents expired by %s when it was saved, and by %v now", part.Clock, spec.Clock)
 	}
 	old, changes, err := spec.From(part.Types, later...)
 	if err != nil {
-		return keyedCell{}, err
+		return mappedCell{}, err
 	}
 	for _, c := range changes {
 		u.Note(&u.Changes, fmt.Sprintf("the %s %q: %s", part.Kind, part.Name, c))
 	}
-	return keyedCell{old, i}, nil
+	return mappedCell{old, i}, nil
 }
 
 func (e keyedCodec) timerFrom(part schema.TimerPart, history []*schema.Schema, u *schema.Upgrade) (int, error) {

@@ -8,10 +8,10 @@ import "github.com/millrace/millrace/model"
 // If all channels are idle, the watermark is their maximum, so that it does not depend on which became idle last.
 // Idle channels at MaxTimestamp are excluded from that maximum, or the watermark would jump to the end of time.
 type watermarkTracker struct {
-	channel []model.Timestamp
-	idle    []bool
-	idles   int // number of idle channels
-	min     model.Timestamp
+	channel   []model.Timestamp
+	idle      []bool
+	idleCount int // number of idle channels
+	min       model.Timestamp
 }
 
 func newWatermarkTracker(channels int) *watermarkTracker {
@@ -66,9 +66,9 @@ func (w *watermarkTracker) setIdle(i int, idle bool) bool {
 	}
 	w.idle[i] = idle
 	if idle {
-		w.idles++
+		w.idleCount++
 	} else {
-		w.idles--
+		w.idleCount--
 	}
 	return w.recomputeMinimum()
 }
@@ -76,7 +76,7 @@ func (w *watermarkTracker) setIdle(i int, idle bool) bool {
 // recomputeMinimum computes the minimum from the channels, and reports whether it rose.
 func (w *watermarkTracker) recomputeMinimum() bool {
 	lo := w.minActive()
-	if lo == model.MaxTimestamp && w.idles > 0 {
+	if lo == model.MaxTimestamp && w.idleCount > 0 {
 		lo = w.maxIdle()
 	}
 	rose := lo > w.min
@@ -112,5 +112,5 @@ func (w *watermarkTracker) maxIdle() model.Timestamp {
 
 // isIdle reports whether only idle channels can still raise the minimum.
 func (w *watermarkTracker) isIdle() bool {
-	return w.idles > 0 && w.minActive() == model.MaxTimestamp
+	return w.idleCount > 0 && w.minActive() == model.MaxTimestamp
 }

@@ -50,12 +50,12 @@ func (s *WriteSpec) Spread(tasks int) any {
 		return nil
 	}
 	spread := s.reshuffle()
-	spread.Tasks, spread.Ordered, spread.Turn = tasks, takesUpserts(s.sink), spreadTurn
+	spread.Tasks, spread.Ordered, spread.Turn = tasks, acceptsUpserts(s.sink), sinkRowsPerTask
 	return spread
 }
 
-// spreadTurn is large because portable runners have a high per-batch cost.
-const spreadTurn = 1024
+// sinkRowsPerTask is large because portable runners have a high per-batch cost.
+const sinkRowsPerTask = 1024
 
 // Target returns the destination that no other sink may write to, or "". See [sink.Exclusive].
 func (s *WriteSpec) Target() string {
@@ -90,7 +90,7 @@ func (s *WriteSpec) Fuse(op *Op, _ [][]any) any {
 	if s.Shards > 0 {
 		out.shard.Of = min(out.shard.Of, s.Shards)
 	}
-	out.upserts = op.Node.Inputs[0].Windowing.TakenBack != nil && takesUpserts(s.sink)
+	out.upserts = op.Node.Inputs[0].Windowing.TakenBack != nil && acceptsUpserts(s.sink)
 	op.OnPrepare(out.shard, out.prepare)
 	op.OnClose(out.close)
 	op.OnBegin(out.begin)
@@ -134,7 +134,7 @@ func newSinkEmit[T any](s sink.Sink[T], out *shardWriter) Emit[T] {
 	return Explode(op, op.Node.Inputs[0].Windowing, write)
 }
 
-func takesUpserts(s any) bool {
+func acceptsUpserts(s any) bool {
 	c, ok := s.(sink.Changing)
 	if !ok {
 		return false

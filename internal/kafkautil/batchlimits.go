@@ -20,8 +20,8 @@ type BatchLimits struct {
 	bytes map[string]int32 // by topic
 }
 
-// Of returns the maximum batch size of a topic.
-func (l *BatchLimits) Of(topic string) int32 {
+// Limit returns the maximum batch size of a topic.
+func (l *BatchLimits) Limit(topic string) int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if bytes, ok := l.bytes[topic]; ok {

@@ -9,6 +9,6 @@ import (
 
 // TypeName returns the name of t for plans and construction errors. KV is common enough there to be printed without
 // its package.
-func TypeName(t reflect.Type) string { return shorter.Replace(typename.Of(t)) }
+func TypeName(t reflect.Type) string { return typeNameShortener.Replace(typename.Of(t)) }
 
-var shorter = strings.NewReplacer("model.KV[", "KV[", "[]uint8", "[]byte")
+var typeNameShortener = strings.NewReplacer("model.KV[", "KV[", "[]uint8", "[]byte")

@@ -126,9 +126,9 @@ func (d *decoder) adjustWidth() error {
 	p := &d.parser
 	n, at, advice := len(p.fields), len(p.record), "if trailing cells may be omitted, set AllowShortRows"
 	switch {
-	case n > p.width && p.long:
+	case n > p.width && p.allowLongRows:
 		return nil
-	case n < p.width && p.short:
+	case n < p.width && p.allowShortRows:
 		for len(p.fields) < p.width {
 			p.fields, p.starts = append(p.fields, nil), append(p.starts, at)
 		}
@@ -154,7 +154,7 @@ func (d *decoder) checkUTF8() error {
 	for i := range d.cells {
 		c := &d.cells[i]
 		if field := d.parser.fields[c.column]; !utf8.Valid(field) {
-			return d.parser.rowError(d.parser.starts[c.column], c.name, errors.New(quoteCell(field)+" "+notUTF8))
+			return d.parser.rowError(d.parser.starts[c.column], c.name, errors.New(quoteCell(field)+" "+notUTF8Message))
 		}
 	}
 	return nil

@@ -100,14 +100,14 @@ func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesou
 	case causes != nil:
 		return fmt.Errorf("%s: %s; set %s", f.Path, strings.Join(causes, ", and "), strings.Join(options, " and "))
 	case header < len(lines) && !utf8.ValidString(lines[header]) && d.text.Encoding == charset.Auto:
-		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), notUTF8)
+		return fmt.Errorf("%s: its header, %s, %s", f.Path, quoteCell([]byte(lines[header])), notUTF8Message)
 	case g.matched == 0 && header < len(lines) && strings.ContainsAny(lines[header], "0123456789"):
 		return fmt.Errorf("%w\nif the file has no header, name its columns in Options.Columns", err)
 	}
 	return err
 }
 
-const notUTF8 = "is not UTF-8; set Encoding to the file's encoding (charset.Windows1252 for Excel in Western Europe and America), or to charset.Bytes to keep the raw bytes; convert other encodings to UTF-8"
+const notUTF8Message = "is not UTF-8; set Encoding to the file's encoding (charset.Windows1252 for Excel in Western Europe and America), or to charset.Bytes to keep the raw bytes; convert other encodings to UTF-8"
 
 // A dialectGuess is a candidate header line and dialect, with the number of fields it matches.
 type dialectGuess struct {
@@ -163,7 +163,7 @@ func (g dialectGuess) countMatchingFields(s *schema, line string, quote byte) (k
 // firstLines returns prefixes of the first lines of f, stopping at the first error.
 func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []string) {
 	const some, longest = 100, 16 << 10
-	in, err := filesource.Peek(ctx, f, d.text, d.limit)
+	in, err := filesource.Peek(ctx, f, d.text, d.maxRecordBytes)
 	if err != nil {
 		return nil
 	}

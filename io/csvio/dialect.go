@@ -12,24 +12,24 @@ import (
 
 // A dialect holds the options that define the CSV grammar.
 type dialect struct {
-	comma      byte
-	quote      byte
-	noQuotes   bool // quotes are ordinary text
-	escape     byte // 0 if unset
-	comment    byte // 0 if unset
-	inline     bool // a comment may begin anywhere
-	oneLine    bool
-	columns    []string // nil if the names come from a header
-	limit      int
-	maxColumns int
-	skip       int      // leading lines to skip
-	nulls      []string // null markers
-	lazy       bool     // misplaced quotes are accepted
-	trim       bool     // whitespace around fields is trimmed
+	comma          byte
+	quote          byte
+	noQuotes       bool // quotes are ordinary text
+	escape         byte // 0 if unset
+	comment        byte // 0 if unset
+	inlineComments bool // a comment may begin anywhere
+	oneLine        bool
+	columns        []string // nil if the names come from a header
+	maxRecordBytes int
+	maxColumns     int
+	skip           int      // leading lines to skip
+	nulls          []string // null markers
+	lazyQuotes     bool     // misplaced quotes are accepted
+	trim           bool     // whitespace around fields is trimmed
 	// allowShortRows and allowLongRows allow records with fewer or more fields than there are columns.
-	short, long bool
-	keepEmpty   bool // a line of commas is a row
-	numbers     numberFormat
+	allowShortRows, allowLongRows bool
+	keepEmpty                     bool // a line of commas is a row
+	numbers                       numberFormat
 	timeDefaults
 	text filesource.Text
 	// allowEmpty allows an input in which no file has a header.
@@ -42,11 +42,11 @@ func dialectOf(o Options[any]) (dialect, error) {
 	comma, err := separatorByte(o.Comma)
 	d := dialect{
 		comma: comma, quote: byte(cmp.Or(o.Quote, '"')), noQuotes: o.NoQuotes, escape: byte(o.Escape),
-		comment: byte(o.Comment), inline: o.InlineComments, oneLine: o.SingleLineRecords, columns: o.Columns,
-		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmpty: o.AllowNoFiles,
+		comment: byte(o.Comment), inlineComments: o.InlineComments, oneLine: o.SingleLineRecords, columns: o.Columns,
+		maxRecordBytes: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), allowEmpty: o.AllowNoFiles,
 		maxColumns: cmp.Or(o.MaxColumns, max(defaultMaxColumns, len(o.Columns))),
-		skip:       o.SkipLines, nulls: o.Null, lazy: o.LazyQuotes, trim: o.TrimSpace,
-		short: o.AllowShortRows, long: o.AllowLongRows, keepEmpty: o.KeepEmptyRows,
+		skip:       o.SkipLines, nulls: o.Null, lazyQuotes: o.LazyQuotes, trim: o.TrimSpace,
+		allowShortRows: o.AllowShortRows, allowLongRows: o.AllowLongRows, keepEmpty: o.KeepEmptyRows,
 		numbers: numberFormat{o.Decimal, o.Thousands}, timeDefaults: timeDefaults{zone: o.Zone, lastDay: o.LastDay},
 		text: filesource.Text{Encoding: o.Encoding, LineEnd: o.LineEnd, CheckUTF8: true},
 	}
@@ -92,16 +92,16 @@ func (d dialect) String() string {
 	add(d.columns != nil, "columns %q", d.columns)
 	add(d.skip != 0, "%d lines skipped", d.skip)
 	add(len(d.nulls) > 0, "null %q", d.nulls)
-	add(d.lazy, "lazy quotes")
+	add(d.lazyQuotes, "lazy quotes")
 	add(d.trim, "trimmed")
 	add(d.zone != nil, "times in %v", d.zone)
 	add(d.oneLine, "single-line records")
 	add(d.quote != '"', "quote %q", d.quote)
 	add(d.noQuotes, "no quotes")
 	add(d.escape != 0, "escape %q", d.escape)
-	add(d.inline, "inline comments")
-	add(d.short, "short rows")
-	add(d.long, "long rows")
+	add(d.inlineComments, "inline comments")
+	add(d.allowShortRows, "short rows")
+	add(d.allowLongRows, "long rows")
 	add(d.keepEmpty, "empty rows")
 	add(d.numbers.decimal != 0, "decimal %q", d.numbers.decimal)
 	add(d.numbers.thousands != 0, "thousands %q", d.numbers.thousands)

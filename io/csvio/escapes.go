@@ -37,7 +37,7 @@ func (p *parser) isEscapable(c byte) bool {
 
 // isCommentAt reports whether a comment starts at offset at, after optional whitespace.
 func (p *parser) isCommentAt(at int) bool {
-	if !p.inline {
+	if !p.inlineComments {
 		return false
 	}
 	at = p.skipSpace(at)
@@ -49,7 +49,7 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 	s := fieldSpan{from: len(p.unescaped), unescaped: true}
 	for ; at < len(p.record) && p.record[at] != p.comma; at++ {
 		switch c := p.record[at]; {
-		case p.inline && c == p.comment:
+		case p.inlineComments && c == p.comment:
 			for len(p.unescaped) > s.from && p.isSpace(p.unescaped[len(p.unescaped)-1]) {
 				p.unescaped = p.unescaped[:len(p.unescaped)-1]
 			}
@@ -64,7 +64,7 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 		case c == p.escape && c != 0 && p.isEscapable(p.record[at+1]):
 			at++
 			s.escaped = true
-		case c == p.quote && !p.noQuotes && !p.lazy:
+		case c == p.quote && !p.noQuotes && !p.lazyQuotes:
 			return 0, p.strayQuoteError(at)
 		}
 		p.unescaped = append(p.unescaped, p.record[at])
@@ -96,7 +96,7 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 			if end == len(p.record) || p.record[end] == p.comma || p.isCommentAt(end) {
 				return p.finishSpan(s, end)
 			}
-			if stray = true; !p.lazy {
+			if stray = true; !p.lazyQuotes {
 				return 0, p.strayTextError(open, at+1)
 			}
 		}
@@ -116,5 +116,5 @@ func (p *parser) finishSpan(s fieldSpan, at int) (int, error) {
 func (p *parser) hasEscapes(line []byte) bool {
 	// A quoted record may continue on lines that contain escapes.
 	return !p.noQuotes && bytes.IndexByte(line, p.quote) >= 0 ||
-		p.escape != 0 && bytes.IndexByte(line, p.escape) >= 0 || p.inline && bytes.IndexByte(line, p.comment) >= 0
+		p.escape != 0 && bytes.IndexByte(line, p.escape) >= 0 || p.inlineComments && bytes.IndexByte(line, p.comment) >= 0
 }

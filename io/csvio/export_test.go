@@ -61,7 +61,7 @@ func untypedSource(p *readPlan, typ reflect.Type, withBad bool) source.Source[Ou
 				err := dec.next()
 				o := Outcome[any]{Row: row.Interface()}
 				if bad, ok := err.(*RowError); ok && withBad {
-					o = Outcome[any]{Bad: reportOf(bad)}
+					o = Outcome[any]{Bad: badRowOf(bad)}
 				} else if err != nil {
 					return withRowAdvice(err)
 				}

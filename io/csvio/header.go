@@ -51,7 +51,7 @@ func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []strin
 	if d.columns != nil && d.skip == 0 {
 		return d.columns, 0, nil
 	}
-	in, err := filesource.Peek(ctx, f, d.text, d.limit)
+	in, err := filesource.Peek(ctx, f, d.text, d.maxRecordBytes)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -90,7 +90,7 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 	garbled := slices.IndexFunc(names, func(name string) bool { return !utf8.ValidString(name) })
 	for i, field := range s.fields {
 		if garbled >= 0 && columns[i] < 0 && d.text.Encoding == charset.Auto && utf8.RuneCountInString(field.name) < len(field.name) {
-			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[garbled], notUTF8)
+			return nil, fmt.Errorf("%s: the name %q in its header %s", f.Path, names[garbled], notUTF8Message)
 		}
 	}
 	return columns, nil

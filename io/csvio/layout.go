@@ -212,7 +212,7 @@ func isJavaPattern(word string) bool {
 }
 
 // A layoutMapping pairs a token of another language's layouts with its Go equivalent.
-type layoutMapping struct{ theirs, ours string }
+type layoutMapping struct{ foreignToken, goToken string }
 
 var strftime = []layoutMapping{
 	{"%Y", "2006"}, {"%y", "06"}, {"%m", "01"}, {"%-m", "1"}, {"%d", "02"}, {"%-d", "2"}, {"%e", "_2"}, {"%j", "002"},
@@ -240,15 +240,15 @@ func toGoLayout(layout string) string {
 	for at := 0; at < len(layout); {
 		best := layoutMapping{}
 		for _, w := range words {
-			if strings.HasPrefix(layout[at:], w.theirs) && len(w.theirs) > len(best.theirs) {
+			if strings.HasPrefix(layout[at:], w.foreignToken) && len(w.foreignToken) > len(best.foreignToken) {
 				best = w
 			}
 		}
 		c := layout[at]
 		switch {
-		case best.theirs != "":
-			out.WriteString(best.ours)
-			at += len(best.theirs)
+		case best.foreignToken != "":
+			out.WriteString(best.goToken)
+			at += len(best.foreignToken)
 		case c == '%' || c == '\'' || c == '[' || c >= '0' && c <= '9' || !percent && isLetter(c):
 			return ""
 		default:

@@ -57,7 +57,7 @@ func (p *parser) next() error {
 		}
 		p.record = line
 		switch {
-		case p.escape != 0 || p.inline:
+		case p.escape != 0 || p.inlineComments:
 			if p.isCommentAt(0) {
 				continue
 			}
@@ -223,7 +223,7 @@ func (p *parser) parseUnquotedField(at int) (int, error) {
 	if i := bytes.IndexByte(field, p.comma); i >= 0 {
 		field = field[:i]
 	}
-	if i := bytes.IndexByte(field, p.quote); i >= 0 && !p.lazy {
+	if i := bytes.IndexByte(field, p.quote); i >= 0 && !p.lazyQuotes {
 		return 0, p.strayQuoteError(at + i)
 	} else if i >= 0 && field[len(field)-1] == p.quote && bytes.Count(field, field[i:i+1]) == 1 && bytes.Contains(p.record[:at], []byte{'\\', p.quote, p.comma}) {
 		return 0, p.rejectRecord(at+i, `the quote seems to close a field that has \" and a comma in it; `+escapeAdvice)
@@ -256,7 +256,7 @@ func (p *parser) parseQuotedField(at int) (int, error) {
 		if p.trim {
 			end = p.skipSpace(end)
 		}
-		if stray := end < len(p.record) && p.record[end] != p.comma; stray && p.lazy {
+		if stray := end < len(p.record) && p.record[end] != p.comma; stray && p.lazyQuotes {
 			look, strays = i+1, !strays
 			continue
 		} else if stray {
@@ -334,7 +334,7 @@ func (p *parser) quoteAdvice(usual string) string {
 	if what := detectNonCSVFormat(p.record); what != "" {
 		return "; the line looks like " + what + ", not CSV"
 	}
-	line := p.record[:min(len(p.record), rawBytes)]
+	line := p.record[:min(len(p.record), maxRawBytes)]
 	if p.escape == 0 && bytes.Contains(line, []byte{'\\', p.quote}) {
 		return "; " + escapeAdvice
 	}
@@ -350,7 +350,7 @@ func (p *parser) rejectRecord(at int, reason string) error {
 	err := p.rowError(at, "", errors.New(reason))
 	p.in.Rewind()
 	if bad, ok := err.(*RowError); ok {
-		bad.Raw = truncate(p.in.Raw(), rawBytes)
+		bad.Raw = truncate(p.in.Raw(), maxRawBytes)
 	}
 	return err
 }
@@ -367,7 +367,7 @@ func (p *parser) rowError(at int, field string, cause error) error {
 		Line:   line + ends,
 		Column: at - last + 1,
 		Field:  field,
-		Raw:    truncate(p.record, rawBytes),
+		Raw:    truncate(p.record, maxRawBytes),
 		Err:    cause,
 	}
 }

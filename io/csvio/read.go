@@ -45,18 +45,18 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // an error in a partial-file split takes a pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	p, at := readPlanOf(pattern, &opts), opts.EventTime
-	src := untimedRows(p, at)
+	src := newRowSource(p, at)
 	if at == nil {
 		return src
 	}
 	return filesource.WithEventTimes(src, func(row T) model.Timestamp { return timestampOrNone(at(row)) }, opts.OutOfOrderness)
 }
 
-// untimedRows is [Source] without event times. Here and below, go:noinline avoids compiling a copy for each row
+// newRowSource is [Source] without event times. Here and below, go:noinline avoids compiling a copy for each row
 // type.
 //
 //go:noinline
-func untimedRows[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[T] {
+func newRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[T] {
 	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
 		row, zero := new(T), *new(T)
 		dec, year, err := p.newDecoder(ctx, in, row, func() model.Timestamp { return stamping.Peek(at, row) })
@@ -109,7 +109,7 @@ type outcome[T any] struct {
 }
 
 //go:noinline
-func reportOf(bad *RowError) *BadRow {
+func badRowOf(bad *RowError) *BadRow {
 	row := bad.badRow()
 	return &row
 }
@@ -117,7 +117,7 @@ func reportOf(bad *RowError) *BadRow {
 // outcomeSource is like [Source] but also emits bad rows.
 func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
 	p, at := readPlanOf(pattern, &opts), opts.EventTime
-	src := untimedOutcomes(p, at)
+	src := newOutcomeSource(p, at)
 	if at == nil {
 		return src
 	}
@@ -129,10 +129,10 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 	}, opts.OutOfOrderness)
 }
 
-// untimedOutcomes is outcomeSource without event times.
+// newOutcomeSource is outcomeSource without event times.
 //
 //go:noinline
-func untimedOutcomes[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
+func newOutcomeSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
 	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
 		o, zero := new(outcome[T]), *new(outcome[T])
 		dec, year, err := p.newDecoder(ctx, in, &o.Row, func() model.Timestamp { return stamping.Peek(at, &o.Row) })
@@ -147,7 +147,7 @@ func untimedOutcomes[T any](p *readPlan, at func(T) model.Timestamp) *filesource
 					if !ok {
 						return err
 					}
-					*o = outcome[T]{Bad: reportOf(bad)}
+					*o = outcome[T]{Bad: badRowOf(bad)}
 				} else if year != nil {
 					if err := year(); err != nil {
 						return err
@@ -182,7 +182,7 @@ func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, row any
 func newReadPlan(row reflect.Type, pattern string, opts Options[any]) *readPlan {
 	s, err := schemaOf(row, timeDefaults{zone: opts.Zone, lastDay: opts.LastDay})
 	if err == nil {
-		err = errors.Join(s.checkReadable(), s.checkCalendar())
+		err = errors.Join(s.checkReadable(), s.checkTimeDefaults())
 	}
 	d, dialectErr := dialectOf(opts)
 	if err == nil && d.columns != nil {

@@ -45,8 +45,8 @@ func timeCodecs(layout string, cal timeDefaults) (codecPair, error) {
 		kinds[e.kind] = true
 		t.shortYear = t.shortYear || e.text == "06"
 		t.longYear = t.longYear || e.text == "2006"
-		t.named = t.named || e.text == "MST"
-		t.clock = t.clock || strings.HasPrefix(e.kind, "hour")
+		t.hasZoneName = t.hasZoneName || e.text == "MST"
+		t.hasHour = t.hasHour || strings.HasPrefix(e.kind, "hour")
 	}
 	yearless := kinds["month"] && kinds["day"] && !kinds["year"]
 	if yearless {
@@ -68,7 +68,7 @@ type timeLayout struct {
 	// lastPeriod caches the zone period of the last parsed time. It is nil for UTC.
 	lastPeriod *atomic.Pointer[zonePeriod]
 	// Whether the layout has a two-digit year, a four-digit year, a zone name and an hour.
-	shortYear, longYear, named, clock bool
+	shortYear, longYear, hasZoneName, hasHour bool
 	// millis is set if a colon and milliseconds follow the layout.
 	millis bool
 	// lastDay, if not zero, supplies the year for dates without one.
@@ -125,7 +125,7 @@ func (l *timeLayout) append(dst []byte, t time.Time) ([]byte, error) {
 	}
 	from := len(dst)
 	dst = l.format(dst, t)
-	if l.named {
+	if l.hasZoneName {
 		if _, err := l.parse(dst[from:]); err != nil { // zone names are arbitrary and may not parse
 			dst = l.format(dst[:from], t.UTC())
 		}
@@ -185,7 +185,7 @@ func appendRFC3339(dst []byte, t time.Time) ([]byte, error) {
 	return inRepresentableZone(t, time.Minute).AppendText(dst)
 }
 
-const notRFC3339 = "an RFC 3339 time; for another format, specify the layout in the field's tag"
+const rfc3339Expectation = "an RFC 3339 time; for another format, specify the layout in the field's tag"
 
 func parseRFC3339(cell []byte) (time.Time, error) {
 	if t, ok := timetext.ParseUTC(cell); ok {
@@ -201,7 +201,7 @@ func parseRFC3339(cell []byte) (time.Time, error) {
 	if t, nextDay, ok := parseLenient(time.RFC3339, bytes.Replace(cell, []byte{' '}, []byte{'T'}, 1)); ok && nextDay {
 		return t.Add(24 * time.Hour), nil
 	}
-	return time.Time{}, invalidTimeError(cell, notRFC3339, err)
+	return time.Time{}, invalidTimeError(cell, rfc3339Expectation, err)
 }
 
 // parseLenientRFC3339 parses forms that RFC 3339 allows but package time rejects: lower-case letters, a space

@@ -54,7 +54,7 @@ func Sink[T any](path string, opts WriteOptions) sink.Sink[T] {
 func planOutput(row reflect.Type, path string, opts WriteOptions) (out *filesink.Files, bind func(variable reflect.Value) *recordEncoder) {
 	s, err := schemaOf(row, timeDefaults{zone: opts.Zone})
 	if err == nil {
-		err = errors.Join(s.checkWritable(), s.checkCalendar())
+		err = errors.Join(s.checkWritable(), s.checkTimeDefaults())
 	}
 	if err == nil {
 		err = s.checkColumnUnused(opts.ChangeColumn)

@@ -67,7 +67,7 @@ func (l *timeLayout) interpretInZone(cell []byte, t time.Time) (time.Time, error
 	case ahead > 0: // clocks were set forward at from, and otherwise at next
 		next = from
 	}
-	if y, m, d := next.Date(); !l.clock && y == year && m == month && d == day {
+	if y, m, d := next.Date(); !l.hasHour && y == year && m == month && d == day {
 		return next, nil // the day has no midnight, and begins later
 	}
 	return time.Time{}, fmt.Errorf("%s does not exist in %v: clocks were set forward to %s", quoteCell(cell), l.zone, next.Format(time.RFC3339))
@@ -97,8 +97,8 @@ func impliesUTC(all []layoutToken) bool {
 	return false
 }
 
-// checkCalendar returns an error if the Zone or LastDay of s is invalid or applies to no field.
-func (s *schema) checkCalendar() error {
+// checkTimeDefaults returns an error if the Zone or LastDay of s is invalid or applies to no field.
+func (s *schema) checkTimeDefaults() error {
 	switch {
 	case !s.lastDay.IsZero() && !s.hasLayoutWithoutYear():
 		return errors.New("LastDay is set, but no field has a layout without a year; specify the layout in the field's tag, or unset LastDay")

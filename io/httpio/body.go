@@ -35,7 +35,7 @@ func (e *Endpoint) parse(list []message.Message, r *http.Request, id string, bod
 	case e.opts.Raw:
 		return append(list, m), nil
 	case !structured && r.Header.Get("Ce-Specversion") != "":
-		rejected := withContext(&m, binaryContext(r.Header))
+		rejected := applyCloudEventContext(&m, binaryContext(r.Header))
 		return append(list, m), rejected
 	// curl -d labels its JSON as a form.
 	case !structured && media != "" && media != "text/plain" && media != "application/x-www-form-urlencoded" && !strings.Contains(media, "json"):
@@ -123,11 +123,11 @@ func unwrapCloudEvent(m *message.Message) *rejection {
 	} else if media := attributes["datacontenttype"]; media != "" && !strings.Contains(strings.ToLower(media), "json") && json.Unmarshal(m.Data, &text) == nil {
 		m.Data = []byte(text)
 	}
-	return withContext(m, attributes)
+	return applyCloudEventContext(m, attributes)
 }
 
-// withContext sets the ID, time and attributes of m from the context attributes of a CloudEvent.
-func withContext(m *message.Message, attributes map[string]string) *rejection {
+// applyCloudEventContext sets the ID, time and attributes of m from the context attributes of a CloudEvent.
+func applyCloudEventContext(m *message.Message, attributes map[string]string) *rejection {
 	id, source := attributes["id"], attributes["source"]
 	if id == "" || source == "" || len(id)+len(source) > 4*maxIDBytes {
 		return reject(http.StatusBadRequest, "a CloudEvent needs an id and a source, of at most %d bytes together", 4*maxIDBytes)

@@ -39,8 +39,8 @@ type request struct {
 
 var requests = sync.Pool{New: func() any { return new(request) }}
 
-// smallBody is the size up to which a request's buffers are reused, and its memory needs no limit.
-const smallBody = 128 << 10
+// smallBodyBytes is the size up to which a request's buffers are reused, and its memory needs no limit.
+const smallBodyBytes = 128 << 10
 
 // ServeHTTP stores the events of a request. It responds with 202 and {"accepted":N}, or with an error status and
 // {"error":TEXT}. The sender should retry after 429 and 503.
@@ -63,7 +63,7 @@ func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(rejected.status)
 		json.NewEncoder(w).Encode(map[string]string{"error": rejected.reason})
 	}
-	if q.body.Cap() <= 2*smallBody && cap(q.messages) <= 4096 {
+	if q.body.Cap() <= 2*smallBodyBytes && cap(q.messages) <= 4096 {
 		clear(q.messages)
 		q.body.Reset()
 		q.messages = q.messages[:0]
@@ -109,10 +109,10 @@ func (e *Endpoint) store(w http.ResponseWriter, r *http.Request, q *request) *re
 	if !compressed && encoding != "" && encoding != "identity" {
 		return reject(http.StatusUnsupportedMediaType, "unsupported Content-Encoding %.40q; use gzip or none", encoding)
 	}
-	if compressed || len(body) > smallBody {
+	if compressed || len(body) > smallBodyBytes {
 		select {
-		case e.large <- struct{}{}:
-			defer func() { <-e.large }()
+		case e.largeRequestSlots <- struct{}{}:
+			defer func() { <-e.largeRequestSlots }()
 		case <-ctx.Done():
 			return reject(http.StatusServiceUnavailable, "too many large requests are in progress")
 		}
@@ -158,7 +158,7 @@ func (e *Endpoint) readBody(w http.ResponseWriter, r *http.Request, into *bytes.
 	limit := e.opts.MaxBodyBytes
 	var err error = &http.MaxBytesError{}
 	if r.ContentLength <= limit {
-		into.Grow(int(min(max(r.ContentLength, 0), smallBody)) + bytes.MinRead)
+		into.Grow(int(min(max(r.ContentLength, 0), smallBodyBytes)) + bytes.MinRead)
 		_, err = into.ReadFrom(http.MaxBytesReader(w, r.Body, limit))
 	}
 	switch {

@@ -62,8 +62,8 @@ type Options struct {
 type Endpoint struct {
 	*inbox.Inbox
 	opts Options
-	// large limits the requests that may need much more memory than their size.
-	large chan struct{}
+	// largeRequestSlots limits the requests that may need much more memory than their size.
+	largeRequestSlots chan struct{}
 }
 
 // Source returns an endpoint that accepts POST requests. A body may be compressed with gzip. Its content type
@@ -78,7 +78,7 @@ type Endpoint struct {
 func Source(o Options) *Endpoint {
 	o.MaxBodyBytes, o.Timeout = cmp.Or(o.MaxBodyBytes, 4<<20), cmp.Or(o.Timeout, 30*time.Second)
 	o.MaxDecompressedBytes = cmp.Or(o.MaxDecompressedBytes, 4*o.MaxBodyBytes)
-	e := &Endpoint{opts: o, large: make(chan struct{}, 4)}
+	e := &Endpoint{opts: o, largeRequestSlots: make(chan struct{}, 4)}
 	receiver := inbox.Receiver{Err: o.validate()}
 	if o.Listen != "" {
 		receiver.Listen = e.listen

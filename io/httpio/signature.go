@@ -27,7 +27,7 @@ const maxSignatureAge = 5 * time.Minute
 // timestamp, so use TLS to keep requests from being captured and replayed.
 func BodyHMAC(header, secret string) Signature {
 	return Signature{func(h http.Header, body []byte, _ time.Time) bool {
-		return signed([]byte(secret), "", body, strings.TrimPrefix(h.Get(header), "sha256="))
+		return hasValidSignature([]byte(secret), "", body, strings.TrimPrefix(h.Get(header), "sha256="))
 	}, secret == "" || header == ""}
 }
 
@@ -37,7 +37,7 @@ func StandardWebhooks(secret string) Signature {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
 	return Signature{func(h http.Header, body []byte, now time.Time) bool {
 		at := h.Get("Webhook-Timestamp")
-		return recent(at, now) && signed(key, h.Get("Webhook-Id")+"."+at+".", body, withPrefix(strings.Fields(h.Get("Webhook-Signature")), "v1,")...)
+		return isRecentTimestamp(at, now) && hasValidSignature(key, h.Get("Webhook-Id")+"."+at+".", body, valuesAfterPrefix(strings.Fields(h.Get("Webhook-Signature")), "v1,")...)
 	}, err != nil || len(key) == 0}
 }
 
@@ -46,13 +46,13 @@ func StandardWebhooks(secret string) Signature {
 func Stripe(secret string) Signature {
 	return Signature{func(h http.Header, body []byte, now time.Time) bool {
 		parts := strings.Split(h.Get("Stripe-Signature"), ",")
-		at := withPrefix(parts, "t=")
-		return len(at) == 1 && recent(at[0], now) && signed([]byte(secret), at[0]+".", body, withPrefix(parts, "v1=")...)
+		at := valuesAfterPrefix(parts, "t=")
+		return len(at) == 1 && isRecentTimestamp(at[0], now) && hasValidSignature([]byte(secret), at[0]+".", body, valuesAfterPrefix(parts, "v1=")...)
 	}, secret == ""}
 }
 
-// withPrefix returns the rest of each part that has the prefix.
-func withPrefix(parts []string, prefix string) (values []string) {
+// valuesAfterPrefix returns the rest of each part that has the prefix.
+func valuesAfterPrefix(parts []string, prefix string) (values []string) {
 	for _, part := range parts {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(part), prefix); ok {
 			values = append(values, value)
@@ -61,13 +61,13 @@ func withPrefix(parts []string, prefix string) (values []string) {
 	return values
 }
 
-func recent(unixSeconds string, now time.Time) bool {
+func isRecentTimestamp(unixSeconds string, now time.Time) bool {
 	n, err := strconv.ParseInt(unixSeconds, 10, 64)
 	return err == nil && n >= now.Add(-maxSignatureAge).Unix() && n <= now.Add(maxSignatureAge).Unix()
 }
 
-// signed reports whether one of the candidates is the signature of prefix and body.
-func signed(key []byte, prefix string, body []byte, candidates ...string) bool {
+// hasValidSignature reports whether one of the candidates is the signature of prefix and body.
+func hasValidSignature(key []byte, prefix string, body []byte, candidates ...string) bool {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(prefix))
 	mac.Write(body)

@@ -76,7 +76,7 @@ func Sink[T any](o SinkOptions[T]) sink.Sink[T] {
 		}
 		return fmt.Errorf("%w; to skip such elements, set SinkOptions.OnReject", err)
 	})
-	return validated[T]{s.(outboxSink[T]), o.URL}
+	return urlValidatingSink[T]{s.(outboxSink[T]), o.URL}
 }
 
 type outboxSink[T any] interface {
@@ -87,12 +87,14 @@ type outboxSink[T any] interface {
 	fmt.Stringer
 }
 
-type validated[T any] struct {
+type urlValidatingSink[T any] struct {
 	outboxSink[T]
 	url string
 }
 
-func (s validated[T]) Validate() error { return cmp.Or(validateURL(s.url), s.outboxSink.Validate()) }
+func (s urlValidatingSink[T]) Validate() error {
+	return cmp.Or(validateURL(s.url), s.outboxSink.Validate())
+}
 
 func validateURL(text string) error {
 	if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -130,13 +132,13 @@ func (p *poster) post(ctx context.Context, key string, body []byte) error {
 			}
 		}
 		var retry bool
-		if retry, err = p.try(ctx, key, body); !retry {
+		if retry, err = p.postOnce(ctx, key, body); !retry {
 			return err
 		}
 	}
 }
 
-func (p *poster) try(ctx context.Context, key string, body []byte) (retry bool, err error) {
+func (p *poster) postOnce(ctx context.Context, key string, body []byte) (retry bool, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, p.url, bytes.NewReader(body))
 	if err != nil {
 		return false, validateURL("")
@@ -161,14 +163,14 @@ func (p *poster) try(ctx context.Context, key string, body []byte) (retry bool, 
 		// Only these bodies are quoted. Other error pages often echo the URL or the credentials.
 		return false, rejectedError{fmt.Errorf("%w: %.200q", err, text)}
 	case status == 408 || status == 409 || status == 425 || status == 429 || status >= 500:
-		p.honor(response.Header.Get("Retry-After"))
+		p.applyRetryAfter(response.Header.Get("Retry-After"))
 		return true, err
 	}
 	return false, fmt.Errorf("%w; check the sink's URL and credentials", err)
 }
 
-// honor delays further requests as a Retry-After header specifies, by at most an hour.
-func (p *poster) honor(retryAfter string) {
+// applyRetryAfter delays further requests as a Retry-After header specifies, by at most an hour.
+func (p *poster) applyRetryAfter(retryAfter string) {
 	var delay time.Duration
 	if seconds, err := strconv.ParseUint(retryAfter, 10, 32); err == nil {
 		delay = time.Duration(seconds) * time.Second

@@ -61,8 +61,8 @@ type Inbox struct {
 	receiver Receiver
 	attached atomic.Pointer[attachment] // nil while no job is running
 	now      func() time.Time
-	// active is when Consume started or a message last arrived, in Unix nanoseconds.
-	active atomic.Int64
+	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
+	lastActiveNanos atomic.Int64
 }
 
 type attachment struct {
@@ -132,7 +132,7 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 		return nil
 	}
 	arrived := in.now()
-	in.active.Store(arrived.UnixNano())
+	in.lastActiveNanos.Store(arrived.UnixNano())
 	now := model.TimestampOf(arrived)
 	var entries []msglog.Entry
 	for len(messages) > 0 {
@@ -140,7 +140,7 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 		if id := messages[0].ID; batchID == "" && id != "" {
 			e.ID = "m" + id
 		} else {
-			n = packable(messages, batchID != "")
+			n = countFittingEntry(messages, batchID != "")
 			if batchID != "" {
 				e.ID = "b" + strconv.Itoa(len(entries)) + "/" + batchID
 			}
@@ -154,8 +154,8 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 // entryBytes is the size up to which messages share an entry. It keeps a large batch within Kafka's record limit.
 const entryBytes = 1 << 20
 
-// packable returns how many leading messages fit into one entry.
-func packable(messages []message.Message, withIDs bool) (n int) {
+// countFittingEntry returns how many leading messages fit into one entry.
+func countFittingEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]
 		size += len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24

@@ -67,19 +67,19 @@ func (in *Inbox) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 }
 
 // Unwrap lets [source.As] find the methods that only runners call.
-func (in *Inbox) Unwrap() any { return forRunners{in} }
+func (in *Inbox) Unwrap() any { return runnerFacade{in} }
 
-type forRunners struct{ in *Inbox }
+type runnerFacade struct{ in *Inbox }
 
-func (r forRunners) Log() (name string, maxBytes int64) { return r.in.opts.Name, r.in.opts.MaxBytes }
-func (r forRunners) Duplicates() string                 { return r.in.receiver.Duplicates }
-func (forRunners) Acknowledges() bool                   { return true }
-func (forRunners) Replayable() bool                     { return true }
+func (r runnerFacade) Log() (name string, maxBytes int64) { return r.in.opts.Name, r.in.opts.MaxBytes }
+func (r runnerFacade) Duplicates() string                 { return r.in.receiver.Duplicates }
+func (runnerFacade) Acknowledges() bool                   { return true }
+func (runnerFacade) Replayable() bool                     { return true }
 
 // ReadSideEffects implements [source.SideEffecting]. Only the receiver has side effects, and Attach controls it.
-func (forRunners) ReadSideEffects() string { return "" }
+func (runnerFacade) ReadSideEffects() string { return "" }
 
-func (r forRunners) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
+func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
 	in, stop := r.in, func() {}
 	if !in.attached.CompareAndSwap(nil, &attachment{log, receive}) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
@@ -96,7 +96,7 @@ func (r forRunners) Attach(ctx context.Context, log msglog.Log, receive bool) (d
 	}, nil
 }
 
-func (r forRunners) Acknowledge(ctx context.Context, left []source.Split) error {
+func (r runnerFacade) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
 		log, p, err := r.in.resolve(s)
 		if err == nil {
@@ -123,7 +123,7 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{in: in, log: log, cursor: cursor, at: p, end: end, poll: 10 * time.Millisecond, seen: seen{period: in.opts.DeduplicateFor, counts: map[digest]uint32{}}}
+	r := &reader{in: in, log: log, cursor: cursor, at: p, end: end, poll: 10 * time.Millisecond, seen: recentIDs{period: in.opts.DeduplicateFor, counts: map[digest]uint32{}}}
 	if log.receive && in.receiver.Consume != nil {
 		r.consume(ctx, in)
 	}
@@ -139,7 +139,7 @@ type reader struct {
 	end     int64 // the last known end of the log
 	backlog int64
 	poll    time.Duration
-	seen    seen
+	seen    recentIDs
 
 	entries []msglog.Entry // polled, and not yet fully emitted
 	// unpacker holds the rest of entries[0], once that has begun.
@@ -154,7 +154,7 @@ type reader struct {
 func (r *reader) consume(ctx context.Context, in *Inbox) {
 	ctx, r.stop = context.WithCancel(context.WithoutCancel(ctx))
 	r.ended = make(chan struct{})
-	in.active.Store(in.now().UnixNano())
+	in.lastActiveNanos.Store(in.now().UnixNano())
 	go func() {
 		defer close(r.ended)
 		defer func() {
@@ -185,7 +185,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	for limit > 0 && len(r.entries) > 0 {
 		e := &r.entries[0]
 		if r.unpacker.rest == nil {
-			if err := r.begin(e); err != nil {
+			if err := r.beginEntry(e); err != nil {
 				return source.Status{}, err
 			}
 		}
@@ -209,8 +209,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	return source.Status{}, nil
 }
 
-// begin prepares to emit the messages of e. There are none if it is a duplicate, or is read only for its ID.
-func (r *reader) begin(e *msglog.Entry) error {
+// beginEntry prepares to emit the messages of e. There are none if it is a duplicate, or is read only for its ID.
+func (r *reader) beginEntry(e *msglog.Entry) error {
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
 	if duplicate := r.seen.add(e); e.Offset < r.at.Next || duplicate && r.at.emitted == 0 {
 		return nil
@@ -258,7 +258,7 @@ const queueQuietFor = 5 * time.Second
 // CaughtUp implements [source.CaughtUp]. An empty inbox does not imply an empty queue: after downtime, the watermark
 // must not follow the clock before the queue has delivered its backlog.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
-	quiet := r.stop == nil || r.in.now().Sub(time.Unix(0, r.in.active.Load())) >= queueQuietFor
+	quiet := r.stop == nil || r.in.now().Sub(time.Unix(0, r.in.lastActiveNanos.Load())) >= queueQuietFor
 	return 0, quiet && r.at.Next >= r.end
 }
 

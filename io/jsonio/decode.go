@@ -73,7 +73,7 @@ func (d *decoder) read() error {
 		if line = jsondecode.Trim(line); len(line) == 0 {
 			continue
 		}
-		doubtful := d.in.MaybeInvalidUTF8() || !d.checked
+		doubtful := d.in.MaybeInvalidUTF8() || !d.cursorChecksUTF8
 		var f *fieldError
 		if !isCRI(line) {
 			f = d.decode(line, doubtful)
@@ -106,7 +106,7 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 	if err != nil {
 		return err
 	}
-	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, asText(string(row[:min(len(row), rawBytes)])), f.err}
+	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, asText(string(row[:min(len(row), maxRawBytes)])), f.err}
 }
 
 // decode decodes b into the row variable. It validates UTF-8 only if doubtful is set.
@@ -131,7 +131,7 @@ func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
 			return f
 		}
 	}
-	d.absent.Observe(d.ctx, b)
+	d.fieldMonitor.Observe(d.ctx, b)
 	if d.time != nil {
 		return d.time.check(d.address, d.shape, b)
 	}

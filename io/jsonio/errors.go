@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// rawBytes is the maximum number of row bytes included in an error.
-const rawBytes = 1024
+// maxRawBytes is the maximum number of row bytes included in an error.
+const maxRawBytes = 1024
 
 // A RowError describes a row that could not be read.
 type RowError struct {

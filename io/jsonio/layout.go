@@ -65,7 +65,7 @@ func detectLayoutFromHead(s *jsondecode.Shape, head []byte) (_ Layout, sure bool
 		layout = Sequence
 	}
 	if head[0] == '{' {
-		return layout, followed || scan.broken
+		return layout, followed || scan.malformed
 	}
 	inner := jsondecode.TrimLeft(head[1:])
 	switch {

@@ -16,18 +16,18 @@ import (
 
 // A readPlan describes the input files and their conversion to rows.
 type readPlan struct {
-	files          *filesource.Files
-	shape          *jsondecode.Shape
-	json           *jsondecode.Decoder
-	absent         *jsondecode.FieldMonitor // nil with RefuseMissing
-	layout         Layout
-	encoding       charset.Encoding
-	checked        bool // the cursor flags lines that may not be UTF-8
-	limit          int
-	strict         strictFieldChecks
-	required       []fieldMemoryRange // nil if strictness cannot be checked from the row's memory
-	time           *timeField         // may be nil
-	outOfOrderness time.Duration
+	files            *filesource.Files
+	shape            *jsondecode.Shape
+	json             *jsondecode.Decoder
+	fieldMonitor     *jsondecode.FieldMonitor // nil with RefuseMissing
+	layout           Layout
+	encoding         charset.Encoding
+	cursorChecksUTF8 bool // the cursor flags lines that may not be UTF-8
+	limit            int
+	strict           strictFieldChecks
+	required         []fieldMemoryRange // nil if strictness cannot be checked from the row's memory
+	time             *timeField         // may be nil
+	outOfOrderness   time.Duration
 	// unsplittable is set if a listed file is large enough to split but its layout forbids it.
 	unsplittable atomic.Bool
 
@@ -71,7 +71,7 @@ func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
 		delete(p.unread, in.File.Path)
 	}
 	if len(p.unread) == 0 {
-		p.absent.Report(ctx)
+		p.fieldMonitor.Report(ctx)
 	}
 }
 

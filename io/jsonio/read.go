@@ -127,7 +127,7 @@ func readPlanOf[T any](pattern string, o *Options[T]) *readPlan {
 func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[any]) *readPlan {
 	p := &readPlan{
 		layout: o.Layout, encoding: o.Encoding, strict: strictFieldChecks{o.RefuseUnknown, o.RefuseMissing}, outOfOrderness: o.OutOfOrderness,
-		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), checked: o.Encoding != charset.Bytes,
+		limit: cmp.Or(o.MaxRecordBytes, filesource.DefaultMaxLineBytes), cursorChecksUTF8: o.Encoding != charset.Bytes,
 	}
 	var shapeErr, timeErr, layoutErr error
 	p.shape, shapeErr = jsondecode.ShapeOf(row, false)
@@ -136,7 +136,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		Times: times, MaxDecodedBytes: cmp.Or(o.MaxDecodedBytes, max(jsondecode.DefaultMaxDecodedBytes, 4*min(p.limit, math.MaxInt/4))),
 	})
 	if !o.RefuseMissing {
-		p.absent = p.json.NewFieldMonitor(pattern, o.Follow == nil)
+		p.fieldMonitor = p.json.NewFieldMonitor(pattern, o.Follow == nil)
 	}
 	if p.strict == (strictFieldChecks{missing: true}) {
 		p.required, _ = requiredSpans(p.shape, 0)

@@ -42,11 +42,11 @@ type timeField struct {
 	// zeroIsNone is set for an optional non-pointer number, where 0 is indistinguishable from a missing value.
 	zeroIsNone bool
 	// The field is at offset after dereferencing the pointers at each offset in hops.
-	hops   []uintptr
-	offset uintptr
-	kind   reflect.Kind // Struct means time.Time
-	unit   time.Duration
-	text   timetext.Parser // for a string field without a unit
+	pointerOffsets []uintptr
+	offset         uintptr
+	kind           reflect.Kind // Struct means time.Time
+	unit           time.Duration
+	text           timetext.Parser // for a string field without a unit
 }
 
 func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.Duration, text timetext.Parser) (*timeField, error) {
@@ -79,7 +79,7 @@ func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.D
 // followPointers records a hop for each pointer level of t and returns the base type.
 func (f *timeField) followPointers(t reflect.Type) reflect.Type {
 	for ; t.Kind() == reflect.Pointer; t = t.Elem() {
-		f.hops, f.offset = append(f.hops, f.offset), 0
+		f.pointerOffsets, f.offset = append(f.pointerOffsets, f.offset), 0
 	}
 	return t
 }
@@ -106,7 +106,7 @@ func (f *timeField) setKind(t reflect.Type) error {
 
 // address returns the address of the field in row, or nil if a pointer on the path is nil.
 func (f *timeField) address(row unsafe.Pointer) unsafe.Pointer {
-	for _, hop := range f.hops {
+	for _, hop := range f.pointerOffsets {
 		if row = *(*unsafe.Pointer)(unsafe.Add(row, hop)); row == nil {
 			return nil
 		}
@@ -181,7 +181,7 @@ func (f *timeField) validatedTimestamp(row unsafe.Pointer) model.Timestamp {
 
 // check validates the event time of a row decoded from b.
 func (f *timeField) check(row unsafe.Pointer, s *jsondecode.Shape, b []byte) *fieldError {
-	if f.kind == reflect.Struct && len(f.hops) == 0 && !(*time.Time)(unsafe.Add(row, f.offset)).IsZero() {
+	if f.kind == reflect.Struct && len(f.pointerOffsets) == 0 && !(*time.Time)(unsafe.Add(row, f.offset)).IsZero() {
 		return nil // the usual case needs no conversion
 	}
 	switch t, ok := f.timestampOf(row); {

@@ -20,8 +20,8 @@ type valueBoundaryScanner struct {
 	at, depth       int
 	lines           int64
 	quoted, escaped bool
-	// broken is set if the value is malformed and its end cannot be found.
-	broken bool
+	// malformed is set if the value is malformed and its end cannot be found.
+	malformed bool
 }
 
 // asciiAt returns the character at i, or a letter if it is not ASCII.
@@ -35,16 +35,16 @@ func (s *valueBoundaryScanner) asciiAt(b []byte, i int) byte {
 // findValueEnd returns the end offset of the value that starts b, if the value is complete.
 func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 	i := s.at
-	for ; i+s.unit <= len(b) && !s.broken; i += s.unit {
+	for ; i+s.unit <= len(b) && !s.malformed; i += s.unit {
 		if s.unit == 1 && s.depth > 0 && !s.quoted {
 			i = skipPlain(b, i)
 		}
-		for s.unit == 1 && !s.escaped && i < len(b)-1 && !special[b[i]] {
+		for s.unit == 1 && !s.escaped && i < len(b)-1 && !isDelimiter[b[i]] {
 			i++
 		}
 		switch c := s.asciiAt(b, i); {
 		case s.quoted:
-			s.quoted, s.escaped, s.broken = s.escaped || c != '"', !s.escaped && c == '\\', c == '\n'
+			s.quoted, s.escaped, s.malformed = s.escaped || c != '"', !s.escaped && c == '\\', c == '\n'
 		case c == '"':
 			s.quoted = true
 		case s.depth == 0 && (s.inArray && (c == ',' || c == ']') || !s.inArray && jsondecode.IsSpace(c)):
@@ -53,7 +53,7 @@ func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 			s.depth++
 		case c == '}' || c == ']':
 			s.depth--
-			if s.broken = s.depth < 0; s.depth == 0 && !s.inArray {
+			if s.malformed = s.depth < 0; s.depth == 0 && !s.inArray {
 				return i + s.unit, true
 			}
 		case c == '\n':
@@ -90,20 +90,20 @@ var (
 	endsText  = [256]bool{'"': true, '\\': true, '\n': true}
 )
 
-var special = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': true, '[': true, ']': true, ' ': true, '\t': true, '\r': true, '\n': true}
+var isDelimiter = [256]bool{'"': true, '\\': true, ',': true, '{': true, '}': true, '[': true, ']': true, ' ': true, '\t': true, '\r': true, '\n': true}
 
 // A valueReader reads the rows of an Array or Sequence one at a time.
 //
 // In an array, the cursor stops only before a "[", a comma or a "]", or at the end of a complete file, so the offset
 // alone suffices to resume.
 type valueReader struct {
-	in       *filesource.Input
-	encoding charset.Encoding
-	limit    int
-	fresh    valueBoundaryScanner // initial state for each value
+	in             *filesource.Input
+	encoding       charset.Encoding
+	limit          int
+	initialScanner valueBoundaryScanner // initial state for each value
 
-	ahead []byte // buffered input after the cursor
-	last  bool   // buffered extends to the end of the input
+	buffered []byte // buffered input after the cursor
+	atEOF    bool   // buffered extends to the end of the input
 	// The byte size and newline count of the current row.
 	size  int
 	lines int64
@@ -111,19 +111,19 @@ type valueReader struct {
 }
 
 func newValueReader(in *filesource.Input, layout Layout, encoding charset.Encoding, limit int) *valueReader {
-	v := &valueReader{in: in, encoding: encoding, limit: limit, fresh: valueBoundaryScanner{unit: 1, inArray: layout == Array}}
+	v := &valueReader{in: in, encoding: encoding, limit: limit, initialScanner: valueBoundaryScanner{unit: 1, inArray: layout == Array}}
 	switch encoding {
 	case charset.UTF16LE:
-		v.fresh.unit = 2
+		v.initialScanner.unit = 2
 	case charset.UTF16BE:
-		v.fresh.unit, v.fresh.low = 2, 1
+		v.initialScanner.unit, v.initialScanner.low = 2, 1
 	}
 	return v
 }
 
 // next returns the next row and leaves the cursor before it. It returns io.EOF after the last row.
 func (v *valueReader) next() ([]byte, error) {
-	if !v.fresh.inArray {
+	if !v.initialScanner.inArray {
 		if _, err := v.peek(); err != nil {
 			return nil, err
 		}
@@ -137,7 +137,7 @@ func (v *valueReader) next() ([]byte, error) {
 		if c != '[' && (closed || c != ',' && c != ']' || v.in.AtFileStart) {
 			return nil, v.corruptError("expected an array or the end of the file; correct the file, or set another Layout")
 		}
-		v.advance(v.fresh.unit, 0)
+		v.advance(v.initialScanner.unit, 0)
 		if v.in.AtFileStart, closed = false, c == ']'; closed {
 			continue
 		}
@@ -156,14 +156,14 @@ func (v *valueReader) consumeRow() { v.advance(v.size, v.lines) }
 
 func (v *valueReader) advance(n int, lines int64) {
 	v.in.Advance(n, lines)
-	v.ahead = v.ahead[n:]
+	v.buffered = v.buffered[n:]
 }
 
 // peek skips whitespace and returns the next character.
 func (v *valueReader) peek() (c byte, err error) {
-	for unit := v.fresh.unit; ; {
-		for len(v.ahead) >= unit {
-			if c = v.fresh.asciiAt(v.ahead, 0); !jsondecode.IsSpace(c) {
+	for unit := v.initialScanner.unit; ; {
+		for len(v.buffered) >= unit {
+			if c = v.initialScanner.asciiAt(v.buffered, 0); !jsondecode.IsSpace(c) {
 				return c, nil
 			} else if c == '\n' {
 				v.advance(unit, 1)
@@ -171,36 +171,36 @@ func (v *valueReader) peek() (c byte, err error) {
 				v.advance(unit, 0)
 			}
 		}
-		if v.last {
+		if v.atEOF {
 			return 0, io.EOF
 		}
-		if v.ahead, v.last, err = v.in.ReadAhead(); err != nil {
+		if v.buffered, v.atEOF, err = v.in.ReadAhead(); err != nil {
 			return 0, err
 		}
 	}
 }
 
 func (v *valueReader) readRow() (_ []byte, err error) {
-	for s := v.fresh; ; {
-		end, ok := s.findValueEnd(v.ahead)
-		if !ok && v.last && !s.inArray && s.depth == 0 && !s.quoted {
-			end, ok = len(v.ahead), true
+	for s := v.initialScanner; ; {
+		end, ok := s.findValueEnd(v.buffered)
+		if !ok && v.atEOF && !s.inArray && s.depth == 0 && !s.quoted {
+			end, ok = len(v.buffered), true
 		}
 		switch {
-		case s.broken:
+		case s.malformed:
 			return nil, v.corruptError("the quotes or brackets of this row do not match, so the next row cannot be found; correct it")
 		case ok && end <= v.limit:
 			if v.size, v.lines = end, s.lines; v.encoding == charset.Auto {
-				return jsondecode.Trim(v.ahead[:end]), nil
+				return jsondecode.Trim(v.buffered[:end]), nil
 			}
-			v.text = v.encoding.AppendUTF8(v.text[:0], v.ahead[:end])
+			v.text = v.encoding.AppendUTF8(v.text[:0], v.buffered[:end])
 			return jsondecode.Trim(v.text), nil
 		case ok, s.at > v.limit:
 			return nil, v.corruptError(fmt.Sprintf("row is longer than %d bytes or unterminated; raise MaxRecordBytes if this size is expected", v.limit))
-		case v.last:
+		case v.atEOF:
 			return nil, v.truncatedError()
 		}
-		if v.ahead, v.last, err = v.in.ReadAhead(); err != nil {
+		if v.buffered, v.atEOF, err = v.in.ReadAhead(); err != nil {
 			return nil, err
 		}
 	}
@@ -210,7 +210,7 @@ func (v *valueReader) readRow() (_ []byte, err error) {
 // makes the reader wait.
 func (v *valueReader) truncatedError() error {
 	err := v.corruptError("the file is truncated: this row or its enclosing array is unterminated; fetch or write the file again")
-	v.advance(len(v.ahead), 0)
+	v.advance(len(v.buffered), 0)
 	if more := v.in.More(); more != nil && more != io.EOF {
 		return more
 	}

@@ -17,7 +17,7 @@ func TestScannerIsIndependentOfChunking(t *testing.T) {
 		fresh := valueBoundaryScanner{unit: 1, inArray: rapid.Bool().Draw(t, "inArray")}
 		scan := func(step int) (s valueBoundaryScanner, end int) {
 			s = fresh
-			for n, ok := 0, false; n < len(b) && !ok && !s.broken; {
+			for n, ok := 0, false; n < len(b) && !ok && !s.malformed; {
 				n = min(n+step, len(b))
 				end, ok = s.findValueEnd(b[:n])
 			}

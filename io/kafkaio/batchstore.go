@@ -71,7 +71,7 @@ func (d *batchStore) discard(tickets []batchTicket) {
 }
 
 // batchPools recycles the buffers of compressed batches, by size class.
-var batchPools [classes]sync.Pool
+var batchPools [numSizeClasses]sync.Pool
 
 // getBatchBuffer returns an empty buffer with capacity for n bytes.
 func getBatchBuffer(n int) []byte {

@@ -49,9 +49,9 @@ type envelopingConn struct {
 	closed  bool
 
 	// The remaining fields are used only by Read.
-	in       *bufio.Reader
-	passing  int64          // bytes of the current response still to pass through unchanged
-	response *fetchResponse // buffered response that precedes those bytes, or nil
+	in               *bufio.Reader
+	passthroughBytes int64          // bytes of the current response still to pass through unchanged
+	response         *fetchResponse // buffered response that precedes those bytes, or nil
 }
 
 // A fetchResponse is a buffered response to a fetch. A connection holds one only while the client reads it.
@@ -66,9 +66,9 @@ var responsePool = sync.Pool{New: func() any { return new(fetchResponse) }}
 const (
 	// sizeBytes is the length of the size prefix of each request and response.
 	sizeBytes = 4
-	// largestRewritten limits the memory used by one response. A rewritten response stays far below the client's
+	// maxRewrittenBytes limits the memory used by one response. A rewritten response stays far below the client's
 	// size limit.
-	largestRewritten = 2 * maxFetchBytes
+	maxRewrittenBytes = 2 * maxFetchBytes
 )
 
 func newEnvelopingConn(conn net.Conn, d *batchStore) *envelopingConn {
@@ -110,14 +110,14 @@ func (c *envelopingConn) Write(p []byte) (int, error) {
 }
 
 func (c *envelopingConn) Read(p []byte) (n int, err error) {
-	if c.response == nil && c.passing == 0 {
+	if c.response == nil && c.passthroughBytes == 0 {
 		if err := c.nextResponse(); err != nil {
 			return 0, err
 		}
 	}
 	if c.response == nil {
-		n, err = c.in.Read(p[:min(int64(len(p)), c.passing)])
-		c.passing -= int64(n)
+		n, err = c.in.Read(p[:min(int64(len(p)), c.passthroughBytes)])
+		c.passthroughBytes -= int64(n)
 		return n, err
 	}
 	a := c.response
@@ -144,7 +144,7 @@ func (c *envelopingConn) nextResponse() error {
 	}
 	size := sizeBytes + int64(binary.BigEndian.Uint32(head))
 	if size < sizeBytes+4 { // a SASL token may be this short
-		c.passing = size
+		c.passthroughBytes = size
 		return nil
 	}
 	if head, err = c.in.Peek(sizeBytes + 4); err != nil {
@@ -155,14 +155,14 @@ func (c *envelopingConn) nextResponse() error {
 	version, fetch := c.fetches[id]
 	delete(c.fetches, id)
 	c.mu.Unlock()
-	if !fetch || size > largestRewritten {
-		c.passing = size
+	if !fetch || size > maxRewrittenBytes {
+		c.passthroughBytes = size
 		return nil
 	}
 	a := responsePool.Get().(*fetchResponse)
 	*a = fetchResponse{sent: slices.Grow(a.sent[:0], int(size)), byteSlices: byteSlices{list: a.list[:0], added: a.added[:0], store: c.store, tickets: a.tickets[:0]}}
 	n, err := io.ReadFull(c.in, a.sent[:size]) // on error, the client reads the partial response and then hits the error itself
-	a.sent, c.response, c.passing = a.sent[:n], a, size-int64(n)
+	a.sent, c.response, c.passthroughBytes = a.sent[:n], a, size-int64(n)
 	if err != nil || !a.wrapBatches(version) {
 		clear(a.list)
 		a.list = append(a.list[:0], a.sent)

@@ -121,7 +121,7 @@ func TestTruncatedResponseIsUnchanged(t *testing.T) {
 
 func TestVeryLargeResponseIsUnchanged(t *testing.T) {
 	batch := plainBatch(0, 1000, kgo.NoCompression())
-	sent := framed(0, answerWith(12, kmsg.FetchResponseTopicPartition{RecordBatches: bytes.Repeat(batch, largestRewritten/len(batch)+1)}))
+	sent := framed(0, answerWith(12, kmsg.FetchResponseTopicPartition{RecordBatches: bytes.Repeat(batch, maxRewrittenBytes/len(batch)+1)}))
 	if got, err := io.ReadAll(asked(bytes.NewReader(sent), &kmsg.FetchRequest{Version: 12})); err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("of %d bytes, the client gets %d and %v", len(sent), len(got), err)
 	}

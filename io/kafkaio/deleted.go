@@ -43,7 +43,7 @@ func (r *reader) suspendFetching(err error) error {
 }
 
 // recheckInterval is the interval between checks for a deleted topic.
-func (s *records) recheckInterval() time.Duration {
+func (s *topicSource) recheckInterval() time.Duration {
 	if s.ReadOptions.RefreshEvery > 0 {
 		return s.ReadOptions.RefreshEvery
 	}
@@ -70,7 +70,7 @@ func (r *reader) resumeIfRecreated(ctx context.Context) (bool, error) {
 
 // failRecreatedTopics fails the queues of recreated topics. Brokers since Kafka 3.1 report this themselves. Older ones
 // fetch by topic name and return no error if the new topic has the requested offset.
-func (s *records) failRecreatedTopics(places []partitionCursor) {
+func (s *topicSource) failRecreatedTopics(places []partitionCursor) {
 	s.mu.Lock()
 	fetchers := slices.Clone(s.fetchers)
 	s.mu.Unlock()

@@ -23,7 +23,7 @@ const (
 )
 
 // RefreshEvery implements source.Growing.
-func (s *records) RefreshEvery() time.Duration {
+func (s *topicSource) RefreshEvery() time.Duration {
 	every := s.ReadOptions.RefreshEvery
 	switch {
 	case s.ToEnd, len(s.Partitions) > 0, every < 0:
@@ -35,7 +35,7 @@ func (s *records) RefreshEvery() time.Duration {
 }
 
 // ListEvery implements source.Partitioned.
-func (s *records) ListEvery() time.Duration {
+func (s *topicSource) ListEvery() time.Duration {
 	if s.Pattern != "" {
 		return min(s.RefreshEvery(), listPatternEvery)
 	}
@@ -43,7 +43,7 @@ func (s *records) ListEvery() time.Duration {
 }
 
 // NewSplits implements source.Growing.
-func (s *records) NewSplits(ctx context.Context, known func(id string) bool) (splits []source.Split, err error) {
+func (s *topicSource) NewSplits(ctx context.Context, known func(id string) bool) (splits []source.Split, err error) {
 	if s.hasNoNewPartitions(ctx, known) {
 		return nil, nil
 	}
@@ -56,7 +56,7 @@ func (s *records) NewSplits(ctx context.Context, known func(id string) bool) (sp
 
 // hasNoNewPartitions reports whether all partitions are already known, using one metadata request on a reader's connection.
 // It returns false, forcing a full listing, if this process has no reader or the response is unusual.
-func (s *records) hasNoNewPartitions(ctx context.Context, known func(id string) bool) bool {
+func (s *topicSource) hasNoNewPartitions(ctx context.Context, known func(id string) bool) bool {
 	f := s.borrowFetcher()
 	if f == nil {
 		return false

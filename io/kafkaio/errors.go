@@ -18,11 +18,11 @@ import (
 
 // An errorRemedy maps broker errors to a remedy.
 type errorRemedy struct {
-	errs  []error
-	check string
+	errs   []error
+	advice string
 }
 
-var explanations = []errorRemedy{
+var errorRemedies = []errorRemedy{
 	{[]error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID}, "there is no such topic: check its name, and whether it was deleted; topics are not created automatically"},
 	{[]error{kerr.InvalidTransactionTimeout}, "TransactionTimeout is higher than the brokers allow: lower it, or raise their transaction.max.timeout.ms"},
 	{[]error{kerr.MessageTooLarge}, "the record exceeds the topic's size limit: raise the topic's max.message.bytes. If that is high enough, grant DESCRIBE_CONFIGS on the topic, because the limit is otherwise assumed to be 1 MB. No record may be larger than 64 MiB"},
@@ -38,10 +38,10 @@ func (c Cluster) withRemedy(err error) error {
 	if kafkautil.NamesPermission(err) {
 		return fmt.Errorf("kafkaio: %w", err)
 	}
-	for _, e := range explanations {
+	for _, e := range errorRemedies {
 		for _, known := range e.errs {
 			if errors.Is(err, known) {
-				return fmt.Errorf("kafkaio: %w: %s", err, e.check)
+				return fmt.Errorf("kafkaio: %w: %s", err, e.advice)
 			}
 		}
 	}
@@ -59,7 +59,7 @@ func (c Cluster) withRemedy(err error) error {
 }
 
 // withRemedy adds a remedy to a client error of the source.
-func (s *records) withRemedy(err error) error {
+func (s *topicSource) withRemedy(err error) error {
 	names := slices.Concat(s.Topics, slices.Sorted(maps.Keys(s.Partitions)))
 	resource := "each of the topics " + strings.Join(names, ", ")
 	if s.Pattern != "" {
@@ -72,7 +72,7 @@ func (s *records) withRemedy(err error) error {
 }
 
 // withRemedy adds a remedy to a client error of the sink.
-func (s *topics) withRemedy(err error) error {
+func (s *topicSink) withRemedy(err error) error {
 	resource := "the topic " + cmp.Or(s.Topic, "of each record")
 	err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "WRITE and DESCRIBE", resource)
 	// A broker refuses a producer ID with this error if the user may not write to any topic.

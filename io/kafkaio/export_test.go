@@ -13,7 +13,7 @@ import (
 
 // Buffered returns how many bytes of src were fetched and not read yet.
 func Buffered(src source.Source[Record]) (n int64) {
-	s := src.(*records)
+	s := src.(*topicSource)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.fetchers {

@@ -80,7 +80,7 @@ type partitionQueue struct {
 }
 
 const (
-	defaultBuffered = 64 << 20
+	defaultMaxBufferedBytes = 64 << 20
 	// maxFetchBytes and maxPartitionBytes limit the compressed size of a fetch response. Small records grow about
 	// sevenfold if the client decodes them.
 	maxFetchBytes     = 8 << 20
@@ -91,10 +91,10 @@ const (
 )
 
 // newFetcher creates a fetcher without readers.
-func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
+func (s *topicSource) newFetcher(ctx context.Context) (*fetcher, error) {
 	limit := s.MaxBufferedBytes
 	if limit == 0 {
-		limit = defaultBuffered
+		limit = defaultMaxBufferedBytes
 	}
 	batches := new(batchStore)
 	opts, err := s.envelopeOptions(batches)
@@ -128,7 +128,7 @@ func (s *records) newFetcher(ctx context.Context) (*fetcher, error) {
 }
 
 // fetcherFor adds p to a fetcher that has never read its partition, creating one if necessary.
-func (s *records) fetcherFor(ctx context.Context, p partitionCursor) (*fetcher, *partitionQueue, error) {
+func (s *topicSource) fetcherFor(ctx context.Context, p partitionCursor) (*fetcher, *partitionQueue, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.fetchers {
@@ -162,7 +162,7 @@ func (f *fetcher) addPartition(p partitionCursor) *partitionQueue {
 }
 
 // removeQueue removes a queue from its fetcher, and closes the client after the last one.
-func (s *records) removeQueue(f *fetcher, q *partitionQueue) {
+func (s *topicSource) removeQueue(f *fetcher, q *partitionQueue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.mu.Lock()
@@ -195,7 +195,7 @@ func (s *records) removeQueue(f *fetcher, q *partitionQueue) {
 }
 
 // borrowFetcher returns a fetcher whose client stays open until releaseFetcher, or nil if there is none.
-func (s *records) borrowFetcher() *fetcher {
+func (s *topicSource) borrowFetcher() *fetcher {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.fetchers) == 0 {
@@ -206,7 +206,7 @@ func (s *records) borrowFetcher() *fetcher {
 }
 
 // releaseFetcher ends a borrow of f's client.
-func (s *records) releaseFetcher(f *fetcher) {
+func (s *topicSource) releaseFetcher(f *fetcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.borrowed--

@@ -14,16 +14,16 @@ import (
 )
 
 // Acknowledges implements source.Acknowledging.
-func (s *records) Acknowledges() bool { return s.Group != "" }
+func (s *topicSource) Acknowledges() bool { return s.Group != "" }
 
 // Replayable implements source.Replayable. A position is an offset, and committing it deletes nothing.
-func (*records) Replayable() bool { return true }
+func (*topicSource) Replayable() bool { return true }
 
 // ReadSideEffects implements source.SideEffecting. Readers fetch by offset, and never join the group.
-func (*records) ReadSideEffects() string { return "" }
+func (*topicSource) ReadSideEffects() string { return "" }
 
 // Acknowledge implements source.Acknowledging. It commits the consumer group's offsets.
-func (s *records) Acknowledge(ctx context.Context, left []source.Split) error {
+func (s *topicSource) Acknowledge(ctx context.Context, left []source.Split) error {
 	offsets := kadm.Offsets{}
 	for _, split := range left {
 		p, err := decodePartitionCursor(split)
@@ -60,7 +60,7 @@ func (s *records) Acknowledge(ctx context.Context, left []source.Split) error {
 
 // commitGroupOffsets commits the group's offsets. If some partitions are unknown to the group coordinator, it returns an
 // unknownPartitionError for the first one of a topic.
-func (s *records) commitGroupOffsets(ctx context.Context, admin *kadm.Client, offsets kadm.Offsets) error {
+func (s *topicSource) commitGroupOffsets(ctx context.Context, admin *kadm.Client, offsets kadm.Offsets) error {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	return kafkautil.Retry(ctx, func() error {

@@ -19,8 +19,8 @@ type transactionalIDs struct {
 	created   int      // number of IDs created
 	free      []string // available for reuse
 	committed []string // committed, but not yet reusable
-	// frees maps the ID of an open transaction to the IDs that its commit makes reusable.
-	frees map[string][]string
+	// freedOnCommit maps the ID of an open transaction to the IDs that its commit makes reusable.
+	freedOnCommit map[string][]string
 }
 
 // acquire returns an ID for a new transaction.
@@ -33,7 +33,7 @@ func (ids *transactionalIDs) acquire() (id string) {
 		ids.created++
 		id = fmt.Sprintf("%s-%d", ids.prefix, ids.created)
 	}
-	ids.frees[id], ids.committed = ids.committed, nil
+	ids.freedOnCommit[id], ids.committed = ids.committed, nil
 	return id
 }
 
@@ -41,11 +41,11 @@ func (ids *transactionalIDs) acquire() (id string) {
 func (ids *transactionalIDs) recordEnded(id string, committed bool) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
-	frees, open := ids.frees[id]
+	frees, open := ids.freedOnCommit[id]
 	if !open {
 		return
 	}
-	delete(ids.frees, id)
+	delete(ids.freedOnCommit, id)
 	if committed {
 		ids.free = append(ids.free, frees...)
 		ids.committed = append(ids.committed, id)
@@ -60,6 +60,6 @@ func (ids *transactionalIDs) recordEnded(id string, committed bool) {
 func (ids *transactionalIDs) recordFenced(id string) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()
-	ids.committed = append(ids.committed, ids.frees[id]...)
-	delete(ids.frees, id)
+	ids.committed = append(ids.committed, ids.freedOnCommit[id]...)
+	delete(ids.freedOnCommit, id)
 }

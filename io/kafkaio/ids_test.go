@@ -12,7 +12,7 @@ import (
 // another transaction is committed that has begun since.
 func TestUnusedTransactionalIDsAreReleased(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		ids := &transactionalIDs{prefix: "p", frees: map[string][]string{}}
+		ids := &transactionalIDs{prefix: "p", freedOnCommit: map[string][]string{}}
 		now := 0
 		open := map[string]int{}      // by ID: when its transaction began
 		committed := map[string]int{} // by ID: when it was committed

@@ -102,7 +102,7 @@ func (c Cluster) isMissingOnAllBrokers(ctx context.Context, u *unknownPartitionE
 }
 
 // confirmDeleted reports whether a partition was deleted. The result is cached per topic.
-func (s *records) confirmDeleted(ctx context.Context, u *unknownPartitionError) (bool, error) {
+func (s *topicSource) confirmDeleted(ctx context.Context, u *unknownPartitionError) (bool, error) {
 	s.deletionMu.Lock()
 	defer s.deletionMu.Unlock()
 	which := topicKey{u.topic, u.id}
@@ -161,7 +161,7 @@ func (c Cluster) maxPartitions(ctx context.Context, u *unknownPartitionError, ti
 }
 
 // checkAllPartitionsListed returns an unknownPartitionError if any broker reports partitions that splits does not cover.
-func (s *records) checkAllPartitionsListed(ctx context.Context, splits []source.Split) error {
+func (s *topicSource) checkAllPartitionsListed(ctx context.Context, splits []source.Split) error {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {
 		return err

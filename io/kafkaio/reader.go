@@ -17,7 +17,7 @@ import (
 
 // A reader reads one partition from its fetcher's queue.
 type reader struct {
-	src *records
+	src *topicSource
 	partitionCursor
 	id        string
 	fetcher   *fetcher
@@ -39,13 +39,13 @@ const (
 	recordWait = 5 * time.Millisecond
 	// maxEmptyWaits is the number of such waits after which the reader probes for trailing offsets without records.
 	maxEmptyWaits = 400
-	// pause is the polling interval of a reader without records. With a wake callback, longPause applies instead.
-	pause     = 2 * time.Millisecond
-	longPause = 250 * time.Millisecond
+	// pollInterval is the polling interval of a reader without records. With a wake callback, pollIntervalWithWake applies instead.
+	pollInterval         = 2 * time.Millisecond
+	pollIntervalWithWake = 250 * time.Millisecond
 )
 
 // Open implements source.Source.
-func (s *records) Open(ctx context.Context, split source.Split) (source.Reader[Record], error) {
+func (s *topicSource) Open(ctx context.Context, split source.Split) (source.Reader[Record], error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 			return 0, asked, err
 		}
 	}
-	return to, b.asked, nil
+	return to, b.requestedAt, nil
 }
 
 // awaitEndOffset retries for a while if b ends before the reader's position. A former leader reports a stale end offset,
@@ -173,15 +173,15 @@ func (r *reader) skipGap(from, to int64) error {
 	return nil
 }
 
-// boundsAge is how long a topic's offset ranges are cached. A job opens many readers in succession at startup.
-const boundsAge = time.Second
+// boundsCacheTTL is how long a topic's offset ranges are cached. A job opens many readers in succession at startup.
+const boundsCacheTTL = time.Second
 
 // offsetBounds returns the offset ranges of p's topic. It ignores a cached result that predates p's partition.
-func (s *records) offsetBounds(ctx context.Context, p partitionCursor) (topicBounds, error) {
+func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topicBounds, error) {
 	s.mu.Lock()
 	b := s.ends[p.topic]
 	s.mu.Unlock()
-	if b.has(p) && time.Since(b.asked) < boundsAge {
+	if b.has(p) && time.Since(b.requestedAt) < boundsCacheTTL {
 		return b, nil
 	}
 	b = topicBounds{}
@@ -202,10 +202,10 @@ func (s *records) offsetBounds(ctx context.Context, p partitionCursor) (topicBou
 	return b, nil
 }
 
-func (s *records) requestBounds(ctx context.Context, admin *kadm.Client, topic string) (b topicBounds, err error) {
+func (s *topicSource) requestBounds(ctx context.Context, admin *kadm.Client, topic string) (b topicBounds, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
-	b.asked = time.Now()
+	b.requestedAt = time.Now()
 	topics, err := admin.ListTopics(ctx, topic)
 	if err != nil {
 		return b, s.withRemedy(err)
@@ -239,7 +239,7 @@ func (r *reader) Fill(ctx context.Context, records []Record, times []model.Times
 func (r *reader) read(ctx context.Context, to *recordOutput) (source.Status, error) {
 	if r.queue == nil && !r.hasEnded() {
 		if back, err := r.resumeIfRecreated(ctx); !back || err != nil {
-			return source.Status{ResumeAfter: longPause}, err
+			return source.Status{ResumeAfter: pollIntervalWithWake}, err
 		}
 	}
 	if err := r.readFetched(ctx, to); err != nil {
@@ -255,9 +255,9 @@ func (r *reader) read(ctx context.Context, to *recordOutput) (source.Status, err
 		return source.Status{Done: true}, r.Close() // stop fetching the partition
 	case none && !r.mayHaveMore():
 		if r.wake != nil {
-			return source.Status{ResumeAfter: longPause}, nil
+			return source.Status{ResumeAfter: pollIntervalWithWake}, nil
 		}
-		return source.Status{ResumeAfter: pause}, nil
+		return source.Status{ResumeAfter: pollInterval}, nil
 	}
 	return source.Status{}, nil
 }
@@ -388,7 +388,7 @@ func (r *reader) handleFetchError(ctx context.Context, err error) error {
 		}
 	}
 	r.src.removeQueue(r.fetcher, r.queue)
-	return r.attachQueue(ctx, end, b.asked)
+	return r.attachQueue(ctx, end, b.requestedAt)
 }
 
 // reopen fetches the partition with another client, which also detects a deleted topic.
@@ -412,7 +412,7 @@ func (r *reader) WakeBy(wake func()) {
 
 // currentOffsetBounds returns the current offset ranges of p's topic. It uses a new client, because a client caches topic
 // metadata for several seconds.
-func (s *records) currentOffsetBounds(ctx context.Context, p partitionCursor) (topicBounds, error) {
+func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor) (topicBounds, error) {
 	own, err := s.newCheckedClient(ctx)
 	if err != nil {
 		return topicBounds{}, err

@@ -18,7 +18,7 @@ import (
 // runner's transaction, so there is nothing to prepare or commit.
 
 // ClusterID implements [kafkautil.Sink].
-func (s *topics) ClusterID(ctx context.Context) (string, error) {
+func (s *topicSink) ClusterID(ctx context.Context) (string, error) {
 	if err := s.retryStaleMetadata(ctx, s.isMissingOnReachableBrokers, func() error { return s.checkTopic(ctx, "DESCRIBE") }); err != nil {
 		return "", err
 	}
@@ -35,14 +35,14 @@ func (s *topics) ClusterID(ctx context.Context) (string, error) {
 
 // A runnerWriter passes the records of one key group to the Kafka runner.
 type runnerWriter struct {
-	to      *topics
+	to      *topicSink
 	outlet  *kafkautil.Outlet
 	route   context.Context
 	byKey   kgo.TopicPartitioner
 	keyless atomic.Uint32 // counts records without a key
 }
 
-func (s *topics) newRunnerWriter(outlet *kafkautil.Outlet) *runnerWriter {
+func (s *topicSink) newRunnerWriter(outlet *kafkautil.Outlet) *runnerWriter {
 	w := &runnerWriter{to: s, outlet: outlet, byKey: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
 	w.keyless.Store(rand.Uint32())
 	w.route = kafkautil.WithRoute(w.partition, s.withRemedy)

@@ -14,12 +14,12 @@ import (
 var slabs slabPool
 
 // A slabPool has one pool per size class.
-type slabPool [classes]sync.Pool
+type slabPool [numSizeClasses]sync.Pool
 
 var _ kgo.PoolRecords = (*slabPool)(nil)
 
-// classes is enough size classes for any int32 record count.
-const classes = 4 * 31
+// numSizeClasses is enough size classes for any int32 record count.
+const numSizeClasses = 4 * 31
 
 // sizeClassOf returns the smallest size class that holds n records. There are four classes per power of two, so less
 // than a fifth of a slab is unused.

@@ -17,7 +17,7 @@ func TestASlabHoldsItsBatchAndLittleMore(t *testing.T) {
 		}
 		sizes[class] = size
 	}
-	if class, _ := sizeClassOf(math.MaxInt32); class >= classes {
-		t.Errorf("the largest batch has class %d of %d", class, classes)
+	if class, _ := sizeClassOf(math.MaxInt32); class >= numSizeClasses {
+		t.Errorf("the largest batch has class %d of %d", class, numSizeClasses)
 	}
 }

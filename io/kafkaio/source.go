@@ -77,11 +77,11 @@ func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PColl
 // Prefetched records are held in memory, up to MaxBufferedBytes. Above that limit, only partitions with an empty
 // queue are fetched. Reading a record does not allocate, except for its headers.
 func Source(opts ReadOptions) source.Source[Record] {
-	return &records{ReadOptions: opts, ends: map[string]topicBounds{}}
+	return &topicSource{ReadOptions: opts, ends: map[string]topicBounds{}}
 }
 
-// records implements the source. Its readers in this process share the fields below, which mu guards.
-type records struct {
+// topicSource implements the source. Its readers in this process share the fields below, which mu guards.
+type topicSource struct {
 	ReadOptions
 
 	mu       sync.Mutex
@@ -93,7 +93,7 @@ type records struct {
 }
 
 // Validate implements source.Validator.
-func (s *records) Validate() error {
+func (s *topicSource) Validate() error {
 	var errs []error
 	errs = append(errs, s.Cluster.validate())
 	given := 0
@@ -126,16 +126,16 @@ func (s *records) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (s *records) topicPattern() (*regexp.Regexp, error) {
+func (s *topicSource) topicPattern() (*regexp.Regexp, error) {
 	return regexp.Compile("^(?:" + s.Pattern + ")$")
 }
 
-func (s *records) String() string {
+func (s *topicSource) String() string {
 	return s.describeInput() + " " + s.Start.String() + s.describeEnd(" to the end")
 }
 
 // Describe implements source.Described. It omits the start position, because a checkpoint has its own positions.
-func (s *records) Describe() string {
+func (s *topicSource) Describe() string {
 	text := "kafka: " + s.describeInput() + s.describeEnd(", to the end")
 	if s.Uncommitted {
 		text += ", uncommitted"
@@ -144,7 +144,7 @@ func (s *records) Describe() string {
 }
 
 // describeEnd describes where reading stops: toEnd for the end of the partitions, or "" if the source is unbounded.
-func (s *records) describeEnd(toEnd string) string {
+func (s *topicSource) describeEnd(toEnd string) string {
 	switch {
 	case !s.ToEnd:
 		return ""
@@ -155,7 +155,7 @@ func (s *records) describeEnd(toEnd string) string {
 }
 
 // describeInput lists the topics and partitions to read.
-func (s *records) describeInput() string {
+func (s *topicSource) describeInput() string {
 	what := strings.Join(slices.Sorted(slices.Values(s.Topics)), ", ")
 	if s.Pattern != "" {
 		what = "topics like " + s.Pattern
@@ -172,22 +172,22 @@ func (s *records) describeInput() string {
 }
 
 // Bounded implements source.Source.
-func (s *records) Bounded() bool { return s.ToEnd }
+func (s *topicSource) Bounded() bool { return s.ToEnd }
 
 // Tails implements source.Tailing.
-func (s *records) Tails() bool { return s.Start.at == atLatest }
+func (s *topicSource) Tails() bool { return s.Start.at == atLatest }
 
 // Concurrent implements source.Concurrent: event time advances in all partitions in parallel.
-func (*records) Concurrent() {}
+func (*topicSource) Concurrent() {}
 
-func (s *records) logger() *slog.Logger {
+func (s *topicSource) logger() *slog.Logger {
 	if s.Logger == nil {
 		return slog.Default()
 	}
 	return s.Logger
 }
 
-func (s *records) isolationLevel() kgo.IsolationLevel {
+func (s *topicSource) isolationLevel() kgo.IsolationLevel {
 	if s.Uncommitted {
 		return kgo.ReadUncommitted()
 	}
@@ -195,7 +195,7 @@ func (s *records) isolationLevel() kgo.IsolationLevel {
 }
 
 // listEndOffsets lists the partitions' end offsets at the source's isolation level.
-func (s *records) listEndOffsets(ctx context.Context, admin *kadm.Client, topics ...string) (kadm.ListedOffsets, error) {
+func (s *topicSource) listEndOffsets(ctx context.Context, admin *kadm.Client, topics ...string) (kadm.ListedOffsets, error) {
 	return listOffsets(ctx, func() (kadm.ListedOffsets, error) {
 		if s.Uncommitted {
 			return admin.ListEndOffsets(ctx, topics...)

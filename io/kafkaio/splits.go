@@ -77,7 +77,7 @@ func decodePartitionCursor(s source.Split) (p partitionCursor, err error) {
 }
 
 // Splits implements source.Source. It returns one split per partition and ignores the hint.
-func (s *records) Splits(ctx context.Context, _ int) ([]source.Split, error) {
+func (s *topicSource) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (s *records) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 }
 
 // listNewSplits returns a split, positioned at start, for each partition that is not yet known.
-func (s *records) listNewSplits(ctx context.Context, start Start, known func(id string) bool) ([]source.Split, error) {
+func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func(id string) bool) ([]source.Split, error) {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (s *records) listNewSplits(ctx context.Context, start Start, known func(id 
 }
 
 // listPartitions lists the partitions to be read, in order. A topic may be missing if it was deleted.
-func (s *records) listPartitions(ctx context.Context, admin *kadm.Client, deleted func(topic string) bool) (places []partitionCursor, err error) {
+func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, deleted func(topic string) bool) (places []partitionCursor, err error) {
 	names := slices.Clone(s.Topics)
 	for t := range s.Partitions {
 		names = append(names, t)
@@ -164,7 +164,7 @@ func (s *records) listPartitions(ctx context.Context, admin *kadm.Client, delete
 }
 
 // resolveOffsets sets the start offset of each partition and, for a bounded source, its end offset.
-func (s *records) resolveOffsets(ctx context.Context, admin *kadm.Client, places []partitionCursor, start Start) error {
+func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, places []partitionCursor, start Start) error {
 	topics := topicsOf(places)
 	earliest, err := listOffsets(ctx, func() (kadm.ListedOffsets, error) { return admin.ListStartOffsets(ctx, topics...) })
 	if err != nil {
@@ -212,7 +212,7 @@ func (s *records) resolveOffsets(ctx context.Context, admin *kadm.Client, places
 }
 
 // startOffsetResolver returns a function that resolves start to an offset in a partition, if start specifies one.
-func (s *records) startOffsetResolver(ctx context.Context, admin *kadm.Client, start Start, earliest, latest kadm.ListedOffsets, topics []string) (func(*partitionCursor) (int64, bool), error) {
+func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Client, start Start, earliest, latest kadm.ListedOffsets, topics []string) (func(*partitionCursor) (int64, bool), error) {
 	listed := func(l kadm.ListedOffsets) func(*partitionCursor) (int64, bool) {
 		return func(p *partitionCursor) (int64, bool) {
 			at, err := offsetIn(l, p)
@@ -278,7 +278,7 @@ func ceilMillis(t time.Time) int64 {
 }
 
 // offsetAfterGap returns the offset at which to resume when p.next is outside the available range [from, to).
-func (s *records) offsetAfterGap(p *partitionCursor, from, to int64) (int64, error) {
+func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64, error) {
 	next := to // also if the log was truncated before p.next
 	switch {
 	case s.OnGap == GapFails:
@@ -310,9 +310,9 @@ func topicsOf(places []partitionCursor) (topics []string) {
 
 // topicBounds holds a topic's offset ranges as of requestedAt.
 type topicBounds struct {
-	asked    time.Time
-	id       kadm.TopicID
-	from, to kadm.ListedOffsets
+	requestedAt time.Time
+	id          kadm.TopicID
+	from, to    kadm.ListedOffsets
 }
 
 // has reports whether b has both offsets of p's partition. The client may have discovered the partition between the

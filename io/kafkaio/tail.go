@@ -50,7 +50,7 @@ func (f *fetcher) skipTail(p partitionCursor, end int64) int64 {
 	ctx, cancel := context.WithTimeout(f.ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	for p.next < end {
-		next := f.nextRecord(ctx, p)
+		next := f.probeNextOffset(ctx, p)
 		if next <= p.next { // records or an error, which the client also delivers
 			break
 		}
@@ -59,9 +59,9 @@ func (f *fetcher) skipTail(p partitionCursor, end int64) int64 {
 	return min(p.next, end)
 }
 
-// nextRecord fetches from p.next. If the response has no visible records, it returns the offset after the response;
+// probeNextOffset fetches from p.next. If the response has no visible records, it returns the offset after the response;
 // otherwise p.next.
-func (f *fetcher) nextRecord(ctx context.Context, p partitionCursor) int64 {
+func (f *fetcher) probeNextOffset(ctx context.Context, p partitionCursor) int64 {
 	leader, _, err := f.client.PartitionLeader(p.topic, p.partition)
 	if err != nil || leader < 0 {
 		return p.next

@@ -79,7 +79,7 @@ func (t transaction) commitOrAbort(ctx context.Context, cl *kgo.Client, commit b
 }
 
 // Commit implements [sink.Sink]. It commits the transactions concurrently.
-func (s *topics) Commit(ctx context.Context, prepared []sink.Committable) error {
+func (s *topicSink) Commit(ctx context.Context, prepared []sink.Committable) error {
 	gone := sink.MissingOutputError{Lost: true}
 	err := s.commitOrAbortAll(ctx, prepared, true, func(t transaction) {
 		gone.Things = append(gone.Things, fmt.Sprintf("%d records in transaction %s, which the cluster has aborted, as it does %v after a transaction begins (or another job restored this checkpoint and committed them, in which case the loss can be allowed)", t.Records, t.ID, s.TransactionTimeout))
@@ -94,12 +94,12 @@ func (s *topics) Commit(ctx context.Context, prepared []sink.Committable) error 
 }
 
 // Abort implements [sink.Sink].
-func (s *topics) Abort(ctx context.Context, prepared []sink.Committable) error {
+func (s *topicSink) Abort(ctx context.Context, prepared []sink.Committable) error {
 	return s.commitOrAbortAll(ctx, prepared, false, func(transaction) {})
 }
 
 // commitOrAbortAll commits or aborts all transactions. It calls aborted for each one that the cluster has already aborted.
-func (s *topics) commitOrAbortAll(ctx context.Context, prepared []sink.Committable, commit bool, aborted func(transaction)) error {
+func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Committable, commit bool, aborted func(transaction)) error {
 	if len(prepared) == 0 {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (s *topics) commitOrAbortAll(ctx context.Context, prepared []sink.Committab
 // Sweep implements [sink.Sweeper]. It aborts transactions left open by earlier attempts, because they block
 // read_committed consumers. Clusters older than Kafka 3.0 cannot list transactions, so there they stay open until
 // they time out.
-func (s *topics) Sweep(ctx context.Context, owner string) (int, error) {
+func (s *topicSink) Sweep(ctx context.Context, owner string) (int, error) {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {
 		return 0, err
@@ -183,7 +183,7 @@ func (s *topics) Sweep(ctx context.Context, owner string) (int, error) {
 }
 
 // fenceProducer aborts the open transaction of an ID and fences its producer.
-func (s *topics) fenceProducer(ctx context.Context, cl *kgo.Client, id string) error {
+func (s *topicSink) fenceProducer(ctx context.Context, cl *kgo.Client, id string) error {
 	return kafkautil.Retry(ctx, func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(s.TransactionTimeout.Milliseconds())
@@ -197,22 +197,22 @@ func (s *topics) fenceProducer(ctx context.Context, cl *kgo.Client, id string) e
 }
 
 // transactionalIDPrefix returns the transactional ID prefix for a state directory.
-func (s *topics) transactionalIDPrefix(owner string) string {
+func (s *topicSink) transactionalIDPrefix(owner string) string {
 	return s.Transactions + "-" + owner + "-"
 }
 
 // transactionalIDsOf returns the transactional IDs that this process uses for a state directory.
-func (s *topics) transactionalIDsOf(owner string) *transactionalIDs {
+func (s *topicSink) transactionalIDsOf(owner string) *transactionalIDs {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ids[owner] == nil {
-		s.ids[owner] = &transactionalIDs{prefix: fmt.Sprintf("%s%08x", s.transactionalIDPrefix(owner), rand.Uint32()), frees: map[string][]string{}}
+		s.ids[owner] = &transactionalIDs{prefix: fmt.Sprintf("%s%08x", s.transactionalIDPrefix(owner), rand.Uint32()), freedOnCommit: map[string][]string{}}
 	}
 	return s.ids[owner]
 }
 
 // recordTransactionEnded records that t was committed or aborted.
-func (s *topics) recordTransactionEnded(t transaction, committed bool) {
+func (s *topicSink) recordTransactionEnded(t transaction, committed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, ids := range s.ids {

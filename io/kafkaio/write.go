@@ -68,7 +68,7 @@ func Write(c model.PCollection[Record], opts WriteOptions, more ...model.Option)
 // Cost: each task buffers up to 10,000 unacknowledged records or 64 MiB, and Write blocks above that. A record may
 // be as large as its topic's max.message.bytes before compression, and at most 64 MiB.
 func Sink(opts WriteOptions) sink.Sink[Record] {
-	s := &topics{WriteOptions: opts, ids: map[string]*transactionalIDs{}}
+	s := &topicSink{WriteOptions: opts, ids: map[string]*transactionalIDs{}}
 	if s.TransactionTimeout == 0 {
 		s.TransactionTimeout = 15 * time.Minute
 	}
@@ -78,17 +78,17 @@ func Sink(opts WriteOptions) sink.Sink[Record] {
 	return s
 }
 
-// topics implements the sink.
-type topics struct {
+// topicSink implements the sink.
+type topicSink struct {
 	WriteOptions
 
-	mu   sync.Mutex
-	ids  map[string]*transactionalIDs // by owner
-	down atomic.Bool                  // no broker responded when a writer was closed
+	mu                 sync.Mutex
+	ids                map[string]*transactionalIDs // by owner
+	clusterUnreachable atomic.Bool                  // no broker responded when a writer was closed
 }
 
 // Validate implements [sink.Validator].
-func (s *topics) Validate() error {
+func (s *topicSink) Validate() error {
 	errs := []error{s.Cluster.validate()}
 	if s.TransactionTimeout < time.Second {
 		errs = append(errs, fmt.Errorf("kafkaio: TransactionTimeout is %v; it must be at least a second, and 0 means 15 minutes", s.TransactionTimeout))
@@ -102,7 +102,7 @@ func (s *topics) Validate() error {
 	return errors.Join(errs...)
 }
 
-func (s *topics) String() string {
+func (s *topicSink) String() string {
 	if s.Topic == "" {
 		return "the topic of each record"
 	}
@@ -110,10 +110,10 @@ func (s *topics) String() string {
 }
 
 // Describe implements [sink.Described].
-func (s *topics) Describe() string { return "kafka: " + s.String() }
+func (s *topicSink) Describe() string { return "kafka: " + s.String() }
 
 // Repeats implements [sink.Repeating].
-func (s *topics) Repeats() string {
+func (s *topicSink) Repeats() string {
 	if s.AtLeastOnce {
 		return "records are written immediately and may be duplicated after a failure; unset AtLeastOnce to write them in transactions"
 	}
@@ -121,7 +121,7 @@ func (s *topics) Repeats() string {
 }
 
 // Changelog implements [sink.Changing].
-func (s *topics) Changelog() (takes sink.Changelog, option string) {
+func (s *topicSink) Changelog() (takes sink.Changelog, option string) {
 	if s.Upserts {
 		return sink.Upserts, ""
 	}
@@ -129,7 +129,7 @@ func (s *topics) Changelog() (takes sink.Changelog, option string) {
 }
 
 // AppendKey implements [sink.Keyed]. Keys are scoped to their topic.
-func (s *topics) AppendKey(dst []byte, r *Record) []byte {
+func (s *topicSink) AppendKey(dst []byte, r *Record) []byte {
 	if s.Topic == "" {
 		dst = append(append(dst, r.Topic...), 0) // a zero byte cannot occur in a topic name
 	}
@@ -137,23 +137,23 @@ func (s *topics) AppendKey(dst []byte, r *Record) []byte {
 }
 
 // Immediate implements [sink.Immediate].
-func (s *topics) Immediate() bool { return true }
+func (s *topicSink) Immediate() bool { return true }
 
 // Open implements [sink.Sink]. It checks that the cluster can be reached and has the topic.
-func (s *topics) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Record], error) {
+func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Record], error) {
 	if to := kafkautil.OutletOf(ctx, s); to != nil {
 		return s.newRunnerWriter(to), nil
 	}
 	if err := s.retryStaleMetadata(ctx, s.isMissingOnReachableBrokers, func() error { return s.checkTopic(ctx, "WRITE and DESCRIBE") }); err != nil {
 		return nil, err
 	}
-	s.down.Store(false)
+	s.clusterUnreachable.Store(false)
 	return &writer{to: s, owner: shard.Owner, nonTransactional: s.AtLeastOnce || shard.Owner == ""}, nil
 }
 
 // checkTopic verifies that the cluster is reachable and, if Topic is set, that the topic exists. If access is
 // denied, the error names the operations that the caller needs.
-func (s *topics) checkTopic(ctx context.Context, operations string) error {
+func (s *topicSink) checkTopic(ctx context.Context, operations string) error {
 	cl, err := s.newCheckedClient(ctx)
 	if err != nil {
 		return err
@@ -179,8 +179,8 @@ func (s *topics) checkTopic(ctx context.Context, operations string) error {
 }
 
 // producerOptions returns the options common to all clients of w.
-func (s *topics) producerOptions(w *writer) []kgo.Opt {
-	opts := []kgo.Opt{kgo.DisableClientMetrics(), kgo.MaxBufferedRecords(10_000), kgo.MaxBufferedBytes(64 << 20), kgo.ProducerBatchMaxBytesFn(w.largest.Of), s.Partitioner.clientOption()}
+func (s *topicSink) producerOptions(w *writer) []kgo.Opt {
+	opts := []kgo.Opt{kgo.DisableClientMetrics(), kgo.MaxBufferedRecords(10_000), kgo.MaxBufferedBytes(64 << 20), kgo.ProducerBatchMaxBytesFn(w.batchLimits.Limit), s.Partitioner.clientOption()}
 	if s.Partition != nil {
 		opts = append(opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
 			return func(r *kgo.Record, n int) (partition int) {

@@ -18,7 +18,7 @@ import (
 // A writer writes the records of one task. Each transaction has its own client, so that the next transaction can
 // begin before the checkpoint commits this one. A non-transactional writer keeps one client.
 type writer struct {
-	to               *topics
+	to               *topicSink
 	owner            string
 	nonTransactional bool // without transactions
 
@@ -27,8 +27,8 @@ type writer struct {
 	began  time.Time             // wall clock only, because the monotonic clock may stop during suspend
 	failed atomic.Pointer[error] // the first produce error
 
-	largest kafkautil.BatchLimits
-	topic   string // the last topic written, whose size limit is known
+	batchLimits kafkautil.BatchLimits
+	topic       string // the last topic written, whose size limit is known
 }
 
 // Write implements [sink.Writer]. It blocks while too many records are unacknowledged.
@@ -46,8 +46,8 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 		}
 	}
 	if out.Topic != w.topic {
-		if !w.largest.IsCached(out.Topic) {
-			w.largest.Fetch(ctx, w.client, out.Topic)
+		if !w.batchLimits.IsCached(out.Topic) {
+			w.batchLimits.Fetch(ctx, w.client, out.Topic)
 		}
 		w.topic = out.Topic
 	}
@@ -61,7 +61,7 @@ func (w *writer) Write(ctx context.Context, r *Record, m *model.Meta) error {
 const maxTopicLength = 249
 
 // toClientRecord converts r to a client record.
-func (s *topics) toClientRecord(r *Record, m *model.Meta) (*kgo.Record, error) {
+func (s *topicSink) toClientRecord(r *Record, m *model.Meta) (*kgo.Record, error) {
 	out := &kgo.Record{Topic: s.Topic, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: recordTimestamp(m.Timestamp)}
 	if out.Topic == "" {
 		if out.Topic = r.Topic; out.Topic == "" {
@@ -191,14 +191,14 @@ func (w *writer) Close() error {
 		return nil
 	}
 	defer w.client.Close()
-	if w.to.down.Load() {
+	if w.to.clusterUnreachable.Load() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), kafkautil.RequestTimeout)
 	defer cancel()
 	if w.nonTransactional {
 		err := w.client.Flush(ctx)
-		w.to.down.Store(err != nil)
+		w.to.clusterUnreachable.Store(err != nil)
 		return w.withRemedy(err)
 	}
 	err := w.client.AbortBufferedRecords(ctx)
@@ -208,7 +208,7 @@ func (w *writer) Close() error {
 	if err == nil {
 		w.to.recordTransactionEnded(w.open, false)
 	}
-	w.to.down.Store(ctx.Err() != nil)
+	w.to.clusterUnreachable.Store(ctx.Err() != nil)
 	return nil
 }
 

@@ -33,7 +33,7 @@ type Access struct {
 // AccessTime returns the time of a line that [ParseAccess] reads, or [model.NoTimestamp] if it finds none.
 func AccessTime(line string) model.Timestamp {
 	t, _, _, ok := accessTime(line)
-	return stamp(t, ok)
+	return toTimestamp(t, ok)
 }
 
 // accessTime returns the time of a line and the text before and after it. A client-chosen user name may look like a

@@ -35,7 +35,7 @@ type ContainerEntry struct {
 // Time returns the time of a line, or [model.NoTimestamp] if the line is not in the CRI format.
 func (CRI) Time(line string) model.Timestamp {
 	e, ok := containerEntry(line)
-	return stamp(e.Time, ok)
+	return toTimestamp(e.Time, ok)
 }
 
 // Parse parses a line.

@@ -50,12 +50,12 @@ func (r Record) Get(key string) string {
 
 // Time returns the time of a line, or [model.NoTimestamp] if it finds none.
 func (f Logfmt) Time(line string) model.Timestamp {
-	t, _, ok := f.find(line)
-	return stamp(t, ok)
+	t, _, ok := f.findTime(line)
+	return toTimestamp(t, ok)
 }
 
-// find returns the time of a line. If there is none, unread is the value of a time key that could not be parsed.
-func (f Logfmt) find(line string) (t time.Time, unread string, ok bool) {
+// findTime returns the time of a line. If there is none, unread is the value of a time key that could not be parsed.
+func (f Logfmt) findTime(line string) (t time.Time, unread string, ok bool) {
 	for line = skipBlanks(line); line != ""; {
 		key, value, rest, ok := cutPair(line)
 		if !ok {
@@ -115,7 +115,7 @@ func (f Logfmt) Parse(_ context.Context, line string) (Record, error) {
 	if !assigned {
 		return Record{}, cmp.Or(checkLine(line), formatError(format, "it has no key=value"))
 	}
-	t, unread, ok := f.find(line)
+	t, unread, ok := f.findTime(line)
 	if !ok && unread != "" {
 		return Record{}, formatError(format, "%.40q is not an RFC 3339 time; set Logfmt.TimeUnit for numeric times, or TimeKey to use another key", unread)
 	}

@@ -40,8 +40,8 @@ func checkLine(line string) error {
 	return nil
 }
 
-// stamp returns the event time of a line whose time is t.
-func stamp(t time.Time, ok bool) model.Timestamp {
+// toTimestamp returns the event time of a line whose time is t.
+func toTimestamp(t time.Time, ok bool) model.Timestamp {
 	if !ok || t.IsZero() {
 		return model.NoTimestamp
 	}

@@ -60,7 +60,7 @@ func (m Message) Get(id, key string) string {
 // Time returns the time of a line, or [model.NoTimestamp] if it finds none.
 func (f Syslog) Time(line string) model.Timestamp {
 	h, ok := f.parseHeader(line)
-	return stamp(h.time, ok)
+	return toTimestamp(h.time, ok)
 }
 
 // A syslogHeader is the parsed start of a line, through its time.

@@ -40,22 +40,22 @@ func withOrigin(m Message, err error) error {
 }
 
 // A decodingSource is a source that converts each element of another source. It has the same splits and positions.
-type decoding[M, T any] struct {
+type decodingSource[M, T any] struct {
 	source.Source[M]
 	decode func(context.Context, *M, *T) error
 }
 
 // Unwrap lets [source.As] find the optional interfaces of the wrapped source.
-func (s *decoding[M, T]) Unwrap() any { return s.Source }
+func (s *decodingSource[M, T]) Unwrap() any { return s.Source }
 
-func (s *decoding[M, T]) String() string {
+func (s *decodingSource[M, T]) String() string {
 	if n, ok := s.Source.(fmt.Stringer); ok {
 		return n.String()
 	}
 	return "messages"
 }
 
-func (s *decoding[M, T]) Validate() error {
+func (s *decodingSource[M, T]) Validate() error {
 	if s.Source == nil {
 		return errors.New("message: the source is nil")
 	}
@@ -65,9 +65,9 @@ func (s *decoding[M, T]) Validate() error {
 	return nil
 }
 
-func (s *decoding[M, T]) Bounded() bool { return s.Source != nil && s.Source.Bounded() }
+func (s *decodingSource[M, T]) Bounded() bool { return s.Source != nil && s.Source.Bounded() }
 
-func (s *decoding[M, T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
+func (s *decodingSource[M, T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
 	inner, err := s.Source.Open(ctx, split)
 	if err != nil {
 		return nil, err

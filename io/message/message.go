@@ -87,7 +87,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 			return opts.EventTime(o.Value)
 		}
 	}
-	all := transforms.Read(p, withTimes(&decoding[M, outcome[M, T]]{src, func(ctx context.Context, m *M, o *outcome[M, T]) error {
+	all := transforms.Read(p, withTimes(&decodingSource[M, outcome[M, T]]{src, func(ctx context.Context, m *M, o *outcome[M, T]) error {
 		err := decode(ctx, m, &o.Value)
 		if err != nil && ctx.Err() == nil && !isOutage(err) {
 			o.Bad, err = new(*m), nil
@@ -119,7 +119,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 // Source is like [Read] without dead letters, but returns a source, which can be combined with others.
 func Source[M Raw, T any](src source.Source[M], opts Options[T]) source.Source[T] {
 	decode := decoderOf[M](opts)
-	return withTimes(&decoding[M, T]{src, func(ctx context.Context, m *M, v *T) error {
+	return withTimes(&decodingSource[M, T]{src, func(ctx context.Context, m *M, v *T) error {
 		err := decode(ctx, m, v)
 		if err != nil && !isOutage(err) {
 			return fmt.Errorf("%w; to continue without such messages, pass a transforms.DeadLetters to message.Read", err)

@@ -41,7 +41,7 @@ type fetcher struct {
 	last      atomic.Uint64             // the stream's last sequence number
 	checked   atomic.Pointer[time.Time] // when last was requested
 	connected atomic.Bool
-	starved   atomic.Bool // the reader needs a notification
+	needsWake atomic.Bool // the reader needs a notification
 	wake      atomic.Pointer[func()]
 
 	mu sync.Mutex // held while sending
@@ -161,7 +161,7 @@ func (f *fetcher) send(ctx context.Context, d delivery) {
 		}
 	}
 	f.at.read, f.at.stored = d.sequence, d.stored
-	if wake := f.wake.Load(); wake != nil && f.starved.Swap(false) {
+	if wake := f.wake.Load(); wake != nil && f.needsWake.Swap(false) {
 		(*wake)()
 	}
 }
@@ -179,7 +179,7 @@ func (f *fetcher) verify(ctx context.Context, js jetstream.JetStream, info *jets
 	// The last message read is better evidence: a restored backup may have a new creation time, and a server that lost
 	// unsynced messages reuses their sequence numbers.
 	if f.at.stored != 0 {
-		sequence, stored, err := f.firstFrom(ctx, js, f.at.read)
+		sequence, stored, err := f.firstMessageFrom(ctx, js, f.at.read)
 		if err != nil {
 			return err
 		}
@@ -227,7 +227,7 @@ func (f *fetcher) monitor(ctx context.Context, js jetstream.JetStream, st jetstr
 			previous, stalls = read, 0
 			continue
 		}
-		sequence, _, err := f.firstFrom(ctx, js, read+1)
+		sequence, _, err := f.firstMessageFrom(ctx, js, read+1)
 		if err != nil {
 			return err
 		}
@@ -238,9 +238,9 @@ func (f *fetcher) monitor(ctx context.Context, js jetstream.JetStream, st jetstr
 	return errors.New("the consumer stopped delivering messages")
 }
 
-// firstFrom returns the first existing message at or after a sequence number; the result is 0 if there is none. It
+// firstMessageFrom returns the first existing message at or after a sequence number; the result is 0 if there is none. It
 // asks the stream's leader, whereas [jetstream.Stream.GetMsg] may be answered by a lagging replica.
-func (f *fetcher) firstFrom(ctx context.Context, js jetstream.JetStream, from uint64) (sequence uint64, stored time.Time, err error) {
+func (f *fetcher) firstMessageFrom(ctx context.Context, js jetstream.JetStream, from uint64) (sequence uint64, stored time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	reply, err := js.Conn().RequestWithContext(ctx, f.stream.Server.apiPrefix()+"STREAM.MSG.GET."+f.stream.Stream, fmt.Appendf(nil, `{"seq":%d,"next_by_subj":">"}`, from))

@@ -36,7 +36,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 		if !ok {
 			break
 		}
-		if r.advance(d) && r.stream.selects(d.msg.Subject()) {
+		if r.advance(d) && r.stream.matchesSubjects(d.msg.Subject()) {
 			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject(), Data: d.msg.Data(), Time: time.Unix(0, d.stored).UTC()}
 			if headers := d.msg.Headers(); len(headers) > 0 {
 				r.message.Attributes = make(map[string]string, len(headers))
@@ -50,7 +50,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	}
 	switch {
 	case r.err != nil:
-		return source.Status{}, r.stream.named(r.err)
+		return source.Status{}, r.stream.wrapError(r.err)
 	case emitted > 0:
 		return source.Status{}, nil
 	case len(r.fetcher.deliveries) > 0:
@@ -65,7 +65,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 func (r *reader) next(ctx context.Context, wait bool) (d delivery, ok bool) {
 	f, open := r.fetcher, true
 	if len(f.deliveries) == 0 {
-		f.starved.Store(true) // before the last attempt, so that no notification is missed
+		f.needsWake.Store(true) // before the last attempt, so that no notification is missed
 	}
 	select {
 	case d, open = <-f.deliveries:

@@ -65,11 +65,13 @@ func (s *stream) Validate() error {
 	return nil
 }
 
-func (s *stream) selects(subject string) bool {
+func (s *stream) matchesSubjects(subject string) bool {
 	return len(s.Subjects) == 0 || slices.ContainsFunc(s.Subjects, func(filter string) bool { return matches(filter, subject) })
 }
 
-func (s *stream) named(err error) error { return fmt.Errorf("natsio: stream %s: %w", s.Stream, err) }
+func (s *stream) wrapError(err error) error {
+	return fmt.Errorf("natsio: stream %s: %w", s.Stream, err)
+}
 
 // A position is where a reader continues.
 type position struct {
@@ -130,7 +132,7 @@ func (s *stream) lookUp(ctx context.Context) (jetstream.JetStream, jetstream.Str
 func (s *stream) info(ctx context.Context) (*jetstream.StreamInfo, error) {
 	js, st, err := s.lookUp(ctx)
 	if err != nil {
-		return nil, s.named(err)
+		return nil, s.wrapError(err)
 	}
 	js.Conn().Close()
 	return st.CachedInfo(), nil
@@ -154,11 +156,11 @@ func (s *stream) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 func (s *stream) Open(ctx context.Context, split source.Split) (source.Reader[message.Message], error) {
 	p, err := parsePosition(split.Position)
 	if err != nil {
-		return nil, s.named(fmt.Errorf("%w: the position %.48q was not written by natsio; use the source that wrote it, or rename the transform", source.ErrChanged, split.Position))
+		return nil, s.wrapError(fmt.Errorf("%w: the position %.48q was not written by natsio; use the source that wrote it, or rename the transform", source.ErrChanged, split.Position))
 	}
 	f, err := startFetcher(ctx, s, p)
 	if err != nil {
-		return nil, s.named(err)
+		return nil, s.wrapError(err)
 	}
 	return &reader{stream: s, fetcher: f, at: p}, nil
 }

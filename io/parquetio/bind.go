@@ -96,19 +96,19 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 	bare := n.repeated && !element // a repeated field without an enclosing list group
 	wrapped := len(n.children) == 1 && n.children[0].repeated
 	switch {
-	case s.form == pointerForm:
+	case s.kind == pointerShape:
 		return b.bindPointer(s, n, element)
-	case bare && s.form == listForm:
+	case bare && s.kind == listShape:
 		return b.bindList(s, n, n)
 	case bare:
-		return nil, typeMismatchError(s, &schemaNode{path: n.path, class: lists})
-	case s.form == listForm && n.class == lists && wrapped:
+		return nil, typeMismatchError(s, &schemaNode{path: n.path, class: logicalList})
+	case s.kind == listShape && n.class == logicalList && wrapped:
 		return b.bindList(s, n.children[0], listElementOf(n))
-	case s.form == listForm && n.class == mappings && wrapped:
+	case s.kind == listShape && n.class == logicalMap && wrapped:
 		return b.bindList(s, n.children[0], n.children[0])
-	case s.form == mapForm && n.class == mappings && wrapped && len(n.children[0].children) == 2:
+	case s.kind == mapShape && n.class == logicalMap && wrapped && len(n.children[0].children) == 2:
 		return b.bindMap(s, n.children[0])
-	case s.form == structForm && n.class == structs:
+	case s.kind == structShape && n.class == logicalStruct:
 		return b.bindStruct(s, n, nil)
 	}
 	set := setterOf(s, n)
@@ -117,7 +117,7 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 	}
 	c := &columnReader{schemaNode: n}
 	b.columns, b.leaves[s] = append(b.columns, c), n
-	if s.form == stringForm && (n.class == texts || n.class == binaries) {
+	if s.kind == stringShape && (n.class == logicalText || n.class == logicalBinary) {
 		c.strings = new(sharedStrings)
 		set = func(v *parquet.Value, p unsafe.Pointer) error {
 			*(*string)(p) = c.strings.stringOf(c.at-1, v)
@@ -138,7 +138,7 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 			if err := b.addRowBytes(n, size); err != nil {
 				return err
 			}
-			if size > maxDecimalBytes && n.class == decimals {
+			if size > maxDecimalBytes && n.class == logicalDecimal {
 				return limitErrorf("column %q has a decimal of %d bytes, which exceeds the limit of %d; remove the field from the struct", n.path, size, maxDecimalBytes)
 			}
 		}
@@ -166,12 +166,12 @@ func (b *columnBinder) bindPointer(s *typeShape, n *schemaNode, element bool) (f
 // pointerFieldReader returns the fieldReader of the pointer s, given that of its target.
 func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
-	switch form := s.elem.form; {
+	switch form := s.elem.kind; {
 	case s.elem.typ == timeType:
 		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(time.Time)) }
-	case form == stringForm:
+	case form == stringShape:
 		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(string)) }
-	case form != structForm && form != arrayForm: // at most eight bytes, and no pointer
+	case form != structShape && form != byteArrayShape: // at most eight bytes, and no pointer
 		allocate = func() unsafe.Pointer { return unsafe.Pointer(new(uint64)) }
 	}
 	return func(p unsafe.Pointer) error {
@@ -340,16 +340,16 @@ func forEachElement(columns []*columnReader, repeated *schemaNode, take func() e
 
 // typeAdvice suggests a compatible field type for each column class.
 var typeAdvice = map[logicalType]string{
-	booleans: "make it a bool", floats: "make it a float32 or a float64", doubles: "make it a float64",
-	integers: "make it an integer without a scale, or a time or a duration with the option unit=s, ms, us or ns",
-	texts:    "make it a string", binaries: "make it a []byte or a string", uuids: "make it a string or a [16]byte",
-	timestamps: "make it a time.Time", dates: "make it a time.Time", timesOfDay: "make it a time.Duration",
-	structs: "make it a struct", lists: "make it a slice", mappings: "make it a map",
+	logicalBoolean: "make it a bool", logicalFloat: "make it a float32 or a float64", logicalDouble: "make it a float64",
+	logicalInteger: "make it an integer without a scale, or a time or a duration with the option unit=s, ms, us or ns",
+	logicalText:    "make it a string", logicalBinary: "make it a []byte or a string", logicalUUID: "make it a string or a [16]byte",
+	logicalTimestamp: "make it a time.Time", logicalDate: "make it a time.Time", logicalTimeOfDay: "make it a time.Duration",
+	logicalStruct: "make it a struct", logicalList: "make it a slice", logicalMap: "make it a map",
 }
 
 func typeMismatchError(s *typeShape, n *schemaNode) error {
 	advice, ok := typeAdvice[n.class]
-	if n.class == decimals {
+	if n.class == logicalDecimal {
 		advice = fmt.Sprintf("make it a string, a float64, or an int64 with the option scale=%d", n.scale)
 	} else if !ok {
 		advice = `omit it with the tag parquet:"-"`

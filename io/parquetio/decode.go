@@ -24,8 +24,8 @@ import (
 type boundFile struct {
 	*file
 	columnBinder
-	plan *readPlan
-	fill fieldReader
+	plan    *readPlan
+	readRow fieldReader
 }
 
 func (p *readPlan) open(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
@@ -34,7 +34,7 @@ func (p *readPlan) open(path string, from io.ReaderAt, size int64) (t *boundFile
 		return nil, err
 	}
 	partitions := hive.Of(path)
-	if t.fill, err = t.bindRow(p.row, t.root, partitions); err != nil {
+	if t.readRow, err = t.bindRow(p.row, t.root, partitions); err != nil {
 		return nil, err
 	}
 	if _, partitioned := partitions.Find(p.timeField.name); p.time != nil && t.leaves[p.time] == nil && !partitioned {
@@ -98,7 +98,7 @@ func chunkByteRange(chunk *format.ColumnChunk) byteRange {
 // isOutsideTimeRange reports whether a row group's statistics show that none of its rows is in the event time range.
 func (t *boundFile) isOutsideTimeRange(group int) (outside bool, err error) {
 	n := t.leaves[t.plan.time]
-	if n == nil || !t.plan.ranged || n.physical == format.Int96 || n.class == nulls { // INT96 has no defined order
+	if n == nil || !t.plan.hasTimeRange || n.physical == format.Int96 || n.class == logicalNull { // INT96 has no defined order
 		return false, nil
 	}
 	defer t.stored.recoverCorruption(&err)
@@ -147,7 +147,7 @@ func (t *boundFile) beginPages(group int) (err error) {
 func (t *boundFile) smallColumnRanges(group int) (joined []byteRange) {
 	var spans []byteRange
 	for _, c := range t.columns {
-		if s := chunkByteRange(&t.Metadata().RowGroups[group].Columns[c.index]); s.to-s.from < pieceBytes/2 {
+		if s := chunkByteRange(&t.Metadata().RowGroups[group].Columns[c.index]); s.to-s.from < columnReadBytes/2 {
 			spans = append(spans, s)
 		}
 	}
@@ -228,7 +228,7 @@ func (d *decoder) availableRows(most int) (int, error) {
 
 // next reads a row into the zero struct at p.
 func (d *decoder) next(p unsafe.Pointer) error {
-	err := d.fill(p)
+	err := d.readRow(p)
 	if d.row++; err == nil && d.row == d.groupEnd {
 		err = d.finishRowGroup()
 	}

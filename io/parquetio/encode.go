@@ -153,21 +153,21 @@ func (l *outputLayout) addColumns(s *typeShape, at nestingLevels) (parquet.Node,
 
 // addNonNull is like addColumns for a value that is not nil.
 func (l *outputLayout) addNonNull(s *typeShape, at nestingLevels) (parquet.Node, encoder, error) {
-	switch s.form {
-	case pointerForm:
+	switch s.kind {
+	case pointerShape:
 		n, encode, err := l.addNonNull(s.elem, at)
 		return n, func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error) {
 			return encode(dst, *(*unsafe.Pointer)(p), rep)
 		}, err
-	case structForm:
+	case structShape:
 		group := orderedGroup{Group: parquet.Group{}}
 		encode, err := l.addStruct(s, &group, at)
 		return group, encode, err
-	case listForm:
+	case listShape:
 		return l.addList(s, at)
-	case mapForm:
+	case mapShape:
 		return l.addMap(s, at)
-	case durationForm:
+	case durationShape:
 		if s.unit == 0 {
 			return nil, nil, fmt.Errorf("%s is a duration, which is stored as an integer; specify the unit with the tag option unit=s, ms, us or ns", s.path)
 		}
@@ -233,15 +233,15 @@ type cellGetter func(dst []byte, p unsafe.Pointer) ([]byte, error)
 func textNode() parquet.Node { return parquet.Encoded(parquet.String(), &parquet.RLEDictionary) }
 
 func getterOf(s *typeShape) (parquet.Node, cellGetter) {
-	switch s.form {
-	case boolForm:
+	switch s.kind {
+	case boolShape:
 		return parquet.Leaf(parquet.BooleanType), bitsGetter(s)
-	case floatForm:
+	case floatShape:
 		if s.typ.Kind() == reflect.Float32 {
 			return parquet.Leaf(parquet.FloatType), bitsGetter(s)
 		}
 		return parquet.Leaf(parquet.DoubleType), bitsGetter(s)
-	case stringForm:
+	case stringShape:
 		return textNode(), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 			text := *(*string)(p)
 			if !utf8.ValidString(text) {
@@ -249,18 +249,18 @@ func getterOf(s *typeShape) (parquet.Node, cellGetter) {
 			}
 			return appendText(dst, text), nil
 		}
-	case bytesForm:
+	case bytesShape:
 		return parquet.Encoded(parquet.Leaf(parquet.ByteArrayType), &parquet.Plain), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 			return appendText(dst, *(*[]byte)(p)), nil
 		}
-	case arrayForm:
+	case byteArrayShape:
 		length := s.typ.Len()
 		return parquet.Leaf(parquet.FixedLenByteArrayType(length)), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 			return appendText(dst, unsafe.Slice((*byte)(p), length)), nil
 		}
-	case timeForm:
+	case timeShape:
 		return timeGetter(s)
-	case durationForm:
+	case durationShape:
 		return parquet.Int(64), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 			d := *(*time.Duration)(p)
 			if d%s.unit != 0 {

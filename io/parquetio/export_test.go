@@ -23,7 +23,7 @@ func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (ro
 			return rows, err
 		}
 		for range t.firstRows[group+1] - first {
-			if err := t.fill(reflect.New(row).UnsafePointer()); err != nil {
+			if err := t.readRow(reflect.New(row).UnsafePointer()); err != nil {
 				return rows, err
 			}
 			rows++
@@ -51,7 +51,7 @@ func First(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflec
 	}
 	for ; n > 0 && err == nil; n-- {
 		v := reflect.New(row)
-		rows, err = append(rows, v.Elem()), t.fill(v.UnsafePointer())
+		rows, err = append(rows, v.Elem()), t.readRow(v.UnsafePointer())
 	}
 	return rows, err
 }

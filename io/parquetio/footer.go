@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// pieceBytes is the read size for a column. In an object store, each read is a request.
-	pieceBytes = 2 << 20
+	// columnReadBytes is the read size for a column. In an object store, each read is a request.
+	columnReadBytes = 2 << 20
 	// tailBytes is large enough for most footers.
 	tailBytes = 64 << 10
 	// A file ends with the footer length and the magic number.
@@ -52,7 +52,7 @@ func openFile(from io.ReaderAt, size int64) (f *file, err error) {
 		return nil, err
 	}
 	f.File, err = parquet.OpenFile(f.stored, size, parquet.SkipMagicBytes(true), parquet.SkipPageIndex(true),
-		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(pieceBytes), parquet.FileCompressionCodecs(boundedCodecs...))
+		parquet.SkipBloomFilters(true), parquet.ReadBufferSize(columnReadBytes), parquet.FileCompressionCodecs(boundedCodecs...))
 	if err != nil {
 		return nil, err
 	}
@@ -216,22 +216,22 @@ type schemaNode struct {
 type logicalType string
 
 const (
-	booleans   logicalType = "booleans"
-	integers   logicalType = "integers"
-	floats     logicalType = "32-bit floats"
-	doubles    logicalType = "64-bit floats"
-	decimals   logicalType = "decimals"
-	texts      logicalType = "text"
-	binaries   logicalType = "bytes"
-	uuids      logicalType = "UUIDs"
-	timestamps logicalType = "timestamps"
-	dates      logicalType = "dates"
-	timesOfDay logicalType = "times of day"
-	nulls      logicalType = "nulls"
-	structs    logicalType = "structs"
-	lists      logicalType = "lists"
-	mappings   logicalType = "maps"
-	others     logicalType = "values of an unsupported type"
+	logicalBoolean     logicalType = "booleans"
+	logicalInteger     logicalType = "integers"
+	logicalFloat       logicalType = "32-bit floats"
+	logicalDouble      logicalType = "64-bit floats"
+	logicalDecimal     logicalType = "decimals"
+	logicalText        logicalType = "text"
+	logicalBinary      logicalType = "bytes"
+	logicalUUID        logicalType = "UUIDs"
+	logicalTimestamp   logicalType = "timestamps"
+	logicalDate        logicalType = "dates"
+	logicalTimeOfDay   logicalType = "times of day"
+	logicalNull        logicalType = "nulls"
+	logicalStruct      logicalType = "structs"
+	logicalList        logicalType = "lists"
+	logicalMap         logicalType = "maps"
+	logicalUnsupported logicalType = "values of an unsupported type"
 )
 
 // A schemaTreeBuilder builds nodes from a footer's flattened schema, which the library has validated.
@@ -243,7 +243,7 @@ type schemaTreeBuilder struct {
 func (t *schemaTreeBuilder) buildNode(parent *schemaNode) *schemaNode {
 	e := &t.remaining[0]
 	t.remaining = t.remaining[1:]
-	n := &schemaNode{physical: e.Type.V, length: int(e.TypeLength.V), class: structs}
+	n := &schemaNode{physical: e.Type.V, length: int(e.TypeLength.V), class: logicalStruct}
 	if parent != nil {
 		n.name, n.path, n.def, n.rep = e.Name, e.Name, parent.def, parent.rep
 		if parent.path != "" {
@@ -269,14 +269,14 @@ func (t *schemaTreeBuilder) buildNode(parent *schemaNode) *schemaNode {
 }
 
 var physicalClasses = map[format.Type]logicalType{
-	format.Boolean: booleans, format.Int32: integers, format.Int64: integers, format.Int96: timestamps,
-	format.Float: floats, format.Double: doubles, format.ByteArray: binaries, format.FixedLenByteArray: binaries,
+	format.Boolean: logicalBoolean, format.Int32: logicalInteger, format.Int64: logicalInteger, format.Int96: logicalTimestamp,
+	format.Float: logicalFloat, format.Double: logicalDouble, format.ByteArray: logicalBinary, format.FixedLenByteArray: logicalBinary,
 }
 
 // refineLogicalType changes the class of n to the given type if it is one of from, and to logicalUnsupported otherwise.
 func (n *schemaNode) refineLogicalType(to logicalType, from ...logicalType) {
 	if !slices.Contains(from, n.class) {
-		to = others
+		to = logicalUnsupported
 	}
 	n.class = to
 }
@@ -288,37 +288,37 @@ func (n *schemaNode) applyLogicalType(e *format.SchemaElement) {
 			n.applyConvertedType(e)
 		}
 	case *format.StringType, *format.EnumType, *format.JsonType:
-		n.refineLogicalType(texts, binaries)
+		n.refineLogicalType(logicalText, logicalBinary)
 	case *format.BsonType, *format.GeometryType, *format.GeographyType:
 	case *format.UUIDType:
-		if n.refineLogicalType(uuids, binaries); n.length != 16 {
-			n.class = others
+		if n.refineLogicalType(logicalUUID, logicalBinary); n.length != 16 {
+			n.class = logicalUnsupported
 		}
 	case *format.IntType:
-		n.refineLogicalType(integers, integers)
+		n.refineLogicalType(logicalInteger, logicalInteger)
 		n.unsigned = !l.IsSigned
 	case *format.DecimalType:
 		n.setDecimal(l.Scale)
 	case *format.DateType:
-		n.refineLogicalType(dates, integers)
+		n.refineLogicalType(logicalDate, logicalInteger)
 	case *format.TimestampType:
-		n.setUnit(timestamps, l.Unit)
+		n.setUnit(logicalTimestamp, l.Unit)
 	case *format.TimeType:
-		n.setUnit(timesOfDay, l.Unit)
+		n.setUnit(logicalTimeOfDay, l.Unit)
 	case *format.NullType:
-		n.class = nulls
+		n.class = logicalNull
 	case *format.ListType:
-		n.refineLogicalType(lists, structs)
+		n.refineLogicalType(logicalList, logicalStruct)
 	case *format.MapType:
-		n.refineLogicalType(mappings, structs)
+		n.refineLogicalType(logicalMap, logicalStruct)
 	default:
-		n.class = others
+		n.class = logicalUnsupported
 	}
 }
 
 func (n *schemaNode) setUnit(to logicalType, unit format.TimeUnit) {
-	if n.refineLogicalType(to, integers); unit.Value == nil {
-		n.class = others
+	if n.refineLogicalType(to, logicalInteger); unit.Value == nil {
+		n.class = logicalUnsupported
 	} else {
 		n.unit = unit.Value.Duration()
 	}
@@ -326,8 +326,8 @@ func (n *schemaNode) setUnit(to logicalType, unit format.TimeUnit) {
 
 func (n *schemaNode) setDecimal(scale int32) {
 	const largest = 1000 // far beyond any writer's; stops a corrupt footer from requesting a huge number
-	if n.refineLogicalType(decimals, integers, binaries); scale < 0 || scale > largest {
-		n.class = others
+	if n.refineLogicalType(logicalDecimal, logicalInteger, logicalBinary); scale < 0 || scale > largest {
+		n.class = logicalUnsupported
 	}
 	n.scale = int(scale)
 }
@@ -337,29 +337,29 @@ func (n *schemaNode) applyConvertedType(e *format.SchemaElement) {
 	milli, micro := format.TimeUnit{Value: &format.MilliSeconds{}}, format.TimeUnit{Value: &format.MicroSeconds{}}
 	switch e.ConvertedType.V {
 	case deprecated.UTF8, deprecated.Enum, deprecated.Json:
-		n.refineLogicalType(texts, binaries)
+		n.refineLogicalType(logicalText, logicalBinary)
 	case deprecated.Bson, deprecated.Int8, deprecated.Int16, deprecated.Int32, deprecated.Int64:
 	case deprecated.Uint8, deprecated.Uint16, deprecated.Uint32, deprecated.Uint64:
 		n.unsigned = true
 	case deprecated.Decimal:
 		n.setDecimal(e.Scale.V)
 	case deprecated.Date:
-		n.refineLogicalType(dates, integers)
+		n.refineLogicalType(logicalDate, logicalInteger)
 	case deprecated.TimestampMillis:
-		n.setUnit(timestamps, milli)
+		n.setUnit(logicalTimestamp, milli)
 	case deprecated.TimestampMicros:
-		n.setUnit(timestamps, micro)
+		n.setUnit(logicalTimestamp, micro)
 	case deprecated.TimeMillis:
-		n.setUnit(timesOfDay, milli)
+		n.setUnit(logicalTimeOfDay, milli)
 	case deprecated.TimeMicros:
-		n.setUnit(timesOfDay, micro)
+		n.setUnit(logicalTimeOfDay, micro)
 	case deprecated.List:
-		n.refineLogicalType(lists, structs)
+		n.refineLogicalType(logicalList, logicalStruct)
 	case deprecated.Map, deprecated.MapKeyValue:
 		if !n.repeated { // otherwise it is a map entry
-			n.refineLogicalType(mappings, structs)
+			n.refineLogicalType(logicalMap, logicalStruct)
 		}
 	default:
-		n.class = others
+		n.class = logicalUnsupported
 	}
 }

@@ -25,13 +25,13 @@ func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, 
 		return nil, fmt.Errorf("%s: %w", s.path, err)
 	}
 	if text == "" { // Hive uses one directory for null and for the empty string
-		if !s.isNilable() && !s.optional && s.form != stringForm {
+		if !s.isNilable() && !s.optional && s.kind != stringShape {
 			return nil, fmt.Errorf("the partition directory %s is null, but %s is a %v; make it a pointer, or tag it optional", partition.Directory, s.path, s.typ)
 		}
 		return func(unsafe.Pointer) error { return nil }, nil
 	}
 	target := s
-	if s.form == pointerForm {
+	if s.kind == pointerShape {
 		target = s.elem
 	}
 	var fill fieldReader
@@ -39,7 +39,7 @@ func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, 
 	if err == nil {
 		set := setterOf(target, &n)
 		fill = func(p unsafe.Pointer) error { return set(&v, p) }
-		if target.form == stringForm { // strings are immutable, so rows can share one
+		if target.kind == stringShape { // strings are immutable, so rows can share one
 			fill = func(p unsafe.Pointer) error { *(*string)(p) = text; return nil }
 		}
 		err = fill(reflect.New(target.typ).UnsafePointer())
@@ -47,7 +47,7 @@ func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, 
 	if err != nil {
 		return nil, fmt.Errorf("the partition directory %s does not fit %s, a %v: %w", partition.Directory, s.path, s.typ, err)
 	}
-	if s.form == pointerForm {
+	if s.kind == pointerShape {
 		fill = pointerFieldReader(s, fill)
 	}
 	return fill, nil
@@ -59,29 +59,29 @@ var plainDecimal = regexp.MustCompile(`^[-+]?\d+(\.\d+)?$`)
 // checks as columns.
 func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNode, err error) {
 	switch {
-	case s.form == stringForm, s.form == bytesForm, s.form == arrayForm:
-		return parquet.ByteArrayValue([]byte(text)), schemaNode{class: texts}, nil
-	case s.form == boolForm:
+	case s.kind == stringShape, s.kind == bytesShape, s.kind == byteArrayShape:
+		return parquet.ByteArrayValue([]byte(text)), schemaNode{class: logicalText}, nil
+	case s.kind == boolShape:
 		var b bool
 		b, err = strconv.ParseBool(text)
-		v, n = parquet.BooleanValue(b), schemaNode{class: booleans}
-	case s.form == floatForm:
+		v, n = parquet.BooleanValue(b), schemaNode{class: logicalBoolean}
+	case s.kind == floatShape:
 		var f float64
 		f, err = strconv.ParseFloat(text, s.typ.Bits())
-		if v, n = parquet.DoubleValue(f), (schemaNode{class: doubles}); s.typ.Kind() == reflect.Float32 {
-			v, n = parquet.FloatValue(float32(f)), schemaNode{class: floats}
+		if v, n = parquet.DoubleValue(f), (schemaNode{class: logicalDouble}); s.typ.Kind() == reflect.Float32 {
+			v, n = parquet.FloatValue(float32(f)), schemaNode{class: logicalFloat}
 		}
-	case s.form == timeForm && (s.unit == 0 || !plainDecimal.MatchString(text)):
+	case s.kind == timeShape && (s.unit == 0 || !plainDecimal.MatchString(text)):
 		var t time.Time
 		t, err = hive.ParseTime(text, time.UTC)
-		v, n = parquet.Int64Value(t.UnixMicro()), schemaNode{class: timestamps, physical: format.Int64, unit: time.Microsecond}
+		v, n = parquet.Int64Value(t.UnixMicro()), schemaNode{class: logicalTimestamp, physical: format.Int64, unit: time.Microsecond}
 		if t.After(firstInNanoseconds) && t.Before(lastInNanoseconds) {
 			v, n.unit = parquet.Int64Value(t.UnixNano()), time.Nanosecond
 		}
-	case s.form == intForm, s.unit != 0 && (s.form == timeForm || s.form == durationForm):
+	case s.kind == intShape, s.unit != 0 && (s.kind == timeShape || s.kind == durationShape):
 		v, n, err = parseScaled(text, s)
 		if s.scaled {
-			n.class, n.scale = decimals, s.scale
+			n.class, n.scale = logicalDecimal, s.scale
 		}
 	default:
 		err = errors.New("partition values cannot be converted to this type")
@@ -100,9 +100,9 @@ func parseScaled(text string, s *typeShape) (parquet.Value, schemaNode, error) {
 		i, _ := new(big.Int).SetString(whole+fraction+strings.Repeat("0", scale-len(fraction)), 10)
 		switch {
 		case i.IsInt64():
-			return parquet.Int64Value(i.Int64()), schemaNode{class: integers, physical: format.Int64}, nil
+			return parquet.Int64Value(i.Int64()), schemaNode{class: logicalInteger, physical: format.Int64}, nil
 		case i.IsUint64() && !s.scaled:
-			return parquet.Int64Value(int64(i.Uint64())), schemaNode{class: integers, physical: format.Int64, unsigned: true}, nil
+			return parquet.Int64Value(int64(i.Uint64())), schemaNode{class: logicalInteger, physical: format.Int64, unsigned: true}, nil
 		}
 	}
 	return parquet.Value{}, schemaNode{}, fmt.Errorf("%q is not a 64-bit number with at most %d decimal places", text, scale)

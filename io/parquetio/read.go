@@ -95,7 +95,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 				if err := d.next(unsafe.Pointer(row)); err != nil {
 					return err
 				}
-				if !p.ranged || p.isInTimeRange(at(*row)) {
+				if !p.hasTimeRange || p.isInTimeRange(at(*row)) {
 					emit(row, model.NoTimestamp)
 				}
 			}
@@ -118,8 +118,8 @@ type readPlan struct {
 	time      *typeShape
 	timeField field
 	// If hasTimeRange is set, only event times in [from, until) are read.
-	ranged      bool
-	from, until model.Timestamp
+	hasTimeRange bool
+	from, until  model.Timestamp
 }
 
 // readPlanOf builds the read plan. timed is set if the options had an EventTime.
@@ -135,17 +135,17 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 	}
 	text := "Parquet"
 	if !o.From.IsZero() {
-		p.ranged, p.from = true, model.TimestampOf(o.From)
+		p.hasTimeRange, p.from = true, model.TimestampOf(o.From)
 		text += ", from " + o.From.UTC().Format(time.RFC3339Nano)
 	}
 	if !o.Until.IsZero() {
-		p.ranged, p.until = true, model.TimestampOf(o.Until)
+		p.hasTimeRange, p.until = true, model.TimestampOf(o.Until)
 		text += ", until " + o.Until.UTC().Format(time.RFC3339Nano)
 	}
 	switch {
 	case timed && o.TimeColumn != "":
 		err = errors.Join(err, errors.New("both TimeColumn and EventTime are set; set only one"))
-	case !timed && o.TimeColumn == "" && (p.ranged || o.OutOfOrderness != 0):
+	case !timed && o.TimeColumn == "" && (p.hasTimeRange || o.OutOfOrderness != 0):
 		err = errors.Join(err, errors.New("From, Until or OutOfOrderness is set, but rows have no event time; set TimeColumn or EventTime"))
 	case p.from >= p.until:
 		err = errors.Join(err, fmt.Errorf("From is %v and Until is %v, so no row would be read; From must be before Until", o.From, o.Until))
@@ -174,10 +174,10 @@ func (p *readPlan) findTimeColumn(column string) error {
 		return fmt.Errorf("TimeColumn is %q, and %s has no field for that column; add a time.Time with the tag parquet:%[1]q", column, p.row.path)
 	}
 	s := f.typeShape
-	if s.form == pointerForm {
+	if s.kind == pointerShape {
 		s = s.elem
 	}
-	if s.form != timeForm {
+	if s.kind != timeShape {
 		return fmt.Errorf("TimeColumn is %q, but %s is a %v; make it a time.Time, with the tag option unit if the column has plain integers, or use EventTime", column, f.path, f.typ)
 	}
 	if f.optional && f.typ == timestampType {
@@ -190,7 +190,7 @@ func (p *readPlan) findTimeColumn(column string) error {
 // eventTime returns the time in the TimeColumn of a row.
 func (p *readPlan) eventTime(row unsafe.Pointer) model.Timestamp {
 	at := unsafe.Add(row, p.timeField.offset)
-	if p.timeField.form == pointerForm {
+	if p.timeField.kind == pointerShape {
 		if at = *(*unsafe.Pointer)(at); at == nil {
 			return model.NoTimestamp
 		}

@@ -14,7 +14,7 @@ import (
 // A typeShape describes how a Go type maps to columns. It is immutable and independent of any file.
 type typeShape struct {
 	typ  reflect.Type
-	form shapeKind
+	kind shapeKind
 	path string // for messages: Order.Items[].Price
 	fieldTag
 	elem, key *typeShape // set for pointers, lists and maps
@@ -24,18 +24,18 @@ type typeShape struct {
 type shapeKind int
 
 const (
-	boolForm shapeKind = iota
-	intForm
-	floatForm
-	stringForm
-	bytesForm
-	arrayForm // byte array
-	timeForm  // time.Time or model.Timestamp
-	durationForm
-	pointerForm
-	structForm
-	listForm
-	mapForm
+	boolShape shapeKind = iota
+	intShape
+	floatShape
+	stringShape
+	bytesShape
+	byteArrayShape // byte array
+	timeShape      // time.Time or model.Timestamp
+	durationShape
+	pointerShape
+	structShape
+	listShape
+	mapShape
 )
 
 type field struct {
@@ -80,23 +80,23 @@ func shapeOf(t reflect.Type, path string, options fieldTag, within []reflect.Typ
 	s = &typeShape{typ: t, path: path, fieldTag: options}
 	switch k := t.Kind(); {
 	case t == timeType || t == timestampType:
-		s.form = timeForm
+		s.kind = timeShape
 	case t == reflect.TypeFor[time.Duration]():
-		s.form = durationForm
+		s.kind = durationShape
 	case k == reflect.Bool:
-		s.form = boolForm
+		s.kind = boolShape
 	case k >= reflect.Int && k <= reflect.Uint64:
-		s.form = intForm
+		s.kind = intShape
 	case k == reflect.Float32 || k == reflect.Float64:
-		s.form = floatForm
+		s.kind = floatShape
 	case k == reflect.String:
-		s.form = stringForm
+		s.kind = stringShape
 	case k == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
-		s.form = bytesForm
+		s.kind = bytesShape
 	case k == reflect.Array && t.Elem().Kind() == reflect.Uint8 && t.Len() > 0:
-		s.form = arrayForm
+		s.kind = byteArrayShape
 	case k == reflect.Struct:
-		s.form = structForm
+		s.kind = structShape
 		if err = s.addFields(t, 0, within); err == nil && len(s.fields) == 0 {
 			err = fmt.Errorf("%s is a %v, which has no exported field to store; use a type with exported fields, or a string", path, t)
 		}
@@ -115,19 +115,19 @@ func (s *typeShape) addElements(within []reflect.Type) (err error) {
 	path := s.path + "[]"
 	switch s.typ.Kind() {
 	case reflect.Pointer:
-		s.form, path = pointerForm, s.path
+		s.kind, path = pointerShape, s.path
 	case reflect.Slice:
-		s.form = listForm
+		s.kind = listShape
 	default:
-		s.form = mapForm
+		s.kind = mapShape
 		if s.key, err = shapeOf(s.typ.Key(), s.path+"[key]", fieldTag{}, within); err != nil {
 			return err
 		}
-		if s.key.form >= pointerForm {
+		if s.key.kind >= pointerShape {
 			return fmt.Errorf("%s has keys of type %v; use strings or numbers, or a slice of structs", s.path, s.key.typ)
 		}
 	}
-	if s.elem, err = shapeOf(s.typ.Elem(), path, s.fieldTag, within); err == nil && s.form == pointerForm && s.elem.isNilable() {
+	if s.elem, err = shapeOf(s.typ.Elem(), path, s.fieldTag, within); err == nil && s.kind == pointerShape && s.elem.isNilable() {
 		err = fmt.Errorf("%s is a %v, but a column has only one kind of null; make it a %v", s.path, s.typ, s.elem.typ)
 	}
 	return err
@@ -178,7 +178,7 @@ func (s *typeShape) fieldNamed(name string) (field, bool) {
 
 // memorySize returns the memory of a value of s, with the target of a pointer but without the content of strings, lists and maps.
 func (s *typeShape) memorySize() int {
-	if s.form == pointerForm {
+	if s.kind == pointerShape {
 		return int(s.typ.Size() + s.elem.typ.Size())
 	}
 	return int(s.typ.Size())
@@ -186,11 +186,11 @@ func (s *typeShape) memorySize() int {
 
 // isScalar reports whether s is one value of one column, or a pointer to such a value.
 func (s *typeShape) isScalar() bool {
-	return s.form < pointerForm || s.form == pointerForm && s.elem.isScalar()
+	return s.kind < pointerShape || s.kind == pointerShape && s.elem.isScalar()
 }
 
 func (s *typeShape) isNilable() bool {
-	return s.form == pointerForm || s.form == listForm || s.form == mapForm || s.form == bytesForm
+	return s.kind == pointerShape || s.kind == listShape || s.kind == mapShape || s.kind == bytesShape
 }
 
 func parseTag(text string) (name string, t fieldTag, err error) {
@@ -220,11 +220,11 @@ func (s *typeShape) checkTag() error {
 	switch {
 	case s.date && s.unit != 0:
 		return fmt.Errorf("%s has both the options date and unit; remove one", s.path)
-	case s.date && s.form != timeForm:
+	case s.date && s.kind != timeShape:
 		option = "date, which is for times"
-	case s.unit != 0 && s.form != timeForm && s.form != durationForm:
+	case s.unit != 0 && s.kind != timeShape && s.kind != durationShape:
 		option = "unit, which is for times and durations"
-	case s.scaled && s.typ.Kind() != reflect.Int64 && s.typ.Kind() != reflect.Int, s.scaled && s.form != intForm:
+	case s.scaled && s.typ.Kind() != reflect.Int64 && s.typ.Kind() != reflect.Int, s.scaled && s.kind != intShape:
 		option = "scale, which is for int64 and int"
 	default:
 		return nil

@@ -23,38 +23,38 @@ type fieldSetter func(v *parquet.Value, p unsafe.Pointer) error
 
 // setterOf returns the setter from column n to shape s, or nil if their types are incompatible.
 func setterOf(s *typeShape, n *schemaNode) fieldSetter {
-	raw := n.class == texts || n.class == binaries || n.class == uuids
+	raw := n.class == logicalText || n.class == logicalBinary || n.class == logicalUUID
 	switch {
-	case n.class == nulls:
+	case n.class == logicalNull:
 		return func(*parquet.Value, unsafe.Pointer) error {
 			return errors.New("column of null type has a value")
 		}
-	case n.class == decimals:
+	case n.class == logicalDecimal:
 		return decimalSetter(s, n)
-	case s.form == boolForm && n.class == booleans:
+	case s.kind == boolShape && n.class == logicalBoolean:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*bool)(p) = v.Boolean(); return nil }
-	case s.form == intForm && !s.scaled:
+	case s.kind == intShape && !s.scaled:
 		return intSetter(s, n)
-	case s.form == floatForm:
+	case s.kind == floatShape:
 		return floatSetter(s, n)
-	case s.form == timeForm:
+	case s.kind == timeShape:
 		return timeSetter(s, n)
-	case s.form == durationForm:
+	case s.kind == durationShape:
 		return durationSetter(s, n)
-	case s.form == stringForm && n.class == uuids:
+	case s.kind == stringShape && n.class == logicalUUID:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			h := hex.EncodeToString(v.ByteArray())
 			*(*string)(p) = h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
 			return nil
 		}
-	case s.form == stringForm && raw:
+	case s.kind == stringShape && raw:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*string)(p) = string(v.ByteArray()); return nil }
-	case s.form == bytesForm && raw:
+	case s.kind == bytesShape && raw:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			*(*[]byte)(p) = append([]byte{}, v.ByteArray()...)
 			return nil
 		}
-	case s.form == arrayForm && raw:
+	case s.kind == byteArrayShape && raw:
 		length := s.typ.Len()
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			if b := v.ByteArray(); len(b) != length {
@@ -133,12 +133,12 @@ func (f intField) store(p unsafe.Pointer, i int64, huge bool) error {
 func intSetter(s *typeShape, n *schemaNode) fieldSetter {
 	to := intFieldOf(s.typ)
 	switch n.class {
-	case integers:
+	case logicalInteger:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			i, huge := n.integerValue(v)
 			return to.store(p, i, huge)
 		}
-	case doubles: // pandas converts integer columns with nulls to doubles
+	case logicalDouble: // pandas converts integer columns with nulls to doubles
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			f := v.Double()
 			if f != math.Trunc(f) || math.Abs(f) > exactInFloat64 {
@@ -155,13 +155,13 @@ const exactInFloat64 = 1 << 53
 
 func floatSetter(s *typeShape, n *schemaNode) fieldSetter {
 	switch wide := s.typ.Kind() == reflect.Float64; {
-	case n.class == floats && !wide:
+	case n.class == logicalFloat && !wide:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float32)(p) = v.Float(); return nil }
-	case n.class == floats:
+	case n.class == logicalFloat:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = float64(v.Float()); return nil }
-	case n.class == doubles && wide:
+	case n.class == logicalDouble && wide:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*float64)(p) = v.Double(); return nil }
-	case n.class == integers && wide:
+	case n.class == logicalInteger && wide:
 		return func(v *parquet.Value, p unsafe.Pointer) error {
 			i, huge := n.integerValue(v)
 			if huge || i > exactInFloat64 || i < -exactInFloat64 {
@@ -186,16 +186,16 @@ const (
 // column, or 0.
 func timeDecoderOf(n *schemaNode, unit time.Duration) func(*parquet.Value) (time.Time, error) {
 	switch {
-	case n.class == timestamps && n.physical == format.Int96:
+	case n.class == logicalTimestamp && n.physical == format.Int96:
 		return func(v *parquet.Value) (time.Time, error) {
 			i := v.Int96()
 			return timeOf((int64(i[2])-julianDayOf1970)*secondsPerDay, int64(i[1])<<32|int64(i[0]))
 		}
-	case n.class == dates && n.physical == format.Int32:
+	case n.class == logicalDate && n.physical == format.Int32:
 		return func(v *parquet.Value) (time.Time, error) { return timeOf(int64(v.Int32())*secondsPerDay, 0) }
-	case n.class == timestamps:
+	case n.class == logicalTimestamp:
 		unit = n.unit
-	case n.class != integers || unit == 0:
+	case n.class != logicalInteger || unit == 0:
 		return nil
 	}
 	if unit == time.Microsecond && n.physical == format.Int64 && !n.unsigned { // the usual type; a constant divisor is much faster
@@ -240,9 +240,9 @@ func timeSetter(s *typeShape, n *schemaNode) fieldSetter {
 
 func durationSetter(s *typeShape, n *schemaNode) fieldSetter {
 	unit := int64(s.unit)
-	if n.class == timesOfDay {
+	if n.class == logicalTimeOfDay {
 		unit = int64(n.unit)
-	} else if n.class != integers || unit == 0 {
+	} else if n.class != logicalInteger || unit == 0 {
 		return nil
 	}
 	return func(v *parquet.Value, p unsafe.Pointer) error {
@@ -299,7 +299,7 @@ func (n *schemaNode) decimalText(v *parquet.Value) string {
 
 func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 	switch {
-	case s.form == stringForm:
+	case s.kind == stringShape:
 		return func(v *parquet.Value, p unsafe.Pointer) error { *(*string)(p) = n.decimalText(v); return nil }
 	case s.typ.Kind() == reflect.Float64:
 		const exactPowers = 22
@@ -312,7 +312,7 @@ func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 			}
 			return err
 		}
-	case s.form == intForm && (s.scaled || n.scale == 0):
+	case s.kind == intShape && (s.scaled || n.scale == 0):
 		return scaledSetter(s, n)
 	}
 	return nil

@@ -33,8 +33,8 @@ func fieldsOf(t reflect.Type) (fields []field, err error) {
 	return fields, nil
 }
 
-// in returns the index of the field's column, or -1.
-func (f field) in(columns []string) int {
+// columnIndex returns the index of the field's column, or -1.
+func (f field) columnIndex(columns []string) int {
 	if f.tag != "" {
 		return slices.Index(columns, f.tag)
 	}
@@ -66,21 +66,21 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 	d, types := new(decoder[T]), pgtype.NewMap()
 	types.RegisterType(&pgtype.Type{Name: "timestamptz", OID: pgtype.TimestamptzOID, Codec: &pgtype.TimestamptzCodec{ScanLocation: time.UTC}})
 	for _, f := range fields {
-		switch i := f.in(columns); {
+		switch i := f.columnIndex(columns); {
 		case i >= 0:
 			pointer := reflect.ValueOf(&d.row).Elem().FieldByIndex(f.index).Addr().Interface()
 			d.targets = append(d.targets, target{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
 		case f.optional:
 			d.absent = append(d.absent, f.name)
 		default:
-			return nil, fmt.Errorf("field %s has no column among %v, because it was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, startOver)
+			return nil, fmt.Errorf("field %s has no column among %v, because it was dropped, renamed or added later; tag the field db:\"-\" to read past these changes, or %s", f.name, columns, resnapshotAdvice)
 		}
 	}
 	for _, k := range t.key {
 		d.key = append(d.key, slices.Index(columns, k.name))
 	}
 	if slices.Contains(d.key, -1) {
-		return nil, fmt.Errorf("the primary key is not among the replicated columns %v; %s", columns, startOver)
+		return nil, fmt.Errorf("the primary key is not among the replicated columns %v; %s", columns, resnapshotAdvice)
 	}
 	return d, nil
 }

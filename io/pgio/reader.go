@@ -68,7 +68,7 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 		return err
 	}
 	if s.table.cluster != p.Cluster || s.table.oid != p.Table {
-		return fmt.Errorf("the checkpoint belongs to another server, or the table was recreated; %s (%w)", startOver, source.ErrChanged)
+		return fmt.Errorf("the checkpoint belongs to another server, or the table was recreated; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	}
 	status, err := s.checkSlot(ctx, db, p)
 	if err != nil {
@@ -116,7 +116,7 @@ func (s *session[T]) monitor(ctx context.Context, db conn) error {
 
 func (s *session[T]) send(ctx context.Context, b *batch[T]) error {
 	defer s.wake()
-	return put(ctx, s.batches, b)
+	return sendOrCancel(ctx, s.batches, b)
 }
 
 // A reader emits the batches of a session. After a connection failure, it starts a new session at its position, so
@@ -131,7 +131,7 @@ type reader[T any] struct {
 	started    bool
 	reconnects int
 	walEnd     pglogrepl.LSN
-	mark       pglogrepl.LSN
+	backlogEnd pglogrepl.LSN
 }
 
 func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], model.Timestamp)) (source.Status, error) {
@@ -207,7 +207,7 @@ func (r *reader[T]) reconnect(ctx context.Context) (source.Status, error) {
 	err := r.session.err
 	r.session.cancel()
 	r.session = nil
-	if r.reconnects++; !transient(err) || r.reconnects > maxReconnects {
+	if r.reconnects++; !isTransient(err) || r.reconnects > maxReconnects {
 		return source.Status{}, r.wrap(err)
 	}
 	if r.reconnects%20 == 1 {
@@ -237,13 +237,13 @@ func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	}
 	defer db.close()
 	status, err := r.status(ctx, db)
-	r.mark = status.flushed
+	r.backlogEnd = status.flushed
 	return r.wrap(err)
 }
 
 // BacklogRead is false within a transaction, so that a drain does not end with a part of one.
 func (r *reader[T]) BacklogRead() bool {
-	return r.pos.Streaming && r.pos.LSN >= r.mark && r.pos.Skip == 0
+	return r.pos.Streaming && r.pos.LSN >= r.backlogEnd && r.pos.Skip == 0
 }
 
 func (r *reader[T]) Close() error {

@@ -18,7 +18,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-const startOver = "start the job with an empty state directory to take a new snapshot"
+const resnapshotAdvice = "start the job with an empty state directory to take a new snapshot"
 
 // timeout limits connection attempts and status queries.
 const timeout = 30 * time.Second
@@ -88,8 +88,8 @@ func (c conn) row(ctx context.Context, sql string, args ...string) ([]string, er
 
 func (c conn) exec(ctx context.Context, sql string) error { return c.Exec(ctx, sql).Close() }
 
-func identifier(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
-func literal(s string) string    { return `'` + strings.ReplaceAll(s, `'`, `''`) + `'` }
+func quoteIdentifier(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
+func quoteLiteral(s string) string    { return `'` + strings.ReplaceAll(s, `'`, `''`) + `'` }
 
 // lsnOf parses a pg_lsn from the server. NULL is 0.
 func lsnOf(s string) pglogrepl.LSN {
@@ -97,8 +97,8 @@ func lsnOf(s string) pglogrepl.LSN {
 	return lsn
 }
 
-// transient reports whether reconnecting may resolve err.
-func transient(err error) bool {
+// isTransient reports whether reconnecting may resolve err.
+func isTransient(err error) bool {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		// Connection failures, exhausted resources and shutdowns; a slot that is still in use; a lock timeout.
 		return strings.HasPrefix(e.Code, "08") || strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "57") || e.Code == "55006" || e.Code == "55P03"
@@ -169,13 +169,13 @@ func (c *capture) prepare(ctx context.Context) (p position, err error) {
 		return p, err
 	}
 	for _, f := range c.fields {
-		if f.in(t.columns) < 0 {
+		if f.columnIndex(t.columns) < 0 {
 			return p, fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, t.columns)
 		}
 	}
 	r, err := db.row(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication)
 	if err == nil && r == nil {
-		err = db.exec(ctx, "CREATE PUBLICATION "+identifier(c.Publication)+" FOR TABLE ONLY "+t.name)
+		err = db.exec(ctx, "CREATE PUBLICATION "+quoteIdentifier(c.Publication)+" FOR TABLE ONLY "+t.name)
 	}
 	if err != nil {
 		return p, fmt.Errorf("creating publication %s, which requires owning the table: %w", c.Publication, err)
@@ -217,7 +217,7 @@ func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error
 		AND (schemaname, tablename) = (SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $2)`,
 		c.Publication, fmt.Sprint(t.oid))
 	if err == nil && r == nil {
-		return fmt.Errorf("publication %s does not publish all changes of the table, or one of them was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, startOver, source.ErrChanged)
+		return fmt.Errorf("publication %s does not publish all changes of the table, or one of them was dropped; set Options.Publication to a new name, and %s (%w)", c.Publication, resnapshotAdvice, source.ErrChanged)
 	}
 	return err
 }
@@ -237,11 +237,11 @@ func (c *capture) status(ctx context.Context, db conn) (s slotStatus, err error)
 	case err != nil:
 		return s, err
 	case r == nil:
-		return s, fmt.Errorf("the slot no longer exists, so changes may be lost; %s (%w)", startOver, source.ErrChanged)
+		return s, fmt.Errorf("the slot no longer exists, so changes may be lost; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	case r[5] != "t":
 		return s, errors.New("the slot belongs to another database or plugin; set Options.Slot to another name")
 	case r[4] == "lost":
-		return s, fmt.Errorf("the server removed WAL that the slot needs (see max_slot_wal_keep_size); run SELECT pg_drop_replication_slot('%s'), and %s (%w)", c.Slot, startOver, source.ErrChanged)
+		return s, fmt.Errorf("the server removed WAL that the slot needs (see max_slot_wal_keep_size); run SELECT pg_drop_replication_slot('%s'), and %s (%w)", c.Slot, resnapshotAdvice, source.ErrChanged)
 	}
 	micros, err := strconv.ParseInt(r[0], 10, 64)
 	return slotStatus{time.UnixMicro(micros), lsnOf(r[1]), lsnOf(r[2]), lsnOf(r[3])}, err
@@ -253,11 +253,11 @@ func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatu
 	switch {
 	case err != nil:
 	case s.confirmed == 0:
-		err = fmt.Errorf("the slot is being recreated, so changes may be lost; %s (%w)", startOver, source.ErrChanged)
+		err = fmt.Errorf("the slot is being recreated, so changes may be lost; %s (%w)", resnapshotAdvice, source.ErrChanged)
 	case s.confirmed > p.LSN:
-		err = fmt.Errorf("the slot is confirmed up to %s, ahead of the checkpoint at %s, because the checkpoint is old, the slot was recreated or another job uses it; restore the latest checkpoint, or %s (%w)", s.confirmed, p.LSN, startOver, source.ErrChanged)
+		err = fmt.Errorf("the slot is confirmed up to %s, ahead of the checkpoint at %s, because the checkpoint is old, the slot was recreated or another job uses it; restore the latest checkpoint, or %s (%w)", s.confirmed, p.LSN, resnapshotAdvice, source.ErrChanged)
 	case s.flushed < p.LSN:
-		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.flushed, p.LSN, startOver, source.ErrChanged)
+		err = fmt.Errorf("the server's WAL ends at %s, before the checkpoint at %s, as after a restore from a backup; %s (%w)", s.flushed, p.LSN, resnapshotAdvice, source.ErrChanged)
 	}
 	return s, err
 }
@@ -274,7 +274,7 @@ func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	for attempt := 0; ; attempt++ {
 		_, err = db.row(ctx, `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
 			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3`, c.Slot, p.LSN.String(), p.Cluster)
-		if !transient(err) || attempt == 10 {
+		if !isTransient(err) || attempt == 10 {
 			return err
 		}
 		time.Sleep(20 * time.Millisecond) // the server releases the slot shortly after a reader has closed

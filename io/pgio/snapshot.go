@@ -94,18 +94,18 @@ func (s *session[T]) snapshot(ctx context.Context, p position) (position, error)
 
 	g, running := errgroup.WithContext(ctx)
 	ordered, work := make(chan chunk[T], len(workers)), make(chan chunk[T])
-	g.Go(func() error { return s.plan(running, planner, p.Last, ordered, work) })
+	g.Go(func() error { return s.planChunks(running, planner, p.Last, ordered, work) })
 	for _, db := range workers {
 		g.Go(func() error {
-			if err := db.exec(running, fmt.Sprintf(begin, s.table.name)+"; SET TRANSACTION SNAPSHOT "+literal(r[0])); err != nil {
+			if err := db.exec(running, fmt.Sprintf(begin, s.table.name)+"; SET TRANSACTION SNAPSHOT "+quoteLiteral(r[0])); err != nil {
 				return err
 			}
 			return s.readChunks(running, db, p, work)
 		})
 	}
 	g.Go(func() error {
-		return each(running, ordered, func(c chunk[T]) error {
-			return each(running, c.batches, func(b *batch[T]) error { return s.send(running, b) })
+		return receiveEach(running, ordered, func(c chunk[T]) error {
+			return receiveEach(running, c.batches, func(b *batch[T]) error { return s.send(running, b) })
 		})
 	})
 	if err := g.Wait(); err != nil {
@@ -116,9 +116,9 @@ func (s *session[T]) snapshot(ctx context.Context, p position) (position, error)
 	return end, s.send(ctx, &batch[T]{end: &end})
 }
 
-// each calls fn for the values of c until c is closed. Producers close a channel only after success, so that a
+// receiveEach calls fn for the values of c until c is closed. Producers close a channel only after success, so that a
 // failed chunk cannot be mistaken for a complete one.
-func each[V any](ctx context.Context, c <-chan V, fn func(V) error) error {
+func receiveEach[V any](ctx context.Context, c <-chan V, fn func(V) error) error {
 	for {
 		select {
 		case v, open := <-c:
@@ -134,7 +134,7 @@ func each[V any](ctx context.Context, c <-chan V, fn func(V) error) error {
 	}
 }
 
-func put[V any](ctx context.Context, c chan<- V, v V) error {
+func sendOrCancel[V any](ctx context.Context, c chan<- V, v V) error {
 	select {
 	case c <- v:
 		return nil
@@ -143,7 +143,7 @@ func put[V any](ctx context.Context, c chan<- V, v V) error {
 	}
 }
 
-func (s *session[T]) plan(ctx context.Context, db conn, after string, queues ...chan chunk[T]) error {
+func (s *session[T]) planChunks(ctx context.Context, db conn, after string, queues ...chan chunk[T]) error {
 	for {
 		sql, args := s.table.query(nil, after, "")
 		last, err := db.row(ctx, fmt.Sprintf("%s OFFSET %d LIMIT 1", sql, chunkRows-1), args...)
@@ -155,7 +155,7 @@ func (s *session[T]) plan(ctx context.Context, db conn, after string, queues ...
 			c.last = strings.Join(last, "\x00") + "\x00"
 		}
 		for _, q := range queues {
-			if err := put(ctx, q, c); err != nil {
+			if err := sendOrCancel(ctx, q, c); err != nil {
 				return err
 			}
 			if last == nil {
@@ -171,12 +171,12 @@ func (s *session[T]) plan(ctx context.Context, db conn, after string, queues ...
 func (s *session[T]) readChunks(ctx context.Context, db conn, base position, work <-chan chunk[T]) error {
 	var columns []string
 	for _, f := range s.fields {
-		if i := f.in(s.table.columns); i >= 0 && !slices.ContainsFunc(s.table.key, func(k keyColumn) bool { return k.name == s.table.columns[i] }) {
+		if i := f.columnIndex(s.table.columns); i >= 0 && !slices.ContainsFunc(s.table.key, func(k keyColumn) bool { return k.name == s.table.columns[i] }) {
 			columns = append(columns, s.table.columns[i])
 		}
 	}
 	var d *decoder[T]
-	return each(ctx, work, func(c chunk[T]) (err error) {
+	return receiveEach(ctx, work, func(c chunk[T]) (err error) {
 		sql, args := s.table.query(columns, c.after, c.last)
 		result := db.start(ctx, sql, args...)
 		var b *batch[T]
@@ -205,14 +205,14 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 				size += len(v)
 			}
 			if len(b.items) == batchRows || size >= batchBytes {
-				if err := put(ctx, c.batches, b); err != nil {
+				if err := sendOrCancel(ctx, c.batches, b); err != nil {
 					return err
 				}
 				b = nil
 			}
 		}
 		if _, err = result.Close(); err == nil && b != nil {
-			err = put(ctx, c.batches, b)
+			err = sendOrCancel(ctx, c.batches, b)
 		}
 		if err == nil {
 			close(c.batches)
@@ -225,11 +225,11 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 func (t *table) query(others []string, after, last string) (sql string, args []string) {
 	var columns []string
 	for _, k := range t.key {
-		columns = append(columns, identifier(k.name))
+		columns = append(columns, quoteIdentifier(k.name))
 	}
 	key := strings.Join(columns, ", ")
 	for _, name := range others {
-		columns = append(columns, identifier(name))
+		columns = append(columns, quoteIdentifier(name))
 	}
 	sql = fmt.Sprintf("SELECT %s FROM ONLY %s WHERE true", strings.Join(columns, ", "), t.name)
 	if after != "" {

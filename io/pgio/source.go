@@ -20,8 +20,8 @@ import (
 // A capture is the part of a source that does not depend on the row type.
 type capture struct {
 	Options
-	fields  []field
-	invalid error
+	fields    []field
+	configErr error
 	// streaming is the flush position of this process's replication connection, or nil if there is none. While that
 	// connection holds the slot, no other can confirm an LSN.
 	streaming atomic.Pointer[atomic.Uint64]
@@ -29,30 +29,30 @@ type capture struct {
 }
 
 var (
-	slotName   = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
-	notInSlots = regexp.MustCompile(`[^a-z0-9_]+`)
+	slotName         = regexp.MustCompile(`^[a-z0-9_]{1,63}$`)
+	invalidSlotChars = regexp.MustCompile(`[^a-z0-9_]+`)
 )
 
 func newCapture[T any](o Options) *capture {
-	o.Slot = cmp.Or(o.Slot, "millrace_"+strings.Trim(notInSlots.ReplaceAllString(strings.ToLower(o.Table), "_"), "_"))
+	o.Slot = cmp.Or(o.Slot, "millrace_"+strings.Trim(invalidSlotChars.ReplaceAllString(strings.ToLower(o.Table), "_"), "_"))
 	o.Publication = cmp.Or(o.Publication, o.Slot)
 	o.SnapshotConnections = cmp.Or(o.SnapshotConnections, 2)
 	o.WarnRetainedBytes = cmp.Or(o.WarnRetainedBytes, 1<<30)
 	c := &capture{Options: o}
-	c.fields, c.invalid = fieldsOf(reflect.TypeFor[T]())
+	c.fields, c.configErr = fieldsOf(reflect.TypeFor[T]())
 	switch {
 	case o.URL == "" || o.Table == "":
-		c.invalid = errors.New("pgio: Options.URL and Options.Table are required")
+		c.configErr = errors.New("pgio: Options.URL and Options.Table are required")
 	case !slotName.MatchString(o.Slot):
-		c.invalid = fmt.Errorf("pgio: invalid slot name %q; set Options.Slot to at most 63 lowercase letters, digits and underscores", o.Slot)
+		c.configErr = fmt.Errorf("pgio: invalid slot name %q; set Options.Slot to at most 63 lowercase letters, digits and underscores", o.Slot)
 	case o.SnapshotConnections < 0 || o.WarnRetainedBytes < 0:
-		c.invalid = errors.New("pgio: Options.SnapshotConnections and Options.WarnRetainedBytes must not be negative")
+		c.configErr = errors.New("pgio: Options.SnapshotConnections and Options.WarnRetainedBytes must not be negative")
 	}
 	return c
 }
 
 func (c *capture) Bounded() bool   { return false }
-func (c *capture) Validate() error { return c.invalid }
+func (c *capture) Validate() error { return c.configErr }
 
 // Describe omits the server, whose address may change. The position identifies the cluster instead.
 func (c *capture) Describe() string {

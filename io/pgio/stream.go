@@ -56,8 +56,8 @@ func (s *session[T]) stream(ctx context.Context, p position) (err error) {
 		return err
 	}
 	defer st.repl.close()
-	args := []string{"proto_version '1'", "publication_names " + literal(identifier(s.Publication))}
-	if err := pglogrepl.StartReplication(ctx, st.repl.PgConn, identifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
+	args := []string{"proto_version '1'", "publication_names " + quoteLiteral(quoteIdentifier(s.Publication))}
+	if err := pglogrepl.StartReplication(ctx, st.repl.PgConn, quoteIdentifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
 		return err
 	}
 	status, err := s.checkSlot(ctx, st.db, p) // again, now that no other client can advance the slot
@@ -68,7 +68,7 @@ func (s *session[T]) stream(ctx context.Context, p position) (err error) {
 	s.streaming.Store(&st.flush)
 	defer func() {
 		s.streaming.CompareAndSwap(&st.flush, nil)
-		_ = st.report() // best effort: an LSN that is not confirmed only retains WAL
+		_ = st.sendStandbyStatus() // best effort: an LSN that is not confirmed only retains WAL
 	}()
 	for err == nil && ctx.Err() == nil {
 		err = st.receive(ctx)
@@ -79,8 +79,8 @@ func (s *session[T]) stream(ctx context.Context, p position) (err error) {
 	return err
 }
 
-// report confirms the acknowledged LSN, and requests a keepalive with the server's position.
-func (s *stream[T]) report() error {
+// sendStandbyStatus confirms the acknowledged LSN, and requests a keepalive with the server's position.
+func (s *stream[T]) sendStandbyStatus() error {
 	now := time.Now()
 	s.reportAt = now.Add(reportEvery)
 	if err := s.repl.Conn().SetReadDeadline(s.reportAt); err != nil {
@@ -93,7 +93,7 @@ func (s *stream[T]) report() error {
 
 func (s *stream[T]) receive(ctx context.Context) error {
 	if !time.Now().Before(s.reportAt) {
-		if err := s.report(); err != nil {
+		if err := s.sendStandbyStatus(); err != nil {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (s *stream[T]) deliver(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(reportEvery):
-			if err := s.report(); err != nil {
+			if err := s.sendStandbyStatus(); err != nil {
 				return err
 			}
 		}
@@ -189,21 +189,21 @@ func (s *stream[T]) handle(ctx context.Context, data []byte) error {
 			s.decoder, s.relation = nil, m
 		}
 	case *pglogrepl.InsertMessage:
-		return s.row(ctx, Insert, m.RelationID, nil, m.Tuple, false)
+		return s.handleRowMessage(ctx, Insert, m.RelationID, nil, m.Tuple, false)
 	case *pglogrepl.UpdateMessage:
-		return s.row(ctx, Update, m.RelationID, m.OldTuple, m.NewTuple, m.OldTupleType == pglogrepl.UpdateMessageTupleTypeOld)
+		return s.handleRowMessage(ctx, Update, m.RelationID, m.OldTuple, m.NewTuple, m.OldTupleType == pglogrepl.UpdateMessageTupleTypeOld)
 	case *pglogrepl.DeleteMessage:
-		return s.row(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
+		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
-		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inWholeSnapshot() && s.unread() {
+		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inAllSnapshotRanges() && s.countAndCheckUnread() {
 			s.add(Change[T]{Op: Truncate})
 		}
 	}
 	return nil
 }
 
-// unread counts a change of the current transaction, and reports whether it is after the position.
-func (s *stream[T]) unread() bool {
+// countAndCheckUnread counts a change of the current transaction, and reports whether it is after the position.
+func (s *stream[T]) countAndCheckUnread() bool {
 	s.index++
 	return s.index > s.pos.Skip
 }
@@ -213,8 +213,8 @@ func (s *stream[T]) add(c Change[T]) {
 	s.pending = append(s.pending, item[T]{Change: c, at: s.pos.Time, skip: s.index})
 }
 
-// inWholeSnapshot reports whether all key ranges reflect the current transaction.
-func (s *stream[T]) inWholeSnapshot() bool {
+// inAllSnapshotRanges reports whether all key ranges reflect the current transaction.
+func (s *stream[T]) inAllSnapshotRanges() bool {
 	return len(s.pos.Ranges) > 0 && s.pos.Ranges[0].sees(s.xid)
 }
 
@@ -252,15 +252,15 @@ func (s *stream[T]) useRelation(ctx context.Context) (err error) {
 	}
 	for _, i := range s.decoder.key {
 		if s.relation.Columns[i].Flags&1 == 0 {
-			return fmt.Errorf("the primary key or the replica identity has changed; %s", startOver)
+			return fmt.Errorf("the primary key or the replica identity has changed; %s", resnapshotAdvice)
 		}
 	}
 	return nil
 }
 
-// row handles an insert, update or delete. Before is nil unless the key changed or the replica identity is full.
-func (s *stream[T]) row(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
-	if relation != s.pos.Table || s.inWholeSnapshot() {
+// handleRowMessage handles an insert, update or delete. Before is nil unless the key changed or the replica identity is full.
+func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
+	if relation != s.pos.Table || s.inAllSnapshotRanges() {
 		return nil
 	}
 	if s.decoder == nil {
@@ -277,16 +277,16 @@ func (s *stream[T]) row(ctx context.Context, op Op, relation uint32, before, aft
 	}
 	switch {
 	case op == Delete:
-		return s.change(ctx, Delete, old, nil)
+		return s.addRowChange(ctx, Delete, old, nil)
 	case before != nil && !bytes.Equal(old.key, now.key):
-		if err := s.change(ctx, Delete, old, nil); err != nil {
+		if err := s.addRowChange(ctx, Delete, old, nil); err != nil {
 			return err
 		}
-		return s.change(ctx, Insert, now, nil)
+		return s.addRowChange(ctx, Insert, now, nil)
 	case full:
-		return s.change(ctx, op, now, old)
+		return s.addRowChange(ctx, op, now, old)
 	}
-	return s.change(ctx, op, now, nil)
+	return s.addRowChange(ctx, op, now, nil)
 }
 
 // load fills t from data. Unchanged TOAST values come from the old row if it has them.
@@ -302,8 +302,8 @@ func (s *stream[T]) load(t *tuple, data, old *pglogrepl.TupleData, keyOnly bool)
 	t.key = s.decoder.appendKey(t.key[:0], t.values)
 }
 
-func (s *stream[T]) change(ctx context.Context, op Op, row, before *tuple) error {
-	if !s.unread() {
+func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple) error {
+	if !s.countAndCheckUnread() {
 		return nil
 	}
 	reflected, err := s.inSnapshot(ctx, row.key)
@@ -315,7 +315,7 @@ func (s *stream[T]) change(ctx context.Context, op Op, row, before *tuple) error
 		return err
 	}
 	if len(c.Missing) > 0 && op != Delete && !s.PartialUpdates {
-		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL and %s", c.Missing, s.table.name, startOver)
+		return fmt.Errorf("PostgreSQL omitted the unchanged large values of %v from an update; set Options.PartialUpdates and check Change.Missing, or run ALTER TABLE %s REPLICA IDENTITY FULL and %s", c.Missing, s.table.name, resnapshotAdvice)
 	}
 	if before != nil {
 		old, _, err := s.decoder.decode(before.values, nil)

@@ -38,7 +38,7 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 	o.PartialUpdates = true
 	src := &cdcSource[T]{newCapture[T](o)}
 	if key == nil {
-		src.invalid = errors.Join(src.invalid, errors.New("pgio: the key function is nil"))
+		src.configErr = errors.Join(src.configErr, errors.New("pgio: the key function is nil"))
 	}
 	sharded := transforms.Do(transforms.Read(p, src), func(_ context.Context, e model.Element[Change[T]], out transforms.Output[model.KV[uint32, Change[T]]]) error {
 		c := e.Value
@@ -72,7 +72,7 @@ func upserts[K comparable, T any](p *model.Pipeline, o Options, key func(T) K) m
 			out.Emit(model.KV[K, *T]{Key: k})
 			return nil
 		case len(c.Missing) > 0 && !found:
-			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %[4]s", o.Table, k, c.Missing, startOver)
+			return fmt.Errorf("pgio: table %s: a row's primary key changed to %v, and PostgreSQL omitted the large values of %v; run ALTER TABLE %[1]s REPLICA IDENTITY FULL, and %[4]s", o.Table, k, c.Missing, resnapshotAdvice)
 		}
 		row := c.Row
 		if len(c.Missing) > 0 {

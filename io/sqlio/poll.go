@@ -99,7 +99,7 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 
 // A pollBound is the highest cursor that a poll has seen. All rows up to it are assumed to be committed one delay later.
 // Because the delay is measured on the reader's clock alone, it works for columns of any type.
-type mark struct {
+type pollBound struct {
 	poll    int // sequence number, from 1
 	highest cursor
 	at      model.Timestamp // a time after the poll; MaxTimestamp until the clock next advances
@@ -113,9 +113,9 @@ type pollReader[T any] struct {
 
 	polls         int
 	highest       cursor
-	pending       []mark // oldest first
-	reading, read mark   // the end of the current range, and of the last exhausted range
-	backlog       int    // the poll made by MarkBacklog
+	pending       []pollBound // oldest first
+	reading, read pollBound   // the end of the current range, and of the last exhausted range
+	backlog       int         // the poll made by MarkBacklog
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
@@ -142,7 +142,7 @@ func (r *pollReader[T]) poll(ctx context.Context) error {
 		r.highest, r.progress.Total = highest, r.progress.Total+n
 	}
 	r.polls++
-	m := mark{r.polls, r.highest, model.MaxTimestamp}
+	m := pollBound{r.polls, r.highest, model.MaxTimestamp}
 	if r.delay < 0 {
 		m.at = r.now
 	}

@@ -10,8 +10,8 @@ import (
 
 // A serverTraits holds the database-specific behavior that the sink depends on.
 type serverTraits struct {
-	// rows is the default for WriteOptions.MaxRows.
-	rows int
+	// defaultMaxRows is the default for WriteOptions.MaxRows.
+	defaultMaxRows int
 	// endsImplicitly is set if the database can end a transaction silently and keep executing statements. In MySQL,
 	// a deadlock rolls the transaction back, and statements such as CREATE TABLE commit it.
 	endsImplicitly bool
@@ -30,14 +30,14 @@ func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	s := &serverTraits{rows: defaultRows}
+	s := &serverTraits{defaultMaxRows: defaultRows}
 	version := ""
 	if conn.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version) == nil {
 		// MySQL and its derivatives report a bare version number. Some lack savepoints, so the transaction cannot be
 		// verified that way.
 		s.endsImplicitly = version != "" && '0' <= version[0] && version[0] <= '9' && hasSavepoints(ctx, conn)
 	} else if conn.QueryRowContext(ctx, "SELECT @@VERSION").Scan(&version) == nil && strings.HasPrefix(version, "Microsoft") {
-		s.rows = sqlServerRows
+		s.defaultMaxRows = sqlServerRows
 	}
 	// The errors above mean either an unsupported statement or a broken connection. A successful query rules out the
 	// latter.

@@ -22,9 +22,9 @@ const (
 	cleanupInterval = time.Hour
 )
 
-// begun is the value of committed_at while a batch is being written. Other sessions see it only if the transaction
+// commitInProgress is the value of committed_at while a batch is being written. Other sessions see it only if the transaction
 // was committed prematurely. It sorts after all times, so it is not removed with old tokens.
-const begun = "begun"
+const commitInProgress = "begun"
 
 type querier interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
@@ -71,7 +71,7 @@ func tokenTime(ctx context.Context, tx *sql.Tx, token string) (at string, err er
 // isCommitted reports whether a batch is committed. A partially committed batch is a misuse error.
 func isCommitted(ctx context.Context, tx *sql.Tx, token string) (bool, error) {
 	at, err := tokenTime(ctx, tx, token)
-	if at == begun {
+	if at == commitInProgress {
 		err = misuseError{fmt.Errorf(`an earlier attempt committed an unknown subset of the rows of this checkpoint, because the function that writes rows ended the transaction prematurely. In MySQL, CREATE, ALTER, DROP and TRUNCATE do that: remove them from the function. Then delete those rows, unless the function overwrites them, and run this statement to have all rows written again:
 DELETE FROM millrace_commits WHERE token = '%s'`, token)}
 	}

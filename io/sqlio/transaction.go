@@ -124,12 +124,12 @@ func (d *database[T]) isCleanupDue(now time.Time) bool {
 // writePart inserts the token of a part as begun, passes the rows to the user's function, and marks the token as
 // committed.
 func (d *database[T]) writePart(ctx context.Context, tx *sql.Tx, p batchPart) error {
-	if err := insertToken(ctx, tx, d.name, p.token, begun); err != nil {
+	if err := insertToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
 		return err
 	}
 	most := d.MaxRows
 	if most == 0 {
-		most = d.server.Load().rows
+		most = d.server.Load().defaultMaxRows
 	}
 	for from := 0; from < len(p.rows); from += most {
 		some := p.rows[from:min(from+most, len(p.rows))]
@@ -160,7 +160,7 @@ func (d *database[T]) verifyTransaction(ctx context.Context, tx *sql.Tx, token s
 		return nil
 	}
 	at, err := tokenTime(ctx, tx, token)
-	if err == nil && at != begun {
+	if err == nil && at != commitInProgress {
 		err = misuseError{errors.New("the database rolled back the transaction, but the function that writes rows continued; it must return every error. Rows that it wrote afterwards may be in the table: remove them before the next start")}
 	}
 	return err

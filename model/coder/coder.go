@@ -10,7 +10,7 @@ import (
 // A Coder encodes values of T. [For] and [ForKey] return one shared Coder per type. It is immutable and safe for
 // concurrent use, and does not retain the values passed to it.
 type Coder[T any] struct {
-	of      *Untyped
+	untyped *Untyped
 	scratch sync.Pool // of *T, for keys that are hashed by their encoding
 }
 
@@ -50,28 +50,28 @@ func coderOf[T any](m codecMode) (*Coder[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Coder[T]{of: u}
+	c := &Coder[T]{untyped: u}
 	c.scratch.New = func() any { return new(T) }
 	shared, _ := coders.LoadOrStore(r, c)
 	return shared.(*Coder[T]), nil
 }
 
 // Type returns T.
-func (c *Coder[T]) Type() reflect.Type { return c.of.typ }
+func (c *Coder[T]) Type() reflect.Type { return c.untyped.typ }
 
 // Schema describes the encoding. It is shared and must not be modified.
-func (c *Coder[T]) Schema() *Schema { return c.of.schema }
+func (c *Coder[T]) Schema() *Schema { return c.untyped.schema }
 
 // Append appends the encoding of *v to dst. It does not retain v, but v escapes to the heap, so in hot code pass
 // values that are already heap-allocated. On error it returns dst unchanged, except for its spare capacity.
 func (c *Coder[T]) Append(dst []byte, v *T) ([]byte, error) {
-	return c.of.append(dst, unsafe.Pointer(v))
+	return c.untyped.append(dst, unsafe.Pointer(v))
 }
 
 // Decode reads one value from the start of src into *v, and returns the remaining bytes. It overwrites all of *v,
 // but nothing that *v referred to. The decoded value shares no memory with src. On error, *v is zero.
 func (c *Coder[T]) Decode(src []byte, v *T) (rest []byte, err error) {
-	return c.of.decode(src, unsafe.Pointer(v))
+	return c.untyped.decode(src, unsafe.Pointer(v))
 }
 
 // Hash returns a hash of a key that is stable across processes and versions, and well distributed in its high and
@@ -80,15 +80,15 @@ func (c *Coder[T]) Decode(src []byte, v *T) (rest []byte, err error) {
 //
 // Hash does not allocate. It panics on a coder from For, for which equal values might hash differently.
 func (c *Coder[T]) Hash(v *T) uint64 {
-	if c.of.key {
-		if h, ok := hashScalar(c.of.typ.Kind(), unsafe.Pointer(v)); ok {
+	if c.untyped.key {
+		if h, ok := hashScalar(c.untyped.typ.Kind(), unsafe.Pointer(v)); ok {
 			return h
 		}
 	}
 	// Copy the key so that it does not escape to the heap.
 	k := c.scratch.Get().(*T)
 	*k = *v
-	h := c.of.hash(unsafe.Pointer(k))
+	h := c.untyped.hash(unsafe.Pointer(k))
 	var zero T
 	*k = zero
 	c.scratch.Put(k)

@@ -153,7 +153,7 @@ func withoutRenamed(changes []Difference) []Difference {
 
 // compareStrictly is Compare, but structs without a common field count as different types.
 func compareStrictly(stored, current *schemaNode) []Difference {
-	c := schemaComparison{seen: map[comparedPair]bool{}, apart: true}
+	c := schemaComparison{seen: map[comparedPair]bool{}, disjointStructsDiffer: true}
 	c.compare("", stored, current)
 	return c.found
 }
@@ -163,9 +163,9 @@ func compareStrictly(stored, current *schemaNode) []Difference {
 type schemaComparison struct {
 	seen  map[comparedPair]bool
 	inKey bool // inside a map key
-	// apart makes structs without a common field count as different types.
-	apart bool
-	found []Difference
+	// disjointStructsDiffer makes structs without a common field count as different types.
+	disjointStructsDiffer bool
+	found                 []Difference
 	// retagged is set if a field's former names differ from the stored ones.
 	retagged bool
 	// renameHints receives the likely former name of each added field, by path. It is nil unless hints are
@@ -209,7 +209,7 @@ func (n *schemaNode) isComposite() bool { return n.elem != nil || n.kind == kind
 
 func (c *schemaComparison) compareFields(path string, stored, current *schemaNode) {
 	from := storedFieldIndexes(stored, current)
-	if c.apart && len(stored.fields) > 0 && len(from) > 0 && slices.Max(from) < 0 {
+	if c.disjointStructsDiffer && len(stored.fields) > 0 && len(from) > 0 && slices.Max(from) < 0 {
 		c.addDifference(path, Incompatible, stored, current)
 		return
 	}
@@ -224,7 +224,7 @@ func (c *schemaComparison) compareFields(path string, stored, current *schemaNod
 			continue
 		}
 		old := stored.fields[i]
-		c.retagged = c.retagged || !slices.Equal(old.was, f.was)
+		c.retagged = c.retagged || !slices.Equal(old.formerNames, f.formerNames)
 		if old.name != f.name {
 			c.found = append(c.found, Difference{Path: place, Kind: FieldRenamed, Stored: shortTypeName(old.node), Current: shortTypeName(f.node), Former: old.name})
 		}
@@ -262,7 +262,7 @@ type numericKind struct {
 	bits   int
 }
 
-var numbers = map[typeKind]numericKind{
+var numericKinds = map[typeKind]numericKind{
 	kindInt8:       {kindInt8, 8},
 	kindInt16:      {kindInt8, 16},
 	kindInt32:      {kindInt8, 32},
@@ -279,8 +279,8 @@ var numbers = map[typeKind]numericKind{
 
 // classifyChange classifies a change from one kind of type to another.
 func classifyChange(stored, current typeKind) DifferenceKind {
-	s, isNumber := numbers[stored]
-	c, isToo := numbers[current]
+	s, isNumber := numericKinds[stored]
+	c, isToo := numericKinds[current]
 	integers := (s.family == kindInt8 || s.family == kindUint8) && (c.family == kindInt8 || c.family == kindUint8)
 	switch {
 	case !isNumber || !isToo || s.family != c.family && !integers:

@@ -18,12 +18,12 @@ type (
 
 // A codec is one compiled type. It is immutable once its builder is done.
 type codec struct {
-	enc     encodeFunc // nil until the type is compiled
-	dec     decodeFunc
-	minSize int           // minimum encoded size; 0 only if every encoding is empty
-	node    *schemaNode   // the type in the schema
-	fields  []structField // set for a struct
-	flat    bool          // the fields may be inlined into an enclosing struct
+	enc       encodeFunc // nil until the type is compiled
+	dec       decodeFunc
+	minSize   int           // minimum encoded size; 0 only if every encoding is empty
+	node      *schemaNode   // the type in the schema
+	fields    []structField // set for a struct
+	inlinable bool          // the fields may be inlined into an enclosing struct
 }
 
 // A codecMode is the use for which a type is compiled. Later modes are more restrictive.
@@ -135,13 +135,13 @@ func recursiveCodec(c *codec, t reflect.Type) *codec {
 		minSize: 1,
 		enc: func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 			if depth >= maxDepth {
-				return nil, errDepth
+				return nil, errTooDeep
 			}
 			return c.enc(dst, p, depth+1)
 		},
 		dec: func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 			if depth >= maxDepth {
-				return nil, errDepth
+				return nil, errTooDeep
 			}
 			return c.dec(src, p, depth+1)
 		},

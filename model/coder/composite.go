@@ -33,8 +33,8 @@ func (b *codecBuilder) compileStruct(c *codec, t reflect.Type, m codecMode, path
 		inner := b.compile(f.Type, m, joinPath(path, f.Name))
 		was := b.formerNames(f, c.node.fields, joinPath(path, f.Name))
 		least += uint64(inner.minSize)
-		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node, was: was})
-		if inner.flat {
+		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node, formerNames: was})
+		if inner.inlinable {
 			for _, g := range inner.fields {
 				g.name, g.offset = joinPath(f.Name, g.name), f.Offset+g.offset
 				c.fields = append(c.fields, g)
@@ -43,7 +43,7 @@ func (b *codecBuilder) compileStruct(c *codec, t reflect.Type, m codecMode, path
 		}
 		c.fields = append(c.fields, structField{name: f.Name, offset: f.Offset, enc: inner.enc, dec: inner.dec, isInt64: inner.node.kind == kindInt64 && f.Type.Size() == 8})
 	}
-	c.flat = true
+	c.inlinable = true
 	c.minSize = clampToInt(least)
 	c.enc, c.dec = encodeStruct(c.fields), decodeStruct(c.fields)
 }
@@ -100,7 +100,7 @@ func (b *codecBuilder) compileArray(c *codec, t reflect.Type, m codecMode, path 
 	switch {
 	case n == 0 || elem.minSize == 0:
 		c.enc, c.dec = encodeNothing, decodeNothing
-	case uint64(n) > maxArray/uint64(elem.minSize):
+	case uint64(n) > maxArrayBytes/uint64(elem.minSize):
 		b.rejectType(path, arrayReason(t))
 	case isByte(elem):
 		c.minSize, c.enc, c.dec = n, encodeRaw(n), decodeRaw(n)
@@ -121,7 +121,7 @@ func encodeRaw(n int) encodeFunc {
 func decodeRaw(n int) decodeFunc {
 	return func(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		if len(src) < n {
-			return nil, errShort
+			return nil, errTruncated
 		}
 		copy(unsafe.Slice((*byte)(p), n), src)
 		return src[n:], nil
@@ -186,8 +186,8 @@ func encodeSlice(elem *codec, size uintptr) encodeFunc {
 		}
 		dst = appendUvarint(dst, uint64(s.len)+1)
 		if least == 0 {
-			if s.len > maxEmpty {
-				return nil, errEmpty
+			if s.len > maxZeroSizeElements {
+				return nil, errTooManyEmptyElements
 			}
 			return dst, nil
 		}
@@ -265,7 +265,7 @@ func decodePointer(elem *codec, t reflect.Type) decodeFunc {
 			*(*unsafe.Pointer)(p) = nil
 			return src, nil
 		case len(src) < least:
-			return nil, errShort
+			return nil, errTruncated
 		}
 		q := reflect.New(t).UnsafePointer()
 		if src, err = dec(src, q, depth); err != nil {

@@ -49,7 +49,7 @@ func (w *jsonWriter) text(s string) { w.out = append(w.out, s...) }
 
 func (w *jsonWriter) take(n int) (b []byte, err error) {
 	if n > len(w.src) {
-		return nil, errShort
+		return nil, errTruncated
 	}
 	b, w.src = w.src[:n], w.src[n:]
 	return b, nil
@@ -57,7 +57,7 @@ func (w *jsonWriter) take(n int) (b []byte, err error) {
 
 func (w *jsonWriter) value(n *schemaNode, depth int) (err error) {
 	if depth >= maxDepth {
-		return errDepth
+		return errTooDeep
 	}
 	switch n.kind {
 	case kindBool:

@@ -71,13 +71,13 @@ func encodeBinary(t reflect.Type, call func(dst []byte, v any) ([]byte, error)) 
 	}
 }
 
-var errShrunk = errors.New("returned a slice shorter than its argument")
+var errAppendShrank = errors.New("returned a slice shorter than its argument")
 
 func appendBinary(dst []byte, v any) (out []byte, err error) {
 	defer wrapUserError("AppendBinary", &err)
 	out, err = v.(encoding.BinaryAppender).AppendBinary(dst)
 	if err == nil && len(out) < len(dst) {
-		err = errShrunk
+		err = errAppendShrank
 	}
 	return out, err
 }

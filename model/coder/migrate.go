@@ -8,10 +8,10 @@ import (
 
 // A Migration decodes values of T that were encoded under an older schema. It is created by [Coder.From], and is
 // immutable and safe for concurrent use.
-type Migration[T any] struct{ of *UntypedMigration }
+type Migration[T any] struct{ untyped *UntypedMigration }
 
 // Changes lists the differences between T and the stored schema.
-func (m *Migration[T]) Changes() []Difference { return m.of.changes }
+func (m *Migration[T]) Changes() []Difference { return m.untyped.changes }
 
 // From returns a decoder for values encoded with the stored schema. It skips removed fields, leaves added fields
 // zero, widens numbers, and maps renamed fields by their tags. Any other difference, including a struct that has
@@ -23,7 +23,7 @@ func (m *Migration[T]) Changes() []Difference { return m.of.changes }
 //
 // A key coder allows only renamed fields, because any other change could alter which keys are equal.
 func (c *Coder[T]) From(stored *Schema, later ...*Schema) (*Migration[T], error) {
-	m, err := c.of.From(stored, later...)
+	m, err := c.untyped.From(stored, later...)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func (c *Coder[T]) From(stored *Schema, later ...*Schema) (*Migration[T], error)
 
 // Decode is [Coder.Decode] for stored values.
 func (m *Migration[T]) Decode(src []byte, v *T) (rest []byte, err error) {
-	return m.of.decode(src, unsafe.Pointer(v))
+	return m.untyped.decode(src, unsafe.Pointer(v))
 }
 
 // A MigrationError lists the schema differences that prevent stored values from being read.
@@ -93,7 +93,7 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 	if err := checkMigratable(changes); err != nil {
 		return nil, changes, err
 	}
-	b := migrator{reads: map[migration]*decodeFunc{}, skips: map[*schemaNode]*skipFunc{}, minSizes: map[*schemaNode]int{}}
+	b := migrator{decoders: map[migration]*decodeFunc{}, skips: map[*schemaNode]*skipFunc{}, minSizes: map[*schemaNode]int{}}
 	dec := b.decoderFor(from.root, r.typ, r.mode, "")
 	if b.rejected != nil {
 		return nil, changes, &MigrationError{Refused: b.rejected}
@@ -106,14 +106,14 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 func pruneSchema(stored *Schema, later []*Schema) *Schema {
 	n := rootOf(stored)
 	for _, l := range later {
-		p := schemaPruner{made: map[[2]*schemaNode]*schemaNode{}}
+		p := schemaPruner{pruned: map[[2]*schemaNode]*schemaNode{}}
 		n = p.prune(n, rootOf(l))
 	}
 	return &Schema{root: n}
 }
 
 type schemaPruner struct {
-	made map[[2]*schemaNode]*schemaNode
+	pruned map[[2]*schemaNode]*schemaNode
 }
 
 func (p schemaPruner) prune(n, later *schemaNode) *schemaNode {
@@ -121,12 +121,12 @@ func (p schemaPruner) prune(n, later *schemaNode) *schemaNode {
 		return n
 	}
 	pair := [2]*schemaNode{n, later}
-	if done, ok := p.made[pair]; ok {
+	if done, ok := p.pruned[pair]; ok {
 		return done
 	}
 	out := new(schemaNode)
 	*out = *n
-	p.made[pair] = out
+	p.pruned[pair] = out
 	out.key, out.elem = p.prune(n.key, later.key), p.prune(n.elem, later.elem)
 	out.fields = slices.Clone(n.fields)
 	from := storedFieldIndexes(n, later)

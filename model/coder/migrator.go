@@ -22,7 +22,7 @@ type skipFunc func(src []byte, depth int) ([]byte, error)
 // A migrator compiles decoders for stored schemas whose differences are all migratable. Its decoders expect zeroed
 // memory, and do not touch fields that are not stored.
 type migrator struct {
-	reads    map[migration]*decodeFunc // a nil function is still being compiled
+	decoders map[migration]*decodeFunc // a nil function is still being compiled
 	skips    map[*schemaNode]*skipFunc
 	minSizes map[*schemaNode]int
 	rejected []Difference
@@ -38,11 +38,11 @@ func (b *migrator) decoderFor(stored *schemaNode, t reflect.Type, m codecMode, p
 		return c.dec
 	}
 	key := migration{stored, codecRequest{t, m}}
-	if known, ok := b.reads[key]; ok {
+	if known, ok := b.decoders[key]; ok {
 		return recursiveDecoder(known)
 	}
 	read := new(decodeFunc)
-	b.reads[key] = read
+	b.decoders[key] = read
 	*read = b.decoderByKind(stored, c, t, m, path)
 	return *read
 }
@@ -51,7 +51,7 @@ func (b *migrator) decoderFor(stored *schemaNode, t reflect.Type, m codecMode, p
 func recursiveDecoder(read *decodeFunc) decodeFunc {
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		if depth >= maxDepth {
-			return nil, errDepth
+			return nil, errTooDeep
 		}
 		return (*read)(src, p, depth+1)
 	}
@@ -197,11 +197,11 @@ func hasDroppedField(n *schemaNode, seen map[*schemaNode]bool) bool {
 
 // wideningDecoder returns the decoder that reads a number into a larger kind.
 func wideningDecoder(stored typeKind, into reflect.Kind) decodeFunc {
-	switch numbers[stored].family {
+	switch numericKinds[stored].family {
 	case kindInt8:
-		return signedWideningDecoder(numbers[stored].bits, integerStore(into))
+		return signedWideningDecoder(numericKinds[stored].bits, integerStore(into))
 	case kindUint8:
-		return unsignedWideningDecoder(numbers[stored].bits, integerStore(into))
+		return unsignedWideningDecoder(numericKinds[stored].bits, integerStore(into))
 	case kindFloat32:
 		return decode32as64
 	default:
@@ -258,7 +258,7 @@ func byteWideningDecoder(into reflect.Kind) decodeFunc {
 	store := integerStore(into)
 	return func(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		if len(src) == 0 {
-			return nil, errShort
+			return nil, errTruncated
 		}
 		store(p, uint64(src[0]))
 		return src[1:], nil
@@ -267,7 +267,7 @@ func byteWideningDecoder(into reflect.Kind) decodeFunc {
 
 func decode32as64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if len(src) < 4 {
-		return nil, errShort
+		return nil, errTruncated
 	}
 	*(*float64)(p) = float64(math.Float32frombits(binary.LittleEndian.Uint32(src)))
 	return src[4:], nil

@@ -11,12 +11,14 @@ import (
 // This file parses the tag that lists a field's former names, and maps fields to stored fields.
 
 const (
-	tagKey  = "millrace"
-	tagWord = "was"
+	tagKey           = "millrace"
+	renameTagKeyword = "was"
 )
 
 // renameTagFor returns the tag of a field that was called name.
-func renameTagFor(name string) string { return fmt.Sprintf("`%s:\"%s=%s\"`", tagKey, tagWord, name) }
+func renameTagFor(name string) string {
+	return fmt.Sprintf("`%s:\"%s=%s\"`", tagKey, renameTagKeyword, name)
+}
 
 // formerNames returns the former names of f, newest first. before holds the preceding fields of the struct.
 func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, path string) []string {
@@ -34,7 +36,7 @@ func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, pa
 		if name == f.Name {
 			b.rejectType(path, unsupportedReason{"has its own name as a former one", "remove " + name + " from its tag"})
 		}
-		if i := slices.IndexFunc(before, func(g nodeField) bool { return slices.Contains(g.was, name) }); i >= 0 {
+		if i := slices.IndexFunc(before, func(g nodeField) bool { return slices.Contains(g.formerNames, name) }); i >= 0 {
 			b.rejectType(path, unsupportedReason{
 				fmt.Sprintf("has the former name %s, as does the field %s, and only one of them can receive the saved values", name, before[i].name),
 				"keep it in the tag of the field that had the name last",
@@ -50,9 +52,9 @@ func parseTag(tag reflect.StructTag) (names []string, ok bool) {
 	value, found := tag.Lookup(tagKey)
 	if !found { // the quotes may be missing
 		_, rest, _ := strings.Cut(" "+string(tag), " "+tagKey+":")
-		return nil, !strings.HasPrefix(strings.TrimLeft(rest, ` "'`), tagWord)
+		return nil, !strings.HasPrefix(strings.TrimLeft(rest, ` "'`), renameTagKeyword)
 	}
-	list, found := strings.CutPrefix(value, tagWord+"=")
+	list, found := strings.CutPrefix(value, renameTagKeyword+"=")
 	if !found {
 		return nil, !resemblesRenameTag(value)
 	}
@@ -87,12 +89,12 @@ func resemblesRenameTag(value string) bool {
 	rest := strings.TrimLeftFunc(value, unicode.IsLetter)
 	word := value[:len(value)-len(rest)]
 	common := 0
-	for _, r := range tagWord {
+	for _, r := range renameTagKeyword {
 		if strings.ContainsRune(word, r) {
 			common++
 		}
 	}
-	return word == tagWord || strings.HasPrefix(rest, "=") && common >= max(len(tagWord), len(word))-1
+	return word == renameTagKeyword || strings.HasPrefix(rest, "=") && common >= max(len(renameTagKeyword), len(word))-1
 }
 
 // storedFieldIndexes returns, for each field of the struct current, the index of the stored field that it is read from,
@@ -131,8 +133,8 @@ func matchFields(stored, current *schemaNode) []int {
 	}
 	byTag := func(f nodeField) int {
 		mine := own(f)
-		for _, name := range f.was {
-			if mine >= 0 && slices.Contains(stored.fields[mine].was, name) {
+		for _, name := range f.formerNames {
+			if mine >= 0 && slices.Contains(stored.fields[mine].formerNames, name) {
 				break
 			}
 			if i := stored.fieldIndex(name); i >= 0 && !slices.Contains(from, i) {
@@ -145,7 +147,7 @@ func matchFields(stored, current *schemaNode) []int {
 	for more := true; more; {
 		more = false
 		for i, f := range current.fields {
-			if from[i] < 0 && f.was != nil {
+			if from[i] < 0 && f.formerNames != nil {
 				from[i] = byTag(f)
 				more = more || from[i] >= 0
 			}

@@ -71,9 +71,9 @@ func decodeBool(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 func readBool(src []byte) (set bool, rest []byte, err error) {
 	switch {
 	case len(src) == 0:
-		return false, nil, errShort
+		return false, nil, errTruncated
 	case src[0] > 1:
-		return false, nil, errFlag
+		return false, nil, errInvalidBool
 	}
 	return src[0] == 1, src[1:], nil
 }
@@ -119,7 +119,7 @@ func encode32(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 
 func decode32(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if len(src) < 4 {
-		return nil, errShort
+		return nil, errTruncated
 	}
 	*(*uint32)(p) = binary.LittleEndian.Uint32(src)
 	return src[4:], nil
@@ -131,7 +131,7 @@ func encode64(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 
 func decode64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if len(src) < 8 {
-		return nil, errShort
+		return nil, errTruncated
 	}
 	*(*uint64)(p) = binary.LittleEndian.Uint64(src)
 	return src[8:], nil
@@ -196,7 +196,7 @@ func encodeTime(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	t := (*time.Time)(p)
 	_, offset := t.Zone()
 	if offset != int(int32(offset)) {
-		return nil, errTime
+		return nil, errTimeOutOfRange
 	}
 	dst = appendUvarint(dst, zigzag(t.Unix()))
 	dst = appendUvarint(dst, uint64(t.Nanosecond()))
@@ -218,7 +218,7 @@ func decodeTime(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	}
 	east := unzigzag(offset)
 	if nanos >= uint64(time.Second) || east != int64(int32(east)) {
-		return nil, errTime
+		return nil, errTimeOutOfRange
 	}
 	*(*time.Time)(p) = time.Unix(unzigzag(seconds), int64(nanos)).In(zoneForOffset(int(east)))
 	return src, nil

@@ -27,10 +27,10 @@ type schemaNode struct {
 }
 
 type nodeField struct {
-	name    string
-	node    *schemaNode
-	was     []string // former names, newest first
-	dropped bool     // stored, but removed in a later schema
+	name        string
+	node        *schemaNode
+	formerNames []string // former names, newest first
+	dropped     bool     // stored, but removed in a later schema
 }
 
 type typeKind uint8

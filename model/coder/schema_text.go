@@ -35,11 +35,11 @@ import (
 const schemaHeader = "millrace schema 1"
 
 const (
-	rootMark   = "root "
-	structMark = " struct"
-	equalsMark = " = "
-	formerMark = "#was"
-	indent     = "  "
+	rootMark          = "root "
+	structMark        = " struct"
+	equalsMark        = " = "
+	formerNamesSuffix = "#was"
+	indent            = "  "
 )
 
 // MarshalText returns the schema as text, the same for equal types in every
@@ -76,10 +76,10 @@ func (w *schemaWriter) writeDefinition(n *schemaNode) {
 	for _, f := range n.fields {
 		w.out.WriteString(indent + f.name + " " + w.typeText(f.node) + "\n")
 	}
-	head := "\n" + w.names[n] + formerMark + structMark + "\n"
+	head := "\n" + w.names[n] + formerNamesSuffix + structMark + "\n"
 	for _, f := range n.fields {
-		if f.was != nil {
-			w.out.WriteString(head + indent + f.name + " " + w.structureText(&schemaNode{kind: kindBinary, name: strings.Join(f.was, ",")}) + "\n")
+		if f.formerNames != nil {
+			w.out.WriteString(head + indent + f.name + " " + w.structureText(&schemaNode{kind: kindBinary, name: strings.Join(f.formerNames, ",")}) + "\n")
 			head = ""
 		}
 	}
@@ -219,7 +219,7 @@ func (r *schemaReader) read(text string) (*schemaNode, error) {
 
 // attachFormerNames attaches the former names in the text, if any, to the fields of a type.
 func (r *schemaReader) attachFormerNames(name string) error {
-	list, ok := r.nodes[name+formerMark]
+	list, ok := r.nodes[name+formerNamesSuffix]
 	if !ok {
 		return nil
 	}
@@ -230,7 +230,7 @@ func (r *schemaReader) attachFormerNames(name string) error {
 		if i < 0 || !ok {
 			return fmt.Errorf("type %q has no field %q that was called %q", name, f.name, f.node.name)
 		}
-		fields[i].was = was
+		fields[i].formerNames = was
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ func (b *migrator) skipFuncFor(n *schemaNode) skipFunc {
 	if known, ok := b.skips[n]; ok {
 		return func(src []byte, depth int) ([]byte, error) {
 			if depth >= maxDepth {
-				return nil, errDepth
+				return nil, errTooDeep
 			}
 			return (*known)(src, depth+1)
 		}
@@ -100,7 +100,7 @@ func skipVarint(src []byte, _ int) ([]byte, error) {
 func skipRaw(n int) skipFunc {
 	return func(src []byte, _ int) ([]byte, error) {
 		if len(src) < n {
-			return nil, errShort
+			return nil, errTruncated
 		}
 		return src[n:], nil
 	}

@@ -46,8 +46,8 @@ func (e *RefusedError) Error() string {
 // An unsupportedReason describes why a type is unsupported, and the remedy.
 type unsupportedReason struct{ what, fix string }
 
-// maxArray limits the minimum encoded size of an array.
-const maxArray = math.MaxInt32
+// maxArrayBytes limits the minimum encoded size of an array.
+const maxArrayBytes = math.MaxInt32
 
 var (
 	timeType     = reflect.TypeFor[time.Time]()

@@ -186,7 +186,7 @@ func HashOf[K any]() (func(*K) uint64, error) {
 
 // An UntypedMigration decodes values that were encoded under other schemas.
 type UntypedMigration struct {
-	of      *Untyped
+	target  *Untyped
 	dec     decodeFunc
 	changes []Difference
 }
@@ -209,14 +209,14 @@ func (m *UntypedMigration) Changes() []Difference { return m.changes }
 
 // Decode is [Coder.Decode] for stored values.
 func (m *UntypedMigration) Decode(src []byte, v any) (rest []byte, err error) {
-	return m.decode(src, m.of.pointer(v))
+	return m.decode(src, m.target.pointer(v))
 }
 
 func (m *UntypedMigration) decode(src []byte, p unsafe.Pointer) (rest []byte, err error) {
-	m.of.zero(p)
+	m.target.zero(p)
 	if rest, err = m.dec(src, p, 0); err != nil {
-		m.of.zero(p)
-		return nil, fmt.Errorf("coder: decoding %s from its stored schema: %w", m.of.name, err)
+		m.target.zero(p)
+		return nil, fmt.Errorf("coder: decoding %s from its stored schema: %w", m.target.name, err)
 	}
 	return rest, nil
 }

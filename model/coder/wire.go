@@ -14,23 +14,23 @@ const (
 	// maxDepth limits the nesting of recursive types. It bounds stack use and turns a cyclic value into an error.
 	maxDepth = 10_000
 
-	// maxEmpty bounds the length of a slice whose elements encode to nothing. The size of the
+	// maxZeroSizeElements bounds the length of a slice whose elements encode to nothing. The size of the
 	// input does not bound it. Such a slice takes no memory, and no time.
-	maxEmpty = 1 << 30
+	maxZeroSizeElements = 1 << 30
 
-	// maxPath limits the length of the field path in an error.
-	maxPath = 80
+	// maxErrorPathLen limits the length of the field path in an error.
+	maxErrorPathLen = 80
 )
 
 var (
-	errShort        = errors.New("unexpected end of input")
-	errOverflow     = errors.New("varint overflows 64 bits")
-	errRange        = errors.New("number out of range for its type")
-	errFlag         = errors.New("a flag is neither 0 nor 1")
-	errTime         = errors.New("a time is out of range")
-	errDuplicateKey = errors.New("duplicate map key")
-	errDepth        = fmt.Errorf("nested more than %d deep: is the value cyclic? (a long chain is better kept as a slice)", maxDepth)
-	errEmpty        = fmt.Errorf("slice of zero-size elements is longer than %d", maxEmpty)
+	errTruncated            = errors.New("unexpected end of input")
+	errOverflow             = errors.New("varint overflows 64 bits")
+	errRange                = errors.New("number out of range for its type")
+	errInvalidBool          = errors.New("a flag is neither 0 nor 1")
+	errTimeOutOfRange       = errors.New("a time is out of range")
+	errDuplicateKey         = errors.New("duplicate map key")
+	errTooDeep              = fmt.Errorf("nested more than %d deep: is the value cyclic? (a long chain is better kept as a slice)", maxDepth)
+	errTooManyEmptyElements = fmt.Errorf("slice of zero-size elements is longer than %d", maxZeroSizeElements)
 )
 
 func appendUvarint(dst []byte, u uint64) []byte {
@@ -81,7 +81,7 @@ func longUvarint(src []byte) (uint64, []byte, error) {
 	case n > 0:
 		return u, src[n:], nil
 	case n == 0:
-		return 0, nil, errShort
+		return 0, nil, errTruncated
 	default:
 		return 0, nil, errOverflow
 	}
@@ -108,7 +108,7 @@ func readSize(src []byte) (n int, rest []byte, err error) {
 		return 0, nil, err
 	}
 	if u > uint64(len(rest)) {
-		return 0, nil, errShort
+		return 0, nil, errTruncated
 	}
 	return int(u), rest, nil
 }
@@ -122,10 +122,10 @@ func readNilableLen(src []byte, minSize int) (n int, rest []byte, err error) {
 	}
 	u--
 	switch {
-	case minSize == 0 && u > maxEmpty:
-		return 0, nil, errEmpty
+	case minSize == 0 && u > maxZeroSizeElements:
+		return 0, nil, errTooManyEmptyElements
 	case minSize > 0 && u > uint64(len(rest)/minSize):
-		return 0, nil, errShort
+		return 0, nil, errTruncated
 	}
 	return int(u), rest, nil
 }
@@ -176,7 +176,7 @@ func wrapWithField(step string, err error) error {
 	if !ok {
 		return &fieldPathError{path: step, cause: err}
 	}
-	if len(e.path) > maxPath {
+	if len(e.path) > maxErrorPathLen {
 		e.path = "…"
 	}
 	e.path = joinPath(step, e.path)

@@ -23,20 +23,20 @@ const (
 	// maxLookAhead limits the number of elements scanned for an event time. If none has one, the timestamp function
 	// is probably wrong, which should be reported promptly.
 	maxLookAhead = 1_000_000
-	// maxHeld limits the number of elements buffered until the first event time.
-	maxHeld = 10_000
+	// maxBuffered limits the number of elements buffered until the first event time.
+	maxBuffered = 10_000
 )
 
 // A firstTimeSearch is the state of a reader that has not yet seen its first event time.
 type firstTimeSearch struct {
-	early    bool // timestamps are required, and the first event time is unknown
-	held     int  // number of buffered elements
-	emitHeld func(model.Timestamp)
-	source   *eventTimeConfig
-	begun    Split            // the wrapped source's split when the reader was opened
-	ctx      context.Context  // context of the Read in progress
-	scanner  searchableSource // nil if the source cannot be read again
-	err      error            // error from scanForFirstTime
+	awaitingFirstTime bool // timestamps are required, and the first event time is unknown
+	bufferedCount     int  // number of buffered elements
+	emitBuffered      func(model.Timestamp)
+	source            *eventTimeConfig
+	initialSplit      Split            // the wrapped source's split when the reader was opened
+	ctx               context.Context  // context of the Read in progress
+	scanner           searchableSource // nil if the source cannot be read again
+	err               error            // error from scanForFirstTime
 }
 
 // A searchableSource can scan a split for its first event time.
@@ -51,17 +51,17 @@ type searchableSource interface {
 //go:noinline
 func (r *estimatorMethods) NeedTimes() {
 	e := &r.estimate
-	e.early = e.basis == eventTimes && e.latest == model.MinTimestamp
+	e.awaitingFirstTime = e.basis == eventTimes && e.latest == model.MinTimestamp
 }
 
 // shouldBuffer reports whether an element without an event time must be buffered.
-func (s *firstTimeSearch) shouldBuffer() bool { return s.early && s.scanner == nil }
+func (s *firstTimeSearch) shouldBuffer() bool { return s.awaitingFirstTime && s.scanner == nil }
 
 // findFirstEventTime looks ahead for the first event time. It returns false after an error.
 func (e *watermarkEstimator) findFirstEventTime() bool {
 	e.latest = e.scanForFirstTime(e.maxTime)
-	e.early = e.err != nil
-	return !e.early
+	e.awaitingFirstTime = e.err != nil
+	return !e.awaitingFirstTime
 }
 
 // flushIfTimeKnown is called after each event time. A reader that can look ahead keeps searching if that time did not
@@ -76,8 +76,8 @@ func (e *watermarkEstimator) flushIfTimeKnown() {
 //
 //go:noinline
 func (e *watermarkEstimator) flushBuffered() {
-	e.early, e.held = false, 0
-	e.emitHeld(e.defaultTimestamp(e.watermark()))
+	e.awaitingFirstTime, e.bufferedCount = false, 0
+	e.emitBuffered(e.defaultTimestamp(e.watermark()))
 }
 
 // A firstEventTimeCache caches the first event time of a whole source.
@@ -94,7 +94,7 @@ func (s *firstTimeSearch) scanForFirstTime(maxTime model.Timestamp) (t model.Tim
 		return model.MinTimestamp
 	}
 	left := maxLookAhead
-	if t, s.err = s.scanner.firstEventTimeIn(s.ctx, s.begun, maxTime, &left); s.err != nil || t > model.MinTimestamp {
+	if t, s.err = s.scanner.firstEventTimeIn(s.ctx, s.initialSplit, maxTime, &left); s.err != nil || t > model.MinTimestamp {
 		return t
 	}
 	first := &s.source.first

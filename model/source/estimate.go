@@ -15,9 +15,9 @@ type watermarkEstimator struct {
 	reader   untypedReader // the wrapped reader
 	splitter Splitter      // reader, if it supports dynamic splitting
 	clocked  Clocked       // reader, if the estimate forwards processing time to it
-	fills    bool          // reader is a Filler
+	isFiller bool          // reader is a Filler
 	basis    watermarkBasis
-	slack    time.Duration
+	delay    time.Duration
 	latest   model.Timestamp
 
 	// Event times after maxTime, which is the clock plus maxAhead, do not advance the watermark.
@@ -30,10 +30,10 @@ type watermarkEstimator struct {
 	caughtUp CaughtUp // reader, if it can confirm that it is caught up
 
 	// For a watermark based on processing time:
-	clockSet  bool            // processing time has been set
-	ahead     model.Timestamp // lead of the restored position over the first processing time
-	corrected time.Duration   // lead of processing time over the wall clock; also used for maxTime
-	timed     bool            // some element had an event time of its own
+	clockSet          bool            // processing time has been set
+	restoredClockLead model.Timestamp // lead of the restored position over the first processing time
+	clockSkew         time.Duration   // lead of processing time over the wall clock; also used for maxTime
+	hasEventTimes     bool            // some element had an event time of its own
 
 	seen   timestats.Range // range of event times seen by this reader
 	part   timestats.Part
@@ -61,16 +61,16 @@ func (e *watermarkEstimator) resume(s *eventTimeConfig, split *Split) error {
 	}
 	w := s.watermarks
 	*e = watermarkEstimator{
-		basis: w.basis, slack: w.slack, maxAhead: w.ahead, clockLag: w.clockLag,
-		latest: latest, timed: timed, maxTime: model.MaxTimestamp, clock: model.MinTimestamp,
+		basis: w.basis, delay: w.delay, maxAhead: w.maxAhead, clockLag: w.clockLag,
+		latest: latest, hasEventTimes: timed, maxTime: model.MaxTimestamp, clock: model.MinTimestamp,
 		seen:            timestats.Empty(),
-		delays:          timestats.Delays{Allowed: model.Timestamp(w.slack.Microseconds())},
-		firstTimeSearch: firstTimeSearch{source: s, begun: *split},
+		delays:          timestats.Delays{Allowed: model.Timestamp(w.delay.Microseconds())},
+		firstTimeSearch: firstTimeSearch{source: s, initialSplit: *split},
 	}
 	if w.atEnd { // no element can be late
 		e.delays.Allowed = math.MaxInt64
 	}
-	e.begun.Position = position
+	e.initialSplit.Position = position
 	return nil
 }
 
@@ -93,7 +93,7 @@ func (e *watermarkEstimator) attachReader(r untypedReader, s searchableSource) (
 
 // observe records an element's event time and returns its timestamp.
 func (e *watermarkEstimator) observe(t model.Timestamp) model.Timestamp {
-	e.timed = true
+	e.hasEventTimes = true
 	e.seen.Add(min(t, model.MaxTimestamp))
 	e.delays.Add(e.seen.Latest - t)
 	if t > e.latest {
@@ -119,7 +119,7 @@ func (e *watermarkEstimator) observeAll(times []model.Timestamp) {
 // defaultTimestamp returns the timestamp for an element without an event time: the watermark w or, while MaxAhead
 // has excluded every event time so far, the clock.
 func (e *watermarkEstimator) defaultTimestamp(w model.Timestamp) model.Timestamp {
-	if w == model.MinTimestamp && e.timed && e.maxAhead > 0 {
+	if w == model.MinTimestamp && e.hasEventTimes && e.maxAhead > 0 {
 		return e.clock
 	}
 	return w
@@ -134,11 +134,11 @@ func (e *watermarkEstimator) afterRead(status Status, err error) (Status, error)
 		e.advanceIdleWatermark()
 		status.ResumeAfter = min(status.ResumeAfter, followClockInterval)
 	}
-	if e.early && err == nil && (status.Done || e.latest > model.MinTimestamp || e.held >= maxHeld) {
+	if e.awaitingFirstTime && err == nil && (status.Done || e.latest > model.MinTimestamp || e.bufferedCount >= maxBuffered) {
 		e.flushBuffered()
 	}
 	e.source.stats.Report(e.part, e.seen, &e.delays)
-	e.source.stats.Check(e.ctx, e.seen, "split", e.begun.ID)
+	e.source.stats.Check(e.ctx, e.seen, "split", e.initialSplit.ID)
 	e.ctx = nil
 	return status, err
 }
@@ -153,7 +153,7 @@ func (e *watermarkEstimator) advanceIdleWatermark() {
 		}
 		at = at.Add(-ago)
 	}
-	e.latest = max(e.latest, at.Add(e.slack-e.clockLag))
+	e.latest = max(e.latest, at.Add(e.delay-e.clockLag))
 }
 
 // followClockInterval is how often advanceIdleWatermark advances the watermark.
@@ -164,23 +164,23 @@ func (e *watermarkEstimator) advance(now model.Timestamp) {
 		e.clocked.AdvanceProcessingTime(now)
 	}
 	if e.basis == eventTimes {
-		e.clock = now.Add(-e.corrected)
+		e.clock = now.Add(-e.clockSkew)
 		if e.maxAhead > 0 {
 			e.maxTime = e.clock.Add(e.maxAhead)
 		}
 		return
 	}
 	if back := e.latest.Sub(now); !e.clockSet && back > clockSkewTolerance {
-		e.ahead = e.latest - now
+		e.restoredClockLead = e.latest - now
 	}
 	e.clockSet = true
-	if e.timed {
+	if e.hasEventTimes {
 		// Event times come from correct clocks, so the watermark waits for the local clock to catch up. If it stayed
 		// ahead, every later element would be late.
-		e.latest = max(e.latest, min(now.Add(-e.corrected), model.MaxTimestamp))
+		e.latest = max(e.latest, min(now.Add(-e.clockSkew), model.MaxTimestamp))
 		return
 	}
-	e.latest = max(e.latest, min(now, model.MaxTimestamp-e.ahead)+e.ahead)
+	e.latest = max(e.latest, min(now, model.MaxTimestamp-e.restoredClockLead)+e.restoredClockLead)
 }
 
 // clockSkewTolerance is how far a position may be ahead of a reader's clock, because readers receive the time at
@@ -188,21 +188,21 @@ func (e *watermarkEstimator) advance(now model.Timestamp) {
 const clockSkewTolerance = time.Second
 
 func (e *watermarkEstimator) setAhead(offset time.Duration) {
-	e.corrected = offset
+	e.clockSkew = offset
 	if c, ok := As[Corrected](e.clocked); ok {
 		c.SetAhead(offset)
 	}
 }
 
 func (e *watermarkEstimator) watermark() model.Timestamp {
-	if e.basis == readers {
+	if e.basis == readerWatermarks {
 		e.latest = max(e.latest, e.reader.Watermark())
 	}
-	return e.latest.Add(-e.slack)
+	return e.latest.Add(-e.delay)
 }
 
 // wrapSplit converts a split of the wrapped source to a split of this source.
 func (e *watermarkEstimator) wrapSplit(s Split) Split {
-	s.Position = wrapPosition(e.latest, e.timed && e.basis == processingTime, s.Position)
+	s.Position = wrapPosition(e.latest, e.hasEventTimes && e.basis == processingTime, s.Position)
 	return s
 }

@@ -53,17 +53,17 @@ type eventTime[T any] struct {
 //go:noinline
 func newEventTime[T any](src Source[T], at func(T) model.Timestamp, w Watermarks, nilTimeFunc bool) Source[T] {
 	s := &eventTime[T]{src: src, at: at}
-	s.inner, s.watermarks, s.lacksAt = src, w, nilTimeFunc
+	s.inner, s.watermarks, s.nilTimeFunc = src, w, nilTimeFunc
 	return s
 }
 
 // An eventTimeConfig is the non-generic part of an eventTime.
 type eventTimeConfig struct {
-	inner      untypedSource
-	watermarks Watermarks
-	lacksAt    bool // WithEventTime was passed a nil function
-	first      firstEventTimeCache
-	stats      timestats.Source
+	inner       untypedSource
+	watermarks  Watermarks
+	nilTimeFunc bool // WithEventTime was passed a nil function
+	first       firstEventTimeCache
+	stats       timestats.Source
 }
 
 // An untypedSource is a [Source] without Open.
@@ -82,7 +82,7 @@ func (s *eventTimeConfig) Validate() error {
 	if s.inner == nil {
 		errs = append(errs, errors.New("source.WithEventTime: the source is nil"))
 	}
-	if s.lacksAt {
+	if s.nilTimeFunc {
 		errs = append(errs, errors.New("source.WithEventTime: the function that returns the event time is nil"))
 	}
 	if s.watermarks.atEnd && s.inner != nil && !s.inner.Bounded() {
@@ -129,20 +129,20 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 	r, e, at := &clocked.eventTimeReader, &clocked.estimate, s.at
 	err := e.resume(&s.eventTimeConfig, &split)
 	if err == nil {
-		r.inner, err = s.src.Open(ctx, e.begun)
+		r.inner, err = s.src.Open(ctx, e.initialSplit)
 	}
 	if err != nil {
 		return nil, err
 	}
 	var held []T
-	e.emitHeld = func(t model.Timestamp) {
+	e.emitBuffered = func(t model.Timestamp) {
 		for i := range held {
 			r.emit(&held[i], t)
 		}
 		held = nil
 	}
 	r.at = at
-	r.filler, e.fills = r.inner.(Filler[T])
+	r.filler, e.isFiller = r.inner.(Filler[T])
 	gate := stamping.From(ctx)
 	r.stamp = func(v *T, t model.Timestamp) {
 		if at != nil {
@@ -152,14 +152,14 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 			}
 		}
 		if t > model.MinTimestamp {
-			if t = e.observe(t); e.early {
+			if t = e.observe(t); e.awaitingFirstTime {
 				e.flushIfTimeKnown()
 			}
 		} else if e.shouldBuffer() {
 			held = append(held, *v)
-			e.held++
+			e.bufferedCount++
 			return
-		} else if e.early && !e.findFirstEventTime() {
+		} else if e.awaitingFirstTime && !e.findFirstEventTime() {
 			return // Read returns the error
 		} else {
 			t = e.defaultTimestamp(e.watermark())
@@ -224,7 +224,7 @@ func (r *estimatorMethods) Unwrap() any { return r.estimate.reader }
 // watermark.
 func (r *estimatorMethods) Fills() bool {
 	e := &r.estimate
-	return e.fills && !e.early && e.basis != readers
+	return e.isFiller && !e.awaitingFirstTime && e.basis != readerWatermarks
 }
 
 func (r *estimatorMethods) Watermark() model.Timestamp {
@@ -240,8 +240,8 @@ func (r *estimatorMethods) Progress() Progress { return r.estimate.reader.Progre
 func (r *estimatorMethods) Position() Split {
 	e := &r.estimate
 	e.watermark() // brings latest up to date
-	if e.held > 0 {
-		return e.wrapSplit(e.begun)
+	if e.bufferedCount > 0 {
+		return e.wrapSplit(e.initialSplit)
 	}
 	return e.wrapSplit(e.reader.Position())
 }
@@ -249,7 +249,7 @@ func (r *estimatorMethods) Position() Split {
 // TrySplit implements [Splitter]. The residual inherits the watermark of the whole split.
 func (r *estimatorMethods) TrySplit(fraction float64) (Split, bool, error) {
 	e := &r.estimate
-	if e.splitter == nil || e.held > 0 {
+	if e.splitter == nil || e.bufferedCount > 0 {
 		return Split{}, false, nil
 	}
 	e.watermark() // brings latest up to date while the reader has the whole split

@@ -6,15 +6,15 @@ import "github.com/millrace/millrace/model"
 // since the checkpoint, it continues from the position's time, so that the reader does not stall.
 type resumedClock struct {
 	started bool
-	ahead   model.Timestamp // offset added to the clock
+	offset  model.Timestamp // offset added to the clock
 }
 
 // readerTime converts the clock time now to the reader's time. passed is a time that the reader has already reached,
 // and is used only in the first call.
 func (c *resumedClock) readerTime(now, passed model.Timestamp) model.Timestamp {
 	if !c.started && passed.Sub(now) > clockSkewTolerance {
-		c.ahead = passed - now
+		c.offset = passed - now
 	}
 	c.started = true
-	return min(now, model.MaxTimestamp-c.ahead) + c.ahead
+	return min(now, model.MaxTimestamp-c.offset) + c.offset
 }

@@ -12,11 +12,11 @@ import (
 // Every estimate is the latest observed time minus a delay, so it never decreases and needs only one timestamp of
 // state. That timestamp is stored in the split's position, so a restored reader has the same watermark.
 type Watermarks struct {
-	basis watermarkBasis
-	slack time.Duration
-	idle  time.Duration
-	ahead time.Duration // 0 means no limit
-	drift time.Duration // 0 means no limit
+	basis       watermarkBasis
+	delay       time.Duration
+	idleTimeout time.Duration
+	maxAhead    time.Duration // 0 means no limit
+	maxDrift    time.Duration // 0 means no limit
 	// While a split has no data, the watermark trails the clock by clockLag; 0 means that it does not advance.
 	clockLag time.Duration
 	atEnd    bool // the estimate only stamps elements without an event time
@@ -26,9 +26,9 @@ type Watermarks struct {
 type watermarkBasis uint8
 
 const (
-	eventTimes     watermarkBasis = iota // event times of the elements that were read
-	readers                              // watermarks of the reader
-	processingTime                       // processing time supplied to the reader
+	eventTimes       watermarkBasis = iota // event times of the elements that were read
+	readerWatermarks                       // watermarks of the reader
+	processingTime                         // processing time supplied to the reader
 )
 
 // Monotonic expects event times in each split that never decrease: the
@@ -38,7 +38,7 @@ func Monotonic() Watermarks { return Watermarks{} }
 // BoundedOutOfOrderness expects the event times in each split to be at most d out of order. The watermark is the
 // latest event time seen minus d, and older elements are late. d is rounded up to microseconds.
 func BoundedOutOfOrderness(d time.Duration) Watermarks {
-	return Watermarks{slack: roundedUp(d)}
+	return Watermarks{delay: roundedUp(d)}
 }
 
 // AtEnd holds the watermark until a bounded split is read to its end, as in batch processing. No element is late, so
@@ -47,7 +47,7 @@ func BoundedOutOfOrderness(d time.Duration) Watermarks {
 func AtEnd() Watermarks { return Watermarks{atEnd: true} }
 
 // Manual uses the wrapped reader's own [Reader.Watermark], ignoring any decrease.
-func Manual() Watermarks { return Watermarks{basis: readers} }
+func Manual() Watermarks { return Watermarks{basis: readerWatermarks} }
 
 // WallTime expects each element to arrive at most delay after its event time, by the local clock. The watermark is
 // processing time minus delay, whether or not elements arrive, and slower elements are late. Elements without an
@@ -61,13 +61,13 @@ func Manual() Watermarks { return Watermarks{basis: readers} }
 // After an outage or during a backlog, elements are late by the lag, so prefer [BoundedOutOfOrderness] if they have
 // event times.
 func WallTime(delay time.Duration) Watermarks {
-	return Watermarks{basis: processingTime, slack: roundedUp(delay)}
+	return Watermarks{basis: processingTime, delay: roundedUp(delay)}
 }
 
 // IdleAfter returns a copy of w that marks a split idle (see [Idling]) after d of processing time without elements.
 // 0 means never.
 func (w Watermarks) IdleAfter(d time.Duration) Watermarks {
-	w.idle = d
+	w.idleTimeout = d
 	return w
 }
 
@@ -84,7 +84,7 @@ func (w Watermarks) FollowClock(d time.Duration) Watermarks {
 // not make later elements late. The element keeps its timestamp, so its window stays open until then; use
 // transforms.SplitAhead to divert such elements. 0 means no limit.
 func (w Watermarks) MaxAhead(d time.Duration) Watermarks {
-	w.ahead = d
+	w.maxAhead = d
 	return w
 }
 
@@ -95,29 +95,29 @@ func (w Watermarks) MaxAhead(d time.Duration) Watermarks {
 // It applies only to splits that are read concurrently, such as the partitions of a topic. Do not use it if the
 // event times of some splits always lag those of others.
 func (w Watermarks) MaxDrift(d time.Duration) Watermarks {
-	w.drift = d
+	w.maxDrift = d
 	return w
 }
 
 // Validate returns an error if w is invalid.
 func (w Watermarks) Validate() error {
 	switch {
-	case w.slack < 0 && w.basis == processingTime:
-		return fmt.Errorf("source.WallTime(%v): the delay must not be negative", w.slack)
-	case w.slack < 0:
-		return fmt.Errorf("source.BoundedOutOfOrderness(%v): the duration must not be negative", w.slack)
-	case w.idle < 0:
-		return fmt.Errorf("Watermarks.IdleAfter(%v): the duration must not be negative; 0 means never", w.idle)
+	case w.delay < 0 && w.basis == processingTime:
+		return fmt.Errorf("source.WallTime(%v): the delay must not be negative", w.delay)
+	case w.delay < 0:
+		return fmt.Errorf("source.BoundedOutOfOrderness(%v): the duration must not be negative", w.delay)
+	case w.idleTimeout < 0:
+		return fmt.Errorf("Watermarks.IdleAfter(%v): the duration must not be negative; 0 means never", w.idleTimeout)
 	case w.clockLag < 0:
 		return fmt.Errorf("Watermarks.FollowClock(%v): the duration must not be negative; 0 means that the watermark waits for elements", w.clockLag)
 	case w.clockLag > 0 && w.basis != eventTimes:
-		return fmt.Errorf("Watermarks.FollowClock(%v): the watermark is %v, and not derived from event times; remove FollowClock", w.clockLag, Watermarks{basis: w.basis, slack: w.slack})
-	case w.ahead < 0:
-		return fmt.Errorf("Watermarks.MaxAhead(%v): the duration must not be negative; 0 means no limit", w.ahead)
-	case w.ahead > 0 && w.basis != eventTimes:
-		return fmt.Errorf("Watermarks.MaxAhead(%v): the watermark is %v, and not derived from event times; remove MaxAhead", w.ahead, Watermarks{basis: w.basis, slack: w.slack})
-	case w.drift < 0:
-		return fmt.Errorf("Watermarks.MaxDrift(%v): the duration must not be negative; 0 means no limit", w.drift)
+		return fmt.Errorf("Watermarks.FollowClock(%v): the watermark is %v, and not derived from event times; remove FollowClock", w.clockLag, Watermarks{basis: w.basis, delay: w.delay})
+	case w.maxAhead < 0:
+		return fmt.Errorf("Watermarks.MaxAhead(%v): the duration must not be negative; 0 means no limit", w.maxAhead)
+	case w.maxAhead > 0 && w.basis != eventTimes:
+		return fmt.Errorf("Watermarks.MaxAhead(%v): the watermark is %v, and not derived from event times; remove MaxAhead", w.maxAhead, Watermarks{basis: w.basis, delay: w.delay})
+	case w.maxDrift < 0:
+		return fmt.Errorf("Watermarks.MaxDrift(%v): the duration must not be negative; 0 means no limit", w.maxDrift)
 	}
 	return nil
 }
@@ -127,24 +127,24 @@ func (w Watermarks) String() string {
 	switch {
 	case w.atEnd:
 		s = "at the end of the input"
-	case w.basis == readers:
+	case w.basis == readerWatermarks:
 		s = "by the reader"
 	case w.basis == processingTime:
-		s = fmt.Sprintf("%v behind processing time", w.slack)
-	case w.slack != 0:
-		s = fmt.Sprintf("out of order by %v", w.slack)
+		s = fmt.Sprintf("%v behind processing time", w.delay)
+	case w.delay != 0:
+		s = fmt.Sprintf("out of order by %v", w.delay)
 	}
-	if w.idle > 0 {
-		s += fmt.Sprintf(", idle after %v", w.idle)
+	if w.idleTimeout > 0 {
+		s += fmt.Sprintf(", idle after %v", w.idleTimeout)
 	}
 	if w.clockLag > 0 {
 		s += fmt.Sprintf(", %v behind the clock while there is nothing", w.clockLag)
 	}
-	if w.ahead > 0 {
-		s += fmt.Sprintf(", at most %v ahead of the clock", w.ahead)
+	if w.maxAhead > 0 {
+		s += fmt.Sprintf(", at most %v ahead of the clock", w.maxAhead)
 	}
-	if w.drift > 0 {
-		s += fmt.Sprintf(", splits at most %v apart", w.drift)
+	if w.maxDrift > 0 {
+		s += fmt.Sprintf(", splits at most %v apart", w.maxDrift)
 	}
 	return s
 }

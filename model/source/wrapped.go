@@ -22,7 +22,7 @@ func (w sourceForwarder) Unwrap() any { return w.src }
 
 // DisorderBound implements [timestats.Bounded]. A connector that wraps itself names its own option.
 func (w sourceForwarder) DisorderBound() (timestats.Bound, bool) {
-	b := w.stats.Bound("source.BoundedOutOfOrderness", w.watermarks.slack)
+	b := w.stats.Bound("source.BoundedOutOfOrderness", w.watermarks.delay)
 	if c, ok := As[interface{ DisorderOption() string }](w.src); ok && c.DisorderOption() != "" {
 		b.Option = c.DisorderOption()
 	}
@@ -31,18 +31,18 @@ func (w sourceForwarder) DisorderBound() (timestats.Bound, bool) {
 
 // IdleAfter implements [Idling].
 func (w sourceForwarder) IdleAfter() time.Duration {
-	if i, ok := As[Idling](w.src); ok && w.watermarks.idle == 0 {
+	if i, ok := As[Idling](w.src); ok && w.watermarks.idleTimeout == 0 {
 		return i.IdleAfter()
 	}
-	return w.watermarks.idle
+	return w.watermarks.idleTimeout
 }
 
 // MaxDrift implements [Aligned].
 func (w sourceForwarder) MaxDrift() time.Duration {
-	if a, ok := As[Aligned](w.src); ok && w.watermarks.drift == 0 {
+	if a, ok := As[Aligned](w.src); ok && w.watermarks.maxDrift == 0 {
 		return a.MaxDrift()
 	}
-	return w.watermarks.drift
+	return w.watermarks.maxDrift
 }
 
 // Moves implements [Movable].

@@ -35,7 +35,7 @@ func (b Bag[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		d := binding.Of(b.handle)
 		if f, slot := binding.Read[bag[T]](d, s); slot != nil {
-			d.Lent(f).Reset()
+			d.LogForRead(f).Reset()
 			slot.walk(d.Now(f), yield)
 		}
 	}
@@ -128,7 +128,7 @@ func (b *bag[T]) merge(from *bag[T]) {
 func (b *bag[T]) append(d *decl, c codec[T], dst []byte, p *binding.Piece) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {
-		if p.Measures(to, int64(to)) {
+		if p.ReportSizeIfRequested(to, int64(to)) {
 			return dst, nil
 		}
 		from, to = p.Take(to)

@@ -14,7 +14,7 @@ import (
 // accumulators.
 type Combining[V, A, O any] struct {
 	handle
-	by model.Combiner[V, A, O]
+	combiner model.Combiner[V, A, O]
 }
 
 // NewCombining declares a Combining cell.
@@ -35,8 +35,8 @@ func NewCombining[V, A, O any](name string, by model.Combiner[V, A, O], opts ...
 // is the result of an empty accumulator.
 func (c Combining[V, A, O]) Get(s Scope) O {
 	o, ok := c.Lookup(s)
-	if !ok && c.by != nil {
-		return c.by.Result(c.by.New())
+	if !ok && c.combiner != nil {
+		return c.combiner.Result(c.combiner.New())
 	}
 	return o
 }
@@ -48,7 +48,7 @@ func (c Combining[V, A, O]) Lookup(s Scope) (o O, ok bool) {
 	if slot == nil || slot.expires <= d.Now(f) {
 		return o, false
 	}
-	return c.by.Result(slot.acc), true
+	return c.combiner.Result(slot.acc), true
 }
 
 // Add adds a value.
@@ -59,9 +59,9 @@ func (c Combining[V, A, O]) Add(s Scope, v V) {
 		return
 	}
 	if !slot.live || slot.expires <= d.Now(f) {
-		slot.acc, slot.live, slot.expires = c.by.New(), true, dead
+		slot.acc, slot.live, slot.expires = c.combiner.New(), true, dead
 	}
-	slot.acc = c.by.Add(slot.acc, v)
+	slot.acc = c.combiner.Add(slot.acc, v)
 	slot.expires = max(slot.expires, d.Deadline(f)) // elements may come out of order
 }
 
@@ -81,9 +81,9 @@ func (c *combiningSlot[A]) Empty() bool { return !c.live }
 func (c *combiningSlot[A]) EachExpiry(visit func(*model.Timestamp)) { visit(&c.expires) }
 
 type combiningCell[V, A, O any] struct {
-	d     *decl
-	codec codec[A]
-	by    model.Combiner[V, A, O]
+	d        *decl
+	codec    codec[A]
+	combiner model.Combiner[V, A, O]
 }
 
 func (c *combiningCell[V, A, O]) NewSlot() binding.Slot { return &combiningSlot[A]{expires: never} }
@@ -116,7 +116,7 @@ func (c *combiningCell[V, A, O]) MergeSlots(into, from binding.Slot) {
 	case c.expiredBeforeLastAdd(a, b):
 		*a = *b
 	case !c.expiredBeforeLastAdd(b, a):
-		a.acc = c.by.Merge(a.acc, b.acc)
+		a.acc = c.combiner.Merge(a.acc, b.acc)
 		a.expires = max(a.expires, b.expires)
 	}
 }

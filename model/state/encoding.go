@@ -65,7 +65,7 @@ func decodeExpiry(src []byte, d *decl) (t model.Timestamp, rest []byte, err erro
 	}
 	n, size := binary.Varint(src)
 	if size <= 0 {
-		return 0, src, errShort
+		return 0, src, errTruncated
 	}
 	return model.Timestamp(n), src[size:], nil
 }
@@ -74,12 +74,12 @@ func decodeExpiry(src []byte, d *decl) (t model.Timestamp, rest []byte, err erro
 func decodeLen(src []byte) (n uint64, rest []byte, err error) {
 	n, size := binary.Uvarint(src)
 	if size <= 0 {
-		return 0, src, errShort
+		return 0, src, errTruncated
 	}
 	return n, src[size:], nil
 }
 
 var (
-	errShort             = errors.New("truncated state encoding")
+	errTruncated         = errors.New("truncated state encoding")
 	errInconsistentPiece = errors.New("a state piece is inconsistent with the preceding pieces")
 )

@@ -33,7 +33,7 @@ func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 	d := binding.Of(m.handle)
 	if f, slot := binding.Read[orderedMap[M, V]](d, s); slot != nil {
 		if e := slot.get(k, d.Now(f)); e != nil {
-			if log := d.Lent(f); log != nil {
+			if log := d.LogForRead(f); log != nil {
 				log.Record(slot.find(k))
 			}
 			return e.value, true
@@ -60,7 +60,7 @@ func (m Map[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
 		d := binding.Of(m.handle)
 		if f, slot := binding.Read[orderedMap[M, V]](d, s); slot != nil {
-			slot.walk(d.Now(f), d.Lent(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
+			slot.walk(d.Now(f), d.LogForRead(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
 		}
 	}
 }
@@ -76,7 +76,7 @@ func removeKey[K comparable, V any](d *decl, s Scope, k K) bool {
 	if slot == nil || slot.find(k) < 0 {
 		return false
 	}
-	d.Changing(f)
+	d.MarkModified(f)
 	there := slot.get(k, d.Now(f)) != nil
 	slot.remove(slot.find(k), d.Log(f))
 	if slot.Empty() {

@@ -36,7 +36,7 @@ func (m Multimap[M, V]) Values(s Scope, k M) iter.Seq[V] {
 		d := binding.Of(m.handle)
 		if f, slot := binding.Read[multimap[M, V]](d, s); slot != nil {
 			if e := slot.get(k, dead); e != nil {
-				if log := d.Lent(f); log != nil {
+				if log := d.LogForRead(f); log != nil {
 					log.Record(slot.find(k))
 				}
 				e.value.walk(d.Now(f), yield)
@@ -60,7 +60,7 @@ func (m Multimap[M, V]) Remove(s Scope, k M) {
 	if slot == nil || slot.find(k) < 0 {
 		return
 	}
-	d.Changing(f)
+	d.MarkModified(f)
 	slot.remove(slot.find(k), d.Log(f))
 	if slot.Empty() {
 		d.Drop(f)
@@ -86,7 +86,7 @@ func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 		d := binding.Of(m.handle)
 		if f, slot := binding.Read[multimap[M, V]](d, s); slot != nil {
 			now := d.Now(f)
-			slot.walk(dead, d.Lent(f), func(e *entry[M, bag[V]]) bool {
+			slot.walk(dead, d.LogForRead(f), func(e *entry[M, bag[V]]) bool {
 				k := e.key
 				return e.value.walk(now, func(v V) bool { return yield(k, v) })
 			})

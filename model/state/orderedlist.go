@@ -53,7 +53,7 @@ func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model
 	return func(yield func(model.Timestamp, T) bool) {
 		d := binding.Of(l.handle)
 		if f, slot := binding.Read[sortedList[T]](d, s); slot != nil {
-			slot.walk(from, to, d.Now(f), d.Lent(f), yield)
+			slot.walk(from, to, d.Now(f), d.LogForRead(f), yield)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 	if !lo.before(hi) {
 		return
 	}
-	d.Changing(f)
+	d.MarkModified(f)
 	d.Log(f).RecordSpan(int64(from), int64(to))
 	slot.removeRange(lo, hi)
 	if slot.Empty() {
@@ -117,7 +117,7 @@ func (c *listCell[T]) RecycleSlot(s binding.Slot) bool {
 	if len(l.runs) > 0 || cap(l.runs) > maxRetainedItems || l.iterators > 0 {
 		return false
 	}
-	l.mixed = false
+	l.mixedTTLs = false
 	return true
 }
 
@@ -131,7 +131,7 @@ func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (
 		for _, r := range l.runs {
 			n, end = n+len(r.items), r.items[len(r.items)-1].at
 		}
-		if p != nil && p.Measures(n, positionAfter(end)) {
+		if p != nil && p.ReportSizeIfRequested(n, positionAfter(end)) {
 			return dst, nil
 		}
 	} else {
@@ -180,7 +180,7 @@ func decodeSpan(src []byte) (from, to model.Timestamp, rest []byte, err error) {
 	a, n := binary.Varint(src)
 	b, m := binary.Varint(src[max(n, 0):])
 	if n <= 0 || m <= 0 {
-		return 0, 0, src, errShort
+		return 0, 0, src, errTruncated
 	}
 	return model.Timestamp(a), model.Timestamp(b), src[n+m:], nil
 }
@@ -200,14 +200,14 @@ func (c *listCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) (rest [
 	for ; n > 0 && err == nil; n-- {
 		at, size := binary.Varint(src)
 		if size <= 0 {
-			return src, errShort
+			return src, errTruncated
 		}
 		e := item[T]{at: model.Timestamp(at)}
 		if e.expires, src, err = decodeExpiry(src[size:], c.d); err != nil {
 			break
 		}
 		if src, err = c.codec.decode(src, &e.v); err == nil {
-			l.mixed = l.mixed || c.d.TTL > 0 && e.expires != e.at.Add(c.d.TTL)
+			l.mixedTTLs = l.mixedTTLs || c.d.TTL > 0 && e.expires != e.at.Add(c.d.TTL)
 			l.add(e)
 		}
 	}
@@ -216,7 +216,7 @@ func (c *listCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) (rest [
 
 func (c *listCell[T]) MergeSlots(into, from binding.Slot) {
 	l := into.(*sortedList[T])
-	l.mixed = l.mixed || from.(*sortedList[T]).mixed
+	l.mixedTTLs = l.mixedTTLs || from.(*sortedList[T]).mixedTTLs
 	for _, r := range from.(*sortedList[T]).runs {
 		for _, e := range r.items {
 			l.add(e)
@@ -229,9 +229,9 @@ func (c *listCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Time
 	if c.d.Clock != binding.EventTime {
 		return l.expire(now)
 	}
-	if l.mixed {
+	if l.mixedTTLs {
 		next := l.expire(now)
-		l.mixed = l.anyItem(func(e *item[T]) bool { return e.expires != e.at.Add(c.d.TTL) })
+		l.mixedTTLs = l.anyItem(func(e *item[T]) bool { return e.expires != e.at.Add(c.d.TTL) })
 		return next
 	}
 	for len(l.runs) > 0 { // items expire in the order of the list

@@ -31,11 +31,11 @@ type attempt struct {
 	// Owned by the job's monitor goroutine while the tasks run.
 	warnings     *diagnostics.Warnings
 	observations int
-	sizes        []int64
+	stateSizes   []int64
 	hotKeys      []scheduler.HotKey // not logged yet
 
-	began   bool // setup succeeded, so a failure may be transient
-	stopped bool // ended by a graceful stop
+	setupSucceeded bool // setup succeeded, so a failure may be transient
+	stopped        bool // ended by a graceful stop
 }
 
 func newAttempt(caller context.Context, j *job) *attempt {
@@ -74,7 +74,7 @@ func (a *attempt) execute() (err error) {
 	a.restored = a.job.jobState.Restored
 	a.job.openControlSocket()
 	var ended bool
-	if a.began, ended, err = a.saver.Resume(); err == nil && !ended {
+	if a.setupSucceeded, ended, err = a.saver.Resume(); err == nil && !ended {
 		err = a.runTasks()
 	}
 	a.saver.Shutdown(err)
@@ -89,7 +89,7 @@ func (a *attempt) runTasks() error {
 	}
 	loaded := err == nil
 	if loaded {
-		a.began = true
+		a.setupSucceeded = true
 		// A cancelled job may have stopped before noticing the cancellation.
 		if err = a.runUntilFinished(); errors.Is(err, runners.ErrStopped) {
 			err = cmp.Or(cancellationCause(a.caller), err)
@@ -142,7 +142,7 @@ func (a *attempt) runUntilFinished() error {
 		return a.runUnderSimulation()
 	}
 	wait := a.saver.StartBackground()
-	err := a.sched.Work()
+	err := a.sched.RunTasks()
 	return cmp.Or(err, wait())
 }
 

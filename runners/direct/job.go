@@ -21,8 +21,8 @@ import (
 
 // A job is one call of Run or Start, across all its attempts.
 type job struct {
-	dir       string        // the state directory, or ""
-	stopLimit time.Duration // Runner.StopTimeout
+	dir         string        // the state directory, or ""
+	stopTimeout time.Duration // Runner.StopTimeout
 	// skipBacklog is Runner.SkipBacklog. Callers may not read cfg, which the job's goroutine replaces.
 	skipBacklog bool
 	// Both are nil in Run, where the caller has no handle to the job.
@@ -30,11 +30,11 @@ type job struct {
 	cancel context.CancelCauseFunc
 	// attemptsDone is closed after the last attempt, and done when Wait has its result. If a stop times out, done is closed
 	// first.
-	over, done chan struct{}
+	attemptsDone, done chan struct{}
 	// stopTimedOut is cancelled when a stop times out.
-	stopTimedOut context.Context
-	expireStop   context.CancelCauseFunc
-	quit         chan struct{} // interrupts the restart delay
+	stopTimedOut      context.Context
+	expireStop        context.CancelCauseFunc
+	abortRestartDelay chan struct{} // interrupts the restart delay
 	// configured is closed once recorder is final. The recorder is nil unless Runner.Debug enables it.
 	configured chan struct{}
 	recorder   *inspect.Recorder
@@ -50,14 +50,14 @@ type job struct {
 	// observeMu is held while the monitor observes an attempt, and keeps the attempt from ending.
 	observeMu sync.Mutex
 
-	mu     sync.Mutex
-	opened *checkpointer.JobState // jobState, published for other goroutines
+	mu             sync.Mutex
+	publishedState *checkpointer.JobState // jobState, published for other goroutines
 	// attempt is set only while its tasks run, so that readers never see a partly built one.
 	attempt  *attempt
 	changed  chan struct{} // closed when attempt changes
 	last     runners.Report
 	analysis *diagnostics.Analysis
-	rows     *attempt // the last attempt, if it succeeded and has tables
+	retained *attempt // the last attempt, if it succeeded and has tables
 	ended    bool
 	err      error // valid once done is closed
 }
@@ -66,8 +66,8 @@ func newJob(r Runner) *job {
 	overdue, giveUp := context.WithCancelCause(context.Background())
 	return &job{
 		stopTimedOut: overdue, expireStop: giveUp,
-		dir: r.Checkpoints.Dir, stopLimit: r.StopTimeout, skipBacklog: r.SkipBacklog, cfg: r,
-		over: make(chan struct{}), done: make(chan struct{}), quit: make(chan struct{}), configured: make(chan struct{}), changed: make(chan struct{}),
+		dir: r.Checkpoints.Dir, stopTimeout: r.StopTimeout, skipBacklog: r.SkipBacklog, cfg: r,
+		attemptsDone: make(chan struct{}), done: make(chan struct{}), abortRestartDelay: make(chan struct{}), configured: make(chan struct{}), changed: make(chan struct{}),
 		last: runners.Report{State: runners.Starting},
 	}
 }
@@ -97,15 +97,15 @@ func (j *job) mergeStopSignals() {
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
 	ctx = ctxlog.With(ctx, j.cfg.Logger)
 	report := runners.Report{State: runners.Failed}
-	err := errExited
+	err := errGoexit
 	defer func() { j.setResult(report, err) }()
 	if err = j.open(ctx, p); err != nil {
-		close(j.over)
+		close(j.attemptsDone)
 		return
 	}
 	stopWatching := j.startMonitoring()
 	defer func() {
-		close(j.over)
+		close(j.attemptsDone)
 		stopWatching()
 		if j.server != nil { // before unlocking the directory, because the next process creates its own socket
 			err = checkpointer.JoinShutdownError(err, j.server.Close())
@@ -117,12 +117,12 @@ func (j *job) run(ctx context.Context, p *model.Pipeline) {
 			j.cfg.Logger.Warn("closing the state directory and the object store", "failure", closing)
 		}
 	}()
-	err = errExited
+	err = errGoexit
 	report, err = j.runAttempts(ctx)
 }
 
-// errExited remains the job's error if its goroutine exits without returning.
-var errExited = errors.New("direct: user code has called runtime.Goexit in the job's goroutine")
+// errGoexit remains the job's error if its goroutine exits without returning.
+var errGoexit = errors.New("direct: user code has called runtime.Goexit in the job's goroutine")
 
 // setResult sets the result of Wait, unless it is already set.
 func (j *job) setResult(report runners.Report, err error) {
@@ -171,7 +171,7 @@ func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.opened = j.jobState
+	j.publishedState = j.jobState
 	return nil
 }
 
@@ -181,10 +181,10 @@ func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
 	for {
 		a := newAttempt(ctx, j)
 		report, err := a.run()
-		began = began || a.began
+		began = began || a.setupSucceeded
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
-				j.failures.recent = diagnostics.NoteFailure(j.failures.recent, err, host.Now())
+				j.failures.recent = diagnostics.RecordFailure(j.failures.recent, err, host.Now())
 				report.Failures = j.failures.list()
 			}
 			return report, err
@@ -221,7 +221,7 @@ func (j *job) waitBeforeRestart(ctx context.Context, d time.Duration) error {
 		return cancellationCause(ctx)
 	case <-j.cfg.Stop:
 		return runners.ErrStopped
-	case <-j.quit:
+	case <-j.abortRestartDelay:
 		return runners.ErrStopped
 	}
 }

@@ -163,8 +163,8 @@ func (d *quitter) Next(m env.SchedulingChoices) (env.Action, error) {
 	switch {
 	case m.Phase == env.BarrierComplete:
 		d.committed = true
-		return env.Action{Do: env.Commit}, nil
-	case m.Phase == env.Between && d.committed:
+		return env.Action{Do: env.CommitCheckpoint}, nil
+	case m.Phase == env.BetweenCheckpoints && d.committed:
 		return env.Action{}, errQuit
 	}
 	return d.dawdler.Next(m)

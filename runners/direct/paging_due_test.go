@@ -46,9 +46,9 @@ func (d *dawdler) Next(m env.SchedulingChoices) (env.Action, error) {
 	switch {
 	case m.Phase == env.Committing:
 		return env.Action{}, nil
-	case m.Phase == env.Between && d.begins:
+	case m.Phase == env.BetweenCheckpoints && d.begins:
 		d.begins = false
-		return env.Action{Do: env.Begin}, nil
+		return env.Action{Do: env.BeginCheckpoint}, nil
 	case m.Ready > 0:
 		return env.Action{Do: env.Step}, nil
 	case m.Phase == env.BarrierComplete:
@@ -56,7 +56,7 @@ func (d *dawdler) Next(m env.SchedulingChoices) (env.Action, error) {
 			d.fs.fail(syscall.ENOSPC)
 			d.begins = true
 		}
-		return env.Action{Do: env.Commit}, nil
+		return env.Action{Do: env.CommitCheckpoint}, nil
 	}
 	return env.Action{}, errors.New("the run is stuck")
 }

@@ -27,7 +27,7 @@ func (r Runner) checkQuarantine() error {
 		return errors.New("direct: quarantine needs a state directory (-state-dir, or millrace.Options.StateDir): the job rolls back to its last checkpoint to skip an element")
 	}
 	decide, now := r.newRestartDecider(), time.Time{}
-	for failures := 1; failures < min(r.QuarantineAfter, maxCharges); failures++ {
+	for failures := 1; failures < min(r.QuarantineAfter, maxCountedFailures); failures++ {
 		delay, why := decide(now, 0)
 		if why != "" {
 			return fmt.Errorf("direct: no element can fail %d times (%s), because the job ends at failure %d: %s; choose a smaller number, or allow more restarts (-restart, or millrace.Options.Restart)",
@@ -62,21 +62,21 @@ func (j *job) lastQuarantined() (transform string, at time.Time) {
 // poisonState tracks the elements on which a job has failed. Except for Tally, it is owned by the job's goroutine.
 type poisonState struct {
 	poison.Tracker
-	charges  []countedFailure   // the failures that count against the strategy
-	delay    time.Duration      // the strategy's last delay
-	reported map[string]bool    // reasons already reported for not quarantining
-	recent   []*model.UserError // recent failures on elements, if quarantine is disabled
+	countedFailures []countedFailure   // the failures that count against the strategy
+	delay           time.Duration      // the strategy's last delay
+	reported        map[string]bool    // reasons already reported for not quarantining
+	recent          []*model.UserError // recent failures on elements, if quarantine is disabled
 }
 
 // A countedFailure is a failure that was counted against the restart strategy.
 type countedFailure struct {
-	now time.Time
-	ran time.Duration
-	of  poison.Identity // zero if the failure has no element that can be quarantined
+	now             time.Time
+	attemptDuration time.Duration
+	element         poison.Identity // zero if the failure has no element that can be quarantined
 }
 
-// maxCharges bounds poisonState.countedFailures.
-const maxCharges = 10_000
+// maxCountedFailures bounds poisonState.countedFailures.
+const maxCountedFailures = 10_000
 
 // decideRestart returns the delay before the next attempt after a has failed with err, or the reason for not
 // restarting. It also returns err, annotated with quarantine advice.
@@ -99,13 +99,13 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why str
 	switch {
 	case failed.Armed:
 		j.failures.recordFailure(err)
-		j.refundRestarts(id)
+		j.uncountFailures(id)
 		return 0, "", fmt.Errorf("%w\nthe next attempt quarantines this element", err)
 	case failed.Tied:
 		j.failures.recordFailure(err)
 		return p.delay, "", err
 	}
-	p.charges = append(p.charges[max(0, len(p.charges)-maxCharges):], countedFailure{now, ran, id})
+	p.countedFailures = append(p.countedFailures[max(0, len(p.countedFailures)-maxCountedFailures):], countedFailure{now, ran, id})
 	p.delay, why = j.failures.decideRestart(err, ran)
 	if exempt != "" && (p.recordExemptionOnce(c, exempt) || why != "") {
 		err = fmt.Errorf("%w\n-quarantine-after does not apply: %s", err, exempt)
@@ -113,13 +113,13 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why str
 	return p.delay, why, err
 }
 
-// refundRestarts rebuilds the strategy's state without the failures of a quarantined element.
-func (j *job) refundRestarts(id poison.Identity) {
+// uncountFailures rebuilds the strategy's state without the failures of a quarantined element.
+func (j *job) uncountFailures(id poison.Identity) {
 	p := &j.poison
-	p.charges = slices.DeleteFunc(p.charges, func(c countedFailure) bool { return c.of == id })
+	p.countedFailures = slices.DeleteFunc(p.countedFailures, func(c countedFailure) bool { return c.element == id })
 	j.failures.decide = j.cfg.newRestartDecider()
-	for _, c := range p.charges {
-		j.failures.decide(c.now, c.ran)
+	for _, c := range p.countedFailures {
+		j.failures.decide(c.now, c.attemptDuration)
 	}
 }
 

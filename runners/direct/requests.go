@@ -68,7 +68,7 @@ func (j *job) sendControlRequest(ctx context.Context, q control.Request, quit ch
 		case <-changed:
 		case quit <- struct{}{}:
 			return control.Response{}, nil
-		case <-j.over:
+		case <-j.attemptsDone:
 			return answer, cmp.Or(context.Cause(j.stopTimedOut), checkpointer.ErrEnded)
 		case <-ctx.Done():
 			return answer, context.Cause(ctx)
@@ -115,7 +115,7 @@ func (j *job) awaitQueryableAttempt(ctx context.Context) (*attempt, error) {
 		}
 		select {
 		case <-changed:
-		case <-j.over:
+		case <-j.attemptsDone:
 			return j.retainedAttempt()
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the job is %s: %w", j.Report().State, context.Cause(ctx))
@@ -128,17 +128,17 @@ func (j *job) retainTablesForQueries(a *attempt) {
 	if slices.ContainsFunc(j.jobState.Plan.Stages, func(s *plan.Stage) bool { return engine.PublicationOf(s.Head) != nil }) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.rows = a
+		j.retained = a
 	}
 }
 
 func (j *job) retainedAttempt() (*attempt, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.rows == nil {
+	if j.retained == nil {
 		return nil, errors.New("the job has ended without queryable rows: it failed, has no table, was stopped during startup, or had finished before this start")
 	}
-	return j.rows, nil
+	return j.retained, nil
 }
 
 // openControlSocket opens the control socket. The job must have locked the state directory. A failure is logged but not fatal.
@@ -166,7 +166,7 @@ func (j *job) handleControlRequest(q control.Request) (answer control.Response) 
 	case q.Report:
 		answer.Report, err = json.Marshal(j.Report())
 	case q.Stop && q.Savepoint == "" && !q.Drain: // a failed job has nothing to save beyond its newest checkpoint
-		answer, err = j.sendControlRequest(context.Background(), q, j.quit)
+		answer, err = j.sendControlRequest(context.Background(), q, j.abortRestartDelay)
 	default:
 		answer, err = j.sendControlRequest(context.Background(), q, nil)
 	}

@@ -92,7 +92,7 @@ func (f *failureHistory) recordFailure(err error) {
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	f.counts[text]++
-	f.recent = diagnostics.NoteFailure(f.recent, err, f.host.Now())
+	f.recent = diagnostics.RecordFailure(f.recent, err, f.host.Now())
 }
 
 // errorWithHistory returns err, together with the failures before it.

@@ -5,7 +5,7 @@ import "github.com/millrace/millrace/internal/runner/fnapi"
 // reduceBacklog commits restored entries in the job's first bundle if they exceed the size limit. If that fails, the
 // bundle fails, so that no more entries are added.
 func (b *committerBundle) reduceBacklog(bag fnapi.Bag) error {
-	token, _ := b.run.CacheToken()
+	token, _ := b.bundle.CacheToken()
 	b.mu.Lock()
 	known := string(token) == b.token
 	b.mu.Unlock()
@@ -22,15 +22,15 @@ func (b *committerBundle) reduceBacklog(bag fnapi.Bag) error {
 		for totalBytes(entries) > b.w.maxPendingBytes/2 {
 			n := nextBatchLen(entries, b.w.maxPendingBytes/32)
 			if err := b.commit(list[:n:n], isMarkedMissing(entries[0])); err != nil {
-				b.run.Logger(b.id).Error("commit failed; the job cannot continue until it succeeds, because too much output is pending", "error", err)
+				b.bundle.Logger(b.id).Error("commit failed; the job cannot continue until it succeeds, because too much output is pending", "error", err)
 				return err
 			}
 			entries, list = entries[n:], list[n:]
 		}
-		b.run.Clear(bag)
+		b.bundle.Clear(bag)
 		b.appendEntries(bag, entries)
 	}
-	b.run.OnEnd(func(failed error) {
+	b.bundle.OnEnd(func(failed error) {
 		if failed == nil {
 			b.mu.Lock()
 			defer b.mu.Unlock()

@@ -16,12 +16,12 @@ import (
 // optionChaining is the pipeline option that enables Flink's operator chaining.
 const optionChaining = "operator_chaining"
 
-// unmappedState appears in Flink's error when a savepoint has state for an unknown operator ID.
-const unmappedState = "Cannot map checkpoint/savepoint state"
+// unmappedStateMessage appears in Flink's error when a savepoint has state for an unknown operator ID.
+const unmappedStateMessage = "Cannot map checkpoint/savepoint state"
 
 // needsChaining reports whether Flink rejected the savepoint but may accept it with chaining. The caller holds j.mu.
 func (j *job) needsChaining() bool {
-	return j.state == jobpb.JobState_FAILED && strings.Contains(j.problem, unmappedState) && j.canResubmitWithChaining()
+	return j.state == jobpb.JobState_FAILED && strings.Contains(j.lastErrorMessage, unmappedStateMessage) && j.canResubmitWithChaining()
 }
 
 // canResubmitWithChaining reports whether the job can be resubmitted with chaining. The caller holds j.mu.
@@ -37,7 +37,7 @@ func (j *job) prepareResubmit() bool {
 		return false
 	}
 	j.runner.Logger.Info("the savepoint does not match a job without operator chaining; resubmitting the job with chaining", "savepoint", j.runner.Savepoint)
-	j.chained, j.state, j.problem = true, jobpb.JobState_UNSPECIFIED, ""
+	j.chained, j.state, j.lastErrorMessage = true, jobpb.JobState_UNSPECIFIED, ""
 	return true
 }
 

@@ -48,15 +48,15 @@ type sinkCommitter struct {
 	finalizations int
 	// unattempted holds the entries that this committer received and has not tried to commit. If their output is missing,
 	// it is lost. Missing output of other entries may have been committed and then consumed.
-	fresh map[string]bool
+	unattempted map[string]bool
 	// outputMissing holds the entries whose output was missing on the first attempt. The next bundle marks them in the
 	// state, so that they do not count as committed after a restart.
-	missed map[string]bool
+	outputMissing map[string]bool
 	// failingSince is when commits began to fail, or 0. failed is the error for the next bundle to return.
-	failing     model.Timestamp
-	failed      error
-	requestedAt model.Timestamp // when finalization was last requested
-	timeout     time.Duration   // how long to wait before requesting it again
+	failingSince model.Timestamp
+	failed       error
+	requestedAt  model.Timestamp // when finalization was last requested
+	timeout      time.Duration   // how long to wait before requesting it again
 }
 
 func (s *sinkCommitter) processElement(r *bundleContext, at int64, value []byte) error {
@@ -64,17 +64,17 @@ func (s *sinkCommitter) processElement(r *bundleContext, at int64, value []byte)
 }
 
 func (s *sinkCommitter) begin(r *bundleContext) stepBundle {
-	return &committerBundle{sinkCommitter: s, run: r}
+	return &committerBundle{sinkCommitter: s, bundle: r}
 }
 
 // A committerBundle is the per-bundle state of a committer.
 type committerBundle struct {
 	*sinkCommitter
-	run         *bundleContext
-	added       []byte
-	entries     [][]byte // the entries encoded in added
-	begins      bool
-	clock, last bool
+	bundle                 *bundleContext
+	added                  []byte
+	entries                [][]byte // the entries encoded in added
+	isFirstBundle          bool
+	clockFired, inputEnded bool
 }
 
 func (b *committerBundle) processElement(_ int64, value []byte) error {
@@ -83,7 +83,7 @@ func (b *committerBundle) processElement(_ int64, value []byte) error {
 		return err
 	}
 	if len(data) == 0 {
-		b.begins = true
+		b.isFirstBundle = true
 		return nil
 	}
 	b.added = fnapi.AppendBytes(b.added, data)
@@ -92,8 +92,8 @@ func (b *committerBundle) processElement(_ int64, value []byte) error {
 }
 
 func (b *committerBundle) onTimer(_ *fnapi.Timer, family string) error {
-	b.clock = b.clock || family == clockTimes
-	b.last = b.last || family == eventTimes
+	b.clockFired = b.clockFired || family == processingTimeFamily
+	b.inputEnded = b.inputEnded || family == eventTimeFamily
 	return nil
 }
 
@@ -118,24 +118,24 @@ func (b *committerBundle) finish() error {
 	if err := b.recordArrivals(); err != nil {
 		return err
 	}
-	key := b.run.encodedKey(0)
-	bag := fnapi.Bag{Transform: b.id, Cell: cellLog, Key: key}
+	key := b.bundle.encodedKey(0)
+	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
 	if err := b.reduceBacklog(bag); err != nil {
 		return err
 	}
 	if len(b.added) > 0 {
-		b.run.Append(bag, b.added)
+		b.bundle.Append(bag, b.added)
 	}
-	if b.begins || len(b.added) > 0 && !b.last {
-		b.run.Set(b.id, eventTimes, b.w.endOfInputTimer(key, beforeLast))
+	if b.isFirstBundle || len(b.added) > 0 && !b.inputEnded {
+		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
 	}
-	if b.w.unbounded && (b.begins || b.clock) {
-		b.run.Set(b.id, clockTimes, b.w.processingTimeTimer(key, commitEvery))
+	if b.w.unbounded && (b.isFirstBundle || b.clockFired) {
+		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, commitEvery))
 	}
 	switch {
-	case b.last:
+	case b.inputEnded:
 		return b.commitAll(bag)
-	case b.clock:
+	case b.clockFired:
 		return b.commitDurable(bag)
 	}
 	return nil
@@ -148,7 +148,7 @@ func (b *committerBundle) appendEntries(bag fnapi.Bag, entries [][]byte) {
 		data = fnapi.AppendBytes(data, b.encodeEntry(e))
 	}
 	if len(data) > 0 {
-		b.run.Append(bag, data)
+		b.bundle.Append(bag, data)
 	}
 }
 
@@ -166,7 +166,7 @@ func (b *committerBundle) recordArrivals() error {
 	defer b.mu.Unlock()
 	for _, e := range b.entries {
 		if b.w.unbounded { // otherwise everything is committed once, at the end
-			b.fresh[string(e)] = true
+			b.unattempted[string(e)] = true
 		}
 	}
 	err := b.failed
@@ -174,21 +174,21 @@ func (b *committerBundle) recordArrivals() error {
 	return err
 }
 
-// missedMark prefixes an entry whose output was missing on the first attempt. It is longer than any varint, so no
+// missingOutputPrefix prefixes an entry whose output was missing on the first attempt. It is longer than any varint, so no
 // other entry starts with it.
-var missedMark = bytes.Repeat([]byte{0xff}, 10)
+var missingOutputPrefix = bytes.Repeat([]byte{0xff}, 10)
 
-func isMarkedMissing(entry []byte) bool { return bytes.HasPrefix(entry, missedMark) }
+func isMarkedMissing(entry []byte) bool { return bytes.HasPrefix(entry, missingOutputPrefix) }
 
 // readEntries returns the entries in the state, both encoded and decoded.
 func (b *committerBundle) readEntries(bag fnapi.Bag) (entries [][]byte, list []sink.Committable, err error) {
-	data, err := b.run.Get(bag).Bytes()
+	data, err := b.bundle.Get(bag).Bytes()
 	for err == nil && len(data) > 0 {
 		var entry []byte
 		if entry, data, err = fnapi.CutBytes(data); err != nil {
 			break
 		}
-		c, _, e := cutCommittable(bytes.TrimPrefix(entry, missedMark))
+		c, _, e := cutCommittable(bytes.TrimPrefix(entry, missingOutputPrefix))
 		entries, list, err = append(entries, entry), append(list, c), e
 	}
 	return entries, list, err
@@ -199,7 +199,7 @@ func (b *committerBundle) commitAll(bag fnapi.Bag) error {
 	if err != nil {
 		return err
 	}
-	b.run.Clear(bag)
+	b.bundle.Clear(bag)
 	return b.commit(list, !b.w.unbounded) // with unbounded input, some may already be committed
 }
 
@@ -210,7 +210,7 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 		return nil
 	}
 	slices.SortStableFunc(list, func(a, b sink.Committable) int { return cmp.Compare(a.Shard.Index, b.Shard.Index) })
-	ctx := b.run.Context()
+	ctx := b.bundle.Context()
 	if b.w.unbounded { // later commits wait for this one
 		limited, cancel := context.WithTimeout(ctx, maxCommitFailure)
 		defer cancel()
@@ -223,9 +223,9 @@ func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	case commit.Lost:
 		return lostOutputError{fmt.Errorf("%w; the output was removed before it was committed, and is lost: allow the loss (-allow-dropped-state, or distributed.Runner.AllowDropped), or restore an earlier savepoint", commitError(b.node, err))}
 	case commit.Discarded:
-		b.run.Logger(b.id).Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
+		b.bundle.Logger(b.id).Warn("prepared output is missing; continuing because data loss is allowed", "sink", b.node.Name, "what", missing)
 	case commit.Consumed:
-		b.run.Logger(b.id).Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
+		b.bundle.Logger(b.id).Warn("prepared output is missing; assuming that it was committed and then consumed", "sink", b.node.Name, "what", missing)
 	}
 	return nil
 }
@@ -243,7 +243,7 @@ func (b *committerBundle) commitDurable(bag fnapi.Bag) error {
 		return err
 	}
 	if b.forgetEntries(entries) {
-		b.run.Clear(bag)
+		b.bundle.Clear(bag)
 		b.appendEntries(bag, selectByIndex(entries, b.uncommittedIndexes(entries)))
 		return nil
 	}
@@ -254,19 +254,19 @@ func (b *committerBundle) commitDurable(bag fnapi.Bag) error {
 	if !ok {
 		return nil
 	}
-	b.run.OnFinalize(time.Now().Add(finalizeExpiry), func() error {
+	b.bundle.OnFinalize(time.Now().Add(finalizeExpiry), func() error {
 		b.commitEntries(question, entries, list)
 		return nil // some runners ignore an error here, and others fail the job
 	})
 	return nil
 }
 
-// encodeEntry returns the stored form of an entry, with missedMark if its output was missing.
+// encodeEntry returns the stored form of an entry, with missingOutputPrefix if its output was missing.
 func (s *sinkCommitter) encodeEntry(entry []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.missed[string(entry)] {
-		return append(slices.Clone(missedMark), entry...)
+	if s.outputMissing[string(entry)] {
+		return append(slices.Clone(missingOutputPrefix), entry...)
 	}
 	return entry
 }
@@ -285,8 +285,8 @@ func (s *sinkCommitter) forgetEntries(entries [][]byte) bool {
 		}
 		return still
 	}
-	s.committed, s.fresh, s.missed = kept(s.committed), kept(s.fresh), kept(s.missed)
-	return len(s.committed)+len(s.missed) > 0
+	s.committed, s.unattempted, s.outputMissing = kept(s.committed), kept(s.unattempted), kept(s.outputMissing)
+	return len(s.committed)+len(s.outputMissing) > 0
 }
 
 // uncommittedIndexes returns the indexes of the entries that are not committed.
@@ -358,7 +358,7 @@ func (s *sinkCommitter) classifyDueEntries(entries [][]byte, due []int) (fresh, 
 		switch e := entries[i]; {
 		case isMarkedMissing(e):
 			missed = append(missed, i)
-		case s.fresh[string(e)]:
+		case s.unattempted[string(e)]:
 			fresh = append(fresh, i)
 		default:
 			others = append(others, i)
@@ -373,9 +373,9 @@ func (s *sinkCommitter) recordFirstAttempt(entries [][]byte, fresh []int, err er
 	defer s.mu.Unlock()
 	var gone lostOutputError
 	for _, i := range fresh {
-		delete(s.fresh, string(entries[i]))
+		delete(s.unattempted, string(entries[i]))
 		if errors.As(err, &gone) {
-			s.missed[string(entries[i])] = true
+			s.outputMissing[string(entries[i])] = true
 		}
 	}
 }
@@ -386,15 +386,15 @@ func (b *committerBundle) recordResult(began model.Timestamp, waiting int, err e
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err == nil {
-		b.failing = 0
+		b.failingSince = 0
 		return
 	}
-	b.run.Logger(b.id).Error("commit failed; it will be retried", "error", err)
-	if b.failing == 0 {
-		b.failing = began
+	b.bundle.Logger(b.id).Error("commit failed; it will be retried", "error", err)
+	if b.failingSince == 0 {
+		b.failingSince = began
 	}
 	var gone lostOutputError
-	if errors.As(err, &gone) && len(b.missed) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failing.Add(maxCommitFailure) {
+	if errors.As(err, &gone) && len(b.outputMissing) == 0 || waiting > b.w.maxPendingBytes || b.w.now() >= b.failingSince.Add(maxCommitFailure) {
 		b.failed = err
 	}
 }

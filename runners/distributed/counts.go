@@ -18,8 +18,8 @@ import (
 
 const namespace = "millrace"
 
-// fields are the counts that are reported.
-var fields = []struct {
+// countFields are the counts that are reported.
+var countFields = []struct {
 	name string
 	of   func(*engine.Counts) *int64
 }{
@@ -37,7 +37,7 @@ var fields = []struct {
 // addCountMetrics adds the difference between two counts of a node to the bundle's metrics, and the changes of
 // the user metrics.
 func addCountMetrics(r *bundleContext, transform string, n *model.Node, before, now engine.Counts) {
-	for _, f := range fields {
+	for _, f := range countFields {
 		if d := *f.of(&now) - *f.of(&before); d != 0 {
 			r.Counter(transform, namespace, fmt.Sprintf("%d.%s", n.ID, f.name)).Add(d)
 		}
@@ -58,7 +58,7 @@ func countsFromMetrics(m *jobpb.MetricResults) map[int]engine.Counts {
 		if err != nil || n <= 0 {
 			continue
 		}
-		for _, f := range fields {
+		for _, f := range countFields {
 			if f.name == name {
 				c := counts[id]
 				*f.of(&c) += int64(v)

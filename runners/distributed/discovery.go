@@ -21,8 +21,8 @@ func listingConfirmationSplit(began model.Timestamp) source.Split {
 // A watermarkHold is the part of a group's watermark that waits for a confirmation. It is only in memory: after a restart, the
 // watermark waits for one more listing.
 type watermarkHold struct {
-	listed  model.Timestamp  // when the last listing began
-	waiting []timedWatermark // oldest first
+	listingStartedAt model.Timestamp  // when the last listing began
+	waiting          []timedWatermark // oldest first
 }
 
 type timedWatermark struct{ watermark, at model.Timestamp }
@@ -33,7 +33,7 @@ const maxUnconfirmed = 64
 // watermarkHoldOf returns the hold of group g. The caller holds s.mu.
 func (s *unboundedReadStep) watermarkHoldOf(g int) *watermarkHold {
 	if s.holds[g] == nil {
-		s.holds[g] = &watermarkHold{listed: model.MinTimestamp}
+		s.holds[g] = &watermarkHold{listingStartedAt: model.MinTimestamp}
 	}
 	return s.holds[g]
 }
@@ -46,7 +46,7 @@ func (s *unboundedReadStep) recordIfConfirmation(g int, split source.Split) bool
 	began, _ := binary.Varint(split.Position)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.watermarkHoldOf(g).listed = model.Timestamp(began)
+	s.watermarkHoldOf(g).listingStartedAt = model.Timestamp(began)
 	return true
 }
 
@@ -55,7 +55,7 @@ func (s *unboundedReadStep) confirmedWatermark(g int, watermark model.Timestamp)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h, released := s.watermarkHoldOf(g), model.MinTimestamp
-	for ; len(h.waiting) > 0 && h.waiting[0].at < h.listed; h.waiting = h.waiting[1:] {
+	for ; len(h.waiting) > 0 && h.waiting[0].at < h.listingStartedAt; h.waiting = h.waiting[1:] {
 		released = h.waiting[0].watermark
 	}
 	h.waiting = append(h.waiting[:min(len(h.waiting), maxUnconfirmed)], timedWatermark{watermark, s.w.now()})

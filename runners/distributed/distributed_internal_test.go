@@ -23,9 +23,9 @@ func TestTimerLadderFindsTheWatermark(t *testing.T) {
 		set := func(tag string, fire int64) { timers[tag] = fire }
 		l.setInitialTimers(set)
 		known := int64(fnapi.MinTime)
-		watermark := int64(fnapi.MinTime + 2*firstTimer)
+		watermark := int64(fnapi.MinTime + 2*earliestTimerOffset)
 		for range 3 {
-			watermark = rapid.Int64Range(watermark, fnapi.EndOfGlobalTimes-1).Draw(t, "watermark")
+			watermark = rapid.Int64Range(watermark, fnapi.EndOfGlobalWindow-1).Draw(t, "watermark")
 			for round := 0; ; round++ {
 				var fired []string
 				for tag, at := range timers {

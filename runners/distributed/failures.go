@@ -12,12 +12,12 @@ type bundleFailures struct {
 	list []error
 }
 
-const keptFailures = 64
+const maxKeptFailures = 64
 
 func (f *bundleFailures) add(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.list) == keptFailures {
+	if len(f.list) == maxKeptFailures {
 		f.list = append(f.list[:0], f.list[1:]...)
 	}
 	f.list = append(f.list, err)

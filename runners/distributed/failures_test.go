@@ -21,10 +21,10 @@ func TestErrorComesFromThePortableRunner(t *testing.T) {
 	if err := f.findReported("out of memory"); err != nil {
 		t.Errorf("of a problem that no bundle had: got %v", err)
 	}
-	for i := range 2 * keptFailures {
+	for i := range 2 * maxKeptFailures {
 		f.add(fmt.Errorf("failure %d", i))
 	}
-	if len(f.list) != keptFailures {
-		t.Errorf("it keeps %d failures, want %d", len(f.list), keptFailures)
+	if len(f.list) != maxKeptFailures {
+		t.Errorf("it keeps %d failures, want %d", len(f.list), maxKeptFailures)
 	}
 }

@@ -14,59 +14,61 @@ type keyGroupTask struct {
 	*blocks.Task
 	token string // cache token under which the task is cached
 	// size is the length of the group's state log in bytes, and compactedSize its last known length after compaction.
-	size, compact int
-	counted       map[*model.Node]engine.Counts // counts already reported
+	size, compactedSize int
+	reportedCounts      map[*model.Node]engine.Counts // counts already reported
 
-	begins    bool     // this is the key group's first bundle
-	firedTags []string // tags of the timers that have fired in this bundle
-	watermark int64    // the highest watermark implied by a fired timer
+	isFirstBundle bool     // this is the key group's first bundle
+	firedTags     []string // tags of the timers that have fired in this bundle
+	watermark     int64    // the highest watermark implied by a fired timer
 	// next, clock and hold are the times of the current timers, or unknown.
 	next, clock, hold int64
 }
 
-const unknown = math.MinInt64
+const unknownTime = math.MinInt64
 
 func newKeyGroupTask(task *blocks.Task, token string, size int) *keyGroupTask {
-	t := &keyGroupTask{Task: task, token: token, size: size, compact: task.Live, counted: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, next: unknown, clock: unknown, hold: unknown}
-	task.Counts(func(n *model.Node, c engine.Counts) { t.counted[n] = c })
+	t := &keyGroupTask{Task: task, token: token, size: size, compactedSize: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, next: unknownTime, clock: unknownTime, hold: unknownTime}
+	task.Counts(func(n *model.Node, c engine.Counts) { t.reportedCounts[n] = c })
 	return t
 }
 
 // reportCounts adds the task's counts since the last report to the bundle's metrics.
 func (t *keyGroupTask) reportCounts(r *bundleContext, transform string, n *model.Node, now engine.Counts) {
-	addCountMetrics(r, transform, n, t.counted[n], now)
-	t.counted[n] = now
+	addCountMetrics(r, transform, n, t.reportedCounts[n], now)
+	t.reportedCounts[n] = now
 }
 
 // setTimers updates the timers that have changed. The end-of-input timer also holds the watermark for the task's
 // pending output.
 func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.Result) {
-	key := b.run.encodedKey(g)
+	key := b.bundle.encodedKey(g)
 	setClock := func(at int64) { // the end-of-input timer holds the watermark
-		b.run.Set(b.id, clockTimes, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalTimes})
+		b.bundle.Set(b.id, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalWindow})
 	}
-	rung := func(tag string, watermark int64) { b.run.Set(b.id, eventTimes, b.watermarkTimer(key, tag, watermark)) }
+	rung := func(tag string, watermark int64) {
+		b.bundle.Set(b.id, eventTimeFamily, b.watermarkTimer(key, tag, watermark))
+	}
 	l := newWatermarkTimerSet(b.w.tick)
-	if t.begins {
+	if t.isFirstBundle {
 		l.setInitialTimers(rung)
 	}
 	for _, tag := range t.firedTags {
 		l.rescheduleTimer(tag, t.watermark, rung)
 	}
-	ended := len(t.firedTags) > 0 && t.watermark >= fnapi.EndOfGlobalTimes
-	t.begins, t.firedTags = false, nil
+	ended := len(t.firedTags) > 0 && t.watermark >= fnapi.EndOfGlobalWindow
+	t.isFirstBundle, t.firedTags = false, nil
 	if clock := ceilMillis(result.NextNow); result.NextNow < model.MaxTimestamp && clock != t.clock && !b.w.scripted {
 		t.clock = clock
-		b.clocked.Store(true)
+		b.hasClockTimer.Store(true)
 		setClock(clock)
 	}
-	if result.Reached >= model.EndOfGlobalWindow || t.watermark >= fnapi.EndOfGlobalTimes {
+	if result.Reached >= model.EndOfGlobalWindow || t.watermark >= fnapi.EndOfGlobalWindow {
 		// Runners wait for pending timers even after the input ends. A stage without a processing-time timer must
 		// not set one now: Flink would never fire it, and the job would hang.
 		switch {
-		case !ended || b.w.scripted || !b.clocked.Load():
+		case !ended || b.w.scripted || !b.hasClockTimer.Load():
 		case b.Flink:
-			b.run.Set(b.id, clockTimes, &fnapi.Timer{Key: key, Tag: []byte("clock"), Clear: true})
+			b.bundle.Set(b.id, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Clear: true})
 		default:
 			setClock(ceilMillis(b.w.now()))
 		}
@@ -77,10 +79,10 @@ func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.Result) {
 		t.next = next
 		timer := b.watermarkTimer(key, "next", next)
 		timer.Hold = next - 1 // a pane's timestamp is the last instant of its window
-		b.run.Set(b.id, eventTimes, timer)
+		b.bundle.Set(b.id, eventTimeFamily, timer)
 	}
 	if hold := floorMillis(result.Hold); hold != t.hold {
 		t.hold = hold
-		b.run.Set(b.id, eventTimes, b.w.endOfInputTimer(key, hold))
+		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, hold))
 	}
 }

@@ -50,14 +50,14 @@ type job struct {
 	stopped bool
 	// cancelStop cancels the goroutine started by Stop, and stopDone is closed when it exits. Both are nil before
 	// Stop.
-	cancelStop context.CancelFunc
-	stopDone   chan struct{}
-	halted     bool // stopped with a savepoint, which the runner reports as DONE
+	cancelStop           context.CancelFunc
+	stopDone             chan struct{}
+	stoppedWithSavepoint bool // stopped with a savepoint, which the runner reports as DONE
 	// cancelled is set once Flink has accepted a cancellation. Beam's job service may report that as a failure.
-	cancelled bool
-	problem   string // the last error message from the runner
-	last      runners.Report
-	err       error
+	cancelled        bool
+	lastErrorMessage string // the last error message from the runner
+	last             runners.Report
+	err              error
 }
 
 // start submits the pipeline.
@@ -252,11 +252,11 @@ func (j *job) handleMessage(m *jobpb.JobMessagesResponse) {
 	switch level := text.GetImportance(); {
 	case text == nil:
 	case level >= jobpb.JobMessage_JOB_MESSAGE_ERROR:
-		j.problem = text.GetMessageText()
-		if j.canResubmitWithChaining() && strings.Contains(j.problem, unmappedState) {
+		j.lastErrorMessage = text.GetMessageText()
+		if j.canResubmitWithChaining() && strings.Contains(j.lastErrorMessage, unmappedStateMessage) {
 			return // the job will be resubmitted
 		}
-		j.runner.Logger.Error("error from the portable runner", "message", j.problem)
+		j.runner.Logger.Error("error from the portable runner", "message", j.lastErrorMessage)
 	case level >= jobpb.JobMessage_JOB_MESSAGE_WARNING:
 		j.runner.Logger.Warn("warning from the portable runner", "message", text.GetMessageText())
 	default:
@@ -270,9 +270,9 @@ func (j *job) finalError() error {
 	defer j.mu.Unlock()
 	var failure error
 	if j.workers != nil {
-		failure = j.workers.failures.findReported(j.problem)
+		failure = j.workers.failures.findReported(j.lastErrorMessage)
 	}
-	asked := j.stopped || j.halted
+	asked := j.stopped || j.stoppedWithSavepoint
 	switch {
 	case j.state == jobpb.JobState_DONE && !(asked && hasUnboundedSource(j.plan)):
 		return nil
@@ -280,12 +280,12 @@ func (j *job) finalError() error {
 		return runners.ErrStopped
 	case j.state == jobpb.JobState_FAILED && failure != nil:
 		return fmt.Errorf("distributed: the job failed: %w", failure)
-	case j.state == jobpb.JobState_FAILED && strings.Contains(j.problem, unmappedState):
-		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: the transforms must be unchanged; a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.problem)
+	case j.state == jobpb.JobState_FAILED && strings.Contains(j.lastErrorMessage, unmappedStateMessage):
+		return fmt.Errorf("distributed: the savepoint %s has state that matches no transform of the program: the transforms must be unchanged; a job started by an older version without -parallelism must be restored without it; Flink reports: %s", j.runner.Savepoint, j.lastErrorMessage)
 	case j.state == jobpb.JobState_FAILED:
-		return fmt.Errorf("distributed: the job failed: %s", j.problem)
+		return fmt.Errorf("distributed: the job failed: %s", j.lastErrorMessage)
 	}
-	return fmt.Errorf("distributed: the portable runner ended the job in state %s: %s", j.state, j.problem)
+	return fmt.Errorf("distributed: the portable runner ended the job in state %s: %s", j.state, j.lastErrorMessage)
 }
 
 // cancelJob cancels the job, on Flink first, because the process may exit as soon as Beam's job service reports the
@@ -389,18 +389,18 @@ func (j *job) StopWithSavepoint(ctx context.Context, folder string, drain bool) 
 	case drain:
 		return "", errDrain
 	}
-	j.setHalted(true) // before Flink stops the job
+	j.setStoppedWithSavepoint(true) // before Flink stops the job
 	path, err = j.rest.stop(ctx, folder)
 	if errors.As(err, new(stillRunningError)) {
-		j.setHalted(false)
+		j.setStoppedWithSavepoint(false)
 	}
 	return path, err
 }
 
-func (j *job) setHalted(halted bool) {
+func (j *job) setStoppedWithSavepoint(halted bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.halted = halted
+	j.stoppedWithSavepoint = halted
 }
 
 // Stop implements [runners.Job]. If [Runner.Flink] is set, an unbounded job stops with a savepoint. While savepoints

@@ -26,7 +26,7 @@ type keyedStep struct {
 	cached map[int]*keyGroupTask // cached tasks that no bundle is using
 
 	// hasClockTimer is set if the stage may ever have set a processing-time timer.
-	clocked atomic.Bool
+	hasClockTimer atomic.Bool
 }
 
 func newKeyedStep(w *worker, p planPart, id string, outs outputCollections) *keyedStep {
@@ -38,8 +38,8 @@ func (k *keyedStep) processElement(r *bundleContext, at int64, value []byte) err
 }
 
 func (k *keyedStep) begin(r *bundleContext) stepBundle {
-	b := &keyedBundle{keyedStep: k, run: r, used: map[int]*keyGroupTask{}}
-	r.OnEnd(b.ended)
+	b := &keyedBundle{keyedStep: k, bundle: r, used: map[int]*keyGroupTask{}}
+	r.OnEnd(b.onBundleEnd)
 	return b
 }
 
@@ -55,8 +55,8 @@ func (k *keyedStep) Close() error {
 // A keyedBundle is the per-bundle state of a keyed step.
 type keyedBundle struct {
 	*keyedStep
-	run  *bundleContext
-	used map[int]*keyGroupTask
+	bundle *bundleContext
+	used   map[int]*keyGroupTask
 }
 
 // keyGroupTaskOf returns the task of a key group.
@@ -64,7 +64,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 	if t := b.used[g]; t != nil {
 		return t, nil
 	}
-	token, _ := b.run.CacheToken()
+	token, _ := b.bundle.CacheToken()
 	b.mu.Lock()
 	t := b.cached[g]
 	delete(b.cached, g)
@@ -76,12 +76,12 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 		t = nil
 	}
 	if t == nil {
-		log, err := readStateLog(b.run, b.stateBag(g))
+		log, err := readStateLog(b.bundle, b.stateBag(g))
 		if err != nil {
 			return nil, err
 		}
 		if len(log) > 0 { // another worker may have set a processing-time timer
-			b.clocked.Store(true)
+			b.hasClockTimer.Store(true)
 		}
 		task, err := b.openKeyGroup(g, log, len(token) > 0)
 		if err != nil {
@@ -97,7 +97,7 @@ func (b *keyedBundle) keyGroupTaskOf(g int) (*keyGroupTask, error) {
 // state log.
 func (b *keyedBundle) openKeyGroup(g int, log []byte, kept bool) (*blocks.Task, error) {
 	if b.Unsaved && kept && len(log) == 0 {
-		return b.w.job.OpenUnsaved(b.w.ctx, b.Stage, g)
+		return b.w.job.OpenInMemory(b.w.ctx, b.Stage, g)
 	}
 	return b.w.job.Open(b.w.ctx, b.Stage, g, log)
 }
@@ -112,15 +112,15 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 	case err != nil:
 		return err
 	case len(data) == 0:
-		t.begins = true
+		t.isFirstBundle = true
 		return nil
-	case data[0] == watermarkMark:
+	case data[0] == watermarkMarker:
 		port, watermark, err := cutWatermark(data)
 		if err != nil {
 			return err
 		}
 		return t.Advance(port, watermark)
-	case data[0] == clockMark:
+	case data[0] == processingTimeMarker:
 		now, err := decodeProcessingTime(data)
 		if err != nil {
 			return err
@@ -135,7 +135,7 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 	if err := t.Take(data); err != nil {
 		return err
 	}
-	return b.run.sendBlocks(b.w.job, b.outs, t.TakeOutputBlocks())
+	return b.bundle.sendBlocks(b.w.job, b.outs, t.TakeOutputBlocks())
 }
 
 // onTimer records a fired timer. The task's watermark advances at the end of the bundle, after all earlier blocks have
@@ -149,9 +149,9 @@ func (b *keyedBundle) onTimer(timer *fnapi.Timer, family string) error {
 	if err != nil {
 		return err
 	}
-	if family == clockTimes {
-		b.clocked.Store(true)
-		t.clock = unknown
+	if family == processingTimeFamily {
+		b.hasClockTimer.Store(true)
+		t.clock = unknownTime
 		return t.AdvanceProcessingTime(timestampFromMillis(timer.Fire))
 	}
 	t.firedTags = append(t.firedTags, string(timer.Tag))
@@ -180,14 +180,14 @@ func (b *keyedBundle) finish() error {
 func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 	if len(t.firedTags) > 0 {
 		to := timestampFromMillis(t.watermark)
-		if t.watermark >= fnapi.EndOfGlobalTimes {
+		if t.watermark >= fnapi.EndOfGlobalWindow {
 			to = model.MaxTimestamp
 		}
 		if err := t.Advance(0, to); err != nil {
 			return err
 		}
 	}
-	whole := t.size >= max(compactFrom, min(2*t.compact, t.compact+compactAfter))
+	whole := t.size >= max(minCompactionBytes, min(2*t.compactedSize, t.compactedSize+maxGrowthBeforeCompaction))
 	if whole {
 		t.RequestFullSnapshot()
 	}
@@ -195,29 +195,29 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 	if err != nil {
 		return err
 	}
-	if err := b.run.sendBlocks(b.w.job, b.outs, result.Blocks); err != nil {
+	if err := b.bundle.sendBlocks(b.w.job, b.outs, result.Blocks); err != nil {
 		return err
 	}
 	if err := b.saveState(g, t, result.Log, whole); err != nil {
 		return err
 	}
 	t.setTimers(b, g, &result)
-	t.Counts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.run, b.id, n, c) })
+	t.Counts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.id, n, c) })
 	return nil
 }
 
 func (b *keyedBundle) stateBag(g int) fnapi.Bag {
-	return fnapi.Bag{Transform: b.id, Cell: cellLog, Key: b.run.encodedKey(g)}
+	return fnapi.Bag{Transform: b.id, Cell: logStateID, Key: b.bundle.encodedKey(g)}
 }
 
 const (
-	// compactFrom is the minimum size at which a state log is compacted, provided that it has doubled since the last
+	// minCompactionBytes is the minimum size at which a state log is compacted, provided that it has doubled since the last
 	// compaction.
-	compactFrom = 64 << 10
-	// compactAfter is the maximum growth of a large log between compactions.
-	compactAfter = 256 << 20
+	minCompactionBytes = 64 << 10
+	// maxGrowthBeforeCompaction is the maximum growth of a large log between compactions.
+	maxGrowthBeforeCompaction = 256 << 20
 	// maxStateBytes limits the size of a compacted log, leaving room for growth.
-	maxStateBytes = fnapi.MaxBagBytes - 2*compactAfter
+	maxStateBytes = fnapi.MaxBagBytes - 2*maxGrowthBeforeCompaction
 )
 
 // saveState appends changes to a key group's log, or replaces the log if they are a full snapshot.
@@ -227,14 +227,14 @@ func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, whole bo
 	}
 	bag := b.stateBag(g)
 	if whole {
-		b.run.Clear(bag)
-		t.size, t.compact = 0, len(changes)
+		b.bundle.Clear(bag)
+		t.size, t.compactedSize = 0, len(changes)
 	}
 	if t.size += len(changes); whole && t.size > maxStateBytes {
 		head := b.w.job.Plan.Stages[b.Stage].Head
 		return fmt.Errorf("%v: %s: the state of key group %d would exceed %d bytes and could not be read back: start a new job with more key groups (-key-groups, or distributed.Runner.KeyGroups), or store less state per key", head.Site, head.Name, g, maxStateBytes)
 	}
-	b.run.Append(bag, fnapi.AppendBytes(nil, changes))
+	b.bundle.Append(bag, fnapi.AppendBytes(nil, changes))
 	return nil
 }
 
@@ -249,8 +249,8 @@ func readStateLog(r *bundleContext, bag fnapi.Bag) (log []byte, err error) {
 	return log, err
 }
 
-// ended caches the bundle's tasks, or closes them if the bundle failed or has no cache token.
-func (b *keyedBundle) ended(failed error) {
+// onBundleEnd caches the bundle's tasks, or closes them if the bundle failed or has no cache token.
+func (b *keyedBundle) onBundleEnd(failed error) {
 	var gone []*keyGroupTask
 	b.mu.Lock()
 	for g, t := range b.used {
@@ -263,7 +263,7 @@ func (b *keyedBundle) ended(failed error) {
 	b.mu.Unlock()
 	for _, t := range gone {
 		if err := t.Close(); err != nil {
-			b.run.Logger(b.id).Error("failed to close a task", "error", err)
+			b.bundle.Logger(b.id).Error("failed to close a task", "error", err)
 		}
 	}
 }

@@ -15,10 +15,10 @@ import (
 // Jobs started by older versions have plain, unsalted keys. A savepoint preserves its keys, so such jobs keep them:
 // a bundle emits the same kind of key that it received.
 
-// plainSize is the size of a plain key, and saltSize the size of the salt after it.
+// unsaltedKeySize is the size of a plain key, and saltSize the size of the salt after it.
 const (
-	plainSize = 2
-	saltSize  = 7
+	unsaltedKeySize = 2
+	saltSize        = 7
 )
 
 // unsaltedKey returns the plain key of a key group: its number, without a salt.
@@ -35,14 +35,14 @@ func evenlySpreadKeys(groups int) [][]byte {
 
 // keyGroupOf returns the key group of a key without its length prefix.
 func keyGroupOf(key []byte) (group int, err error) {
-	if len(key) != plainSize && len(key) != plainSize+saltSize {
+	if len(key) != unsaltedKeySize && len(key) != unsaltedKeySize+saltSize {
 		return 0, fmt.Errorf("distributed: the portable runner sent the unknown key %x", key)
 	}
 	return int(binary.BigEndian.Uint16(key)), nil
 }
 
 // hasUnsaltedKey reports whether data starts with a length-prefixed plain key.
-func hasUnsaltedKey(data []byte) bool { return len(data) > 0 && data[0] == plainSize }
+func hasUnsaltedKey(data []byte) bool { return len(data) > 0 && data[0] == unsaltedKeySize }
 
 // targetHash returns the desired hash for the key of group i. Flink takes the hash modulo its number of key groups,
 // a power of two from 128 to 32768 unless max_parallelism overrides it, and gives each task a range of the results.

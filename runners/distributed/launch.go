@@ -20,15 +20,15 @@ import (
 
 // Prefixes of [Runner.Workers] for workers that the portable runner launches.
 const (
-	startsProcess = "process"
-	startsDocker  = "docker"
+	launchProcess = "process"
+	launchDocker  = "docker"
 )
 
 // launchMode returns the prefix and the path or image of r.Workers, or "" if the runner does not launch the workers.
 // A number is a port, so docker:7070 is an address.
 func (r *Runner) launchMode() (how, what string) {
 	how, what, _ = strings.Cut(r.Workers, ":")
-	if _, err := strconv.Atoi(what); err == nil || how != startsProcess && how != startsDocker {
+	if _, err := strconv.Atoi(what); err == nil || how != launchProcess && how != launchDocker {
 		return "", ""
 	}
 	return how, what
@@ -39,7 +39,7 @@ func (r *Runner) checkWorkers() error {
 	switch how, what := r.launchMode(); {
 	case r.Workers != "" && !strings.Contains(r.Workers, ":"), how != "" && what == "":
 		return fmt.Errorf("distributed: the workers (-workers) are %q; they must be HOST:PORT, process:PATH or docker:IMAGE", r.Workers)
-	case how == startsProcess && !path.IsAbs(what):
+	case how == launchProcess && !path.IsAbs(what):
 		return fmt.Errorf("distributed: the workers (-workers) are %q; the path must begin with /, because it is resolved on each machine of the cluster", r.Workers)
 	}
 	return nil
@@ -59,13 +59,13 @@ func (j *job) environment() (env *pipepb.Environment, err error) {
 	}
 	address := j.runner.Workers
 	switch how, what := j.runner.launchMode(); how {
-	case startsProcess:
+	case launchProcess:
 		args, err := json.Marshal(j.runner.Arguments)
 		if err != nil {
 			return nil, err
 		}
-		env.Urn, payload = "beam:env:process:v1", &pipepb.ProcessPayload{Command: what, Env: map[string]string{variableArguments: string(args)}}
-	case startsDocker:
+		env.Urn, payload = "beam:env:process:v1", &pipepb.ProcessPayload{Command: what, Env: map[string]string{argumentsEnvVar: string(args)}}
+	case launchDocker:
 		env.Urn, payload = "beam:env:docker:v1", &pipepb.DockerPayload{ContainerImage: what}
 	default:
 		if address == "" {
@@ -93,8 +93,8 @@ type Launch struct {
 // because Beam's boot program writes the options to a file in its working directory, where another job may overwrite
 // them.
 const (
-	optionArguments   = "millrace_arguments"
-	variableArguments = "MILLRACE_ARGUMENTS"
+	optionArguments = "millrace_arguments"
+	argumentsEnvVar = "MILLRACE_ARGUMENTS"
 )
 
 // Launched returns nil unless args, the arguments of this process, show that a portable runner started it as a
@@ -113,7 +113,7 @@ func parseLaunchArgs(ctx context.Context, args []string, by fnapi.Options) (*Lau
 	l := &Launch{worker: worker}
 	var options *structpb.Struct
 	var err error
-	switch variable := os.Getenv(variableArguments); {
+	switch variable := os.Getenv(argumentsEnvVar); {
 	case provision != "":
 		options, err = l.worker.Provision(ctx, provision)
 	case variable != "":

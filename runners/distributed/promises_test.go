@@ -70,7 +70,7 @@ func TestPendingSinkOutputIsBounded(t *testing.T) {
 
 // After a restart, the state records which output was missing at the first attempt.
 func TestLostOutputIsLostAfterARestart(t *testing.T) {
-	s := &sinkCommitter{committed: map[string]bool{}, fresh: map[string]bool{"a": true, "b": true}, missed: map[string]bool{}}
+	s := &sinkCommitter{committed: map[string]bool{}, unattempted: map[string]bool{"a": true, "b": true}, outputMissing: map[string]bool{}}
 	s.recordFirstAttempt([][]byte{[]byte("a"), []byte("b")}, []int{0}, lostOutputError{errors.New("it is gone")})
 	s.recordFirstAttempt([][]byte{[]byte("a"), []byte("b")}, []int{1}, errors.New("no answer"))
 	state := [][]byte{s.encodeEntry([]byte("a")), s.encodeEntry([]byte("b"))}

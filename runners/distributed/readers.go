@@ -14,26 +14,26 @@ import (
 // splitReaderCache reads the splits of a source incrementally. After each read, the remaining splits are returned to the
 // portable runner. The reader stays open and is reused if this worker is asked to resume those splits.
 type splitReaderCache struct {
-	w        *worker
-	stage    int
-	of       sourceIdentity
-	id       string // transform ID
-	outs     outputCollections
-	mu       sync.Mutex
-	cached   map[string]*multiSplitReader // idle readers, by encoded remaining splits
-	numbered int
+	w           *worker
+	stage       int
+	identity    sourceIdentity
+	id          string // transform ID
+	outs        outputCollections
+	mu          sync.Mutex
+	cached      map[string]*multiSplitReader // idle readers, by encoded remaining splits
+	readerCount int
 }
 
 func newSplitReaderCache(w *worker, p planPart, id string, outs outputCollections) *splitReaderCache {
-	return &splitReaderCache{w: w, stage: p.Stage, of: w.sourceIdentityOf(p), id: id, outs: outs, cached: map[string]*multiSplitReader{}}
+	return &splitReaderCache{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), id: id, outs: outs, cached: map[string]*multiSplitReader{}}
 }
 
 // A multiSplitReader reads several splits, interleaved.
 type multiSplitReader struct {
 	*blocks.Task
-	counted  map[*model.Node]engine.Counts
-	pollSize int       // elements read between checks of the clock
-	until    time.Time // when the reader is closed if it stays unused
+	reportedCounts map[*model.Node]engine.Counts
+	pollSize       int       // elements read between checks of the clock
+	expiresAt      time.Time // when the reader is closed if it stays unused
 }
 
 const (
@@ -72,7 +72,10 @@ func (s *splitReaderCache) readSome(r *bundleContext, splits []byte, fresh []sou
 	if err != nil {
 		return residual{}, errors.Join(err, t.Close())
 	}
-	t.Counts(func(n *model.Node, c engine.Counts) { addCountMetrics(r, s.id, n, t.counted[n], c); t.counted[n] = c })
+	t.Counts(func(n *model.Node, c engine.Counts) {
+		addCountMetrics(r, s.id, n, t.reportedCounts[n], c)
+		t.reportedCounts[n] = c
+	})
 	left := residual{after: status.ResumeAfter, watermark: result.Watermark}
 	if status.Done || len(result.Splits) == 0 {
 		return left, t.Close()
@@ -83,7 +86,7 @@ func (s *splitReaderCache) readSome(r *bundleContext, splits []byte, fresh []sou
 	if result.NextNow < model.MaxTimestamp { // a split becomes idle at that time
 		left.after = min(left.after, max(0, result.NextNow.Sub(s.w.now())))
 	}
-	t.until = time.Now().Add(left.after + readerIdleTimeout)
+	t.expiresAt = time.Now().Add(left.after + readerIdleTimeout)
 	r.OnEnd(func(failed error) { s.releaseReader(r, string(left.splits), t, failed) })
 	return left, nil
 }
@@ -116,8 +119,8 @@ func (s *splitReaderCache) readerFor(encoded []byte, fresh []source.Split) (t *m
 	s.mu.Lock()
 	t = s.cached[string(encoded)]
 	delete(s.cached, string(encoded))
-	s.numbered++
-	index := s.numbered
+	s.readerCount++
+	index := s.readerCount
 	s.mu.Unlock()
 	if t == nil {
 		opened, err := decodeSplits(encoded)
@@ -128,7 +131,7 @@ func (s *splitReaderCache) readerFor(encoded []byte, fresh []source.Split) (t *m
 		if err != nil {
 			return nil, err
 		}
-		t = &multiSplitReader{Task: task, counted: map[*model.Node]engine.Counts{}, pollSize: maxPollElements}
+		t = &multiSplitReader{Task: task, reportedCounts: map[*model.Node]engine.Counts{}, pollSize: maxPollElements}
 		fresh = append(opened, fresh...)
 	}
 	for _, split := range fresh {
@@ -150,7 +153,7 @@ func (s *splitReaderCache) releaseReader(r *bundleContext, at string, t *multiSp
 		s.cached[at] = t
 	}
 	for at, other := range s.cached {
-		if now.After(other.until) {
+		if now.After(other.expiresAt) {
 			delete(s.cached, at)
 			gone = append(gone, other)
 		}

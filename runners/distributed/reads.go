@@ -56,7 +56,7 @@ func (s *splitRestrictionStep) processElement(r *bundleContext, at int64, value 
 	}
 	for i, split := range splits {
 		of := fnapi.AppendBytes(element[:len(element):len(element)], []byte(split.ID))
-		if !r.plain {
+		if !r.unsaltedKeys {
 			of = appendSalt(append(of, saltSize), targetHash(i))
 		}
 		if err := r.emit(s.outs.soleCollection(), at, encodeSizedRestriction(of, appendSplit(nil, split))); err != nil {
@@ -117,11 +117,11 @@ func (s *readStep) processElement(r *bundleContext, at int64, value []byte) erro
 	if err != nil {
 		return err
 	}
-	id, err := s.of.cutPrefix(element)
+	id, err := s.identity.cutPrefix(element)
 	if err != nil {
 		return err
 	}
-	r.plain = !hasSalt(id)
+	r.unsaltedKeys = !hasSalt(id)
 	r.splits++
 	r.OnEnd(func(error) { s.splits.Store(int64(r.splits)) })
 	left, err := s.readSome(r, restriction, nil, boundedReadTime/time.Duration(max(1, s.splits.Load())), maxBundleBytes)

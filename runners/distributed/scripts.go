@@ -24,12 +24,12 @@ import (
 // all of those holds.
 
 const (
-	urnConduct = "millrace:conduct:v1"
-	urnPlay    = "millrace:play:v1"
-	urnStir    = "millrace:stir:v1"
+	urnScriptDriver    = "millrace:conduct:v1"
+	urnScriptPlayer    = "millrace:play:v1"
+	urnPrismWorkaround = "millrace:stir:v1"
 	// testStreamWatermark is the watermark of the TestStream, and playerTimerTime the firing time of the timers that
 	// hold a player's watermark.
-	testStreamWatermark = fnapi.EndOfGlobalTimes + 3600_000
+	testStreamWatermark = fnapi.EndOfGlobalWindow + 3600_000
 	playerTimerTime     = testStreamWatermark + 3600_000
 )
 
@@ -96,16 +96,16 @@ func (t *translator) addScriptedSources(stages []int) {
 		if s.Head.Class == model.Exchange {
 			name := outletName(t.job, s.ID, 0)
 			outs[name] = t.addCollection("clock."+name, "block", true)
-			t.into[name] = append(t.into[name], outs[name])
+			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	for _, s := range stages {
 		name := scriptPlayerName(s)
 		outs[name] = t.addCollection(name, "block", true)
-		t.addParDo(name, urnPlay, planPart{Stage: s}, outs[name], t.addOutputCollections(s), makeStateful)
+		t.addParDo(name, urnScriptPlayer, planPart{Stage: s}, outs[name], t.addOutputCollections(s), makeStateful)
 	}
-	t.addParDo("conduct", urnConduct, planPart{}, sent, outs, nil)
-	t.addParDo("stir", urnStir, planPart{}, t.addImpulse("stir"), nil, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
+	t.addParDo("conduct", urnScriptDriver, planPart{}, sent, outs, nil)
+	t.addParDo("stir", urnPrismWorkaround, planPart{}, t.addImpulse("stir"), nil, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
 }
 
 // A prismWorkaround is a splittable DoFn that resumes once. Without such a DoFn in the pipeline, Prism delays
@@ -133,8 +133,8 @@ func (s prismWorkaround) processElement(r *bundleContext, at int64, value []byte
 
 func scriptPlayerName(stage int) string { return fmt.Sprint("script", stage) }
 
-// clockMark starts a block that carries the current processing time.
-const clockMark = 0xfe
+// processingTimeMarker starts a block that carries the current processing time.
+const processingTimeMarker = 0xfe
 
 // A scriptDriver reads the scripted sources, one step at a time.
 type scriptDriver struct {
@@ -150,10 +150,10 @@ type scriptDriver struct {
 // A scriptedSource is a source that the scriptDriver reads.
 type scriptedSource struct {
 	*blocks.Task
-	stage   int
-	played  int64
-	counted map[*model.Node]engine.Counts
-	done    bool
+	stage          int
+	played         int64
+	reportedCounts map[*model.Node]engine.Counts
+	done           bool
 }
 
 func (c *scriptDriver) processElement(r *bundleContext, _ int64, _ []byte) error {
@@ -199,7 +199,7 @@ func (c *scriptDriver) open(r *bundleContext) error {
 		if err != nil {
 			return err
 		}
-		s := &scriptedSource{Task: t, stage: stage, counted: map[*model.Node]engine.Counts{}}
+		s := &scriptedSource{Task: t, stage: stage, reportedCounts: map[*model.Node]engine.Counts{}}
 		c.parts = append(c.parts, s)
 		splits, err := c.w.listSplits(r, stage)
 		if err != nil {
@@ -219,7 +219,7 @@ func (c *scriptDriver) open(r *bundleContext) error {
 
 // broadcastTime sends the processing time to all key groups.
 func (c *scriptDriver) broadcastTime(r *bundleContext, now model.Timestamp) error {
-	data := binary.AppendVarint([]byte{clockMark}, int64(now))
+	data := binary.AppendVarint([]byte{processingTimeMarker}, int64(now))
 	for _, s := range c.w.job.Plan.Stages {
 		if s.Head.Class != model.Exchange {
 			continue
@@ -248,8 +248,8 @@ func (c *scriptDriver) sendToPlayer(r *bundleContext, s *scriptedSource) error {
 		return err
 	}
 	s.Counts(func(n *model.Node, now engine.Counts) {
-		addCountMetrics(r, c.id, n, s.counted[n], now)
-		s.counted[n] = now
+		addCountMetrics(r, c.id, n, s.reportedCounts[n], now)
+		s.reportedCounts[n] = now
 	})
 	return c.play(r, s.stage, result.Blocks, result.Watermark)
 }
@@ -287,7 +287,7 @@ func (p *scriptPlayer) begin(r *bundleContext) stepBundle { return scriptPlayerB
 
 type scriptPlayerBundle struct {
 	*scriptPlayer
-	run *bundleContext
+	bundle *bundleContext
 }
 
 func (p scriptPlayerBundle) processElement(_ int64, value []byte) error {
@@ -296,11 +296,11 @@ func (p scriptPlayerBundle) processElement(_ int64, value []byte) error {
 		return err
 	}
 	watermark, n := binary.Varint(data)
-	timer := &fnapi.Timer{Key: p.run.encodedKey(0), Tag: []byte("hold"), Fire: playerTimerTime + p.w.lasts.Add(1), Hold: min(max(watermark/1000, fnapi.MinTime), playerTimerTime)}
+	timer := &fnapi.Timer{Key: p.bundle.encodedKey(0), Tag: []byte("hold"), Fire: playerTimerTime + p.w.endTimerCount.Add(1), Hold: min(max(watermark/1000, fnapi.MinTime), playerTimerTime)}
 	if model.Timestamp(watermark) == model.MaxTimestamp {
 		timer.Hold = playerTimerTime
 	}
-	p.run.Set(p.id, eventTimes, timer)
+	p.bundle.Set(p.id, eventTimeFamily, timer)
 	var list []blocks.Block
 	for data = data[n:]; len(data) > 0; {
 		var b blocks.Block
@@ -313,7 +313,7 @@ func (p scriptPlayerBundle) processElement(_ int64, value []byte) error {
 		b.Stage, b.Group, b.At = int(stage), int(group), model.Timestamp(at)
 		list = append(list, b)
 	}
-	return p.run.sendBlocks(p.w.job, p.outs, list)
+	return p.bundle.sendBlocks(p.w.job, p.outs, list)
 }
 
 func (p scriptPlayerBundle) onTimer(*fnapi.Timer, string) error { return nil }

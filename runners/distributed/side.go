@@ -8,12 +8,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// watermarkMark starts a block that carries the watermark of a side input instead of records. Other blocks start
+// watermarkMarker starts a block that carries the watermark of a side input instead of records. Other blocks start
 // with their input index.
-const watermarkMark = 0xff
+const watermarkMarker = 0xff
 
 func appendWatermark(b []byte, port int, watermark model.Timestamp) []byte {
-	return binary.AppendVarint(append(b, watermarkMark, byte(port)), int64(watermark))
+	return binary.AppendVarint(append(b, watermarkMarker, byte(port)), int64(watermark))
 }
 
 func cutWatermark(b []byte) (port int, watermark model.Timestamp, err error) {
@@ -42,15 +42,15 @@ func (s *sideInputStep) processElement(r *bundleContext, at int64, value []byte)
 }
 
 func (s *sideInputStep) begin(r *bundleContext) stepBundle {
-	return &sideInputBundle{sideInputStep: s, run: r, fires: map[int]firedSideInputTimers{}}
+	return &sideInputBundle{sideInputStep: s, bundle: r, firedTimers: map[int]firedSideInputTimers{}}
 }
 
 // A sideInputBundle is the per-bundle state of a side step.
 type sideInputBundle struct {
 	*sideInputStep
-	run    *bundleContext
-	begins []int // key groups for which this is the first bundle
-	fires  map[int]firedSideInputTimers
+	bundle      *bundleContext
+	newGroups   []int // key groups for which this is the first bundle
+	firedTimers map[int]firedSideInputTimers
 }
 
 // firedSideInputTimers records the timers of a key group that fired in a bundle.
@@ -65,10 +65,10 @@ func (b *sideInputBundle) processElement(_ int64, value []byte) error {
 		return err
 	}
 	if len(data) == 0 {
-		b.begins = append(b.begins, g)
+		b.newGroups = append(b.newGroups, g)
 		return nil
 	}
-	return b.run.send(b.outs.soleCollection(), g, data)
+	return b.bundle.send(b.outs.soleCollection(), g, data)
 }
 
 func (b *sideInputBundle) onTimer(timer *fnapi.Timer, _ string) error {
@@ -76,32 +76,32 @@ func (b *sideInputBundle) onTimer(timer *fnapi.Timer, _ string) error {
 	if err != nil {
 		return err
 	}
-	f, ok := b.fires[g]
+	f, ok := b.firedTimers[g]
 	if !ok {
 		f.watermark = fnapi.MinTime
 	}
 	f.watermark = max(f.watermark, b.part.watermarkImpliedBy(timer))
 	f.tags = append(f.tags, string(timer.Tag))
-	b.fires[g] = f
+	b.firedTimers[g] = f
 	return nil
 }
 
 func (b *sideInputBundle) finish() error {
 	l := newWatermarkTimerSet(b.w.tick)
-	for _, g := range b.begins {
+	for _, g := range b.newGroups {
 		l.setInitialTimers(b.timerSetter(g))
-		b.run.Set(b.id, eventTimes, b.w.endOfInputTimer(b.run.encodedKey(g), beforeLast))
+		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(b.bundle.encodedKey(g), beforeEndOfInput))
 	}
-	for _, g := range sortedKeys(b.fires) {
-		f := b.fires[g]
+	for _, g := range sortedKeys(b.firedTimers) {
+		f := b.firedTimers[g]
 		watermark := timestampFromMillis(f.watermark)
-		if f.watermark >= fnapi.EndOfGlobalTimes {
+		if f.watermark >= fnapi.EndOfGlobalWindow {
 			watermark = model.MaxTimestamp
 		}
 		for _, tag := range f.tags {
 			l.rescheduleTimer(tag, f.watermark, b.timerSetter(g))
 		}
-		if err := b.run.send(b.outs.soleCollection(), g, appendWatermark(nil, b.part.Port, watermark)); err != nil {
+		if err := b.bundle.send(b.outs.soleCollection(), g, appendWatermark(nil, b.part.Port, watermark)); err != nil {
 			return err
 		}
 	}
@@ -110,8 +110,8 @@ func (b *sideInputBundle) finish() error {
 
 // timerSetter returns a function that sets timers of a key group.
 func (b *sideInputBundle) timerSetter(g int) func(tag string, fire int64) {
-	key := b.run.encodedKey(g)
+	key := b.bundle.encodedKey(g)
 	return func(tag string, watermark int64) {
-		b.run.Set(b.id, eventTimes, b.part.watermarkTimer(key, tag, watermark))
+		b.bundle.Set(b.id, eventTimeFamily, b.part.watermarkTimer(key, tag, watermark))
 	}
 }

@@ -55,22 +55,22 @@ func (s *sinkWriterStep) processElement(r *bundleContext, at int64, value []byte
 }
 
 func (s *sinkWriterStep) begin(r *bundleContext) stepBundle {
-	return &sinkWriterBundle{sinkWriterStep: s, run: r, used: map[int]*groupInput{}}
+	return &sinkWriterBundle{sinkWriterStep: s, bundle: r, used: map[int]*groupInput{}}
 }
 
 // A sinkWriterBundle is the per-bundle state of a writer.
 type sinkWriterBundle struct {
 	*sinkWriterStep
-	run  *bundleContext
-	used map[int]*groupInput
+	bundle *bundleContext
+	used   map[int]*groupInput
 }
 
 // A groupInput holds a bundle's input for one key group.
 type groupInput struct {
-	blocks []byte
-	begins bool
-	clock  bool // the processing-time timer has fired
-	last   bool // the input has ended
+	blocks        []byte
+	isFirstBundle bool
+	clockFired    bool // the processing-time timer has fired
+	inputEnded    bool // the input has ended
 }
 
 func (b *sinkWriterBundle) group(g int) *groupInput {
@@ -90,8 +90,8 @@ func (b *sinkWriterBundle) processElement(_ int64, value []byte) error {
 	w := b.group(g)
 	switch {
 	case len(data) == 0:
-		w.begins = true
-	case data[0] != clockMark:
+		w.isFirstBundle = true
+	case data[0] != processingTimeMarker:
 		w.blocks = fnapi.AppendBytes(w.blocks, data)
 	}
 	return nil
@@ -103,8 +103,8 @@ func (b *sinkWriterBundle) onTimer(timer *fnapi.Timer, family string) error {
 		return err
 	}
 	w := b.group(g)
-	w.clock = w.clock || family == clockTimes
-	w.last = w.last || family == eventTimes
+	w.clockFired = w.clockFired || family == processingTimeFamily
+	w.inputEnded = w.inputEnded || family == eventTimeFamily
 	return nil
 }
 
@@ -120,33 +120,33 @@ func (b *sinkWriterBundle) finish() error {
 // finishGroup buffers the new blocks, or writes the whole buffer. In an unbounded pipeline, every key group opens
 // its writer at startup, so that this precedes any commit.
 func (b *sinkWriterBundle) finishGroup(g int, w *groupInput) error {
-	key := b.run.encodedKey(g)
-	bag := fnapi.Bag{Transform: b.id, Cell: cellLog, Key: key}
-	if w.begins || len(w.blocks) > 0 && !w.last {
-		b.run.Set(b.id, eventTimes, b.w.endOfInputTimer(key, beforeLast))
+	key := b.bundle.encodedKey(g)
+	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	if w.isFirstBundle || len(w.blocks) > 0 && !w.inputEnded {
+		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
 	}
-	follows := b.w.unbounded && (w.begins || w.clock)
+	follows := b.w.unbounded && (w.isFirstBundle || w.clockFired)
 	if follows {
-		b.run.Set(b.id, clockTimes, b.w.processingTimeTimer(key, b.part.Every))
+		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, b.part.Every))
 	}
-	if !follows && !w.last {
+	if !follows && !w.inputEnded {
 		if len(w.blocks) > 0 {
-			b.run.Append(bag, append(fnapi.AppendBytes(nil, b.encodedIdentity()), w.blocks...))
+			b.bundle.Append(bag, append(fnapi.AppendBytes(nil, b.encodedIdentity()), w.blocks...))
 		}
 		return nil
 	}
-	kept, err := b.run.Get(bag).Bytes()
+	kept, err := b.bundle.Get(bag).Bytes()
 	if err != nil {
 		return err
 	}
 	list := append(kept[:len(kept):len(kept)], w.blocks...)
-	if len(list) == 0 && !w.begins && b.w.unbounded {
+	if len(list) == 0 && !w.isFirstBundle && b.w.unbounded {
 		return nil
 	}
 	if len(kept) > 0 {
-		b.run.Clear(bag)
+		b.bundle.Clear(bag)
 	}
-	return b.write(g, list, b.w.unbounded && !w.begins)
+	return b.write(g, list, b.w.unbounded && !w.isFirstBundle)
 }
 
 // write writes blocks to the sink and sends the committables to the committer.
@@ -163,7 +163,7 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 		if data, list, err = fnapi.CutBytes(list); err != nil {
 			return err
 		}
-		if len(data) > 0 && data[0] == sinkMark {
+		if len(data) > 0 && data[0] == sinkNameMarker {
 			if !bytes.Equal(data, b.encodedIdentity()) {
 				return fmt.Errorf("%v: the savepoint has elements for the sink %s, and the program has %s in its place; transforms must keep their names and their order", b.sinkNode().Site, data[1:], b.sinkNode().Name)
 			}
@@ -177,9 +177,9 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 	if err != nil {
 		return err
 	}
-	b.w.totalReadCounts(b.run, b.id, t)
+	b.w.reportTotalCounts(b.bundle, b.id, t)
 	for _, p := range result.Prepared {
-		if err := b.run.send(b.outs.soleCollection(), 0, appendCommittable(nil, p.Committable)); err != nil {
+		if err := b.bundle.send(b.outs.soleCollection(), 0, appendCommittable(nil, p.Committable)); err != nil {
 			return err
 		}
 	}
@@ -188,12 +188,12 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 
 func (s *sinkWriterStep) sinkNode() *model.Node { return s.w.job.Plan.Stages[s.part.Stage].Body[0] }
 
-// sinkMark starts a block that names the sink of the following blocks. It detects a savepoint from another pipeline,
+// sinkNameMarker starts a block that names the sink of the following blocks. It detects a savepoint from another pipeline,
 // whose blocks would look the same.
-const sinkMark = 0xfd
+const sinkNameMarker = 0xfd
 
 func (s *sinkWriterStep) encodedIdentity() []byte {
-	return append([]byte{sinkMark}, s.sinkNode().Name...)
+	return append([]byte{sinkNameMarker}, s.sinkNode().Name...)
 }
 
 func appendCommittable(b []byte, c sink.Committable) []byte {

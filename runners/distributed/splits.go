@@ -87,7 +87,7 @@ func isMovableSource(head *model.Node) bool {
 	return ok && m.Moves()
 }
 
-// totalReadCounts reports a task's total counts.
-func (w *worker) totalReadCounts(r *bundleContext, transform string, t *blocks.Task) {
+// reportTotalCounts reports a task's total counts.
+func (w *worker) reportTotalCounts(r *bundleContext, transform string, t *blocks.Task) {
 	t.Counts(func(n *model.Node, c engine.Counts) { addCountMetrics(r, transform, n, engine.Counts{}, c) })
 }

@@ -29,37 +29,37 @@ type worker struct {
 	now       func() model.Timestamp
 	unbounded bool // the input is unbounded
 	// The numbers of blocks sent and of end-of-input timers set.
-	sent, lasts atomic.Int64
-	failures    bundleFailures
+	sentBlockCount, endTimerCount atomic.Int64
+	failures                      bundleFailures
 	// scripted is set if processing time comes from scripted sources instead of now.
 	scripted bool
 	// maxPendingBytes limits the size of a sink's entries whose commit has failed.
 	maxPendingBytes int
 	// keys holds the encoded key of each key group, computed lazily.
-	keys     [][]byte
-	makeKeys sync.Once
-	plain    bool // for tests: start jobs with plain keys, as older versions did
+	keys         [][]byte
+	makeKeys     sync.Once
+	unsaltedKeys bool // for tests: start jobs with plain keys, as older versions did
 }
 
-// firstTimer is the offset of the earliest timers from the minimum timestamp.
-const firstTimer = 1 << 40
+// earliestTimerOffset is the offset of the earliest timers from the minimum timestamp.
+const earliestTimerOffset = 1 << 40
 
-// lastTag is the tag of the timer that fires when all input has ended.
-const lastTag = "last"
+// endOfInputTag is the tag of the timer that fires when all input has ended.
+const endOfInputTag = "last"
 
-// beforeLast precedes all end-of-input timers, which hold the watermark at or before it. A stage's timers therefore
+// beforeEndOfInput precedes all end-of-input timers, which hold the watermark at or before it. A stage's timers therefore
 // fire only after those of upstream stages have fired and their output has arrived.
-const beforeLast = fnapi.EndOfGlobalTimes - 1<<36
+const beforeEndOfInput = fnapi.EndOfGlobalWindow - 1<<36
 
 // endOfInputTimer returns an end-of-input timer. Each one has a different firing time, because Prism confuses a timer with
 // its replacement if they have the same firing time and different holds.
 func (w *worker) endOfInputTimer(key []byte, hold int64) *fnapi.Timer {
-	return &fnapi.Timer{Key: key, Tag: []byte(lastTag), Fire: fnapi.EndOfGlobalTimes - w.lasts.Add(1)%(1<<36), Hold: min(hold, beforeLast)}
+	return &fnapi.Timer{Key: key, Tag: []byte(endOfInputTag), Fire: fnapi.EndOfGlobalWindow - w.endTimerCount.Add(1)%(1<<36), Hold: min(hold, beforeEndOfInput)}
 }
 
 // processingTimeTimer returns a processing-time timer. It holds no watermark; the end-of-input timer does.
 func (w *worker) processingTimeTimer(key []byte, after time.Duration) *fnapi.Timer {
-	return &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: floorMillis(w.now().Add(after)), Hold: fnapi.EndOfGlobalTimes}
+	return &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: floorMillis(w.now().Add(after)), Hold: fnapi.EndOfGlobalWindow}
 }
 
 // watermarkTimer returns a timer that fires when the input watermark reaches watermark.
@@ -70,8 +70,8 @@ func (p planPart) watermarkTimer(key []byte, tag string, watermark int64) *fnapi
 
 // watermarkImpliedBy returns the lower bound on the watermark implied by the firing of t.
 func (p planPart) watermarkImpliedBy(t *fnapi.Timer) int64 {
-	if string(t.Tag) == lastTag {
-		return fnapi.EndOfGlobalTimes
+	if string(t.Tag) == endOfInputTag {
+		return fnapi.EndOfGlobalWindow
 	}
 	return t.Fire + p.firingLag()
 }
@@ -173,29 +173,29 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	}
 	outs := outputCollections(t.GetOutputs())
 	switch made := f.GetDoFn().GetUrn(); made {
-	case urnBegin:
+	case urnKeyGroupInit:
 		return &keyGroupInitStep{w, outs}, nil
 	case urnSource:
 		return newReadStep(w, p, id, t)
-	case urnAnchor:
+	case urnKeepAlive:
 		return newKeepAliveStep(w, id, t), nil
-	case urnList:
-		return &splitEnumeratorStep{w: w, stage: p.Stage, of: w.sourceIdentityOf(p), id: id, outs: outs}, nil
-	case urnFollow:
+	case urnSplitEnumerator:
+		return &splitEnumeratorStep{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), id: id, outs: outs}, nil
+	case urnUnboundedRead:
 		return newUnboundedReadStep(w, p, id, outs), nil
 	case urnStage:
 		return newKeyedStep(w, p, id, outs), nil
-	case urnConduct:
+	case urnScriptDriver:
 		return &scriptDriver{w: w, id: id, outs: outs}, nil
-	case urnStir:
+	case urnPrismWorkaround:
 		return newPrismWorkaround(id, t), nil
-	case urnPlay:
+	case urnScriptPlayer:
 		return &scriptPlayer{w, id, outs}, nil
 	case urnWrite:
 		return &sinkWriterStep{w, p, id, outs}, nil
 	case urnCommit:
-		return &sinkCommitter{w: w, flink: p.Flink, node: w.job.Plan.Stages[p.Stage].Body[0], id: id, fresh: map[string]bool{}, missed: map[string]bool{}}, nil
-	case urnSide:
+		return &sinkCommitter{w: w, flink: p.Flink, node: w.job.Plan.Stages[p.Stage].Body[0], id: id, unattempted: map[string]bool{}, outputMissing: map[string]bool{}}, nil
+	case urnSideInput:
 		return &sideInputStep{w, p, id, outs}, nil
 	default:
 		return nil, fmt.Errorf("distributed: the portable runner requested the unknown transform %q", made)
@@ -238,7 +238,7 @@ type bundleContext struct {
 	buf         []byte
 	splits      int // number of bounded splits read
 	// unsaltedKeys is set if the job has unsalted keys; see evenlySpreadKeys.
-	plain bool
+	unsaltedKeys bool
 }
 
 // Process implements [fnapi.Processor].
@@ -251,7 +251,7 @@ func (s *stage) Process(b *fnapi.Bundle) error {
 }
 
 func (s *stage) process(b *fnapi.Bundle) error {
-	r := &bundleContext{stage: s, Bundle: b, stepBundles: map[string]stepBundle{}, plain: s.w.plain}
+	r := &bundleContext{stage: s, Bundle: b, stepBundles: map[string]stepBundle{}, unsaltedKeys: s.w.unsaltedKeys}
 	for id, k := range s.statefulSteps {
 		r.stepBundles[id] = k.begin(r)
 	}
@@ -263,11 +263,11 @@ func (s *stage) process(b *fnapi.Bundle) error {
 		case err != nil:
 			return err
 		case in.Family != "":
-			r.plain = hasUnsaltedKey(in.Timer.Key)
+			r.unsaltedKeys = hasUnsaltedKey(in.Timer.Key)
 			err = r.stepBundles[in.Transform].onTimer(&in.Timer, in.Family)
 		default:
 			if len(s.statefulSteps) > 0 { // otherwise the element is not a block
-				r.plain = hasUnsaltedKey(in.Value)
+				r.unsaltedKeys = hasUnsaltedKey(in.Value)
 			}
 			err = r.emit(s.in[in.Transform], in.Time, in.Value)
 		}
@@ -310,7 +310,7 @@ func (r *bundleContext) emit(collection string, at int64, value []byte) error {
 // times are inside the blocks, and timers hold the watermark.
 func (r *bundleContext) send(collection string, group int, data []byte) error {
 	r.buf = fnapi.AppendBytes(append(r.buf[:0], r.encodedKey(group)...), data)
-	return r.emit(collection, fnapi.MinTime+r.w.sent.Add(1)%firstTimer, r.buf)
+	return r.emit(collection, fnapi.MinTime+r.w.sentBlockCount.Add(1)%earliestTimerOffset, r.buf)
 }
 
 // sendBlocks sends blocks to their stages.
@@ -329,7 +329,7 @@ func (r *bundleContext) sendBlocks(job *blocks.Job, outs outputCollections, list
 
 // encodedKey returns the encoded key of a key group. The caller must not modify it.
 func (r *bundleContext) encodedKey(group int) []byte {
-	if r.plain {
+	if r.unsaltedKeys {
 		return fnapi.AppendBytes(nil, unsaltedKey(group))
 	}
 	r.w.makeKeys.Do(func() { r.w.keys = evenlySpreadKeys(r.w.job.Groups) })
@@ -363,7 +363,7 @@ func floorMillis(t model.Timestamp) int64 {
 	if int64(t)%1000 < 0 {
 		ms--
 	}
-	return min(max(ms, fnapi.MinTime), fnapi.EndOfGlobalTimes)
+	return min(max(ms, fnapi.MinTime), fnapi.EndOfGlobalWindow)
 }
 
 func ceilMillis(t model.Timestamp) int64 {
@@ -371,7 +371,7 @@ func ceilMillis(t model.Timestamp) int64 {
 	if int64(t)%1000 > 0 {
 		ms++
 	}
-	return min(max(ms, fnapi.MinTime), fnapi.EndOfGlobalTimes)
+	return min(max(ms, fnapi.MinTime), fnapi.EndOfGlobalWindow)
 }
 
 func timestampFromMillis(ms int64) model.Timestamp { return model.Timestamp(ms * 1000) }

@@ -19,8 +19,8 @@ import (
 const (
 	// noBinary is the [Runner.WorkerBinary] of workers that have the program already.
 	noBinary = "none"
-	// workerSystem is the assumed platform of the cluster's machines.
-	workerSystem = "linux/amd64"
+	// workerPlatform is the assumed platform of the cluster's machines.
+	workerPlatform = "linux/amd64"
 	// chunkSize is the number of file bytes per message. Many servers limit messages to 4 MB.
 	chunkSize = 1 << 20
 )
@@ -34,8 +34,8 @@ func (r *Runner) workerBinary(system string) (string, error) {
 		return "", nil
 	case r.WorkerBinary != "":
 		return r.WorkerBinary, nil
-	case system != workerSystem:
-		return "", fmt.Errorf("distributed: this program is built for %s, but the workers need a binary for %s; build one with GOOS=linux GOARCH=amd64 CGO_ENABLED=0 go build -o FILE, and submit the job with -worker-binary=FILE; if the binary is already on the machines or in the image, use -worker-binary=%s", system, workerSystem, noBinary)
+	case system != workerPlatform:
+		return "", fmt.Errorf("distributed: this program is built for %s, but the workers need a binary for %s; build one with GOOS=linux GOARCH=amd64 CGO_ENABLED=0 go build -o FILE, and submit the job with -worker-binary=FILE; if the binary is already on the machines or in the image, use -worker-binary=%s", system, workerPlatform, noBinary)
 	}
 	return os.Executable()
 }

@@ -19,15 +19,15 @@ import (
 // URNs of the transforms submitted to the portable runner. Every element between them is a key group paired with a
 // block, or a split group paired with its splits.
 const (
-	urnBegin  = "millrace:begin:v1"  // sends an empty block to each key group of all stages
-	urnSource = "millrace:source:v1" // reads the splits of a bounded source
-	urnAnchor = "millrace:anchor:v1" // keeps the input open
-	urnList   = "millrace:list:v1"   // discovers the splits of an unbounded source
-	urnFollow = "millrace:follow:v1" // reads the splits of an unbounded source
-	urnStage  = "millrace:stage:v1"  // runs the key groups of a stage
-	urnSide   = "millrace:side:v1"   // forwards a side input and its watermark
-	urnWrite  = "millrace:write:v1"  // buffers blocks for a sink and prepares them
-	urnCommit = "millrace:commit:v1" // commits what a sink has prepared
+	urnKeyGroupInit    = "millrace:begin:v1"  // sends an empty block to each key group of all stages
+	urnSource          = "millrace:source:v1" // reads the splits of a bounded source
+	urnKeepAlive       = "millrace:anchor:v1" // keeps the input open
+	urnSplitEnumerator = "millrace:list:v1"   // discovers the splits of an unbounded source
+	urnUnboundedRead   = "millrace:follow:v1" // reads the splits of an unbounded source
+	urnStage           = "millrace:stage:v1"  // runs the key groups of a stage
+	urnSideInput       = "millrace:side:v1"   // forwards a side input and its watermark
+	urnWrite           = "millrace:write:v1"  // buffers blocks for a sink and prepares them
+	urnCommit          = "millrace:commit:v1" // commits what a sink has prepared
 )
 
 // A planPart identifies the part of the plan that a transform executes. It is the transform's payload.
@@ -68,7 +68,7 @@ func decodePlanPart(b []byte) (p planPart, err error) {
 // outletName names the transform output that carries blocks to a stage input. Inputs that share a watermark share an
 // outlet.
 func outletName(job *blocks.Job, stage, port int) string {
-	if job.Watermarks(stage) < 2 {
+	if job.InputWatermarkCount(stage) < 2 {
 		port = 0
 	}
 	return fmt.Sprintf("to%d.%d", stage, port)
@@ -83,7 +83,7 @@ type translator struct {
 	common    planPart      // fields shared by all parts
 	out       *pipepb.Pipeline
 	// collectionsByOutlet maps an outlet to the collections that feed it.
-	into map[string][]string
+	collectionsByOutlet map[string][]string
 }
 
 const environment = "go"
@@ -93,7 +93,7 @@ const environment = "go"
 // parts.
 func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common planPart) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
-	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, into: map[string][]string{}, out: &pipepb.Pipeline{
+	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByOutlet: map[string][]string{}, out: &pipepb.Pipeline{
 		Components:   commonComponents(env),
 		Requirements: []string{"beam:requirement:pardo:stateful:v1"},
 	}}
@@ -192,7 +192,7 @@ func (t *translator) addParDo(id, urn string, p planPart, in string, outs map[st
 	t.out.Components.Transforms[id].EnvironmentId = environment
 }
 
-const splittable = "beam:requirement:pardo:splittable_dofn:v1"
+const splittableRequirement = "beam:requirement:pardo:splittable_dofn:v1"
 
 // addImpulse adds an Impulse as the input of the named transform.
 func (t *translator) addImpulse(of string) string {
@@ -209,7 +209,7 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 		name := outletName(t.job, tail.To.ID, tail.Port)
 		if outs[name] == "" {
 			outs[name] = t.addCollection(fmt.Sprintf("stage%d.%s", stage, name), "block", !t.unbounded)
-			t.into[name] = append(t.into[name], outs[name])
+			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	return outs
@@ -220,21 +220,21 @@ func (t *translator) addOutputCollections(stage int) map[string]string {
 func (t *translator) addKeyGroupInit() {
 	outs := map[string]string{}
 	for _, s := range t.job.Plan.Stages {
-		for port := range t.job.Watermarks(s.ID) {
+		for port := range t.job.InputWatermarkCount(s.ID) {
 			name := outletName(t.job, s.ID, port)
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
-			t.into[name] = append(t.into[name], outs[name])
+			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	for _, s := range t.job.Plan.Stages {
 		if isSinkStage(s) {
 			name := commitOutlet(s.ID)
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
-			t.into[name] = append(t.into[name], outs[name])
+			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	if len(outs) > 0 {
-		t.addParDo("begin", urnBegin, planPart{}, t.addImpulse("begin"), outs, nil)
+		t.addParDo("begin", urnKeyGroupInit, planPart{}, t.addImpulse("begin"), outs, nil)
 	}
 }
 
@@ -257,29 +257,29 @@ func (t *translator) addUnboundedSource(stage int) {
 		return id, map[string]string{"out": t.addCollection(id, "block", false)}
 	}
 	id, anchor := add("anchor")
-	t.addSplittableDoFn(id, urnAnchor, p, anchor)
+	t.addSplittableDoFn(id, urnKeepAlive, p, anchor)
 	id, list := add("list")
-	t.addParDo(id, urnList, p, anchor["out"], list, makeStateful)
-	t.addParDo(fmt.Sprint("source", stage), urnFollow, p, list["out"], t.addOutputCollections(stage), makeStateful)
+	t.addParDo(id, urnSplitEnumerator, p, anchor["out"], list, makeStateful)
+	t.addParDo(fmt.Sprint("source", stage), urnUnboundedRead, p, list["out"], t.addOutputCollections(stage), makeStateful)
 }
 
 // addSplittableDoFn adds a splittable DoFn with a single input element.
 func (t *translator) addSplittableDoFn(id, urn string, p planPart, outs map[string]string) {
 	t.addParDo(id, urn, p, t.addImpulse(id), outs, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
-	if !slices.Contains(t.out.Requirements, splittable) {
-		t.out.Requirements = append(t.out.Requirements, splittable)
+	if !slices.Contains(t.out.Requirements, splittableRequirement) {
+		t.out.Requirements = append(t.out.Requirements, splittableRequirement)
 	}
 }
 
 // addStage adds a stage that consumes blocks from other stages.
 func (t *translator) addStage(stage int) {
 	main := outletName(t.job, stage, 0)
-	for port := 1; port < t.job.Watermarks(stage); port++ {
+	for port := 1; port < t.job.InputWatermarkCount(stage); port++ {
 		name := outletName(t.job, stage, port)
 		id := fmt.Sprintf("side%d.%d", stage, port)
 		side := t.addCollection(id, "block", !t.unbounded)
-		t.addParDo(id, urnSide, planPart{Stage: stage, Port: port}, t.flattenInputs(name), map[string]string{"out": side}, makeStateful)
-		t.into[main] = append(t.into[main], side)
+		t.addParDo(id, urnSideInput, planPart{Stage: stage, Port: port}, t.flattenInputs(name), map[string]string{"out": side}, makeStateful)
+		t.collectionsByOutlet[main] = append(t.collectionsByOutlet[main], side)
 	}
 	t.addParDo(fmt.Sprint("stage", stage), urnStage, planPart{Stage: stage}, t.flattenInputs(main), t.addOutputCollections(stage), makeStateful)
 }
@@ -292,41 +292,41 @@ func (t *translator) addSink(stage int) {
 	rand.Read(owner[:])
 	p := planPart{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.every}
 	prepared := t.addCollection(fmt.Sprint("prepared", stage), "block", !t.unbounded)
-	t.into[commitOutlet(stage)] = append(t.into[commitOutlet(stage)], prepared)
+	t.collectionsByOutlet[commitOutlet(stage)] = append(t.collectionsByOutlet[commitOutlet(stage)], prepared)
 	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(outletName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)
 	t.addParDo(commitOutlet(stage), urnCommit, p, t.flattenInputs(commitOutlet(stage)), nil, func(f *pipepb.ParDoPayload) {
 		makeStateful(f)
 		f.RequestsFinalization = t.unbounded
 	})
-	if t.unbounded && !slices.Contains(t.out.Requirements, finalization) {
-		t.out.Requirements = append(t.out.Requirements, finalization)
+	if t.unbounded && !slices.Contains(t.out.Requirements, finalizationRequirement) {
+		t.out.Requirements = append(t.out.Requirements, finalizationRequirement)
 	}
 }
 
-const finalization = "beam:requirement:pardo:finalization:v1"
+const finalizationRequirement = "beam:requirement:pardo:finalization:v1"
 
 // The state ID and timer families of a key group. They are stored in savepoints.
 const (
-	cellLog    = "log"
-	eventTimes = "event"
-	clockTimes = "clock"
+	logStateID           = "log"
+	eventTimeFamily      = "event"
+	processingTimeFamily = "clock"
 )
 
 // makeStateful declares a transform's per-key-group state and timers.
 func makeStateful(f *pipepb.ParDoPayload) {
-	f.StateSpecs = map[string]*pipepb.StateSpec{cellLog: {
+	f.StateSpecs = map[string]*pipepb.StateSpec{logStateID: {
 		Spec:     &pipepb.StateSpec_BagSpec{BagSpec: &pipepb.BagStateSpec{ElementCoderId: "bytes"}},
 		Protocol: functionSpec("beam:user_state:bag:v1"),
 	}}
 	f.TimerFamilySpecs = map[string]*pipepb.TimerFamilySpec{
-		eventTimes: {TimeDomain: pipepb.TimeDomain_EVENT_TIME, TimerFamilyCoderId: "timer"},
-		clockTimes: {TimeDomain: pipepb.TimeDomain_PROCESSING_TIME, TimerFamilyCoderId: "timer"},
+		eventTimeFamily:      {TimeDomain: pipepb.TimeDomain_EVENT_TIME, TimerFamilyCoderId: "timer"},
+		processingTimeFamily: {TimeDomain: pipepb.TimeDomain_PROCESSING_TIME, TimerFamilyCoderId: "timer"},
 	}
 }
 
 // flattenInputs returns one collection with all blocks that go to an outlet.
 func (t *translator) flattenInputs(name string) string {
-	in := t.into[name]
+	in := t.collectionsByOutlet[name]
 	if len(in) == 1 {
 		return in[0]
 	}

@@ -24,7 +24,7 @@ func TestJobsWithoutCheckpointsWriteNoLogs(t *testing.T) {
 					continue
 				}
 				for g, key := range evenlySpreadKeys(3) {
-					log := job.Engine.Bag(fnengine.Bag{Transform: id, Cell: cellLog, Key: string(key)})
+					log := job.Engine.Bag(fnengine.Bag{Transform: id, Cell: logStateID, Key: string(key)})
 					if len(log) == 0 { // there are fewer groups
 						continue
 					}

@@ -43,14 +43,14 @@ type application struct {
 	// inTransaction marks the sinks that write to this cluster, and so join the runner's transactions.
 	inTransaction map[kafkautil.Sink]bool
 	// The local changelog cache and the snapshot store. Each is nil unless configured.
-	copies *logcache.Dir
-	bucket objectstore.Bucket
+	localCache *logcache.Dir
+	bucket     objectstore.Bucket
 }
 
 // openStorage opens the worker's storage outside the cluster.
 func (a *application) openStorage(ctx context.Context) (err error) {
 	if a.LocalDir != "" {
-		a.copies, err = logcache.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), a.KeyGroups, func(group int, err error) {
+		a.localCache, err = logcache.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), a.KeyGroups, func(group int, err error) {
 			a.Logger.Warn("discarding the local changelog copy of a key group; its next restore reads the whole changelog", "group", group, "error", err, "to do", "check the disk of -local-dir")
 		})
 	}
@@ -62,7 +62,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 
 func (a *application) close() {
 	a.admin.Close()
-	a.copies.Close()
+	a.localCache.Close()
 	if a.bucket != nil {
 		a.bucket.Close()
 	}
@@ -170,8 +170,8 @@ func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster 
 	return err
 }
 
-// settings is the required topic configuration. Only workers may delete records.
-var settings = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", maxBytesSetting: "1048588"}
+// requiredTopicSettings is the required topic configuration. Only workers may delete records.
+var requiredTopicSettings = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", maxBytesSetting: "1048588"}
 
 const maxBytesSetting, minMaxBytes = "max.message.bytes", 1_000_012
 
@@ -251,7 +251,7 @@ func (a *application) createTopic(ctx context.Context, name string, late bool) e
 			return fmt.Errorf("topic %s is missing, so the application's state is lost; to start from scratch, %s", name, a.resetAdvice())
 		}
 	}
-	partitions, config := a.KeyGroups, maps.Clone(settings)
+	partitions, config := a.KeyGroups, maps.Clone(requiredTopicSettings)
 	if name == a.plansTopic() {
 		partitions = 1
 	} else {
@@ -303,7 +303,7 @@ func (a *application) checkTopicSettings(ctx context.Context, names []string) er
 			return fmt.Errorf("the settings of topic %s: %w", topic.Name, retryUnknownTopic(topic.Err))
 		}
 		for _, c := range topic.Configs {
-			want, has := settings[c.Key], c.MaybeValue()
+			want, has := requiredTopicSettings[c.Key], c.MaybeValue()
 			if n, _ := strconv.Atoi(has); c.Key == segmentBytesSetting && n > commonSegmentBytes && topic.Name != a.plansTopic() {
 				a.Logger.Warn("a topic keeps up to one segment of deleted records per partition on disk", "topic", topic.Name, "segment bytes", n,
 					"to do", fmt.Sprintf("set its segment.bytes to %d, or as low as the cluster allows", segmentBytes))

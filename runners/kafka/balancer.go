@@ -27,17 +27,17 @@ func (b keyGroupBalancer) ProtocolName() string {
 	return "millrace-" + b.s.compatKey
 }
 
-// ownData separates the sticky balancer's user data from ours, which that balancer ignores.
-var ownData = []byte("\x00millrace\x00")
+// userDataSeparator separates the sticky balancer's user data from ours, which that balancer ignores.
+var userDataSeparator = []byte("\x00millrace\x00")
 
 func (b keyGroupBalancer) JoinGroupMetadata(topics []string, owned map[string][]int32, generation int32) []byte {
 	sticky := b.GroupBalancer.JoinGroupMetadata(topics, owned, generation)
 	var meta kmsg.ConsumerMemberMetadata
-	if b.s.copies == nil || meta.ReadFrom(sticky) != nil {
+	if b.s.localCache == nil || meta.ReadFrom(sticky) != nil {
 		return sticky
 	}
 	own, _ := json.Marshal(b.s.describeLocalCopies()) // cannot fail
-	meta.UserData = slices.Concat(meta.UserData, ownData, own)
+	meta.UserData = slices.Concat(meta.UserData, userDataSeparator, own)
 	return meta.AppendTo(nil)
 }
 
@@ -53,7 +53,7 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 	claims := map[int]claim{} // an evicted member may still claim a key group that was reassigned
 	for i := range members {
 		_, meta := all.MemberAt(i)
-		if _, own, ok := bytes.Cut(meta.UserData, ownData); ok {
+		if _, own, ok := bytes.Cut(meta.UserData, userDataSeparator); ok {
 			_ = json.Unmarshal(own, &members[i]) // on error, assume no local copies
 		}
 		for _, owned := range meta.OwnedPartitions {

@@ -33,7 +33,7 @@ func (s *session) runCleanupLoop() error {
 			if err == nil {
 				err = errors.Join(s.deleteObsoleteRecords(purged), s.deleteObsoleteSnapshots(collected))
 			}
-			s.copies.Expire(time.Now(), keepCopies, s.needsLocalCopy)
+			s.localCache.Expire(time.Now(), localCopyRetention, s.needsLocalCopy)
 		}
 		if err = s.withRemedy(err); restart.IsPermanent(err) {
 			return err
@@ -43,9 +43,9 @@ func (s *session) runCleanupLoop() error {
 	}
 }
 
-// keepCopies is how long a local copy is kept after its key group has left. The key group may return when a worker
+// localCopyRetention is how long a local copy is kept after its key group has left. The key group may return when a worker
 // restarts.
-const keepCopies = 10 * time.Minute
+const localCopyRetention = 10 * time.Minute
 
 func (s *session) needsLocalCopy(group int) bool {
 	s.mu.Lock()

@@ -11,9 +11,9 @@ import (
 // A consumer is a client that fetches selected partitions of one topic. The selection must not be changed
 // concurrently.
 type consumer struct {
-	client *kgo.Client
-	topic  string
-	has    map[int32]bool
+	client   *kgo.Client
+	topic    string
+	assigned map[int32]bool
 }
 
 // newConsumer returns a consumer with no partitions.
@@ -22,19 +22,19 @@ func (r Runner) newConsumer(topic string, opts ...kgo.Opt) (*consumer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &consumer{client: client, topic: topic, has: map[int32]bool{}}, nil
+	return &consumer{client: client, topic: topic, assigned: map[int32]bool{}}, nil
 }
 
 func (c *consumer) add(from map[int32]kgo.Offset) {
 	for p := range from {
-		c.has[p] = true
+		c.assigned[p] = true
 	}
 	c.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{c.topic: maps.Clone(from)})
 }
 
 func (c *consumer) remove(partitions ...int32) {
 	for _, p := range partitions {
-		delete(c.has, p)
+		delete(c.assigned, p)
 	}
 	c.client.RemoveConsumePartitions(map[string][]int32{c.topic: partitions})
 }
@@ -50,7 +50,7 @@ func (c *consumer) resume(partitions ...int32) {
 // close removes the partitions before closing. The client starts fetching an added partition at its next metadata
 // update, even while closing, which is a data race.
 func (c *consumer) close() {
-	c.remove(slices.Collect(maps.Keys(c.has))...)
+	c.remove(slices.Collect(maps.Keys(c.assigned))...)
 	c.client.Close()
 }
 

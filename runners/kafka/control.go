@@ -44,9 +44,9 @@ func (s *session) handleControlRequest(k slip) {
 // A controlClient sends control requests, and reads the queries topic from the time when it was opened.
 type controlClient struct {
 	*consumer
-	app      *application
-	name     string
-	question uint64
+	app       *application
+	name      string
+	requestID uint64
 }
 
 // openControl creates the queries topic if necessary.
@@ -61,7 +61,7 @@ func (a *application) openControl(ctx context.Context) (*controlClient, error) {
 func (c *controlClient) send(ctx context.Context, op controlOp, workers []string) error {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
-	if err := c.client.ProduceSync(ctx, c.app.queryRecord(slip{Op: op, Asker: c.name, Question: c.question, To: workers}, nil)).FirstErr(); err != nil {
+	if err := c.client.ProduceSync(ctx, c.app.queryRecord(slip{Op: op, Asker: c.name, Question: c.requestID, To: workers}, nil)).FirstErr(); err != nil {
 		return c.app.withRemedy(fmt.Errorf("writing to topic %s: %w", c.topic, c.app.withTopicPermission(err, "WRITE")))
 	}
 	return nil
@@ -83,10 +83,10 @@ func (c *controlClient) receive(ctx context.Context, take func(slip, []byte) (do
 	return nil
 }
 
-// ask repeats a request until all workers have responded or controlTimeout has passed. It returns the responses by
+// requestAll repeats a request until all workers have responded or controlTimeout has passed. It returns the responses by
 // worker.
-func (c *controlClient) ask(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
-	c.question++
+func (c *controlClient) requestAll(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
+	c.requestID++
 	responses, parts := map[string]queryResponse{}, map[string][]byte{}
 	for began := time.Now(); len(responses) < len(workers) && time.Since(began) < controlTimeout; {
 		answered := slices.Collect(maps.Keys(responses))
@@ -95,7 +95,7 @@ func (c *controlClient) ask(ctx context.Context, op controlOp, workers []string)
 		}
 		round, cancel := context.WithTimeout(ctx, queryRetryInterval)
 		err := c.receive(round, func(k slip, value []byte) bool {
-			if k.Asker != c.name || k.Question != c.question || !slices.Contains(workers, k.From) || len(parts[k.Answer]) != k.Part*changelog.MaxRecordBytes {
+			if k.Asker != c.name || k.Question != c.requestID || !slices.Contains(workers, k.From) || len(parts[k.Answer]) != k.Part*changelog.MaxRecordBytes {
 				return false
 			}
 			if parts[k.Answer] = append(parts[k.Answer], value...); k.Part == k.Of-1 {

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-func init() { staleLimit = 3 * time.Second }
+func init() { staleOffsetTimeout = 3 * time.Second }
 
 // ReportAfter returns the report that a job in a session would have if nothing changed for a while.
 func ReportAfter(of runners.Job, d time.Duration) runners.Report {

@@ -42,7 +42,7 @@ func (s *session) annotateMissingBlocks(u *groupWorker, err error) error {
 // retryIfFenced replaces a potentially fatal error with one that makes the worker rejoin, unless the error is
 // certain not to result from being fenced.
 func (s *session) retryIfFenced(err error) error {
-	id, final := s.first.Load(), restart.IsPermanent(s.withRemedy(err))
+	id, final := s.firstMemberID.Load(), restart.IsPermanent(s.withRemedy(err))
 	if id == nil || !final && !errors.As(err, new(pipelineError)) {
 		return err
 	}
@@ -59,7 +59,7 @@ func (s *session) retryIfFenced(err error) error {
 		// session reads it.
 		if !s.job.gaps[missing.missingBlocks] && s.mayBeTransient(ctx, missing.missingBlocks) {
 			s.job.gaps[missing.missingBlocks] = true
-			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errKnown), err)
+			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errMemberKnown), err)
 		}
 	case final && !plain:
 		return fmt.Errorf("the cluster does not confirm whether this worker still owns its key groups (%v); it failed with: %v", answer, err)
@@ -67,7 +67,7 @@ func (s *session) retryIfFenced(err error) error {
 	return err
 }
 
-var errKnown = errors.New("the member is known")
+var errMemberKnown = errors.New("the member is known")
 
 // sendHeartbeat sends a heartbeat and returns its result.
 func (s *session) sendHeartbeat(ctx context.Context, member string) error {

@@ -18,7 +18,7 @@ func (s *session) runFetchLoop() error {
 	fetched, paused, starts := map[int32]*groupWorker{}, map[int32]bool{}, map[int32]int64{}
 	for s.ctx.Err() == nil {
 		s.updateFetches(fetched, paused, starts)
-		fetches := s.fetcher.pollUntil(s.ctx, s.refetch)
+		fetches := s.fetcher.pollUntil(s.ctx, s.fetchesChanged)
 		errs := fetches.Errors()
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			start, first := starts[p.Partition]

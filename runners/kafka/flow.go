@@ -17,22 +17,22 @@ import (
 // A key group that is moving processes nothing until it is restored. It gets credit beyond its window, so that it
 // does not stall the others.
 type flowController struct {
-	promptWithin time.Duration
-	closed       atomic.Bool
-	largest      atomic.Int64 // the largest window
+	promptAckLimit time.Duration
+	paused         atomic.Bool
+	largestWindow  atomic.Int64 // the largest window
 
-	mu    sync.Mutex
-	lanes []inFlightBlocks // by key group
+	mu       sync.Mutex
+	inFlight []inFlightBlocks // by key group
 }
 
 // inFlightBlocks tracks the unacknowledged blocks sent to one key group.
 type inFlightBlocks struct {
 	window, bytes int
 	sent          []sentBatch
-	taken         int64
+	ackedOffset   int64
 	measured      bool // the key group has acknowledged a batch, so the window reflects its throughput
 	credit        int
-	moved         time.Time // reset once the new owner has acknowledged a batch
+	movedAt       time.Time // reset once the new owner has acknowledged a batch
 }
 
 func (l *inFlightBlocks) isFull(more int) bool { return l.bytes+more >= l.window+l.credit }
@@ -51,24 +51,26 @@ const minWindow, maxWindow = 64 << 10, 32 << 20
 const creditWindows, maxCredit = 32, 256 << 20
 
 func (f *flowController) begin(groups int, step time.Duration) {
-	f.promptWithin, f.lanes = 2*time.Second+2*step, make([]inFlightBlocks, groups)
-	for i := range f.lanes {
-		f.lanes[i].window = minWindow
+	f.promptAckLimit, f.inFlight = 2*time.Second+2*step, make([]inFlightBlocks, groups)
+	for i := range f.inFlight {
+		f.inFlight[i].window = minWindow
 	}
-	f.largest.Store(minWindow)
+	f.largestWindow.Store(minWindow)
 }
 
 // canRead reports whether sources may read.
-func (f *flowController) canRead() bool { return !f.closed.Load() }
+func (f *flowController) canRead() bool { return !f.paused.Load() }
 
 // bytesPerKeyGroup returns how many bytes the sources of a key group may produce per transaction.
-func (f *flowController) bytesPerKeyGroup() int { return int(min(f.largest.Load(), maxPartBytes)) }
+func (f *flowController) bytesPerKeyGroup() int {
+	return int(min(f.largestWindow.Load(), maxPartBytes))
+}
 
 // wouldPauseSources reports whether sending these additional bytes would pause the sources.
 func (f *flowController) wouldPauseSources(bytes []int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for g, l := range f.lanes {
+	for g, l := range f.inFlight {
 		if l.isFull(bytes[g]) {
 			return true
 		}
@@ -81,7 +83,7 @@ func (f *flowController) recordSent(last []*kgo.Record, bytes []int, now time.Ti
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for g, r := range last {
-		if l := &f.lanes[g]; r != nil && r.Offset >= l.taken {
+		if l := &f.inFlight[g]; r != nil && r.Offset >= l.ackedOffset {
 			l.sent, l.bytes = append(l.sent, sentBatch{r.Offset, bytes[g], now}), l.bytes+bytes[g]
 		}
 	}
@@ -93,21 +95,21 @@ func (f *flowController) recordSent(last []*kgo.Record, bytes []int, now time.Ti
 func (f *flowController) acknowledge(group int, offset int64, now time.Time) (opened bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	l := &f.lanes[group]
-	if offset <= l.taken {
+	l := &f.inFlight[group]
+	if offset <= l.ackedOffset {
 		return false
 	}
-	for l.taken = offset; len(l.sent) > 0 && l.sent[0].last < offset; l.sent = l.sent[1:] {
+	for l.ackedOffset = offset; len(l.sent) > 0 && l.sent[0].last < offset; l.sent = l.sent[1:] {
 		s := l.sent[0]
-		if l.bytes -= s.bytes; now.Sub(s.at) < f.promptWithin {
+		if l.bytes -= s.bytes; now.Sub(s.at) < f.promptAckLimit {
 			l.window = min(l.window+3*s.bytes, maxWindow)
 		} else if l.credit == 0 { // otherwise the move caused the delay
 			l.window = max(l.window/2, minWindow)
 		}
 		// The previous owner may have acknowledged an earlier batch. Sources get only half of the capacity that the
 		// new owner frees, so that it catches up.
-		if l.measured = true; !s.at.Before(l.moved) {
-			l.moved, l.credit = time.Time{}, max(0, min(l.credit-(s.bytes+1)/2, l.bytes))
+		if l.measured = true; !s.at.Before(l.movedAt) {
+			l.movedAt, l.credit = time.Time{}, max(0, min(l.credit-(s.bytes+1)/2, l.bytes))
 		}
 	}
 	return f.updatePaused()
@@ -118,8 +120,8 @@ func (f *flowController) recordMovedGroups(groups []int, now time.Time) (opened 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, g := range groups {
-		if g >= 0 && g < len(f.lanes) {
-			f.lanes[g].moved = now
+		if g >= 0 && g < len(f.inFlight) {
+			f.inFlight[g].movedAt = now
 		}
 	}
 	return f.updatePaused()
@@ -130,21 +132,21 @@ func (f *flowController) recordMovedGroups(groups []int, now time.Time) (opened 
 func (f *flowController) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for g := range f.lanes {
-		f.lanes[g].sent, f.lanes[g].bytes = nil, 0
+	for g := range f.inFlight {
+		f.inFlight[g].sent, f.inFlight[g].bytes = nil, 0
 	}
 	f.updatePaused()
 }
 
 func (f *flowController) updatePaused() (opened bool) {
 	closed, largest := false, 0
-	for _, l := range f.lanes {
+	for _, l := range f.inFlight {
 		largest = max(largest, l.window)
 	}
-	for g := range f.lanes {
-		l := &f.lanes[g]
+	for g := range f.inFlight {
+		l := &f.inFlight[g]
 		switch {
-		case l.moved.IsZero():
+		case l.movedAt.IsZero():
 		case l.measured:
 			l.credit = min(creditWindows*l.window, maxCredit)
 		default: // the worker has only just received its splits
@@ -152,12 +154,12 @@ func (f *flowController) updatePaused() (opened bool) {
 		}
 		closed = closed || l.isFull(0)
 	}
-	f.largest.Store(int64(largest))
-	return f.closed.Swap(closed) && !closed
+	f.largestWindow.Store(int64(largest))
+	return f.paused.Swap(closed) && !closed
 }
 
-// taken implements [keygroup.Host].
-func (s *session) taken(group int, offset int64) {
+// onAcknowledged implements [keygroup.Host].
+func (s *session) onAcknowledged(group int, offset int64) {
 	if s.flow.acknowledge(group, offset, time.Now()) {
 		s.wakeAllGroups()
 	}

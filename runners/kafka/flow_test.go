@@ -80,7 +80,7 @@ func TestAKeyGroupThatMovesGetsCreditUntilItHasCaughtUp(t *testing.T) {
 	f.acknowledge(1, 1, at)
 	f.recordMovedGroups([]int{0}, at)
 	want("if it is slow, and others are quick", creditWindows)
-	f.lanes[0] = inFlightBlocks{window: minWindow}
+	f.inFlight[0] = inFlightBlocks{window: minWindow}
 	f.recordMovedGroups([]int{0}, at)
 	want("if only the others are known, and quick", 1+maxCredit/minWindow)
 }

@@ -28,19 +28,19 @@ type groupWorker struct {
 	done   chan struct{}
 
 	// Communication with other goroutines.
-	log         chan *changelog.Reader
-	copy        *logcache.Copy // set before log is sent
-	minPosition position       // likewise; the changelog must reach this position
-	inbox       fetchedRecordQueue
-	wake        wakeSignal
-	visits      chan func()
-	leaving     chan struct{}
-	leave       func(last bool)
+	log          chan *changelog.Reader
+	copy         *logcache.Copy // set before log is sent
+	minPosition  position       // likewise; the changelog must reach this position
+	inbox        fetchedRecordQueue
+	wake         wakeSignal
+	pendingCalls chan func()
+	leaving      chan struct{}
+	leave        func(last bool)
 	// In order: a transaction is waiting for its part; the part is committed; a reader has new input; the worker is
 	// stopping.
-	asked, durable, woken, last atomic.Bool
-	restored, local             atomic.Int64 // bytes
-	meter                       stageTimeMeter
+	partRequested, partCommitted, woken, workerStopping atomic.Bool
+	restoredBytes, localBytes                           atomic.Int64 // bytes
+	meter                                               stageTimeMeter
 
 	// Guarded by the session's lock.
 	open         bool
@@ -54,28 +54,28 @@ type groupWorker struct {
 	logBytes     int64
 
 	// Owned by its goroutine.
-	assignedAt, read time.Time // when it was assigned, and when its changelog was replayed
-	group            *keygroup.Group
-	outlet           kafkautil.Outlet
-	pending          bool         // its last part is not committed yet
-	claim            *atomic.Bool // of that part
-	commitRequested  bool
-	sending          time.Time // when it produced the first block of its next part, or zero
-	releasing        bool      // it is about to be released, so it starts no snapshot
-	cuts             int       // parts cut since it was told to leave
+	assignedAt, replayedAt time.Time // when it was assigned, and when its changelog was replayed
+	group                  *keygroup.Group
+	outlet                 kafkautil.Outlet
+	commitPending          bool         // its last part is not committed yet
+	claim                  *atomic.Bool // of that part
+	commitRequested        bool
+	firstBlockAt           time.Time // when it produced the first block of its next part, or zero
+	releasing              bool      // it is about to be released, so it starts no snapshot
+	partsSinceLeave        int       // parts cut since it was told to leave
 }
 
 // A pendingSnapshot is a key group's snapshot that is being written.
 type pendingSnapshot struct {
-	step    uint64
-	records []changelog.Record // still to be written
-	first   *kgo.Record        // nil until it is in a transaction
-	stores  *keygroup.Snapshot // data to upload to the object store before the last record, or nil
+	step     uint64
+	records  []changelog.Record // still to be written
+	first    *kgo.Record        // nil until it is in a transaction
+	toUpload *keygroup.Snapshot // data to upload to the object store before the last record, or nil
 }
 
 func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
 	if s.bucket != nil && len(of.Values) >= minStoredBytes && s.maintenance == nil {
-		return &pendingSnapshot{step: of.Step, records: []changelog.Record{changelog.SnapshotStartRecord(of.Step)}, stores: of}
+		return &pendingSnapshot{step: of.Step, records: []changelog.Record{changelog.SnapshotStartRecord(of.Step)}, toUpload: of}
 	}
 	return &pendingSnapshot{step: of.Step, records: changelog.SnapshotRecords(of.Step, of.Values)}
 }
@@ -83,24 +83,24 @@ func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
 // A transactionPart is a key group's contribution to a transaction, including its records for user topics.
 type transactionPart struct {
 	*keygroup.Part
-	worker  *groupWorker
-	records []*kgo.Record
-	urgent  bool
-	since   time.Time // of its first block
+	worker       *groupWorker
+	records      []*kgo.Record
+	urgent       bool
+	firstBlockAt time.Time // of its first block
 	// claim is won by either the transaction that tries to commit the part, or the groupWorker that abandons it.
 	claim *atomic.Bool
 }
 
 func newGroupWorker(s *session, index int) *groupWorker {
 	u := &groupWorker{
-		s: s, index: index, assignedAt: time.Now(), done: make(chan struct{}), log: make(chan *changelog.Reader, 1), wake: newWakeSignal(), visits: make(chan func()),
+		s: s, index: index, assignedAt: time.Now(), done: make(chan struct{}), log: make(chan *changelog.Reader, 1), wake: newWakeSignal(), pendingCalls: make(chan func()),
 		leaving: make(chan struct{}), outlet: kafkautil.Outlet{Sinks: s.inTransaction},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
 	u.meter.begin(s.blocks.Plan.Stages)
 	var once sync.Once
 	u.leave = func(last bool) {
-		once.Do(func() { u.last.Store(last); close(u.leaving); u.wake.send() })
+		once.Do(func() { u.workerStopping.Store(last); close(u.leaving); u.wake.send() })
 	}
 	return u
 }
@@ -116,8 +116,8 @@ func (u *groupWorker) run() {
 		return
 	}
 	saved, err := log.TakeRecoveredState(u.loadStoredSnapshot)
-	if u.read = time.Now(); err == nil && saved.Step < u.minPosition.step { // rule 11
-		err = fmt.Errorf("%w: it ends with transaction %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.step, u.s.lostRecordsError())
+	if u.replayedAt = time.Now(); err == nil && saved.Step < u.minPosition.step { // rule 11
+		err = fmt.Errorf("%w: it ends with transaction %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.step, u.s.lostRecordsAdvice())
 	}
 	if err != nil {
 		if u.ctx.Err() == nil {
@@ -141,7 +141,7 @@ func (u *groupWorker) run() {
 // discardPreparedOutput removes prepared sink output that will never be committed. If a transaction has tried to commit it, the
 // next owner decides.
 func (u *groupWorker) discardPreparedOutput() {
-	if u.pending && u.claim.Swap(true) {
+	if u.commitPending && u.claim.Swap(true) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), handoverTimeout/2)
@@ -153,19 +153,19 @@ func (u *groupWorker) discardPreparedOutput() {
 
 func (u *groupWorker) openGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
-	host := keygroup.Host{Context: kafkautil.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.taken, Enter: u.meter.enter, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
+	host := keygroup.Host{Context: kafkautil.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.meter.enter, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
 	if u.group, err = keygroup.Open(s.plan, host, u.index, saved); err != nil {
 		return err
 	}
-	if n, local := u.restored.Load(), u.local.Load(); n+local >= maxInboxBytes {
+	if n, local := u.restoredBytes.Load(), u.localBytes.Load(); n+local >= maxInboxBytes {
 		s.Logger.Info("a key group is restored", "group", u.index, "bytes", n, "local bytes", local,
-			"reading", u.read.Sub(u.assignedAt).Round(time.Millisecond), "decoding", time.Since(u.read).Round(time.Millisecond))
+			"reading", u.replayedAt.Sub(u.assignedAt).Round(time.Millisecond), "decoding", time.Since(u.replayedAt).Round(time.Millisecond))
 	}
 	u.updateStats()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.open, u.committed, u.logBegin, u.snapshotStep = true, position{next: u.group.Next(), step: saved.Step, logEnd: u.minPosition.logEnd}, saved.Begin, saved.SnapshotStep
-	s.refetch.send()
+	s.fetchesChanged.send()
 	return nil
 }
 
@@ -178,9 +178,9 @@ func (u *groupWorker) isLeaving() bool {
 	}
 }
 
-// finalCuts is the number of parts that a leaving key group commits: enough for a sink to write after the first, and
+// finalPartCount is the number of parts that a leaving key group commits: enough for a sink to write after the first, and
 // for the changelog to record its commit.
-const finalCuts = 3
+const finalPartCount = 3
 
 // runLoop is the key group's main loop. It returns nil when the key group has been released.
 func (u *groupWorker) runLoop() error {
@@ -190,18 +190,18 @@ func (u *groupWorker) runLoop() error {
 		if err := u.syncWithTransaction(); err != nil {
 			return err
 		}
-		if u.cuts >= finalCuts && !u.pending {
+		if u.partsSinceLeave >= finalPartCount && !u.commitPending {
 			return nil
 		}
 		due, err := u.workOnce()
 		if err != nil {
 			return err
 		}
-		if u.sending.IsZero() && u.group.PendingBytes() > 0 {
-			u.sending = time.Now()
+		if u.firstBlockAt.IsZero() && u.group.PendingBytes() > 0 {
+			u.firstBlockAt = time.Now()
 		}
 		dirty, urgent := u.group.Dirty()
-		if !u.pending && !u.commitRequested && (urgent || u.isLeaving() || u.isFull(u.s.flow.bytesPerKeyGroup()) || dirty && u.s.script != nil) {
+		if !u.commitPending && !u.commitRequested && (urgent || u.isLeaving() || u.isFull(u.s.flow.bytesPerKeyGroup()) || dirty && u.s.script != nil) {
 			u.commitRequested = true
 			u.s.commitNow.send()
 		}
@@ -228,18 +228,18 @@ func (u *groupWorker) workOnce() (due model.Timestamp, err error) {
 		return model.MaxTimestamp, nil
 	}
 	if u.woken.Swap(false) {
-		g.Woken()
+		g.WakeReaders()
 	}
 	r, room := u.inbox.take()
 	if room {
-		u.s.refetch.send()
+		u.s.fetchesChanged.send()
 	}
 	if r != nil {
 		if !keygroup.IsBroadcast(r.Value) {
-			u.meter.sent = r.Timestamp
+			u.meter.recordSentAt = r.Timestamp
 		}
 		err = g.Take(r.Offset, r.Value, now)
-		u.meter.sent = time.Time{}
+		u.meter.recordSentAt = time.Time{}
 	}
 	if err == nil {
 		err = g.FireTimers(now)
@@ -262,7 +262,7 @@ func (u *groupWorker) workOnce() (due model.Timestamp, err error) {
 func (u *groupWorker) waitForWork(timer *time.Timer, due model.Timestamp) {
 	if due == model.MinTimestamp {
 		select {
-		case visit := <-u.visits:
+		case visit := <-u.pendingCalls:
 			visit()
 		default:
 			runtime.Gosched()
@@ -278,7 +278,7 @@ func (u *groupWorker) waitForWork(timer *time.Timer, due model.Timestamp) {
 	case <-u.wake:
 	case <-timer.C:
 	case <-u.ctx.Done():
-	case visit := <-u.visits:
+	case visit := <-u.pendingCalls:
 		visit()
 	}
 }
@@ -287,7 +287,7 @@ func (u *groupWorker) waitForWork(timer *time.Timer, due model.Timestamp) {
 func (u *groupWorker) runOnGroupGoroutine(ctx context.Context, f func()) bool {
 	called := make(chan struct{})
 	select {
-	case u.visits <- func() { defer close(called); f() }:
+	case u.pendingCalls <- func() { defer close(called); f() }:
 		<-called
 		return true
 	case <-u.done:
@@ -302,44 +302,44 @@ const maxDeferredTransactions = 20
 
 // syncWithTransaction handles the commit of the last part, and cuts the next one if a transaction has requested it.
 func (u *groupWorker) syncWithTransaction() (err error) {
-	s, asked := u.s, u.asked.Load() // load before partCommitted, which the previous transaction set earlier
-	if u.durable.Swap(false) {
-		u.pending, err = false, u.group.NotifyCommitted(u.last.Load())
+	s, asked := u.s, u.partRequested.Load() // load before partCommitted, which the previous transaction set earlier
+	if u.partCommitted.Swap(false) {
+		u.commitPending, err = false, u.group.NotifyCommitted(u.workerStopping.Load())
 	}
 	if err != nil || !asked {
 		return err
 	}
 	p := &transactionPart{worker: u}
-	if !u.pending {
+	if !u.commitPending {
 		s.mu.Lock()
-		cut := keygroup.CutOptions{Now: s.now(), Last: u.last.Load() || s.isFrozen(), MaySnapshot: u.snapshot == nil && !u.releasing && !u.isLeaving() && !s.isFrozen()}
+		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFrozen(), MaySnapshot: u.snapshot == nil && !u.releasing && !u.isLeaving() && !s.isFrozen()}
 		s.mu.Unlock()
 		if !u.commitRequested && !u.releasing && !u.isLeaving() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
 			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
 		}
 		if p.urgent, u.commitRequested = u.commitRequested, false; u.isLeaving() {
-			u.cuts++
+			u.partsSinceLeave++
 		}
 		if p.Part, err = u.group.CutPart(cut); err != nil {
 			return err
 		}
-		if u.pending = p.Part != nil; u.pending {
-			u.claim, p.since, u.sending = new(atomic.Bool), u.sending, time.Time{}
+		if u.commitPending = p.Part != nil; u.commitPending {
+			u.claim, p.firstBlockAt, u.firstBlockAt = new(atomic.Bool), u.firstBlockAt, time.Time{}
 			p.records, p.claim = append(u.outlet.Take(), s.quarantineRecords(p.Quarantined)...), u.claim
 		} else {
-			u.sending = time.Time{} // deferral is not lag
+			u.firstBlockAt = time.Time{} // deferral is not lag
 		}
 		u.updateStats()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.Part != nil {
-		if u.part = p; !s.gathering && p.urgent {
+		if u.part = p; !s.collectingParts && p.urgent {
 			s.commitNow.send()
 		}
 	}
-	u.asked.Store(false)
-	s.answered.send()
+	u.partRequested.Store(false)
+	s.partReady.send()
 	return nil
 }
 
@@ -349,7 +349,7 @@ func (u *groupWorker) updateStats() {
 	for _, l := range looks {
 		for _, c := range l.Counts {
 			if c.Read+c.OnTime+c.Late+c.Written+c.Panes > 0 {
-				u.s.job.worked.Store(true)
+				u.s.job.processedElement.Store(true)
 			}
 		}
 	}

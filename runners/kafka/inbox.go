@@ -61,7 +61,7 @@ type topicLog struct {
 }
 
 func (l *topicLog) open(ctx context.Context) (err error) {
-	config := maps.Clone(settings)
+	config := maps.Clone(requiredTopicSettings)
 	config[maxBytesSetting], config["segment.bytes"] = strconv.Itoa(maxInboxBatch), strconv.Itoa(64<<20) // disk space is freed by segment
 	if _, err := l.ensureTopic(ctx, l.topic, config); err != nil {
 		return err

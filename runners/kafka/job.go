@@ -22,25 +22,25 @@ import (
 // A job is the lifetime of a worker. It runs a sequence of sessions (rule 8).
 type job struct {
 	Runner
-	pipeline *model.Pipeline
-	stop     func()
-	stopping chan struct{}
-	done     chan struct{}
-	worked   atomic.Bool // it has processed an element, so the pipeline is not simply misconfigured
+	pipeline         *model.Pipeline
+	stop             func()
+	stopping         chan struct{}
+	done             chan struct{}
+	processedElement atomic.Bool // it has processed an element, so the pipeline is not simply misconfigured
 
 	gaps     map[missingBlocks]bool // gaps seen by earlier sessions; used only by run
 	poison   poisonState
 	warnings *diagnostics.Warnings
 
-	mu       sync.Mutex
-	session  *session       // the current session, or nil
-	changed  chan struct{}  // closed when session changes
-	last     runners.Report // reported between sessions
-	restart  runners.RestartReport
-	failures []runners.Failure
-	analysis *diagnostics.Analysis
-	waits    string
-	err      error
+	mu            sync.Mutex
+	session       *session       // the current session, or nil
+	changed       chan struct{}  // closed when session changes
+	last          runners.Report // reported between sessions
+	restart       runners.RestartReport
+	failures      []runners.Failure
+	analysis      *diagnostics.Analysis
+	waitingReason string
+	err           error
 }
 
 func newJob(r Runner, p *model.Pipeline) *job {
@@ -109,7 +109,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 	}
 	e := j.requestedMaintenance()
 	err = j.runSessions(ctx, a, pipelineVersion{all[len(all)-1].Fingerprint, versions.CompatibilityKey(all)}, e)
-	if e == nil && !j.worked.Load() {
+	if e == nil && !j.processedElement.Load() {
 		j.logIdleExit(err, len(all) == 1)
 	}
 	return err
@@ -156,7 +156,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 		if restart.IsPermanent(err) && !spared {
 			return err
 		}
-		if faults++; s.steps.Load() > 0 {
+		if faults++; s.transactionCount.Load() > 0 {
 			faults = 1
 		}
 		delay := min(50*time.Millisecond<<min(faults, 10), 5*time.Second)
@@ -171,7 +171,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			j.recordRestart(err, delay)
 		case !errors.As(err, new(pipelineError)):
 			j.recordRestart(err, delay)
-		case !j.worked.Load():
+		case !j.processedElement.Load():
 			return err
 		default:
 			if delay, why = decide(time.Now(), time.Since(s.began)); why != "" && j.Report().Restart.Restarts == 0 {
@@ -223,7 +223,7 @@ func (j *job) waitReason(e *maintenanceOp) (why, do string) {
 		if j.SaveTo != "" {
 			do = "nothing under millrace savepoint, which pauses them; otherwise " + do
 		}
-		return fmt.Sprintf("other workers own the key groups of %s; this one %s when they have all left", j.App, e.does), do
+		return fmt.Sprintf("other workers own the key groups of %s; this one %s when they have all left", j.App, e.activity), do
 	}
 	return fmt.Sprintf("workers with another pipeline own the key groups of %s, or one that restores, saves or drains it; this one takes over when they have all left", j.App),
 		"stop them if this is an upgrade; nothing, if one of them restores, saves or drains the application; if it is another program, give it another -app"
@@ -233,17 +233,17 @@ func (j *job) waitReason(e *maintenanceOp) (why, do string) {
 func (j *job) setWaitReason(why, do string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if why != j.waits && why != "" {
+	if why != j.waitingReason && why != "" {
 		j.Logger.Warn("the worker is waiting", "why", why, "to do", do)
 	}
-	j.waits = why
+	j.waitingReason = why
 }
 
 func (j *job) recordRestart(err error, delay time.Duration) {
 	j.Logger.Warn("the worker discards its uncommitted work and rejoins", "error", err, "in", delay)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.last.State, j.failures = runners.Restarting, diagnostics.NoteFailure(j.failures, err, time.Now())
+	j.last.State, j.failures = runners.Restarting, diagnostics.RecordFailure(j.failures, err, time.Now())
 	j.restart = runners.RestartReport{Restarts: j.restart.Restarts + 1, LastFailure: err.Error(), Next: time.Now().Add(delay)}
 }
 

@@ -27,11 +27,11 @@ import (
 // A maintenanceOp is an operation that a worker must run exclusively. The worker joins with a unique protocol name,
 // so it gets all key groups or none, and its transactions are fenced like any worker's.
 type maintenanceOp struct {
-	does, done string
+	activity, pastParticiple string
 	// If beforeKeyGroups is set, it runs before any key group is opened. If frozen is set, time does not advance and no source
 	// is read.
-	first, frozen bool
-	run           func(*session) error // nil if the key groups finish by themselves
+	beforeKeyGroups, frozen bool
+	run                     func(*session) error // nil if the key groups finish by themselves
 	// alreadyDone, if set, reports whether another worker has completed the operation.
 	alreadyDone func() bool
 }
@@ -40,7 +40,7 @@ type maintenanceOp struct {
 // completed one. The receiver may be nil.
 func (e *maintenanceOp) finalError(err error) error {
 	if e != nil && err == runners.ErrStopped {
-		return fmt.Errorf("the worker was stopped before the application was %s; start it again", e.done)
+		return fmt.Errorf("the worker was stopped before the application was %s; start it again", e.pastParticiple)
 	}
 	return err
 }
@@ -48,9 +48,9 @@ func (e *maintenanceOp) finalError(err error) error {
 func (j *job) requestedMaintenance() *maintenanceOp {
 	switch {
 	case j.SaveTo != "":
-		return &maintenanceOp{does: "saves the application", done: "saved", frozen: true, run: (*session).writeSavepoint}
+		return &maintenanceOp{activity: "saves the application", pastParticiple: "saved", frozen: true, run: (*session).writeSavepoint}
 	case j.Drain:
-		return &maintenanceOp{does: "drains the application", done: "drained"}
+		return &maintenanceOp{activity: "drains the application", pastParticiple: "drained"}
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (j *job) restore(ctx context.Context, a *application, from *savepoints.Loca
 		return nil
 	}
 	if err := j.runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
-		does: "restores the application", done: "restored", first: true, run: func(s *session) error { return s.importCheckpoint(from) },
+		activity: "restores the application", pastParticiple: "restored", beforeKeyGroups: true, run: func(s *session) error { return s.importCheckpoint(from) },
 		alreadyDone: func() bool { all, _ := a.readPlans(ctx); return all != nil },
 	}); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 	scratch := filepath.Join(cmp.Or(s.LocalDir, os.TempDir()), s.namePrefix()+"restore") // a retry removes the leftovers of a killed process
 	imported := make([]position, s.KeyGroups)
 	err = from.Import(s.ctx, s.blocks, scratch, func(group int, of *keygroup.Snapshot) (err error) {
-		for part := range slices.Chunk(changelog.SnapshotRecords(of.Step, of.Values), snapshotRecords) {
+		for part := range slices.Chunk(changelog.SnapshotRecords(of.Step, of.Values), maxSnapshotRecordsPerTransaction) {
 			var records []*kgo.Record
 			for _, r := range part {
 				records = append(records, &kgo.Record{Topic: s.stateTopic(), Partition: int32(group), Key: r.Key, Value: r.Value})
@@ -241,7 +241,7 @@ func (s *session) commitRecords(at position, records ...*kgo.Record) (position, 
 	s.transaction.Lock()
 	defer s.transaction.Unlock()
 	t, group := s.newTransaction(), records[0].Partition
-	t.others, t.offsets[group] = records, at
+	t.otherRecords, t.offsets[group] = records, at
 	err := t.run()
 	return t.offsets[group], err
 }

@@ -21,9 +21,9 @@ import (
 // fetches no records.
 
 type membership struct {
-	group  *kgo.Client
-	member atomic.Pointer[string] // the member ID of its first assignment
-	first  atomic.Pointer[string] // the same, but not cleared when the key groups are lost
+	group         *kgo.Client
+	memberID      atomic.Pointer[string] // the member ID of its first assignment
+	firstMemberID atomic.Pointer[string] // the same, but not cleared when the key groups are lost
 }
 
 // groupErrorHook is a hook that ends the session on any consumer group error. The client would otherwise rejoin
@@ -48,7 +48,7 @@ func (s *session) joinGroup() (err error) {
 		kgo.ClientID(s.name), kgo.ConsumerGroup(s.App), kgo.DisableAutoCommit(), kgo.Balancers(keyGroupBalancer{kgo.CooperativeStickyBalancer(), s}),
 		kgo.SessionTimeout(s.SessionTimeout), kgo.HeartbeatInterval(s.heartbeatInterval()), kgo.RebalanceTimeout(transactionTimeout),
 		kgo.OnPartitionsAssigned(s.onPartitionsAssigned), kgo.OnPartitionsRevoked(s.onPartitionsRevoked), kgo.WithHooks(groupErrorHook{s}),
-		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { s.member.Store(new(string)) }),
+		kgo.OnPartitionsLost(func(context.Context, *kgo.Client, map[string][]int32) { s.memberID.Store(new(string)) }),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()),
 		kgo.RetryTimeout(max(s.SessionTimeout, coordinatorTimeout)), kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryBackoffFn(func(int) time.Duration { return s.heartbeatInterval() }),
@@ -72,9 +72,9 @@ func (s *session) pollGroupErrors() error {
 
 func (s *session) onPartitionsAssigned(_ context.Context, cl *kgo.Client, added map[string][]int32) {
 	id, _ := cl.GroupMetadata()
-	s.first.CompareAndSwap(nil, &id)
-	s.member.CompareAndSwap(nil, &id)
-	if *s.member.Load() != id {
+	s.firstMemberID.CompareAndSwap(nil, &id)
+	s.memberID.CompareAndSwap(nil, &id)
+	if *s.memberID.Load() != id {
 		s.end(errFenced)
 	}
 	s.job.setWaitReason("", "")
@@ -108,7 +108,7 @@ func (s *session) groupGeneration() (member string, generation int32, err error)
 	member, generation = s.group.GroupMetadata()
 	// Check the pinned ID second, because the client may have rejoined. With an empty ID, the cluster would skip its
 	// check.
-	if pinned := s.member.Load(); pinned == nil || *pinned != member || member == "" || generation < 0 {
+	if pinned := s.memberID.Load(); pinned == nil || *pinned != member || member == "" || generation < 0 {
 		return "", 0, errFenced
 	}
 	return member, generation, context.Cause(s.ctx)

@@ -62,7 +62,7 @@ func (r Runner) ReportApplication(ctx context.Context) (runners.ApplicationRepor
 			return runners.ApplicationReport{}, err
 		}
 		defer c.close()
-		if responses, err = c.ask(ctx, opReport, memberNames(group)); err != nil {
+		if responses, err = c.requestAll(ctx, opReport, memberNames(group)); err != nil {
 			return runners.ApplicationReport{}, err
 		}
 	}

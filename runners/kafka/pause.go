@@ -123,7 +123,7 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 
 // checkAllRespond precedes a pause, because a worker that does not pause would take over all key groups.
 func (c *controlClient) checkAllRespond(ctx context.Context, workers []string) error {
-	responses, err := c.ask(ctx, opReport, workers)
+	responses, err := c.requestAll(ctx, opReport, workers)
 	for _, name := range workers {
 		if _, ok := responses[name]; !ok && err == nil {
 			err = fmt.Errorf("worker %s: %s; try again, or stop all workers first", name, c.app.noResponse())

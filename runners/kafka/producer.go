@@ -19,7 +19,7 @@ import (
 func (s *session) openProducer() error {
 	unanswered := new(kafkautil.UnansweredRequests)
 	producer, err := s.newClient(kgo.ClientID(s.name), kgo.TransactionalID(s.name), kgo.TransactionTimeout(transactionTimeout), kgo.WithHooks(unanswered),
-		kgo.RecordPartitioner(sinkPartitioner{s}), kgo.WithCompressor(lz4BatchCompressor{}), kgo.ProducerBatchMaxBytesFn(s.largest.Of),
+		kgo.RecordPartitioner(sinkPartitioner{s}), kgo.WithCompressor(lz4BatchCompressor{}), kgo.ProducerBatchMaxBytesFn(s.batchLimits.Limit),
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<30))
 	if err != nil {
 		return err

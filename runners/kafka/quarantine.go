@@ -26,8 +26,8 @@ func (r Runner) quarantineTopic() string { return r.App + "-set-aside" }
 type poisonState struct {
 	rules *poison.Rules // nil if quarantine is disabled
 	poison.Tracker
-	spared int // failures since the last quarantined element
-	count  int64
+	exemptedFailures int // failures since the last quarantined element
+	count            int64
 }
 
 func (p *poisonState) begin(ctx context.Context, a *application) error {
@@ -36,7 +36,7 @@ func (p *poisonState) begin(ctx context.Context, a *application) error {
 	}
 	p.rules = poison.NewRules()
 	a.blocks.NewPoisonFilter = p.rules.NewTaskFilter
-	_, err := a.ensureTopic(ctx, a.quarantineTopic(), map[string]string{"retention.ms": "-1", maxBytesSetting: settings[maxBytesSetting]})
+	_, err := a.ensureTopic(ctx, a.quarantineTopic(), map[string]string{"retention.ms": "-1", maxBytesSetting: requiredTopicSettings[maxBytesSetting]})
 	return err
 }
 
@@ -49,15 +49,15 @@ func (p *poisonState) recordElementFailure(a *application, err error) (spared bo
 	}
 	failure := p.Record(err, func(*model.UserError) *engine.FailedElement { return f.element }, p.rules, a.QuarantineAfter, a.KeyGroups)
 	if count, _, _ := p.Tally.Read(); count != p.count {
-		p.count, p.spared = count, 0
+		p.count, p.exemptedFailures = count, 0
 	}
-	switch p.spared++; {
+	switch p.exemptedFailures++; {
 	case failure.Exempt != "":
 		return false, fmt.Errorf("%w\n-quarantine-after does not apply: %s", err, failure.Exempt)
 	case failure.Armed:
 		return true, fmt.Errorf("%w\nthis worker quarantines the element when it next encounters it", err)
 	}
-	return p.spared < a.QuarantineAfter*a.KeyGroups, err // each key group may have a poison element, and any may fail first
+	return p.exemptedFailures < a.QuarantineAfter*a.KeyGroups, err // each key group may have a poison element, and any may fail first
 }
 
 // quarantineRecords returns the Kafka records for quarantined elements, truncated if too large.

@@ -90,7 +90,7 @@ func (s *session) openQueryTopic() (opened bool) {
 	for pause := queryTopicPollInterval / 16; ; {
 		ready, longest := hasTables(s.blocks.Plan), queryTopicPollInterval
 		var err error
-		if !ready && s.member.Load() != nil { // control requests go only to members
+		if !ready && s.memberID.Load() != nil { // control requests go only to members
 			ready, err = s.hasQueryTopic(s.ctx)
 		}
 		if ready {
@@ -120,7 +120,7 @@ func (a *application) hasQueryTopic(ctx context.Context) (bool, error) {
 
 // consumeQueryTopic creates the topic if necessary, and returns a client that writes to it and consumes it from its end.
 func (a *application) consumeQueryTopic(ctx context.Context) (*consumer, error) {
-	end, err := a.ensureTopic(ctx, a.queriesTopic(), map[string]string{"retention.ms": "60000", "segment.ms": "60000", maxBytesSetting: settings[maxBytesSetting]})
+	end, err := a.ensureTopic(ctx, a.queriesTopic(), map[string]string{"retention.ms": "60000", "segment.ms": "60000", maxBytesSetting: requiredTopicSettings[maxBytesSetting]})
 	if err != nil {
 		return nil, err
 	}
@@ -155,13 +155,13 @@ func (s *session) serveQueries() error {
 			case json.Unmarshal(r.Key, &k) != nil:
 			case slices.Contains(k.To, s.name) && len(room) < cap(room):
 				room <- struct{}{}
-				s.working.Go(func() { s.handleControlRequest(k); <-room })
+				s.workerGoroutines.Go(func() { s.handleControlRequest(k); <-room })
 			case k.Version != s.fingerprint:
 			case k.Answer != "" && k.Asker == s.name:
 				s.queries.receiveResponsePart(k, r.Value)
 			case k.Answer == "" && k.Asker != s.name && len(room) < cap(room):
 				room <- struct{}{}
-				s.working.Go(func() { s.answerQuery(k, r.Value); <-room })
+				s.workerGoroutines.Go(func() { s.answerQuery(k, r.Value); <-room })
 			}
 		}
 	}
@@ -199,7 +199,7 @@ func (s *session) answerQuery(k slip, asked []byte) {
 		k.Groups, err = readRows(ctx, l, units, &found)
 	}
 	if err == nil {
-		value, err = l.EncodeFound(found)
+		value, err = l.EncodePartialResult(found)
 	}
 	s.respond(ctx, k, value, err)
 }
@@ -311,7 +311,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k slip,
 			if len(removeAll(a.Groups, missing)) > 0 { // it overlaps an earlier response, and its rows cannot be separated
 				continue
 			}
-			more, err := l.DecodeFound(a.value)
+			more, err := l.DecodePartialResult(a.value)
 			if err != nil {
 				return nil, err
 			}

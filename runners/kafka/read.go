@@ -21,9 +21,9 @@ import (
 // An offsetRange is the offset range [begin, end).
 type offsetRange struct{ begin, end int64 }
 
-// errElsewhere is returned by the take callback of readCommitted to stop reading a partition before the given
+// errStopPartition is returned by the take callback of readCommitted to stop reading a partition before the given
 // record. The done callback is then not called for that partition.
-var errElsewhere = errors.New("the partition is read elsewhere")
+var errStopPartition = errors.New("the partition is read elsewhere")
 
 // readCommitted reads the committed records in the given offset ranges, and so waits for the transactions open in them (rule 3). It
 // calls done for each completed partition.
@@ -65,7 +65,7 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 				err = take(r)
 			}
 			switch {
-			case err == errElsewhere:
+			case err == errStopPartition:
 				drop(r.Partition)
 			case err != nil:
 				return err
@@ -78,9 +78,9 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 	return nil
 }
 
-// staleLimit is how long brokers may report an end offset below a committed one. A broker that has lost contact with
+// staleOffsetTimeout is how long brokers may report an end offset below a committed one. A broker that has lost contact with
 // the controller is replaced as a leader after 9 seconds by default. Tests shorten it.
-var staleLimit = 30 * time.Second
+var staleOffsetTimeout = 30 * time.Second
 
 // offsetRanges returns the offset ranges of some partitions, up to their high watermarks. For each partition, least has an
 // offset that is known to be committed. An end below it comes from a former leader, so the listing is retried (rule 11).
@@ -91,7 +91,7 @@ func (a *application) offsetRanges(ctx context.Context, topic string, least map[
 			return nil, err
 		}
 		err = a.checkOffsetRanges(topic, spans, least)
-		if err == nil || time.Since(began) >= staleLimit {
+		if err == nil || time.Since(began) >= staleOffsetTimeout {
 			return spans, err
 		}
 		select {
@@ -106,7 +106,7 @@ func (a *application) checkOffsetRanges(topic string, spans map[int32]offsetRang
 	for _, p := range slices.Sorted(maps.Keys(spans)) {
 		switch s := spans[p]; {
 		case s.end < least[p]:
-			return keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but records up to offset %d were committed; %s; to start from scratch, %s", p, topic, s.end, least[p], a.lostRecordsError(), a.resetAdvice()))
+			return keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but records up to offset %d were committed; %s; to start from scratch, %s", p, topic, s.end, least[p], a.lostRecordsAdvice(), a.resetAdvice()))
 		case s.end > 0 && s.begin >= s.end && topic != a.blocksTopic():
 			return keygroup.Permanent(fmt.Errorf("all records of partition %d of topic %s were deleted, so the application's state is lost; to start from scratch, %s", p, topic, a.resetAdvice()))
 		}
@@ -114,8 +114,8 @@ func (a *application) checkOffsetRanges(topic string, spans map[int32]offsetRang
 	return nil
 }
 
-// lostRecordsError explains a log that is shorter than its committed position.
-func (a *application) lostRecordsError() string {
+// lostRecordsAdvice explains a log that is shorter than its committed position.
+func (a *application) lostRecordsAdvice() string {
 	return "either a broker is cut off from the controller, or the cluster has lost records, as after an unclean leader election. " +
 		"Restart when all brokers are healthy. To continue from the older state, which loses or duplicates results, stop all workers and delete the consumer group " + a.App
 }

@@ -15,12 +15,12 @@ import (
 
 // sessionStats holds the statistics that a session keeps in addition to those of its groupWorkers.
 type sessionStats struct {
-	counts     map[*model.Node]engine.Counts    // of released key groups
-	last       [][]keygroup.StageStatus         // of the key groups owned at the session's end
-	dropped    map[int][]runners.DroppedElement // by stage
-	stages     map[int]runners.StageReport      // sums over released key groups
-	lastStep   time.Duration
-	lastStepAt time.Time
+	counts            map[*model.Node]engine.Counts    // of released key groups
+	last              [][]keygroup.StageStatus         // of the key groups owned at the session's end
+	dropped           map[int][]runners.DroppedElement // by stage
+	stages            map[int]runners.StageReport      // sums over released key groups
+	lastTransaction   time.Duration
+	lastTransactionAt time.Time
 }
 
 func (f *sessionStats) addClosedGroup(u *groupWorker, last bool) {
@@ -53,26 +53,26 @@ func (f *sessionStats) recordDropped(pl *plan.Plan, looks []keygroup.StageStatus
 		if f.dropped == nil {
 			f.dropped = map[int][]runners.DroppedElement{}
 		}
-		f.dropped[id] = diagnostics.NoteDropped(f.dropped[id], pl.Stages[id].Head, l.Dropped)
+		f.dropped[id] = diagnostics.RecordDropped(f.dropped[id], pl.Stages[id].Head, l.Dropped)
 	}
 }
 
 // observation returns a snapshot of the session.
 func (s *session) observation(now time.Time) diagnostics.Observation {
 	pl := s.blocks.Plan
-	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.steps.Load(), Paused: !s.flow.canRead()}
+	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.transactionCount.Load(), Paused: !s.flow.canRead()}
 	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: diagnostics.HasUnboundedSource(pl.Pipeline), Member: m, Guarantees: deliveryGuarantees(s.job.pipeline)}
-	if id := s.member.Load(); id != nil && *id != "" { // a spare without key groups is healthy
+	if id := s.memberID.Load(); id != nil && *id != "" { // a spare without key groups is healthy
 		r.State = runners.Running
 	}
 	units := s.ownedGroupWorkers()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m.LastStep, m.LastStepAt, m.Standbys = s.stats.lastStep, s.stats.lastStepAt, s.standbyReports()
+	m.LastStep, m.LastStepAt, m.Standbys = s.stats.lastTransaction, s.stats.lastTransactionAt, s.standbyReports()
 	units = slices.DeleteFunc(units, func(u *groupWorker) bool { return s.workers[u.index] != u }) // released meanwhile
 	groups := slices.Clone(s.stats.last)
 	for _, u := range units {
-		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.open, Restored: u.restored.Load(), Local: u.local.Load(), LogBytes: u.logBytes, Lag: u.inbox.oldestRecordAge(now)})
+		m.KeyGroups = append(m.KeyGroups, runners.KeyGroupReport{Group: u.index, Restoring: !u.open, Restored: u.restoredBytes.Load(), Local: u.localBytes.Load(), LogBytes: u.logBytes, Lag: u.inbox.oldestRecordAge(now)})
 		groups = append(groups, u.stats)
 	}
 	groups = slices.DeleteFunc(groups, func(looks []keygroup.StageStatus) bool { return looks == nil })

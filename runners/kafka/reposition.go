@@ -331,7 +331,7 @@ func (r Runner) appendEntries(ctx context.Context, id, done string, groups []sav
 	}
 	excluded := false
 	err = newJob(a.Runner, new(model.Pipeline)).runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
-		does: "moves its sources", done: done, first: true, run: func(s *session) error { return s.commitEntries(groups) },
+		activity: "moves its sources", pastParticiple: done, beforeKeyGroups: true, run: func(s *session) error { return s.commitEntries(groups) },
 		alreadyDone: func() bool { excluded = true; return true }, // do not wait for workers to leave
 	})
 	if excluded {
@@ -373,7 +373,7 @@ func (s *session) commitEntries(groups []savedGroup) error {
 		}
 		t.offsets[int32(g)] = position{next: positions[int32(g)].next, step: saved.step + 1}
 		for _, r := range changelog.StepRecords(saved.step+1, saved.entry) {
-			t.others = append(t.others, &kgo.Record{Topic: s.stateTopic(), Partition: int32(g), Key: r.Key, Value: r.Value})
+			t.otherRecords = append(t.otherRecords, &kgo.Record{Topic: s.stateTopic(), Partition: int32(g), Key: r.Key, Value: r.Value})
 		}
 	}
 	return t.run()

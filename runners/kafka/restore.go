@@ -19,7 +19,7 @@ import (
 func (s *session) restoreKeyGroups(units []*groupWorker) {
 	var small []*groupWorker
 	for _, u := range units {
-		if s.copies.Bytes(u.index) < maxInboxBytes {
+		if s.localCache.Bytes(u.index) < maxInboxBytes {
 			small = append(small, u)
 			continue
 		}
@@ -73,14 +73,14 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringGroup, spans ma
 		u, record := all[r.Partition], changelog.Record{Key: r.Key, Value: r.Value}
 		if u.ctx.Err() != nil { // the key group was revoked
 			*u.reader = changelog.Reader{}
-			return errElsewhere
+			return errStopPartition
 		}
-		if len(spans) > 1 && u.restored.Load()+record.MaxEntrySize() > maxInboxBytes {
+		if len(spans) > 1 && u.restoredBytes.Load()+record.MaxEntrySize() > maxInboxBytes {
 			rest := map[int32]offsetRange{r.Partition: {r.Offset, spans[r.Partition].end}}
 			s.runInBackground(func() error { return s.readRemainingChangelogs(all, rest) })
-			return errElsewhere
+			return errStopPartition
 		}
-		u.restored.Add(int64(len(r.Value)))
+		u.restoredBytes.Add(int64(len(r.Value)))
 		if err := u.reader.Take(r.Offset, record); err != nil {
 			return u.corruptionError(err)
 		}
@@ -93,12 +93,12 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringGroup, spans ma
 func (u restoringGroup) replayLocalCopy(log offsetRange) (left offsetRange, err error) {
 	u.s.copyMu.Lock()
 	if u.ctx.Err() == nil {
-		u.copy = u.s.copies.Take(u.index)
+		u.copy = u.s.localCache.Take(u.index)
 	}
 	u.s.copyMu.Unlock()
 	next := u.copy.Replay(func(offset int64, r changelog.Record) {
 		if offset >= log.begin && err == nil {
-			u.local.Add(int64(len(r.Value)))
+			u.localBytes.Add(int64(len(r.Value)))
 			err = u.reader.Take(offset, r)
 		}
 	})
@@ -109,7 +109,7 @@ func (u restoringGroup) replayLocalCopy(log offsetRange) (left offsetRange, err 
 		return left, u.corruptionError(err)
 	case next > log.end:
 		return left, keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
-			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, u.s.stateTopic(), log.end, next, u.s.copies.Path, u.s.resetAdvice()))
+			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, u.s.stateTopic(), log.end, next, u.s.localCache.Path, u.s.resetAdvice()))
 	case next < log.begin:
 		u.copy.Clear()
 	}
@@ -122,7 +122,7 @@ func (u *groupWorker) corruptionError(err error) error {
 	if !errors.Is(err, changelog.ErrCorrupt) && !errors.Is(err, changelog.ErrNewer) {
 		return err
 	}
-	if u.local.Load() > 0 {
+	if u.localBytes.Load() > 0 {
 		u.copy.Clear()
 		return fmt.Errorf("the local copy of key group %d does not match its changelog, and is removed: %v", u.index, err)
 	}

@@ -92,7 +92,7 @@ func (s *session) runScript() (err error) {
 func (s *session) awaitIdle() (due model.Timestamp, ok bool) {
 	for {
 		s.transaction.Lock()
-		steps := s.steps.Load()
+		steps := s.transactionCount.Load()
 		s.transaction.Unlock()
 		units := s.ownedGroupWorkers()
 		quiet := len(units) == s.KeyGroups
@@ -107,7 +107,7 @@ func (s *session) awaitIdle() (due model.Timestamp, ok bool) {
 			})
 			quiet = quiet && visited
 		}
-		if quiet && steps == s.steps.Load() {
+		if quiet && steps == s.transactionCount.Load() {
 			return due, true
 		}
 		select {
@@ -125,5 +125,5 @@ func (u *groupWorker) isIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	dirty, _ := u.group.Dirty()
-	return !dirty && !u.pending && u.group.Next() >= s.script.sent[u.index] && (!s.isFrozen() || u.announced && u.group.AreSinksCommitted())
+	return !dirty && !u.commitPending && u.group.Next() >= s.script.sent[u.index] && (!s.isFrozen() || u.announced && u.group.AreSinksCommitted())
 }

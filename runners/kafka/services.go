@@ -87,8 +87,8 @@ func (a *application) awaitLeaders(ctx context.Context, topics []string) error {
 	})
 }
 
-// isRefusal reports whether a cluster has rejected a request as forbidden or unsupported, so that retrying cannot help.
-func isRefusal(err error) bool {
+// isPolicyRejection reports whether a cluster has rejected a request as forbidden or unsupported, so that retrying cannot help.
+func isPolicyRejection(err error) bool {
 	return isAnyError(err, kerr.PolicyViolation, kerr.InvalidConfig, kerr.InvalidRequest, kerr.UnsupportedVersion)
 }
 
@@ -122,7 +122,7 @@ func (a *application) createWithSettings(ctx context.Context, topic string, part
 		}
 		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
-		} else if !isRefusal(err) {
+		} else if !isPolicyRejection(err) {
 			return a.withTopicPermission(err, "CREATE")
 		}
 	}
@@ -137,7 +137,7 @@ func (a *application) checkDeletion(ctx context.Context) error {
 	var nothing kadm.Offsets
 	nothing.AddOffset(a.stateTopic(), 0, 0, -1)
 	answers, err := a.admin.DeleteRecords(ctx, nothing)
-	if err = errors.Join(err, answers.Error()); isRefusal(err) {
+	if err = errors.Join(err, answers.Error()); isPolicyRejection(err) {
 		return keygroup.Permanent(fmt.Errorf("%v: %w", err, errNoDeletion))
 	} else if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Errorf("checking that old records can be deleted: %w", a.withTopicPermission(err, "DELETE"))

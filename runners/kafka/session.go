@@ -28,40 +28,40 @@ type session struct {
 	end         context.CancelCauseFunc
 	name        string // the client ID and transactional ID
 	pipelineVersion
-	began   time.Time
-	running sync.WaitGroup // all goroutines except the groupWorkers
-	working sync.WaitGroup // the groupWorkers
+	began            time.Time
+	running          sync.WaitGroup // all goroutines except the groupWorkers
+	workerGoroutines sync.WaitGroup // the groupWorkers
 
 	membership
 	producer    *kgo.Client                   // replaced only under the transaction lock
 	unanswered  *kafkautil.UnansweredRequests // of producer
 	fetcher     *consumer
-	largest     kafkautil.BatchLimits
+	batchLimits kafkautil.BatchLimits
 	flow        flowController
 	shares      []*quota.Share // by stage
 	queries     pendingQueries
 	script      *scriptedInput // nil unless the pipeline has a lockstep source, or the session saves the application
 	maintenance *maintenanceOp // nil in a normal session
 
-	commitNow   wakeSignal // start a transaction now
-	answered    wakeSignal // a groupWorker has responded to the request for its part
-	refetch     wakeSignal // the partitions to fetch have changed
-	refollow    wakeSignal // the standbys have changed
-	membersLost wakeSignal // members may have died
-	ended       wakeSignal // the job has finished
+	commitNow       wakeSignal // start a transaction now
+	partReady       wakeSignal // a groupWorker has responded to the request for its part
+	fetchesChanged  wakeSignal // the partitions to fetch have changed
+	standbysChanged wakeSignal // the standbys have changed
+	membersLost     wakeSignal // members may have died
+	ended           wakeSignal // the job has finished
 	// transaction is held from collecting a transaction's parts until they are committed.
-	transaction sync.Mutex
-	steps       atomic.Int64
+	transaction      sync.Mutex
+	transactionCount atomic.Int64
 	// copyMu is held while acquiring a local copy, so that a standby cannot take that of a groupWorker.
 	copyMu sync.Mutex
 
-	mu        sync.Mutex
-	plan      *keygroup.Plan // nil until the first assignment
-	workers   map[int]*groupWorker
-	standbys  map[int]*standbyReplica
-	gathering bool // a transaction is waiting for parts
-	closing   bool // it opens no more key groups
-	stats     sessionStats
+	mu              sync.Mutex
+	plan            *keygroup.Plan // nil until the first assignment
+	workers         map[int]*groupWorker
+	standbys        map[int]*standbyReplica
+	collectingParts bool // a transaction is waiting for parts
+	closing         bool // it opens no more key groups
+	stats           sessionStats
 }
 
 // A pipelineVersion identifies a worker's pipeline. All members of the group have the same compatibility key.
@@ -94,7 +94,7 @@ func (a *application) namePrefix() string { return a.App + "-" + a.id + "-" }
 func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, e *maintenanceOp) *session {
 	s := &session{
 		application: a, job: j, jobCtx: ctx, maintenance: e, name: a.namePrefix() + randomHex(6), pipelineVersion: v, began: time.Now(), workers: map[int]*groupWorker{},
-		commitNow: newWakeSignal(), answered: newWakeSignal(), refetch: newWakeSignal(), refollow: newWakeSignal(), membersLost: newWakeSignal(), ended: newWakeSignal(),
+		commitNow: newWakeSignal(), partReady: newWakeSignal(), fetchesChanged: newWakeSignal(), standbysChanged: newWakeSignal(), membersLost: newWakeSignal(), ended: newWakeSignal(),
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
 	s.queries.begin()
@@ -168,7 +168,7 @@ func (s *session) close() {
 		s.fetcher.close()
 	}
 	closed := make(chan struct{})
-	go func() { s.working.Wait(); close(closed) }()
+	go func() { s.workerGoroutines.Wait(); close(closed) }()
 	select {
 	case <-closed:
 	case <-time.After(handoverTimeout):
@@ -195,7 +195,7 @@ func (s *session) openKeyGroups(groups []int32) error {
 		if err = cmp.Or(err, s.refreshPlansEndOffset()); err != nil {
 			return err
 		}
-		if s.maintenance != nil && s.maintenance.first {
+		if s.maintenance != nil && s.maintenance.beforeKeyGroups {
 			s.runMaintenance()
 			return nil
 		}
@@ -218,10 +218,10 @@ func (s *session) openKeyGroups(groups []int32) error {
 	for _, g := range groups {
 		u := newGroupWorker(s, int(g))
 		units, s.workers[u.index] = append(units, u), u
-		s.working.Go(u.run)
+		s.workerGoroutines.Go(u.run)
 	}
 	s.membersLost.send()
-	s.refollow.send()
+	s.standbysChanged.send()
 	s.runInBackground(func() error { s.restoreKeyGroups(units); return nil })
 	return nil
 }
@@ -292,6 +292,6 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	for _, u := range s.workers {
 		u.wake.send()
 	}
-	s.refetch.send()
-	s.refollow.send()
+	s.fetchesChanged.send()
+	s.standbysChanged.send()
 }

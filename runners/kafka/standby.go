@@ -20,7 +20,7 @@ import (
 type standbyReplica struct {
 	current bool // the copy has reached the end of the changelog
 	awaited bool // the key group moves here once the copy is current
-	behind  int64
+	lag     int64
 
 	copy            *logcache.Copy // nil until it is fetched
 	next, end       int64
@@ -39,14 +39,14 @@ func (s *session) setStandbys(share assign.Assignment) {
 		}
 		s.standbys[g].awaited = slices.Contains(share.Awaits, g)
 	}
-	s.refollow.send()
+	s.standbysChanged.send()
 }
 
 // describeLocalCopies describes the worker's local copies for the balancer.
 func (s *session) describeLocalCopies() assign.Member {
 	m := assign.Member{Standbys: s.Standbys}
 	for g := range s.KeyGroups {
-		if s.copies.Bytes(g) > 0 {
+		if s.localCache.Bytes(g) > 0 {
 			m.Copies = append(m.Copies, g)
 		}
 	}
@@ -80,10 +80,10 @@ func (s *session) replicateStandbys() error {
 			select {
 			case <-s.ctx.Done():
 			case <-time.After(s.SessionTimeout / 2):
-				s.refollow.send()
+				s.standbysChanged.send()
 			}
 		}
-		cl.pollUntil(s.ctx, s.refollow).EachPartition(func(p kgo.FetchTopicPartition) {
+		cl.pollUntil(s.ctx, s.standbysChanged).EachPartition(func(p kgo.FetchTopicPartition) {
 			if b := followed[p.Partition]; b != nil && len(p.Records) > 0 {
 				b.appendRecords(p.Records)
 				b.end = p.LastStableOffset
@@ -154,7 +154,7 @@ func (s *session) acquireStandbyCopy(g int) *standbyReplica {
 	if b == nil || owned {
 		return nil
 	}
-	b.copy = s.copies.Take(g)
+	b.copy = s.localCache.Take(g)
 	return b
 }
 
@@ -173,8 +173,8 @@ func (s *session) catchUpStandbys(followed map[int32]*standbyReplica) (all error
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, b := range followed {
-		b.behind = max(0, b.end-b.next)
-		b.current = b.current || b.behind == 0 && b.missingSnapshot == nil
+		b.lag = max(0, b.end-b.next)
+		b.current = b.current || b.lag == 0 && b.missingSnapshot == nil
 	}
 	awaits, ready := false, true
 	for _, b := range s.standbys {
@@ -193,7 +193,7 @@ func (s *session) catchUpStandbys(followed map[int32]*standbyReplica) (all error
 func (s *session) standbyReports() (list []runners.StandbyReport) {
 	for g := range s.KeyGroups {
 		if b := s.standbys[g]; b != nil && s.workers[g] == nil {
-			list = append(list, runners.StandbyReport{Group: g, Current: b.current, Behind: b.behind})
+			list = append(list, runners.StandbyReport{Group: g, Current: b.current, Behind: b.lag})
 		}
 	}
 	return list

@@ -74,7 +74,7 @@ func (u *groupWorker) uploadSnapshot(snapshot *keygroup.Snapshot) {
 	_ = u.copy.StoreSnapshot(stored, bytes.NewReader(snapshot.Values)) // best effort; the object store has it
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.snapshot.records, u.snapshot.stores = []changelog.Record{stored.Record(snapshot.Step)}, nil
+	u.snapshot.records, u.snapshot.toUpload = []changelog.Record{stored.Record(snapshot.Step)}, nil
 	s.commitNow.send()
 }
 
@@ -106,14 +106,14 @@ func (a *application) downloadSnapshot(ctx context.Context, stored changelog.Sna
 // loadStoredSnapshot returns a stored snapshot.
 func (u *groupWorker) loadStoredSnapshot(stored changelog.SnapshotRef) (changelog.Entry, error) {
 	if e, ok := u.copy.CachedSnapshot(stored); ok {
-		u.local.Add(int64(len(e)))
+		u.localBytes.Add(int64(len(e)))
 		return e, nil
 	}
 	e := make(changelog.Entry, stored.Size)
 	if err := u.s.openStoredSnapshot(u.ctx, stored, func(r io.Reader) error {
 		for part := range slices.Chunk(e, 8<<20) {
 			n, err := io.ReadFull(r, part)
-			if u.restored.Add(int64(n)); err != nil {
+			if u.restoredBytes.Add(int64(n)); err != nil {
 				return err
 			}
 		}

@@ -23,11 +23,11 @@ import (
 
 const (
 	transactionTimeout = time.Minute
-	// gatherTimeout is how long a transaction waits for a key group's part. A later part goes into the next
+	// partWaitTimeout is how long a transaction waits for a key group's part. A later part goes into the next
 	// transaction.
-	gatherTimeout = 100 * time.Millisecond
-	// snapshotRecords is the maximum number of records per snapshot in one transaction.
-	snapshotRecords = 16
+	partWaitTimeout = 100 * time.Millisecond
+	// maxSnapshotRecordsPerTransaction is the maximum number of records per snapshot in one transaction.
+	maxSnapshotRecordsPerTransaction = 16
 )
 
 // commitLoop commits transactions until the session ends.
@@ -53,19 +53,19 @@ func (s *session) commitLoop() error {
 func (s *session) requestParts() {
 	var units []*groupWorker
 	s.mu.Lock()
-	s.gathering = true
+	s.collectingParts = true
 	for _, u := range s.workers {
-		if u.open && u.part == nil && !u.asked.Swap(true) { // do not wait again for one that has not answered the last request
+		if u.open && u.part == nil && !u.partRequested.Swap(true) { // do not wait again for one that has not answered the last request
 			units = append(units, u)
 			u.wake.send()
 		}
 	}
 	s.mu.Unlock()
-	limit := time.NewTimer(gatherTimeout)
+	limit := time.NewTimer(partWaitTimeout)
 	defer limit.Stop()
-	for slices.ContainsFunc(units, func(u *groupWorker) bool { return u.asked.Load() }) {
+	for slices.ContainsFunc(units, func(u *groupWorker) bool { return u.partRequested.Load() }) {
 		select {
-		case <-s.answered:
+		case <-s.partReady:
 		case <-limit.C:
 			return
 		case <-s.ctx.Done():
@@ -77,24 +77,24 @@ func (s *session) requestParts() {
 // A transaction holds the writes of one Kafka transaction.
 type transaction struct {
 	*session
-	parts     []*transactionPart
-	arrivals  []int // newly opened key groups that have not been announced yet
-	snapshots map[*groupWorker][]changelog.Record
-	offsets   map[int32]position // by key group
-	last      []*kgo.Record      // the last block for each key group
-	bytes     []int              // block bytes, by key group
-	newest    []*kgo.Record      // the last record of any kind, by key group
-	logged    []changelogWrite
-	others    []*kgo.Record // for any topic
+	parts           []*transactionPart
+	arrivals        []int // newly opened key groups that have not been announced yet
+	snapshots       map[*groupWorker][]changelog.Record
+	offsets         map[int32]position // by key group
+	lastBlock       []*kgo.Record      // the last block for each key group
+	bytes           []int              // block bytes, by key group
+	lastRecord      []*kgo.Record      // the last record of any kind, by key group
+	changelogWrites []changelogWrite
+	otherRecords    []*kgo.Record // for any topic
 
-	failing sync.Mutex
-	failed  error
+	failureMu sync.Mutex
+	failed    error
 }
 
 // A changelogWrite is a changelog record with its groupWorker.
 type changelogWrite struct {
 	*kgo.Record
-	of *groupWorker
+	worker *groupWorker
 }
 
 // commit commits the parts that are ready.
@@ -109,27 +109,27 @@ func (s *session) commit() error {
 	if err := t.run(); err != nil {
 		return err
 	}
-	for _, r := range t.logged { // before the key group can continue or move
-		r.of.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
+	for _, r := range t.changelogWrites { // before the key group can continue or move
+		r.worker.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 	}
 	for _, p := range t.parts {
 		s.logQuarantined(p.Quarantined)
 	}
-	s.flow.recordSent(t.last, t.bytes, time.Now())
+	s.flow.recordSent(t.lastBlock, t.bytes, time.Now())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.steps.Add(1)
-	s.stats.lastStep, s.stats.lastStepAt = time.Since(began), time.Now()
-	for g, r := range t.newest {
+	s.transactionCount.Add(1)
+	s.stats.lastTransaction, s.stats.lastTransactionAt = time.Since(began), time.Now()
+	for g, r := range t.lastRecord {
 		if r != nil && s.script != nil {
 			s.script.sent[g] = r.Offset + 1
 		}
 	}
-	for _, r := range t.logged {
-		r.of.committed = t.offsets[r.Partition]
+	for _, r := range t.changelogWrites {
+		r.worker.committed = t.offsets[r.Partition]
 	}
 	for _, p := range t.parts {
-		p.worker.durable.Store(true)
+		p.worker.partCommitted.Store(true)
 		p.worker.wake.send()
 	}
 	for u, written := range t.snapshots {
@@ -137,10 +137,10 @@ func (s *session) commit() error {
 		case len(x.records) > len(written):
 			x.records = x.records[len(written):]
 			s.commitNow.send()
-		case x.stores != nil:
-			stores := x.stores
+		case x.toUpload != nil:
+			stores := x.toUpload
 			x.records = nil
-			s.working.Go(func() { u.uploadSnapshot(stores) })
+			s.workerGoroutines.Go(func() { u.uploadSnapshot(stores) })
 		default:
 			u.snapshot, u.logBegin, u.snapshotStep = nil, x.first.Offset, x.step
 		}
@@ -151,7 +151,7 @@ func (s *session) commit() error {
 func (s *session) newTransaction() *transaction {
 	return &transaction{
 		session: s, snapshots: map[*groupWorker][]changelog.Record{}, offsets: map[int32]position{},
-		last: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups), newest: make([]*kgo.Record, s.KeyGroups),
+		lastBlock: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups), lastRecord: make([]*kgo.Record, s.KeyGroups),
 	}
 }
 
@@ -172,10 +172,10 @@ func (s *session) buildTransaction() *transaction {
 	t := s.newTransaction()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.gathering = false
+	s.collectingParts = false
 	for g := range s.KeyGroups {
 		u := s.workers[g]
-		if u != nil && u.isLeaving() && u.snapshot != nil && len(u.snapshot.records) > snapshotRecords {
+		if u != nil && u.isLeaving() && u.snapshot != nil && len(u.snapshot.records) > maxSnapshotRecordsPerTransaction {
 			u.snapshot = nil // it would only delay the final transactions of the handover
 		}
 		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
@@ -189,7 +189,7 @@ func (s *session) buildTransaction() *transaction {
 			}
 		}
 		if x := u.snapshot; x != nil && x.records != nil {
-			t.snapshots[u] = x.records[:min(len(x.records), snapshotRecords)]
+			t.snapshots[u] = x.records[:min(len(x.records), maxSnapshotRecordsPerTransaction)]
 		}
 	}
 	for g, u := range s.workers {
@@ -211,9 +211,9 @@ func (t *transaction) commit(ctx context.Context) error {
 	if err := t.producer.Flush(ctx); err != nil { // rule 3
 		return fmt.Errorf("writing a transaction: %w", err)
 	}
-	t.failing.Lock()
+	t.failureMu.Lock()
 	err := t.failed
-	t.failing.Unlock()
+	t.failureMu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -260,7 +260,7 @@ func (t *transaction) produceRecords(ctx context.Context) {
 	put := func(topic string, group int, key, value []byte) *kgo.Record {
 		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value, Timestamp: since}
 		if t.producer.Produce(ctx, r, written); topic == blocks {
-			t.newest[group] = r
+			t.lastRecord[group] = r
 		}
 		return r
 	}
@@ -268,19 +268,19 @@ func (t *transaction) produceRecords(ctx context.Context) {
 	for _, p := range t.parts {
 		parts = append(parts, p.Part)
 		for _, r := range p.Log {
-			t.logged = append(t.logged, changelogWrite{put(state, p.worker.index, r.Key, r.Value), p.worker})
+			t.changelogWrites = append(t.changelogWrites, changelogWrite{put(state, p.worker.index, r.Key, r.Value), p.worker})
 		}
-		since = p.since // include the wait for the transaction in lag metrics
+		since = p.firstBlockAt // include the wait for the transaction in lag metrics
 		for to, values := range p.Sent {
 			for _, v := range values {
-				t.last[to], t.bytes[to] = put(blocks, to, nil, v), t.bytes[to]+len(v)
+				t.lastBlock[to], t.bytes[to] = put(blocks, to, nil, v), t.bytes[to]+len(v)
 			}
 		}
 		since = time.Time{}
 		topic := ""
 		for _, r := range p.records {
-			if r.Topic != topic && !t.largest.IsCached(r.Topic) {
-				t.largest.Fetch(ctx, t.client, r.Topic)
+			if r.Topic != topic && !t.batchLimits.IsCached(r.Topic) {
+				t.batchLimits.Fetch(ctx, t.client, r.Topic)
 			}
 			topic = r.Topic
 			t.producer.Produce(ctx, r, written)
@@ -293,11 +293,11 @@ func (t *transaction) produceRecords(ctx context.Context) {
 	}
 	for u, records := range t.snapshots {
 		for _, r := range records {
-			t.logged = append(t.logged, changelogWrite{put(state, u.index, r.Key, r.Value), u})
-			u.snapshot.first = cmp.Or(u.snapshot.first, t.logged[len(t.logged)-1].Record)
+			t.changelogWrites = append(t.changelogWrites, changelogWrite{put(state, u.index, r.Key, r.Value), u})
+			u.snapshot.first = cmp.Or(u.snapshot.first, t.changelogWrites[len(t.changelogWrites)-1].Record)
 		}
 	}
-	for _, r := range t.others {
+	for _, r := range t.otherRecords {
 		t.producer.Produce(ctx, r, written)
 	}
 }
@@ -313,10 +313,10 @@ func (t *transaction) recordChangelogEnds() {
 		}
 		t.offsets[r.Partition] = p
 	}
-	for _, r := range t.logged {
+	for _, r := range t.changelogWrites {
 		note(r.Record)
 	}
-	for _, r := range t.others {
+	for _, r := range t.otherRecords {
 		note(r)
 	}
 }
@@ -335,8 +335,8 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	case isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException):
 		err = pipelineError{error: route.Explain(fmt.Errorf("the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
 	}
-	t.failing.Lock()
-	defer t.failing.Unlock()
+	t.failureMu.Lock()
+	defer t.failureMu.Unlock()
 	if t.failed == nil {
 		t.failed = err
 	}

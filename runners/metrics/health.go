@@ -61,7 +61,7 @@ func (s sampleWriter) exportDiagnostics(list []runners.Diagnostic, kinds []runne
 		counts[class{f.Kind, f.Severity}]++
 	}
 	for c, n := range counts {
-		s.add(findings, float64(n), string(c.kind), string(c.severity))
+		s.add(diagnosticCount, float64(n), string(c.kind), string(c.severity))
 	}
 }
 
@@ -90,13 +90,13 @@ func (s sampleWriter) exportSpilling(x runners.PagingReport) {
 	if x == (runners.PagingReport{}) {
 		return
 	}
-	s.add(pagingBudget, float64(x.Budget))
-	s.add(pagingResident, float64(x.Resident))
-	s.add(pagingPeak, float64(x.Most))
-	s.add(pagingEvicted, float64(x.Evicted))
-	s.add(pagingLoaded, float64(x.Loaded))
-	s.add(pagingCompressed, float64(x.Compressed))
-	s.add(pagingWaits, float64(x.Over))
+	s.add(spillBudget, float64(x.Budget))
+	s.add(spillResident, float64(x.Resident))
+	s.add(spillPeak, float64(x.Most))
+	s.add(spillEvicted, float64(x.Evicted))
+	s.add(spillLoaded, float64(x.Loaded))
+	s.add(spillCompressed, float64(x.Compressed))
+	s.add(spillWaits, float64(x.Over))
 }
 
 func (s sampleWriter) exportHistogram(m metric, h *runners.Histogram) {

@@ -10,29 +10,29 @@ import (
 // This file exports the metrics of a Kafka-runner worker. That runner has no checkpoints and does not measure
 // commits, queues or hot keys. Those series are omitted, because a 0 would look healthy.
 
-// memberKinds are the diagnostic kinds that a Kafka-runner worker detects.
-var memberKinds = slices.DeleteFunc(runners.DiagnosticKinds(), func(kind runners.DiagnosticKind) bool {
+// workerDiagnosticKinds are the diagnostic kinds that a Kafka-runner worker detects.
+var workerDiagnosticKinds = slices.DeleteFunc(runners.DiagnosticKinds(), func(kind runners.DiagnosticKind) bool {
 	return kind == runners.CheckpointsFail || kind == runners.UploadFails || kind == runners.CommitHangs || kind == runners.HotKeyFound
 })
 
 func (s sampleWriter) exportWorker(r runners.Report, l *splitSlots) {
 	m := r.Member
-	s.exportDiagnostics(r.Findings, memberKinds)
+	s.exportDiagnostics(r.Findings, workerDiagnosticKinds)
 	s.add(quarantined, float64(r.SetAside))
 	s.add(appKeyGroups, float64(m.Of), m.App)
-	s.addBool(memberWaits, m.Waits != "")
-	s.add(memberSteps, float64(m.Steps))
+	s.addBool(workerWaiting, m.Waits != "")
+	s.add(workerTransactions, float64(m.Steps))
 	if !m.LastStepAt.IsZero() {
-		s.add(stepDuration, m.LastStep.Seconds())
-		s.addTime(stepTime, m.LastStepAt)
+		s.add(transactionDuration, m.LastStep.Seconds())
+		s.addTime(transactionTime, m.LastStepAt)
 	}
 	if r.State != runners.Running { // the report lists key groups that other workers now own
-		s.add(memberKeyGroups, 0)
-		s.add(memberStandbys, 0)
+		s.add(workerKeyGroups, 0)
+		s.add(workerStandbys, 0)
 		return
 	}
-	s.add(memberKeyGroups, float64(len(m.KeyGroups)))
-	s.addBool(memberPaused, m.Paused && len(m.KeyGroups) > 0) // a worker without key groups has no sources
+	s.add(workerKeyGroups, float64(len(m.KeyGroups)))
+	s.addBool(workerPaused, m.Paused && len(m.KeyGroups) > 0) // a worker without key groups has no sources
 	restoring := 0
 	for _, g := range m.KeyGroups {
 		if s.exportKeyGroup(g); g.Restoring {
@@ -84,12 +84,12 @@ func (s sampleWriter) exportKeyGroup(g runners.KeyGroupReport) {
 }
 
 func (s sampleWriter) exportStandbys(list []runners.StandbyReport) {
-	s.add(memberStandbys, float64(len(list)))
+	s.add(workerStandbys, float64(len(list)))
 	for _, x := range list {
 		group := strconv.Itoa(x.Group)
 		s.addBool(standbyCurrent, x.Current, group)
 		if x.Current || x.Behind > 0 { // the end of the changelog is unknown before the first fetch
-			s.add(standbyBehind, float64(x.Behind), group)
+			s.add(standbyLag, float64(x.Behind), group)
 		}
 	}
 }

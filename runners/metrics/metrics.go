@@ -56,13 +56,13 @@ func Handler(report func() runners.Report) http.Handler {
 }
 
 type collector struct {
-	report  func() runners.Report
-	listing *splitSlots
+	report func() runners.Report
+	slots  *splitSlots
 }
 
 // Describe implements [prometheus.Collector].
 func (collector) Describe(to chan<- *prometheus.Desc) {
-	for _, m := range all {
+	for _, m := range allMetrics {
 		to <- m.desc
 	}
 }
@@ -91,7 +91,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 	s.add(restarts, float64(r.Restart.Restarts))
 	if r.Member != nil {
-		s.exportWorker(r, c.listing)
+		s.exportWorker(r, c.slots)
 		return
 	}
 	for _, x := range r.Stages {
@@ -105,7 +105,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		s.exportCommits(r)
 		s.exportSpilling(r.Checkpoints.Paging)
 		for _, x := range r.Sources {
-			s.exportSplits(x, c.listing, r.Now)
+			s.exportSplits(x, c.slots, r.Now)
 		}
 	}
 }

@@ -8,7 +8,7 @@ type metric struct {
 	kind prometheus.ValueType
 }
 
-var all []metric
+var allMetrics []metric
 
 func defineCounter(name, help string, labels ...string) metric {
 	return defineMetric(prometheus.CounterValue, name+"_total", help, labels)
@@ -25,7 +25,7 @@ func defineHistogram(name, help string, labels ...string) metric {
 
 func defineMetric(kind prometheus.ValueType, name, help string, labels []string) metric {
 	m := metric{prometheus.NewDesc("millrace_"+name, help, labels, nil), kind}
-	all = append(all, m)
+	allMetrics = append(allMetrics, m)
 	return m
 }
 
@@ -71,10 +71,10 @@ var (
 
 // Metrics of the direct runner. The Kafka runner omits those for checkpoints, commits and spilling.
 var (
-	findings    = defineGauge("findings", "Current diagnostics by kind and severity. The status page and the report have the details.", "kind", "severity")
-	catchingUp  = defineGauge("run_catching_up", "1 until the job has processed the input that existed when it started or restarted.")
-	quarantined = defineCounter("set_aside_elements", "Elements quarantined because user code fails on them.")
-	latency     = defineHistogram("commit_latency_seconds", "Time from reading an element to the commit of its effect, without the wait for the end of its window.")
+	diagnosticCount = defineGauge("findings", "Current diagnostics by kind and severity. The status page and the report have the details.", "kind", "severity")
+	catchingUp      = defineGauge("run_catching_up", "1 until the job has processed the input that existed when it started or restarted.")
+	quarantined     = defineCounter("set_aside_elements", "Elements quarantined because user code fails on them.")
+	latency         = defineHistogram("commit_latency_seconds", "Time from reading an element to the commit of its effect, without the wait for the end of its window.")
 
 	sourceSilent   = defineGauge("source_silent_splits", "Splits without recent elements that hold back the watermark.", "source")
 	sourceUnlisted = defineGauge("source_unlisted_splits", "Active splits without their own series, because the source exceeds the series limit.", "source")
@@ -94,13 +94,13 @@ var (
 	stageCalls      = defineGauge("stage_waiting_calls", "Service calls in progress or queued.", "stage")
 	stageOldestCall = defineGauge("stage_oldest_call_seconds", "How long the stage's oldest pending call has been the oldest, or 0.", "stage")
 
-	pagingBudget     = defineGauge("paging_budget_bytes", "Memory budget for spillable state: -state-memory minus the cache.")
-	pagingResident   = defineGauge("paging_resident_bytes", "Estimated memory used by spillable state.")
-	pagingPeak       = defineGauge("paging_most_resident_bytes", "Peak memory used by spillable state.")
-	pagingEvicted    = defineCounter("paging_evicted_keys", "Keys spilled to disk. A key counts once per eviction and window.")
-	pagingLoaded     = defineCounter("paging_loaded_keys", "Keys read back from disk.")
-	pagingCompressed = defineCounter("paging_compressed_keys", "Keys compressed to keep them in memory.")
-	pagingWaits      = defineCounter("paging_waits", "Times that a task exceeded its memory budget by half and blocked until a checkpoint was durable.")
+	spillBudget     = defineGauge("paging_budget_bytes", "Memory budget for spillable state: -state-memory minus the cache.")
+	spillResident   = defineGauge("paging_resident_bytes", "Estimated memory used by spillable state.")
+	spillPeak       = defineGauge("paging_most_resident_bytes", "Peak memory used by spillable state.")
+	spillEvicted    = defineCounter("paging_evicted_keys", "Keys spilled to disk. A key counts once per eviction and window.")
+	spillLoaded     = defineCounter("paging_loaded_keys", "Keys read back from disk.")
+	spillCompressed = defineCounter("paging_compressed_keys", "Keys compressed to keep them in memory.")
+	spillWaits      = defineCounter("paging_waits", "Times that a task exceeded its memory budget by half and blocked until a checkpoint was durable.")
 
 	tableRows = defineGauge("table_rows", "Rows of a queryable table.", "table")
 
@@ -111,13 +111,13 @@ var (
 // Metrics of the Kafka runner only.
 var (
 	appKeyGroups    = defineGauge("app_key_groups", "Total key groups of the application.", "app_name")
-	memberKeyGroups = defineGauge("member_key_groups", "Key groups that this worker owns; 0 for a spare.")
-	memberWaits     = defineGauge("member_waiting", "1 while the worker cannot join until other workers leave: for an upgrade, or to save, restore or drain the application.")
-	memberPaused    = defineGauge("member_sources_paused", "1 while the worker's sources are paused for a lagging key group.")
+	workerKeyGroups = defineGauge("member_key_groups", "Key groups that this worker owns; 0 for a spare.")
+	workerWaiting   = defineGauge("member_waiting", "1 while the worker cannot join until other workers leave: for an upgrade, or to save, restore or drain the application.")
+	workerPaused    = defineGauge("member_sources_paused", "1 while the worker's sources are paused for a lagging key group.")
 
-	memberSteps  = defineCounter("member_steps", "Transactions committed since the worker last joined.")
-	stepDuration = defineGauge("member_last_step_duration_seconds", "Duration of the last transaction.")
-	stepTime     = defineGauge("member_last_step_timestamp_seconds", "When the last transaction was committed. An idle worker commits none.")
+	workerTransactions  = defineCounter("member_steps", "Transactions committed since the worker last joined.")
+	transactionDuration = defineGauge("member_last_step_duration_seconds", "Duration of the last transaction.")
+	transactionTime     = defineGauge("member_last_step_timestamp_seconds", "When the last transaction was committed. An idle worker commits none.")
 
 	keyGroupLag       = defineGauge("key_group_lag_seconds", "Age of the key group's oldest unprocessed record, or 0.", "key_group")
 	keyGroupLog       = defineGauge("key_group_log_bytes", "Changelog bytes that the next owner of the key group must replay.", "key_group")
@@ -125,9 +125,9 @@ var (
 	keyGroupRestored  = defineGauge("key_group_restored_bytes", "Changelog bytes that this worker has restored over the network.", "key_group")
 	keyGroupLocal     = defineGauge("key_group_local_bytes", "Changelog bytes that this worker has restored from the local disk.", "key_group")
 
-	memberStandbys = defineGauge("member_standbys", "Key groups for which this worker keeps a standby replica.")
+	workerStandbys = defineGauge("member_standbys", "Key groups for which this worker keeps a standby replica.")
 	standbyCurrent = defineGauge("standby_current", "1 once the standby replica has reached the end of the changelog.", "key_group")
-	standbyBehind  = defineGauge("standby_behind_records", "Lag of the standby replica in records, as of the last read.", "key_group")
+	standbyLag     = defineGauge("standby_behind_records", "Lag of the standby replica in records, as of the last read.", "key_group")
 
 	stageWait = defineGauge("stage_wait_seconds", "Transit time of the stage's latest records, in the slowest key group.", "stage")
 )

@@ -12,9 +12,9 @@ import (
 // of short-lived splits, so cardinality is limited over time and not just per scrape.
 
 const (
-	// Each source has maxListed slots for splits with series, plus extra slots for silent splits, which alerts
+	// Each source has maxSplitSlots slots for splits with series, plus extra slots for silent splits, which alerts
 	// should name.
-	maxListed, extraSilent = 200, 50
+	maxSplitSlots, extraSilentSlots = 200, 50
 	// slotTTL is how long a slot stays reserved after its split was last seen.
 	slotTTL = time.Hour
 )
@@ -44,7 +44,7 @@ func (l *splitSlots) selectSplits(source string, splits []runners.SplitReport, n
 	}
 	maps.DeleteFunc(seen, func(_ string, at time.Time) bool { return now.Sub(at) > slotTTL })
 	for _, x := range splits {
-		if _, has := seen[x.ID]; has || len(seen) < maxListed || x.Silent && len(seen) < maxListed+extraSilent {
+		if _, has := seen[x.ID]; has || len(seen) < maxSplitSlots || x.Silent && len(seen) < maxSplitSlots+extraSilentSlots {
 			seen[x.ID] = now
 			listed = append(listed, x)
 		}

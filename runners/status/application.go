@@ -9,7 +9,7 @@ import (
 
 // serveApplication serves the combined report of all workers of the job's application.
 func (h *Handler) serveApplication(w http.ResponseWriter, r *http.Request) {
-	job := h.watcher.job.Load()
+	job := h.poller.job.Load()
 	if job == nil {
 		writeError(w, http.StatusServiceUnavailable, "the job is starting; try again")
 		return
@@ -21,7 +21,7 @@ func (h *Handler) serveApplication(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(h.watcher.closing, cancel)()
+	defer context.AfterFunc(h.poller.closing, cancel)()
 	report, err := reporter.ReportApplication(ctx)
 	if err != nil {
 		writeError(w, http.StatusServiceUnavailable, err.Error())

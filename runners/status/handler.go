@@ -18,7 +18,7 @@ import (
 // [http.StripPrefix].
 type Handler struct {
 	access  Access
-	watcher *reportPoller
+	poller  *reportPoller
 	metrics http.Handler
 }
 
@@ -30,27 +30,27 @@ func NewHandler(job runners.Job, access Access) (*Handler, error) {
 		return nil, err
 	}
 	h := newHandler(access, systemClock)
-	h.watcher.start(job)
+	h.poller.start(job)
 	return h, nil
 }
 
 func newHandler(access Access, c clock) *Handler {
 	w := newReportPoller(c)
-	return &Handler{access: access, watcher: w, metrics: metrics.Handler(w.report)}
+	return &Handler{access: access, poller: w, metrics: metrics.Handler(w.report)}
 }
 
 // Close ends the event streams and stops polling. Call it before [http.Server.Shutdown], which would otherwise wait
 // for the streams.
-func (h *Handler) Close() { h.watcher.close() }
+func (h *Handler) Close() { h.poller.close() }
 
-// policy is the Content-Security-Policy. Only style attributes may be inline; the graph positions its boxes with
+// contentSecurityPolicy is the Content-Security-Policy. Only style attributes may be inline; the graph positions its boxes with
 // them.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; style-src-attr 'unsafe-inline'; connect-src 'self'; " +
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; style-src-attr 'unsafe-inline'; connect-src 'self'; " +
 	"img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // ServeHTTP implements [http.Handler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Content-Security-Policy", policy)
+	w.Header().Set("Content-Security-Policy", contentSecurityPolicy)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Referrer-Policy", "no-referrer")
@@ -82,7 +82,7 @@ func (h *Handler) serveProtected(w http.ResponseWriter, r *http.Request, route s
 	case route == "events":
 		h.serveEvents(w, r)
 	case route == "report":
-		writeJSON(w, http.StatusOK, h.watcher.report())
+		writeJSON(w, http.StatusOK, h.poller.report())
 	case route == "application":
 		h.serveApplication(w, r)
 	case route == "inspect", route == "samples", route == "trace":
@@ -147,9 +147,9 @@ const reportTimeout = time.Minute
 // serveHealth responds from the latest report, so that a probe never blocks on the job. The response is unauthenticated,
 // and so contains no keys, elements or errors.
 func (h *Handler) serveHealth(w http.ResponseWriter, objection func(runners.Report) string) {
-	m := h.watcher.latest.Load()
+	m := h.poller.latest.Load()
 	why := objection(m.report)
-	if age := h.watcher.clock.now().Sub(m.at); age > reportTimeout {
+	if age := h.poller.clock.now().Sub(m.at); age > reportTimeout {
 		why = fmt.Sprintf("the job has produced no report for %v", age.Round(time.Second))
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -213,10 +213,10 @@ func (h *Handler) serveEvents(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Accel-Buffering", "no") // disable response buffering in nginx
 	control := http.NewResponseController(w)
 	for {
-		m := h.watcher.latest.Load()
-		control.SetWriteDeadline(time.Now().Add(h.watcher.clock.writeTimeout))
+		m := h.poller.latest.Load()
+		control.SetWriteDeadline(time.Now().Add(h.poller.clock.writeTimeout))
 		var event []byte
-		if h.watcher.clock.now().Sub(m.at) <= maxReportAge { // otherwise a reconnecting page would show an old report as current
+		if h.poller.clock.now().Sub(m.at) <= maxReportAge { // otherwise a reconnecting page would show an old report as current
 			event = m.event()
 		}
 		if _, err := w.Write(event); err != nil || control.Flush() != nil {
@@ -227,8 +227,8 @@ func (h *Handler) serveEvents(w http.ResponseWriter, r *http.Request) {
 		case <-m.outdated:
 		case <-r.Context().Done():
 			return
-		case <-h.watcher.closed.Done():
-			if h.watcher.latest.Load() == m {
+		case <-h.poller.closed.Done():
+			if h.poller.latest.Load() == m {
 				return
 			}
 		}

@@ -21,7 +21,7 @@ type sample struct {
 	// seconds is the time since the previous sample. The counts cover that interval.
 	seconds, read, dropped, restarts float64
 	// These are NaN if the report lacks them. All but progress are in seconds.
-	behind, computedBehind, commitAge, checkpoint, progress float64
+	committedLag, computedLag, commitAge, checkpoint, progress float64
 	// keyGroups is the number of key groups that a Kafka-runner worker owns.
 	keyGroups int
 }
@@ -37,7 +37,7 @@ func (h *sampleHistory) add(now time.Time, r runners.Report) {
 		return
 	}
 	s := sample{
-		at: now, behind: watermarkLag(now, committedWatermark(r)), computedBehind: watermarkLag(now, outputWatermark(r)),
+		at: now, committedLag: watermarkLag(now, committedWatermark(r)), computedLag: watermarkLag(now, outputWatermark(r)),
 		commitAge: unknown, checkpoint: unknown, progress: inputProgress(r), keyGroups: len(ownedKeyGroups(r)),
 	}
 	if at := lastCommitTime(r); !at.IsZero() {
@@ -145,14 +145,14 @@ func (out *historySummary) addPoint(samples []sample) {
 	mostBehind, commitAge, checkpoint := unknown, unknown, unknown
 	var dropped, restarts float64
 	for _, s := range samples {
-		mostBehind, commitAge, checkpoint = maxIgnoringNaN(mostBehind, s.behind), maxIgnoringNaN(commitAge, s.commitAge), maxIgnoringNaN(checkpoint, s.checkpoint)
+		mostBehind, commitAge, checkpoint = maxIgnoringNaN(mostBehind, s.committedLag), maxIgnoringNaN(commitAge, s.commitAge), maxIgnoringNaN(checkpoint, s.checkpoint)
 		dropped += s.dropped
 		restarts += s.restarts
 		out.Elements += roundedFloat(s.read)
 	}
 	out.Age = append(out.Age, roundedFloat(out.Now.Sub(last.at).Seconds()))
-	out.Behind = append(out.Behind, roundedFloat(last.behind))
-	out.ComputedBehind = append(out.ComputedBehind, roundedFloat(last.computedBehind))
+	out.Behind = append(out.Behind, roundedFloat(last.committedLag))
+	out.ComputedBehind = append(out.ComputedBehind, roundedFloat(last.computedLag))
 	out.Progress = append(out.Progress, roundedFloat(last.progress))
 	out.KeyGroups = append(out.KeyGroups, roundedFloat(last.keyGroups))
 	out.MostBehind = append(out.MostBehind, roundedFloat(mostBehind))

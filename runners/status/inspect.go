@@ -26,7 +26,7 @@ func (h *Handler) serveInspection(w http.ResponseWriter, r *http.Request, route 
 		}
 	}
 	var source trace.Source
-	job := h.watcher.job.Load()
+	job := h.poller.job.Load()
 	if job != nil {
 		source, _ = (*job).(trace.Source)
 	}

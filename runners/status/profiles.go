@@ -53,7 +53,7 @@ func (h *Handler) serveCPUProfile(w http.ResponseWriter, r *http.Request) {
 	duration := time.Duration(seconds) * time.Second
 	control := http.NewResponseController(w)
 	control.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request
-	control.SetWriteDeadline(time.Now().Add(duration + h.watcher.clock.writeTimeout))
+	control.SetWriteDeadline(time.Now().Add(duration + h.poller.clock.writeTimeout))
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if err := pprof.StartCPUProfile(w); err != nil {
 		writeError(w, http.StatusConflict, "another CPU profile is in progress; try again when it has ended")
@@ -63,6 +63,6 @@ func (h *Handler) serveCPUProfile(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-time.After(duration):
 	case <-r.Context().Done():
-	case <-h.watcher.closed.Done():
+	case <-h.poller.closed.Done():
 	}
 }

@@ -98,7 +98,7 @@ func serving(t testing.TB, access Access, changes ...func(*clock)) *rig {
 }
 
 func (r *rig) serve(job runners.Job) {
-	before := r.handler.watcher.latest.Load()
+	before := r.handler.poller.latest.Load()
 	r.Serve(job)
 	<-before.outdated
 }
@@ -109,7 +109,7 @@ func (r *rig) now() time.Time { return began.Add(time.Duration(r.elapsed.Load())
 func (r *rig) tick(report runners.Report) {
 	r.job.set(report)
 	r.elapsed.Add(int64(time.Second))
-	before := r.handler.watcher.latest.Load()
+	before := r.handler.poller.latest.Load()
 	r.ticks <- time.Time{}
 	<-before.outdated
 }

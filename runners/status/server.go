@@ -80,7 +80,7 @@ func requestClassOf(r *http.Request) string {
 }
 
 // Serve attaches job to the server and returns immediately. A server has one job: a second call panics.
-func (s *Server) Serve(job runners.Job) { s.handler.watcher.start(job) }
+func (s *Server) Serve(job runners.Job) { s.handler.poller.start(job) }
 
 // Addr is the address on which the server listens.
 func (s *Server) Addr() net.Addr { return s.addr }

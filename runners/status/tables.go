@@ -26,7 +26,7 @@ func (h *Handler) serveTableList(w http.ResponseWriter, r *http.Request) {
 	case isFromBrowser(r):
 		serveEmbeddedFile(w, "tables.html", "")
 	default:
-		report := h.watcher.latest.Load().report
+		report := h.poller.latest.Load().report
 		writeJSON(w, http.StatusOK, struct {
 			Tables []runners.TableReport `json:"tables"`
 			// Partial reports that rows and watermarks cover only one worker's key groups.
@@ -70,7 +70,7 @@ func (h *Handler) serveTable(w http.ResponseWriter, r *http.Request, route strin
 
 // runQuery runs q, and also returns the HTTP status for the result.
 func (h *Handler) runQuery(ctx context.Context, q runners.Query) (runners.Answer, int, error) {
-	job := h.watcher.job.Load()
+	job := h.poller.job.Load()
 	if job == nil {
 		return runners.Answer{}, http.StatusServiceUnavailable, errors.New("the job is starting; try again")
 	}
@@ -78,10 +78,10 @@ func (h *Handler) runQuery(ctx context.Context, q runners.Query) (runners.Answer
 	if !ok {
 		return runners.Answer{}, http.StatusNotImplemented, errors.New("the runner of this job does not support queries; the direct runner and the Kafka runner do")
 	}
-	timeout := h.watcher.clock.queryTimeout
+	timeout := h.poller.clock.queryTimeout
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer context.AfterFunc(h.watcher.closing, cancel)()
+	defer context.AfterFunc(h.poller.closing, cancel)()
 	found, err := querier.Query(ctx, q)
 	switch {
 	case err == nil:
@@ -90,13 +90,13 @@ func (h *Handler) runQuery(ctx context.Context, q runners.Query) (runners.Answer
 		return found, http.StatusNotFound, err
 	case errors.Is(err, runners.ErrBadQuery):
 		return found, http.StatusBadRequest, err
-	case h.watcher.closing.Err() != nil:
+	case h.poller.closing.Err() != nil:
 		return found, http.StatusServiceUnavailable, errors.New("the server is closing")
-	case ctx.Err() != nil && h.watcher.report().Member != nil: // err names the key groups
+	case ctx.Err() != nil && h.poller.report().Member != nil: // err names the key groups
 		return found, http.StatusServiceUnavailable, fmt.Errorf("no answer within %v; try again: %w", timeout, err)
 	case ctx.Err() != nil:
 		return found, http.StatusServiceUnavailable, fmt.Errorf("no answer within %v: the job is starting or restarting, or a task hangs; check the status page and try again", timeout)
-	case hasEnded(h.watcher.report().State):
+	case hasEnded(h.poller.report().State):
 		return found, http.StatusServiceUnavailable, err
 	}
 	return found, http.StatusInternalServerError, err

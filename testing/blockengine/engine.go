@@ -163,7 +163,7 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 	}
 	t := g.task
 	if s.in == nil {
-		s.in = slices.Repeat([]model.Timestamp{model.MinTimestamp}, t.Watermarks())
+		s.in = slices.Repeat([]model.Timestamp{model.MinTimestamp}, t.InputWatermarkCount())
 	}
 	for port, in := range slices.Backward(s.in) {
 		if in == model.MinTimestamp || f != nil {

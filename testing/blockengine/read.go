@@ -11,7 +11,7 @@ type sourceReader struct {
 	task *blocks.Task
 	// lockstep restricts reads to times when the rest of the pipeline is idle.
 	lockstep, bounded bool
-	done, waits       bool // waits: the last poll found no elements
+	done, idle        bool // waits: the last poll found no elements
 }
 
 func (r *execution) openReader(s *stage, spec engine.SourceSpec) error {
@@ -51,7 +51,7 @@ func (r *execution) run() error {
 				if err := r.pollSource(s); err != nil {
 					return err
 				}
-				more = more || !s.reader.done && (!s.reader.waits || lockstep)
+				more = more || !s.reader.done && (!s.reader.idle || lockstep)
 			}
 		}
 	}
@@ -76,7 +76,7 @@ func (r *execution) pollSource(s *stage) error {
 	if err != nil {
 		return err
 	}
-	s.reader.done, s.reader.waits = status.Done, status.ResumeAfter > 0
+	s.reader.done, s.reader.idle = status.Done, status.ResumeAfter > 0
 	if now, scripted := s.reader.task.Now(); scripted {
 		if err := r.advanceProcessingTime(now); err != nil {
 			return err

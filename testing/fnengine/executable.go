@@ -18,15 +18,15 @@ const (
 // An executableStage is a stage that workers run: a transform, possibly fused with flattens. It holds the stage's pending
 // elements, timers and watermarks.
 type executableStage struct {
-	id            string
-	transform     string // the transform that owns the state, timers and outputs
-	desc          *fnpb.ProcessBundleDescriptor
-	size          func([]byte) int // length of the first encoded value
-	keyed         bool
-	timerFamilies map[string]bool               // timer families; true for processing time
-	ends          map[string]string             // output collection by sink port
-	outs          map[string][]*executableStage // consumers by sink port
-	from          []*executableStage
+	id              string
+	transform       string // the transform that owns the state, timers and outputs
+	desc            *fnpb.ProcessBundleDescriptor
+	size            func([]byte) int // length of the first encoded value
+	keyed           bool
+	timerFamilies   map[string]bool               // timer families; true for processing time
+	sinkCollections map[string]string             // output collection by sink port
+	sinkConsumers   map[string][]*executableStage // consumers by sink port
+	producers       []*executableStage
 
 	pending []*element
 	timers  map[timerID]*pendingTimer
@@ -98,7 +98,7 @@ func (e *executableStage) dueTimers(now int64, flink bool) map[string][]*pending
 // maxInputWatermark returns the maximum input watermark: the minimum of the upstream watermarks and the pending elements' holds.
 func (e *executableStage) maxInputWatermark() int64 {
 	at := int64(maxTime)
-	for _, u := range e.from {
+	for _, u := range e.producers {
 		at = min(at, u.out)
 	}
 	for _, x := range e.pending {

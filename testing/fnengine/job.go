@@ -47,13 +47,13 @@ type Job struct {
 	// Until, if set, stops the job when it returns true. Use it with unbounded input.
 	Until func() bool
 
-	all        []*executableStage
-	ranks      []*executableStage // if set, stages in priority order; a stage runs only when all earlier ones are blocked
-	workers    []*Worker
-	names      int // counter for worker and token names
-	now        atomic.Int64
-	failState  map[string]bool // bundles whose state requests fail
-	toFinalize []*Attempt      // attempts that requested finalization
+	stages           []*executableStage
+	stagesByPriority []*executableStage // if set, stages in priority order; a stage runs only when all earlier ones are blocked
+	workers          []*Worker
+	nameCounter      int // counter for worker and token names
+	now              atomic.Int64
+	failState        map[string]bool // bundles whose state requests fail
+	toFinalize       []*Attempt      // attempts that requested finalization
 	// Tried counts bundle attempts, and Failed counts those that failed or were discarded.
 	Tried, Failed int
 }
@@ -66,7 +66,7 @@ const maxBundles = 20_000
 
 // Run runs the job to completion.
 func (j *Job) Run() (err error) {
-	if j.all, err = planStages(j.Pipeline, j.Luck); err != nil {
+	if j.stages, err = planStages(j.Pipeline, j.Luck); err != nil {
 		return err
 	}
 	j.failState = map[string]bool{}
@@ -77,7 +77,7 @@ func (j *Job) Run() (err error) {
 		}
 		return nil
 	}
-	for _, e := range j.all {
+	for _, e := range j.stages {
 		j.Engine.Describe(e.desc)
 	}
 	for range j.Workers {
@@ -92,12 +92,12 @@ func (j *Job) Run() (err error) {
 			return err
 		}
 		if j.Luck.IntN(30) == 0 && !j.Steady {
-			j.reassignKeys(pickRandom(j.Luck, j.all))
+			j.reassignKeys(pickRandom(j.Luck, j.stages))
 		}
 		if j.Luck.IntN(100) == 0 {
 			j.randomizePriorities()
 		}
-		for (len(j.ranks) > 0 || j.Luck.IntN(2) == 0) && j.advanceWatermarks() {
+		for (len(j.stagesByPriority) > 0 || j.Luck.IntN(2) == 0) && j.advanceWatermarks() {
 		}
 		bundles := j.chooseBundles()
 		if len(bundles) == 0 && !j.advanceWatermarks() && !j.advanceProcessingTime() {
@@ -113,8 +113,8 @@ func (j *Job) Run() (err error) {
 func pickRandom[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] }
 
 func (j *Job) startWorker() *Worker {
-	j.names++
-	id := fmt.Sprint("worker", j.names)
+	j.nameCounter++
+	id := fmt.Sprint("worker", j.nameCounter)
 	j.Start(id)
 	return j.Engine.Worker(id)
 }
@@ -123,17 +123,21 @@ func (j *Job) startWorker() *Worker {
 // eagerly. Downstream stages often go first, so they see each watermark as early as possible, which exposes missing
 // holds.
 func (j *Job) randomizePriorities() {
-	j.ranks = slices.Clone(j.all)
+	j.stagesByPriority = slices.Clone(j.stages)
 	switch j.Luck.IntN(4) {
 	case 0:
-		j.ranks = nil
+		j.stagesByPriority = nil
 	case 1:
-		j.Luck.Shuffle(len(j.ranks), func(a, b int) { j.ranks[a], j.ranks[b] = j.ranks[b], j.ranks[a] })
+		j.Luck.Shuffle(len(j.stagesByPriority), func(a, b int) {
+			j.stagesByPriority[a], j.stagesByPriority[b] = j.stagesByPriority[b], j.stagesByPriority[a]
+		})
 	default:
-		slices.Reverse(j.ranks)
+		slices.Reverse(j.stagesByPriority)
 	}
 	// No watermark advances until all impulses have been processed.
-	slices.SortStableFunc(j.ranks, func(a, b *executableStage) int { return cmp.Compare(min(len(a.from), 1), min(len(b.from), 1)) })
+	slices.SortStableFunc(j.stagesByPriority, func(a, b *executableStage) int {
+		return cmp.Compare(min(len(a.producers), 1), min(len(b.producers), 1))
+	})
 }
 
 // reassignKeys reassigns a stage's keys to workers.
@@ -145,8 +149,8 @@ func (j *Job) reassignKeys(e *executableStage) {
 // renewCacheTokens replaces a stage's cache tokens.
 func (j *Job) renewCacheTokens(e *executableStage) {
 	for w := range j.workers {
-		j.names++
-		e.tokens[w] = fmt.Append(nil, "token", j.names)
+		j.nameCounter++
+		e.tokens[w] = fmt.Append(nil, "token", j.nameCounter)
 		if j.Luck.IntN(4) == 0 && !j.Steady {
 			e.tokens[w] = nil
 		}
@@ -155,8 +159,8 @@ func (j *Job) renewCacheTokens(e *executableStage) {
 
 // advanceWatermarks advances watermarks, sometimes only partially. It returns false if none could advance.
 func (j *Job) advanceWatermarks() (moved bool) {
-	for _, i := range j.Luck.Perm(len(j.all)) {
-		e := j.all[i]
+	for _, i := range j.Luck.Perm(len(j.stages)) {
+		e := j.stages[i]
 		if to := e.maxInputWatermark(); to > e.in {
 			if t := e.timerWatermarksUpTo(to, j.Flink); len(t) > 0 && j.Luck.IntN(4) == 0 {
 				to = pickRandom(j.Luck, t)
@@ -182,7 +186,7 @@ func (e *executableStage) timerWatermarksUpTo(to int64, flink bool) (at []int64)
 // advanceProcessingTime advances processing time to the next pending element or timer. It returns false if there is none.
 func (j *Job) advanceProcessingTime() bool {
 	next := int64(maxTime)
-	for _, e := range j.all {
+	for _, e := range j.stages {
 		for _, x := range e.pending {
 			next = min(next, x.clock)
 		}
@@ -204,7 +208,7 @@ func (j *Job) advanceProcessingTime() bool {
 
 // checkFinished returns an error if work remains that can never be done.
 func (j *Job) checkFinished() error {
-	for _, e := range j.all {
+	for _, e := range j.stages {
 		if len(e.pending) > 0 || len(e.timers) > 0 || e.out < maxTime {
 			return fmt.Errorf("fnengine: the job would wait forever:\n%s", j)
 		}
@@ -232,7 +236,7 @@ func (j *Job) finalizeBundles() error {
 func (j *Job) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "after %d bundles, %d failed or discarded, at %d\n", j.Tried, j.Failed, j.Now())
-	for _, e := range j.all {
+	for _, e := range j.stages {
 		fmt.Fprintf(&b, "%s: %d pending elements, watermarks %d and %d\n", e.transform, len(e.pending), e.in, e.out)
 		for _, id := range slices.SortedFunc(maps.Keys(e.timers), func(a, b timerID) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) }) {
 			t := e.timers[id]

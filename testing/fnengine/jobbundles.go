@@ -14,7 +14,7 @@ type bundle struct {
 	worker   int
 	elements []*element
 	timers   []*pendingTimer
-	outcome  injectedFault
+	fault    injectedFault
 	a        *Attempt
 	size     int // number of elements kept after a split
 }
@@ -23,26 +23,26 @@ type bundle struct {
 type injectedFault int
 
 const (
-	succeeds injectedFault = iota
-	isPoisoned
-	stateFails  // its state requests fail
-	isDiscarded // it succeeds, but its result is discarded
-	killsWorker
-	numOutcomes
+	faultNone injectedFault = iota
+	faultMalformedInput
+	faultStateRequest  // its state requests fail
+	faultDiscardResult // it succeeds, but its result is discarded
+	faultKillWorker
+	numFaults
 )
 
 // chooseBundles selects bundles to run concurrently. Each key is in at most one of them.
 func (j *Job) chooseBundles() (list []*bundle) {
-	for _, e := range j.ranks {
+	for _, e := range j.stagesByPriority {
 		if list = j.readyBundles(e); len(list) > 0 {
 			return list
 		}
 	}
-	for _, i := range j.Luck.Perm(len(j.all)) {
+	for _, i := range j.Luck.Perm(len(j.stages)) {
 		if len(list) > 0 && j.Luck.IntN(3) == 0 {
 			break
 		}
-		list = append(list, j.readyBundles(j.all[i])...)
+		list = append(list, j.readyBundles(j.stages[i])...)
 	}
 	return list
 }
@@ -146,10 +146,10 @@ func (j *Job) processBundles(list []*bundle) error {
 			calm = 85
 		}
 		if j.Luck.IntN(100) >= calm {
-			b.outcome = 1 + injectedFault(j.Luck.IntN(int(numOutcomes-1)))
+			b.fault = 1 + injectedFault(j.Luck.IntN(int(numFaults-1)))
 		}
 		b.a = j.workers[b.worker].Begin(b.e.id, b.e.tokens[b.worker])
-		if b.outcome == stateFails {
+		if b.fault == faultStateRequest {
 			j.Engine.Locked(func() { j.failState[b.a.ID] = true })
 		}
 	}
@@ -160,7 +160,7 @@ func (j *Job) processBundles(list []*bundle) error {
 			continue
 		}
 		j.sendInput(b)
-		if b.outcome == killsWorker {
+		if b.fault == faultKillWorker {
 			killed[b.worker] = true
 			j.workers[b.worker].Kill()
 		}
@@ -170,20 +170,20 @@ func (j *Job) processBundles(list []*bundle) error {
 		j.Tried++
 		answer, err := b.a.Result()
 		switch {
-		case err == nil && b.outcome == isPoisoned:
+		case err == nil && b.fault == faultMalformedInput:
 			return fmt.Errorf("fnengine: %s accepted malformed elements", b.e.transform)
-		case err != nil && (b.outcome == succeeds || b.outcome == isDiscarded) && !killed[b.worker]:
+		case err != nil && (b.fault == faultNone || b.fault == faultDiscardResult) && !killed[b.worker]:
 			if j.Restarts == 0 {
 				return fmt.Errorf("fnengine: a bundle of %s failed: %w\n%s", b.e.transform, err, j)
 			}
 			j.Failed++
 			j.Restarts--
-			for _, e := range j.all {
+			for _, e := range j.stages {
 				j.renewCacheTokens(e)
 			}
-		case err != nil || b.outcome == isDiscarded:
+		case err != nil || b.fault == faultDiscardResult:
 			j.Failed++
-			if b.outcome == isDiscarded || j.Luck.IntN(2) == 0 { // otherwise the worker must handle its own failed bundle without a new token
+			if b.fault == faultDiscardResult || j.Luck.IntN(2) == 0 { // otherwise the worker must handle its own failed bundle without a new token
 				j.renewCacheTokens(b.e)
 			}
 		default:
@@ -206,7 +206,7 @@ func (j *Job) sendInput(b *bundle) {
 		b.sendTimers()
 	}
 	_ = b.a.Send(In, encodeElements(b.elements[:cut]))
-	if b.outcome == isPoisoned {
+	if b.fault == faultMalformedInput {
 		_ = b.a.Send(In, []byte("poison"))
 	}
 	if len(b.timers) == 0 && j.Luck.IntN(5) == 0 {
@@ -264,8 +264,8 @@ func (j *Job) commitBundle(b *bundle, answer *fnpb.ProcessBundleResponse) error 
 			}
 		}
 	}
-	for _, port := range slices.Sorted(maps.Keys(e.outs)) {
-		for _, to := range e.outs[port] {
+	for _, port := range slices.Sorted(maps.Keys(e.sinkConsumers)) {
+		for _, to := range e.sinkConsumers[port] {
 			for out := b.a.Output(port); len(out) > 0; {
 				out = to.enqueueElement(e, out, minTime, 0)
 			}

@@ -29,28 +29,28 @@ const (
 type planner struct {
 	*pipepb.Components
 	rng *rand.Rand
-	// flat maps a flatten's input collection to its output.
-	flat map[string]string
+	// flattenOutputs maps a flatten's input collection to its output.
+	flattenOutputs map[string]string
 	// consumers maps a collection to the stages that read it.
-	consumers map[string][]*executableStage
-	starts    map[string]bool // impulse outputs
-	all       []*executableStage
+	consumers      map[string][]*executableStage
+	impulseOutputs map[string]bool // impulse outputs
+	all            []*executableStage
 }
 
 // planStages divides a pipeline into stages, placing flattens at random.
 func planStages(p *pipepb.Pipeline, rng *rand.Rand) ([]*executableStage, error) {
 	pl := &planner{Components: proto.Clone(p.GetComponents()).(*pipepb.Components), rng: rng,
-		flat: map[string]string{}, consumers: map[string][]*executableStage{}, starts: map[string]bool{}}
+		flattenOutputs: map[string]string{}, consumers: map[string][]*executableStage{}, impulseOutputs: map[string]bool{}}
 	pl.Coders["double"] = &pipepb.Coder{Spec: &pipepb.FunctionSpec{Urn: urnDouble}}
 	pl.Coders["only window"] = &pipepb.Coder{Spec: &pipepb.FunctionSpec{Urn: "beam:coder:global_window:v1"}}
 	for _, id := range p.GetRootTransformIds() {
 		t := pl.Transforms[id]
 		switch urn := t.GetSpec().GetUrn(); urn {
 		case urnImpulse:
-			pl.starts[soleValue(t.GetOutputs())] = true
+			pl.impulseOutputs[soleValue(t.GetOutputs())] = true
 		case urnFlatten:
 			for _, in := range t.GetInputs() {
-				pl.flat[in] = soleValue(t.GetOutputs())
+				pl.flattenOutputs[in] = soleValue(t.GetOutputs())
 			}
 		case urnParDo:
 		default:
@@ -63,10 +63,10 @@ func planStages(p *pipepb.Pipeline, rng *rand.Rand) ([]*executableStage, error) 
 		}
 	}
 	for _, e := range pl.all {
-		for port, collection := range e.ends {
-			e.outs[port] = pl.consumersOf(collection)
-			for _, to := range e.outs[port] {
-				to.from = append(to.from, e)
+		for port, collection := range e.sinkCollections {
+			e.sinkConsumers[port] = pl.consumersOf(collection)
+			for _, to := range e.sinkConsumers[port] {
+				to.producers = append(to.producers, e)
 			}
 		}
 	}
@@ -83,7 +83,7 @@ func soleValue(m map[string]string) string {
 
 // consumersOf returns the stages that read a collection, following flattens.
 func (pl *planner) consumersOf(collection string) []*executableStage {
-	for ; pl.flat[collection] != ""; collection = pl.flat[collection] {
+	for ; pl.flattenOutputs[collection] != ""; collection = pl.flattenOutputs[collection] {
 	}
 	return pl.consumers[collection]
 }
@@ -126,7 +126,7 @@ func (pl *planner) addStage(in string, transforms map[string]*pipepb.PTransform,
 	e := &executableStage{
 		id: "run " + last, transform: last, size: func(b []byte) int { return pl.encodedSize(pl.Pcollections[in].GetCoderId(), b) },
 		keyed: len(payload.GetStateSpecs())+len(payload.GetTimerFamilySpecs()) > 0, timerFamilies: map[string]bool{},
-		ends: map[string]string{}, outs: map[string][]*executableStage{}, in: minTime, out: minTime,
+		sinkCollections: map[string]string{}, sinkConsumers: map[string][]*executableStage{}, in: minTime, out: minTime,
 		timers: map[timerID]*pendingTimer{}, owners: map[string]int{}, tokens: map[int][]byte{},
 	}
 	for family, spec := range payload.GetTimerFamilySpecs() {
@@ -136,18 +136,18 @@ func (pl *planner) addStage(in string, transforms map[string]*pipepb.PTransform,
 	all[In] = pl.newPortTransform(urnSource, in)
 	for _, name := range slices.Sorted(maps.Keys(transforms[last].GetOutputs())) {
 		c := transforms[last].GetOutputs()[name]
-		if to := pl.flat[c]; to != "" && pl.rng.IntN(2) == 0 {
+		if to := pl.flattenOutputs[c]; to != "" && pl.rng.IntN(2) == 0 {
 			all["flatten "+c] = &pipepb.PTransform{Spec: &pipepb.FunctionSpec{Urn: urnFlatten}, Inputs: map[string]string{"i0": c}, Outputs: map[string]string{"o": to}}
 			c = to
 		}
-		all["out "+c], e.ends["out "+c] = pl.newPortTransform(urnSink, c), c
+		all["out "+c], e.sinkCollections["out "+c] = pl.newPortTransform(urnSink, c), c
 	}
 	address := &pipepb.ApiServiceDescriptor{Url: Address}
 	e.desc = &fnpb.ProcessBundleDescriptor{
 		Id: e.id, Transforms: all, Pcollections: pl.Pcollections, Coders: pl.Coders, Environments: pl.Environments,
 		WindowingStrategies: pl.WindowingStrategies, StateApiServiceDescriptor: address, TimerApiServiceDescriptor: address,
 	}
-	if pl.starts[in] {
+	if pl.impulseOutputs[in] {
 		e.pending = append(e.pending, &element{at: minTime, hold: minTime, value: []byte{0}})
 	}
 	pl.consumers[in] = append(pl.consumers[in], e)

@@ -107,7 +107,7 @@ func (k *keyState) processingDeadlines(l *openWindow) []model.Timestamp {
 	if isTriggerFinished(k.strategy.Trigger, l.history) {
 		return nil
 	}
-	return processingTimers(k.strategy.Trigger, l.history, k.newEvent(fired, l))
+	return processingTimers(k.strategy.Trigger, l.history, k.newEvent(eventFired, l))
 }
 
 // nextDeadline returns the earliest deadline in (from, to] and the windows that are due then.
@@ -163,7 +163,7 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 	case isTriggerFinished(k.strategy.Trigger, l.history):
 		drop.Reason = model.TriggerFinished
 	default:
-		h := k.newEvent(arrived, l)
+		h := k.newEvent(eventArrived, l)
 		h.value, h.at, h.retraction = e.Value, e.At, e.Retraction
 		l.history = append(l.history, h)
 		if h.isOnTime() {
@@ -204,10 +204,10 @@ func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 		return parts[0]
 	}
 	l := &openWindow{Window: span}
-	switch h := k.newEvent(merged, l); len(parts) {
+	switch h := k.newEvent(eventMerged, l); len(parts) {
 	case 0:
 	case 1:
-		l.history = append(parts[0].history, k.newEvent(grew, l))
+		l.history = append(parts[0].history, k.newEvent(eventGrew, l))
 	default:
 		for _, p := range parts {
 			h.parts = append(h.parts, p.history)
@@ -223,8 +223,8 @@ func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 func (k *keyState) evaluate(l *openWindow) {
 	t := k.strategy.Trigger
 	expired := k.strategy.Expiry(l.Window) <= k.wm
-	if !isTriggerFinished(t, l.history) && isTriggerReady(t, l.history, k.newEvent(fired, l)) {
-		l.history = append(l.history, k.newEvent(fired, l))
+	if !isTriggerFinished(t, l.history) && isTriggerReady(t, l.history, k.newEvent(eventFired, l)) {
+		l.history = append(l.history, k.newEvent(eventFired, l))
 		onTime := k.strategy.OnTime == model.FireAlways && l.history.nonSpeculativePanes() == 0 && l.End <= k.wm
 		if k.hasPendingPane(l) || onTime {
 			k.emitPane(l, expired || isTriggerFinished(t, l.history))
@@ -293,7 +293,7 @@ func (k *keyState) emitPane(l *openWindow, last bool) {
 		p.At = max(p.At, before[0].At)
 	}
 	if k.repeatsPreviousPane(l, p) {
-		l.history = append(s, k.newEvent(repeated, l))
+		l.history = append(s, k.newEvent(eventSuppressed, l))
 		return
 	}
 	switch {
@@ -313,7 +313,7 @@ func (k *keyState) emitPane(l *openWindow, last bool) {
 			k.out.Panes = append(k.out.Panes, r)
 		}
 	}
-	h := k.newEvent(emitted, l)
+	h := k.newEvent(eventEmitted, l)
 	h.pane = p
 	l.history = append(s, h)
 	if mode != model.Retracting || len(p.Values) > 0 {

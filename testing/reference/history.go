@@ -25,18 +25,18 @@ type event struct {
 type eventKind uint8
 
 const (
-	// merged starts the history of a window that results from a merge.
-	merged eventKind = iota
-	// grew changes the window's bounds, after which it counts as a new window.
-	grew
-	// arrived adds an element.
-	arrived
-	// fired records a trigger firing.
-	fired
-	// emitted records an emitted pane.
-	emitted
-	// repeated records a pane that was suppressed because it equals the previous one.
-	repeated
+	// eventMerged starts the history of a window that results from a merge.
+	eventMerged eventKind = iota
+	// eventGrew changes the window's bounds, after which it counts as a new window.
+	eventGrew
+	// eventArrived adds an element.
+	eventArrived
+	// eventFired records a trigger firing.
+	eventFired
+	// eventEmitted records an emitted pane.
+	eventEmitted
+	// eventSuppressed records a pane that was suppressed because it equals the previous one.
+	eventSuppressed
 )
 
 // isOnTime reports whether the watermark had not reached the window's end.
@@ -46,17 +46,17 @@ func (h event) isOnTime() bool { return h.wm < h.end }
 func (s history) paneContents(mode model.PaneMode) (values []int) {
 	for _, h := range s {
 		switch {
-		case h.kind == merged:
+		case h.kind == eventMerged:
 			for _, p := range h.parts {
 				values = append(values, p.paneContents(mode)...)
 			}
-		case h.kind == arrived && h.retraction:
+		case h.kind == eventArrived && h.retraction:
 			if i := slices.Index(values, h.value); i >= 0 {
 				values = slices.Delete(values, i, i+1)
 			}
-		case h.kind == arrived:
+		case h.kind == eventArrived:
 			values = append(values, h.value)
-		case h.kind == emitted && mode == model.Discarding:
+		case h.kind == eventEmitted && mode == model.Discarding:
 			values = nil
 		}
 	}
@@ -67,13 +67,13 @@ func (s history) paneContents(mode model.PaneMode) (values []int) {
 func (s history) unemittedElements() (list []event) {
 	for _, h := range s {
 		switch h.kind {
-		case merged:
+		case eventMerged:
 			for _, p := range h.parts {
 				list = append(list, p.unemittedElements()...)
 			}
-		case arrived:
+		case eventArrived:
 			list = append(list, h)
-		case emitted, repeated:
+		case eventEmitted, eventSuppressed:
 			list = nil
 		}
 	}
@@ -84,11 +84,11 @@ func (s history) unemittedElements() (list []event) {
 func (s history) unretractedPanes() (list []Pane) {
 	for _, h := range s {
 		switch h.kind {
-		case merged:
+		case eventMerged:
 			for _, p := range h.parts {
 				list = append(list, p.unretractedPanes()...)
 			}
-		case emitted:
+		case eventEmitted:
 			list = nil
 			if len(h.pane.Values) > 0 {
 				list = []Pane{h.pane}
@@ -103,15 +103,15 @@ func (s history) unretractedPanes() (list []Pane) {
 func (s history) hasOnTimeElement() (yes bool) {
 	for i, h := range s {
 		switch h.kind {
-		case merged:
+		case eventMerged:
 			for _, p := range h.parts {
 				yes = yes || p.hasOnTimeElement() || h.isOnTime() && len(p.unemittedElements()) > 0
 			}
-		case grew:
+		case eventGrew:
 			yes = yes || h.isOnTime() && len(s[:i].unemittedElements()) > 0
-		case arrived:
+		case eventArrived:
 			yes = yes || h.isOnTime()
-		case emitted, repeated:
+		case eventEmitted, eventSuppressed:
 			yes = false
 		}
 	}
@@ -122,9 +122,9 @@ func (s history) hasOnTimeElement() (yes bool) {
 func (s history) panes() (list []Pane) {
 	for _, h := range s {
 		switch h.kind {
-		case grew:
+		case eventGrew:
 			list = nil
-		case emitted:
+		case eventEmitted:
 			list = append(list, h.pane)
 		}
 	}

@@ -14,10 +14,10 @@ const (
 	paned      = "internal/engine/triggerop.go"
 	panedMerge = "internal/engine/triggeropmerge.go"
 	panedTime  = "internal/engine/triggeroptime.go"
-	parts      = "internal/engine/parts.go"
+	parts      = "internal/engine/windowparts.go"
 	retracting = "internal/engine/retracting.go"
 	task       = "internal/engine/task.go"
-	totals     = "internal/engine/total.go"
+	totals     = "internal/engine/slidingtotal.go"
 	combiners  = "transforms/combiners.go"
 	composite  = "triggers/composite.go"
 	counting   = "triggers/count.go"
@@ -85,7 +85,7 @@ var mutations = []mutation{
 		"		l.send(task, model.MinTimestamp, false)\n		return false\n", "		return false\n"}}},
 	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n\t\t\t\tg.afterUpdateElement(k)", "if false {\n\t\t\t\tg.afterUpdateElement(k)"}}},
 	{"an update is cut where a batch is full", []change{{exchange, "limit = 2 * n", "limit = l.batchLimit()"}}},
-	{"a retraction counts as an element", []change{{"internal/engine/direct.go", "n = -1", "n = 1"}}},
+	{"a retraction counts as an element", []change{{"internal/engine/unliftedsender.go", "n = -1", "n = 1"}}},
 
 	// Bugs in folding before the exchange.
 	{"the lift folds late elements, too", []change{{lift, "if w.End <= l.op.task.lateBefore {", "if false {"}}},
@@ -182,7 +182,7 @@ var mutations = []mutation{
 		"	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i]&^savedMark != 0 && p.marks[i]&savedMark == 0 {\n"}}},
 	{"what a key was due at stays in the index", []change{{"internal/state/backend/dueindex.go",
 		"\t\tif was[what] < Never {\n\t\t\ts := p.appendDueIndexKey(c, what, was[what], group, key)\n\t\t\tc.deletes = append(c.deletes, s)\n\t\t}\n", ""}}},
-	{"a key that was deleted is read again", []change{{"internal/state/backend/paged.go",
+	{"a key that was deleted is read again", []change{{"internal/state/backend/spill.go",
 		"err == nil && !p.isDeleted(p.hash(i), p.key[head:]) {", "err == nil && head > 0 {"}}},
 	{"keys that are not in memory are not looked at", []change{{"internal/engine/queue.go",
 		"\tkeys.LoadDueKeys(clock, queued, now)\n", "	_ = queued\n"}}},

@@ -76,12 +76,12 @@ func finishState(t model.Trigger, s history) (yes, byEnd bool) {
 	}
 	for _, h := range s {
 		switch h.kind {
-		case merged:
+		case eventMerged:
 			yes = len(h.parts) > 0
 			for _, p := range h.parts {
 				yes = yes && isTriggerFinished(t, p)
 			}
-		case fired:
+		case eventFired:
 			yes = true
 		}
 	}
@@ -127,15 +127,15 @@ func compositeState(t model.Trigger, s history) (own []history, yes, byEnd bool)
 	own = make([]history, len(subtriggers(t)))
 	for _, h := range s {
 		switch {
-		case h.kind == merged:
+		case h.kind == eventMerged:
 			own, yes, byEnd = compositeAfterMerge(t, h)
 			continue
-		case h.kind == fired && !yes:
+		case h.kind == eventFired && !yes:
 			own, yes, byEnd = compositeAfterFiring(t, own, h)
 			continue
-		case h.kind == fired:
+		case h.kind == eventFired:
 			continue
-		case h.kind == grew && byEnd && h.isOnTime():
+		case h.kind == eventGrew && byEnd && h.isOnTime():
 			yes, byEnd = false, false
 		}
 		for i := range own {
@@ -207,7 +207,7 @@ func withoutFinished(t model.Trigger, s history) history {
 // mapMergedHistories returns s with f applied to each history merged into it, omitting those for which f returns false.
 func mapMergedHistories(s history, f func(history) (history, bool)) (out history) {
 	for _, h := range s {
-		if h.kind == merged {
+		if h.kind == eventMerged {
 			var parts []history
 			for _, p := range h.parts {
 				if q, keep := f(p); keep {
@@ -225,11 +225,11 @@ func mapMergedHistories(s history, f func(history) (history, bool)) (out history
 func countedArrivals(t model.Trigger, s history) (list []event) {
 	for _, h := range withoutFinished(t, s) {
 		switch h.kind {
-		case merged:
+		case eventMerged:
 			for _, p := range h.parts {
 				list = append(list, countedArrivals(t, p)...)
 			}
-		case arrived:
+		case eventArrived:
 			list = append(list, h)
 		}
 	}
@@ -253,7 +253,7 @@ func firingDeadline(t model.Trigger, now model.Timestamp) model.Timestamp {
 func eventsSinceReset(t model.Trigger, s history) (out history) {
 	for _, h := range mapMergedHistories(s, func(p history) (history, bool) { return eventsSinceReset(t, p), true }) {
 		out = append(out, h)
-		if h.kind == fired && wasFinalFiring(t, out) {
+		if h.kind == eventFired && wasFinalFiring(t, out) {
 			out = nil
 		}
 	}
@@ -265,7 +265,7 @@ func eventsSinceReset(t model.Trigger, s history) (out history) {
 func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, active history) {
 	for _, h := range s {
 		switch {
-		case h.kind == merged:
+		case h.kind == eventMerged:
 			var early, late []history
 			for _, p := range h.parts {
 				if past, own := watermarkTriggerPhase(t, p); past {
@@ -279,13 +279,13 @@ func watermarkTriggerPhase(t triggers.AfterWatermark, s history) (past bool, act
 				h.parts = late
 			}
 			active = append(active, h)
-		case h.kind == grew && past && h.isOnTime(): // the window now ends after the watermark, so t is early again
+		case h.kind == eventGrew && past && h.isOnTime(): // the window now ends after the watermark, so t is early again
 			past, active = false, nil
-		case h.kind == fired && !past && !h.isOnTime():
+		case h.kind == eventFired && !past && !h.isOnTime():
 			past, active = true, nil
 		default:
 			active = append(active, h)
-			if part := t.Early; h.kind == fired {
+			if part := t.Early; h.kind == eventFired {
 				if past {
 					part = t.Late
 				}
@@ -305,9 +305,9 @@ func sequenceState(t triggers.AfterEach, s history) (turn int, own []history) {
 	own = []history{nil}
 	for _, h := range s {
 		switch {
-		case h.kind == merged && len(h.parts) > 0:
+		case h.kind == eventMerged && len(h.parts) > 0:
 			turn, own = sequenceAfterMerge(t, h)
-		case h.kind == merged || h.kind == grew:
+		case h.kind == eventMerged || h.kind == eventGrew:
 			for i := range own {
 				own[i] = append(own[i], h)
 			}
@@ -320,7 +320,7 @@ func sequenceState(t triggers.AfterEach, s history) (turn int, own []history) {
 		case turn == len(t):
 		default:
 			own[turn] = append(own[turn], h)
-			if h.kind == fired && wasFinalFiring(t[turn], own[turn]) {
+			if h.kind == eventFired && wasFinalFiring(t[turn], own[turn]) {
 				turn++
 				if turn < len(t) {
 					own = append(own, nil)

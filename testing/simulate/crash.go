@@ -17,7 +17,7 @@ import (
 func afterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStorage {
 	left := persistentStorageOf(from.mem.CrashClone(vfs.CrashCloneCfg{}))
 	if keep > 0 {
-		m := crashMerger{now: from, left: left.mem, keep: keep, rng: rng}
+		m := crashMerger{current: from, surviving: left.mem, keepPercent: keep, rng: rng}
 		m.mergeDir("/")
 		m.applyRemovals()
 	}
@@ -26,44 +26,44 @@ func afterCrash(from persistentStorage, keep int, rng *rand.Rand) persistentStor
 
 // A crashMerger applies a random subset of a file system's unsynced changes to its synced state.
 type crashMerger struct {
-	now     persistentStorage
-	left    *vfs.MemFS
-	keep    int
-	rng     *rand.Rand
-	removed []string // paths that were removed
+	current     persistentStorage
+	surviving   *vfs.MemFS
+	keepPercent int
+	rng         *rand.Rand
+	removed     []string // paths that were removed
 }
 
-func (m *crashMerger) keepsChange() bool { return m.rng.IntN(100) < m.keep }
+func (m *crashMerger) keepsChange() bool { return m.rng.IntN(100) < m.keepPercent }
 
 // mergeDir merges the directory at path, which exists in both file systems.
 func (m *crashMerger) mergeDir(path string) {
-	if path+"/" == scratch {
+	if path+"/" == pebbleDir {
 		return
 	}
-	now, left := listDir(m.now.mem, path), listDir(m.left, path)
+	now, left := listDir(m.current.mem, path), listDir(m.surviving, path)
 	for _, name := range union(now, left) {
-		at := m.left.PathJoin(path, name)
+		at := m.surviving.PathJoin(path, name)
 		switch {
 		case !slices.Contains(now, name):
 			m.removed = append(m.removed, at)
 		case !slices.Contains(left, name):
 			// Any entry of a directory that was never synced may be lost.
-			if m.keepsChange() || slices.Contains(m.now.names[path], name) {
+			if m.keepsChange() || slices.Contains(m.current.names[path], name) {
 				m.addUnsyncedEntry(at)
 			}
-		case isDir(m.now.mem, at):
+		case isDir(m.current.mem, at):
 			m.mergeDir(at)
 		case m.keepsChange():
 			m.copyFilePrefix(at)
 		}
 	}
-	syncPath(m.left, path)
+	syncPath(m.surviving, path)
 }
 
 // addUnsyncedEntry adds a file or directory whose directory entry was not synced.
 func (m *crashMerger) addUnsyncedEntry(path string) {
-	if isDir(m.now.mem, path) {
-		must(m.left.MkdirAll(path, 0o755))
+	if isDir(m.current.mem, path) {
+		must(m.surviving.MkdirAll(path, 0o755))
 		m.mergeDir(path)
 		return
 	}
@@ -72,9 +72,9 @@ func (m *crashMerger) addUnsyncedEntry(path string) {
 
 // copyFilePrefix copies a prefix of a file that includes all synced data.
 func (m *crashMerger) copyFilePrefix(path string) {
-	now := readFile(m.now.mem, path)
+	now := readFile(m.current.mem, path)
 	synced := len(now)
-	if f, ok := m.now.files[path]; ok {
+	if f, ok := m.current.files[path]; ok {
 		synced = f.synced
 	}
 	switch {
@@ -83,24 +83,24 @@ func (m *crashMerger) copyFilePrefix(path string) {
 	case m.rng.IntN(3) == 0:
 		now = now[:synced+m.rng.IntN(len(now)-synced+1)]
 	}
-	writeDurableFile(m.left, path, now)
+	writeDurableFile(m.surviving, path, now)
 }
 
 // applyRemovals applies a random subset of the unsynced removals.
 func (m *crashMerger) applyRemovals() {
 	for _, path := range m.removed {
 		to, moved := path, false
-		for next, ok := m.now.moves[to]; ok && next != path; next, ok = m.now.moves[to] {
+		for next, ok := m.current.moves[to]; ok && next != path; next, ok = m.current.moves[to] {
 			to, moved = next, true
 		}
 		if moved {
-			if _, err := m.left.Stat(to); err != nil {
+			if _, err := m.surviving.Stat(to); err != nil {
 				continue
 			}
 		}
 		if m.keepsChange() {
-			must(m.left.RemoveAll(path))
-			syncPath(m.left, m.left.PathDir(path))
+			must(m.surviving.RemoveAll(path))
+			syncPath(m.surviving, m.surviving.PathDir(path))
 		}
 	}
 }

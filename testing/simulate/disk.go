@@ -26,34 +26,34 @@ type simulatedDisk struct {
 	persistentStorage
 	trace *trace
 
-	mu        sync.Mutex
-	ops       int
-	events    []event // future events, in order
-	nameOps   int     // number of renames and directory syncs
-	atNames   []event // future events at renames and directory syncs, in order
-	failUntil int     // operations before this number fail
-	fullUntil int     // the disk is full before this operation number
-	torn      bool    // crash after the current operation
-	dead      bool
-	faults    int               // number of operations that failed
-	surviving persistentStorage // contents after the crash
+	mu         sync.Mutex
+	ops        int
+	events     []event // future events, in order
+	nameOps    int     // number of renames and directory syncs
+	nameEvents []event // future events at renames and directory syncs, in order
+	failUntil  int     // operations before this number fail
+	fullUntil  int     // the disk is full before this operation number
+	torn       bool    // crash after the current operation
+	dead       bool
+	faults     int               // number of operations that failed
+	surviving  persistentStorage // contents after the crash
 }
 
 func newSimulatedDisk(m persistentStorage, events, names []event, t *trace) *simulatedDisk {
-	return &simulatedDisk{FS: m.mem, persistentStorage: m, trace: t, events: events, atNames: names}
+	return &simulatedDisk{FS: m.mem, persistentStorage: m, trace: t, events: events, nameEvents: names}
 }
 
 // An opKind classifies a mutating disk operation.
 type opKind uint8
 
 const (
-	adds  opKind = iota // needs free space
-	moves               // changes or syncs directory entries
-	syncs
+	opAllocate    opKind = iota // needs free space
+	opChangeEntry               // changes or syncs directory entries
+	opSync
 )
 
-// scratch is Pebble's directory. Only the process that writes it reads it.
-const scratch = stateDir + "/live/"
+// pebbleDir is Pebble's directory. Only the process that writes it reads it.
+const pebbleDir = stateDir + "/live/"
 
 // beforeOperation counts an operation and decides whether it fails. The part result is the percentage of a write that
 // completes before the error.
@@ -61,7 +61,7 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 	if d.dead {
 		return 0, errCrashed
 	}
-	if strings.HasPrefix(path, scratch) && what != "link" {
+	if strings.HasPrefix(path, pebbleDir) && what != "link" {
 		return 100, nil
 	}
 	d.ops++
@@ -72,11 +72,11 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 		d.events = d.events[1:]
 		part, err = d.applyFault(e)
 	}
-	if what == "rename" || what == "sync" && kind == moves {
+	if what == "rename" || what == "sync" && kind == opChangeEntry {
 		d.nameOps++
-		for len(d.atNames) > 0 && d.atNames[0].at <= d.nameOps && err == nil {
-			e := d.atNames[0]
-			d.atNames = d.atNames[1:]
+		for len(d.nameEvents) > 0 && d.nameEvents[0].at <= d.nameOps && err == nil {
+			e := d.nameEvents[0]
+			d.nameEvents = d.nameEvents[1:]
 			part, err = d.applyFault(e)
 		}
 	}
@@ -87,7 +87,7 @@ func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part in
 	case d.ops < d.failUntil:
 		d.faults++
 		return 0, &os.PathError{Op: what, Path: path, Err: syscall.EIO}
-	case d.ops < d.fullUntil && kind == adds:
+	case d.ops < d.fullUntil && kind == opAllocate:
 		d.faults++
 		return 50, &os.PathError{Op: what, Path: path, Err: syscall.ENOSPC}
 	}
@@ -167,12 +167,12 @@ func (d *simulatedDisk) trackNewFile(name string, f vfs.File, err error) (vfs.Fi
 }
 
 func (d *simulatedDisk) Create(name string, c vfs.DiskWriteCategory) (f vfs.File, err error) {
-	err = d.runOperation("create", name, adds, func() error { f, err = d.FS.Create(name, c); return err })
+	err = d.runOperation("create", name, opAllocate, func() error { f, err = d.FS.Create(name, c); return err })
 	return d.trackNewFile(name, f, err)
 }
 
 func (d *simulatedDisk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (f vfs.File, err error) {
-	err = d.runOperation("create", name, adds, func() error { f, err = d.FS.OpenReadWrite(name, c, o...); return err })
+	err = d.runOperation("create", name, opAllocate, func() error { f, err = d.FS.OpenReadWrite(name, c, o...); return err })
 	return d.wrapFile(name, f, err)
 }
 
@@ -218,7 +218,7 @@ func (d *simulatedDisk) Stat(name string) (vfs.FileInfo, error) {
 }
 
 func (d *simulatedDisk) Link(from, to string) error {
-	return d.runOperation("link", to, adds, func() error {
+	return d.runOperation("link", to, opAllocate, func() error {
 		err := d.FS.Link(from, to)
 		if f, ok := d.files[from]; ok && err == nil {
 			d.files[to] = f
@@ -228,15 +228,15 @@ func (d *simulatedDisk) Link(from, to string) error {
 }
 
 func (d *simulatedDisk) Remove(name string) error {
-	return d.runOperation("remove", name, moves, func() error { d.recordRemoval(name); return d.FS.Remove(name) })
+	return d.runOperation("remove", name, opChangeEntry, func() error { d.recordRemoval(name); return d.FS.Remove(name) })
 }
 
 func (d *simulatedDisk) RemoveAll(name string) error {
-	return d.runOperation("remove all", name, moves, func() error { d.recordRemoval(name); return d.FS.RemoveAll(name) })
+	return d.runOperation("remove all", name, opChangeEntry, func() error { d.recordRemoval(name); return d.FS.RemoveAll(name) })
 }
 
 func (d *simulatedDisk) Rename(from, to string) error {
-	return d.runOperation("rename", to, moves, func() error {
+	return d.runOperation("rename", to, opChangeEntry, func() error {
 		err := d.FS.Rename(from, to)
 		if err == nil {
 			d.recordRename(from, to)
@@ -246,11 +246,11 @@ func (d *simulatedDisk) Rename(from, to string) error {
 }
 
 func (d *simulatedDisk) MkdirAll(name string, perm os.FileMode) error {
-	return d.runOperation("mkdir", name, adds, func() error { return d.FS.MkdirAll(name, perm) })
+	return d.runOperation("mkdir", name, opAllocate, func() error { return d.FS.MkdirAll(name, perm) })
 }
 
 func (d *simulatedDisk) Lock(name string) (c io.Closer, err error) {
-	err = d.runOperation("lock", name, moves, func() error { c, err = d.FS.Lock(name); return err })
+	err = d.runOperation("lock", name, opChangeEntry, func() error { c, err = d.FS.Lock(name); return err })
 	return c, err
 }
 
@@ -270,7 +270,7 @@ func (f *diskFile) Write(b []byte) (n int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer d.afterOperation()
-	part, err := d.beforeOperation("write", f.name, adds)
+	part, err := d.beforeOperation("write", f.name, opAllocate)
 	n, werr := f.File.Write(b[:len(b)*part/100])
 	f.written += n
 	if err == nil {
@@ -280,7 +280,7 @@ func (f *diskFile) Write(b []byte) (n int, err error) {
 }
 
 func (f *diskFile) Sync() error {
-	return f.disk.runOperation("sync", f.name, syncs, func() error {
+	return f.disk.runOperation("sync", f.name, opSync, func() error {
 		f.synced = f.written
 		return f.File.Sync()
 	})
@@ -294,7 +294,7 @@ type diskDir struct {
 }
 
 func (f diskDir) Sync() error {
-	return f.disk.runOperation("sync", f.name, moves, func() error {
+	return f.disk.runOperation("sync", f.name, opChangeEntry, func() error {
 		f.disk.names[f.name] = listDir(f.disk.mem, f.name)
 		return f.File.Sync()
 	})

@@ -31,12 +31,12 @@ const (
 	forms      = "internal/state/backend/valuecodec.go"
 	saved      = "internal/engine/saved.go"
 	panedPaged = "internal/engine/triggeropspill.go"
-	pending    = "internal/engine/pending.go"
-	byWindows  = "internal/state/backend/pagedwindows.go"
+	pending    = "internal/engine/async.go"
+	byWindows  = "internal/state/backend/spillwindows.go"
 	tenants    = "internal/state/backend/sharedpages.go"
 	lists      = "internal/state/backend/lists.go"
 	parts      = "internal/state/backend/parts.go"
-	walks      = "internal/state/backend/walk.go"
+	walks      = "internal/state/backend/windowmerger.go"
 	rooms      = "internal/state/backend/budget.go"
 
 	midways        = "internal/engine/partialadvance.go"
@@ -65,7 +65,7 @@ func likeliest(bug string) string {
 // Bugs in published tables whose rows leave memory.
 var publishedMutations = []mutant.Bug{
 	bug("a row that is taken back keeps its rank", ordered, "\t\tc.deletes = append(c.deletes, s)\n", "		_ = s\n"),
-	bug("a restored table forgets its rows on the disk", ordered, "p.order.counts, p.stored = found, true", "p.order.counts, p.stored = found, false"),
+	bug("a restored table forgets its rows on the disk", ordered, "p.order.counts, p.mayHaveSpilled = found, true", "p.order.counts, p.mayHaveSpilled = found, false"),
 	bug("rows that were saved before the first one left get no rank", ordered, "p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 {", "p.addKeyCount(p.hash(i), 1); false {"),
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.spill.isDeleted(hash, b[head:])", "err != nil || false && t.spill.isDeleted(hash, b[head:])"),
 	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putRank(l.ranks, hash, p.Keys.scratch())\n", ""),
@@ -84,7 +84,7 @@ var commonMutations = []mutant.Bug{
 		"\td.stats.recordDurable()\n", "\td.stats.recordDurable()\n\tif err := d.store.RecordCommitted(m.ID); err != nil {\n\t\treturn err\n\t}\n"),
 	bug("what a durable checkpoint has is aborted", outputs, "	}\n	clear(o.carried)\n", "	}\n"),
 	bug("what a sink owes is not committed with the next checkpoint", outputs,
-		"slices.Concat(o.pendingCommit[n], o.carried[n])", "slices.Clone(o.carried[n])"),
+		"slices.Concat(o.pendingCommit[n], o.notCheckpointed[n])", "slices.Clone(o.notCheckpointed[n])"),
 	bug("what sinks prepared for a checkpoint that failed is not in the next", finishes,
 		"\t\td.markPending()\n\t}\n", "\t\td.markPending()\n\t}\n\tclear(d.carried)\n"),
 	bug("what finished tasks had prepared is not in the checkpoint", "runners/direct/internal/scheduler/task.go",
@@ -116,12 +116,12 @@ var commonMutations = []mutant.Bug{
 	bug("a run that failed does not let go of its directory", "runners/direct/attempt.go",
 		"\treturn checkpointer.JoinShutdownError(err, a.saver.Close())\n", "	if err != nil {\n		return err\n	}\n	return a.saver.Close()\n"),
 	bug("values of an earlier version are read as those of the present one", forms,
-		"e.read[src[0]](src[1:], values, i)", "e.read[len(e.read)-1](src[1:], values, i)"),
+		"e.decoders[src[0]](src[1:], values, i)", "e.decoders[len(e.decoders)-1](src[1:], values, i)"),
 	bug("the schemas of earlier versions are forgotten", forms, "return e, schemas, nil", "return e, schemas[len(schemas)-1:], nil"),
 
 	// Bugs in cells.
 	bug("what changes while it is saved is saved as it became", tables,
-		"\t\tt.saveEntry(i)\n\t\tt.marks[i] = t.state.now", "\t\tt.marks[i] = t.state.now"),
+		"\t\tt.saveEntry(i)\n\t\tt.marks[i] = t.state.currentMark", "\t\tt.marks[i] = t.state.currentMark"),
 	bug("keys that are let go of stay in the checkpoint", tables,
 		"\t\tnext.deletes = append(next.deletes, s)\n", ""),
 	bug("a window that is let go of before it is saved is not", windows,
@@ -130,14 +130,14 @@ var commonMutations = []mutant.Bug{
 		{File: loads, Old: "maxSkipsBeforeSeek = 8\n", New: "maxSkipsBeforeSeek = 0\n"},
 		{File: loads, Old: "/ d.groups)\n", New: "/ d.groups) + 40\n"},
 	}},
-	bug("what waits for a side input is not restored", "internal/engine/savedside.go", "\t\tg.recordArrival(c, s.kind.len(c.V))\n", "		_ = g\n"),
+	bug("what waits for a side input is not restored", "internal/engine/savedside.go", "\t\tg.recordArrival(c, s.cellOps.len(c.V))\n", "		_ = g\n"),
 	bug("calls under way are not in the checkpoint", pending, "			o.pending.Save(func(origin int) any {\n", "			_ = any(func(origin int) any {\n"),
 	bug("what waits is kept with the first key group of its task", "internal/engine/origin.go", "				return backend.KeyGroup(hash, t.cfg.KeyGroups)\n", "				return t.firstKeyGroup\n"),
-	bug("a later version forgets what waits in another stage", "internal/state/compat/places.go", "				p.Out = min(p.Out, out)\n", "				_ = out\n"),
+	bug("a later version forgets what waits in another stage", "internal/state/compat/progress.go", "				p.Out = min(p.Out, out)\n", "				_ = out\n"),
 	bug("calls are in all later checkpoints, too", pending, "\td.Freeze()\n\tt.clearInFlight()\n", "	d.Freeze()\n"),
 	bug("timers are not restored", savedKeyed, "g.mutableExtra(w).timers[c].set(set)", "_ = set"),
 	bug("restored keys wait for no time", savedKeyed, "if at := w.nextWakeup(c); at < never {", "if at := w.nextWakeup(c); at < model.MinTimestamp {"),
-	bug("restored windows of a key wait for no watermark", panedPaged, "if o.wake < never {", "if o.wake < model.MinTimestamp {"),
+	bug("restored windows of a key wait for no watermark", panedPaged, "if o.eventWakeup < never {", "if o.eventWakeup < model.MinTimestamp {"),
 	bug("restored windows of all keys wait for no watermark", saved, "\tg.unfiredSlices.EachSaved(g.scheduleWindowsOf)\n", ""),
 	bug("how many panes a restored window has had is forgotten", saved, "o.panes, o.nonEarlyPanes = w.Panes, w.Settled", "o.nonEarlyPanes = w.Settled"),
 
@@ -152,14 +152,14 @@ var commonMutations = []mutant.Bug{
 		"\td.saveCursor, d.commitPending = 0, true\n", "\td.saveCursor, d.commitPending = 0, false\n"),
 	bug("that cells were let go of is forgotten as others leave memory", evicts,
 		"Store.Write(&d.next)", "Store.Write(&Changes{changeBatch: changeBatch{puts: d.next.puts, bytes: d.next.bytes}})"),
-	bug("a cell is taken from the disk while a checkpoint needs it there", "internal/state/backend/paged.go",
-		"d.taker != nil && changes && !d.commitPending {", "d.taker != nil && changes {"),
+	bug("a cell is taken from the disk while a checkpoint needs it there", "internal/state/backend/spill.go",
+		"d.takingStore != nil && changes && !d.commitPending {", "d.takingStore != nil && changes {"),
 	bug("a checkpoint lacks the cells that only the logs have", commits,
 		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
 	bug("a compressed entry that has changed leaves memory unwritten", compresses, "\tif r.epoch()&^savedMark != 0 {\n", "\tif r.epoch() == 0 {\n"),
-	bug("a checkpoint lacks the compressed entries", "internal/state/backend/early.go", "if !p.isEmpty() {", "if false {"),
+	bug("a checkpoint lacks the compressed entries", "internal/state/backend/frozenwriter.go", "if !p.isEmpty() {", "if false {"),
 }
 
 // Bugs in side inputs that one task saves for all.
@@ -168,16 +168,16 @@ var sideMutations = []mutant.Bug{
 	bug("a side input is not kept for other tasks", "internal/state/backend/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.firstWanted-1)\n", ""),
 	bug("a deleted key of a side input stays in the checkpoint", "internal/state/backend/shared.go", "\t\tto.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})\n", "		_ = start\n"),
-	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedpaged.go", "\tif e.stamp&^savedStamp > d.lastCommittedEpoch() || s.Single", "	if e.stamp&^savedStamp == d.currentEpoch() || s.Single"),
-	bug("a deleted key of a side input comes back from the disk", "internal/state/backend/sharedpaged.go", "	return c.deleted[string(key)]\n", "	return false\n"),
-	bug("a key of a side input changes without being read", "internal/state/backend/sharedpaged.go", "	if c.reads {\n		return false\n", "	if c.stored {\n		return false\n"),
+	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.stamp&^savedStamp > d.lastCommittedEpoch() || s.Single", "	if e.stamp&^savedStamp == d.currentEpoch() || s.Single"),
+	bug("a deleted key of a side input comes back from the disk", "internal/state/backend/sharedspill.go", "	return c.deleted[string(key)]\n", "	return false\n"),
+	bug("a key of a side input changes without being read", "internal/state/backend/sharedspill.go", "	if c.reads {\n		return false\n", "	if c.stored {\n		return false\n"),
 	bug("keys of a side input keep their old encoding", "internal/state/backend/sharedload.go", "\tkept := c != nil && l.layout == t.shared.layout\n", "	kept := c != nil\n"),
 }
 
 // Bugs in the journals of large keys.
 var journalMutations = []mutant.Bug{
-	bug("a changed window of a large key is not saved", "internal/engine/keyedlarge.go", "\t\tg.windows.large.markWindowModified(g.call.k, w.number)\n", ""),
-	bug("an entry that is put again is not saved", "model/state/table.go", "\t\t\tlog.Record(i)\n", ""),
+	bug("a changed window of a large key is not saved", "internal/engine/keyedlarge.go", "\t\tg.windows.journals.markWindowModified(g.call.k, w.number)\n", ""),
+	bug("an entry that is put again is not saved", "model/state/orderedmap.go", "\t\t\tlog.Record(i)\n", ""),
 }
 
 // Bugs in windows that leave memory.
@@ -188,22 +188,22 @@ var windowMutations = []mutant.Bug{
 	bug("a walk prefers the value on the disk to that in memory", walks,
 		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
 	bug("a table that has evicted is taken for whole", byWindows, "	t.setStored(true)\n", ""),
-	bug("a restored table has an empty filter", warms, "\t\t\tt.evicted.disabled = true\n", ""),
-	bug("a checkpoint lacks the compressed entries of slices", "internal/state/backend/store.go", "d.budget.early.freeze(d, &d.budget.pages)", "_ = d"),
+	bug("a restored table has an empty filter", warms, "\t\t\tt.evictedFilter.disabled = true\n", ""),
+	bug("a checkpoint lacks the compressed entries of slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.pages)", "_ = d"),
 	bug("a compressed entry of a slice leaves memory unwritten", tenants, "\tif rec.epoch()&^savedMark != 0 {", "	if false {"),
-	bug("a table evicts while it is walked", rooms, "if !t.walked && t.Len() > 0 {", "if t.Len() > 0 {"),
-	bug("windows leave memory while a checkpoint is under way", rooms, "r.tolerated) || d.commitPending:", "r.tolerated):"),
+	bug("a table evicts while it is walked", rooms, "if !t.beingMerged && t.Len() > 0 {", "if t.Len() > 0 {"),
+	bug("windows leave memory while a checkpoint is under way", rooms, "r.raisedThreshold) || d.commitPending:", "r.raisedThreshold):"),
 	bug("values become parts while a checkpoint is under way", rooms, "if !d.commitPending && !r.walking {", "if !r.walking {"),
 	bug("a window is read only as far as the first read ahead", warms,
 		"			r.from = append(bytes.Clone(key), 0)\n", "			_ = bytes.Clone(key)\n"),
-	bug("JoinWithin looks only at keys in memory", "internal/engine/within.go", "if !found && t.HasSpilledKeys() {", "if false {"),
-	bug("JoinWithin does not look at parts", "internal/engine/within.go", "earlier != nil {", "earlier != nil && false {"),
+	bug("JoinWithin looks only at keys in memory", "internal/engine/intervaljoin.go", "if !found && t.HasSpilledKeys() {", "if false {"),
+	bug("JoinWithin does not look at parts", "internal/engine/intervaljoin.go", "earlier != nil {", "earlier != nil && false {"),
 	bug("a look at a list passes over its chunks", lists, "\tif t.chunksOf(i) != nil {\n\t\tt.state.fail", "\tif false {\n\t\tt.state.fail"),
 	bug("a list that has become a part is not saved again", parts, "			t.Touch(i)\n", ""),
 	bug("chunks that have become a part stay in their entry, too", parts, "\t\t\tt.clearChunks(i)\n", ""),
 	bug("another key gets the copy of an evicted one", byWindows, "\t\tt.removePartsCache(i)\n", ""),
 	bug("a key that goes into a segment keeps its own value, too", segments, "\t\tt.deleteStoredValue(n - 1)\n", ""),
-	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.number, b.number)", "cmp.Compare(b.number, a.number)"),
+	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.seq, b.seq)", "cmp.Compare(b.seq, a.seq)"),
 	bug("merged segments stay in their list", compacts, "	w.finish(list[:from])\n", "	w.finish(list[:from+1])\n"),
 	bug("a restart misses segments", warms, "			t.segmented, t.saved = true, true\n", "			_ = t\n"),
 }

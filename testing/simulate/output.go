@@ -205,7 +205,7 @@ type outputWriter[T any] struct {
 
 // Write implements [sink.Writer].
 func (w *outputWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
-	return w.to.add(w.coder.Append(w.to.one[:0], &Result[T]{*v, m.Timestamp, m.Window, m.Pane}))
+	return w.to.add(w.coder.Append(w.to.encodeBuf[:0], &Result[T]{*v, m.Timestamp, m.Window, m.Pane}))
 }
 
 // Prepare implements [sink.Writer].

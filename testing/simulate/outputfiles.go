@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	outputsDir = "/outputs"
-	prepared   = ".prepared" // file name suffix of uncommitted output
+	outputsDir     = "/outputs"
+	preparedSuffix = ".prepared" // file name suffix of uncommitted output
 )
 
 // outputFiles is the non-generic part of an outputSink.
@@ -43,7 +43,7 @@ func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error
 	fs := env.From(ctx).FS()
 	for _, c := range list {
 		name := s.dir() + "/" + string(c.Data)
-		err := fs.Rename(name+prepared, name)
+		err := fs.Rename(name+preparedSuffix, name)
 		if err == nil {
 			continue
 		}
@@ -61,7 +61,7 @@ func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error
 func (s *outputFiles) abort(ctx context.Context, list []sink.Committable) error {
 	fs := env.From(ctx).FS()
 	for _, c := range list {
-		if err := fs.Remove(s.dir() + "/" + string(c.Data) + prepared); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := fs.Remove(s.dir() + "/" + string(c.Data) + preparedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
@@ -76,7 +76,7 @@ func (s *outputFiles) forEachResult(fs vfs.FS, visit func(encoded []byte) error)
 	}
 	slices.Sort(files) // in Prepare order, which keeps each task's results in order
 	for _, file := range files {
-		if strings.HasSuffix(file, prepared) {
+		if strings.HasSuffix(file, preparedSuffix) {
 			continue
 		}
 		rest := readFile(fs, s.dir()+"/"+file)
@@ -96,18 +96,18 @@ func (s *outputFiles) forEachResult(fs vfs.FS, visit func(encoded []byte) error)
 
 // shardFiles writes the files of a shard.
 type shardFiles struct {
-	sink  *outputFiles
-	fs    vfs.FS
-	shard sink.Shard
-	buf   []byte
-	one   []byte // encoding buffer, holding the last result
+	sink      *outputFiles
+	fs        vfs.FS
+	shard     sink.Shard
+	buf       []byte
+	encodeBuf []byte // encoding buffer, holding the last result
 }
 
 // add buffers an encoded result, or returns err if encoding failed.
 //
 //go:noinline
 func (w *shardFiles) add(one []byte, err error) error {
-	if w.one = one; err == nil {
+	if w.encodeBuf = one; err == nil {
 		w.buf = append(binary.AppendUvarint(w.buf, uint64(len(one))), one...)
 	}
 	return err
@@ -122,7 +122,7 @@ func (w *shardFiles) prepare() ([]byte, error) {
 		return nil, err
 	}
 	name := fmt.Sprintf("%06d-%d", nextFileNumber(files), w.shard.Index)
-	path := w.sink.dir() + "/" + name + prepared
+	path := w.sink.dir() + "/" + name + preparedSuffix
 	f, err := w.fs.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err

@@ -22,30 +22,30 @@ const stateDir = "/state"
 
 // A process is one simulated process, from its start until it crashes or the job ends. It implements [env.Driver].
 type process struct {
-	number             int
-	disk               *simulatedDisk
-	events             []event // future events at steps
-	trace              *trace
-	tasks              int
-	limits             env.Limits
-	batch              int   // number of elements read per step
-	tolerate           int   // number of checkpoints that may fail
-	maxRestarts        int   // number of restarts that are allowed
-	failed             int   // number of injected failures
-	restarted          int   // number of restarts so far
-	memory             int64 // memory budget for keyed state in bytes; 0 selects the default
-	quarantineAfter    int   // see direct.Runner.QuarantineAfter
-	steps              int
-	elapsed            time.Duration // monotonic time since the first process started
-	clockOffset        time.Duration // wall clock offset
-	timers             []*timer
-	pendingCheckpoints []event // requested checkpoints that have not started
-	commitDelay        int     // steps until the current checkpoint is committed
-	shuffled           int     // number of remaining steps that pick a random task
-	rng                *rand.Rand
-	pausedUntil        map[int]time.Duration // by split, the time until which it is paused
-	stopped            bool
-	outputs            []output // the pipeline's Output sinks
+	number                      int
+	disk                        *simulatedDisk
+	events                      []event // future events at steps
+	trace                       *trace
+	tasks                       int
+	limits                      env.Limits
+	batch                       int   // number of elements read per step
+	tolerableCheckpointFailures int   // number of checkpoints that may fail
+	maxRestarts                 int   // number of restarts that are allowed
+	failed                      int   // number of injected failures
+	restarted                   int   // number of restarts so far
+	memory                      int64 // memory budget for keyed state in bytes; 0 selects the default
+	quarantineAfter             int   // see direct.Runner.QuarantineAfter
+	steps                       int
+	elapsed                     time.Duration // monotonic time since the first process started
+	clockOffset                 time.Duration // wall clock offset
+	timers                      []*timer
+	pendingCheckpoints          []event // requested checkpoints that have not started
+	commitDelay                 int     // steps until the current checkpoint is committed
+	randomStepsLeft             int     // number of remaining steps that pick a random task
+	rng                         *rand.Rand
+	pausedUntil                 map[int]time.Duration // by split, the time until which it is paused
+	stopped                     bool
+	outputs                     []output // the pipeline's Output sinks
 	// commits is the number of committed checkpoints.
 	commits  int
 	spilling runners.PagingReport
@@ -53,8 +53,8 @@ type process struct {
 
 var _ env.Driver = (*process)(nil)
 
-// errFailed is the injected user code failure.
-var errFailed = errors.New("simulate: user code has failed")
+// errInjectedFailure is the injected user code failure.
+var errInjectedFailure = errors.New("simulate: user code has failed")
 
 // epoch is the start time of the first process.
 var epoch = time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)
@@ -79,7 +79,7 @@ func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t 
 		l.tasks = min(max(1, e.a), 8)
 		l.limits = env.Limits{Batch: 1 + r.IntN(5), Mailbox: 1 + r.IntN(6), Messages: 1 + r.IntN(4), Cells: 1 + r.IntN(10)}
 		l.batch = 1 + r.IntN(6)
-		l.tolerate = r.IntN(3)
+		l.tolerableCheckpointFailures = r.IntN(3)
 		l.maxRestarts = r.IntN(4)
 		if r.IntN(2) == 0 || r.IntN(3) == 0 {
 			l.memory = 1 + int64(r.IntN(5))*3000 // enough for a few keys at most
@@ -99,7 +99,7 @@ func (l *process) run(build func(*model.Pipeline), saved bool) (err error) {
 		l.outputs = outputsOf(&p)
 		r := direct.Runner{Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger(), QuarantineAfter: l.quarantineAfter}
 		if saved {
-			r.Checkpoints = direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerate, Memory: l.memory}
+			r.Checkpoints = direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerableCheckpointFailures, Memory: l.memory}
 			if l.maxRestarts > 0 {
 				r.Restart = restart.FixedDelay{Attempts: l.maxRestarts, Delay: 5 * time.Millisecond}
 			}
@@ -132,9 +132,9 @@ func (l *process) Dead() bool         { return l.disk.isDead() }
 
 // A timer is a simulated timer created by AfterFunc.
 type timer struct {
-	life *process
-	at   time.Duration
-	f    func()
+	owner *process
+	at    time.Duration
+	f     func()
 }
 
 func (l *process) AfterFunc(d time.Duration, f func()) env.Timer {
@@ -151,11 +151,11 @@ func (l *process) AfterFunc(d time.Duration, f func()) env.Timer {
 
 // Stop implements [env.Timer].
 func (t *timer) Stop() bool {
-	i := slices.Index(t.life.timers, t)
+	i := slices.Index(t.owner.timers, t)
 	if i < 0 {
 		return false
 	}
-	t.life.timers = slices.Delete(t.life.timers, i, i+1)
+	t.owner.timers = slices.Delete(t.owner.timers, i, i+1)
 	return true
 }
 
@@ -176,7 +176,7 @@ func (l *process) Next(m env.SchedulingChoices) (env.Action, error) {
 		}
 	}
 	if m.Phase == env.Committing {
-		if m.Ready > 0 && l.shuffled > 0 && l.rng.IntN(4) > 0 {
+		if m.Ready > 0 && l.randomStepsLeft > 0 && l.rng.IntN(4) > 0 {
 			return l.step(m), nil
 		}
 		return env.Action{}, nil
@@ -188,14 +188,14 @@ func (l *process) Next(m env.SchedulingChoices) (env.Action, error) {
 	case m.Phase == env.BarrierComplete && (l.commitDelay == 0 || m.Ready == 0):
 		l.commits++
 		l.trace.logStep(l.steps, "commit the checkpoint")
-		return env.Action{Do: env.Commit}, nil
+		return env.Action{Do: env.CommitCheckpoint}, nil
 	case m.Phase == env.BarrierComplete:
 		l.commitDelay--
-	case m.Phase == env.Between && len(l.pendingCheckpoints) > 0:
+	case m.Phase == env.BetweenCheckpoints && len(l.pendingCheckpoints) > 0:
 		l.commitDelay = l.pendingCheckpoints[0].a
 		l.pendingCheckpoints = l.pendingCheckpoints[1:]
 		l.trace.logStep(l.steps, "begin a checkpoint")
-		return env.Action{Do: env.Begin}, nil
+		return env.Action{Do: env.BeginCheckpoint}, nil
 	}
 	switch {
 	case m.Ready > 0:
@@ -214,14 +214,14 @@ func (l *process) applyEvent(e event) (env.Action, error) {
 	case doCheckpoint:
 		l.pendingCheckpoints = append(l.pendingCheckpoints, e)
 	case doShuffle:
-		l.shuffled, l.rng = e.a, rand.New(rand.NewPCG(uint64(e.b), 3))
-	case doSlow:
+		l.randomStepsLeft, l.rng = e.a, rand.New(rand.NewPCG(uint64(e.b), 3))
+	case doPauseSplit:
 		l.pausedUntil[e.a] = l.elapsed + time.Duration(e.b)*time.Millisecond
 	case doClock:
 		l.clockOffset += time.Duration(e.a) * time.Millisecond
 	case doFail:
 		l.failed++
-		return env.Action{}, errFailed
+		return env.Action{}, errInjectedFailure
 	case doStop:
 		l.stopped = true
 		return env.Action{Do: env.Stop}, nil
@@ -252,8 +252,8 @@ func (l *process) fireTimers() (any bool) {
 
 func (l *process) step(m env.SchedulingChoices) env.Action {
 	a := env.Action{Do: env.Step}
-	if l.shuffled > 0 {
-		l.shuffled--
+	if l.randomStepsLeft > 0 {
+		l.randomStepsLeft--
 		a.Task = l.rng.IntN(m.Ready)
 	}
 	return a

@@ -123,7 +123,7 @@ func (v *visits) play(s schedule, t *trace) error {
 			return fmt.Errorf("process %d: %w", l.number, v.wrong)
 		case err == nil:
 			return v.ended(l, job)
-		case !l.mayFail() && !errors.Is(err, errFailed): // which ends a run in its pause
+		case !l.mayFail() && !errors.Is(err, errInjectedFailure): // which ends a run in its pause
 			return fmt.Errorf("process %d failed, and the simulation did not cause it: %w", l.number, err)
 		case err == runners.ErrStopped && !l.hasFaulted() && l.failed == 0:
 			if err := v.check(job, model.MinTimestamp); err != nil {
@@ -161,7 +161,7 @@ func (v *visits) live(l *process) (runners.Job, error) {
 	v.build(&p)
 	r := direct.Runner{
 		Parallelism: l.tasks, SourceBatch: l.batch, Logger: l.trace.logger(),
-		Checkpoints: direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerate, Memory: l.memory},
+		Checkpoints: direct.Checkpoints{Dir: stateDir, Tolerate: l.tolerableCheckpointFailures, Memory: l.memory},
 	}
 	if l.maxRestarts > 0 {
 		r.Restart = restart.FixedDelay{Attempts: l.maxRestarts, Delay: 5 * time.Millisecond}

@@ -22,8 +22,8 @@ const (
 	// doShuffle replaces round-robin scheduling with random choices from seed b. Field a is the number of affected
 	// steps, which may interleave with a commit.
 	doShuffle
-	// doSlow pauses the split with index a of each Stream for b milliseconds.
-	doSlow
+	// doPauseSplit pauses the split with index a of each Stream for b milliseconds.
+	doPauseSplit
 	// doClock shifts the wall clock. Field a is the signed offset in milliseconds.
 	doClock
 	// doFail injects a user code error. The job may restart in the same process.
@@ -185,7 +185,7 @@ func (d *scheduleGenerator) addProcess(life int) {
 		d.add(life, step(), doShuffle, 1+d.IntN(d.steps), d.seed())
 	}
 	if d.IntN(3) == 0 {
-		d.add(life, step(), doSlow, d.IntN(3), 1+d.IntN(100_000))
+		d.add(life, step(), doPauseSplit, d.IntN(3), 1+d.IntN(100_000))
 	}
 	if d.IntN(4) == 0 {
 		d.add(life, step(), doClock, d.IntN(200_000)-100_000, 0)

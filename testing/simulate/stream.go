@@ -85,24 +85,24 @@ func (s Stream[T]) Open(_ context.Context, split source.Split) (source.Reader[T]
 	if n > len(r.events) {
 		return nil, fmt.Errorf("simulate.Stream: position %d of split %d is beyond its %d events", n, i, len(r.events))
 	}
-	r.lows = make([]model.Timestamp, len(r.events)+1)
+	r.minRemainingTimes = make([]model.Timestamp, len(r.events)+1)
 	low := model.MaxTimestamp
 	for j := len(r.events); j >= 0; j-- {
 		if j < len(r.events) {
 			low = min(low, r.events[j].At)
 		}
-		r.lows[j] = low
+		r.minRemainingTimes[j] = low
 	}
 	return r, nil
 }
 
 // A streamReader reads a split.
 type streamReader[T any] struct {
-	stream Stream[T]
-	split  int
-	events []Timed[T]
-	lows   []model.Timestamp // element i is the earliest timestamp in events[i:]
-	next   int
+	stream            Stream[T]
+	split             int
+	events            []Timed[T]
+	minRemainingTimes []model.Timestamp // element i is the earliest timestamp in events[i:]
+	next              int
 }
 
 // Read implements [source.Reader]. The simulation may pause a split temporarily.
@@ -124,7 +124,7 @@ func (r *streamReader[T]) Read(ctx context.Context, limit int, emit func(*T, mod
 func (r *streamReader[T]) Position() source.Split { return r.stream.splitAt(r.split, r.next) }
 
 // Watermark implements [source.Reader].
-func (r *streamReader[T]) Watermark() model.Timestamp { return r.lows[r.next] }
+func (r *streamReader[T]) Watermark() model.Timestamp { return r.minRemainingTimes[r.next] }
 
 // Progress implements [source.Reader].
 func (r *streamReader[T]) Progress() source.Progress {

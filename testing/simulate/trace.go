@@ -8,12 +8,12 @@ import (
 // A trace logs the events of a replay in the test's output. The nil trace logs nothing.
 type trace struct{ t testing.TB }
 
-var quiet = slog.New(slog.DiscardHandler)
+var discardLogger = slog.New(slog.DiscardHandler)
 
 // logger returns the logger for simulated jobs.
 func (t *trace) logger() *slog.Logger {
 	if t == nil {
-		return quiet
+		return discardLogger
 	}
 	return slog.New(slog.NewTextHandler(t.t.Output(), &slog.HandlerOptions{ReplaceAttr: omitTime}))
 }

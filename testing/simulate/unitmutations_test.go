@@ -12,7 +12,7 @@ const (
 	segments     = "internal/state/backend/segments.go"
 	compacts     = "internal/state/backend/compact.go"
 	segmentLoads = "internal/state/backend/loadsegments.go"
-	warms        = "internal/state/backend/warm.go"
+	warms        = "internal/state/backend/preload.go"
 )
 
 // cellMutations are bugs that only leave state behind, or that need more keys than a simulated pipeline has. The tests of
@@ -23,13 +23,13 @@ var cellMutations = []mutant.Bug{
 	bug("a key that is only looked at is taken from the disk", byWindows, "!t.readStoredValue(hash, key, false) {", "!t.readStoredValue(hash, key, true) {"),
 	bug("a key that is aside is not read", byWindows, " && !t.spilledWithParts[hash]", ""),
 	bug("a key with parts goes into a segment", segments, "		if t.parts != nil && t.parts[k.i] > 0 {\n", "		if false {\n"),
-	bug("what was read ahead stays when keys go into a segment", rooms, "\t\t\tp.warming.discardReadAhead()", "			_ = p"),
+	bug("what was read ahead stays when keys go into a segment", rooms, "\t\t\tp.preloader.discardReadAhead()", "			_ = p"),
 	bug("a restart misses segments behind single keys", warms, "disabled = true\n\t\t\tnext = segmentsBit + lo\n", "disabled = true\n"),
 	bug("a checkpoint lacks the compressed entries of a window that is dropped meanwhile", tenants, " || o.droppedIn == d.epoch", ""),
 	bug("such a window stays in the saved state", windows, "t.saved || t.hasCompressedEntries()", "t.saved"),
 	bug("a compressed entry comes back as one that is saved", tenants, "t.marks[i] = m; m|savedMark", "t.marks[i] = savedMark; m|savedMark"),
 	bug("the records of dropped windows keep their room", rooms, "if r.purgeDroppedTables(); ", "if "),
-	bug("pages take the room of copies in use", rooms, "*r.copied*3/2", "*0"),
+	bug("pages take the room of copies in use", rooms, "*r.survivingCacheBytes*3/2", "*0"),
 	bug("a copy never outlasts an eviction", lists, "min(2*c.maxIdle+1, math.MaxInt32)", "0"),
 	bug("a copy lacks the parts that came after it", lists, "c.idle = 0; c.parts < parts", "c.idle = 0; c.into == nil"),
 	bug("another key gets the chunks of an evicted one", byWindows, "\tt.clearChunks(i)\n", ""),
@@ -43,9 +43,9 @@ var cellMutations = []mutant.Bug{
 
 // engineMutations and stepMutations need a case that the simulation does not reach in its seeds. Their packages' tests play it.
 var engineMutations = []mutant.Bug{
-	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "\t\ta.windows.large.invalidateColumn(a.call.w.number, i)\n", ""),
+	bug("a cell that was cleared keeps its pieces", "internal/engine/keyedaccess.go", "\t\ta.windows.journals.invalidateColumn(a.call.w.number, i)\n", ""),
 	bug("a step comes back to a key that has finished it", "internal/engine/keyedaccess.go", "		t = min(a.watermark, never-1) + 1\n", ""),
-	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastEnd < g.watermark\n", "\n"),
+	bug("a window yields behind another with the same end", byWindowMidway, " && g.lastFiredEnd < g.watermark\n", "\n"),
 }
 
 var stepMutations = []mutant.Bug{

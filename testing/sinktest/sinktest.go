@@ -74,10 +74,10 @@ func Check[T any](t testing.TB, elements []T, place func(testing.TB) Place[T], o
 
 // verify is like Check, but returns the first contract violation.
 func verify[T any](ctx context.Context, elements []T, place func() Place[T], opts ...Option) error {
-	return checkPlaces(ctx, toAnySlice(elements), func() untypedPlace { return toUntypedPlace(place()) }, opts)
+	return checkDestinations(ctx, toAnySlice(elements), func() untypedPlace { return toUntypedPlace(place()) }, opts)
 }
 
-func checkPlaces(ctx context.Context, elements []any, place func() untypedPlace, opts []Option) error {
+func checkDestinations(ctx context.Context, elements []any, place func() untypedPlace, opts []Option) error {
 	o := options{places: 40}
 	for _, opt := range opts {
 		opt(&o)

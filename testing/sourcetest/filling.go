@@ -27,10 +27,10 @@ func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []e
 	if err != nil {
 		return err
 	}
-	if r.filling == nil {
+	if r.newFillFunc == nil {
 		return r.close()
 	}
-	ways := []readFunc{r.filling(room)}
+	ways := []readFunc{r.newFillFunc(room)}
 	if inTurns {
 		ways = append(ways, r.Read)
 	}

@@ -44,7 +44,7 @@ func (c *checker) checkSplit(s source.Split) error {
 			return fmt.Errorf("resumed after %s: %w", plural.Of(p.read, "element"), err)
 		}
 	}
-	if r.filling != nil {
+	if r.newFillFunc != nil {
 		if err := c.checkFill(s, r.read); err != nil {
 			return err
 		}

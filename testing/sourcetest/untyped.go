@@ -27,8 +27,8 @@ type untypedReader interface {
 // An openedReader is a [source.Reader] with untyped read functions.
 type openedReader struct {
 	untypedReader
-	Read    readFunc
-	filling func(room int) readFunc // nil unless the reader is a [source.Filler]
+	Read        readFunc
+	newFillFunc func(room int) readFunc // nil unless the reader is a [source.Filler]
 }
 
 // An opener is a source's Open method with untyped elements.
@@ -45,7 +45,7 @@ func openerOf[T any](src source.Source[T]) opener {
 			return r.Read(ctx, max, func(v *T, at model.Timestamp) { emit(*v, at) })
 		}
 		if f, fills := r.(source.Filler[T]); fills {
-			o.filling = func(room int) readFunc { return readWithFill(f, room) }
+			o.newFillFunc = func(room int) readFunc { return readWithFill(f, room) }
 		}
 		return o, nil
 	}

@@ -12,7 +12,7 @@ import (
 
 // Captured holds the elements that a collection emitted when its pipeline ran. Its methods are assertions. A failed
 // assertion does not stop the test.
-type Captured[T any] struct{ all *recording }
+type Captured[T any] struct{ recording *recording }
 
 // Capture records the elements of c when the pipeline is executed by [Run]. Values are compared with go-cmp,
 // including unexported fields; protobuf messages use protocmp. Empty slices and maps equal nil ones, and NaN equals
@@ -57,11 +57,11 @@ func containsFunc(t reflect.Type, seen map[reflect.Type]bool) bool {
 
 // A captureSpec is the spec of a Capture node. [Run] uses it to find the recording.
 type captureSpec struct {
-	all *recording
+	recording *recording
 	engine.FuseFunc
 }
 
-func (s *captureSpec) begin(o *jobResult) { s.all.begin(o) }
+func (s *captureSpec) begin(o *jobResult) { s.recording.begin(o) }
 
 // Elements returns all emitted elements, sorted by script step and window, for checks that the assertions cannot
 // express. Elements with the same step and window are in arrival order, which varies because tasks emit
@@ -70,7 +70,7 @@ func (s *captureSpec) begin(o *jobResult) { s.all.begin(o) }
 //go:noinline
 func (k *Captured[T]) Elements() []Fired[T] {
 	var fired []Fired[T]
-	for _, e := range k.all.elements() {
+	for _, e := range k.recording.elements() {
 		v, _ := e.Value.(T) // a nil interface has no type
 		fired = append(fired, Fired[T]{model.Element[T]{Meta: e.Meta, Value: v}, e.Step})
 	}
@@ -82,8 +82,8 @@ func (k *Captured[T]) Elements() []Fired[T] {
 //
 //go:noinline
 func (k *Captured[T]) Panes() (panes []Pane[T]) {
-	for _, p := range k.all.panes() {
-		panes = append(panes, Pane[T]{p.window, p.timing, toTypedSlice(k.all.of, p.values).([]T), &p.paneConstraints})
+	for _, p := range k.recording.panes() {
+		panes = append(panes, Pane[T]{p.window, p.timing, toTypedSlice(k.recording.valueType, p.values).([]T), &p.paneConstraints})
 	}
 	return panes
 }

@@ -9,7 +9,7 @@ type paneConstraints struct {
 	retracted             bool
 	step                  *int
 	stepName              string // replaces step until the script is known
-	stamp                 *model.Timestamp
+	timestamp             *model.Timestamp
 }
 
 // clone returns a copy of d, or empty constraints if d is nil.
@@ -60,9 +60,9 @@ func (d *paneConstraints) withRetraction() *paneConstraints {
 }
 
 //go:noinline
-func (d *paneConstraints) withStamp(at model.Timestamp) *paneConstraints {
+func (d *paneConstraints) withTimestamp(at model.Timestamp) *paneConstraints {
 	d = d.clone()
-	d.stamp = &at
+	d.timestamp = &at
 	return d
 }
 

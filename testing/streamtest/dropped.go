@@ -51,7 +51,7 @@ type CapturedDrops[T any] struct {
 // number of dropped elements without a LateData.
 func CaptureDropped[T any](late model.PCollection[model.LateElement[T]], opts ...gocmp.Option) *CapturedDrops[T] {
 	k := &CapturedDrops[T]{Capture(late, opts...)}
-	k.all.text = func(v any) string {
+	k.recording.text = func(v any) string {
 		l := v.(model.LateElement[T])
 		return fmt.Sprintf("%s of %s: %v %s, watermark %s", formatValue(l.Value), formatTime(l.Timestamp), l.Reason, formatWindow(l.Window), formatTime(l.Watermark))
 	}
@@ -66,11 +66,11 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 	for _, d := range want {
 		wanted = append(wanted, Drop[any]{d.Window, d.Reason, toAnySlice(d.Values)})
 	}
-	for _, e := range k.all.fired {
+	for _, e := range k.recording.fired {
 		l := e.Value.(model.LateElement[T])
 		got = append(got, Drop[any]{l.Window, l.Reason, []any{l.Value}})
 	}
-	k.all.wantDrops(t, reflect.TypeFor[Drop[T]](), wanted, got)
+	k.recording.wantDrops(t, reflect.TypeFor[Drop[T]](), wanted, got)
 }
 
 // wantDrops asserts that got equals want. The of argument is the original Drop type.
@@ -159,7 +159,7 @@ func dropBlocks(drops []Drop[any]) (blocks []diffBlock) {
 // window.
 func (k *Captured[T]) WantDropped(t testing.TB, n int64) {
 	t.Helper()
-	k.all.wantDropped(t, n)
+	k.recording.wantDropped(t, n)
 }
 
 func (k *recording) wantDropped(t testing.TB, n int64) {
@@ -188,7 +188,7 @@ func (k *recording) explainDropped(want, got int64) string {
 
 // A transformDrops is the number of elements that one transform dropped.
 type transformDrops struct {
-	by         string
+	transform  string
 	elements   int64
 	windowless bool // otherwise they were too late
 }
@@ -232,6 +232,6 @@ func (k *recording) writeDrops(b *strings.Builder) {
 			fmt.Fprintf(b, "\n%s:\n", why)
 			title = why
 		}
-		fmt.Fprintf(b, "  %d by %s\n", d.elements, d.by)
+		fmt.Fprintf(b, "  %d by %s\n", d.elements, d.transform)
 	}
 }

@@ -25,12 +25,12 @@ func (k *recording) explainPanes(where string, want []expectedPane, got []emitte
 	if !writeTable(&b, "wanted", "emitted", k.sideBySideDiff(want, got)) {
 		var wanted, emitted []any // a slice of values for each pane
 		for _, p := range want {
-			wanted = append(wanted, toTypedSlice(k.of, p.values))
+			wanted = append(wanted, toTypedSlice(k.valueType, p.values))
 		}
 		for _, f := range got {
-			emitted = append(emitted, toTypedSlice(k.of, f.values()))
+			emitted = append(emitted, toTypedSlice(k.valueType, f.values()))
 		}
-		k.writeDiff(&b, "wanted", "emitted", reflect.SliceOf(k.of), wanted, emitted)
+		k.writeDiff(&b, "wanted", "emitted", reflect.SliceOf(k.valueType), wanted, emitted)
 	}
 	k.writeDrops(&b)
 	return b.String()
@@ -116,7 +116,7 @@ func (k *recording) explainCollectionDiff(other *recording, missing, extra, both
 func (k *recording) writeValues(b *strings.Builder, left, right string, missing, extra, both []any) {
 	rows := alignTexts(k.sortedStrings(slices.Concat(missing, both)), k.sortedStrings(slices.Concat(extra, both)))
 	if !writeTable(b, left, right, rows) {
-		k.writeDiff(b, left, right, k.of, missing[:min(maxPaneValues, len(missing))], extra[:min(maxPaneValues, len(extra))])
+		k.writeDiff(b, left, right, k.valueType, missing[:min(maxPaneValues, len(missing))], extra[:min(maxPaneValues, len(extra))])
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // Elements must be [model.KV] pairs, or else come from unkeyed aggregations such as CombineGlobally.
 func (k *Captured[T]) WantFinal(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
-	k.all.wantFinal(t, w, want)
+	k.recording.wantFinal(t, w, want)
 }
 
 func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
@@ -26,8 +26,8 @@ func (k *recording) wantFinal(t testing.TB, w model.Window, want any) {
 	if !k.requireRun(t) {
 		return
 	}
-	if keyType(k.of) == nil && !hasSingleKey(k.input.Collection()) {
-		t.Fatalf("WantFinal of %s: elements of type %v do not carry their pane's key; check the aggregation's output directly, or use WantInWindow", k.name(), k.of)
+	if keyType(k.valueType) == nil && !hasSingleKey(k.input.Collection()) {
+		t.Fatalf("WantFinal of %s: elements of type %v do not carry their pane's key; check the aggregation's output directly, or use WantInWindow", k.name(), k.valueType)
 	}
 	k.checkValues(t, " in final panes of "+formatWindow(w), k.finalPaneElements(w), want)
 }

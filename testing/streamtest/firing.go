@@ -73,7 +73,7 @@ func (k *recording) matchesPane(p expectedPane, f emittedPane) bool {
 // satisfiedBy reports whether the pane info and timestamp of e satisfy p's constraints.
 func (p expectedPane) satisfiedBy(e Fired[any]) bool {
 	return satisfies(p.index, e.Pane.Index) && satisfies(p.nonSpeculative, e.Pane.NonSpeculativeIndex) &&
-		satisfies(p.first, e.Pane.First) && satisfies(p.last, e.Pane.Last) && satisfies(p.stamp, e.Timestamp)
+		satisfies(p.first, e.Pane.First) && satisfies(p.last, e.Pane.Last) && satisfies(p.timestamp, e.Timestamp)
 }
 
 // satisfies reports whether got equals *want. A nil want matches any value.

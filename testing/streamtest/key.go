@@ -9,7 +9,7 @@ import (
 // are ignored, so each pane is the firing of a single key.
 func (k *Captured[T]) WantPanesOfKey(t testing.TB, key any, want ...Pane[T]) {
 	t.Helper()
-	k.all.wantPanesOfKey(t, key, untypedPanes(want))
+	k.recording.wantPanesOfKey(t, key, untypedPanes(want))
 }
 
 func (k *recording) wantPanesOfKey(t testing.TB, key any, want []expectedPane) {
@@ -17,9 +17,9 @@ func (k *recording) wantPanesOfKey(t testing.TB, key any, want []expectedPane) {
 	if !k.requireRun(t) {
 		return
 	}
-	switch of, is := keyType(k.of), reflect.TypeOf(key); {
+	switch of, is := keyType(k.valueType), reflect.TypeOf(key); {
 	case of == nil:
-		t.Fatalf("WantPanesOfKey of %s: elements of type %v have no key; check the output of a keyed aggregation, or use WantPanes", k.name(), k.of)
+		t.Fatalf("WantPanesOfKey of %s: elements of type %v have no key; check the output of a keyed aggregation, or use WantPanes", k.name(), k.valueType)
 	case of != is && (of.Kind() != reflect.Interface || is != nil && !is.Implements(of)):
 		t.Fatalf("WantPanesOfKey of %s: the key %s has type %v, but the keys of the collection have type %v", k.name(), formatValue(key), is, of)
 	}

@@ -82,7 +82,7 @@ func (p Pane[T]) Retracted() Pane[T] {
 // Stamped expects every element of the pane to have the given timestamp. Downstream windowing assigns windows by
 // this timestamp.
 func (p Pane[T]) Stamped(at model.Timestamp) Pane[T] {
-	p.optional = p.optional.withStamp(at)
+	p.optional = p.optional.withTimestamp(at)
 	return p
 }
 

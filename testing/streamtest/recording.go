@@ -36,7 +36,7 @@ func (k *recording) addToPipeline(spec any) {
 		Class:  model.Fused,
 		Inputs: []model.Input{k.input},
 		Spec:   spec,
-		Err:    checkComparable(k.of),
+		Err:    checkComparable(k.valueType),
 	})
 }
 
@@ -95,7 +95,7 @@ func (k *recording) panes() (panes []expectedPane) {
 			last:           commonValue(f, func(e Fired[any]) bool { return e.Pane.Last }),
 			retracted:      e.Pane.Retraction,
 			step:           &e.Step,
-			stamp:          commonValue(f, func(e Fired[any]) model.Timestamp { return e.Timestamp }),
+			timestamp:      commonValue(f, func(e Fired[any]) model.Timestamp { return e.Timestamp }),
 		}})
 	}
 	return panes

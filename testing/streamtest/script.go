@@ -19,9 +19,9 @@ type Script struct {
 	single bool      // created by NewStream
 	play   *playback // set when the first input is added to the pipeline
 
-	watermarked bool // a step has advanced all watermarks
-	invalid     bool
-	ended       bool
+	advancedAllWatermarks bool // a step has advanced all watermarks
+	invalid               bool
+	ended                 bool
 }
 
 // A step is a line of a script.
@@ -85,7 +85,7 @@ func Input[T any](s *Script, name string) *Stream[T] {
 		s.fail(name, "Input(%q) is already declared; input names must be unique", name)
 	case s.ended:
 		s.fail(name, "Input(%q) after End: the script has ended; declare inputs before End", name)
-	case s.watermarked:
+	case s.advancedAllWatermarks:
 		s.fail(name, "Input(%q) after a Watermark of all inputs, which would not apply to it; declare the input first", name)
 	}
 	if !s.ended {
@@ -106,7 +106,7 @@ func (s *Script) hasStepNamed(name string) bool {
 // Watermark advances the watermarks of all open inputs in one step.
 func (s *Script) Watermark(at model.Timestamp) *Script {
 	if open := s.openTracks(scriptName, "Watermark"); s.canAdvanceWatermark(scriptName, at, open) {
-		s.watermarked = true
+		s.advancedAllWatermarks = true
 		s.addStep(nil, "watermark "+formatTime(at), event{kind: advance, at: at}, open...)
 	}
 	return s

@@ -35,7 +35,7 @@ func (s *scriptSource[T]) Splits(context.Context, int) ([]source.Split, error) {
 
 // Open implements [source.Source].
 func (s *scriptSource[T]) Open(_ context.Context, split source.Split) (source.Reader[T], error) {
-	at, err := playheadAt(s.stream.script.play, s.stream.track, split)
+	at, err := scriptCursorAt(s.stream.script.play, s.stream.track, split)
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ func rewindTrack(s *Script, t *inputTrack) ([]source.Split, error) {
 	return []source.Split{splitAt(0, 0)}, nil
 }
 
-// playheadAt returns a scriptCursor at the position of split.
-func playheadAt(p *playback, t *inputTrack, split source.Split) (*scriptCursor, error) {
+// scriptCursorAt returns a scriptCursor at the position of split.
+func scriptCursorAt(p *playback, t *inputTrack, split source.Split) (*scriptCursor, error) {
 	h := &scriptCursor{play: p, track: t, watermark: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.isValidPosition(h.next, h.offset) {
 		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Of(len(t.events), "step"))

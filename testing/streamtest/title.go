@@ -23,8 +23,8 @@ func (p expectedPane) title() string {
 	if p.last != nil {
 		s += negationPrefix(*p.last) + "last"
 	}
-	if p.stamp != nil {
-		s += " stamped " + formatTime(*p.stamp)
+	if p.timestamp != nil {
+		s += " stamped " + formatTime(*p.timestamp)
 	}
 	if p.step != nil {
 		s += fmt.Sprintf(" at step %d", *p.step)
@@ -48,7 +48,7 @@ func (f emittedPane) title(like expectedPane) string {
 	if like.last != nil {
 		s += describeFlag(f, "last", func(e Fired[any]) bool { return e.Pane.Last })
 	}
-	if like.stamp != nil {
+	if like.timestamp != nil {
 		s += " stamped " + f.joinDistinct(func(e Fired[any]) string { return formatTime(e.Timestamp) })
 	}
 	if like.step != nil {

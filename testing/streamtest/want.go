@@ -9,52 +9,52 @@ import (
 // WantPanes asserts that the collection emitted exactly these panes, in this order.
 func (k *Captured[T]) WantPanes(t testing.TB, want ...Pane[T]) {
 	t.Helper()
-	k.all.wantPanes(t, untypedPanes(want))
+	k.recording.wantPanes(t, untypedPanes(want))
 }
 
 // Want asserts that the collection emitted exactly these values, in any order and in any panes. Retracted values are
 // excluded.
 func (k *Captured[T]) Want(t testing.TB, want ...T) {
 	t.Helper()
-	k.all.want(t, want)
+	k.recording.want(t, want)
 }
 
 // WantInWindow asserts that the collection emitted exactly these values for window w, in any order and in any panes.
 func (k *Captured[T]) WantInWindow(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
-	k.all.wantInWindow(t, w, want)
+	k.recording.wantInWindow(t, w, want)
 }
 
 // WantEarly asserts that the early panes of window w together contained exactly these values, in any order. Values
 // that were later retracted are included.
 func (k *Captured[T]) WantEarly(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
-	k.all.wantTiming(t, model.Early, w, want)
+	k.recording.wantTiming(t, model.Early, w, want)
 }
 
 // WantOnTime asserts that the on-time pane of window w contained exactly these values, in any order. Values that
 // were later retracted are included.
 func (k *Captured[T]) WantOnTime(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
-	k.all.wantTiming(t, model.OnTime, w, want)
+	k.recording.wantTiming(t, model.OnTime, w, want)
 }
 
 // WantLate asserts that the late panes of window w together contained exactly these values, in any order. Values
 // that were later retracted are included.
 func (k *Captured[T]) WantLate(t testing.TB, w model.Window, want ...T) {
 	t.Helper()
-	k.all.wantTiming(t, model.Late, w, want)
+	k.recording.wantTiming(t, model.Late, w, want)
 }
 
 // WantSame asserts that k and other contain the same values, regardless of order, window and pane. They may come
 // from different jobs. Retracted values are excluded. Values are compared with the options of k's Capture.
 func (k *Captured[T]) WantSame(t testing.TB, other *Captured[T]) {
 	t.Helper()
-	k.all.wantSame(t, other.all)
+	k.recording.wantSame(t, other.recording)
 }
 
 // WantEmpty asserts that the collection emitted nothing.
 func (k *Captured[T]) WantEmpty(t testing.TB) {
 	t.Helper()
-	k.all.want(t, []T(nil))
+	k.recording.want(t, []T(nil))
 }

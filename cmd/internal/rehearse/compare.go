@@ -7,17 +7,17 @@ type groupID struct{ sink, key, window string }
 type kind int
 
 const (
-	changed  kind = iota
-	timing        // the group has early or late panes
-	unstable      // the old and control runs differ too
-	kinds
+	changed          kind = iota
+	timingDependent       // the group has early or late panes
+	nondeterministic      // the old and control runs differ too
+	numKinds
 )
 
 // A sinkDiff is the comparison of one sink.
 type sinkDiff struct {
 	groups   int
-	counts   [kinds]int
-	examples [kinds][]group
+	counts   [numKinds]int
+	examples [numKinds][]group
 	// unrepeatable is the number of groups without early or late panes in which the old and control runs differ.
 	unrepeatable int
 }
@@ -49,7 +49,7 @@ type comparison struct {
 
 	group  *group // nil before the first entry of a group
 	value  string
-	counts [runs]int64
+	counts [numRuns]int64
 	// written is set if a value of the group was not cancelled by retractions in the old or new run.
 	written bool
 }
@@ -73,7 +73,7 @@ func (c *comparison) add(id groupID, value string, e entry) {
 
 func (c *comparison) endValue() {
 	g, counts := c.group, c.counts
-	c.counts = [runs]int64{}
+	c.counts = [numRuns]int64{}
 	c.written = c.written || counts[oldRun] != 0 || counts[newRun] != 0
 	g.unrepeatable = g.unrepeatable || c.hasControl && counts[oldRun] != counts[controlRun]
 	if counts[oldRun] == counts[newRun] {
@@ -108,9 +108,9 @@ func (c *comparison) endGroup() {
 	c.group, c.written = nil, false
 	k := changed
 	if g.speculative {
-		k = timing
+		k = timingDependent
 	} else if g.unrepeatable {
-		k = unstable
+		k = nondeterministic
 		d.unrepeatable++
 	}
 	if g.differs {

@@ -44,15 +44,15 @@ const (
 	Inconclusive
 )
 
-// The runs of a rehearsal. The control run repeats the old one, to detect nondeterministic output.
+// The numRuns of a rehearsal. The control run repeats the old one, to detect nondeterministic output.
 const (
 	oldRun = iota
 	newRun
 	controlRun
-	runs
+	numRuns
 )
 
-var runNames = [runs]string{"old", "new", "control"}
+var runNames = [numRuns]string{"old", "new", "control"}
 
 // Run runs the rehearsal, and prints its report to stdout. All output of the programs goes to stderr.
 func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome Outcome, err error) {

@@ -18,8 +18,8 @@ import (
 type report struct {
 	checkpoint *checkpoint.Manifest
 	request    protocol.Request
-	results    [runs]*protocol.Result // nil for a run that did not take place
-	sinks      map[string]*sinkDiff   // lacks the sinks that received nothing
+	results    [numRuns]*protocol.Result // nil for a run that did not take place
+	sinks      map[string]*sinkDiff      // lacks the sinks that received nothing
 }
 
 func (r *report) count(k kind) (n int) {
@@ -31,7 +31,7 @@ func (r *report) count(k kind) (n int) {
 
 // inputMismatches describes each source for which a later run has read other elements than the old run.
 func (r *report) inputMismatches() (list []string) {
-	for run := newRun; run < runs && r.results[run] != nil; run++ {
+	for run := newRun; run < numRuns && r.results[run] != nil; run++ {
 		for _, name := range slices.Sorted(maps.Keys(r.results[oldRun].Inputs)) {
 			was := r.results[oldRun].Inputs[name]
 			switch now, ok := r.results[run].Inputs[name]; {
@@ -52,7 +52,7 @@ func (r *report) outcome() Outcome {
 }
 
 func (r *report) conclusion() (Outcome, string) {
-	uncertain, results := r.count(timing)+r.count(unstable), 0
+	uncertain, results := r.count(timingDependent)+r.count(nondeterministic), 0
 	for _, d := range r.sinks {
 		results += d.groups
 	}
@@ -79,7 +79,7 @@ func (r *report) String() string {
 	for _, name := range union(before, after) {
 		d := cmp.Or(r.sinks[name], new(sinkDiff))
 		fmt.Fprintf(&b, "\nsink %s%s: %s, %d different\n", oneline.Of(name), presence(slices.Contains(before, name), slices.Contains(after, name)),
-			plural.Of(d.groups, "result"), d.counts[changed]+d.counts[timing]+d.counts[unstable])
+			plural.Of(d.groups, "result"), d.counts[changed]+d.counts[timingDependent]+d.counts[nondeterministic])
 		d.write(&b)
 	}
 	_, text := r.conclusion()
@@ -128,7 +128,7 @@ func presence(inOld, inNew bool) string {
 	return ""
 }
 
-var kindLabels = [kinds]string{timing: " (timing: has early or late panes)", unstable: " (nondeterministic: two runs of the old program differ too)"}
+var kindLabels = [numKinds]string{timingDependent: " (timing: has early or late panes)", nondeterministic: " (nondeterministic: two runs of the old program differ too)"}
 
 func (d *sinkDiff) write(b *strings.Builder) {
 	if d.unrepeatable > 0 && d.counts[changed] > 0 {

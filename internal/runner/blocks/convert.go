@@ -62,7 +62,7 @@ func (t *Task) Export(groups int) (e ExportedState, err error) {
 		return e, err
 	}
 	from := ImportedState{Groups: t.job.Groups, Open: saved.iterate, Times: saved.times}
-	for name, schemas := range saved.of.Cells {
+	for name, schemas := range saved.savedIdentity.Cells {
 		from.Cells = append(from.Cells, Cell{cellID(name), name, schemas})
 	}
 	index, n := t.group, t.job.Groups
@@ -97,7 +97,7 @@ func (j *Job) importIntoStore(s *plan.Stage, from ImportedState, groups, index, 
 	open := func(start, _ []byte) backend.Entries {
 		c, saved := foreign[names[binary.BigEndian.Uint32(start)]]
 		if !saved {
-			return &logIterator{at: -1}
+			return &logIterator{pos: -1}
 		}
 		return from.Open(binary.BigEndian.AppendUint32(nil, c.ID), binary.BigEndian.AppendUint32(nil, c.ID+1))
 	}

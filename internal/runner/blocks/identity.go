@@ -26,7 +26,7 @@ type identity struct {
 	Windows string `json:"windows,omitempty"`
 	// Cells maps each state cell to the schemas with which it may have been saved, oldest first.
 	Cells map[string][]string `json:"cells,omitempty"`
-	// Unsaved is set if the state was kept only in memory; see [Job.OpenUnsaved].
+	// Unsaved is set if the state was kept only in memory; see [Job.OpenInMemory].
 	Unsaved bool `json:"unsaved,omitempty"`
 	// Alike distinguishes the unnamed transforms that could be assigned each other's names. It is nil if the user
 	// named this one.
@@ -37,7 +37,7 @@ type identity struct {
 
 // stateIdentity returns the identity of a task whose state is in store.
 func (j *Job) stateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *identity {
-	of := &identity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblings[s].saved, marks: j.siblings[s].marks}
+	of := &identity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblings[s].featuresByName, marks: j.siblings[s].headSignature}
 	store.Schemas(func(id uint32, schemas []string) { of.Cells[names[id]] = schemas })
 	return of
 }
@@ -85,7 +85,7 @@ func (of *identity) cellsMissingFrom(current *identity) (removedCells []string) 
 func (of *identity) checkCompatible(current *identity, upgrades []schema.Upgrade, allowDropped bool) error {
 	switch {
 	case of.Unsaved:
-		return errUnsaved
+		return errStateNotPersisted
 	case of.Groups != current.Groups:
 		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Of(of.Groups, "key group"), current.Groups, of.Groups)
 	case of.Stage != current.Stage:

@@ -141,7 +141,7 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 // Without checkpoints, a key group's state is in memory, and its log records only that fact.
 func TestLostInMemoryStateIsNotTreatedAsEmpty(t *testing.T) {
 	j := sums(t, 1, "sums", 1, same, transforms.Sum[int])
-	task, err := j.OpenUnsaved(t.Context(), 1, 0)
+	task, err := j.OpenInMemory(t.Context(), 1, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

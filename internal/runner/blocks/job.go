@@ -35,7 +35,7 @@ type Job struct {
 	siblings map[*plan.Stage]siblingSignature
 	ports    map[portKey]*exchangePort
 	// watermarkCounts is the number of input watermarks of each stage; 0 for a source.
-	watermarks []int
+	watermarkCounts []int
 }
 
 type portKey struct {
@@ -121,7 +121,7 @@ func (j *Job) checkState() (errs []error) {
 			if s.Head.Class == model.Exchange {
 				n = t.InputWatermarkCount()
 			}
-			j.watermarks = append(j.watermarks, n)
+			j.watermarkCounts = append(j.watermarkCounts, n)
 			err = store.Err()
 			err = errors.Join(err, t.Close())
 		}
@@ -132,9 +132,9 @@ func (j *Job) checkState() (errs []error) {
 	return errs
 }
 
-// Watermarks returns the number of input watermarks of a stage: one per input if it has side inputs, 0 for a source,
+// InputWatermarkCount returns the number of input watermarks of a stage: one per input if it has side inputs, 0 for a source,
 // and otherwise 1.
-func (j *Job) Watermarks(stage int) int { return j.watermarks[stage] }
+func (j *Job) InputWatermarkCount(stage int) int { return j.watermarkCounts[stage] }
 
 // cellID returns the ID of a state cell in saved keys. It depends only on the name, so it is stable across workers
 // and program versions.

@@ -17,10 +17,10 @@ import (
 // appendIdentity appends the state's identity and deletes removedCells. Otherwise a later pipeline
 // version that declares them again would see their old values.
 func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []byte {
-	b = appendBytes(append(b, header), encodedIdentity)
+	b = appendBytes(append(b, opIdentity), encodedIdentity)
 	for _, cell := range removedCells {
 		id := cellID(cell)
-		b = appendBytes(appendBytes(append(b, drop), binary.BigEndian.AppendUint32(nil, id)), binary.BigEndian.AppendUint32(nil, id+1))
+		b = appendBytes(appendBytes(append(b, opDeleteRange), binary.BigEndian.AppendUint32(nil, id)), binary.BigEndian.AppendUint32(nil, id+1))
 	}
 	return b
 }
@@ -32,13 +32,13 @@ func appendChanges(log []byte, at Times, encodedIdentity []byte, c *backend.Chan
 	const room = binary.MaxVarintLen64     // reserved for the entry's length, to avoid copying a large entry
 	b := append(appendTimes(make([]byte, room, 64+len(encodedIdentity)+c.Size()+most*c.Len()), at), encodedIdentity...)
 	for start, end := range c.Drops() {
-		b = appendBytes(appendBytes(append(b, drop), start), end)
+		b = appendBytes(appendBytes(append(b, opDeleteRange), start), end)
 	}
 	for key := range c.Gone() {
-		b = appendBytes(append(b, gone), key)
+		b = appendBytes(append(b, opDelete), key)
 	}
 	for key, value := range c.Puts() {
-		b = appendBytes(appendBytes(append(b, put), key), value)
+		b = appendBytes(appendBytes(append(b, opPut), key), value)
 	}
 	if log != nil {
 		return appendBytes(log, b[room:])
@@ -51,17 +51,17 @@ func appendChanges(log []byte, at Times, encodedIdentity []byte, c *backend.Chan
 
 // Kinds of change.
 const (
-	drop   byte = iota // removes a range of keys
-	gone               // removes a key
-	put                // sets a key
-	header             // its key is the encoded identity
+	opDeleteRange byte = iota // removes a range of keys
+	opDelete                  // removes a key
+	opPut                     // sets a key
+	opIdentity                // its key is the encoded identity
 )
 
 // A logState is the result of replaying a log.
 type logState struct {
-	of      *identity // nil if the log has no identity
-	times   Times
-	entries []logKeyValue // sorted by key
+	savedIdentity *identity // nil if the log has no identity
+	times         Times
+	entries       []logKeyValue // sorted by key
 }
 
 type logKeyValue struct{ key, value []byte }
@@ -102,19 +102,19 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 		}
 		for _, c := range slices.Backward(changes) { // puts come last in an entry, so they are seen first
 			switch {
-			case c.kind == header:
-				if s.of != nil { // superseded by a later identity
+			case c.kind == opIdentity:
+				if s.savedIdentity != nil { // superseded by a later identity
 					continue
 				}
-				if s.of, err = decodeIdentity(c.key); err != nil {
+				if s.savedIdentity, err = decodeIdentity(c.key); err != nil {
 					return nil, err
 				}
-			case c.kind == drop:
+			case c.kind == opDeleteRange:
 				dropped.add(c.key, c.value)
 			case known[string(c.key)] || dropped.contains(c.key):
 			default:
 				known[string(c.key)] = true
-				if c.kind == put {
+				if c.kind == opPut {
 					s.entries = append(s.entries, logKeyValue{c.key, c.value})
 				}
 			}
@@ -151,8 +151,8 @@ func cutEntry(b []byte) (at Times, changes []logMutation, err error) {
 			return at, nil, err
 		}
 		switch c.kind {
-		case gone, header:
-		case drop, put:
+		case opDelete, opIdentity:
+		case opDeleteRange, opPut:
 			if c.value, b, err = cutBytes(b); err != nil {
 				return at, nil, err
 			}
@@ -205,7 +205,7 @@ func (r keyRanges) contains(key []byte) bool {
 func (s *logState) iterate(start, end []byte) backend.Entries {
 	lo, _ := s.find(start)
 	hi, _ := s.find(end)
-	return &logIterator{list: s.entries[lo:hi], at: -1}
+	return &logIterator{list: s.entries[lo:hi], pos: -1}
 }
 
 func (s *logState) find(key []byte) (int, bool) {
@@ -215,18 +215,18 @@ func (s *logState) find(key []byte) (int, bool) {
 // logIterator implements [backend.Entries].
 type logIterator struct {
 	list []logKeyValue
-	at   int
+	pos  int
 }
 
-func (e *logIterator) Next() bool { e.at++; return e.at < len(e.list) }
+func (e *logIterator) Next() bool { e.pos++; return e.pos < len(e.list) }
 
 func (e *logIterator) Seek(key []byte) bool {
-	e.at = max(e.at, 0)
-	n, _ := slices.BinarySearchFunc(e.list[min(e.at, len(e.list)):], key, func(e logKeyValue, k []byte) int { return bytes.Compare(e.key, k) })
-	e.at += n
-	return e.at < len(e.list)
+	e.pos = max(e.pos, 0)
+	n, _ := slices.BinarySearchFunc(e.list[min(e.pos, len(e.list)):], key, func(e logKeyValue, k []byte) int { return bytes.Compare(e.key, k) })
+	e.pos += n
+	return e.pos < len(e.list)
 }
 
-func (e *logIterator) Key() []byte   { return e.list[e.at].key }
-func (e *logIterator) Value() []byte { return e.list[e.at].value }
+func (e *logIterator) Key() []byte   { return e.list[e.pos].key }
+func (e *logIterator) Value() []byte { return e.list[e.pos].value }
 func (e *logIterator) Close() error  { return nil }

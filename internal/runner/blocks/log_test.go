@@ -26,17 +26,17 @@ func TestLogReplayMatchesAMap(t *testing.T) {
 				if start >= end {
 					continue
 				}
-				b = appendBytes(appendBytes(append(b, drop), []byte(start)), []byte(end))
+				b = appendBytes(appendBytes(append(b, opDeleteRange), []byte(start)), []byte(end))
 				maps.DeleteFunc(want, func(k, _ string) bool { return start <= k && k < end })
 			}
 			for range rapid.IntRange(0, 3).Draw(t, "removed") {
 				k := key.Draw(t, "key")
-				b = appendBytes(append(b, gone), []byte(k))
+				b = appendBytes(append(b, opDelete), []byte(k))
 				delete(want, k)
 			}
 			for i := range rapid.IntRange(0, 5).Draw(t, "set") {
 				k, v := key.Draw(t, "key"), string(rune('0'+n))+string(rune('0'+i))
-				b = appendBytes(appendBytes(append(b, put), []byte(k)), []byte(v))
+				b = appendBytes(appendBytes(append(b, opPut), []byte(k)), []byte(v))
 				want[k] = v
 			}
 			log = appendBytes(log, b)
@@ -61,7 +61,7 @@ func TestLogReplayMatchesAMap(t *testing.T) {
 
 // A corrupt log is an error, and never a panic.
 func FuzzLog(f *testing.F) {
-	b := appendBytes(appendBytes(append(appendTimes(nil, Times{1, 2, 3}), put), []byte("key")), []byte("value"))
+	b := appendBytes(appendBytes(append(appendTimes(nil, Times{1, 2, 3}), opPut), []byte("key")), []byte("value"))
 	f.Add(appendBytes(nil, b))
 	f.Add([]byte{3, 0, 0})
 	f.Fuzz(func(t *testing.T, log []byte) {
@@ -76,12 +76,12 @@ func TestDroppedStateDoesNotReappear(t *testing.T) {
 	key := func(cell string) []byte { return append(binary.BigEndian.AppendUint32(nil, cellID(cell)), 'k') }
 	first := appendTimes(nil, noTimes)
 	for _, cell := range []string{"kept", "dropped"} {
-		first = appendBytes(appendBytes(append(first, put), key(cell)), []byte("v"))
+		first = appendBytes(appendBytes(append(first, opPut), key(cell)), []byte("v"))
 	}
 	of := identity{Stage: "sums"}
 	second := appendIdentity(appendTimes(nil, noTimes), of.encode(), []string{"dropped"})
 	s, err := replayLog(appendBytes(appendBytes(nil, first), second))
-	if err != nil || len(s.entries) != 1 || !bytes.Equal(s.entries[0].key, key("kept")) || s.of.Stage != "sums" {
+	if err != nil || len(s.entries) != 1 || !bytes.Equal(s.entries[0].key, key("kept")) || s.savedIdentity.Stage != "sums" {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }

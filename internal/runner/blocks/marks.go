@@ -41,8 +41,8 @@ func (t *Task) ReceiveMark(feed, group int, m Mark) error {
 
 // ExpectSplits sets whether a source task will be assigned more splits, whose elements may have any event time.
 func (t *Task) ExpectSplits(more bool) {
-	if t.floor = model.MaxTimestamp; more {
-		t.floor = model.MinTimestamp
+	if t.watermarkCap = model.MaxTimestamp; more {
+		t.watermarkCap = model.MinTimestamp
 	}
 }
 

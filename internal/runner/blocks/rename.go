@@ -33,10 +33,10 @@ func RenameIdentity(savedIdentity []byte, name string) ([]byte, error) {
 // RenameLog rewrites a task's log for a renamed stage. The result replaces the whole log.
 func RenameLog(log [][]byte, name string) ([]byte, error) {
 	saved, err := replayLog(log...)
-	if err != nil || saved.of == nil {
+	if err != nil || saved.savedIdentity == nil {
 		return slices.Concat(log...), err
 	}
-	of, ids := saved.of.withName(name)
+	of, ids := saved.savedIdentity.withName(name)
 	b := appendIdentity(appendTimes(nil, saved.times), of.encode(), nil)
 	var key []byte
 	for _, e := range saved.entries {
@@ -44,7 +44,7 @@ func RenameLog(log [][]byte, name string) ([]byte, error) {
 			return nil, errCorruptLog
 		}
 		key = append(binary.BigEndian.AppendUint32(key[:0], ids[binary.BigEndian.Uint32(e.key)]), e.key[4:]...)
-		b = appendBytes(appendBytes(append(b, put), key), e.value)
+		b = appendBytes(appendBytes(append(b, opPut), key), e.value)
 	}
 	return appendBytes(nil, b), nil
 }

@@ -11,10 +11,10 @@ import (
 
 // A siblingSignature distinguishes a stage head from other unnamed transforms that could be assigned its default name.
 type siblingSignature struct {
-	marks lineage.Signature // signature of the head
+	headSignature lineage.Signature // signature of the head
 	// featuresByName maps the name of each such transform, including the head, to its distinguishing features. It is nil if
 	// the user named the head.
-	saved map[string][]string
+	featuresByName map[string][]string
 }
 
 // siblingsByStage returns the siblings of each stage.
@@ -38,9 +38,9 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 				all[n.Name] = marks[n]
 			}
 		}
-		a := siblingSignature{marks: marks[s.Head]}
+		a := siblingSignature{headSignature: marks[s.Head]}
 		if len(all) > 0 {
-			a.saved = lineage.Differences(all)
+			a.featuresByName = lineage.Differences(all)
 		}
 		out[s] = a
 	}

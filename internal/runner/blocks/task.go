@@ -30,9 +30,9 @@ type Task struct {
 	task         *engine.Task
 	group        int
 	store        *backend.Store // nil for a source, and if the state is in memory only
-	reads        bool           // the task reads a source
+	isSource     bool           // the task reads a source
 	bundles      uint64
-	logged       Times // the times last written to the log
+	loggedTimes  Times // the times last written to the log
 	snapshotNext bool  // the next log entry must be a full snapshot
 	clockSet     bool  // processing time has been set
 	// Taken is the number of records received.
@@ -41,10 +41,10 @@ type Task struct {
 	Live int
 	// snapshotHeader is the encoded identity that starts a full snapshot. pendingHeader is an identity that has yet to be
 	// logged.
-	of, pendingHeader []byte
-	out               []Block
-	floor             model.Timestamp // caps a source task's watermark during Finish
-	firstIdle         bool            // the sender on channel 0 is idle; see [Task.ReceiveMark]
+	snapshotHeader, pendingHeader []byte
+	out                           []Block
+	watermarkCap                  model.Timestamp // caps a source task's watermark during Finish
+	firstIdle                     bool            // the sender on channel 0 is idle; see [Task.ReceiveMark]
 }
 
 // Times holds a task's input watermark, output watermark and processing time. A reopened task resumes from them.
@@ -83,18 +83,18 @@ func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task,
 	if err != nil {
 		return nil, unreadable(err)
 	}
-	t, now, err := j.newRestorableTask(ctx, s, group, saved.of)
+	t, now, err := j.newRestorableTask(ctx, s, group, saved.savedIdentity)
 	if err != nil {
 		return nil, err
 	}
 	t.Live = saved.size()
-	t.of = appendIdentity(nil, now.encode(), nil)
-	if saved.of == nil {
-		t.pendingHeader = t.of
-	} else if err := saved.of.checkCompatible(now, t.store.Upgrades(), j.AllowDropped); err != nil {
+	t.snapshotHeader = appendIdentity(nil, now.encode(), nil)
+	if saved.savedIdentity == nil {
+		t.pendingHeader = t.snapshotHeader
+	} else if err := saved.savedIdentity.checkCompatible(now, t.store.Upgrades(), j.AllowDropped); err != nil {
 		return nil, errors.Join(unreadable(err), t.Close())
-	} else if !bytes.Equal(now.encode(), saved.of.encode()) {
-		t.pendingHeader = appendIdentity(nil, now.encode(), saved.of.cellsMissingFrom(now))
+	} else if !bytes.Equal(now.encode(), saved.savedIdentity.encode()) {
+		t.pendingHeader = appendIdentity(nil, now.encode(), saved.savedIdentity.cellsMissingFrom(now))
 	}
 	err = t.loadState(s, saved, slices.ContainsFunc(log, func(piece []byte) bool { return len(piece) > 0 }))
 	if err != nil {
@@ -107,7 +107,7 @@ func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task,
 // new task's identity.
 func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *identity) (*Task, *identity, error) {
 	names := map[uint32]string{}
-	t := &Task{job: j, logged: noTimes, store: backend.NewStore(func(cell string) uint32 {
+	t := &Task{job: j, loggedTimes: noTimes, store: backend.NewStore(func(cell string) uint32 {
 		id := cellID(cell)
 		names[id] = cell
 		return id
@@ -124,7 +124,7 @@ func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, s
 // Write creates a stateless task that writes to the sinks of a stage. The next Finish prepares all of its input.
 func (j *Job) Write(ctx context.Context, stage, group int, a Attempt) (*Task, error) {
 	s := j.Plan.Stages[stage]
-	t := &Task{job: j, store: backend.NewStore(cellID, j.Groups, group, j.Groups), logged: noTimes}
+	t := &Task{job: j, store: backend.NewStore(cellID, j.Groups, group, j.Groups), loggedTimes: noTimes}
 	c := j.taskConfig(ctx, s, group, t.store)
 	c.Resumed, c.FirstPrepare, c.Owner = func(*model.Node) bool { return a.Resumed }, a.FirstPrepare, a.Owner
 	if err := t.buildEngineTask(c); err != nil {
@@ -141,13 +141,13 @@ var noTimes = Times{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
 // Read creates a task that reads splits of a source; index distinguishes the readers of a stage. The task's
 // watermark advances only in Finish, because advancing it in each Poll would flush nearly empty blocks.
 func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
-	return j.ResumeRead(ctx, stage, index, model.MinTimestamp, nil)
+	return j.ResumeReader(ctx, stage, index, model.MinTimestamp, nil)
 }
 
-// ResumeRead is like OpenReader, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
+// ResumeReader is like OpenReader, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
 // when a split has new elements.
-func (j *Job) ResumeRead(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
-	t := &Task{job: j, reads: true, floor: model.MaxTimestamp}
+func (j *Job) ResumeReader(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
+	t := &Task{job: j, isSource: true, watermarkCap: model.MaxTimestamp}
 	c := j.taskConfig(ctx, j.Plan.Stages[stage], index%j.Groups, nil)
 	c.Wake = wake
 	if err := t.buildEngineTask(c); err != nil {
@@ -177,8 +177,8 @@ func (t *Task) loadState(s *plan.Stage, saved *logState, goesOn bool) error {
 		return fmt.Errorf("%v: %s: reading its state: %w", s.Head.Site, s.Head.Name, err)
 	}
 	if goesOn {
-		t.logged = saved.times
-		t.task.Restore(t.logged.Watermark, t.logged.Out, t.logged.Now)
+		t.loggedTimes = saved.times
+		t.task.Restore(t.loggedTimes.Watermark, t.loggedTimes.Out, t.loggedTimes.Now)
 		t.task.Outbox() // discard watermarks that the runner already has
 	}
 	return t.task.Begin()
@@ -217,8 +217,8 @@ func (t *Task) ProcessBlockWithCoders(data []byte, coders []engine.BatchCoder) e
 
 func (t *Task) headNode() *model.Node { return t.task.Stage().Head }
 
-// Watermarks returns the number of input watermarks: one per input if the task has side inputs, and otherwise 1.
-func (t *Task) Watermarks() int { return t.task.InputWatermarkCount() }
+// InputWatermarkCount returns the number of input watermarks: one per input if the task has side inputs, and otherwise 1.
+func (t *Task) InputWatermarkCount() int { return t.task.InputWatermarkCount() }
 
 // Advance advances the watermark of an input. The port is 0 if all inputs share a watermark.
 func (t *Task) Advance(port int, watermark model.Timestamp) error {
@@ -233,7 +233,7 @@ func (t *Task) Advance(port int, watermark model.Timestamp) error {
 func (t *Task) AdvanceProcessingTime(now model.Timestamp) error {
 	if !t.clockSet && now > model.MinTimestamp { // the clock of the worker that wrote the log may have been ahead
 		t.clockSet = true
-		t.task.RewindClock(now, t.logged.Now.Sub(now))
+		t.task.RewindClock(now, t.loggedTimes.Now.Sub(now))
 	}
 	out := t.task.Watermark()
 	if err := t.task.AdvanceProcessingTime(now); err != nil {
@@ -313,15 +313,15 @@ func (t *Task) FullSnapshot() ([]byte, error) {
 	defer func(unsaid []byte) { t.pendingHeader = unsaid }(t.pendingHeader)
 	t.RequestFullSnapshot()
 	t.store.Freeze()
-	return t.unloggedChanges(t.logged)
+	return t.unloggedChanges(t.loggedTimes)
 }
 
 // Finish ends a bundle and returns its result.
 func (t *Task) Finish() (r Result, err error) {
 	t.bundles++
 	out := t.task.Watermark()
-	if t.reads {
-		t.task.SetFloor(t.floor)
+	if t.isSource {
+		t.task.SetFloor(t.watermarkCap)
 		defer t.task.SetFloor(model.MinTimestamp)
 		if err := t.task.SendWatermark(); err != nil {
 			return r, err
@@ -336,12 +336,12 @@ func (t *Task) Finish() (r Result, err error) {
 	s := t.task.Snapshot()
 	r = Result{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Quarantined: s.Quarantined, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
 	t.out = nil
-	if t.reads {
+	if t.isSource {
 		return r, nil
 	}
 	r.Next, r.Hold = t.task.NextWatermark(), t.task.Hold()
 	if now := (Times{s.Watermark, s.Out, s.Now}); t.store == nil {
-		r.Log = t.unsavedLog(now)
+		r.Log = t.inMemoryLogHeader(now)
 	} else {
 		r.Log, err = t.unloggedChanges(now)
 	}
@@ -358,14 +358,14 @@ func (t *Task) unloggedChanges(now Times) ([]byte, error) {
 	}
 	c := t.store.Changes()
 	t.store.NotifyCommitted()
-	if c.Len() == 0 && now == t.logged && !t.snapshotNext {
+	if c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
 		return nil, nil
 	}
 	of := t.pendingHeader
 	if t.snapshotNext {
-		of = t.of
+		of = t.snapshotHeader
 	}
-	t.logged, t.snapshotNext, t.pendingHeader = now, false, nil
+	t.loggedTimes, t.snapshotNext, t.pendingHeader = now, false, nil
 	return appendChanges(nil, now, of, &c), nil
 }
 

@@ -67,7 +67,7 @@ var ErrNotRunning = errors.New("no running process responds on this state direct
 type Server struct {
 	file, socketDir string
 	listener        net.Listener
-	answer          func(Request) Response
+	handler         func(Request) Response
 	conns           sync.WaitGroup
 }
 
@@ -80,7 +80,7 @@ func Listen(dir string, answer func(Request) Response) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{file: filepath.Join(dir, fileName), socketDir: folder, answer: answer}
+	s := &Server{file: filepath.Join(dir, fileName), socketDir: folder, handler: answer}
 	path := filepath.Join(folder, "control")
 	if s.listener, err = net.Listen("unix", path); err == nil {
 		if err = os.WriteFile(s.file, []byte(path+"\n"), 0o644); err == nil {
@@ -141,7 +141,7 @@ func (s *Server) handle(conn net.Conn) {
 	if err := json.NewDecoder(conn).Decode(&q); err != nil {
 		return
 	}
-	_ = json.NewEncoder(conn).Encode(s.answer(q)) // the client may have disconnected
+	_ = json.NewEncoder(conn).Encode(s.handler(q)) // the client may have disconnected
 }
 
 // Close stops accepting requests, waits for those in progress, and removes the files that Listen created.

@@ -100,7 +100,7 @@ func (c *crowded) Accept() (net.Conn, error) {
 func TestAServerOutlivesAFailedAccept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &crowded{until: time.Now().Add(time.Minute), conns: make(chan net.Conn)}
-		s := &Server{listener: l, answer: func(Request) Response { return Response{Checkpoint: 7} }}
+		s := &Server{listener: l, handler: func(Request) Response { return Response{Checkpoint: 7} }}
 		ended := make(chan struct{})
 		s.conns.Add(1)
 		go func() {

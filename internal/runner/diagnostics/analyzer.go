@@ -18,12 +18,12 @@ import (
 
 // The durations after which a condition is reported.
 const (
-	// hangsAfter applies to a scheduling step, a call or a commit, which normally take milliseconds.
-	hangsAfter = 10 * time.Second
-	// stallsAfter applies to a stalled watermark and to a silent split.
-	stallsAfter = 30 * time.Second
-	// stuckAfter is how long a hang may last before the health check fails.
-	stuckAfter = 5 * time.Minute
+	// hangThreshold applies to a scheduling step, a call or a commit, which normally take milliseconds.
+	hangThreshold = 10 * time.Second
+	// stallThreshold applies to a stalled watermark and to a silent split.
+	stallThreshold = 30 * time.Second
+	// stuckThreshold is how long a hang may last before the health check fails.
+	stuckThreshold = 5 * time.Minute
 )
 
 // A Task is a snapshot of a task's status.
@@ -55,20 +55,20 @@ type Observation struct {
 // An Analyzer derives diagnostics from observations of a job, across all attempts. It takes the time from the
 // reports and never reads a clock. It is not safe for concurrent use.
 type Analyzer struct {
-	plan   *plan.Plan
-	log    *slog.Logger
-	logged map[diagnosticKey]*logEntry
-	since  map[diagnosticKey]time.Time // start times of the current diagnostics
+	plan             *plan.Plan
+	log              *slog.Logger
+	logged           map[diagnosticKey]*logEntry
+	diagnosticStarts map[diagnosticKey]time.Time // start times of the current diagnostics
 
 	// State of the current attempt.
-	attempt    int
-	samples    []counterSample        // of the last minute, the oldest first
-	localTasks []int                  // the tasks that the samples have counted
-	marks      []watermarkObservation // by stage
-	calls      map[[2]int]oldestPendingCall
-	splits     map[splitID]*splitThroughput
-	lags       lagHistory
-	bursts     map[[2]int]*burstRate // by edge; a stage is an edge to itself
+	attempt         int
+	samples         []counterSample        // of the last minute, the oldest first
+	localTasks      []int                  // the tasks that the samples have counted
+	stageWatermarks []watermarkObservation // by stage
+	calls           map[[2]int]oldestPendingCall
+	splits          map[splitID]*splitThroughput
+	lags            lagHistory
+	bursts          map[[2]int]*burstRate // by edge; a stage is an edge to itself
 }
 
 // A counterSample holds the counters of one observation.
@@ -96,11 +96,11 @@ type oldestPendingCall struct {
 type splitID struct{ source, id string }
 
 type splitThroughput struct {
-	last   time.Time // arrival of the last element
-	counts []count   // of the last ten seconds
+	last   time.Time      // arrival of the last element
+	counts []counterValue // of the last ten seconds
 }
 
-type count struct {
+type counterValue struct {
 	at time.Time
 	n  int64
 }
@@ -132,8 +132,8 @@ func (j *Analyzer) resetIfTasksMoved(tasks [][]Task) {
 
 // Analyze analyzes an observation, and takes ownership of its report. Call it about once a second.
 func (j *Analyzer) Analyze(s Observation) *Analysis {
-	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.marks == nil {
-		j.attempt, j.samples, j.marks = s.Report.Restart.Restarts, nil, make([]watermarkObservation, len(j.plan.Stages))
+	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.stageWatermarks == nil {
+		j.attempt, j.samples, j.stageWatermarks = s.Report.Restart.Restarts, nil, make([]watermarkObservation, len(j.plan.Stages))
 		j.calls, j.splits, j.lags, j.bursts = map[[2]int]oldestPendingCall{}, nil, lagHistory{}, map[[2]int]*burstRate{}
 	}
 	t := &analysisPass{Analyzer: j, Observation: s, now: s.Report.Now, holders: map[[2]int]engine.HoldCause{}}
@@ -187,9 +187,9 @@ func (v *Analysis) Add(r *runners.Report, working bool) {
 type analysisPass struct {
 	*Analyzer
 	Observation
-	now     time.Time
-	held    []holdChain
-	holders map[[2]int]engine.HoldCause // by stage and task
+	now          time.Time
+	cachedChains []holdChain
+	holders      map[[2]int]engine.HoldCause // by stage and task
 }
 
 func (t *analysisPass) recordSample() {
@@ -297,7 +297,7 @@ func (t *analysisPass) trackWatermarks() {
 				at = in
 			}
 		}
-		if m := &t.marks[id]; at != m.at || m.since.IsZero() {
+		if m := &t.stageWatermarks[id]; at != m.at || m.since.IsZero() {
 			*m = watermarkObservation{at, t.now}
 		}
 	}
@@ -338,7 +338,7 @@ func (t *analysisPass) trackSplits() {
 			}
 			watched[splitID{src.Name, x.ID}] = w
 			x.PerSecond, x.Last = w.record(t.now, x.Elements), w.last
-			x.Silent = reads && !x.Idle && x.Total <= x.Done && t.now.Sub(w.last) >= stallsAfter && t.now.Sub(t.watermarkStalledSince(stage)) >= stallsAfter
+			x.Silent = reads && !x.Idle && x.Total <= x.Done && t.now.Sub(w.last) >= stallThreshold && t.now.Sub(t.watermarkStalledSince(stage)) >= stallThreshold
 		}
 	}
 	t.splits = watched
@@ -352,7 +352,7 @@ func (w *splitThroughput) record(now time.Time, elements int64) float64 {
 	for len(w.counts) > 1 && now.Sub(w.counts[1].at) >= rateWindow {
 		w.counts = w.counts[1:]
 	}
-	w.counts = append(w.counts, count{now, elements})
+	w.counts = append(w.counts, counterValue{now, elements})
 	if first := w.counts[0]; now.After(first.at) {
 		return float64(elements-first.n) / now.Sub(first.at).Seconds()
 	}
@@ -362,7 +362,7 @@ func (w *splitThroughput) record(now time.Time, elements int64) float64 {
 // watermarkStalledSince returns the time since which a stage's watermark has not advanced. A watermark that is ahead of
 // the clock, as with a scheduled source, is not expected to advance until the clock reaches it.
 func (t *analysisPass) watermarkStalledSince(stage int) time.Time {
-	m := t.marks[stage]
+	m := t.stageWatermarks[stage]
 	if m.at < model.EndOfGlobalWindow && m.at > model.TimestampOf(m.since) {
 		return min(m.at, model.TimestampOf(t.now)).Time()
 	}
@@ -403,7 +403,7 @@ type diagnosticKey struct {
 
 // A logEntry records the last log message about a subject.
 type logEntry struct {
-	what       string
+	summary    string
 	at         time.Time
 	unresolved bool // its resolution has not been logged yet
 }
@@ -432,12 +432,12 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 	for s, was := range j.logged {
 		if was.unresolved && !found[s] {
 			was.unresolved = false
-			j.log.Info("problem resolved", "finding", string(s.kind), "was", was.what)
+			j.log.Info("problem resolved", "finding", string(s.kind), "was", was.summary)
 		}
 	}
 }
 
 // isNeverAdvancedWatermark reports whether f concerns a watermark that never advanced, which [Warnings] logs.
 func (j *Analyzer) isNeverAdvancedWatermark(f runners.Diagnostic) bool {
-	return f.Kind == runners.WatermarkStalled && j.marks[f.Stage].at == model.MinTimestamp && j.plan.Stages[f.Stage].Head.Class == model.Source
+	return f.Kind == runners.WatermarkStalled && j.stageWatermarks[f.Stage].at == model.MinTimestamp && j.plan.Stages[f.Stage].Head.Class == model.Source
 }

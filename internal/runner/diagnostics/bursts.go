@@ -5,9 +5,9 @@ import "time"
 // A burstRate measures a counter that increases only when windows fire. Its rate over the last ten seconds would be 0
 // most of the time.
 type burstRate struct {
-	before count     // the end of the previous burst, or the first observation
-	began  time.Time // the start of the latest burst
-	last   count     // the latest increase
+	previousEnd counterValue // the end of the previous burst, or the first observation
+	burstStart  time.Time    // the start of the latest burst
+	last        counterValue // the latest increase
 }
 
 // update records the counter's value. If the counter increases in bursts, it returns the size of the latest burst
@@ -15,16 +15,16 @@ type burstRate struct {
 func (b *burstRate) update(now time.Time, n int64, steady float64) float64 {
 	switch {
 	case b.last.at.IsZero() || n < b.last.n:
-		*b = burstRate{last: count{now, n}}
+		*b = burstRate{last: counterValue{now, n}}
 	case n > b.last.n:
 		if now.Sub(b.last.at) > rateWindow {
-			b.before, b.began = b.last, now
+			b.previousEnd, b.burstStart = b.last, now
 		}
-		b.last = count{now, n}
+		b.last = counterValue{now, n}
 	}
-	if b.began.IsZero() || b.last.at.Sub(b.began) >= rateWindow {
+	if b.burstStart.IsZero() || b.last.at.Sub(b.burstStart) >= rateWindow {
 		return steady
 	}
-	period := max(b.last.at.Sub(b.before.at), now.Sub(b.last.at))
-	return float64(b.last.n-b.before.n) / period.Seconds()
+	period := max(b.last.at.Sub(b.previousEnd.at), now.Sub(b.last.at))
+	return float64(b.last.n-b.previousEnd.n) / period.Seconds()
 }

@@ -32,10 +32,10 @@ func (t *analysisPass) diagnostics() []runners.Diagnostic {
 	for i := range list {
 		f := &list[i]
 		s := diagnosticKey{f.Kind, f.Subject}
-		f.Since = cmp.Or(t.since[s], f.Since, t.now)
+		f.Since = cmp.Or(t.diagnosticStarts[s], f.Since, t.now)
 		since[s] = f.Since
 	}
-	t.since = since
+	t.diagnosticStarts = since
 	slices.SortStableFunc(list, func(a, b runners.Diagnostic) int { return strings.Compare(string(b.Severity), string(a.Severity)) })
 	return list
 }
@@ -81,7 +81,7 @@ func (t *analysisPass) jobFailures() []runners.Diagnostic {
 		in, who = " in "+last.Transform, "`"+last.Line+"`"
 	}
 	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoteFirstLine(last.Error), plural.Of(last.Times, "time"), t.formatClockTime(last.At))
-	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangsAfter {
+	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangThreshold {
 		f.Severity, f.What = runners.SeverityWarning, "The job has failed"+in+", and has recovered"
 		f.Why += " Nothing is lost."
 		return []runners.Diagnostic{f}
@@ -112,9 +112,9 @@ func (t *analysisPass) quarantineTarget() string {
 
 func (t *analysisPass) hungCommits() (list []runners.Diagnostic) {
 	for _, c := range t.Report.Commits {
-		if age := t.now.Sub(c.Committing); !c.Committing.IsZero() && age >= hangsAfter {
+		if age := t.now.Sub(c.Committing); !c.Committing.IsZero() && age >= hangThreshold {
 			list = append(list, runners.Diagnostic{
-				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: c.Committing, Stuck: age >= stuckAfter,
+				Kind: runners.CommitHangs, Severity: runners.SeverityError, Subject: c.Sink, Stage: t.stageOf(c.Sink), Since: c.Committing, Stuck: age >= stuckThreshold,
 				What: "Nothing is committed: the sink " + c.Sink + " does not respond",
 				Why:  fmt.Sprintf("Its commit of %s has hung since %s, and no other checkpoint starts until it returns. No new results become visible. Nothing is lost.", t.describeCheckpoint(), t.formatClockTime(c.Committing)),
 				ToDo: []string{
@@ -174,7 +174,7 @@ func (t *analysisPass) hungCallDiagnostic(l *runners.Link) runners.Diagnostic {
 	// The call may still end through its own retries. The backoff between attempts is at most a minute.
 	allowed := float64(limits.Attempts)*limits.Timeout.Seconds() + float64(limits.Attempts-1)*time.Minute.Seconds()
 	f := runners.Diagnostic{
-		Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: l.Name, Stage: l.Stage, Since: t.now.Add(-age), Stuck: (age - stuckAfter).Seconds() >= allowed,
+		Kind: runners.CallHangs, Severity: runners.SeverityError, Subject: l.Name, Stage: l.Stage, Since: t.now.Add(-age), Stuck: (age - stuckThreshold).Seconds() >= allowed,
 		What: "Results are blocked: the service called by " + l.Name + " does not respond",
 		Why:  l.Text + " It holds back the watermark, and reading stops at the concurrency limit. Nothing is lost.",
 		ToDo: []string{"Check the service that " + t.nameWithLocation(l.Name) + " calls. Once it responds, the job continues automatically."},
@@ -193,7 +193,7 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 		harm = "So " + t.describeTask(slices.IndexFunc(t.Tasks[stage], func(x Task) bool { return x.InStep == age })) + " is stalled."
 	}
 	return runners.Diagnostic{
-		Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckAfter,
+		Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckThreshold,
 		What: "Results are blocked: code in the stage " + names[0] + " does not return, or has become very slow",
 		Why:  fmt.Sprintf("A task has been in one scheduling step since %s: in your code, a source or a sink of %s. %s Nothing is lost.", t.formatClockTime(t.now.Add(-age)), strings.Join(names, ", "), harm),
 		ToDo: []string{
@@ -339,8 +339,8 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 		}
 		why := t.describeBacklog(src, stage)
 		// A backpressured source reads in bursts, and reports its backlog only then.
-		_, found := t.since[diagnosticKey{runners.FallsBehind, src.Name}]
-		if lost := t.watermarkLagGrowth(limits); why == "" && (lost >= hangsAfter && src.Done < src.Total || lost > 0 && found) {
+		_, found := t.diagnosticStarts[diagnosticKey{runners.FallsBehind, src.Name}]
+		if lost := t.watermarkLagGrowth(limits); why == "" && (lost >= hangThreshold && src.Done < src.Total || lost > 0 && found) {
 			why = "The job's event time advances more slowly than the clock."
 		}
 		if why != "" {
@@ -357,23 +357,23 @@ func (t *analysisPass) laggingSourceDiagnostics() (list []runners.Diagnostic) {
 
 // describeBacklog describes how a source has fallen behind in the last 30 seconds, or returns "".
 func (t *analysisPass) describeBacklog(src runners.SourceReport, stage int) string {
-	was := t.sampleOlderThan(stallsAfter)
+	was := t.sampleOlderThan(stallThreshold)
 	passed := t.now.Sub(was.at)
 	first, known := was.read[src.Name]
-	if !known || passed < stallsAfter {
+	if !known || passed < stallThreshold {
 		return ""
 	}
 	if s := t.Report.Stages[stage]; s.Blocked > 0 && s.Elements == was.elements[stage] { // only a read updates the backlog
 		return "Backpressure has kept it from reading for " + formatDuration(passed) + "."
 	}
-	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallsAfter / 2).read[src.Name]
+	now, between := source.Progress{Done: src.Done, Total: src.Total}, t.sampleOlderThan(stallThreshold / 2).read[src.Name]
 	left := func(p source.Progress) int64 { return p.Total - p.Done }
 	grows := left(first) < left(between) && left(between) < left(now)
 	if !grows || now.Done <= first.Done {
 		return ""
 	}
 	takes := time.Duration(float64(passed) * min(float64(left(now))/float64(now.Done-first.Done), 1e6))
-	if takes < hangsAfter {
+	if takes < hangThreshold {
 		return ""
 	}
 	return "Its input grows faster than it is read. The backlog would take " + formatDuration(takes) + " to read."
@@ -381,9 +381,9 @@ func (t *analysisPass) describeBacklog(src runners.SourceReport, stage int) stri
 
 // watermarkLagGrowth returns how far a busy stage's watermark has slipped against the clock in the last 30 seconds.
 func (t *analysisPass) watermarkLagGrowth(stage int) time.Duration {
-	was, s := t.sampleOlderThan(stallsAfter), t.Report.Stages[stage]
+	was, s := t.sampleOlderThan(stallThreshold), t.Report.Stages[stage]
 	passed := t.now.Sub(was.at)
-	if s.Busiest < 0.8 || passed < stallsAfter || was.watermarks[stage] == model.MinTimestamp {
+	if s.Busiest < 0.8 || passed < stallThreshold || was.watermarks[stage] == model.MinTimestamp {
 		return 0
 	}
 	return passed - min(passed, s.Watermark.Sub(was.watermarks[stage]))

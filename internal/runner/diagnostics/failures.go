@@ -15,8 +15,8 @@ import (
 
 // This file records recent failures and recently dropped elements.
 
-// NoteFailure adds err to the list of recent failures, newest first. It modifies recent.
-func NoteFailure(recent []runners.Failure, err error, now time.Time) []runners.Failure {
+// RecordFailure adds err to the list of recent failures, newest first. It modifies recent.
+func RecordFailure(recent []runners.Failure, err error, now time.Time) []runners.Failure {
 	x := runners.Failure{At: now, Times: 1, Error: err.Error()}
 	if user, ok := errors.AsType[*model.UserError](err); ok {
 		x.Transform, x.Line, x.Error, x.Element = user.Transform, user.Site.String(), fmt.Sprint(user.Err), user.Element
@@ -47,8 +47,8 @@ func maskDigits(text string) string {
 	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "#")
 }
 
-// NoteDropped adds an aggregation's dropped elements to the recent ones, newest first. It modifies recent.
-func NoteDropped(recent []runners.DroppedElement, aggregation *model.Node, list []engine.DroppedSample) []runners.DroppedElement {
+// RecordDropped adds an aggregation's dropped elements to the recent ones, newest first. It modifies recent.
+func RecordDropped(recent []runners.DroppedElement, aggregation *model.Node, list []engine.DroppedSample) []runners.DroppedElement {
 	const kept = 3
 	for _, d := range list {
 		recent = slices.Insert(recent[:min(len(recent), kept-1)], 0, runners.DroppedElement{

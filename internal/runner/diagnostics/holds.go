@@ -34,8 +34,8 @@ func (t *analysisPass) watermarkHolds() (list []runners.Hold) {
 
 // holdChains returns a hold chain for each aggregation, and for each source whose stage has a sink.
 func (t *analysisPass) holdChains() []holdChain {
-	if t.held != nil {
-		return t.held
+	if t.cachedChains != nil {
+		return t.cachedChains
 	}
 	for _, s := range t.plan.Stages {
 		if engine.PublicationOf(s.Head) != nil {
@@ -50,10 +50,10 @@ func (t *analysisPass) holdChains() []holdChain {
 			name = s.Body[i].Name
 		}
 		if c := (holdChain{t.watermarkHold(s, name), s}); c.Links != nil {
-			t.held = append(t.held, c)
+			t.cachedChains = append(t.cachedChains, c)
 		}
 	}
-	return t.held
+	return t.cachedChains
 }
 
 func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
@@ -66,7 +66,7 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 		return h
 	}
 	first, waits := t.firstLink(s, name)
-	h.Stands = waits && t.now.Sub(h.Since) >= stallsAfter
+	h.Stands = waits && t.now.Sub(h.Since) >= stallThreshold
 	h.Links = append([]runners.Link{first}, t.traceHoldToCause(s, true, h.Stands)...)
 	cause := h.Links[len(h.Links)-1]
 	switch cause.Kind {
@@ -75,7 +75,7 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	case runners.PaneLink, runners.TransformLink: // an expected delay
 		h.Stands = false
 	case runners.SourceLink, runners.SplitLink, runners.MemberLink: // if that watermark advances, elements only wait for a side-input window or a rate limit
-		h.Stands = h.Stands && t.now.Sub(t.watermarkStalledSince(cause.Stage)) >= stallsAfter
+		h.Stands = h.Stands && t.now.Sub(t.watermarkStalledSince(cause.Stage)) >= stallThreshold
 	}
 	return h
 }
@@ -88,7 +88,7 @@ func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners
 	}
 	first := runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: at}
 	for _, c := range r.Commits {
-		if c.Committing.IsZero() || t.now.Sub(c.Committing) < hangsAfter {
+		if c.Committing.IsZero() || t.now.Sub(c.Committing) < hangThreshold {
 			continue
 		}
 		first.Text = "Its results become visible with the next checkpoint."
@@ -101,7 +101,7 @@ func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners
 	if c := r.Checkpoints; c.InARow > 0 && r.State == runners.Running {
 		first.Text = "Its results become visible with the next checkpoint."
 		return []runners.Link{first, {Kind: runners.CheckpointLink, Name: "The last checkpoint", Stage: -1, Watermark: at, Text: "It failed with " + quoteFirstLine(c.LastFailure) + "."}},
-			cmp.Or(t.since[diagnosticKey{runners.CheckpointsFail, ""}], t.now)
+			cmp.Or(t.diagnosticStarts[diagnosticKey{runners.CheckpointsFail, ""}], t.now)
 	}
 	if r.State != runners.Restarting || len(r.Failures) == 0 {
 		return nil, since
@@ -118,7 +118,7 @@ func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners
 
 // firstLink returns the first link, and whether results depend on a watermark that can stall.
 func (t *analysisPass) firstLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
-	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.marks[s.ID].at}
+	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].at}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.Due, b.Due) })
 	inputs := watermarkInputs(s.Head)
 	switch {
@@ -231,14 +231,14 @@ func (t *analysisPass) holdingTaskLink(s *plan.Stage, task int) runners.Link {
 		of = fmt.Sprintf(" of the key %s, in key group %d,", quoteFirstLine(h.Key), h.KeyGroup)
 	}
 	switch {
-	case h.Kind == engine.TimerHolds && h.Timer != "":
+	case h.Kind == engine.HoldByTimer && h.Timer != "":
 		by := "when the watermark reaches"
 		if h.ByClock {
 			by = "when the clock reaches"
 		}
 		l.Kind, l.Name = runners.TimerLink, displayName(s.Head)+", "+h.Timer
 		l.Text = fmt.Sprintf("The timer%s will emit with the timestamp %s. It fires %s %s.", of, held, by, t.formatEventTime(h.Due))
-	case h.Kind == engine.TimerHolds:
+	case h.Kind == engine.HoldByTimer:
 		l.Kind, l.Text = runners.TimerLink, fmt.Sprintf("A timer will emit with the timestamp %s.", held)
 	case h.Key != "":
 		l.Text = fmt.Sprintf("The window%s %s, holds the watermark at %s until its pane is emitted.", of, t.formatWindow(h.Window), held)
@@ -296,9 +296,9 @@ func (t *analysisPass) splitLink(s *plan.Stage, x runners.SplitReport) runners.L
 		l.Text = fmt.Sprintf("It has sent nothing since %s, and nothing is left to read.", t.formatClockTime(x.Last))
 	case x.Watermark == model.MinTimestamp && x.Elements > 0:
 		l.Text = "It has sent elements, but no watermark."
-	case left > 0 && t.now.Sub(x.Last) >= stallsAfter:
+	case left > 0 && t.now.Sub(x.Last) >= stallThreshold:
 		l.Text = fmt.Sprintf("It has sent nothing since %s, though %d of %d are left to read.", t.formatClockTime(x.Last), left, x.Total)
-	case t.now.Sub(t.watermarkStalledSince(s.ID)) >= stallsAfter && t.now.Sub(x.Last) < stallsAfter:
+	case t.now.Sub(t.watermarkStalledSince(s.ID)) >= stallThreshold && t.now.Sub(x.Last) < stallThreshold:
 		l.Text = fmt.Sprintf("It sends elements, but their event times do not advance its watermark beyond %s.", t.formatEventTime(x.Watermark))
 	case left > 0:
 		l.Text = fmt.Sprintf("It is being read: %d of %d are left.", left, x.Total)
@@ -311,14 +311,14 @@ func (t *analysisPass) splitLink(s *plan.Stage, x runners.SplitReport) runners.L
 // hungTaskLink returns the link for a hung task or call of a stage, or nil.
 func (t *analysisPass) hungTaskLink(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
-		if task.InStep >= hangsAfter {
+		if task.InStep >= hangThreshold {
 			return &runners.Link{
 				Kind: runners.TaskLink, Name: displayName(t.plan.Stages[stage].Head) + ", " + t.describeTask(i), Stage: stage, Watermark: task.Out,
 				Text: fmt.Sprintf("It has been in one scheduling step since %s.", t.formatClockTime(t.now.Add(-task.InStep))),
 			}
 		}
 	}
-	if c := t.Report.Stages[stage].Calls; c != nil && !t.callLimits(stage).Paced && c.Oldest >= max(hangsAfter, t.callLimits(stage).Timeout) {
+	if c := t.Report.Stages[stage].Calls; c != nil && !t.callLimits(stage).Paced && c.Oldest >= max(hangThreshold, t.callLimits(stage).Timeout) {
 		return &runners.Link{
 			Kind: runners.CallLink, Name: c.Name, Stage: stage, Watermark: t.outputWatermark(stage),
 			Text: fmt.Sprintf("Its oldest call has had no response since %s.", t.formatClockTime(t.now.Add(-c.Oldest))),

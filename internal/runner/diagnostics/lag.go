@@ -13,10 +13,10 @@ import (
 // historical data and a large out-of-orderness bound are behind the clock without any fault.
 
 const (
-	// lagLimit is the smallest delay that is reported. Estimated delays must also persist for that long.
-	lagLimit = 30 * time.Second
-	// liveWithin is how close to the clock a watermark must have been for its source to count as live.
-	liveWithin = time.Hour
+	// minReportedLag is the smallest delay that is reported. Estimated delays must also persist for that long.
+	minReportedLag = 30 * time.Second
+	// maxLiveLag is how close to the clock a watermark must have been for its source to count as live.
+	maxLiveLag = time.Hour
 )
 
 // lagHistory is the history that resultLagDiagnostics needs. The zero value is empty.
@@ -50,7 +50,7 @@ func (t *analysisPass) resultLagDiagnostics(existing []runners.Diagnostic) (list
 		if f.Since = t.lags.since[f.What]; f.Since.IsZero() {
 			f.Since = t.now
 		}
-		if since[f.What] = f.Since; t.now.Sub(f.Since) >= lagLimit {
+		if since[f.What] = f.Since; t.now.Sub(f.Since) >= minReportedLag {
 			list = append(list, *f)
 		}
 	}
@@ -83,7 +83,7 @@ func (t *analysisPass) capacityAdvice() string {
 
 // steadyBacklogDiagnostic reports unread input that is not shrinking, as a backfill would, but grows too slowly for laggingSourceDiagnostics.
 func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
-	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(lagLimit)
+	name, was := t.plan.Stages[stage].Head.Name, t.sampleOlderThan(minReportedLag)
 	first, known := was.read[name]
 	now := t.samples[len(t.samples)-1].read[name]
 	read, left := now.Done-first.Done, now.Total-now.Done
@@ -91,7 +91,7 @@ func (t *analysisPass) steadyBacklogDiagnostic(stage int) *runners.Diagnostic {
 		return nil
 	}
 	wait := estimateQueueDelay(left, read, t.now.Sub(was.at))
-	if wait < lagLimit {
+	if wait < minReportedLag {
 		return nil
 	}
 	return t.lagDiagnostic(stage, name+" has a backlog that does not shrink",
@@ -124,7 +124,7 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 	// The time since the last advance does not count: a stalled watermark has its own diagnostic, and a quiet source
 	// is not a fault.
 	still := t.now.Sub(w.since)
-	if w.minLag > liveWithin || still >= stallsAfter || lag-still-w.minLag < lagLimit {
+	if w.minLag > maxLiveLag || still >= stallThreshold || lag-still-w.minLag < minReportedLag {
 		return nil
 	}
 	name := t.plan.Stages[stage].Head.Name
@@ -155,7 +155,7 @@ func (t *analysisPass) slowQueueDiagnostic(stage int) *runners.Diagnostic {
 	if done := s.Elements - was.elements[stage]; done > 0 && !t.Report.CatchingUp {
 		wait = max(estimateQueueDelay(s.Queued, done, t.now.Sub(was.at)), s.Wait)
 	}
-	if wait < lagLimit {
+	if wait < minReportedLag {
 		return nil
 	}
 	return t.lagDiagnostic(stage, "elements queue up for the stage "+s.Transforms[0],
@@ -175,7 +175,7 @@ func (t *analysisPass) slowCommitDiagnostic() *runners.Diagnostic {
 			took, why = age, "The newest checkpoint has been waiting for its commit for %s."
 		}
 	}
-	if took < lagLimit {
+	if took < minReportedLag {
 		return nil
 	}
 	return t.lagDiagnostic(-1, "commits are slow", fmt.Sprintf(why, formatDuration(took))+" Results become visible only when a checkpoint is committed.",

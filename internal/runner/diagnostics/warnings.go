@@ -112,7 +112,7 @@ func hasLateDataOutput(n *model.Node) bool {
 // results depend on that watermark.
 type stallDetector struct {
 	source       *model.Node
-	groupings    []*model.Node
+	aggregations []*model.Node
 	stalledCount int // consecutive stalled observations
 	logged       bool
 }
@@ -131,7 +131,7 @@ func (s *stallDetector) observe(report runners.Report) {
 // describeAggregations lists the aggregations and their source locations.
 func (s *stallDetector) describeAggregations() string {
 	var list []string
-	for _, n := range s.groupings {
+	for _, n := range s.aggregations {
 		list = append(list, fmt.Sprintf("%s (%v)", n.Name, n.Site))
 	}
 	return strings.Join(list, ", ")
@@ -146,7 +146,7 @@ func newStallDetectors(p *model.Pipeline) (all []*stallDetector) {
 				i = len(all)
 				all = append(all, &stallDetector{source: src})
 			}
-			all[i].groupings = append(all[i].groupings, n)
+			all[i].aggregations = append(all[i].aggregations, n)
 		}
 	}
 	return all

@@ -17,11 +17,11 @@ type Clock struct {
 	read func() (wall time.Time, passed time.Duration)
 	log  *slog.Logger
 
-	begun  bool
-	wall   time.Time // the last reading
-	passed time.Duration
-	ahead  time.Duration // offset from the wall clock
-	last   model.Timestamp
+	initialized bool
+	wall        time.Time // the last reading
+	monotonic   time.Duration
+	ahead       time.Duration // offset from the wall clock
+	last        model.Timestamp
 }
 
 // MinLoggedAdjustment is the smallest clock adjustment that is logged. Smaller ones are routine.
@@ -42,8 +42,8 @@ func NewClock(h Host, read func() (time.Time, time.Duration), log *slog.Logger) 
 // Now returns the processing time.
 func (c *Clock) Now() model.Timestamp {
 	wall, passed := c.read()
-	if c.begun {
-		back := max(0, passed-c.passed) - wall.Sub(c.wall)
+	if c.initialized {
+		back := max(0, passed-c.monotonic) - wall.Sub(c.wall)
 		c.ahead = max(0, c.ahead+back)
 		if back >= MinLoggedAdjustment {
 			c.log.Warn("the clock was set back; processing time continues ahead of the clock",
@@ -51,7 +51,7 @@ func (c *Clock) Now() model.Timestamp {
 				"to do", "nothing; the next start of the program follows the clock again")
 		}
 	}
-	c.begun, c.wall, c.passed = true, wall, passed
+	c.initialized, c.wall, c.monotonic = true, wall, passed
 	c.last = max(c.last, model.TimestampOf(wall.Add(c.ahead)))
 	return c.last
 }

@@ -58,10 +58,10 @@ type SchedulingChoices struct {
 type Phase uint8
 
 const (
-	// Unsaved means that the job has no state directory.
-	Unsaved Phase = iota
-	// Between means that no checkpoint is in progress, and one may begin.
-	Between
+	// NoCheckpoints means that the job has no state directory.
+	NoCheckpoints Phase = iota
+	// BetweenCheckpoints means that no checkpoint is in progress, and one may begin.
+	BetweenCheckpoints
 	// BarrierInFlight means that the checkpoint barrier is passing through the tasks.
 	BarrierInFlight
 	// BarrierComplete means that all tasks have finished the checkpoint, so it can be committed.
@@ -88,8 +88,8 @@ const (
 	Wait ActionKind = iota
 	Step
 	// BeginCheckpoint starts a checkpoint, and CommitCheckpoint commits it.
-	Begin
-	Commit
+	BeginCheckpoint
+	CommitCheckpoint
 	// Stop stops the job gracefully.
 	Stop
 )

@@ -21,26 +21,26 @@ type Bundle struct {
 	desc   *Descriptor
 	token  []byte
 
-	box      *bundleInbox
-	unclosed map[logicalStream]bool // inputs whose end has not arrived
-	port     *Port                  // the port of the current block, if it has elements
-	family   *TimerFamily           // the timer family of the current block, if it has timers
-	rest     []byte                 // the unread rest of the current block
-	at       int                    // offset of unread in the block
-	input    Input
-	reading  readPosition
+	inbox       *bundleInbox
+	unclosed    map[logicalStream]bool // inputs whose end has not arrived
+	port        *Port                  // the port of the current block, if it has elements
+	family      *TimerFamily           // the timer family of the current block, if it has timers
+	unread      []byte                 // the unread rest of the current block
+	blockOffset int                    // offset of unread in the block
+	input       Input
+	readPos     readPosition
 
-	messages    int   // output messages sent
-	sent        int64 // bytes
-	outs        map[string]*Output
-	timers      map[logicalStream]*timerOutput
-	residuals   []*fnpb.DelayedBundleApplication
-	writes      sync.WaitGroup // unacknowledged state writes
-	writeFailed atomic.Pointer[stateError]
-	onEnd       []func(error)
-	finalize    func() error
-	finalizeBy  time.Time
-	meters      bundleMetrics
+	messages         int   // output messages sent
+	sent             int64 // bytes
+	outs             map[string]*Output
+	timers           map[logicalStream]*timerOutput
+	residuals        []*fnpb.DelayedBundleApplication
+	writes           sync.WaitGroup // unacknowledged state writes
+	writeFailed      atomic.Pointer[stateError]
+	onEnd            []func(error)
+	finalize         func() error
+	finalizeDeadline time.Time
+	metrics          bundleMetrics
 }
 
 // A logicalStream is a logical data stream with its own is_last marker: the elements of a port, or a timer family.
@@ -77,19 +77,19 @@ func newBundle(ctx context.Context, w *worker, id string, d *Descriptor, r *fnpb
 	for id, p := range d.Out {
 		b.outs[id] = &Output{b: b, port: p}
 	}
-	b.reading.splittable = len(d.In) == 1
-	b.meters.init(b)
+	b.readPos.splittable = len(d.In) == 1
+	b.metrics.init(b)
 	return b
 }
 
 func (b *Bundle) open(embedded *fnpb.Elements) error {
 	urls := b.desc.dataURLs()
-	box, err := b.worker.intake.claimInbox(b.id, urls)
+	box, err := b.worker.input.claimInbox(b.id, urls)
 	if err != nil {
 		return err
 	}
-	b.box = box
-	if err := b.worker.intake.deliver("", embedded); err != nil {
+	b.inbox = box
+	if err := b.worker.input.deliver("", embedded); err != nil {
 		return err
 	}
 	for _, url := range urls {
@@ -117,9 +117,9 @@ func (b *Bundle) CacheToken() (token []byte, ok bool) { return b.token, len(b.to
 // Next waits for the next element or timer, and returns it. It is valid until the next
 // call. The error is io.EOF after the last one.
 func (b *Bundle) Next() (*Input, error) {
-	b.reading.stop()
+	b.readPos.stop()
 	for {
-		for len(b.rest) > 0 {
+		for len(b.unread) > 0 {
 			ok, err := b.readInput()
 			if err != nil || ok {
 				return &b.input, err
@@ -135,7 +135,7 @@ func (b *Bundle) Next() (*Input, error) {
 }
 
 func (b *Bundle) nextBlock() error {
-	got, err := b.box.nextBlock()
+	got, err := b.inbox.nextBlock()
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (b *Bundle) nextBlock() error {
 	if got.last {
 		delete(b.unclosed, from)
 	}
-	b.rest, b.at, b.port, b.family = got.data, 0, nil, nil
+	b.unread, b.blockOffset, b.port, b.family = got.data, 0, nil, nil
 	if got.family == "" {
 		b.port = b.desc.In[got.transform]
 		return nil
@@ -160,34 +160,34 @@ func (b *Bundle) nextBlock() error {
 func (b *Bundle) readInput() (bool, error) {
 	if b.family != nil {
 		b.input = Input{Transform: b.family.Transform, Family: b.family.Family}
-		n, err := readTimer(b.rest, b.family.key, &b.input.Timer)
+		n, err := readTimer(b.unread, b.family.keyLen, &b.input.Timer)
 		if err == nil && n == 0 {
 			err = errShort
 		}
 		if err != nil {
-			return false, &wireError{"a timer of " + b.family.Transform, b.at, err}
+			return false, &wireError{"a timer of " + b.family.Transform, b.blockOffset, err}
 		}
 		b.skip(n)
 		return !b.input.Timer.Clear, nil
 	}
-	ms, n, err := readElementHeader(b.rest)
+	ms, n, err := readElementHeader(b.unread)
 	if err != nil {
-		return false, &wireError{"an element of " + b.port.Transform, b.at, err}
+		return false, &wireError{"an element of " + b.port.Transform, b.blockOffset, err}
 	}
-	k, err := b.port.size(b.rest[n:])
+	k, err := b.port.encodedLen(b.unread[n:])
 	if err != nil {
-		return false, &wireError{"an element of " + b.port.Transform, b.at + n, err}
+		return false, &wireError{"an element of " + b.port.Transform, b.blockOffset + n, err}
 	}
-	b.input = Input{Transform: b.port.Transform, Time: ms, Value: b.rest[n : n+k : n+k]}
+	b.input = Input{Transform: b.port.Transform, Time: ms, Value: b.unread[n : n+k : n+k]}
 	b.skip(n + k)
-	if !b.reading.advance() {
+	if !b.readPos.advance() {
 		return false, nil
 	}
-	b.meters.countInputElement(b.port)
+	b.metrics.countInputElement(b.port)
 	return true, nil
 }
 
-func (b *Bundle) skip(n int) { b.rest, b.at = b.rest[n:], b.at+n }
+func (b *Bundle) skip(n int) { b.unread, b.blockOffset = b.unread[n:], b.blockOffset+n }
 
 // Closed reports, without blocking, whether the runner has sent all elements of the bundle. Long-running element
 // processing should poll it.
@@ -198,7 +198,7 @@ func (b *Bundle) Closed() bool {
 			open++
 		}
 	}
-	return open == b.box.countBlocks(func(c *dataBlock) bool { return c.last && c.family == "" })
+	return open == b.inbox.countBlocks(func(c *dataBlock) bool { return c.last && c.family == "" })
 }
 
 // OnEnd registers f to be called when the bundle ends, before the response is sent. The error is nil on success.
@@ -208,7 +208,7 @@ func (b *Bundle) OnEnd(f func(error)) { b.onEnd = append(b.onEnd, f) }
 // OnFinalize registers f to be called once the runner has made the bundle's results durable. Runners without bundle
 // finalization never call it. The callback expires at deadline.
 func (b *Bundle) OnFinalize(deadline time.Time, f func() error) {
-	b.finalizeBy, b.finalize = deadline, f
+	b.finalizeDeadline, b.finalize = deadline, f
 }
 
 // An Application is residual work on an element, to be done by another bundle.

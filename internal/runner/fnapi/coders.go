@@ -10,8 +10,8 @@ import (
 // from a coder of a descriptor.
 type encodedLenFunc func(b []byte) (int, error)
 
-// sizes holds the length functions of the leaf coders, for their nested encoding.
-var sizes = map[string]encodedLenFunc{
+// leafCoderLenFuncs holds the length functions of the leaf coders, for their nested encoding.
+var leafCoderLenFuncs = map[string]encodedLenFunc{
 	"beam:coder:bytes:v1":         skipBytes,
 	"beam:coder:string_utf8:v1":   skipBytes,
 	"beam:coder:length_prefix:v1": skipBytes, // regardless of the component coder
@@ -42,7 +42,7 @@ func newEncodedLenFunc(coders map[string]*pipepb.Coder, id string, depth int) (e
 		return nil, fmt.Errorf("fnapi: the coder %q is nested more than %d deep", id, maxCoderDepth)
 	}
 	urn := c.GetSpec().GetUrn()
-	if s := sizes[urn]; s != nil {
+	if s := leafCoderLenFuncs[urn]; s != nil {
 		return s, nil
 	}
 	if urn != "beam:coder:kv:v1" {

@@ -33,17 +33,17 @@ func (c *controlStream) respond(id string, a *fnpb.InstructionResponse, err erro
 
 // A stage is a descriptor and its processor.
 type stage struct {
-	once      sync.Once
-	known     *fnpb.ProcessBundleDescriptor // as registered; nil if it has to be fetched
-	desc      *Descriptor
-	processor Processor
-	err       error
+	once            sync.Once
+	descriptorProto *fnpb.ProcessBundleDescriptor // as registered; nil if it has to be fetched
+	desc            *Descriptor
+	processor       Processor
+	err             error
 }
 
 // A bundleFinalizer is a callback registered with OnFinalize.
 type bundleFinalizer struct {
-	call func() error
-	by   time.Time
+	call     func() error
+	deadline time.Time
 }
 
 // dispatch handles an instruction. Anything that may block runs in its own goroutine, because the runner must be
@@ -82,7 +82,7 @@ func (w *worker) handleInline(request any) (*fnpb.InstructionResponse, error) {
 	case *fnpb.InstructionRequest_ProcessBundleProgress:
 		got := &fnpb.ProcessBundleProgressResponse{}
 		err := w.withBundle(r.ProcessBundleProgress.GetInstructionId(), func(b *Bundle) {
-			got.MonitoringInfos, got.MonitoringData = b.meters.monitoringInfos()
+			got.MonitoringInfos, got.MonitoringData = b.metrics.monitoringInfos()
 		})
 		return &fnpb.InstructionResponse{Response: &fnpb.InstructionResponse_ProcessBundleProgress{ProcessBundleProgress: got}}, err
 	case *fnpb.InstructionRequest_MonitoringInfos:
@@ -113,7 +113,7 @@ func (w *worker) stageFor(id string, sent *fnpb.ProcessBundleDescriptor) *stage 
 	defer w.mu.Unlock()
 	s := w.stages[id]
 	if s == nil {
-		s = &stage{known: sent}
+		s = &stage{descriptorProto: sent}
 		w.stages[id] = s
 	}
 	return s
@@ -127,16 +127,16 @@ func (w *worker) compiledStage(id string) (*stage, error) {
 }
 
 func (w *worker) compile(s *stage, id string) (err error) {
-	if s.known == nil {
-		s.known, err = w.control.client.GetProcessBundleDescriptor(w.ctx, &fnpb.GetProcessBundleDescriptorRequest{ProcessBundleDescriptorId: id})
+	if s.descriptorProto == nil {
+		s.descriptorProto, err = w.control.client.GetProcessBundleDescriptor(w.ctx, &fnpb.GetProcessBundleDescriptorRequest{ProcessBundleDescriptorId: id})
 		if err != nil {
 			return fmt.Errorf("fnapi: fetching the descriptor of stage %s: %w", id, err)
 		}
 	}
-	if s.desc, err = newDescriptor(s.known); err != nil {
+	if s.desc, err = newDescriptor(s.descriptorProto); err != nil {
 		return err
 	}
-	s.processor, err = w.o.Handler.Compile(s.desc)
+	s.processor, err = w.opts.Handler.Compile(s.desc)
 	return err
 }
 
@@ -160,8 +160,8 @@ func (w *worker) processBundle(id string, r *fnpb.ProcessBundleRequest) {
 	if e := callWithRecover(func() error { b.notifyEnded(err); return nil }); err == nil {
 		err = e
 	}
-	if b.box != nil {
-		b.box.discardRemaining()
+	if b.inbox != nil {
+		b.inbox.discardRemaining()
 	}
 	w.mu.Lock()
 	delete(w.bundles, id)
@@ -174,7 +174,7 @@ func (b *Bundle) response(err error) *fnpb.InstructionResponse {
 		return nil
 	}
 	out := &fnpb.ProcessBundleResponse{ResidualRoots: b.residuals}
-	out.MonitoringInfos, out.MonitoringData = b.meters.monitoringInfos()
+	out.MonitoringInfos, out.MonitoringData = b.metrics.monitoringInfos()
 	if b.finalize != nil {
 		out.RequiresFinalization = true
 		b.worker.storeFinalizer(b)
@@ -184,15 +184,15 @@ func (b *Bundle) response(err error) *fnpb.InstructionResponse {
 
 // storeFinalizer stores b's finalization callback and drops expired ones.
 func (w *worker) storeFinalizer(b *Bundle) {
-	now := w.o.Now()
+	now := w.opts.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, f := range w.finalizers {
-		if f.by.Before(now) {
+		if f.deadline.Before(now) {
 			delete(w.finalizers, id)
 		}
 	}
-	w.finalizers[b.id] = bundleFinalizer{b.finalize, b.finalizeBy}
+	w.finalizers[b.id] = bundleFinalizer{b.finalize, b.finalizeDeadline}
 }
 
 // finalize calls a bundle's finalization callback at most once, even if the runner repeats the request.

@@ -17,7 +17,7 @@ type dataStream struct {
 func (w *worker) dataStreamFor(url string) (*dataStream, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if s := w.datas[url]; s != nil {
+	if s := w.dataStreams[url]; s != nil {
 		return s, nil
 	}
 	conn, err := w.conn(url)
@@ -29,7 +29,7 @@ func (w *worker) dataStreamFor(url string) (*dataStream, error) {
 		return nil, fmt.Errorf("fnapi: opening the data channel to %s: %w", url, err)
 	}
 	s := &dataStream{url: url, stream: stream}
-	w.datas[url] = s
+	w.dataStreams[url] = s
 	w.running.Go(func() { w.receiveData(s) })
 	return s, nil
 }
@@ -40,15 +40,15 @@ func (w *worker) receiveData(s *dataStream) {
 	for {
 		m, err := s.stream.Recv()
 		if err == nil {
-			if err = w.intake.deliver(s.url, m); err == nil {
+			if err = w.input.deliver(s.url, m); err == nil {
 				continue
 			}
 			w.fail(err)
 		}
 		w.mu.Lock()
-		delete(w.datas, s.url)
+		delete(w.dataStreams, s.url)
 		w.mu.Unlock()
-		w.intake.streamEnded(s.url, fmt.Errorf("fnapi: the data channel to %s ended: %w", s.url, err))
+		w.input.streamEnded(s.url, fmt.Errorf("fnapi: the data channel to %s ended: %w", s.url, err))
 		return
 	}
 }

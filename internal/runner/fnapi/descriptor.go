@@ -20,15 +20,15 @@ type Port struct {
 	// PCollection is the collection that passes through the port.
 	PCollection string
 
-	url  string
-	size encodedLenFunc // measures received elements
+	url        string
+	encodedLen encodedLenFunc // measures received elements
 }
 
 // A TimerFamily is a group of timers of one transform.
 type TimerFamily struct {
 	Transform, Family string
 
-	key encodedLenFunc
+	keyLen encodedLenFunc
 }
 
 // A Descriptor is a parsed ProcessBundleDescriptor: one fused stage for a worker to execute. It is immutable.
@@ -93,7 +93,7 @@ func (d *Descriptor) addPort(ports map[string]*Port, id string, t *pipepb.PTrans
 		element = parts[0]
 	}
 	var err error
-	p.size, err = newEncodedLenFunc(coders, element, 0)
+	p.encodedLen, err = newEncodedLenFunc(coders, element, 0)
 	ports[id] = p
 	return err
 }
@@ -125,7 +125,7 @@ func (d *Descriptor) addTimers(id string, t *pipepb.PTransform) error {
 		if d.timerURL == "" {
 			return fmt.Errorf("fnapi: the descriptor has no timer endpoint for timer family %q", family)
 		}
-		d.Timers = append(d.Timers, &TimerFamily{Transform: id, Family: family, key: key})
+		d.Timers = append(d.Timers, &TimerFamily{Transform: id, Family: family, keyLen: key})
 	}
 	return nil
 }

@@ -25,17 +25,17 @@ func (b *dataBlock) memorySize() int { return len(b.data) + blockOverhead }
 // Above limit bytes, it stops reading the streams, which applies backpressure to the runner. While a bundle is
 // waiting for input, the limit is ignored, because that input may be queued after blocks for other bundles.
 type inputBuffer struct {
-	mu        sync.Mutex
-	limit     int
-	held      int
-	unclaimed int // the part of bufferedBytes for bundles that have not started
-	waiting   int // number of bundles blocked on input
-	drained   *sync.Cond
-	boxes     map[string]*bundleInbox
-	ended     map[string]bool // bundles that ended recently, whose data is dropped
-	endedRing []string
-	endedAt   int
-	err       error // why the worker stopped
+	mu            sync.Mutex
+	limit         int
+	bufferedBytes int
+	unclaimed     int // the part of bufferedBytes for bundles that have not started
+	waiting       int // number of bundles blocked on input
+	drained       *sync.Cond
+	inboxes       map[string]*bundleInbox
+	ended         map[string]bool // bundles that ended recently, whose data is dropped
+	endedRing     []string
+	endedRingPos  int
+	err           error // why the worker stopped
 }
 
 // A bundleInbox queues the unread blocks of one bundle.
@@ -45,7 +45,7 @@ type bundleInbox struct {
 	arrived *sync.Cond
 	blocks  []dataBlock
 	urls    []string // the streams that send to this bundle
-	begun   bool
+	claimed bool
 	err     error
 }
 
@@ -53,16 +53,16 @@ type bundleInbox struct {
 const maxEndedBundles = 1024
 
 func newInputBuffer(limit int) *inputBuffer {
-	in := &inputBuffer{limit: limit, boxes: map[string]*bundleInbox{}, ended: map[string]bool{}, endedRing: make([]string, maxEndedBundles)}
+	in := &inputBuffer{limit: limit, inboxes: map[string]*bundleInbox{}, ended: map[string]bool{}, endedRing: make([]string, maxEndedBundles)}
 	in.drained = sync.NewCond(&in.mu)
 	return in
 }
 
 func (in *inputBuffer) inboxFor(id string) *bundleInbox {
-	box := in.boxes[id]
+	box := in.inboxes[id]
 	if box == nil {
 		box = &bundleInbox{in: in, id: id, arrived: sync.NewCond(&in.mu)}
-		in.boxes[id] = box
+		in.inboxes[id] = box
 	}
 	return box
 }
@@ -75,13 +75,13 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 		return nil, in.err
 	}
 	box := in.inboxFor(id)
-	if box.begun {
+	if box.claimed {
 		return nil, fmt.Errorf("fnapi: the runner sent the bundle %s twice at once", id)
 	}
 	if in.ended[id] {
 		delete(in.ended, id) // the runner reuses the ID, so stop dropping its data
 	}
-	box.begun, box.urls = true, append(box.urls, urls...)
+	box.claimed, box.urls = true, append(box.urls, urls...)
 	for i := range box.blocks {
 		in.unclaimed -= box.blocks[i].memorySize()
 	}
@@ -92,14 +92,14 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 func (in *inputBuffer) put(url, id string, b dataBlock) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for in.err == nil && in.held >= in.limit && in.waiting == 0 && !in.ended[id] {
+	for in.err == nil && in.bufferedBytes >= in.limit && in.waiting == 0 && !in.ended[id] {
 		in.drained.Wait()
 	}
 	if in.err != nil || in.ended[id] {
 		return in.err
 	}
 	box := in.inboxFor(id)
-	if !box.begun {
+	if !box.claimed {
 		if in.unclaimed += b.memorySize(); in.unclaimed > 2*in.limit {
 			return fmt.Errorf("fnapi: the runner sent %d bytes for bundles that it never began, most recently %s", in.unclaimed, id)
 		}
@@ -107,7 +107,7 @@ func (in *inputBuffer) put(url, id string, b dataBlock) error {
 	if !slices.Contains(box.urls, url) {
 		box.urls = append(box.urls, url)
 	}
-	in.held += b.memorySize()
+	in.bufferedBytes += b.memorySize()
 	box.blocks = append(box.blocks, b)
 	box.arrived.Signal()
 	return nil
@@ -132,7 +132,7 @@ func (box *bundleInbox) nextBlock() (dataBlock, error) {
 	b := box.blocks[0]
 	box.blocks[0] = dataBlock{}
 	box.blocks = box.blocks[1:]
-	in.held -= b.memorySize()
+	in.bufferedBytes -= b.memorySize()
 	in.drained.Broadcast()
 	return b, nil
 }
@@ -155,20 +155,20 @@ func (box *bundleInbox) discardRemaining() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.removeInbox(box)
-	delete(in.ended, in.endedRing[in.endedAt])
-	in.ended[box.id], in.endedRing[in.endedAt] = true, box.id
-	in.endedAt = (in.endedAt + 1) % maxEndedBundles
+	delete(in.ended, in.endedRing[in.endedRingPos])
+	in.ended[box.id], in.endedRing[in.endedRingPos] = true, box.id
+	in.endedRingPos = (in.endedRingPos + 1) % maxEndedBundles
 }
 
 func (in *inputBuffer) removeInbox(box *bundleInbox) {
 	for i := range box.blocks {
-		in.held -= box.blocks[i].memorySize()
-		if !box.begun {
+		in.bufferedBytes -= box.blocks[i].memorySize()
+		if !box.claimed {
 			in.unclaimed -= box.blocks[i].memorySize()
 		}
 	}
 	box.blocks = nil
-	delete(in.boxes, box.id)
+	delete(in.inboxes, box.id)
 	in.drained.Broadcast()
 }
 
@@ -176,11 +176,11 @@ func (in *inputBuffer) removeInbox(box *bundleInbox) {
 func (in *inputBuffer) streamEnded(url string, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for _, box := range in.boxes {
+	for _, box := range in.inboxes {
 		if !slices.Contains(box.urls, url) {
 			continue
 		}
-		if box.err = err; !box.begun {
+		if box.err = err; !box.claimed {
 			in.removeInbox(box)
 		}
 		box.arrived.Broadcast()
@@ -195,7 +195,7 @@ func (in *inputBuffer) fail(err error) {
 		in.err = err
 	}
 	in.drained.Broadcast()
-	for _, box := range in.boxes {
+	for _, box := range in.inboxes {
 		box.arrived.Broadcast()
 	}
 }

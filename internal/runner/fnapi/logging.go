@@ -26,17 +26,17 @@ type logForwarder struct {
 }
 
 const (
-	logQueue = 1024
-	logBatch = 100 // records per message
+	logQueueSize = 1024
+	logBatchSize = 100 // records per message
 )
 
 func newLogForwarder(w *worker) *logForwarder {
 	l := &logForwarder{w: w, closing: make(chan struct{}), closed: make(chan struct{})}
-	if w.o.Logging == "" {
+	if w.opts.Logging == "" {
 		close(l.closed)
 		return l
 	}
-	l.queue = make(chan *fnpb.LogEntry, logQueue)
+	l.queue = make(chan *fnpb.LogEntry, logQueueSize)
 	go l.run()
 	return l
 }
@@ -78,7 +78,7 @@ func (l *logForwarder) run() {
 const logCloseTimeout = time.Second
 
 func (l *logForwarder) open(ctx context.Context) (fnpb.BeamFnLogging_LoggingClient, error) {
-	conn, err := l.w.connLocked(l.w.o.Logging)
+	conn, err := l.w.lockAndConnect(l.w.opts.Logging)
 	if err != nil {
 		return nil, err
 	}
@@ -99,11 +99,11 @@ func (l *logForwarder) send(stream fnpb.BeamFnLogging_LoggingClient, streamClose
 			first = <-l.queue
 		}
 		list := []*fnpb.LogEntry{first}
-		for len(l.queue) > 0 && len(list) < logBatch {
+		for len(l.queue) > 0 && len(list) < logBatchSize {
 			list = append(list, <-l.queue)
 		}
 		if n := l.dropped.Swap(0); n > 0 {
-			list = append(list, &fnpb.LogEntry{Severity: fnpb.LogEntry_Severity_WARN, Timestamp: timestamppb.New(l.w.o.Now()),
+			list = append(list, &fnpb.LogEntry{Severity: fnpb.LogEntry_Severity_WARN, Timestamp: timestamppb.New(l.w.opts.Now()),
 				Message: strconv.FormatInt(n, 10) + " log records were dropped because the runner's logging service could not keep up"})
 		}
 		if stream.Send(&fnpb.LogEntry_List{LogEntries: list}) != nil {
@@ -114,8 +114,8 @@ func (l *logForwarder) send(stream fnpb.BeamFnLogging_LoggingClient, streamClose
 
 // logLocally writes to the log of this process.
 func (l *logForwarder) logLocally(level slog.Level, message string, attrs ...slog.Attr) {
-	if h := l.w.o.Log; h != nil && h.Enabled(l.w.ctx, level) {
-		r := slog.NewRecord(l.w.o.Now(), level, message, 0)
+	if h := l.w.opts.Log; h != nil && h.Enabled(l.w.ctx, level) {
+		r := slog.NewRecord(l.w.opts.Now(), level, message, 0)
 		r.AddAttrs(attrs...)
 		_ = h.Handle(l.w.ctx, r)
 	}
@@ -123,8 +123,8 @@ func (l *logForwarder) logLocally(level slog.Level, message string, attrs ...slo
 
 // Logger returns a logger whose records the runner associates with the transform and the bundle.
 func (b *Bundle) Logger(transform string) *slog.Logger {
-	if b.worker.logs.queue == nil && b.worker.o.Log != nil {
-		return slog.New(b.worker.o.Log).With("worker", b.worker.o.ID, "bundle", b.id, "transform", transform)
+	if b.worker.logs.queue == nil && b.worker.opts.Log != nil {
+		return slog.New(b.worker.opts.Log).With("worker", b.worker.opts.ID, "bundle", b.id, "transform", transform)
 	}
 	return slog.New(&logHandler{logs: b.worker.logs, bundle: b.id, transform: transform})
 }

@@ -10,17 +10,17 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// A bundle sends its output in messages of about smallMessage bytes. Flink accepts at most a hundred messages during
-// a bundle and then blocks it forever, so after manyMessages the size grows, up to largeMessage bytes.
+// A bundle sends its output in messages of about minMessageBytes bytes. Flink accepts at most a hundred messages during
+// a bundle and then blocks it forever, so after messagesBeforeGrowth the size grows, up to maxMessageBytes bytes.
 const (
-	smallMessage = 512 << 10
-	largeMessage = 64 << 20
-	manyMessages = 40
+	minMessageBytes      = 512 << 10
+	maxMessageBytes      = 64 << 20
+	messagesBeforeGrowth = 40
 )
 
 // flushThreshold returns the number of buffered bytes at which output is sent.
 func (b *Bundle) flushThreshold() int {
-	return min(smallMessage<<(max(0, b.messages-manyMessages)/8), largeMessage)
+	return min(minMessageBytes<<(max(0, b.messages-messagesBeforeGrowth)/8), maxMessageBytes)
 }
 
 // SentBytes returns the approximate number of output bytes that the bundle has sent.
@@ -39,7 +39,7 @@ func (b *Bundle) Output(transform string) *Output { return b.outs[transform] }
 // Write buffers an encoded element for sending, preserving order. The caller may reuse value.
 func (o *Output) Write(ms int64, value []byte) error {
 	o.buf = append(AppendElementHeader(o.buf, ms), value...)
-	o.b.meters.countOutputElement(o.port)
+	o.b.metrics.countOutputElement(o.port)
 	if len(o.buf) < o.b.flushThreshold() {
 		return nil
 	}

@@ -31,7 +31,7 @@ func (s Security) Check() error {
 // A Dialer opens the connection to an address; nil is TCP.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
-const window = 4 << 20 // flow control window per stream, in bytes
+const flowControlWindow = 4 << 20 // flow control window per stream, in bytes
 
 // Dial creates a lazily connected client. It lifts the default 4 MB message limit, because runners send whole bags
 // in one message.
@@ -41,7 +41,7 @@ func (s Security) Dial(url string, dial Dialer) (*grpc.ClientConn, error) {
 	}
 	options := []grpc.DialOption{
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32), grpc.MaxCallSendMsgSize(math.MaxInt32)),
-		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(2 * window),
+		grpc.WithInitialWindowSize(flowControlWindow), grpc.WithInitialConnWindowSize(2 * flowControlWindow),
 		grpc.WithWriteBufferSize(256 << 10), grpc.WithReadBufferSize(256 << 10),
 	}
 	if s.TLS != nil {

@@ -24,8 +24,8 @@ type readPosition struct {
 
 	mu       sync.Mutex
 	index    int64 // of the current element, counted from 0
-	begun    bool
-	cut      bool
+	started  bool
+	wasSplit bool
 	limit    int64 // the first element that was split off, if wasSplit
 	stopped  bool  // no element is being processed
 	splitter Splitter
@@ -34,9 +34,9 @@ type readPosition struct {
 // SetSplitter registers a Splitter for the element that Next has just returned. It applies until the next call to
 // Next.
 func (b *Bundle) SetSplitter(s Splitter) {
-	b.reading.mu.Lock()
-	defer b.reading.mu.Unlock()
-	b.reading.splitter = s
+	b.readPos.mu.Lock()
+	defer b.readPos.mu.Unlock()
+	b.readPos.splitter = s
 }
 
 // advance goes to the next element. It returns false if that was split off.
@@ -44,19 +44,19 @@ func (r *readPosition) advance() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.splitter, r.stopped = nil, false
-	if next := r.next(); r.cut && next >= r.limit {
+	if next := r.next(); r.wasSplit && next >= r.limit {
 		r.stopped = true
 		return false
 	}
-	if r.begun {
+	if r.started {
 		r.index++
 	}
-	r.begun = true
+	r.started = true
 	return true
 }
 
 func (r *readPosition) next() int64 {
-	if !r.begun {
+	if !r.started {
 		return 0
 	}
 	return r.index + 1
@@ -78,16 +78,16 @@ func (r *readPosition) position() int64 {
 // handleSplitRequest handles a split request. The response is empty if the input cannot be split.
 func (b *Bundle) handleSplitRequest(want *fnpb.ProcessBundleSplitRequest) *fnpb.ProcessBundleSplitResponse {
 	none := &fnpb.ProcessBundleSplitResponse{}
-	if !b.reading.splittable || len(want.GetDesiredSplits()) != 1 {
+	if !b.readPos.splittable || len(want.GetDesiredSplits()) != 1 {
 		return none
 	}
 	for port, d := range want.GetDesiredSplits() {
 		if b.desc.In[port] == nil {
 			break
 		}
-		b.reading.mu.Lock()
-		defer b.reading.mu.Unlock()
-		if got := b.reading.split(d); got != nil {
+		b.readPos.mu.Lock()
+		defer b.readPos.mu.Unlock()
+		if got := b.readPos.split(d); got != nil {
 			got.ChannelSplits[0].TransformId = port
 			return got
 		}
@@ -105,7 +105,7 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 	fraction = min(max(fraction, 0), 1)
 	next := r.next()
 	size := max(d.GetEstimatedInputElements(), next)
-	if r.cut {
+	if r.wasSplit {
 		size = min(size, r.limit)
 	}
 	allowed := func(at int64) bool {
@@ -113,7 +113,7 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 		return len(p) == 0 || slices.Contains(p, at)
 	}
 	var left float64 // unprocessed fraction of the current element
-	if r.begun && !r.stopped {
+	if r.started && !r.stopped {
 		left = 1
 		if r.splitter != nil {
 			left = 1 - min(max(r.splitter.Progress(), 0), 1)
@@ -129,14 +129,14 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 	if at = nextAllowedSplitPoint(d.GetAllowedSplitPoints(), max(at, next)); at < next || at >= size {
 		return nil
 	}
-	r.cut, r.limit = true, at
+	r.wasSplit, r.limit = true, at
 	return &fnpb.ProcessBundleSplitResponse{ChannelSplits: []*fnpb.ProcessBundleSplitResponse_ChannelSplit{{
 		LastPrimaryElement: at - 1, FirstResidualElement: at,
 	}}}
 }
 
 func (r *readPosition) splitElement(primary, residual []*Application) *fnpb.ProcessBundleSplitResponse {
-	r.cut, r.limit = true, r.index+1
+	r.wasSplit, r.limit = true, r.index+1
 	out := &fnpb.ProcessBundleSplitResponse{ChannelSplits: []*fnpb.ProcessBundleSplitResponse_ChannelSplit{{
 		LastPrimaryElement: r.index - 1, FirstResidualElement: r.index + 1,
 	}}}

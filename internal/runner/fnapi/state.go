@@ -98,17 +98,17 @@ func (b *Bundle) writeState(doing string, bag Bag, r *fnpb.StateRequest) {
 }
 
 func (b *Bundle) stateError(doing string, bag Bag, err error) *stateError {
-	return &stateError{doing: doing, bag: bag, err: err}
+	return &stateError{operation: doing, bag: bag, err: err}
 }
 
 type stateError struct {
-	doing string
-	bag   Bag
-	err   error
+	operation string
+	bag       Bag
+	err       error
 }
 
 func (e *stateError) Error() string {
-	return fmt.Sprintf("fnapi: %s the state %q of key %x of transform %s: %v", e.doing, e.bag.Cell, e.bag.Key, e.bag.Transform, e.err)
+	return fmt.Sprintf("fnapi: %s the state %q of key %x of transform %s: %v", e.operation, e.bag.Cell, e.bag.Key, e.bag.Transform, e.err)
 }
 
 func (e *stateError) Unwrap() error { return e.err }
@@ -139,7 +139,7 @@ type stateStream struct {
 func (w *worker) stateStreamFor(url string) (*stateStream, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if s := w.states[url]; s != nil {
+	if s := w.stateStreams[url]; s != nil {
 		return s, nil
 	}
 	if url == "" {
@@ -154,11 +154,11 @@ func (w *worker) stateStreamFor(url string) (*stateStream, error) {
 		return nil, fmt.Errorf("opening the state channel to %s: %w", url, err)
 	}
 	s := &stateStream{url: url, stream: stream, pending: map[string]func(*fnpb.StateResponse){}}
-	w.states[url] = s
+	w.stateStreams[url] = s
 	w.running.Go(func() {
 		err := s.receive()
 		w.mu.Lock()
-		delete(w.states, url)
+		delete(w.stateStreams, url)
 		w.mu.Unlock()
 		s.fail(fmt.Errorf("the state channel to %s ended: %w", url, err))
 	})

@@ -11,10 +11,10 @@ import (
 
 // serveStatus responds to worker status requests, if the runner offers this optional service.
 func (w *worker) serveStatus() {
-	if w.o.Status == "" {
+	if w.opts.Status == "" {
 		return
 	}
-	conn, err := w.connLocked(w.o.Status)
+	conn, err := w.lockAndConnect(w.opts.Status)
 	if err != nil {
 		w.logs.logLocally(slog.LevelWarn, "cannot connect to the runner's worker status service", slog.Any("error", err))
 		return
@@ -34,14 +34,14 @@ func (w *worker) status() string {
 	w.mu.Lock()
 	var lines []string
 	for id, b := range w.bundles {
-		lines = append(lines, fmt.Sprintf("bundle %s of stage %s: %d elements taken", id, b.desc.Proto.GetId(), b.reading.position()))
+		lines = append(lines, fmt.Sprintf("bundle %s of stage %s: %d elements taken", id, b.desc.Proto.GetId(), b.readPos.position()))
 	}
 	finalizers := len(w.finalizers)
 	w.mu.Unlock()
 	slices.Sort(lines)
-	w.intake.mu.Lock()
-	held, boxes := w.intake.held, len(w.intake.boxes)
-	w.intake.mu.Unlock()
+	w.input.mu.Lock()
+	held, boxes := w.input.bufferedBytes, len(w.input.inboxes)
+	w.input.mu.Unlock()
 	return fmt.Sprintf("worker %s\n%s\ninput waiting: %d bytes of %d bundles\nto be finalized: %d bundles\n",
-		w.o.ID, strings.Join(lines, "\n"), held, boxes, finalizers)
+		w.opts.ID, strings.Join(lines, "\n"), held, boxes, finalizers)
 }

@@ -7,29 +7,29 @@ import (
 	"math"
 )
 
-// Times of the protocol, in milliseconds since 1970. EndOfGlobalTimes is the end of the
+// Times of the protocol, in milliseconds since 1970. EndOfGlobalWindow is the end of the
 // global window, a day before MaxTime.
 const (
-	MinTime          int64 = math.MinInt64 / 1000
-	MaxTime          int64 = math.MaxInt64 / 1000
-	EndOfGlobalTimes int64 = MaxTime - 24*60*60*1000
+	MinTime           int64 = math.MinInt64 / 1000
+	MaxTime           int64 = math.MaxInt64 / 1000
+	EndOfGlobalWindow int64 = MaxTime - 24*60*60*1000
 )
 
-// noFiring is the pane of an element that no trigger fired. It is marked as first and
+// noFiringPane is the pane of an element that no trigger fired. It is marked as first and
 // last, with unknown timing.
-const noFiring = 0x0f
+const noFiringPane = 0x0f
 
 var errShort = errors.New("unexpected end of data")
 
 // A wireError reports the part of a message that could not be decoded, and its byte offset.
 type wireError struct {
-	what string
-	at   int
-	err  error
+	what   string
+	offset int
+	err    error
 }
 
 func (e *wireError) Error() string {
-	return fmt.Sprintf("fnapi: the runner sent %s that cannot be read, at byte %d: %v", e.what, e.at, e.err)
+	return fmt.Sprintf("fnapi: the runner sent %s that cannot be read, at byte %d: %v", e.what, e.offset, e.err)
 }
 
 func (e *wireError) Unwrap() error { return e.err }
@@ -56,7 +56,7 @@ func CutBytes(b []byte) (v, rest []byte, err error) {
 
 // AppendElementHeader appends a windowed value header: the timestamp, the global window, and an empty pane.
 func AppendElementHeader(b []byte, ms int64) []byte {
-	return append(binary.BigEndian.AppendUint32(AppendTime(b, ms), 1), noFiring)
+	return append(binary.BigEndian.AppendUint32(AppendTime(b, ms), 1), noFiringPane)
 }
 
 // A Timer is a timer that a bundle sets, or one that has fired.
@@ -77,7 +77,7 @@ func appendTimer(b []byte, t *Timer) []byte {
 	if t.Clear {
 		return append(b, 1)
 	}
-	return append(AppendTime(AppendTime(append(b, 0), t.Fire), t.Hold), noFiring)
+	return append(AppendTime(AppendTime(append(b, 0), t.Fire), t.Hold), noFiringPane)
 }
 
 // The following functions return the number of bytes read.

@@ -57,21 +57,21 @@ const defaultInputLimit = 64 << 20
 
 // A worker is one SDK harness, identified by its worker ID. It stops when its control stream ends.
 type worker struct {
-	o       Options
+	opts    Options
 	ctx     context.Context // for all calls, with the worker's id in the metadata
 	cancel  context.CancelCauseFunc
 	running sync.WaitGroup // all goroutines, except that of Run
-	intake  *inputBuffer
+	input   *inputBuffer
 	metrics metricIDs
 	logs    *logForwarder
 	control *controlStream
 
-	mu      sync.Mutex
-	conns   map[string]*grpc.ClientConn
-	datas   map[string]*dataStream
-	states  map[string]*stateStream
-	stages  map[string]*stage
-	bundles map[string]*Bundle
+	mu           sync.Mutex
+	conns        map[string]*grpc.ClientConn
+	dataStreams  map[string]*dataStream
+	stateStreams map[string]*stateStream
+	stages       map[string]*stage
+	bundles      map[string]*Bundle
 	// finalizers holds the pending finalization callbacks, by bundle ID.
 	finalizers map[string]bundleFinalizer
 }
@@ -86,8 +86,8 @@ func Run(ctx context.Context, o Options) error {
 		o.Now = time.Now
 	}
 	ctx, cancel := context.WithCancelCause(withWorkerID(ctx, o.ID))
-	w := &worker{o: o, ctx: ctx, cancel: cancel, intake: newInputBuffer(o.InputLimit),
-		conns: map[string]*grpc.ClientConn{}, datas: map[string]*dataStream{}, states: map[string]*stateStream{},
+	w := &worker{opts: o, ctx: ctx, cancel: cancel, input: newInputBuffer(o.InputLimit),
+		conns: map[string]*grpc.ClientConn{}, dataStreams: map[string]*dataStream{}, stateStreams: map[string]*stateStream{},
 		stages: map[string]*stage{}, bundles: map[string]*Bundle{}, finalizers: map[string]bundleFinalizer{}}
 	w.logs = newLogForwarder(w)
 	err := w.serve()
@@ -106,13 +106,13 @@ func withWorkerID(ctx context.Context, id string) context.Context {
 var errStopped = errors.New("fnapi: the runner has stopped this worker")
 
 func (w *worker) serve() error {
-	conn, err := w.connLocked(w.o.Control)
+	conn, err := w.lockAndConnect(w.opts.Control)
 	if err != nil {
 		return err
 	}
 	stream, err := fnpb.NewBeamFnControlClient(conn).Control(w.ctx)
 	if err != nil {
-		return fmt.Errorf("fnapi: worker %s cannot reach the runner at %s: %w", w.o.ID, w.o.Control, err)
+		return fmt.Errorf("fnapi: worker %s cannot reach the runner at %s: %w", w.opts.ID, w.opts.Control, err)
 	}
 	w.control = &controlStream{stream: stream, client: fnpb.NewBeamFnControlClient(conn)}
 	w.serveStatus()
@@ -128,7 +128,7 @@ func (w *worker) serve() error {
 		if errors.Is(err, io.EOF) || status.Code(err) == codes.Canceled {
 			return nil
 		}
-		return fmt.Errorf("fnapi: worker %s lost its connection to the runner at %s: %w", w.o.ID, w.o.Control, err)
+		return fmt.Errorf("fnapi: worker %s lost its connection to the runner at %s: %w", w.opts.ID, w.opts.Control, err)
 	}
 }
 
@@ -143,7 +143,7 @@ func ignoreError(err, not error) error {
 // fail stops the worker with err, unless it has already stopped.
 func (w *worker) fail(err error) {
 	w.cancel(err)
-	w.intake.fail(errStopped)
+	w.input.fail(errStopped)
 }
 
 // conn returns the connection to url. The caller holds w.mu.
@@ -151,7 +151,7 @@ func (w *worker) conn(url string) (*grpc.ClientConn, error) {
 	if c := w.conns[url]; c != nil {
 		return c, nil
 	}
-	c, err := w.o.Security.Dial(w.o.resolveEndpoint(url), w.o.Dial)
+	c, err := w.opts.Security.Dial(w.opts.resolveEndpoint(url), w.opts.Dial)
 	if err != nil {
 		return nil, fmt.Errorf("fnapi: connecting to %q: %w", url, err)
 	}
@@ -159,7 +159,7 @@ func (w *worker) conn(url string) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
-func (w *worker) connLocked(url string) (*grpc.ClientConn, error) {
+func (w *worker) lockAndConnect(url string) (*grpc.ClientConn, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.conn(url)

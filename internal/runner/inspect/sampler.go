@@ -29,7 +29,7 @@ type sampler struct {
 
 // An inputSampler implements [engine.Sampler] for one port.
 type inputSampler struct {
-	of       *sampler
+	parent   *sampler
 	input    *model.Collection
 	selected atomic.Pointer[engine.SelectedKey]
 }
@@ -37,7 +37,7 @@ type inputSampler struct {
 func newSampler(n *model.Node) *sampler {
 	s := &sampler{node: n}
 	for _, c := range n.Inputs {
-		s.inputs = append(s.inputs, &inputSampler{of: s, input: c})
+		s.inputs = append(s.inputs, &inputSampler{parent: s, input: c})
 	}
 	return s
 }
@@ -50,7 +50,7 @@ func (in *inputSampler) Sample(key *engine.SelectedKey, m *model.Meta, v reflect
 		sample.Key, v = keyText(v.Field(0)), v.Field(1)
 	}
 	sample.Value = describe(v)
-	s := in.of
+	s := in.parent
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if key == nil {

@@ -46,9 +46,9 @@ func canonicalText(v reflect.Value) ([]byte, error) {
 }
 
 type canonicalTextWriter struct {
-	text []byte
-	path map[visitedReference]bool // references on the path to the current value
-	deep bool                      // the path got too long
+	text    []byte
+	path    map[visitedReference]bool // references on the path to the current value
+	tooDeep bool                      // the path got too long
 }
 
 type visitedReference struct {
@@ -57,7 +57,7 @@ type visitedReference struct {
 	len int
 }
 
-func (s *canonicalTextWriter) isFull() bool      { return s.deep || len(s.text) > maxTextBytes }
+func (s *canonicalTextWriter) isFull() bool      { return s.tooDeep || len(s.text) > maxTextBytes }
 func (s *canonicalTextWriter) write(text string) { s.text = append(s.text, text...) }
 
 func (s *canonicalTextWriter) writeValue(v reflect.Value) {
@@ -109,7 +109,7 @@ func (s *canonicalTextWriter) writeTarget(v reflect.Value, n int, spell func(ref
 	if s.path == nil {
 		s.path = map[visitedReference]bool{}
 	}
-	s.path[r], s.deep = true, len(s.path) >= maxDepth
+	s.path[r], s.tooDeep = true, len(s.path) >= maxDepth
 	spell(v)
 	delete(s.path, r)
 }

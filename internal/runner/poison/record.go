@@ -63,14 +63,14 @@ type Tally struct {
 	mu        sync.Mutex
 	count     int64
 	transform string
-	at        time.Time
+	lastAt    time.Time
 }
 
 // Read returns the count, and the transform and time of the last quarantined element.
 func (t *Tally) Read() (count int64, transform string, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.count, t.transform, t.at
+	return t.count, t.transform, t.lastAt
 }
 
 // Record counts and logs an element whose record is committed, and disarms its rule. The where attribute is added to the log
@@ -83,5 +83,5 @@ func (t *Tally) Record(a engine.QuarantinedElement, rules *Rules, now time.Time,
 		"element", rule.Err.Element, "failure", cause, "failures", rule.Failures, where)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.count, t.transform, t.at = t.count+1, rule.Err.Transform, now
+	t.count, t.transform, t.lastAt = t.count+1, rule.Err.Transform, now
 }

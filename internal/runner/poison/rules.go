@@ -43,16 +43,16 @@ const RuleLifetime = 10
 // Rules holds the armed rules of a job. It is safe for concurrent use. An attempt has filters only for the
 // transforms that had a rule when its tasks were built.
 type Rules struct {
-	mu          sync.Mutex
-	lists       map[*model.Node]*ruleList
-	checkpoints int
-	matches     atomic.Int64
-	met         chan struct{}
+	mu           sync.Mutex
+	lists        map[*model.Node]*ruleList
+	checkpoints  int
+	matches      atomic.Int64
+	firstMatchCh chan struct{}
 }
 
 // NewRules returns Rules without any rule.
 func NewRules() *Rules {
-	return &Rules{lists: map[*model.Node]*ruleList{}, met: make(chan struct{}, 1)}
+	return &Rules{lists: map[*model.Node]*ruleList{}, firstMatchCh: make(chan struct{}, 1)}
 }
 
 // FirstMatch receives a value when a rule first matches an element. A checkpoint is then due; otherwise a job that fails
@@ -61,7 +61,7 @@ func (rs *Rules) FirstMatch() <-chan struct{} {
 	if rs == nil {
 		return nil
 	}
-	return rs.met
+	return rs.firstMatchCh
 }
 
 // recordMatch records that r has matched an element.
@@ -71,7 +71,7 @@ func (rs *Rules) recordMatch(r *Rule) {
 	}
 	rs.matches.Add(1)
 	select {
-	case rs.met <- struct{}{}:
+	case rs.firstMatchCh <- struct{}{}:
 	default:
 	}
 }
@@ -103,8 +103,8 @@ func (rs *Rules) listFor(n *model.Node) *ruleList {
 	return rs.lists[n]
 }
 
-// Of returns the rules of a transform. The caller must not change the list.
-func (rs *Rules) Of(n *model.Node) []*Rule { return rs.listFor(n).list() }
+// RulesFor returns the rules of a transform. The caller must not change the list.
+func (rs *Rules) RulesFor(n *model.Node) []*Rule { return rs.listFor(n).list() }
 
 // Arm adds a rule.
 func (rs *Rules) Arm(r *Rule) {
@@ -237,7 +237,7 @@ type Note struct {
 
 func noteOf(r *Rule, v reflect.Value) Note {
 	n := Note{Rule: r}
-	if v.Kind() == reflect.Struct && v.Type().PkgPath() == reflect.TypeFor[model.Meta]().PkgPath() && v.Type().Implements(keyed) {
+	if v.Kind() == reflect.Struct && v.Type().PkgPath() == reflect.TypeFor[model.Meta]().PkgPath() && v.Type().Implements(keyedType) {
 		key, text := formatElement(v.Field(0))
 		if n.Key = key; text != "" {
 			n.Key, _ = json.Marshal(text)
@@ -250,7 +250,7 @@ func noteOf(r *Rule, v reflect.Value) Note {
 	return n
 }
 
-var keyed = reflect.TypeFor[interface{ AnyKey() any }]()
+var keyedType = reflect.TypeFor[interface{ AnyKey() any }]()
 
 // materializeValues replaces the sequence in a grouped KV with a slice. It returns any other KV unchanged.
 func materializeValues(kv reflect.Value) reflect.Value {

@@ -34,7 +34,7 @@ func (t *Tracker) Record(err error, find func(*model.UserError) *engine.FailedEl
 	if a.Element, a.Exempt = FailedElementOf(err, find); a.Exempt != "" || rules == nil {
 		return a
 	}
-	var s *Suspect
+	var s *FailureHistory
 	s, a.Armed, a.Exempt = t.counts.RecordFailure(a.Element, rules, times, tasks)
 	a.Tied = !a.Armed && a.Exempt == "" && t.counts.HasTie(s, tasks)
 	return a

@@ -23,7 +23,7 @@ func CompareFunc(t reflect.Type) func(a, b any) int {
 
 func compareOrdered[T cmp.Ordered](a, b unsafe.Pointer) int { return cmp.Compare(*(*T)(a), *(*T)(b)) }
 
-var scalars = map[reflect.Kind]compareFunc{
+var scalarCompareFuncs = map[reflect.Kind]compareFunc{
 	reflect.String: compareOrdered[string], reflect.Bool: compareOrdered[uint8], reflect.Uintptr: compareOrdered[uintptr],
 	reflect.Int: compareOrdered[int], reflect.Int8: compareOrdered[int8], reflect.Int16: compareOrdered[int16], reflect.Int32: compareOrdered[int32], reflect.Int64: compareOrdered[int64],
 	reflect.Uint: compareOrdered[uint], reflect.Uint8: compareOrdered[uint8], reflect.Uint16: compareOrdered[uint16], reflect.Uint32: compareOrdered[uint32], reflect.Uint64: compareOrdered[uint64],
@@ -31,7 +31,7 @@ var scalars = map[reflect.Kind]compareFunc{
 
 // compareFuncFor returns nil if t is not a valid key type.
 func compareFuncFor(t reflect.Type) compareFunc {
-	if o, ok := scalars[t.Kind()]; ok {
+	if o, ok := scalarCompareFuncs[t.Kind()]; ok {
 		return o
 	}
 	if t.Kind() != reflect.Struct && t.Kind() != reflect.Array {
@@ -43,7 +43,7 @@ func compareFuncFor(t reflect.Type) compareFunc {
 	}
 	return func(a, b unsafe.Pointer) int {
 		for _, part := range parts {
-			if c := part.order(unsafe.Add(a, part.offset), unsafe.Add(b, part.offset)); c != 0 {
+			if c := part.compare(unsafe.Add(a, part.offset), unsafe.Add(b, part.offset)); c != 0 {
 				return c
 			}
 		}
@@ -53,9 +53,9 @@ func compareFuncFor(t reflect.Type) compareFunc {
 
 // A keyComponent is a field of a struct, or an element of an array.
 type keyComponent struct {
-	t      reflect.Type
-	offset uintptr
-	order  compareFunc
+	t       reflect.Type
+	offset  uintptr
+	compare compareFunc
 }
 
 // keyComponentsOf returns the parts of a struct or an array. It reports false if one of them is unordered.
@@ -75,7 +75,7 @@ func keyComponentsOf(t reflect.Type) (parts []keyComponent, ok bool) {
 	default:
 		return nil, false
 	}
-	return parts, !slices.ContainsFunc(parts, func(p keyComponent) bool { return p.order == nil })
+	return parts, !slices.ContainsFunc(parts, func(p keyComponent) bool { return p.compare == nil })
 }
 
 func compareByEncoding(t reflect.Type) compareFunc {

@@ -29,7 +29,7 @@ type Lookup struct {
 	table         *engine.Publication
 	key, from, to any // pointers, or nil
 	prefix        string
-	leading       func(key any) string
+	leadingString func(key any) string
 	limit         int
 }
 
@@ -59,14 +59,14 @@ func New(pl *plan.Plan, q runners.Query) (*Lookup, error) {
 func (l *Lookup) parseQuery(q runners.Query) (err error) {
 	t := l.table.Keys.Type()
 	if q.Prefix != "" {
-		l.leading = leadingStringFunc(t)
+		l.leadingString = leadingStringFunc(t)
 	}
 	switch {
 	case q.Key != nil && (q.From != nil || q.To != nil || q.Prefix != "" || q.Limit != 0):
 		return errors.New("a key cannot be combined with a range, prefix or limit")
 	case q.Limit < 0 || q.Limit > runners.MaxRows:
 		return fmt.Errorf("its limit is %d, and must be from 1 to %d; to read more, query again from the next key", q.Limit, runners.MaxRows)
-	case q.Prefix != "" && l.leading == nil:
+	case q.Prefix != "" && l.leadingString == nil:
 		return fmt.Errorf("it has a prefix, and keys of type %v do not begin with a string, or are ordered by their own encoding; use a range", t)
 	}
 	return engine.CallWithRecover(func() error { // parsing a key may run user code
@@ -166,11 +166,11 @@ func (l *Lookup) startSortKey() []byte {
 }
 
 func (l *Lookup) isBeforeRange(key any) bool {
-	return l.from != nil && l.table.Compare(key, l.from) < 0 || l.prefix != "" && l.leading(key) < l.prefix
+	return l.from != nil && l.table.Compare(key, l.from) < 0 || l.prefix != "" && l.leadingString(key) < l.prefix
 }
 
 func (l *Lookup) isWithinRange(key any) bool {
-	return (l.to == nil || l.table.Compare(key, l.to) < 0) && (l.prefix == "" || strings.HasPrefix(l.leading(key), l.prefix))
+	return (l.to == nil || l.table.Compare(key, l.to) < 0) && (l.prefix == "" || strings.HasPrefix(l.leadingString(key), l.prefix))
 }
 
 // fillAnswer puts copies of the rows into a. Values are immutable after an exchange, so the tasks may run concurrently.

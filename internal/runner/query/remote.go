@@ -13,7 +13,7 @@ import (
 
 // This file serializes lookups and their results for other processes, which must use the same types.
 
-type sentLookup struct {
+type wireLookup struct {
 	Table  string
 	Prefix []byte // may be invalid UTF-8
 	Limit  int
@@ -21,19 +21,19 @@ type sentLookup struct {
 	Keys [3][]byte
 }
 
-type sentFound struct {
+type wirePartialResult struct {
 	Watermark int64
-	Rows      []sentRow
+	Rows      []wireRow
 }
 
-type sentRow struct {
+type wireRow struct {
 	Key, Value            []byte
 	Timestamp, Start, End int64
 }
 
 // Encode serializes l for [Decode].
 func (l *Lookup) Encode() ([]byte, error) {
-	sent := sentLookup{Table: l.table.Table, Prefix: []byte(l.prefix), Limit: l.limit}
+	sent := wireLookup{Table: l.table.Table, Prefix: []byte(l.prefix), Limit: l.limit}
 	return encode(&sent, func() (err error) {
 		for i, key := range []any{l.key, l.from, l.to} {
 			if key != nil && err == nil {
@@ -46,7 +46,7 @@ func (l *Lookup) Encode() ([]byte, error) {
 
 // Decode deserializes a lookup from another process.
 func Decode(pl *plan.Plan, b []byte) (l *Lookup, err error) {
-	var sent sentLookup
+	var sent wireLookup
 	err = decode(b, &sent, func() (err error) {
 		if l, err = New(pl, runners.Query{Table: sent.Table, Prefix: string(sent.Prefix), Limit: sent.Limit}); err != nil {
 			return err
@@ -61,12 +61,12 @@ func Decode(pl *plan.Plan, b []byte) (l *Lookup, err error) {
 	return l, err
 }
 
-// EncodeFound serializes f for DecodeFound.
-func (l *Lookup) EncodeFound(f PartialResult) ([]byte, error) {
-	sent := sentFound{Watermark: int64(f.watermark)}
+// EncodePartialResult serializes f for DecodePartialResult.
+func (l *Lookup) EncodePartialResult(f PartialResult) ([]byte, error) {
+	sent := wirePartialResult{Watermark: int64(f.watermark)}
 	return encode(&sent, func() (err error) {
 		for _, r := range f.rows {
-			row := sentRow{Timestamp: int64(r.Timestamp), Start: int64(r.Window.Start), End: int64(r.Window.End)}
+			row := wireRow{Timestamp: int64(r.Timestamp), Start: int64(r.Window.Start), End: int64(r.Window.End)}
 			if row.Key, err = l.table.Keys.Append(nil, r.Key); err != nil {
 				return err
 			}
@@ -79,9 +79,9 @@ func (l *Lookup) EncodeFound(f PartialResult) ([]byte, error) {
 	})
 }
 
-// DecodeFound deserializes a partial result from another process.
-func (l *Lookup) DecodeFound(b []byte) (f PartialResult, err error) {
-	var sent sentFound
+// DecodePartialResult deserializes a partial result from another process.
+func (l *Lookup) DecodePartialResult(b []byte) (f PartialResult, err error) {
+	var sent wirePartialResult
 	err = decode(b, &sent, func() (err error) {
 		f.watermark = model.Timestamp(sent.Watermark)
 		for _, r := range sent.Rows {

@@ -71,7 +71,7 @@ func (x *Transform) writeStep(b *strings.Builder, step []Event) error {
 	for _, e := range step {
 		switch {
 		case (e.Kind == Element || e.Kind == Pane) && e.Literal == "":
-			return fmt.Errorf("%s cannot be exported: package coder cannot encode its %s %s; use types without functions, channels and interfaces", cell(x.Name), e.Kind, cell(e.Text))
+			return fmt.Errorf("%s cannot be exported: package coder cannot encode its %s %s; use types without functions, channels and interfaces", escapeText(x.Name), e.Kind, escapeText(e.Text))
 		case e.Kind == Element:
 			elements = append(elements, e.goLiteral())
 		case e.Kind == Pane:
@@ -86,17 +86,17 @@ func (x *Transform) writeStep(b *strings.Builder, step []Event) error {
 	case first.Kind == Clock:
 		fmt.Fprintf(b, "s.Clock(%q)\n", FormatTime(first.Now))
 	case first.Update > 0:
-		fmt.Fprintf(b, "s.Update(%q, %s)%s\n", FormatTime(first.UpdateAt), arguments(elements), comment)
+		fmt.Fprintf(b, "s.Update(%q, %s)%s\n", FormatTime(first.UpdateAt), formatArguments(elements), comment)
 	default:
-		fmt.Fprintf(b, "s.Add(%s)%s\n", arguments(elements), comment)
+		fmt.Fprintf(b, "s.Add(%s)%s\n", formatArguments(elements), comment)
 	}
 	if panes != nil {
-		fmt.Fprintf(b, "s.Want(%s)\n", arguments(panes))
+		fmt.Fprintf(b, "s.Want(%s)\n", formatArguments(panes))
 	}
 	return nil
 }
 
-func arguments(list []string) string {
+func formatArguments(list []string) string {
 	if len(list) == 1 {
 		return list[0]
 	}

@@ -25,7 +25,7 @@ func (x *Transform) Caveats() (notes []string) {
 // Text returns the timeline of x, one event per line. Effects are indented below their cause.
 func (x *Transform) Text(key string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s (%s), key %q, windows: %s\n", cell(x.Name), cell(x.Site), key, cell(x.Windowing))
+	fmt.Fprintf(&b, "%s (%s), key %q, windows: %s\n", escapeText(x.Name), escapeText(x.Site), key, escapeText(x.Windowing))
 	for _, note := range x.Caveats() {
 		fmt.Fprintln(&b, note)
 	}
@@ -49,7 +49,7 @@ func (x *Transform) Text(key string) string {
 		if e.Now > model.MinTimestamp {
 			now = e.Now.Time().Format("15:04:05.000000")
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", now, kind, at, cell(x.details(&e)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", now, kind, at, escapeText(x.details(&e)))
 	}
 	w.Flush() // a Builder never fails
 	lines := strings.Split(b.String(), "\n")
@@ -82,10 +82,10 @@ func (s Sample) String() string {
 	if s.Key != "" {
 		value = s.Key + ": " + value
 	}
-	return cell(fmt.Sprintf("%v  %s  %s  %s", s.At, s.Windows, cmp.Or(s.Pane, "-"), value))
+	return escapeText(fmt.Sprintf("%v  %s  %s  %s", s.At, s.Windows, cmp.Or(s.Pane, "-"), value))
 }
 
-// cell escapes text, so that it cannot break the layout or control a terminal.
-func cell(s string) string {
+// escapeText escapes text, so that it cannot break the layout or control a terminal.
+func escapeText(s string) string {
 	return strings.ReplaceAll(oneline.Of(strings.ToValidUTF8(s, "\uFFFD")), "\t", `\t`)
 }

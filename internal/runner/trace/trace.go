@@ -168,7 +168,7 @@ func FormatPane(p model.Pane) string {
 	if p == model.NoPane {
 		return ""
 	}
-	s, usual := fmt.Sprintf("%v #%d", p.Timing, p.Index), usualPane(p.Timing, p.Index)
+	s, usual := fmt.Sprintf("%v #%d", p.Timing, p.Index), defaultPane(p.Timing, p.Index)
 	if p.NonSpeculativeIndex != usual.NonSpeculativeIndex {
 		s += fmt.Sprintf(" non-speculative=%d", p.NonSpeculativeIndex)
 	}
@@ -184,7 +184,7 @@ func FormatPane(p model.Pane) string {
 	return s
 }
 
-func usualPane(timing model.Timing, index int64) model.Pane {
+func defaultPane(timing model.Timing, index int64) model.Pane {
 	p := model.Pane{Timing: timing, Index: index, NonSpeculativeIndex: index, First: index == 0}
 	if timing == model.Early {
 		p.NonSpeculativeIndex = -1
@@ -201,7 +201,7 @@ func ParsePane(s string) (model.Pane, error) {
 	var index int64
 	_, _ = fmt.Sscanf(s, "%s #%d", &name, &index) // the comparison below detects all errors
 	timing := slices.IndexFunc([]model.Timing{model.Unknown, model.Early, model.OnTime, model.Late}, func(t model.Timing) bool { return t.String() == name })
-	p := usualPane(model.Timing(max(timing, 0)), index)
+	p := defaultPane(model.Timing(max(timing, 0)), index)
 	for word := range strings.FieldsSeq(s) {
 		_, _ = fmt.Sscanf(word, "non-speculative=%d", &p.NonSpeculativeIndex)
 		_, _ = fmt.Sscanf(word, "first=%t", &p.First)

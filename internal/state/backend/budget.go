@@ -10,17 +10,17 @@ type memoryBudget struct {
 	all []*spillableWindows
 	sharedPages
 	filters int64 // total size of all tables' Bloom filters
-	// copied is the size of the cached parts that survived the current eviction.
-	copied int64
+	// survivingCacheBytes is the size of the cached parts that survived the current eviction.
+	survivingCacheBytes int64
 	// pagesBudget is the memory limit of the compressed pages. It can only decrease until the count of compressed
-	// and evicted entries reaches fallsUntil.
-	pagesBudget, fallsUntil int64
-	walking                 bool
-	evicts                  bool // an eviction has occurred
-	// tolerated is the eviction threshold in bytes, if it was raised above the budget.
-	tolerated int64
+	// and evicted entries reaches noRaiseUntil.
+	pagesBudget, noRaiseUntil int64
+	walking                   bool
+	hasEvicted                bool // an eviction has occurred
+	// raisedThreshold is the eviction threshold in bytes, if it was raised above the budget.
+	raisedThreshold int64
 	// elementsSinceEviction counts input elements, and fetchedBytes the bytes read for them.
-	rows, fetched int64
+	elementsSinceEviction, fetchedBytes int64
 }
 
 // thrashBytes is the average read size per element above which the budget is raised. Large values that are read
@@ -40,8 +40,8 @@ func (d *Store) shrinkFilters() {
 	r := &d.budget
 	for _, p := range r.all {
 		for t := p.oldest; t != nil && r.filters > d.spillConfig.Bytes/3; t = t.newer {
-			r.filters -= t.evicted.bytes()
-			t.evicted = bloomFilter{disabled: t.stored}
+			r.filters -= t.evictedFilter.bytes()
+			t.evictedFilter = bloomFilter{disabled: t.stored}
 		}
 	}
 }
@@ -51,30 +51,30 @@ func (d *Store) shrinkFilters() {
 func (d *Store) shrinkPages() {
 	r, paging := &d.budget, d.spillConfig
 	most := compressedBudget(max(0, paging.Bytes-r.filters))
-	if given := paging.Compressed + paging.Evicted; given >= r.fallsUntil {
-		r.pagesBudget, r.fallsUntil = most, given+paging.Bytes/4 // enough to fill the pages about four times
+	if given := paging.Compressed + paging.Evicted; given >= r.noRaiseUntil {
+		r.pagesBudget, r.noRaiseUntil = most, given+paging.Bytes/4 // enough to fill the pages about four times
 	}
-	left := most - collectorFactor*valueFactor*r.copied*3/2
-	r.pagesBudget, r.copied = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // a single burst can at most halve the limit
+	left := most - gcOverheadFactor*decodedSizeFactor*r.survivingCacheBytes*3/2
+	r.pagesBudget, r.survivingCacheBytes = min(r.pagesBudget, most, max(left, r.pagesBudget/2)), 0 // a single burst can at most halve the limit
 	r.pages.shrinkTo(r.pagesBudget)
 }
 
 // hasSpilledEntries reports whether any entries may be spilled.
 func (r *memoryBudget) hasSpilledEntries() bool {
-	return slices.ContainsFunc(r.all, func(p *spillableWindows) bool { return p.stored > 0 })
+	return slices.ContainsFunc(r.all, func(p *spillableWindows) bool { return p.spilledTables > 0 })
 }
 
 // HasOversizedValue reports whether a value must become a part before it grows further. [Store.EvictExcessWindows] converts it once
 // the checkpoint in progress has been committed.
 func (d *Store) HasOversizedValue() bool {
-	return slices.ContainsFunc(d.budget.all, func(p *spillableWindows) bool { return p.huge })
+	return slices.ContainsFunc(d.budget.all, func(p *spillableWindows) bool { return p.hasOversizedEntry })
 }
 
 // forEachEvictableTable visits the tables that are eligible for eviction, in the order they were opened.
 func (r *memoryBudget) forEachEvictableTable(visit func(t *Table)) {
 	for _, p := range r.all {
 		for t := p.oldest; t != nil; t = t.newer {
-			if !t.walked && t.Len() > 0 {
+			if !t.beingMerged && t.Len() > 0 {
 				visit(t)
 			}
 		}
@@ -95,11 +95,11 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		}
 	}
 	n, budget := r.bytes(), d.spillConfig.Bytes
-	r.tolerated = min(r.tolerated, n+max(n/4, budget/8)) // windows may have been dropped
+	r.raisedThreshold = min(r.raisedThreshold, n+max(n/4, budget/8)) // windows may have been dropped
 	switch {
-	case n <= max(budget, r.tolerated) || d.commitPending:
-	case r.fetched > thrashBytes*r.rows:
-		r.tolerated, r.rows, r.fetched = n+n/4, 0, 0
+	case n <= max(budget, r.raisedThreshold) || d.commitPending:
+	case r.fetchedBytes > thrashBytes*r.elementsSinceEviction:
+		r.raisedThreshold, r.elementsSinceEviction, r.fetchedBytes = n+n/4, 0, 0
 	default:
 		most := budget - budget/8
 		if r.all[0].kind.Merges { // a few large segments are cheaper than many small ones
@@ -110,9 +110,9 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 		filters := r.filters
 		d.evictWindows(most)
 		n, lost = r.bytes(), true
-		r.tolerated, r.rows, r.fetched = 0, 0, 0
+		r.raisedThreshold, r.elementsSinceEviction, r.fetchedBytes = 0, 0, 0
 		if n-(r.filters-filters) > budget-budget/8 && r.pages.bytes == 0 { // tables being read by a WindowMerger could not be evicted
-			r.tolerated = n + budget/8
+			r.raisedThreshold = n + budget/8
 		}
 	}
 	d.spillConfig.Resident = n
@@ -130,7 +130,7 @@ func (d *Store) evictWindows(most int64) {
 	d.shrinkPages()
 	busy := int64(0)
 	r.forEachEvictableTable(func(t *Table) {
-		if t.arrived {
+		if t.grewSinceEviction {
 			busy += t.bytes()
 		} else if over := r.bytes() - most; over > 0 {
 			t.shrink(over)
@@ -138,19 +138,19 @@ func (d *Store) evictWindows(most int64) {
 	})
 	share := float64(r.bytes()-most) / float64(max(1, busy))
 	r.forEachEvictableTable(func(t *Table) {
-		if t.arrived && share > 0 {
+		if t.grewSinceEviction && share > 0 {
 			t.shrink(1 + int64(min(share, 1)*float64(t.bytes())))
 		}
-		t.arrived = false
+		t.grewSinceEviction = false
 	})
 	for _, p := range r.all {
-		if p.warming != nil && p.warming.table.segmented {
-			p.warming.discardReadAhead() // those keys may now be in a segment
+		if p.preloader != nil && p.preloader.table.segmented {
+			p.preloader.discardReadAhead() // those keys may now be in a segment
 		} else {
-			p.warming = nil // it may have passed an evicted key
+			p.preloader = nil // it may have passed an evicted key
 		}
 	}
-	r.evicts = true
+	r.hasEvicted = true
 	d.writePendingChanges(r.all[0].state.name)
 }
 

@@ -57,12 +57,12 @@ func (t *Table) clearChunks(i Entry) {
 
 // decodeChunks merges an entry's chunks into its in-memory list. This does not make the entry dirty.
 func (t *Table) decodeChunks(i Entry) error {
-	own, all := t.Values.(Folds), t.of.peek.Values.(Folds)
+	own, all := t.Values.(Folds), t.owner.scratchTable.Values.(Folds)
 	all.New(0)
 	if err := t.wrapReadError(i, checkConsumed(t.state.codec.Decode(t.chunks[i], all, 0))); err != nil {
 		return err
 	}
-	if t.of.kind.Len(own, i) > 0 {
+	if t.owner.kind.Len(own, i) > 0 {
 		all.Merge(0, own, i)
 	}
 	own.Start(i)

@@ -34,9 +34,9 @@ func (d *Store) compactionStart(list []segment) int {
 
 // compact merges the newest segments of a key group, subject to the compaction rate limit.
 func (t *Table) compact(group int) {
-	p, c, list := t.of, t.state, t.segments(group)
+	p, c, list := t.owner, t.state, t.segments(group)
 	from := c.compactionStart(list)
-	if from < 0 || p.credit <= 0 && uint64(len(list)) < 8*c.fanIn() {
+	if from < 0 || p.compactionCredit <= 0 && uint64(len(list)) < 8*c.fanIn() {
 		return
 	}
 	if p.BeforeMerge != nil {
@@ -60,7 +60,7 @@ func (t *Table) compact(group int) {
 			c.next.bytes = appendBlockNumbers(t.segmentListKey(c.next.bytes, group), s.number, block)
 			c.next.deletes = append(c.next.deletes, byteSpan{start, len(c.next.bytes)})
 		}
-		p.credit -= int64(s.bytes)
+		p.compactionCredit -= int64(s.bytes)
 	}
 	w.finish(list[:from])
 	c.writePendingChanges(c.name)
@@ -136,8 +136,8 @@ func (m *segmentMerger) advanceCursor(at *segmentCursor) bool {
 		if at.next == at.blocks {
 			return false
 		}
-		t.of.key = appendBlockNumbers(t.segmentListKey(t.of.key[:0], m.group), at.number, at.next)
-		at.block, _, err = t.state.spillConfig.Store.Get(t.of.key, at.block[:0])
+		t.owner.key = appendBlockNumbers(t.segmentListKey(t.owner.key[:0], m.group), at.number, at.next)
+		at.block, _, err = t.state.spillConfig.Store.Get(t.owner.key, at.block[:0])
 		at.rest, at.next = at.block, at.next+1
 	}
 	if err == nil {
@@ -172,7 +172,7 @@ func (m *segmentMerger) isAtKey(key []byte) bool {
 func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
 	start, form := len(dst), m.table.state.codec
 	dst = append(dst, m.heap[0].value...)
-	if m.next(); m.table.of.kind.Appends || !m.isAtKey(key) {
+	if m.next(); m.table.owner.kind.Appends || !m.isAtKey(key) {
 		return dst, nil
 	}
 	if m.scratch == nil {

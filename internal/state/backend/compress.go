@@ -37,7 +37,7 @@ func (t *Table) HasCompressedKeys() bool { return t.spill != nil && !t.spill.pag
 
 // mayFitInPage reports whether an entry is likely enough to fit in a page to be worth encoding.
 func (p *spillableTable) mayFitInPage(i Entry) bool {
-	return p.sizes[i] < maxRecordBytes && p.journals[i] == nil && (p.parted == nil || !p.hasManyItems(p.parted.Count(i)))
+	return p.sizes[i] < maxRecordBytes && p.journals[i] == nil && (p.journalCodec == nil || !p.hasManyItems(p.journalCodec.Count(i)))
 }
 
 // tryCompress tries to store an entry in the compressed pages and reports whether it did. Encoding errors are ignored
@@ -84,7 +84,7 @@ func (p *spillableTable) decompress(i Entry, at recordLocation, r compressedReco
 	p.indexed.set(i, indexed)
 	p.recordEncodedSize(i, len(p.value))
 	p.pager.PageIn(i)
-	if p.marks[i] = r.epoch(); p.marks[i]|savedMark == p.state.now {
+	if p.marks[i] = r.epoch(); p.marks[i]|savedMark == p.state.currentMark {
 		p.addDirty(i)
 	}
 	p.saveEntry(i) // the checkpoint in progress may have passed the entry, expecting it in its page

@@ -17,14 +17,14 @@ type dueIndex struct {
 
 // A dueGroup is the read position in one key group of a dueIndex.
 type dueGroup struct {
-	ahead []dueEntry // read-ahead buffer
-	at    int        // index of the next unused entry in readAheadBuf
+	readAheadBuf []dueEntry // read-ahead buffer
+	at           int        // index of the next unused entry in readAheadBuf
 	// next is a lower bound on the due times after the read-ahead buffer. resumeKey is the key at which to resume
 	// reading, or nil to start at next.
-	next  model.Timestamp
-	after []byte
-	// changed is the earliest unread time with an index update that may not have reached the spill store yet.
-	changed model.Timestamp
+	next      model.Timestamp
+	resumeKey []byte
+	// earliestPendingChange is the earliest unread time with an index update that may not have reached the spill store yet.
+	earliestPendingChange model.Timestamp
 	// last is an upper bound on the due times of spilled keys. Reading stops there, to avoid scanning the entries of
 	// in-memory keys.
 	last model.Timestamp
@@ -43,7 +43,7 @@ func (x *dueIndex) markExhausted() { x.readFrom(Never) }
 func (x *dueIndex) readFrom(t model.Timestamp) {
 	x.from = t
 	for g := range x.groups {
-		x.groups[g] = dueGroup{next: t, changed: Never, last: Never}
+		x.groups[g] = dueGroup{next: t, earliestPendingChange: Never, last: Never}
 	}
 }
 
@@ -96,7 +96,7 @@ func (p *spillableTable) openIndex(id uint32) {
 func (p *spillableTable) appendDueIndexKey(c *Changes, timeKind int, at model.Timestamp, group int, key []byte) byteSpan {
 	start := c.beginKey()
 	if g := &p.index[timeKind].groups[group-p.state.lo]; at >= g.earliestTime() {
-		g.changed = min(g.changed, at)
+		g.earliestPendingChange = min(g.earliestPendingChange, at)
 	}
 	c.bytes = append(binary.BigEndian.AppendUint64(p.appendDueIndexPrefix(c.bytes, timeKind, group), sortableTime(at)), key...)
 	return byteSpan{start, len(c.bytes)}
@@ -146,7 +146,7 @@ func (p *spillableTable) moveInIndex(c *Changes, group int, key []byte, was, now
 // recordEvicted records that a key was evicted, so that its due times must now be read from the index.
 func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 	p.state.spillConfig.Evicted++
-	p.stored, p.recallCursor = true, nil // restart LoadSomeSpilled, which may have passed the key
+	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadSomeSpilled, which may have passed the key
 	for what, t := range at {
 		x := &p.index[what]
 		g := &x.groups[group-p.state.lo]
@@ -158,7 +158,7 @@ func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 		}
 		if t <= g.next {
 			g.discardReadAhead()
-			g.next, g.after, x.from = min(g.next, t), nil, min(x.from, t)
+			g.next, g.resumeKey, x.from = min(g.next, t), nil, min(x.from, t)
 		}
 	}
 }
@@ -169,28 +169,28 @@ func (p *spillableTable) invalidateReadAhead(all bool) {
 	for what := range p.index {
 		for i := range p.index[what].groups {
 			g := &p.index[what].groups[i]
-			if g.changed <= g.next {
+			if g.earliestPendingChange <= g.next {
 				g.discardReadAhead()
 			}
 			if all {
-				g.changed = Never
+				g.earliestPendingChange = Never
 			}
 		}
 	}
 }
 
 func (g *dueGroup) discardReadAhead() {
-	if g.at < len(g.ahead) {
-		g.next, g.after = g.ahead[g.at].at, nil
+	if g.at < len(g.readAheadBuf) {
+		g.next, g.resumeKey = g.readAheadBuf[g.at].at, nil
 	}
-	g.ahead, g.at = g.ahead[:0], 0
+	g.readAheadBuf, g.at = g.readAheadBuf[:0], 0
 }
 
 // earliestTime returns the time of the group's first entry, or an earlier one. It is Never if
 // there is no entry.
 func (g *dueGroup) earliestTime() model.Timestamp {
-	if g.at < len(g.ahead) {
-		return g.ahead[g.at].at
+	if g.at < len(g.readAheadBuf) {
+		return g.readAheadBuf[g.at].at
 	}
 	return g.next
 }
@@ -198,7 +198,7 @@ func (g *dueGroup) earliestTime() model.Timestamp {
 // earliestSpilledKey returns the earliest spilled key for the given time kind, or nil. The result is valid until the
 // next call. The decoded key is left in the scratch key, and hash is its hash.
 func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueEntry, hash uint64) {
-	if !p.stored {
+	if !p.mayHaveSpilled {
 		return nil, 0
 	}
 	groups := p.index[timeKind].groups
@@ -213,13 +213,13 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueEntry, hash uin
 			return nil, 0
 		}
 		g := &groups[lowest]
-		if g.at == len(g.ahead) {
+		if g.at == len(g.readAheadBuf) {
 			if !p.readAhead(timeKind, lowest) {
 				return nil, 0
 			}
 			continue
 		}
-		d := &g.ahead[g.at]
+		d := &g.readAheadBuf[g.at]
 		hash, err := p.state.decodeKey(d.key, p.Keys)
 		if err != nil {
 			p.failIndexRead(g, err)
@@ -235,10 +235,10 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueEntry, hash uin
 // readAhead reads the next entries in a group of the index.
 func (p *spillableTable) readAhead(what, group int) bool {
 	g := &p.index[what].groups[group]
-	g.ahead, g.at = g.ahead[:0], 0
+	g.readAheadBuf, g.at = g.readAheadBuf[:0], 0
 	from := p.appendDueIndexPrefix(nil, what, p.state.lo+group)
 	head := len(from)
-	start := g.after
+	start := g.resumeKey
 	if start == nil {
 		start = binary.BigEndian.AppendUint64(from, sortableTime(g.next))
 	}
@@ -246,15 +246,15 @@ func (p *spillableTable) readAhead(what, group int) bool {
 	seq, failed := p.state.spillConfig.Store.Scan(start, end)
 	g.next = Never
 	for key := range seq {
-		n := len(g.ahead)
+		n := len(g.readAheadBuf)
 		var buf []byte
-		if n < cap(g.ahead) {
-			buf = g.ahead[:n+1][n].key
+		if n < cap(g.readAheadBuf) {
+			buf = g.readAheadBuf[:n+1][n].key
 		}
 		d := dueEntry{at: decodeSortableTime(key[head:]), key: append(buf[:0], key[head+8:]...)}
-		g.ahead = append(g.ahead, d)
-		if len(g.ahead) == dueReadAhead {
-			g.next, g.after = d.at, append(append(g.after[:0], key...), 0)
+		g.readAheadBuf = append(g.readAheadBuf, d)
+		if len(g.readAheadBuf) == dueReadAhead {
+			g.next, g.resumeKey = d.at, append(append(g.resumeKey[:0], key...), 0)
 			break
 		}
 	}
@@ -298,7 +298,7 @@ func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
 	}
 	now = min(now, queued-1)
 	read := p.loadDueCompressed(what, now)
-	if !p.stored || p.index[what].from > now {
+	if !p.mayHaveSpilled || p.index[what].from > now {
 		return read
 	}
 	for range p.readAheadLimit() {

@@ -11,16 +11,16 @@ import (
 // Constants for estimating the memory use of spillable tables.
 
 const (
-	// valueFactor is the ratio of a user value's in-memory size to its encoded size. collectorFactor is the heap
+	// decodedSizeFactor is the ratio of a user value's in-memory size to its encoded size. gcOverheadFactor is the heap
 	// overhead of Go's garbage collector with default settings.
-	valueFactor     = 4
-	collectorFactor = 2
+	decodedSizeFactor = 4
+	gcOverheadFactor  = 2
 	// queueBytes is the size of a key in the queues.
 	queueBytes = 80
-	// fixedBytes is the per-entry overhead of the table's hash index and metadata.
-	fixedBytes = 40
-	// deletedBytes is the size of a deleted key's tombstone.
-	deletedBytes = 128
+	// entryOverheadBytes is the per-entry overhead of the table's hash index and metadata.
+	entryOverheadBytes = 40
+	// keyTombstoneBytes is the size of a deleted key's tombstone.
+	keyTombstoneBytes = 128
 )
 
 // recordEncodedSize records the size of an entry's encoded value.
@@ -70,17 +70,17 @@ const sampleEvery = 512
 
 // entryBytes estimates the in-memory size of an entry, excluding user values.
 func (p *spillableTable) entryBytes() int64 {
-	return collectorFactor * int64(p.keySize+p.entrySize.Memory+fixedBytes+queueBytes)
+	return gcOverheadFactor * int64(p.keySize+p.entrySize.Memory+entryOverheadBytes+queueBytes)
 }
 
 // bytes estimates the table's total memory use.
 func (p *spillableTable) bytes() int64 {
-	return p.pages.bytes + int64(p.tombstones[0].s.len()+p.tombstones[1].s.len())*deletedBytes + p.uncompressedBytes()
+	return p.pages.bytes + int64(p.tombstones[0].s.len()+p.tombstones[1].s.len())*keyTombstoneBytes + p.uncompressedBytes()
 }
 
 // uncompressedBytes estimates the size of the uncompressed entries. uncompressedBudget is their limit.
 func (p *spillableTable) uncompressedBytes() int64 {
-	return int64(p.Len())*p.entryBytes() + collectorFactor*valueFactor*p.values
+	return int64(p.Len())*p.entryBytes() + gcOverheadFactor*decodedSizeFactor*p.values
 }
 
 func (p *spillableTable) uncompressedBudget() int64 { return p.state.spillConfig.Bytes - p.pages.bytes }
@@ -126,12 +126,12 @@ func (p *spillableTable) evictColdEntries() {
 		return
 	}
 	// While no entries are spilled, deletions can wait for the checkpoint.
-	if p.stored = p.stored || p.order != nil; p.stored && d.next.Len() > 0 || len(d.next.full) > 0 {
+	if p.mayHaveSpilled = p.mayHaveSpilled || p.order != nil; p.mayHaveSpilled && d.next.Len() > 0 || len(d.next.full) > 0 {
 		if !p.writePendingChanges() {
 			return
 		}
 	}
-	if p.stored {
+	if p.mayHaveSpilled {
 		p.invalidateReadAhead(true)
 	}
 	if p.notifyEvicted(); rebuild {
@@ -287,7 +287,7 @@ func (t *Table) LoadSomeSpilled() bool {
 	case p == nil || p.state.failed != nil:
 		return false
 	case p.pages.isEmpty():
-		return p.stored && p.loadSomeSpilled()
+		return p.mayHaveSpilled && p.loadSomeSpilled()
 	}
 	for n := p.readAheadLimit(); n > 0 && !p.pages.isEmpty() && p.state.failed == nil; n-- {
 		p.decompressAt(p.pages.anyRecordLocation())
@@ -297,14 +297,14 @@ func (t *Table) LoadSomeSpilled() bool {
 
 func (p *spillableTable) loadSomeSpilled() bool {
 	d := p.state.Store
-	start := p.recallCursor
+	start := p.loadCursor
 	if start == nil {
 		start = p.state.appendGroupPrefix(nil, model.Window{}, d.lo)
 	}
 	seq, failed := d.spillConfig.Store.Scan(start, p.state.appendGroupPrefix(nil, model.Window{}, d.hi))
 	n, most := 0, p.readAheadLimit()
 	for key, value := range seq {
-		p.recallCursor = append(append(p.recallCursor[:0], key...), 0)
+		p.loadCursor = append(append(p.loadCursor[:0], key...), 0)
 		if isJournalPart(value) {
 			continue
 		}
@@ -330,12 +330,12 @@ func (p *spillableTable) loadSomeSpilled() bool {
 // DeleteSpilled deletes all compressed and spilled entries without reading them. The table must have no other entries.
 func (t *Table) DeleteSpilled() {
 	p := t.spill
-	if p == nil || !p.stored && p.pages.isEmpty() {
+	if p == nil || !p.mayHaveSpilled && p.pages.isEmpty() {
 		return
 	}
 	d := p.state.Store
 	if d.frozen != 0 {
-		p.saveCompressed(maxBudget)
+		p.saveCompressed(unlimitedBudget)
 	}
 	p.pages.clear()
 	p.state.deleteWindow(&d.next, model.Window{})
@@ -343,11 +343,11 @@ func (t *Table) DeleteSpilled() {
 		p.dropIndex(&d.next, what)
 		p.index[what].markExhausted()
 	}
-	p.stored, p.recallCursor = false, nil
+	p.mayHaveSpilled, p.loadCursor = false, nil
 }
 
 // readAheadLimit returns the number of entries that may be loaded ahead of their use.
 func (p *spillableTable) readAheadLimit() int {
-	each := p.entryBytes() + collectorFactor*valueFactor*max(p.medianSize, p.values/int64(p.Len()+1))
+	each := p.entryBytes() + gcOverheadFactor*decodedSizeFactor*max(p.medianSize, p.values/int64(p.Len()+1))
 	return max(1, min(4096, int(p.uncompressedBudget()/8/each)))
 }

@@ -1,7 +1,7 @@
 package backend
 
 // Outdated reports whether the index of a table had to be recreated.
-func (t *Table) Outdated() bool { return t.spill.outdated }
+func (t *Table) Outdated() bool { return t.spill.indexOutdated }
 
 // Noted returns how long the list of changed entries is.
 func (t *Table) Noted() int { return len(t.changed) }

@@ -14,9 +14,9 @@ type bloomFilter struct {
 }
 
 const (
-	// keysInWord gives each filter in the chain a false positive rate of about 1%.
-	keysInWord = 5
-	wordBytes  = 8
+	// bloomKeysPerWord gives each filter in the chain a false positive rate of about 1%.
+	bloomKeysPerWord = 5
+	wordBytes        = 8
 )
 
 // bloomProbe returns the word and bit mask for a hash in one filter of the chain.
@@ -35,7 +35,7 @@ func (f *bloomFilter) mayContain(hash uint64) bool {
 	return f.disabled
 }
 
-func (f *bloomFilter) bytes() int64 { return int64(f.capacity / keysInWord * wordBytes) }
+func (f *bloomFilter) bytes() int64 { return int64(f.capacity / bloomKeysPerWord * wordBytes) }
 
 // add adds a hash. The first filter is sized for expected keys. If the chain would grow by more than maxBytes, the
 // filter is disabled.
@@ -44,15 +44,15 @@ func (f *bloomFilter) add(hash uint64, expected int, maxBytes int64) {
 		return
 	}
 	if f.keys == f.capacity {
-		words := f.capacity / keysInWord
+		words := f.capacity / bloomKeysPerWord
 		if words == 0 { // cap the size: the estimate may be far too high, and other tables need filters too
-			words = 1 + min(expected/keysInWord, int(max(0, maxBytes)/wordBytes/4))
+			words = 1 + min(expected/bloomKeysPerWord, int(max(0, maxBytes)/wordBytes/4))
 		}
 		if int64(words)*wordBytes > maxBytes {
 			*f = bloomFilter{disabled: true}
 			return
 		}
-		f.chain, f.capacity = append(f.chain, make([]uint64, words)), f.capacity+words*keysInWord
+		f.chain, f.capacity = append(f.chain, make([]uint64, words)), f.capacity+words*bloomKeysPerWord
 	}
 	word, mask := bloomProbe(f.chain[len(f.chain)-1], hash)
 	*word |= mask

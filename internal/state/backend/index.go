@@ -25,14 +25,14 @@ type Keys interface {
 // An Index is a hash table that maps keys to dense entry numbers, reusing the numbers of removed keys. The zero
 // value is empty. The caller supplies the hashes, which it already needs for partitioning.
 //
-// Up to indexScan keys are searched linearly, so that a million windows with a few keys each need no hash tables.
+// Up to maxKeysWithoutTable keys are searched linearly, so that a million windows with a few keys each need no hash tables.
 type Index[K comparable] struct {
 	keys []K // must be the first field; see PrefetchKeys
 	s    hashSlots
 	next *K // scratch
 }
 
-const indexScan = 8
+const maxKeysWithoutTable = 8
 
 // Find returns the entry of a key.
 func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
@@ -161,9 +161,9 @@ type hashSlots struct {
 	free  []Entry
 }
 
-// denseTable is the table length from which the maximum load factor is 3/4 instead of 1/2. Such tables do not fit in
+// denseTableMinLen is the table length from which the maximum load factor is 3/4 instead of 1/2. Such tables do not fit in
 // the CPU caches anyway.
-const denseTable = 1 << 20
+const denseTableMinLen = 1 << 20
 
 // slotValue returns the tagged hash table value for an entry.
 func (s *hashSlots) slotValue(i Entry) uint32 {
@@ -189,8 +189,8 @@ func (s *hashSlots) allocateEntry(hash, at uint64) Entry {
 		s.hashes = append(s.hashes, hash)
 	}
 	switch n := s.len(); {
-	case 2*n > len(s.table) && n > indexScan && (len(s.table) < denseTable || 4*n > 3*len(s.table)):
-		s.rebuild(max(4*indexScan, 2*len(s.table)))
+	case 2*n > len(s.table) && n > maxKeysWithoutTable && (len(s.table) < denseTableMinLen || 4*n > 3*len(s.table)):
+		s.rebuild(max(4*maxKeysWithoutTable, 2*len(s.table)))
 	case s.table != nil:
 		s.table[at] = s.slotValue(i)
 	}

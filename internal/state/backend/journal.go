@@ -12,15 +12,15 @@ import (
 // A large entry of keyed state is saved as a journal, so that checkpoints write only its changes.
 //
 // A journal is stored in parts. A part's key is the entry's key followed by a 4-byte sequence number starting at 0.
-// Its value is the byte journalPart followed by codec-defined records, which rebuild the entry when replayed in
-// order. The entry's own value is the byte hasParts, the part count as a uvarint, and the schema version of the
+// Its value is the byte journalPartMarker followed by codec-defined records, which rebuild the entry when replayed in
+// order. The entry's own value is the byte partsMarker, the part count as a uvarint, and the schema version of the
 // parts.
 //
 // A journal is rewritten once half of it is obsolete. Only spillable state writes journals.
 
-// journalPart is not a valid schema version. It distinguishes parts from entries, even if the entry itself was taken
+// journalPartMarker is not a valid schema version. It distinguishes parts from entries, even if the entry itself was taken
 // ([TakingSpillStore]).
-const journalPart = 254
+const journalPartMarker = 254
 
 // maxValueBytes is the maximum size of a value in the spill store, whose tables use 31-bit offsets.
 var maxValueBytes = 1 << 30
@@ -31,16 +31,16 @@ type JournalCodec interface {
 	// Count returns the number of separately savable items in an entry. It may take time linear in that number.
 	Count(i Entry) int
 	// WriteParts writes records for the changes since the entry was last written or read, or for the whole entry if
-	// it is not tracked. It returns the estimated size of the whole entry. It may fail with [ErrLostTrack].
+	// it is not tracked. It returns the estimated size of the whole entry. It may fail with [ErrTrackingInconsistent].
 	WriteParts(w *PartWriter, i Entry) (size int, err error)
 	Unwatch(i Entry)
 	// PartsFrom is From for journals. A nil history selects the current schema.
 	PartsFrom(history []*schema.Schema) (PartsDecoder, error)
 }
 
-// ErrLostTrack is returned by a [JournalCodec] that cannot determine an entry's changes. The entry is then rewritten in
+// ErrTrackingInconsistent is returned by a [JournalCodec] that cannot determine an entry's changes. The entry is then rewritten in
 // full.
-var ErrLostTrack = errors.New("change tracking is inconsistent with the entry")
+var ErrTrackingInconsistent = errors.New("change tracking is inconsistent with the entry")
 
 // A PartsDecoder starts replaying a journal into the empty entry i.
 type PartsDecoder func(i Entry) PartReader
@@ -70,7 +70,7 @@ type PartWriter struct {
 func (w *PartWriter) headerLen() int { return len(w.key) + partNumberBytes + 1 }
 
 func (w *PartWriter) begin(buf []byte) {
-	w.Records = append(append(buf[:0], w.key...), 0, 0, 0, 0, journalPart)
+	w.Records = append(append(buf[:0], w.key...), 0, 0, 0, 0, journalPartMarker)
 }
 
 // Cut ends the current part if it has reached the target size.
@@ -115,7 +115,7 @@ func (p *spillableTable) hasManyItems(count int) bool {
 	return count >= max(8, p.journalThresholdBytes()/32)
 }
 
-func asPartedCodec(f ValueCodec) JournalCodec {
+func asJournalCodec(f ValueCodec) JournalCodec {
 	e, ok := f.(*versionedCodec)
 	if !ok {
 		return nil
@@ -140,7 +140,7 @@ func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 	size, done := 0, false
 	if j := p.journals[i]; j != nil {
 		if size, done, err = p.writeChanges(i, j, to); !done {
-			p.parted.Unwatch(i)
+			p.journalCodec.Unwatch(i)
 		}
 	}
 	if err == nil && !done {
@@ -158,7 +158,7 @@ func (p *spillableTable) writeChanges(i Entry, j *journal, to *Changes) (size in
 		return 0, false, nil
 	}
 	w, size, err := p.encodeJournalParts(i, false)
-	if errors.Is(err, ErrLostTrack) {
+	if errors.Is(err, ErrTrackingInconsistent) {
 		return 0, false, nil
 	}
 	toRead := (int(j.parts) + len(w.parts)) * (p.journalThresholdBytes() / 256) // account for the lookup cost of each part
@@ -171,8 +171,8 @@ func (p *spillableTable) writeChanges(i Entry, j *journal, to *Changes) (size in
 // writeFull writes an entire entry. The expected argument is its estimated size, or 0.
 func (p *spillableTable) writeFull(i Entry, expected int, to *Changes) (size int, err error) {
 	count := 0
-	if p.parted != nil {
-		count = p.parted.Count(i)
+	if p.journalCodec != nil {
+		count = p.journalCodec.Count(i)
 	}
 	if count < 2 || !p.hasManyItems(count) && expected < p.journalThresholdBytes() {
 		if size, err = p.writeWhole(i, to); err != nil {
@@ -215,7 +215,7 @@ func (p *spillableTable) encodeJournalParts(i Entry, discard bool) (w *PartWrite
 		return w, 0, err
 	}
 	w.begin(nil)
-	size, err = p.parted.WriteParts(w, i)
+	size, err = p.journalCodec.WriteParts(w, i)
 	w.close()
 	return w, size, err
 }
@@ -267,7 +267,7 @@ func (p *spillableTable) untrackJournal(i Entry) {
 	if p.journals == nil || p.journals[i] == nil {
 		return
 	}
-	p.parted.Unwatch(i)
+	p.journalCodec.Unwatch(i)
 	if delete(p.journals, i); len(p.journals) == 0 {
 		p.journals = nil
 	}
@@ -283,16 +283,16 @@ func (p *spillableTable) invalidateJournal(i Entry) {
 // sampleLarge is sampleEntrySize for entries that are too large to encode in one buffer. It reports whether entry i is
 // such an entry.
 func (p *spillableTable) sampleLarge(i Entry) bool {
-	if p.parted == nil {
+	if p.journalCodec == nil {
 		return false
 	}
-	count, size := p.parted.Count(i), 0
+	count, size := p.journalCodec.Count(i), 0
 	switch j := p.journals[i]; {
 	case j != nil:
 		size = int(j.bytesPerItem * float64(count))
 	case p.hasManyItems(count):
 		_, size, _ = p.encodeJournalParts(i, true) // any error recurs when the entry is saved
-		p.parted.Unwatch(i)
+		p.journalCodec.Unwatch(i)
 	default:
 		return false
 	}

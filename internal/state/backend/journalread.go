@@ -9,8 +9,8 @@ import (
 
 // This file reads entries that were saved as journals.
 
-func hasJournal(value []byte) bool    { return len(value) > 0 && value[0] == hasParts }
-func isJournalPart(value []byte) bool { return len(value) > 0 && value[0] == journalPart }
+func hasJournal(value []byte) bool    { return len(value) > 0 && value[0] == partsMarker }
+func isJournalPart(value []byte) bool { return len(value) > 0 && value[0] == journalPartMarker }
 
 // A journalReplay is the state of an entry whose journal is being read.
 type journalReplay struct {
@@ -78,7 +78,7 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	}
 	if err == nil {
 		*j = r.journal
-		j.bytesPerItem = float64(size) / float64(max(1, p.parted.Count(i)))
+		j.bytesPerItem = float64(size) / float64(max(1, p.journalCodec.Count(i)))
 	}
 	return size, err
 }
@@ -111,7 +111,7 @@ func (t *Table) loadPart(key, value []byte) error {
 	if err == nil && r.next == r.parts {
 		_, err = r.reader.Close()
 		t.reading = nil
-		asPartedCodec(t.state.codec).Unwatch(r.i)
+		asJournalCodec(t.state.codec).Unwatch(r.i)
 		t.Touch(r.i)
 	}
 	return t.wrapReadError(r.i, err)

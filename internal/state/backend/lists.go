@@ -15,11 +15,11 @@ import (
 // listState is a table's bookkeeping for list values. It is allocated separately, because there may be a million
 // tables without lists.
 type listState struct {
-	// copies holds the cached parts of lists that were read. filledCaches lists those that currently hold elements.
-	copies      map[Entry]*partsCache
-	copied      []*partsCache
-	copiedBytes int64    // size of the caches; included in spillableWindows.values
-	chunks      [][]byte // encoded chunks per entry, grown on demand (chunks.go)
+	// partsCaches holds the cached parts of lists that were read. filledCaches lists those that currently hold elements.
+	partsCaches  map[Entry]*partsCache
+	filledCaches []*partsCache
+	cacheBytes   int64    // size of the caches; included in spillableWindows.values
+	chunks       [][]byte // encoded chunks per entry, grown on demand (chunks.go)
 }
 
 // newSpillState returns the spill state for a new table. p may be nil.
@@ -28,9 +28,9 @@ func (p *spillableWindows) newSpillState() spillState {
 	case p == nil:
 		return spillState{}
 	case p.hasListValues():
-		return spillState{of: p, listState: new(listState)}
+		return spillState{owner: p, listState: new(listState)}
 	}
-	return spillState{of: p, listState: &p.noLists}
+	return spillState{owner: p, listState: &p.noLists}
 }
 
 // A partsCache caches the elements of an entry's leading parts.
@@ -47,11 +47,11 @@ type partsCache struct {
 func (p *spillableWindows) hasListValues() bool { return p.kind.Len != nil }
 
 // elementBytes estimates the size of an encoded element.
-func (p *spillableWindows) elementBytes() int { return max(4, int(p.meter.guess)) }
+func (p *spillableWindows) elementBytes() int { return max(4, int(p.sizeEstimator.chargePerElement)) }
 
 // listBytes estimates the encoded size of an entry's list, excluding its parts.
 func (t *Table) listBytes(i Entry) int {
-	return len(t.chunksOf(i)) + t.of.kind.Len(t.Values, i)*t.of.elementBytes()
+	return len(t.chunksOf(i)) + t.owner.kind.Len(t.Values, i)*t.owner.elementBytes()
 }
 
 // LoadEarlierParts must be called before reading a list, with the results of Find or [Table.Fetch]. It returns the elements
@@ -75,12 +75,12 @@ func (t *Table) loadEarlierParts(in Values, i Entry) Values {
 	if parts == 0 {
 		return nil
 	}
-	c := t.copies[i]
+	c := t.partsCaches[i]
 	if c == nil {
-		if c = new(partsCache); t.copies == nil {
-			t.copies = map[Entry]*partsCache{}
+		if c = new(partsCache); t.partsCaches == nil {
+			t.partsCaches = map[Entry]*partsCache{}
 		}
-		t.copies[i] = c
+		t.partsCaches[i] = c
 	}
 	if c.idle = 0; c.parts < parts {
 		if err := t.readParts(i, c, parts); err != nil {
@@ -93,11 +93,11 @@ func (t *Table) loadEarlierParts(in Values, i Entry) Values {
 
 // readParts loads the parts that are missing from a cache.
 func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
-	p, cell := t.of, t.state
+	p, cell := t.owner, t.state
 	if c.into == nil {
-		c.valueMerger = valueMerger{state: cell, of: t, named: i}
+		c.valueMerger = valueMerger{state: cell, keyTable: t, keyEntry: i}
 		c.begin(&Table{Values: t.Values.(Folds).Like()}, 0)
-		t.copied = append(t.copied, c)
+		t.filledCaches = append(t.filledCaches, c)
 	}
 	p.key, err = cell.keys.Append(cell.appendGroupPrefix(p.key[:0], t.window, KeyGroup(t.hash(i), cell.groups)), t.Keys.Key(i))
 	for size, found := len(p.key), false; c.parts < parts && err == nil; c.parts++ {
@@ -113,13 +113,13 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 		}
 		n := int64(len(p.value))
 		t.accountCacheBytes(c, n)
-		cell.budget.fetched += n
+		cell.budget.fetchedBytes += n
 		cell.spillConfig.Loaded++
 	}
 	if err != nil {
 		return fmt.Errorf("reading %s of key %s: %w", cell.name, t.keyText(i), err)
 	}
-	cell.budget.rows++ // count the element here, because it may not be stored
+	cell.budget.elementsSinceEviction++ // count the element here, because it may not be stored
 	c.scratch = nil
 	return nil
 }
@@ -127,8 +127,8 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 // accountCacheBytes accounts for n more bytes in a cache.
 func (t *Table) accountCacheBytes(c *partsCache, n int64) {
 	c.bytes += n
-	t.copiedBytes += n
-	t.of.values += n
+	t.cacheBytes += n
+	t.owner.values += n
 }
 
 // evictPartsCache drops the elements of a cache.
@@ -139,16 +139,16 @@ func (t *Table) evictPartsCache(c *partsCache) {
 
 // removePartsCache removes the cache of an entry that is leaving memory.
 func (t *Table) removePartsCache(i Entry) {
-	if c := t.copies[i]; c != nil {
+	if c := t.partsCaches[i]; c != nil {
 		t.evictPartsCache(c)
-		delete(t.copies, i)
+		delete(t.partsCaches, i)
 	}
 }
 
 // minListPartBytes returns the size from which an evicted list becomes a part, because it is too long for a page. A
 // single element never does, since most such keys receive no more.
 func (t *Table) minListPartBytes(i Entry) int {
-	if t.parts[i] == 0 && t.chunksOf(i) == nil && t.of.kind.Len(t.Values, i) == 1 {
+	if t.parts[i] == 0 && t.chunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
 		return math.MaxInt
 	}
 	return min(t.state.partBytes(), maxRecordBytes/4*3)
@@ -157,20 +157,20 @@ func (t *Table) minListPartBytes(i Entry) int {
 // convertLongListsToParts drops idle caches and converts long lists to parts, which frees memory far more cheaply than
 // evicting keys.
 func (t *Table) convertLongListsToParts() {
-	t.copied = slices.DeleteFunc(t.copied, func(c *partsCache) bool {
+	t.filledCaches = slices.DeleteFunc(t.filledCaches, func(c *partsCache) bool {
 		if c.idle++; c.into != nil && c.idle > c.maxIdle {
 			t.evictPartsCache(c)
 		}
-		t.state.budget.copied += c.bytes
+		t.state.budget.survivingCacheBytes += c.bytes
 		return c.into == nil
 	})
-	p, d := t.of, t.state.Store
+	p, d := t.owner, t.state.Store
 	long := max(d.partBytes(), 2*p.elementBytes())
 	for i := range Entry(t.Len()) {
 		if t.marks[i]&^savedMark == 0 || t.listBytes(i) < long || d.failed != nil {
 			continue
 		}
-		if c := t.copies[i]; c == nil || c.into == nil { // otherwise the next read would reload it
+		if c := t.partsCaches[i]; c == nil || c.into == nil { // otherwise the next read would reload it
 			if t.accountBytes(-t.spillEntry(i, 1)); len(d.next.full) > 0 {
 				d.writePendingChanges(t.state.name)
 			}

@@ -55,7 +55,7 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 			return err
 		}
 	}
-	for n := 0; n < warmAtStart && d.budget.hasSpilledEntries(); n += warmStepBytes {
+	for n := 0; n < initialPreloadBytes && d.budget.hasSpilledEntries(); n += preloadStepBytes {
 		if err := checkCanceled(); err != nil {
 			return err
 		}

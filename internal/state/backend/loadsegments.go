@@ -14,10 +14,10 @@ type segmentLoader struct {
 	ws  *Windows
 	err error
 
-	table   *Table // window whose segments are being read, or nil
-	older   *Table // in-memory table with the segments' values
-	join    valueMerger
-	missing uint64 // number of blocks still expected
+	table          *Table // window whose segments are being read, or nil
+	older          *Table // in-memory table with the segments' values
+	merger         valueMerger
+	blocksExpected uint64 // number of blocks still expected
 }
 
 // Next implements [Entries].
@@ -58,8 +58,8 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 	if w := decodeWindowPrefix(key[idBytes:]); l.table == nil || l.table.window != w {
 		l.finish()
 		l.table, _ = l.ws.Window(w)
-		keys, values := l.ws.make()
-		l.older, l.join.state = OpenTable(nil, Declaration{}, keys, values), c
+		keys, values := l.ws.newTable()
+		l.older, l.merger.state = OpenTable(nil, Declaration{}, keys, values), c
 		if c.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
 			c.dropSegments(&c.next, w)
 		}
@@ -69,10 +69,10 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 		var list []segment
 		list, err = parseSegments(nil, value)
 		for _, s := range list {
-			l.missing += s.blocks
+			l.blocksExpected += s.blocks
 		}
 	} else {
-		l.missing--
+		l.blocksExpected--
 		err = l.loadBlock(value)
 	}
 	if err != nil {
@@ -94,10 +94,10 @@ func (l *segmentLoader) loadBlock(rest []byte) (err error) {
 			return err
 		}
 		i, fresh := l.older.Keys.placeScratch(hash)
-		if l.join.i, l.join.begun = i, true; fresh {
-			l.join.begin(l.older, i)
+		if l.merger.i, l.merger.begun = i, true; fresh {
+			l.merger.begin(l.older, i)
 		}
-		if err := l.join.mergeStoredValue(value); err != nil {
+		if err := l.merger.mergeStoredValue(value); err != nil {
 			return err
 		}
 	}
@@ -111,8 +111,8 @@ func (l *segmentLoader) finish() {
 	if l.table = nil; t == nil || l.err != nil {
 		return
 	}
-	if l.missing != 0 {
-		l.err = t.state.errSegments(t, errSegment)
+	if l.blocksExpected != 0 {
+		l.err = t.state.errSegments(t, errCorruptSegment)
 		return
 	}
 	own, older := t.Values.(Folds), l.older.Values.(Folds)

@@ -158,7 +158,7 @@ func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, check
 		return fmt.Errorf("reading the key counts of %s: %w", p.state.name, err)
 	}
 	if len(found) == d.hi-d.lo {
-		p.order.counts, p.stored = found, true
+		p.order.counts, p.mayHaveSpilled = found, true
 		return nil
 	}
 	c := &Changes{}
@@ -194,8 +194,8 @@ type orderedLoader struct {
 
 func (l orderedLoader) load(key, value []byte) error {
 	p := l.spill
-	if !p.stored && p.bytes() > p.state.spillConfig.Bytes {
-		p.stored = true
+	if !p.mayHaveSpilled && p.bytes() > p.state.spillConfig.Bytes {
+		p.mayHaveSpilled = true
 		if err := p.buildRankIndex(); err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func (l orderedLoader) load(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	if p.stored {
+	if p.mayHaveSpilled {
 		p.addKeyCount(hash, 1)
 		p.putRank(l.ranks, hash, p.Keys.scratch())
 		return p.writeRanks(l.ranks, batchBytes)
@@ -220,7 +220,7 @@ func (l orderedLoader) load(key, value []byte) error {
 // ReadStored reads the value of a compressed or spilled key into entry 0 of into. Like [Table.StoredKeys], it is
 // read-only, so an error does not fail the task.
 func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
-	if t.spill == nil || !t.spill.stored {
+	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return false, nil
 	}
 	c, hash := t.state, t.state.keys.Hash(key)
@@ -254,7 +254,7 @@ type rankedKey struct {
 // StoredKeys returns pointers to the first n stored keys in order, starting at rank from and stopping at the first
 // key for which within is false. Some of them may also be in memory, and memory may hold other keys.
 func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys []any, err error) {
-	if t.spill == nil || !t.spill.stored {
+	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return nil, nil
 	}
 	var first []rankedKey

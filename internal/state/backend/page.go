@@ -14,7 +14,7 @@ import (
 type slottedPage []byte
 
 const (
-	pageHead = 4
+	pageHeaderBytes = 4
 	// slotBytes is the page size per slot. The header takes the space of two slots.
 	slotBytes = 16
 	// maxRecordBytes is the largest size that a slot's size byte can represent.
@@ -22,8 +22,8 @@ const (
 )
 
 func (p slottedPage) slotCount() int { return len(p)/slotBytes - 2 }
-func (p slottedPage) tags() []byte   { return p[pageHead:][:p[0]] }
-func (p slottedPage) sizes() []byte  { return p[pageHead+p.slotCount():][:p[0]] }
+func (p slottedPage) tags() []byte   { return p[pageHeaderBytes:][:p[0]] }
+func (p slottedPage) sizes() []byte  { return p[pageHeaderBytes+p.slotCount():][:p[0]] }
 func (p slottedPage) data() []byte   { return p[len(p)/8:] }
 func (p slottedPage) usedBytes() int { return int(binary.LittleEndian.Uint16(p[2:])) }
 

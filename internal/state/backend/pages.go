@@ -11,24 +11,24 @@ import (
 // its page, so no index is needed. The pages grow up to their budget; after that, a full page spills its oldest records
 // to the owner.
 type compressedPages struct {
-	owner    pagesOwner
-	allocate func(n int) (b []byte, free func()) // nil to use the Go heap
-	shards   []pageShard                         // nil until the first record is added
-	pageSize int
-	minPages int   // minimum page count of a non-empty shard
-	bytes    int64 // total size of all pages
-	filled   int64 // total size of all records, including tags and sizes
+	owner     pagesOwner
+	allocate  func(n int) (b []byte, free func()) // nil to use the Go heap
+	shards    []pageShard                         // nil until the first record is added
+	pageSize  int
+	minPages  int   // minimum page count of a non-empty shard
+	bytes     int64 // total size of all pages
+	usedBytes int64 // total size of all records, including tags and sizes
 
 	pattern deltaBase
 	shapes  deltaShapeCache
 	// base is the due time of the pattern value, or 0.
 	base model.Timestamp
 
-	due    [3]minTree // earliest due time per shard
-	first  [3]firstDue
-	saving recordLocation // position at which save resumes
-	next   recordLocation // position at which anyRecordLocation resumes
-	drains bool           // anyRecordLocation was called since the last record was added
+	due      [3]minTree // earliest due time per shard
+	first    [3]firstDue
+	saving   recordLocation // position at which save resumes
+	next     recordLocation // position at which anyRecordLocation resumes
+	draining bool           // anyRecordLocation was called since the last record was added
 }
 
 // A pagesOwner owns the entries stored in pages.
@@ -45,10 +45,10 @@ type pageShard struct {
 	memory []byte
 	free   func()
 	// marks holds, per page, the checkpoint intervals in which its records may have changed.
-	marks  []entryEpoch
-	due    [3]minTree // earliest due time per page
-	filled int
-	added  int // records since the last sweep
+	marks     []entryEpoch
+	due       [3]minTree // earliest due time per page
+	usedBytes int
+	added     int // records since the last sweep
 }
 
 // A recordLocation identifies a record. It is valid until the next put or shrinkTo.
@@ -72,7 +72,7 @@ func (p *compressedPages) initShards(budget int64) {
 	p.minPages = max(1, int(budget/64)/len(p.shards)/p.pageSize)
 }
 
-func (p *compressedPages) isEmpty() bool { return p.filled == 0 }
+func (p *compressedPages) isEmpty() bool { return p.usedBytes == 0 }
 
 // maxRecordLen returns the maximum size of a record.
 func (p *compressedPages) maxRecordLen() int { return min(maxRecordBytes, p.pageSize/8*7) }
@@ -164,14 +164,14 @@ func (p *compressedPages) prefetchForPut(hashes []uint64) (seen int) {
 // remove removes a record. Its bytes stay valid until the next put or shrinkTo.
 func (p *compressedPages) remove(at recordLocation, r compressedRecord) {
 	p.page(at).free(at.slot)
-	p.shards[at.shard].filled -= len(r) + 2
-	p.filled -= int64(len(r) + 2)
+	p.shards[at.shard].usedBytes -= len(r) + 2
+	p.usedBytes -= int64(len(r) + 2)
 	p.recordRemoved(at)
 }
 
 // addIfFits adds the record of a key that has none, if it fits in its page.
 func (p *compressedPages) addIfFits(hash uint64, r compressedRecord) bool {
-	p.first, p.drains = [3]firstDue{}, false
+	p.first, p.draining = [3]firstDue{}, false
 	at, tag := p.locate(hash)
 	if page := p.page(at); page == nil || !page.hasSpace(1, len(r)) {
 		return false
@@ -189,7 +189,7 @@ func (p *compressedPages) put(hash uint64, r compressedRecord, most int64) bool 
 		have := len(s.marks)
 		want := min(max(p.minPages, have+have/2+1), p.maxShardPages(most))
 		switch {
-		case want > have+have/16 && 4*s.filled >= len(s.memory): // otherwise rehashing all records is not worthwhile
+		case want > have+have/16 && 4*s.usedBytes >= len(s.memory): // otherwise rehashing all records is not worthwhile
 			p.resize(at.shard, want)
 		case have == 0:
 			return false
@@ -209,8 +209,8 @@ func (p *compressedPages) add(at recordLocation, tag byte, r compressedRecord) {
 	s := &p.shards[at.shard]
 	p.page(at).add(tag, r)
 	s.marks[at.page] |= r.epoch() &^ savedMark
-	s.filled, s.added = s.filled+len(r)+2, s.added+1
-	p.filled += int64(len(r) + 2)
+	s.usedBytes, s.added = s.usedBytes+len(r)+2, s.added+1
+	p.usedBytes += int64(len(r) + 2)
 	p.recordDue(at, r)
 }
 
@@ -264,7 +264,7 @@ func (p *compressedPages) resize(n, pages int) {
 	default:
 		s.memory = make([]byte, pages*p.pageSize)
 	}
-	p.bytes, p.filled = p.bytes+int64(len(s.memory)-len(old.memory)), p.filled-int64(old.filled)
+	p.bytes, p.usedBytes = p.bytes+int64(len(s.memory)-len(old.memory)), p.usedBytes-int64(old.usedBytes)
 	p.clearDue(n)
 	for rest := old.memory; len(rest) > 0; rest = rest[p.pageSize:] {
 		slottedPage(rest[:p.pageSize]).forEachRecord(func(_ int, r compressedRecord) {
@@ -281,13 +281,13 @@ func (p *compressedPages) resize(n, pages int) {
 // isSparse reports whether the pages are mostly empty, so that shrinkTo would release memory. It is false while anyRecordLocation is
 // draining them, because the remaining pages are still full.
 func (p *compressedPages) isSparse() bool {
-	return p.bytes > 16*p.filled && p.bytes > int64(2*p.minPages*len(p.shards)*p.pageSize) && (!p.drains || p.isEmpty())
+	return p.bytes > 16*p.usedBytes && p.bytes > int64(2*p.minPages*len(p.shards)*p.pageSize) && (!p.draining || p.isEmpty())
 }
 
 // shrinkTo releases memory if the pages are sparse or well above maxBytes.
 func (p *compressedPages) shrinkTo(maxBytes int64) {
 	if p.isSparse() {
-		maxBytes = min(maxBytes, max(4*p.filled, int64(p.minPages*len(p.shards)*p.pageSize)))
+		maxBytes = min(maxBytes, max(4*p.usedBytes, int64(p.minPages*len(p.shards)*p.pageSize)))
 	} else if p.bytes <= maxBytes+maxBytes/16 {
 		return
 	}
@@ -310,7 +310,7 @@ func (p *compressedPages) clear() {
 
 // anyRecordLocation returns the location of an arbitrary record. The pages must not be empty.
 func (p *compressedPages) anyRecordLocation() recordLocation {
-	p.drains = true
+	p.draining = true
 	for at := &p.next; ; at.page++ {
 		if at.page >= len(p.shards[at.shard].marks) {
 			*at = recordLocation{shard: (at.shard + 1) % len(p.shards), page: -1}

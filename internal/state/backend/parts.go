@@ -9,11 +9,11 @@ import (
 // A large append-only value is saved in parts, so that appending an element neither reads nor rewrites it.
 //
 // A part is immutable. Its key is the entry's key followed by a 4-byte sequence number starting at 0. The entry's
-// own value starts with the byte hasParts and the part count as a uvarint, followed by the data appended since the
+// own value starts with the byte partsMarker and the part count as a uvarint, followed by the data appended since the
 // last part. Key encodings are prefix-free, so a key's parts sort directly after it.
 
 const (
-	hasParts        = 255 // not a valid schema version
+	partsMarker     = 255 // not a valid schema version
 	partNumberBytes = 4
 )
 
@@ -34,13 +34,13 @@ func appendPartCount(dst []byte, n uint32) []byte {
 	if n == 0 {
 		return dst
 	}
-	return binary.AppendUvarint(append(dst, hasParts), uint64(n))
+	return binary.AppendUvarint(append(dst, partsMarker), uint64(n))
 }
 
 // cutPartCount decodes the header written by appendPartCount. A malformed value is returned unchanged, for the codec to
 // reject.
 func cutPartCount(value []byte) (rest []byte, n uint32) {
-	if len(value) > 0 && value[0] == hasParts {
+	if len(value) > 0 && value[0] == partsMarker {
 		if n, size := binary.Uvarint(value[1:]); size > 0 {
 			return value[1+size:], uint32(n)
 		}
@@ -57,7 +57,7 @@ func isPartKey(key, entryKey []byte, n uint32) bool {
 // appendValueWithoutParts appends the saved value of an entry, without its parts.
 func (t *Table) appendValueWithoutParts(dst []byte, i Entry) ([]byte, error) {
 	if t.hasPartsOrChunks() {
-		if dst = append(appendPartCount(dst, t.parts[i]), t.chunksOf(i)...); t.of.hasListValues() && t.of.kind.Len(t.Values, i) == 0 {
+		if dst = append(appendPartCount(dst, t.parts[i]), t.chunksOf(i)...); t.owner.hasListValues() && t.owner.kind.Len(t.Values, i) == 0 {
 			return dst, nil
 		}
 	}
@@ -65,7 +65,7 @@ func (t *Table) appendValueWithoutParts(dst []byte, i Entry) ([]byte, error) {
 }
 
 // hasPartsOrChunks reports whether some entries may have parts or chunks.
-func (t *Table) hasPartsOrChunks() bool { return t.parts != nil || t.of != nil && t.chunks != nil }
+func (t *Table) hasPartsOrChunks() bool { return t.parts != nil || t.owner != nil && t.chunks != nil }
 
 func (t *Table) setParts(i Entry, n uint32) {
 	if n == 0 {
@@ -87,13 +87,13 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 	t.marks[i], t.saved = savedMark, true
 	put := &to.puts[len(to.puts)-1]
 	value, n := cutPartCount(to.at(put.value))
-	if t.of.kind.Appends && len(value) >= least {
+	if t.owner.kind.Appends && len(value) >= least {
 		start := len(to.bytes)
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.at(put.key)...), n)
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)
 		t.setParts(i, n+1)
 		t.Values.(Folds).Start(i)
-		if to.requireFormat(cellsFormat); t.of.hasListValues() { // defer writing the entry, because many more parts may follow
+		if to.requireFormat(cellsFormat); t.owner.hasListValues() { // defer writing the entry, because many more parts may follow
 			to.requireFormat(listsFormat)
 			t.clearChunks(i)
 			t.Touch(i)
@@ -124,10 +124,10 @@ func (p *spillableWindows) recordSampled(t *Table, i Entry, size int) {
 	if !p.kind.Appends {
 		return
 	}
-	d, m := p.state.Store, &p.meter
+	d, m := p.state.Store, &p.sizeEstimator
 	m.untilSample = min(m.untilSample, int64(float64(d.immediatePartBytes())/max(1, m.growth)))
 	if size >= d.immediatePartBytes() {
-		p.large, p.huge = append(p.large, largeEntry{t, i}), true
+		p.large, p.hasOversizedEntry = append(p.large, largeEntry{t, i}), true
 	}
 }
 
@@ -138,7 +138,7 @@ func (p *spillableWindows) flushLargeEntries() bool {
 	}
 	d := p.state.Store
 	for _, e := range p.large {
-		if t := e.table; t.of != nil && int(e.i) < t.Len() {
+		if t := e.table; t.owner != nil && int(e.i) < t.Len() {
 			if size := t.spillEntry(e.i, d.partBytes()); size >= int64(d.partBytes()) {
 				t.accountBytes(-size)
 			}
@@ -147,7 +147,7 @@ func (p *spillableWindows) flushLargeEntries() bool {
 			}
 		}
 	}
-	p.large, p.huge = nil, false
+	p.large, p.hasOversizedEntry = nil, false
 	d.writePendingChanges(p.state.name)
 	return true
 }
@@ -160,13 +160,13 @@ type valueMerger struct {
 	begun   bool
 	scratch Folds
 	// If keyTable is set, its entry keyEntry supplies the key for error messages.
-	of    *Table
-	named Entry
+	keyTable *Table
+	keyEntry Entry
 }
 
 func (j *valueMerger) keyText() string {
-	if j.of != nil {
-		return j.of.keyText(j.named)
+	if j.keyTable != nil {
+		return j.keyTable.keyText(j.keyEntry)
 	}
 	return j.into.keyText(j.i)
 }

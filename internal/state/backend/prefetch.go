@@ -31,12 +31,12 @@ func GuessEntries(keys Keys, hashes []uint64, entries []Entry) {
 
 // PrefetchKeys prefetches the keys of the given entries of an [Index].
 func PrefetchKeys(keys Keys, entries []Entry) (seen int) {
-	return peek.Touch(reflect.ValueOf(keys).Elem().Field(0), entries)
+	return peek.Prefetch(reflect.ValueOf(keys).Elem().Field(0), entries)
 }
 
 // PrefetchSlab prefetches the given values of a [Slab].
 func PrefetchSlab(slab Values, entries []Entry) (seen int) {
-	return peek.Touch(reflect.ValueOf(slab).Elem().Field(0), entries)
+	return peek.Prefetch(reflect.ValueOf(slab).Elem().Field(0), entries)
 }
 
 // Prefetch prefetches the metadata needed to modify or remove the given entries.

@@ -44,7 +44,7 @@ func appendBlockNumbers(dst []byte, number, block uint64) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, uint32(number)), uint32(block))
 }
 
-var errSegment = errors.New("truncated or missing segment")
+var errCorruptSegment = errors.New("truncated or missing segment")
 
 func (c *declaredState) errSegments(t *Table, err error) error {
 	return fmt.Errorf("reading %s of the window %v: %w", c.name, t.window, err)
@@ -57,7 +57,7 @@ func parseSegments(list []segment, src []byte) ([]segment, error) {
 		for _, field := range [...]*uint64{&s.number, &s.blocks, &s.bytes} {
 			n, size := binary.Uvarint(src)
 			if size <= 0 {
-				return nil, errSegment
+				return nil, errCorruptSegment
 			}
 			*field, src = n, src[size:]
 		}
@@ -80,14 +80,14 @@ func cutEntry(block []byte) (key, value, rest []byte, err error) {
 	key, rest, _ = cutField(block)
 	value, rest, ok := cutField(rest)
 	if !ok {
-		return nil, nil, nil, errSegment
+		return nil, nil, nil, errCorruptSegment
 	}
 	return key, value, rest, nil
 }
 
 // segments reads the segment list of a key group.
 func (t *Table) segments(group int) (list []segment) {
-	p, c := t.of, t.state
+	p, c := t.owner, t.state
 	if !t.segmented || c.failed != nil {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (t *Table) shrinkToSegments(maxBytes int64) {
 
 // evictToSegments evicts the entries numbered from onward.
 func (t *Table) evictToSegments(from Entry) {
-	p, c := t.of, t.state
+	p, c := t.owner, t.state
 	var toCompact []int
 	for s := newSortedIterator(t, from); c.failed == nil && s.sortNext(); {
 		if group := s.group(s.keys[0].i); c.compactionStart(t.writeSegment(group, s)) >= 0 {
@@ -203,8 +203,8 @@ func (t *Table) evictToSegments(from Entry) {
 		t.unload(n - 1)
 	}
 	t.segmented, t.saved = true, true
-	if t.stored && p.emptying == nil {
-		p.emptying = t
+	if t.stored && p.drainingTable == nil {
+		p.drainingTable = t
 	}
 	c.writePendingChanges(c.name)
 	for _, group := range toCompact {
@@ -246,6 +246,6 @@ func (t *Table) writeSegment(group int, s *sortedIterator) []segment {
 	}
 	t.accountBytes(-int64(evicted))
 	list = w.finish(list)
-	t.of.credit = min(t.of.credit+compactionRate*int64(w.bytes), c.spillConfig.Bytes)
+	t.owner.compactionCredit = min(t.owner.compactionCredit+compactionRate*int64(w.bytes), c.spillConfig.Bytes)
 	return list
 }

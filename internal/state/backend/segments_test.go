@@ -86,7 +86,7 @@ func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
 	}
 	k, v := table()
 	seen := 0
-	for into, walk := backend.OpenTable(nil, backend.Declaration{}, k, v), sums.Walk([]model.Window{nth(0)}, 0); walk.Next(into); into.Clear() {
+	for into, walk := backend.OpenTable(nil, backend.Declaration{}, k, v), sums.NewMerger([]model.Window{nth(0)}, 0); walk.Next(into); into.Clear() {
 		into.Each(func(i backend.Entry) bool {
 			if seen++; *v.(*backend.Slab[int]).At(i) != rounds {
 				t.Fatalf("key %v has the sum %d", backend.KeyOf(k, i), *v.(*backend.Slab[int]).At(i))
@@ -178,7 +178,7 @@ func TestAKeyWithoutBytesGoesIntoSegments(t *testing.T) {
 		walked := backend.OpenTable(nil, backend.Declaration{}, k, v)
 		all := unpaged()
 		loaded := open(all)
-		if err := all.Load(backendtest.SortedEntries(s.Durable, nil), backendtest.NeverCanceled); err != nil || !ws.Walk([]model.Window{nth(0)}, 0).Next(walked) {
+		if err := all.Load(backendtest.SortedEntries(s.Durable, nil), backendtest.NeverCanceled); err != nil || !ws.NewMerger([]model.Window{nth(0)}, 0).Next(walked) {
 			t.Fatal(err, d.Failure())
 		}
 		for _, from := range []*backend.Table{walked, loaded.Lookup(nth(0))} {

@@ -18,16 +18,16 @@ import (
 //
 // A window's stored keys have the prefix of key group 0:
 //
-//	headTag              inPieces, layout, piece count, row count, and the value without rows
-//	pieceTag, the key    inPieces, position, and the value with that key's rows
-//	pieceTag, a number   inPieces, position, and the value with the rows from that position (unkeyed rows)
+//	headTag              pieceMarker, layout, piece count, row count, and the value without rows
+//	pieceTag, the key    pieceMarker, position, and the value with that key's rows
+//	pieceTag, a number   pieceMarker, position, and the value with the rows from that position (unkeyed rows)
 //
 // Numbers in values are uvarints. The layout identifies the key encoding, and positions give the order of the
 // pieces. Every value uses the schema of a whole value, so upgrades treat them alike.
 const (
-	headTag  = 0
-	pieceTag = 1
-	inPieces = 254 // not a valid schema version
+	headTag     = 0
+	pieceTag    = 1
+	pieceMarker = 254 // not a valid schema version
 )
 
 // Peers represents the other tasks of a stage, if all tasks save to the same store.
@@ -89,13 +89,13 @@ type replicatedState struct {
 	SharedKind
 	keys    *coder.Untyped // nil if rows have no keys
 	layout  uint64
-	loading *loadingCopy
-	skip    []byte // key to seek to during loading, or nil
+	loading *loadingReplica
+	seekKey []byte // key to seek to during loading, or nil
 	size    sharedSize
 
-	holder     TaskCell // this and the following fields are scratch space
-	key, value []byte
-	packed     any
+	scratchCell TaskCell // this and the following fields are scratch space
+	key, value  []byte
+	packed      any
 }
 
 // OpenShared opens state that is replicated in every task of a stage.
@@ -145,17 +145,17 @@ func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ savedStamp }
 //
 // The value may be modified only after a call to [TaskCells.Window].
 type ReplicaTracker struct {
-	of     *TaskCells
-	window model.Window
-	value  Pieces
-	stale  bool // the stored state has pieces that the next save will not overwrite
-	reads  bool // entries being added come from the stored state
+	cells          *TaskCells
+	window         model.Window
+	value          Pieces
+	hasStalePieces bool // the stored state has pieces that the next save will not overwrite
+	loading        bool // entries being added come from the stored state
 
 	// For keyed rows:
-	entries    []copyEntry // indexed like the value's entries
-	rows       int         // total rows in entries
-	tombstones []byteSpan  // encoded saved keys that were deleted
-	bytes      []byte      // backing buffer of tombstones
+	entries    []replicaEntry // indexed like the value's entries
+	rows       int            // total rows in entries
+	tombstones []byteSpan     // encoded saved keys that were deleted
+	bytes      []byte         // backing buffer of tombstones
 	// The first tombstonesSaved tombstones are included in checkpoints up to interval tombstonesAt. The first
 	// indexed tombstones are in the deleted set.
 	tombstonesSaved, indexed int
@@ -168,13 +168,13 @@ type ReplicaTracker struct {
 	evictCursor              int
 	fetched                  map[string]any  // packed entries by encoded key, until they are admitted
 	savedKeys                int             // key count at the last checkpoint
-	followed                 checkpointEpoch // interval in which savedKeys was last compared with the stored copy
+	lastResyncEpoch          checkpointEpoch // interval in which savedKeys was last compared with the stored copy
 
 	// For unkeyed rows, the number of rows and pieces saved:
-	listed, pieces int
+	savedRows, pieces int
 }
 
-type copyEntry struct {
+type replicaEntry struct {
 	stamp checkpointEpoch
 	rows  uint32
 }
@@ -184,28 +184,28 @@ func (c *ReplicaTracker) RecordChange(i, rows int) {
 	if c == nil {
 		return
 	}
-	size := &c.of.shared.size
+	size := &c.cells.shared.size
 	if i == len(c.entries) {
-		c.entries = append(c.entries, copyEntry{stamp: c.of.state.currentEpoch()})
+		c.entries = append(c.entries, replicaEntry{stamp: c.cells.state.currentEpoch()})
 		size.entries++
 	}
-	if size.until--; size.until < 0 {
+	if size.untilSample--; size.untilSample < 0 {
 		c.sampleEntrySize(i, rows)
 	}
 	e := &c.entries[i]
 	c.rows += rows - int(e.rows)
 	size.rows += int64(rows) - int64(e.rows)
-	if e.rows = uint32(rows); c.reads {
+	if e.rows = uint32(rows); c.loading {
 		e.stamp = savedStamp
 		return
 	}
-	c.of.state.sharedBudget.taken++
+	c.cells.state.sharedBudget.changedRows++
 	c.markDirty(e)
 }
 
 // markDirty includes an entry in the next checkpoint. An entry from an earlier interval will have been saved by then.
-func (c *ReplicaTracker) markDirty(e *copyEntry) {
-	if d := c.of.state.Store; e.stamp != d.currentEpoch() {
+func (c *ReplicaTracker) markDirty(e *replicaEntry) {
+	if d := c.cells.state.Store; e.stamp != d.currentEpoch() {
 		e.stamp = d.epoch
 	}
 }
@@ -215,11 +215,11 @@ func (c *ReplicaTracker) RecordDeletion(i int, key any) {
 	if c == nil {
 		return
 	}
-	if c.of.state.sharedBudget.taken++; c.entries[i].stamp != c.of.state.currentEpoch() {
+	if c.cells.state.sharedBudget.changedRows++; c.entries[i].stamp != c.cells.state.currentEpoch() {
 		start := len(c.bytes)
 		c.bytes = c.appendKey(c.bytes, key)
 		c.tombstones = append(c.tombstones, byteSpan{start, len(c.bytes)})
-		c.of.shared.size.tombstones++
+		c.cells.shared.size.tombstones++
 	}
 	if c.remove(i); i < len(c.entries) && !c.stored {
 		c.markDirty(&c.entries[i]) // its position is part of its stored value
@@ -229,8 +229,8 @@ func (c *ReplicaTracker) RecordDeletion(i int, key any) {
 func (c *ReplicaTracker) remove(i int) {
 	last := len(c.entries) - 1
 	c.rows -= int(c.entries[i].rows)
-	c.of.shared.size.rows -= int64(c.entries[i].rows)
-	c.of.shared.size.entries--
+	c.cells.shared.size.rows -= int64(c.entries[i].rows)
+	c.cells.shared.size.entries--
 	c.entries[i] = c.entries[last]
 	c.entries = c.entries[:last]
 }
@@ -238,47 +238,47 @@ func (c *ReplicaTracker) remove(i int) {
 // Rewrite records that unkeyed rows changed other than by appending.
 func (c *ReplicaTracker) Rewrite() {
 	if c != nil {
-		c.stale, c.listed, c.pieces = c.stale || c.pieces > 1, 0, 0
+		c.hasStalePieces, c.savedRows, c.pieces = c.hasStalePieces || c.pieces > 1, 0, 0
 	}
 }
 
 func (c *ReplicaTracker) appendKey(dst []byte, key any) []byte {
-	dst, err := c.of.shared.keys.Append(dst, key)
+	dst, err := c.cells.shared.keys.Append(dst, key)
 	if err != nil {
-		c.of.state.recordSaveError(fmt.Errorf("saving a key of %s: %w", c.of.state.name, err))
+		c.cells.state.recordSaveError(fmt.Errorf("saving a key of %s: %w", c.cells.state.name, err))
 	}
 	return dst
 }
 
 // appendKeyPrefix appends the prefix of a stored key, ending in tag.
 func (c *ReplicaTracker) appendKeyPrefix(dst []byte, tag byte) []byte {
-	return append(c.of.state.appendGroupPrefix(dst, c.window, 0), tag)
+	return append(c.cells.state.appendGroupPrefix(dst, c.window, 0), tag)
 }
 
 // save saves the changes of the frozen interval. The value must not have changed since.
 func (c *ReplicaTracker) save() {
-	d := c.of.state.Store
+	d := c.cells.state.Store
 	if c.trimTombstones(); d.savesShared() {
 		c.write(&d.saving)
 	}
-	c.stale, c.tombstonesSaved, c.tombstonesAt, c.savedKeys = false, len(c.tombstones), d.frozen, len(c.entries)+c.spilledKeys
+	c.hasStalePieces, c.tombstonesSaved, c.tombstonesAt, c.savedKeys = false, len(c.tombstones), d.frozen, len(c.entries)+c.spilledKeys
 }
 
 // untrack removes a dropped window from the memory accounting.
 func (c *ReplicaTracker) untrack() {
-	size := &c.of.shared.size
+	size := &c.cells.shared.size
 	size.entries -= int64(len(c.entries))
 	size.rows -= int64(c.rows)
 	size.tombstones -= int64(len(c.tombstones))
 }
 
 func (c *ReplicaTracker) write(to *Changes) {
-	if c.stale {
+	if c.hasStalePieces {
 		c.deleteStoredWindow(to)
 	}
-	if c.of.shared.keys == nil {
+	if c.cells.shared.keys == nil {
 		c.writeRows(to)
-		c.writeHead(to, c.pieces, c.listed)
+		c.writeHead(to, c.pieces, c.savedRows)
 		return
 	}
 	c.writeKeys(to)
@@ -288,18 +288,18 @@ func (c *ReplicaTracker) write(to *Changes) {
 func (c *ReplicaTracker) writeHead(to *Changes, pieces, rows int) {
 	start := to.beginKey()
 	to.bytes = c.appendKeyPrefix(to.bytes, headTag)
-	c.put(to, start, c.value.Pack(0, 0), c.of.shared.layout, uint64(pieces), uint64(rows))
+	c.put(to, start, c.value.Pack(0, 0), c.cells.shared.layout, uint64(pieces), uint64(rows))
 }
 
 func (c *ReplicaTracker) writeRows(to *Changes) {
 	n := c.value.Len()
-	if c.pieces > 0 && n == c.listed {
+	if c.pieces > 0 && n == c.savedRows {
 		return
 	}
 	start := to.beginKey()
 	to.bytes = binary.BigEndian.AppendUint64(c.appendKeyPrefix(to.bytes, pieceTag), uint64(c.pieces))
-	c.put(to, start, c.value.Pack(c.listed, n), uint64(c.listed))
-	c.listed, c.pieces = n, c.pieces+1
+	c.put(to, start, c.value.Pack(c.savedRows, n), uint64(c.savedRows))
+	c.savedRows, c.pieces = n, c.pieces+1
 }
 
 func (c *ReplicaTracker) writeKeys(to *Changes) {
@@ -308,7 +308,7 @@ func (c *ReplicaTracker) writeKeys(to *Changes) {
 		to.bytes = append(c.appendKeyPrefix(to.bytes, pieceTag), c.bytes[key.start:key.end]...)
 		to.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})
 	}
-	d := c.of.state.Store
+	d := c.cells.state.Store
 	for i, e := range c.entries {
 		if e.stamp&^savedStamp == d.frozen && d.err == nil {
 			packed, start := c.value.Pack(i, i+1), to.beginKey()
@@ -322,19 +322,19 @@ func (c *ReplicaTracker) writeKeys(to *Changes) {
 func (c *ReplicaTracker) put(to *Changes, start int, packed any, numbers ...uint64) {
 	to.requireFormat(cellsFormat)
 	err := to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
-		dst = append(dst, inPieces)
+		dst = append(dst, pieceMarker)
 		for _, n := range numbers {
 			dst = binary.AppendUvarint(dst, n)
 		}
-		return c.of.appendPacked(dst, packed)
+		return c.cells.appendPacked(dst, packed)
 	})
 	if err != nil {
-		c.of.state.recordSaveError(fmt.Errorf("saving %s: %w", c.of.state.name, err))
+		c.cells.state.recordSaveError(fmt.Errorf("saving %s: %w", c.cells.state.name, err))
 	}
 }
 
 func (t *TaskCells) appendPacked(dst []byte, packed any) ([]byte, error) {
-	h := &t.shared.holder
+	h := &t.shared.scratchCell
 	h.V = packed
 	dst, err := t.state.codec.Append(dst, h, 0)
 	h.V = nil
@@ -343,7 +343,7 @@ func (t *TaskCells) appendPacked(dst []byte, packed any) ([]byte, error) {
 
 // deleteStoredWindow deletes all stored data of the window, in either representation.
 func (c *ReplicaTracker) deleteStoredWindow(to *Changes) {
-	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.of.state.appendGroupPrefix(dst, c.window, group) }, 0, lastGroup)
+	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.cells.state.appendGroupPrefix(dst, c.window, group) }, 0, lastGroup)
 }
 
 // lastGroup sorts after all key groups.

@@ -12,21 +12,21 @@ import (
 
 // This file loads shared state. Every task can read both representations: pieces and whole values.
 
-// A sharedHead is the decoded header of a stored window.
-type sharedHead struct{ layout, pieces, rows uint64 }
+// A sharedHeader is the decoded header of a stored window.
+type sharedHeader struct{ layout, pieces, rows uint64 }
 
-// A loadingCopy buffers the pieces of a window until all have been read, so that they can be added in position
+// A loadingReplica buffers the pieces of a window until all have been read, so that they can be added in position
 // order.
-type loadingCopy struct {
-	sharedHead
+type loadingReplica struct {
+	sharedHeader
 	state  *TaskCell
 	read   []loadedPiece
 	values []byte
 }
 
 type loadedPiece struct {
-	place uint64
-	value byteSpan
+	position uint64
+	value    byteSpan
 }
 
 // loadAll loads shared state from entries and closes the iterator.
@@ -44,8 +44,8 @@ type pieceSkippingIterator struct {
 }
 
 func (s pieceSkippingIterator) Next() bool {
-	if to := s.of.skip; to != nil {
-		s.of.skip = nil
+	if to := s.of.seekKey; to != nil {
+		s.of.seekKey = nil
 		return s.Seek(to)
 	}
 	return s.Entries.Next()
@@ -58,7 +58,7 @@ func (t *TaskCells) wrapReadError(err error) error {
 	return nil
 }
 
-func (l *loadingCopy) missingPiecesError() error {
+func (l *loadingReplica) missingPiecesError() error {
 	if l == nil {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (t *TaskCells) loadWhole(w model.Window, value []byte) error {
 	if !fresh {
 		return nil
 	}
-	c.saved, c.copy.stale = true, true
+	c.saved, c.tracker.hasStalePieces = true, true
 	return checkConsumed(t.state.codec.Decode(value, c, 0))
 }
 
@@ -95,10 +95,10 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 	case err != nil:
 		return err
 	case t.exceedsBudget(l):
-		c := l.state.copy
+		c := l.state.tracker
 		c.stored, c.spilledKeys, c.spilledRows, c.savedKeys = true, int(l.pieces), int(l.rows), int(l.pieces)
-		c.of.state.sharedBudget.stored = true
-		s.loading, s.skip = nil, t.state.appendGroupPrefix(nil, w, lastGroup)
+		c.cells.state.sharedBudget.hasEvicted = true
+		s.loading, s.seekKey = nil, t.state.appendGroupPrefix(nil, w, lastGroup)
 	case uint64(len(l.read)) == l.pieces:
 		s.loading = nil
 		return t.assemblePieces(l)
@@ -107,17 +107,17 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 }
 
 // exceedsBudget reports whether a window is spillable and, judging by the data read so far, exceeds the memory budget.
-func (t *TaskCells) exceedsBudget(l *loadingCopy) bool {
+func (t *TaskCells) exceedsBudget(l *loadingReplica) bool {
 	s := t.shared
 	if !t.canSpill() || l.layout != s.layout || l.pieces == 0 || s.Single && l.rows > l.pieces || l.rows > l.pieces*maxSpilledRows {
 		return false
 	}
-	rows := max(int64(l.rows)*int64(s.RowBytes), valueFactor*int64(len(l.values)))
-	return t.state.sharedBytes()+s.bytesOf(int64(l.pieces), 0)+collectorFactor*rows > t.state.spillConfig.Bytes
+	rows := max(int64(l.rows)*int64(s.RowBytes), decodedSizeFactor*int64(len(l.values)))
+	return t.state.sharedBytes()+s.bytesOf(int64(l.pieces), 0)+gcOverheadFactor*rows > t.state.spillConfig.Bytes
 }
 
 func (t *TaskCells) loadHead(w model.Window, value []byte) error {
-	l := new(loadingCopy)
+	l := new(loadingReplica)
 	value, err := decodeUvarints(value, &l.layout, &l.pieces, &l.rows)
 	if err != nil {
 		return err
@@ -129,19 +129,19 @@ func (t *TaskCells) loadHead(w model.Window, value []byte) error {
 
 // assemblePieces adds the loaded pieces to their value. If the key encoding has changed, the next checkpoint rewrites
 // all of them.
-func (t *TaskCells) assemblePieces(l *loadingCopy) error {
-	slices.SortStableFunc(l.read, func(a, b loadedPiece) int { return cmp.Compare(a.place, b.place) })
-	c := l.state.copy
+func (t *TaskCells) assemblePieces(l *loadingReplica) error {
+	slices.SortStableFunc(l.read, func(a, b loadedPiece) int { return cmp.Compare(a.position, b.position) })
+	c := l.state.tracker
 	kept := c != nil && l.layout == t.shared.layout
 	if c != nil {
-		c.stale, c.reads = !kept, kept
-		defer func() { c.reads = false }()
+		c.hasStalePieces, c.loading = !kept, kept
+		defer func() { c.loading = false }()
 	}
 	for i, p := range l.read {
 		if err := checkConsumed(t.state.codec.Decode(l.values[p.value.start:p.value.end], l.state, 0)); err != nil {
 			return err
 		}
-		if kept && i < len(c.entries) && p.place != uint64(i) {
+		if kept && i < len(c.entries) && p.position != uint64(i) {
 			c.markDirty(&c.entries[i])
 		}
 	}
@@ -149,25 +149,25 @@ func (t *TaskCells) assemblePieces(l *loadingCopy) error {
 		c.savedKeys = len(c.entries)
 	}
 	if kept && t.shared.keys == nil {
-		c.listed, c.pieces = c.value.Len(), len(l.read)
+		c.savedRows, c.pieces = c.value.Len(), len(l.read)
 	}
 	return nil
 }
 
 // decodeUvarints decodes the uvarint header of a piece's value.
 func decodeUvarints(value []byte, numbers ...*uint64) (rest []byte, err error) {
-	if len(value) == 0 || value[0] != inPieces {
-		return nil, errNoPiece
+	if len(value) == 0 || value[0] != pieceMarker {
+		return nil, errInvalidPieceHeader
 	}
 	value = value[1:]
 	for _, to := range numbers {
 		n, size := binary.Uvarint(value)
 		if size <= 0 {
-			return nil, errNoPiece
+			return nil, errInvalidPieceHeader
 		}
 		*to, value = n, value[size:]
 	}
 	return value, nil
 }
 
-var errNoPiece = errors.New("invalid piece header")
+var errInvalidPieceHeader = errors.New("invalid piece header")

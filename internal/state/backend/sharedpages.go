@@ -18,7 +18,7 @@ import (
 // table until those records are purged.
 type pageTableRef struct {
 	number    int
-	of        *spillableWindows
+	owner     *spillableWindows
 	table     *Table // nil after the table is dropped
 	window    model.Window
 	droppedIn checkpointEpoch // interval of the drop; the previous interval's checkpoint still includes its records
@@ -26,26 +26,26 @@ type pageTableRef struct {
 	bytes     int64 // total size of its records
 }
 
-// pageUserBytes is the approximate overhead of a pageTableRef, excluding its records.
-const pageUserBytes = 128
+// pageTableRefBytes is the approximate overhead of a pageTableRef, excluding its records.
+const pageTableRefBytes = 128
 
 // sharedPages holds the compressed entries of all window tables in a task.
 type sharedPages struct {
-	pages  compressedPages
-	users  []*pageTableRef // indexed by number; nil for unused numbers
-	vacant []int
-	// living is the size of the records of existing tables. deadBytes is the size of the other records and their
+	pages       compressedPages
+	tableRefs   []*pageTableRef // indexed by number; nil for unused numbers
+	freeNumbers []int
+	// liveBytes is the size of the records of existing tables. deadBytes is the size of the other records and their
 	// pageTableRefs.
-	living, dead int64
-	purging      int // number of shards still to be swept for dead records
-	early        frozenRecordWriter
-	record       compressedRecord // record and hashes are scratch space
-	hashes       []uint64
-	prefetchSum  int // sink for prefetch loads
+	liveBytes, deadBytes int64
+	shardsToPurge        int // number of shards still to be swept for dead records
+	frozenWriter         frozenRecordWriter
+	record               compressedRecord // record and hashes are scratch space
+	hashes               []uint64
+	prefetchSum          int // sink for prefetch loads
 }
 
 // hasCompressedEntries reports whether some entries of a window are in the pages.
-func (t *Table) hasCompressedEntries() bool { return t.pageUser != nil && t.pageUser.bytes > 0 }
+func (t *Table) hasCompressedEntries() bool { return t.pageRef != nil && t.pageRef.bytes > 0 }
 
 // hash derives a record's hash from its key's hash.
 func (o *pageTableRef) hash(hash uint64) uint64 {
@@ -54,37 +54,37 @@ func (o *pageTableRef) hash(hash uint64) uint64 {
 
 // registerTable registers t as a pageTableRef. Its later values are delta-encoded against value.
 func (r *sharedPages) registerTable(t *Table, value []byte) {
-	t.pageUser = &pageTableRef{number: len(r.users), of: t.of, table: t, window: t.window, pattern: slices.Clone(value)}
-	if n := len(r.vacant); n > 0 {
-		t.pageUser.number, r.vacant = r.vacant[n-1], r.vacant[:n-1]
-		r.users[t.pageUser.number] = t.pageUser
+	t.pageRef = &pageTableRef{number: len(r.tableRefs), owner: t.owner, table: t, window: t.window, pattern: slices.Clone(value)}
+	if n := len(r.freeNumbers); n > 0 {
+		t.pageRef.number, r.freeNumbers = r.freeNumbers[n-1], r.freeNumbers[:n-1]
+		r.tableRefs[t.pageRef.number] = t.pageRef
 	} else {
-		r.users = append(r.users, t.pageUser)
+		r.tableRefs = append(r.tableRefs, t.pageRef)
 	}
 }
 
 // splitRecordKey splits a record key into its pageTableRef and the encoded key.
 func (r *sharedPages) splitRecordKey(key []byte) (*pageTableRef, []byte) {
 	number, size := binary.Uvarint(key)
-	return r.users[number], key[size:]
+	return r.tableRefs[number], key[size:]
 }
 
 // recordKey builds the record key for *key in the scratch buffer.
 func (t *Table) recordKey(key any) (err error) {
-	p := t.of
-	p.key, err = t.state.keys.Append(binary.AppendUvarint(p.key[:0], uint64(t.pageUser.number)), key)
+	p := t.owner
+	p.key, err = t.state.keys.Append(binary.AppendUvarint(p.key[:0], uint64(t.pageRef.number)), key)
 	return err
 }
 
 // tryCompress tries to store an entry in the shared pages, and returns the size of its value on success. Encoding
 // errors are ignored here and surface at the next write.
 func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
-	p, d := t.of, t.state.Store
+	p, d := t.owner, t.state.Store
 	// Values that are mostly large are not worth encoding twice.
 	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.values > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
 		return 0, false
 	}
-	if t.pageUser == nil && t.parts[i] > 0 { // it would be a poor pattern for the others
+	if t.pageRef == nil && t.parts[i] > 0 { // it would be a poor pattern for the others
 		return 0, false
 	}
 	r := &d.budget.sharedPages
@@ -96,25 +96,25 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 		r.pages.owner, r.pages.allocate = r, d.spillConfig.Allocate
 		r.pages.initShards(d.spillConfig.Bytes)
 	}
-	if t.pageUser == nil {
+	if t.pageRef == nil {
 		r.registerTable(t, value)
 	}
 	if t.recordKey(t.Keys.Key(i)) != nil || len(p.key) >= r.pages.maxRecordLen() {
 		return 0, false
 	}
-	r.record = t.pageUser.pattern.appendDelta(beginRecord(r.record[:0], p.key, t.marks[i], NotDue, NotDue, 0), value, 0, &r.pages.shapes)
-	if len(r.record) > r.pages.maxRecordLen() || !r.pages.put(t.pageUser.hash(t.hash(i)), r.record, d.budget.pagesBudget) {
+	r.record = t.pageRef.pattern.appendDelta(beginRecord(r.record[:0], p.key, t.marks[i], NotDue, NotDue, 0), value, 0, &r.pages.shapes)
+	if len(r.record) > r.pages.maxRecordLen() || !r.pages.put(t.pageRef.hash(t.hash(i)), r.record, d.budget.pagesBudget) {
 		return 0, false
 	}
-	t.pageUser.bytes += int64(len(r.record))
-	r.living += int64(len(r.record))
+	t.pageRef.bytes += int64(len(r.record))
+	r.liveBytes += int64(len(r.record))
 	return int64(len(value)), true
 }
 
 // findRecord returns the record of *key, or nil. It leaves the decompressed value in the scratch buffer.
 func (t *Table) findRecord(hash uint64, key any) (at recordLocation, found compressedRecord) {
-	p, pages := t.of, &t.state.budget.pages
-	if hash = t.pageUser.hash(hash); !pages.mayContain(hash) {
+	p, pages := t.owner, &t.state.budget.pages
+	if hash = t.pageRef.hash(hash); !pages.mayContain(hash) {
 		return at, nil
 	}
 	if err := t.recordKey(key); err != nil {
@@ -122,7 +122,7 @@ func (t *Table) findRecord(hash uint64, key any) (at recordLocation, found compr
 		return at, nil
 	}
 	if at, found = pages.find(hash, p.key); found != nil {
-		p.value = t.pageUser.appendValue(p.value[:0], found)
+		p.value = t.pageRef.appendValue(p.value[:0], found)
 	}
 	return at, found
 }
@@ -137,7 +137,7 @@ func (t *Table) hasRecord(hash uint64, key any) bool {
 }
 
 func (o *pageTableRef) appendValue(dst []byte, r compressedRecord) []byte {
-	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0, &o.of.state.budget.pages.shapes)
+	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0, &o.owner.state.budget.pages.shapes)
 }
 
 // decompress decompresses a new entry's record, if it has one, and removes the record. For grows, see decodeIntoEntry.
@@ -148,11 +148,11 @@ func (t *Table) decompress(i Entry, grows bool) (found bool) {
 	}
 	r, m := &t.state.budget.sharedPages, rec.epoch()
 	r.pages.remove(at, rec)
-	r.recordRemoved(t.pageUser, rec)
-	if !t.decodeIntoEntry(i, t.of.value, grows) {
+	r.recordRemoved(t.pageRef, rec)
+	if !t.decodeIntoEntry(i, t.owner.value, grows) {
 		return false
 	}
-	if t.marks[i] = m; m|savedMark == t.state.now {
+	if t.marks[i] = m; m|savedMark == t.state.currentMark {
 		t.addDirty(i)
 	}
 	return true
@@ -161,43 +161,43 @@ func (t *Table) decompress(i Entry, grows bool) (found bool) {
 // recordRemoved accounts for the removal of a record from the pages.
 func (r *sharedPages) recordRemoved(o *pageTableRef, rec compressedRecord) {
 	if o.bytes -= int64(len(rec)); o.table != nil {
-		r.living -= int64(len(rec))
-	} else if r.dead -= int64(len(rec)); o.bytes == 0 {
+		r.liveBytes -= int64(len(rec))
+	} else if r.deadBytes -= int64(len(rec)); o.bytes == 0 {
 		r.releaseTableRef(o)
 	}
 }
 
 // untrack marks the records of a dropped table as dead.
 func (r *sharedPages) untrack(o *pageTableRef) {
-	o.table, o.droppedIn = nil, o.of.state.epoch
-	r.living, r.dead = r.living-o.bytes, r.dead+o.bytes+pageUserBytes
+	o.table, o.droppedIn = nil, o.owner.state.epoch
+	r.liveBytes, r.deadBytes = r.liveBytes-o.bytes, r.deadBytes+o.bytes+pageTableRefBytes
 	if o.bytes == 0 {
 		r.releaseTableRef(o)
 	}
 }
 
 func (r *sharedPages) releaseTableRef(o *pageTableRef) {
-	r.users[o.number], r.vacant, r.dead = nil, append(r.vacant, o.number), r.dead-pageUserBytes
+	r.tableRefs[o.number], r.freeNumbers, r.deadBytes = nil, append(r.freeNumbers, o.number), r.deadBytes-pageTableRefBytes
 }
 
 // purgeDroppedTables incrementally removes the records of dropped tables once enough have accumulated. No checkpoint
 // may be in progress.
 func (r *sharedPages) purgeDroppedTables() {
 	switch {
-	case r.dead > 0 && r.living == 0:
-		for _, o := range r.users {
+	case r.deadBytes > 0 && r.liveBytes == 0:
+		for _, o := range r.tableRefs {
 			if o != nil && o.table == nil {
 				r.releaseTableRef(o)
 			}
 		}
 		r.pages.clear()
-		r.dead, r.purging = 0, 0
-	case r.purging == 0 && r.dead > r.living/16:
-		r.purging = len(r.pages.shards)
+		r.deadBytes, r.shardsToPurge = 0, 0
+	case r.shardsToPurge == 0 && r.deadBytes > r.liveBytes/16:
+		r.shardsToPurge = len(r.pages.shards)
 		fallthrough
-	case r.purging > 0:
-		r.purging--
-		r.pages.removeRecordsIf(r.purging, func(rec compressedRecord) (goes bool) {
+	case r.shardsToPurge > 0:
+		r.shardsToPurge--
+		r.pages.removeRecordsIf(r.shardsToPurge, func(rec compressedRecord) (goes bool) {
 			o, _ := r.splitRecordKey(rec.key())
 			if o.table == nil {
 				r.recordRemoved(o, rec)
@@ -214,9 +214,9 @@ func (r *sharedPages) hashOf(key []byte) uint64 {
 }
 
 func (o *pageTableRef) keyHash(key []byte) uint64 {
-	hash, err := o.of.state.decodeKey(key, o.of.peek.Keys)
+	hash, err := o.owner.state.decodeKey(key, o.owner.scratchTable.Keys)
 	if err != nil {
-		o.of.state.fail(err)
+		o.owner.state.fail(err)
 	}
 	return hash
 }
@@ -227,7 +227,7 @@ func (r *sharedPages) spill(rec compressedRecord) {
 	if r.recordRemoved(o, rec); o.table == nil {
 		return
 	}
-	d, hash := o.of.state.Store, o.keyHash(key)
+	d, hash := o.owner.state.Store, o.keyHash(key)
 	if d.failed != nil {
 		return
 	}
@@ -236,13 +236,13 @@ func (r *sharedPages) spill(rec compressedRecord) {
 	}
 	o.table.recordEvicted(hash)
 	if len(d.next.full) > 0 {
-		d.writePendingChanges(o.of.state.name)
+		d.writePendingChanges(o.owner.state.name)
 	}
 }
 
 // write adds a record to c.
 func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *Changes) {
-	cell, start := o.of.state, c.beginKey()
+	cell, start := o.owner.state, c.beginKey()
 	c.bytes = append(cell.appendGroupPrefix(c.bytes, o.window, KeyGroup(hash, cell.groups)), key...)
 	mid := len(c.bytes)
 	c.bytes = o.appendValue(c.bytes, rec)
@@ -254,7 +254,7 @@ func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *C
 
 // save saves about budget frozen records, including those of tables dropped since the checkpoint began.
 func (r *sharedPages) save(d *Store, budget int) (spent int) {
-	return r.early.save(d, &r.pages, budget, func(rec compressedRecord, c *Changes) {
+	return r.frozenWriter.save(d, &r.pages, budget, func(rec compressedRecord, c *Changes) {
 		if o, key := r.splitRecordKey(rec.key()); o.table != nil || o.droppedIn == d.epoch {
 			if hash := o.keyHash(key); d.failed == nil {
 				o.write(rec, key, hash, c)
@@ -268,7 +268,7 @@ func (t *Table) recordHashes(hashes []uint64) []uint64 {
 	r := &t.state.budget.sharedPages
 	r.hashes = r.hashes[:0]
 	for _, hash := range hashes {
-		r.hashes = append(r.hashes, t.pageUser.hash(hash))
+		r.hashes = append(r.hashes, t.pageRef.hash(hash))
 	}
 	return r.hashes
 }

@@ -17,7 +17,7 @@ type Store struct {
 	sourceKeyGroups int // key group count of the state being converted, or 0
 
 	epoch           checkpointEpoch // current checkpoint interval, with savedStamp set
-	now             entryEpoch      // mark of the current interval, with savedMark set
+	currentMark     entryEpoch      // mark of the current interval, with savedMark set
 	frozen          checkpointEpoch // interval being saved; 0 if none
 	states          []storedState
 	ids             []uint32   // parallel to states
@@ -37,7 +37,7 @@ type Store struct {
 	committedEpoch  checkpointEpoch // last committed interval as of the last Freeze
 
 	spillConfig   *SpillConfig     // nil if spilling is disabled
-	taker         TakingSpillStore // the spill store, if it supports Take
+	takingStore   TakingSpillStore // the spill store, if it supports Take
 	commitPending bool             // the last frozen checkpoint may not be committed yet
 	failed        error            // first spill store error
 	indexes       []uint32         // state IDs of indexes
@@ -72,7 +72,7 @@ type storedState interface {
 // NewStore returns the store for task index of n. The id function maps state names to key prefixes and must be
 // stable across restarts.
 func NewStore(id func(cell string) uint32, groups, index, n int) *Store {
-	d := &Store{id: id, groups: groups, epoch: 1 | savedStamp, now: 1 | savedMark}
+	d := &Store{id: id, groups: groups, epoch: 1 | savedStamp, currentMark: 1 | savedMark}
 	d.lo, d.hi = OwnedGroups(groups, index, n)
 	return d
 }
@@ -128,17 +128,17 @@ func (d *Store) Schemas(visit func(id uint32, schemas []string)) {
 // Freeze starts a checkpoint of the current state.
 func (d *Store) Freeze() {
 	if d.frozen != 0 {
-		d.Save(maxBudget)
+		d.Save(unlimitedBudget)
 	}
 	for _, t := range d.shared {
 		t.shared.Freezes()
 	}
-	d.committedEpoch, d.sharedBudget.overdue, d.sharedBudget.taken = d.lastCommittedEpoch(), false, 0
+	d.committedEpoch, d.sharedBudget.needsCheckpoint, d.sharedBudget.changedRows = d.lastCommittedEpoch(), false, 0
 	d.frozen = d.epoch &^ savedStamp
-	d.epoch, d.now = (d.frozen+1)|savedStamp, d.now^3
+	d.epoch, d.currentMark = (d.frozen+1)|savedStamp, d.currentMark^3
 	d.saving, d.next = d.next, Changes{}
 	d.saveCursor, d.commitPending = 0, true
-	d.budget.early.freeze(d, &d.budget.pages) // before windows add their range deletions, which are cheapest as part of the commit
+	d.budget.frozenWriter.freeze(d, &d.budget.pages) // before windows add their range deletions, which are cheapest as part of the commit
 	for _, c := range d.states {
 		c.freeze()
 	}
@@ -151,7 +151,7 @@ func (d *Store) MarkAllDirty() {
 	}
 }
 
-const maxBudget = 1 << 62
+const unlimitedBudget = 1 << 62
 
 // Save writes about budget entries of the frozen state and reports whether it is done. Changes then returns what it
 // wrote.
@@ -165,7 +165,7 @@ func (d *Store) Save(budget int) (done bool, err error) {
 	if d.saveCursor == len(d.states) {
 		d.budget.save(d, budget)
 	}
-	if (d.saveCursor < len(d.states) || d.budget.early.changes != nil) && d.err == nil {
+	if (d.saveCursor < len(d.states) || d.budget.frozenWriter.changes != nil) && d.err == nil {
 		return false, nil
 	}
 	d.frozen = 0

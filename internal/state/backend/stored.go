@@ -272,7 +272,7 @@ func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cu
 		return nil, hi, nil
 	}
 	if len(r.blocks.Key()) != len(prefix)+groupBytes {
-		return nil, 0, errSegment
+		return nil, 0, errCorruptSegment
 	}
 	list, err := parseSegments(nil, r.blocks.Value())
 	for i := 0; i < len(list) && err == nil; i++ {
@@ -308,7 +308,7 @@ func (r *storedReader) advance(c *storedSegment) (err error) {
 		}
 		key := appendBlockNumbers(slices.Clip(c.list), c.number, c.next)
 		if !r.blocks.Seek(key) || !bytes.Equal(r.blocks.Key(), key) {
-			return errSegment
+			return errCorruptSegment
 		}
 		c.rest = bytes.Clone(r.blocks.Value())
 		c.next++

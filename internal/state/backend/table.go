@@ -87,9 +87,9 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 	if t.state == nil {
 		return false
 	}
-	t.setEntryEpoch(i, t.state.now&^savedMark)
+	t.setEntryEpoch(i, t.state.currentMark&^savedMark)
 	p := t.spill
-	if known = p != nil && p.loadValue(i) || t.of != nil && t.admitEntry(i); known {
+	if known = p != nil && p.loadValue(i) || t.owner != nil && t.admitEntry(i); known {
 		t.Touch(i)
 	} else if t.addDirty(i); p != nil {
 		p.addKeyCount(t.hash(i), 1)
@@ -128,9 +128,9 @@ func (t *Table) Touch(i Entry) {
 	if t.state == nil {
 		return
 	}
-	if m := t.marks[i]; m|savedMark != t.state.now {
+	if m := t.marks[i]; m|savedMark != t.state.currentMark {
 		t.saveEntry(i)
-		t.marks[i] = t.state.now&^savedMark | t.marks[i]&savedMark
+		t.marks[i] = t.state.currentMark&^savedMark | t.marks[i]&savedMark
 		t.addDirty(i)
 	}
 	if p := t.spill; p != nil {
@@ -146,7 +146,7 @@ func (t *Table) addDirty(i Entry) {
 	}
 	t.changed = t.changed[:0]
 	for i, m := range t.marks {
-		if m != 0 && m|savedMark == t.state.now {
+		if m != 0 && m|savedMark == t.state.currentMark {
 			t.changed = append(t.changed, Entry(i))
 		}
 	}
@@ -186,11 +186,11 @@ func (t *Table) deleteStored(i Entry) {
 func (t *Table) saveEntry(i Entry) {
 	c := t.state
 	m := t.marks[i] &^ savedMark
-	if m == 0 || c.frozen == 0 || m == c.now&^savedMark {
+	if m == 0 || c.frozen == 0 || m == c.currentMark&^savedMark {
 		return
 	}
-	if t.write(i, &c.saving); t.of != nil && c.err == nil {
-		t.of.recordSaved(t, i, &c.saving)
+	if t.write(i, &c.saving); t.owner != nil && c.err == nil {
+		t.owner.recordSaved(t, i, &c.saving)
 	}
 	t.marks[i] = savedMark
 	t.saved = true
@@ -203,7 +203,7 @@ func (t *Table) write(i Entry, to *Changes) {
 		err = t.spill.writeEntry(i, to)
 	} else if size, unsaved := t.writeWhole(i, to); unsaved != nil {
 		err = unsaved
-	} else if t.of != nil {
+	} else if t.owner != nil {
 		err = checkValueSize(size)
 	}
 	if err != nil {

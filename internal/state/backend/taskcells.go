@@ -19,8 +19,8 @@ type TaskCells struct {
 	state *declaredState // nil if the state is not checkpointed
 	open  map[taskCellID]*TaskCell
 	// Checkpointed values are linked in the order they were opened. nextToSave is the next one to save.
-	oldest, newest, at *TaskCell
-	shared             *replicatedState // nil unless the state is shared and checkpointed
+	oldest, newest, nextToSave *TaskCell
+	shared                     *replicatedState // nil unless the state is shared and checkpointed
 }
 
 // A TaskKind describes the values of TaskCells.
@@ -45,9 +45,9 @@ type TaskCell struct {
 	V any // a pointer
 
 	taskCellID
-	stamp checkpointEpoch
-	saved bool
-	copy  *ReplicaTracker // nil unless one task saves for all
+	stamp   checkpointEpoch
+	saved   bool
+	tracker *ReplicaTracker // nil unless one task saves for all
 
 	older, newer *TaskCell
 }
@@ -104,8 +104,8 @@ func (t *TaskCells) newCell(id taskCellID) *TaskCell {
 		t.link(c)
 	}
 	if t.isSavedByOneTask() {
-		c.copy = &ReplicaTracker{of: t, window: id.window, value: c.V.(Pieces)}
-		c.copy.value.Track(c.copy)
+		c.tracker = &ReplicaTracker{cells: t, window: id.window, value: c.V.(Pieces)}
+		c.tracker.value.Track(c.tracker)
 	}
 	return c
 }
@@ -121,8 +121,8 @@ func (t *TaskCells) link(c *TaskCell) {
 }
 
 func (t *TaskCells) unlink(c *TaskCell) {
-	if t.at == c {
-		t.at = c.newer
+	if t.nextToSave == c {
+		t.nextToSave = c.newer
 	}
 	if c.older == nil {
 		t.oldest = c.newer
@@ -178,15 +178,15 @@ func (t *TaskCells) Remove(c *TaskCell) {
 	}
 	t.saveCell(c)
 	t.unlink(c)
-	if c.copy != nil {
-		c.copy.untrack()
+	if c.tracker != nil {
+		c.tracker.untrack()
 	}
 	switch {
 	case !c.saved:
-	case c.copy == nil:
+	case c.tracker == nil:
 		t.dropGroup(c.window, c.group)
 	case t.state.savesShared():
-		c.copy.deleteStoredWindow(&t.state.next)
+		c.tracker.deleteStoredWindow(&t.state.next)
 	}
 }
 
@@ -210,8 +210,8 @@ func (t *TaskCells) saveCell(c *TaskCell) {
 	if c.stamp == 0 || d.frozen == 0 || c.stamp > d.frozen {
 		return
 	}
-	if c.stamp, c.saved = 0, true; c.copy != nil {
-		c.copy.save()
+	if c.stamp, c.saved = 0, true; c.tracker != nil {
+		c.tracker.save()
 		return
 	}
 	to := &d.saving
@@ -224,7 +224,7 @@ func (t *TaskCells) saveCell(c *TaskCell) {
 	}
 }
 
-func (t *TaskCells) freeze() { t.at = t.oldest }
+func (t *TaskCells) freeze() { t.nextToSave = t.oldest }
 
 func (t *TaskCells) touch() {
 	for c := t.oldest; c != nil; c = c.newer {
@@ -233,8 +233,8 @@ func (t *TaskCells) touch() {
 }
 
 func (t *TaskCells) save(budget int) (spent int) {
-	for ; t.at != nil && spent < budget; t.at = t.at.newer {
-		t.saveCell(t.at)
+	for ; t.nextToSave != nil && spent < budget; t.nextToSave = t.nextToSave.newer {
+		t.saveCell(t.nextToSave)
 		spent++
 	}
 	return spent

@@ -51,7 +51,7 @@ func (e *savedEntries) Close() error     { return nil }
 func (s *savedCells) save(t *testing.T, d *Store) int {
 	t.Helper()
 	d.Freeze()
-	if _, err := d.Save(maxBudget); err != nil {
+	if _, err := d.Save(unlimitedBudget); err != nil {
 		t.Fatal(err)
 	}
 	c := d.Changes()

@@ -32,9 +32,9 @@ type Decoder func(src []byte, values Values, i Entry) (rest []byte, err error)
 // current schema when it next changes.
 type versionedCodec struct {
 	ValueCodec
-	version byte           // version of newly written values
-	read    []Decoder      // by version
-	parts   []PartsDecoder // by version, if the codec is a JournalCodec
+	version  byte           // version of newly written values
+	decoders []Decoder      // by version
+	parts    []PartsDecoder // by version, if the codec is a JournalCodec
 }
 
 // maxVersions is the maximum length of a state's schema history.
@@ -45,10 +45,10 @@ func (e *versionedCodec) Append(dst []byte, values Values, i Entry) ([]byte, err
 }
 
 func (e *versionedCodec) Decode(src []byte, values Values, i Entry) ([]byte, error) {
-	if len(src) == 0 || int(src[0]) >= len(e.read) {
+	if len(src) == 0 || int(src[0]) >= len(e.decoders) {
 		return nil, fmt.Errorf("missing or unknown schema version")
 	}
-	return e.read[src[0]](src[1:], values, i)
+	return e.decoders[src[0]](src[1:], values, i)
 }
 
 // newVersionedCodec returns a codec that reads the stored schemas (oldest first) and writes the current one. It also
@@ -89,13 +89,13 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 		if err != nil {
 			return nil, nil, err
 		}
-		e.read = append(e.read, read)
+		e.decoders = append(e.decoders, read)
 		if err := e.addParts(history[i:]); err != nil {
 			return nil, nil, err
 		}
 	}
-	e.version = byte(len(e.read))
-	e.read = append(e.read, form.Decode)
+	e.version = byte(len(e.decoders))
+	e.decoders = append(e.decoders, form.Decode)
 	if err := e.addParts(nil); err != nil {
 		return nil, nil, err
 	}
@@ -127,7 +127,7 @@ func withSchemaMigration(d *Store, name string, keys *coder.Schema, codec ValueC
 }
 
 // A Value encodes values, passed by pointer, with the coder of their type. It is the building block of ValueCodecs.
-type Value struct{ by *coder.Untyped }
+type Value struct{ valueCoder *coder.Untyped }
 
 // A ValueDecoder decodes a value that was encoded with one particular schema.
 type ValueDecoder func(src []byte, v any) (rest []byte, err error)
@@ -139,13 +139,13 @@ func ValueOf(t reflect.Type) (Value, error) {
 }
 
 // Append appends the encoding of *v.
-func (e Value) Append(dst []byte, v any) ([]byte, error) { return e.by.Append(dst, v) }
+func (e Value) Append(dst []byte, v any) ([]byte, error) { return e.valueCoder.Append(dst, v) }
 
 // Decode decodes one value into *v.
-func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.by.Decode(src, v) }
+func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.valueCoder.Decode(src, v) }
 
 // Schema returns the schema of the encoding.
-func (e Value) Schema() *coder.Schema { return e.by.Schema() }
+func (e Value) Schema() *coder.Schema { return e.valueCoder.Schema() }
 
 // From returns a decoder for values encoded with the oldest schema that part selects from history. It records
 // migrated fields in u, prefixed with what.
@@ -159,7 +159,7 @@ func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.S
 	if len(schemas) == 0 {
 		return e.Decode, nil
 	}
-	m, err := e.by.From(schemas[0], schemas[1:]...)
+	m, err := e.valueCoder.From(schemas[0], schemas[1:]...)
 	if err != nil {
 		return nil, err
 	}

@@ -16,30 +16,30 @@ type Windows struct {
 	// code.
 	BeforeMerge func(w model.Window)
 
-	make   func() (Keys, Values)
-	state  *declaredState // nil if the state is not checkpointed
-	tables map[model.Window]*Table
-	free   []*Table // tables kept for reuse
+	newTable func() (Keys, Values)
+	state    *declaredState // nil if the state is not checkpointed
+	tables   map[model.Window]*Table
+	free     []*Table // tables kept for reuse
 
-	spill     *spillableWindows // nil if the state cannot spill
-	until     int64             // elements until ShouldSampleSize next returns true
-	partsLoad *partsLoadState   // used during Load
+	spill       *spillableWindows // nil if the state cannot spill
+	untilSample int64             // elements until ShouldSampleSize next returns true
+	partsLoad   *partsLoadState   // used during Load
 
 	// Checkpointed tables are linked in the order they were opened. nextToSave is the next one to save.
-	oldest, newest, at *Table
+	oldest, newest, nextToSave *Table
 }
 
-// freeTables is the maximum number of tables kept for reuse. The number of open windows fluctuates as sources drift
-// apart and converge. A table with more than smallTable entries is kept only if there are at least as many open
+// maxFreeTables is the maximum number of tables kept for reuse. The number of open windows fluctuates as sources drift
+// apart and converge. A table with more than smallTableMaxLen entries is kept only if there are at least as many open
 // tables as free ones.
 const (
-	freeTables = 64
-	smallTable = 4096
+	maxFreeTables    = 64
+	smallTableMaxLen = 4096
 )
 
 // OpenWindows opens per-window state. The make function creates the keys and values of a window.
 func OpenWindows(d *Store, decl Declaration, make func() (Keys, Values)) *Windows {
-	ws := &Windows{make: make, tables: map[model.Window]*Table{}, until: neverDue}
+	ws := &Windows{newTable: make, tables: map[model.Window]*Table{}, untilSample: neverSample}
 	if d == nil {
 		return ws
 	}
@@ -65,7 +65,7 @@ func (ws *Windows) open(w model.Window) *Table {
 		t, ws.free = ws.free[n-1], ws.free[:n-1]
 	} else {
 		t = &Table{state: ws.state}
-		t.Keys, t.Values = ws.make()
+		t.Keys, t.Values = ws.newTable()
 	}
 	t.window, t.spillState = w, ws.spill.newSpillState()
 	ws.tables[w] = t
@@ -89,8 +89,8 @@ func (ws *Windows) link(t *Table) {
 }
 
 func (ws *Windows) unlink(t *Table) {
-	if ws.at == t {
-		ws.at = t.newer
+	if ws.nextToSave == t {
+		ws.nextToSave = t.newer
 	}
 	if t.older == nil {
 		ws.oldest = t.newer
@@ -129,7 +129,7 @@ func (ws *Windows) Drop(w model.Window) {
 	if ws.state != nil {
 		ws.dropSaved(t)
 	}
-	if len(ws.free) < freeTables && (t.Len() <= smallTable || ws.state == nil && len(ws.free) <= len(ws.tables)) {
+	if len(ws.free) < maxFreeTables && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.free) <= len(ws.tables)) {
 		if ws.Reuses {
 			t.Reuse()
 		} else {
@@ -145,7 +145,7 @@ func (ws *Windows) dropSaved(t *Table) {
 	ws.unlink(t)
 	d := ws.state.Store
 	if d.frozen != 0 {
-		t.save(maxBudget)
+		t.save(unlimitedBudget)
 		t.saved = t.saved || t.hasCompressedEntries() // the checkpoint may still save the compressed entries
 	}
 	switch {
@@ -203,7 +203,7 @@ func (t *Table) Reuse() {
 }
 
 func (ws *Windows) freeze() {
-	ws.at = ws.oldest
+	ws.nextToSave = ws.oldest
 	if ws.spill != nil {
 		ws.spill.applyDeferredDeletions(&ws.state.saving)
 	}
@@ -219,10 +219,10 @@ func (ws *Windows) touch() {
 }
 
 func (ws *Windows) save(budget int) (spent int) {
-	for ws.at != nil && spent < budget {
-		t := ws.at
+	for ws.nextToSave != nil && spent < budget {
+		t := ws.nextToSave
 		if spent += t.save(budget - spent); t.saveCursor >= len(t.frozen) {
-			ws.at = t.newer
+			ws.nextToSave = t.newer
 			spent++ // charge for empty tables too
 		}
 	}

@@ -24,9 +24,9 @@ type Embedded struct {
 // A Recoder migrates a saved value of an embedded type to the current encoding. It is nil if the encoding is
 // unchanged.
 type Recoder struct {
-	to     *coder.Untyped
-	from   *coder.UntypedMigration
-	merges bool
+	to         *coder.Untyped
+	from       *coder.UntypedMigration
+	mayCollide bool
 }
 
 // Embed declares that the cell stores values of the given types as bytes. The recode function is called for data
@@ -55,8 +55,8 @@ func (r *Recoder) Recode(encoded *[]byte) error {
 	return err
 }
 
-// Merges reports whether distinct values may get the same encoding because a field was removed.
-func (r *Recoder) Merges() bool { return r != nil && r.merges }
+// MayCollide reports whether distinct values may get the same encoding because a field was removed.
+func (r *Recoder) MayCollide() bool { return r != nil && r.mayCollide }
 
 // dropsAnyField reports whether any later schema dropped a field of the first. A migration reports only the losses of
 // its last step.

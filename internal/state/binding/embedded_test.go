@@ -45,8 +45,8 @@ func TestEmbeddedValuesMergeOnceAFieldOfTheirsIsGone(t *testing.T) {
 		"added, and removed again":    {[]any{a, ab, a}, false},
 		"renamed":                     {[]any{a, tagged, struct{ C int }{}}, false},
 	} {
-		if r, err := readAs(t, c.versions...); err != nil || r.Merges() != c.merges {
-			t.Errorf("%s: they merge: %t; %v", name, r.Merges(), err)
+		if r, err := readAs(t, c.versions...); err != nil || r.MayCollide() != c.merges {
+			t.Errorf("%s: they merge: %t; %v", name, r.MayCollide(), err)
 		}
 	}
 }

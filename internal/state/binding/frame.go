@@ -46,7 +46,7 @@ type Scope = interface{ frame() *Frame }
 type Frame struct {
 	layout *Layout
 	access Access
-	open   bool
+	inCall bool
 	err    error
 	logs   []ChangeLog // nil unless the host saves the current slots incrementally
 }
@@ -57,11 +57,11 @@ func NewFrame(l *Layout, a Access) *Frame { return &Frame{layout: l, access: a} 
 func (f *Frame) frame() *Frame { return f }
 
 // Begin begins a call.
-func (f *Frame) Begin() { f.open = true }
+func (f *Frame) Begin() { f.inCall = true }
 
 // End ends a call. It returns and clears the first state access error since the previous End.
 func (f *Frame) End() error {
-	f.open = false
+	f.inCall = false
 	err := f.err
 	f.err = nil
 	return err
@@ -73,7 +73,7 @@ func (f *Frame) Err() error { return f.err }
 // frameOf returns the frame of s. If d may not be used there, it records an error and returns nil.
 func (d *Declaration) frameOf(s Scope) *Frame {
 	f := s.frame()
-	if f.err != nil || d == nil || d.layout != f.layout || !f.open {
+	if f.err != nil || d == nil || d.layout != f.layout || !f.inCall {
 		f.recordMisuse(d)
 		return nil
 	}
@@ -83,7 +83,7 @@ func (d *Declaration) frameOf(s Scope) *Frame {
 // requireActiveCall returns f if a call is in progress and has not failed, and nil otherwise. The argument names the
 // calling function in the error message.
 func (f *Frame) requireActiveCall(what string) *Frame {
-	if !f.open {
+	if !f.inCall {
 		f.fail(fmt.Errorf("state.%s is used outside a call of %s; a Scope is valid only during the call that gets it", what, f.layout.describeOwner()))
 	}
 	if f.err != nil {
@@ -105,7 +105,7 @@ func (f *Frame) recordMisuse(d *Declaration) {
 	case f.err != nil:
 	case d == nil:
 		f.fail(errors.New("the state cell is not initialized; create it with a function such as state.NewValue"))
-	case !f.open:
+	case !f.inCall:
 		f.fail(fmt.Errorf("the %v is used outside a call of %s; a Scope is valid only during the call that gets it", d, f.layout.describeOwner()))
 	default:
 		f.fail(f.layout.unlistedCellError(d))
@@ -120,7 +120,7 @@ func (l *Layout) unlistedCellError(d *Declaration) error {
 		}
 	}
 	add := "add it there"
-	if l.plain {
+	if l.ownerIsFunc {
 		add = "add it to the []state.Cell of transforms.DoKeyed"
 	}
 	return fmt.Errorf("%s uses the %s, which is not in %s; %s", l.describeOwner(), d.describe(), l.describeCellList(), add)

@@ -17,10 +17,10 @@ type Layout struct {
 	Specs  []*Spec
 	Timers []TimerSpec
 
-	cells []*Declaration
-	owner reflect.Type // the type of the DoFn; nil for a state.Local
-	plain bool         // the owner is a plain function passed to transforms.DoKeyed
-	site  model.Site
+	cells       []*Declaration
+	owner       reflect.Type // the type of the DoFn; nil for a state.Local
+	ownerIsFunc bool         // the owner is a plain function passed to transforms.DoKeyed
+	site        model.Site
 }
 
 // Unmergeable lists the cells that cannot be merged when windows merge.
@@ -48,8 +48,8 @@ func (l *Layout) String() string {
 	return s
 }
 
-// binding guards the layouts of all cells, since pipelines may be built concurrently.
-var binding sync.Mutex
+// bindMutex guards the layouts of all cells, since pipelines may be built concurrently.
+var bindMutex sync.Mutex
 
 // Bind returns the layout of the cells of a DoFn of type owner, or the construction errors in their declarations.
 // Binding the same cells again for the same type returns the same layout, so a DoFn can be used in several
@@ -61,7 +61,7 @@ func Bind[C Cell](owner reflect.Type, cells []C) (*Layout, error) {
 // BindPlain is [Bind] for a plain function, which has a list of cells instead of a Cells method. Only the error
 // messages differ.
 func BindPlain[C Cell](owner reflect.Type, cells []C) (*Layout, error) {
-	return (&Layout{cells: declarations(cells), owner: owner, plain: true}).bind()
+	return (&Layout{cells: declarations(cells), owner: owner, ownerIsFunc: true}).bind()
 }
 
 // bind completes l, or returns the existing layout of its cells.
@@ -69,8 +69,8 @@ func (l *Layout) bind() (*Layout, error) {
 	if i := slices.Index(l.cells, nil); i >= 0 {
 		return nil, fmt.Errorf("cell %d in %s is not initialized; create it with a function such as state.NewValue", i+1, l.describeCellList())
 	}
-	binding.Lock()
-	defer binding.Unlock()
+	bindMutex.Lock()
+	defer bindMutex.Unlock()
 	if b := l.existingLayout(); b != nil {
 		return b, nil
 	}
@@ -94,7 +94,7 @@ func (l *Layout) existingLayout() *Layout {
 		return nil
 	}
 	if b.owner == nil {
-		b.owner, b.plain = l.owner, l.plain
+		b.owner, b.ownerIsFunc = l.owner, l.ownerIsFunc
 	}
 	if l.owner != nil && b.owner != l.owner {
 		return nil
@@ -131,14 +131,14 @@ func (l *Layout) check() error {
 
 // describeOwner and describeCellList describe the cells' owner and its cell list, for error messages.
 func (l *Layout) describeOwner() string {
-	if l.plain {
+	if l.ownerIsFunc {
 		return "the function"
 	}
 	return "the DoFn"
 }
 
 func (l *Layout) describeCellList() string {
-	if l.plain {
+	if l.ownerIsFunc {
 		return "its list of cells"
 	}
 	return "the list that its Cells method returns"
@@ -149,7 +149,7 @@ func (l *Layout) describeOwnerAndSite() string {
 	switch {
 	case l.owner == nil:
 		return fmt.Sprintf("the state.Local created at %v", l.site)
-	case l.plain:
+	case l.ownerIsFunc:
 		return fmt.Sprintf("the transforms.DoKeyed at %v", l.site)
 	}
 	return fmt.Sprintf("the %v at %v", l.owner, l.site)

@@ -16,8 +16,8 @@ import (
 // A Span is the range of positions [From, To).
 type Span struct{ From, To int64 }
 
-// Everywhere is the span of all positions.
-var Everywhere = Span{math.MinInt64, math.MaxInt64}
+// AllPositions is the span of all positions.
+var AllPositions = Span{math.MinInt64, math.MaxInt64}
 
 // A Piece requests the first values of a span from a slot. The slot advances From past them, or to To if none
 // remain.
@@ -30,9 +30,9 @@ type Piece struct {
 	Count int
 }
 
-// Measures reports whether p requests only the slot's size. If so, it stores the value count and the end position in
+// ReportSizeIfRequested reports whether p requests only the slot's size. If so, it stores the value count and the end position in
 // p.
-func (p *Piece) Measures(values int, end int64) bool {
+func (p *Piece) ReportSizeIfRequested(values int, end int64) bool {
 	if p.MaxValues == 0 {
 		p.Count, p.To = values, end
 	}
@@ -121,9 +121,9 @@ func (l *ChangeLog) coalesce() {
 func (l *ChangeLog) Take(end int64) []Span {
 	switch {
 	case !l.Kept:
-		l.spans = []Span{Everywhere}
+		l.spans = []Span{AllPositions}
 	case end > l.End:
-		l.spans = append(l.spans, Span{l.End, Everywhere.To})
+		l.spans = append(l.spans, Span{l.End, AllPositions.To})
 	}
 	l.coalesce()
 	spans := l.spans
@@ -143,9 +143,9 @@ func (d *Declaration) Log(f *Frame) *ChangeLog {
 	return &f.logs[d.index]
 }
 
-// Lent is like Log, for values exposed to user code by a read. It also returns nil if that code cannot modify them
+// LogForRead is like Log, for values exposed to user code by a read. It also returns nil if that code cannot modify them
 // in place.
-func (d *Declaration) Lent(f *Frame) *ChangeLog {
+func (d *Declaration) LogForRead(f *Frame) *ChangeLog {
 	if f.logs == nil || !d.Lends {
 		return nil
 	}

@@ -45,8 +45,8 @@ func (d *Declaration) Clear(s Scope) {
 	}
 }
 
-// Changing notifies the host that the slot returned by Read is about to be modified.
-func (d *Declaration) Changing(f *Frame) { f.access.Change(d.index) }
+// MarkModified notifies the host that the slot returned by Read is about to be modified.
+func (d *Declaration) MarkModified(f *Frame) { f.access.Change(d.index) }
 
 // Drop empties the cell after a Read.
 func (d *Declaration) Drop(f *Frame) { f.access.Drop(d.index) }

@@ -54,7 +54,7 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 		_ = s.fs.RemoveAll(s.join(checkpointsName, dir+tmpSuffix)) // on failure, the next Open removes it
 		return nil, err
 	}
-	made := &storedCheckpoint{id: m.ID, savepoint: m.Savepoint, dir: dir, manifest: manifest, sum: sum, ours: true, tables: assignTableIDs(s.live.tables, manifest)}
+	made := &storedCheckpoint{id: m.ID, savepoint: m.Savepoint, dir: dir, manifest: manifest, sum: sum, writtenOrRestored: true, tables: assignTableIDs(s.live.tables, manifest)}
 	s.live.tables = made.tables
 	err = s.setLastID(m.ID)
 	if err == nil {
@@ -104,7 +104,7 @@ func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string,
 // snapshot creates a checkpoint's files from the current database.
 func (s *Store) snapshot(dir string) error {
 	path := s.join(checkpointsName, dir)
-	if s.live.same {
+	if s.live.unchangedSinceOpen {
 		if err := s.fs.MkdirAll(path, 0o755); err != nil {
 			return err
 		}
@@ -158,11 +158,11 @@ func (s *Store) removeOldCheckpoints() error {
 	var old []*storedCheckpoint
 	whole, committed := 0, false
 	for _, c := range s.saved {
-		last := c.savepoint == "" && c.broken == nil && c.committed && !committed
+		last := c.savepoint == "" && c.corruption == nil && c.committed && !committed
 		committed = committed || last
 		switch {
 		case c.savepoint != "" || c.pins > 0 && whole >= s.o.Retain:
-		case c.broken == nil && whole < s.o.Retain:
+		case c.corruption == nil && whole < s.o.Retain:
 			whole++
 		case last:
 		default:
@@ -176,21 +176,21 @@ func (s *Store) removeOldCheckpoints() error {
 		}
 		s.saved = slices.DeleteFunc(s.saved, func(o *storedCheckpoint) bool { return o == c })
 		if err == nil {
-			s.renamed = append(s.renamed, c.dir+deletedSuffix)
+			s.awaitingDeletion = append(s.awaitingDeletion, c.dir+deletedSuffix)
 		}
 	}
-	if len(s.renamed) == 0 {
+	if len(s.awaitingDeletion) == 0 {
 		return nil
 	}
 	// Sync first, or a crash could undo the rename but not the deletion of its files.
 	if err := s.sync(checkpointsName); err != nil {
 		return err
 	}
-	for len(s.renamed) > 0 {
-		if err := s.fs.RemoveAll(s.join(checkpointsName, s.renamed[0])); err != nil {
+	for len(s.awaitingDeletion) > 0 {
+		if err := s.fs.RemoveAll(s.join(checkpointsName, s.awaitingDeletion[0])); err != nil {
 			return err
 		}
-		s.renamed = s.renamed[1:]
+		s.awaitingDeletion = s.awaitingDeletion[1:]
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ import (
 func (s *Store) RecordCommitted(id uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	committed := func(c *storedCheckpoint) bool { return c.ours && c.id <= id }
+	committed := func(c *storedCheckpoint) bool { return c.writtenOrRestored && c.id <= id }
 	note, err := s.retainedCommitRecords(func(n commitRecord) bool {
 		return !slices.ContainsFunc(s.saved, func(c *storedCheckpoint) bool { return c.id == n.id && committed(c) })
 	})
@@ -88,7 +88,7 @@ func (d directory) writeCommitRecords(list []commitRecord) error {
 	for _, n := range list {
 		note = fmt.Appendf(note, "%d %s", n.id, n.sum)
 		if n.lost != "" {
-			note = fmt.Appendf(note, "%s%q", lostMark, n.lost)
+			note = fmt.Appendf(note, "%s%q", lostOutputMarker, n.lost)
 		}
 		note = append(note, '\n')
 	}
@@ -110,7 +110,7 @@ type commitRecord struct {
 	lost string // name of the sink that lost output, or ""
 }
 
-const lostMark = " lost "
+const lostOutputMarker = " lost "
 
 // readCommitRecords reads the COMMITTED file, skipping corrupt lines. I/O errors are returned, because without the
 // records output would be committed twice.
@@ -124,7 +124,7 @@ func (d directory) readCommitRecords() (list []commitRecord, err error) {
 	}
 	for line := range bytes.Lines(b) {
 		number, sum, _ := strings.Cut(strings.TrimSuffix(string(line), "\n"), " ")
-		sum, quoted, lost := strings.Cut(sum, lostMark)
+		sum, quoted, lost := strings.Cut(sum, lostOutputMarker)
 		id, err := strconv.ParseUint(number, 10, 64)
 		sink := ""
 		if err == nil && lost {

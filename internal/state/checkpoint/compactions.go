@@ -16,7 +16,7 @@ type compactionScheduler struct {
 	running  bool
 	granting bool
 	paused   bool
-	held     bool
+	deferred bool
 	closed   bool
 }
 
@@ -45,7 +45,7 @@ func (c *compactionScheduler) resume() {
 // setDeferred sets whether compactions are deferred until more tables accumulate. It is independent of pause.
 func (c *compactionScheduler) setDeferred(held bool) {
 	c.mu.Lock()
-	c.held = held
+	c.deferred = held
 	c.mu.Unlock()
 	c.startWaitingCompaction()
 }
@@ -89,7 +89,7 @@ func (c *compactionScheduler) startWaitingCompaction() {
 }
 
 func (c *compactionScheduler) canStartCompaction() bool {
-	return !c.running && !c.paused && !c.held && !c.closed
+	return !c.running && !c.paused && !c.deferred && !c.closed
 }
 
 // Register implements [pebble.CompactionScheduler].

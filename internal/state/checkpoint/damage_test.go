@@ -203,7 +203,7 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 		}},
 		{"the newest is by a newer version", ErrNewer, "checkpoint 3: written by a newer version: the checkpoint has format 7, but this version reads formats up to 6; run the newer version", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestName), func(b []byte) []byte {
-				body := bytes.Replace(b[:len(b)-sealLen], []byte(`"format": 2`), []byte(`"format": 7`), 1)
+				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"format": 2`), []byte(`"format": 7`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
 		}},
@@ -220,7 +220,7 @@ func TestFailedOpenChangesNothing(t *testing.T) {
 		}},
 		{"other key groups", ErrKeyGroups, "the state has 16 key groups, but the job requests 8; use 16", func(fs vfs.FS) {
 			overwrite(t, fs, pathOf(3, manifestName), func(b []byte) []byte {
-				body := bytes.Replace(b[:len(b)-sealLen], []byte(`"keyGroups": 8`), []byte(`"keyGroups": 16`), 1)
+				body := bytes.Replace(b[:len(b)-checksumTrailerLen], []byte(`"keyGroups": 8`), []byte(`"keyGroups": 16`), 1)
 				return append(body, checksumTrailer(body)...)
 			})
 		}},

@@ -50,9 +50,9 @@ const (
 	tmpSuffix     = ".tmp"
 	deletedSuffix = ".gone"
 
-	// lastPrefix starts the name of an empty file in the checkpoints directory. The rest of the name is the highest
+	// lastIDPrefix starts the name of an empty file in the checkpoints directory. The rest of the name is the highest
 	// checkpoint ID ever used.
-	lastPrefix = "last-"
+	lastIDPrefix = "last-"
 )
 
 // The file identityName contains identityPrefix followed by the directory's layout version. The version changes only

@@ -136,5 +136,5 @@ func sorted(s state) []string {
 func listCheckpoints(fs vfs.FS) []string {
 	names, _ := fs.List(path.Join(stateDir, checkpointsName))
 	slices.Sort(names)
-	return slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, lastPrefix) })
+	return slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, lastIDPrefix) })
 }

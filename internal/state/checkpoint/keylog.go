@@ -25,12 +25,12 @@ type keyLog struct {
 	name string // file name without its number
 	// number is incremented each time the file is rewritten.
 	number int
-	// clean is the offset before which all records are also in the database, unless their range is being deleted.
-	clean int64
-	kept  int64  // size after the last compaction
-	sent  int    // bytes of tail already in the file after a partial write
-	out   []byte // copy of tail, because a vfs.File may modify the buffer
-	near  readCache
+	// flushedOffset is the offset before which all records are also in the database, unless their range is being deleted.
+	flushedOffset    int64
+	compactedSize    int64  // size after the last compaction
+	tailBytesWritten int    // bytes of tail already in the file after a partial write
+	out              []byte // copy of tail, because a vfs.File may modify the buffer
+	cache            readCache
 
 	mu    sync.Mutex // guards slots, and writes to the fields below
 	slots hashIndex
@@ -53,41 +53,41 @@ type readCache struct {
 type logRecord []byte
 
 const (
-	recordHead = 8
+	recordHeaderBytes = 8
 	// maxRecordBytes is the size of the largest record. Larger entries are not worth writing twice.
 	maxRecordBytes = 16 << 10
 	// typicalRecordBytes is the size of the first read, before a record's size is known.
 	typicalRecordBytes = 256
-	// nearBytes is the size of a readCache.
-	nearBytes = 2 << 10
+	// readCacheBytes is the size of a readCache.
+	readCacheBytes = 2 << 10
 	// maxTailBytes is the size at which the tail is flushed to the file.
 	maxTailBytes = 32 << 10
 	// maxLogBytes is the maximum size of a log, whose offsets are 32 bits.
 	maxLogBytes = 1 << 30
 )
 
-var recordSums = crc32.MakeTable(crc32.Castagnoli)
+var recordCRCTable = crc32.MakeTable(crc32.Castagnoli)
 
 func appendRecord(dst, key, value []byte) []byte {
 	start := len(dst)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(key))<<32|uint64(len(value))<<48)
 	dst = append(append(dst, key...), value...)
-	binary.LittleEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], recordSums))
+	binary.LittleEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], recordCRCTable))
 	return dst
 }
 
-func (r logRecord) keyEnd() int   { return recordHead + int(binary.LittleEndian.Uint16(r[4:])) }
+func (r logRecord) keyEnd() int   { return recordHeaderBytes + int(binary.LittleEndian.Uint16(r[4:])) }
 func (r logRecord) size() int     { return r.keyEnd() + int(binary.LittleEndian.Uint16(r[6:])) }
-func (r logRecord) key() []byte   { return r[recordHead:r.keyEnd()] }
+func (r logRecord) key() []byte   { return r[recordHeaderBytes:r.keyEnd()] }
 func (r logRecord) value() []byte { return r[r.keyEnd():] }
 
 // parseRecord returns the record at the start of b, or nil if it is truncated or corrupt.
 func parseRecord(b []byte) logRecord {
-	if len(b) < recordHead || len(b) < logRecord(b).size() {
+	if len(b) < recordHeaderBytes || len(b) < logRecord(b).size() {
 		return nil
 	}
 	b = b[:logRecord(b).size()]
-	if binary.LittleEndian.Uint32(b) != crc32.Checksum(b[4:], recordSums) {
+	if binary.LittleEndian.Uint32(b) != crc32.Checksum(b[4:], recordCRCTable) {
 		return nil
 	}
 	return b
@@ -119,7 +119,7 @@ func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 		return append(buf[:0], r[:r.size()]...), nil
 	}
 	buf, err := l.readAt(buf, at, typicalRecordBytes)
-	if err == nil && len(buf) >= recordHead && logRecord(buf).size() > len(buf) {
+	if err == nil && len(buf) >= recordHeaderBytes && logRecord(buf).size() > len(buf) {
 		buf, err = l.readAt(buf, at, logRecord(buf).size())
 	}
 	if err != nil {
@@ -133,13 +133,13 @@ func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 
 // readCached is like read but uses l.cache.
 func (l *keyLog) readCached(buf []byte, at int64) (r logRecord, err error) {
-	n := &l.near
+	n := &l.cache
 	if at >= l.written {
 		return l.read(buf, at)
 	}
 	if at < n.at || at >= n.at+int64(len(n.bytes)) {
-		n.at = max(0, at-nearBytes/4)
-		if n.bytes, err = l.readAt(n.bytes, n.at, nearBytes); err != nil {
+		n.at = max(0, at-readCacheBytes/4)
+		if n.bytes, err = l.readAt(n.bytes, n.at, readCacheBytes); err != nil {
 			n.bytes = nil
 			return nil, err
 		}
@@ -218,9 +218,9 @@ func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken 
 	if err != nil {
 		return false, err
 	}
-	fits := len(value) > 0 && recordHead+len(key)+len(value) <= maxRecordBytes && l.size() < maxLogBytes
+	fits := len(value) > 0 && recordHeaderBytes+len(key)+len(value) <= maxRecordBytes && l.size() < maxLogBytes
 	if i < 0 && fits {
-		if i = b.findReusableSlot(l.clean); i >= 0 && b[i] != 0 {
+		if i = b.findReusableSlot(l.flushedOffset); i >= 0 && b[i] != 0 {
 			b.markUnindexed(b[i])
 		}
 	}
@@ -249,13 +249,13 @@ func (l *keyLog) writeTail() (err error) {
 			return err
 		}
 	}
-	l.out = append(l.out[:0], l.tail[l.sent:]...)
+	l.out = append(l.out[:0], l.tail[l.tailBytesWritten:]...)
 	n, err := f.Write(l.out)
-	l.sent += n
+	l.tailBytesWritten += n
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.file = f; err == nil {
-		l.written, l.tail, l.sent = l.size(), l.tail[:0], 0
+		l.written, l.tail, l.tailBytesWritten = l.size(), l.tail[:0], 0
 	}
 	return err
 }
@@ -303,7 +303,7 @@ func (l *keyLog) removeKeys(dropped func(key []byte) bool, buf *[]byte) error {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, buf, dropped, func(r logRecord, b *hashBucket, i int) {
 			b.set(i, 0, 0)
-			l.kept = max(0, l.kept-int64(len(r))) // brings the next compaction forward
+			l.compactedSize = max(0, l.compactedSize-int64(len(r))) // brings the next compaction forward
 		})
 		l.mu.Unlock()
 	}
@@ -326,8 +326,8 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 	for at := int64(0); at < l.written; {
 		at, err = l.visitLiveRecords(at, buf, anyKey, func(r logRecord, b *hashBucket, i int) {
 			moves = append(moves, move{b, uint8(i), uint32(to.size())})
-			if to.tail = append(to.tail, r...); b.offset(i) < l.clean {
-				to.clean = to.size()
+			if to.tail = append(to.tail, r...); b.offset(i) < l.flushedOffset {
+				to.flushedOffset = to.size()
 			}
 		})
 		if err == nil {
@@ -342,7 +342,7 @@ func (l *keyLog) compact(buf *[]byte) (err error) {
 	}
 	l.file, to.file = to.file, l.file
 	l.number, to.number = to.number, l.number
-	l.written, l.kept, l.clean, l.near = to.written, to.written, to.clean, readCache{}
+	l.written, l.compactedSize, l.flushedOffset, l.cache = to.written, to.written, to.flushedOffset, readCache{}
 	return nil
 }
 
@@ -353,7 +353,7 @@ func (l *keyLog) reset() {
 	clear(l.slots)
 	l.fullyIndexed = nil
 	l.removeFile()
-	l.written, l.kept, l.clean, l.tail, l.sent, l.near = 0, 0, 0, nil, 0, readCache{}
+	l.written, l.compactedSize, l.flushedOffset, l.tail, l.tailBytesWritten, l.cache = 0, 0, 0, nil, 0, readCache{}
 }
 
 // removeFile deletes the log's file. Errors are ignored, because the next Open removes it.

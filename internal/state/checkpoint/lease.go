@@ -10,9 +10,9 @@ import (
 // A Lease keeps a state directory locked between successive Stores, so that no other process takes it while a job
 // waits to restart. The zero value holds no lock. Only one [Store] may use it at a time.
 type Lease struct {
-	of    directory
-	lock  io.Closer
-	owned bool // a Store has written the OWNER file
+	dir            directory
+	lock           io.Closer
+	wroteOwnerFile bool // a Store has written the OWNER file
 }
 
 // acquire locks d unless l already holds the lock. The Store must close the result. l may be nil.
@@ -30,7 +30,7 @@ func (l *Lease) acquire(d directory, wait time.Duration) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.of, l.lock = d, lock
+	l.dir, l.lock = d, lock
 	return io.NopCloser(nil), nil
 }
 
@@ -39,8 +39,8 @@ func (l *Lease) Close() error {
 	if l.lock == nil {
 		return nil
 	}
-	if l.owned {
-		_ = l.of.removeOwner() // the OWNER file is only used in messages
+	if l.wroteOwnerFile {
+		_ = l.dir.removeOwner() // the OWNER file is only used in messages
 	}
 	lock := l.lock
 	*l = Lease{}

@@ -24,9 +24,9 @@ type workingDB struct {
 	// process.
 	failed      atomic.Bool
 	compactions *compactionScheduler
-	// same is set while nothing has been ingested since the checkpoint. Pebble has then not written its own
+	// unchangedSinceOpen is set while nothing has been ingested since the checkpoint. Pebble has then not written its own
 	// manifest, and would create a checkpoint with an empty one.
-	same bool
+	unchangedSinceOpen bool
 	// tables holds the identities of the tables that have been in a checkpoint.
 	tables map[string]uint64
 	// corrupt is the path of the last file found to be corrupt.
@@ -91,7 +91,7 @@ func (d directory) openWorkingDB(from *storedCheckpoint, cacheBytes int64, log *
 	if err := d.fs.MkdirAll(path, 0o755); err != nil {
 		return nil, err
 	}
-	l := &workingDB{log: log, compactions: newCompactionScheduler(), same: from != nil}
+	l := &workingDB{log: log, compactions: newCompactionScheduler(), unchangedSinceOpen: from != nil}
 	scratch := newScratchFS(d.fs, path)
 	o := pebbleOptions(scratch, l)
 	if from != nil {
@@ -137,19 +137,19 @@ func (l *workingDB) ingest(fs vfs.FS, path string) error {
 	if err := fs.Link(path, link); err != nil {
 		return err
 	}
-	l.same = false
+	l.unchangedSinceOpen = false
 	return l.db.Ingest(context.Background(), []string{link})
 }
 
-// gatheredTables is the number of L0 sublevels at which a spilling store starts compacting.
-const gatheredTables = 6
+// sublevelsBeforeCompaction is the number of L0 sublevels at which a spilling store starts compacting.
+const sublevelsBeforeCompaction = 6
 
 // deferCompactions defers compactions during ingestion, and afterwards until enough tables accumulate. Spilling
 // produces many overlapping tables, and Pebble would rewrite the state for every two of them. Most reads are served by
 // the logs anyway.
 func (l *workingDB) deferCompactions() (ingested func()) {
 	l.compactions.setDeferred(true)
-	return func() { l.compactions.setDeferred(l.db.sublevels() < gatheredTables) }
+	return func() { l.compactions.setDeferred(l.db.sublevels() < sublevelsBeforeCompaction) }
 }
 
 // wrapCorruptionError adds the name of the corrupt file and the remedy to a corruption error.

@@ -26,9 +26,9 @@ const (
 	// cellsFormat is required by state encodings that older releases would silently skip ([Changes]), and by all
 	// later checkpoints.
 	cellsFormat = 4
-	// midwayFormat is required by a [PartialAdvance]. Older releases would treat the watermark advance as complete and lose
+	// partialAdvanceFormat is required by a [PartialAdvance]. Older releases would treat the watermark advance as complete and lose
 	// its results.
-	midwayFormat = 5
+	partialAdvanceFormat = 5
 	// listsFormat is like cellsFormat, for state that releases supporting format 5 would skip.
 	listsFormat = 6
 )
@@ -45,7 +45,7 @@ func (s *Store) formatOf(m *Manifest) int {
 		format = max(format, drainingFormat)
 	}
 	if m.HasPartialAdvance() {
-		format = max(format, midwayFormat)
+		format = max(format, partialAdvanceFormat)
 	}
 	return format
 }
@@ -222,10 +222,10 @@ type encodedStage struct {
 	Tasks     []timestampMicros `json:"tasks,omitempty"`
 	Waiting   []binaryString    `json:"waiting,omitempty"`
 
-	Midway []encodedMidway `json:"midway,omitempty"`
+	Midway []encodedPartialAdvance `json:"midway,omitempty"`
 }
 
-type encodedMidway struct {
+type encodedPartialAdvance struct {
 	First int             `json:"first"`
 	Fired int             `json:"fired"`
 	End   int             `json:"end"`
@@ -314,8 +314,8 @@ func (m *Manifest) encode() ([]byte, error) {
 		}),
 		Stages: mapSlice(m.Stages, func(s Stage) encodedStage {
 			return encodedStage{binaryString(s.Name), timestampMicros(s.Watermark), timestampMicros(s.Out), timestampMicros(s.Now), mapSlice(s.Tasks, func(t model.Timestamp) timestampMicros { return timestampMicros(t) }), mapSlice(s.Waiting, func(c string) binaryString { return binaryString(c) }),
-				mapSlice(s.Midway, func(m PartialAdvance) encodedMidway {
-					return encodedMidway{m.First, m.Fired, m.End, timestampMicros(m.At)}
+				mapSlice(s.Midway, func(m PartialAdvance) encodedPartialAdvance {
+					return encodedPartialAdvance{m.First, m.Fired, m.End, timestampMicros(m.At)}
 				})}
 		}),
 		Sources: mapSlice(m.Sources, func(s Source) encodedSource {
@@ -354,7 +354,7 @@ func checksumOf(b []byte) string {
 	return hex.EncodeToString(s[:])
 }
 
-var sealLen = len(checksumTrailer(nil))
+var checksumTrailerLen = len(checksumTrailer(nil))
 
 // storedChecksum returns the checksum at the end of an encoded manifest.
 func storedChecksum(b []byte) string {
@@ -363,10 +363,10 @@ func storedChecksum(b []byte) string {
 
 // decodeManifest parses the manifest in b. For an unsupported format, the error wraps [ErrNewer] or [ErrOlder].
 func decodeManifest(b []byte) (*Manifest, error) {
-	if len(b) < sealLen {
+	if len(b) < checksumTrailerLen {
 		return nil, fmt.Errorf("the manifest is truncated: %d bytes", len(b))
 	}
-	body, end := b[:len(b)-sealLen], b[len(b)-sealLen:]
+	body, end := b[:len(b)-checksumTrailerLen], b[len(b)-checksumTrailerLen:]
 	if string(end) != checksumTrailer(body) {
 		return nil, errors.New("the manifest is corrupt: checksum mismatch")
 	}
@@ -399,7 +399,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		}),
 		Stages: mapSlice(e.Stages, func(s encodedStage) Stage {
 			return Stage{string(s.Name), model.Timestamp(s.Watermark), model.Timestamp(s.Out), model.Timestamp(s.Now), mapSlice(s.Tasks, func(t timestampMicros) model.Timestamp { return model.Timestamp(t) }), mapSlice(s.Waiting, func(c binaryString) string { return string(c) }),
-				mapSlice(s.Midway, func(m encodedMidway) PartialAdvance {
+				mapSlice(s.Midway, func(m encodedPartialAdvance) PartialAdvance {
 					return PartialAdvance{m.First, m.Fired, m.End, model.Timestamp(m.At)}
 				})}
 		}),

@@ -51,8 +51,8 @@ type rangeDeletion struct {
 const (
 	entrySize = 64
 	chunkSize = 1 << 20
-	// fullSize is the size at which pending is flushed, which bounds its memory use.
-	fullSize = 64 << 20
+	// maxPendingBytes is the size at which pending is flushed, which bounds its memory use.
+	maxPendingBytes = 64 << 20
 )
 
 func (p *pendingChanges) isEmpty() bool { return len(p.entries) == 0 && len(p.drops) == 0 }

@@ -40,7 +40,7 @@ type PinnedFile struct {
 func (s *Store) Pin(id uint64) (*PinnedCheckpoint, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.saved, func(c *storedCheckpoint) bool { return c.id == id && c.manifest != nil && c.broken == nil })
+	i := slices.IndexFunc(s.saved, func(c *storedCheckpoint) bool { return c.id == id && c.manifest != nil && c.corruption == nil })
 	if s.closed || i < 0 {
 		return nil, fmt.Errorf("state directory %s: checkpoint %d no longer exists", s.path, id)
 	}
@@ -158,8 +158,8 @@ func verifyTable(fs vfs.FS, path string) error {
 // Release unpins the checkpoint. It must be called exactly once.
 func (k *PinnedCheckpoint) Release() { k.release() }
 
-// identities is the last table identity assigned in this process.
-var identities atomic.Uint64
+// lastTableIdentity is the last table identity assigned in this process.
+var lastTableIdentity atomic.Uint64
 
 // assignTableIDs assigns an identity to each table of a checkpoint. Tables listed in known, which must come from the
 // same database, keep theirs.
@@ -171,7 +171,7 @@ func assignTableIDs(known map[string]uint64, m *Manifest) map[string]uint64 {
 		}
 		id, ok := known[f.Name]
 		if !ok {
-			id = identities.Add(1)
+			id = lastTableIdentity.Add(1)
 		}
 		tables[f.Name] = id
 	}

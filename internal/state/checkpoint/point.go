@@ -55,7 +55,7 @@ func fitsSpillLogs(c Changes) bool {
 			large += len(value)
 		}
 	}
-	return size < fullSize && large < maxRunBytes
+	return size < maxPendingBytes && large < maxRunBytes
 }
 
 // Get appends the value of key to dst and reports whether it exists. It sees the last checkpoint and all later
@@ -77,8 +77,8 @@ func (s *Store) Take(key, dst []byte) (value []byte, found bool, err error) {
 }
 
 func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
-	s.reading.RLock()
-	defer s.reading.RUnlock()
+	s.readMu.RLock()
+	defer s.readMu.RUnlock()
 	if s.live == nil {
 		return dst, false, s.wrapError("reading", errors.New("the state database is not open"))
 	}
@@ -106,10 +106,10 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 // Size estimates the table bytes used by the keys in [start, end), excluding the logs. It never waits for a lock:
 // known is false while the database is being rebuilt.
 func (s *Store) Size(start, end []byte) (bytes int64, known bool) {
-	if !s.reading.TryRLock() {
+	if !s.readMu.TryRLock() {
 		return 0, false
 	}
-	defer s.reading.RUnlock()
+	defer s.readMu.RUnlock()
 	if s.live == nil {
 		return 0, false
 	}

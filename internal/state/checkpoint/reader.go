@@ -93,7 +93,7 @@ func (e *ReaderEntries) Close() error {
 			err = failed
 		}
 	}
-	e.it, e.err = nil, errEnded
+	e.it, e.err = nil, errIteratorClosed
 	if pebble.IsCorruptionError(err) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}

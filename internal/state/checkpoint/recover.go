@@ -20,16 +20,16 @@ type SkippedCheckpoint struct {
 
 // A storedCheckpoint is a checkpoint in the state directory.
 type storedCheckpoint struct {
-	id        uint64
-	savepoint string
-	dir       string // its name in the checkpoints directory
-	manifest  *Manifest
-	sum       string // checksum of the manifest
-	broken    error
-	ours      bool              // this Store wrote or restored it
-	committed bool              // its sink output is recorded as committed
-	tables    map[string]uint64 // table identities; nil if unknown
-	pins      int               // number of pins
+	id                uint64
+	savepoint         string
+	dir               string // its name in the checkpoints directory
+	manifest          *Manifest
+	sum               string // checksum of the manifest
+	corruption        error
+	writtenOrRestored bool              // this Store wrote or restored it
+	committed         bool              // its sink output is recorded as committed
+	tables            map[string]uint64 // table identities; nil if unknown
+	pins              int               // number of pins
 }
 
 // size returns the total size of the checkpoint's files, or 0 if s is nil or has no readable manifest.
@@ -63,7 +63,7 @@ func (d directory) listCheckpoints() (found []*storedCheckpoint, leftovers []str
 			leftovers = append(leftovers, n)
 			continue
 		}
-		if strings.HasPrefix(n, lastPrefix) {
+		if strings.HasPrefix(n, lastIDPrefix) {
 			continue
 		}
 		number, savepoint, _ := strings.Cut(n, "-")
@@ -111,7 +111,7 @@ func (d directory) newestIntactCheckpoint(found []*storedCheckpoint, keyGroups i
 		if !errors.As(err, &damage) {
 			return nil, skipped, fmt.Errorf("checkpoint %d: %w", s.id, err)
 		}
-		s.broken = err
+		s.corruption = err
 		skipped = append(skipped, SkippedCheckpoint{s.id, d.join(checkpointsName, s.dir), err})
 		log.Warn("a checkpoint is corrupt or incomplete; trying the previous one", "checkpoint", s.id,
 			"path", d.join(checkpointsName, s.dir), "reason", err)
@@ -136,10 +136,10 @@ func (s *Store) FallbackBefore(id uint64) (before uint64, newer []string) {
 		newer = nil
 		for _, c := range s.saved {
 			looked := *c
-			if c.id < id && c.committed == committed && c.broken == nil && s.verifyCheckpoint(&looked) == nil {
+			if c.id < id && c.committed == committed && c.corruption == nil && s.verifyCheckpoint(&looked) == nil {
 				return c.id, newer
 			}
-			if c.broken == nil {
+			if c.corruption == nil {
 				newer = append(newer, s.join(checkpointsName, c.dir))
 			}
 		}

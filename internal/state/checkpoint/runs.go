@@ -60,8 +60,8 @@ func (rs sortedRuns) size() (n int) {
 	return n
 }
 
-// mergedRuns is the number of similarly sized runs that are merged into one.
-const mergedRuns = 4
+// runMergeFanIn is the number of similarly sized runs that are merged into one.
+const runMergeFanIn = 4
 
 // withChanges returns rs plus the changes of p, which must have no range deletions.
 func (rs sortedRuns) withChanges(p *pendingChanges) sortedRuns {
@@ -71,7 +71,7 @@ func (rs sortedRuns) withChanges(p *pendingChanges) sortedRuns {
 		r.add(e.key, e.value, e.deleted)
 	}
 	rs = append(slices.Clone(rs), r)
-	for n := len(rs) - mergedRuns; n >= 0 && rs[n:n+1].size() <= rs[n+1:].size(); n = len(rs) - mergedRuns {
+	for n := len(rs) - runMergeFanIn; n >= 0 && rs[n:n+1].size() <= rs[n+1:].size(); n = len(rs) - runMergeFanIn {
 		one := rs[n:].mergeAll()
 		clear(rs[n:])
 		rs = append(rs[:n], one)

@@ -75,11 +75,11 @@ func (e *Entries) Close() error {
 		e.store.scans--
 		e.store.mu.Unlock()
 	}
-	e.err = errEnded
+	e.err = errIteratorClosed
 	return e.store.wrapError("reading", err)
 }
 
-var errEnded = errors.New("the iterator is closed")
+var errIteratorClosed = errors.New("the iterator is closed")
 
 // Scan iterates over the keys in [start, end), like [Store.Entries]. The slices are valid until the next iteration.
 // Afterwards, the second result returns the error that ended the scan early, if any.

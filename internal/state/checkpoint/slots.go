@@ -13,10 +13,10 @@ import (
 type hashIndex []byte
 
 const (
-	bucketBytes = 64
-	bucketSlots = 12
-	filterAt    = 12
-	offsetsAt   = 16
+	bucketBytes      = 64
+	bucketSlots      = 12
+	filterOffset     = 12
+	slotOffsetsStart = 16
 )
 
 type hashBucket [bucketBytes]byte
@@ -47,23 +47,25 @@ func (l *prefetcher) add(s hashIndex, key []byte) (full bool) {
 // prefetch loads the buckets added since the previous call and returns their number.
 func (l *prefetcher) prefetch() (n int) {
 	for _, b := range l.buckets[:l.n] {
-		l.seen += b[filterAt]
+		l.seen += b[filterOffset]
 	}
 	n, l.n = l.n, 0
 	return n
 }
 
-func (b *hashBucket) offset(i int) int64 { return int64(binary.LittleEndian.Uint32(b[offsetsAt+4*i:])) }
+func (b *hashBucket) offset(i int) int64 {
+	return int64(binary.LittleEndian.Uint32(b[slotOffsetsStart+4*i:]))
+}
 
 func (b *hashBucket) set(i int, tag byte, offset int64) {
 	b[i] = tag
-	binary.LittleEndian.PutUint32(b[offsetsAt+4*i:], uint32(offset))
+	binary.LittleEndian.PutUint32(b[slotOffsetsStart+4*i:], uint32(offset))
 }
 
 // markUnindexed records that a key exists and may have no slot.
-func (b *hashBucket) markUnindexed(tag byte) { b[filterAt+tag/8%4] |= 1 << (tag % 8) }
+func (b *hashBucket) markUnindexed(tag byte) { b[filterOffset+tag/8%4] |= 1 << (tag % 8) }
 
-func (b *hashBucket) mayBeUnindexed(tag byte) bool { return b[filterAt+tag/8%4]&(1<<(tag%8)) != 0 }
+func (b *hashBucket) mayBeUnindexed(tag byte) bool { return b[filterOffset+tag/8%4]&(1<<(tag%8)) != 0 }
 
 // slotAtOffset returns the slot that has the record at offset, or -1.
 func (b *hashBucket) slotAtOffset(tag byte, offset int64) int {

@@ -28,8 +28,8 @@ func sortEntries(entries []pendingEntry) []pendingEntry {
 	return out
 }
 
-// fewKeys is the largest group that is sorted by comparing whole keys.
-const fewKeys = 16
+// maxComparisonSortKeys is the largest group that is sorted by comparing whole keys.
+const maxComparisonSortKeys = 16
 
 // sortFrom sorts keys whose first depth bytes are equal. spare is scratch space of at least the same length.
 func sortFrom(entries []pendingEntry, keys, spare []sortKey, depth int) {
@@ -46,7 +46,7 @@ func sortFrom(entries []pendingEntry, keys, spare []sortKey, depth int) {
 		longer = longer || len(key) > depth
 		keys[i].word = keyWordAt(key, depth)
 	}
-	if len(keys) <= fewKeys || !longer {
+	if len(keys) <= maxComparisonSortKeys || !longer {
 		slices.SortFunc(keys, whole)
 		return
 	}
@@ -63,12 +63,12 @@ func sortFrom(entries []pendingEntry, keys, spare []sortKey, depth int) {
 	}
 }
 
-// fewWords is the largest group for which a comparison sort beats the radix sort.
-const fewWords = 96
+// maxComparisonSortWords is the largest group for which a comparison sort beats the radix sort.
+const maxComparisonSortWords = 96
 
 // sortWords radix-sorts keys by word, skipping the byte positions at which all words are equal.
 func sortWords(keys, spare []sortKey) {
-	if len(keys) <= fewWords {
+	if len(keys) <= maxComparisonSortWords {
 		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.word, b.word) })
 		return
 	}

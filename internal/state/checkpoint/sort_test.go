@@ -24,7 +24,7 @@ func TestAWordIsFilledWithZeros(t *testing.T) {
 // Keys are drawn from few bytes, so that many are equal, or begin alike.
 func TestEntriesAreSortedByKeyAndTheLatestComesFirst(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for _, n := range []int{0, 1, fewKeys + 1, fewWords, fewWords + 1, 5000} {
+	for _, n := range []int{0, 1, maxComparisonSortKeys + 1, maxComparisonSortWords, maxComparisonSortWords + 1, 5000} {
 		for _, alike := range []int{0, 3, 8, 21} {
 			entries := make([]pendingEntry, n)
 			for i := range entries {

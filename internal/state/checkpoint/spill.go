@@ -19,11 +19,11 @@ import (
 type spillBuffer struct {
 	logs [logCount]keyLog
 	runs atomic.Pointer[sortedRuns]
-	// cells lists the state IDs whose changes go through the logs. dirty lists the prefixes of keys that exist only
+	// loggedStates lists the state IDs whose changes go through the logs. dirty lists the prefixes of keys that exist only
 	// in the logs. Both are sorted.
-	cells, dirty []uint64
-	free         func()   // frees the slots; nil until they are allocated
-	byWindow     []uint64 // state IDs; see [Store.DeclareWindowedStates]
+	loggedStates, dirty []uint64
+	free                func()   // frees the slots; nil until they are allocated
+	byWindow            []uint64 // state IDs; see [Store.DeclareWindowedStates]
 
 	batch pendingChanges // batch and buf are scratch space
 	buf   []byte
@@ -79,13 +79,13 @@ func (s *Store) DeclareWindowedStates(cells ...uint32) {
 	}
 }
 
-// windowEnd is the offset just past the window in a per-window key.
-const windowEnd = 20
+// windowKeyEnd is the offset just past the window in a per-window key.
+const windowKeyEnd = 20
 
 func (s *Store) logOf(key []byte) *keyLog {
 	group := int(uint16(prefixOf(key)))
 	if slices.Contains(s.spill.byWindow, stateIDOf(key)) {
-		group = int(keyWordAt(key, windowEnd) >> 48)
+		group = int(keyWordAt(key, windowKeyEnd) >> 48)
 	}
 	return &s.spill.logs[group*logCount/s.o.KeyGroups%logCount]
 }
@@ -145,7 +145,7 @@ func (s *Store) enableLogsForState(cell uint64) error {
 	if err := it.Close(); err != nil {
 		return s.live.wrapCorruptionError(err)
 	}
-	p.cells = insertSorted(p.cells, cell)
+	p.loggedStates = insertSorted(p.loggedStates, cell)
 	for i := 0; i < logCount && few >= 0; i++ {
 		p.logs[i].markFullyIndexed(cell)
 	}
@@ -168,7 +168,7 @@ func (p *spillBuffer) close() {
 func (s *Store) spillChanges(c Changes) error {
 	p := &s.spill
 	for key, value := range c.Puts() {
-		if len(value) > 0 && !slices.Contains(p.cells, stateIDOf(key)) {
+		if len(value) > 0 && !slices.Contains(p.loggedStates, stateIDOf(key)) {
 			if err := s.enableLogsForState(stateIDOf(key)); err != nil {
 				return err
 			}
@@ -182,7 +182,7 @@ func (s *Store) spillChanges(c Changes) error {
 		switch {
 		case len(key) == 0:
 			failed = errEmptyKey
-		case slices.Contains(p.cells, stateIDOf(key)):
+		case slices.Contains(p.loggedStates, stateIDOf(key)):
 			taken, failed = s.logOf(key).appendChange(key, value, gone, &p.buf)
 		}
 		if taken {
@@ -213,7 +213,7 @@ func (s *Store) spillChanges(c Changes) error {
 func (s *Store) prefetch(c Changes) {
 	var ahead prefetcher
 	add := func(key []byte) {
-		if slices.Contains(s.spill.cells, stateIDOf(key)) && ahead.add(s.logOf(key).slots, key) {
+		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && ahead.add(s.logOf(key).slots, key) {
 			ahead.prefetch()
 		}
 	}
@@ -237,7 +237,7 @@ func (s *Store) trimSpill() error {
 			if err = s.flush(); err == nil {
 				l.reset()
 			}
-		case l.size() > 4*l.kept+p.minCompactBytes:
+		case l.size() > 4*l.compactedSize+p.minCompactBytes:
 			err = l.compact(&p.buf)
 		}
 		if err != nil {
@@ -262,7 +262,7 @@ func (s *Store) flush() error {
 	dropping.normalize()
 	var sorted pendingChanges
 	var err error
-	for _, cell := range p.cells {
+	for _, cell := range p.loggedStates {
 		w.byWindow = slices.Contains(p.byWindow, cell)
 		for i := 0; i < logCount && err == nil; i++ {
 			// The logs' key ranges are consecutive, but only within one window.
@@ -279,7 +279,7 @@ func (s *Store) flush() error {
 
 func (p *spillBuffer) markClean() {
 	for i := range p.logs {
-		p.logs[i].clean = p.logs[i].size()
+		p.logs[i].flushedOffset = p.logs[i].size()
 	}
 	p.dirty = p.dirty[:0]
 }
@@ -305,17 +305,17 @@ func (s *Store) flushRuns() error {
 // emptied on failure.
 func (s *Store) refreshLogs(staged *pendingChanges) {
 	p := &s.spill
-	if len(p.cells) == 0 {
+	if len(p.loggedStates) == 0 {
 		return
 	}
 	forget := false
-	if slices.ContainsFunc(staged.drops, func(d rangeDeletion) bool { return mayOverlapRange(p.cells, stateIDOf, d.start, d.end) }) {
+	if slices.ContainsFunc(staged.drops, func(d rangeDeletion) bool { return mayOverlapRange(p.loggedStates, stateIDOf, d.start, d.end) }) {
 		for i := 0; i < logCount && !forget; i++ {
 			forget = p.logs[i].removeKeys(staged.isRangeDeleted, &p.buf) != nil
 		}
 	}
 	for i := 0; i < len(staged.entries) && !forget; i++ {
-		if e := &staged.entries[i]; slices.Contains(p.cells, stateIDOf(e.key)) {
+		if e := &staged.entries[i]; slices.Contains(p.loggedStates, stateIDOf(e.key)) {
 			_, err := s.logOf(e.key).appendChange(e.key, e.value, e.deleted, &p.buf)
 			forget = err != nil
 		}
@@ -326,6 +326,6 @@ func (s *Store) refreshLogs(staged *pendingChanges) {
 		for i := range p.logs {
 			p.logs[i].reset()
 		}
-		p.cells = nil
+		p.loggedStates = nil
 	}
 }

@@ -207,7 +207,7 @@ func TestCheckpointsThatFailLeaveNoCopiesOfTheLogs(t *testing.T) {
 	s := mustOpen(t, d)
 	defer s.Close()
 	var c changes
-	for i := range tableKeys + 1 {
+	for i := range maxTableKeys + 1 {
 		c.puts = append(c.puts, [2]string{cellKey(1, i), "x"})
 	}
 	if err := s.Write(c); err != nil {

@@ -246,7 +246,7 @@ func TestRepeatedlyEvictedKeysDoNotFillTheDisk(t *testing.T) {
 			}
 			size += info.Size()
 		}
-		if once := int64(100 * (recordHead + 8 + 7)); size == 0 || size > 4*once {
+		if once := int64(100 * (recordHeaderBytes + 8 + 7)); size == 0 || size > 4*once {
 			t.Errorf("after %s, %d bytes of logs for %d of entries", after, size, once)
 		}
 	}
@@ -277,7 +277,7 @@ func TestCorruptLogIsAnErrorAndGetsIntoNoCheckpoint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = f.WriteAt([]byte("A"), int64(recordHead+len(key)))
+	_, err = f.WriteAt([]byte("A"), int64(recordHeaderBytes+len(key)))
 	if err = errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -343,7 +343,7 @@ func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
 
 // Two tasks count in the same logs. They have more keys than a table takes, and than a log reads at once.
 func TestTasksPageSideBySide(t *testing.T) {
-	const keys, part, rounds = tableKeys + 4000, 1000, 2
+	const keys, part, rounds = maxTableKeys + 4000, 1000, 2
 	s := mustOpen(t, vfs.NewMem())
 	defer s.Close()
 	s.spill.minCompactBytes = 0

@@ -10,22 +10,22 @@ import (
 
 // A tableStager writes changes as staged tables. It starts a new table whenever a key is out of order.
 type tableStager struct {
-	store *Store
-	table *sstable.Writer // nil between tables
-	last  []byte
-	n     int // number of changes in table
-	made  int // number of tables staged
+	store       *Store
+	table       *sstable.Writer // nil between tables
+	last        []byte
+	n           int // number of changes in table
+	stagedCount int // number of tables staged
 	// byWindow ends each table that is not small at a window boundary, so that it does not overlap the tables of
 	// other key groups.
 	byWindow bool
 }
 
-// tableKeys is the maximum number of keys in a table. A read loads the table's whole filter, which must fit in a
+// maxTableKeys is the maximum number of keys in a table. A read loads the table's whole filter, which must fit in a
 // small cache.
-const tableKeys = 64 << 10
+const maxTableKeys = 64 << 10
 
 func (w *tableStager) add(key, value []byte, deleted bool) error {
-	if w.table != nil && (w.n == tableKeys || bytes.Compare(key, w.last) <= 0 || w.endsWindow(key)) {
+	if w.table != nil && (w.n == maxTableKeys || bytes.Compare(key, w.last) <= 0 || w.endsWindow(key)) {
 		if err := w.finish(nil); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (w *tableStager) add(key, value []byte, deleted bool) error {
 }
 
 func (w *tableStager) endsWindow(next []byte) bool {
-	return w.byWindow && w.n >= tableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowEnd, len(w.last))])
+	return w.byWindow && w.n >= maxTableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowKeyEnd, len(w.last))])
 }
 
 // addLog adds a state's entries that exist only in l and are not about to be deleted. The last of them remain
@@ -53,7 +53,7 @@ func (w *tableStager) endsWindow(next []byte) bool {
 func (w *tableStager) addLog(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
 	wanted := func(key []byte) bool { return stateIDOf(key) == cell && !pendingDeletes.isRangeDeleted(key) }
 	err := l.writeTail()
-	for at := l.clean; at < l.written && err == nil; {
+	for at := l.flushedOffset; at < l.written && err == nil; {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, &w.store.spill.buf, wanted, func(r logRecord, _ *hashBucket, _ int) { sortBuffer.addChange(r.key(), r.value(), false) })
 		l.mu.Unlock()
@@ -91,7 +91,7 @@ func (w *tableStager) finish(err error) error {
 	}
 	s.tables++
 	s.staged = append(s.staged, path)
-	w.made++
+	w.stagedCount++
 	return nil
 }
 
@@ -102,7 +102,7 @@ func (w *tableStager) ingest(err error) error {
 	if err = w.finish(err); err == nil {
 		return s.ingest()
 	}
-	before := len(s.staged) - w.made
+	before := len(s.staged) - w.stagedCount
 	for _, path := range s.staged[before:] {
 		_ = s.fs.Remove(path) // on failure, the next Open removes it
 	}

@@ -55,28 +55,28 @@ type Store struct {
 	hasDiscardedFiles bool // Open has moved files into discardedName
 	removing          sync.WaitGroup
 
-	mu             sync.Mutex
-	closed         bool
-	saved          []*storedCheckpoint // newest first
-	renamed        []string            // old checkpoint directories awaiting deletion
-	base           *storedCheckpoint   // checkpoint that live is based on; nil if it started empty
-	live           *workingDB          // nil if it must be rebuilt; assigning it also requires readMu
-	pending        pendingChanges
-	spill          spillBuffer
-	flushThreshold int      // size at which pending is flushed
-	staged         []string // tables, oldest first
-	applied        int      // number of staged tables ingested into live
-	tables         int      // number of tables staged so far, used to name them
-	lastID         uint64   // highest checkpoint ID that may ever have been used
-	lastIDFile     string   // name of the file that records lastID, or ""
-	scans          int      // number of open iterators
-	mayCompact     bool     // the restored state has been read, so live may compact
-	format         int      // highest format version required by any changes
+	mu               sync.Mutex
+	closed           bool
+	saved            []*storedCheckpoint // newest first
+	awaitingDeletion []string            // old checkpoint directories awaiting deletion
+	base             *storedCheckpoint   // checkpoint that live is based on; nil if it started empty
+	live             *workingDB          // nil if it must be rebuilt; assigning it also requires readMu
+	pending          pendingChanges
+	spill            spillBuffer
+	flushThreshold   int      // size at which pending is flushed
+	staged           []string // tables, oldest first
+	applied          int      // number of staged tables ingested into live
+	tables           int      // number of tables staged so far, used to name them
+	lastID           uint64   // highest checkpoint ID that may ever have been used
+	lastIDFile       string   // name of the file that records lastID, or ""
+	scans            int      // number of open iterators
+	mayCompact       bool     // the restored state has been read, so live may compact
+	format           int      // highest format version required by any changes
 
 	bytes atomic.Int64 // the size of base
 
-	// reading is read-locked by Get, and write-locked while live is missing written data.
-	reading sync.RWMutex
+	// readMu is read-locked by Get, and write-locked while live is missing written data.
+	readMu sync.RWMutex
 	// rebuildErr is set if live is still missing data after a rebuild. Assigning it also requires readMu.
 	rebuildErr error
 }
@@ -101,7 +101,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 		o.Logger = slog.Default()
 	}
 	log := o.Logger.With("state", dir)
-	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, o: o, log: log, flushThreshold: fullSize}
+	s := &Store{directory: directory{newLinkingFS(fs, log), dir}, o: o, log: log, flushThreshold: maxPendingBytes}
 	s.spill.setLimits(o.CacheBytes)
 	err := s.open()
 	if err == nil {
@@ -222,7 +222,7 @@ func (s *Store) recordRecovery(notes []commitRecord, leftovers []string) {
 	for _, n := range notes {
 		committed = max(committed, n.id)
 	}
-	s.recovered, s.base.ours = s.base.manifest, true
+	s.recovered, s.base.writtenOrRestored = s.base.manifest, true
 	s.recoveredCommitted, s.recoveredLost = findCommitStatus(notes, s.base)
 	s.log.Info("restoring from a checkpoint", "checkpoint", s.base.id, "created", s.recovered.Created, "skipped", len(s.skipped))
 	if committed > s.base.id || len(s.skipped) > 0 {
@@ -370,8 +370,8 @@ func (s *Store) ingest() error {
 	if s.live != nil && !s.live.failed.Load() && s.rebuildErr == nil {
 		return s.ingestStaged()
 	}
-	s.reading.Lock()
-	defer s.reading.Unlock()
+	s.readMu.Lock()
+	defer s.readMu.Unlock()
 	if err := s.rebuildWorkingDB(); err != nil {
 		return err
 	}
@@ -423,8 +423,8 @@ func (s *Store) Close() error {
 		return s.wrapError("closing", errors.New("iterators are still open"))
 	}
 	s.closed = true
-	s.reading.Lock()
-	defer s.reading.Unlock()
+	s.readMu.Lock()
+	defer s.readMu.Unlock()
 	s.spill.close()
 	s.removing.Wait() // finish before another process can lock the directory
 	var err error
@@ -436,7 +436,7 @@ func (s *Store) Close() error {
 		s.live = nil
 	}
 	if s.o.Lease != nil {
-		s.o.Lease.owned = true
+		s.o.Lease.wroteOwnerFile = true
 	} else if removing := s.removeOwner(); removing != nil {
 		s.log.Debug("cannot remove the OWNER file", "error", removing)
 	}

@@ -45,7 +45,7 @@ func TestStateMatchesAppliedChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.flushThreshold = rapid.SampledFrom([]int{1, 200, 1000, fullSize}).Draw(t, "full")
+		s.flushThreshold = rapid.SampledFrom([]int{1, 200, 1000, maxPendingBytes}).Draw(t, "full")
 		want, durable := state{}, state{}
 		key := rapid.StringMatching(`[a-c]{1,3}`)
 		for range rapid.IntRange(1, 12).Draw(t, "steps") {

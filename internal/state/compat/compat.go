@@ -24,14 +24,14 @@ type Options struct {
 
 // Compare reports which state of the inspected checkpoint pl would keep, migrate, drop or reject.
 func Compare(pl *plan.Plan, in checkpoint.Inspection, o Options) (*runners.PlanDiff, error) {
-	m := planComparison{plan: pl, in: in, options: o, was: map[string]checkpoint.Transform{}, diff: &runners.PlanDiff{}}
+	m := planComparison{plan: pl, in: in, options: o, savedTransforms: map[string]checkpoint.Transform{}, diff: &runners.PlanDiff{}}
 	if from := in.Manifest; from != nil {
 		named := applyRenames(from, pl.Pipeline)
-		from, m.in.Manifest, m.former = named.Manifest, named.Manifest, named.was
+		from, m.in.Manifest, m.formerNames = named.Manifest, named.Manifest, named.formerNames
 		m.diff.Checkpoint, m.diff.Savepoint, m.diff.Created = from.ID, from.Savepoint, from.Created
 		m.diff.Finished = from.Finished
 		for _, t := range from.Transforms {
-			m.was[t.Name] = t
+			m.savedTransforms[t.Name] = t
 		}
 	} else {
 		m.in.Manifest = &checkpoint.Manifest{}
@@ -49,7 +49,7 @@ type RestorePlan struct {
 	// Transforms describes the current transforms, for new checkpoints.
 	Transforms []checkpoint.Transform
 
-	places map[*plan.Stage]StageProgress
+	stageProgress map[*plan.Stage]StageProgress
 }
 
 // NewFreshPlan returns the RestorePlan for starting pl without a checkpoint.
@@ -62,7 +62,7 @@ func NewFreshPlan(pl *plan.Plan) *RestorePlan {
 func New(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now model.Timestamp) *RestorePlan {
 	f := NewFreshPlan(pl)
 	f.From = applyRenames(from, pl.Pipeline).Manifest
-	f.places = progressByStage(pl, f.From, now)
+	f.stageProgress = progressByStage(pl, f.From, now)
 	f.recordExpired(pl)
 	for _, cell := range f.From.Cells {
 		if isRestored(cell, diff) {

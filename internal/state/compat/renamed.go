@@ -15,7 +15,7 @@ import (
 // renamedManifest is a manifest that uses the pipeline's current names.
 type renamedManifest struct {
 	*checkpoint.Manifest
-	was map[string]string // maps current names to former names
+	formerNames map[string]string // maps current names to former names
 }
 
 // applyRenames returns m with the pipeline's current names. It does not modify m.
@@ -32,10 +32,10 @@ func applyRenames(m *checkpoint.Manifest, p *model.Pipeline) renamedManifest {
 	*out.Manifest = *m
 	for was, name := range now {
 		if was != name {
-			out.was[name] = was
+			out.formerNames[name] = was
 		}
 	}
-	if len(out.was) > 0 {
+	if len(out.formerNames) > 0 {
 		out.replaceNames(now)
 	}
 	return out

@@ -23,13 +23,13 @@ import (
 
 // A planComparison compares a pipeline with a checkpoint.
 type planComparison struct {
-	plan    *plan.Plan
-	in      checkpoint.Inspection
-	options Options
-	was     map[string]checkpoint.Transform
-	// former maps the current names of renamed transforms to their names in the checkpoint.
-	former map[string]string
-	diff   *runners.PlanDiff
+	plan            *plan.Plan
+	in              checkpoint.Inspection
+	options         Options
+	savedTransforms map[string]checkpoint.Transform
+	// formerNames maps the current names of renamed transforms to their names in the checkpoint.
+	formerNames map[string]string
+	diff        *runners.PlanDiff
 }
 
 func (m *planComparison) compare() (*runners.PlanDiff, error) {
@@ -57,11 +57,11 @@ func (m *planComparison) addVerdict(v runners.Verdict, what string, n *model.Nod
 	c := runners.PlanChange{Verdict: v, What: what, Name: name, Details: details}
 	if n != nil {
 		c.Site = n.Site.String()
-		if was, ok := m.former[n.Name]; ok && (v == runners.Kept || v == runners.Migrated) {
+		if was, ok := m.formerNames[n.Name]; ok && (v == runners.Kept || v == runners.Migrated) {
 			c.Details = append(c.Details, "renamed from "+was)
 		}
 	} else {
-		c.Site = m.was[transformOf(name)].Site
+		c.Site = m.savedTransforms[transformOf(name)].Site
 	}
 	m.diff.Changes = append(m.diff.Changes, c)
 }
@@ -85,7 +85,7 @@ func (m *planComparison) compareSource(n *model.Node) {
 }
 
 func (m *planComparison) compareSink(n *model.Node) {
-	if was, ok := m.was[n.Name]; ok && was.Kind == n.Kind {
+	if was, ok := m.savedTransforms[n.Name]; ok && was.Kind == n.Kind {
 		m.addExistingConnector("sink", n)
 		return
 	}
@@ -96,7 +96,7 @@ func (m *planComparison) compareSink(n *model.Node) {
 // resumes from a saved position. n would treat that sink's output as conflicting.
 func (m *planComparison) replacedSinkName(n *model.Node) string {
 	to := targetOf(n)
-	if !isSink(n) || to == "" || m.was[n.Name].Kind == n.Kind {
+	if !isSink(n) || to == "" || m.savedTransforms[n.Name].Kind == n.Kind {
 		return ""
 	}
 	if !slices.ContainsFunc(engine.SourcesOf(n), func(src *model.Node) bool {
@@ -129,7 +129,7 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 	for _, u := range upgrades {
 		name := transformOf(u.Cell)
 		n := m.plan.Pipeline.Nodes()[slices.IndexFunc(m.plan.Pipeline.Nodes(), func(n *model.Node) bool { return n.Name == name })]
-		was, known := m.was[name]
+		was, known := m.savedTransforms[name]
 		if u.Fresh && n.Class == model.Fused { // a fused transform's only state is in-flight calls, and there were none
 			continue
 		}
@@ -223,7 +223,7 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 		}
 		name := transformOf(c.Name)
 		for _, n := range m.plan.Pipeline.Nodes() {
-			if was := m.was[name]; n.Name == name && (was.Kind != n.Kind || !hasCompatibleWindows(was, n)) {
+			if was := m.savedTransforms[name]; n.Name == name && (was.Kind != n.Kind || !hasCompatibleWindows(was, n)) {
 				m.addVerdict(runners.Refused, "state", n, c.Name, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", describeTransform(was.Kind, was.Windows), describeTransform(n.Kind, describeWindows(n))))
 				claimed[c.Name] = true
 			}

@@ -15,8 +15,8 @@ import (
 // Unnamed transforms are numbered: Count, Count#2 and so on. Adding, removing or reordering one renumbers the
 // others, which would then restore each other's state. This file detects when that may have happened.
 
-// number matches the suffix of a numbered transform's name.
-var number = regexp.MustCompile(`^(#[0-9]+)?$`)
+// numberSuffixPattern matches the suffix of a numbered transform's name.
+var numberSuffixPattern = regexp.MustCompile(`^(#[0-9]+)?$`)
 
 // ambiguityReason returns the reason why the checkpointed state under n's name may belong to another transform. It
 // returns "" if the number of unnamed candidates is unchanged and no other candidate matches n better.
@@ -75,7 +75,7 @@ func (m *planComparison) previousCandidates(n *model.Node, u model.Numbered, par
 func couldHaveSaved(t checkpoint.Transform, n *model.Node, u model.Numbered, part string) bool {
 	name, is := strings.CutSuffix(t.Name, part)
 	rest, numbered := strings.CutPrefix(name, u.Base)
-	return is && numbered && number.MatchString(rest) && t.Kind == n.Kind && hasCompatibleWindows(t, n)
+	return is && numbered && numberSuffixPattern.MatchString(rest) && t.Kind == n.Kind && hasCompatibleWindows(t, n)
 }
 
 // matchByUpstream returns the checkpointed transform whose upstream signature matches n, if it is not the one that

@@ -117,7 +117,7 @@ func (f *RestorePlan) recordExpired(pl *plan.Plan) {
 		now.Gone = was.Gone
 		s := slices.IndexFunc(pl.Stages, func(s *plan.Stage) bool { return s.Head.Name == now.Name })
 		if s >= 0 && now.Lateness > was.Lateness {
-			now.Gone = max(now.Gone, f.places[pl.Stages[s]].Highest().Add(-was.Lateness))
+			now.Gone = max(now.Gone, f.stageProgress[pl.Stages[s]].HighestWatermark().Add(-was.Lateness))
 		}
 	}
 }

@@ -41,10 +41,10 @@ type cellDecoder struct {
 func (c Cell) toJSON() (json.RawMessage, error) {
 	d, r := cellDecoder{Cell: c}, reader{}
 	if c.Whole != nil {
-		r.within(c.Whole, func(r *reader) { d.decode(r, false) })
+		r.readNested(c.Whole, func(r *reader) { d.decode(r, false) })
 	}
 	for _, piece := range c.Pieces {
-		r.within(piece, func(r *reader) { d.decode(r, true) })
+		r.readNested(piece, func(r *reader) { d.decode(r, true) })
 	}
 	if r.err != nil {
 		return nil, fmt.Errorf("the %s %q: %w", c.Kind, c.Name, r.err)
@@ -129,7 +129,7 @@ func (d *cellDecoder) readEntries(r *reader, piece bool) {
 	var at uint64
 	if piece {
 		if at = r.uint(); at > uint64(len(d.items)) {
-			r.fail(errJournal)
+			r.fail(errCorruptJournal)
 		}
 	}
 	for n := r.uint(); n > 0 && r.err == nil; n, at = n-1, at+1 {

@@ -20,7 +20,7 @@ const (
 	recordPiece
 )
 
-var errJournal = errors.New("corrupt journal: a record is inconsistent with the preceding records")
+var errCorruptJournal = errors.New("corrupt journal: a record is inconsistent with the preceding records")
 
 // A journalWindow is a window's last frame, and the pieces of its columns.
 type journalWindow struct {
@@ -55,7 +55,7 @@ func (s *State) replay(version int, parts [][]byte) (windows []Window, err error
 		}
 	}
 	if len(j.detached) > 0 {
-		return nil, errJournal
+		return nil, errCorruptJournal
 	}
 	for _, bounds := range slices.SortedFunc(maps.Keys(j.open), model.Window.Compare) {
 		w := j.open[bounds]
@@ -72,7 +72,7 @@ func (j *journalReplay) readRecord(r *reader) {
 	case recordRemoved, recordDetached:
 		bounds := model.Window{Start: r.time(), End: r.time()}
 		if w := j.open[bounds]; w == nil {
-			r.fail(errJournal)
+			r.fail(errCorruptJournal)
 		} else if record == recordDetached {
 			j.detached = append(j.detached, w)
 		}
@@ -83,7 +83,7 @@ func (j *journalReplay) readRecord(r *reader) {
 	case recordClear, recordPiece:
 		column := r.uint()
 		if j.last == nil || column >= uint64(j.columns) {
-			r.fail(errJournal)
+			r.fail(errCorruptJournal)
 		} else if record == recordClear {
 			delete(j.last.pieces, int(column))
 		} else {
@@ -101,7 +101,7 @@ func (j *journalReplay) readWindow(r *reader, record byte) {
 	old := j.open[w.Bounds]
 	if record == recordMoved {
 		if old != nil || len(j.detached) == 0 {
-			r.fail(errJournal)
+			r.fail(errCorruptJournal)
 			return
 		}
 		old, j.detached = j.detached[0], j.detached[1:]

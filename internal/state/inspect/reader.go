@@ -43,8 +43,8 @@ func (r *reader) end() error {
 	return r.err
 }
 
-// within calls read for a nested encoding, which it must consume.
-func (r *reader) within(src []byte, read func(*reader)) {
+// readNested calls read for a nested encoding, which it must consume.
+func (r *reader) readNested(src []byte, read func(*reader)) {
 	nested := reader{src: src}
 	read(&nested)
 	r.fail(nested.end())

@@ -116,7 +116,7 @@ func (s *State) eachRecord(visit func(*Record) error) func(*backend.StoredEntry)
 			} else if !s.Keyed() {
 				r.KeyGroup = new(e.Group)
 			}
-			if err = s.fill(r, &windows[i]); err != nil {
+			if err = s.fillRecord(r, &windows[i]); err != nil {
 				return fmt.Errorf("key %.200s: %w", key, err)
 			}
 			err = visit(r)
@@ -125,7 +125,7 @@ func (s *State) eachRecord(visit func(*Record) error) func(*backend.StoredEntry)
 	}
 }
 
-func (s *State) fill(r *Record, w *Window) (err error) {
+func (s *State) fillRecord(r *Record, w *Window) (err error) {
 	if !w.Bounds.IsZero() {
 		r.Window = (*Bounds)(&w.Bounds)
 	}

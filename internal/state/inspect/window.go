@@ -129,7 +129,7 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 				w.Parts = append(w.Parts, Part{p.Window, r.encoded(stored.Value, version)})
 			}
 			for _, p := range f.Said {
-				r.within(p.What, func(r *reader) { w.Emitted = append(w.Emitted, r.encoded(stored.EmittedPanes, version)) })
+				r.readNested(p.What, func(r *reader) { w.Emitted = append(w.Emitted, r.encoded(stored.EmittedPanes, version)) })
 			}
 		}, err
 	}
@@ -241,7 +241,7 @@ func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) erro
 		var r reader
 		for column := range maxAccumulatorColumns {
 			for _, piece := range pieces[column] {
-				r.within(piece, func(r *reader) { w.Values = append(w.Values, r.encoded(stored.Value, version)) })
+				r.readNested(piece, func(r *reader) { w.Values = append(w.Values, r.encoded(stored.Value, version)) })
 			}
 		}
 		return r.err

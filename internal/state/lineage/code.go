@@ -11,14 +11,14 @@ import (
 )
 
 // Function literals are numbered rather than named, so they are identified by a hash of their machine code. The hash
-// is stable across builds with the same compiler, unless the function has references that codeOf cannot normalize.
+// is stable across builds with the same compiler, unless the function has references that machineCodeHash cannot normalize.
 // Such functions can be distinguished only within one build.
 
 // maxCodeBytes is the number of bytes of a function that are hashed.
 const maxCodeBytes = 4096
 
-// codeOf returns a hash of the function that begins at entry.
-func codeOf(entry uintptr) string {
+// machineCodeHash returns a hash of the function that begins at entry.
+func machineCodeHash(entry uintptr) string {
 	size := uintptr(1)
 	for size < maxCodeBytes && isInFunction(entry+size, entry) {
 		size++
@@ -50,7 +50,7 @@ func stripRelocations(code []byte, entry uintptr) (out []byte) {
 			}
 			to := entry + uintptr(i+1+distance) + uintptr(int32(binary.LittleEndian.Uint32(rest)))
 			if f := runtime.FuncForPC(to); to != entry && f != nil && f.Entry() == to {
-				out = append(out, literals.ReplaceAllString(f.Name(), "")...)
+				out = append(out, funcLiteralPattern.ReplaceAllString(f.Name(), "")...)
 				i += distance
 			}
 		case 0x8D, 0x8B, 0x89, 0x83, 0x80, 0x10, 0x11, 0x28, 0x39, 0x3B: // LEA, MOV, CMP and MOVUPS may refer to data

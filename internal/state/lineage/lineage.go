@@ -53,13 +53,13 @@ func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []Step {
 	return steps
 }
 
-// numbers matches the automatic numbers in transform names, as in Count#2/Map.
-var numbers = regexp.MustCompile(`#[0-9]+([/ ]|$)`)
+// nameNumberPattern matches the automatic numbers in transform names, as in Count#2/Map.
+var nameNumberPattern = regexp.MustCompile(`#[0-9]+([/ ]|$)`)
 
-func stripNameNumbers(name string) string { return numbers.ReplaceAllString(name, "$1") }
+func stripNameNumbers(name string) string { return nameNumberPattern.ReplaceAllString(name, "$1") }
 
-// literals matches the numbers of function literals in a function name, as in main.main.func2.1.
-var literals = regexp.MustCompile(`\.(func|gowrap)?[0-9]+\b`)
+// funcLiteralPattern matches the numbers of function literals in a function name, as in main.main.func2.1.
+var funcLiteralPattern = regexp.MustCompile(`\.(func|gowrap)?[0-9]+\b`)
 
 // codeMark begins a mark that may differ from build to build.
 const codeMark = "code "
@@ -79,12 +79,12 @@ func marksOf(fn any) []string {
 	if f == nil {
 		return nil
 	}
-	name := literals.ReplaceAllString(f.Name(), "")
+	name := funcLiteralPattern.ReplaceAllString(f.Name(), "")
 	if name == f.Name() {
 		return []string{"function " + name}
 	}
 	marks := []string{"function literal in " + name}
-	if code := codeOf(f.Entry()); code != "" {
+	if code := machineCodeHash(f.Entry()); code != "" {
 		marks = append(marks, codeMark+code)
 	}
 	return marks

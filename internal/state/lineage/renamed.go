@@ -41,13 +41,13 @@ func applyRenaming(now map[string]string, r model.Renaming) {
 		case under(n, r.Was[i]):
 			now[name] = r.Name + n[len(r.Was[i]):]
 		case under(n, r.Name):
-			now[name] = r.Name + displaced + n[len(r.Name):]
+			now[name] = r.Name + displacedSuffix + n[len(r.Name):]
 		}
 	}
 }
 
-// displaced is the suffix for a saved transform whose name now belongs to another.
-const displaced = " (before)"
+// displacedSuffix is the suffix for a saved transform whose name now belongs to another.
+const displacedSuffix = " (before)"
 
 // isSubtransform reports whether name is a subtransform of transform.
 func isSubtransform(name, transform string) bool {

@@ -174,13 +174,13 @@ func (p bucketPrefix) create(ctx context.Context, name string, v any) error {
 	return p.Create(ctx, name, b)
 }
 
-// identityTries is the number of attempts that readSequenceID makes if another process creates the object concurrently.
-const identityTries = 3
+// maxIdentityAttempts is the number of attempts that readSequenceID makes if another process creates the object concurrently.
+const maxIdentityAttempts = 3
 
 // readSequenceID returns the ID of the prefix, or "" if it is unclaimed. It rejects a prefix that contains unrelated
 // objects.
 func (p bucketPrefix) readSequenceID(ctx context.Context) (string, error) {
-	for range identityTries {
+	for range maxIdentityAttempts {
 		var id sequenceIdentity
 		err := p.readVerified(ctx, identityName, &id)
 		var damage corruptionError

@@ -45,8 +45,8 @@ func Find(ctx context.Context, b objectstore.Bucket, url, selector string, keyGr
 	return s, nil
 }
 
-// findTries is the number of attempts that findCheckpoint makes if the listed checkpoints are deleted concurrently.
-const findTries = 10
+// maxFindAttempts is the number of attempts that findCheckpoint makes if the listed checkpoints are deleted concurrently.
+const maxFindAttempts = 10
 
 func findCheckpoint(ctx context.Context, p bucketPrefix, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {
 	id, err := p.readSequenceID(ctx)
@@ -66,7 +66,7 @@ func findCheckpoint(ctx context.Context, p bucketPrefix, selector string, keyGro
 		switch {
 		case err != nil:
 			return nil, err
-		case broken != nil && !slices.Equal(now, names) && try < findTries: // another process is still uploading; retry
+		case broken != nil && !slices.Equal(now, names) && try < maxFindAttempts: // another process is still uploading; retry
 		case broken != nil:
 			return nil, fmt.Errorf("%w:\n%w", checkpoint.ErrNoIntactCheckpoint, errors.Join(broken...))
 		case selector != "":

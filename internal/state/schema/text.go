@@ -24,14 +24,14 @@ import (
 //		root bool
 //	timer "forget" "event time" family=false
 const (
-	keyLine   = "key"
-	valueLine = "value"
-	frameLine = "frame"
-	saidLine  = "said"
-	cellLine  = "cell %q %q expires=%t"
-	clockPart = " clock=%q"
-	typeLine  = "type %q"
-	timerLine = "timer %q %q family=%t"
+	keyLine          = "key"
+	valueLine        = "value"
+	frameLine        = "frame"
+	emittedPanesLine = "said"
+	cellLine         = "cell %q %q expires=%t"
+	clockPart        = " clock=%q"
+	typeLine         = "type %q"
+	timerLine        = "timer %q %q family=%t"
 )
 
 // Text returns the text in which s is stored.
@@ -51,7 +51,7 @@ func (s *Schema) Text() string {
 		part(s.Frame, frameLine)
 	}
 	if s.EmittedPanes != nil {
-		part(s.EmittedPanes, saidLine)
+		part(s.EmittedPanes, emittedPanesLine)
 	}
 	for _, c := range s.Cells {
 		line := fmt.Sprintf(cellLine, c.Name, c.Kind, c.Expires)
@@ -109,7 +109,7 @@ func (s *Schema) parsePart(line, body string) error {
 		s.Value, err = schema()
 	case frameLine:
 		s.Frame, err = schema()
-	case saidLine:
+	case emittedPanesLine:
 		s.EmittedPanes, err = schema()
 	case "cell":
 		var c CellPart

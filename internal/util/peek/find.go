@@ -7,7 +7,7 @@ import (
 
 // Index returns the index of the first element in [from, to) whose field has the given bits, or -1.
 func (f *Field) Index(slice reflect.Value, from, to int, bits uint64) int {
-	if !f.Of(slice.Type()) || from < 0 || to > slice.Len() {
+	if !f.BelongsTo(slice.Type()) || from < 0 || to > slice.Len() {
 		panic("peek: the field or the range does not belong to this slice")
 	}
 	first, size := slice.UnsafePointer(), f.size

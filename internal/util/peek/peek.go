@@ -11,7 +11,7 @@ import (
 
 // A Field is a 64-bit integer field of the structs in a slice.
 type Field struct {
-	of           reflect.Type // the slice type
+	sliceType    reflect.Type // the slice type
 	size, offset uintptr
 }
 
@@ -28,13 +28,13 @@ func FieldOf(slice reflect.Type, name string) *Field {
 	return nil
 }
 
-// Of reports whether f, which may be nil, belongs to the given slice type.
-func (f *Field) Of(slice reflect.Type) bool { return f != nil && f.of == slice }
+// BelongsTo reports whether f, which may be nil, belongs to the given slice type.
+func (f *Field) BelongsTo(slice reflect.Type) bool { return f != nil && f.sliceType == slice }
 
 // Copy copies the field of each element, starting at index from, until dst or slice ends. It returns the filled part
 // of dst.
 func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
-	if !f.Of(slice.Type()) || from < 0 {
+	if !f.BelongsTo(slice.Type()) || from < 0 {
 		panic("peek: the field does not belong to this slice type")
 	}
 	dst = dst[:min(len(dst), slice.Len()-from)]
@@ -45,10 +45,10 @@ func (f *Field) Copy(dst []uint64, slice reflect.Value, from int) []uint64 {
 	return dst
 }
 
-// Touch prefetches the elements at indexes into the CPU cache: both ends of each element, and the start of a
+// Prefetch prefetches the elements at indexes into the CPU cache: both ends of each element, and the start of a
 // string's data. It skips indexes that are out of range. The result is meaningless, but the caller must keep it, or
 // the compiler eliminates the reads.
-func Touch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
+func Prefetch[I ~uint32](slice reflect.Value, indexes []I) (seen int) {
 	elem, first, n := slice.Type().Elem(), slice.UnsafePointer(), uintptr(slice.Len())
 	size := elem.Size()
 	if size == 0 || slice.Kind() != reflect.Slice {

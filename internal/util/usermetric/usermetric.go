@@ -29,8 +29,8 @@ type Metric struct {
 	// Counts has the buckets of a histogram.
 	Counts []atomic.Int64
 
-	mu    sync.Mutex
-	taken Snapshot // the totals as of the last TakeChange
+	mu        sync.Mutex
+	lastTaken Snapshot // the totals as of the last TakeChange
 }
 
 // New returns a metric with the value 0.
@@ -39,7 +39,7 @@ func New(name, kind string, bounds []int64) *Metric {
 	if kind == Histogram {
 		m.Counts = make([]atomic.Int64, len(bounds)+1)
 	}
-	m.taken = m.Snapshot()
+	m.lastTaken = m.Snapshot()
 	return m
 }
 
@@ -68,13 +68,13 @@ func (m *Metric) TakeChange() (change Snapshot, changed bool) {
 		return m.Snapshot(), changed
 	}
 	now := m.Snapshot()
-	change.Value = now.Value - m.taken.Value
+	change.Value = now.Value - m.lastTaken.Value
 	changed = change.Value != 0
 	for i, n := range now.Counts {
-		change.Counts = append(change.Counts, n-m.taken.Counts[i])
-		changed = changed || n != m.taken.Counts[i]
+		change.Counts = append(change.Counts, n-m.lastTaken.Counts[i])
+		changed = changed || n != m.lastTaken.Counts[i]
 	}
-	m.taken = now
+	m.lastTaken = now
 	return change, changed
 }
 
@@ -85,5 +85,5 @@ func (m *Metric) Reset() {
 	for i := range m.Counts {
 		m.Counts[i].Store(0)
 	}
-	m.taken = m.Snapshot()
+	m.lastTaken = m.Snapshot()
 }

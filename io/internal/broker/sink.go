@@ -52,14 +52,14 @@ type Sink[T any] struct {
 }
 
 const (
-	window        = 256 // messages awaiting acknowledgement
-	windowTimeout = time.Minute
+	maxUnacknowledged  = 256 // messages awaiting acknowledgement
+	acknowledgeTimeout = time.Minute
 )
 
 var records = sync.OnceValues(commitbuffer.NewCodec[record])
 
 // Validate implements [sink.Validator].
-func (s *Sink[T]) Validate() error { return s.named(s.Err) }
+func (s *Sink[T]) Validate() error { return s.wrapError(s.Err) }
 
 // Repeats implements [sink.Repeating].
 func (s *Sink[T]) Repeats() string { return s.Duplicates }
@@ -69,7 +69,7 @@ func (s *Sink[T]) Describe() string { return s.Destination }
 
 func (s *Sink[T]) String() string { return s.Destination }
 
-func (s *Sink[T]) named(err error) error {
+func (s *Sink[T]) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -96,7 +96,7 @@ type writer[T any] struct {
 
 func (w *writer[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
 	if w.record.Route, err = w.sink.Route(*v); err != nil {
-		return w.sink.named(err)
+		return w.sink.wrapError(err)
 	}
 	if w.record.Data, err = w.sink.Marshal(*v); err != nil {
 		return fmt.Errorf("%s: encoding a message: %w", w.sink.Name, err)
@@ -112,7 +112,7 @@ func (s *Sink[T]) Commit(ctx context.Context, prepared []sink.Committable) error
 	if len(prepared) == 0 {
 		return nil
 	}
-	return s.named(commitbuffer.Call("publishing", func() error { return s.commit(ctx, prepared) }))
+	return s.wrapError(commitbuffer.Call("publishing", func() error { return s.commit(ctx, prepared) }))
 }
 
 func (s *Sink[T]) commit(ctx context.Context, prepared []sink.Committable) error {
@@ -145,7 +145,7 @@ func (s *Sink[T]) commit(ctx context.Context, prepared []sink.Committable) error
 func (s *Sink[T]) publish(ctx context.Context, p Publisher, codec commitbuffer.Codec[record], b commitbuffer.Batch) error {
 	stored, _ := s.published.LoadOrStore(b.Token, 0)
 	for done := stored.(int); done < len(b.Elements); {
-		messages := make([]Outgoing, min(window, len(b.Elements)-done))
+		messages := make([]Outgoing, min(maxUnacknowledged, len(b.Elements)-done))
 		for i := range messages {
 			var r record
 			if err := codec.Decode(b.Elements[done+i], &r); err != nil {
@@ -153,7 +153,7 @@ func (s *Sink[T]) publish(ctx context.Context, p Publisher, codec commitbuffer.C
 			}
 			messages[i] = Outgoing{b.Token + "-" + strconv.Itoa(done+i), r.Route, r.Data}
 		}
-		limited, cancel := context.WithTimeout(ctx, windowTimeout)
+		limited, cancel := context.WithTimeout(ctx, acknowledgeTimeout)
 		err := p.Publish(limited, messages)
 		cancel()
 		if err != nil {

@@ -20,8 +20,8 @@ type Bucket struct {
 	store objectstore.FileBucket
 }
 
-// Of returns the bucket that contains u. It does no I/O.
-func Of(u URL) *Bucket { return &Bucket{url: u} }
+// ForURL returns the bucket that contains u. It does no I/O.
+func ForURL(u URL) *Bucket { return &Bucket{url: u} }
 
 func (b *Bucket) open(ctx context.Context) (objectstore.FileBucket, error) {
 	b.mu.Lock()

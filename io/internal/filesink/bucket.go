@@ -24,15 +24,15 @@ import (
 // the final object by then, the file looks unpublished and is copied again, because a duplicate with the same name
 // and content is preferable to data loss.
 type bucketDestination struct {
-	store *buckets.Bucket
-	url   buckets.URL
-	dir   string // "" or ends in a slash
-	tried atomic.Bool
+	store  *buckets.Bucket
+	url    buckets.URL
+	dir    string // "" or ends in a slash
+	probed atomic.Bool
 }
 
 func newBucketDestination(u buckets.URL) (b *bucketDestination, base string) {
 	dir, base := path.Split(u.Name)
-	return &bucketDestination{store: buckets.Of(u), url: u, dir: dir}, base
+	return &bucketDestination{store: buckets.ForURL(u), url: u, dir: dir}, base
 }
 
 // maxObjectBytes reserves part of the 1024-byte object name limit for generated name components.
@@ -60,7 +60,7 @@ func (b *bucketDestination) sync([]preparedFile) error { return nil }
 
 // ensureWritable checks permissions once, so that a missing delete permission is reported before the first commit.
 func (b *bucketDestination) ensureWritable(ctx context.Context, probe string) error {
-	if b.tried.Load() {
+	if b.probed.Load() {
 		return nil
 	}
 	// List first, because some servers create a misspelled bucket on the first put.
@@ -71,7 +71,7 @@ func (b *bucketDestination) ensureWritable(ctx context.Context, probe string) er
 		return err
 	}
 	err := b.remove(ctx, probe)
-	b.tried.Store(err == nil)
+	b.probed.Store(err == nil)
 	return err
 }
 

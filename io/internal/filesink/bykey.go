@@ -29,11 +29,11 @@ func (w *keyWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) (err erro
 	if k.err != nil {
 		return k.err
 	}
-	k.in = k.in[:0]
+	k.currentDir = k.currentDir[:0]
 	for i, key := range w.keys {
 		if key != nil {
-			k.in = appendDirName(k.in, &k.namers[i], key(*v))
-		} else if k.in, err = k.namers[i].appendTime(k.in, m); err != nil {
+			k.currentDir = appendDirName(k.currentDir, &k.namers[i], key(*v))
+		} else if k.currentDir, err = k.namers[i].appendTime(k.currentDir, m); err != nil {
 			return k.fail(encodingError{err})
 		}
 	}
@@ -55,9 +55,9 @@ func (w *keyWriter[T]) Close() error { return w.partitioner.close() }
 // or is in a bucket cannot be appended to. Each key thus has one file per part, whatever the row order.
 type keyPartitioner struct {
 	shardSet
-	template *shardWriter // template for the writer's shard; writes nothing itself
-	namers   []dirNamer
-	in, row  []byte // directory and encoding of the current element
+	template        *shardWriter // template for the writer's shard; writes nothing itself
+	namers          []dirNamer
+	currentDir, row []byte // directory and encoding of the current element
 
 	dirs        map[string]*keyDir
 	open        int // directories with an open file
@@ -85,7 +85,7 @@ func newKeyPartitioner(files shardSet) *keyPartitioner {
 // fail puts the writer in the failed state, unless err is nil.
 func (k *keyPartitioner) fail(err error) error {
 	if err != nil {
-		k.err = k.wrapError(k.writerForDir(string(k.in)), err)
+		k.err = k.wrapError(k.writerForDir(string(k.currentDir)), err)
 	}
 	return k.err
 }
@@ -98,10 +98,10 @@ func (k *keyPartitioner) writerForDir(in string) *shardWriter {
 
 // addRow adds k.row to the directory k.currentDir.
 func (k *keyPartitioner) addRow(ctx context.Context) error {
-	f := k.dirs[string(k.in)]
+	f := k.dirs[string(k.currentDir)]
 	if f == nil {
 		f = &keyDir{}
-		k.dirs[string(k.in)] = f
+		k.dirs[string(k.currentDir)] = f
 	}
 	if f.file != nil {
 		return f.file.writeRow(ctx, k.row)
@@ -110,7 +110,7 @@ func (k *keyPartitioner) addRow(ctx context.Context) error {
 	f.rows = append(binary.AppendUvarint(f.rows, uint64(len(k.row))), k.row...)
 	if len(f.rows) >= bufferBytes && k.open < k.maxOpen {
 		k.open++
-		return k.openAndDrain(ctx, string(k.in), f)
+		return k.openAndDrain(ctx, string(k.currentDir), f)
 	}
 	if k.buffered += cap(f.rows); k.buffered > k.maxBuffered {
 		return k.spillAll()
@@ -153,7 +153,7 @@ func (k *keyPartitioner) openAndDrain(ctx context.Context, in string, f *keyDir)
 
 func (k *keyPartitioner) spillAll() error {
 	if k.spill.file == nil {
-		file, err := k.names.at.createScratch(k.template.newTemporaryName())
+		file, err := k.names.dest.createScratch(k.template.newTemporaryName())
 		if err != nil {
 			return fmt.Errorf("creating a spill file: %w", err)
 		}
@@ -182,7 +182,7 @@ func (k *keyPartitioner) prepare(ctx context.Context) ([]byte, error) {
 		}
 	}
 	for _, in := range all {
-		k.template.ended = append(k.template.ended, k.dirs[in].file.ended...)
+		k.template.finishedFiles = append(k.template.finishedFiles, k.dirs[in].file.finishedFiles...)
 	}
 	k.reset()
 	return k.makeCommittable(ctx, k.list[:1])

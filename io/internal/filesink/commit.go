@@ -53,7 +53,7 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 	if err != nil {
 		return err
 	}
-	switch err := b.names.at.sync(files); {
+	switch err := b.names.dest.sync(files); {
 	case len(gone.Things) > 0 && errors.Is(err, fs.ErrNotExist):
 		gone.Lost = true
 		return misplacedError{gone, missingDirMessage(gone, b.names.path(""))}
@@ -112,13 +112,13 @@ func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.M
 				gone.Things = append(gone.Things, b.names.path(string(f.Final)))
 			}
 		}
-		other = other || slices.Contains(there, false) && c.wasWrittenElsewhere(b.names.at)
+		other = other || slices.Contains(there, false) && c.wasWrittenElsewhere(b.names.dest)
 	}
 	return gone, other, nil
 }
 
 func (b *commitBatch) removeLists(ctx context.Context) error {
-	return forEachParallel(len(b.lists), ioConcurrency, func(i int) error { return b.names.at.remove(ctx, b.lists[i]) })
+	return forEachParallel(len(b.lists), ioConcurrency, func(i int) error { return b.names.dest.remove(ctx, b.lists[i]) })
 }
 
 // Sweep implements [sink.Sweeper]. It removes the owner's temporary files.
@@ -206,7 +206,7 @@ func (b *commitBatch) addWithListFile(ctx context.Context, c committable) error 
 		return nil
 	}
 	for _, f := range c.Files {
-		if _, _, err := b.names.at.stat(ctx, string(f.Temporary)); err == nil {
+		if _, _, err := b.names.dest.stat(ctx, string(f.Temporary)); err == nil {
 			b.unlisted = append(b.unlisted, c)
 			return nil
 		} else if !errors.Is(err, fs.ErrNotExist) {
@@ -218,7 +218,7 @@ func (b *commitBatch) addWithListFile(ctx context.Context, c committable) error 
 }
 
 func (r replaced) remove(ctx context.Context, n *fileNaming) error {
-	size, modified, err := n.at.stat(ctx, string(r.Name))
+	size, modified, err := n.dest.stat(ctx, string(r.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -228,21 +228,21 @@ func (r replaced) remove(ctx context.Context, n *fileNaming) error {
 	if size != r.Size || modified != r.Modified {
 		return nil // replaced by someone else; leave it
 	}
-	return n.at.remove(ctx, string(r.Name))
+	return n.dest.remove(ctx, string(r.Name))
 }
 
 // rename idempotently gives the file its final name. It returns false if the file exists under neither name.
 func (f preparedFile) rename(ctx context.Context, n *fileNaming, overwrite bool) (there bool, err error) {
-	size, _, err := n.at.stat(ctx, string(f.Temporary))
+	size, _, err := n.dest.stat(ctx, string(f.Temporary))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return f.verifyCommitted(ctx, n.at)
+		return f.verifyCommitted(ctx, n.dest)
 	case err != nil:
 		return false, err
 	case size != f.Size:
 		return false, fmt.Errorf("%s was prepared with %d bytes but has %d: it was modified externally, or the disk lost data; restore an earlier checkpoint", n.path(string(f.Temporary)), f.Size, size)
 	}
-	return true, n.at.publish(ctx, f, overwrite)
+	return true, n.dest.publish(ctx, f, overwrite)
 }
 
 func fileExistsError(final, temporary string) error {

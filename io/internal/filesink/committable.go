@@ -89,11 +89,11 @@ type list struct {
 // to a list file with the given name.
 func (c committable) syncAndEncode(ctx context.Context, n *fileNaming, name string) ([]byte, error) {
 	if len(c.Files)+len(c.Replaced) <= maxInlineFiles {
-		return c.encode(), n.at.sync(nil)
+		return c.encode(), n.dest.sync(nil)
 	}
 	last := max(len(c.Files)-1, 0)
 	content := committable{Files: c.Files[:last], Replaced: c.Replaced}.encode()
-	file, err := n.at.create(name)
+	file, err := n.dest.create(name)
 	if err != nil {
 		return nil, err
 	}
@@ -101,18 +101,18 @@ func (c committable) syncAndEncode(ctx context.Context, n *fileNaming, name stri
 		err = file.finish(ctx)
 	}
 	if err == nil {
-		err = n.at.sync(nil)
+		err = n.dest.sync(nil)
 	}
 	if err != nil {
 		file.discard()
-		return nil, errors.Join(err, n.at.remove(ctx, name))
+		return nil, errors.Join(err, n.dest.remove(ctx, name))
 	}
 	return committable{Files: c.Files[last:], Folder: c.Folder, List: &list{stored.Path(name), last, crc32.Checksum(content, castagnoli)}}.encode(), nil
 }
 
 // read returns the list's contents, or false if the list file is missing.
 func (l *list) read(ctx context.Context, n *fileNaming) (c committable, there bool, err error) {
-	file, err := n.at.open(ctx, string(l.Name))
+	file, err := n.dest.open(ctx, string(l.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, false, nil
 	}
@@ -131,5 +131,5 @@ func (l *list) read(ctx context.Context, n *fileNaming) (c committable, there bo
 }
 
 func (c committable) removeTemporary(ctx context.Context, n *fileNaming) error {
-	return forEachParallel(len(c.Files), ioConcurrency, func(i int) error { return n.at.remove(ctx, string(c.Files[i].Temporary)) })
+	return forEachParallel(len(c.Files), ioConcurrency, func(i int) error { return n.dest.remove(ctx, string(c.Files[i].Temporary)) })
 }

@@ -9,28 +9,28 @@ import (
 // A misplacedError reports prepared files that are missing from the sink's location but may exist elsewhere, so they
 // do not count as committed.
 type misplacedError struct {
-	gone *sink.MissingOutputError
-	text string
+	missing *sink.MissingOutputError
+	text    string
 }
 
 func (e misplacedError) Error() string { return e.text }
 
-func (e misplacedError) Unwrap() error { return e.gone }
+func (e misplacedError) Unwrap() error { return e.missing }
 
 // Misplaced signals to the runner that a later Commit may find the files.
 func (misplacedError) Misplaced() {}
 
-const allowLoss = "allow the output to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)"
+const allowLossAdvice = "allow the output to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)"
 
 // otherDirMessage reports that dir is not the directory that the files were written to, perhaps because its disk is
 // not mounted.
 func otherDirMessage(gone *sink.MissingOutputError, dir string) string {
-	return fmt.Sprintf("%v; and %s is not the directory that they were written to: is its disk mounted? On some file systems, a directory's inode changes with each mount. If that is the case and consumers removed the files, or if the directory was permanently replaced, %s", gone, dir, allowLoss)
+	return fmt.Sprintf("%v; and %s is not the directory that they were written to: is its disk mounted? On some file systems, a directory's inode changes with each mount. If that is the case and consumers removed the files, or if the directory was permanently replaced, %s", gone, dir, allowLossAdvice)
 }
 
 // missingDirMessage reports that the output directory does not exist.
 func missingDirMessage(gone *sink.MissingOutputError, dir string) string {
-	return fmt.Sprintf("%v; and the directory %s does not exist: is its disk mounted? If it was permanently removed, %s", gone, dir, allowLoss)
+	return fmt.Sprintf("%v; and the directory %s does not exist: is its disk mounted? If it was permanently removed, %s", gone, dir, allowLossAdvice)
 }
 
 // otherNamesMessage reports files that were prepared with another path, suffix or shard count.
@@ -39,7 +39,7 @@ func otherNamesMessage(files []string) string {
 	if len(files) > 1 {
 		more = fmt.Sprintf(" (and %d more)", len(files)-1)
 	}
-	return fmt.Sprintf("%q%s was prepared, but does not match this sink's file names: was its path, suffix or number of shards changed? Start once with the previous settings, or %s", files[0], more, allowLoss)
+	return fmt.Sprintf("%q%s was prepared, but does not match this sink's file names: was its path, suffix or number of shards changed? Start once with the previous settings, or %s", files[0], more, allowLossAdvice)
 }
 
 // wasWrittenElsewhere reports whether the files of c were written to a directory other than the destination at.

@@ -22,7 +22,7 @@ import (
 // several files, those after the first have -part-<part>_<file>. Key directories prefix final names only, never
 // temporary ones.
 type fileNaming struct {
-	at           destination
+	dest         destination
 	labels       []string // one per level
 	base, suffix string
 	single       bool
@@ -33,7 +33,7 @@ func (s *Files) naming() *fileNaming { return s.namingFor(s.Options.Shards == 1)
 
 func (s *Files) namingFor(single bool) *fileNaming {
 	n := &fileNaming{suffix: s.Options.Suffix, single: single}
-	n.at, n.base = s.destinationAndBase()
+	n.dest, n.base = s.destinationAndBase()
 	for _, l := range s.levels {
 		n.labels = append(n.labels, l.namePrefix())
 	}
@@ -111,7 +111,7 @@ func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFil
 	if hidden {
 		labels, prefix = nil, "."+n.base
 	}
-	return n.at.list(ctx, labels, prefix, func(name string) {
+	return n.dest.list(ctx, labels, prefix, func(name string) {
 		if !strings.HasPrefix(path.Base(name), prefix) {
 			return
 		}
@@ -163,7 +163,7 @@ func (n *fileNaming) shardComponent(shard, of int) string {
 	return fmt.Sprintf("%05d-of-%05d", shard, of)
 }
 
-func (n *fileNaming) path(name string) string { return n.at.path(name) }
+func (n *fileNaming) path(name string) string { return n.dest.path(name) }
 
 // isPlainName reports whether name is a single path element that cannot escape its directory.
 func isPlainName(name string) bool {

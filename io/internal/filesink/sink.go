@@ -71,7 +71,7 @@ type Files struct {
 	parts      partTracker
 	// The destination is created once, so that a bucket reuses its connections.
 	destOnce sync.Once
-	at       destination
+	dest     destination
 	base     string
 }
 
@@ -79,13 +79,13 @@ type Files struct {
 func (s *Files) destinationAndBase() (at destination, base string) {
 	s.destOnce.Do(func() {
 		if u, ok := buckets.Parse(s.Path); ok {
-			s.at, s.base = newBucketDestination(u)
+			s.dest, s.base = newBucketDestination(u)
 			return
 		}
 		cased := slices.ContainsFunc(s.levels, func(l directoryLevel) bool { return l.keyed && l.keepCase })
-		s.at, s.base = localDir{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
+		s.dest, s.base = localDir{filepath.Dir(s.Path), cased}, filepath.Base(s.Path)
 	})
-	return s.at, s.base
+	return s.dest, s.base
 }
 
 // changePrefix returns the row prefix for an insertion or a deletion.
@@ -254,7 +254,7 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 		return w, fmt.Errorf("the runner opened writer %d of %d for the %d shards of %s; it must open no more than sink.Sharded specifies", shard.Index, shard.Of, of, s)
 	}
 	names := s.naming()
-	if err := names.at.ensureWritable(ctx, temporaryName(names.finalName(shard.Index, of, 0, 0), shard.Owner)); err != nil {
+	if err := names.dest.ensureWritable(ctx, temporaryName(names.finalName(shard.Index, of, 0, 0), shard.Owner)); err != nil {
 		return w, err
 	}
 	w = shardSet{name: s.Name, names: names}
@@ -292,7 +292,7 @@ func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []r
 		return nil, fmt.Errorf("%s already exists; remove it, write somewhere else, or set Overwrite to replace it", names.path(string(list[0].Name)))
 	}
 	return list, forEachParallel(len(list), ioConcurrency, func(i int) (err error) {
-		list[i].Size, list[i].Modified, err = names.at.stat(ctx, string(list[i].Name))
+		list[i].Size, list[i].Modified, err = names.dest.stat(ctx, string(list[i].Name))
 		return err
 	})
 }

@@ -18,7 +18,7 @@ type spillFile struct {
 // A spillChunk is a location in a spillFile. The zero value means no chunk.
 type spillChunk struct{ offset, rows int64 }
 
-const chunkHead = 16
+const chunkHeaderBytes = 16
 
 func (s *spillFile) begin(file *scratchFile) {
 	*s = spillFile{file: file, to: bufio.NewWriterSize(file, bufferBytes)}
@@ -30,7 +30,7 @@ func (s *spillFile) add(before spillChunk, rows []byte) spillChunk {
 	s.to.Write(binary.BigEndian.AppendUint64(head, uint64(before.rows)))
 	s.to.Write(rows)
 	c := spillChunk{s.size, int64(len(rows))}
-	s.size += chunkHead + c.rows
+	s.size += chunkHeaderBytes + c.rows
 	return c
 }
 
@@ -44,7 +44,7 @@ func (s *spillFile) flush() error {
 // replay calls each with the rows of every chunk up to last, oldest first.
 func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error {
 	var chunks []spillChunk
-	var head [chunkHead]byte
+	var head [chunkHeaderBytes]byte
 	for c := last; c.rows > 0; c = (spillChunk{int64(binary.BigEndian.Uint64(head[:])), int64(binary.BigEndian.Uint64(head[8:]))}) {
 		if err := s.read(head[:], c.offset); err != nil {
 			return err
@@ -54,7 +54,7 @@ func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error 
 	var rows []byte
 	for _, c := range slices.Backward(chunks) {
 		rows = slices.Grow(rows[:0], int(c.rows))[:c.rows]
-		if err := s.read(rows, c.offset+chunkHead); err != nil {
+		if err := s.read(rows, c.offset+chunkHeaderBytes); err != nil {
 			return err
 		}
 		if err := each(rows); err != nil {

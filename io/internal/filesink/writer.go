@@ -92,10 +92,10 @@ func (w *shardSet) Prepare(ctx context.Context) ([]byte, error) {
 
 // makeCommittable returns the committable for the finished files and advances them to the next part.
 func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (data []byte, err error) {
-	c := committable{Replaced: w.replaced, Folder: w.names.at.id()}
+	c := committable{Replaced: w.replaced, Folder: w.names.dest.id()}
 	for _, f := range files {
-		if len(f.ended) > 0 {
-			c.Files, f.ended = append(c.Files, f.ended...), nil
+		if len(f.finishedFiles) > 0 {
+			c.Files, f.finishedFiles = append(c.Files, f.finishedFiles...), nil
 			f.sink.parts.recordPart(f.names, f.shard, f.shardCount, f.part)
 			f.part++
 		}
@@ -123,7 +123,7 @@ const closeTimeout = 30 * time.Second
 func (w *shardSet) close(files []*shardWriter) error {
 	var unwanted committable
 	for _, f := range files {
-		unwanted.Files, f.ended = append(unwanted.Files, f.ended...), nil
+		unwanted.Files, f.finishedFiles = append(unwanted.Files, f.finishedFiles...), nil
 		if f.out != nil {
 			f.out.stored.file.discard()
 			unwanted.Files, f.out = append(unwanted.Files, preparedFile{Temporary: stored.Path(f.out.name)}), nil
@@ -151,11 +151,11 @@ type shardWriter struct {
 	flushAt           int            // length at which buf is flushed
 	out               *partFile      // nil between the end of a file and the next write
 	part              int            // current part number
-	ended             []preparedFile // finished files of the current part
+	finishedFiles     []preparedFile // finished files of the current part
 }
 
 func (f *shardWriter) fileName() string {
-	return f.names.finalName(f.shard, f.shardCount, f.part, len(f.ended))
+	return f.names.finalName(f.shard, f.shardCount, f.part, len(f.finishedFiles))
 }
 
 func (f *shardWriter) finalPath() string { return f.dir + f.fileName() }
@@ -165,7 +165,7 @@ func (f *shardWriter) newTemporaryName() string { return temporaryName(f.fileNam
 
 func (f *shardWriter) beginFile() error {
 	name := f.newTemporaryName()
-	file, err := f.names.at.create(name)
+	file, err := f.names.dest.create(name)
 	if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (f *shardWriter) finishFile(ctx context.Context) error {
 	if err := f.out.finish(ctx); err != nil {
 		return err
 	}
-	f.ended = append(f.ended, preparedFile{stored.Path(f.out.name), stored.Path(f.finalPath()), f.out.stored.size, f.out.stored.sum})
+	f.finishedFiles = append(f.finishedFiles, preparedFile{stored.Path(f.out.name), stored.Path(f.finalPath()), f.out.stored.size, f.out.stored.sum})
 	f.out = nil
 	return nil
 }
@@ -226,7 +226,7 @@ func (f *shardWriter) finishFile(ctx context.Context) error {
 // prepare finishes the current part.
 func (f *shardWriter) prepare(ctx context.Context) error {
 	// If Shards is set, every shard produces a file, even one with only a header.
-	if f.out == nil && f.part == 0 && len(f.ended) == 0 && f.sink.Options.Shards > 0 {
+	if f.out == nil && f.part == 0 && len(f.finishedFiles) == 0 && f.sink.Options.Shards > 0 {
 		if err := f.beginFile(); err != nil {
 			return err
 		}

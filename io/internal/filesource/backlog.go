@@ -12,20 +12,20 @@ import (
 
 // A backlogState records when MarkBacklog was called and whether the backlog's size is known.
 type backlogState struct {
-	markedAt model.Timestamp // wall-clock time
-	sized    bool            // every entry's backlogEnd is set
+	markedAt  model.Timestamp // wall-clock time
+	sizeKnown bool            // every entry's backlogEnd is set
 }
 
 func (f *fileFollower) markBacklog() {
-	f.backlog, f.nextScan = backlogState{markedAt: f.now.Add(-f.ahead)}, model.MinTimestamp
+	f.backlog, f.nextScan = backlogState{markedAt: f.now.Add(-f.clockLead)}, model.MinTimestamp
 }
 
 func (f *fileFollower) isBacklogRead() bool {
-	if !f.backlog.sized {
+	if !f.backlog.sizeKnown {
 		if f.nextScan == model.MinTimestamp || f.decidedUpTo.wall < f.backlog.markedAt {
 			return false
 		}
-		f.backlog.sized = true
+		f.backlog.sizeKnown = true
 		for _, e := range f.Files {
 			e.backlogEnd = e.Size
 		}

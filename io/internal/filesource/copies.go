@@ -15,18 +15,18 @@ import (
 const (
 	// maxOriginals bounds the files that one index contributes to the comparisons for a new file.
 	maxOriginals = 32
-	// comparedBytes bounds how much of an archive each scan decompresses to compare it.
-	comparedBytes = 1 << 20
+	// maxComparedBytes bounds how much of an archive each scan decompresses to compare it.
+	maxComparedBytes = 1 << 20
 )
 
 // An originalIndex indexes the files that a new file may be a copy of, oldest first.
 type originalIndex struct {
-	byHead map[uint32][]*scannedFile // by head checksum
-	byName map[string][]*scannedFile // by base name
-	byStem map[string][]*scannedFile
-	fresh  map[uint32][]*scannedFile // new uncompressed files, by head checksum
-	lost   map[uint32][]*entry       // entries without a file, by head checksum
-	stale  []*entry                  // entries whose files moved or vanished between the listing and the opening
+	byHead        map[uint32][]*scannedFile // by head checksum
+	byName        map[string][]*scannedFile // by base name
+	byStem        map[string][]*scannedFile
+	newByHead     map[uint32][]*scannedFile // new uncompressed files, by head checksum
+	missingByHead map[uint32][]*entry       // entries without a file, by head checksum
+	stale         []*entry                  // entries whose files moved or vanished between the listing and the opening
 }
 
 func (l *directoryScan) indexOriginals() {
@@ -36,7 +36,7 @@ func (l *directoryScan) indexOriginals() {
 	}
 	o := originalIndex{
 		byHead: map[uint32][]*scannedFile{}, byName: map[string][]*scannedFile{}, byStem: map[string][]*scannedFile{},
-		fresh: map[uint32][]*scannedFile{}, lost: map[uint32][]*entry{},
+		newByHead: map[uint32][]*scannedFile{}, missingByHead: map[uint32][]*entry{},
 	}
 	for _, s := range l.all {
 		if e := s.entry; e != nil {
@@ -45,14 +45,14 @@ func (l *directoryScan) indexOriginals() {
 			o.byName[name], o.byStem[stem] = append(o.byName[name], s), append(o.byStem[stem], s)
 		} else if isNew(s) && l.ensureExamined(s) && s.format == compression.None {
 			sum := checksum(s.head)
-			o.fresh[sum] = append(o.fresh[sum], s)
+			o.newByHead[sum] = append(o.newByHead[sum], s)
 		}
 	}
 	for _, e := range l.Files {
 		if l.hasFile(e) || l.denied[e] {
 			continue
 		}
-		o.lost[e.Mark.Head] = append(o.lost[e.Mark.Head], e)
+		o.missingByHead[e.Mark.Head] = append(o.missingByHead[e.Mark.Head], e)
 		if _, doubted := l.newUndecided[string(e.ID)]; doubted && e.Mark.Bytes > 0 {
 			o.stale = append(o.stale, e)
 		}
@@ -75,7 +75,7 @@ func (l *directoryScan) candidateOriginals(s *scannedFile) (found []*scannedFile
 		others = append(others, newest(index.byName[name])...)
 	}
 	if s.format != compression.None {
-		others = append(others, newest(index.fresh[sum])...)
+		others = append(others, newest(index.newByHead[sum])...)
 	}
 	begins := prefixSumsOf(s.writtenHead())
 	for _, o := range others {
@@ -144,7 +144,7 @@ func comparedLength(o, s *scannedFile) int64 {
 	}
 	// The limit does not apply to leading NULs, which all rotated files share and which decompress quickly.
 	if (o.format != compression.None || s.format != compression.None) && !hasLeadingNULs(s.head) {
-		n = min(n, comparedBytes)
+		n = min(n, maxComparedBytes)
 	}
 	return n
 }

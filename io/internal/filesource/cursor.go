@@ -29,7 +29,7 @@ type Cursor struct {
 	lines int64
 	eof   bool
 
-	form lineFormat
+	format lineFormat
 	// customFormat is set if the lineFormat is not the zero value. The next four fields are used only then.
 	customFormat bool
 	// text holds the UTF-8 conversion of the current record's first c.converted bytes.
@@ -39,8 +39,8 @@ type Cursor struct {
 	linesBefore, linesAtFirst int64
 
 	// If validatesUTF8 is set, the content is valid UTF-8 up to offset validatedUpTo, unless maybeInvalid is set.
-	checks, maybeInvalid bool
-	checked              int64
+	validatesUTF8, maybeInvalid bool
+	validatedUpTo               int64
 
 	// measure, if set, returns the length of the unread rest of the line (longline.go).
 	measure func(most int) int
@@ -111,7 +111,7 @@ func (c *Cursor) Rewind() {
 // of Line, More or Discard.
 func (c *Cursor) Raw() []byte {
 	raw := c.buf[c.start:c.pos]
-	if c.form.encoding != charset.Auto {
+	if c.format.encoding != charset.Auto {
 		raw = c.convertToUTF8(raw)
 	}
 	if n := len(raw); n > 0 && raw[n-1] == '\n' {
@@ -123,7 +123,7 @@ func (c *Cursor) Raw() []byte {
 // LineEnding returns the line end of the current record: "\n", "\r\n", "\r", or "" if it has none.
 func (c *Cursor) LineEnding() string {
 	raw := c.buf[c.start:c.pos]
-	if c.form.encoding != charset.Auto {
+	if c.format.encoding != charset.Auto {
 		raw = c.convertToUTF8(raw)
 	}
 	return string(raw[len(c.Raw()):])
@@ -150,9 +150,9 @@ func (c *Cursor) Advance(n int, lines int64) {
 // advanceLine moves pos past the next line end, reading as needed.
 func (c *Cursor) advanceLine() error {
 	for seen := c.pos; ; {
-		at, next := c.form.lineEnd(c.buf[seen:c.end], c.eof)
+		at, next := c.format.lineEnd(c.buf[seen:c.end], c.eof)
 		if seen+at-c.start > c.limit {
-			c.pos = max(c.pos, c.start+c.limit-c.limit%c.form.codeUnitSize())
+			c.pos = max(c.pos, c.start+c.limit-c.limit%c.format.codeUnitSize())
 			return &TooLongError{c.limit}
 		}
 		if next >= 0 {
@@ -180,7 +180,7 @@ func (c *Cursor) advanceLine() error {
 // fill reads more, keeping the current record.
 func (c *Cursor) fill() error {
 	if c.end == len(c.buf) {
-		c.makeRoom(0)
+		c.compactBuffer(0)
 	}
 	for tries := 0; tries < 100; tries++ {
 		n, err := c.in.Read(c.buf[c.end:])
@@ -200,9 +200,9 @@ func (c *Cursor) fill() error {
 	return io.ErrNoProgress
 }
 
-// makeRoom moves the current record to the front of the buffer. The buffer at least doubles, up to the limit, if
+// compactBuffer moves the current record to the front of the buffer. The buffer at least doubles, up to the limit, if
 // that would free less than half of it or if it is smaller than least. A shared buffer is replaced, not modified.
-func (c *Cursor) makeRoom(least int) {
+func (c *Cursor) compactBuffer(least int) {
 	to, size := c.buf, len(c.buf)
 	if c.shared {
 		size = max(bufferBytes, 2*(c.end-c.start))
@@ -226,10 +226,10 @@ func (c *Cursor) makeRoom(least int) {
 // Discard skips past the next line ending without buffering the skipped bytes.
 func (c *Cursor) Discard() error {
 	if c.shared {
-		c.makeRoom(0)
+		c.compactBuffer(0)
 	}
 	for {
-		at, next := c.form.lineEnd(c.buf[c.pos:c.end], c.eof)
+		at, next := c.format.lineEnd(c.buf[c.pos:c.end], c.eof)
 		if next >= 0 {
 			c.pos += next
 			c.lines++

@@ -21,7 +21,7 @@ import (
 // lines between files, so only a reader that tracks all files can read each line exactly once.
 
 const (
-	followedID = "files"
+	followedSplitID = "files"
 	// scanIntervalPerFile lengthens the interval between scans in proportion to the number of files.
 	scanIntervalPerFile = 100 * time.Microsecond
 )
@@ -59,7 +59,7 @@ func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, slack tim
 //go:noinline
 func (s *Files) enableEventTime(slack time.Duration) source.Watermarks {
 	w := source.BoundedOutOfOrderness(slack)
-	if s.timed, s.outOfOrderness = true, slack; !s.Bounded() {
+	if s.hasEventTimes, s.outOfOrderness = true, slack; !s.Bounded() {
 		s.Err = errors.Join(s.Err, w.Validate())
 	}
 	if slack == 0 {
@@ -70,7 +70,7 @@ func (s *Files) enableEventTime(slack time.Duration) source.Watermarks {
 
 // DisorderOption names the option that sets the watermarks of [WithEventTimes], or returns "" if the user has set them.
 func (s *Files) DisorderOption() string {
-	if s.timed {
+	if s.hasEventTimes {
 		return "OutOfOrderness"
 	}
 	return ""
@@ -78,7 +78,7 @@ func (s *Files) DisorderOption() string {
 
 // DisorderBound implements [timestats.Bounded] for followed files.
 func (s *Files) DisorderBound() (timestats.Bound, bool) {
-	return s.stats.Bound(s.DisorderOption(), s.outOfOrderness), s.timed
+	return s.stats.Bound(s.DisorderOption(), s.outOfOrderness), s.hasEventTimes
 }
 
 // A fileFollower is the non-generic core of the reader of followed files. It has at most one file open.
@@ -88,31 +88,31 @@ type fileFollower struct {
 	store          store
 	options        files.Follow
 	log            *slog.Logger
-	timed          bool
+	hasEventTimes  bool
 	outOfOrderness time.Duration
 
 	decoding decoderFuncs
 
-	now   model.Timestamp // processing time
-	ahead time.Duration   // lead of processing time over the wall clock
+	now       model.Timestamp // processing time
+	clockLead time.Duration   // lead of processing time over the wall clock
 	// The last scan, in processing time and wall-clock time, and the next scan.
 	lastScan, lastScanWall, nextScan model.Timestamp
 	activeLogs                       map[string]bool // paths of active logs, from which rotated names derive
 	untracked                        map[string]untrackedFile
 	warned                           map[string]bool
 
-	reached     scanProgress            // progress as of the last scan
-	undecided   map[string]scanProgress // files that the last scan could not classify, by ID
-	decidedUpTo scanProgress            // minimum progress over the undecided files
+	lastProgress scanProgress            // progress as of the last scan
+	undecided    map[string]scanProgress // files that the last scan could not classify, by ID
+	decidedUpTo  scanProgress            // minimum progress over the undecided files
 
-	queue   fileQueue
-	held    model.Timestamp // minimum event time of the files awaiting data
-	waiting bool            // some file is awaiting data
-	turn    readTurn
+	queue         fileQueue
+	watermarkHold model.Timestamp // minimum event time of the files awaiting data
+	waiting       bool            // some file is awaiting data
+	currentTurn   readTurn
 
-	backlog backlogState
-	seen    timestats.Range // Disorder is measured per file
-	delays  timestats.Delays
+	backlog        backlogState
+	eventTimeStats timestats.Range // Disorder is measured per file
+	delays         timestats.Delays
 }
 
 func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollower, error) {
@@ -138,7 +138,7 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 	return &fileFollower{
 		ledger: l, files: s, store: s.store(), options: followDefaults(rules),
 		log: ctxlog.Of(ctx).With("pattern", s.pattern()), warned: map[string]bool{},
-		seen: timestats.Empty(), now: model.MinTimestamp, nextScan: model.MinTimestamp, reached: noScanProgress, decidedUpTo: noScanProgress,
+		eventTimeStats: timestats.Empty(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastProgress: noScanProgress, decidedUpTo: noScanProgress,
 	}, nil
 }
 
@@ -171,31 +171,31 @@ func (f *fileFollower) openWithID(path, id string) (Handle, error) {
 
 // A quietPeriod records since when a file has been observed unchanged.
 type quietPeriod struct {
-	seen    bool
-	written bool // a change was observed, so the modification time is not relied on
-	since   model.Timestamp
+	started   bool
+	sawChange bool // a change was observed, so the modification time is not relied on
+	since     model.Timestamp
 }
 
 func (s *quietPeriod) startIfUnset(now model.Timestamp) {
-	if !s.seen {
-		*s = quietPeriod{seen: true, since: now}
+	if !s.started {
+		*s = quietPeriod{started: true, since: now}
 	}
 }
 
 // hasSettled reports whether a file counts as complete: it is in a bucket, or was unchanged for Follow.Settle.
 func (f *fileFollower) hasSettled(s *quietPeriod, modified int64) bool {
 	s.startIfUnset(f.lastScan)
-	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.written && f.lastScanWall.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
+	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.sawChange && f.lastScanWall.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
 }
 
 // rebuildQueue queues the files with unread data after a scan.
 func (f *fileFollower) rebuildQueue() {
-	f.queue, f.held, f.waiting = f.queue[:0], model.MaxTimestamp, false
+	f.queue, f.watermarkHold, f.waiting = f.queue[:0], model.MaxTimestamp, false
 	for i, e := range f.Files {
 		e.order = i
 		if e.NULs > 1 { // a copy in progress may have its original's modification time
 			e.quiet.startIfUnset(f.lastScan)
-			e.quiet.written = true
+			e.quiet.sawChange = true
 		}
 		settled := f.hasSettled(&e.quiet, e.Modified)
 		if e.waiting && (settled || e.isCompressed() && !e.drained && e.quiet.since < f.lastScan) {
@@ -218,13 +218,13 @@ func (f *fileFollower) holdWatermark(e *entry) {
 	if at == model.MinTimestamp && e.before != nil {
 		at = e.before.event
 	}
-	f.held, f.waiting = min(f.held, at), true
+	f.watermarkHold, f.waiting = min(f.watermarkHold, at), true
 }
 
 // advanceWatermark advances the watermark, but not past any file with unread or pending data, nor past a time for which lines
 // may still arrive.
 func (f *fileFollower) advanceWatermark() {
-	if !f.timed || f.reached.wall == model.MinTimestamp {
+	if !f.hasEventTimes || f.lastProgress.wall == model.MinTimestamp {
 		return
 	}
 	w := f.Latest
@@ -234,13 +234,13 @@ func (f *fileFollower) advanceWatermark() {
 			w = clock
 		}
 	}
-	f.reached.event = w
-	w = min(w, f.held, f.decidedUpTo.event)
+	f.lastProgress.event = w
+	w = min(w, f.watermarkHold, f.decidedUpTo.event)
 	if len(f.queue) > 0 {
 		w = min(w, f.queue[0].Latest)
 	}
-	if f.turn.entry != nil {
-		w = min(w, f.turn.entry.Latest)
+	if f.currentTurn.entry != nil {
+		w = min(w, f.currentTurn.entry.Latest)
 	}
 	f.ledger.Watermark = max(f.ledger.Watermark, w.Add(-f.outOfOrderness))
 }
@@ -249,7 +249,7 @@ func (f *fileFollower) advanceWatermark() {
 func (f *fileFollower) AdvanceProcessingTime(now model.Timestamp) { f.now = now }
 
 // SetAhead implements [source.Corrected].
-func (f *fileFollower) SetAhead(by time.Duration) { f.ahead = by }
+func (f *fileFollower) SetAhead(by time.Duration) { f.clockLead = by }
 
 // CaughtUp implements [source.CaughtUp].
 func (f *fileFollower) CaughtUp() (time.Duration, bool) {
@@ -258,24 +258,24 @@ func (f *fileFollower) CaughtUp() (time.Duration, bool) {
 	if known && f.decidedUpTo.wall < f.lastScanWall {
 		ago += f.lastScanWall.Sub(f.decidedUpTo.wall)
 	}
-	return ago, known && !f.waiting && len(f.queue) == 0 && f.turn.entry == nil
+	return ago, known && !f.waiting && len(f.queue) == 0 && f.currentTurn.entry == nil
 }
 
 func (f *fileFollower) Watermark() model.Timestamp { return f.ledger.Watermark }
 
 func (f *fileFollower) Position() source.Split {
 	l := f.ledger
-	if e := f.turn.entry; e != nil {
-		l.Current, l.Turn = e.order+1, f.turn.elements
+	if e := f.currentTurn.entry; e != nil {
+		l.Current, l.Turn = e.order+1, f.currentTurn.elements
 	}
-	return source.Split{ID: followedID, Position: stored.Encode(l), Size: f.unreadBytes()}
+	return source.Split{ID: followedSplitID, Position: stored.Encode(l), Size: f.unreadBytes()}
 }
 
 func (f *fileFollower) unreadBytes() (n int64) {
 	for _, e := range f.queue {
 		n += e.unreadBytes()
 	}
-	if e := f.turn.entry; e != nil {
+	if e := f.currentTurn.entry; e != nil {
 		n += e.unreadBytes()
 	}
 	return n
@@ -285,6 +285,6 @@ func (f *fileFollower) Progress() source.Progress {
 	return source.Progress{Done: f.ledger.Read, Total: f.ledger.Read + f.unreadBytes()}
 }
 
-func (f *fileFollower) Close() error { return f.turn.close() }
+func (f *fileFollower) Close() error { return f.currentTurn.close() }
 
 func unixNanos(t model.Timestamp) int64 { return int64(t) * 1e3 }

@@ -40,7 +40,7 @@ func Expand(pattern string) (paths []string, err error) {
 
 // expandPattern implements store.list for the local disk.
 func expandPattern(pattern string, changing bool) ([]Info, error) {
-	return (&globber{changing: changing}).expand(pattern)
+	return (&globber{toleratesRemovals: changing}).expand(pattern)
 }
 
 func (g *globber) expand(pattern string) ([]Info, error) {
@@ -50,9 +50,9 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 	if _, err := filepath.Match(pattern, ""); err != nil {
 		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as \\[", pattern, err)
 	}
-	g.linked, g.targets, g.fixed = map[string]bool{}, map[string]string{}, math.MaxInt
+	g.linked, g.targets, g.literalPrefixLen = map[string]bool{}, map[string]string{}, math.MaxInt
 	if _, rest, prefix := splitPattern(pattern); hasMeta(rest) {
-		g.fixed = len(prefix)
+		g.literalPrefixLen = len(prefix)
 	}
 	root, segments := segmentsOf(pattern)
 	if err := g.walk(root, segments, false); err != nil {
@@ -60,7 +60,7 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 	}
 	slices.SortFunc(g.found, func(a, b Info) int { return strings.Compare(a.Path, b.Path) })
 	g.found = slices.CompactFunc(g.found, func(a, b Info) bool { return a.Path == b.Path })
-	if len(g.linked) == 0 || g.changing {
+	if len(g.linked) == 0 || g.toleratesRemovals {
 		return g.found, nil
 	}
 	return g.withoutLinks(), nil
@@ -165,13 +165,13 @@ func matchName(segment, name string) bool {
 }
 
 type globber struct {
-	// changing tolerates files and directories that disappear during the walk.
-	changing bool
-	found    []Info
+	// toleratesRemovals tolerates files and directories that disappear during the walk.
+	toleratesRemovals bool
+	found             []Info
 	// linked holds the matches that a wildcard reached through a symbolic link.
 	linked map[string]bool
-	// fixed is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
-	fixed int
+	// literalPrefixLen is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
+	literalPrefixLen int
 
 	// With toleratesRemovals, targets has the targets of the files that are symbolic links, and skipped has
 	// the errors of the paths that could not be accessed.
@@ -182,10 +182,10 @@ type globber struct {
 // handleAccessError handles an error at path. A followed source skips a path that a wildcard led to,
 // because it retries at each scan. A bounded source fails, because its result would be incomplete.
 func (g *globber) handleAccessError(path string, err error) error {
-	if len(path) <= g.fixed || !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ELOOP) {
+	if len(path) <= g.literalPrefixLen || !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ELOOP) {
 		return err
 	}
-	if !g.changing {
+	if !g.toleratesRemovals {
 		return fmt.Errorf("%w; make the path accessible, or use a pattern that excludes it", err)
 	}
 	g.skipped = append(g.skipped, err)
@@ -217,7 +217,7 @@ func (g *globber) walk(dir string, segments []string, linked bool) error {
 			if len(rest) == 0 {
 				return g.addMatch(path, true, linked)
 			}
-			if info, err := os.Stat(path); g.changing && isNotExist(err) {
+			if info, err := os.Stat(path); g.toleratesRemovals && isNotExist(err) {
 				return nil
 			} else if err != nil {
 				return g.handleAccessError(path, err)
@@ -245,7 +245,7 @@ func (g *globber) forEachMatch(dir, segment string, visit func(string, fs.DirEnt
 		return nil
 	}
 	entries, err := os.ReadDir(name)
-	if g.changing && isNotExist(err) {
+	if g.toleratesRemovals && isNotExist(err) {
 		return nil
 	}
 	if err != nil {
@@ -270,18 +270,18 @@ func (g *globber) forEachMatch(dir, segment string, visit func(string, fs.DirEnt
 func (g *globber) addMatch(path string, wildcard, linked bool) error {
 	info, kind, err := statPath(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && !wildcard, g.changing && isNotExist(err):
+	case errors.Is(err, fs.ErrNotExist) && !wildcard, g.toleratesRemovals && isNotExist(err):
 		return nil
 	case err != nil:
 		return g.handleAccessError(path, fmt.Errorf("examining input file: %w", err))
-	case wildcard && (kind.IsDir() || g.changing && !kind.IsRegular()):
+	case wildcard && (kind.IsDir() || g.toleratesRemovals && !kind.IsRegular()):
 		return nil
 	case kind.IsDir():
 		return fmt.Errorf("%s is a directory; to read the files in it, use %s", path, joinPath(path, "*"))
 	case !kind.IsRegular():
 		return fmt.Errorf("%s is not a regular file (%v); only regular files can be resumed from a position", path, kind)
 	}
-	if g.changing && (linked || !wildcard) {
+	if g.toleratesRemovals && (linked || !wildcard) {
 		target, err := symlinkTarget(path)
 		if isNotExist(err) {
 			return nil

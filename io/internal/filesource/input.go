@@ -49,10 +49,10 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 	}
 	unit := int64(stored.codeUnitSize())
 	fresh := p.Offset == 0
-	if s.hole > 0 && p.Offset <= s.hole { // the first line belongs to the split in which the NULs end
-		p.Offset, p.Line, mark, fresh = s.hole, 0, 0, file.Format != compression.None || s.hole < p.End
+	if s.leadingNULCount > 0 && p.Offset <= s.leadingNULCount { // the first line belongs to the split in which the NULs end
+		p.Offset, p.Line, mark, fresh = s.leadingNULCount, 0, 0, file.Format != compression.None || s.leadingNULCount < p.End
 	}
-	cut := p.Offset == p.Start && p.Start > s.hole // the start of the first line is not yet known
+	cut := p.Offset == p.Start && p.Start > s.leadingNULCount // the start of the first line is not yet known
 	from, stop, left := p.Offset, p.End, p.Size-p.Offset
 	if cut {
 		from = (from - 1) / unit * unit
@@ -65,13 +65,13 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 		Cursor: newCursor(s, from, stop, min(left+1, buffer), maxLine),
 		File:   file, AtFileStart: fresh, stream: s, position: p, counts: new(lineCounts),
 	}
-	in.form, in.customFormat = stored, stored != lineFormat{}
+	in.format, in.customFormat = stored, stored != lineFormat{}
 	// Reading a line twice is cheap only on a local disk.
 	if maxLine > DefaultMaxLineBytes && file.Format == compression.None && !in.customFormat && !file.store().isRemote() {
 		in.measure = s.stored.remainingLineLength
 	}
 	if file.Format != compression.None {
-		err = s.skip(ctx, p.Offset-s.hole, in.buf)
+		err = s.skip(ctx, p.Offset-s.leadingNULCount, in.buf)
 	}
 	switch {
 	case err != nil:
@@ -88,7 +88,7 @@ func openInput(ctx context.Context, p position, text Text, maxLine int, buffer i
 		return nil, err
 	}
 	in.position.Offset = in.Offset()
-	in.checks, in.checked = text.CheckUTF8 && text.Encoding != charset.Bytes && stored.encoding == charset.Auto, in.Offset()
+	in.validatesUTF8, in.validatedUpTo = text.CheckUTF8 && text.Encoding != charset.Bytes && stored.encoding == charset.Auto, in.Offset()
 	in.validateUTF8()
 	return in, nil
 }
@@ -108,7 +108,7 @@ func (in *Input) skipBytes(n int) error {
 // the first call counts lines from the nearest offset with a known line number.
 func (in *Input) LineNumber() (int, error) {
 	if in.position.Line == unknownLine {
-		n, err := in.counts.linesBefore(in.File, in.form, in.position.Offset)
+		n, err := in.counts.linesBefore(in.File, in.format, in.position.Offset)
 		if err != nil {
 			return 0, err
 		}

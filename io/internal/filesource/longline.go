@@ -8,14 +8,14 @@ import (
 // Doubling the buffer leaves garbage as large as the buffer, and converting the line to a string copies it again.
 // This file avoids both costs for lines that exceed the default limit.
 
-// measureFrom is the record size above which the cursor looks ahead for the line's end before it grows the buffer.
-const measureFrom = 1 << 20
+// lookaheadThresholdBytes is the record size above which the cursor looks ahead for the line's end before it grows the buffer.
+const lookaheadThresholdBytes = 1 << 20
 
 // growForLine grows a full buffer to fit the rest of the line, if its length can be measured.
 func (c *Cursor) growForLine() {
-	if has := c.end - c.start; c.measure != nil && c.end == len(c.buf) && has >= measureFrom {
+	if has := c.end - c.start; c.measure != nil && c.end == len(c.buf) && has >= lookaheadThresholdBytes {
 		// The spare capacity lets the cursor detect the end of the content without growing again.
-		c.makeRoom(has + c.measure(c.limit-has) + maxLineEndBytes)
+		c.compactBuffer(has + c.measure(c.limit-has) + maxLineEndBytes)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because they
 // may span gigabytes and every scan calls it.
 func (c fileContent) trailingNULsOffset() (int64, error) {
-	written, blank := int64(0), c.size // the result lies in [written, blank]
+	written, blank := int64(0), c.size // the result lies in [sawChange, blank]
 	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+sampleBytes) {
 		b, reached, err := c.bytesBefore(end, sampleBytes)
 		if err != nil || reached != end {
@@ -43,7 +43,7 @@ func (f *fileFollower) codeUnitSize(head []byte) int64 {
 
 // hideTrailingNULs hides the open file's trailing NULs until the file stops changing, after which they count as content.
 func (f *fileFollower) hideTrailingNULs(e *entry, head []byte) (fileContent, error) {
-	file := f.turn.file
+	file := f.currentTurn.file
 	c := file.fileContent
 	if e.NULs == 0 {
 		return c, nil
@@ -78,18 +78,18 @@ func (s *contentStream) skipLeadingNULs(ctx context.Context, text Text, known in
 		return nil
 	}
 	buf := make([]byte, bufferBytes)
-	if s.hole = known; known == 0 || s.file.Format == compression.None && known > s.file.Size {
-		if s.hole, err = s.file.leadingNULs(ctx, buf); err != nil {
+	if s.leadingNULCount = known; known == 0 || s.file.Format == compression.None && known > s.file.Size {
+		if s.leadingNULCount, err = s.file.leadingNULs(ctx, buf); err != nil {
 			return err
 		}
 		unit := int64(lineFormat{encoding: text.Encoding}.codeUnitSize())
-		s.hole = s.hole / unit * unit
+		s.leadingNULCount = s.leadingNULCount / unit * unit
 	}
 	if s.file.Format == compression.None {
-		s.stored.at = max(s.stored.at, s.hole)
+		s.stored.at = max(s.stored.at, s.leadingNULCount)
 		return nil
 	}
-	return s.skip(ctx, s.hole, buf)
+	return s.skip(ctx, s.leadingNULCount, buf)
 }
 
 // leadingNULs returns the offset of the first byte of content that is not NUL, or 0 if there is none.

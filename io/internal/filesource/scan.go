@@ -65,7 +65,7 @@ type untrackedFile struct {
 func (f *fileFollower) scanFiles(ctx context.Context) error {
 	l := &directoryScan{fileFollower: f, ctx: ctx, byID: map[string]*scannedFile{}, byPath: map[string]*scannedFile{}, newUndecided: map[string]scanProgress{}}
 	l.links, l.denied, l.schemes = map[string]string{}, map[*entry]bool{}, map[rotationScheme]bool{}
-	f.lastScan, f.lastScanWall = f.now, f.now.Add(-f.ahead)
+	f.lastScan, f.lastScanWall = f.now, f.now.Add(-f.clockLead)
 	if err := l.listFiles(); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 	l.dropMissingEntries(lost)
 	f.Began, f.Looked = cmp.Or(f.Began, unixNanos(f.lastScanWall)), unixNanos(f.lastScanWall)
 	f.nextScan = f.now.Add(max(f.options.Every, scanIntervalPerFile*time.Duration(len(l.all))))
-	f.undecided, f.decidedUpTo, f.reached.wall = l.newUndecided, minScanProgress(l.newUndecided), f.lastScanWall
+	f.undecided, f.decidedUpTo, f.lastProgress.wall = l.newUndecided, minScanProgress(l.newUndecided), f.lastScanWall
 	f.rebuildQueue()
 	return nil
 }
@@ -137,7 +137,7 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 	if l.store.isRemote() {
 		return l.store.list(l.ctx, l.files.pattern(), true)
 	}
-	g := globber{changing: true}
+	g := globber{toleratesRemovals: true}
 	found, err := g.expand(l.files.pattern())
 	for _, err := range g.skipped {
 		l.warnOnce(err.Error(), "skipping an inaccessible path; its files are read when it becomes accessible", "error", err)
@@ -276,8 +276,8 @@ func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) erro
 		} else if n := int64(len(s.head)); m.Bytes < n {
 			m = fingerprint{n, checksum(s.head), checksum(s.head)}
 		}
-		if e.quiet.seen {
-			e.quiet = quietPeriod{seen: true, written: s.ID == string(e.ID), since: l.now}
+		if e.quiet.started {
+			e.quiet = quietPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
 		}
 		e.Start, e.NULs = prefixSumsOf(s.writtenHead()), nuls
 		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
@@ -312,7 +312,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 			was.firstSeen = l.now
 		}
 		if !known || was.Size != s.Size || was.Modified != s.Modified {
-			was = untrackedFile{s.Info, quietPeriod{seen: true, written: known, since: l.now}, was.firstSeen}
+			was = untrackedFile{s.Info, quietPeriod{started: true, sawChange: known, since: l.now}, was.firstSeen}
 		}
 		if !l.ensureExamined(s) {
 			continue
@@ -358,7 +358,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry
 	expected := s.matches || still.since < l.now && l.hasKnownScheme(s.Path)
 	if !settled && (len(s.writtenHead()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
 		// A changing file outside the pattern may be an unrelated log, which must not hold the watermark.
-		if s.matches || !still.written {
+		if s.matches || !still.sawChange {
 			l.markUndecided(s.ID)
 		}
 		return false
@@ -368,7 +368,7 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry
 		return s.matches // reading it will report the error
 	}
 	if s.format != compression.None { // an archive may have any name and directory
-		lost = slices.Concat(lost, l.originals.lost[checksum(s.head)])
+		lost = slices.Concat(lost, l.originals.missingByHead[checksum(s.head)])
 	}
 	if e := l.truncatedCopyOf(s, lost); e != nil {
 		if l.deferDecision(e, s); watched {

@@ -12,8 +12,8 @@ type rotationScheme struct {
 	// shape is the archive's name after the part that it shares with the log's, with "#" for each
 	// number: ".#" for app.log.7.gz, and "-#-#-#.log" for app-2024-01-31.log.
 	shape string
-	// evident is true if the name alone identifies an archive, unlike app-2.log, which may be another log.
-	evident bool
+	// unambiguous is true if the name alone identifies an archive, unlike app-2.log, which may be another log.
+	unambiguous bool
 }
 
 var leadingDate = regexp.MustCompile(`^.(19|20)\d\d-?[01]\d-?[0-3]\d(\D|$)`)
@@ -72,7 +72,7 @@ func (l *directoryScan) hasKnownScheme(path string) bool {
 // activeLogOf returns the path of the followed log whose archives are named like path, or "".
 func (l *directoryScan) activeLogOf(path string) string {
 	for _, s := range rotationSchemesOf(path) {
-		if l.schemes[s] || s.evident && l.activeLogs[s.log] {
+		if l.schemes[s] || s.unambiguous && l.activeLogs[s.log] {
 			return s.log
 		}
 	}

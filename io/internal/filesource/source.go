@@ -82,7 +82,7 @@ type Files struct {
 	// Err is the connector's own option validation error, or nil.
 	Err error
 
-	timed          bool // see WithEventTimes
+	hasEventTimes  bool // see WithEventTimes
 	outOfOrderness time.Duration
 	stats          timestats.Source // for followed files
 	storeOnce      sync.Once
@@ -189,7 +189,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 		return nil, err
 	}
 	if !s.Bounded() {
-		return []source.Split{{ID: followedID, Position: stored.Encode(newLedger())}}, nil
+		return []source.Split{{ID: followedSplitID, Position: stored.Encode(newLedger())}}, nil
 	}
 	files, err := s.listFiles(ctx)
 	if err == nil && s.Check != nil {

@@ -25,7 +25,7 @@ func (s *Files) store() store {
 	s.storeOnce.Do(func() {
 		s.cachedStore = diskStore{}
 		if u, ok := buckets.Parse(s.Pattern); ok {
-			s.cachedStore = &bucketStore{buckets.Of(u), u.WithName("").String(), s.Options.Compression}
+			s.cachedStore = &bucketStore{buckets.ForURL(u), u.WithName("").String(), s.Options.Compression}
 		}
 	})
 	return s.cachedStore

@@ -17,14 +17,14 @@ const maxWindow = 128 << 20
 
 // A contentStream reads a file's decompressed content from some offset.
 type contentStream struct {
-	file    File
-	stored  rawFileReader
-	content io.Reader
-	release func() // releases the decoder
-	hole    int64  // the number of leading NULs that were skipped
-	// peeked is content buffered by peekHead but not yet returned by Read, and aheadErr is the error that followed it.
-	ahead    []byte
-	aheadErr error
+	file            File
+	stored          rawFileReader
+	content         io.Reader
+	release         func() // releases the decoder
+	leadingNULCount int64  // the number of leading NULs that were skipped
+	// peeked is content buffered by peekHead but not yet returned by Read, and peekErr is the error that followed it.
+	peeked  []byte
+	peekErr error
 }
 
 // open opens the content of f at offset. Compressed files ignore offset and open at the start; use skip to advance.
@@ -77,13 +77,13 @@ func (s *contentStream) skip(ctx context.Context, n int64, buf []byte) error {
 }
 
 func (s *contentStream) Read(p []byte) (int, error) {
-	if len(s.ahead) > 0 {
-		n := copy(p, s.ahead)
-		s.ahead = s.ahead[n:]
+	if len(s.peeked) > 0 {
+		n := copy(p, s.peeked)
+		s.peeked = s.peeked[n:]
 		return n, nil
 	}
-	if s.aheadErr != nil {
-		return 0, s.aheadErr
+	if s.peekErr != nil {
+		return 0, s.peekErr
 	}
 	return s.read(p)
 }

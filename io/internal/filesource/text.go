@@ -149,10 +149,10 @@ func hasOnlyCRLineEnds(head []byte) bool {
 
 // warnAboutHeuristics warns about heuristics that change how the input is read.
 func (in *Input) warnAboutHeuristics(text Text, warn func(message string, args ...any)) {
-	if in.stream.hole > 0 {
-		warn("a file begins with NUL bytes, which are skipped; if it was truncated, let its writer open it for appending", "file", in.File.Path, "bytes", in.stream.hole)
+	if in.stream.leadingNULCount > 0 {
+		warn("a file begins with NUL bytes, which are skipped; if it was truncated, let its writer open it for appending", "file", in.File.Path, "bytes", in.stream.leadingNULCount)
 	}
-	if in.form.cr && text.detectsCR() {
+	if in.format.cr && text.detectsCR() {
 		warn("a file has only CR line ends, and is split at them; set LineEnd to charset.CR to confirm this, or to charset.LF to keep CR within lines", "file", in.File.Path)
 	}
 }
@@ -173,17 +173,17 @@ func (t Text) detectEncoding(head []byte) (f lineFormat, mark int) {
 // that peekHead encountered.
 func (s *contentStream) peekHead(n int) []byte {
 	if s.file.Format == compression.None {
-		head := make([]byte, min(int64(n), s.file.Size-s.hole))
-		n, _ = s.stored.file.ReadAt(head, s.hole)
+		head := make([]byte, min(int64(n), s.file.Size-s.leadingNULCount))
+		n, _ = s.stored.file.ReadAt(head, s.leadingNULCount)
 		return head[:n]
 	}
-	s.ahead = slices.Grow(s.ahead, n-len(s.ahead))
-	for len(s.ahead) < n && s.aheadErr == nil {
+	s.peeked = slices.Grow(s.peeked, n-len(s.peeked))
+	for len(s.peeked) < n && s.peekErr == nil {
 		var k int
-		k, s.aheadErr = s.read(s.ahead[len(s.ahead):n])
-		s.ahead = s.ahead[:len(s.ahead)+k]
+		k, s.peekErr = s.read(s.peeked[len(s.peeked):n])
+		s.peeked = s.peeked[:len(s.peeked)+k]
 	}
-	return s.ahead
+	return s.peeked
 }
 
 // convertedLine is Line for a non-default lineFormat.
@@ -201,7 +201,7 @@ func (c *Cursor) convertToUTF8(raw []byte) []byte {
 	if len(raw) < c.converted { // after Rewind
 		c.text, c.converted = c.text[:0], 0
 	}
-	c.text, c.converted = c.form.encoding.AppendUTF8(c.text, raw[c.converted:]), len(raw)
+	c.text, c.converted = c.format.encoding.AppendUTF8(c.text, raw[c.converted:]), len(raw)
 	return c.text
 }
 
@@ -211,10 +211,10 @@ func (c *Cursor) MaybeInvalidUTF8() bool { return c.maybeInvalid }
 
 // validateUTF8 validates the bytes read since the last check as UTF-8.
 func (c *Cursor) validateUTF8() {
-	if !c.checks || c.maybeInvalid {
+	if !c.validatesUTF8 || c.maybeInvalid {
 		return
 	}
-	b := c.buf[max(c.checked-c.base, 0):c.end]
+	b := c.buf[max(c.validatedUpTo-c.base, 0):c.end]
 	n := len(b)
 	for i := n - 1; !c.eof && i >= max(len(b)-utf8.UTFMax, 0); i-- {
 		if utf8.RuneStart(b[i]) {
@@ -224,12 +224,12 @@ func (c *Cursor) validateUTF8() {
 			break
 		}
 	}
-	c.maybeInvalid, c.checked = !utf8.Valid(b[:n]), c.base+int64(c.end-len(b)+n)
+	c.maybeInvalid, c.validatedUpTo = !utf8.Valid(b[:n]), c.base+int64(c.end-len(b)+n)
 }
 
 // Lines returns the number of line endings in text, a prefix of a record, and the offset of its last line.
 func (c *Cursor) Lines(text []byte) (ends, last int) {
-	for f := (lineFormat{cr: c.form.cr}); ; ends++ {
+	for f := (lineFormat{cr: c.format.cr}); ; ends++ {
 		_, next := f.lineEnd(text[last:], true)
 		if next < 0 {
 			return ends, last
@@ -241,7 +241,7 @@ func (c *Cursor) Lines(text []byte) (ends, last int) {
 // countLines counts the line endings read from in.
 func (f lineFormat) countLines(in io.Reader) (int64, error) {
 	c := newCursor(in, 0, 0, bufferBytes, bufferBytes)
-	for c.form = f; !c.eof || c.pos < c.end; {
+	for c.format = f; !c.eof || c.pos < c.end; {
 		if err := c.Discard(); err != nil {
 			return 0, err
 		}

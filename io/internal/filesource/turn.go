@@ -61,7 +61,7 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 		return nil, err
 	}
 	at, gate := s.eventTime, stamping.From(ctx)
-	f.timed, f.outOfOrderness = at != nil, s.Files.outOfOrderness
+	f.hasEventTimes, f.outOfOrderness = at != nil, s.Files.outOfOrderness
 	r := &followReader[T]{followerFacade: followerFacade{f}}
 	stamp := func(v *T, t model.Timestamp) {
 		f.recordEmittedElement()
@@ -105,15 +105,15 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 	}
 	defer func() {
 		f.advanceWatermark()
-		f.files.stats.Report(timestats.Part{}, f.seen, &f.delays)
-		f.files.stats.Check(ctx, f.seen, "pattern", f.files.Pattern)
+		f.files.stats.Report(timestats.Part{}, f.eventTimeStats, &f.delays)
+		f.files.stats.Check(ctx, f.eventTimeStats, "pattern", f.files.Pattern)
 	}()
 	for steps := 0; limit > 0 && steps < stepsPerRead; steps++ {
 		var err error
-		if f.turn.entry != nil {
-			before := f.turn.elements
+		if f.currentTurn.entry != nil {
+			before := f.currentTurn.elements
 			err = f.decoding.emit(min(limit, turnElements-before%turnElements))
-			limit -= f.turn.elements - before
+			limit -= f.currentTurn.elements - before
 			if err != nil || f.shouldEndTurn() {
 				err = f.endTurn(ctx, err)
 			}
@@ -159,15 +159,15 @@ func (f *fileFollower) nextFile(ctx context.Context) (*entry, int, error) {
 
 // startTurn begins a turn for e. If e's first event time is unknown, the turn only samples it.
 func (f *fileFollower) startTurn(ctx context.Context, e *entry, elements int) error {
-	f.turn = readTurn{entry: e, elements: elements}
+	f.currentTurn = readTurn{entry: e, elements: elements}
 	err := f.openTurnFile(ctx)
 	if err == nil {
-		err = f.decoding.begin(ctx, f.turn.in)
+		err = f.decoding.begin(ctx, f.currentTurn.in)
 	}
 	if err != nil {
 		return f.endTurn(ctx, err)
 	}
-	if !f.timed || e.sampled || e.Latest > model.MinTimestamp {
+	if !f.hasEventTimes || e.sampled || e.Latest > model.MinTimestamp {
 		return nil
 	}
 	e.sampled = true
@@ -179,7 +179,7 @@ func (f *fileFollower) startTurn(ctx context.Context, e *entry, elements int) er
 
 // recordSampledTime records the event time of an element that is not yet emitted.
 func (f *fileFollower) recordSampledTime(t model.Timestamp) {
-	e := f.turn.entry
+	e := f.currentTurn.entry
 	e.Latest = max(e.Latest, f.normalizeEventTime(t, e))
 }
 
@@ -194,11 +194,11 @@ func (f *fileFollower) normalizeEventTime(t model.Timestamp, e *entry) model.Tim
 
 // recordEmittedElement updates the position for an emitted element.
 func (f *fileFollower) recordEmittedElement() {
-	e, in := f.turn.entry, f.turn.in
+	e, in := f.currentTurn.entry, f.currentTurn.in
 	offset := in.Offset()
 	f.ledger.Read += offset - e.Offset
-	e.Offset, e.Line, e.Cut = offset, in.position.Line+in.lines, offset == f.turn.openEnd
-	f.turn.elements++
+	e.Offset, e.Line, e.Cut = offset, in.position.Line+in.lines, offset == f.currentTurn.openEnd
+	f.currentTurn.elements++
 	f.Came = f.Looked
 	if e.Aside {
 		e.Aside = false
@@ -208,10 +208,10 @@ func (f *fileFollower) recordEmittedElement() {
 
 // outputTimestamp returns the output timestamp for an element with event time t.
 func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
-	e := f.turn.entry
+	e := f.currentTurn.entry
 	if t = f.normalizeEventTime(t, e); t > model.MinTimestamp {
 		e.Latest, f.Latest = max(e.Latest, t), max(f.Latest, t)
-		f.seen = timestats.Range{Earliest: min(f.seen.Earliest, t), Latest: max(f.seen.Latest, t), Disorder: max(f.seen.Disorder, e.Latest-t)}
+		f.eventTimeStats = timestats.Range{Earliest: min(f.eventTimeStats.Earliest, t), Latest: max(f.eventTimeStats.Latest, t), Disorder: max(f.eventTimeStats.Disorder, e.Latest-t)}
 		f.delays.Allowed = model.Timestamp(f.outOfOrderness.Microseconds())
 		f.delays.Add(e.Latest - t)
 	} else if t = max(e.Latest.Add(-f.outOfOrderness), f.ledger.Watermark); t == model.MinTimestamp {
@@ -222,7 +222,7 @@ func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
 
 // openTurnFile opens the file to be read next. If it is uncompressed and may grow, only complete lines are visible.
 func (f *fileFollower) openTurnFile(ctx context.Context) error {
-	t, e := &f.turn, f.turn.entry
+	t, e := &f.currentTurn, f.currentTurn.entry
 	h, err := f.openWithID(string(e.Path), string(e.ID))
 	if err != nil {
 		return err
@@ -243,7 +243,7 @@ func (f *fileFollower) openTurnFile(ctx context.Context) error {
 	if t.in, err = f.files.openInputAt(ctx, p); err != nil {
 		return err
 	}
-	if e.hole = t.in.stream.hole; e.Offset == 0 {
+	if e.hole = t.in.stream.leadingNULCount; e.Offset == 0 {
 		t.in.warnAboutHeuristics(f.files.Options.Text, func(message string, args ...any) { f.warnOnce(fmt.Sprint(e.ID, " ", e.hole), message, args...) })
 	}
 	return nil
@@ -251,7 +251,7 @@ func (f *fileFollower) openTurnFile(ctx context.Context) error {
 
 // visibleEnd verifies that the open file matches the entry and returns the offset up to which it may be read.
 func (f *fileFollower) visibleEnd() (end int64, err error) {
-	t, e := &f.turn, f.turn.entry
+	t, e := &f.currentTurn, f.currentTurn.entry
 	c := t.file.fileContent
 	head, err := c.readHead()
 	if err != nil || !e.Mark.matchesHead(head) {
@@ -298,8 +298,8 @@ func (f *fileFollower) resumeAfterPartialLine(e *entry, c fileContent) error {
 // shouldEndTurn reports whether to close the open file so that another can be read. A file that cannot be reopened
 // cheaply, or at all, is read to its end.
 func (f *fileFollower) shouldEndTurn() bool {
-	e := f.turn.entry
-	if f.turn.elements%turnElements != 0 || e.isCompressed() || f.files.Options.Rows {
+	e := f.currentTurn.entry
+	if f.currentTurn.elements%turnElements != 0 || e.isCompressed() || f.files.Options.Rows {
 		return false
 	}
 	now, err := f.store.stat(string(e.Path))
@@ -309,7 +309,7 @@ func (f *fileFollower) shouldEndTurn() bool {
 // endTurn ends the turn. cause is why reading stopped, or nil if the file has more data. A returned error fails the job;
 // problems confined to one file are not returned.
 func (f *fileFollower) endTurn(ctx context.Context, cause error) (err error) {
-	t, e := &f.turn, f.turn.entry
+	t, e := &f.currentTurn, f.currentTurn.entry
 	defer t.close()
 	failure := cause
 	if t.file != nil {

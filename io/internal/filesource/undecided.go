@@ -23,7 +23,7 @@ func (l *directoryScan) progressBeforeUndecided(id string) scanProgress {
 	if h, ok := l.undecided[id]; ok {
 		return h
 	}
-	return l.reached
+	return l.lastProgress
 }
 
 // markUndecided postpones classifying the file with the given ID until a later scan.

@@ -60,8 +60,8 @@ func (all Partitions) Find(name string) (Partition, bool) {
 
 func withoutSpaces(name string) string { return strings.Join(strings.Fields(name), "") }
 
-// hashed matches a key that package filesink has shortened. That package escapes every other "~".
-var hashed = regexp.MustCompile(`~[0-9a-f]{64}$`)
+// hashSuffixPattern matches a key that package filesink has shortened. That package escapes every other "~".
+var hashSuffixPattern = regexp.MustCompile(`~[0-9a-f]{64}$`)
 
 // Value returns the decoded value. It is empty for a null, which the layout cannot distinguish from an empty string.
 func (p Partition) Value() (string, error) {
@@ -69,7 +69,7 @@ func (p Partition) Value() (string, error) {
 	switch {
 	case value == DefaultPartition:
 		return "", nil
-	case hashed.MatchString(value):
+	case hashSuffixPattern.MatchString(value):
 		return "", fmt.Errorf("the partition directory %s holds only the beginning and a hash of a long key; write the key as a column too, or remove the field", p.Directory)
 	}
 	return unescape(value), nil

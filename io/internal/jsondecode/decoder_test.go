@@ -148,7 +148,7 @@ func TestAbsentFieldsOfAnUnboundedInput(t *testing.T) {
 		"idle":      func(_, _ func()) { time.Sleep(unboundedWait) },
 		"job ended": func(_, cancel func()) { cancel() },
 		"busy": func(observe, _ func()) {
-			for range 3 * unboundedRecords {
+			for range 3 * unboundedReportThreshold {
 				observe()
 			}
 		},

@@ -35,7 +35,7 @@ type recordInspector struct {
 
 	size        int  // estimated decoded bytes
 	longNumbers bool // an interface value has a number that float64 would change
-	limit       error
+	limitErr    error
 }
 
 // A recordEdit replaces b[from:to], or reports that the value there is invalid.
@@ -43,7 +43,7 @@ type recordEdit struct {
 	from, to int
 	text     []byte
 	err      *Error
-	void     bool // the value belongs to a key that is ignored
+	ignored  bool // the value belongs to a key that is ignored
 }
 
 // A caseFoldedKey is a key that matches its field only when case is ignored.
@@ -66,8 +66,8 @@ func (in *recordInspector) release() {
 func (in *recordInspector) inspect(d *Decoder, b []byte) ([]byte, error) {
 	in.Decoder, in.b = d, b
 	in.inspectValue(d.shape, d.opts.Times.Layout, 0, 0)
-	if in.limit != nil {
-		return nil, &Error{Err: in.limit}
+	if in.limitErr != nil {
+		return nil, &Error{Err: in.limitErr}
 	}
 	if len(in.edits) == 0 {
 		return b, nil
@@ -76,7 +76,7 @@ func (in *recordInspector) inspect(d *Decoder, b []byte) ([]byte, error) {
 	done := 0
 	for _, e := range in.edits {
 		switch {
-		case e.void:
+		case e.ignored:
 		case e.err == nil:
 			in.out, done = append(append(in.out, b[done:e.from]...), e.text...), e.to
 		case json.Valid(b):
@@ -131,10 +131,10 @@ func (in *recordInspector) isWithinLimits(depth int) bool {
 
 func (in *recordInspector) recordLimitExceeded(depth int) {
 	if depth > maxDepth {
-		in.limit = fmt.Errorf("the JSON exceeds the maximum nesting depth of %d", maxDepth)
+		in.limitErr = fmt.Errorf("the JSON exceeds the maximum nesting depth of %d", maxDepth)
 		return
 	}
-	in.limit = fmt.Errorf("the decoded value would take more than %d bytes of memory; raise MaxDecodedBytes, or decode into a struct with only the fields you need", in.opts.MaxDecodedBytes)
+	in.limitErr = fmt.Errorf("the decoded value would take more than %d bytes of memory; raise MaxDecodedBytes, or decode into a struct with only the fields you need", in.opts.MaxDecodedBytes)
 }
 
 // inspectElements inspects an array, or an object that is decoded into a map.
@@ -215,7 +215,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 	for _, k := range in.folded[folded:] {
 		if in.exact[exact+k.field] {
 			for e := k.firstEdit; e < k.endEdit; e++ {
-				in.edits[e].void = true
+				in.edits[e].ignored = true
 			}
 			in.edits = append(in.edits, recordEdit{from: k.from, to: k.to, text: ignoredKey})
 		}
@@ -265,7 +265,7 @@ func (in *recordInspector) matchKey(s *Shape, i, guess int) (field, end int, exa
 // prefixErrorPath prepends name to the path of the first error among the edits from first on.
 func (in *recordInspector) prefixErrorPath(name string, first int) {
 	for _, e := range in.edits[first:] {
-		if e.err != nil && !e.void {
+		if e.err != nil && !e.ignored {
 			if len(e.err.Field) < 200 {
 				e.err.Field = strings.TrimSuffix(name+"."+e.err.Field, ".")
 			}

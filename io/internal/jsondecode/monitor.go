@@ -16,7 +16,7 @@ import (
 
 const (
 	// A field is reported once it has been absent from this many records.
-	boundedRecords, unboundedRecords = 100_000, 100
+	boundedReportThreshold, unboundedReportThreshold = 100_000, 100
 	// unboundedWait is the time after which absent fields of a slow unbounded input are reported.
 	unboundedWait = 5 * time.Second
 	// maxEarlyReports protects the log from a program that creates a monitor for each record.
@@ -43,14 +43,14 @@ type FieldMonitor struct {
 	bounded bool
 	mode    atomic.Int32
 
-	mu       sync.Mutex
-	structs  map[reflect.Type]*structStats
-	order    []*structStats // in order of first occurrence
-	unseen   int            // struct types that have not occurred
-	absent   int            // fields that are neither found nor reported
-	records  int
-	deadline int    // the value of records at which absent fields are reported
-	disarm   func() // cancels the pending timed report; nil if there is none
+	mu          sync.Mutex
+	structs     map[reflect.Type]*structStats
+	order       []*structStats // in order of first occurrence
+	unseen      int            // struct types that have not occurred
+	absent      int            // fields that are neither found nor reported
+	records     int
+	deadline    int    // the value of records at which absent fields are reported
+	cancelTimer func() // cancels the pending timed report; nil if there is none
 }
 
 type structStats struct {
@@ -86,8 +86,8 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 	known := len(m.order)
 	m.visit(m.decoder.shape, "", b, 0)
 	if len(m.order) > known {
-		if m.deadline = m.records + unboundedRecords; m.bounded {
-			m.deadline = m.records + boundedRecords
+		if m.deadline = m.records + unboundedReportThreshold; m.bounded {
+			m.deadline = m.records + boundedReportThreshold
 		} else if m.decoder.earlyReports.Load() < maxEarlyReports {
 			m.warnAboutLikelyTypos(ctx, m.order[known:])
 		}
@@ -95,12 +95,12 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 	if m.records++; m.records >= m.deadline {
 		m.warnAbsentFields(ctx)
 	}
-	if m.absent > 0 && !m.bounded && m.disarm == nil && m.decoder.earlyReports.Load() < maxEarlyReports {
+	if m.absent > 0 && !m.bounded && m.cancelTimer == nil && m.decoder.earlyReports.Load() < maxEarlyReports {
 		m.decoder.earlyReports.Add(1)
 		// No further record may arrive, and the job may end at any time.
 		report := func() { m.Report(ctx) }
 		timer, stop := time.AfterFunc(unboundedWait, report), context.AfterFunc(ctx, report)
-		m.disarm = func() {
+		m.cancelTimer = func() {
 			if pending := timer.Stop(); stop() && pending {
 				m.decoder.earlyReports.Add(-1)
 			}
@@ -110,9 +110,9 @@ func (m *FieldMonitor) observe(ctx context.Context, b []byte) {
 }
 
 func (m *FieldMonitor) setMode() {
-	if m.absent == 0 && m.disarm != nil {
-		m.disarm()
-		m.disarm = nil
+	if m.absent == 0 && m.cancelTimer != nil {
+		m.cancelTimer()
+		m.cancelTimer = nil
 	}
 	switch {
 	case m.absent == 0 && m.unseen == 0:

@@ -71,8 +71,8 @@ func skipComposite(b []byte, i, depth int) (_ int, ok bool) {
 
 func hasByteAt(b []byte, i int, c byte) bool { return i < len(b) && b[i] == c }
 
-// special marks the bytes that end the plain part of a string.
-var special = func() (table [256]bool) {
+// endsPlainString marks the bytes that end the plain part of a string.
+var endsPlainString = func() (table [256]bool) {
 	for c := range table {
 		table[c] = c < ' ' || c == '"' || c == '\\'
 	}
@@ -88,7 +88,7 @@ func plainEnd(b []byte, i int) int {
 			return i + bits.TrailingZeros64(hits)/8
 		}
 	}
-	for i < len(b) && b[i] < 0x80 && !special[b[i]] {
+	for i < len(b) && b[i] < 0x80 && !endsPlainString[b[i]] {
 		i++
 	}
 	return i
@@ -96,7 +96,7 @@ func plainEnd(b []byte, i int) int {
 
 func skipString(b []byte, i int) (int, bool) {
 	for i = plainEnd(b, i+1); i < len(b); i++ {
-		if !special[b[i]] {
+		if !endsPlainString[b[i]] {
 			continue
 		}
 		if b[i] != '\\' || i+1 == len(b) {

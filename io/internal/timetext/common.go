@@ -8,8 +8,8 @@ import (
 
 var errUnknown = errors.New(`not a recognized timestamp such as 2024-02-29T12:00:10Z; set TimeLayout to its layout, or to "unix", "unixms", "unixus" or "unixns" for a number`)
 
-// namedMonths are the layouts of mail, HTTP, web server logs, C, date(1), JavaScript and Gson, without the zone.
-var namedMonths = []string{
+// monthNameLayouts are the layouts of mail, HTTP, web server logs, C, date(1), JavaScript and Gson, without the zone.
+var monthNameLayouts = []string{
 	"Mon, 2 Jan 2006 15:04:05", "Mon, 2 Jan 2006 15:04", "2 Jan 2006 15:04:05", "2/Jan/2006:15:04:05", "2-Jan-2006 15:04:05",
 	"Mon Jan 2 15:04:05 2006", "Mon Jan 2 2006 15:04:05", "Monday, 02-Jan-06 15:04:05", "2 Jan 06 15:04",
 	"Jan 2, 2006 15:04:05", "Jan 2, 2006 3:04:05 PM", "Jan 2, 2006, 3:04:05 PM",
@@ -32,7 +32,7 @@ func parseCommon(s string) (wall time.Time, zone string, err error) {
 	if year := len(zone) - len(" 2006"); year >= 0 && zone[year] == ' ' && prefixLen(zone[year+1:], "0123456789") == 4 {
 		text, zone = text+zone[year:], zone[:year]
 	}
-	for _, layout := range namedMonths {
+	for _, layout := range monthNameLayouts {
 		if wall, err = time.Parse(layout, text); err == nil {
 			return wall, zone, nil
 		}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// unambiguous maps abbreviations that have a single meaning to their offset in hours.
-var unambiguous = map[string]int{
+// unambiguousZoneOffsets maps abbreviations that have a single meaning to their offset in hours.
+var unambiguousZoneOffsets = map[string]int{
 	"WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "HKT": 8, "JST": 9, "AEST": 10, "AEDT": 11,
 	"NZST": 12, "NZDT": 13, "EDT": -4, "MDT": -6, "PDT": -7, "AKDT": -8, "AKST": -9, "HST": -10,
 }
@@ -38,7 +38,7 @@ func (p Parser) applyZone(s string, wall time.Time, zone string) (time.Time, err
 			return time.Time{}, fmt.Errorf("parsing time %.60q: this local time does not exist in %v because clocks were set forward; check Zone", s, p.Zone)
 		}
 	}
-	if hours, ok := unambiguous[zone]; ok {
+	if hours, ok := unambiguousZoneOffsets[zone]; ok {
 		return applyUTCOffset(wall, hours*3600), nil
 	}
 	if zone[0] < 'A' || zone[0] > 'Z' {

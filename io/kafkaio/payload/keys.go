@@ -64,8 +64,8 @@ type keyConverter struct {
 	convert func(body []byte) (converted []byte, ok bool)
 }
 
-// of returns the table key for the key of a record.
-func (k *tableKeys) of(ctx context.Context, topic string, key []byte) (string, error) {
+// canonicalKey returns the table key for the key of a record.
+func (k *tableKeys) canonicalKey(ctx context.Context, topic string, key []byte) (string, error) {
 	if k == nil || k.server == nil || len(key) < headerBytes || key[0] != 0 {
 		return string(key), nil
 	}
@@ -142,7 +142,7 @@ func (k *tableKeys) keySubjectVersions(ctx context.Context, topic string, id int
 			slices.SortFunc(versions, func(a, b sr.SubjectSchema) int { return a.Version - b.Version })
 			return subject, versions, nil
 		case answer == nil, k.options.Subject != "", answer.StatusCode != http.StatusNotFound && answer.StatusCode != http.StatusForbidden:
-			return "", nil, fmt.Errorf("subject %q: %w", subject, explain(err))
+			return "", nil, fmt.Errorf("subject %q: %w", subject, withRegistryRemedy(err))
 		case answer.StatusCode == http.StatusForbidden:
 			ctxlog.Of(ctx).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
 		}
@@ -165,7 +165,7 @@ func (k *tableKeys) buildConverters(ctx context.Context, versions []sr.SubjectSc
 	} else if written, err = k.server.schemaByID(ctx, id); registryErrorCode(err) == sr.ErrSchemaNotFound.Code {
 		return nil, fmt.Errorf("the schema registry has no schema with the ID %d", id)
 	} else if err != nil {
-		return nil, transforms.NoDeadLetter(explain(err))
+		return nil, transforms.NoDeadLetter(withRegistryRemedy(err))
 	}
 	for _, v := range versions {
 		if v.Type != written.Type {
@@ -188,7 +188,7 @@ func (k *tableKeys) buildConverters(ctx context.Context, versions []sr.SubjectSc
 func (r *registryClient) parseAvroSchema(ctx context.Context, s sr.Schema) (*avro.Schema, error) {
 	schemas, err := r.withReferences(ctx, s, nil)
 	if err != nil {
-		return nil, explain(err)
+		return nil, withRegistryRemedy(err)
 	}
 	return parseAvro(schemas)
 }

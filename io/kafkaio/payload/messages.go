@@ -41,13 +41,13 @@ func (l layout[T]) forProtoMessage(schema string, name protoreflect.FullName) (l
 	}, nil
 }
 
-var errPosition = errors.New("corrupt Protobuf message index")
+var errCorruptMessageIndex = errors.New("corrupt Protobuf message index")
 
 // cutMessageIndexes removes the index path from the start of b and reports whether it equals want.
 func cutMessageIndexes(b []byte, want []int) (rest []byte, same bool, err error) {
 	n, size := binary.Varint(b)
 	if size <= 0 || n < 0 || n > int64(len(b)-size) {
-		return nil, false, errPosition
+		return nil, false, errCorruptMessageIndex
 	}
 	b = b[size:]
 	if n == 0 { // short for the first message of the file
@@ -57,7 +57,7 @@ func cutMessageIndexes(b []byte, want []int) (rest []byte, same bool, err error)
 	for i := range n {
 		at, size := binary.Varint(b)
 		if size <= 0 {
-			return nil, false, errPosition
+			return nil, false, errCorruptMessageIndex
 		}
 		b = b[size:]
 		same = same && at == int64(want[i])
@@ -89,8 +89,8 @@ func messageNameAt(all []protoMessage, b []byte) string {
 // In a .proto file, ignored matches comments and string literals, and scopes matches the start and end of messages
 // and other blocks.
 var (
-	ignored = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'`)
-	scopes  = regexp.MustCompile(`\bpackage\s+([\w.]+)\s*;|\bmessage\s+(\w+)\s*\{|[{}]`)
+	protoCommentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'`)
+	protoScopeTokens        = regexp.MustCompile(`\bpackage\s+([\w.]+)\s*;|\bmessage\s+(\w+)\s*\{|[{}]`)
 )
 
 // messagesOf returns the messages of a .proto file in preorder.
@@ -100,7 +100,7 @@ func messagesOf(schema string) (all []protoMessage) {
 		inner int // number of nested messages
 	}
 	open := []scope{{}} // the file, then the enclosing blocks
-	for _, m := range scopes.FindAllStringSubmatch(ignored.ReplaceAllString(schema, " "), -1) {
+	for _, m := range protoScopeTokens.FindAllStringSubmatch(protoCommentsAndStrings.ReplaceAllString(schema, " "), -1) {
 		around := &open[len(open)-1]
 		switch {
 		case m[1] != "":

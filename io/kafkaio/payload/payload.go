@@ -28,12 +28,12 @@ import (
 // A Format converts between the bytes of a key or value and a T. It is immutable and safe for concurrent use. Create
 // one with [JSON], [Avro] or [Protobuf].
 type Format[T any] struct {
-	kind     sr.SchemaType
-	plain    layout[T]
-	bind     func(schemas []string) (layout[T], error)
-	registry *registry[T]             // nil without a schema registry
-	absent   *jsondecode.FieldMonitor // for JSON
-	keys     *tableKeys
+	kind         sr.SchemaType
+	plain        layout[T]
+	bind         func(schemas []string) (layout[T], error)
+	registry     *registry[T]             // nil without a schema registry
+	fieldMonitor *jsondecode.FieldMonitor // for JSON
+	keys         *tableKeys
 }
 
 type layout[T any] struct {
@@ -144,7 +144,7 @@ func (f Format[T]) decode(ctx context.Context, b []byte) (v T, err error) {
 		b = b[headerBytes:]
 	}
 	if err == nil {
-		f.absent.Observe(ctx, b)
+		f.fieldMonitor.Observe(ctx, b)
 	}
 	return v, err
 }
@@ -173,12 +173,12 @@ func (f Format[T]) Marshal(v T) ([]byte, error) { return f.Encode(v) }
 // tombstone is an error: filter tombstones out first, or use [Format.Row]. JSON null is also an error, unless T is a
 // pointer or another nullable type.
 func (f Format[T]) Value(ctx context.Context, r kafkaio.Record) (T, error) {
-	return f.part(ctx, &r, "value", r.Value)
+	return f.decodePart(ctx, &r, "value", r.Value)
 }
 
 // Key is like [Format.Value] for the key of r.
 func (f Format[T]) Key(ctx context.Context, r kafkaio.Record) (T, error) {
-	return f.part(ctx, &r, "key", r.Key)
+	return f.decodePart(ctx, &r, "key", r.Key)
 }
 
 var (
@@ -187,7 +187,7 @@ var (
 	errNull      = errors.New("unexpected JSON null; decode into a pointer, or use Row, which treats null as a tombstone")
 )
 
-func (f Format[T]) part(ctx context.Context, r *kafkaio.Record, name string, b []byte) (v T, err error) {
+func (f Format[T]) decodePart(ctx context.Context, r *kafkaio.Record, name string, b []byte) (v T, err error) {
 	if err = errMissing; b != nil {
 		v, err = f.decode(ctx, b)
 	}

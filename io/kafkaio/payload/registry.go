@@ -43,8 +43,8 @@ func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject st
 	return f, nil
 }
 
-// explain adds a remedy to a failed registry request.
-func explain(err error) error {
+// withRegistryRemedy adds a remedy to a failed registry request.
+func withRegistryRemedy(err error) error {
 	if errors.As(err, new(schemaMismatchError)) {
 		return err
 	}
@@ -161,7 +161,7 @@ func (r *registryClient) bindLatest(ctx context.Context, subject string, bind la
 		err = r.bindSchema(ctx, latest.Schema, bind)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("payload: subject %q: %w", subject, explain(err))
+		return 0, fmt.Errorf("payload: subject %q: %w", subject, withRegistryRemedy(err))
 	}
 	return latest.ID, nil
 }
@@ -179,7 +179,7 @@ func (r *registryClient) bindByID(ctx context.Context, id int, bind layoutBinder
 	if err == nil {
 		return nil, nil
 	}
-	if err = fmt.Errorf("schema %d: %w", id, explain(err)); errors.As(err, new(schemaMismatchError)) {
+	if err = fmt.Errorf("schema %d: %w", id, withRegistryRemedy(err)); errors.As(err, new(schemaMismatchError)) {
 		return err, nil
 	}
 	return nil, transforms.NoDeadLetter(err)

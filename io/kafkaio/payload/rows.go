@@ -20,7 +20,7 @@ func (f Format[T]) Row(ctx context.Context, r kafkaio.Record) (row model.KV[stri
 	if r.Key == nil {
 		return row, recordError(&r, "key", errMissing)
 	}
-	if row.Key, err = f.keys.of(ctx, r.Topic, r.Key); err != nil {
+	if row.Key, err = f.keys.canonicalKey(ctx, r.Topic, r.Key); err != nil {
 		return row, recordError(&r, "key", err)
 	}
 	if r.Value != nil && !f.isNull(r.Value) {

@@ -17,18 +17,18 @@ type fatalReporter interface{ Fatal(args ...any) }
 
 // A State is an in-memory [backend.SpillStore] that also keeps the last committed checkpoint.
 type State struct {
-	store   *backend.Store
-	Now     map[string][]byte // Durable plus later evictions
-	Durable map[string][]byte
-	Frozen  bool
-	failed  []backend.Changes    // changes of failed checkpoints, not yet readable
-	unsafe  bool                 // the last checkpoint was not committed
-	saving  bool                 // Save is running
-	Full    bool                 // makes Write fail
-	Fails   error                // error returned by all calls
-	Format  int                  // highest format version required by any changes
-	Reads   int                  // number of point reads
-	Paging  *backend.SpillConfig // configuration of the most recently opened store
+	store       *backend.Store
+	Now         map[string][]byte // Durable plus later evictions
+	Durable     map[string][]byte
+	Frozen      bool
+	failed      []backend.Changes    // changes of failed checkpoints, not yet readable
+	uncommitted bool                 // the last checkpoint was not committed
+	saving      bool                 // Save is running
+	Full        bool                 // makes Write fail
+	Fails       error                // error returned by all calls
+	Format      int                  // highest format version required by any changes
+	Reads       int                  // number of point reads
+	Paging      *backend.SpillConfig // configuration of the most recently opened store
 }
 
 // New makes an empty State.
@@ -36,7 +36,7 @@ func New() *State { return &State{Now: map[string][]byte{}} }
 
 // Open returns a store restored from the last checkpoint, with a memory budget of about n bytes.
 func (s *State) Open(n int64) *backend.Store {
-	s.Now, s.Frozen, s.failed, s.unsafe = maps.Clone(s.Durable), false, nil, false
+	s.Now, s.Frozen, s.failed, s.uncommitted = maps.Clone(s.Durable), false, nil, false
 	if s.Now == nil {
 		s.Now = map[string][]byte{}
 	}
@@ -62,7 +62,7 @@ func (s *State) Get(key, dst []byte) ([]byte, bool, error) {
 // Take implements [backend.TakingSpillStore]. It corrupts the stored value, so a store that does not rewrite the key fails
 // later.
 func (s *State) Take(key, dst []byte) ([]byte, bool, error) {
-	if s.unsafe {
+	if s.uncommitted {
 		return dst, false, errors.New("a key was taken before the last checkpoint was committed")
 	}
 	v, ok, err := s.Get(key, dst)
@@ -86,7 +86,7 @@ func (s *State) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error
 // Write implements [backend.SpillStore].
 func (s *State) Write(c *backend.Changes) error {
 	switch {
-	case s.unsafe && !s.saving:
+	case s.uncommitted && !s.saving:
 		return errors.New("write before the last checkpoint was committed")
 	case s.Fails != nil || s.Full:
 		return cmp.Or(s.Fails, errors.New("the disk is full"))
@@ -122,7 +122,7 @@ func (s *State) apply(c *backend.Changes) {
 // Freeze begins a checkpoint.
 func (s *State) Freeze() {
 	s.store.Freeze()
-	s.Frozen, s.unsafe = true, true
+	s.Frozen, s.uncommitted = true, true
 }
 
 // Save saves some of the frozen entries and commits the checkpoint once all are saved. If fails is set, the commit
@@ -143,7 +143,7 @@ func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
 		return false
 	}
 	s.applyFailed()
-	s.Durable, s.unsafe = maps.Clone(s.Now), false
+	s.Durable, s.uncommitted = maps.Clone(s.Now), false
 	s.store.NotifyCommitted()
 	return true
 }

@@ -72,7 +72,7 @@ func key(kind byte, offset int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(offset))
 }
 
-func number(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[len(b)-8:])) }
+func decodeOffset(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[len(b)-8:])) }
 
 // Open opens or creates a log.
 func Open(o Options) (*Log, error) {
@@ -105,11 +105,11 @@ func (l *Log) recover() error {
 		return err
 	}
 	if it.SeekGE([]byte(endKey)) {
-		l.written = number(it.Value())
+		l.written = decodeOffset(it.Value())
 	}
 	l.first, l.durable = l.written, l.written
 	if it.First() && it.Key()[0] == entryKind {
-		l.first = number(it.Key())
+		l.first = decodeOffset(it.Key())
 	}
 	l.released = l.first
 	return it.Close()
@@ -230,7 +230,7 @@ func (l *Log) Open(_ context.Context, p msglog.Position) (msglog.Cursor, error) 
 		return nil, fmt.Errorf("%w: the checkpoint continues at offset %d, but %s holds only offsets %d to %d; "+
 			"to continue without the missing messages, restore the checkpoint into a new state directory (-restore)", source.ErrChanged, p.Next, l.o.Dir, l.first, l.durable)
 	}
-	l.released, l.needed = max(l.released, p.Next), p
+	l.released, l.neededFrom = max(l.released, p.Next), p
 	return &cursor{log: l, at: p}, nil
 }
 
@@ -297,7 +297,7 @@ func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error
 		var e msglog.Entry
 		value := it.Value()
 		e, err = msglog.Decode(slices.Clone(value))
-		e.Offset = number(it.Key())
+		e.Offset = decodeOffset(it.Key())
 		e.Next = e.Offset + int64(len(value))
 		entries, size = append(entries, e), size+len(value)
 	}
@@ -312,7 +312,7 @@ func (c *cursor) WakeBy(wake func()) bool {
 	return true
 }
 
-func (c *cursor) Reported(p msglog.Position) { c.log.reported(p) }
+func (c *cursor) Reported(p msglog.Position) { c.log.recordReportedPosition(p) }
 func (c *cursor) Close() error               { return nil }
 
 // A logger passes Pebble's errors on to the job's logger.

@@ -17,13 +17,13 @@ import (
 
 // snapshots is the state of a log's copy in the checkpoint store. It is guarded by Log.mu.
 type snapshots struct {
-	// needed is at or before the reader's position in the checkpoint in progress.
-	needed msglog.Position
-	// awaited is set from the start of a checkpoint until the reader next reports its position.
-	awaited bool
+	// neededFrom is at or before the reader's position in the checkpoint in progress.
+	neededFrom msglog.Position
+	// awaitingPosition is set from the start of a checkpoint until the reader next reports its position.
+	awaitingPosition bool
 	// The store holds nothing before droppedBefore, and all needed keys before copiedBefore.
-	dropped msglog.Position
-	copied  int64
+	droppedBefore msglog.Position
+	copiedBefore  int64
 }
 
 func prefixOf(name string) []byte {
@@ -34,16 +34,16 @@ func prefixOf(name string) []byte {
 func (l *Log) BeginCheckpoint() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.awaited = true
+	l.awaitingPosition = true
 }
 
-// reported records the first position after BeginCheckpoint. Positions only grow, so the checkpoint stores this one
+// recordReportedPosition records the first position after BeginCheckpoint. Positions only grow, so the checkpoint stores this one
 // or a later one.
-func (l *Log) reported(p msglog.Position) {
+func (l *Log) recordReportedPosition(p msglog.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.awaited {
-		l.needed, l.awaited = p, false
+	if l.awaitingPosition {
+		l.neededFrom, l.awaitingPosition = p, false
 	}
 }
 
@@ -52,16 +52,16 @@ func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
 	l.mu.Lock()
 	s, end := l.snapshots, l.durable
 	l.mu.Unlock()
-	if s.needed == s.dropped && end == s.copied {
+	if s.neededFrom == s.droppedBefore && end == s.copiedBefore {
 		return nil
 	}
-	c := &changes{db: l.db, prefix: prefixOf(name), end: end, drop: s.needed, from: msglog.Position{IDs: max(s.copied, s.needed.IDs), Next: max(s.copied, s.needed.Next)}}
+	c := &changes{db: l.db, prefix: prefixOf(name), end: end, drop: s.neededFrom, from: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
 	if err := errors.Join(store.Apply(c), c.err); err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.dropped, l.copied = s.needed, end
+	l.droppedBefore, l.copiedBefore = s.neededFrom, end
 	return nil
 }
 
@@ -118,7 +118,7 @@ func Resume(o Options, store *checkpoint.Store, name string) (l *Log, rebuilt bo
 		rebuilt = true
 	}
 	if l, err = Open(o); err == nil && saved {
-		l.copied = number(end)
+		l.copiedBefore = decodeOffset(end)
 	}
 	return l, rebuilt, err
 }

@@ -15,9 +15,9 @@ import (
 
 // A pendingAcknowledgement is a committed checkpoint, with the splits that ended since the previous one.
 type pendingAcknowledgement struct {
-	id      uint64
-	sources []checkpoint.Source
-	ended   map[*model.Node][]source.Split
+	id          uint64
+	sources     []checkpoint.Source
+	endedSplits map[*model.Node][]source.Split
 }
 
 // acknowledgingSource returns n's source if it accepts acknowledgements, or nil.
@@ -47,8 +47,8 @@ const maxUnacknowledged = 100
 
 // acknowledgeSources acknowledges the source positions in m, or queues them until m is uploaded.
 func (d *directorySaver) acknowledgeSources(ctx context.Context, m *checkpoint.Manifest) {
-	next := pendingAcknowledgement{m.ID, m.Sources, d.ended}
-	d.ended = map[*model.Node][]source.Split{}
+	next := pendingAcknowledgement{m.ID, m.Sources, d.endedSplits}
+	d.endedSplits = map[*model.Node][]source.Split{}
 	if n := len(d.unacknowledged); n == maxUnacknowledged {
 		next.mergeEndedSplits(d.unacknowledged[n-1])
 		d.unacknowledged = d.unacknowledged[:n-1]
@@ -59,8 +59,8 @@ func (d *directorySaver) acknowledgeSources(ctx context.Context, m *checkpoint.M
 
 // mergeEndedSplits adds the ended splits of an earlier checkpoint.
 func (u pendingAcknowledgement) mergeEndedSplits(earlier pendingAcknowledgement) {
-	for n, splits := range earlier.ended {
-		u.ended[n] = slices.Concat(splits, u.ended[n])
+	for n, splits := range earlier.endedSplits {
+		u.endedSplits[n] = slices.Concat(splits, u.endedSplits[n])
 	}
 }
 
@@ -82,12 +82,12 @@ func (d *directorySaver) acknowledgeUploaded(ctx context.Context) {
 	}
 	failed := false
 	for _, s := range d.Plan.Stages {
-		splits := newest.ended[s.Head]
+		splits := newest.endedSplits[s.Head]
 		if i := slices.IndexFunc(newest.sources, func(src checkpoint.Source) bool { return src.Name == s.Head.Name }); i >= 0 {
 			splits = slices.Concat(splits, newest.sources[i].Splits)
 		}
 		if acknowledgingSource(s.Head) == nil || d.acknowledge(ctx, s.Head, splits) {
-			delete(newest.ended, s.Head)
+			delete(newest.endedSplits, s.Head)
 		} else {
 			failed = true
 		}

@@ -17,7 +17,7 @@ import (
 type checkpointPurpose struct {
 	savepoint string // the name, if it is a savepoint
 	stop      bool   // the job stops after it
-	last      bool   // the pipeline has finished
+	final     bool   // the pipeline has finished
 }
 
 // persistAndCommit makes checkpoint x durable and commits the sinks. All tasks must have completed x.
@@ -27,7 +27,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 			err = fmt.Errorf("checkpoint %d: %w", x.ID, err)
 		}
 	}()
-	if err := d.applyTaskParts(x); err != nil {
+	if err := d.applyTaskSnapshots(x); err != nil {
 		return err
 	}
 	if why.stop {
@@ -90,14 +90,14 @@ func (d *directorySaver) End(err error) error {
 	}
 	begun := time.Now()
 	if d.pending != nil { // it timed out, but the workers completed it before they exited
-		if err := d.applyTaskParts(d.pending); err != nil {
+		if err := d.applyTaskSnapshots(d.pending); err != nil {
 			return err
 		}
 	}
 	if d.pending, err = d.Steps.FinalCheckpoint(d.nextID()); err != nil {
 		return err
 	}
-	why := checkpointPurpose{last: true}
+	why := checkpointPurpose{final: true}
 	if d.drainRequest != nil {
 		why.savepoint = d.drainRequest.Savepoint
 	}
@@ -108,7 +108,7 @@ func (d *directorySaver) End(err error) error {
 		d.stats.recordDuration(time.Since(begun))
 	}
 	if d.drainRequest != nil {
-		d.drainRequest.answer <- d.latestCheckpointResponse()
+		d.drainRequest.response <- d.latestCheckpointResponse()
 		d.drainRequest = nil
 	}
 	return nil
@@ -124,8 +124,8 @@ func (d *directorySaver) nextID() uint64 {
 // peekID returns a number above that of every checkpoint so far, including failed ones.
 func (d *directorySaver) peekID() uint64 { return max(d.jobState.lastID+1, d.store.NextID()) }
 
-// applyTaskParts applies the snapshots of all tasks to the store. It continues after an error, so that none is lost.
-func (d *directorySaver) applyTaskParts(x *scheduler.PendingCheckpoint) (err error) {
+// applyTaskSnapshots applies the snapshots of all tasks to the store. It continues after an error, so that none is lost.
+func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err error) {
 	d.pending = nil
 	d.collectPreparedOutput(x)
 	for _, a := range x.Arrivals {
@@ -141,20 +141,20 @@ func (d *directorySaver) applyTaskParts(x *scheduler.PendingCheckpoint) (err err
 
 // buildManifest describes checkpoint x. The state itself is in the store.
 func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why checkpointPurpose) *checkpoint.Manifest {
-	totals := d.fit.Totals()
+	totals := d.restorePlan.Totals()
 	for _, parts := range x.Stages {
 		for _, p := range parts.Tasks {
 			totals.AddTallies(p.Tallies)
 		}
 	}
 	m := &checkpoint.Manifest{
-		ID: x.ID, Created: d.Host.Now(), Cells: d.stateCellsOf(x), Transforms: d.fit.TransformsWith(totals), KeyGroups: backend.DefaultKeyGroups,
-		Savepoint: why.savepoint, Finished: why.last, Draining: d.draining && !why.last,
+		ID: x.ID, Created: d.Host.Now(), Cells: d.stateCellsOf(x), Transforms: d.restorePlan.TransformsWith(totals), KeyGroups: backend.DefaultKeyGroups,
+		Savepoint: why.savepoint, Finished: why.final, Draining: d.draining && !why.final,
 	}
 	for id, parts := range x.Stages {
 		head := d.Plan.Stages[id].Head
 		m.Stages = append(m.Stages, checkpointedStage(head.Name, parts.Tasks))
-		if why.last { // a finished job is never resumed, so the manifest needs neither unread nor ended splits
+		if why.final { // a finished job is never resumed, so the manifest needs neither unread nor ended splits
 			parts.Unread = splits.UnreadSplits{Listed: parts.Unread.Listed}
 		}
 		if head.Class == model.Source {

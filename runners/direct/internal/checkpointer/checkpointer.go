@@ -65,13 +65,13 @@ type JobState struct {
 	// Restored has the totals of the checkpoint that the current attempt resumed from. It is set before the tasks are built.
 	Restored totals.ByName
 	// Commits tracks the commit progress of the sinks.
-	Commits CommitTracker
-	hidden  map[uint64][]engine.QuarantinedElement // the elements of unpublished files, by file number (quarantine.go)
+	Commits               CommitTracker
+	unpublishedQuarantine map[uint64][]engine.QuarantinedElement // the elements of unpublished files, by file number (quarantine.go)
 }
 
 // Open opens the object store, and copies the checkpoint to restore, if any, into the state directory.
 func Open(ctx context.Context, cfg Config) (h *JobState, err error) {
-	h = &JobState{Config: cfg, hidden: map[uint64][]engine.QuarantinedElement{}}
+	h = &JobState{Config: cfg, unpublishedQuarantine: map[uint64][]engine.QuarantinedElement{}}
 	h.Commits.begin(cfg)
 	if h.uploads, err = openUploader(ctx, cfg); err != nil {
 		return nil, err

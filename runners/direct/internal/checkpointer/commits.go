@@ -28,7 +28,7 @@ type CommitTracker struct {
 
 	mu         sync.Mutex
 	newest     uint64
-	at         time.Time
+	newestAt   time.Time
 	sinks      []runners.CommitReport
 	watermarks map[string]model.Timestamp // each sink's watermark at the newest checkpoint
 	latency    runners.Histogram
@@ -58,7 +58,7 @@ func (c *CommitTracker) begin(cfg Config) {
 func (c *CommitTracker) recordDurableCheckpoint(m *checkpoint.Manifest, reach map[string]model.Timestamp) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.newest, c.at, c.watermarks = m.ID, m.Created, reach
+	c.newest, c.newestAt, c.watermarks = m.ID, m.Created, reach
 	for i, s := range c.sinks {
 		if !slices.ContainsFunc(m.Sinks, func(prepared checkpoint.Sink) bool { return prepared.Name == s.Sink }) {
 			c.sinks[i].Committed, c.sinks[i].Complete = m.Created, reach[s.Sink]
@@ -72,8 +72,8 @@ func (c *CommitTracker) recordRestoreCommitted() {
 	defer c.mu.Unlock()
 	for i := range c.sinks {
 		s := &c.sinks[i]
-		if s.Complete = c.watermarks[s.Sink]; s.Committed.Before(c.at) {
-			s.Committed = c.at
+		if s.Complete = c.watermarks[s.Sink]; s.Committed.Before(c.newestAt) {
+			s.Committed = c.newestAt
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (c *CommitTracker) Report(r *runners.Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cp := &r.Checkpoints
-	cp.Newest, cp.At, cp.Every = c.newest, c.at, c.every
+	cp.Newest, cp.At, cp.Every = c.newest, c.newestAt, c.every
 	r.Commits = slices.Clone(c.sinks)
 	r.Latency = &runners.Histogram{Bounds: slices.Clone(latencyBounds), Counts: slices.Clone(c.latency.Counts), Seconds: c.latency.Seconds}
 	for _, s := range c.sinks {
@@ -147,7 +147,7 @@ func (d *directorySaver) sinkWatermarks(x *scheduler.PendingCheckpoint) map[stri
 
 // restoredSinkWatermarks is like sinkWatermarks, for the restored checkpoint.
 func (d *directorySaver) restoredSinkWatermarks() map[string]model.Timestamp {
-	return d.minWatermarkBySink(func(s *plan.Stage) model.Timestamp { return d.fit.Progress(s).Out })
+	return d.minWatermarkBySink(func(s *plan.Stage) model.Timestamp { return d.restorePlan.Progress(s).Out })
 }
 
 // minWatermarkBySink returns, for each sink, the lowest watermark of the stages that contain it.

@@ -26,24 +26,24 @@ import (
 // workers read the store.
 type directorySaver struct {
 	pendingOutputs
-	stats checkpointStats
-	store *checkpoint.Store
-	spill spillStore          // the tasks' evicted state, in store
-	fit   *compat.RestorePlan // maps the restored checkpoint to the plan
+	stats       checkpointStats
+	store       *checkpoint.Store
+	spill       spillStore          // the tasks' evicted state, in store
+	restorePlan *compat.RestorePlan // maps the restored checkpoint to the plan
 
-	ids     map[string]uint32 // cell numbers, by cell name
-	cells   []checkpoint.Cell
-	loading []pendingTask // the tasks, until they are loaded
+	cellIDs       map[string]uint32 // cell numbers, by cell name
+	cells         []checkpoint.Cell
+	unloadedTasks []pendingTask // the tasks, until they are loaded
 
 	pending  *scheduler.PendingCheckpoint // in progress or timed out; nil once its task snapshots are applied
 	newest   *checkpoint.Manifest         // the last checkpoint taken
 	arrivals scheduler.Arrivals           // read times of elements whose effects are uncommitted
 
-	asked        chan controlRequest
-	over         chan struct{}   // closed when requests are no longer handled
-	drainRequest *controlRequest // the pending drain request, or nil
-	backlogRead  <-chan struct{} // closed when the backlog is read; nil unless a drain waits for that
-	draining     bool            // a drain is in progress
+	requests       chan controlRequest
+	requestsClosed chan struct{}   // closed when requests are no longer handled
+	drainRequest   *controlRequest // the pending drain request, or nil
+	backlogRead    <-chan struct{} // closed when the backlog is read; nil unless a drain waits for that
+	draining       bool            // a drain is in progress
 
 	unacknowledged []pendingAcknowledgement // oldest first
 
@@ -52,8 +52,8 @@ type directorySaver struct {
 
 func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	d := &directorySaver{
-		pendingOutputs: o, fit: compat.NewFreshPlan(o.Plan), ids: map[string]uint32{},
-		asked: make(chan controlRequest), over: make(chan struct{}),
+		pendingOutputs: o, restorePlan: compat.NewFreshPlan(o.Plan), cellIDs: map[string]uint32{},
+		requests: make(chan controlRequest), requestsClosed: make(chan struct{}),
 	}
 	if err := d.rejectScriptedSources(); err != nil {
 		return nil, permanentError{err}
@@ -72,7 +72,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 		return nil, err
 	}
 	d.spill.store = d.store
-	d.jobState.Restored = d.fit.Totals()
+	d.jobState.Restored = d.restorePlan.Totals()
 	d.ledger = poison.NewLedger(d.jobState.Restored)
 	if err = d.retainUsedStateCells(); err == nil {
 		err = d.startUploads()
@@ -115,10 +115,10 @@ func (d *directorySaver) checkAndPrepareRestore(in checkpoint.Inspection) error 
 			}
 		}
 	}
-	d.fit = compat.New(d.Plan, in.Manifest, diff, d.Clock.Now())
-	if back := d.fit.MaxClockRewind(); back >= env.MinLoggedAdjustment {
+	d.restorePlan = compat.New(d.Plan, in.Manifest, diff, d.Clock.Now())
+	if back := d.restorePlan.MaxClockRewind(); back >= env.MinLoggedAdjustment {
 		d.Log.Warn("the clock is behind that of the job which took the checkpoint; rewinding processing time to the clock",
-			"by", back.Round(time.Millisecond), "checkpoint", d.fit.From.ID,
+			"by", back.Round(time.Millisecond), "checkpoint", d.restorePlan.From.ID,
 			"to do", "check which of the two clocks is wrong; processing-time timers and panes are shifted back by the same amount")
 	}
 	return nil
@@ -127,15 +127,15 @@ func (d *directorySaver) checkAndPrepareRestore(in checkpoint.Inspection) error 
 // retainUsedStateCells keeps the checkpoint's state cells that the pipeline still uses. It deletes the others, because their
 // IDs may be reused.
 func (d *directorySaver) retainUsedStateCells() error {
-	if d.fit.From == nil {
+	if d.restorePlan.From == nil {
 		return nil
 	}
-	d.cells = slices.Clone(d.fit.Cells)
+	d.cells = slices.Clone(d.restorePlan.Cells)
 	for _, cell := range d.cells {
-		d.ids[cell.Name] = cell.ID
+		d.cellIDs[cell.Name] = cell.ID
 	}
-	for _, cell := range d.fit.From.Cells {
-		if _, taken := d.ids[cell.Name]; taken {
+	for _, cell := range d.restorePlan.From.Cells {
+		if _, taken := d.cellIDs[cell.Name]; taken {
 			continue
 		}
 		if err := d.store.Write(droppedCellChanges(cell.ID)); err != nil {
@@ -159,20 +159,20 @@ func (droppedCellChanges) Puts() iter.Seq2[[]byte, []byte] { return func(func(_,
 
 // cellID returns the ID of a state cell, allocating one if necessary.
 func (d *directorySaver) cellID(name string) uint32 {
-	id, ok := d.ids[name]
+	id, ok := d.cellIDs[name]
 	if !ok {
 		for _, cell := range d.cells {
 			id = max(id, cell.ID)
 		}
 		id++
-		d.ids[name] = id
+		d.cellIDs[name] = id
 		d.cells = append(d.cells, checkpoint.Cell{ID: id, Name: name})
 	}
 	return id
 }
 
 func (d *directorySaver) Resume() (resumed, ended bool, err error) {
-	from := d.fit.From
+	from := d.restorePlan.From
 	if err := d.recoverQuarantined(); err != nil {
 		return from != nil, false, err
 	}
@@ -225,7 +225,7 @@ func (d *directorySaver) Settle(err error, left []engine.PreparedOutput) error {
 
 func (d *directorySaver) Shutdown(why error) {
 	if d.drainRequest != nil {
-		d.drainRequest.answer <- controlResponse{err: cmp.Or(why, ErrEnded)}
+		d.drainRequest.response <- controlResponse{err: cmp.Or(why, ErrEnded)}
 		d.drainRequest = nil
 	}
 	if d.jobState.uploads != nil {
@@ -235,8 +235,8 @@ func (d *directorySaver) Shutdown(why error) {
 		d.acknowledgeUploaded(ctx)
 		cancel()
 	}
-	d.spill.saved = why == nil || why == runners.ErrStopped
-	close(d.over)
+	d.spill.endedCleanly = why == nil || why == runners.ErrStopped
+	close(d.requestsClosed)
 }
 
 func (d *directorySaver) Close() error { return errors.Join(d.inboxes.close(), d.spill.close()) }

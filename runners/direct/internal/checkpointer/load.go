@@ -25,13 +25,13 @@ import (
 // A pendingTask is a task whose state is not loaded yet.
 type pendingTask struct {
 	*engine.Task
-	index  int
-	paging *backend.SpillConfig
+	index       int
+	spillConfig *backend.SpillConfig
 }
 
 func (d *directorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 	n := s.Head
-	src, resumed := d.fit.Source(s)
+	src, resumed := d.restorePlan.Source(s)
 	if !resumed {
 		assigner, err := splits.List(d.Context, n, d.Parallelism, d.Host.Now())
 		if err != nil {
@@ -48,7 +48,7 @@ func (d *directorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 	}
 	assigner := splits.Resume(n, d.Parallelism, splits.CheckpointedSplits{Splits: left, Folds: folds, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
 	d.logIgnoredInput(n, src.Listed)
-	if assigner.GrowingSource() == nil || d.fit.From.Draining {
+	if assigner.GrowingSource() == nil || d.restorePlan.From.Draining {
 		return assigner, nil
 	}
 	// Splits added since the checkpoint are read together with the restored ones.
@@ -94,11 +94,11 @@ func (d *directorySaver) logIgnoredInput(n *model.Node, listed time.Time) {
 
 func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
 	store := backend.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
-	store.Upgrade(d.fit.Schemas)
-	store.SetDueTimesChanged(d.fit.DueTimesChanged)
+	store.Upgrade(d.restorePlan.Schemas)
+	store.SetDueTimesChanged(d.restorePlan.DueTimesChanged)
 	paging := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
 	store.EnableSpilling(paging)
-	cfg.Store, cfg.Resumed, cfg.ExpiredUntil = store, d.fit.HasTransform, d.fit.ExpiredUntil
+	cfg.Store, cfg.Resumed, cfg.ExpiredUntil = store, d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil
 	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekID(), d.store.ID(), d.ledger
 	t, err := engine.NewTask(cfg)
 	if err != nil {
@@ -112,13 +112,13 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
 	d.store.DeclareWindowedStates(store.SpillableWindows()...)
-	d.loading = append(d.loading, pendingTask{t, cfg.Index, paging})
+	d.unloadedTasks = append(d.unloadedTasks, pendingTask{t, cfg.Index, paging})
 	return t, paging, nil
 }
 
 func (d *directorySaver) Load(open func() error) error {
-	tasks := d.loading
-	d.loading = nil
+	tasks := d.unloadedTasks
+	d.unloadedTasks = nil
 	d.divideMemoryBudget(tasks)
 	if err := d.loadAllTasks(tasks); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (d *directorySaver) Load(open func() error) error {
 
 // loadAllTasks loads the tasks with up to Parallelism goroutines.
 func (d *directorySaver) loadAllTasks(tasks []pendingTask) error {
-	if d.fit.From == nil {
+	if d.restorePlan.From == nil {
 		return nil
 	}
 	if d.Host.Driver != nil { // simulations use a single goroutine
@@ -166,7 +166,7 @@ func (d *directorySaver) loadAllTasks(tasks []pendingTask) error {
 func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
 	ctx, stage := d.Context, t.Stage()
 	place := func(err error) error {
-		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.fit.From.ID, err)
+		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.restorePlan.From.ID, err)
 	}
 	defer func() {
 		if r := recover(); r != nil { // in a user type's own decoder
@@ -187,7 +187,7 @@ func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
 	default:
 		return place(err)
 	}
-	at := d.fit.Progress(stage)
+	at := d.restorePlan.Progress(stage)
 	least, most := at.WatermarkRange(t.index, d.Parallelism)
 	if groups := at.PartialAdvanceOf(t.index, d.Parallelism); groups != nil {
 		t.RestorePartialAdvance(groups, most, at.Out, at.Now)
@@ -198,7 +198,7 @@ func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
 	// Downstream stages may have a higher watermark than this task. Elements that were late for them at the
 	// checkpoint must still be late.
 	for _, tail := range stage.Tails {
-		t.SetDownstreamWatermark(d.fit.Progress(tail.To).Highest())
+		t.SetDownstreamWatermark(d.restorePlan.Progress(tail.To).HighestWatermark())
 	}
 	return nil
 }
@@ -207,11 +207,11 @@ func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
 // dropped as late stay dropped. Windows may fire, so the sinks must be open. A paused task does this in its next
 // step.
 func (d *directorySaver) alignRestoredWatermarks(tasks []pendingTask) error {
-	if d.fit.From == nil {
+	if d.restorePlan.From == nil {
 		return nil
 	}
 	for _, t := range tasks {
-		at := d.fit.Progress(t.Stage())
+		at := d.restorePlan.Progress(t.Stage())
 		if least, most := at.WatermarkRange(t.index, d.Parallelism); most > least && !t.Paused() {
 			if err := t.AlignWatermark(most, at.GroupWatermark); err != nil {
 				return err
@@ -229,6 +229,6 @@ func (c Config) cacheBytes() int64 { return max(c.Memory/4, 1) }
 func (d *directorySaver) divideMemoryBudget(tasks []pendingTask) {
 	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t pendingTask) bool { return !t.Store().IsSpillable() })
 	for _, t := range pagers {
-		t.paging.Bytes = (d.Memory - d.cacheBytes()) / int64(len(pagers))
+		t.spillConfig.Bytes = (d.Memory - d.cacheBytes()) / int64(len(pagers))
 	}
 }

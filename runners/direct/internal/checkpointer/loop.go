@@ -49,7 +49,7 @@ func (d *directorySaver) hasNewTailingSource() bool {
 		if !ok {
 			continue
 		}
-		_, resumed := d.fit.Source(s)
+		_, resumed := d.restorePlan.Source(s)
 		if t, ok := source.As[source.Tailing](spec.Reads()); ok && t.Tails() && !resumed {
 			return true
 		}
@@ -73,7 +73,7 @@ func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) e
 		case <-done:
 			return nil
 		case <-d.Stop:
-		case q := <-d.asked:
+		case q := <-d.requests:
 			err = d.handleControlRequest(q, done)
 		case <-d.backlogRead:
 			d.drain()
@@ -103,10 +103,10 @@ func (d *directorySaver) takeCheckpoint(why checkpointPurpose, done <-chan struc
 	begun := time.Now()
 	// The barrier of a timed-out checkpoint is still in flight, and no other barrier can overtake it.
 	if late := d.pending; late != nil {
-		if through, err := d.awaitTaskParts(late, done); !through {
+		if through, err := d.awaitTaskSnapshots(late, done); !through {
 			return err
 		}
-		if err := d.applyTaskParts(late); err != nil {
+		if err := d.applyTaskSnapshots(late); err != nil {
 			return err
 		}
 	}
@@ -130,7 +130,7 @@ func (d *directorySaver) completeCheckpoint(begun time.Time, why checkpointPurpo
 	if x == nil {
 		return nil
 	}
-	if through, err := d.awaitTaskParts(x, done); !through {
+	if through, err := d.awaitTaskSnapshots(x, done); !through {
 		return err
 	}
 	if err := d.persistAndCommit(x, why); err != nil {
@@ -140,14 +140,14 @@ func (d *directorySaver) completeCheckpoint(begun time.Time, why checkpointPurpo
 	return nil
 }
 
-// warnAfter is the age at which a checkpoint is first logged as slow. The interval doubles after each warning.
-const warnAfter = 10 * time.Second
+// slowWarningAfter is the age at which a checkpoint is first logged as slow. The interval doubles after each warning.
+const slowWarningAfter = 10 * time.Second
 
-// awaitTaskParts waits until all tasks have completed x. It returns false if the job ends first or x times out.
-func (d *directorySaver) awaitTaskParts(x *scheduler.PendingCheckpoint, done <-chan struct{}) (through bool, err error) {
+// awaitTaskSnapshots waits until all tasks have completed x. It returns false if the job ends first or x times out.
+func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done <-chan struct{}) (through bool, err error) {
 	timeout := time.NewTimer(d.Timeout)
 	defer timeout.Stop()
-	pause := warnAfter
+	pause := slowWarningAfter
 	long := time.NewTimer(pause)
 	defer long.Stop()
 	for {
@@ -229,7 +229,7 @@ func (t *checkpointStats) addToReport(r *runners.CheckpointReport) {
 // A controlRequest is a control request with its response channel.
 type controlRequest struct {
 	control.Request
-	answer chan controlResponse // capacity 1
+	response chan controlResponse // capacity 1
 }
 
 // A controlResponse is the result of a request.
@@ -241,14 +241,14 @@ type controlResponse struct {
 func (d *directorySaver) Ask(ctx context.Context, q control.Request) (control.Response, error) {
 	asked := controlRequest{q, make(chan controlResponse, 1)}
 	select {
-	case d.asked <- asked:
-	case <-d.over:
+	case d.requests <- asked:
+	case <-d.requestsClosed:
 		return control.Response{}, ErrEnded
 	case <-ctx.Done():
 		return control.Response{}, context.Cause(ctx)
 	}
 	select {
-	case a := <-asked.answer:
+	case a := <-asked.response:
 		return a.Response, a.err
 	case <-ctx.Done():
 		if q.Stop {
@@ -268,15 +268,15 @@ func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgress
 // handleControlRequest executes q. It returns an error if the job must end.
 func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan struct{}) error {
 	if d.backlogRead != nil && q.Drain && q.SkipBacklog {
-		d.drainRequest.answer <- controlResponse{err: errors.New("a later request has drained the job without reading the rest of its backlog")}
+		d.drainRequest.response <- controlResponse{err: errors.New("a later request has drained the job without reading the rest of its backlog")}
 		d.drainRequest = nil
 	}
 	if d.drainRequest != nil || d.draining && !q.Drain {
-		q.answer <- controlResponse{err: errors.New("a drain is already in progress")}
+		q.response <- controlResponse{err: errors.New("a drain is already in progress")}
 		return nil
 	}
 	if err := d.store.CheckSavepoint(q.Savepoint); err != nil {
-		q.answer <- controlResponse{err: err}
+		q.response <- controlResponse{err: err}
 		return nil
 	}
 	if q.Drain { // End sends the response
@@ -292,7 +292,7 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 		if d.backlogRead, err = d.Steps.ReadBacklog(); err != nil {
 			d.drainRequest = nil
 			d.inboxes.setSealed(false)
-			q.answer <- controlResponse{err: fmt.Errorf("the job was not drained: %w", err)}
+			q.response <- controlResponse{err: fmt.Errorf("the job was not drained: %w", err)}
 		}
 		return nil
 	}
@@ -300,13 +300,13 @@ func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan stru
 	switch err := d.takeCheckpoint(checkpointPurpose{savepoint: q.Savepoint, stop: q.Stop}, done); {
 	case err != nil:
 		d.inboxes.setSealed(false)
-		q.answer <- controlResponse{err: err}
+		q.response <- controlResponse{err: err}
 		return d.recordCheckpointResult(err)
 	case d.newest == before:
-		q.answer <- controlResponse{err: ErrEnded}
+		q.response <- controlResponse{err: ErrEnded}
 		return nil
 	}
-	q.answer <- d.latestCheckpointResponse()
+	q.response <- d.latestCheckpointResponse()
 	if q.Stop {
 		return runners.ErrStopped
 	}
@@ -328,7 +328,7 @@ func (d *directorySaver) drain() {
 
 // resumeDrain continues a drain that was in progress at the restored checkpoint.
 func (d *directorySaver) resumeDrain() {
-	if from := d.fit.From; from != nil && from.Draining {
+	if from := d.restorePlan.From; from != nil && from.Draining {
 		d.Log.Info("resuming a drain that was in progress at the checkpoint; no more input is read",
 			"checkpoint", from.ID)
 		d.drain()
@@ -352,7 +352,7 @@ func (d *directorySaver) Driven() SimulatedSaver {
 func (d *simulatedSaver) Phase() env.Phase {
 	switch {
 	case d.pending == nil:
-		return env.Between
+		return env.BetweenCheckpoints
 	case isClosed(d.pending.Done):
 		return env.BarrierComplete
 	}
@@ -362,9 +362,9 @@ func (d *simulatedSaver) Phase() env.Phase {
 func (d *simulatedSaver) Do(v env.ActionKind) error {
 	d.stopping = d.stopping || v == env.Stop
 	switch phase := d.Phase(); {
-	case phase == env.Between && (v == env.Begin || v == env.Stop):
+	case phase == env.BetweenCheckpoints && (v == env.BeginCheckpoint || v == env.Stop):
 		d.beginCheckpoint()
-	case phase == env.BarrierComplete && v == env.Commit:
+	case phase == env.BarrierComplete && v == env.CommitCheckpoint:
 		err := d.persistAndCommit(d.pending, checkpointPurpose{stop: d.stopping})
 		if d.stopping {
 			return cmp.Or(err, runners.ErrStopped)

@@ -50,7 +50,7 @@ func (d *directorySaver) quarantineError(err error) error {
 
 // writeQuarantined durably writes the elements quarantined before checkpoint id.
 func (d *directorySaver) writeQuarantined(id uint64) error {
-	u := &d.unwritten
+	u := &d.unwrittenQuarantine
 	if len(u.elements) == 0 {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (d *directorySaver) writeQuarantined(id uint64) error {
 	if err = errors.Join(err, f.Sync(), f.Close(), d.syncDir(d.quarantineDir())); err != nil {
 		return d.quarantineError(err)
 	}
-	d.jobState.hidden[u.file], *u = u.elements, quarantineBuffer{}
+	d.jobState.unpublishedQuarantine[u.file], *u = u.elements, quarantineBuffer{}
 	return nil
 }
 
@@ -102,7 +102,7 @@ func (d *directorySaver) syncDir(path string) error {
 
 // publishQuarantined makes the files covered by the durable checkpoint id visible.
 func (d *directorySaver) publishQuarantined(id uint64) error {
-	if len(d.jobState.hidden) == 0 {
+	if len(d.jobState.unpublishedQuarantine) == 0 {
 		return nil
 	}
 	return d.quarantineError(d.resolveQuarantined(id))
@@ -111,8 +111,8 @@ func (d *directorySaver) publishQuarantined(id uint64) error {
 // recoverQuarantined resolves the hidden files of earlier attempts, even if quarantine is now disabled.
 func (d *directorySaver) recoverQuarantined() error {
 	var id uint64
-	if d.fit.From != nil {
-		id = d.fit.From.ID
+	if d.restorePlan.From != nil {
+		id = d.restorePlan.From.ID
 	}
 	if d.Rules != nil { // detect a bad directory early
 		if err := d.makeQuarantineDir(); err != nil {
@@ -149,7 +149,7 @@ func (d *directorySaver) resolveQuarantined(id uint64) error {
 	if err := d.syncDir(d.quarantineDir()); err != nil {
 		return err
 	}
-	clear(d.jobState.hidden)
+	clear(d.jobState.unpublishedQuarantine)
 	return nil
 }
 
@@ -191,8 +191,8 @@ func (d *directorySaver) readFile(path string) ([]byte, error) {
 
 // logQuarantined counts and logs the elements of a published file.
 func (d *directorySaver) logQuarantined(file uint64, path string) {
-	elements, known := d.jobState.hidden[file]
-	if delete(d.jobState.hidden, file); !known {
+	elements, known := d.jobState.unpublishedQuarantine[file]
+	if delete(d.jobState.unpublishedQuarantine, file); !known {
 		d.Log.Warn("an earlier process has quarantined elements", "file", path)
 	}
 	for _, a := range elements {

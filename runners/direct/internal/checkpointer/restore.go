@@ -77,14 +77,14 @@ func (h *JobState) findLocal() (*checkpoint.CopySource, *runners.PlanDiff, error
 // A remoteSource is the object store that holds the checkpoint to restore.
 type remoteSource struct {
 	*JobState
-	bucket     objectstore.Bucket
-	url, which string
-	skipped    map[string]error // checkpoints skipped as corrupt, with their errors
+	bucket        objectstore.Bucket
+	url, selector string
+	skipped       map[string]error // checkpoints skipped as corrupt, with their errors
 }
 
 func (h *JobState) openRemoteSource(ctx context.Context) (*remoteSource, error) {
 	s := &remoteSource{JobState: h, skipped: map[string]error{}}
-	s.url, s.which = remote.ParseURL(h.Restore)
+	s.url, s.selector = remote.ParseURL(h.Restore)
 	var err error
 	s.bucket, err = objectstore.Open(ctx, s.url)
 	return s, err
@@ -92,7 +92,7 @@ func (h *JobState) openRemoteSource(ctx context.Context) (*remoteSource, error) 
 
 // findCheckpoint returns the checkpoint to restore, and its diff against the plan.
 func (s *remoteSource) findCheckpoint(ctx context.Context) (*remote.Checkpoint, *runners.PlanDiff, error) {
-	from, err := remote.Find(ctx, s.bucket, s.url, s.which, backend.DefaultKeyGroups, s.skipped, s.Log)
+	from, err := remote.Find(ctx, s.bucket, s.url, s.selector, backend.DefaultKeyGroups, s.skipped, s.Log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -165,7 +165,7 @@ func (s *remoteSource) claimUploadLocation(ctx context.Context) (map[string][]by
 	if err != nil || ours != theirs {
 		return nil, err
 	}
-	name, content, err := to.shipper.TakeOver(ctx)
+	name, content, err := to.remoteUploader.TakeOver(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -27,22 +27,22 @@ type pendingOutputs struct {
 	Attempt
 	jobState *JobState
 	// notCheckpointed is output that is in no durable checkpoint. It is aborted if the job ends.
-	carried map[*model.Node][]sink.Committable
+	notCheckpointed map[*model.Node][]sink.Committable
 	// pendingCommit is output in a checkpoint that is or may be durable. It is committed with the next checkpoint or
 	// on restore, and never aborted.
 	pendingCommit map[*model.Node][]sink.Committable
-	tried         map[*model.Node]bool           // sinks whose pending commit has failed
-	ended         map[*model.Node][]source.Split // not yet acknowledged to their sources
+	commitFailed  map[*model.Node]bool           // sinks whose pending commit has failed
+	endedSplits   map[*model.Node][]source.Split // not yet acknowledged to their sources
 
-	inboxes   inboxLogs
-	unwritten quarantineBuffer // quarantined elements
+	inboxes             inboxLogs
+	unwrittenQuarantine quarantineBuffer // quarantined elements
 }
 
 func newPendingOutputs(h *JobState, a Attempt) pendingOutputs {
 	return pendingOutputs{
 		Config: h.Config, Attempt: a, jobState: h,
-		carried: map[*model.Node][]sink.Committable{}, pendingCommit: map[*model.Node][]sink.Committable{},
-		tried: map[*model.Node]bool{}, ended: map[*model.Node][]source.Split{},
+		notCheckpointed: map[*model.Node][]sink.Committable{}, pendingCommit: map[*model.Node][]sink.Committable{},
+		commitFailed: map[*model.Node]bool{}, endedSplits: map[*model.Node][]source.Split{},
 	}
 }
 
@@ -53,8 +53,8 @@ func (o *pendingOutputs) collectPreparedOutput(x *scheduler.PendingCheckpoint) {
 		for _, p := range parts.Tasks {
 			if p != nil {
 				o.addPreparedOutput(p.Prepared)
-				o.unwritten.elements = append(o.unwritten.elements, p.Quarantined...)
-				o.ended[head] = append(o.ended[head], p.Ended...)
+				o.unwrittenQuarantine.elements = append(o.unwrittenQuarantine.elements, p.Quarantined...)
+				o.endedSplits[head] = append(o.endedSplits[head], p.Ended...)
 			}
 		}
 	}
@@ -62,21 +62,21 @@ func (o *pendingOutputs) collectPreparedOutput(x *scheduler.PendingCheckpoint) {
 
 func (o *pendingOutputs) addPreparedOutput(list []engine.PreparedOutput) {
 	for _, p := range list {
-		o.carried[p.Node] = append(o.carried[p.Node], p.Committable)
+		o.notCheckpointed[p.Node] = append(o.notCheckpointed[p.Node], p.Committable)
 	}
 }
 
 // markPending moves notCheckpointed to pendingCommit.
 func (o *pendingOutputs) markPending() {
-	for n, prepared := range o.carried {
+	for n, prepared := range o.notCheckpointed {
 		o.pendingCommit[n] = append(o.pendingCommit[n], prepared...)
 	}
-	clear(o.carried)
+	clear(o.notCheckpointed)
 }
 
 // committablesFor returns the output that n commits with the next checkpoint.
 func (o *pendingOutputs) committablesFor(n *model.Node) []sink.Committable {
-	return sortByShard(slices.Concat(o.pendingCommit[n], o.carried[n]))
+	return sortByShard(slices.Concat(o.pendingCommit[n], o.notCheckpointed[n]))
 }
 
 // sortByShard sorts by shard, keeping chronological order within each shard.
@@ -110,7 +110,7 @@ func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 	}
 	for _, n := range sinks {
 		failed := o.runFinalSinkCall(commitGrace, func(ctx context.Context) error {
-			return n.Spec.(engine.SinkSpec).Abort(ctx, sortByShard(o.carried[n]))
+			return n.Spec.(engine.SinkSpec).Abort(ctx, sortByShard(o.notCheckpointed[n]))
 		})
 		if failed != nil {
 			err = JoinShutdownError(err, fmt.Errorf("%v: %s: removing uncommitted output: %w", n.Site, n.Name, failed))
@@ -126,16 +126,16 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 	for _, s := range m.Sinks {
 		n := d.sinkNamed(s.Name)
 		var lost func() string
-		if !d.tried[n] && !d.AllowDropped {
+		if !d.commitFailed[n] && !d.AllowDropped {
 			lost = func() string { return d.deletedOutputMessage(m) }
 		}
 		err := d.commitSink(ctx, m, n, s.Prepared, false, lost)
 		if err == nil {
 			delete(d.pendingCommit, n)
-			delete(d.tried, n)
+			delete(d.commitFailed, n)
 			continue
 		}
-		if d.tried[n] = true; IsPermanent(err) {
+		if d.commitFailed[n] = true; IsPermanent(err) {
 			err = errors.Join(err, d.store.RecordLost(m.ID, s.Name))
 		}
 		errs = append(errs, fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, err))
@@ -191,7 +191,7 @@ func (d *directorySaver) rollbackAdvice(m *checkpoint.Manifest, there string) st
 // continues after a failure.
 func (d *directorySaver) recommitSinks() error {
 	var errs []error
-	from := d.fit.From
+	from := d.restorePlan.From
 	for _, s := range from.Sinks {
 		n := d.sinkNamed(s.Name)
 		if n == nil { // the pipeline no longer has it, and AllowDropped is set
@@ -199,7 +199,7 @@ func (d *directorySaver) recommitSinks() error {
 		}
 		var lost func() string
 		elsewhere := false
-		switch was := d.fit.PreviousDestination(n); {
+		switch was := d.restorePlan.PreviousDestination(n); {
 		case d.AllowDropped:
 		case was != "":
 			elsewhere = true
@@ -317,7 +317,7 @@ func callWithTimeout(ctx context.Context, limit time.Duration, option string, f 
 
 // warnWhileCommitIsSlow logs warnings about a slow commit until done is closed.
 func (d *directorySaver) warnWhileCommitIsSlow(done <-chan struct{}, sink string) {
-	begun, pause := time.Now(), warnAfter
+	begun, pause := time.Now(), slowWarningAfter
 	long := time.NewTimer(pause)
 	defer long.Stop()
 	for {

@@ -18,11 +18,11 @@ type spillStore struct {
 	dirty atomic.Bool // the store has evicted state that its last checkpoint lacks
 
 	// Queries hold this lock shared while the store is open, and exclusively after it is closed.
-	queries    sync.RWMutex
-	closed     bool
-	afterClose bool                             // a query is running after close
-	saved      bool                             // the attempt ended cleanly
-	last       *checkpoint.LastCheckpointReader // open while a query needs it
+	queries        sync.RWMutex
+	closed         bool
+	afterClose     bool                             // a query is running after close
+	endedCleanly   bool                             // the attempt ended cleanly
+	lastCheckpoint *checkpoint.LastCheckpointReader // open while a query needs it
 }
 
 func (b *spillStore) Get(key, dst []byte) ([]byte, bool, error) {
@@ -32,7 +32,7 @@ func (b *spillStore) Get(key, dst []byte) ([]byte, bool, error) {
 	if err := b.openLatestCheckpoint(); err != nil {
 		return dst, false, err
 	}
-	return b.last.Get(key, dst)
+	return b.lastCheckpoint.Get(key, dst)
 }
 
 func (b *spillStore) Take(key, dst []byte) ([]byte, bool, error) { return b.store.Take(key, dst) }
@@ -44,7 +44,7 @@ func (b *spillStore) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() 
 	if err := b.openLatestCheckpoint(); err != nil {
 		return func(func(_, _ []byte) bool) {}, func() error { return err }
 	}
-	return b.last.Scan(start, end)
+	return b.lastCheckpoint.Scan(start, end)
 }
 
 func (b *spillStore) Write(c *backend.Changes) error {
@@ -54,12 +54,12 @@ func (b *spillStore) Write(c *backend.Changes) error {
 
 func (b *spillStore) openLatestCheckpoint() (err error) {
 	switch {
-	case !b.saved:
+	case !b.endedCleanly:
 		return ErrEnded
 	case b.dirty.Load():
 		return errors.New("the job has ended, and had spilled rows that are in no checkpoint; restart it and query again")
-	case b.last == nil:
-		b.last, err = b.store.Last()
+	case b.lastCheckpoint == nil:
+		b.lastCheckpoint, err = b.store.Last()
 	}
 	if errors.Is(err, checkpoint.ErrRemoved) {
 		return fmt.Errorf("the job has ended, and had spilled rows to disk: %w; query the job that resumed from it", err)
@@ -78,8 +78,8 @@ func (b *spillStore) query(read func() error) (err error) {
 	defer b.queries.Unlock()
 	b.afterClose = true
 	defer func() {
-		if b.afterClose = false; b.last != nil {
-			err, b.last = errors.Join(err, b.last.Close()), nil
+		if b.afterClose = false; b.lastCheckpoint != nil {
+			err, b.lastCheckpoint = errors.Join(err, b.lastCheckpoint.Close()), nil
 		}
 	}()
 	return read()

@@ -34,17 +34,17 @@ const (
 // Checkpoints queue while an upload is in progress. The newest one supersedes the other queued ones, except
 // savepoints.
 type uploader struct {
-	url     string
-	bucket  objectstore.Bucket
-	shipper *remote.Uploader
-	log     *slog.Logger
-	pause   time.Duration // minimum backoff after a failure
+	url            string
+	bucket         objectstore.Bucket
+	remoteUploader *remote.Uploader
+	log            *slog.Logger
+	minBackoff     time.Duration // minimum backoff after a failure
 
 	stop  context.CancelFunc // stops the attempt's uploads
 	ended chan struct{}      // closed when the upload goroutine has exited
 
 	mu       sync.Mutex
-	waiting  []queuedUpload // oldest first
+	queue    []queuedUpload // oldest first
 	busy     bool           // an upload is in progress
 	changed  chan struct{}  // closed when any of these changes
 	newest   *checkpoint.Manifest
@@ -79,9 +79,9 @@ func openUploader(ctx context.Context, c Config) (*uploader, error) {
 	if err != nil {
 		host = "an unknown host"
 	}
-	s := &uploader{url: c.Storage, bucket: bucket, log: c.Log.With("to", c.Storage), pause: cmp.Or(c.UploadBackoff, minUploadBackoff), changed: make(chan struct{})}
+	s := &uploader{url: c.Storage, bucket: bucket, log: c.Log.With("to", c.Storage), minBackoff: cmp.Or(c.UploadBackoff, minUploadBackoff), changed: make(chan struct{})}
 	s.report.To = c.Storage
-	s.shipper = remote.NewUploader(bucket, c.Storage, remote.Options{
+	s.remoteUploader = remote.NewUploader(bucket, c.Storage, remote.Options{
 		Retain: c.Retain, By: fmt.Sprintf("process %d on %s", os.Getpid(), host), Now: time.Now,
 	})
 	return s, nil
@@ -92,7 +92,7 @@ func openUploader(ctx context.Context, c Config) (*uploader, error) {
 func (s *uploader) start(ctx context.Context, store *checkpoint.Store) error {
 	claiming, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	err := s.shipper.Claim(claiming, store)
+	err := s.remoteUploader.Claim(claiming, store)
 	switch {
 	case remote.IsPermanent(err):
 		return permanentError{err}
@@ -116,7 +116,7 @@ func (s *uploader) stopUploads(ctx context.Context, wait bool) {
 	if wait {
 		timeout := time.NewTimer(finalUploadTimeout)
 		defer timeout.Stop()
-		err := s.awaitCondition(ctx, timeout.C, func() bool { return !s.busy && len(s.waiting) == 0 })
+		err := s.awaitCondition(ctx, timeout.C, func() bool { return !s.busy && len(s.queue) == 0 })
 		if err != nil {
 			s.log.Error("the last checkpoint was not uploaded", "failure", err)
 		}
@@ -125,10 +125,10 @@ func (s *uploader) stopUploads(ctx context.Context, wait bool) {
 	<-s.ended
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, w := range s.waiting {
+	for _, w := range s.queue {
 		w.Release()
 	}
-	s.waiting = nil
+	s.queue = nil
 }
 
 // enqueue queues a checkpoint for upload.
@@ -139,23 +139,23 @@ func (s *uploader) enqueue(k *checkpoint.PinnedCheckpoint, committed bool) {
 	if s.oldest == nil {
 		s.oldest = k.Manifest
 	}
-	s.waiting = append(s.waiting, queuedUpload{k, committed})
+	s.queue = append(s.queue, queuedUpload{k, committed})
 	s.dropSuperseded()
 	s.wakeWaiters()
 }
 
 // dropSuperseded removes all queued checkpoints except the newest one and savepoints.
 func (s *uploader) dropSuperseded() {
-	last := len(s.waiting) - 1
-	kept := s.waiting[:0]
-	for i, w := range s.waiting {
+	last := len(s.queue) - 1
+	kept := s.queue[:0]
+	for i, w := range s.queue {
 		if i < last && w.Manifest.Savepoint == "" {
 			w.Release()
 			continue
 		}
 		kept = append(kept, w)
 	}
-	s.waiting = kept
+	s.queue = kept
 }
 
 // wakeWaiters wakes all goroutines blocked in awaitCondition or awaitNextUpload.
@@ -199,7 +199,7 @@ func (s *uploader) awaitUpload(ctx context.Context, id uint64, timeout time.Dura
 }
 
 func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
-	pause := s.pause
+	pause := s.minBackoff
 	for {
 		w, ok := s.awaitNextUpload(ctx)
 		if !ok {
@@ -210,7 +210,7 @@ func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
 			return
 		}
 		if err == nil {
-			pause = s.pause
+			pause = s.minBackoff
 			continue
 		}
 		timer := time.NewTimer(pause)
@@ -219,7 +219,7 @@ func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
 		case <-ctx.Done():
 		}
 		timer.Stop()
-		pause = min(2*pause, max(maxUploadBackoff, s.pause))
+		pause = min(2*pause, max(maxUploadBackoff, s.minBackoff))
 	}
 }
 
@@ -227,9 +227,9 @@ func (s *uploader) runUploadLoop(ctx context.Context, store *checkpoint.Store) {
 func (s *uploader) awaitNextUpload(ctx context.Context) (queuedUpload, bool) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
-		if len(s.waiting) > 0 {
-			w := s.waiting[0]
-			s.waiting = slices.Delete(s.waiting, 0, 1)
+		if len(s.queue) > 0 {
+			w := s.queue[0]
+			s.queue = slices.Delete(s.queue, 0, 1)
 			s.busy = true
 			s.mu.Unlock()
 			return w, true
@@ -245,10 +245,10 @@ func (s *uploader) awaitNextUpload(ctx context.Context) (queuedUpload, bool) {
 }
 
 func (s *uploader) upload(ctx context.Context, store *checkpoint.Store, w queuedUpload) error {
-	if err := s.shipper.Claim(ctx, store); err != nil {
+	if err := s.remoteUploader.Claim(ctx, store); err != nil {
 		return err
 	}
-	removing, err := s.shipper.Upload(ctx, w.PinnedCheckpoint, w.committed)
+	removing, err := s.remoteUploader.Upload(ctx, w.PinnedCheckpoint, w.committed)
 	if removing != nil && ctx.Err() == nil {
 		s.log.Warn("old uploaded checkpoints could not be removed; retrying after the next upload", "failure", removing)
 	}
@@ -279,7 +279,7 @@ func (s *uploader) recordResult(w queuedUpload, err error, stopped bool) bool {
 		w.Release()
 		return true
 	}
-	s.waiting = slices.Insert(s.waiting, 0, w)
+	s.queue = slices.Insert(s.queue, 0, w)
 	s.dropSuperseded()
 	return true
 }
@@ -324,7 +324,7 @@ func (d *directorySaver) startUploads() error {
 	if err := d.jobState.uploads.start(d.Context, d.store); err != nil {
 		return err
 	}
-	if from := d.fit.From; from != nil {
+	if from := d.restorePlan.From; from != nil {
 		d.queueUpload(from, d.store.SinksCommitted())
 	}
 	return nil

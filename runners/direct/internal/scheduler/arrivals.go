@@ -14,8 +14,8 @@ type ReadBatchTime struct {
 type Arrivals []ReadBatchTime
 
 const (
-	// arrivalGrain is the time resolution of arrivals.
-	arrivalGrain = 10 * time.Millisecond
+	// arrivalResolution is the time resolution of arrivals.
+	arrivalResolution = 10 * time.Millisecond
 	// maxArrivals bounds the memory used between checkpoints.
 	maxArrivals = 1024
 )
@@ -23,7 +23,7 @@ const (
 // Add appends x. If the list is full, it first merges adjacent pairs at their weighted mean time.
 func (a *Arrivals) Add(x ReadBatchTime) {
 	list := *a
-	if n := len(list); n > 0 && x.At.Sub(list[n-1].At) < arrivalGrain {
+	if n := len(list); n > 0 && x.At.Sub(list[n-1].At) < arrivalResolution {
 		list[n-1].Elements += x.Elements
 		return
 	}
@@ -42,12 +42,12 @@ func (a *Arrivals) Add(x ReadBatchTime) {
 // recordArrival records the elements that t read in its step. They belong to the pending checkpoint if t has not
 // processed its barrier yet.
 func (s *Scheduler) recordArrival(t *taskState, r *stepResult) {
-	if !s.paced || t.stage.splits == nil || r.work.rows == 0 {
+	if !s.timeBounded || t.stage.splits == nil || r.measured.rows == 0 {
 		return
 	}
 	to := &s.arrivals
-	if s.isBarrierPending(t) && !r.crossed {
+	if s.isBarrierPending(t) && !r.barrierProcessed {
 		to = &s.pending.Arrivals
 	}
-	to.Add(ReadBatchTime{t.stats.began, r.work.rows})
+	to.Add(ReadBatchTime{t.stats.began, r.measured.rows})
 }

@@ -65,13 +65,13 @@ func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 	}
 	limit := s.cfg.Host.Limits.Mailbox
 	wasFull := t.mailbox.len() >= limit
-	t.taken = t.mailbox.take(t.taken[:0], n)
+	t.messageBuffer = t.mailbox.take(t.messageBuffer[:0], n)
 	if wasFull && t.mailbox.len() < limit {
-		if t.stage.full--; t.stage.full == 0 {
+		if t.stage.fullMailboxes--; t.stage.fullMailboxes == 0 {
 			s.enqueueAll(t.stage.upstream...)
 		}
 	}
-	return t.taken
+	return t.messageBuffer
 }
 
 // requeueMessages returns a step's unprocessed messages to t's mailbox.
@@ -79,14 +79,14 @@ func (s *Scheduler) requeueMessages(t *taskState, left []engine.Message) {
 	limit, was := s.cfg.Host.Limits.Mailbox, t.mailbox.len()
 	t.mailbox.putBack(left)
 	if was < limit && t.mailbox.len() >= limit {
-		t.stage.full++
+		t.stage.fullMailboxes++
 	}
 }
 
 // isBackpressured reports whether t is backpressured by a downstream stage. Barriers are never blocked.
 func (s *Scheduler) isBackpressured(t *taskState) bool {
 	for _, d := range t.stage.downstream {
-		if d.full > 0 && t.barrier.injected == 0 || t.barrier.crossed && d.holding > 0 {
+		if d.fullMailboxes > 0 && t.barrier.injected == 0 || t.barrier.processed && d.fullAlignmentBuffers > 0 {
 			return true
 		}
 	}
@@ -103,7 +103,7 @@ func (s *Scheduler) canOnlySaveState(t *taskState) bool {
 // mustWaitToRead reports whether the source task t must wait: for the source's other tasks to process the barrier, for
 // call capacity, or for side inputs (sides.go).
 func (s *Scheduler) mustWaitToRead(t *taskState) bool {
-	return t.stage.splits != nil && t.load.saturated || t.barrier.crossed && t.stage.uncrossed > 0 || s.isPausedForSideInputs(t)
+	return t.stage.splits != nil && t.load.saturated || t.barrier.processed && t.stage.tasksBeforeBarrier > 0 || s.isPausedForSideInputs(t)
 }
 
 // updateAlignmentBufferCount records how many messages t has buffered for barrier alignment.
@@ -113,8 +113,8 @@ func (s *Scheduler) updateAlignmentBufferCount(t *taskState, held int) {
 		return
 	}
 	if t.load.alignmentFull = full; full {
-		t.stage.holding++
-	} else if t.stage.holding--; t.stage.holding == 0 {
+		t.stage.fullAlignmentBuffers++
+	} else if t.stage.fullAlignmentBuffers--; t.stage.fullAlignmentBuffers == 0 {
 		s.enqueueAll(t.stage.upstream...)
 	}
 }
@@ -179,31 +179,31 @@ func (s *Scheduler) updateMemory(t *taskState, r *stepResult) {
 func (s *Scheduler) requestCheckpoint(t *taskState, overdue bool) {
 	if t.load.needsCheckpoint = overdue; s.isBarrierPending(t) {
 		select {
-		case <-s.overdue:
+		case <-s.checkpointNeeded:
 		default:
 		}
 	} else if overdue {
 		select {
-		case s.overdue <- struct{}{}:
+		case s.checkpointNeeded <- struct{}{}:
 		default:
 		}
 	}
 }
 
 // CheckpointNeeded receives a value when a task is blocked until a checkpoint starts.
-func (s *Scheduler) CheckpointNeeded() <-chan struct{} { return s.overdue }
+func (s *Scheduler) CheckpointNeeded() <-chan struct{} { return s.checkpointNeeded }
 
 // isWaitingForCheckpoint reports whether t is blocked until a checkpoint starts or becomes durable.
 func (s *Scheduler) isWaitingForCheckpoint(t *taskState) bool {
-	return (t.load.needsCheckpoint || t.load.overBudget && s.durable < t.barrier.frozen) && !s.isBarrierPending(t)
+	return (t.load.needsCheckpoint || t.load.overBudget && s.lastDurableID < t.barrier.frozenAtID) && !s.isBarrierPending(t)
 }
 
 // consumeDurableNotification reports, once, that the checkpoint that froze t's state, or a later one, is durable.
 func (s *Scheduler) consumeDurableNotification(t *taskState) bool {
-	if t.barrier.frozen == 0 || s.durable < t.barrier.frozen {
+	if t.barrier.frozenAtID == 0 || s.lastDurableID < t.barrier.frozenAtID {
 		return false
 	}
-	t.barrier.frozen = 0
+	t.barrier.frozenAtID = 0
 	return true
 }
 
@@ -211,7 +211,7 @@ func (s *Scheduler) consumeDurableNotification(t *taskState) bool {
 func (s *Scheduler) NotifyDurable(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.durable = id
+	s.lastDurableID = id
 	s.cfg.Rules.RecordDurableCheckpoint()
 	s.wakeTasksOverBudget()
 }

@@ -28,8 +28,8 @@ type PendingCheckpoint struct {
 	// Arrivals covers the elements read since the previous barrier.
 	Arrivals Arrivals
 
-	left        int  // tasks whose snapshots are missing
-	noInterrupt bool // never interrupts a long watermark advance
+	remainingTasks int  // tasks whose snapshots are missing
+	noInterrupt    bool // never interrupts a long watermark advance
 }
 
 // StageSnapshot is a stage's contribution to a checkpoint.
@@ -40,11 +40,11 @@ type StageSnapshot struct {
 
 // A barrierState is a task's progress in the pending checkpoint.
 type barrierState struct {
-	injected uint64 // the barrier to inject, because no message will deliver it
-	crossed  bool
-	saving   bool   // it has processed the barrier, and still has state to save
-	ending   bool   // its input has ended, so messages deliver no more barriers
-	frozen   uint64 // the last barrier processed; 0 once the task is notified that it is durable
+	injected   uint64 // the barrier to inject, because no message will deliver it
+	processed  bool
+	saving     bool   // it has processed the barrier, and still has state to save
+	inputEnded bool   // its input has ended, so messages deliver no more barriers
+	frozenAtID uint64 // the last barrier processed; 0 once the task is notified that it is durable
 }
 
 // StartCheckpoint starts checkpoint id, or returns nil if the job has ended. If patient is set, the barrier does not interrupt
@@ -72,12 +72,12 @@ func (s *Scheduler) FinalCheckpoint(id uint64) (*PendingCheckpoint, error) {
 }
 
 func (s *Scheduler) newPendingCheckpoint(id uint64) *PendingCheckpoint {
-	c := &PendingCheckpoint{ID: id, Begun: s.cfg.Host.Now(), Done: make(chan struct{}), left: len(s.tasks)}
+	c := &PendingCheckpoint{ID: id, Begun: s.cfg.Host.Now(), Done: make(chan struct{}), remainingTasks: len(s.tasks)}
 	s.pending, c.Arrivals, s.arrivals = c, s.arrivals, nil
 	for _, st := range s.stages {
 		c.Stages = append(c.Stages, StageSnapshot{Tasks: make([]*TaskSnapshot, len(st.tasks))})
 		if st.splits != nil {
-			st.uncrossed = len(st.tasks)
+			st.tasksBeforeBarrier = len(st.tasks)
 		}
 	}
 	for _, t := range s.tasks {
@@ -90,7 +90,7 @@ func (s *Scheduler) newPendingCheckpoint(id uint64) *PendingCheckpoint {
 
 // isBarrierPending reports whether t has yet to process the pending barrier.
 func (s *Scheduler) isBarrierPending(t *taskState) bool {
-	return s.pending != nil && !t.barrier.crossed
+	return s.pending != nil && !t.barrier.processed
 }
 
 // shouldYieldToBarrier reports whether the barrier should interrupt t's long watermark advance. Elements may then
@@ -104,7 +104,7 @@ func (s *Scheduler) shouldYieldToBarrier(t *taskState) bool {
 
 // injectBarrier hands t the barrier if no message will deliver it, because t reads a source or its input has ended.
 func (s *Scheduler) injectBarrier(t *taskState) {
-	if s.isBarrierPending(t) && (t.stage.splits != nil || t.barrier.ending) {
+	if s.isBarrierPending(t) && (t.stage.splits != nil || t.barrier.inputEnded) {
 		t.barrier.injected = s.pending.ID
 	}
 }
@@ -112,28 +112,28 @@ func (s *Scheduler) injectBarrier(t *taskState) {
 // updateBarrier updates the checkpoint's progress after a step of t.
 func (s *Scheduler) updateBarrier(t *taskState, r *stepResult) {
 	c, p := s.pending, &t.barrier
-	p.ending = r.ending || r.done
-	if r.crossed {
-		p.injected, p.crossed, p.saving, p.frozen = 0, true, r.part == nil, c.ID
+	p.inputEnded = r.inputEnded || r.done
+	if r.barrierProcessed {
+		p.injected, p.processed, p.saving, p.frozenAtID = 0, true, r.snapshot == nil, c.ID
 		if t.stage.splits != nil {
 			s.recordSourceBarrier(t.stage)
 		}
 	}
-	if r.part == nil {
+	if r.snapshot == nil {
 		return
 	}
 	p.saving = false
-	c.Stages[t.stage.ID].Tasks[t.index] = r.part
-	c.left--
+	c.Stages[t.stage.ID].Tasks[t.index] = r.snapshot
+	c.remainingTasks--
 	s.completeCheckpointIfDone()
 }
 
 // completeCheckpointIfDone completes the pending checkpoint if it has all task snapshots.
 func (s *Scheduler) completeCheckpointIfDone() {
-	if c := s.pending; c.left == 0 {
+	if c := s.pending; c.remainingTasks == 0 {
 		s.pending = nil
 		for _, t := range s.tasks {
-			t.barrier.crossed = false
+			t.barrier.processed = false
 		}
 		s.recomputePriorities()
 		s.enqueueAll(s.stages...)
@@ -144,7 +144,7 @@ func (s *Scheduler) completeCheckpointIfDone() {
 // recordSourceBarrier records that another task of a source has processed the barrier. After the last one, it snapshots
 // the unassigned splits, and all the source's tasks resume reading.
 func (s *Scheduler) recordSourceBarrier(st *stage) {
-	if st.uncrossed--; st.uncrossed == 0 {
+	if st.tasksBeforeBarrier--; st.tasksBeforeBarrier == 0 {
 		s.pending.Stages[st.ID].Unread = st.splits.UnreadSplits()
 		s.enqueueAll(st)
 	}

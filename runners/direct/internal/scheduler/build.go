@@ -50,19 +50,19 @@ type InitialStateProvider interface {
 
 // New returns a scheduler without tasks. The caller then calls Build, Open, Start, RunTasks, FinalCheckpoint and Close.
 func New(cfg Config) *Scheduler {
-	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, until: model.MinTimestamp, timerAt: model.MaxTimestamp}
-	s.cond.L, s.overdue = &s.mu, make(chan struct{}, 1)
+	s := &Scheduler{cfg: cfg, now: model.MinTimestamp, scriptTarget: model.MinTimestamp, timerAt: model.MaxTimestamp}
+	s.cond.L, s.checkpointNeeded = &s.mu, make(chan struct{}, 1)
 	for _, planned := range cfg.Plan.Stages {
-		st := &stage{Stage: planned, rank: planned.ID, labels: diagnostics.ProfileLabels(planned), sent: make([]int64, len(cfg.Plan.Stages))}
+		st := &stage{Stage: planned, priority: planned.ID, labels: diagnostics.ProfileLabels(planned), sent: make([]int64, len(cfg.Plan.Stages))}
 		if spec, ok := planned.Head.Spec.(engine.SourceSpec); ok {
-			st.rank = sourceRank
+			st.priority = sourcePriority
 			st.bounded, st.lockstep = spec.Bounded(), spec.Lockstep()
 		}
-		st.pace.begin()
+		st.rowCost.begin()
 		s.scripted = s.scripted || st.lockstep
 		s.stages = append(s.stages, st)
 	}
-	s.paced = cfg.Host.Driver == nil && !s.scripted
+	s.timeBounded = cfg.Host.Driver == nil && !s.scripted
 	return s
 }
 
@@ -78,11 +78,11 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 		board := newPeerProgress(s.cfg.Parallelism)
 		for i := range s.cfg.Parallelism {
 			s.allocatePadding(st)
-			t := &task{lock: newTaskLock(), index: i, paced: s.paced, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, padded: s.cfg.Parallelism > 1}
+			t := &task{lock: newTaskLock(), index: i, timeBounded: s.timeBounded, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, padded: s.cfg.Parallelism > 1}
 			ts := &taskState{stage: st, index: i, task: t, wakeAt: model.MaxTimestamp}
 			cfg := s.taskConfig(ts)
 			cfg.Pool = pools.poolFor
-			t.Task, t.paging, err = from.NewTask(cfg)
+			t.Task, t.spillConfig, err = from.NewTask(cfg)
 			if t.Task != nil { // must be closed even after an error
 				st.tasks = append(st.tasks, ts)
 				s.tasks = append(s.tasks, ts)
@@ -91,7 +91,7 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 				return err
 			}
 			if d := t.Store(); d != nil {
-				d.SetPeers(&taskPeers{board: board, index: i})
+				d.SetPeers(&taskPeers{shared: board, index: i})
 			}
 		}
 	}
@@ -107,15 +107,15 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 		KeyGroups:         backend.DefaultKeyGroups,
 		BatchSize:         s.cfg.Host.Limits.Batch,
 		Outbox:            s.cfg.Host.Limits.Mailbox * s.cfg.Parallelism,
-		Observe:           t.task.recordEventTime,
+		Observe:           t.task.recordEngineEvent,
 		Inspector:         s.cfg.Inspector,
 		Wake:              func() { s.wakeSourceTask(t) },
 		TracksInitialLoad: !s.scripted,
 		PoisonFilter:      s.cfg.Rules.NewTaskFilter(),
 	}
 	cfg.After, cfg.Random = s.cfg.Host.SimulatedFuncs(t.stage.ID, t.index)
-	if s.paced {
-		cfg.BatchLimit = func(stage int) int { return int(s.stages[stage].pace.batchLimit.Load()) }
+	if s.timeBounded {
+		cfg.BatchLimit = func(stage int) int { return int(s.stages[stage].rowCost.batchLimit.Load()) }
 		cfg.StepTooLong = func() bool { return time.Since(t.task.began) >= longStep }
 	}
 	if !s.scripted {
@@ -148,7 +148,7 @@ func (s *Scheduler) Close() (left []engine.PreparedOutput, err error) {
 	for _, t := range s.tasks {
 		errs = append(errs, t.task.Close())
 		left = append(left, t.task.prepared...)
-		if part := t.task.part; part != nil {
+		if part := t.task.pendingSnapshot; part != nil {
 			left = append(left, part.Prepared...)
 		}
 	}

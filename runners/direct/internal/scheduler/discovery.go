@@ -91,7 +91,7 @@ func (x *splitDiscoverer) discoverSplits() {
 func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if st.opened < st.splits.AssignedCount() || !slices.ContainsFunc(st.tasks, func(t *taskState) bool { return t.discovery.reached > t.discovery.confirmed }) {
+	if st.openedSplits < st.splits.AssignedCount() || !slices.ContainsFunc(st.tasks, func(t *taskState) bool { return t.discovery.reached > t.discovery.confirmed }) {
 		return nil
 	}
 	for _, t := range st.tasks {

@@ -20,16 +20,16 @@ type HotKey struct {
 
 // A mostFrequentKey is the most frequent key in a sample.
 type mostFrequentKey struct {
-	key  string
-	part float64
+	key   string
+	share float64
 }
 
 const (
 	// minRows is the smallest number of recent rows from which skew is inferred.
 	minRows = 16
-	// A task must have received hotRows, or have worked for hotWork, before its keys can count as hot.
-	hotRows = 100_000
-	hotWork = 10 * time.Second
+	// A task must have received hotRows, or have worked for hotBusyTime, before its keys can count as hot.
+	hotRows     = 100_000
+	hotBusyTime = 10 * time.Second
 	// hotShare is the minimum share of a sample for a hot key.
 	hotShare = 0.25
 	// hotDecay is the per-second decay factor of recent row counts.
@@ -47,17 +47,17 @@ func (s *Scheduler) HotKeys() (first []HotKey) {
 		}
 		hot, part := st.busiestTask()
 		if hot == nil {
-			st.hot = nil
+			st.hotKey = nil
 			continue
 		}
-		common := hot.stats.common
-		hot.stats.common, hot.stats.sample = nil, true
+		common := hot.stats.topKey
+		hot.stats.topKey, hot.stats.sample = nil, true
 		switch {
 		case common == nil:
-		case common.part < hotShare:
-			st.hot = nil
+		case common.share < hotShare:
+			st.hotKey = nil
 		default:
-			st.hot = &runners.HotKeyReport{Key: common.key, Share: part}
+			st.hotKey = &runners.HotKeyReport{Key: common.key, Share: part}
 			if !st.hotLogged {
 				st.hotLogged, first = true, append(first, HotKey{st.Head, common.key, part})
 			}
@@ -78,7 +78,7 @@ func (st *stage) busiestTask() (hot *taskState, part float64) {
 		}
 	}
 	others := (all - most) / float64(len(st.tasks)-1)
-	if most < minRows || most < 2*others || hot.stats.rows < hotRows && hot.stats.busy < hotWork {
+	if most < minRows || most < 2*others || hot.stats.rows < hotRows && hot.stats.busy < hotBusyTime {
 		return nil, 0
 	}
 	return hot, (most - others) / all

@@ -11,7 +11,7 @@ import (
 // all running steps and queued messages, so slow user code must not make either large.
 //
 // The scheduler measures each stage's cost per row. A batch holds at most the rows that its stage can process in a
-// fraction of stepTime. A source reads about stepTime's worth of elements per step. A task that has processed
+// fraction of targetStepTime. A source reads about targetStepTime's worth of elements per step. A task that has processed
 // messages for that long yields.
 //
 // A single element cannot be divided, nor can an in-memory window that all keys share. With a state directory,
@@ -22,14 +22,14 @@ import (
 // Simulated and scripted jobs measure nothing, because they must be deterministic.
 
 const (
-	// stepTime is the target duration of a step.
-	stepTime = 10 * time.Millisecond
+	// targetStepTime is the target duration of a step.
+	targetStepTime = 10 * time.Millisecond
 	// longStep is the duration after which a task pauses while closing windows or firing timers.
 	longStep = 100 * time.Millisecond
-	// stepBatches is the number of full batches that a task can process in stepTime.
+	// stepBatches is the number of full batches that a task can process in targetStepTime.
 	stepBatches = 4
-	// watermarkAge is the maximum time that a source reads a batch without emitting its watermark.
-	watermarkAge = 200 * time.Millisecond
+	// maxWatermarkDelay is the maximum time that a source reads a batch without emitting its watermark.
+	maxWatermarkDelay = 200 * time.Millisecond
 	// The batch size and the elements per source step before the first measurement.
 	initialBatchLimit = 16
 	initialElements   = 16
@@ -44,15 +44,15 @@ const (
 	MailboxLimit = 16
 	// StepMessages is how many messages a task takes in one step.
 	StepMessages = 8
-	// saveCells is the number of state entries that a task saves in one step.
-	saveCells = 2048
+	// saveEntriesPerStep is the number of state entries that a task saves in one step.
+	saveEntriesPerStep = 2048
 	// barrierOvertakeAfter is how long a checkpoint waits for a watermark advance before interrupting it.
 	barrierOvertakeAfter = time.Second
 )
 
 // DefaultStepLimits returns the limits of a step on a real machine.
 func DefaultStepLimits() env.Limits {
-	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveCells, OvertakeAfter: barrierOvertakeAfter}
+	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveEntriesPerStep, OvertakeAfter: barrierOvertakeAfter}
 }
 
 // A rowCostEstimator estimates a stage's cost per row, including the work that the row causes downstream. Except for batchLimit,
@@ -65,7 +65,7 @@ type rowCostEstimator struct {
 }
 
 func (p *rowCostEstimator) begin() {
-	p.cost = float64(stepTime) / stepBatches / initialBatchLimit
+	p.cost = float64(targetStepTime) / stepBatches / initialBatchLimit
 	p.batchLimit.Store(initialBatchLimit)
 }
 
@@ -75,7 +75,7 @@ func (p *rowCostEstimator) recordStep(rows int64, time float64) {
 	p.rows = p.rows*kept + float64(rows)
 	p.time = p.time*kept + time
 	p.cost = max(p.time/p.rows, 1)
-	p.batchLimit.Store(max(1, int64(float64(stepTime)/stepBatches/p.cost)))
+	p.batchLimit.Store(max(1, int64(float64(targetStepTime)/stepBatches/p.cost)))
 }
 
 // maxElementsPerStep returns how many elements a source may read in a step.
@@ -83,24 +83,24 @@ func (p *rowCostEstimator) maxElementsPerStep() int {
 	if p.rows == 0 {
 		return initialElements
 	}
-	return max(1, int(float64(stepTime)/p.cost))
+	return max(1, int(float64(targetStepTime)/p.cost))
 }
 
 // updateRowCost updates the row cost of t's stage with a step's measurements. Caused is the estimated downstream time for
 // the step's output.
 func (s *Scheduler) updateRowCost(t *taskState, w stepMeasurements, caused float64) {
-	if s.paced && w.rows > 0 {
-		t.stage.pace.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)
+	if s.timeBounded && w.rows > 0 {
+		t.stage.rowCost.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)
 		t.load.blockedTime = 0
 	}
 }
 
 // maxElementsPerStep returns how many elements the source task t may read in a step.
 func (s *Scheduler) maxElementsPerStep(t *taskState) int {
-	if !s.paced {
+	if !s.timeBounded {
 		return s.cfg.SourceBatch
 	}
-	n := min(s.cfg.SourceBatch, t.stage.pace.maxElementsPerStep())
+	n := min(s.cfg.SourceBatch, t.stage.rowCost.maxElementsPerStep())
 	if t.progress.throttled {
 		return max(1, n/throttleFactor)
 	}

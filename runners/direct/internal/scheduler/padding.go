@@ -9,9 +9,9 @@ import "reflect"
 // apart.
 type cacheLinePadding []any
 
-// maxPaddedTakes is how many split assignments of a source task get new padding. A task that opens more readers is
+// maxPaddedAssignments is how many split assignments of a source task get new padding. A task that opens more readers is
 // reading small, short-lived splits.
-const maxPaddedTakes = 8
+const maxPaddedAssignments = 8
 
 // lineSize is the padding distance: a cache line plus the adjacent prefetched line.
 const lineSize = 128

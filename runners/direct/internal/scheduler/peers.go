@@ -11,9 +11,9 @@ import (
 
 // A peerProgress holds the progress that each task of a stage has published, by state cell and task.
 type peerProgress struct {
-	mu    sync.Mutex
-	tasks int
-	notes map[uint32][]windowExpiryBound
+	mu     sync.Mutex
+	tasks  int
+	bounds map[uint32][]windowExpiryBound
 }
 
 // windowExpiryBound is the window end up to which a task needs no windows. Before is its value prior to the current
@@ -24,24 +24,24 @@ type windowExpiryBound struct {
 }
 
 func newPeerProgress(tasks int) *peerProgress {
-	return &peerProgress{tasks: tasks, notes: map[uint32][]windowExpiryBound{}}
+	return &peerProgress{tasks: tasks, bounds: map[uint32][]windowExpiryBound{}}
 }
 
-// taskPeers is the [cells.Peers] of a task.
+// taskPeers is the [saveEntries.Peers] of a task.
 type taskPeers struct {
 	sync.Mutex // for the task's own goroutines
-	board      *peerProgress
+	shared     *peerProgress
 	index      int
 }
 
 func (p *taskPeers) Passed(cells uint32, interval int, end model.Timestamp) model.Timestamp {
-	b := p.board
+	b := p.shared
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for len(b.notes[cells]) < b.tasks {
-		b.notes[cells] = append(b.notes[cells], windowExpiryBound{end: model.MinTimestamp})
+	for len(b.bounds[cells]) < b.tasks {
+		b.bounds[cells] = append(b.bounds[cells], windowExpiryBound{end: model.MinTimestamp})
 	}
-	notes, others := b.notes[cells], model.MaxTimestamp
+	notes, others := b.bounds[cells], model.MaxTimestamp
 	for i := range notes {
 		switch n := &notes[i]; {
 		case i == p.index && n.interval < interval:

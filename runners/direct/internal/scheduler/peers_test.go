@@ -8,7 +8,7 @@ import (
 
 func TestStateReleasedByAPeerAfterABarrierStaysInThatCheckpoint(t *testing.T) {
 	b := newPeerProgress(2)
-	saver, other := &taskPeers{board: b}, &taskPeers{board: b, index: 1}
+	saver, other := &taskPeers{shared: b}, &taskPeers{shared: b, index: 1}
 	want := func(when string, interval int, end model.Timestamp) {
 		t.Helper()
 		if got := saver.Passed(7, interval, 100); got != end {
@@ -27,7 +27,7 @@ func TestStateReleasedByAPeerAfterABarrierStaysInThatCheckpoint(t *testing.T) {
 }
 
 func TestOneCheckpointServesAllOverdueTasks(t *testing.T) {
-	s, first, second := &Scheduler{overdue: make(chan struct{}, 1)}, new(taskState), new(taskState)
+	s, first, second := &Scheduler{checkpointNeeded: make(chan struct{}, 1)}, new(taskState), new(taskState)
 	asks := func(by *taskState, overdue bool) bool {
 		s.updateMemory(by, &stepResult{needsCheckpoint: overdue, stats: new(stepStats)})
 		return len(s.CheckpointNeeded()) > 0

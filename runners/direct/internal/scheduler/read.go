@@ -25,8 +25,8 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	}
 	switch {
 	case o.stopping:
-		t.cut = t.OpenSplitCount() > 0 || d.HasMoreSplits(t.index) || d.GrowingSource() != nil
-		return 0, t.EndSource(t.cut)
+		t.stoppedEarly = t.OpenSplitCount() > 0 || d.HasMoreSplits(t.index) || d.GrowingSource() != nil
+		return 0, t.EndSource(t.stoppedEarly)
 	case t.OpenSplitCount() == 0 || d.HasNewSplits(t.index):
 		if taken, err := t.takeSplits(); !taken || err != nil {
 			return 0, err
@@ -53,9 +53,9 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 	}
 	if t.probing {
 		verdict, err := t.splits.EvaluateProbe(t.Task, t.index)
-		t.probing = verdict == splits.Unclear
+		t.probing = verdict == splits.ProbeInconclusive
 		switch {
-		case err != nil || verdict == splits.PutBack: // the resume delay applied only to the returned split
+		case err != nil || verdict == splits.ProbeSplitReturned: // the resume delay applied only to the returned split
 			return 0, err
 		case t.probing:
 			return status.ResumeAfter, nil
@@ -77,9 +77,9 @@ func (t *task) takeSplits() (taken bool, err error) {
 	case len(hand.Splits) == 0:
 		return false, t.EndSource(false)
 	}
-	apart := t.padded && t.takes < maxPaddedTakes
+	apart := t.padded && t.paddedAssignments < maxPaddedAssignments
 	if apart {
-		t.takes++
+		t.paddedAssignments++
 		t.readerPadding[0] = newCacheLinePadding()
 	}
 	for _, s := range hand.Splits {
@@ -87,7 +87,7 @@ func (t *task) takeSplits() (taken bool, err error) {
 			return false, err
 		}
 	}
-	t.work.opened += len(hand.Splits)
+	t.measured.opened += len(hand.Splits)
 	if apart {
 		t.readerPadding[1] = newCacheLinePadding()
 	}
@@ -105,13 +105,13 @@ func (t *task) pollSource(limit int) (source.Status, error) {
 	}
 	status, err := t.pollWithinCapacity(limit, batch)
 	if n := t.ReadCount() - before; n > 0 {
-		t.work.rows += n
-		t.work.time += time.Since(t.work.emitting)
+		t.measured.rows += n
+		t.measured.time += time.Since(t.measured.firstEmitAt)
 	}
 	switch now := time.Now(); {
 	case t.watermarkSentAt.IsZero():
 		t.watermarkSentAt = now
-	case err == nil && t.paced && now.Sub(t.watermarkSentAt) >= watermarkAge:
+	case err == nil && t.timeBounded && now.Sub(t.watermarkSentAt) >= maxWatermarkDelay:
 		t.watermarkSentAt = now
 		err = t.SendWatermark()
 	}
@@ -136,9 +136,9 @@ func (t *task) pollWithinCapacity(limit, batch int) (status source.Status, err e
 	}
 }
 
-// statelessPart returns the snapshot of a finished task without a state store. It is never restored, so it includes
+// statelessSnapshot returns the snapshot of a finished task without a state store. It is never restored, so it includes
 // reader positions only if the source accepts acknowledgements.
-func (t *task) statelessPart() *TaskSnapshot {
+func (t *task) statelessSnapshot() *TaskSnapshot {
 	part := &TaskSnapshot{Snapshot: &engine.Snapshot{}}
 	if spec, ok := t.Stage().Head.Spec.(engine.SourceSpec); ok && engine.AcknowledgingSourceOf(spec) != nil {
 		part.Splits, part.Unknown = t.ProcessedSplits()

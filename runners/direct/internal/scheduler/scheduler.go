@@ -21,39 +21,39 @@ import (
 // A Scheduler picks the next task to run, and delivers the tasks' messages. It prefers downstream tasks, so that
 // in-flight elements are processed before more are read.
 type Scheduler struct {
-	cfg      Config
-	scripted bool // a scripted source sets the time
-	paced    bool // steps are bounded by time
+	cfg         Config
+	scripted    bool // a scripted source sets the time
+	timeBounded bool // steps are bounded by time
 
 	mu   sync.Mutex // guards the fields below, and all stages and task states
 	cond sync.Cond
 
-	stages     []*stage
-	tasks      []*taskState // of all stages
-	ready      readyQueue
-	lockstep   []*taskState // run only when no other task is runnable
-	seq        uint64
-	stepping   int
-	open       int // tasks that are not finished
-	overloaded int // tasks that have accepted elements beyond their call capacity
-	memory     memoryPool
-	overdue    chan struct{} // see CheckpointNeeded
+	stages           []*stage
+	tasks            []*taskState // of all stages
+	ready            readyQueue
+	lockstep         []*taskState // run only when no other task is runnable
+	seq              uint64
+	runningSteps     int
+	unfinishedTasks  int // tasks that are not finished
+	overloaded       int // tasks that have accepted elements beyond their call capacity
+	memory           memoryPool
+	checkpointNeeded chan struct{} // see CheckpointNeeded
 
-	err         error
-	stopping    bool
-	draining    bool          // with stopping: treat the input as ended
-	backlogRead chan struct{} // see ReadBacklog
-	cut         bool          // a source was stopped before its end
-	cutShort    bool          // a bounded source was stopped before its end
+	err                       error
+	stopping                  bool
+	draining                  bool          // with stopping: treat the input as ended
+	backlogRead               chan struct{} // see ReadBacklog
+	sourceStoppedEarly        bool          // a source was stopped before its end
+	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
 
-	now     model.Timestamp
-	until   model.Timestamp // the time to which a script advances, timer by timer
-	timer   env.Timer
-	timerAt model.Timestamp
+	now          model.Timestamp
+	scriptTarget model.Timestamp // the time to which a script advances, timer by timer
+	timer        env.Timer
+	timerAt      model.Timestamp
 
-	pending  *PendingCheckpoint // the checkpoint in progress
-	durable  uint64             // the last checkpoint that is durable
-	arrivals Arrivals           // that are in no checkpoint yet
+	pending       *PendingCheckpoint // the checkpoint in progress
+	lastDurableID uint64             // the last checkpoint that is durable
+	arrivals      Arrivals           // that are in no checkpoint yet
 }
 
 // A stage is a plan stage with the scheduling state of its tasks.
@@ -61,41 +61,41 @@ type stage struct {
 	*plan.Stage
 	tasks    []*taskState
 	paddings []cacheLinePadding // padding between its tasks
-	rank     int                // scheduling priority, highest first
-	pace     rowCostEstimator
+	priority int                // scheduling priority, highest first
+	rowCost  rowCostEstimator
 	labels   context.Context // for profiles
 
 	upstream, downstream []*stage
 	descendants          []*stage // all stages transitively downstream
 
 	// Source stages only.
-	splits            *splits.Assigner
-	bounded, lockstep bool
-	joined            []*stage // the other sources that it is joined with
-	opened            int      // splits that its tasks have opened and reported downstream
-	uncrossed         int      // tasks that have not processed the pending barrier
+	splits             *splits.Assigner
+	bounded, lockstep  bool
+	joinedSources      []*stage // the other sources that it is joined with
+	openedSplits       int      // splits that its tasks have opened and reported downstream
+	tasksBeforeBarrier int      // tasks that have not processed the pending barrier
 
 	// Numbers of tasks with a full mailbox, that are overloaded, and with a full alignment buffer (backpressure.go).
-	full, overloaded, holding int
+	fullMailboxes, overloaded, fullAlignmentBuffers int
 
-	sides sideInputDependencies
+	sideInputs sideInputDependencies
 
 	// For reports:
 	sent      []int64 // elements sent to each stage
 	dropped   []runners.DroppedElement
-	hot       *runners.HotKeyReport
+	hotKey    *runners.HotKeyReport
 	hotLogged bool
 }
 
 // A taskState is the scheduler's record of a task.
 type taskState struct {
-	stage    *stage
-	index    int
-	task     *task // accessed only by the worker that runs it
-	state    schedulingState
-	finished bool
-	mailbox  mailbox
-	taken    []engine.Message // reused buffer for the messages of a step
+	stage         *stage
+	index         int
+	task          *task // accessed only by the worker that runs it
+	state         schedulingState
+	finished      bool
+	mailbox       mailbox
+	messageBuffer []engine.Message // reused buffer for the messages of a step
 
 	// Wake-up conditions (time.go).
 	wakeAt      model.Timestamp // processing time
@@ -136,7 +136,7 @@ func (s *Scheduler) markAllRunnable() {
 		s.now = 0 // scripts begin at the epoch
 	}
 	for _, t := range s.tasks {
-		s.open++
+		s.unfinishedTasks++
 		r := t.task.statusAfterRestore()
 		s.deliverOutbox(t, r.outbox)
 		t.wakeAt, t.progress.watermark, t.hasResults = r.wakeAt, r.watermark, r.hasResults
@@ -155,9 +155,9 @@ func (s *Scheduler) markAllRunnable() {
 	}
 }
 
-// Work runs the tasks until one fails, or until all have finished and completed the pending checkpoint. It returns
+// RunTasks runs the tasks until one fails, or until all have finished and completed the pending checkpoint. It returns
 // [Scheduler.Outcome].
-func (s *Scheduler) Work() error {
+func (s *Scheduler) RunTasks() error {
 	s.runWorkers()
 	return s.Outcome()
 }
@@ -181,7 +181,7 @@ func (s *Scheduler) Outcome() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopTimers()
-	if s.err == nil && s.cut {
+	if s.err == nil && s.sourceStoppedEarly {
 		return runners.ErrStopped
 	}
 	return s.err
@@ -191,11 +191,13 @@ func (s *Scheduler) Outcome() error {
 func (s *Scheduler) WasStoppedEarly() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cutShort
+	return s.boundedSourceStoppedEarly
 }
 
 // hasEnded reports whether scheduling has ended.
-func (s *Scheduler) hasEnded() bool { return s.err != nil || s.open == 0 && s.pending == nil }
+func (s *Scheduler) hasEnded() bool {
+	return s.err != nil || s.unfinishedTasks == 0 && s.pending == nil
+}
 
 // runWorker is the loop of one worker goroutine.
 func (s *Scheduler) runWorker() {
@@ -215,10 +217,10 @@ func (s *Scheduler) awaitRunnableTask() *taskState {
 			return nil
 		case len(s.ready) > 0:
 			return heap.Pop(&s.ready).(readyTask).taskState
-		case s.scripted && s.stepping == 0 && s.now < s.until:
+		case s.scripted && s.runningSteps == 0 && s.now < s.scriptTarget:
 			s.advanceScriptedTime()
 			continue
-		case len(s.lockstep) > 0 && s.stepping == 0:
+		case len(s.lockstep) > 0 && s.runningSteps == 0:
 			t := s.lockstep[0]
 			s.lockstep = s.lockstep[1:]
 			return t
@@ -249,22 +251,22 @@ func (s *Scheduler) Step(i int) {
 // runStep runs one step of t and applies its result.
 func (s *Scheduler) runStep(t *taskState) {
 	t.state, t.woken, t.hasResults = running, false, false
-	s.stepping++
+	s.runningSteps++
 	o := s.stepInput(t)
 	var r stepResult
 	s.callUnlocked(t, func() { r = t.task.step(o) })
-	s.requeueMessages(t, o.messages[len(o.messages)-r.work.left:])
+	s.requeueMessages(t, o.messages[len(o.messages)-r.measured.unprocessed:])
 	caused := s.deliverOutbox(t, r.outbox)
 	// Flush partial batches only if no more messages have arrived, which is known only now that the lock is held.
-	if waits := t.mailbox.len() == 0 && (r.pauses || t.stage.lockstep); r.err == nil && !r.done && (waits || r.saturated) {
+	if waits := t.mailbox.len() == 0 && (r.outOfWork || t.stage.lockstep); r.err == nil && !r.done && (waits || r.saturated) {
 		s.callUnlocked(t, func() { r.outbox = t.task.flush() })
 		caused += s.deliverOutbox(t, r.outbox)
 	}
-	s.stepping--
+	s.runningSteps--
 	t.state = idle
-	s.updateRowCost(t, r.work, caused)
+	s.updateRowCost(t, r.measured, caused)
 	t.stats.recordStep(&r)
-	t.stage.dropped = diagnostics.NoteDropped(t.stage.dropped, t.stage.Head, r.work.dropped)
+	t.stage.dropped = diagnostics.RecordDropped(t.stage.dropped, t.stage.Head, r.measured.dropped)
 	s.recordArrival(t, &r)
 	if r.err != nil {
 		s.fail(r.err)
@@ -282,15 +284,15 @@ func (s *Scheduler) runStep(t *taskState) {
 // stepInput returns the input for t's next step.
 func (s *Scheduler) stepInput(t *taskState) stepInput {
 	if t.finished {
-		return stepInput{barrier: t.barrier.injected, cells: s.cfg.Host.Limits.Cells, stats: t.stats.nextBuffer()}
+		return stepInput{barrier: t.barrier.injected, saveEntries: s.cfg.Host.Limits.Cells, stats: t.stats.nextBuffer()}
 	}
 	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveOnly: s.canOnlySaveState(t), barrier: t.barrier.injected}
 	o.read = o.barrier == 0 && !o.saveOnly && (s.canReadSource(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.mustWaitToRead(t))
 	t.progress.throttled = o.read && s.isAheadOfJoinedSource(t)
-	o.elements, o.cells, o.ahead = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.Ahead()
-	o.stopping, o.draining, o.thaw, o.barrierPending = s.stopping, s.draining, s.consumeDurableNotification(t), s.isBarrierPending(t)
+	o.elements, o.saveEntries, o.clockOffset = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.Ahead()
+	o.stopping, o.draining, o.resumeEviction, o.barrierPending = s.stopping, s.draining, s.consumeDurableNotification(t), s.isBarrierPending(t)
 	o.backlog = s.backlogRead != nil && t.stage.splits != nil && !t.stage.lockstep
-	o.yieldToBarrier, o.ceiling = s.shouldYieldToBarrier(t), t.discovery.confirmed
+	o.yieldToBarrier, o.watermarkCap = s.shouldYieldToBarrier(t), t.discovery.confirmed
 	o.stats, o.sample, o.memory = t.stats.nextBuffer(), t.stats.sample, s.memory.limitFor(&t.load)
 	return o
 }
@@ -314,7 +316,7 @@ func (s *Scheduler) callUnlocked(t *taskState, f func()) {
 		s.mu.Lock()
 		t.stats.busy += took
 		if !returned {
-			s.stepping--
+			s.runningSteps--
 			s.fail(exited)
 		}
 	}()
@@ -326,13 +328,13 @@ func (s *Scheduler) callUnlocked(t *taskState, f func()) {
 func (s *Scheduler) applyResult(t *taskState, r *stepResult) {
 	if r.done && !t.finished {
 		t.finished = true
-		s.open--
-		s.cut = s.cut || r.cut
-		s.cutShort = s.cutShort || r.cut && t.stage.bounded
+		s.unfinishedTasks--
+		s.sourceStoppedEarly = s.sourceStoppedEarly || r.stoppedEarly
+		s.boundedSourceStoppedEarly = s.boundedSourceStoppedEarly || r.stoppedEarly && t.stage.bounded
 	}
-	t.stage.opened, t.discovery.reached = t.stage.opened+r.work.opened, r.reached
+	t.stage.openedSplits, t.discovery.reached = t.stage.openedSplits+r.measured.opened, r.uncappedWatermark
 	if t.discovery.confirmed < model.MaxTimestamp {
-		t.progress.recordStep(r.reached)
+		t.progress.recordStep(r.uncappedWatermark)
 	} else {
 		t.progress.recordStep(r.stats.watermark)
 	}
@@ -341,12 +343,12 @@ func (s *Scheduler) applyResult(t *taskState, r *stepResult) {
 	s.updateMemory(t, r)
 	s.updateBarrier(t, r)
 	s.injectBarrier(t)
-	s.updateAlignmentBufferCount(t, r.held)
+	s.updateAlignmentBufferCount(t, r.alignmentBuffered)
 	s.updateSaturated(t, r.saturated)
 	s.updateWaitingElementCount(t)
 	s.enqueueIfRunnable(t)
 	s.wakeSplitWaiters(t)
-	if s.stepping == 0 && len(s.lockstep) > 0 {
+	if s.runningSteps == 0 && len(s.lockstep) > 0 {
 		s.cond.Signal()
 	}
 }
@@ -356,10 +358,10 @@ func (s *Scheduler) deliverOutbox(t *taskState, outbox []engine.Envelope) (cause
 	for _, e := range outbox {
 		to := s.stages[e.Stage].tasks[e.Task]
 		t.stage.sent[e.Stage] += int64(e.Message.Rows)
-		caused += float64(e.Message.Rows) * to.stage.pace.cost
+		caused += float64(e.Message.Rows) * to.stage.rowCost.cost
 		to.mailbox.put(e.Message)
 		if to.mailbox.len() == s.cfg.Host.Limits.Mailbox {
-			to.stage.full++
+			to.stage.fullMailboxes++
 		}
 		s.enqueueIfRunnable(to)
 	}
@@ -385,16 +387,16 @@ func (s *Scheduler) enqueueIfRunnable(t *taskState) {
 // priorityOf returns t's scheduling priority, normally that of its stage. A task in a long watermark advance comes last
 // while the checkpoint waits for other tasks, so that it does not starve them.
 func (s *Scheduler) priorityOf(t *taskState) int {
-	if t.load.paused && t.barrier.crossed && !t.barrier.saving {
-		return sourceRank - 1
+	if t.load.paused && t.barrier.processed && !t.barrier.saving {
+		return sourcePriority - 1
 	}
-	return t.stage.rank
+	return t.stage.priority
 }
 
 // recomputePriorities recomputes the priorities of the runnable tasks.
 func (s *Scheduler) recomputePriorities() {
 	for i := range s.ready {
-		s.ready[i].rank = s.priorityOf(s.ready[i].taskState)
+		s.ready[i].priority = s.priorityOf(s.ready[i].taskState)
 	}
 	heap.Init(&s.ready)
 }
@@ -463,8 +465,8 @@ func (s *Scheduler) Stop(drain bool) {
 	}
 }
 
-// sourceRank is the priority of all sources. They come last and take turns, so that none is starved.
-const sourceRank = -1
+// sourcePriority is the priority of all sources. They come last and take turns, so that none is starved.
+const sourcePriority = -1
 
 // readyQueue is a heap of the runnable tasks. Downstream stages come first, and sources last. Tasks of equal
 // priority are in FIFO order.
@@ -472,13 +474,13 @@ type readyQueue []readyTask
 
 type readyTask struct {
 	*taskState
-	rank int
-	seq  uint64
+	priority int
+	seq      uint64
 }
 
 func (r readyQueue) Len() int { return len(r) }
 func (r readyQueue) Less(i, j int) bool {
-	if a, b := r[i].rank, r[j].rank; a != b {
+	if a, b := r[i].priority, r[j].priority; a != b {
 		return a > b
 	}
 	return r[i].seq < r[j].seq

@@ -19,9 +19,9 @@ type sideInputDependencies struct {
 	feeders []*stage
 	waiting int64
 	// The stages whose side inputs this stage feeds and, for a source that feeds none, the stages that it may pause for.
-	serves, needs []*stage
+	feedsSideInputsOf, pausesFor []*stage
 	// sourcesToWake are the sources whose pause may end with a step of this stage.
-	wakes []*stage
+	sourcesToWake []*stage
 }
 
 // linkSideInputs fills in the side-input dependencies of all stages.
@@ -36,18 +36,18 @@ func (s *Scheduler) linkSideInputs() {
 		}
 		for _, to := range lookups {
 			if slices.ContainsFunc(to.Feeds, feeds) {
-				to.sides.feeders, st.sides.serves = append(to.sides.feeders, st), append(st.sides.serves, to)
+				to.sideInputs.feeders, st.sideInputs.feedsSideInputsOf = append(to.sideInputs.feeders, st), append(st.sideInputs.feedsSideInputsOf, to)
 			}
 		}
 	}
 	for _, src := range s.stages {
 		for _, to := range lookups {
-			if src.splits == nil || src.sides.serves != nil || !slices.Contains(src.descendants, to) {
+			if src.splits == nil || src.sideInputs.feedsSideInputsOf != nil || !slices.Contains(src.descendants, to) {
 				continue
 			}
-			src.sides.needs = append(src.sides.needs, to)
-			for _, st := range append([]*stage{to}, to.sides.feeders...) {
-				st.sides.wakes = append(st.sides.wakes, src)
+			src.sideInputs.pausesFor = append(src.sideInputs.pausesFor, to)
+			for _, st := range append([]*stage{to}, to.sideInputs.feeders...) {
+				st.sideInputs.sourcesToWake = append(st.sideInputs.sourcesToWake, src)
 			}
 		}
 	}
@@ -56,16 +56,16 @@ func (s *Scheduler) linkSideInputs() {
 // hasSideInputBacklog reports whether more elements wait for the side inputs of st than its mailboxes hold.
 func (s *Scheduler) hasSideInputBacklog(st *stage) bool {
 	limits := s.cfg.Host.Limits
-	return st.sides.waiting >= int64(limits.Batch*limits.Mailbox*len(st.tasks))
+	return st.sideInputs.waiting >= int64(limits.Batch*limits.Mailbox*len(st.tasks))
 }
 
 // isPausedForSideInputs reports whether t is a source task that is paused for side inputs.
 func (s *Scheduler) isPausedForSideInputs(t *taskState) bool {
-	for _, to := range t.stage.sides.needs {
+	for _, to := range t.stage.sideInputs.pausesFor {
 		if s.stopping || !s.hasSideInputBacklog(to) {
 			continue
 		}
-		for _, st := range to.sides.feeders {
+		for _, st := range to.sideInputs.feeders {
 			if slices.ContainsFunc(st.tasks, hasInput) {
 				return true
 			}
@@ -84,17 +84,17 @@ func hasInput(t *taskState) bool {
 
 // feedsAwaitedSideInput reports whether t is a source task that feeds a side input for which many elements are waiting.
 func (s *Scheduler) feedsAwaitedSideInput(t *taskState) bool {
-	return slices.ContainsFunc(t.stage.sides.serves, s.hasSideInputBacklog)
+	return slices.ContainsFunc(t.stage.sideInputs.feedsSideInputsOf, s.hasSideInputBacklog)
 }
 
 // updateWaitingElementCount recounts the waiting elements after a step of t, and wakes the sources that may resume.
 func (s *Scheduler) updateWaitingElementCount(t *taskState) {
 	st := t.stage
-	if st.sides.feeders != nil {
-		st.sides.waiting = 0
+	if st.sideInputs.feeders != nil {
+		st.sideInputs.waiting = 0
 		for _, u := range st.tasks {
-			st.sides.waiting += u.stats.waitingElements(st.Head)
+			st.sideInputs.waiting += u.stats.waitingElements(st.Head)
 		}
 	}
-	s.enqueueAll(st.sides.wakes...)
+	s.enqueueAll(st.sideInputs.sourcesToWake...)
 }

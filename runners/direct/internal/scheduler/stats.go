@@ -54,7 +54,7 @@ type taskStats struct {
 	checkedRows int64
 	recentRows  float64
 	sample      bool // its next step samples keys
-	common      *mostFrequentKey
+	topKey      *mostFrequentKey
 }
 
 // nextBuffer returns a stepStats for the next step to fill. Two buffers alternate, so steps do not allocate.
@@ -71,10 +71,10 @@ func (b *taskStats) recordStep(r *stepResult) {
 		r.stats.read, r.stats.status = b.last.read, b.last.status // a failed step does not update these
 	}
 	b.last, b.spare = r.stats, b.last
-	b.rows += r.work.rows
-	b.pause, b.alignment = max(b.pause, r.work.pause), max(b.alignment, r.work.alignment)
-	if r.work.common != nil {
-		b.sample, b.common = false, r.work.common
+	b.rows += r.measured.rows
+	b.pause, b.alignment = max(b.pause, r.measured.pause), max(b.alignment, r.measured.alignment)
+	if r.measured.topKey != nil {
+		b.sample, b.topKey = false, r.measured.topKey
 	}
 }
 
@@ -155,7 +155,7 @@ func (v *StatsSnapshot) addNodeCounts(counts []nodeCounts) {
 }
 
 func (s *Scheduler) stageReport(st *stage) runners.StageReport {
-	rep := runners.StageReport{Transforms: st.transformNames(), Line: st.Head.Site.String(), Tasks: len(st.tasks), Watermark: model.MaxTimestamp, HotKey: st.hot}
+	rep := runners.StageReport{Transforms: st.transformNames(), Line: st.Head.Site.String(), Tasks: len(st.tasks), Watermark: model.MaxTimestamp, HotKey: st.hotKey}
 	awaiting, highest := 0, model.MinTimestamp // of idle tasks
 	for _, t := range st.tasks {
 		switch {
@@ -221,7 +221,7 @@ func (s *Scheduler) taskStatuses(st *stage, now time.Time) []diagnostics.Task {
 			x.TaskStatus, x.Out = a.status, a.watermark
 			x.Idle = x.Idle || a.awaitsSplits
 		}
-		if t.state == running && s.paced {
+		if t.state == running && s.timeBounded {
 			x.InStep = now.Sub(t.stats.began)
 		}
 		tasks[i] = x

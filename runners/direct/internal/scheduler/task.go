@@ -15,16 +15,16 @@ import (
 // A task is an engine task plus the state that persists between its steps. It is owned by the holder of its lock.
 type task struct {
 	*engine.Task
-	lock     taskLock
-	index    int
-	paced    bool                    // its steps are bounded by time
-	paging   *backend.SpillConfig    // nil if its state never spills
-	began    time.Time               // start of the current step, if its state can spill
-	work     stepMeasurements        // measurements of the current step, including engine events
-	keys     engine.KeyTally         // the current key sample
-	aligning time.Time               // when the pending barrier arrived on the first channel
-	part     *TaskSnapshot           // held until its state is saved
-	prepared []engine.PreparedOutput // final sink output, held until it is added to a snapshot
+	lock            taskLock
+	index           int
+	timeBounded     bool                    // its steps are bounded by time
+	spillConfig     *backend.SpillConfig    // nil if its state never spills
+	began           time.Time               // start of the current step, if its state can spill
+	measured        stepMeasurements        // measurements of the current step, including engine events
+	keys            engine.KeyTally         // the current key sample
+	alignmentStart  time.Time               // when the pending barrier arrived on the first channel
+	pendingSnapshot *TaskSnapshot           // held until its state is saved
+	prepared        []engine.PreparedOutput // final sink output, held until it is added to a snapshot
 
 	// Source tasks only.
 	splits          *splits.Assigner
@@ -32,32 +32,32 @@ type task struct {
 	batch           int             // maximum elements per step
 	probing         bool            // it is probing the start of a split
 	starved         bool            // it has nothing to read until it gets splits
-	cut             bool            // it was stopped before its end
+	stoppedEarly    bool            // it was stopped before its end
 	progress        source.Progress // as of its last read
 	watermarkSentAt time.Time       // the last periodic watermark emission
 	// If padded is set, readerPadding is allocated before and after its readers. paddedAssignments counts those allocations.
-	padded        bool
-	readerPadding [2]cacheLinePadding
-	takes         int
+	padded            bool
+	readerPadding     [2]cacheLinePadding
+	paddedAssignments int
 }
 
 // A stepInput specifies the work of one step.
 type stepInput struct {
-	messages []engine.Message
-	now      model.Timestamp
-	ahead    time.Duration // how far processing time is ahead of the wall clock
+	messages    []engine.Message
+	now         model.Timestamp
+	clockOffset time.Duration // how far processing time is ahead of the wall clock
 
-	read     bool
-	elements int             // maximum elements to read
-	ceiling  model.Timestamp // upper bound for a source's watermark
-	backlog  bool            // report whether the backlog has been read
-	stopping bool
-	draining bool // treat the input as ended
+	read         bool
+	elements     int             // maximum elements to read
+	watermarkCap model.Timestamp // upper bound for a source's watermark
+	backlog      bool            // report whether the backlog has been read
+	stopping     bool
+	draining     bool // treat the input as ended
 
 	barrier        uint64 // the barrier to inject, or 0
-	cells          int    // state entries to save at a time
+	saveEntries    int    // state entries to save at a time
 	saveOnly       bool   // only save state, because the task is backpressured
-	thaw           bool   // its frozen state is durable, so it may evict again
+	resumeEviction bool   // its frozen state is durable, so it may evict again
 	barrierPending bool   // the task has yet to process the pending barrier
 	yieldToBarrier bool   // that barrier interrupts a long watermark advance
 	memory         int64  // memory limit for spillable state
@@ -68,13 +68,13 @@ type stepInput struct {
 
 // A stepResult is the outcome of a step. After an error, only outbox, measured and stats are valid.
 type stepResult struct {
-	err     error
-	done    bool
-	cut     bool // it is done because its source was stopped
-	outbox  []engine.Envelope
-	work    stepMeasurements
-	stats   *stepStats
-	reached model.Timestamp // a source's watermark before the cap is applied
+	err               error
+	done              bool
+	stoppedEarly      bool // it is done because its source was stopped
+	outbox            []engine.Envelope
+	measured          stepMeasurements
+	stats             *stepStats
+	uncappedWatermark model.Timestamp // a source's watermark before the cap is applied
 
 	backlogRead bool
 
@@ -83,19 +83,19 @@ type stepResult struct {
 	scriptAt    model.Timestamp // the time to which its script advances
 	resumeAfter time.Duration   // its readers have no input for this long
 	starved     bool            // it waits for splits
-	onlySettled bool            // a source task did not read, so its wait state is unchanged
-	pauses      bool            // it has no work until messages arrive
+	skippedRead bool            // a source task did not read, so its wait state is unchanged
+	outOfWork   bool            // it has no work until messages arrive
 
 	// Backpressure state.
-	saturated       bool // its asynchronous calls are at capacity
-	held            int  // messages buffered for barrier alignment
-	overBudget      bool // its state exceeds the memory budget
-	needsCheckpoint bool // its memory is full of changes that only a checkpoint can release
-	paused          bool // it has paused in a watermark or timer advance
+	saturated         bool // its asynchronous calls are at capacity
+	alignmentBuffered int  // messages buffered for barrier alignment
+	overBudget        bool // its state exceeds the memory budget
+	needsCheckpoint   bool // its memory is full of changes that only a checkpoint can release
+	paused            bool // it has paused in a watermark or timer advance
 
-	crossed bool          // it processed the barrier in this step
-	part    *TaskSnapshot // set once all its state is saved
-	ending  bool          // its input has ended, and only call results remain
+	barrierProcessed bool          // it processed the barrier in this step
+	snapshot         *TaskSnapshot // set once all its state is saved
+	inputEnded       bool          // its input has ended, and only call results remain
 }
 
 // A TaskSnapshot is a task's part of a checkpoint.
@@ -122,31 +122,31 @@ type initialStatus struct {
 func (t *task) statusAfterRestore() initialStatus {
 	b := initialStatus{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0, t.appendCounts(nil)}
 	if t.canSpill() {
-		b.share = t.paging.Bytes
+		b.share = t.spillConfig.Bytes
 	}
 	return b
 }
 
 // step runs one step.
 func (t *task) step(o stepInput) (r stepResult) {
-	t.work = stepMeasurements{}
+	t.measured = stepMeasurements{}
 	saved, err := t.execute(o, &r)
-	t.work.dropped = t.TakeDropped()
-	r.err, r.outbox, r.work, r.stats = err, t.Outbox(), t.work, o.stats
+	t.measured.dropped = t.TakeDropped()
+	r.err, r.outbox, r.measured, r.stats = err, t.Outbox(), t.measured, o.stats
 	t.fillStats(o.stats, err == nil)
 	if err != nil {
 		return r
 	}
 	if saved {
-		r.part, t.part = t.part, nil
-		r.part.Idle = o.stats.status.Idle || o.stats.awaitsSplits
+		r.snapshot, t.pendingSnapshot = t.pendingSnapshot, nil
+		r.snapshot.Idle = o.stats.status.Idle || o.stats.awaitsSplits
 	}
-	r.done, r.cut, r.ending = t.Done(), t.cut, t.IsAwaitingFinalResults()
-	r.wakeAt, r.starved, r.reached = t.NextProcessingTime(), t.starved, t.UncappedWatermark()
+	r.done, r.stoppedEarly, r.inputEnded = t.Done(), t.stoppedEarly, t.IsAwaitingFinalResults()
+	r.wakeAt, r.starved, r.uncappedWatermark = t.NextProcessingTime(), t.starved, t.UncappedWatermark()
 	r.scriptAt, _ = t.Now()
-	r.onlySettled = t.splits != nil && !o.read && o.barrier == 0
-	r.pauses = t.splits == nil || r.resumeAfter > 0 || r.starved || r.onlySettled
-	r.saturated, r.held, r.overBudget = t.Capacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
+	r.skippedRead = t.splits != nil && !o.read && o.barrier == 0
+	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.starved || r.skippedRead
+	r.saturated, r.alignmentBuffered, r.overBudget = t.Capacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
 	r.paused, r.needsCheckpoint = t.Paused(), t.canSpill() && t.Store().NeedsCheckpointToEvict() && !r.done
 	return r
 }
@@ -154,25 +154,25 @@ func (t *task) step(o stepInput) (r stepResult) {
 // execute does the work of a step. It reports whether the task's snapshot is complete.
 func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 	if t.Done() { // no timer may run any more
-		if r.crossed = o.barrier != 0; r.crossed {
+		if r.barrierProcessed = o.barrier != 0; r.barrierProcessed {
 			if err := t.beginFinalSnapshot(o.barrier); err != nil {
 				return false, err
 			}
 		}
-		return t.saveStateIncrement(o.cells)
+		return t.saveStateIncrement(o.saveEntries)
 	}
-	if o.thaw {
+	if o.resumeEviction {
 		t.Store().NotifyCommitted()
 	}
-	t.SetAhead(o.ahead)
-	t.SetCeiling(o.ceiling)
+	t.SetAhead(o.clockOffset)
+	t.SetCeiling(o.watermarkCap)
 	if err := t.processMessages(o); err != nil {
 		return false, err
 	}
-	if r.crossed, err = t.processBarrier(o.barrier); err != nil {
+	if r.barrierProcessed, err = t.processBarrier(o.barrier); err != nil {
 		return false, err
 	}
-	if saved, err = t.saveStateIncrement(o.cells); err != nil {
+	if saved, err = t.saveStateIncrement(o.saveEntries); err != nil {
 		return false, err
 	}
 	if o.read {
@@ -207,7 +207,7 @@ func (t *task) processMessages(o stepInput) error {
 		if t.AllowPauses(o.barrierPending); o.yieldToBarrier {
 			t.YieldToBarrier()
 		}
-		if t.paging.Bytes = o.memory; t.paging.Resident > o.memory || t.Store().HasOversizedValue() {
+		if t.spillConfig.Bytes = o.memory; t.spillConfig.Resident > o.memory || t.Store().HasOversizedValue() {
 			if err := t.EvictExcess(); err != nil {
 				return err
 			}
@@ -225,7 +225,7 @@ func (t *task) processMessages(o stepInput) error {
 		}
 	}
 	if t.Paused() {
-		t.work.left = len(o.messages)
+		t.measured.unprocessed = len(o.messages)
 		return nil
 	}
 	if err := t.receiveMessages(o.messages, o.sample); err != nil || t.Paused() {
@@ -240,7 +240,7 @@ func (t *task) flush() []engine.Envelope {
 	return t.Outbox()
 }
 
-// receiveMessages processes messages for up to stepTime.
+// receiveMessages processes messages for up to targetStepTime.
 func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 	if len(messages) == 0 {
 		return nil
@@ -249,15 +249,15 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 	for i, m := range messages {
 		if sample && m.Batch != nil && t.keys.Add(m.Batch) {
 			key, part := t.keys.MostFrequent()
-			t.work.common, t.keys, sample = &mostFrequentKey{key, part}, engine.KeyTally{}, false
+			t.measured.topKey, t.keys, sample = &mostFrequentKey{key, part}, engine.KeyTally{}, false
 		}
 		if err := t.Receive(m); err != nil {
 			return err
 		}
-		t.work.rows += int64(m.Rows)
-		t.work.time = time.Since(begun) - t.work.pause
-		if t.paced && t.work.time >= stepTime || t.Capacity() == 0 || t.Paused() {
-			t.work.left = len(messages) - 1 - i
+		t.measured.rows += int64(m.Rows)
+		t.measured.time = time.Since(begun) - t.measured.pause
+		if t.timeBounded && t.measured.time >= targetStepTime || t.Capacity() == 0 || t.Paused() {
+			t.measured.unprocessed = len(messages) - 1 - i
 			break
 		}
 	}
@@ -274,7 +274,7 @@ func (t *task) processBarrier(barrier uint64) (crossed bool, err error) {
 	}
 	snapshot := t.Snapshot()
 	if snapshot != nil {
-		t.part = &TaskSnapshot{Snapshot: snapshot}
+		t.pendingSnapshot = &TaskSnapshot{Snapshot: snapshot}
 	}
 	return snapshot != nil, nil
 }
@@ -282,13 +282,13 @@ func (t *task) processBarrier(barrier uint64) (crossed bool, err error) {
 // beginFinalSnapshot starts the snapshot of a finished task.
 func (t *task) beginFinalSnapshot(id uint64) error {
 	if t.Store() == nil {
-		t.part = t.statelessPart()
+		t.pendingSnapshot = t.statelessSnapshot()
 	} else if err := t.SnapshotFinished(id); err != nil {
 		return err
 	} else {
-		t.part = &TaskSnapshot{Snapshot: t.Snapshot()}
+		t.pendingSnapshot = &TaskSnapshot{Snapshot: t.Snapshot()}
 	}
-	t.part.Prepared = append(t.prepared, t.part.Prepared...)
+	t.pendingSnapshot.Prepared = append(t.prepared, t.pendingSnapshot.Prepared...)
 	t.prepared = nil
 	return nil
 }
@@ -296,57 +296,57 @@ func (t *task) beginFinalSnapshot(id uint64) error {
 // saveStateIncrement saves some of the state for the task's snapshot, and reports whether that is complete. It spends about as
 // much time as the step's rows took, so that the checkpoint progresses alongside them.
 func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
-	if t.part == nil || t.Store() == nil {
-		return t.part != nil, nil
+	if t.pendingSnapshot == nil || t.Store() == nil {
+		return t.pendingSnapshot != nil, nil
 	}
 	begun := time.Now()
-	defer func() { t.work.pause += time.Since(begun) }()
+	defer func() { t.measured.pause += time.Since(begun) }()
 	for {
 		if saved, err = t.Store().Save(cells); err != nil {
 			return false, err
 		}
 		if saved {
-			t.part.Changes = t.Store().Changes()
+			t.pendingSnapshot.Changes = t.Store().Changes()
 			return true, nil
 		}
-		if !t.paced || time.Since(begun) >= min(t.work.time, stepTime) {
+		if !t.timeBounded || time.Since(begun) >= min(t.measured.time, targetStepTime) {
 			return false, nil
 		}
 	}
 }
 
 // canSpill reports whether some of the task's state may be spilled to disk.
-func (t *task) canSpill() bool { return t.paging != nil && t.Store().IsSpillable() }
+func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpillable() }
 
 // stepMeasurements holds the measurements of a step.
 type stepMeasurements struct {
-	rows      int64            // received or read
-	time      time.Duration    // spent on the rows
-	opened    int              // splits opened
-	left      int              // unprocessed messages
-	pause     time.Duration    // spent on the checkpoint
-	alignment time.Duration    // from the barrier's first arrival to its last
-	common    *mostFrequentKey // set if the step sampled keys
-	dropped   []engine.DroppedSample
+	rows        int64            // received or read
+	time        time.Duration    // spent on the rows
+	opened      int              // splits opened
+	unprocessed int              // unprocessed messages
+	pause       time.Duration    // spent on the checkpoint
+	alignment   time.Duration    // from the barrier's first arrival to its last
+	topKey      *mostFrequentKey // set if the step sampled keys
+	dropped     []engine.DroppedSample
 	// When the reader emitted its first element, and when barrier processing began.
-	emitting, crossing time.Time
+	firstEmitAt, snapshotStartedAt time.Time
 }
 
-// recordEventTime records the time of an engine event.
-func (t *task) recordEventTime(e engine.Event) {
+// recordEngineEvent records the time of an engine event.
+func (t *task) recordEngineEvent(e engine.Event) {
 	now := time.Now()
 	switch e {
 	case engine.Emitting:
-		t.work.emitting = now
+		t.measured.firstEmitAt = now
 	case engine.Aligning:
-		t.aligning = now
+		t.alignmentStart = now
 	case engine.SnapshotStarted:
-		t.work.crossing = now
-		if !t.aligning.IsZero() {
-			t.work.alignment, t.aligning = now.Sub(t.aligning), time.Time{}
+		t.measured.snapshotStartedAt = now
+		if !t.alignmentStart.IsZero() {
+			t.measured.alignment, t.alignmentStart = now.Sub(t.alignmentStart), time.Time{}
 		}
 	case engine.SnapshotDone:
-		t.work.pause += now.Sub(t.work.crossing)
+		t.measured.pause += now.Sub(t.measured.snapshotStartedAt)
 	}
 }
 
@@ -362,7 +362,7 @@ func (t *task) fillStats(a *stepStats, sound bool) {
 		a.read = readProgress{t.progress, t.AppendSplits(a.read.splits[:0])}
 	}
 	if t.canSpill() {
-		a.memory = spillStats{t.paging.Compressed, t.paging.Evicted, t.paging.Loaded, t.paging.Resident, t.paging.Bytes}
+		a.memory = spillStats{t.spillConfig.Compressed, t.spillConfig.Evicted, t.spillConfig.Loaded, t.spillConfig.Resident, t.spillConfig.Bytes}
 	}
 }
 

@@ -24,9 +24,9 @@ func (s *Scheduler) HasScriptedTime() bool { return s.scripted }
 
 // scheduleWake records, after a step of t, when t must be woken and how far a script advances time.
 func (s *Scheduler) scheduleWake(t *taskState, r *stepResult) {
-	s.until = max(s.until, r.scriptAt)
+	s.scriptTarget = max(s.scriptTarget, r.scriptAt)
 	t.wakeAt = r.wakeAt
-	if !r.onlySettled {
+	if !r.skippedRead {
 		t.needsSplits = r.starved
 		t.parked = t.needsSplits && !t.stage.splits.CanProceed(t.index) && !t.woken
 	}
@@ -46,7 +46,7 @@ func (s *Scheduler) scheduleWake(t *taskState, r *stepResult) {
 
 // advanceScriptedTime advances scripted time to the next timer, or to the script's target if that is earlier.
 func (s *Scheduler) advanceScriptedTime() {
-	next := s.until
+	next := s.scriptTarget
 	for _, t := range s.tasks {
 		if t.wakeAt > s.now {
 			next = min(next, t.wakeAt)
@@ -60,7 +60,7 @@ func (s *Scheduler) advanceScriptedTime() {
 // have ended and no task has work, because nothing else advances time then. It reports whether a task is now
 // runnable.
 func (s *Scheduler) advanceToNextSourceResume() bool {
-	if !s.scripted || s.stepping > 0 || s.isStopRequested() {
+	if !s.scripted || s.runningSteps > 0 || s.isStopRequested() {
 		return false
 	}
 	waits, next := false, model.MaxTimestamp
@@ -150,7 +150,7 @@ func (s *Scheduler) setTimer(at model.Timestamp) {
 	s.timer = s.cfg.Host.AfterFunc(d, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.err != nil || s.open == 0 {
+		if s.err != nil || s.unfinishedTasks == 0 {
 			return
 		}
 		s.timerAt = model.MaxTimestamp

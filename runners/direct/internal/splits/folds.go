@@ -18,9 +18,9 @@ const minFolded = 1000
 
 // A Fold is the compact checkpoint form of a range of unread splits.
 type Fold struct {
-	as []source.Split
+	folded []source.Split
 	// The range starts when remainingAtStart splits remain, and has n splits.
-	from, n int
+	remainingAtStart, n int
 }
 
 func foldingSource(n *model.Node) (source.Folding, bool) {
@@ -32,12 +32,12 @@ func foldingSource(n *model.Node) (source.Folding, bool) {
 // Fold folds the splits that [List] has found. It must be called before any task reads.
 func (d *Assigner) Fold() error {
 	f, ok := foldingSource(d.source)
-	left := len(d.fresh)
+	left := len(d.unstarted)
 	if !ok || left < minFolded {
 		return nil
 	}
 	err := engine.CallWithRecover(func() error {
-		for row := range slices.Chunk(d.fresh, int(math.Sqrt(float64(left)))) {
+		for row := range slices.Chunk(d.unstarted, int(math.Sqrt(float64(left)))) {
 			d.folds = append(d.folds, Fold{f.Fold(row), left, len(row)})
 			left -= len(row)
 		}
@@ -71,17 +71,17 @@ func Unfold(ctx context.Context, n *model.Node, saved []source.Split) (all []sou
 		all = append(all, unfolded[i]...)
 	}
 	for i := range folds {
-		folds[i].from += len(all)
+		folds[i].remainingAtStart += len(all)
 	}
 	return all, folds, nil
 }
 
 // foldedUnreadSplits returns the unread splits in checkpoint form.
 func (d *Assigner) foldedUnreadSplits() (list []source.Split) {
-	left := d.fresh
+	left := d.unstarted
 	for _, f := range d.folds {
-		if before := len(left) - f.from; before >= 0 {
-			list = append(append(list, left[:before]...), f.as...)
+		if before := len(left) - f.remainingAtStart; before >= 0 {
+			list = append(append(list, left[:before]...), f.folded...)
 			left = left[before+f.n:]
 		}
 	}

@@ -27,9 +27,9 @@ const (
 // A startedSplit is an unassigned split with a known watermark, which is a lower bound for its elements.
 type startedSplit struct {
 	source.Split
-	watermark model.Timestamp
-	seq       int  // breaks watermark ties
-	again     bool // part of it was already read and counted
+	watermark      model.Timestamp
+	seq            int  // breaks watermark ties
+	alreadyCounted bool // part of it was already read and counted
 }
 
 // startedSplitHeap is a min-heap by watermark.
@@ -56,16 +56,16 @@ func (b *startedSplitHeap) Pop() any {
 func (d *Assigner) requeue(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
 	d.size += x.Size
-	heap.Push(&d.begun, startedSplit{x, watermark, d.seq, again})
+	heap.Push(&d.started, startedSplit{x, watermark, d.seq, again})
 }
 
 // popLowestWatermarkSplit removes and returns the started split that is to be read next.
-func (d *Assigner) popLowestWatermarkSplit() startedSplit { return heap.Pop(&d.begun).(startedSplit) }
+func (d *Assigner) popLowestWatermarkSplit() startedSplit { return heap.Pop(&d.started).(startedSplit) }
 
 // idleTaskCount returns the number of other tasks that have nothing to read.
 func (d *Assigner) idleTaskCount(task int) (n int) {
 	for i := range d.readers {
-		if i != task && !d.readers[i].reads {
+		if i != task && !d.readers[i].reading {
 			n++
 		}
 	}
@@ -75,10 +75,10 @@ func (d *Assigner) idleTaskCount(task int) (n int) {
 // minUnassignedWatermark returns the lowest watermark of the unassigned splits.
 func (d *Assigner) minUnassignedWatermark() model.Timestamp {
 	switch {
-	case len(d.fresh) > 0:
+	case len(d.unstarted) > 0:
 		return model.MinTimestamp
-	case len(d.begun) > 0:
-		return d.begun[0].watermark
+	case len(d.started) > 0:
+		return d.started[0].watermark
 	}
 	return model.MaxTimestamp
 }
@@ -87,13 +87,13 @@ func (d *Assigner) minUnassignedWatermark() model.Timestamp {
 type ProbeResult uint8
 
 const (
-	// Unclear means that the split has no watermark yet, and probing continues. The split is not shared meanwhile,
+	// ProbeInconclusive means that the split has no watermark yet, and probing continues. The split is not shared meanwhile,
 	// because the floors of other tasks depend on it.
-	Unclear ProbeResult = iota
-	// ReadOn means that no unassigned split has a lower watermark.
-	ReadOn
-	// PutBack means that the task has returned the split, and takes one with a lower watermark.
-	PutBack
+	ProbeInconclusive ProbeResult = iota
+	// ProbeKeepReading means that no unassigned split has a lower watermark.
+	ProbeKeepReading
+	// ProbeSplitReturned means that the task has returned the split, and takes one with a lower watermark.
+	ProbeSplitReturned
 )
 
 // EvaluateProbe evaluates the split that t, the task with the given index, has just probed.
@@ -102,15 +102,15 @@ func (d *Assigner) EvaluateProbe(t *engine.Task, task int) (ProbeResult, error) 
 	lowest, others := d.minUnassignedWatermark(), d.unassignedCount() > 0
 	d.mu.Unlock()
 	if others && !t.EventTimesKnown(ProbeElements) {
-		return Unclear, nil
+		return ProbeInconclusive, nil
 	}
 	x, watermark, left, err := t.ReleaseSplitIfAhead(lowest)
 	if !left || err != nil {
-		return ReadOn, err
+		return ProbeKeepReading, err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.readers[task] = readerState{}
 	d.requeue(x, watermark, true)
-	return PutBack, nil
+	return ProbeSplitReturned, nil
 }

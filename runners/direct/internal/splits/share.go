@@ -17,12 +17,12 @@ import (
 
 // A readerState is the assigner's record of a task.
 type readerState struct {
-	reads            bool            // it has a split to read
+	reading          bool            // it has a split to read
 	mayShare         bool            // its split is splittable, or may be
 	needsWork        bool            // it waits for another task to share work
 	watermark        model.Timestamp // of its current split
 	initialWatermark model.Timestamp // the split's watermark when it was assigned
-	turn             int64           // the task's total read count at which its turn ends
+	turnEndsAt       int64           // the task's total read count at which its turn ends
 }
 
 // canAnyTaskShareSplit reports whether any task may still share its split.
@@ -37,7 +37,7 @@ func (d *Assigner) canAnyTaskShareSplit() bool {
 
 // starvedTaskCount returns the number of waiting tasks for which no split is available or requested.
 func (d *Assigner) starvedTaskCount() int {
-	n := -d.unassignedCount() - d.asked
+	n := -d.unassignedCount() - d.requestedPieces
 	for i := range d.readers {
 		if d.readers[i].needsWork {
 			n++
@@ -74,14 +74,14 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	given, err := t.SplitOff(pieces, turn)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.asked -= pieces
+	d.requestedPieces -= pieces
 	r := &d.readers[task]
 	for _, x := range slices.Backward(given.Residuals) { // queue the first residual last
 		d.requeue(x, max(r.initialWatermark, given.Watermark), false)
 	}
 	r.mayShare = given.More
 	if given.Short {
-		r.turn = read + int64(turn)
+		r.turnEndsAt = read + int64(turn)
 	}
 	return err
 }
@@ -98,8 +98,8 @@ func (d *Assigner) requestSplitPieces(task int, read int64, watermark model.Time
 	// A started split's lower bound may be tighter than the watermark from the first elements of a batch.
 	r.watermark = max(r.initialWatermark, watermark)
 	pieces = d.starvedTaskCount()
-	d.asked += pieces
-	return pieces, read >= r.turn && (len(d.readers) > 1 || d.unassignedCount() > 0)
+	d.requestedPieces += pieces
+	return pieces, read >= r.turnEndsAt && (len(d.readers) > 1 || d.unassignedCount() > 0)
 }
 
 // CanShareSplits reports whether tasks may get work from each other.

@@ -27,30 +27,30 @@ import (
 
 // An Assigner assigns the splits of one source to its tasks, which are identified by index.
 type Assigner struct {
-	source     *model.Node
-	lockstep   bool
-	lossy      bool           // the source loses elements if a split is reopened
-	oneAtATime bool           // tasks take one split at a time
-	growing    source.Growing // nil if the source gets no more splits
-	listed     time.Time      // when the source first listed its splits; zero if unknown
+	source        *model.Node
+	lockstep      bool
+	notReplayable bool           // the source loses elements if a split is reopened
+	oneAtATime    bool           // tasks take one split at a time
+	growing       source.Growing // nil if the source gets no more splits
+	listedAt      time.Time      // when the source first listed its splits; zero if unknown
 
 	mu sync.Mutex
 	// Used if tasks take one split at a time.
-	fresh   []source.Split   // not read by any task so far
-	folds   []Fold           // of unstarted, in order
-	size    int64            // total size of unstarted and started
-	begun   startedSplitHeap // other unassigned splits
-	seq     int              // of the last started split
-	readers []readerState    // by task
-	asked   int              // pieces requested from tasks
+	unstarted       []source.Split   // not read by any task so far
+	folds           []Fold           // of unstarted, in order
+	size            int64            // total size of unstarted and started
+	started         startedSplitHeap // other unassigned splits
+	seq             int              // of the last started split
+	readers         []readerState    // by task
+	requestedPieces int              // pieces requested from tasks
 	// Used if splits stay with their tasks.
 	assigned [][]source.Split // by task, until it takes them
 	count    int              // total splits assigned
 	next     int              // the task that gets the next split
 	// known has the IDs of all splits that an unbounded source ever had. It is nil for others.
 	known map[string]bool
-	// behind holds each task's last engine.Task.SlowestWatermark. MinTimestamp means unknown.
-	behind []model.Timestamp
+	// taskWatermarks holds each task's last engine.Task.SlowestWatermark. MinTimestamp means unknown.
+	taskWatermarks []model.Timestamp
 }
 
 // List lists the splits of the source n, and assigns them to its tasks.
@@ -105,9 +105,9 @@ func Resume(n *model.Node, tasks int, from CheckpointedSplits) *Assigner {
 func newAssigner(n *model.Node, tasks int, listed time.Time) *Assigner {
 	spec := n.Spec.(engine.SourceSpec)
 	d := &Assigner{
-		source: n, lockstep: spec.Lockstep(), lossy: engine.NotReplayableReason(spec) != "", oneAtATime: !engine.ReadsSplitsConcurrently(spec),
-		growing: engine.GrowingSourceOf(spec), listed: listed,
-		assigned: make([][]source.Split, tasks), behind: slices.Repeat([]model.Timestamp{model.MinTimestamp}, tasks),
+		source: n, lockstep: spec.Lockstep(), notReplayable: engine.NotReplayableReason(spec) != "", oneAtATime: !engine.ReadsSplitsConcurrently(spec),
+		growing: engine.GrowingSourceOf(spec), listedAt: listed,
+		assigned: make([][]source.Split, tasks), taskWatermarks: slices.Repeat([]model.Timestamp{model.MinTimestamp}, tasks),
 	}
 	if !spec.Bounded() {
 		d.known = map[string]bool{}
@@ -120,7 +120,7 @@ func newAssigner(n *model.Node, tasks int, listed time.Time) *Assigner {
 
 func (d *Assigner) assignAll(list []source.Split) {
 	if d.oneAtATime {
-		d.fresh = list
+		d.unstarted = list
 		for _, x := range list {
 			d.size += x.Size
 		}
@@ -217,16 +217,16 @@ func (d *Assigner) Take(task int) Assignment {
 	*r = readerState{}
 	var next Assignment
 	switch {
-	case len(d.fresh) > 0:
-		next.Splits = d.fresh[:1:1]
-		d.fresh, d.size = d.fresh[1:], d.size-d.fresh[0].Size
-		next.Probe = !d.lockstep && !d.lossy && d.unassignedCount() > d.idleTaskCount(task)
-		*r = readerState{reads: true, mayShare: !d.lockstep, watermark: model.MinTimestamp, initialWatermark: model.MinTimestamp}
-	case len(d.begun) > 0:
+	case len(d.unstarted) > 0:
+		next.Splits = d.unstarted[:1:1]
+		d.unstarted, d.size = d.unstarted[1:], d.size-d.unstarted[0].Size
+		next.Probe = !d.lockstep && !d.notReplayable && d.unassignedCount() > d.idleTaskCount(task)
+		*r = readerState{reading: true, mayShare: !d.lockstep, watermark: model.MinTimestamp, initialWatermark: model.MinTimestamp}
+	case len(d.started) > 0:
 		x := d.popLowestWatermarkSplit()
 		d.size -= x.Size
-		next.Splits, next.Again = []source.Split{x.Split}, x.again
-		*r = readerState{reads: true, mayShare: true, watermark: x.watermark, initialWatermark: x.watermark}
+		next.Splits, next.Again = []source.Split{x.Split}, x.alreadyCounted
+		*r = readerState{reading: true, mayShare: true, watermark: x.watermark, initialWatermark: x.watermark}
 	default:
 		r.needsWork = d.canAnyTaskShareSplit()
 		next.Wait = r.needsWork
@@ -236,7 +236,7 @@ func (d *Assigner) Take(task int) Assignment {
 }
 
 // unassignedCount returns the number of unassigned splits.
-func (d *Assigner) unassignedCount() int { return len(d.fresh) + len(d.begun) }
+func (d *Assigner) unassignedCount() int { return len(d.unstarted) + len(d.started) }
 
 // HasMoreSplits reports whether there is a split left for a task to read.
 func (d *Assigner) HasMoreSplits(task int) bool {
@@ -285,8 +285,8 @@ type UnreadSplits struct {
 func (d *Assigner) UnreadSplits() UnreadSplits {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	u := UnreadSplits{Splits: d.foldedUnreadSplits(), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listed}
-	for _, x := range d.begun {
+	u := UnreadSplits{Splits: d.foldedUnreadSplits(), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listedAt}
+	for _, x := range d.started {
 		u.Splits = append(u.Splits, x.Split)
 	}
 	if !d.oneAtATime {
@@ -299,7 +299,7 @@ func (d *Assigner) UnreadSplits() UnreadSplits {
 func (d *Assigner) RecordTaskWatermark(task int, watermark model.Timestamp) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.behind[task] = watermark
+	d.taskWatermarks[task] = watermark
 }
 
 // MinOtherWatermark returns the lowest watermark of the other tasks' splits.
@@ -307,7 +307,7 @@ func (d *Assigner) MinOtherWatermark(task int) model.Timestamp {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w := model.MaxTimestamp
-	for i, b := range d.behind {
+	for i, b := range d.taskWatermarks {
 		if i != task {
 			w = min(w, b)
 		}

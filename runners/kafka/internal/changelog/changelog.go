@@ -38,17 +38,17 @@ type Values map[string][][]byte
 type Entry []byte
 
 const (
-	sets byte = iota
-	appends
+	opSet byte = iota
+	opAppend
 )
 
 // Set replaces a value, which may be given in pieces.
-func (e *Entry) Set(name string, value ...[]byte) { e.add(sets, name, value) }
+func (e *Entry) Set(name string, value ...[]byte) { e.add(opSet, name, value) }
 
 // Append appends to a value.
 func (e *Entry) Append(name string, more ...[]byte) {
 	if totalBytes(more) > 0 {
-		e.add(appends, name, more)
+		e.add(opAppend, name, more)
 	}
 }
 
@@ -99,9 +99,9 @@ func (v Values) apply(e Entry) error {
 		name, rest, ok := CutBytes(e[1:])
 		value, rest, also := CutBytes(rest)
 		switch {
-		case !ok || !also || e[0] > appends:
+		case !ok || !also || e[0] > opAppend:
 			return fmt.Errorf("%w: an entry cannot be read", ErrCorrupt)
-		case e[0] == appends:
+		case e[0] == opAppend:
 			v[string(name)] = append(v[string(name)], value)
 		case len(value) == 0:
 			delete(v, string(name))

@@ -87,7 +87,7 @@ func TestInvalidChangelogIsRejected(t *testing.T) {
 	}{
 		"a step twice":   {slices.Concat(StepRecords(1, nil), StepRecords(2, nil), StepRecords(2, nil)), ErrCorrupt},
 		"a missing step": {slices.Concat(StepRecords(1, nil), StepRecords(3, nil)), ErrCorrupt},
-		"half an entry":  {StepRecords(1, Entry{sets, 5}), ErrCorrupt},
+		"half an entry":  {StepRecords(1, Entry{opSet, 5}), ErrCorrupt},
 		"a text":         {[]Record{{Key: []byte("hello")}}, ErrCorrupt},
 		"a later format": {[]Record{{Key: []byte{storedFormat + 1}}}, ErrNewer},
 	} {

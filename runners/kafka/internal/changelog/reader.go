@@ -21,12 +21,12 @@ type Reader struct {
 	saved   RecoveredState // without values and sizes
 	stored  *SnapshotRef   // the last snapshot, unless entries begins with it
 	entries []Entry
-	// missing is the first missing step, or 0. A later snapshot may still cover it.
-	missing  uint64
-	step     entryAssembler
-	snapshot entryAssembler
-	begin    int64   // first offset of that snapshot
-	later    []Entry // entries of the steps after it
+	// firstMissingStep is the first missing step, or 0. A later snapshot may still cover it.
+	firstMissingStep     uint64
+	step                 entryAssembler
+	snapshot             entryAssembler
+	snapshotOffset       int64   // first offset of that snapshot
+	entriesAfterSnapshot []Entry // entries of the steps after it
 }
 
 // entryAssembler reassembles an entry from its records.
@@ -104,23 +104,23 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	}
 	e, whole := r.step.add(k, rec.Value)
 	if !whole {
-		if r.step.step != k.step && r.missing == 0 { // its beginning was deleted
-			r.missing = r.saved.Step + 1
+		if r.step.step != k.step && r.firstMissingStep == 0 { // its beginning was deleted
+			r.firstMissingStep = r.saved.Step + 1
 		}
 		return nil
 	}
 	if r.snapshot.step != 0 {
-		if k.step != r.snapshot.step+uint64(len(r.later))+1 {
-			r.snapshot, r.later = entryAssembler{}, nil // the snapshot cannot cover this gap
+		if k.step != r.snapshot.step+uint64(len(r.entriesAfterSnapshot))+1 {
+			r.snapshot, r.entriesAfterSnapshot = entryAssembler{}, nil // the snapshot cannot cover this gap
 		} else {
-			r.later = append(r.later, e)
+			r.entriesAfterSnapshot = append(r.entriesAfterSnapshot, e)
 		}
 	}
 	switch {
 	case k.step <= r.saved.Step:
 		return fmt.Errorf("at offset %d: %w: it has transaction %d twice, so two workers have processed the key group at once", offset, ErrCorrupt, k.step)
-	case r.missing == 0 && k.step > r.saved.Step+1:
-		r.missing = r.saved.Step + 1
+	case r.firstMissingStep == 0 && k.step > r.saved.Step+1:
+		r.firstMissingStep = r.saved.Step + 1
 	}
 	r.saved.Step, r.entries = k.step, append(r.entries, e)
 	return nil
@@ -128,17 +128,17 @@ func (r *Reader) Take(offset int64, rec Record) error {
 
 func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
 	if k.part == 0 { // an earlier snapshot may have been abandoned
-		r.begin, r.later = offset, nil
+		r.snapshotOffset, r.entriesAfterSnapshot = offset, nil
 	}
-	if r.missing == 0 && k.step > r.saved.Step {
-		r.missing = r.saved.Step + 1
+	if r.firstMissingStep == 0 && k.step > r.saved.Step {
+		r.firstMissingStep = r.saved.Step + 1
 	}
 	e, whole := r.snapshot.add(k, value)
 	if !whole {
 		return nil
 	}
-	r.saved = RecoveredState{Step: k.step + uint64(len(r.later)), SnapshotStep: k.step, Begin: r.begin}
-	r.stored, r.entries, r.missing, r.later = nil, r.later, 0, nil
+	r.saved = RecoveredState{Step: k.step + uint64(len(r.entriesAfterSnapshot)), SnapshotStep: k.step, Begin: r.snapshotOffset}
+	r.stored, r.entries, r.firstMissingStep, r.entriesAfterSnapshot = nil, r.entriesAfterSnapshot, 0, nil
 	if k.kind == kindSnapshot {
 		r.entries = append([]Entry{e}, r.entries...)
 		return nil
@@ -151,7 +151,7 @@ func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
 
 // TakeRecoveredState returns the recovered state, and resets r. It calls load if the last snapshot is stored externally.
 func (r *Reader) TakeRecoveredState(load func(SnapshotRef) (Entry, error)) (RecoveredState, error) {
-	s, stored, entries, lacks := r.saved, r.stored, r.entries, r.missing
+	s, stored, entries, lacks := r.saved, r.stored, r.entries, r.firstMissingStep
 	if *r = (Reader{}); lacks != 0 {
 		return RecoveredState{}, fmt.Errorf("%w: transaction %d is missing, so records were deleted", ErrCorrupt, lacks)
 	}

@@ -9,8 +9,8 @@ type blockBuffer struct {
 	size, logged int // total bytes, and bytes already in the changelog
 }
 
-// largestPiece bounds the spare capacity of a piece.
-const largestPiece = 256 << 10
+// maxPieceBytes bounds the spare capacity of a piece.
+const maxPieceBytes = 256 << 10
 
 // restoreBlockBuffer returns a buffer with the blocks from a changelog.
 func restoreBlockBuffer(saved []byte) blockBuffer {
@@ -20,7 +20,7 @@ func restoreBlockBuffer(saved []byte) blockBuffer {
 func (w *blockBuffer) add(fingerprint uint64, f frame) {
 	most := binary.MaxVarintLen64 + 8 + 2 + len(f.body)
 	if n := len(w.pieces); n == 0 || cap(w.pieces[n-1])-len(w.pieces[n-1]) < most {
-		w.pieces = append(w.pieces, make([]byte, 0, max(most, min(w.size, largestPiece))))
+		w.pieces = append(w.pieces, make([]byte, 0, max(most, min(w.size, maxPieceBytes))))
 	}
 	last := &w.pieces[len(w.pieces)-1]
 	b := binary.BigEndian.AppendUint64(binary.AppendUvarint(*last, uint64(8+2+len(f.body))), fingerprint)

@@ -16,7 +16,7 @@ func TestTheLogGetsEachWaitingBlockOnce(t *testing.T) {
 		var log []byte
 		var want [][]byte
 		for i := range rapid.IntRange(0, 20).Draw(t, "blocks") {
-			body := bytes.Repeat([]byte{byte(i)}, rapid.SampledFrom([]int{1, 100, 5000, largestPiece + 1}).Draw(t, "size"))
+			body := bytes.Repeat([]byte{byte(i)}, rapid.SampledFrom([]int{1, 100, 5000, maxPieceBytes + 1}).Draw(t, "size"))
 			w.add(7, frame{stage: 3, body: body})
 			want = append(want, append([]byte{0, 0, 0, 0, 0, 0, 0, 7, 0, 3}, body...))
 			then := rapid.SampledFrom([]string{"nothing", "nothing", "a cut", "a move"}).Draw(t, "then")

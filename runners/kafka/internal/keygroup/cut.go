@@ -65,15 +65,15 @@ func (g *Group) CutPart(c CutOptions) (p *Part, err error) {
 		return nil, err
 	}
 	g.recordCut()
-	if g.took {
-		p.broadcasts = append(p.broadcasts, frame{kind: takenFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next))})
+	if g.needsAck {
+		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next))})
 	}
 	g.log.writeValue("next", g.next)
-	g.log.writeValue("unfinished", g.unfinished)
+	g.log.writeValue("unfinished", g.partialFrames)
 	g.writeTotals(totalsName, g.totals())
-	g.log.writeValue("owners", append(slices.Clip(g.owners), g.host.Owner))
+	g.log.writeValue("owners", append(slices.Clip(g.previousOwners), g.host.Owner))
 	nothing := len(g.log.entry) == 0 && len(p.broadcasts) == 0 && g.bytes == 0 && g.quarantined == nil
-	g.took, g.dirty, g.urgent, g.bytes = false, false, false, 0
+	g.needsAck, g.dirty, g.urgent, g.bytes = false, false, false, 0
 	if nothing { // everything is already committed
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return nil })
 	}
@@ -93,10 +93,10 @@ func (g *Group) CutPart(c CutOptions) (p *Part, err error) {
 func (g *Group) finishBundles(p *Part, last bool) (err error) {
 	for _, s := range g.stages {
 		switch g.host.Enter(s.ID); {
-		case s.spool != nil:
+		case s.sinkBuf != nil:
 			err = g.flushSinkBuffer(s, last)
-		case s.touched:
-			err = g.cutTask(s)
+		case s.ranSinceCut:
+			err = g.finishTaskBundle(s)
 		}
 		if err != nil {
 			return err
@@ -114,7 +114,7 @@ func (g *Group) finishBundles(p *Part, last bool) (err error) {
 			}
 			p.broadcasts, s.announced = append(p.broadcasts, frame{markFrame, s.ID, g.index, body}), s.out
 		}
-		s.marksChanged, s.touched, s.sent = false, false, false
+		s.marksChanged, s.ranSinceCut, s.sent = false, false, false
 	}
 	return nil
 }
@@ -122,12 +122,12 @@ func (g *Group) finishBundles(p *Part, last bool) (err error) {
 // hasRemoteConsumers reports whether other key groups depend on the watermark of a stage.
 func (g *Group) hasRemoteConsumers(s *stage) bool {
 	return slices.ContainsFunc(s.Tails, func(t plan.Tail) bool {
-		to := g.stages[t.To.ID].spool
+		to := g.stages[t.To.ID].sinkBuf
 		return to == nil || !to.local
 	})
 }
 
-func (g *Group) cutTask(s *stage) error {
+func (g *Group) finishTaskBundle(s *stage) error {
 	if s.reader != nil {
 		s.task.ExpectSplits(s.reader.hasSplitsOfUnknownTime())
 	}
@@ -156,10 +156,10 @@ func (g *Group) snapshot() (*Snapshot, error) {
 	for _, s := range g.stages {
 		e.Set(s.valueName("marks"), appendMarks(nil, s.marks...))
 		switch {
-		case s.spool != nil:
-			e.Set(s.valueName("spool"), s.spool.blocks.pieces...)
+		case s.sinkBuf != nil:
+			e.Set(s.valueName("spool"), s.sinkBuf.blocks.pieces...)
 		case s.reader != nil:
-			e.Set(s.valueName("splits"), s.reader.listed)
+			e.Set(s.valueName("splits"), s.reader.encodedSplits)
 		default:
 			g.host.Enter(s.ID)
 			log, err := s.task.FullSnapshot()
@@ -177,8 +177,8 @@ func (g *Group) snapshot() (*Snapshot, error) {
 // sources.
 func (g *Group) NotifyCommitted(last bool) error {
 	for _, s := range g.stages { // first, because a commit may fail
-		if s.spool != nil {
-			s.spool.fresh = false
+		if s.sinkBuf != nil {
+			s.sinkBuf.hasUncommittedWrites = false
 		}
 	}
 	return engine.CallWithRecover(func() error {
@@ -186,7 +186,7 @@ func (g *Group) NotifyCommitted(last bool) error {
 		// All sinks commit before any sweeps, because one sink's sweep may find another's prepared output.
 		for _, f := range []func(*stage) error{g.commitSink, g.removeUncommittedOutput} {
 			for _, s := range g.stages {
-				if s.spool == nil {
+				if s.sinkBuf == nil {
 					continue
 				}
 				g.host.Enter(s.ID)
@@ -195,7 +195,7 @@ func (g *Group) NotifyCommitted(last bool) error {
 				}
 			}
 		}
-		g.ownershipConfirmed, g.owners = true, nil
+		g.ownershipConfirmed, g.previousOwners = true, nil
 		return nil
 	})
 }

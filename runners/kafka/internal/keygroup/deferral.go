@@ -77,7 +77,7 @@ func (g *Group) deferCut(c CutOptions) (bool, error) {
 		return false, nil
 	}
 	for _, s := range g.stages {
-		if s.spool != nil {
+		if s.sinkBuf != nil {
 			if g.sinkHasWork(s) {
 				return false, nil
 			}
@@ -89,9 +89,9 @@ func (g *Group) deferCut(c CutOptions) (bool, error) {
 			if d.reachesWindowEnd(s.inputAtCut, s.task.Engine().Status().In) {
 				return false, nil
 			}
-		} else if s.touched { // the watermark of a source advances only at the end of a bundle
+		} else if s.ranSinceCut { // the watermark of a source advances only at the end of a bundle
 			g.host.Enter(s.ID)
-			if err := g.cutTask(s); err != nil || s.reader.opened != s.reader.announcedOpened && g.hasRemoteConsumers(s) {
+			if err := g.finishTaskBundle(s); err != nil || s.reader.opened != s.reader.announcedOpened && g.hasRemoteConsumers(s) {
 				return false, err
 			}
 			now = s.out.Mark
@@ -105,7 +105,7 @@ func (g *Group) deferCut(c CutOptions) (bool, error) {
 
 // sinkHasWork reports whether [Group.flushSinkBuffer] has more to do than to log elements.
 func (g *Group) sinkHasWork(s *stage) bool {
-	sp := s.spool
+	sp := s.sinkBuf
 	return !sp.saved.Written || sp.saved.Prepared != nil || g.index == 0 && !s.out.begun ||
 		sp.blocks.size > 0 && (sp.due == model.MaxTimestamp || sp.due <= g.now) ||
 		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.out.hasEnded()

@@ -23,7 +23,7 @@ func (s *stage) combinedMark() blocks.Mark {
 	lowest, highest, idle := model.MaxTimestamp, model.MinTimestamp, true
 	for group, m := range s.marks {
 		if group == 0 {
-			m.Mark = s.reader.own
+			m.Mark = s.reader.ownMark
 		}
 		if highest = max(highest, m.Watermark); !m.Idle {
 			lowest, idle = min(lowest, m.Watermark), false
@@ -55,7 +55,7 @@ func (g *Group) confirmWatermark(s *stage) {
 	}
 	m := s.combinedMark()
 	if m.Watermark = max(m.Watermark, r.confirmed.Watermark); m != r.confirmed {
-		r.confirmed, s.touched, g.dirty = m, true, true
+		r.confirmed, s.ranSinceCut, g.dirty = m, true, true
 	}
 }
 
@@ -66,7 +66,7 @@ func (g *Group) heldMark(s *stage, own blocks.Mark) blocks.Mark {
 	if s.task.Engine().ReadersWatermark() >= own.Watermark {
 		r.opened = r.saved.Begun
 	}
-	if r.own = own; !g.holdsSourceWatermark(s) {
+	if r.ownMark = own; !g.holdsSourceWatermark(s) {
 		return own
 	}
 	return blocks.Mark{Watermark: r.confirmed.Watermark, Idle: r.confirmed.Idle && own.Idle, Loaded: own.Loaded}
@@ -85,6 +85,6 @@ func (s *stage) receiveSplitCount(group int, m mark, rest []byte) {
 	opened, n := binary.Uvarint(rest)
 	if want, waits := s.reader.saved.Unopened[group]; waits && (n > 0 && int(opened) >= want || n == 0 && m != noMark) {
 		delete(s.reader.saved.Unopened, group)
-		s.touched = true
+		s.ranSinceCut = true
 	}
 }

@@ -40,20 +40,20 @@ type Host struct {
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and
 // closed.
 type Group struct {
-	plan   *Plan
-	host   Host
-	index  int
-	stages []*stage
-	now    model.Timestamp
-	log    changelogState
-	pace   readSizeController
+	plan     *Plan
+	host     Host
+	index    int
+	stages   []*stage
+	now      model.Timestamp
+	log      changelogState
+	readSize readSizeController
 
 	deferral deferral
 
 	next               int64          // the offset of the next record
-	unfinished         map[int][]byte // incomplete frames, by sender
+	partialFrames      map[int][]byte // incomplete frames, by sender
 	versions           map[uint64]stageTranslation
-	owners             []string              // earlier owners, which may have left uncommitted output
+	previousOwners     []string              // earlier owners, which may have left uncommitted output
 	ownershipConfirmed bool                  // a part is committed, which proves exclusive ownership
 	failedElement      *engine.FailedElement // the element on which a sink failed
 
@@ -63,7 +63,7 @@ type Group struct {
 	sent        [][][]byte // records by key group
 	bytes       int
 	quarantined []engine.QuarantinedElement
-	took        bool // it has processed a record other than a broadcast
+	needsAck    bool // it has processed a record other than a broadcast
 	dirty       bool
 	urgent      bool
 }
@@ -71,18 +71,18 @@ type Group struct {
 // A stage is one of: an exchange's task, a source reader with its task, or a sink's buffer.
 type stage struct {
 	*plan.Stage
-	task   *blocks.Task
-	reader *sourceReader
-	spool  *sinkBuffer
+	task    *blocks.Task
+	reader  *sourceReader
+	sinkBuf *sinkBuffer
 
 	marks        []mark // as received from all key groups
 	out          mark   // its own, at the last cut
 	announced    mark
-	passed       blocks.Mark // last mark passed downstream, except for sources
+	propagated   blocks.Mark // last mark passed downstream, except for sources
 	outAtCut     blocks.Mark // with inputAtCut, the progress at the last cut; see deferral.go
 	inputAtCut   model.Timestamp
 	marksChanged bool // marks has changed since the last cut
-	touched      bool // the task has run since the last cut
+	ranSinceCut  bool // the task has run since the last cut
 	sent         bool // the task has sent blocks since the last cut
 }
 
@@ -92,10 +92,10 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 		host.Shares = NewShares(len(p.Plan.Stages), p.Groups)
 	}
 	g := &Group{
-		plan: p, host: host, index: index, now: model.MinTimestamp, log: newChangelogState(saved), pace: readSizeController{limit: pollElements, takesUntil: model.MinTimestamp},
-		deferral:   deferral{windows: resultWindows(p.Plan)},
-		unfinished: map[int][]byte{}, versions: map[uint64]stageTranslation{}, sent: make([][][]byte, p.Groups),
-		took: true, dirty: true, urgent: true, // resend acknowledgements and marks, which this version may not have seen
+		plan: p, host: host, index: index, now: model.MinTimestamp, log: newChangelogState(saved), readSize: readSizeController{limit: pollElements, blocksFirstUntil: model.MinTimestamp},
+		deferral:      deferral{windows: resultWindows(p.Plan)},
+		partialFrames: map[int][]byte{}, versions: map[uint64]stageTranslation{}, sent: make([][][]byte, p.Groups),
+		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and marks, which this version may not have seen
 	}
 	if err := engine.CallWithRecover(g.open); err != nil {
 		return nil, errors.Join(err, g.Close())
@@ -105,7 +105,7 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 }
 
 func (g *Group) open() error {
-	if err := errors.Join(g.log.readValue("next", &g.next), g.log.readValue("unfinished", &g.unfinished), g.log.readValue("owners", &g.owners), g.renameSavedStages(), g.restoreTotals()); err != nil {
+	if err := errors.Join(g.log.readValue("next", &g.next), g.log.readValue("unfinished", &g.partialFrames), g.log.readValue("owners", &g.previousOwners), g.renameSavedStages(), g.restoreTotals()); err != nil {
 		return err
 	}
 	calls, err := g.takeImportedCalls()
@@ -115,7 +115,7 @@ func (g *Group) open() error {
 	job := g.plan.WithPendingCalls(calls)
 	job.Ledger = poison.NewLedger(g.restored)
 	for _, s := range g.plan.Plan.Stages {
-		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, announced: noMark, passed: noMark.Mark, touched: true}
+		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, announced: noMark, propagated: noMark.Mark, ranSinceCut: true}
 		g.stages = append(g.stages, st)
 		if b := g.log.takeRestored(st.valueName("marks")); b != nil {
 			if err := readMarks(b, st.marks); err != nil {
@@ -127,7 +127,7 @@ func (g *Group) open() error {
 			return err
 		}
 		if st.reader != nil && g.demand(st) > 0 {
-			g.pace.startSlowly()
+			g.readSize.startSlowly()
 		}
 	}
 	if err := calls.Err(); err != nil {
@@ -199,7 +199,7 @@ func (g *Group) Take(offset int64, record []byte, now model.Timestamp) error {
 	}
 	g.now, g.next, g.dirty = max(g.now, now), offset+1, true
 	err := g.processRecord(record)
-	if errors.Is(err, errRecord) {
+	if errors.Is(err, errUnreadableRecord) {
 		return fmt.Errorf("the record at offset %d of partition %d: %w", offset, g.index, err)
 	}
 	return err
@@ -207,7 +207,7 @@ func (g *Group) Take(offset int64, record []byte, now model.Timestamp) error {
 
 func (g *Group) processRecord(record []byte) error {
 	if len(record) < headerSize || record[0] != wireFormat {
-		return errRecord
+		return errUnreadableRecord
 	}
 	fingerprint, sender, frames := binary.BigEndian.Uint64(record[1:]), int(binary.BigEndian.Uint16(record[9:])), record[headerSize:]
 	version, err := g.translationFor(fingerprint)
@@ -215,18 +215,18 @@ func (g *Group) processRecord(record []byte) error {
 		return err
 	}
 	if sender != broadcastSender && sender >= g.plan.Groups {
-		return errRecord
+		return errUnreadableRecord
 	}
 	if sender != broadcastSender {
-		g.took, g.deferral.bytes = true, g.deferral.bytes+len(record)
+		g.needsAck, g.deferral.bytes = true, g.deferral.bytes+len(record)
 	}
-	if begun := g.unfinished[sender]; begun != nil {
+	if begun := g.partialFrames[sender]; begun != nil {
 		frames = append(begun, frames...)
-		delete(g.unfinished, sender)
+		delete(g.partialFrames, sender)
 	}
 	rest, err := forEachFrame(frames, func(f frame) error { return g.processFrame(fingerprint, version, sender, f) })
 	if len(rest) > 0 {
-		g.unfinished[sender] = rest
+		g.partialFrames[sender] = rest
 	}
 	return err
 }
@@ -241,14 +241,14 @@ func (g *Group) translationFor(fingerprint uint64) (t stageTranslation, err erro
 
 func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sender int, f frame) error {
 	switch {
-	case f.kind == waitsFrame:
-		g.urgent = g.urgent || g.took
+	case f.kind == ackRequestFrame:
+		g.urgent = g.urgent || g.needsAck
 		return nil
-	case f.kind == takenFrame && len(f.body) == 8 && f.number < g.plan.Groups:
+	case f.kind == ackFrame && len(f.body) == 8 && f.number < g.plan.Groups:
 		g.host.Taken(f.number, int64(binary.BigEndian.Uint64(f.body)))
 		return nil
 	case f.stage >= len(version):
-		return errRecord
+		return errUnreadableRecord
 	case version[f.stage].stage < 0: // the stage was dropped, as allowed
 		return nil
 	}
@@ -257,7 +257,7 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	case f.kind == markFrame && f.number < g.plan.Groups:
 		var m [1]mark
 		if readMarks(f.body, m[:]) != nil {
-			return errRecord
+			return errUnreadableRecord
 		}
 		if s.reader != nil {
 			s.receiveSplitCount(f.number, m[0], f.body[len(appendMarks(nil, m[0])):])
@@ -266,17 +266,17 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	case sender == broadcastSender:
 	case f.kind == splitsFrame && s.reader != nil:
 		return g.receiveSplits(s, f.body)
-	case f.kind == blockFrame && s.spool != nil:
-		s.spool.blocks.add(fingerprint, f)
+	case f.kind == blockFrame && s.sinkBuf != nil:
+		s.sinkBuf.blocks.add(fingerprint, f)
 		return nil
 	case f.kind == blockFrame && f.number < len(version):
 		return g.processBlock(s, version[f.stage], version[f.number].stage, sender, f.body)
 	}
-	return errRecord
+	return errUnreadableRecord
 }
 
 // processBlock processes a block from stage from in key group sender. From is -1 if this version lacks that stage.
-func (g *Group) processBlock(s *stage, as translated, from, sender int, data []byte) error {
+func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, data []byte) error {
 	if as.err != nil {
 		return as.err
 	}
@@ -315,10 +315,10 @@ func (g *Group) propagateMark(from *stage, group int) error {
 	for _, m := range from.marks {
 		all = blocks.Mark{Watermark: min(all.Watermark, m.Watermark), Idle: all.Idle && (m.Idle || m.hasEnded()), Loaded: all.Loaded && m.Loaded}
 	}
-	if all == from.passed {
+	if all == from.propagated {
 		return nil
 	}
-	from.passed = all
+	from.propagated = all
 	for group := range from.marks {
 		if err := g.deliverMark(from, group, all); err != nil {
 			return err
@@ -343,7 +343,7 @@ func (g *Group) deliverMark(from *stage, group int, m blocks.Mark) error {
 
 // runTask advances a task's processing time, calls f, and sends the resulting blocks.
 func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
-	s.touched, g.dirty = true, true
+	s.ranSinceCut, g.dirty = true, true
 	g.host.Enter(s.ID)
 	err := s.task.AdvanceProcessingTime(g.now)
 	if err == nil && f != nil {
@@ -358,7 +358,7 @@ func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
 func (g *Group) sendBlocks(from *stage, list []blocks.Block) {
 	for _, b := range list {
 		f := frame{blockFrame, b.Stage, from.ID, b.Data}
-		if to := g.stages[b.Stage].spool; to != nil && to.local {
+		if to := g.stages[b.Stage].sinkBuf; to != nil && to.local {
 			to.blocks.add(g.plan.Fingerprint, f)
 			g.bytes += len(b.Data)
 			continue

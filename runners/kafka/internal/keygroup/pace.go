@@ -23,9 +23,9 @@ const (
 type readSizeController struct {
 	limit  int
 	polled int // the most elements from any source in the last read
-	// Blocks have priority until takesUntil. With only one block between two long reads, the key group's lag would
+	// Blocks have priority until blocksFirstUntil. With only one block between two long reads, the key group's lag would
 	// keep growing.
-	takesUntil model.Timestamp
+	blocksFirstUntil model.Timestamp
 	// gradual lets the limit at most double per read, because a rate limiter admits the first elements at once.
 	gradual bool
 }
@@ -40,13 +40,15 @@ func (p *readSizeController) size(demand int) int {
 
 // ShouldProcessBlocksFirst reports whether queued blocks have priority over the next read. After a long read, they get an equal
 // share of time.
-func (g *Group) ShouldProcessBlocksFirst(now model.Timestamp) bool { return now < g.pace.takesUntil }
+func (g *Group) ShouldProcessBlocksFirst(now model.Timestamp) bool {
+	return now < g.readSize.blocksFirstUntil
+}
 
 // RecordReadDuration records the duration of the last [Group.Read], and adapts the size of later reads.
 func (g *Group) RecordReadDuration(d time.Duration) {
-	p := &g.pace
+	p := &g.readSize
 	if d > readTime/4 {
-		p.takesUntil = g.now.Add(2 * d) // g.now is from before the read
+		p.blocksFirstUntil = g.now.Add(2 * d) // g.now is from before the read
 	}
 	if p.polled == 0 {
 		return

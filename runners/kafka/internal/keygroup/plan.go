@@ -41,7 +41,7 @@ type Plan struct {
 func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*blocks.Job, error) {
 	metrics := p.Metrics()
 	p = p.Spread(func(n *model.Node) any {
-		if s, ok := n.Spec.(spreading); ok && !inStep(n) {
+		if s, ok := n.Spec.(shardableSink); ok && !inStep(n) {
 			return s.Spread(1) // one batch at a time keeps the order
 		}
 		return nil
@@ -53,9 +53,9 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	// does not swap their state.
 	numbered := map[string]string{}
 	for _, n := range p.Nodes() {
-		if s, ok := n.Spec.(spreading); ok && s.Spread(1) == nil {
+		if s, ok := n.Spec.(shardableSink); ok && s.Spread(1) == nil {
 			own := n.Inputs[0].Producer
-			numbered[n.Name+versions.SinkStage], own.Name = own.Name, n.Name+versions.SinkStage
+			numbered[n.Name+versions.SinkStageSuffix], own.Name = own.Name, n.Name+versions.SinkStageSuffix
 		}
 	}
 	job, err := blocks.NewJob(p, groups)
@@ -72,7 +72,7 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	return job, nil
 }
 
-type spreading interface{ Spread(tasks int) any }
+type shardableSink interface{ Spread(tasks int) any }
 
 // sinkOf returns the sink for which a stage buffers elements, or nil. Local means that the elements stay in the key
 // group that produced them, because the sink lets the runner choose the number of shards.
@@ -80,21 +80,21 @@ func sinkOf(s *plan.Stage) (n *model.Node, local bool) {
 	if !engine.IsRedistributionOnly(s.Head) || len(s.Body) != 1 {
 		return nil, false
 	}
-	spec, writes := s.Body[0].Spec.(spreading)
+	spec, writes := s.Body[0].Spec.(shardableSink)
 	if !writes {
 		return nil, false
 	}
 	local = spec.Spread(1) != nil
-	if local && s.Head.Name != s.Body[0].Name+versions.SinkStage { // a user's reshuffle upstream of a sink that writes in the transaction
+	if local && s.Head.Name != s.Body[0].Name+versions.SinkStageSuffix { // a user's reshuffle upstream of a sink that writes in the transaction
 		return nil, false
 	}
 	return s.Body[0], local
 }
 
 // A stageTranslation maps the stages of an earlier version to the current ones.
-type stageTranslation []translated
+type stageTranslation []translatedStage
 
-type translated struct {
+type translatedStage struct {
 	stage  int                 // -1 if the stage was removed
 	coders []engine.BatchCoder // nil if the block encoding is unchanged
 	err    error               // set if its blocks cannot be decoded
@@ -104,7 +104,7 @@ type translated struct {
 func (p *Plan) translationFrom(fingerprint uint64) (t stageTranslation, err error) {
 	if fingerprint == p.Fingerprint {
 		for _, s := range p.Plan.Stages {
-			t = append(t, translated{stage: s.ID})
+			t = append(t, translatedStage{stage: s.ID})
 		}
 		return t, nil
 	}
@@ -117,7 +117,7 @@ func (p *Plan) translationFrom(fingerprint uint64) (t stageTranslation, err erro
 	}
 	for _, was := range p.Versions[i].Stages {
 		name := versions.LatestStageName(p.Versions, i, was.Name)
-		x := translated{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == name })}
+		x := translatedStage{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == name })}
 		if x.stage >= 0 {
 			if x.coders, err = versions.Coders(p.Job, x.stage, was); err != nil {
 				x.err = Permanent(fmt.Errorf("%s: in-flight elements of an earlier version cannot be read: %w; run that version until they have been processed", was.Name, err))

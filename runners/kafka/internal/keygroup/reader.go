@@ -19,27 +19,27 @@ import (
 
 // A sourceReader reads the splits of one source that are assigned to its key group.
 type sourceReader struct {
-	spec    engine.SourceSpec
-	growing source.Growing // nil unless this key group polls for new splits
-	assigns bool
-	saved   reading
-	splits  []source.Split // all assigned splits
-	listed  []byte         // the same, in changelog encoding
-	open    int            // number of splits being read
+	spec          engine.SourceSpec
+	growing       source.Growing // nil unless this key group polls for new splits
+	assigns       bool
+	saved         reading
+	splits        []source.Split // all assigned splits
+	encodedSplits []byte         // the same, in changelog encoding
+	open          int            // number of splits being read
 
 	// The time of the next read; MinTimestamp means immediately.
-	resume model.Timestamp
+	resumeAt model.Timestamp
 	// When it last listed new splits, and last logged that a listing failed.
 	listedAt, warnedAt model.Timestamp
 	// See discovery.go.
 	listEvery               time.Duration // 0 unless this key group holds the source's watermark
-	own, confirmed          blocks.Mark
+	ownMark, confirmed      blocks.Mark
 	opened, announcedOpened int
 
 	// Progress not yet acknowledged to the source, and the time of the last acknowledgement.
-	moved        bool
-	ended        []source.Split
-	acknowledged model.Timestamp
+	needsAck       bool
+	ended          []source.Split
+	acknowledgedAt model.Timestamp
 }
 
 // A reading is a reader's state in the changelog.
@@ -83,7 +83,7 @@ func fromStoredSplits(list []split) (out []source.Split) {
 }
 
 func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (err error) {
-	r := &sourceReader{spec: spec, assigns: g.index == 0, moved: true, resume: model.MinTimestamp, listedAt: model.MinTimestamp, warnedAt: model.MinTimestamp, acknowledged: model.MinTimestamp}
+	r := &sourceReader{spec: spec, assigns: g.index == 0, needsAck: true, resumeAt: model.MinTimestamp, listedAt: model.MinTimestamp, warnedAt: model.MinTimestamp, acknowledgedAt: model.MinTimestamp}
 	r.saved.Watermark = int64(model.MinTimestamp)
 	if s.reader = r; r.assigns {
 		r.growing, r.listEvery = engine.GrowingSourceOf(spec), engine.DiscoveryInterval(spec)
@@ -95,12 +95,12 @@ func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (e
 		return Permanent(fmt.Errorf("%w: splits of %s are missing", changelog.ErrCorrupt, s.Head.Name))
 	}
 	s.out.Watermark = model.Timestamp(r.saved.Watermark)
-	r.own.Watermark, r.confirmed.Watermark = s.out.Watermark, s.out.Watermark
-	s.task, err = job.ResumeRead(g.stageContext(s), s.ID, g.index, s.out.Watermark, g.host.Wake)
+	r.ownMark.Watermark, r.confirmed.Watermark = s.out.Watermark, s.out.Watermark
+	s.task, err = job.ResumeReader(g.stageContext(s), s.ID, g.index, s.out.Watermark, g.host.Wake)
 	if err == nil && g.plan.isDrained() {
 		r.growing, r.saved.Left, r.saved.Begun, r.saved.Dealt, r.saved.Listed = nil, nil, len(r.splits), true, true
 		r.listEvery = 0
-		s.task.Engine().StopGrowing()
+		s.task.Engine().StopExpectingSplits()
 	}
 	for _, x := range fromStoredSplits(r.saved.Left) {
 		if err == nil {
@@ -112,7 +112,7 @@ func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (e
 
 // addSplits appends JSON-encoded lists of splits.
 func (r *sourceReader) addSplits(lists []byte) error {
-	r.listed = append(r.listed, lists...)
+	r.encodedSplits = append(r.encodedSplits, lists...)
 	for d := json.NewDecoder(bytes.NewReader(lists)); d.More(); {
 		var list []split
 		if err := d.Decode(&list); err != nil {
@@ -139,7 +139,7 @@ func (g *Group) receiveSplits(s *stage, list []byte) error {
 		return nil
 	}
 	g.log.entry.Append(s.valueName("splits"), list)
-	s.reader.saved.Dealt, s.reader.resume, s.touched = true, model.MinTimestamp, true
+	s.reader.saved.Dealt, s.reader.resumeAt, s.ranSinceCut = true, model.MinTimestamp, true
 	if err := s.reader.addSplits(list); err != nil {
 		return err
 	}
@@ -167,21 +167,21 @@ func (g *Group) nextReadTime(s *stage) model.Timestamp {
 	if r.isDone() || r.spec.Lockstep() {
 		return due
 	}
-	return min(due, r.resume)
+	return min(due, r.resumeAt)
 }
 
-// Woken signals that a split has elements earlier than expected.
-func (g *Group) Woken() {
+// WakeReaders signals that a split has elements earlier than expected.
+func (g *Group) WakeReaders() {
 	for _, s := range g.stages {
 		if s.reader != nil {
-			s.reader.resume = model.MinTimestamp
+			s.reader.resumeAt = model.MinTimestamp
 		}
 	}
 }
 
 // Read reads some elements from each due source, except the lockstep sources that [Group.ReadScriptStep] reads.
 func (g *Group) Read(now model.Timestamp) error {
-	g.now, g.pace.polled = max(g.now, now), 0
+	g.now, g.readSize.polled = max(g.now, now), 0
 	for _, s := range g.stages {
 		r := s.reader
 		if r == nil || g.nextReadTime(s) > g.now || g.isSinkBufferFull() {
@@ -189,7 +189,7 @@ func (g *Group) Read(now model.Timestamp) error {
 		}
 		g.host.Enter(s.ID)
 		err := engine.CallWithRecover(func() error {
-			if err := g.assignSplits(s); err != nil || r.isDone() || r.spec.Lockstep() || r.resume > g.now {
+			if err := g.assignSplits(s); err != nil || r.isDone() || r.spec.Lockstep() || r.resumeAt > g.now {
 				return err
 			}
 			return g.pollSource(s)
@@ -221,12 +221,12 @@ func (g *Group) pollSource(s *stage) error {
 			r.saved.Begun++
 		}
 		before := t.Engine().ReadCount()
-		status, err := t.Poll(g.pace.size(g.demand(s)))
+		status, err := t.Poll(g.readSize.size(g.demand(s)))
 		polled := t.Engine().ReadCount() - before
-		r.saved.Elements, g.pace.polled = r.saved.Elements+polled, max(g.pace.polled, int(polled))
+		r.saved.Elements, g.readSize.polled = r.saved.Elements+polled, max(g.readSize.polled, int(polled))
 		g.deferral.elements += int(polled)
-		if r.open, r.resume = t.Engine().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
-			r.resume = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
+		if r.open, r.resumeAt = t.Engine().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
+			r.resumeAt = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
 		}
 		g.urgent = g.urgent || r.isDone()
 		return err
@@ -266,7 +266,7 @@ func (g *Group) assignSplits(s *stage) error {
 	for to, hand := range hands {
 		if first || hand != nil {
 			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(encode(toStoredSplits(hand)), '\n')})
-			r.saved.Listed, s.touched, g.dirty, g.urgent = true, true, true, true
+			r.saved.Listed, s.ranSinceCut, g.dirty, g.urgent = true, true, true, true
 		}
 	}
 	return nil
@@ -314,9 +314,9 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 func (g *Group) saveReader(s *stage, result blocks.Result) {
 	r := s.reader
 	r.saved.Left, r.saved.Watermark, r.ended = toStoredSplits(result.Splits), int64(s.out.Watermark), append(r.ended, result.Ended...)
-	r.moved = g.log.writeValue(s.valueName("reader"), r.saved) || r.moved
+	r.needsAck = g.log.writeValue(s.valueName("reader"), r.saved) || r.needsAck
 	if len(result.Ended) > 0 { // ended splits are not in the changelog, so the next owner could not acknowledge them
-		r.acknowledged = model.MinTimestamp
+		r.acknowledgedAt = model.MinTimestamp
 	}
 }
 
@@ -327,10 +327,10 @@ const acknowledgeEvery = 5 * time.Second
 func (g *Group) acknowledgeSources(last bool) {
 	for _, s := range g.stages {
 		r := s.reader
-		if r == nil || !r.moved || !last && g.now < r.acknowledged.Add(acknowledgeEvery) {
+		if r == nil || !r.needsAck || !last && g.now < r.acknowledgedAt.Add(acknowledgeEvery) {
 			continue
 		}
-		r.acknowledged = g.now
+		r.acknowledgedAt = g.now
 		g.host.Enter(s.ID)
 		if to, left := engine.AcknowledgingSourceOf(r.spec), append(fromStoredSplits(r.saved.Left), r.ended...); to != nil && left != nil {
 			if err := to.Acknowledge(g.host.Context, left); err != nil {
@@ -338,6 +338,6 @@ func (g *Group) acknowledgeSources(last bool) {
 				continue
 			}
 		}
-		r.moved, r.ended = false, nil
+		r.needsAck, r.ended = false, nil
 	}
 }

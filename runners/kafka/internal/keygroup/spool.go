@@ -23,14 +23,14 @@ import (
 
 // A sinkBuffer buffers the elements for a sink.
 type sinkBuffer struct {
-	sink   *model.Node
-	local  bool
-	blocks blockBuffer
-	saved  writing
-	due    model.Timestamp // MaxTimestamp until the next cut sets it
-	lost   error           // fails the key group once the changelog records the loss
-	fresh  bool            // it has written since the last committed part
-	counts map[*model.Node]engine.Counts
+	sink                 *model.Node
+	local                bool
+	blocks               blockBuffer
+	saved                writing
+	due                  model.Timestamp // MaxTimestamp until the next cut sets it
+	lossErr              error           // fails the key group once the changelog records the loss
+	hasUncommittedWrites bool            // it has written since the last committed part
+	counts               map[*model.Node]engine.Counts
 }
 
 // A writing is a sink's state in the changelog, apart from its blocks.
@@ -53,12 +53,12 @@ type prepared struct {
 	Data         []byte `json:"data"`
 }
 
-// A sinkBuffer is flushed at fullSpool bytes. At maxSpool, it pauses the sources of its key group.
-const fullSpool, maxSpool = 16 << 20, 32 << 20
+// A sinkBuffer is flushed at sinkBufferFlushBytes bytes. At maxSinkBufferBytes, it pauses the sources of its key group.
+const sinkBufferFlushBytes, maxSinkBufferBytes = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
 	sp := &sinkBuffer{sink: n, local: local, blocks: restoreBlockBuffer(g.log.takeRestored(s.valueName("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
-	if s.spool = sp; sp.blocks.size > 0 { // flush now, or a key group that moves often would never write
+	if s.sinkBuf = sp; sp.blocks.size > 0 { // flush now, or a key group that moves often would never write
 		sp.due = model.MinTimestamp
 	}
 	if err := g.log.readValue(s.valueName("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
@@ -72,7 +72,7 @@ func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
 }
 
 func (g *Group) isSinkBufferFull() bool {
-	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.spool != nil && s.spool.blocks.size >= maxSpool })
+	return slices.ContainsFunc(g.stages, func(s *stage) bool { return s.sinkBuf != nil && s.sinkBuf.blocks.size >= maxSinkBufferBytes })
 }
 
 // sinkInputWatermark returns the input watermark of a sink's buffer.
@@ -80,7 +80,7 @@ func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 	w := model.MaxTimestamp
 	for _, f := range s.Feeds {
 		from := g.stages[f.From.ID]
-		if s.spool.local {
+		if s.sinkBuf.local {
 			w = min(w, from.out.Watermark)
 			continue
 		}
@@ -92,13 +92,13 @@ func (g *Group) sinkInputWatermark(s *stage) model.Timestamp {
 }
 
 func (g *Group) flushSinkBuffer(s *stage, last bool) error {
-	sp, over := s.spool, g.sinkInputWatermark(s) == model.MaxTimestamp
+	sp, over := s.sinkBuf, g.sinkInputWatermark(s) == model.MaxTimestamp
 	wants := sp.blocks.size > 0 || !sp.saved.Written
 	if wants && sp.due == model.MaxTimestamp {
 		sp.due = g.now.Add(g.plan.CommitEvery)
 	}
 	may := g.ownershipConfirmed && sp.saved.Prepared == nil && (g.index == 0 || s.marks[0].begun)
-	if wants && may && (over || last || g.now >= sp.due || sp.blocks.size >= fullSpool) {
+	if wants && may && (over || last || g.now >= sp.due || sp.blocks.size >= sinkBufferFlushBytes) {
 		if err := g.writeToSink(s); err != nil {
 			return err
 		}
@@ -117,8 +117,8 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 
 // writeToSink hands the blocks to a writer, which prepares them.
 func (g *Group) writeToSink(s *stage) (err error) {
-	sp := s.spool
-	sp.fresh = true
+	sp := s.sinkBuf
+	sp.hasUncommittedWrites = true
 	if sp.saved.Written { // derive it from the clock, so that it also exceeds the numbers of uncommitted writers
 		sp.saved.Number = max(sp.saved.Number+1, uint64(max(0, g.now))/1000)
 	}
@@ -166,9 +166,9 @@ func (g *Group) writePiece(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
 // commitSink commits a sink's prepared output from the changelog. Like removeUncommittedOutput, it runs only after the first committed
 // part, because until then another worker may own the key group.
 func (g *Group) commitSink(s *stage) error {
-	sp := s.spool
-	if sp.lost != nil {
-		return sp.lost
+	sp := s.sinkBuf
+	if sp.lossErr != nil {
+		return sp.lossErr
 	}
 	if sp.saved.Prepared != nil || !g.ownershipConfirmed {
 		g.dirty, g.urgent = true, g.urgent || !g.ownershipConfirmed || g.index == 0 && !s.out.begun || g.sinkInputWatermark(s) == model.MaxTimestamp
@@ -179,7 +179,7 @@ func (g *Group) commitSink(s *stage) error {
 	}
 	if list != nil {
 		err := g.handleCommitError(sp, sp.sink.Spec.(engine.SinkSpec).Commit(g.host.Context, list))
-		if err != nil || sp.lost != nil {
+		if err != nil || sp.lossErr != nil {
 			return err
 		}
 		sp.saved.Prepared, sp.saved.Lost = nil, false
@@ -189,8 +189,8 @@ func (g *Group) commitSink(s *stage) error {
 
 // removeUncommittedOutput removes the output that earlier owners prepared in transactions that never committed.
 func (g *Group) removeUncommittedOutput(s *stage) error {
-	sp := s.spool
-	for _, owner := range g.owners {
+	sp := s.sinkBuf
+	for _, owner := range g.previousOwners {
 		if _, err := sp.sink.Spec.(uncommittedOutputSweeper).Sweep(g.host.Context, owner); err != nil {
 			return fmt.Errorf("%v: %s: removing uncommitted output of an earlier worker: %w", sp.sink.Site, sp.sink.Name, err)
 		}
@@ -203,8 +203,8 @@ func (g *Group) removeUncommittedOutput(s *stage) error {
 func (g *Group) DiscardUncommittedOutput(ctx context.Context) error {
 	return engine.CallWithRecover(func() (all error) {
 		for _, s := range g.stages {
-			if s.spool != nil && s.spool.fresh { // implies that the sink has committed all earlier prepared output
-				_, err := s.spool.sink.Spec.(uncommittedOutputSweeper).Sweep(ctx, g.host.Owner)
+			if s.sinkBuf != nil && s.sinkBuf.hasUncommittedWrites { // implies that the sink has committed all earlier prepared output
+				_, err := s.sinkBuf.sink.Spec.(uncommittedOutputSweeper).Sweep(ctx, g.host.Owner)
 				all = errors.Join(all, err)
 			}
 		}
@@ -228,9 +228,9 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	case commit.Discarded:
 		g.plan.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", sp.sink.Name, "what", gone)
 	case commit.Lost:
-		sp.lost = Permanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow that (-allow-dropped-state), or start from scratch under another -app", err))
+		sp.lossErr = Permanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow that (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
-			return sp.lost
+			return sp.lossErr
 		}
 		sp.saved.Lost, g.urgent = true, true
 	default:

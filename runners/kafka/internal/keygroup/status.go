@@ -39,8 +39,8 @@ func (g *Group) Status() []StageStatus {
 				l.Others[group] = m.Mark
 			}
 		}
-		if s.spool != nil {
-			l.Counts, l.Elements = maps.Clone(s.spool.counts), s.spool.counts[s.spool.sink].Written
+		if s.sinkBuf != nil {
+			l.Counts, l.Elements = maps.Clone(s.sinkBuf.counts), s.sinkBuf.counts[s.sinkBuf.sink].Written
 			if !s.out.hasEnded() {
 				l.Watermark = g.sinkInputWatermark(s)
 			}

@@ -55,8 +55,8 @@ func (g *Group) totals() totals.ByName {
 		if s.task != nil {
 			all.AddTallies(s.task.Engine().Tallies())
 		}
-		if s.spool != nil { // its tasks last for one commit only
-			for n, c := range s.spool.counts {
+		if s.sinkBuf != nil { // its tasks last for one commit only
+			for n, c := range s.sinkBuf.counts {
 				all.Add(n.Name, totals.Total{Windowless: c.Windowless})
 			}
 		}

@@ -28,11 +28,11 @@ const (
 
 // Kinds of frames.
 const (
-	blockFrame  byte = iota // a block for stage, from the stage given by number
-	splitsFrame             // splits assigned for a source stage
-	markFrame               // the mark of stage in the key group given by number
-	takenFrame              // the key group given by number has processed the records before an offset
-	waitsFrame              // a worker's sources are paused until its records are acknowledged
+	blockFrame      byte = iota // a block for stage, from the stage given by number
+	splitsFrame                 // splits assigned for a source stage
+	markFrame                   // the mark of stage in the key group given by number
+	ackFrame                    // the key group given by number has processed the records before an offset
+	ackRequestFrame             // a worker's sources are paused until its records are acknowledged
 )
 
 type frame struct {
@@ -41,15 +41,15 @@ type frame struct {
 	body          []byte
 }
 
-const frameHead = 5
+const frameHeaderSize = 5
 
 func (f frame) append(b []byte) []byte {
-	b = append(binary.AppendUvarint(b, uint64(frameHead+len(f.body))), f.kind)
+	b = append(binary.AppendUvarint(b, uint64(frameHeaderSize+len(f.body))), f.kind)
 	b = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, uint16(f.stage)), uint16(f.number))
 	return append(b, f.body...)
 }
 
-var errRecord = Permanent(errors.New("it cannot be read; something other than Millrace, or a newer version of it, has written to the topic"))
+var errUnreadableRecord = Permanent(errors.New("it cannot be read; something other than Millrace, or a newer version of it, has written to the topic"))
 
 // forEachFrame calls take for each complete frame in b, and returns the remaining bytes.
 func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
@@ -58,10 +58,10 @@ func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
 		switch {
 		case !ok:
 			return b, nil
-		case len(f) < frameHead:
-			return nil, errRecord
+		case len(f) < frameHeaderSize:
+			return nil, errUnreadableRecord
 		}
-		if err := take(frame{f[0], int(binary.BigEndian.Uint16(f[1:])), int(binary.BigEndian.Uint16(f[3:])), f[frameHead:]}); err != nil {
+		if err := take(frame{f[0], int(binary.BigEndian.Uint16(f[1:])), int(binary.BigEndian.Uint16(f[3:])), f[frameHeaderSize:]}); err != nil {
 			return nil, err
 		}
 		b = rest
@@ -80,7 +80,7 @@ func IsBroadcast(record []byte) bool {
 
 // packFrame adds a frame to the records of a sender.
 func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
-	size := binary.MaxVarintLen64 + frameHead + len(f.body)
+	size := binary.MaxVarintLen64 + frameHeaderSize + len(f.body)
 	if last := len(records) - 1; last >= 0 && len(records[last])+size <= recordBytes {
 		records[last] = f.append(records[last])
 		return records
@@ -110,7 +110,7 @@ func (p *Plan) Broadcasts(arrived []int, parts []*Part, waits bool) (records [][
 		}
 	}
 	if waits {
-		records = p.packFrame(records, broadcastSender, frame{kind: waitsFrame})
+		records = p.packFrame(records, broadcastSender, frame{kind: ackRequestFrame})
 	}
 	return records
 }

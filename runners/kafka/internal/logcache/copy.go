@@ -19,17 +19,17 @@ import (
 
 // A groupCache is the cache directory of one key group.
 type groupCache struct {
-	path   string
-	failed func(error)
+	path      string
+	onFailure func(error)
 
-	mu     sync.Mutex
-	holder *Copy
-	used   time.Time
-	closed bool
-	known  bool // next is valid; otherwise the files must be read first
-	next   int64
-	file   *os.File // the last segment, or nil
-	w      *bufio.Writer
+	mu        sync.Mutex
+	holder    *Copy
+	lastUsed  time.Time
+	closed    bool
+	nextValid bool // next is valid; otherwise the files must be read first
+	next      int64
+	file      *os.File // the last segment, or nil
+	w         *bufio.Writer
 }
 
 // A Copy is an exclusive lease on the local copy of a key group's changelog. The lease ends when another caller
@@ -47,7 +47,7 @@ func (d *Dir) Take(group int) *Copy {
 	if l.closed {
 		return nil
 	}
-	l.holder, l.used = &Copy{l}, time.Now()
+	l.holder, l.lastUsed = &Copy{l}, time.Now()
 	return l.holder
 }
 
@@ -66,7 +66,7 @@ func (c *Copy) withLease(f func(*groupCache) error) (done bool) {
 	if err != nil {
 		l.holder = nil
 		l.clear()
-		l.failed(err)
+		l.onFailure(err)
 	}
 	return err == nil
 }
@@ -79,7 +79,7 @@ func (c *Copy) Clear() { c.withLease(func(l *groupCache) error { l.clear(); retu
 
 func (l *groupCache) clear() {
 	l.closeFile()
-	l.known, l.next = os.RemoveAll(l.path) == nil, 0
+	l.nextValid, l.next = os.RemoveAll(l.path) == nil, 0
 }
 
 func (l *groupCache) closeFile() {
@@ -92,7 +92,7 @@ func (l *groupCache) closeFile() {
 // Next returns the offset after the last record, or 0 if there is none.
 func (c *Copy) Next() (next int64) {
 	c.withLease(func(l *groupCache) (err error) {
-		if !l.known {
+		if !l.nextValid {
 			err = l.replay(func(int64, changelog.Record) {})
 		}
 		if err == nil {
@@ -126,13 +126,13 @@ func (l *groupCache) filesWithSuffix(suffix string) (list []string) {
 }
 
 // A record consists of a checksum, the offset, the key and value sizes, the key and the value.
-const headBytes = 4 + 8 + 4 + 4
+const recordHeaderSize = 4 + 8 + 4 + 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func (l *groupCache) replay(take func(int64, changelog.Record)) (err error) {
 	l.closeFile()
-	l.known, l.next = true, 0
+	l.nextValid, l.next = true, 0
 	torn := false
 	for _, path := range l.filesWithSuffix(segmentSuffix) {
 		if torn {
@@ -154,7 +154,7 @@ func (l *groupCache) replaySegment(path string, take func(int64, changelog.Recor
 	}
 	var body []byte
 	for r, whole := bufio.NewReaderSize(l.file, 64<<10), int64(0); ; {
-		var head [headBytes]byte
+		var head [recordHeaderSize]byte
 		_, err := io.ReadFull(r, head[:])
 		if err == io.EOF {
 			return false, nil
@@ -170,7 +170,7 @@ func (l *groupCache) replaySegment(path string, take func(int64, changelog.Recor
 		}
 		offset := int64(binary.BigEndian.Uint64(head[4:]))
 		take(offset, changelog.Record{Key: body[:keyBytes], Value: body[keyBytes:]})
-		l.next, whole = offset+1, whole+int64(headBytes+len(body))
+		l.next, whole = offset+1, whole+int64(recordHeaderSize+len(body))
 	}
 }
 
@@ -193,7 +193,7 @@ func (l *groupCache) openFile(path string, flag int) (err error) {
 // records in between.
 func (c *Copy) Append(offset int64, r changelog.Record) {
 	c.withLease(func(l *groupCache) error {
-		if !l.known {
+		if !l.nextValid {
 			return errors.New("its files cannot be removed")
 		}
 		if offset < l.next {
@@ -205,7 +205,7 @@ func (c *Copy) Append(offset int64, r changelog.Record) {
 				return err
 			}
 		}
-		head := binary.BigEndian.AppendUint64(make([]byte, 4, headBytes), uint64(offset))
+		head := binary.BigEndian.AppendUint64(make([]byte, 4, recordHeaderSize), uint64(offset))
 		head = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(head, uint32(len(r.Key))), uint32(len(r.Value)))
 		binary.BigEndian.PutUint32(head, checksum(head[4:], r.Key, r.Value))
 		for _, b := range [][]byte{head, r.Key, r.Value} {

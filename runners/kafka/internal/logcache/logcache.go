@@ -49,7 +49,7 @@ func Open(path string, groups int, failed func(group int, err error)) (*Dir, err
 		}
 		d.unlock = sync.OnceValue(lock.Close)
 		for g := range groups {
-			d.logs = append(d.logs, &groupCache{path: filepath.Join(d.Path, strconv.Itoa(g)), used: time.Now(), failed: func(err error) { failed(g, err) }})
+			d.logs = append(d.logs, &groupCache{path: filepath.Join(d.Path, strconv.Itoa(g)), lastUsed: time.Now(), onFailure: func(err error) { failed(g, err) }})
 		}
 		return d, nil
 	}
@@ -95,8 +95,8 @@ func (d *Dir) Expire(now time.Time, after time.Duration, needed func(group int) 
 			continue
 		}
 		if needs {
-			l.used = now
-		} else if now.Sub(l.used) > after && !l.closed {
+			l.lastUsed = now
+		} else if now.Sub(l.lastUsed) > after && !l.closed {
 			l.holder = nil
 			l.clear()
 		}

@@ -142,7 +142,7 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 // Import calls take with the initial snapshot of each key group. It works on a copy of the checkpoint in dir, which
 // it empties before and afterwards.
 func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir string, take func(group int, s *keygroup.Snapshot) error) (err error) {
-	p := &importSource{fit: f.restorePlan(), plan: f.plan, groups: job.Groups, readings: map[string]keygroup.Reading{}}
+	p := &importSource{restore: f.restorePlan(), plan: f.plan, groups: job.Groups, readings: map[string]keygroup.SourceProgress{}}
 	if err := p.readSources(ctx); err != nil {
 		return err
 	}
@@ -174,20 +174,20 @@ var discardLog = slog.New(slog.DiscardHandler)
 
 // importSource implements [keygroup.ImportSource].
 type importSource struct {
-	fit      *compat.RestorePlan
+	restore  *compat.RestorePlan
 	plan     *plan.Plan
 	groups   int
 	store    *checkpoint.Store
-	readings map[string]keygroup.Reading
+	readings map[string]keygroup.SourceProgress
 }
 
 func (p *importSource) readSources(ctx context.Context) error {
 	for _, s := range p.plan.Stages {
-		saved, known := p.fit.Source(s)
+		saved, known := p.restore.Source(s)
 		if !known || s.Head.Class != model.Source {
 			continue
 		}
-		spec, r := s.Head.Spec.(engine.SourceSpec), keygroup.Reading{Watermark: p.fit.Progress(s).Out}
+		spec, r := s.Head.Spec.(engine.SourceSpec), keygroup.SourceProgress{Watermark: p.restore.Progress(s).Out}
 		var unfolded [][]source.Split
 		if folding, ok := source.As[source.Folding](spec.Reads()); ok && !engine.ReadsSplitsConcurrently(spec) {
 			if err := engine.CallWithRecover(func() (err error) {
@@ -215,23 +215,23 @@ func (p *importSource) readSources(ctx context.Context) error {
 	return nil
 }
 
-func (p *importSource) Reading(s *plan.Stage) (r keygroup.Reading, ok bool) {
+func (p *importSource) Reading(s *plan.Stage) (r keygroup.SourceProgress, ok bool) {
 	r, ok = p.readings[s.Head.Name]
 	return r, ok
 }
 
 func (p *importSource) Written(sink *model.Node) (uint64, bool) {
-	return p.fit.From.ID, p.fit.HasTransform(sink)
+	return p.restore.From.ID, p.restore.HasTransform(sink)
 }
 
-func (p *importSource) Totals() totals.ByName { return p.fit.Totals() }
+func (p *importSource) Totals() totals.ByName { return p.restore.Totals() }
 
 func (p *importSource) State(s *plan.Stage, group int) (from blocks.ImportedState, ok bool) {
 	own := stageNamed(p.plan, s.Head.Name)
 	if own == nil {
 		return from, false
 	}
-	at := p.fit.Progress(own)
+	at := p.restore.Progress(own)
 	watermark, _ := at.WatermarkRange(group, p.groups)
 	from = p.importedState(func(string) bool { return true })
 	from.Times = blocks.Times{Watermark: watermark, Out: at.Out, Now: at.Now}
@@ -240,13 +240,13 @@ func (p *importSource) State(s *plan.Stage, group int) (from blocks.ImportedStat
 
 func (p *importSource) Calls() blocks.ImportedState {
 	return p.importedState(func(cell string) bool {
-		return slices.ContainsFunc(p.fit.From.Stages, func(s checkpoint.Stage) bool { return slices.Contains(s.Waiting, cell) })
+		return slices.ContainsFunc(p.restore.From.Stages, func(s checkpoint.Stage) bool { return slices.Contains(s.Waiting, cell) })
 	})
 }
 
 func (p *importSource) importedState(wants func(cell string) bool) blocks.ImportedState {
 	from := blocks.ImportedState{Groups: backend.DefaultKeyGroups, Open: func(start, end []byte) backend.Entries { return p.store.Entries(start, end) }}
-	for _, c := range p.fit.Cells {
+	for _, c := range p.restore.Cells {
 		if wants(c.Name) {
 			from.Cells = append(from.Cells, blocks.Cell(c))
 		}

@@ -29,7 +29,7 @@ func CheckWritable(dir string, groups int) error {
 
 // Write creates a state directory with one checkpoint in dir. Export must export all key groups, in order.
 func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.ExportTarget) error) (err error) {
-	f := &exportTarget{totals: totals.ByName{}, times: map[string][]blocks.Times{}, readings: map[string][]keygroup.Reading{}}
+	f := &exportTarget{totals: totals.ByName{}, times: map[string][]blocks.Times{}, readings: map[string][]keygroup.SourceProgress{}}
 	if f.plan, err = plan.New(p); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.Ex
 		return err
 	}
 	// Sinks receive checkpoint numbers, which must increase.
-	m := &checkpoint.Manifest{ID: max(f.written+1, f.store.NextID()), Created: now, Transforms: compat.NewFreshPlan(f.plan).TransformsWith(f.totals), Cells: f.cells, Finished: true}
+	m := &checkpoint.Manifest{ID: max(f.lastPrepareNumber+1, f.store.NextID()), Created: now, Transforms: compat.NewFreshPlan(f.plan).TransformsWith(f.totals), Cells: f.cells, Finished: true}
 	for _, s := range f.plan.Stages {
 		if err := f.addStage(m, s); err != nil {
 			return err
@@ -58,23 +58,23 @@ func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.Ex
 
 // exportTarget implements [keygroup.ExportTarget].
 type exportTarget struct {
-	plan    *plan.Plan
-	store   *checkpoint.Store
-	cells   []checkpoint.Cell
-	written uint64
-	totals  totals.ByName
+	plan              *plan.Plan
+	store             *checkpoint.Store
+	cells             []checkpoint.Cell
+	lastPrepareNumber uint64
+	totals            totals.ByName
 	// One entry per key group, by stage name.
 	times    map[string][]blocks.Times
-	readings map[string][]keygroup.Reading
+	readings map[string][]keygroup.SourceProgress
 }
 
 func (*exportTarget) Groups() int { return backend.DefaultKeyGroups }
 
-func (f *exportTarget) Written(number uint64) { f.written = max(f.written, number) }
+func (f *exportTarget) Written(number uint64) { f.lastPrepareNumber = max(f.lastPrepareNumber, number) }
 
 func (f *exportTarget) AddTotals(t totals.ByName) { f.totals.AddAll(t) }
 
-func (f *exportTarget) Reading(s *plan.Stage, r keygroup.Reading) {
+func (f *exportTarget) Reading(s *plan.Stage, r keygroup.SourceProgress) {
 	f.readings[s.Head.Name] = append(f.readings[s.Head.Name], r)
 }
 
@@ -116,7 +116,7 @@ func (f *exportTarget) addStage(m *checkpoint.Manifest, s *plan.Stage) error {
 	return nil
 }
 
-func checkpointedSource(name string, readings []keygroup.Reading) checkpoint.Source {
+func checkpointedSource(name string, readings []keygroup.SourceProgress) checkpoint.Source {
 	src, left := checkpoint.Source{Name: name}, map[string]bool{}
 	for _, r := range readings {
 		for _, x := range r.Left {

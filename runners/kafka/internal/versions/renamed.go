@@ -11,14 +11,14 @@ import (
 
 // This file applies the renames declared with model.FormerName.
 
-// SinkStage is the name suffix of the stage that buffers a sink's elements.
-const SinkStage = "/Reshuffle"
+// SinkStageSuffix is the name suffix of the stage that buffers a sink's elements.
+const SinkStageSuffix = "/Reshuffle"
 
 // withCurrentNames returns v with the current names in job, and the map of renamed stages, which is nil if there are none.
 func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[string]string, err error) {
 	names := slices.Collect(maps.Keys(v.Places))
 	for _, s := range v.Stages {
-		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStage))
+		names = append(names, s.Name, strings.TrimSuffix(s.Name, SinkStageSuffix))
 	}
 	now, places := lineage.CurrentNames(names, job.Plan.Pipeline), v.Places
 	for name, number := range job.OriginalNames {
@@ -32,8 +32,8 @@ func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[strin
 	}
 	for i, s := range v.Stages {
 		name := now[s.Name]
-		if sink, ok := strings.CutSuffix(s.Name, SinkStage); ok && name == s.Name {
-			name = now[sink] + SinkStage
+		if sink, ok := strings.CutSuffix(s.Name, SinkStageSuffix); ok && name == s.Name {
+			name = now[sink] + SinkStageSuffix
 		}
 		if name == s.Name {
 			continue

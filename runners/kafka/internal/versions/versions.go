@@ -21,7 +21,7 @@ import (
 )
 
 // Format 2 marks a version with Renamed or Drained, which older programs must not ignore.
-const format, laterFormat = 1, 2
+const format, extendedFormat = 1, 2
 
 // A Version is a record in the plans topic.
 type Version struct {
@@ -58,7 +58,7 @@ type Stage struct {
 // Encode returns the value of v's record.
 func (v Version) Encode() []byte {
 	if v.Format = format; v.Renamed != nil || v.Drained {
-		v.Format = laterFormat
+		v.Format = extendedFormat
 	}
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -71,7 +71,7 @@ func (v Version) Encode() []byte {
 func Decode(b []byte) (*Version, error) {
 	var v Version
 	switch err := json.Unmarshal(b, &v); {
-	case v.Format > laterFormat:
+	case v.Format > extendedFormat:
 		return nil, errors.New("a newer version of Millrace has written it; use that version")
 	case err != nil || v.Format < format:
 		return nil, errors.New("something other than Millrace has written it; choose another application name")

@@ -1,0 +1,213 @@
+package engine
+
+import (
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+)
+
+// An AsyncOperator is an asynchronous operator: it calls an external system and emits results in a later step. Like any
+// operator, it is owned by its task, which calls it before forwarding a watermark.
+//
+// Barriers do not wait for results. In-flight elements are checkpointed as task state and resubmitted after a
+// restore. If Config.Ready is nil, every step waits for all results, so there is no such state.
+type AsyncOperator interface {
+	// Settle emits the available results. If all is set, it waits for the outstanding ones too.
+	Settle(all bool)
+	// Waits reports whether any results are outstanding.
+	Waits() bool
+	// Outstanding returns the sequence numbers of the oldest and newest outstanding calls, or zeros if there are
+	// none.
+	Outstanding() (oldest, newest uint64)
+	// Limits returns the timeout and attempt limits of the operator's calls.
+	Limits() CallLimits
+	// Room returns the operator's remaining capacity in elements, for backpressure. Elements beyond it are still
+	// accepted.
+	Room() int
+	// Hold returns a lower bound on the timestamps of outstanding results, or MaxTimestamp if there are none.
+	Hold() model.Timestamp
+	// Save appends the in-flight elements, in order, to one slice per origin ([Op.Origin]). The into function
+	// returns a pointer to an origin's slice.
+	Save(into func(origin int) any)
+	// Resume resubmits the elements of one origin. The from argument points to a slice written by Save. It is called
+	// before the task begins.
+	Resume(from any)
+}
+
+// inFlightStateName is the state name for an AsyncOperator's in-flight elements.
+const inFlightStateName = "waiting"
+
+// RegisterAsync registers p as o's asynchronous operator. In-flight elements are saved as slices of type elements. When a
+// result arrives that Settle is not waiting for, p must call ready, from any goroutine.
+func (o *Op) RegisterAsync(p AsyncOperator, elements reflect.Type) (ready func()) {
+	o.async, o.task.hasAsync = p, true
+	kind := backend.TaskKind{First: o.task.firstKeyGroup, New: func() any { return reflect.New(elements).Interface() }, Merge: func(into, from any) {
+		reflect.ValueOf(into).Elem().Set(reflect.AppendSlice(reflect.ValueOf(into).Elem(), reflect.ValueOf(from).Elem()))
+	}}
+	if ready = o.task.cfg.Ready; ready != nil {
+		o.inFlight = openTaskCells(o, inFlightStateName, backend.PlainCodec(elements), kind)
+		return ready
+	}
+	if d := o.task.cfg.Resumes; d != nil {
+		o.inFlight = backend.OpenTaskCells(d, o.declareState(inFlightStateName, backend.PlainCodec(elements)), kind)
+	}
+	o.OnFlush(func() { p.Settle(true) })
+	return func() {}
+}
+
+// AsyncEnv returns Config.After and Config.Random, for use by an AsyncOperator.
+func (o *Op) AsyncEnv() (after func(time.Duration, func()) (stop func() bool), random func(int64) int64) {
+	return o.task.cfg.After, o.task.cfg.Random
+}
+
+// Settle emits the asynchronous results that arrived since the previous step. The runner calls it once per step.
+func (t *Task) Settle() error {
+	t.steps++
+	if t.err == nil && t.hasAsync && !t.done {
+		t.emitAsyncResults()
+	}
+	return t.err
+}
+
+func (t *Task) emitAsyncResults() {
+	defer t.recover()
+	if t.readSinceWatermark > 0 && !t.awaitingAsync { // the watermark waits for the rest of the batch
+		t.emitPendingResults()
+		return
+	}
+	if t.forwardWatermark(); t.awaitingAsync && t.err == nil && !t.Waits() {
+		t.finish()
+	}
+}
+
+// Waits reports whether any asynchronous results are outstanding.
+func (t *Task) Waits() bool {
+	if t.hasAsync {
+		for _, o := range t.ops {
+			if o.async != nil && o.async.Waits() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// IsAwaitingFinalResults reports whether the task's input has ended but it is still awaiting asynchronous results or has yielded.
+// Barriers no longer reach such a task, so the runner must call [Task.InjectBarrier].
+func (t *Task) IsAwaitingFinalResults() bool {
+	return t.awaitingAsync || t.yieldState.yielded && t.yieldState.ended
+}
+
+// Capacity returns the number of elements that the task can accept before the next Settle. At 0, the runner should
+// deliver elements only to let a barrier through.
+func (t *Task) Capacity() int {
+	switch {
+	case t.awaitingAsync:
+		return 0
+	case !t.hasAsync:
+		return math.MaxInt
+	}
+	room := math.MaxInt
+	for _, o := range t.ops {
+		if o.async != nil {
+			room = min(room, o.async.Room())
+		}
+	}
+	return room
+}
+
+// InputWatermark returns the task's input watermark as of its last step. Results of late elements hold the output watermark
+// no earlier than this.
+func (o *Op) InputWatermark() model.Timestamp { return o.task.inputWatermark }
+
+// StepCount returns the number of steps the task has started. It is valid only if Config.Ready is set.
+func (o *Op) StepCount() uint64 { return o.task.steps }
+
+// advanceWhileAsyncCapacity advances processing time one timer at a time while the asynchronous operators have
+// capacity. This keeps a repeating timer from catching up on a long interval in a single step.
+func (t *Task) advanceWhileAsyncCapacity(now model.Timestamp) {
+	for t.now < now && t.err == nil && t.Capacity() > 0 {
+		t.now = min(now, max(t.receiver.NextProcessingTime(), t.now+1))
+		t.traceTime()
+		t.receiver.AdvanceProcessingTime(t.now)
+	}
+}
+
+// emitPendingResults makes the asynchronous operators emit their available results, in topological order.
+func (t *Task) emitPendingResults() {
+	if !t.hasAsync {
+		return
+	}
+	for i := len(t.ops) - 1; i >= 0 && t.err == nil; i-- {
+		if p := t.ops[i].async; p != nil {
+			p.Settle(t.cfg.Ready == nil)
+		}
+	}
+}
+
+// pendingWatermarkHold returns the lowest Hold of the asynchronous operators.
+func (t *Task) pendingWatermarkHold() model.Timestamp {
+	w := model.MaxTimestamp
+	if t.hasAsync {
+		for _, o := range t.ops {
+			if o.async != nil {
+				w = min(w, o.async.Hold())
+			}
+		}
+	}
+	return w
+}
+
+// freezeState fixes the contents of the checkpoint in d and returns Snapshot.Waiting. In-flight elements are copied
+// into state only for this moment, and are encoded immediately because downstream operators may modify them.
+func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
+	for _, o := range t.ops {
+		if o.inFlight == nil {
+			continue
+		}
+		if waiting == nil {
+			waiting = map[string]bool{}
+		}
+		waits := o.async.Waits()
+		if waiting[o.stateName(inFlightStateName)] = waits; waits {
+			o.async.Save(func(origin int) any {
+				cell, _ := o.inFlight.Of(model.GlobalWindow, origin)
+				return cell.V
+			})
+		}
+	}
+	d.Freeze()
+	t.clearInFlight()
+	return waiting
+}
+
+// resumePending resubmits the checkpointed in-flight elements to their operators. None of them holds the watermark
+// before out, the checkpointed output watermark.
+func (t *Task) resumePending(out model.Timestamp) {
+	if !t.hasAsync {
+		return
+	}
+	t.inputWatermark = max(t.inputWatermark, out)
+	for _, o := range t.ops {
+		if o.inFlight == nil {
+			continue
+		}
+		o.inFlight.EachSaved(func(c *backend.TaskCell) {
+			t.setOrigin(c.Group())
+			o.async.Resume(c.V)
+		})
+	}
+	t.clearOrigin()
+	t.clearInFlight()
+}
+
+func (t *Task) clearInFlight() {
+	for _, o := range t.ops {
+		if o.inFlight != nil {
+			o.inFlight.Clear()
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package engine
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file tracks the initial load: the data that the sources held when the job started. An unbounded source, such
+// as a changelog topic, never completes, but it can report when its initial contents have been read. Each task
+// forwards that signal once, after all output derived from those contents. Side inputs wait for it.
+//
+// After a restart, the initial load also includes the data that arrived in the meantime.
+
+// An initialLoadListener is a Receiver that is notified when a port finishes its initial load.
+type initialLoadListener interface{ Loaded(port int) }
+
+// markChannelLoaded records that a channel has finished its initial load.
+func (t *Task) markChannelLoaded(channel int) {
+	port, loaded := t.in.markLoaded(channel)
+	if l, ok := t.receiver.(initialLoadListener); ok && loaded && t.err == nil {
+		l.Loaded(port)
+	}
+}
+
+// isLoaded reports whether the task has emitted all output derived from the sources' initial contents.
+func (t *Task) isLoaded() bool {
+	if t.receiver == nil {
+		for _, r := range t.readers {
+			if !r.loaded {
+				return false
+			}
+		}
+		if t.floor < model.MaxTimestamp || len(t.readers) == 0 && !t.expectsMoreSplits {
+			return false // more splits may follow, or the end-of-input message will signal it
+		}
+		return t.hasEmittedInitialCalls()
+	}
+	if !t.in.allLoaded() {
+		return false
+	}
+	if s, ok := t.receiver.(*sideInputOp); ok && !s.initialWindowsProcessed() {
+		return false
+	}
+	return t.hasEmittedInitialCalls()
+}
+
+// initialWindowsProcessed reports whether all windows that were waiting at the first call have been processed. Later
+// windows are ignored, because with unbounded inputs some window may always be waiting.
+func (s *sideInputOp) initialWindowsProcessed() bool {
+	if !s.loadChecked {
+		s.loadChecked, s.newestInitialGroup = true, s.groupsCreated
+	}
+	return len(s.groups) == 0 || s.groups[0].number > s.newestInitialGroup
+}
+
+// hasEmittedInitialCalls reports whether the asynchronous operators have emitted the results of all calls that were
+// outstanding when it was first called.
+func (t *Task) hasEmittedInitialCalls() bool {
+	if !t.hasAsync {
+		return true
+	}
+	for i := len(t.ops) - 1; i >= 0; i-- {
+		o := t.ops[i]
+		if o.async == nil {
+			continue
+		}
+		oldest, newest := o.async.Outstanding()
+		if !o.loadChecked {
+			o.loadChecked, o.newestInitialCall = true, newest
+		}
+		if oldest > 0 && oldest <= o.newestInitialCall {
+			return false
+		}
+	}
+	return true
+}
+
+// loadPollInterval is how often a split with no available data is asked whether it has caught up.
+const loadPollInterval = 100 * time.Millisecond
+
+// updateLoaded updates whether r has finished its initial load, after a Poll that returned n elements. A source that
+// does not report its size counts as loaded once it returns any element.
+func (r *openSplit) updateLoaded(n int64, waits, done bool) {
+	if r.loaded {
+		return
+	}
+	p := r.Progress()
+	if r.totalAtStart == 0 {
+		r.totalAtStart = p.Total
+	}
+	switch {
+	case done, r.totalAtStart > 0 && p.Done >= r.totalAtStart, r.totalAtStart == 0 && n > 0:
+		r.loaded = true
+	case waits:
+		r.loaded = true
+		if r.caughtUp != nil { // an empty read may just mean a slow server
+			_, r.loaded = r.caughtUp.CaughtUp()
+		}
+	}
+}

@@ -1,0 +1,428 @@
+package engine
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+)
+
+// An IntervalJoinSpec describes an interval join: it pairs elements a and b with the same key when b's timestamp is between
+// a's minus Before and a's plus After.
+type IntervalJoinSpec[K comparable, A, B, O any] struct {
+	Hash          func(*K) uint64
+	Before, After time.Duration
+	Pair          func(K, A, B) O
+}
+
+// NewIntervalJoin returns the exchange that s describes.
+func NewIntervalJoin[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O]) *Exchange {
+	return newTwoInputExchange[K, A, B](s.Hash, func(op *Op, outs [][]any) Receiver { return intervalJoinReceiver(s, op, outs) })
+}
+
+func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B, O], op *Op, outs [][]any) Receiver {
+	j := &intervalJoin{op: op, watermark: model.MinTimestamp}
+	j.sides[0] = newIntervalJoinSide(op, "left", s.After, sliceLength(s.Before, s.After), listValueKind[A](), newSliceTable[K, A])
+	j.sides[1] = newIntervalJoinSide(op, "right", s.Before, sliceLength(s.Before, s.After), listValueKind[B](), newSliceTable[K, B])
+	next := Tee[O](outs[0])
+	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
+	var row model.KV[K, A] // for errors
+	var out O
+	pair := func(at model.Timestamp, k *K, a *A, b *B) {
+		meta.Timestamp = at
+		row.Key, row.Value = *k, *a
+		op.Enter(&meta, &row)
+		out = s.Pair(*k, *a, *b)
+		next(&meta, &out)
+	}
+	j.rows[0] = intervalJoinRowHandler(j, 0, newDroppedEmitter[K, A](op, outs), pair)
+	j.rows[1] = intervalJoinRowHandler(j, 1, newDroppedEmitter[K, B](op, outs), func(at model.Timestamp, k *K, b *B, a *A) { pair(at, k, a, b) })
+	return j
+}
+
+// sliceLength returns the length of new time slices: half the join interval, so that few scanned elements fall
+// outside it. The lower bounds keep the slice count small for a short interval far from its element.
+func sliceLength(before, after time.Duration) time.Duration {
+	return max(before/2+after/2, before/64, after/64, minSliceLength)
+}
+
+// A stampedList holds a key's elements in one time slice, sorted by timestamp. Most keys have one element, which is
+// stored inline. The rest are kept in chunks (Runs), so that an out-of-order insertion moves few elements. After its
+// elements are spilled as a part, the list is empty and First.At is [backend.Never].
+type stampedList[T any] struct {
+	First stamped[T]
+	Runs  [][]stamped[T]
+}
+
+type stamped[T any] struct {
+	At    model.Timestamp
+	Value T
+}
+
+// maxChunkLen is the maximum number of elements in a chunk of a stampedList.
+const maxChunkLen = 128
+
+// add inserts an element after those with the same timestamp. The known argument is true if the list is already
+// initialized.
+func (l *stampedList[T]) add(e stamped[T], known bool) {
+	switch {
+	case !known || l.First.At == backend.Never:
+		l.First = e
+		return
+	case e.At < l.First.At:
+		l.First, e = e, l.First
+		l.insert(0, 0, e)
+		return
+	}
+	r, i := l.insertPosition(e.At)
+	l.insert(r, i, e)
+}
+
+// insertPosition returns the chunk and index at which to insert an element with the given timestamp.
+func (l *stampedList[T]) insertPosition(at model.Timestamp) (r, i int) {
+	r = max(l.searchChunk(at+1)-1, 0)
+	if len(l.Runs) > 0 {
+		for i = len(l.Runs[r]); i > 0 && l.Runs[r][i-1].At > at; i-- {
+		}
+	}
+	return r, i
+}
+
+// insert inserts an element into chunk r, splitting the chunk if it is full.
+func (l *stampedList[T]) insert(r, i int, e stamped[T]) {
+	if r == len(l.Runs) {
+		l.Runs = append(l.Runs, nil)
+	}
+	if run := l.Runs[r]; len(run) >= maxChunkLen {
+		half := maxChunkLen / 2
+		if i == len(run) { // keep chunks full when elements arrive in order
+			half = i
+		}
+		l.Runs = slices.Insert(l.Runs, r+1, append(make([]stamped[T], 0, maxChunkLen), run[half:]...))
+		clear(run[half:])
+		if l.Runs[r] = run[:half]; i >= half {
+			r, i = r+1, i-half
+		}
+	} else if n := len(run); n == cap(run) && n > 0 { // grow quickly: a key with several elements tends to get many more
+		l.Runs[r] = append(make([]stamped[T], 0, min(4*n, maxChunkLen)), run...)
+	}
+	l.Runs[r] = slices.Insert(l.Runs[r], i, e)
+}
+
+// searchChunk returns the index of the first chunk that starts at or after from.
+func (l *stampedList[T]) searchChunk(from model.Timestamp) int {
+	lo, hi := 0, len(l.Runs)
+	for lo < hi {
+		if mid := (lo + hi) / 2; l.Runs[mid][0].At < from {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	return lo
+}
+
+// forEachInRange calls near for the elements with timestamps in [doneAtOpen, to].
+func (l *stampedList[T]) forEachInRange(from, to model.Timestamp, near func(*stamped[T])) {
+	if from <= l.First.At && l.First.At <= to {
+		near(&l.First)
+	}
+	for r := max(l.searchChunk(from)-1, 0); r < len(l.Runs) && l.Runs[r][0].At <= to; r++ {
+		for i := range l.Runs[r] {
+			if e := &l.Runs[r][i]; from <= e.At && e.At <= to {
+				near(e)
+			}
+		}
+	}
+}
+
+// listValueKind describes the lists of a side.
+func listValueKind[T any]() backend.ValueKind {
+	return backend.ValueKind{Type: reflect.TypeFor[stampedList[T]](), Appends: true, Len: func(lists backend.Values, k backend.Entry) int {
+		switch l := lists.(*backend.Slab[stampedList[T]]).At(k); {
+		case l.First.At == backend.Never:
+			return 0
+		case len(l.Runs) == 0:
+			return 1
+		default:
+			return 1 + len(l.Runs[0]) + (len(l.Runs)-1)*maxChunkLen
+		}
+	}}
+}
+
+// newSliceTable creates the keys and values of one time slice.
+func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
+	return new(backend.Index[K]), backend.NewSlab(&backend.Fold[stampedList[T]]{
+		Init: func(l *stampedList[T]) { *l = stampedList[T]{First: stamped[T]{At: backend.Never}} },
+		Merge: func(into, from *stampedList[T]) {
+			into.add(from.First, true)
+			for _, run := range from.Runs {
+				for _, e := range run {
+					into.add(e, true)
+				}
+			}
+		},
+	})
+}
+
+// intervalJoinRowHandler returns the function that processes one side's batches. It calls pair for each element of the
+// other side that lies within the join interval.
+//
+// It is not inlined, for the same reason as alignedRowHandler.
+//
+//go:noinline
+func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, drop droppedElementEmitter, pair func(at model.Timestamp, k *K, v *T, u *U)) func(batch any) {
+	own, other := &j.sides[side], &j.sides[1-side]
+	var r *Record[K, T]
+	near := func(e *stamped[U]) { pair(max(r.At, e.At), &r.Key, &r.Part, &e.Value) }
+	own.prefetchChunks = func(values backend.Values, entries []backend.Entry) (seen int) {
+		lists := values.(*backend.Slab[stampedList[T]])
+		for _, k := range entries {
+			if runs := lists.At(k).Runs; len(runs) > 0 && len(runs[0]) > 0 {
+				seen += int(runs[0][0].At)
+			}
+		}
+		return seen
+	}
+	return func(batch any) {
+		rows := batch.(*Records[Record[K, T]]).Rows
+		for i := range rows {
+			if j.op.Failed() {
+				return
+			}
+			r = &rows[i]
+			from, to := r.At.Add(-other.maxMatchOffset), r.At.Add(own.maxMatchOffset)
+			if i%prefetchKeys == 0 {
+				j.prefetcher.loadRowHashes(batch, i)
+				j.prefetcher.collectNonResidentKeys(own.last)
+				other.prefetch(&j.prefetcher, from, to)
+				own.prefetch(&j.prefetcher, r.At, r.At)
+			}
+			if r.At < j.watermark {
+				j.dropLate(r, drop)
+				continue
+			}
+			j.op.Counts.OnTime++
+			for l := range other.lengths {
+				for _, t := range other.lengths[l].slicesFrom(from) {
+					if t.Window().Start > to {
+						break
+					}
+					lists := t.Values
+					k, found := t.Keys.(*backend.Index[K]).Find(r.Hash, &r.Key)
+					if !found && t.HasSpilledKeys() {
+						lists, k, found = t.Fetch(r.Hash, &r.Key)
+					}
+					if !found {
+						continue
+					}
+					if earlier := t.LoadEarlierParts(lists, k); earlier != nil {
+						earlier.(*backend.Slab[stampedList[U]]).At(0).forEachInRange(from, to, near)
+					}
+					lists.(*backend.Slab[stampedList[U]]).At(k).forEachInRange(from, to, near)
+				}
+			}
+			if t := own.sliceFor(r.At, j.watermark); t != nil {
+				k, fresh := t.Keys.(*backend.Index[K]).Place(r.Hash, &r.Key)
+				known, due := t.Prepare(k, fresh), own.slices.ShouldSampleSize()
+				if due {
+					t.MeasureBeforeAdd(k, known)
+				}
+				t.Values.(*backend.Slab[stampedList[T]]).At(k).add(stamped[T]{r.At, r.Part}, known)
+				if due {
+					t.MeasureAfterAdd(k)
+					j.evictExcess()
+				}
+			}
+		}
+	}
+}
+
+// intervalJoin is the Receiver of an IntervalJoinSpec. It stores each side's elements by event-time slice and drops a slice
+// once none of its elements can match. This needs no per-key timers and deletes a whole slice from the saved state
+// at once, at the cost of retaining elements for up to one extra slice length.
+type intervalJoin struct {
+	op         *Op
+	watermark  model.Timestamp
+	sides      [2]intervalJoinSide
+	rows       [2]func(batch any) // by port
+	prefetcher prefetcher
+}
+
+// minSliceLength is the minimum slice length, which limits the number of slices.
+const minSliceLength = time.Second
+
+type intervalJoinSide struct {
+	// maxMatchOffset is the latest offset after an element at which a match can occur. It is negative if all matches precede
+	// the element.
+	maxMatchOffset time.Duration
+	size           time.Duration // length of new slices, while there are few
+	slices         *backend.Windows
+	// lengths groups the slices by length. Slices longer than size exist if the watermark lags far behind the
+	// elements, as when reading a file, or if an earlier pipeline version created them.
+	lengths []equalLengthSlices
+	last    *backend.Table // the slice that was used last, or nil
+	// prefetchChunks prefetches the first chunk of each of the given lists.
+	prefetchChunks func(lists backend.Values, entries []backend.Entry) (seen int)
+}
+
+type equalLengthSlices struct {
+	size time.Duration
+	open []*backend.Table
+}
+
+const (
+	// maxSlices is the maximum number of slices of one length. Beyond it, new slices are longer.
+	maxSlices         = 256
+	sliceGrowthFactor = 8
+	// maxSliceLength is the length at which maxSlices no longer applies.
+	maxSliceLength = 100 * 365 * 24 * time.Hour
+)
+
+func newIntervalJoinSide(op *Op, name string, reach, size time.Duration, kind backend.ValueKind, table func() (backend.Keys, backend.Values)) intervalJoinSide {
+	return intervalJoinSide{
+		maxMatchOffset: reach, size: size,
+		slices: backend.OpenSpillableWindows(op.store(), op.declareState(name, backend.PlainCodec(kind.Type)), table, kind),
+	}
+}
+
+// slicesFrom returns the slices with elements at or after a time.
+func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
+	lo, hi := 0, len(s.open)
+	for lo < hi {
+		if mid := (lo + hi) / 2; s.open[mid].Window().End <= from && from < model.MaxTimestamp {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	return s.open[lo:]
+}
+
+// sliceFor returns the slice for an element. It is nil if nothing can match the element any more.
+func (s *intervalJoinSide) sliceFor(at, watermark model.Timestamp) *backend.Table {
+	if s.last != nil && s.last.Window().Contains(at) {
+		return s.last
+	}
+	for size := s.size; ; size = min(size, maxSliceLength/sliceGrowthFactor) * sliceGrowthFactor {
+		w := sliceAt(at, size)
+		if s.sliceExpiry(w) <= watermark {
+			return nil
+		}
+		if s.last = s.slices.Lookup(w); s.last != nil {
+			return s.last
+		}
+		if of := s.slicesWithLength(size); len(of.open) < maxSlices || size >= maxSliceLength {
+			s.last, _ = s.slices.Window(w)
+			of.add(s.last)
+			return s.last
+		}
+	}
+}
+
+// sliceAt returns the slice of the given length that contains at.
+func sliceAt(at model.Timestamp, length time.Duration) model.Window {
+	start, size := model.MinTimestamp, model.Timestamp(length/time.Microsecond)
+	if at >= start+size {
+		start = at - (at%size+size)%size
+	}
+	return model.Window{Start: start, End: start.Add(length)}
+}
+
+// slicesWithLength returns the slices of the given length.
+func (s *intervalJoinSide) slicesWithLength(size time.Duration) *equalLengthSlices {
+	for i := range s.lengths {
+		if s.lengths[i].size == size {
+			return &s.lengths[i]
+		}
+	}
+	s.lengths = append(s.lengths, equalLengthSlices{size: size})
+	return &s.lengths[len(s.lengths)-1]
+}
+
+func (s *equalLengthSlices) add(t *backend.Table) {
+	i, _ := slices.BinarySearchFunc(s.open, t.Window(), func(t *backend.Table, w model.Window) int { return compareWindowStarts(t.Window(), w) })
+	s.open = slices.Insert(s.open, i, t)
+}
+
+// sliceExpiry returns when a slice is dropped.
+func (s *intervalJoinSide) sliceExpiry(w model.Window) model.Timestamp {
+	return min(w.End.Add(s.maxMatchOffset), model.EndOfGlobalWindow)
+}
+
+// nextExpiry returns when the first slice is dropped.
+func (s *intervalJoinSide) nextExpiry() model.Timestamp {
+	at := model.MaxTimestamp
+	for i := range s.lengths {
+		if open := s.lengths[i].open; len(open) > 0 {
+			at = min(at, s.sliceExpiry(open[0].Window()))
+		}
+	}
+	return at
+}
+
+func (s *intervalJoinSide) dropExpiredSlices(watermark model.Timestamp) {
+	for i := range s.lengths {
+		open := s.lengths[i].open
+		n := 0
+		for ; n < len(open) && s.sliceExpiry(open[n].Window()) <= watermark; n++ {
+			s.slices.Drop(open[n].Window())
+			s.last = nil
+		}
+		s.lengths[i].open = slices.Delete(open, 0, n)
+	}
+}
+
+// Receive implements [Receiver].
+func (j *intervalJoin) Receive(port int, batch any) {
+	j.rows[port](batch)
+	j.evictExcess() // lookups load keys even for elements that are not stored
+	j.op.preloadSpilledState()
+}
+
+// dropLate drops a row that is behind the watermark.
+func (j *intervalJoin) dropLate(row any, drop droppedElementEmitter) {
+	j.op.Counts.Dropped++
+	j.op.recordDroppedRow(row, j.watermark)
+	if drop != nil {
+		drop(row, model.GlobalWindow, j.watermark, model.TooLate)
+	}
+}
+
+// evictExcess evicts state that exceeds the memory budget. It is called between elements.
+func (j *intervalJoin) evictExcess() { j.op.evictWindows() }
+
+// Advance implements [Receiver].
+func (j *intervalJoin) Advance(_ int, watermark model.Timestamp) {
+	j.watermark = watermark
+	for i := range j.sides {
+		j.sides[i].dropExpiredSlices(watermark)
+	}
+	j.evictExcess() // reclaims the compressed entries of the dropped slices
+	j.op.preloadSpilledState()
+}
+
+// NextWatermark implements [Receiver].
+func (j *intervalJoin) NextWatermark() model.Timestamp {
+	return min(j.sides[0].nextExpiry(), j.sides[1].nextExpiry())
+}
+
+// AdvanceProcessingTime implements [Receiver].
+func (*intervalJoin) AdvanceProcessingTime(model.Timestamp) {}
+
+// NextProcessingTime implements [Receiver].
+func (*intervalJoin) NextProcessingTime() model.Timestamp { return model.MaxTimestamp }
+
+// Hold implements [Receiver]. Pairs are emitted at once, so there is nothing to wait for.
+func (*intervalJoin) Hold() model.Timestamp { return model.MaxTimestamp }
+
+// rebuildAfterRestore rebuilds the slice lists from the loaded state.
+func (j *intervalJoin) rebuildAfterRestore(watermark, _ model.Timestamp) {
+	j.watermark = watermark
+	for i := range j.sides {
+		s := &j.sides[i]
+		s.slices.EachSaved(func(w model.Window) { s.slicesWithLength(w.End.Sub(w.Start)).add(s.slices.Lookup(w)) })
+	}
+}

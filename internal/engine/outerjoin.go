@@ -1,0 +1,29 @@
+package engine
+
+import (
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+)
+
+// This file keeps the early panes of outer joins from emitting unmatched values whose match may still arrive.
+
+// hasUnmatched reports whether an early pane of o would contain unmatched values. If so, the elements are deferred
+// to the next pane. The global window is exempt, because it represents the current row of a table.
+func (g *triggerOp) hasUnmatched(o *openWindow) bool {
+	return g.acc.hasUnmatched != nil && o.hasAccumulator && o.window.End > g.watermark && o.window != model.GlobalWindow && g.acc.hasUnmatched(g.accs, o.acc)
+}
+
+// retractWithoutReplacement retracts o's emitted panes without emitting a new one.
+func (g *triggerOp) retractWithoutReplacement(k backend.Entry, o *openWindow) {
+	if len(o.emitted) == 0 {
+		return
+	}
+	g.firing = firingKey{g.keys.Keys, k}
+	if !g.sharedUpdate {
+		g.op.task.beginUpdate(model.MinTimestamp)
+	}
+	g.retractPanes(o)
+	if !g.sharedUpdate {
+		g.op.task.endUpdate()
+	}
+}

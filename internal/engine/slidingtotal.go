@@ -1,0 +1,202 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+)
+
+// slidingTotalOverhead is the fixed per-window overhead of a slidingTotal, in units of accumulator merges.
+const slidingTotalOverhead = 32
+
+// A slidingTotal aggregates sliding windows incrementally for an alignedWindowOp whose combiner is a [model.Unmerger].
+// It holds the merged accumulators of a set of slices, and moves to the next window by merging and unmerging the slices
+// that differ.
+//
+// It contains a key exactly when one of its slices does, so the owner must report every change to those slices. It
+// is derived state: it is never checkpointed and may be reset at any time.
+type slidingTotal struct {
+	acc *aggregator
+	// copies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
+	copies backend.Folds
+
+	table     *backend.Table
+	refCounts []uint32 // per table entry: number of slices that contain the key
+	slices    map[model.Window]*totalSlice
+	order     []*totalSlice // slices of the last window; some may have been removed since
+
+	previousOrder  []*totalSlice   // scratch
+	orderedScratch []backend.Entry // scratch
+	spare          []backend.Entry // reusable entries of the last removed slice
+	seen           []uint64        // scratch: a bit for each entry of table
+}
+
+// A totalSlice is a slice that was merged into a slidingTotal.
+type totalSlice struct {
+	window       model.Window
+	table        *backend.Table  // nil after removal
+	entries      []backend.Entry // maps each entry of table to the key's entry in the total
+	inNextWindow bool            // during slideTo: the new window also contains the slice
+}
+
+// newSlidingTotal returns an empty slidingTotal, or nil if the combiner cannot unmerge.
+func newSlidingTotal(acc *aggregator) *slidingTotal {
+	if acc.tables.unmerge == nil {
+		return nil
+	}
+	t := &slidingTotal{acc: acc}
+	t.reset()
+	return t
+}
+
+// reset empties the total and releases its memory.
+func (t *slidingTotal) reset() {
+	*t = slidingTotal{
+		acc:    t.acc,
+		table:  backend.OpenTable(nil, backend.Declaration{}, t.acc.keys.Like(), t.acc.accs.Like()),
+		slices: map[model.Window]*totalSlice{},
+	}
+	if !isReferenceFree(t.acc.value) {
+		t.copies = t.acc.accs.Like()
+	}
+}
+
+// isCheaperThanMerging reports whether the total is cheaper than merging each window's slices, given load accumulators
+// per window and the number of windows per slice. The total handles each slice twice instead of once per window.
+func (t *slidingTotal) isCheaperThanMerging(load, windows int) bool {
+	saved := load - 2*load/windows
+	return saved >= slidingTotalOverhead || t.inUse() && saved >= slidingTotalOverhead/2 // hysteresis avoids repeated rebuilds
+}
+
+func (t *slidingTotal) inUse() bool { return len(t.slices) > 0 }
+
+// slideTo makes t the total of the window with these slices. It returns how many accumulators they have.
+func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (load int) {
+	former := t.order
+	t.order = t.previousOrder[:0]
+	for _, w := range parts {
+		s := t.slices[w]
+		if s != nil {
+			s.inNextWindow = true
+		} else if from := pending.Lookup(w); from != nil {
+			s = t.addSlice(w, from)
+		} else {
+			continue
+		}
+		t.order = append(t.order, s)
+		load += len(s.entries)
+	}
+	for _, s := range former {
+		if !s.inNextWindow && s.table != nil { // a later window needs it, but not this one
+			t.removeSlice(s)
+		}
+		s.inNextWindow = false
+	}
+	clear(former)
+	t.previousOrder = former
+	return load
+}
+
+func (t *slidingTotal) addSlice(w model.Window, from *backend.Table) *totalSlice {
+	s := &totalSlice{window: w, table: from, entries: slices.Grow(t.spare[:0], from.Len())[:from.Len()]}
+	t.spare = nil
+	t.slices[w] = s
+	t.acc.tables.merge(t.table, from, s.entries)
+	for _, j := range s.entries {
+		t.incrementSliceCount(j)
+	}
+	return s
+}
+
+// incrementSliceCount increments the number of slices that contain the key of entry j.
+func (t *slidingTotal) incrementSliceCount(j backend.Entry) {
+	if int(j) == len(t.refCounts) {
+		t.refCounts = append(t.refCounts, 0)
+	}
+	t.refCounts[j]++
+}
+
+func (t *slidingTotal) removeSlice(s *totalSlice) {
+	accs, from := t.table.Values.(backend.Folds), s.table.Values.(backend.Folds)
+	for i, j := range s.entries {
+		if t.refCounts[j]--; t.refCounts[j] == 0 {
+			t.table.Remove(j)
+		} else {
+			t.acc.tables.unmerge(accs, j, from, backend.Entry(i))
+		}
+	}
+	delete(t.slices, s.window)
+	t.spare = s.entries
+	s.table, s.entries = nil, nil
+}
+
+// addLateRow applies a row that was added to entry i of slice w to the total as well.
+func (t *slidingTotal) addLateRow(w model.Window, i backend.Entry, row *slowPathRow) {
+	s := t.slices[w]
+	if s == nil {
+		return
+	}
+	j := row.add(t.table, row.row, initOpenAccumulator)
+	if int(i) == len(s.entries) {
+		s.entries = append(s.entries, j)
+		t.incrementSliceCount(j)
+	}
+}
+
+// afterWindowFired is called after a window fires. It unmerges the slices that are about to be dropped.
+func (t *slidingTotal) afterWindowFired(ending []model.Window) {
+	if t.copies != nil {
+		t.copies.Clear(true)
+	}
+	for _, w := range ending {
+		if s := t.slices[w]; s != nil {
+			t.removeSlice(s)
+		}
+	}
+	// Tables do not shrink, so if most keys were removed, let the next window build a smaller one.
+	if room := len(t.refCounts); room > 64 && t.table.Len() < room/8 {
+		t.reset()
+	}
+}
+
+// paneTable returns the keys and accumulators for a window's panes. Like merged slices, the accumulators may be
+// modified or retained for late panes.
+func (t *slidingTotal) paneTable() *backend.Table {
+	if t.copies == nil {
+		return t.table
+	}
+	accs := t.table.Values.(backend.Folds)
+	for j := range backend.Entry(len(t.refCounts)) {
+		if t.copies.New(j); t.refCounts[j] > 0 {
+			t.copies.Start(j)
+			t.copies.Merge(j, accs, j)
+		}
+	}
+	return backend.OpenTable(nil, backend.Declaration{}, t.table.Keys, t.copies)
+}
+
+// orderedEntries returns the entries in order of their keys' first occurrence in the window's slices. The result is
+// valid until the next call. This matches the order of merged slices, which can be visible downstream, for example in
+// ties of Top.
+func (t *slidingTotal) orderedEntries() []backend.Entry {
+	words := (len(t.refCounts) + 63) / 64
+	t.seen = slices.Grow(t.seen[:0], words)[:words]
+	clear(t.seen)
+	seen, all := t.seen, t.orderedScratch[:0]
+	for _, s := range t.order {
+		for _, j := range s.entries {
+			bit := uint64(1) << (j % 64)
+			if seen[j/64]&bit != 0 {
+				continue
+			}
+			seen[j/64] |= bit
+			all = append(all, j)
+		}
+		if len(all) == t.table.Len() { // often after the first slice
+			break
+		}
+	}
+	t.orderedScratch = all
+	return all
+}

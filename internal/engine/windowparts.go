@@ -1,0 +1,317 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+)
+
+// This file lets merged windows shrink and split when the elements that caused a merge are retracted. If the input
+// has retractions, a window records its parts: the pre-merge windows of its elements. When a part becomes empty, the
+// bounds are recomputed from the remaining parts. If these form several windows, each receives the elements of its
+// parts.
+//
+// Each part therefore has its own accumulator, in addition to the window's. The window's accumulator is rebuilt from
+// them only when it splits.
+
+// partAccumulators holds the accumulators of all windows' parts. The number 0 is invalid.
+type partAccumulators struct {
+	backend.Folds
+	free     []backend.Entry // stack of free numbers
+	last     backend.Entry   // highest number allocated
+	selected backend.Entry   // accumulator of the part last selected by admitElement; 0 if the window has no parts
+}
+
+// newPartAccumulators returns the part accumulators for w, or nil if its windows cannot split.
+func newPartAccumulators(w *model.Windowing, accs backend.Folds) *partAccumulators {
+	if _, overlapping := w.Strategy.Windows.(model.OverlapMerging); !overlapping || w.Grouped || !w.Retractions {
+		return nil
+	}
+	a := &partAccumulators{Folds: accs.Like()}
+	a.New(0)
+	return a
+}
+
+// windowParts holds the pre-merge windows of an open window. A window restored without parts never splits.
+type windowParts struct {
+	list []windowPart // sorted by start and end
+	// emptied lists the parts that became empty since the last resize. They may have received elements since.
+	emptied []model.Window
+	// boundsExceedParts is set if the window's bounds exceed those of its parts. It stays set while there are no parts.
+	boundsExceedParts bool
+}
+
+// A windowPart is a window that elements were assigned to before merging.
+type windowPart struct {
+	window   model.Window
+	netCount int64           // elements minus retractions
+	at       model.Timestamp // the part's contribution to the pane timestamp; never if none
+	acc      backend.Entry   // index in partAccumulators
+}
+
+// add inserts a part at index i, with an uninitialized accumulator.
+func (a *partAccumulators) add(p *windowParts, i int, w model.Window) *windowPart {
+	n := a.last + 1
+	if last := len(a.free) - 1; last >= 0 {
+		n, a.free = a.free[last], a.free[:last]
+	} else {
+		a.last = n
+		a.New(n)
+	}
+	p.list = slices.Insert(p.list, i, windowPart{window: w, at: never, acc: n})
+	return &p.list[i]
+}
+
+// release frees the accumulators of parts.
+func (a *partAccumulators) release(list ...windowPart) {
+	for i := range list {
+		a.Free(list[i].acc)
+		a.free = append(a.free, list[i].acc)
+	}
+}
+
+func (p *windowParts) search(w model.Window) (int, bool) {
+	return slices.BinarySearchFunc(p.list, w, func(p windowPart, w model.Window) int { return compareWindowStarts(p.window, w) })
+}
+
+// mergeParts moves the parts of o to n, into which o is being merged.
+func (p *triggerOpWindows) mergeParts(n, o *openWindow) {
+	switch {
+	case n.parts == nil && o.parts == nil:
+		return
+	case n.parts == nil:
+		p.partAccs.release(o.parts.list...)
+	case o.parts == nil:
+		p.partAccs.release(n.parts.list...)
+		n.parts = nil
+	default:
+		if len(o.parts.list) > 0 {
+			at, _ := n.parts.search(o.parts.list[0].window)
+			n.parts.list = slices.Insert(n.parts.list, at, o.parts.list...) // the windows did not overlap
+		}
+		n.parts.emptied = append(n.parts.emptied, o.parts.emptied...)
+		n.parts.boundsExceedParts = n.parts.boundsExceedParts || o.parts.boundsExceedParts
+	}
+	o.parts = nil
+}
+
+// coveringWindow returns the index of k's window that contains w.
+func (g *triggerOp) coveringWindow(k backend.Entry, w model.Window) (int, bool) {
+	lo, hi := g.windows.mergeCandidates(k, w)
+	for i := lo; i < hi; i++ {
+		if containsWindow(g.windows.windowAt(k, i).window, w) {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+// selectWindowPart selects the part of o for n elements assigned to w. It returns false for the retraction of a dropped
+// element.
+func (g *triggerOp) selectWindowPart(o *openWindow, w model.Window, n int64, at model.Timestamp) bool {
+	accs, p := g.windows.partAccs, o.parts
+	if accs == nil {
+		return true
+	}
+	if accs.selected = 0; p == nil {
+		return true
+	}
+	i, found := p.search(w)
+	if !found {
+		if n < 0 {
+			return false
+		}
+		accs.Start(accs.add(p, i, w).acc)
+	}
+	into := &p.list[i]
+	if into.netCount += n; into.netCount == 0 {
+		p.emptied = append(p.emptied, w)
+	}
+	if at >= g.watermark {
+		into.at = g.combineTimestamps(into.at, at)
+	}
+	accs.selected = into.acc
+	return true
+}
+
+// needsResize reports whether o's bounds may no longer match its parts.
+func (o *openWindow) needsResize() bool {
+	return o.parts != nil && (o.parts.boundsExceedParts || len(o.parts.emptied) > 0)
+}
+
+// recomputeBounds recomputes the bounds of k's i'th window from its parts, splitting it if necessary, and evaluates the
+// resulting triggers. Their output forms one update, so that it is applied atomically downstream.
+func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
+	spans := g.mergedPartBounds(g.windows.windowAt(k, i))
+	if spans == nil {
+		g.reevaluateTrigger(k, i)
+		return
+	}
+	torn := g.splitWindow(k, i, spans)
+	g.op.task.beginUpdate(model.MinTimestamp)
+	g.sharedUpdate = true
+	for j := 0; j < len(spans) && !g.op.Failed(); j++ { // none has expired, so none is removed
+		if torn {
+			g.emitPane(k, g.windows.windowAt(k, i+j), false)
+		}
+		g.reevaluateTrigger(k, i+j)
+	}
+	g.sharedUpdate = false
+	g.op.task.endUpdate()
+}
+
+// mergedPartBounds removes o's empty parts and returns the sorted windows that the remaining parts merge into. It
+// returns nil if o is unchanged, or if any resulting window would already have expired, since its output would be
+// dropped downstream.
+func (g *triggerOp) mergedPartBounds(o *openWindow) (spans []model.Window) {
+	if !o.needsResize() {
+		return nil
+	}
+	p := o.parts
+	if p.dropEmpty(g.windows.partAccs); !p.boundsExceedParts || len(p.list) == 0 {
+		return nil
+	}
+	p.boundsExceedParts = false
+	for i := range p.list {
+		w := p.list[i].window
+		if last := len(spans) - 1; last >= 0 && w.Start < spans[last].End {
+			spans[last].End = max(spans[last].End, w.End)
+		} else {
+			spans = append(spans, w)
+		}
+	}
+	if spans[0] == o.window || slices.ContainsFunc(spans, func(w model.Window) bool { return g.strategy.Expiry(w) <= g.watermark }) {
+		return nil
+	}
+	return spans
+}
+
+func (p *windowParts) dropEmpty(accs *partAccumulators) {
+	empty := false
+	for _, w := range p.emptied {
+		i, _ := p.search(w)
+		empty = empty || p.list[i].netCount == 0
+	}
+	p.emptied = p.emptied[:0]
+	if !empty {
+		return
+	}
+	p.boundsExceedParts = true
+	p.list = slices.DeleteFunc(p.list, func(q windowPart) bool {
+		if q.netCount == 0 {
+			accs.release(q)
+		}
+		return q.netCount == 0
+	})
+}
+
+// splitWindow replaces k's i'th window with windows of the given bounds. Each new window retracts the earlier panes
+// that it covers, and the first also retracts the rest. The result is true if the windows must fire immediately.
+// That is the case if an uncovered pane spans several of them, or lies outside all of them, where a new window with
+// the same bounds could open and duplicate it.
+func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (torn bool) {
+	o := g.windows.windowAt(k, i)
+	was := *o
+	extra := *o.windowExtra
+	was.windowExtra = &extra
+	var remembered []model.TriggerCell
+	if o.hasReceivedElement() {
+		remembered = slices.Clone(g.windows.triggerState(o))
+	}
+	o.emitted = nil
+	left := extra.parts.list
+	for j, span := range spans {
+		n := o
+		if j == 0 {
+			o.window = span
+			g.windows.set(k, i, o.acc, span)
+		} else {
+			n = g.windows.newWindow(span, g.accs)
+			g.windows.insert(k, i+j, n.acc, span)
+		}
+		if len(spans) > 1 {
+			left = g.assignParts(n, left)
+		}
+		for _, s := range extra.emitted {
+			if containsWindow(span, s.meta.Window) {
+				n.emitted = append(n.emitted, s)
+			}
+		}
+		g.resetWindow(n, &was, remembered)
+	}
+	for _, s := range extra.emitted {
+		if !slices.ContainsFunc(spans, func(w model.Window) bool { return containsWindow(w, s.meta.Window) }) {
+			o.emitted = append(o.emitted, s)
+			torn = torn || len(spans) > 1 || !s.meta.Window.Overlaps(o.window)
+		}
+	}
+	return torn
+}
+
+// assignParts moves the leading parts that lie within n's bounds, and their elements, to n. It returns the remaining
+// parts.
+func (g *triggerOp) assignParts(n *openWindow, from []windowPart) []windowPart {
+	to := 0
+	n.newElements, n.netCount, n.hasAccumulator = 0, 0, true
+	g.accs.Start(n.acc)
+	for ; to < len(from) && containsWindow(n.window, from[to].window); to++ {
+		g.accs.Merge(n.acc, g.windows.partAccs.Folds, from[to].acc)
+		n.netCount += from[to].netCount
+	}
+	n.newElements = n.netCount
+	n.parts.list = slices.Clone(from[:to])
+	return from[to:]
+}
+
+// resetWindow reinitializes o, which was split from window was. Its pane indexes restart at 0, and its trigger
+// restarts from the given state.
+func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCell) {
+	o.closed = false
+	o.panes, o.nonEarlyPanes, o.pastWakeups = 0, 0, 0
+	o.eventWakeup, o.processingWakeup = never, never
+	o.watermarkHold, o.queuedHold = model.MaxTimestamp, model.MaxTimestamp
+	// The output watermark has not passed the earlier of these two times, so a pane at or after it is not late.
+	since := g.watermark
+	if was.onTime {
+		since = min(since, was.paneTime)
+	}
+	o.paneTime = never
+	for i := range o.parts.list {
+		if at := o.parts.list[i].at; g.strategy.Timestamps != model.EndOfWindow && since <= at && at < never {
+			g.updatePaneTimestamp(o, at)
+		}
+	}
+	o.onTime = o.window.End > g.watermark || was.onTime && o.paneTime < never
+	clear(g.windows.triggerState(o))
+	if remembered != nil {
+		g.mergeTriggerState(o, remembered)
+	}
+}
+
+// restoreParts reads the parts of a saved window.
+func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read backend.ValueDecoder) (rest []byte, err error) {
+	accs := g.windows.partAccs
+	if accs == nil && len(w.Parts) == 0 {
+		return src, nil
+	}
+	if accs == nil {
+		accs = &partAccumulators{Folds: g.accs.Like()} // windows can no longer split, but the saved parts must still be consumed
+		accs.New(0)
+	}
+	p := new(windowParts)
+	for i, s := range w.Parts {
+		n := accs.add(p, i, s.Window)
+		n.netCount, n.at = s.Net, s.At
+		if src, err = read(src, accs.Value(n.acc)); err != nil {
+			return src, err
+		}
+	}
+	if g.windows.partAccs != nil {
+		p.boundsExceedParts = len(p.list) == 0
+		if o.parts = p; p.boundsExceedParts && w.Net != 0 { // it was saved without parts
+			o.parts = nil
+		}
+	}
+	return src, nil
+}

@@ -1,0 +1,131 @@
+package poison
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+)
+
+// This file decides which elements to quarantine.
+
+// FailureCounts counts a job's failures per element. It is not safe for concurrent use. The zero value is ready to
+// use.
+type FailureCounts struct {
+	byElement map[Identity]*FailureHistory
+	// unmatched counts the rules armed since the last match. matches is Rules.MatchCount at that time.
+	unmatched int
+	matches   int64
+}
+
+// IdentityOf returns the identity of a failed element.
+func IdentityOf(c *engine.FailedElement) Identity { return Identity{c.Node, c.Digest} }
+
+// An Identity identifies an element of a transform across attempts. It excludes the timestamp, because some sources
+// take theirs from the clock.
+type Identity struct {
+	node   *model.Node
+	digest string
+}
+
+// A FailureHistory tracks an element that has failed, but not often enough to be quarantined.
+type FailureHistory struct {
+	failures      int
+	lastTimestamp model.Timestamp // of the last failure
+	anyTime       bool            // the failures had different timestamps
+	checkpoints   int             // the job's checkpoint count at the last failure
+}
+
+// FailedElementOf returns the element that caused err, or nil. If it cannot be quarantined, exempt is the reason.
+// The function find looks it up in the tasks.
+func FailedElementOf(err error, find func(*model.UserError) *engine.FailedElement) (c *engine.FailedElement, exempt string) {
+	var user *model.UserError
+	if errors.As(err, &user) {
+		c = find(user)
+	}
+	if c == nil {
+		return nil, "no transform has failed on an element; fix the cause in the error above"
+	}
+	_, writes := c.Node.Spec.(engine.SinkSpec)
+	switch {
+	case errors.As(user, new(interface{ NotCausedByElement() })):
+		return c, "the error is marked as not caused by an element"
+	case errors.Is(user, context.Canceled):
+		return c, "the work was cancelled"
+	case writes && !user.Panic && !isPermanentError(user):
+		return c, "the sink has not marked the element as the cause, as transforms.Permanent does"
+	}
+	return c, c.Exempt
+}
+
+func isPermanentError(err error) bool {
+	var p model.PermanentError
+	return errors.As(err, &p) && p.Permanent()
+}
+
+// RecordFailure counts a failure of c, and arms a rule once the count reaches times. If c cannot be quarantined,
+// exempt is the reason. The tasks argument is the parallelism.
+func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, times, tasks int) (s *FailureHistory, armed bool, exempt string) {
+	s = p.countFailure(c, rules.CheckpointCount())
+	for _, r := range rules.RulesFor(c.Node) {
+		switch {
+		case r.Digest != c.Digest:
+		case r.Covers(c.Timestamp):
+			return nil, false, "the element was not recognised on its way to the transform; either your code changes it before it fails, or it was buffered in the transform's state; do not modify input elements, or handle the case in the code"
+		case !r.Matched(): // it has recurred with another timestamp
+			rules.Disarm(r)
+			s.failures, s.anyTime = s.failures+r.Failures, true
+		}
+	}
+	if s.failures < times && !isPermanentError(c.Err) {
+		return s, false, ""
+	}
+	delete(p.byElement, Identity{c.Node, c.Digest})
+	rules.Arm(&Rule{FailedElement: *c, AnyTime: s.anyTime, Failures: s.failures})
+	if matches := rules.MatchCount(); matches != p.matches {
+		p.matches, p.unmatched = matches, 0
+	}
+	// Another task may fail before a rule matches its element, but without a limit the job could restart forever.
+	if p.unmatched++; p.unmatched > 16+4*tasks {
+		return nil, false, "the elements that fail are different in each attempt; maybe they contain the time or a random number; add those downstream of the code that fails"
+	}
+	return s, true, ""
+}
+
+// countFailure counts a failure of c. Checkpoints is the job's checkpoint count.
+func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *FailureHistory {
+	id := Identity{c.Node, c.Digest}
+	// After a checkpoint, a failed element may have succeeded, and an equal value may be a different element. Only the
+	// timestamp distinguishes them.
+	maps.DeleteFunc(p.byElement, func(other Identity, s *FailureHistory) bool {
+		since := checkpoints - s.checkpoints
+		if other == id {
+			return since > 0 && s.lastTimestamp != c.Timestamp
+		}
+		return since > 0 && s.lastTimestamp == model.MinTimestamp || since >= RuleLifetime
+	})
+	s := p.byElement[id]
+	if s == nil {
+		if p.byElement == nil {
+			p.byElement = map[Identity]*FailureHistory{}
+		}
+		s = &FailureHistory{lastTimestamp: c.Timestamp}
+		p.byElement[id] = s
+	}
+	*s = FailureHistory{failures: s.failures + 1, lastTimestamp: c.Timestamp, anyTime: s.anyTime || s.lastTimestamp != c.Timestamp, checkpoints: checkpoints}
+	return s
+}
+
+// HasTie reports whether another element has failed as often as s since the same checkpoint. Each task may have a
+// poison element, and any may fail first. Together they must not use up more restarts than one does.
+func (p *FailureCounts) HasTie(s *FailureHistory, tasks int) bool {
+	others, asOften := 0, false
+	for _, other := range p.byElement {
+		if other != s && other.checkpoints == s.checkpoints {
+			others, asOften = others+1, asOften || other.failures >= s.failures
+		}
+	}
+	return asOften && others < 2*tasks
+}

@@ -1,0 +1,163 @@
+package backend
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// A deltaBase is a reference value against which a table's other values are delta-encoded. Values consist mostly of
+// similar varints (flags, counts, and unset or nearby times), so the delta works varint by varint. Arbitrary bytes
+// are still encoded correctly, with at most three bytes of overhead.
+//
+// A delta is a list of one-byte steps, each holding a kind and the number of pattern bytes to copy first. After the
+// last step, the rest of the pattern is copied. The steps' operands come first, followed by the steps as encoded by
+// [deltaShapeCache]. Deltas are never persisted, so the format may change freely.
+type deltaBase []byte
+
+// A step's kind determines what replaces the pattern's next varint. The shift is the varint-encoded offset of the
+// value's due time from the pattern's.
+const (
+	stepLiteral     = iota << 6 // the next operand
+	stepShifted                 // the pattern's varint plus the shift
+	stepDelta                   // like stepShifted, plus the next signed operand
+	stepRepeatDelta             // like stepShifted, plus the operand of the last stepDelta
+)
+
+const (
+	maxCopyLen = 1<<6 - 1
+	// stepCopy copies maxCopyLen bytes of the pattern.
+	stepCopy = stepLiteral | maxCopyLen
+	// stepRest is always the last step. Its operand is one byte, the length of the suffix shared with the pattern,
+	// followed by the value's literal bytes.
+	stepRest = stepShifted | maxCopyLen
+	// maxWastedBytes is the overhead at which the encoder gives up and stores the rest literally. Text would
+	// otherwise cost an extra byte per character.
+	maxWastedBytes = 3
+)
+
+// appendDelta appends the delta encoding of value against p.
+func (p deltaBase) appendDelta(dst, value []byte, shift uint64, known *deltaShapeCache) []byte {
+	type point struct {
+		dst, steps, saved int
+		value, p          []byte
+	}
+	var near uint64
+	steps := make([]byte, 0, maxSteps)
+	all, best := len(value)+len(dst), point{len(dst), 0, 0, value, p}
+	for {
+		same := commonPrefixLen(value, p)
+		if same == len(value) && same == len(p) {
+			if all-len(dst)-len(steps) >= -2 {
+				return known.appendSteps(dst, steps)
+			}
+			break
+		}
+		for same > 0 && value[same-1] >= 0x80 { // back up to the start of the varint
+			same--
+		}
+		own, size := uvarint(value[same:])
+		usual, skip := uvarint(p[same:])
+		if size <= 0 || skip <= 0 || len(steps)+same/maxCopyLen+1 >= maxSteps {
+			break
+		}
+		field := value[same : same+size]
+		value, p = value[same+size:], p[same+skip:]
+		for ; same >= maxCopyLen; same -= maxCopyLen {
+			steps = append(steps, stepCopy)
+		}
+		kind := byte(stepLiteral)
+		switch by := own - usual - shift; {
+		case size < 3 || field[size-1] == 0: // a non-canonical varint would not round-trip
+			dst = append(dst, field...)
+		case by == 0:
+			kind = stepShifted
+		case by == near:
+			kind = stepRepeatDelta
+		case bits.Len64(by<<1^uint64(int64(by)>>63)) <= 7*size:
+			kind, dst, near = stepDelta, binary.AppendVarint(dst, int64(by)), by
+		default:
+			dst = append(dst, field...)
+		}
+		steps = append(steps, kind|byte(same))
+		if saved := all - len(value) - len(dst) - len(steps); saved > best.saved {
+			best = point{len(dst), len(steps), saved, value, p}
+		} else if saved < best.saved-maxWastedBytes {
+			break
+		}
+	}
+	end := commonSuffixLen(best.value, best.p)
+	dst = append(append(dst[:best.dst], byte(end)), best.value[:len(best.value)-end]...)
+	return known.appendSteps(dst, append(steps[:best.steps], stepRest))
+}
+
+// appendValue decodes the output of appendDelta.
+func (p deltaBase) appendValue(dst, difference []byte, shift uint64, known *deltaShapeCache) []byte {
+	var near int64
+	own, steps := known.cutSteps(difference)
+	for _, step := range steps {
+		if step == stepRest {
+			return append(append(dst, own[1:]...), p[len(p)-int(own[0]):]...)
+		}
+		same := int(step & maxCopyLen)
+		if dst, p = append(dst, p[:same]...), p[same:]; step == stepCopy {
+			continue
+		}
+		usual, size := uvarint(p)
+		p, size = p[size:], 0
+		switch step &^ maxCopyLen {
+		case stepLiteral:
+			_, size = uvarint(own)
+			dst = append(dst, own[:size]...)
+		case stepShifted:
+			dst = binary.AppendUvarint(dst, usual+shift)
+		case stepDelta:
+			near, size = varint(own)
+			fallthrough
+		default:
+			dst = binary.AppendUvarint(dst, usual+shift+uint64(near))
+		}
+		own = own[size:]
+	}
+	return append(dst, p...)
+}
+
+// uvarint is [binary.Uvarint] without a branch for each byte.
+func uvarint(b []byte) (n uint64, size int) {
+	if cap(b) >= 8 { // reads past len(b) and masks the excess
+		w := binary.LittleEndian.Uint64(b[:8])
+		if size = bits.TrailingZeros64(^w&0x8080808080808080)/8 + 1; size <= min(8, len(b)) {
+			w &= 1<<(8*size) - 1 // mask, then compact the 7-bit groups
+			w = w&0x007f007f007f007f | w&0x7f007f007f007f00>>1
+			w = w&0x00003fff00003fff | w&0x3fff00003fff0000>>2
+			return w&0x000000000fffffff | w&0x0fffffff00000000>>4, size
+		}
+	}
+	return binary.Uvarint(b)
+}
+
+func varint(b []byte) (n int64, size int) {
+	u, size := uvarint(b)
+	return int64(u>>1) ^ -int64(u&1), size
+}
+
+// commonPrefixLen returns the length of the common prefix of a and b.
+func commonPrefixLen(a, b []byte) (n int) {
+	most := min(len(a), len(b))
+	for ; n+8 <= most; n += 8 {
+		if x := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); x != 0 {
+			return n + bits.TrailingZeros64(x)/8
+		}
+	}
+	for n < most && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// commonSuffixLen returns the length of the common suffix of a and b, up to 255.
+func commonSuffixLen(a, b []byte) (n int) {
+	for most := min(len(a), len(b), 255); n < most && a[len(a)-1-n] == b[len(b)-1-n]; {
+		n++
+	}
+	return n
+}

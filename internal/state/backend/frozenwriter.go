@@ -1,0 +1,53 @@
+package backend
+
+import "fmt"
+
+// A frozenRecordWriter writes a checkpoint's compressed entries to the spill store in small batches, after the
+// interval's deletions. Decompressed all at once, they could take several times the task's memory budget.
+type frozenRecordWriter struct {
+	changes     *Changes // nil if no entries remain to be saved
+	writeFailed bool     // the spill store rejected a write
+}
+
+// freeze schedules the dirty records for the checkpoint, which must already contain the deletions of their keys.
+func (e *frozenRecordWriter) freeze(d *Store, p *compressedPages) {
+	if !p.isEmpty() {
+		*e, d.saving, p.saving = frozenRecordWriter{changes: new(d.saving)}, Changes{}, recordLocation{}
+	}
+}
+
+// save passes about budget frozen records to write.
+func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, write func(r compressedRecord, c *Changes)) (spent int) {
+	c := e.changes
+	if c == nil {
+		return 0
+	}
+	for done := false; !done; {
+		if spent >= budget {
+			return spent
+		}
+		some := min(budget-spent, recordsPerSizeCheck)
+		n := p.save(d.currentMark&^savedMark^3, some, func(r compressedRecord) { write(r, c) })
+		if spent, done = spent+n, n < some; d.failed != nil {
+			d.recordSaveError(fmt.Errorf("saving compressed entries: %w", d.failed))
+			return spent
+		}
+		// A write error does not fail the task. The changes then go through the regular checkpoint path, which may
+		// fail instead.
+		if !e.writeFailed && (c.Size() >= d.frozenBatchBytes() || done && c.Len() > 0) {
+			if e.writeFailed = d.spillConfig.Store.Write(c) != nil; !e.writeFailed {
+				c.clear()
+			}
+		}
+	}
+	d.saving.full = append(append(d.saving.full, c.full...), c.changeBatch)
+	d.saving.requireFormat(c.format)
+	e.changes = nil
+	return spent
+}
+
+// recordsPerSizeCheck is the number of records saved between checks of the batch size.
+const recordsPerSizeCheck = 256
+
+// frozenBatchBytes is the size of the batches that a frozenRecordWriter writes.
+func (d *Store) frozenBatchBytes() int { return int(min(batchBytes/8*7, d.spillConfig.Bytes/4)) }

@@ -1,0 +1,85 @@
+package backend
+
+import "math"
+
+// A growthEstimator estimates how fast the values of spillable windows grow, by occasionally encoding a value before
+// and after an element is added. It samples elements because sampling entries would miss hot keys.
+type growthEstimator struct {
+	fixedSize   bool  // values have a fixed size
+	rows        int64 // elements between the previous due element and the next
+	untilSample int64 // elements until the next sample
+	sinceSample int64
+	samples     int64 // number of samples taken
+	// growth is the moving average of encoded bytes added per element. Between samples, each element is charged
+	// chargePerElement, a deliberately low estimate, because overcharging would trigger evictions.
+	growth, chargePerElement float64
+	sizeBeforeAdd            int
+}
+
+const (
+	// maxSampleInterval is the maximum number of elements between due elements.
+	maxSampleInterval = 256
+	// movingAverageSamples is the approximate number of samples in the moving average.
+	movingAverageSamples = 32
+	// sampleCost is the approximate growth, in bytes, required per byte encoded for sampling.
+	sampleCost = 16
+)
+
+// ShouldSampleSize counts an element and reports whether its size must be measured. If so, the operator calls [Table.MeasureBeforeAdd]
+// after finding the entry and [Table.MeasureAfterAdd] after modifying it. The result stays true until then.
+func (ws *Windows) ShouldSampleSize() bool {
+	ws.untilSample--
+	return ws.untilSample < 0
+}
+
+// MeasureBeforeAdd measures an entry that an element is about to modify. The call may be omitted for a new entry.
+func (t *Table) MeasureBeforeAdd(i Entry, known bool) {
+	if m := &t.owner.sizeEstimator; known && m.isSampling() {
+		m.sizeBeforeAdd = t.encodedSize(i)
+	}
+}
+
+// MeasureAfterAdd measures an entry that an element has modified, and charges t for all elements since the last measurement.
+func (t *Table) MeasureAfterAdd(i Entry) {
+	p := t.owner
+	m := &p.sizeEstimator
+	grown := m.chargePerElement * float64(m.rows)
+	if m.sinceSample += m.rows; m.isSampling() {
+		size := t.encodedSize(i)
+		grown += m.recordSample(size)
+		p.recordSampled(t, i, size)
+	} else {
+		m.untilSample -= m.rows
+	}
+	t.accountBytes(int64(math.Round(grown)))
+	p.state.budget.elementsSinceEviction += m.rows
+	m.rows = min(maxSampleInterval, p.state.spillConfig.Bytes/32/p.size(1, max(0, int64(m.growth))))
+	if !m.fixedSize {
+		m.rows = min(m.rows-m.samples%7, m.untilSample) // vary the interval, in case the input is periodic
+	}
+	m.rows = max(1, m.rows)
+	p.untilSample = m.rows - 1
+}
+
+func (m *growthEstimator) isSampling() bool { return !m.fixedSize && m.untilSample <= m.rows }
+
+// recordSample records a measurement that represents all elements since the previous one. It returns the number of
+// bytes by which they were undercharged.
+func (m *growthEstimator) recordSample(after int) (missed float64) {
+	grown := float64(after - m.sizeBeforeAdd)
+	missed = (grown - m.chargePerElement) * float64(m.sinceSample)
+	m.samples++
+	m.growth += (grown - m.growth) / float64(min(m.samples, movingAverageSamples))
+	m.chargePerElement, m.sizeBeforeAdd, m.sinceSample = min(grown, m.growth), 0, 0
+	m.untilSample = int64(sampleCost * float64(after+maxSampleInterval) / (max(0, grown, m.growth) + 8))
+	return missed
+}
+
+// encodedSize returns the encoded size of an entry. Errors are ignored here and surface at the next checkpoint.
+func (t *Table) encodedSize(i Entry) int {
+	b, _ := t.appendValueWithoutParts(t.owner.value[:0], i)
+	if cap(b) <= batchBytes || t.owner.kind.Appends && cap(b) <= 3*t.state.immediatePartBytes() { // keep the buffer, because such a value is measured repeatedly
+		t.owner.value = b
+	}
+	return len(b)
+}

@@ -1,0 +1,431 @@
+package backend
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// This file implements spilling for shared state. All tasks read evicted keys from the single stored copy, which is
+// not written between checkpoints. A checkpoint reaches the spill store only after all tasks have processed its
+// barrier, at which point they have all received the same rows.
+//
+// Invariant: a key that changed since the last committed checkpoint is in memory or has a tombstone. The spill store
+// therefore holds the current value of every other key, even if a later checkpoint is partly written.
+
+// A sharedBudget enforces a task's memory limit for shared state.
+type sharedBudget struct {
+	durable         checkpointEpoch // as of the last EvictExcessShared
+	raisedThreshold int64           // raised eviction threshold, if the last eviction could not free enough
+	needsCheckpoint bool
+	hasEvicted      bool         // some key has been evicted
+	changedRows     int64        // rows added or removed since the last Freeze
+	fetched         []fetchedKey // keys fetched since the last EvictExcessShared
+	bytes           int64        // size of fetched
+}
+
+type fetchedKey struct {
+	into   *ReplicaTracker
+	packed any
+}
+
+// A sharedSize holds the in-memory totals over the copies of all windows.
+type sharedSize struct {
+	entries, rows, tombstones int64
+	meanRowBytes              float64 // the mean size of a row
+	samples, untilSample      int
+}
+
+const (
+	// sharedEntryBytes is the size of an entry excluding its key and rows. tombstoneBytes is the size of a deleted
+	// key.
+	sharedEntryBytes = 72
+	tombstoneBytes   = 64
+	// minCheckpointRequestBytes is the minimum size of dirty data for which a checkpoint is requested, however small the
+	// budget.
+	minCheckpointRequestBytes = 1 << 10
+	// maxSpilledRows is the maximum row count of an evictable key, because every lookup or insertion reads all of
+	// its rows.
+	maxSpilledRows = 4096
+	// maxWriteAmplification is the number of rows that a requested checkpoint may write per changed row.
+	maxWriteAmplification = 32
+	// scanBatchSize is the maximum number of keys that a Scan reads ahead.
+	scanBatchSize = 256
+)
+
+// lastCommittedEpoch is the last interval whose checkpoint has been committed.
+func (d *Store) lastCommittedEpoch() checkpointEpoch {
+	if d.commitPending {
+		return d.committedEpoch
+	}
+	return d.currentEpoch() - 1
+}
+
+func (t *TaskCells) canSpill() bool {
+	return t.isSavedByOneTask() && t.shared.keys != nil && t.state.IsSpillable()
+}
+
+// bytesOf estimates the in-memory size of the given numbers of keys and rows.
+func (s *replicatedState) bytesOf(entries, rows int64) int64 {
+	row := max(float64(s.RowBytes), decodedSizeFactor*s.size.meanRowBytes)
+	return gcOverheadFactor * (entries*(sharedEntryBytes+int64(s.Key.Size())) + int64(float64(rows)*row))
+}
+
+func (d *Store) sharedBytes() (n int64) {
+	for _, t := range d.spillableShared {
+		s := t.shared
+		n += s.bytesOf(s.size.entries, s.size.rows) + s.size.tombstones*tombstoneBytes
+	}
+	return n
+}
+
+// sampleEntrySize measures an entry. The interval to the next sample grows with the entry's size. Errors are ignored
+// here and surface at the next checkpoint.
+func (c *ReplicaTracker) sampleEntrySize(i, rows int) {
+	size := &c.cells.shared.size
+	size.samples++
+	size.untilSample = max(min(size.samples, sampleEvery), sampleCost*rows)
+	if c.cells.canSpill() {
+		b, _ := c.cells.appendPacked(nil, c.value.Pack(i, i+1))
+		size.meanRowBytes += (float64(len(b))/float64(max(1, rows)) - size.meanRowBytes) / float64(min(size.samples, movingAverageSamples))
+	}
+}
+
+// NeedsCheckpointToEvict reports whether dirty shared state fills the memory budget. It can be evicted only after a checkpoint, so
+// the task should receive no more work until one starts.
+func (d *Store) NeedsCheckpointToEvict() bool {
+	return d.sharedBudget.needsCheckpoint && !d.commitPending
+}
+
+// EvictExcessShared caches the fetched keys and evicts others if shared state exceeds the memory budget. Call it after
+// user code has read values and before they change, never while they are in use.
+func (d *Store) EvictExcessShared() {
+	if len(d.spillableShared) == 0 || !d.IsSpillable() || d.failed != nil {
+		return
+	}
+	r := &d.sharedBudget
+	for _, f := range r.fetched {
+		f.into.fetched = nil
+		f.into.addLoadedEntry(f.packed)
+	}
+	clear(r.fetched)
+	r.fetched, r.bytes = r.fetched[:0], 0
+	if r.durable != d.lastCommittedEpoch() {
+		r.durable, r.raisedThreshold, r.needsCheckpoint = d.lastCommittedEpoch(), 0, false
+		d.forEachReplica((*ReplicaTracker).dropCommittedTombstones)
+	}
+	n, budget := d.sharedBytes(), d.spillConfig.Bytes
+	r.raisedThreshold = min(r.raisedThreshold, n+max(n, budget)/8) // windows may have been dropped
+	if n > max(budget, r.raisedThreshold) {
+		d.evictShared(n, budget-budget/8)
+		n = d.sharedBytes()
+		r.raisedThreshold = n + max(n, budget)/8
+	}
+	d.spillConfig.Resident = n
+}
+
+func (d *Store) forEachReplica(visit func(c *ReplicaTracker)) {
+	for _, t := range d.spillableShared {
+		for c := t.oldest; c != nil; c = c.newer {
+			visit(c.tracker)
+		}
+	}
+}
+
+// evictShared evicts from n bytes down to maxBytes, proportionally from all windows as far as possible.
+func (d *Store) evictShared(n, maxBytes int64) {
+	share := float64(n-maxBytes) / float64(n)
+	d.forEachReplica(func(c *ReplicaTracker) {
+		c.evict(int64(share * float64(c.cells.shared.bytesOf(int64(len(c.entries)), int64(c.rows)))))
+	})
+	d.forEachReplica(func(c *ReplicaTracker) {
+		c.evict(d.sharedBytes() - maxBytes)
+		c.resyncKeyCount()
+	})
+	d.sharedBudget.needsCheckpoint = d.sharedBytes() > maxBytes && d.shouldCheckpointToEvict(maxBytes)
+}
+
+// shouldCheckpointToEvict reports whether a checkpoint would make more than the given number of bytes evictable at an
+// acceptable write cost. Otherwise one large hot key, or round-robin updates to keys with many rows, would trigger
+// continuous checkpoints.
+func (d *Store) shouldCheckpointToEvict(bytes int64) bool {
+	var changed, largest, rows int64
+	d.forEachReplica(func(c *ReplicaTracker) {
+		changed += int64(len(c.tombstones)) * tombstoneBytes
+		for _, e := range c.entries {
+			if size := c.cells.shared.bytesOf(1, int64(e.rows)); e.stamp&^savedStamp > d.lastCommittedEpoch() {
+				if rows += int64(e.rows); e.rows <= maxSpilledRows {
+					changed, largest = changed+size, max(largest, size)
+				}
+			}
+		}
+	})
+	return changed-largest > max(bytes, minCheckpointRequestBytes) && rows <= maxWriteAmplification*d.sharedBudget.changedRows
+}
+
+// evict evicts about n bytes of clean keys in round-robin order. Lookups may run concurrently and so do not record
+// recency. The newest entry moves into the freed position and survives for one round.
+func (c *ReplicaTracker) evict(n int64) {
+	for left := len(c.entries); left > 0 && n > 0; left-- {
+		c.evictCursor = (c.evictCursor + 1) % len(c.entries)
+		n -= c.evictEntry(c.evictCursor)
+	}
+	for i := len(c.entries) - 1; i >= 0 && n > 0; i-- { // the round-robin pass skipped the entries that moved
+		n -= c.evictEntry(i)
+	}
+}
+
+func (c *ReplicaTracker) evictEntry(i int) (freed int64) {
+	s, d, e := c.cells.shared, c.cells.state.Store, c.entries[i]
+	if e.stamp&^savedStamp > d.lastCommittedEpoch() || s.Single && e.rows > 1 || e.rows > maxSpilledRows {
+		return 0
+	}
+	c.value.Forget(i)
+	c.remove(i)
+	c.stored, c.spilledKeys, c.spilledRows = true, c.spilledKeys+1, c.spilledRows+int(e.rows)
+	d.sharedBudget.hasEvicted = true
+	d.spillConfig.Evicted++
+	return s.bytesOf(1, int64(e.rows))
+}
+
+// addLoadedEntry adds an entry loaded from the spill store.
+func (c *ReplicaTracker) addLoadedEntry(packed any) {
+	rows := c.rows
+	c.loading = true
+	c.value.Unpack(packed)
+	c.loading = false
+	c.spilledKeys--
+	c.spilledRows -= c.rows - rows
+}
+
+// dropCommittedTombstones drops the tombstones that a committed checkpoint has applied.
+func (c *ReplicaTracker) dropCommittedTombstones() {
+	c.trimTombstones()
+	c.resyncKeyCount()
+}
+
+func (c *ReplicaTracker) trimTombstones() {
+	if c.tombstonesSaved == 0 || c.tombstonesAt > c.cells.state.lastCommittedEpoch() {
+		return
+	}
+	cut := c.tombstones[c.tombstonesSaved-1].end
+	rest := make([]byteSpan, 0, len(c.tombstones)-c.tombstonesSaved)
+	for _, key := range c.tombstones[c.tombstonesSaved:] {
+		rest = append(rest, byteSpan{key.start - cut, key.end - cut})
+	}
+	c.cells.shared.size.tombstones -= int64(c.tombstonesSaved)
+	c.tombstones, c.bytes, c.tombstonesSaved, c.deleted, c.indexed = rest, bytes.Clone(c.bytes[cut:]), 0, nil, 0
+}
+
+// isDeleted reports whether an encoded key has a tombstone. The spill store may still contain the key.
+func (c *ReplicaTracker) isDeleted(key []byte) bool {
+	if c.deleted == nil && len(c.tombstones) > 0 {
+		c.deleted = map[string]bool{}
+	}
+	for ; c.indexed < len(c.tombstones); c.indexed++ {
+		c.deleted[string(c.bytes[c.tombstones[c.indexed].start:c.tombstones[c.indexed].end])] = true
+	}
+	return c.deleted[string(key)]
+}
+
+// resyncKeyCount recounts the keys if the stored copy's count differs from this copy's. They can differ because a
+// row may be late for one task but on time for another.
+func (c *ReplicaTracker) resyncKeyCount() {
+	d := c.cells.state.Store
+	if !c.stored || d.savesShared() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
+		return
+	}
+	c.lastResyncEpoch = d.currentEpoch()
+	var head sharedHeader
+	value, found, err := d.spillConfig.Store.Get(c.appendKeyPrefix(nil, headTag), nil)
+	if err == nil && found {
+		_, err = decodeUvarints(value, &head.layout, &head.pieces)
+	}
+	if c.recordIfError(err) || int(head.pieces) == c.savedKeys {
+		return
+	}
+	c.evict(unlimitedBudget)
+	here := map[string]bool{}
+	for i := range c.entries {
+		here[string(c.appendKey(nil, c.value.Key(c.value.Pack(i, i+1))))] = true
+	}
+	c.spilledKeys, c.savedKeys = 0, int(head.pieces)
+	for s := c.Scan(); s.Next(); {
+		if !here[string(c.appendKey(nil, c.value.Key(s.Packed)))] {
+			c.spilledKeys++
+		}
+	}
+}
+
+// SharedFailure is like [Store.Failure], but safe while user goroutines read shared state.
+func (d *Store) SharedFailure() error {
+	if !d.sharedBudget.hasEvicted {
+		return nil
+	}
+	return d.lockedFailure()
+}
+
+func (d *Store) lockedFailure() error {
+	d.peers.Lock()
+	defer d.peers.Unlock()
+	return d.failed
+}
+
+// recordIfError records err in the store and reports whether it is non-nil. It must not touch the task, because it may
+// run in a user goroutine.
+func (c *ReplicaTracker) recordIfError(err error) bool {
+	if err != nil {
+		c.cells.state.fail(c.cells.wrapReadError(err))
+	}
+	return err != nil
+}
+
+// HasSpilledKeys reports whether any keys may be spilled.
+func (c *ReplicaTracker) HasSpilledKeys() bool { return c != nil && c.stored }
+
+// SpilledKeys returns the number of spilled keys.
+func (c *ReplicaTracker) SpilledKeys() int {
+	if c == nil {
+		return 0
+	}
+	return max(0, c.spilledKeys)
+}
+
+// LoadKey loads a spilled key into the value before it is modified, and reports whether the key was found.
+func (c *ReplicaTracker) LoadKey(key any) (found bool) {
+	if c.loading {
+		return false
+	}
+	packed, _ := c.read(c.encodeKey(key))
+	if packed != nil {
+		c.addLoadedEntry(packed)
+	}
+	return packed != nil
+}
+
+// Fetch returns the packed entry of a spilled key, or nil. It does not modify the value and is safe for concurrent
+// use.
+func (c *ReplicaTracker) Fetch(key any) (packed any) {
+	d := c.cells.state.Store
+	d.peers.Lock()
+	defer d.peers.Unlock()
+	encoded := c.encodeKey(key)
+	if packed = c.fetched[string(encoded)]; packed != nil {
+		return packed
+	}
+	packed, size := c.read(encoded)
+	if r := &d.sharedBudget; packed != nil && (r.bytes <= d.spillConfig.Bytes/8 || c.value.Rows(packed) > maxSpilledRows) {
+		if c.fetched == nil {
+			c.fetched = map[string]any{}
+		}
+		c.fetched[string(encoded)] = packed
+		r.fetched = append(r.fetched, fetchedKey{c, packed})
+		r.bytes += c.cells.shared.bytesOf(1, 1) + gcOverheadFactor*decodedSizeFactor*int64(size)
+	}
+	return packed
+}
+
+// pieceKeyBytes is the offset of the encoded key within a piece's stored key.
+const pieceKeyBytes = idBytes + windowBytes + groupBytes + 1
+
+// encodeKey builds a key's stored key in the scratch buffer and returns the suffix that encodes the key itself.
+func (c *ReplicaTracker) encodeKey(key any) []byte {
+	s := c.cells.shared
+	var err error
+	s.key, err = s.keys.Append(c.appendKeyPrefix(s.key[:0], pieceTag), key)
+	if c.recordIfError(err) {
+		return nil
+	}
+	return s.key[pieceKeyBytes:]
+}
+
+func (c *ReplicaTracker) read(encoded []byte) (packed any, size int) {
+	s, d := c.cells.shared, c.cells.state.Store
+	if d.failed != nil || c.isDeleted(encoded) {
+		return nil, 0
+	}
+	value, found, err := d.spillConfig.Store.Get(s.key, s.value[:0])
+	if cap(value) <= batchBytes {
+		s.value = value
+	}
+	if c.recordIfError(err) || !found {
+		return nil, 0
+	}
+	return c.decode(value), len(value)
+}
+
+// decode decodes a piece, returning nil on failure. It recovers from panics in the user's decoder, so that they are
+// not attributed to the current element.
+func (c *ReplicaTracker) decode(value []byte) (packed any) {
+	defer func() {
+		if r := recover(); r != nil {
+			c.recordIfError(fmt.Errorf("panic: %v", r))
+		}
+	}()
+	s := c.cells.shared
+	value, err := decodeUvarints(value, new(uint64))
+	if err == nil {
+		s.scratchCell.V = &s.packed
+		err = checkConsumed(c.cells.state.codec.Decode(value, &s.scratchCell, 0))
+	}
+	if c.recordIfError(err) {
+		return nil
+	}
+	c.cells.state.spillConfig.Loaded++
+	packed, s.packed = s.packed, nil
+	return packed
+}
+
+// A Scan iterates over the stored keys that were not deleted. If a key is also in memory, the in-memory value takes
+// precedence. A Scan holds no spill store resources between calls and need not be closed.
+type Scan struct {
+	// Packed is the current entry.
+	Packed any
+
+	tracker *ReplicaTracker
+	from    []byte // nil at the end
+	ahead   []any
+}
+
+// Scan starts a Scan, or returns nil if no keys are spilled. Like Fetch, it is safe for concurrent use.
+func (c *ReplicaTracker) Scan() *Scan {
+	if !c.HasSpilledKeys() {
+		return nil
+	}
+	return &Scan{tracker: c, from: c.appendKeyPrefix(nil, pieceTag)}
+}
+
+// Next advances to the next entry and reports whether there is one.
+func (s *Scan) Next() bool {
+	if s == nil {
+		return false
+	}
+	if len(s.ahead) == 0 && s.from != nil {
+		s.readAhead()
+	}
+	if len(s.ahead) == 0 {
+		return false
+	}
+	s.Packed, s.ahead = s.ahead[0], s.ahead[1:]
+	return true
+}
+
+func (s *Scan) readAhead() {
+	c, d := s.tracker, s.tracker.cells.state.Store
+	d.peers.Lock()
+	defer d.peers.Unlock()
+	entries, failed := d.spillConfig.Store.Scan(s.from, c.appendKeyPrefix(nil, pieceTag+1))
+	s.from = nil
+	size := int64(0)
+	for key, value := range entries {
+		if len(s.ahead) == scanBatchSize || size > min(batchBytes, d.spillConfig.Bytes/64) {
+			s.from = bytes.Clone(key)
+			break
+		}
+		if !c.isDeleted(key[pieceKeyBytes:]) {
+			s.ahead, size = append(s.ahead, c.decode(value)), size+int64(len(value))
+		}
+	}
+	if c.recordIfError(failed()); d.failed != nil {
+		s.from, s.ahead = nil, nil
+	}
+}

@@ -1,0 +1,302 @@
+package backend
+
+import (
+	"fmt"
+	"iter"
+	"math"
+	"reflect"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A SpillStore is an ordered key-value store for state that is not in memory.
+type SpillStore interface {
+	// Get appends to dst the value of key; found is false if there is none.
+	Get(key, dst []byte) (value []byte, found bool, err error)
+	// Scan iterates in order over the entries with keys in [start, end). The slices are valid until the next
+	// iteration. The second result returns the error that ended the scan early, if any.
+	Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error)
+	// Write applies changes and makes them visible to Get and Scan. They become part of the next committed
+	// checkpoint. During Save, Write receives changes of the checkpoint being saved.
+	Write(c *Changes) error
+}
+
+// A TakingSpillStore is a [SpillStore] with a cheaper read for entries that are about to be overwritten.
+type TakingSpillStore interface {
+	// Take is Get for a key that a later Write or the next checkpoint will put or delete. Until then, the store may
+	// return an older value for the key, or none.
+	Take(key, dst []byte) (value []byte, found bool, err error)
+}
+
+// SpillConfig configures a [Store] to spill state that exceeds a memory budget and reload it on demand. A task has either
+// one spillable keyed table or spillable windows.
+type SpillConfig struct {
+	Store SpillStore
+	// Bytes is the approximate memory budget, including garbage collector overhead.
+	Bytes int64
+
+	// Allocate, if set, returns n zeroed bytes for compressed entries. They must stay valid until free is called or
+	// becomes unreachable.
+	Allocate func(n int) (b []byte, free func())
+
+	// Compressed, Evicted and Loaded count entries. Resident is the estimated memory use in bytes.
+	Compressed, Evicted, Loaded, Resident int64
+}
+
+// EnableSpilling enables spilling for all state opened afterwards.
+func (d *Store) EnableSpilling(p *SpillConfig) {
+	d.spillConfig = p
+	d.takingStore, _ = p.Store.(TakingSpillStore)
+}
+
+// get reads a value from the spill store. The changes argument is true if the entry is about to be modified.
+func (d *Store) get(key, dst []byte, changes bool) (value []byte, found bool, err error) {
+	if d.takingStore != nil && changes && !d.commitPending { // a checkpoint in progress needs the stored value
+		return d.takingStore.Take(key, dst)
+	}
+	return d.spillConfig.Store.Get(key, dst)
+}
+
+// IsSpillable reports whether any of the store's state is spillable.
+func (d *Store) IsSpillable() bool {
+	return len(d.indexes)+len(d.budget.all)+len(d.spillableShared) > 0
+}
+
+// NotifyCommitted notifies the store that the last frozen checkpoint was committed. Nothing is spilled between Freeze and
+// NotifyCommitted, because an eviction would leak into that checkpoint and the entries saved for it are not yet readable. If
+// a checkpoint fails, NotifyCommitted is not called, and the next checkpoint includes its changes.
+func (d *Store) NotifyCommitted() {
+	d.commitPending = false
+	for _, c := range d.states {
+		if t, ok := c.(*Table); ok && t.spill != nil {
+			t.spill.onCheckpointCommitted()
+		}
+	}
+}
+
+// OverBudget reports whether, during a checkpoint, the state exceeds its memory budget by half or a value is too
+// large for one part. The task should then receive no more work until NotifyCommitted.
+func (d *Store) OverBudget() bool {
+	return d.spillConfig != nil && d.commitPending && (d.spillConfig.Resident > d.spillConfig.Bytes+d.spillConfig.Bytes/2 || d.HasOversizedValue())
+}
+
+// DueTimes holds a key's next event-time wakeup, its next processing-time wakeup and its earliest watermark hold. A
+// time that does not apply is [Never].
+type DueTimes [3]model.Timestamp
+
+// The indexes of DueTimes.
+const (
+	EventTime      = 0
+	ProcessingTime = 1
+	Held           = 2
+)
+
+// Never is later than MaxTimestamp, at which work can still be due.
+const Never model.Timestamp = math.MaxInt64
+
+// NotDue is the DueTimes of a key that is never due.
+var NotDue = DueTimes{Never, Never, Never}
+
+// A Pager is the operator that owns a spillable table. Its queues contain only in-memory keys; the table indexes the
+// due times of the others.
+type Pager interface {
+	// DueAt returns an entry's due times. The result must be the same after the entry is saved and reloaded.
+	DueAt(i Entry) DueTimes
+	// PageIn queues a reloaded entry. PageOut is called for an entry that is being evicted.
+	PageIn(i Entry)
+	PageOut(i Entry)
+	// PagedOut purges evicted entries from the queues. If no entries remain, the table may then call Clear on its
+	// [Values].
+	PagedOut()
+}
+
+// spillableTable is the part of a Table that keeps only some entries in memory. It uses CLOCK replacement to compress
+// (compress.go) or evict cold entries. A key loaded for an element starts cold, so rare keys do not displace hot
+// ones.
+//
+// Invariants: the spill store holds the current value of every entry that is not in memory, unless the key has a
+// tombstone. The stored index holds the exact due times of those entries.
+type spillableTable struct {
+	*Table
+	pager          Pager
+	heat           []uint8 // per entry: incremented on use, up to maxHeat
+	indexed        indexedTimes
+	clockHand      int
+	prefetchSum    int  // sink for prefetch loads
+	mayHaveSpilled bool // some entries may be spilled
+	// tombstones holds encoded deleted keys: [1] for the current interval, and [0] for earlier intervals whose
+	// checkpoints are not yet committed.
+	tombstones    [2]Index[string]
+	index         [3]dueIndex
+	prefix        []byte // key prefix of the index
+	indexOutdated bool   // the stored index is missing or stale
+	loadCursor    []byte // key at which LoadSomeSpilled resumes
+	entrySize     EntrySize
+	keySize       int // shallow in-memory size of a key
+
+	// sizes holds the last encoded size of each entry's user values, and values is their sum. Entries not yet
+	// encoded count as medianSize, an estimate.
+	sizes                []uint32
+	values, medianSize   int64
+	sampled, untilSample int
+	last                 Entry // most recently used entry
+	// raisedThreshold is the raised eviction threshold in bytes, set when the last eviction could not free enough memory.
+	raisedThreshold int64
+
+	order        *rankIndexState    // nil unless the table is ordered
+	journalCodec JournalCodec       // nil unless the codec supports journals
+	journals     map[Entry]*journal // journals of in-memory entries
+
+	pages        compressedPages
+	frozenWriter frozenRecordWriter
+
+	key, value, record, dueBytes []byte // scratch
+}
+
+// EntrySize is the typical per-entry size of the operator's own fields, in memory and encoded.
+type EntrySize struct{ Memory, Encoded int }
+
+// OpenSpillable opens keyed state that can spill.
+func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager Pager, entrySize EntrySize) *Table {
+	t := OpenTable(d, decl, keys, values)
+	if t.state == nil || d.spillConfig == nil {
+		return t
+	}
+	p := &spillableTable{Table: t, pager: pager, entrySize: entrySize, medianSize: 32, keySize: int(reflect.TypeOf(keys.scratch()).Elem().Size())}
+	index := d.id(indexStateName(decl.Name))
+	d.indexes = append(d.indexes, index)
+	p.openIndex(index)
+	p.indexOutdated = d.isIndexOutdated(decl.Name)
+	p.journalCodec = asJournalCodec(t.state.codec)
+	p.pages = compressedPages{owner: p, allocate: d.spillConfig.Allocate}
+	t.spill = p
+	return t
+}
+
+// IsSpillable reports whether the table is spillable.
+func (t *Table) IsSpillable() bool { return t.spill != nil }
+
+func (p *spillableTable) begin(open func(start, end []byte) Entries, checkCanceled func() error) error {
+	if p.order != nil {
+		return p.loadOrdered(open, checkCanceled)
+	}
+	p.mayHaveSpilled = true
+	p.rewindIndex()
+	if !p.indexOutdated {
+		return nil
+	}
+	return p.rebuildIndex(nil)
+}
+
+// freeze retains the tombstones of earlier intervals, because the spill store still has those keys if their
+// checkpoint failed.
+func (p *spillableTable) freeze() {
+	p.frozenWriter.freeze(p.state.Store, &p.pages)
+	p.freezeCounts()
+	if p.tombstones[0].s.len() == 0 {
+		p.tombstones[0], p.tombstones[1] = p.tombstones[1], p.tombstones[0]
+		return
+	}
+	for i := range Entry(p.tombstones[1].s.len()) {
+		p.tombstones[0].Place(p.tombstones[1].Hash(i), p.tombstones[1].At(i))
+	}
+	p.tombstones[1].Clear()
+}
+
+func (p *spillableTable) onCheckpointCommitted() {
+	p.invalidateReadAhead(false)
+	p.tombstones[0].Clear()
+	p.raisedThreshold = 0
+}
+
+const maxHeat = 3
+
+// initEntry initializes the spill bookkeeping of a new entry.
+func (p *spillableTable) initEntry(i Entry) {
+	if int(i) == len(p.heat) {
+		p.heat, p.sizes = append(p.heat, 1), append(p.sizes, 0)
+	} else {
+		p.heat[i] = 1
+		p.indexed.set(i, NotDue)
+	}
+	p.sizes[i] = uint32(p.medianSize)
+	p.values += int64(p.sizes[i])
+	p.last = i
+}
+
+// addTombstone records the deletion of a key that the spill store may still contain.
+func (p *spillableTable) addTombstone(hash uint64, key []byte) {
+	if p.mayHaveSpilled {
+		k := string(key[len(p.state.prefix)+groupBytes:])
+		p.tombstones[1].Place(hash, &k)
+	}
+}
+
+// isDeleted reports whether a key that is not in memory has a tombstone.
+func (p *spillableTable) isDeleted(hash uint64, key []byte) bool {
+	if p.tombstones[0].s.len()+p.tombstones[1].s.len() == 0 {
+		return false
+	}
+	k := string(key)
+	if _, gone := p.tombstones[0].Find(hash, &k); gone {
+		return true
+	}
+	_, gone := p.tombstones[1].Find(hash, &k)
+	return gone
+}
+
+// mayBeOnlyOnDisk reports whether the scratch key, whose encoding is key, is neither in memory, compressed nor deleted.
+func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
+	if _, here := p.Keys.findScratch(hash); here || p.isDeleted(hash, key) {
+		return false
+	}
+	_, r := p.pages.find(hash, key)
+	return r == nil
+}
+
+// loadValue loads a new entry's value from its page or from the spill store, if it has one. The caller must then touch
+// the entry.
+func (p *spillableTable) loadValue(i Entry) (found bool) {
+	if !p.mayHaveSpilled && p.pages.isEmpty() || p.state.failed != nil {
+		return false
+	}
+	p.key = p.state.appendGroupPrefix(p.key[:0], model.Window{}, KeyGroup(p.hash(i), p.state.groups))
+	head := len(p.key)
+	var err error
+	p.key, err = p.state.keys.Append(p.key, p.Keys.Key(i))
+	if at, r := p.pages.find(p.hash(i), p.key[head:]); err == nil && r != nil {
+		return p.decompress(i, at, r)
+	}
+	if p.mayHaveSpilled && err == nil && !p.isDeleted(p.hash(i), p.key[head:]) {
+		p.value, found, err = p.state.get(p.key, p.value[:0], true)
+	}
+	if err != nil {
+		p.state.fail(fmt.Errorf("reading %s of key %s: %w", p.state.name, p.keyText(i), err))
+		return false
+	}
+	return found && p.decodeIntoEntry(i, p.value)
+}
+
+// decodeIntoEntry decodes a loaded value into a new entry.
+func (p *spillableTable) decodeIntoEntry(i Entry, value []byte) bool {
+	size, err := p.readEntry(i, value)
+	if err != nil {
+		p.state.fail(err)
+		return false
+	}
+	p.marks[i] = savedMark
+	p.saved = true
+	p.indexed.set(i, p.pager.DueAt(i))
+	p.recordEncodedSize(i, size)
+	p.state.spillConfig.Loaded++
+	p.pager.PageIn(i)
+	return true
+}
+
+// insertScratch creates an entry for the scratch key, which must not have one.
+func (p *spillableTable) insertScratch(hash uint64) Entry {
+	i, _ := p.Keys.placeScratch(hash)
+	p.Values.New(i)
+	p.setEntryEpoch(i, p.state.currentMark&^savedMark)
+	return i
+}

@@ -1,0 +1,425 @@
+package backend
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A ValueKind describes the values of spillable [Windows].
+type ValueKind struct {
+	Type reflect.Type
+	// Overhead is the operator's per-entry memory overhead, in addition to the key and value.
+	Overhead int
+	// Merges is set if the values are [Folds] and a partly spilled table is read only by a [WindowMerger]. Such values are
+	// evicted into segments (segments.go).
+	Merges bool
+	// Appends is set if the values are Folds that merge by concatenation. Large ones are saved in parts (parts.go).
+	Appends bool
+	// Len is set if the values are append-only lists that are read only by key (lists.go). Short lists are
+	// compressed (sharedpages.go). Len returns the approximate length of a list, and 0 only if it is empty.
+	Len func(values Values, i Entry) int
+}
+
+// spillableWindows is the part of Windows that lets tables keep only some entries in memory. It has no per-entry
+// bookkeeping, so state that fits in memory incurs no overhead.
+//
+// A table evicts its newest entries first. This keeps hot keys, which tend to arrive early, and keeps the entry
+// numbers dense.
+//
+// Invariant: unless a table's stored flag is set, all its entries are in memory, compressed, or listed in
+// spilledWithParts. If it is set, the others are in the spill store. Segments hold additional values in either case.
+type spillableWindows struct {
+	*Windows
+	kind       ValueKind
+	entryBytes int64 // shallow in-memory size of an entry
+	// entries is the number of in-memory entries. values is the estimated encoded size of their values, or 0 for
+	// fixed-size values.
+	entries, values   int64
+	spilledTables     int // number of tables with spilled entries
+	sizeEstimator     growthEstimator
+	preloader         *storedEntryReader
+	drainingTable     *Table       // table whose spilled entries are being reloaded for eviction into segments
+	compactionCredit  int64        // compaction allowance in bytes
+	large             []largeEntry // entries to convert to parts
+	hasOversizedEntry bool         // one of the large entries must not grow any further
+	// dropped lists dropped windows that are still in the stored state. Range deletions are expensive, so they are
+	// deferred to the next checkpoint.
+	dropped   []droppedWindow
+	isDropped map[model.Window]bool
+
+	// lastEvictedCount is the number of keys evicted by the most recently dropped table.
+	lastEvictedCount int
+
+	noLists listState // empty listState shared by tables without lists
+
+	key, value   []byte // scratch
+	scratchTable Table  // scratch table for the last compressed entry returned by Fetch
+}
+
+type droppedWindow struct {
+	model.Window
+	segmented bool
+}
+
+// spillState is a window table's bookkeeping for its entries in the spill store.
+type spillState struct {
+	owner             *spillableWindows // nil if the table is not spillable or was dropped
+	stored            bool
+	grewSinceEviction bool             // an entry was added since the last eviction
+	beingMerged       bool             // a WindowMerger is reading the table, so it must not change
+	segmented         bool             // the spill store may hold segments
+	values            int64            // the table's share of spillableWindows.values
+	parts             map[Entry]uint32 // part count per entry; nil if no key is known to have parts
+	// spilledWithParts holds the hashes of entries with parts that a segmented table has evicted, so that other keys
+	// need no read.
+	spilledWithParts map[uint64]bool
+	evictedFilter    bloomFilter   // evicted keys; valid while stored is set
+	pageRef          *pageTableRef // nil until the table compresses an entry
+	*listState                     // nil unless the table is spillable
+}
+
+// windowEntryOverheadBytes is the per-entry overhead of a window table's hash index and metadata.
+const windowEntryOverheadBytes = 32
+
+// OpenSpillableWindows opens per-window state that can spill. Its entries cannot be removed individually. The operator
+// must call [Windows.ShouldSampleSize] for each element, and [Store.EvictExcessWindows] after each sampled element.
+func OpenSpillableWindows(d *Store, decl Declaration, make func() (Keys, Values), kind ValueKind) *Windows {
+	ws := OpenWindows(d, decl, make)
+	if ws.state == nil {
+		return ws
+	}
+	keys, values := make()
+	if kind.Len != nil {
+		ws.state.codec = &chunkedListCodec{ws.state.codec, values.(Folds).Like()}
+	}
+	if d.spillConfig == nil {
+		return ws
+	}
+	key := keyType(keys)
+	size := int(key.Size()+kind.Type.Size()) + kind.Overhead + windowEntryOverheadBytes
+	if !isPointerFree(key) {
+		size += assumedKeyDataBytes
+	}
+	ws.spill = &spillableWindows{Windows: ws, kind: kind, entryBytes: gcOverheadFactor * int64(size), isDropped: map[model.Window]bool{}}
+	ws.spill.sizeEstimator, ws.untilSample = growthEstimator{fixedSize: isPointerFree(kind.Type), rows: 1}, 0
+	ws.spill.scratchTable = Table{Keys: keys, Values: values, state: ws.state}
+	d.budget.all = append(d.budget.all, ws.spill)
+	return ws
+}
+
+// assumedKeyDataBytes is the assumed size of the data that a key references.
+const assumedKeyDataBytes = 24
+
+// isPointerFree reports whether values of t contain no pointers.
+func isPointerFree(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Array:
+		return isPointerFree(t.Elem())
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if !isPointerFree(f.Type) {
+				return false
+			}
+		}
+		return true
+	}
+	return t.Kind() <= reflect.Complex128
+}
+
+// SpillableWindows returns the IDs of the spillable states whose keys start with a window.
+func (d *Store) SpillableWindows() (ids []uint32) {
+	for _, p := range d.budget.all {
+		ids = append(ids, d.id(p.state.name))
+	}
+	return ids
+}
+
+// HasSpilledKeys reports whether any keys may be compressed or spilled. [Table.Prepare] and [Table.Fetch] load such keys.
+func (t *Table) HasSpilledKeys() bool { return t.stored || t.hasCompressedEntries() }
+
+// FullyInMemory reports whether the table is entirely in memory. If it is not, iterate over it with a [WindowMerger].
+func (t *Table) FullyInMemory() bool { return !t.HasSpilledKeys() && t.parts == nil && !t.segmented }
+
+func (t *Table) setStored(stored bool) {
+	switch {
+	case stored == t.stored:
+	case stored:
+		t.owner.spilledTables++
+	default:
+		t.owner.spilledTables--
+		t.state.budget.filters -= t.evictedFilter.bytes()
+		t.evictedFilter = bloomFilter{}
+	}
+	t.stored, t.saved = stored, t.saved || stored
+}
+
+// recordEvicted records that a key now exists only in the spill store.
+func (t *Table) recordEvicted(hash uint64) {
+	d := t.state.Store
+	t.setStored(true)
+	d.spillConfig.Evicted++
+	r, had := &d.budget, t.evictedFilter.bytes()
+	t.evictedFilter.add(hash, t.expectedEvictions(), d.spillConfig.Bytes/4-r.filters)
+	r.filters += t.evictedFilter.bytes() - had
+}
+
+// expectedEvictions estimates how many keys t will evict, assuming that consecutive windows are similar.
+func (t *Table) expectedEvictions() int {
+	keys := t.Len()
+	if t.pageRef != nil {
+		keys += int(t.pageRef.bytes / slotBytes)
+	}
+	return max(t.owner.lastEvictedCount+t.owner.lastEvictedCount/4, keys/2)
+}
+
+// PrefetchStored prefetches the data that [Table.Fetch] needs for the given hashes.
+func (t *Table) PrefetchStored(hashes []uint64) (seen int) {
+	if t.hasCompressedEntries() {
+		seen = t.state.budget.pages.prefetch(t.recordHashes(hashes))
+	}
+	return seen + t.evictedFilter.prefetch(hashes)
+}
+
+// bytes estimates the size of the in-memory entries.
+func (p *spillableWindows) bytes() int64 { return p.size(p.entries, p.values) }
+
+func (t *Table) bytes() int64 { return t.owner.size(int64(t.Len()), t.values+t.cacheBytes) }
+
+func (p *spillableWindows) size(entries, values int64) int64 {
+	return entries*p.entryBytes + gcOverheadFactor*decodedSizeFactor*values
+}
+
+// accountBytes accounts for n more bytes of encoded values in t.
+func (t *Table) accountBytes(n int64) {
+	if !t.owner.sizeEstimator.fixedSize {
+		n = max(n, -t.values)
+		t.values += n
+		t.owner.values += n
+	}
+}
+
+// admitEntry accounts for a new entry that is about to be modified, and loads its stored value if there is one.
+func (t *Table) admitEntry(i Entry) (found bool) {
+	t.owner.entries++
+	t.grewSinceEviction = true
+	if !t.HasSpilledKeys() && t.spilledWithParts == nil {
+		return false
+	}
+	if t.hasCompressedEntries() && t.decompress(i, true) {
+		return true
+	}
+	hash := t.hash(i)
+	if !t.evictedFilter.mayContain(hash) && !t.spilledWithParts[hash] || !t.readStoredValue(hash, t.Keys.Key(i), true) {
+		return false
+	}
+	return t.decodeIntoEntry(i, t.owner.value, true)
+}
+
+// Fetch loads the value of a compressed or spilled key for reading. The key is passed as a pointer, and [Table.HasSpilledKeys] must
+// be true. The result is valid until the next use of any table in the store.
+func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
+	if p := t.owner; t.hasRecord(hash, key) {
+		if _, parts := cutPartCount(p.value); parts > 0 { // the parts cache needs a real entry
+			return t.fetchRecord(hash, key)
+		}
+		p.scratchTable.Values.New(0)
+		if err := checkConsumed(t.state.codec.Decode(p.value, p.scratchTable.Values, 0)); err != nil {
+			t.state.fail(fmt.Errorf("reading %s of key %s: %w", t.state.name, formatTruncated(key), err))
+			return nil, 0, false
+		}
+		return p.scratchTable.Values, 0, true
+	}
+	if !t.evictedFilter.mayContain(hash) || !t.readStoredValue(hash, key, false) {
+		return nil, 0, false
+	}
+	t.grewSinceEviction = true
+	t.state.budget.elementsSinceEviction++ // count the element here, because it may not be stored
+	if _, err := t.state.decodeKey(t.owner.key[t.state.windowPrefixLen()+groupBytes:], t.Keys); err != nil {
+		t.state.fail(err)
+		return nil, 0, false
+	}
+	i, found = t.insertScratch(hash, t.owner.value)
+	return t.Values, i, found
+}
+
+// fetchRecord decompresses a key's record into a new entry.
+func (t *Table) fetchRecord(hash uint64, key any) (in Values, i Entry, found bool) {
+	setScratch(t.Keys, key)
+	i = t.addEmptyEntry(hash)
+	if found = t.decompress(i, false); found {
+		t.saveEntry(i) // the checkpoint in progress may have passed the entry, expecting it in its page
+	}
+	t.grewSinceEviction = true
+	return t.Values, i, found
+}
+
+// readStoredValue reads the stored value of a key into the scratch buffer.
+func (t *Table) readStoredValue(hash uint64, key any, changes bool) (found bool) {
+	p, c := t.owner, t.state
+	if c.failed != nil {
+		return false
+	}
+	var err error
+	if p.key, err = c.keys.Append(c.appendGroupPrefix(p.key[:0], t.window, KeyGroup(hash, c.groups)), key); err == nil {
+		p.value, found, err = c.get(p.key, p.value[:0], changes)
+	}
+	if err != nil {
+		c.fail(fmt.Errorf("reading %s of key %s: %w", c.name, formatTruncated(key), err))
+		return false
+	}
+	if found {
+		c.spillConfig.Loaded++
+		c.budget.fetchedBytes += int64(len(p.value))
+	}
+	return found
+}
+
+// insertScratch creates an entry with a stored value for the scratch key, which must not have one.
+func (t *Table) insertScratch(hash uint64, value []byte) (i Entry, ok bool) {
+	i = t.addEmptyEntry(hash)
+	return i, t.decodeIntoEntry(i, value, false)
+}
+
+// addEmptyEntry creates an empty entry for the scratch key, which must not have one.
+func (t *Table) addEmptyEntry(hash uint64) Entry {
+	i, _ := t.Keys.placeScratch(hash)
+	t.Values.New(i)
+	t.setEntryEpoch(i, savedMark)
+	t.owner.entries++
+	return i
+}
+
+// decodeIntoEntry fills a new entry with a loaded value. If grows is set, the value was loaded only to append to it.
+func (t *Table) decodeIntoEntry(i Entry, value []byte, grows bool) bool {
+	own, parts := cutPartCount(value)
+	switch {
+	case t.owner.hasListValues() && parts > 0 && len(own) == 0:
+		t.Values.(Folds).Start(i)
+	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minChunkBytes(): // state that has never spilled keeps the older format
+		t.keepChunks(i, own)
+	default:
+		if err := t.decodeValue(i, own); err != nil {
+			t.state.fail(err)
+			return false
+		}
+	}
+	t.setParts(i, parts)
+	t.marks[i] = savedMark
+	t.accountBytes(int64(len(own)))
+	return true
+}
+
+// shrink evicts entries until t's size has dropped by the given number of bytes. Tables do not release the memory of
+// removed entries, so it evicts everything if less than half would remain.
+func (t *Table) shrink(bytes int64) {
+	d, most := t.state.Store, t.bytes()-bytes
+	if t.segmented || t.owner.kind.Merges && t.Len() >= d.minSegmentedEntries() {
+		t.shrinkToSegments(most)
+	} else {
+		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
+			if n%pagePrefetchLen == 0 && t.hasCompressedEntries() {
+				t.prefetchTailPages()
+			}
+			t.evictLast(Entry(n - 1))
+		}
+	}
+	if t.Len() == 0 {
+		t.accountBytes(-t.values)
+		t.Keys, t.Values = t.owner.newTable()
+		t.marks, t.changed, t.frozen, t.saveCursor = nil, nil, nil, 0
+		t.filledCaches, t.chunks = nil, nil
+	}
+}
+
+// evictLast compresses or spills entry i, which must be the last.
+func (t *Table) evictLast(i Entry) {
+	size, taken := t.tryCompress(i)
+	if !taken {
+		parts := t.parts[i]
+		if size = t.writeIfChanged(i); t.parts[i] > parts { // the remainder is small enough to compress
+			if _, taken = t.tryCompress(i); !taken {
+				t.writeIfChanged(i)
+			}
+		}
+	}
+	if taken {
+		t.state.spillConfig.Compressed++
+	} else {
+		t.recordEvicted(t.hash(i))
+	}
+	t.releaseEntry(i, size)
+}
+
+// writeIfChanged writes entry i, which must be the last, if it is dirty. It returns the estimated size of its value.
+func (t *Table) writeIfChanged(i Entry) (size int64) {
+	switch {
+	case t.marks[i]&^savedMark == 0:
+		return t.values / int64(i+1)
+	case t.owner.hasListValues():
+		return t.spillEntry(i, t.minListPartBytes(i))
+	}
+	return t.spillEntry(i, t.state.partBytes())
+}
+
+// releaseEntry removes a compressed or spilled entry and uncharges its value size.
+func (t *Table) releaseEntry(i Entry, size int64) {
+	if t.accountBytes(-size); t.parts[i] > 0 {
+		t.removePartsCache(i)
+		delete(t.parts, i)
+	}
+	t.clearChunks(i)
+	t.unload(i)
+	if d := t.state.Store; len(d.next.full) > 0 {
+		d.writePendingChanges(t.state.name)
+	}
+}
+
+// unload removes an entry from memory.
+func (t *Table) unload(i Entry) {
+	t.marks[i] = 0
+	t.Values.Free(i)
+	t.Keys.remove(i)
+	t.owner.entries--
+}
+
+// untrack removes a dropped table from the memory accounting.
+func (p *spillableWindows) untrack(t *Table) {
+	t.accountBytes(-t.values)
+	p.entries, p.values = p.entries-int64(t.Len()), p.values-t.cacheBytes
+	if t.pageRef != nil {
+		p.state.budget.untrack(t.pageRef)
+	}
+	p.lastEvictedCount = t.evictedFilter.keys
+	t.setStored(false)
+	if p.preloader != nil && p.preloader.table == t {
+		p.preloader = nil
+	}
+	if p.drainingTable == t {
+		p.drainingTable = nil
+	}
+	if t.spillState = (spillState{}); cap(p.value) > batchBytes {
+		p.value = nil
+	}
+}
+
+// deferDeletion removes a window from the saved state with the next checkpoint.
+func (p *spillableWindows) deferDeletion(t *Table) {
+	p.dropped, p.isDropped[t.window] = append(p.dropped, droppedWindow{t.window, t.segmented}), true
+}
+
+// applyDeferredDeletions adds the deferred deletions of dropped windows to the given changes.
+func (p *spillableWindows) applyDeferredDeletions(to *Changes) {
+	for _, w := range p.dropped {
+		if p.state.deleteWindow(to, w.Window); w.segmented {
+			p.state.dropSegments(to, w.Window)
+		}
+	}
+	p.dropped = p.dropped[:0]
+	clear(p.isDropped)
+}
+
+// neverSample is the value of Windows.untilSample for non-spillable state.
+const neverSample = math.MaxInt64

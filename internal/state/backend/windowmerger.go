@@ -1,0 +1,306 @@
+package backend
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/model"
+)
+
+// A WindowMerger merges the tables of several spillable windows a few keys at a time, without loading them fully. The values
+// must be [Folds]. It proceeds in stored key order, so each table is scanned once.
+//
+// The tables must not be modified until the merge ends, and they evict nothing in the meantime.
+type WindowMerger struct {
+	windows   *spillableWindows
+	tables    []*Table
+	next      tableCursorHeap
+	merger    valueMerger
+	key       []byte
+	value     []byte
+	bytesRead int // bytes read for the current keys
+	group     int // key group of the current keys; -1 before the first
+}
+
+// maxWalkKeys is the number of keys that a WindowMerger merges at a time, and maxWalkReadAhead is its read-ahead per table
+// in bytes.
+const (
+	maxWalkKeys      = 1024
+	maxWalkReadAhead = 256 << 10
+)
+
+// NewMerger starts merging the tables of the given windows, in that order, at key group from. It returns nil if all of
+// them are [Table.FullyInMemory].
+func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
+	if ws.spill == nil || !slices.ContainsFunc(windows, func(w model.Window) bool { t := ws.tables[w]; return t != nil && !t.FullyInMemory() }) {
+		return nil
+	}
+	k := &WindowMerger{windows: ws.spill, merger: valueMerger{state: ws.state}, group: -1}
+	ws.state.budget.walking, from = true, max(from, ws.state.lo)
+	ahead := int(min(maxWalkReadAhead, ws.state.spillConfig.Bytes/16/int64(len(windows))))
+	for order, w := range windows {
+		t := ws.tables[w]
+		if t == nil {
+			continue
+		}
+		t.beingMerged, k.tables = true, append(k.tables, t)
+		in := &tableCursor{order: order, memory: newSortedIterator(t, 0), disk: newStoredEntryReader(t, ahead), segments: newSegmentReader(t, from)}
+		in.memory.skipTo(from)
+		if in.disk.from = t.state.appendGroupPrefix(nil, t.window, from); !t.stored && t.parts == nil || from >= t.state.hi {
+			in.disk.from = nil
+		}
+		if in.findNextKey() {
+			k.next = append(k.next, in)
+		}
+	}
+	slices.SortFunc(k.next, (*tableCursor).compare) // a sorted slice is a valid heap
+	return k
+}
+
+// Next fills into, an empty in-memory table, with the next keys of one key group and their merged values. It returns
+// false if the merge has ended or the store has failed.
+func (k *WindowMerger) Next(into *Table) bool {
+	d := k.windows.state.Store
+	most := min(maxWalkKeys, d.spillConfig.Bytes/16/k.windows.entryBytes)
+	k.group, _ = k.AtGroupBoundary()
+	for k.bytesRead = 0; len(k.next) > 0 && k.nextGroup() == k.group && d.failed == nil; {
+		if err := k.mergeNextKey(into); err != nil {
+			d.fail(err)
+		}
+		if int64(into.Len()) >= most || k.windows.size(0, int64(k.bytesRead)) >= d.spillConfig.Bytes/16 {
+			break
+		}
+	}
+	if into.Len() > 0 && d.failed == nil {
+		return true
+	}
+	k.Stop()
+	return false
+}
+
+// AtGroupBoundary returns the key group of the next keys, and whether the merger is at the start of that group. At the end of
+// the merge, between is false.
+func (k *WindowMerger) AtGroupBoundary() (group int, between bool) {
+	if len(k.next) == 0 {
+		return k.group, false
+	}
+	return k.nextGroup(), k.nextGroup() > k.group
+}
+
+func (k *WindowMerger) nextGroup() int { return keyGroupAt(k.next[0].key, 0) }
+
+// Stop ends the merge.
+func (k *WindowMerger) Stop() {
+	for _, t := range k.tables {
+		t.beingMerged = false
+	}
+	k.windows.state.budget.walking = false
+}
+
+// mergeNextKey merges the values of the next key.
+func (k *WindowMerger) mergeNextKey(into *Table) error {
+	k.key = append(k.key[:0], k.next[0].key...)
+	hash, err := k.windows.state.decodeKey(k.key[groupBytes:], into.Keys)
+	if err != nil {
+		return err
+	}
+	i, fresh := into.Keys.placeScratch(hash)
+	if !fresh {
+		return fmt.Errorf("duplicate stored entry in %s for key %s", k.windows.state.name, into.keyText(i))
+	}
+	k.merger.begin(into, i)
+	for len(k.next) > 0 && bytes.Equal(k.next[0].key, k.key) {
+		if err := k.mergeTableValues(k.next[0]); err != nil {
+			return err
+		}
+		if last := len(k.next) - 1; !k.next[0].findNextKey() {
+			k.next[0] = k.next[last]
+			k.next = k.next[:last]
+		}
+		k.next.siftDown()
+	}
+	return nil
+}
+
+// mergeTableValues merges one table's values for the current key.
+func (k *WindowMerger) mergeTableValues(in *tableCursor) error {
+	if s := in.segments; bytes.Equal(s.key, k.key) {
+		for ; s.isAtKey(k.key[groupBytes:]); s.next() {
+			k.bytesRead += len(s.heap[0].value)
+			k.windows.state.spillConfig.Loaded++
+			if err := k.merger.mergeStoredValue(s.heap[0].value); err != nil {
+				return err
+			}
+		}
+		if s.findNextKey(); !bytes.Equal(in.own, k.key) {
+			return nil
+		}
+	}
+	return k.mergePartsAndValue(in)
+}
+
+// mergePartsAndValue merges the current key's parts and then its own value. An in-memory value supersedes the stored one.
+func (k *WindowMerger) mergePartsAndValue(in *tableCursor) error {
+	var parts uint32
+	t := in.disk.table
+	key, i := in.memory.peek()
+	here := bytes.Equal(key, k.key)
+	if key, value := in.disk.peek(); bytes.Equal(key, k.key) {
+		if in.disk.at++; !here {
+			value, parts = cutPartCount(value)
+			k.value = append(k.value[:0], value...)
+		}
+	}
+	if here {
+		in.memory.at++
+		parts = t.parts[i]
+	}
+	for n := range parts {
+		key, value := in.disk.peek()
+		if !isPartKey(key, k.key, n) {
+			return k.merger.errMissing(n, parts)
+		}
+		in.disk.at++
+		k.bytesRead += len(value)
+		if err := k.merger.mergeStoredValue(value); err != nil {
+			return err
+		}
+	}
+	if here {
+		k.bytesRead += int(t.values / int64(t.Len()))
+		k.merger.mergeEntry(t, i)
+		return nil
+	}
+	k.bytesRead += len(k.value)
+	t.state.spillConfig.Loaded++
+	return k.merger.mergeStoredValue(k.value)
+}
+
+type tableCursor struct {
+	order    int
+	memory   *sortedIterator
+	disk     *storedEntryReader
+	segments *segmentReader
+	// key is the lowest next key of the three iterators, prefixed by its key group. own is the same for memory and
+	// disk only.
+	key, own []byte
+}
+
+// findNextKey finds the next key and reports whether there is one.
+func (w *tableCursor) findNextKey() bool {
+	inMemory, _ := w.memory.peek()
+	onDisk, _ := w.disk.peek()
+	w.own = minKey(inMemory, onDisk)
+	w.key = minKey(w.own, w.segments.key)
+	return w.key != nil
+}
+
+// minKey returns the lower of two keys, ignoring nil.
+func minKey(a, b []byte) []byte {
+	if a == nil || b != nil && bytes.Compare(b, a) < 0 {
+		return b
+	}
+	return a
+}
+
+func (w *tableCursor) compare(o *tableCursor) int {
+	return cmp.Or(bytes.Compare(w.key, o.key), w.order-o.order)
+}
+
+// A tableCursorHeap is a min-heap of cursors, ordered by key.
+type tableCursorHeap []*tableCursor
+
+// siftDown moves the first cursor down to restore the heap order.
+func (h tableCursorHeap) siftDown() {
+	for at, child := 0, 1; child < len(h); at, child = child, 2*child+1 {
+		if child+1 < len(h) && h[child+1].compare(h[child]) < 0 {
+			child++
+		}
+		if h[at].compare(h[child]) < 0 {
+			return
+		}
+		h[at], h[child] = h[child], h[at]
+	}
+}
+
+// A sortedIterator iterates over a table's in-memory entries in stored key order. It encodes and sorts one key group
+// at a time.
+type sortedIterator struct {
+	table *Table
+	rest  []Entry // entries of the remaining key groups, ordered by group
+	keys  []sortedKey
+	bytes []byte
+	at    int
+}
+
+type sortedKey struct {
+	head uint64 // first 8 bytes after the key group
+	key  byteSpan
+	i    Entry
+}
+
+// newSortedIterator returns an iterator over the entries numbered from onward.
+func newSortedIterator(t *Table, from Entry) *sortedIterator {
+	s := &sortedIterator{table: t, rest: make([]Entry, t.Len()-int(from))}
+	if len(s.rest) == 0 {
+		return s
+	}
+	starts := make([]int, t.state.groups+1)
+	for i := from; int(i) < t.Len(); i++ {
+		starts[s.group(i)+1]++
+	}
+	for g := range t.state.groups {
+		starts[g+1] += starts[g]
+	}
+	for i := from; int(i) < t.Len(); i++ {
+		g := s.group(i)
+		s.rest[starts[g]] = i
+		starts[g]++
+	}
+	return s
+}
+
+func (s *sortedIterator) group(i Entry) int { return KeyGroup(s.table.hash(i), s.table.state.groups) }
+
+// skipTo skips the key groups before group. It must be called before peek.
+func (s *sortedIterator) skipTo(group int) {
+	at, _ := slices.BinarySearchFunc(s.rest, group, func(i Entry, group int) int { return s.group(i) - group })
+	s.rest = s.rest[at:]
+}
+
+// peek returns the current entry. The key is nil at the end.
+func (s *sortedIterator) peek() (key []byte, i Entry) {
+	if s.at == len(s.keys) && !s.sortNext() {
+		return nil, 0
+	}
+	k := &s.keys[s.at]
+	return s.bytes[k.key.start:k.key.end], k.i
+}
+
+func (s *sortedIterator) sortNext() bool {
+	if len(s.rest) == 0 {
+		return false
+	}
+	t, group := s.table, s.group(s.rest[0])
+	s.keys, s.bytes, s.at = s.keys[:0], s.bytes[:0], 0
+	for ; len(s.rest) > 0 && s.group(s.rest[0]) == group; s.rest = s.rest[1:] {
+		i, start := s.rest[0], len(s.bytes)
+		b, err := t.state.keys.Append(binary.BigEndian.AppendUint16(s.bytes, uint16(group)), t.Keys.Key(i))
+		if err != nil {
+			t.state.fail(fmt.Errorf("saving %s of key %s: %w", t.state.name, t.keyText(i), err))
+			s.keys, s.rest = nil, nil
+			return false
+		}
+		s.bytes, s.keys = b, append(s.keys, sortedKey{keyPrefixUint64(b[start+groupBytes:]), byteSpan{start, len(b)}, i})
+	}
+	slices.SortFunc(s.keys, func(a, b sortedKey) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return bytes.Compare(s.bytes[a.key.start:a.key.end], s.bytes[b.key.start:b.key.end])
+	})
+	return true
+}

@@ -1,0 +1,116 @@
+package checkpoint
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Checkpoint IDs are never reused, even if the newest checkpoint is deleted manually, because sinks use them in file
+// names. The highest ID is kept in the name of an empty file in the checkpoints directory. That file is renamed
+// before the checkpoint is, and one sync makes both renames durable.
+
+// findLastID determines the highest checkpoint ID that may have been used.
+func (s *Store) findLastID(notes []commitRecord) error {
+	if len(s.saved) > 0 {
+		s.lastID = s.saved[0].id
+	}
+	for _, n := range notes {
+		s.lastID = max(s.lastID, n.id)
+	}
+	names, err := s.fs.List(s.join(checkpointsName))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	slices.Sort(names) // a crash may leave two, and the last one is higher
+	for _, n := range names {
+		number, ok := strings.CutPrefix(n, lastIDPrefix)
+		if id, err := strconv.ParseUint(number, 10, 64); ok && err == nil {
+			s.lastIDFile, s.lastID = n, max(s.lastID, id)
+		}
+	}
+	return err
+}
+
+// hadCheckpoints reports whether the directory ever held a complete checkpoint. A recorded ID is not proof, because
+// a crash may have interrupted the first checkpoint or a copy.
+func (s *Store) hadCheckpoints(notes []commitRecord, leftovers []string) bool {
+	unfinished := func(is func(id uint64) bool) bool {
+		return slices.ContainsFunc(leftovers, func(n string) bool {
+			n, tmp := strings.CutSuffix(n, tmpSuffix)
+			number, _, _ := strings.Cut(n, "-")
+			id, err := strconv.ParseUint(number, 10, 64)
+			return tmp && err == nil && is(id)
+		})
+	}
+	for _, n := range notes {
+		if !unfinished(func(id uint64) bool { return id == n.id }) {
+			return true
+		}
+	}
+	return s.lastID > 0 && !unfinished(func(id uint64) bool { return id == s.lastID || lastIDAfterCopy(id) == s.lastID })
+}
+
+// setLastID records id as the highest checkpoint ID. The next sync of the checkpoints directory makes this durable.
+func (s *Store) setLastID(id uint64) error {
+	name := lastIDFileName(id)
+	if s.lastIDFile == name {
+		return nil
+	}
+	if s.lastIDFile != "" {
+		err := s.fs.Rename(s.join(checkpointsName, s.lastIDFile), s.join(checkpointsName, name))
+		if err == nil {
+			s.lastIDFile = name
+		}
+		if !errors.Is(err, os.ErrNotExist) { // if it was deleted externally, recreate it
+			return err
+		}
+	}
+	f, err := s.fs.Create(s.join(checkpointsName, name), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	s.lastIDFile = name
+	return f.Close()
+}
+
+func lastIDFileName(id uint64) string { return fmt.Sprintf("%s%012d", lastIDPrefix, id) }
+
+// copyIDGap far exceeds the number of checkpoints that a job takes after one is copied.
+const copyIDGap = 1_000_000
+
+// lastIDAfterCopy returns the highest ID that a copy of checkpoint id treats as used: the next multiple of copyIDGap.
+func lastIDAfterCopy(id uint64) uint64 { return (id/copyIDGap + 1) * copyIDGap }
+
+// skipCheckpointIDs makes a copy of checkpoint id continue after lastIDAfterCopy(id). The original job, or a lost
+// machine, may have used the IDs in between in sink file names.
+func (d directory) skipCheckpointIDs(id uint64) error {
+	return d.write(d.fs.PathJoin(checkpointsName, lastIDFileName(lastIDAfterCopy(id))), nil, false)
+}
+
+// ID returns the directory's unique ID, as 16 hexadecimal digits. A copy made by [Transfer] or [CopySource] gets a new
+// ID.
+func (s *Store) ID() string { return s.id }
+
+// ensureID reads the directory's ID, creating it if necessary.
+func (s *Store) ensureID() error {
+	b, err := s.Note(idName)
+	if err != nil {
+		return err
+	}
+	s.id = strings.TrimSpace(string(b))
+	if id, err := hex.DecodeString(s.id); err == nil && len(id) == 8 {
+		return nil
+	}
+	var id [8]byte
+	rand.Read(id[:])
+	s.id = hex.EncodeToString(id[:])
+	return s.writeAtomically(idName, fmt.Appendln(nil, s.id))
+}

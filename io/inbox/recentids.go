@@ -1,0 +1,62 @@
+package inbox
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"github.com/millrace/millrace/internal/state/msglog"
+	"github.com/millrace/millrace/model"
+)
+
+// A recentIDs is the set of recent entry IDs. It is a function of the log's entries from the oldest remembered one on, so
+// a reader rebuilds it by reading those again, and checkpoints need not store it.
+//
+// Its clock is the sum of the gaps between entry times, each limited to a tenth of the period. A queue redelivers its
+// unacknowledged messages after any length of downtime, so downtime must not expire their IDs.
+type recentIDs struct {
+	period time.Duration
+	counts map[digest]uint32
+	queue  []recentID // oldest first
+	clock  time.Duration
+	latest model.Timestamp // time of the newest entry
+}
+
+// A digest is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
+type digest [16]byte
+
+type recentID struct {
+	digest
+	offset int64
+	clock  time.Duration
+}
+
+// add remembers e's ID, and reports whether it was remembered already. A duplicate renews the ID.
+func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
+	if e.ID == "" {
+		return false
+	}
+	if len(s.queue) > 0 {
+		s.clock += min(max(e.Time.Sub(s.latest), 0), s.period/10)
+	}
+	s.latest = e.Time
+	for len(s.queue) > 0 && s.clock-s.queue[0].clock > s.period {
+		old := s.queue[0].digest
+		if s.counts[old]--; s.counts[old] == 0 {
+			delete(s.counts, old)
+		}
+		s.queue = s.queue[1:]
+	}
+	sum := sha256.Sum256([]byte(e.ID))
+	d := digest(sum[:])
+	s.queue = append(s.queue, recentID{d, e.Offset, s.clock})
+	s.counts[d]++
+	return s.counts[d] > 1
+}
+
+// oldest returns the offset of the oldest remembered entry, or next if there is none.
+func (s *recentIDs) oldest(next int64) int64 {
+	if len(s.queue) == 0 {
+		return next
+	}
+	return min(s.queue[0].offset, next)
+}

@@ -1,0 +1,274 @@
+package state
+
+import (
+	"encoding/binary"
+
+	"github.com/millrace/millrace/internal/state/binding"
+	"github.com/millrace/millrace/model"
+)
+
+// An orderedMap is an insertion-ordered map, which keeps results independent of Go's map iteration order. It may be
+// modified during a walk, which skips removed entries and omits new ones.
+type orderedMap[K comparable, V any] struct {
+	entries   []entry[K, V]
+	index     map[K]int // index into entries; nil for small maps
+	removed   int       // number of tombstones in entries
+	first     int       // all entries before this one were removed
+	iterators int       // walks in progress
+}
+
+type entry[K comparable, V any] struct {
+	key     K
+	value   V
+	expires model.Timestamp // dead if the entry was removed
+}
+
+// maxEntriesWithoutIndex is the largest number of entries that an orderedMap searches without an index.
+const maxEntriesWithoutIndex = 8
+
+// Empty implements [binding.Slot].
+func (t *orderedMap[K, V]) Empty() bool { return len(t.entries) == t.removed }
+
+// EachExpiry implements [binding.Expiring].
+func (t *orderedMap[K, V]) EachExpiry(visit func(*model.Timestamp)) {
+	for i := range t.entries {
+		visit(&t.entries[i].expires)
+	}
+}
+
+func (t *orderedMap[K, V]) find(k K) int {
+	if t.index != nil {
+		if i, ok := t.index[k]; ok {
+			return i
+		}
+		return -1
+	}
+	for i := range t.entries {
+		if e := &t.entries[i]; e.expires != dead && e.key == k {
+			return i
+		}
+	}
+	return -1
+}
+
+// get returns the entry of k, or nil if there is none or it has expired at now. The pointer
+// is valid until the next put.
+func (t *orderedMap[K, V]) get(k K, now model.Timestamp) *entry[K, V] {
+	if i := t.find(k); i >= 0 && t.entries[i].expires > now {
+		return &t.entries[i]
+	}
+	return nil
+}
+
+// put returns the entry of k, appending a zero entry if there is none or it has expired at now. It records the
+// change in log.
+func (t *orderedMap[K, V]) put(k K, now model.Timestamp, log *binding.ChangeLog) (e *entry[K, V], fresh bool) {
+	if i := t.find(k); i >= 0 {
+		if t.entries[i].expires > now {
+			log.Record(i)
+			return &t.entries[i], false
+		}
+		t.remove(i, log)
+	}
+	if t.iterators == 0 && t.removed > maxEntriesWithoutIndex && t.removed > len(t.entries)/2 {
+		t.compact()
+		log.Reset()
+	}
+	t.entries = append(t.entries, entry[K, V]{key: k, expires: never})
+	last := len(t.entries) - 1
+	switch {
+	case t.index != nil:
+		t.index[k] = last
+	case len(t.entries) > maxEntriesWithoutIndex:
+		t.reindex()
+	}
+	return &t.entries[last], true
+}
+
+func (t *orderedMap[K, V]) remove(i int, log *binding.ChangeLog) {
+	log.Record(i)
+	e := &t.entries[i]
+	if t.index != nil {
+		delete(t.index, e.key)
+	}
+	*e = entry[K, V]{expires: dead}
+	t.removed++
+	for t.first < len(t.entries) && t.entries[t.first].expires == dead {
+		t.first++
+	}
+}
+
+// reset empties t, which also ends any walks in progress.
+func (t *orderedMap[K, V]) reset() { t.entries, t.index, t.removed, t.first = nil, nil, 0, 0 }
+
+// compact drops the tombstones. No walk may be in progress.
+func (t *orderedMap[K, V]) compact() {
+	kept := t.entries[:0]
+	for _, e := range t.entries {
+		if e.expires != dead {
+			kept = append(kept, e)
+		}
+	}
+	clear(t.entries[len(kept):])
+	t.entries, t.removed, t.first, t.index = kept, 0, 0, nil
+	if len(kept) > maxEntriesWithoutIndex {
+		t.reindex()
+	}
+}
+
+func (t *orderedMap[K, V]) reindex() {
+	t.index = make(map[K]int, 2*len(t.entries))
+	for i := range t.entries {
+		if e := &t.entries[i]; e.expires != dead {
+			t.index[e.key] = i
+		}
+	}
+}
+
+// walk visits the entries that have not expired at now, and records them in lent. The pointers are valid until the
+// next put.
+func (t *orderedMap[K, V]) walk(now model.Timestamp, lent *binding.ChangeLog, visit func(*entry[K, V]) bool) {
+	t.iterators++
+	n := len(t.entries)
+	for i := t.first; i < n && i < len(t.entries); i++ {
+		if e := &t.entries[i]; e.expires > now {
+			if lent.Record(i); !visit(e) {
+				break
+			}
+		}
+	}
+	t.iterators--
+}
+
+func (t *orderedMap[K, V]) count(now model.Timestamp) int {
+	if now == dead {
+		return len(t.entries) - t.removed
+	}
+	n := 0
+	t.walk(now, nil, func(*entry[K, V]) bool { n++; return true })
+	return n
+}
+
+// expire removes the entries that have expired at now, and returns the next expiry time.
+func (t *orderedMap[K, V]) expire(now model.Timestamp) (next model.Timestamp) {
+	next = never
+	for i := range t.entries {
+		switch e := &t.entries[i]; {
+		case e.expires == dead:
+		case e.expires <= now:
+			t.remove(i, nil)
+		default:
+			next = min(next, e.expires)
+		}
+	}
+	if t.iterators == 0 && t.removed > 0 {
+		t.compact()
+	}
+	return next
+}
+
+// append appends the encoding of t, or of its piece p, to dst. The value function encodes an entry's value.
+//
+// A piece begins with its first position and has a presence flag per position. Entries therefore keep their
+// positions when decoded, so later pieces can refer to them.
+func (t *orderedMap[K, V]) append(d *decl, c codec[K], dst []byte, p *binding.Piece, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
+	from, to := 0, len(t.entries)
+	switch {
+	case p == nil:
+		dst = binary.AppendUvarint(dst, uint64(to-t.removed))
+	case p.ReportSizeIfRequested(to-t.removed, int64(to)):
+		return dst, nil
+	default:
+		from, to = p.Take(to)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(from)), uint64(to-from))
+	}
+	for i := from; i < to; i++ {
+		e := &t.entries[i]
+		if p != nil {
+			dst = appendPresence(dst, p, e.expires != dead)
+		}
+		if e.expires == dead {
+			continue
+		}
+		if !expiresPerValue(d) {
+			dst = appendExpiry(dst, d, e.expires)
+		}
+		if dst, err = c.append(dst, &e.key); err != nil {
+			return dst, err
+		}
+		if dst, err = value(dst, &e.value); err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+func appendPresence(dst []byte, p *binding.Piece, present bool) []byte {
+	if !present {
+		return append(dst, 0)
+	}
+	p.Count++
+	return append(dst, 1)
+}
+
+// decode reads the encoding that append wrote. Unless that is a piece, t must be empty.
+func (t *orderedMap[K, V]) decode(d *decl, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
+	i, n, src, err := decodePositions(src, piece, len(t.entries))
+	t.iterators++ // prevent put from compacting
+	for ; n > 0 && err == nil; n, i = n-1, i+1 {
+		present, known := uint64(1), piece && i < len(t.entries)
+		if piece {
+			present, src, err = decodeLen(src)
+		}
+		if present == 0 {
+			if !known {
+				t.entries = append(t.entries, entry[K, V]{expires: dead})
+				t.removed++
+			} else if t.entries[i].expires != dead {
+				t.remove(i, nil)
+			}
+			continue
+		}
+		at := never
+		var k K
+		if !expiresPerValue(d) {
+			if at, src, err = decodeExpiry(src, d); err != nil {
+				break
+			}
+		}
+		if src, err = c.decode(src, &k); err != nil {
+			break
+		}
+		var e *entry[K, V]
+		fits := false
+		if known {
+			e, fits = &t.entries[i], t.entries[i].expires != dead
+			*e = entry[K, V]{key: e.key}
+		} else {
+			e, fits = t.put(k, dead, nil)
+		}
+		e.expires = at
+		if src, err = value(src, &e.value); piece && !fits {
+			err = errInconsistentPiece
+		}
+	}
+	t.iterators--
+	return src, err
+}
+
+// decodePositions reads the first position and the number of positions. length is the map's current size.
+func decodePositions(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
+	if piece {
+		if n, src, err = decodeLen(src); err != nil {
+			return 0, 0, src, err
+		}
+		if first = int(n); n > uint64(length) {
+			return 0, 0, src, errInconsistentPiece
+		}
+	}
+	n, src, err = decodeLen(src)
+	return first, n, src, err
+}
+
+// expiresPerValue reports whether the values of d expire individually rather than per entry.
+func expiresPerValue(d *decl) bool { return d.Kind == binding.KindMultimap }

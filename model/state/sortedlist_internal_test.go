@@ -1,0 +1,106 @@
+package state
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/millrace/millrace/model"
+)
+
+// One item in a hundred stays for long. The memory of the others is free soon after they were removed.
+func TestRemovedItemsGiveBackTheirMemory(t *testing.T) {
+	const all, lag = 100_000, 1000
+	var l sortedList[int]
+	for at := range model.Timestamp(all) {
+		l.add(item[int]{at: at, expires: never})
+		if old := at - lag; old >= 0 && old%100 != 0 {
+			l.removeRange(l.seek(old), l.seek(old+1))
+		}
+	}
+	items, room := 0, 0
+	for _, r := range l.runs {
+		items += len(r.items)
+		room += cap(r.items)
+	}
+	if want := all/100 + lag*99/100; items != want || room > 4*want {
+		t.Errorf("there are %d items, want %d, in the memory of %d", items, want, room)
+	}
+}
+
+// An iterator sees the items as they were when it began, whatever changes meanwhile. A change copies
+// only the runs that it touches.
+func TestIterationSeesASnapshot(t *testing.T) {
+	const all = 10 * maxRunLen
+	var l sortedList[int]
+	for at := range model.Timestamp(all) {
+		l.add(item[int]{at: 2 * at, expires: never, v: int(at)})
+	}
+	seen := 0
+	l.walk(model.MinTimestamp, never, model.MinTimestamp, nil, func(at model.Timestamp, v int) bool {
+		if v != seen || at != model.Timestamp(2*v) {
+			t.Fatalf("item %d is %d, at %d", seen, v, at)
+		}
+		if seen++; v%3 == 0 { // remove the first one, change the middle, and add at the end
+			before := slices.Clone(l.runs)
+			l.removeRange(listPosition{}, listPosition{0, 1})
+			l.add(item[int]{at: all + 1, expires: never, v: -1})
+			l.add(item[int]{at: 3 * all, expires: never, v: -1})
+			copied := 0
+			for _, r := range l.runs {
+				if !slices.ContainsFunc(before, func(b sortedRun[int]) bool { return &b.items[0] == &r.items[0] }) {
+					copied++
+				}
+			}
+			if copied > 5 {
+				t.Fatalf("%d of %d runs were copied", copied, len(before))
+			}
+		}
+		return true
+	})
+	if seen != all {
+		t.Errorf("%d items were seen, want %d", seen, all)
+	}
+}
+
+// A list that is filled and emptied repeatedly needs no new memory.
+func TestAnEmptiedListIsUsedAgain(t *testing.T) {
+	var l sortedList[string]
+	var cell listCell[string]
+	allocs := testing.AllocsPerRun(10, func() {
+		for at := range model.Timestamp(maxRetainedItems / 2) {
+			l.add(item[string]{at: -at, expires: never, v: "v"})
+		}
+		if cell.RecycleSlot(&l) {
+			t.Error("a list with items is recycled")
+		}
+		l.removeRange(listPosition{}, listPosition{0, 1})
+		if l.removeRange(listPosition{}, l.seek(never)); !cell.RecycleSlot(&l) || !l.Empty() {
+			t.Errorf("%+v is not recycled", l)
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("each round allocates %v times", allocs)
+	}
+}
+
+// An iterator still sees its items when their list has been emptied and is another key's.
+func TestIterationSurvivesListReuse(t *testing.T) {
+	var l sortedList[int]
+	var cell listCell[int]
+	for v := range 3 {
+		l.add(item[int]{expires: never, v: v})
+	}
+	var seen []int
+	l.walk(dead, never, dead, nil, func(_ model.Timestamp, v int) bool {
+		seen = append(seen, v)
+		l.removeRange(listPosition{}, l.seek(never))
+		cell.RecycleSlot(&l)
+		for range 3 {
+			l.add(item[int]{expires: never, v: -1})
+		}
+		return true
+	})
+	if !slices.Equal(seen, []int{0, 1, 2}) {
+		t.Errorf("it saw %v", seen)
+	}
+}

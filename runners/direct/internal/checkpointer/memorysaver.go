@@ -1,0 +1,130 @@
+package checkpointer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/control"
+	"github.com/millrace/millrace/internal/runner/env"
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners"
+	"github.com/millrace/millrace/runners/direct/internal/splits"
+)
+
+// memorySaver is the Saver of a job without a state directory. Its only barrier is the final one. Sinks commit after
+// it, unless the job failed or a bounded input was only partly read, because a partial result could be mistaken for
+// a complete one.
+type memorySaver struct {
+	pendingOutputs
+	processed map[*model.Node][]source.Split // for sources that accept acknowledgements
+}
+
+// ErrNoDirectory is returned for all requests to a job without a state directory.
+var ErrNoDirectory = errors.New("the job takes no checkpoints, because it has no state directory; set one in its options")
+
+func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
+	return splits.List(u.Context, s.Head, u.Parallelism, u.Host.Now())
+}
+
+func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
+	t, err := engine.NewTask(cfg)
+	return t, nil, err
+}
+
+func (u *memorySaver) StartBackground() (wait func() error) {
+	done := make(chan struct{})
+	if u.Stop != nil {
+		go func() {
+			select {
+			case <-u.Stop:
+				u.Steps.Stop(false)
+			case <-done:
+			}
+		}()
+	}
+	return func() error {
+		close(done)
+		return nil
+	}
+}
+
+func (u *memorySaver) Do(v env.ActionKind) error {
+	if v == env.Stop {
+		u.Steps.Stop(false)
+	}
+	return nil
+}
+
+func (u *memorySaver) End(err error) error {
+	if err != nil && err != runners.ErrStopped {
+		return err
+	}
+	x, failed := u.Steps.FinalCheckpoint(1)
+	u.collectPreparedOutput(x)
+	if failed != nil {
+		return failed
+	}
+	u.processed = map[*model.Node][]source.Split{}
+	for id, parts := range x.Stages {
+		n := u.Plan.Stages[id].Head
+		if acknowledgingSource(n) == nil {
+			continue
+		}
+		list := slices.Concat(parts.Unread.Splits, slices.Concat(parts.Unread.Assigned...))
+		for _, p := range parts.Tasks {
+			if p.Unknown != nil {
+				u.Log.Warn("cannot determine how far a source was read", "source", n.Name, "error", p.Unknown)
+			}
+			list = append(list, p.Splits...)
+		}
+		u.processed[n] = list
+	}
+	return err
+}
+
+func (u *memorySaver) Settle(err error, left []engine.PreparedOutput) error {
+	u.addPreparedOutput(left)
+	if err != nil && (err != runners.ErrStopped || u.Steps.WasStoppedEarly()) {
+		return u.abort(err, u.sinks())
+	}
+	if u.Host.Dead() {
+		return err
+	}
+	sinks := u.sinks()
+	for i, n := range sinks {
+		failed := u.runFinalSinkCall(commitTimeout, func(ctx context.Context) error {
+			return n.Spec.(engine.SinkSpec).Commit(ctx, sortByShard(u.notCheckpointed[n]))
+		})
+		if failed != nil {
+			return u.abort(fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, failed), sinks[i+1:])
+		}
+	}
+	for _, s := range u.Plan.Stages {
+		u.acknowledge(context.WithoutCancel(u.Context), s.Head, u.processed[s.Head])
+	}
+	return err
+}
+
+func (*memorySaver) Ask(context.Context, control.Request) (control.Response, error) {
+	return control.Response{}, ErrNoDirectory
+}
+
+func (u *memorySaver) Resume() (resumed, ended bool, err error) {
+	return false, false, u.openInboxes(nil, true)
+}
+
+func (*memorySaver) Load(open func() error) error     { return open() }
+func (u *memorySaver) Driven() SimulatedSaver         { return u }
+func (*memorySaver) Phase() env.Phase                 { return env.NoCheckpoints }
+func (*memorySaver) Finish() error                    { return nil }
+func (*memorySaver) Sizes() []int64                   { return nil }
+func (*memorySaver) Query(read func() error) error    { return read() }
+func (*memorySaver) Shutdown(error)                   {}
+func (u *memorySaver) Close() error                   { return u.inboxes.close() }
+func (*memorySaver) Report(*runners.CheckpointReport) {}

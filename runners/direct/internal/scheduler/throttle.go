@@ -1,0 +1,102 @@
+package scheduler
+
+import (
+	"time"
+
+	"github.com/millrace/millrace/model"
+)
+
+// This file aligns the event times of joined sources. A join buffers whatever one source reads ahead of the other,
+// so two long histories could exhaust memory.
+//
+// A source that is ahead is throttled rather than paused, because it may feed another branch whose results are
+// needed now.
+
+const (
+	// throttleFactor is the slowdown of a source task that is ahead: it reads that fraction of a step's elements,
+	// and then sleeps for the time that a full step would take.
+	throttleFactor = 64
+	// maxStalledSteps is the number of steps after which a stalled watermark no longer throttles other sources. Some
+	// watermarks never advance.
+	maxStalledSteps = 128
+)
+
+// A watermarkRateTracker tracks the event-time progress of a source task. It is owned by the scheduler.
+type watermarkRateTracker struct {
+	watermark    model.Timestamp
+	stride       time.Duration // decaying maximum of the watermark's advance per step
+	stalledSteps int           // steps since its watermark moved
+	throttled    bool          // it was ahead when its last step began
+}
+
+// recordStep adds a step that ended with the watermark to.
+func (m *watermarkRateTracker) recordStep(to model.Timestamp) {
+	from := m.watermark
+	m.watermark = to
+	if to <= from {
+		m.stalledSteps++
+		return
+	}
+	m.stalledSteps = 0
+	if from > model.MinTimestamp {
+		m.stride = max(m.stride/8*7, to.Sub(from))
+	}
+}
+
+// isAheadOfJoinedSource reports whether the source task t is more than a stride ahead of a source that it is joined with. The splits
+// of a single source are already read in order.
+func (s *Scheduler) isAheadOfJoinedSource(t *taskState) bool {
+	if !s.timeBounded || s.feedsAwaitedSideInput(t) {
+		return false
+	}
+	limit := t.progress.watermark.Add(-t.progress.stride)
+	for _, st := range t.stage.joinedSources {
+		for _, other := range st.tasks {
+			reads := !other.finished && (!other.parked || other.progress.throttled)
+			if reads && other.progress.stalledSteps < maxStalledSteps && other.progress.watermark < limit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// throttleSourceIfAhead parks t after a step in which it was ahead, and wakes the throttled tasks that are no longer ahead.
+func (s *Scheduler) throttleSourceIfAhead(t *taskState) {
+	if t.parked || t.finished {
+		t.progress.throttled = false
+	}
+	if t.progress.throttled {
+		t.parked = true
+		s.parkFor(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.rowCost.cost))
+	}
+	for _, st := range t.stage.joinedSources {
+		for _, other := range st.tasks {
+			if other.progress.throttled && other.state == idle && !s.isAheadOfJoinedSource(other) {
+				other.progress.throttled = false
+				s.unpark(other)
+			}
+		}
+	}
+}
+
+// linkJoinedSources records which sources are joined, meaning that they share a downstream stage.
+func (s *Scheduler) linkJoinedSources() {
+	feeds := map[*stage][]*stage{} // the upstream sources of each stage
+	for _, st := range s.stages {
+		if st.splits == nil {
+			continue
+		}
+		seen := map[*stage]bool{st: true}
+		for _, b := range st.descendants {
+			for _, other := range feeds[b] {
+				if !seen[other] {
+					seen[other] = true
+					st.joinedSources = append(st.joinedSources, other)
+					other.joinedSources = append(other.joinedSources, st)
+				}
+			}
+			feeds[b] = append(feeds[b], st)
+		}
+	}
+}

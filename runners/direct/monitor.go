@@ -1,0 +1,124 @@
+package direct
+
+import (
+	"context"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/runners"
+)
+
+// This file observes the job every second, including between attempts, and adds the analyzer's diagnostics to
+// reports.
+
+const (
+	observeEvery = time.Second
+	// Log warnings and state sizes are refreshed at these intervals, counted in observations.
+	warnInterval, sizeInterval = 3, 10
+	// hotKeyDelay is the number of observations before a bounded job logs a hot key, which does not matter in a shorter job.
+	hotKeyDelay = 10
+	// visitTimeout is how long an observation waits for a running task.
+	visitTimeout = 100 * time.Millisecond
+)
+
+// startMonitoring monitors the job until stop is called. Simulated and scripted jobs have no real time, and are not monitored.
+func (j *job) startMonitoring() (stop func()) {
+	home := j.jobState
+	if home.Host.Driver != nil {
+		return func() {}
+	}
+	analyzer := diagnostics.NewAnalyzer(home.Plan, home.Log)
+	var fault error
+	return runPeriodically(observeEvery, func() {
+		if fault != nil {
+			return
+		}
+		// Monitoring must never fail a job.
+		if fault = engine.CallWithRecover(func() error { j.observe(analyzer); return nil }); fault != nil {
+			home.Log.Error("job monitoring failed, so diagnostics are disabled; this is a bug in Millrace", "error", fault)
+			j.setAnalysis(nil)
+		}
+	})
+}
+
+func (j *job) observe(analyzer *diagnostics.Analyzer) {
+	j.observeMu.Lock()
+	defer j.observeMu.Unlock()
+	obs, a := j.observation()
+	if a != nil && a.sched.HasScriptedTime() {
+		return
+	}
+	if a != nil {
+		a.logWarnings(&obs)
+	}
+	j.setAnalysis(analyzer.Analyze(obs))
+}
+
+func (j *job) setAnalysis(v *diagnostics.Analysis) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.analysis = v
+}
+
+// observation returns a snapshot of the job without diagnostics, and the current attempt.
+func (j *job) observation() (s diagnostics.Observation, a *attempt) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s.Report = j.last; j.ended || j.publishedState == nil {
+		return s, nil
+	}
+	if a = j.attempt; a != nil {
+		s.Report, s.Tasks = a.report()
+	}
+	j.addCrossAttemptStats(&s.Report)
+	s.Quarantines = j.jobState.Rules != nil
+	s.QuarantinedIn, s.QuarantinedAt = j.lastQuarantined()
+	return s, a
+}
+
+// addCrossAttemptStats adds the fields that span attempts to r.
+func (j *job) addCrossAttemptStats(r *runners.Report) {
+	r.Now, r.Endless = j.jobState.Host.Now(), diagnostics.HasUnboundedSource(j.jobState.Plan.Pipeline)
+	r.SetAside = j.quarantinedCount()
+	j.jobState.Commits.Report(r)
+}
+
+func (j *job) Report() runners.Report {
+	s, a := j.observation()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.ended {
+		return j.last
+	}
+	j.analysis.Add(&s.Report, a != nil)
+	return s.Report
+}
+
+// logWarnings logs hot keys and, for an unbounded job, the report's warnings. It adds the attempt's state sizes and
+// watermark holders to s.
+func (a *attempt) logWarnings(s *diagnostics.Observation) {
+	a.hotKeys = append(a.hotKeys, a.sched.HotKeys()...)
+	if s.Report.Endless || a.observations >= hotKeyDelay {
+		for _, hot := range a.hotKeys {
+			a.warnings.WarnHotKey(hot.Transform, hot.Key, hot.Part)
+		}
+		a.hotKeys = nil
+	}
+	if a.observations++; a.observations%warnInterval == 0 && s.Report.Endless {
+		a.warnings.Check(s.Report)
+	}
+	if a.observations%sizeInterval == 1 || a.observations < sizeInterval {
+		if sizes := a.saver.Sizes(); sizes != nil {
+			a.stateSizes = sizes
+		}
+	}
+	for stage, size := range a.stateSizes {
+		s.Report.Stages[stage].StateBytes = size
+	}
+	s.Holder = func(stage, task int) engine.HoldCause {
+		ctx, cancel := context.WithTimeout(a.ctx, visitTimeout)
+		defer cancel()
+		return a.sched.WatermarkHolder(ctx, stage, task)
+	}
+}

@@ -1,0 +1,65 @@
+package direct
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/millrace/millrace/runners"
+)
+
+// ErrStopTimeout is the error of a job whose stop takes longer than Runner.StopTimeout.
+var ErrStopTimeout = errors.New("the stop took too long")
+
+// abandonAfter is how long user code has to return after the stop has timed out.
+const abandonAfter = time.Second
+
+// startStopTimeout starts the stop timeout, which ends the job when it expires. The returned function cancels it.
+func (j *job) startStopTimeout() (withdraw func()) {
+	if j.stopTimeout <= 0 {
+		return func() {}
+	}
+	withdrawn := make(chan struct{})
+	outlasts := func(d time.Duration, withdrawn <-chan struct{}) bool {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+			return true
+		case <-withdrawn:
+		case <-j.done:
+		}
+		return false
+	}
+	go func() {
+		if !outlasts(j.stopTimeout, withdrawn) {
+			return
+		}
+		report := j.Report()
+		err := stopTimeoutError(j.stopTimeout, report)
+		j.expireStop(err)
+		j.cancel(err)
+		if outlasts(abandonAfter, nil) {
+			report.State = runners.Failed
+			j.setResult(report, err)
+		}
+	}()
+	return func() { close(withdrawn) }
+}
+
+// stopTimeoutError returns an error that describes what blocked the stop, and what the next start repeats.
+func stopTimeoutError(limit time.Duration, r runners.Report) error {
+	c, waits := r.Checkpoints, ""
+	if c.WaitsFor != "" {
+		waits = "; it waited for " + c.WaitsFor
+	}
+	redone := "Without a state directory, uncommitted output is lost"
+	switch {
+	case c.Newest > 0:
+		redone = fmt.Sprintf("Nothing is lost: the next start resumes from checkpoint %d, finishes its commits, and reprocesses the input since %s",
+			c.Newest, c.At.UTC().Format(time.RFC3339))
+	case c.Every > 0:
+		redone = "There is no checkpoint yet, so the next start begins from scratch"
+	}
+	return fmt.Errorf("%w, more than %v (-stop-timeout, or millrace.Options.StopTimeout)%s. The job ends as if killed. %s", ErrStopTimeout, limit, waits, redone)
+}

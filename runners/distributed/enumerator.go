@@ -1,0 +1,250 @@
+package distributed
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	pipepb "github.com/apache/beam/sdks/v2/go/pkg/beam/model/pipeline_v1"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/model/source"
+)
+
+// An unbounded source is translated to two stateful transforms: a split enumerator discovers its splits, and a reader reads
+// them. It is not a splittable DoFn, because Flink permanently keeps state for every restriction that such a DoFn
+// has read.
+//
+// Portable runners stop firing processing-time timers once the input has ended, so a keepAliveStep keeps the input open.
+
+// keepAliveHold is the keepAliveStep's watermark hold. It precedes all end-of-input timers.
+const keepAliveHold = beforeEndOfInput - 1000
+
+// saltedKeysMarker is the keepAliveStep's element. In jobs with plain keys, the element is empty.
+const saltedKeysMarker = "spread"
+
+// A keepAliveStep is a splittable DoFn that emits one empty block and never finishes.
+type keepAliveStep struct {
+	id, in string
+	outs   outputCollections
+}
+
+func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
+	outs := outputCollections(t.GetOutputs())
+	switch t.GetSpec().GetUrn() {
+	case sdfPair:
+		if w.unsaltedKeys {
+			return pairWithRestrictionStep{nil, outs}
+		}
+		return pairWithRestrictionStep{[]byte(saltedKeysMarker), outs}
+	case sdfSplit:
+		return initialRestrictionStep{outs}
+	}
+	return &keepAliveStep{id, soleInputName(t), outs}
+}
+
+// initialRestrictionStep pairs an element with the restriction "first".
+type initialRestrictionStep struct{ outs outputCollections }
+
+func (s initialRestrictionStep) processElement(r *bundleContext, at int64, value []byte) error {
+	element, _, err := cutRestriction(value)
+	if err != nil {
+		return err
+	}
+	return r.emit(s.outs.soleCollection(), at, encodeSizedRestriction(element, []byte("first")))
+}
+
+func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte) error {
+	element, restriction, err := cutRestriction(value)
+	r.unsaltedKeys = len(element) == 0
+	if err == nil && string(restriction) == "first" {
+		err = r.send(s.outs.soleCollection(), 0, nil)
+	}
+	r.Resume(&fnapi.Application{
+		Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, []byte("second")),
+		After: 365 * 24 * time.Hour, Watermarks: s.outs.withWatermark(timestampFromMillis(keepAliveHold)),
+	})
+	return err
+}
+
+// A splitEnumeratorStep assigns the splits of a source to groups for the reader. It has one key, whose state holds the IDs of
+// all splits ever assigned. It periodically polls a [source.Growing] for new splits, such as new Kafka partitions,
+// so a restored job also finds splits that were added while it was stopped.
+//
+// A group is a key of the reader, and the portable runner moves it only as a whole. Every group starts with a
+// split, because Flink's watermark ignores tasks without one and does not regress when they get one. If the
+// watermark depends on all splits, because some may become idle, they form a single group.
+type splitEnumeratorStep struct {
+	w        *worker
+	stage    int
+	identity sourceIdentity
+	id       string // transform ID
+	outs     outputCollections
+	warned   atomic.Bool
+}
+
+func (s *splitEnumeratorStep) processElement(r *bundleContext, at int64, value []byte) error {
+	return r.stepBundles[s.id].processElement(at, value)
+}
+
+func (s *splitEnumeratorStep) begin(r *bundleContext) stepBundle {
+	return &splitEnumeratorBundle{splitEnumeratorStep: s, bundle: r}
+}
+
+// A splitEnumeratorBundle is the per-bundle state of a splitEnumeratorStep.
+type splitEnumeratorBundle struct {
+	*splitEnumeratorStep
+	bundle                    *bundleContext
+	isFirstBundle, clockFired bool
+}
+
+func (b *splitEnumeratorBundle) processElement(int64, []byte) error {
+	b.isFirstBundle = true
+	return nil
+}
+
+func (b *splitEnumeratorBundle) onTimer(_ *fnapi.Timer, family string) error {
+	b.clockFired = b.clockFired || family == processingTimeFamily
+	return nil
+}
+
+const (
+	// listTimeout limits how long a source may take to list new splits. Listing blocks checkpoints.
+	listTimeout = 10 * time.Second
+	// staticListInterval is the timer interval for a source that does not grow. The timer is kept because an
+	// upgraded program may have a growing source.
+	staticListInterval = time.Minute
+	// confirmEvery is the shortest interval of listings for which watermarks wait. Each causes a bundle of the reader.
+	confirmEvery = time.Second
+)
+
+// splitEnumeratorState is the decoded state of a splitEnumeratorStep.
+type splitEnumeratorState struct {
+	groups int // 0 until there are splits
+	known  map[string]bool
+}
+
+func (b *splitEnumeratorBundle) finish() error {
+	if !b.isFirstBundle && !b.clockFired {
+		return nil
+	}
+	spec := b.identity.head.Spec.(engine.SourceSpec)
+	growing := engine.GrowingSourceOf(spec)
+	key := b.bundle.encodedKey(0)
+	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	state, err := b.readState(bag)
+	if err != nil {
+		return err
+	}
+	var list []source.Split
+	began, complete := b.w.now(), true
+	switch {
+	case b.isFirstBundle:
+		if list, err = b.w.listSplits(b.bundle, b.stage); err != nil {
+			return err
+		}
+		b.bundle.Append(bag, fnapi.AppendBytes(nil, b.identity.appendPrefix(nil)))
+	case growing != nil:
+		list, complete = b.discoverSplits(growing, state.known)
+	}
+	whole := engine.IdleTimeout(spec) > 0 || engine.MaxDrift(spec) > 0
+	if whole && state.groups > 1 && !b.warned.Swap(true) {
+		b.bundle.Logger(b.id).Warn("IdleAfter or MaxDrift was added to a source whose splits are already assigned to several tasks. Each task considers only its own splits, so windows may wait for idle splits; start a new job to fix this", "source", b.identity.head.Name, "tasks", state.groups)
+	}
+	if len(list) > 0 && state.groups == 0 {
+		if state.groups = min(len(list), b.w.job.Groups); whole {
+			state.groups = 1
+		}
+		b.bundle.Append(bag, fnapi.AppendBytes(nil, binary.AppendUvarint(nil, uint64(state.groups))))
+	}
+	if err := b.assignSplits(bag, list, state); err != nil {
+		return err
+	}
+	if b.isFirstBundle || len(list) > 0 && len(state.known) == 0 {
+		hold := int64(beforeEndOfInput) // the groups hold the watermark
+		if growing != nil && len(list) == 0 {
+			hold = fnapi.MinTime
+		}
+		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, hold))
+	}
+	every := staticListInterval
+	if growing != nil {
+		every = growing.RefreshEvery()
+	}
+	if often := engine.DiscoveryInterval(spec); often > 0 {
+		every = min(every, max(often, confirmEvery))
+		for g := 0; g < state.groups && complete; g++ {
+			if err := b.bundle.send(b.outs.soleCollection(), g, appendSplit(nil, listingConfirmationSplit(began))); err != nil {
+				return err
+			}
+		}
+	}
+	b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(key, every))
+	return nil
+}
+
+// assignSplits sends splits to their groups. A group's splits are sent in one block, so that none is read before the
+// others arrive.
+func (b *splitEnumeratorBundle) assignSplits(bag fnapi.Bag, list []source.Split, state splitEnumeratorState) error {
+	groups := map[int][]byte{}
+	for i, split := range list {
+		g := (len(state.known) + i) % state.groups
+		groups[g] = appendSplit(groups[g], split)
+		b.bundle.Append(bag, fnapi.AppendBytes(nil, []byte(split.ID)))
+	}
+	for _, g := range sortedKeys(groups) {
+		if err := b.bundle.send(b.outs.soleCollection(), g, groups[g]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readState reads the enumerator's state.
+func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, error) {
+	state := splitEnumeratorState{known: map[string]bool{}}
+	data, err := b.bundle.Get(bag).Bytes()
+	for i := 0; err == nil && len(data) > 0; i++ {
+		var entry []byte
+		if entry, data, err = fnapi.CutBytes(data); err != nil {
+			return state, fmt.Errorf("distributed: corrupt split IDs from the portable runner: %w", err)
+		}
+		switch i {
+		case 0:
+			_, err = b.identity.cutPrefix(entry)
+		case 1:
+			groups, _ := binary.Uvarint(entry)
+			state.groups = max(1, int(groups))
+		default:
+			state.known[string(entry)] = true
+		}
+	}
+	return state, err
+}
+
+// discoverSplits polls a source for new splits. A failure is logged and retried at the next interval.
+func (b *splitEnumeratorBundle) discoverSplits(growing source.Growing, known map[string]bool) (fresh []source.Split, complete bool) {
+	ctx, cancel := context.WithTimeout(b.bundle.Context(), listTimeout)
+	defer cancel()
+	var list []source.Split
+	err := engine.CallWithRecover(func() (err error) {
+		list, err = growing.NewSplits(ctx, func(id string) bool { return known[id] })
+		return err
+	})
+	if err != nil {
+		b.bundle.Logger(b.id).Warn("listing new splits failed; they are not read until a retry succeeds", "source", b.identity.head.Name, "error", err, "in", growing.RefreshEvery())
+		return nil, false
+	}
+	added := map[string]bool{}
+	for _, split := range list {
+		if !known[split.ID] && !added[split.ID] {
+			added[split.ID] = true
+			fresh = append(fresh, split)
+			b.bundle.Logger(b.id).Info("discovered a new split", "source", b.identity.head.Name, "split", split.ID)
+		}
+	}
+	return fresh, true
+}

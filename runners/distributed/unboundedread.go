@@ -1,0 +1,226 @@
+package distributed
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/runner/fnapi"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+)
+
+// An unboundedReadStep reads the splits of an unbounded source, in the groups assigned by the enumerator. Each group is a key
+// whose state holds its unread splits. A processing-time timer schedules the next read, and an event-time timer
+// holds the watermark.
+type unboundedReadStep struct {
+	*splitReaderCache
+	mu sync.Mutex
+	// busy records, for each group that this worker has read, whether input remained after the last read.
+	busy        map[int]bool
+	holds       map[int]*watermarkHold // by group, if the source is source.Partitioned
+	lateBundles int                    // consecutive bundles that started at least a second late
+}
+
+func newUnboundedReadStep(w *worker, p planPart, id string, outs outputCollections) *unboundedReadStep {
+	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), busy: map[int]bool{}, holds: map[int]*watermarkHold{}}
+}
+
+func (s *unboundedReadStep) processElement(r *bundleContext, at int64, value []byte) error {
+	return r.stepBundles[s.id].processElement(at, value)
+}
+
+func (s *unboundedReadStep) begin(r *bundleContext) stepBundle {
+	return &unboundedReadBundle{s, r, map[int][]source.Split{}, 0}
+}
+
+func (s *unboundedReadStep) wasBusy(g int) (busy, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	busy, known = s.busy[g]
+	return busy, known
+}
+
+func (s *unboundedReadStep) setBusy(g int, busy bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busy[g] = busy
+}
+
+// recordBundleDelay records how late a bundle started. It reports whether to log a warning.
+func (s *unboundedReadStep) recordBundleDelay(by time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if by < time.Second {
+		s.lateBundles = 0
+		return false
+	}
+	s.lateBundles++
+	return s.lateBundles == lateBundlesToWarn
+}
+
+// An unboundedReadBundle is the per-bundle state of an unboundedReadStep.
+type unboundedReadBundle struct {
+	*unboundedReadStep
+	bundle        *bundleContext
+	due           map[int][]source.Split // the groups to read, with their new splits
+	maxTimerDelay time.Duration          // the largest timer delay
+}
+
+func (b *unboundedReadBundle) processElement(_ int64, value []byte) error {
+	g, data, err := cutBlock(value)
+	if err != nil {
+		return err
+	}
+	splits, err := decodeSplits(bytes.Clone(data))
+	if len(splits) == 1 && b.recordIfConfirmation(g, splits[0]) {
+		return err
+	}
+	b.due[g] = append(b.due[g], splits...)
+	return err
+}
+
+func (b *unboundedReadBundle) onTimer(timer *fnapi.Timer, family string) error {
+	g, err := keyGroupOfTimer(timer)
+	if err == nil && family == processingTimeFamily {
+		b.due[g] = append(b.due[g], nil...)
+		b.maxTimerDelay = max(b.maxTimerDelay, b.w.now().Sub(timestampFromMillis(timer.Fire)))
+	}
+	return err
+}
+
+const (
+	// bundleReadTime is how long a bundle reads: long enough to amortize the bundle's overhead, and short enough to
+	// keep the watermark moving. The runner checkpoints and updates the watermark only between bundles.
+	bundleReadTime = 300 * time.Millisecond
+	// minReadPause is the minimum delay before the next read. Flink forwards the watermark after a bundle's output
+	// only if the next bundle has not started. Its bundles last longer than this anyway, so no throughput is lost. A
+	// late bundle means that Flink was busy with the output, so the next pause is as long as the delay, up to
+	// maxReadPause.
+	minReadPause = 90 * time.Millisecond
+	maxReadPause = 5 * time.Second
+	// lateBundlesToWarn is the number of consecutive bundles a second late that triggers a warning.
+	lateBundlesToWarn = 30
+	// discoveryWait is how long a group waits, after the job was paused for a long time, for the enumerator to find new
+	// splits. Otherwise their records would be late.
+	discoveryWait = 2 * time.Second
+	// maxSharedPause is the longest delay for which groups share one read time, so that their timers fire together.
+	maxSharedPause = time.Second
+)
+
+// finish reads from each group that is due. The groups share the bundle's time and byte budgets. Groups that were
+// idle last time read first, because they leave most of their share to the others.
+func (b *unboundedReadBundle) finish() error {
+	var order, busy []int
+	late := b.maxTimerDelay
+	for _, g := range sortedKeys(b.due) {
+		was, known := b.wasBusy(g)
+		if !known { // the job has just started or restarted
+			late = 0
+		}
+		if was {
+			busy = append(busy, g)
+		} else {
+			order = append(order, g)
+		}
+	}
+	order = append(order, busy...)
+	after, pause := map[int]time.Duration{}, maxSharedPause
+	began := time.Now()
+	for i, g := range order {
+		left := len(order) - i
+		share := max(0, bundleReadTime-time.Since(began)) / time.Duration(left)
+		sent := b.bundle.SentBytes() + max(0, maxBundleBytes-b.bundle.SentBytes())/int64(left)
+		next, ends, err := b.readKeyGroup(g, share, sent)
+		if err != nil {
+			return err
+		}
+		if !ends {
+			after[g], pause = next, min(pause, next)
+		}
+	}
+	pause = max(pause, minReadPause, min(late, maxReadPause))
+	for _, g := range sortedKeys(after) { // set timers last, so that none fires before the bundle ends
+		next := after[g]
+		if next <= maxSharedPause {
+			next = pause
+		}
+		b.bundle.Set(b.id, processingTimeFamily, b.w.processingTimeTimer(b.bundle.encodedKey(g), next))
+	}
+	if len(order) > 0 && b.recordBundleDelay(late) {
+		b.bundle.Logger(b.id).Warn("the portable runner repeatedly fires a source's read timer late: this machine's clock is ahead of the runner's, or the runner is overloaded", "source", b.identity.head.Name, "late", late)
+	}
+	return nil
+}
+
+// readKeyGroup reads from one group. It returns the delay before the next read, or that its splits have ended.
+func (b *unboundedReadBundle) readKeyGroup(g int, share time.Duration, sent int64) (after time.Duration, ends bool, err error) {
+	fresh, growing := b.due[g], engine.GrowingSourceOf(b.identity.head.Spec.(engine.SourceSpec))
+	if _, known := b.wasBusy(g); !known {
+		b.setBusy(g, false)
+		if growing != nil && b.maxTimerDelay > growing.RefreshEvery() && len(fresh) == 0 {
+			return discoveryWait, false, nil
+		}
+	}
+	key := b.bundle.encodedKey(g)
+	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
+	saved, err := b.bundle.Get(bag).Bytes()
+	if err != nil {
+		return 0, false, err
+	}
+	reached, splits, err := b.identity.cutReadState(saved)
+	if err != nil {
+		return 0, false, err
+	}
+	if len(splits)+len(fresh) == 0 {
+		return 0, true, nil
+	}
+	left, err := b.readSome(b.bundle, splits, fresh, share, sent)
+	if err != nil {
+		return 0, false, err
+	}
+	b.setBusy(g, left.after == 0)
+	ends = len(left.splits) == 0
+	if ends && growing != nil {
+		left.watermark = reached // more splits may be added
+	}
+	if engine.DiscoveryInterval(b.identity.head.Spec.(engine.SourceSpec)) > 0 {
+		left.watermark = b.confirmedWatermark(g, left.watermark)
+	}
+	reached = max(reached, left.watermark)
+	if now := b.identity.appendReadState(nil, reached, left.splits); !bytes.Equal(now, saved) {
+		if len(saved) > 0 {
+			b.bundle.Clear(bag)
+		}
+		b.bundle.Append(bag, now)
+	}
+	b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(reached)))
+	return left.after, ends, nil
+}
+
+// appendReadState encodes the state of a group: its watermark and its unread splits.
+func (o sourceIdentity) appendReadState(b []byte, reached model.Timestamp, splits []byte) []byte {
+	return fnapi.AppendBytes(b, append(binary.AppendVarint(o.appendPrefix(nil), int64(reached)), splits...))
+}
+
+func (o sourceIdentity) cutReadState(b []byte) (reached model.Timestamp, splits []byte, err error) {
+	if len(b) == 0 {
+		return model.MinTimestamp, nil, nil
+	}
+	b, _, err = fnapi.CutBytes(b)
+	if err != nil {
+		return 0, nil, fmt.Errorf("distributed: corrupt source state from the portable runner: %w", err)
+	}
+	if b, err = o.cutPrefix(b); err != nil {
+		return 0, nil, err
+	}
+	at, n := binary.Varint(b)
+	if n <= 0 {
+		return 0, nil, errors.New("distributed: corrupt watermark from the portable runner")
+	}
+	return model.Timestamp(at), b[n:], nil
+}

@@ -1,0 +1,136 @@
+package keygroup
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/runner/totals"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/model/source"
+	"github.com/millrace/millrace/runners/kafka/internal/changelog"
+)
+
+// This file imports and exports a key group's state from and to another runner. No records are in flight at those
+// times.
+
+// A SourceProgress is the read progress of a source.
+type SourceProgress struct {
+	// Left are the unfinished splits. Known are the IDs of all splits that a growing source has had.
+	Left      []source.Split
+	Known     []string
+	Watermark model.Timestamp
+}
+
+// An ImportSource is state saved by another runner. Its methods report false for transforms that are new.
+type ImportSource interface {
+	State(s *plan.Stage, group int) (blocks.ImportedState, bool)
+	// Calls returns the state of elements with pending asynchronous calls.
+	Calls() blocks.ImportedState
+	Reading(s *plan.Stage) (SourceProgress, bool)
+	// Written returns the number of the sink's last Prepare.
+	Written(sink *model.Node) (uint64, bool)
+	Totals() totals.ByName
+}
+
+// Import returns the initial snapshot of a key group that resumes from another runner's state.
+func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
+	var e changelog.Entry
+	if calls, err := job.CallsOf(past.Calls(), index); err != nil {
+		return nil, err
+	} else if calls != nil {
+		e.Set("calls", encode(calls))
+	}
+	for _, planned := range job.Plan.Stages {
+		s := &stage{Stage: planned}
+		if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
+			if r, ok := past.Reading(planned); ok {
+				importSourceProgress(&e, s, spec, r, index, job.Groups)
+			}
+		} else if sink, _ := sinkOf(planned); sink != nil {
+			if number, ok := past.Written(sink); ok {
+				e.Set(s.valueName("sink"), encode(writing{Written: true, Number: number}))
+			}
+		} else if from, ok := past.State(planned, index); ok {
+			log, err := job.Import(s.ID, index, from)
+			if err != nil {
+				return nil, err
+			}
+			e.Set(s.valueName("state"), log)
+		}
+	}
+	importTotals(&e, past.Totals(), index)
+	return &Snapshot{1, e}, nil
+}
+
+func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, r SourceProgress, index, groups int) {
+	saved := reading{Dealt: true, Watermark: int64(r.Watermark)}
+	var hand []source.Split
+	for n, x := range r.Left {
+		if ownerOfSplit(spec, n, groups) == index {
+			hand = append(hand, x)
+		}
+	}
+	if index == 0 {
+		saved.Listed, saved.Count = true, len(r.Left)
+		for _, id := range r.Known {
+			saved.Known = append(saved.Known, []byte(id))
+		}
+	}
+	e.Set(s.valueName("splits"), append(encode(toStoredSplits(hand)), '\n'))
+	e.Set(s.valueName("reader"), encode(saved))
+}
+
+// takeImportedCalls returns the pending calls saved by Import, or nil. The first part replaces them with their results.
+func (g *Group) takeImportedCalls() (calls *blocks.PendingCalls, err error) {
+	if err = g.log.readValue("calls", &calls); calls != nil {
+		delete(g.log.logged, "calls")
+		g.log.entry.Set("calls", nil)
+	}
+	return calls, err
+}
+
+// AreSinksCommitted reports whether the sinks have committed all elements that they have received.
+func (g *Group) AreSinksCommitted() bool {
+	return !slices.ContainsFunc(g.stages, func(s *stage) bool {
+		return s.sinkBuf != nil && (s.sinkBuf.blocks.size > 0 || s.sinkBuf.saved.Prepared != nil || !s.sinkBuf.saved.Written)
+	})
+}
+
+// An ExportTarget receives a key group's state for export to another runner.
+type ExportTarget interface {
+	// Groups returns the target's number of key groups.
+	Groups() int
+	State(s *plan.Stage, of blocks.ExportedState) error
+	Reading(s *plan.Stage, r SourceProgress)
+	Written(number uint64)
+	AddTotals(totals.ByName)
+}
+
+// Export passes the key group's state to f. The key group must be settled, and unchanged since its last cut.
+func (g *Group) Export(f ExportTarget) error {
+	f.AddTotals(g.exportTotals())
+	for _, s := range g.stages {
+		g.host.Enter(s.ID)
+		switch r := s.reader; {
+		case s.sinkBuf != nil:
+			f.Written(s.sinkBuf.saved.Number)
+		case r == nil:
+			exported, err := s.task.Export(f.Groups())
+			if err == nil {
+				err = f.State(s.Stage, exported)
+			}
+			if err != nil {
+				return err
+			}
+		case r.saved.Dealt:
+			read := SourceProgress{Left: append(fromStoredSplits(r.saved.Left), r.unopenedSplits()...), Watermark: s.out.Watermark}
+			for _, id := range r.saved.Known {
+				read.Known = append(read.Known, string(id))
+			}
+			f.Reading(s.Stage, read)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,185 @@
+package kafka
+
+import (
+	"context"
+	"runtime/pprof"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/internal/plan"
+	"github.com/millrace/millrace/internal/runner/diagnostics"
+	"github.com/millrace/millrace/model"
+	"github.com/millrace/millrace/runners"
+)
+
+// This file observes the worker every second, and adds the analyzer's diagnostics to reports.
+
+const (
+	observeEvery = time.Second
+	// Intervals, counted in observations, for refreshing log warnings and for aging quarantine rules, which age as
+	// if there were a checkpoint every ten seconds.
+	warnInterval, ruleAgingInterval = 3, 10
+	// visitTimeout is how long an observation waits for a key group.
+	visitTimeout = 100 * time.Millisecond
+)
+
+// startMonitoring monitors the job until stop is called.
+func (j *job) startMonitoring(a *application) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if err := engine.CallWithRecover(func() error { j.observeUntil(ctx, a); return nil }); err != nil { // monitoring must never fail a job
+			j.Logger.Error("worker monitoring failed, so diagnostics are disabled; this is a bug in Millrace", "error", err)
+			j.setAnalysis(nil)
+		}
+	})
+	return func() { cancel(); watching.Wait() }
+}
+
+func (j *job) observeUntil(ctx context.Context, a *application) {
+	tick, analyzer := time.NewTicker(observeEvery), diagnostics.NewAnalyzer(a.blocks.Plan, j.Logger)
+	defer tick.Stop()
+	for looks := 1; ; looks++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		obs := j.observation(time.Now())
+		if looks%warnInterval == 0 && obs.Report.Endless && obs.Tasks != nil {
+			j.warnings.Drops(obs.Report)
+		}
+		if looks%ruleAgingInterval == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
+			j.poison.rules.RecordDurableCheckpoint()
+		}
+		j.setAnalysis(analyzer.Analyze(obs))
+	}
+}
+
+func (j *job) setAnalysis(v *diagnostics.Analysis) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.analysis = v
+}
+
+// observation returns a snapshot of the job without diagnostics.
+func (j *job) observation(now time.Time) diagnostics.Observation {
+	j.mu.Lock()
+	s, obs, restart, waits, failures := j.session, diagnostics.Observation{Report: j.last}, j.restart, j.waitingReason, slices.Clone(j.failures)
+	j.mu.Unlock()
+	if s != nil {
+		obs = s.observation(now)
+	}
+	r := &obs.Report
+	if r.Restart, r.Failures, obs.Quarantines = restart, failures, j.QuarantineAfter > 0; r.Member != nil {
+		member := *r.Member
+		member.Waits, r.Member, r.Now = waits, &member, now
+	}
+	r.SetAside, obs.QuarantinedIn, obs.QuarantinedAt = j.poison.Tally.Read()
+	return obs
+}
+
+func (j *job) Report() runners.Report {
+	obs := j.observation(time.Now())
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.analysis.Add(&obs.Report, obs.Tasks != nil)
+	return obs.Report
+}
+
+// taskStatuses returns the status of each stage in all key groups, and adds the groupWorkers' measurements to r. It returns
+// nil if no key group is open. The caller holds s.mu.
+func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][]diagnostics.Task) {
+	units = slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.open })
+	if len(units) == 0 || s.script != nil { // scripted jobs have no real time
+		return nil
+	}
+	for id := range s.blocks.Plan.Stages {
+		tasks, stage := make([]diagnostics.Task, s.KeyGroups), &r.Stages[id]
+		for g := range tasks {
+			t := diagnostics.Task{TaskStatus: engine.TaskStatus{In: model.MaxTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp}, Out: model.MaxTimestamp, Remote: true}
+			if others := units[0].stats[id].Others; others != nil {
+				t.Out, t.Idle = others[g].Watermark, others[g].Idle
+			}
+			tasks[g] = t
+		}
+		for _, u := range units {
+			l := u.stats[id]
+			t := diagnostics.Task{TaskStatus: l.TaskStatus, Out: l.Watermark, Ended: l.Watermark == model.MaxTimestamp}
+			var wait time.Duration
+			t.Busy, t.InStep, wait = u.meter.stageTimes(id, r.Now)
+			tasks[u.index] = t
+			stage.Busy, stage.Wait, r.CatchingUp = stage.Busy+t.Busy, max(stage.Wait, wait), r.CatchingUp || !t.Loaded
+			if r.Member.Paused && !t.Ended && s.blocks.Plan.Stages[id].Head.Class == model.Source {
+				stage.Blocked++
+			}
+		}
+		all = append(all, tasks)
+	}
+	return all
+}
+
+// watermarkHolder implements Holder of [diagnostics.Observation].
+func (s *session) watermarkHolder(stage, group int) (h engine.HoldCause) {
+	ctx, cancel := context.WithTimeout(s.ctx, visitTimeout)
+	defer cancel()
+	for _, u := range s.openGroupWorkers([]int{group}) {
+		u.runOnGroupGoroutine(ctx, func() {
+			if t := u.group.EngineTask(stage); t != nil {
+				h = t.HoldCause()
+			}
+		})
+	}
+	return h
+}
+
+// A stageTimeMeter measures a groupWorker's time per stage.
+type stageTimeMeter struct {
+	labels []context.Context // for profiles, by stage
+
+	recordSentAt time.Time // send time of the record being processed, or zero; used only by the groupWorker
+
+	mu         sync.Mutex
+	stage      int
+	since      time.Time
+	busy, wait []time.Duration
+}
+
+const noStage = -1
+
+func (m *stageTimeMeter) begin(stages []*plan.Stage) {
+	m.stage, m.busy, m.wait, m.labels = noStage, make([]time.Duration, len(stages)), make([]time.Duration, len(stages)), nil
+	for _, s := range stages {
+		m.labels = append(m.labels, diagnostics.ProfileLabels(s))
+	}
+}
+
+// enter implements [keygroup.Host].
+func (m *stageTimeMeter) enter(stage int) {
+	labels := context.Background()
+	if stage != noStage {
+		labels = m.labels[stage]
+	}
+	pprof.SetGoroutineLabels(labels)
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.stage != noStage {
+		m.busy[m.stage] += now.Sub(m.since)
+	}
+	if m.stage, m.since = stage, now; stage != noStage && !m.recordSentAt.IsZero() {
+		m.wait[stage] = max(0, now.Sub(m.recordSentAt))
+	}
+}
+
+// stageTimes returns a stage's total busy time, the duration of its current work, and the transit time of its last record.
+func (m *stageTimeMeter) stageTimes(stage int, now time.Time) (busy, inStep, wait time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.stage == stage {
+		inStep = max(0, now.Sub(m.since))
+	}
+	return m.busy[stage], inStep, m.wait[stage]
+}

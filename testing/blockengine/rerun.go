@@ -1,0 +1,38 @@
+package blockengine
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/millrace/millrace/testing/internal/runby"
+)
+
+// rerunEnvVar is the variable that marks a subprocess started by Again.
+const rerunEnvVar = "MILLRACE_TEST_BLOCKS"
+
+// Adopt makes streamtest use this runner if the process was started by [Again]. Call it from an init function.
+func Adopt() {
+	if os.Getenv(rerunEnvVar) != "" {
+		runby.Run = Engine{}.Run
+	}
+}
+
+// Again reruns the package's tests in a subprocess with this runner in place of the direct runner, so every
+// streamtest pipeline must produce the same results on both. Tests that match the regular expression except are
+// skipped. Again itself is skipped with -short, which is used for the race detector, because this runner is
+// single-threaded.
+func Again(t *testing.T, except string) {
+	if testing.Short() {
+		t.Skip("reruns all tests; run without -short to enable")
+	}
+	if runby.Run != nil {
+		t.Skip("the tests are already running on another runner")
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.skip=^("+except+")$")
+	cmd.Env = append(os.Environ(), rerunEnvVar+"=1")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("the tests fail on the block runner: %v\n%s", err, strings.TrimSpace(string(out)))
+	}
+}

@@ -1,0 +1,139 @@
+package streamtest
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"google.golang.org/protobuf/testing/protocmp"
+)
+
+// defaultCmpOptions are the default options for comparing values.
+var defaultCmpOptions = cmp.Options{
+	cmp.Exporter(func(reflect.Type) bool { return true }),
+	protocmp.Transform(),
+	cmpopts.EquateEmpty(),
+	cmpopts.EquateNaNs(),
+}
+
+// Exactly is a [Capture] option that disables the default equivalences: empty slices and maps with nil ones, and NaN
+// with NaN. Because go-cmp allows only one option to apply to a value, Exactly is also required with any option that
+// compares those values.
+var Exactly cmp.Option = exactly{}
+
+type exactly struct{ cmp.Options }
+
+// newValueComparer returns the equality of a Capture with these options.
+func newValueComparer(t reflect.Type, opts []cmp.Option) valueComparer {
+	e := valueComparer{valueType: t, defaultsOnly: len(opts) == 0}
+	exact, messages := false, false
+	var add func(opts cmp.Options)
+	add = func(opts cmp.Options) {
+		for _, o := range opts {
+			switch o := o.(type) {
+			case cmp.Options:
+				add(o)
+			case exactly:
+				exact = true
+			default:
+				messages = messages || strings.Contains(fmt.Sprint(o), "protocmp.Transform")
+				e.compare = append(e.compare, o)
+			}
+		}
+	}
+	add(opts)
+	e.compare = append(e.compare, defaultCmpOptions[0])
+	if !messages {
+		e.compare = append(e.compare, defaultCmpOptions[1])
+	}
+	if !exact {
+		e.compare = append(e.compare, defaultCmpOptions[2:]...)
+	}
+	return e
+}
+
+// A valueComparer compares values of one type.
+type valueComparer struct {
+	valueType    reflect.Type
+	compare      cmp.Options
+	defaultsOnly bool // only the default options apply
+}
+
+// matchValues matches each value in want with an equal value in got. It returns the unmatched values of want in missing,
+// the unmatched values of got in extra, and the matched values of want in both.
+func (e valueComparer) matchValues(want, got []any) (missing, extra, both []any) {
+	likely, sure := e.bucketFunc(len(want) * len(got))
+	free := make([]bool, len(got))
+	byLikeness, all := map[any][]int{}, make([]int, len(got))
+	for i, v := range got {
+		free[i], all[i] = true, i
+		byLikeness[likely(v)] = append(byLikeness[likely(v)], i)
+	}
+	take := func(v any, among []int) bool {
+		i := slices.IndexFunc(among, func(i int) bool { return free[i] && cmp.Equal(v, got[i], e.compare) })
+		if i >= 0 {
+			free[among[i]] = false
+		}
+		return i >= 0
+	}
+	for _, v := range want {
+		if take(v, byLikeness[likely(v)]) {
+			both = append(both, v)
+		} else {
+			missing = append(missing, v)
+		}
+	}
+	if !sure {
+		unlike := missing
+		missing = nil
+		for _, v := range unlike {
+			if take(v, all) {
+				both = append(both, v)
+			} else {
+				missing = append(missing, v)
+			}
+		}
+	}
+	for i, v := range got {
+		if free[i] {
+			extra = append(extra, v)
+		}
+	}
+	return missing, extra, both
+}
+
+// bucketFunc returns a function that usually maps equal values to the same bucket, which avoids a quadratic number
+// of comparisons. If sure is true, values in different buckets are never equal.
+func (e valueComparer) bucketFunc(comparisons int) (like func(any) any, sure bool) {
+	const few = 1000
+	switch {
+	case comparisons <= few:
+		return func(any) any { return nil }, true
+	case e.defaultsOnly && isDirectlyComparable(e.valueType):
+		return func(v any) any { return v }, true
+	}
+	return func(v any) any { return formatValue(v) }, false
+}
+
+// isDirectlyComparable reports whether == is equivalent to the default options for values of type t.
+func isDirectlyComparable(t reflect.Type) bool {
+	if _, is := reflect.PointerTo(t).MethodByName("Equal"); is {
+		return false
+	}
+	switch k := t.Kind(); k {
+	case reflect.Array:
+		return isDirectlyComparable(t.Elem())
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if !isDirectlyComparable(f.Type) {
+				return false
+			}
+		}
+		return true
+	default: // a float may be NaN, which is not == to itself
+		return k == reflect.String || reflect.Bool <= k && k <= reflect.Uintptr
+	}
+}

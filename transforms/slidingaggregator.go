@@ -1,0 +1,137 @@
+package transforms
+
+import (
+	"github.com/millrace/millrace/internal/engine"
+	"github.com/millrace/millrace/model"
+)
+
+// A slidingAggregator aggregates a sliding range of elements, for one key at a time. With a [model.Inverter] or
+// engine.Retractor, it subtracts the elements that leave the range and stores the accumulator with the key.
+//
+// Other combiners use the two-stack algorithm. Sum aggregates the newer elements, and older[i] the last i+1 older
+// ones. When the older elements run out, the newer ones take their place, so the amortized cost per element is
+// constant.
+//
+// One type handles all combiners, because an interface would make Go instantiate each method several times.
+type slidingAggregator[V, A, O any] struct {
+	by      model.Combiner[V, A, O]
+	inverse model.Inverter[V, A]    // nil unless by is an Inverter
+	exact   engine.Retracting[V, O] // zero unless by is an engine.Retractor
+	keeps   foldMode                // kind of accumulator stored per key, if any
+	now     *V                      // input of the combiner, for error messages
+	end     int                     // index after the last element of the range
+	newer   int                     // the index of the first of the newer elements
+	older   []A
+}
+
+// A foldedKey is the per-key state of a slidingAggregator.
+type foldedKey[V, A any] struct {
+	Mode  foldMode
+	Since model.Timestamp // elements before it are not in the range
+	First int             // the index of the first element of the range
+	Sum   A
+	Exact []V // the accumulator of an engine.Retractor
+}
+
+// A foldMode identifies the range that an accumulator covers. After an upgrade, an accumulator of another mode
+// cannot be reused.
+type foldMode uint8
+
+const (
+	foldNone      foldMode = iota
+	foldTimeRange          // a sliding time range
+	foldWindow             // a window, whose elements all leave at once
+)
+
+func newSlidingAggregator[V, A, O any](by model.Combiner[V, A, O], over Preceding, now *V) slidingAggregator[V, A, O] {
+	f := slidingAggregator[V, A, O]{by: by, now: now}
+	f.inverse, _ = by.(model.Inverter[V, A])
+	if r, ok := by.(engine.Retractor[V, O]); ok {
+		f.exact = r.Retracting()
+	}
+	switch {
+	case over.Window != nil:
+		f.keeps = foldWindow
+	case f.inverse != nil || f.exact.Put != nil:
+		f.keeps = foldTimeRange
+	}
+	return f
+}
+
+// resetRange empties the range. The next element is the one at the index first.
+func (f *slidingAggregator[V, A, O]) resetRange(k *foldedKey[V, A], since model.Timestamp, first int) {
+	clear(f.older)
+	f.older = f.older[:0]
+	*k = foldedKey[V, A]{Mode: f.keeps, Since: since, First: first, Sum: f.by.New()}
+	f.end, f.newer = first, first
+}
+
+// add adds the next element.
+func (f *slidingAggregator[V, A, O]) add(k *foldedKey[V, A], v V) {
+	*f.now = v
+	if f.exact.Put != nil {
+		f.exact.Put(&k.Exact, f.now)
+	} else {
+		k.Sum = f.by.Add(k.Sum, v)
+	}
+	f.end++
+}
+
+// removeFirst removes the first element from the range.
+func (f *slidingAggregator[V, A, O]) removeFirst(k *foldedKey[V, A], elements []overElement[V]) {
+	*f.now = elements[k.First].Value
+	switch {
+	case f.exact.Take != nil:
+		f.exact.Take(&k.Exact, f.now)
+	case f.inverse != nil:
+		k.Sum = f.inverse.Subtract(k.Sum, *f.now)
+	default:
+		if len(f.older) == 0 {
+			f.rebuildOlder(elements[k.First:f.end])
+			k.Sum, f.newer = f.by.New(), f.end
+		}
+		f.older = f.older[:len(f.older)-1]
+	}
+	k.First++
+}
+
+// rebuildOlder computes the suffix aggregates of elements into older.
+func (f *slidingAggregator[V, A, O]) rebuildOlder(elements []overElement[V]) {
+	for i := len(elements) - 1; i >= 0; i-- {
+		*f.now = elements[i].Value
+		sum := f.by.Add(f.by.New(), *f.now)
+		if n := len(f.older); n > 0 {
+			sum = f.by.Merge(sum, f.older[n-1])
+		}
+		f.older = append(f.older, sum)
+	}
+}
+
+// removeBefore removes the elements earlier than since from the range.
+func (f *slidingAggregator[V, A, O]) removeBefore(k *foldedKey[V, A], since model.Timestamp, elements []overElement[V]) {
+	switch {
+	case since <= k.Since:
+	case f.keeps == foldWindow || f.end == 0 || elements[f.end-1].At < since:
+		f.resetRange(k, since, f.end)
+	default:
+		for elements[k.First].At < since {
+			f.removeFirst(k, elements)
+		}
+		k.Since = since
+	}
+}
+
+func (f *slidingAggregator[V, A, O]) result(k *foldedKey[V, A]) O {
+	if f.exact.Read != nil {
+		return f.exact.Read(&k.Exact)
+	}
+	n := len(f.older)
+	if n == 0 {
+		return f.by.Result(k.Sum)
+	}
+	all := f.by.Merge(f.by.New(), f.older[n-1])
+	if f.newer < f.end {
+		all = f.by.Merge(all, k.Sum)
+	}
+	return f.by.Result(all)
+}

@@ -167,17 +167,17 @@ type deadLetterSpec[T, U any] struct {
 
 // Fuse implements engine.FusedSpec.
 func (d deadLetterSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
-	next, dead := engine.Tee[U](outs[0]), engine.Tee[DeadLetter[T]](outs[1])
+	next, dead := engine.CollectOutput(op, engine.Tee[U](outs[0])), engine.Tee[DeadLetter[T]](outs[1])
 	var u U
 	var letter DeadLetter[T]
-	return engine.Emit[T](func(m *model.Meta, v *T) {
+	return engine.AcceptBatches(op, func(m *model.Meta, v *T) {
 		if op.Failed() {
 			return
 		}
 		op.Enter(m, v)
 		var err error
 		attempts := 0
-		for attempts < d.attempts && !errors.As(err, new(permanentError)) {
+		for attempts < d.attempts && (err == nil || !errors.As(err, new(permanentError))) {
 			attempts++
 			if u, err = d.invokeWithRecover(op.Context(), *v); err == nil {
 				next(m, &u)

@@ -137,7 +137,7 @@ func Do[T, U any](c model.PCollection[T], fn func(ctx context.Context, e model.E
 	d := doDefinition(c, "Do", fn == nil, withRecordedFunction(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
 	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *currentElement) func(context.Context, model.Element[T]) error {
-		out := newOutput[U](op, in, outs[0])
+		out := newFirstOutput[U](op, in, outs[0])
 		return func(ctx context.Context, e model.Element[T]) error { return fn(ctx, e, out) }
 	})
 	return model.OutputOf[U](c.Pipeline(), c.Pipeline().Add(d), 0)
@@ -158,7 +158,7 @@ func MapElement[T, U any](c model.PCollection[T], fn func(model.Element[T]) U, o
 	d.Traits.KeepsAll = true
 	d.Outputs = []reflect.Type{reflect.TypeFor[U]()}
 	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *currentElement) func(context.Context, model.Element[T]) error {
-		out := newOutput[U](op, in, outs[0])
+		out := newFirstOutput[U](op, in, outs[0])
 		return func(_ context.Context, e model.Element[T]) error {
 			out.Emit(fn(e))
 			return nil
@@ -185,7 +185,7 @@ func ParDo[T, U any](c model.PCollection[T], fn DoFn[T, U], opts ...model.Option
 			fn = i.Instance()
 		}
 		registerLifecycleMethods(op, fn, in)
-		out := newOutput[U](op, in, outs[0])
+		out := newFirstOutput[U](op, in, outs[0])
 		return func(ctx context.Context, e model.Element[T]) error {
 			return fn.Process(ctx, e, out)
 		}
@@ -200,7 +200,7 @@ func Do2[T, A, B any](c model.PCollection[T], fn func(ctx context.Context, e mod
 	d := doDefinition(c, "Do2", fn == nil, withRecordedFunction(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B]()}
 	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *currentElement) func(context.Context, model.Element[T]) error {
-		a, b := newOutput[A](op, in, outs[0]), newOutput[B](op, in, outs[1])
+		a, b := newFirstOutput[A](op, in, outs[0]), newOutput[B](op, in, outs[1])
 		return func(ctx context.Context, e model.Element[T]) error {
 			return fn(ctx, e, a, b)
 		}
@@ -217,7 +217,7 @@ func Do3[T, A, B, C any](c model.PCollection[T], fn func(ctx context.Context, e 
 	d := doDefinition(c, "Do3", fn == nil, withRecordedFunction(fn, opts))
 	d.Outputs = []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C]()}
 	d.Spec = doSpec[T](func(op *engine.Op, outs [][]any, in *currentElement) func(context.Context, model.Element[T]) error {
-		x, y, z := newOutput[A](op, in, outs[0]), newOutput[B](op, in, outs[1]), newOutput[C](op, in, outs[2])
+		x, y, z := newFirstOutput[A](op, in, outs[0]), newOutput[B](op, in, outs[1]), newOutput[C](op, in, outs[2])
 		return func(ctx context.Context, e model.Element[T]) error {
 			return fn(ctx, e, x, y, z)
 		}
@@ -230,6 +230,25 @@ func Do3[T, A, B, C any](c model.PCollection[T], fn func(ctx context.Context, e 
 //go:noinline
 func newOutput[U any](op *engine.Op, in *currentElement, outs []any) Output[U] {
 	return Output[U]{&outputState[U]{op: op, in: in, next: engine.Tee[U](outs)}}
+}
+
+// newFirstOutput is newOutput for the first output of a [doSpec], which may be batched.
+//
+//go:noinline
+func newFirstOutput[U any](op *engine.Op, in *currentElement, outs []any) Output[U] {
+	out := newOutput[U](op, in, outs)
+	if keepsBatches(op) {
+		out.s.next = engine.CollectOutput(op, out.s.next)
+	}
+	return out
+}
+
+// keepsBatches reports whether the results of a [doSpec] for one batch share a window.
+//
+//go:noinline
+func keepsBatches(op *engine.Op) bool {
+	w := op.Node.Inputs[0].Windowing
+	return len(op.Node.Outputs) > 0 && (w.Assigned || normalizeStrategy(w.Strategy).Windows == nil)
 }
 
 //go:noinline
@@ -251,7 +270,7 @@ func doSpec[T any](build func(op *engine.Op, outs [][]any, in *currentElement) f
 	return func(op *engine.Op, outs [][]any) any {
 		in := &currentElement{}
 		process := build(op, outs, in)
-		return engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) {
+		emit := engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) {
 			if op.Failed() {
 				return
 			}
@@ -265,6 +284,10 @@ func doSpec[T any](build func(op *engine.Op, outs [][]any, in *currentElement) f
 				op.Fail(m, *v, err)
 			}
 		}))
+		if keepsBatches(op) {
+			engine.AcceptBatches(op, emit)
+		}
+		return emit
 	}
 }
 

@@ -20,7 +20,8 @@ import (
 func FlatMap[T, U any](c model.PCollection[T], fn func(T) iter.Seq[U], opts ...model.Option) model.PCollection[U] {
 	return addElementwise(c, "FlatMap", model.Traits{}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var u U
-		return func(m *model.Meta, v *T) {
+		next = engine.CollectOutput(op, next)
+		return engine.AcceptBatches(op, func(m *model.Meta, v *T) {
 			op.Enter(m, v)
 			for u = range fn(*v) {
 				next(m, &u)
@@ -29,6 +30,6 @@ func FlatMap[T, U any](c model.PCollection[T], fn func(T) iter.Seq[U], opts ...m
 				}
 				op.Enter(m, v)
 			}
-		}
+		})
 	}, withRecordedFunction(fn, opts))
 }

@@ -82,7 +82,8 @@ func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, er
 	}
 	return addElementwise(c, "TryMap", model.Traits{KeepsAll: true}, fn == nil, func(op *engine.Op, next engine.Emit[U]) engine.Emit[T] {
 		var u U
-		return func(m *model.Meta, v *T) {
+		next = engine.CollectOutput(op, next)
+		return engine.AcceptBatches(op, func(m *model.Meta, v *T) {
 			if op.Failed() {
 				return
 			}
@@ -96,6 +97,6 @@ func TryMap[T, U any](c model.PCollection[T], fn func(context.Context, T) (U, er
 			default:
 				op.Fail(m, *v, err)
 			}
-		}
+		})
 	}, withRecordedFunction(fn, opts))
 }

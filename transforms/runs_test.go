@@ -71,6 +71,38 @@ var runScenarios = map[string]struct {
 		some := transforms.Filter(c, func(i int) bool { return i%7 != 0 && i/400 != 3 }) // some runs are dropped whole
 		writeTrial(x, transforms.Map(transforms.FilterMap(some, trialThirds), func(i int) int { return -i }))
 	}},
+	"TryMap, FlatMap and Do": {build: func(x *runTrial, c trialNumbers) {
+		some := transforms.TryMap(c, func(_ context.Context, i int) (int, error) {
+			if i%7 == 0 {
+				return 0, transforms.ErrSkip
+			}
+			return i, nil
+		})
+		repeated := transforms.FlatMap(some, func(i int) iter.Seq[int] { // some elements fill several batches
+			return slices.Values(slices.Repeat([]int{i}, []int{0, 1, 2, 300}[i%3+1/(1+i%1000)]))
+		})
+		writeTrial(x, transforms.Do(repeated, func(_ context.Context, e model.Element[int], out transforms.Output[string]) error {
+			out.EmitAt(e.Timestamp+model.Timestamp(e.Value), fmt.Sprint(e.Value))
+			return nil
+		}))
+	}},
+	"dead letters": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
+		var bad transforms.DeadLetters[int]
+		writeTrial(x, transforms.TryMap(c, func(_ context.Context, i int) (int, error) { return 1000 / (i % 50), nil }, bad.To()))
+		writeTrial(x, bad.Collection())
+	}},
+	"a FlatMap that reuses the memory of its results": {writes: true, build: func(x *runTrial, c trialNumbers) {
+		writeTrial(x, transforms.FlatMap(c, func(i int) iter.Seq[[]int] {
+			return func(yield func([]int) bool) {
+				for one := []int{i}; one[0] < i+3 && yield(one); one[0]++ {
+				}
+			}
+		}))
+	}},
+	"a Do in overlapping windows": {reads: true, writes: true, build: func(x *runTrial, c trialNumbers) {
+		windows := transforms.Window(c, model.WindowingStrategy{Windows: windowing.Sliding{Size: 2 * time.Second, Every: time.Second}})
+		writeTrial(x, transforms.MapElement(windows, func(e model.Element[int]) int64 { return int64(e.Window.End) }))
+	}},
 	"branches that meet again": {anyOrder: true, build: func(x *runTrial, c trialNumbers) {
 		writeTrial(x, transforms.Flatten(c, transforms.FilterMap(c, trialThirds), transforms.Map(c, func(i int) int { return -i })))
 	}},
@@ -170,7 +202,7 @@ func TestBatchesMatchSingleCalls(t *testing.T) {
 func TestBatchesHashIntegersLikeSingleCalls(t *testing.T) {
 	x := &runTrial{inRuns: true, n: 500}
 	negative := func(i int) int { return -(i % 5) }
-	singly := transforms.TryMap(x.numbers(), func(_ context.Context, i int) (int, error) { return negative(i), nil })
+	singly := transforms.Map(transforms.Partition(x.numbers(), 1, func(int) int { return 0 })[0], negative)
 	writeTrial(x, transforms.Count(transforms.Flatten(transforms.Map(x.numbers(), negative), singly)))
 	if _, err := x.run(t); err != nil || x.fills == 0 || len(x.written) != 5 {
 		t.Errorf("got %v, after %d calls of Fill: %v", err, x.fills, x.written)
@@ -222,6 +254,26 @@ var failingInRuns = map[string]func(x *runTrial, c trialNumbers, check func(int)
 	},
 	"FilterMap": func(x *runTrial, c trialNumbers, check func(int)) {
 		writeTrial(x, transforms.FilterMap(c, func(i, out *int) bool { check(*i); return trialThirds(i, out) }))
+	},
+	"TryMap": func(x *runTrial, c trialNumbers, check func(int)) {
+		writeTrial(x, transforms.TryMap(c, func(_ context.Context, i int) (_ int, err error) {
+			defer func() { err, _ = recover().(error) }()
+			check(i)
+			return i, nil
+		}))
+	},
+	"a Map downstream of a FlatMap": func(x *runTrial, c trialNumbers, check func(int)) {
+		thrice := transforms.FlatMap(c, func(i int) iter.Seq[int] { return slices.Values([]int{i, i, i}) })
+		writeTrial(x, transforms.Map(thrice, func(i int) int { check(i); return i }))
+	},
+	"a Do that has emitted a full batch": func(x *runTrial, c trialNumbers, check func(int)) {
+		writeTrial(x, transforms.Do(c, func(_ context.Context, e model.Element[int], out transforms.Output[int]) error {
+			for range 1 + 128/(1+e.Value%200) {
+				out.Emit(-1)
+			}
+			check(e.Value)
+			return nil
+		}))
 	},
 	"KeyBy in windows": func(x *runTrial, c trialNumbers, check func(int)) {
 		transforms.KeyBy(transforms.Window(c, trialSeconds), func(i int) int { check(i); return i })
@@ -391,20 +443,36 @@ func TestBatchesGetTheSameEventTimesAsSingleElements(t *testing.T) {
 }
 
 func TestElementOfAFillerIsQuarantined(t *testing.T) {
-	x := &runTrial{inRuns: true, n: 500}
-	checked := transforms.Map(x.numbers(), func(i int) int {
+	check := func(i int) int {
 		if i == 200 {
 			panic(errInARun)
 		}
 		return i
-	})
-	writeTrial(x, transforms.CombineGlobally(checked, transforms.Sum[int]))
-	report, err := direct.Runner{
-		Parallelism: 1, Checkpoints: direct.Checkpoints{Dir: t.TempDir()}, Restart: restart.FixedDelay{Attempts: 3}, QuarantineAfter: 1,
-		Logger: slog.New(slog.DiscardHandler),
-	}.Run(t.Context(), &x.Pipeline)
-	if want := fmt.Sprint(499*500/2-200, " at "); err != nil || report.SetAside != 1 || len(x.written) != 1 || !strings.HasPrefix(x.written[0], want) {
-		t.Errorf("got %v, %d set aside, and %v", err, report.SetAside, x.written)
+	}
+	for name, read := range map[string]func(*runTrial) trialNumbers{
+		"Map": func(x *runTrial) trialNumbers { return transforms.Map(x.numbers(), check) },
+		"TryMap": func(x *runTrial) trialNumbers {
+			return transforms.TryMap(x.numbers(), func(_ context.Context, i int) (int, error) { return check(i), nil })
+		},
+		"event time": func(x *runTrial) trialNumbers {
+			at := func(i int) model.Timestamp { return trialTime(check(i)) }
+			return transforms.Read(&x.Pipeline, source.WithEventTime(trialSource{x}, at, source.AtEnd()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := &runTrial{inRuns: true, n: 500}
+			writeTrial(x, transforms.CombineGlobally(read(x), transforms.Sum[int]))
+			report, err := direct.Runner{
+				Parallelism: 1, Checkpoints: direct.Checkpoints{Dir: t.TempDir()}, Restart: restart.FixedDelay{Attempts: 3}, QuarantineAfter: 1,
+				Logger: slog.New(slog.DiscardHandler),
+			}.Run(t.Context(), &x.Pipeline)
+			if want := fmt.Sprint(499*500/2-200, " at "); err != nil || report.SetAside != 1 || len(x.written) != 1 || !strings.HasPrefix(x.written[0], want) {
+				t.Errorf("got %v, %d quarantined, and %v", err, report.SetAside, x.written)
+			}
+			if x.fills == 0 {
+				t.Error("quarantine disabled batches")
+			}
+		})
 	}
 }
 

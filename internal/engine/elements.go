@@ -12,8 +12,7 @@ import (
 
 // This file passes element batches between the operators of a stage. Every operator has an Emit and may also accept
 // batches. A batch starts at the head of the stage and completes within one step, so watermarks and barriers never
-// split it. Single elements are never collected into a batch, because their owner may reuse the memory after the
-// Emit returns.
+// split it.
 //
 // None of this code is generic; an operator that accepts batches adds one closure per type, for its loop. Functions
 // that create closures are marked noinline, because Go would otherwise copy the closures into their generic callers.
@@ -80,24 +79,24 @@ func (o *Op) emitBatch(e *Elements) {
 }
 
 // emitsBatches reports whether all consumers of o's first output accept batches. The result may change when a sink
-// opens its writer. Batching is disabled when quarantine is enabled, because poison filters work on single elements.
+// opens its writer. Batching is suspended while a poison filter is armed, because filters work on single elements.
 func (o *Op) emitsBatches() bool {
 	for _, next := range o.consumers {
 		if next.processBatch == nil && !(next.forwardsBatches && next.emitsBatches()) {
 			return false
 		}
 	}
-	return len(o.consumers) > 0 && !o.QuarantineEnabled()
+	return len(o.consumers) > 0 && !(o.QuarantineEnabled() && o.task.cfg.PoisonFilter.Armed())
 }
 
 // staysBatched reports whether o's output remains batched to the end of the stage.
 func (o *Op) staysBatched() bool {
 	for _, next := range o.consumers {
-		if len(next.consumers) > 0 && !next.staysBatched() {
+		if next.unpacksBatches || len(next.consumers) > 0 && !next.staysBatched() {
 			return false
 		}
 	}
-	return o.emitsBatches()
+	return !o.QuarantineEnabled() && o.emitsBatches() // a filter may be armed at any time
 }
 
 // element returns the element most recently passed to user code. The value is nil if the code received a batch and
@@ -125,6 +124,9 @@ type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.St
 //go:noinline
 func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {
 	wrapper, wraps := r.(fillReporter)
+	// A bounded source does not run out of data, so a short batch must not end the poll. That would emit a watermark, and
+	// make lateness depend on the reader's buffers.
+	bounded := o.Node.Spec.(SourceSpec).Bounded()
 	return func(ctx context.Context, max int) (source.Status, error) {
 		if max < 1 || wraps && !wrapper.Fills() || !o.emitsBatches() {
 			return read(ctx, max)
@@ -147,7 +149,7 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 				o.emitBatch(e)
 				o.task.cursor.op = nil // attribute later panics to the reader
 			}
-			if left -= n; left == 0 || n < room || st != (source.Status{}) || err != nil || o.Failed() {
+			if left -= n; left == 0 || n == 0 || n < room && !bounded || st != (source.Status{}) || err != nil || o.Failed() {
 				return st, err
 			}
 		}
@@ -161,6 +163,9 @@ func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFu
 func (o *Op) writeBatches(write func(values any, m *sink.Metas) error) {
 	w := o.Node.Inputs[0].Windowing
 	if !w.Assigned && !isGlobalWindowFn(w.Strategy.Windows) { // each element needs its own window assignment
+		return
+	}
+	if o.QuarantineEnabled() { // WriteAll need not identify the element on which it fails
 		return
 	}
 	var run Elements

@@ -39,6 +39,8 @@ type Op struct {
 	consumers       []*Op           // consumers of the first output
 	processBatch    func(*Elements) // nil if the op accepts only single elements or forwards batches
 	forwardsBatches bool            // see ForwardBatches
+	unpacksBatches  bool            // see AcceptBatches
+	collector       *collector      // see CollectOutput; may be nil
 
 	gate     *Gate           // nil until it is requested
 	withheld []WithheldDelta // see CountWithheld
@@ -124,6 +126,7 @@ func (o *Op) OnPrepare(shard sink.Shard, f func() ([]byte, error)) { o.shard, o.
 
 // Fail fails the task with an error that user code returned for element v. Only the first error is kept.
 func (o *Op) Fail(m *model.Meta, v any, err error) {
+	o.collector.flush()    // an earlier element may fail downstream
 	if !o.LookupFailed() { // a failed side input lookup is the root cause and takes precedence
 		o.task.err = o.userError(m, v, err)
 	}

@@ -26,6 +26,8 @@ type codec struct {
 	yearless bool
 	// verbatim is set if the cell's bytes are passed on unmodified.
 	verbatim bool
+	// custom is set if the type's own methods convert the cell.
+	custom bool
 	// number is set for numeric fields, and integer for integer fields.
 	number, integer bool
 }
@@ -185,7 +187,7 @@ func hasTextMethods(t reflect.Type) bool {
 // textCodec returns a codec that uses the type's text marshaling methods. Only pointer fields need per-row
 // reflection, to allocate the value.
 func textCodec(t reflect.Type, pointer bool) codec {
-	c := codec{text: true, pointer: pointer, verbatim: true}
+	c := codec{text: true, pointer: pointer, verbatim: true, custom: true}
 	methods := reflect.PointerTo(t)
 	if pointer {
 		methods = t

@@ -55,10 +55,12 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 	if err != nil {
 		return nil, err
 	}
+	dec.parser.used = []int{}
 	for i, f := range s.fields {
 		if columns[i] < 0 {
 			continue
 		}
+		dec.parser.used = append(dec.parser.used, columns[i])
 		set := f.codec.set(row.FieldByIndex(f.index))
 		if f.codec.number {
 			set = d.numbers.wrapSetter(set, f.codec.integer)

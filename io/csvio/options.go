@@ -61,8 +61,8 @@ type Options[T any] struct {
 	// TrimSpace trims spaces and tabs, other than the Comma, around unquoted fields and outside the quotes of quoted
 	// fields. It also skips whitespace-only lines.
 	TrimSpace bool
-	// SingleLineRecords declares that no field contains a line ending, which allows large files to be split and read
-	// in parallel. A record that violates this is a bad row. By default each file is one split, because a line
+	// SingleLineRecords declares that no field contains a line ending, which allows large files to be split among
+	// tasks. A record that violates this is a bad row. By default each file is one split, because a line
 	// ending at an arbitrary offset could be inside quotes.
 	SingleLineRecords bool
 	// Zone is the time zone for layouts without one, for example time.LoadLocation("Europe/Berlin"); nil means UTC.

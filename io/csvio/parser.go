@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+	"slices"
 
 	"github.com/millrace/millrace/internal/util/plural"
 	"github.com/millrace/millrace/io/internal/filesource"
@@ -24,6 +25,8 @@ type parser struct {
 	record []byte
 	// fields holds the unquoted field values; an empty field that was not quoted is nil.
 	fields [][]byte
+	// used, if not nil, lists the only fields that are needed. The others may hold stale data.
+	used   []int
 	starts []int // offset of each field in record
 	spans  []fieldSpan
 	// unescaped holds the fields that contained doubled quotes or escapes.
@@ -117,29 +120,54 @@ func (p *parser) inputError(err error) error {
 
 // parsePlain splits a record without quotes.
 func (p *parser) parsePlain() {
-	fields, starts := p.fields[:0], p.starts[:0]
-	record, from, at := p.record, 0, 0
-	const lowBits = 0x7f7f7f7f7f7f7f7f
-	for commas := uint64(p.comma) * 0x0101010101010101; at+8 <= len(record); at += 8 { // eight bytes at a time
-		w := binary.LittleEndian.Uint64(record[at:]) ^ commas
-		for found := ^(w&lowBits + lowBits | w | lowBits); found != 0; found &= found - 1 {
-			end := at + bits.TrailingZeros64(found)/8
-			fields, starts = append(fields, nilIfEmpty(record[from:end])), append(starts, from)
-			from = end + 1
+	record := p.record
+	starts := append(p.starts[:0], 0)
+	for at := 0; at < len(record); at += 64 {
+		for found := positionsOf(record[at:], p.comma); found != 0; found &= found - 1 {
+			starts = append(starts, at+bits.TrailingZeros64(found)+1)
 		}
 	}
-	for ; at < len(record); at++ {
-		if record[at] == p.comma {
-			fields, starts = append(fields, nilIfEmpty(record[from:at])), append(starts, from)
-			from = at + 1
+	n := len(starts)
+	starts = append(starts, len(record)+1)
+	fields, columns := slices.Grow(p.fields[:0], n)[:n], p.used
+	if columns == nil {
+		for i := range n {
+			columns = append(columns, i)
 		}
 	}
-	p.fields, p.starts = append(fields, nilIfEmpty(record[from:])), append(starts, from)
-	if p.trim || len(p.nulls) > 0 {
-		for i, field := range p.fields {
-			p.fields[i] = p.normalizeUnquoted(field)
+	normalize := p.trim || len(p.nulls) > 0
+	for _, i := range columns {
+		if i >= n {
+			continue
+		}
+		if field := record[starts[i] : starts[i+1]-1]; normalize {
+			fields[i] = p.normalizeUnquoted(field)
+		} else {
+			fields[i] = nilIfEmpty(field)
 		}
 	}
+	p.fields, p.starts = fields, starts[:n]
+}
+
+// positionsOf returns a bit for each of the first 64 bytes of b that equals c. Its branches depend only on the length, so
+// the CPU predicts them better than those of a search.
+func positionsOf(b []byte, c byte) (found uint64) {
+	const lowBits, gather = 0x7f7f7f7f7f7f7f7f, 0x0002040810204081 // multiplying by gather packs the high bits into a byte
+	n, pattern := min(len(b), 64), uint64(c)*0x0101010101010101
+	if n < 8 {
+		for i := range n {
+			if b[i] == c {
+				found |= 1 << i
+			}
+		}
+		return found
+	}
+	for at := 0; at < n; at += 8 {
+		from := min(at, n-8) // the last word may overlap the previous one
+		w := binary.LittleEndian.Uint64(b[from:]) ^ pattern
+		found |= ^(w&lowBits + lowBits | w | lowBits) * gather >> 56 << (from & 63)
+	}
+	return found
 }
 
 // normalizeUnquoted applies trimming and null markers to an unquoted field.

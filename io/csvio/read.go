@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/millrace/millrace/internal/util/stamping"
@@ -40,8 +41,11 @@ func Read[T any](p *model.Pipeline, pattern string, opts Options[T], more ...mod
 // If rows have event times and OutOfOrderness is set, files are read in order of their initial event times, so that
 // windows fire incrementally.
 //
-// Each file is one split, unless SingleLineRecords is set and the file is uncompressed. Resuming in a compressed
-// file decompresses it again from the start. Reading allocates only for text fields. Computing the line number for
+// Each file is one split, unless SingleLineRecords is set and the file is uncompressed. A large local file in UTF-8
+// is still parsed on several cores, and its rows keep their order; a field with an UnmarshalText method disables
+// that. Resuming in a compressed file decompresses it again from the start.
+//
+// Reading allocates only for text fields. Computing the line number for
 // an error in a partial-file split takes a pass over the file.
 func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	p, at := readPlanOf(pattern, &opts), opts.EventTime
@@ -57,7 +61,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 //
 //go:noinline
 func newRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[T] {
-	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
+	return filesource.NewParallel(p.files, p.allowsParallel(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
 		row, zero := new(T), *new(T)
 		dec, year, err := p.newDecoder(ctx, in, row, func() model.Timestamp { return stamping.Peek(at, row) })
 		if err != nil {
@@ -133,7 +137,7 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 //
 //go:noinline
 func newOutcomeSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
-	return filesource.New(p.files, func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
+	return filesource.NewParallel(p.files, p.allowsParallel(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
 		o, zero := new(outcome[T]), *new(outcome[T])
 		dec, year, err := p.newDecoder(ctx, in, &o.Row, func() model.Timestamp { return stamping.Peek(at, &o.Row) })
 		if err != nil {
@@ -167,6 +171,12 @@ type readPlan struct {
 	dialect dialect
 	// checksYear is set if event times may lack a year. Followed files take the year from the file's time instead.
 	checksYear bool
+}
+
+// allowsParallel reports whether parts of a file may be decoded out of order, and more than once. That would be visible
+// to the check of years, and to UnmarshalText methods with side effects.
+func (p *readPlan) allowsParallel() bool {
+	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.custom })
 }
 
 // newDecoder returns a decoder that reads from in into *row. at returns that row's event time, if any. If year is not

@@ -83,7 +83,12 @@ func (s *decodingSource[M, T]) Open(ctx context.Context, split source.Split) (so
 			r.emit(&v, t)
 		}
 	}
-	return r, nil
+	if _, ok := inner.(source.Filler[M]); !ok { // it may reuse the memory of a message, which a codec may have retained
+		return r, nil
+	}
+	f := &fillingReader[M, T]{reader: r}
+	f.collect = func(v *T, t model.Timestamp) { f.values, f.times = append(f.values, *v), append(f.times, t) }
+	return f, nil
 }
 
 type reader[M, T any] struct {
@@ -106,4 +111,21 @@ func (r *reader[M, T]) Read(ctx context.Context, limit int, emit func(*T, model.
 		return source.Status{}, r.err
 	}
 	return status, err
+}
+
+// A fillingReader is a reader that implements [source.Filler].
+type fillingReader[M, T any] struct {
+	*reader[M, T]
+	collect func(*T, model.Timestamp)
+	// The results of the Fill in progress.
+	values []T
+	times  []model.Timestamp
+}
+
+func (r *fillingReader[M, T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error) {
+	r.values, r.times = vs[:0], times[:0]
+	status, err := r.Read(ctx, len(vs), r.collect)
+	n := len(r.values)
+	r.values, r.times = nil, nil
+	return n, status, err
 }

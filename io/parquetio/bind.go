@@ -26,26 +26,22 @@ type columnBinder struct {
 	rowBytes int64
 }
 
-// bindRow returns the fieldReader of a whole row. Fields without a column take their values from the partitions.
-func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.Partitions) (fieldReader, error) {
-	fill, err := b.bindStruct(s, root, partitions)
-	var counted *columnReader
-	if err == nil && len(b.columns) == 0 { // one column must confirm the number of rows that the footer declares
+// bindRow returns the reader of whole rows. Fields without a column take their values from the partitions.
+func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.Partitions) (*rowReader, error) {
+	fields, err := b.bindFields(s, root, partitions)
+	if err != nil {
+		return nil, err
+	}
+	if len(b.columns) == 0 { // one column must confirm the number of rows that the footer declares
 		leaf := root
 		for len(leaf.children) > 0 {
 			leaf = leaf.children[0]
 		}
-		counted = &columnReader{schemaNode: leaf}
+		counted := &columnReader{schemaNode: leaf}
 		b.columns = append(b.columns, counted)
+		fields = append(fields, boundField{fill: func(unsafe.Pointer) error { return counted.skipRows(1) }})
 	}
-	return func(p unsafe.Pointer) error {
-		if b.rowBytes = 0; counted != nil {
-			if err := counted.skipRows(1); err != nil {
-				return err
-			}
-		}
-		return fill(p)
-	}, err
+	return newRowReader(b, fields), nil
 }
 
 // addRowBytes adds size bytes of column n to the current row.
@@ -109,7 +105,8 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 	case s.kind == mapShape && n.class == logicalMap && wrapped && len(n.children[0].children) == 2:
 		return b.bindMap(s, n.children[0])
 	case s.kind == structShape && n.class == logicalStruct:
-		return b.bindStruct(s, n, nil)
+		fields, err := b.bindFields(s, n, nil)
+		return func(p unsafe.Pointer) error { return readFields(fields, p) }, err
 	}
 	set := setterOf(s, n)
 	if set == nil || len(n.children) > 0 {
@@ -143,10 +140,14 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 			}
 		}
 		if err := set(v, p); err != nil {
-			return fmt.Errorf("column %q does not fit %s, a %v: %w", n.path, s.path, s.typ, err)
+			return conversionError(s, n, err)
 		}
 		return nil
 	}, nil
+}
+
+func conversionError(s *typeShape, n *schemaNode, err error) error {
+	return fmt.Errorf("column %q does not fit %s, a %v: %w", n.path, s.path, s.typ, err)
 }
 
 // listElementOf returns a list's element node, following Parquet's backward-compatibility rules.
@@ -181,12 +182,24 @@ func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	}
 }
 
-func (b *columnBinder) bindStruct(s *typeShape, n *schemaNode, partitions hive.Partitions) (fieldReader, error) {
-	type bound struct {
-		offset uintptr
-		fill   fieldReader
+// A boundField is a field of a struct, bound to its columns.
+type boundField struct {
+	field
+	fill fieldReader
+	// column is the field's only column, if it has one value in each row.
+	column *columnReader
+}
+
+func readFields(fields []boundField, p unsafe.Pointer) error {
+	for i := range fields {
+		if err := fields[i].fill(unsafe.Add(p, fields[i].offset)); err != nil {
+			return err
+		}
 	}
-	var fields []bound
+	return nil
+}
+
+func (b *columnBinder) bindFields(s *typeShape, n *schemaNode, partitions hive.Partitions) (fields []boundField, err error) {
 	taken := map[*schemaNode]string{}
 	for _, f := range s.fields {
 		child, err := matchColumn(s, f, n)
@@ -200,7 +213,7 @@ func (b *columnBinder) bindStruct(s *typeShape, n *schemaNode, partitions hive.P
 				if err != nil {
 					return nil, err
 				}
-				fields = append(fields, bound{f.offset, fill})
+				fields = append(fields, boundField{field: f, fill: fill})
 			case !f.optional:
 				return nil, fmt.Errorf(`no column %q for %s; the columns are %s; name one in the tag, as in parquet:"name", or tag the field optional`, f.name, f.path, n.childNames())
 			}
@@ -214,19 +227,16 @@ func (b *columnBinder) bindStruct(s *typeShape, n *schemaNode, partitions hive.P
 		if err != nil {
 			return nil, err
 		}
-		fields = append(fields, bound{f.offset, fill})
+		bound := boundField{field: f, fill: fill}
+		if len(child.children) == 0 && !child.repeated {
+			bound.column = b.columns[len(b.columns)-1]
+		}
+		fields = append(fields, bound)
 	}
 	if len(fields) == 0 {
 		return nil, fmt.Errorf("no column matches any field of %s; the columns are %s", s.path, n.childNames())
 	}
-	return func(p unsafe.Pointer) error {
-		for _, f := range fields {
-			if err := f.fill(unsafe.Add(p, f.offset)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}, nil
+	return fields, nil
 }
 
 // matchColumn returns the column of a field of s, or nil if it has none.

@@ -26,6 +26,8 @@ type columnReader struct {
 	first bool
 	// strings is set if the column is read into a string.
 	strings *sharedStrings
+	// dense is the unread part of page, if a rowReader reads it directly. In that case, from is nil.
+	dense densePage
 }
 
 var errTooFewValues = corruptError(errors.New("a column has fewer values than its row group has rows"))
@@ -35,7 +37,7 @@ func (c *columnReader) begin(pages parquet.Pages) {
 		c.values = make([]parquet.Value, batchValues)
 	}
 	c.pages, c.from, c.values, c.at = pages, nil, c.values[:0], 0
-	c.first = true
+	c.first, c.dense = true, densePage{}
 }
 
 // peek returns the next value. The error is errTooFewValues at the end of the row group.
@@ -61,16 +63,8 @@ func (c *columnReader) fill() (err error) {
 	defer c.stored.recoverCorruption(&err)
 	for c.values, c.at = c.values[:0], 0; len(c.values) == 0 && c.pages != nil; {
 		if c.from == nil {
-			parquet.Release(c.page)
-			if c.page, err = c.pages.ReadPage(); err == io.EOF {
-				pages := c.pages
-				c.pages = nil
-				return pages.Close()
-			} else if err != nil {
+			if err := c.nextPage(); err != nil || c.pages == nil {
 				return err
-			}
-			if c.from = c.page.Values(); c.strings != nil {
-				c.strings.beginPage(c.page)
 			}
 		}
 		n, err := c.from.ReadValues(c.values[:batchValues])
@@ -88,6 +82,22 @@ func (c *columnReader) fill() (err error) {
 	}
 	if c.first = false; c.strings != nil {
 		c.strings.beginBatch(c.values)
+	}
+	return nil
+}
+
+// nextPage opens the next page. At the end, it sets c.pages to nil.
+func (c *columnReader) nextPage() (err error) {
+	parquet.Release(c.page)
+	if c.page, err = c.pages.ReadPage(); err == io.EOF {
+		pages := c.pages
+		c.pages = nil
+		return pages.Close()
+	} else if err != nil {
+		return err
+	}
+	if c.from = c.page.Values(); c.strings != nil {
+		c.strings.beginPage(c.page)
 	}
 	return nil
 }
@@ -120,7 +130,10 @@ func (c *columnReader) skipRows(n int64) error {
 
 // checkFullyConsumed checks that all values of the row group were consumed.
 func (c *columnReader) checkFullyConsumed() error {
-	_, err := c.peek()
+	var err error
+	if c.dense.len == 0 {
+		_, err = c.peek()
+	}
 	switch err {
 	case errTooFewValues:
 		return nil

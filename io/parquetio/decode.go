@@ -9,7 +9,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"unsafe"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
@@ -24,8 +23,8 @@ import (
 type boundFile struct {
 	*file
 	columnBinder
-	plan    *readPlan
-	readRow fieldReader
+	plan *readPlan
+	rows *rowReader
 }
 
 func (p *readPlan) open(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
@@ -34,7 +33,7 @@ func (p *readPlan) open(path string, from io.ReaderAt, size int64) (t *boundFile
 		return nil, err
 	}
 	partitions := hive.Of(path)
-	if t.readRow, err = t.bindRow(p.row, t.root, partitions); err != nil {
+	if t.rows, err = t.bindRow(p.row, t.root, partitions); err != nil {
 		return nil, err
 	}
 	if _, partitioned := partitions.Find(p.timeField.name); p.time != nil && t.leaves[p.time] == nil && !partitioned {
@@ -201,7 +200,7 @@ func (d *decoder) wrapError(err error) error {
 	return cmp.Or(d.in.CheckUnchanged(), fmt.Errorf("%s: %w", d.in.File.Path, err))
 }
 
-// availableRows returns the number of rows available to next, up to most. It returns io.EOF at the end of the split.
+// availableRows returns the number of rows left in the row group, up to most. It returns io.EOF at the end of the split.
 func (d *decoder) availableRows(most int) (int, error) {
 	for d.row == d.groupEnd {
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.row }) - 1
@@ -226,15 +225,19 @@ func (d *decoder) availableRows(most int) (int, error) {
 	return int(min(int64(most), d.groupEnd-d.row)), nil
 }
 
-// next reads a row into the zero struct at p.
-func (d *decoder) next(p unsafe.Pointer) error {
-	err := d.readRow(p)
-	if d.row++; err == nil && d.row == d.groupEnd {
-		err = d.finishRowGroup()
+// read reads up to to.len rows into zero structs, and returns their number. It returns io.EOF at the end of the split.
+func (d *decoder) read(to rowSpan) (n int, err error) {
+	if to.len, err = d.availableRows(to.len); err != nil {
+		return 0, err
 	}
-	if err != nil {
-		return d.wrapError(fmt.Errorf("row %d: %w", d.row, err))
+	if n, err = d.rows.read(to); err == nil && d.row+int64(n) == d.groupEnd {
+		if err = d.finishRowGroup(); err != nil {
+			n-- // report the error for the last row
+		}
 	}
-	d.in.SetRow(d.row)
-	return nil
+	d.row += int64(n)
+	if d.in.SetRow(d.row); err != nil {
+		err = d.wrapError(fmt.Errorf("row %d: %w", d.row+1, err))
+	}
+	return n, err
 }

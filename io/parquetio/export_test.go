@@ -23,13 +23,18 @@ func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (ro
 			return rows, err
 		}
 		for range t.firstRows[group+1] - first {
-			if err := t.readRow(reflect.New(row).UnsafePointer()); err != nil {
+			if err := t.readOne(reflect.New(row)); err != nil {
 				return rows, err
 			}
 			rows++
 		}
 	}
 	return rows, nil
+}
+
+func (t *boundFile) readOne(pointer reflect.Value) error {
+	_, err := t.rows.read(rowSpan{first: pointer.UnsafePointer(), len: 1})
+	return err
 }
 
 // Mistake returns what is wrong with reading rows of a type, or with writing them.
@@ -51,7 +56,7 @@ func First(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflec
 	}
 	for ; n > 0 && err == nil; n-- {
 		v := reflect.New(row)
-		rows, err = append(rows, v.Elem()), t.readRow(v.UnsafePointer())
+		rows, err = append(rows, v.Elem()), t.readOne(v)
 	}
 	return rows, err
 }

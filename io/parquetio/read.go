@@ -82,24 +82,25 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	} else if opts.EventTime != nil {
 		at = func(row T) model.Timestamp { return timestampOrNone(opts.EventTime(row)) }
 	}
-	src := filesource.New(all, func(_ context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
+	src := filesource.NewBatched(all, func(_ context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
 		if p.isAuxiliary(in.File.Path) {
-			return func(int, func(*T, model.Timestamp)) error { in.ClaimUpTo(in.Stop()); return io.EOF }, nil
+			return func([]T) (int, error) { in.ClaimUpTo(in.Stop()); return 0, io.EOF }, nil
 		}
 		d, err := newDecoder(p, in)
-		row, zero := new(T), *new(T)
-		return func(max int, emit func(*T, model.Timestamp)) error {
-			n, err := d.availableRows(max)
-			for range n {
-				*row = zero
-				if err := d.next(unsafe.Pointer(row)); err != nil {
-					return err
-				}
-				if !p.hasTimeRange || p.isInTimeRange(at(*row)) {
-					emit(row, model.NoTimestamp)
+		return func(rows []T) (int, error) {
+			clear(rows)
+			n, err := d.read(rowSpan{unsafe.Pointer(unsafe.SliceData(rows)), p.row.typ.Size(), len(rows)})
+			if !p.hasTimeRange {
+				return n, err
+			}
+			kept := 0
+			for i := range n {
+				if p.isInTimeRange(at(rows[i])) {
+					rows[kept] = rows[i]
+					kept++
 				}
 			}
-			return err
+			return kept, err
 		}, err
 	})
 	if at == nil {

@@ -141,9 +141,9 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 		}
 		held = nil
 	}
-	r.at = at
-	r.filler, e.isFiller = r.inner.(Filler[T])
 	gate := stamping.From(ctx)
+	r.at, r.gate = at, gate
+	r.filler, e.isFiller = r.inner.(Filler[T])
 	r.stamp = func(v *T, t model.Timestamp) {
 		if at != nil {
 			var admitted bool
@@ -180,7 +180,8 @@ type eventTimeReader[T any] struct {
 	emit  func(*T, model.Timestamp) // callback of the Read in progress
 
 	at     func(T) model.Timestamp
-	filler Filler[T] // inner, or nil
+	gate   stamping.Gate // nil unless quarantine is enabled
+	filler Filler[T]     // inner, or nil
 }
 
 func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (Status, error) {
@@ -196,8 +197,21 @@ func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []mo
 	if n < 0 || n > len(vs) { // the engine reports the invalid count
 		return n, status, err
 	}
-	for i := 0; i < n && r.at != nil; i++ {
-		times[i] = r.at(vs[i])
+	switch {
+	case r.at == nil:
+	case r.gate == nil:
+		for i := range n {
+			times[i] = r.at(vs[i])
+		}
+	default:
+		read := vs[:n]
+		n = 0
+		for i := range read {
+			if t, admitted := stamping.Call(r.gate, r.at, &read[i]); admitted {
+				vs[n], times[n] = read[i], t
+				n++
+			}
+		}
 	}
 	r.estimate.ctx = ctx
 	r.estimate.observeAll(times[:n])

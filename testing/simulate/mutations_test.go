@@ -86,7 +86,7 @@ var commonMutations = []mutant.Bug{
 	bug("what a sink owes is not committed with the next checkpoint", outputs,
 		"slices.Concat(o.pendingCommit[n], o.notCheckpointed[n])", "slices.Clone(o.notCheckpointed[n])"),
 	bug("what sinks prepared for a checkpoint that failed is not in the next", finishes,
-		"\t\td.markPending()\n\t}\n", "\t\td.markPending()\n\t}\n\tclear(d.carried)\n"),
+		"\t\td.markPending()\n\t}\n", "\t\td.markPending()\n\t}\n\tclear(d.notCheckpointed)\n"),
 	bug("what finished tasks had prepared is not in the checkpoint", "runners/direct/internal/scheduler/task.go",
 		"	t.part.Prepared = append(t.prepared, t.part.Prepared...)\n", "	if t.Store() == nil {\n		t.part.Prepared = t.prepared\n	}\n"),
 
@@ -170,7 +170,7 @@ var sideMutations = []mutant.Bug{
 	bug("a deleted key of a side input stays in the checkpoint", "internal/state/backend/shared.go", "\t\tto.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})\n", "		_ = start\n"),
 	bug("a key of a side input leaves memory before its checkpoint is durable", "internal/state/backend/sharedspill.go", "\tif e.stamp&^savedStamp > d.lastCommittedEpoch() || s.Single", "	if e.stamp&^savedStamp == d.currentEpoch() || s.Single"),
 	bug("a deleted key of a side input comes back from the disk", "internal/state/backend/sharedspill.go", "	return c.deleted[string(key)]\n", "	return false\n"),
-	bug("a key of a side input changes without being read", "internal/state/backend/sharedspill.go", "	if c.reads {\n		return false\n", "	if c.stored {\n		return false\n"),
+	bug("a key of a side input changes without being read", "internal/state/backend/sharedspill.go", "	if c.loading {\n		return false\n", "	if c.stored {\n		return false\n"),
 	bug("keys of a side input keep their old encoding", "internal/state/backend/sharedload.go", "\tkept := c != nil && l.layout == t.shared.layout\n", "	kept := c != nil\n"),
 }
 
@@ -203,7 +203,7 @@ var windowMutations = []mutant.Bug{
 	bug("chunks that have become a part stay in their entry, too", parts, "\t\t\tt.clearChunks(i)\n", ""),
 	bug("another key gets the copy of an evicted one", byWindows, "\t\tt.removePartsCache(i)\n", ""),
 	bug("a key that goes into a segment keeps its own value, too", segments, "\t\tt.deleteStoredValue(n - 1)\n", ""),
-	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.seq, b.seq)", "cmp.Compare(b.seq, a.seq)"),
+	bug("the values of a key come from the newest segment on", compacts, "cmp.Compare(a.number, b.number)", "cmp.Compare(b.number, a.number)"),
 	bug("merged segments stay in their list", compacts, "	w.finish(list[:from])\n", "	w.finish(list[:from+1])\n"),
 	bug("a restart misses segments", warms, "			t.segmented, t.saved = true, true\n", "			_ = t\n"),
 }

@@ -9,6 +9,8 @@
 // that start in it. The reader of a range that does not begin the file skips through the first line ending at or
 // after start-1, and reads its last line to completion, even beyond the range.
 //
+// A file that cannot be split may still be decoded on several cores (parallel.go).
+//
 // Offsets count bytes in the file's own encoding, and lines are converted to UTF-8 as they are read, so splitting
 // and resuming work alike for every encoding and line ending (text.go).
 //

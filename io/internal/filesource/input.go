@@ -20,6 +20,7 @@ type Input struct {
 	stream      *contentStream
 	position    position // at the time of opening
 	counts      *lineCounts
+	onClose     func() // may be nil
 }
 
 // Peek opens f to inspect its first lines.
@@ -158,4 +159,17 @@ func (in *Input) progress() (done, total int64) {
 	return in.stream.stored.at, p.Size
 }
 
-func (in *Input) Close() error { return in.stream.close() }
+// seek moves the cursor to an offset of an uncompressed file, without reading.
+func (in *Input) seek(offset int64) {
+	in.base, in.start, in.pos, in.first, in.end, in.eof = offset, 0, 0, 0, 0, false
+	in.validatedUpTo, in.maybeInvalid = offset, false
+	in.stream.stored.at, in.stream.peeked, in.stream.peekErr = offset, nil, nil
+}
+
+func (in *Input) Close() error {
+	if onClose := in.onClose; onClose != nil {
+		in.onClose = nil
+		onClose()
+	}
+	return in.stream.close()
+}

@@ -16,6 +16,7 @@ import (
 type reader[T any] struct {
 	splitReaderCore
 	decode Decoder[T]
+	fill   BatchDecoder[T]
 }
 
 func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {
@@ -26,6 +27,19 @@ func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Times
 		return source.Status{Done: true}, nil
 	}
 	return readStatus(&r.splitReaderCore, r.decode(max, emit))
+}
+
+// Fill implements [source.Filler].
+func (r *reader[T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error) {
+	if err := ctx.Err(); err != nil || r.done {
+		return 0, source.Status{Done: err == nil}, err
+	}
+	n, err := r.fill(vs)
+	for i := range n {
+		times[i] = model.NoTimestamp
+	}
+	status, err := readStatus(&r.splitReaderCore, err)
+	return n, status, err
 }
 
 // splitReaderCore is the non-generic core of a reader.

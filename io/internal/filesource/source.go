@@ -47,20 +47,28 @@ const (
 	splitBytesFloor = 16
 )
 
-// A Decoder converts the lines of one split to elements. max and emit are as in the Read method of [source.Reader].
-// It returns io.EOF at the end of the split. Between calls, the cursor must be at the start of the next element.
-type Decoder[T any] func(max int, emit func(*T, model.Timestamp)) error
-
 // A Source emits the elements decoded from files. Its fields are immutable.
 type Source[T any] struct {
 	facade
-	decoder   func(context.Context, *Input) (Decoder[T], error)
+	// decoders returns the decoders of a split. Either may be nil, and is then derived from the other.
+	decoders  func(context.Context, *Input) (Decoder[T], BatchDecoder[T], error)
 	eventTime func(T) model.Timestamp // for followed files; see WithEventTimes
 }
 
 // New returns a file source that calls decoder for each split it opens.
 func New[T any](files *Files, decoder func(context.Context, *Input) (Decoder[T], error)) *Source[T] {
-	return &Source[T]{facade: facade{files}, decoder: decoder}
+	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
+		d, err := decoder(ctx, in)
+		return d, nil, err
+	}}
+}
+
+// NewBatched is [New] for a format that decodes several elements at once.
+func NewBatched[T any](files *Files, decoder func(context.Context, *Input) (BatchDecoder[T], error)) *Source[T] {
+	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
+		d, err := decoder(ctx, in)
+		return nil, d, err
+	}}
 }
 
 // Files is the non-generic part of a source, so it is compiled only once.
@@ -302,7 +310,7 @@ func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader
 	if err != nil {
 		return nil, err
 	}
-	if r.decode, err = s.decoder(ctx, r.in); err != nil {
+	if r.decode, r.fill, err = openDecoders(ctx, s, r.in); err != nil {
 		return nil, s.Files.closeAndWrapError(r.in, err)
 	}
 	return r, nil

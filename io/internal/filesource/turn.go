@@ -78,7 +78,7 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 	var decode Decoder[T]
 	f.decoding = decoderFuncs{
 		begin: func(ctx context.Context, in *Input) (err error) {
-			decode, err = s.decoder(ctx, in)
+			decode, _, err = openDecoders(ctx, s, in)
 			return err
 		},
 		emit:   func(max int) error { return decode(max, stamp) },

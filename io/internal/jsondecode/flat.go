@@ -2,12 +2,14 @@ package jsondecode
 
 import (
 	"encoding"
+	"encoding/binary"
 	"encoding/json"
 	"math/bits"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -58,7 +60,41 @@ type structDecoder struct {
 	// byLength has a bit for each field, indexed by the length of its name modulo 32.
 	byLength [32]uint64
 	depth    int
+	// expected has the members of the first object that was decoded. Most producers repeat its key order.
+	expected atomic.Pointer[[]expectedMember]
 }
+
+// An expectedMember is the text between two values of an object, such as `,"key":`.
+type expectedMember struct {
+	// Comparing words is faster than comparing strings.
+	words, masks [maxExpectedBytes / 8]uint64
+	len          int
+	field        int // -1 if the key has none
+}
+
+func newExpectedMember(text []byte, field int) expectedMember {
+	m := expectedMember{len: len(text), field: field}
+	if len(text) > maxExpectedBytes {
+		return expectedMember{words: [3]uint64{1}, field: field} // never matches
+	}
+	for i, c := range text {
+		m.words[i/8] |= uint64(c) << (i % 8 * 8)
+		m.masks[i/8] |= 0xff << (i % 8 * 8)
+	}
+	return m
+}
+
+// matches reports whether b starts with the text.
+func (m *expectedMember) matches(b *[maxExpectedBytes]byte) bool {
+	le := binary.LittleEndian
+	return (le.Uint64(b[:8])&m.masks[0]^m.words[0])|(le.Uint64(b[8:16])&m.masks[1]^m.words[1])|(le.Uint64(b[16:])&m.masks[2]^m.words[2]) == 0
+}
+
+const (
+	maxExpectedBytes = 24
+	// maxExpectedMembers bounds the memory for an object with many unused keys.
+	maxExpectedMembers = 256
+)
 
 type flatField struct {
 	name   string
@@ -99,19 +135,34 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 	if b[i] != '{' {
 		return -1
 	}
-	if i = SkipSpace(b, i+1); hasByteAt(b, i, '}') {
-		return i + 1
+	var expected, learned []expectedMember
+	known := d.expected.Load()
+	if known != nil {
+		expected = *known
 	}
-	for seen := uint64(0); hasByteAt(b, i, '"'); i = SkipSpace(b, i+1) {
-		end := plainEnd(b, i+1)
-		if !hasByteAt(b, end, '"') {
-			return -1
+	i++
+	for seen, next := uint64(0), 0; ; { // next is 0 only for the first member
+		var n int
+		if next < len(expected) && len(b)-i > maxExpectedBytes && expected[next].matches((*[maxExpectedBytes]byte)(b[i:])) {
+			i, n = SkipSpace(b, i+expected[next].len), expected[next].field
+			next++
+		} else {
+			start := i
+			if i = SkipSpace(b, i); hasByteAt(b, i, '}') {
+				if len(learned) > 0 {
+					d.expected.Store(new(learned))
+				}
+				return i + 1
+			}
+			if i, n = d.decodeKey(b, i, next == 0); i < 0 {
+				return -1
+			}
+			if known == nil && len(learned) < maxExpectedMembers {
+				learned = append(learned, newExpectedMember(b[start:i], n))
+			}
+			next = resynchronize(expected, next, n)
 		}
-		n := d.find(b[i+1 : end])
-		if i = SkipSpace(b, end+1); !hasByteAt(b, i, ':') {
-			return -1
-		}
-		if i = SkipSpace(b, i+1); i == len(b) {
+		if i == len(b) {
 			return -1
 		}
 		if n >= 0 {
@@ -121,24 +172,48 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 			seen |= 1 << n
 		}
 		var ok bool
-		if n < 0 || b[i] == 'n' {
-			i, ok = skipValue(b, i, d.depth)
-		} else {
+		if n >= 0 && b[i] != 'n' {
 			f := &d.fields[n]
 			i = f.decode(b, i, unsafe.Add(p, f.offset))
 			ok = i >= 0
+		} else if b[i] != '"' {
+			i, ok = skipValue(b, i, d.depth)
+		} else if end := plainEnd(b, i+1); hasByteAt(b, end, '"') {
+			i, ok = end+1, true
+		} else {
+			i, ok = skipString(b, i)
 		}
 		if !ok {
 			return -1
 		}
-		if i = SkipSpace(b, i); !hasByteAt(b, i, ',') {
-			if hasByteAt(b, i, '}') {
-				return i + 1
-			}
-			return -1
+	}
+}
+
+// decodeKey decodes the text before a value: a comma unless the member is the first, the key and a colon. It returns the
+// index of the value or -1, and the key's field or -1.
+func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int) {
+	if !first {
+		if !hasByteAt(b, i, ',') {
+			return -1, -1
+		}
+		i = SkipSpace(b, i+1)
+	}
+	end := plainEnd(b, i+1)
+	colon := SkipSpace(b, end+1)
+	if !hasByteAt(b, i, '"') || !hasByteAt(b, end, '"') || !hasByteAt(b, colon, ':') {
+		return -1, -1
+	}
+	return SkipSpace(b, colon+1), d.find(b[i+1 : end])
+}
+
+// resynchronize returns the member to expect after one of the given field, where next was expected.
+func resynchronize(expected []expectedMember, next, field int) int {
+	for i := next; field >= 0 && i < min(len(expected), next+4); i++ {
+		if expected[i].field == field {
+			return i + 1
 		}
 	}
-	return -1
+	return next + 1
 }
 
 // find returns the field that matches an ASCII key, exactly or else ignoring case, or -1.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,6 +67,30 @@ func TestFlatDecoderMatchesEncodingJSON(t *testing.T) {
 				members = append(members, `"`+rapid.SampledFrom(keys).Draw(t, "key")+`":`+rapid.SampledFrom(values).Draw(t, "value"))
 			}
 			checkFlat(t, []byte("{"+strings.Join(members, ",")+"}"))
+		}
+	})
+}
+
+// The decoder expects the keys of its first record, so each record here follows a similar one.
+func TestExpectedKeysDoNotChangeTheResult(t *testing.T) {
+	members := strings.Fields(`"s":"a" "S":"b" "i":-12 "I":3 "x":"y" "xs":[1] "in":{"n":1,"x":"..............................."} "b":true "a_key_that_is_too_long_to_expect":0 "f":null`)
+	rapid.Check(t, func(t *rapid.T) {
+		d := New(reflect.TypeFor[flatRecord](), Options{})
+		order := rapid.Permutation(members).Draw(t, "order")
+		separator := rapid.SampledFrom([]string{",", ", ", " ,\n"}).Draw(t, "separator")
+		record := "{" + strings.Join(order, separator) + "}"
+		for range 30 {
+			var got, want flatRecord
+			b := []byte(record)
+			if d.flat(b, 0, unsafe.Pointer(&got)) == len(b) {
+				if err := json.Unmarshal(b, &want); err != nil || !reflect.DeepEqual(got, want) {
+					t.Fatalf("%s\ngot  %+v\nwant %+v, %v", b, got, want, err)
+				}
+			}
+			kept := slices.DeleteFunc(slices.Clone(order), func(string) bool { return rapid.IntRange(0, 5).Draw(t, "omit") == 0 })
+			record = "{" + strings.Join(kept, separator) + "}"
+			at := rapid.IntRange(1, len(record)-1).Draw(t, "at")
+			record = record[:at] + rapid.SampledFrom([]string{"", "", " ", ",", `"`, "}"}).Draw(t, "insert") + record[at+rapid.IntRange(0, 1).Draw(t, "delete"):]
 		}
 	})
 }

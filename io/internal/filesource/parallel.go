@@ -1,0 +1,210 @@
+package filesource
+
+import (
+	"context"
+	"io"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/io/compression"
+	"github.com/millrace/millrace/model"
+)
+
+// A file cannot be split if its records may span lines, because a line may then start inside a record. This file
+// decodes such a file on several cores behind one reader, by speculation.
+//
+// Goroutines decode the chunks ahead of the reader, each assuming that its first line starts a record, and note the
+// offset after each record. The reader uses a chunk's records only from an offset that it has reached itself, which is
+// therefore a true record boundary. It decodes everything else sequentially: the part of a chunk that began inside a
+// record, and any record that causes an error. Elements, errors and positions are thus those of a sequential read.
+
+// The sizes are variables so that the tests of connectors can reduce them.
+var (
+	// ChunkBytes is large enough to amortize starting a goroutine, and small enough to stay in the CPU's cache.
+	ChunkBytes int64 = 256 << 10
+	// SequentialBytes are read before speculation starts. Many readers are opened only for their first records.
+	SequentialBytes int64 = 1 << 20
+)
+
+const (
+	// maxChunks limits the goroutines and buffers of a reader. More would wait for the task that consumes their rows.
+	maxChunks = 8
+	// maxChunkRecords limits the memory of a chunk of very short records.
+	maxChunkRecords = 16 << 10
+)
+
+// NewParallel is like [New]. If parallel is set, it decodes large files that cannot be split on several cores. A
+// decoder's result for a record must then depend only on that record, and decoding must have no side effects.
+func NewParallel[T any](files *Files, parallel bool, decoder func(context.Context, *Input) (Decoder[T], error)) *Source[T] {
+	readers := new(atomic.Int32)
+	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
+		decode, err := decoder(ctx, in)
+		if err != nil || !parallel || !files.suitsSpeculation(in) {
+			return decode, nil, err
+		}
+		var records [maxChunks][]T
+		s := newSpeculation(ctx, files, in, readers, func(slot int, c *chunk) (func(), error) {
+			decode, err := decoder(ctx, c.in)
+			return func() {
+				clear(records[slot])
+				decoded := records[slot][:0]
+				defer func() { records[slot] = decoded }()
+				_ = decode(maxChunkRecords, func(v *T, _ model.Timestamp) { // the reader repeats a failed record
+					decoded = append(decoded, *v)
+					c.markBoundary()
+				})
+			}, err
+		})
+		sequential := batchDecoderOf(in, decode)
+		return nil, func(vs []T) (n int, err error) {
+			for n == 0 && err == nil && len(vs) > 0 {
+				first, count, limit := s.take(len(vs))
+				if count > 0 {
+					return copy(vs, records[s.head][first:first+count]), nil
+				}
+				in.stop = limit
+				n, err = sequential(vs)
+				err = s.endSequential(err)
+			}
+			return n, err
+		}, nil
+	}}
+}
+
+// suitsSpeculation reports whether in is a large file that cannot be split but allows cheap random access.
+func (s *Files) suitsSpeculation(in *Input) bool {
+	return s.Bounded() && s.Options.Unsplittable && in.File.Format == compression.None && !in.File.store().isRemote() &&
+		!in.customFormat && in.stop-in.Offset() > 2*SequentialBytes
+}
+
+// A speculation is the non-generic state of a reader with chunks.
+type speculation struct {
+	ctx     context.Context
+	files   *Files
+	in      *Input
+	end     int64         // of the file
+	readers *atomic.Int32 // the source's open readers that could speculate
+	// newDecode returns a function that decodes the current range of a chunk.
+	newDecode func(slot int, c *chunk) (func(), error)
+
+	startAt int64    // the offset from which chunks may be started
+	chunks  []*chunk // a ring; empty before the start
+	head    int      // the earliest chunk
+	next    int64    // the start of the next range to assign
+}
+
+// A chunk decodes one range of the file at a time. Its goroutine owns it until running is done.
+type chunk struct {
+	in      *Input
+	decode  func()
+	running sync.WaitGroup
+	// boundaries has the offset of the first line, and the offset after each record. It is empty if that line could not
+	// be found.
+	boundaries []lineOffset
+	from       int64
+}
+
+//go:noinline
+func newSpeculation(ctx context.Context, files *Files, in *Input, readers *atomic.Int32, newDecode func(int, *chunk) (func(), error)) *speculation {
+	s := &speculation{ctx: ctx, files: files, in: in, end: in.stop, readers: readers, newDecode: newDecode, startAt: in.Offset() + SequentialBytes}
+	readers.Add(1)
+	in.onClose = func() {
+		for _, c := range s.chunks {
+			c.running.Wait()
+			c.in.Close()
+		}
+		readers.Add(-1)
+	}
+	return s
+}
+
+// start starts the chunks, unless other readers already keep all cores busy. Without chunks the reader is sequential,
+// so a failure to open one is not an error.
+func (s *speculation) start() {
+	s.startAt, s.next = s.in.Offset()+SequentialBytes, s.in.Offset()
+	cores := runtime.GOMAXPROCS(0)
+	if int(s.readers.Load()) >= cores {
+		return
+	}
+	for slot := range min(2*cores, maxChunks) {
+		const lastLineBytes = 4 << 10 // so that one read usually suffices
+		in, err := openInput(s.ctx, s.in.currentPosition(), s.files.Options.Text, s.files.maxLineBytes(), ChunkBytes+lastLineBytes)
+		if err != nil {
+			return
+		}
+		c := &chunk{in: in}
+		in.counts = s.in.counts
+		if c.decode, err = s.newDecode(slot, c); err != nil {
+			in.Close()
+			return
+		}
+		s.chunks = append(s.chunks, c)
+		s.assign(c)
+	}
+}
+
+// assign starts decoding the next range in c.
+func (s *speculation) assign(c *chunk) {
+	c.from, c.boundaries = max(s.next, s.in.Offset()), c.boundaries[:0]
+	if s.next = c.from + ChunkBytes; c.from < s.end {
+		c.in.stop = min(s.next, s.end)
+		c.running.Go(c.run)
+	}
+}
+
+func (c *chunk) run() {
+	defer func() { _ = recover() }() // if the cause is real, it recurs in the reader's task, which reports it
+	in := c.in
+	if in.seek(c.from - 1); in.Discard() != nil {
+		return
+	}
+	in.lines, in.position.Line, in.position.Offset = 0, unknownLine, in.Offset()
+	if in.maybeInvalid { // the range may begin inside a character
+		in.maybeInvalid, in.validatedUpTo = false, in.Offset()
+		in.validateUTF8()
+	}
+	c.markBoundary()
+	c.decode()
+}
+
+func (c *chunk) markBoundary() {
+	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lines})
+}
+
+// take consumes up to most records of the head chunk, starting at index first. If count is 0, the reader must decode
+// sequentially, up to offset limit.
+func (s *speculation) take(most int) (first, count int, limit int64) {
+	in := s.in
+	if len(s.chunks) == 0 && in.Offset() >= s.startAt {
+		s.start()
+	}
+	for len(s.chunks) > 0 && s.chunks[s.head].from < s.end {
+		c := s.chunks[s.head]
+		c.running.Wait()
+		first, found := slices.BinarySearchFunc(c.boundaries, in.Offset(), byOffset)
+		switch last := len(c.boundaries) - 1; {
+		case first < last && found:
+			count = min(most, last-first)
+			from, to := c.boundaries[first], c.boundaries[first+count]
+			in.seek(to.offset)
+			in.lines += to.lines - from.lines
+			return first, count, 0
+		case !found && first <= last:
+			return 0, 0, c.boundaries[first].offset
+		}
+		s.assign(c)
+		s.head = (s.head + 1) % len(s.chunks)
+	}
+	return 0, 0, s.end
+}
+
+// endSequential lifts the limit of a sequential read that returned err, and returns the reader's error.
+func (s *speculation) endSequential(err error) error {
+	limit := s.in.stop
+	if s.in.stop = s.end; err == io.EOF && limit < s.end && s.in.Offset() >= limit {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,306 @@
+package parquetio
+
+import (
+	"fmt"
+	"reflect"
+	"time"
+	"unsafe"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/millrace/millrace/io/internal/filesource"
+	"github.com/millrace/millrace/model"
+)
+
+// A rowSpan locates one field in consecutive rows, or the rows themselves.
+type rowSpan struct {
+	first  unsafe.Pointer
+	stride uintptr
+	len    int
+}
+
+func (s rowSpan) at(i int) unsafe.Pointer { return unsafe.Add(s.first, uintptr(i)*s.stride) }
+
+// A rowReader reads batches of rows. It reads the common scalar fields column by column, from the arrays of a page
+// straight into the structs, and other fields row by row.
+type rowReader struct {
+	binder   *columnBinder
+	byRow    []boundField
+	byColumn []columnField
+	rowBytes []int64 // the binder's rowBytes for each row of the batch
+	numbers  []int64 // scratch space
+}
+
+// A columnField is a field that is read column by column.
+type columnField struct {
+	boundField
+	// store converts numbers, and returns how many it stored before one that does not fit. It is nil for strings.
+	store func(numbers []int64, to rowSpan) int
+}
+
+// A densePage is the unread part of a page without nulls.
+type densePage struct {
+	len int
+	// indexes is set if the page is dictionary-encoded. The other slices then hold the dictionary.
+	indexes []int32
+	int32s  []int32
+	int64s  []int64 // also the bits of doubles
+	text    []byte
+	offsets []uint32 // into text; one more than there are strings
+}
+
+func newRowReader(b *columnBinder, fields []boundField) *rowReader {
+	r := &rowReader{binder: b}
+	for _, f := range fields {
+		if f.column == nil {
+			r.byRow = append(r.byRow, f)
+		} else if store := numberStoreOf(f.typeShape, f.column.schemaNode); store != nil {
+			r.byColumn = append(r.byColumn, columnField{f, store})
+		} else if f.kind == stringShape && f.column.strings != nil && f.column.physical == format.ByteArray {
+			r.byColumn = append(r.byColumn, columnField{f, nil})
+		} else {
+			r.byRow = append(r.byRow, f)
+		}
+	}
+	return r
+}
+
+// numberStoreOf returns the batch form of setterOf(s, n), or nil if there is none.
+func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, rowSpan) int {
+	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
+	switch {
+	case n.class == logicalInteger && integers && s.kind == intShape && intFieldOf(s.typ) == intField{size: 8},
+		n.class == logicalDouble && s.typ.Kind() == reflect.Float64:
+		return func(numbers []int64, to rowSpan) int {
+			for i, v := range numbers {
+				*(*int64)(to.at(i)) = v
+			}
+			return len(numbers)
+		}
+	case n.class == logicalInteger && integers && s.kind == intShape:
+		field := intFieldOf(s.typ)
+		return func(numbers []int64, to rowSpan) int {
+			for i, v := range numbers {
+				if field.store(to.at(i), v, false) != nil {
+					return i
+				}
+			}
+			return len(numbers)
+		}
+	case n.class == logicalTimestamp && integers && s.kind == timeShape:
+		return func(numbers []int64, to rowSpan) int { return storeTimes(numbers, n.unit, s.typ == timeType, to) }
+	}
+	return nil
+}
+
+// storeTimes stores each number as a time.Time if asTime is set, and otherwise as a model.Timestamp.
+func storeTimes(numbers []int64, unit time.Duration, asTime bool, to rowSpan) int {
+	for i, v := range numbers {
+		var seconds, nanoseconds int64
+		switch unit { // constant divisors are much faster
+		case time.Microsecond:
+			seconds, nanoseconds = v/1e6, v%1e6*1e3
+		case time.Millisecond:
+			seconds, nanoseconds = v/1e3, v%1e3*1e6
+		default:
+			seconds, nanoseconds = v/1e9, v%1e9
+		}
+		if seconds < firstSecond || seconds >= endSecond {
+			return i
+		}
+		if t := time.Unix(seconds, nanoseconds).UTC(); asTime {
+			*(*time.Time)(to.at(i)) = t
+		} else {
+			*(*model.Timestamp)(to.at(i)) = model.TimestampOf(t)
+		}
+	}
+	return len(numbers)
+}
+
+// read reads up to to.len rows into zero structs. An error belongs to the row after the n complete ones.
+func (r *rowReader) read(to rowSpan) (n int, err error) {
+	n = to.len
+	for _, f := range r.byColumn {
+		ready, err := f.column.readyRows()
+		if err != nil {
+			return 0, err
+		}
+		n = min(n, ready)
+	}
+	r.rowBytes = append(r.rowBytes[:0], make([]int64, n)...)
+	for i, total := 0, int64(0); i < n && len(r.byRow) > 0; i++ {
+		r.binder.rowBytes = 0
+		if err = readFields(r.byRow, to.at(i)); err != nil {
+			n = i
+			break
+		}
+		r.rowBytes[i] = r.binder.rowBytes
+		if total += r.binder.rowBytes; total >= filesource.MaxBatchBytes {
+			n = i + 1
+		}
+	}
+	for i := range r.byColumn {
+		f := &r.byColumn[i]
+		if read, fieldErr := r.readColumn(f, rowSpan{unsafe.Add(to.first, f.offset), to.stride, n}); fieldErr != nil {
+			n, err = read, fieldErr
+		}
+	}
+	return n, err
+}
+
+// readColumn reads to.len values of f, which must be ready. After an error, it returns the number of values read.
+func (r *rowReader) readColumn(f *columnField, to rowSpan) (n int, err error) {
+	page := &f.column.dense
+	switch {
+	case page.len == 0:
+		for ; n < to.len; n++ {
+			r.binder.rowBytes = r.rowBytes[n]
+			if err := f.fill(to.at(n)); err != nil {
+				return n, err
+			}
+			r.rowBytes[n] = r.binder.rowBytes
+		}
+		return n, nil
+	case f.store == nil:
+		if n = page.takeStrings(f.column.strings.entries, to, r.rowBytes, r.binder.limits.rowBytes); n < to.len {
+			err = r.binder.limits.rowTooLarge(f.column.path)
+		}
+		return n, err
+	}
+	numbers := page.takeNumbers(to.len, &r.numbers)
+	if n = f.store(numbers, to); n < to.len { // the setter describes the cause
+		v := parquet.Int64Value(numbers[n])
+		if f.column.physical == format.Int32 {
+			v = parquet.Int32Value(int32(numbers[n]))
+		}
+		err = conversionError(f.typeShape, f.column.schemaNode, setterOf(f.typeShape, f.column.schemaNode)(&v, to.at(n)))
+	}
+	return n, err
+}
+
+// readyRows returns how many rows can be read from the current page, which bounds the memory of a batch. If there are
+// none, it opens the next page.
+func (c *columnReader) readyRows() (int, error) {
+	if c.dense.len == 0 && c.at == len(c.values) && c.from == nil && c.pages != nil {
+		if err := c.nextDensePage(); err != nil {
+			return 0, fmt.Errorf("column %q: %w", c.path, err)
+		}
+	}
+	if c.dense.len > 0 {
+		return c.dense.len, nil
+	}
+	if _, err := c.peek(); err != nil {
+		return 0, err
+	}
+	n := len(c.values) - c.at
+	if c.strings != nil && !c.strings.indexed { // each row gets a copy, possibly of the same dictionary entry
+		for i, size := 0, 0; i < n; i++ {
+			if size += len(c.values[c.at+i].ByteArray()); size >= filesource.MaxBatchBytes {
+				n = i + 1
+			}
+		}
+	}
+	return n, nil
+}
+
+// nextDensePage opens the next page, and sets c.dense if the page qualifies. Otherwise its values are read one by one,
+// which also reports any corruption.
+func (c *columnReader) nextDensePage() (err error) {
+	defer c.stored.recoverCorruption(&err)
+	if err := c.nextPage(); err != nil || c.pages == nil || c.page.NumNulls() > 0 {
+		return err
+	}
+	p, data := densePage{len: int(c.page.NumValues())}, c.page.Data()
+	if dictionary := c.page.Dictionary(); dictionary != nil {
+		if c.strings != nil && !c.strings.indexed {
+			return nil
+		}
+		p.indexes, data = data.Int32(), dictionary.Page().Data()
+	}
+	var count int
+	switch c.physical {
+	case format.Int32:
+		p.int32s = data.Int32()
+		count = len(p.int32s)
+	case format.ByteArray:
+		p.text, p.offsets = data.ByteArray()
+		count = len(p.offsets) - 1
+	default:
+		bytes, _ := data.Data()
+		count = len(bytes) / 8
+		p.int64s = unsafe.Slice((*int64)(unsafe.Pointer(unsafe.SliceData(bytes))), count)
+	}
+	if p.indexes != nil {
+		p.indexes = p.indexes[:min(len(p.indexes), p.len)] // without the padding of bit-packed runs
+		for _, i := range p.indexes {
+			if uint(i) >= uint(count) {
+				return nil
+			}
+		}
+		count = len(p.indexes)
+	}
+	if count >= p.len && p.len > 0 {
+		c.dense, c.from, c.first = p, nil, false
+	}
+	return nil
+}
+
+// takeNumbers consumes n numbers. The result is valid until the next call, or the next use of scratch.
+func (p *densePage) takeNumbers(n int, scratch *[]int64) (numbers []int64) {
+	if p.len -= n; p.indexes == nil && p.int32s == nil {
+		numbers, p.int64s = p.int64s[:n], p.int64s[n:]
+		return numbers
+	}
+	if len(*scratch) < n {
+		*scratch = make([]int64, n)
+	}
+	numbers = (*scratch)[:n]
+	switch {
+	case p.indexes == nil:
+		for i, v := range p.int32s[:n] {
+			numbers[i] = int64(v)
+		}
+		p.int32s = p.int32s[n:]
+		return numbers
+	case p.int32s == nil:
+		for i, index := range p.indexes[:n] {
+			numbers[i] = p.int64s[index]
+		}
+	default:
+		for i, index := range p.indexes[:n] {
+			numbers[i] = int64(p.int32s[index])
+		}
+	}
+	p.indexes = p.indexes[n:]
+	return numbers
+}
+
+// takeStrings consumes to.len strings and adds their sizes to rowBytes. It stops at a row that exceeds limit, and returns
+// the number of strings stored. The shared slice caches the strings of the dictionary.
+func (p *densePage) takeStrings(shared []string, to rowSpan, rowBytes []int64, limit int64) int {
+	for i := range to.len {
+		index := i
+		if p.indexes != nil {
+			index = int(p.indexes[i])
+		}
+		from, end := p.offsets[index], p.offsets[index+1]
+		if rowBytes[i] += int64(end - from); rowBytes[i] > limit {
+			return i
+		}
+		if p.indexes == nil {
+			*(*string)(to.at(i)) = string(p.text[from:end])
+			continue
+		}
+		if shared[index] == "" {
+			shared[index] = string(p.text[from:end])
+		}
+		*(*string)(to.at(i)) = shared[index]
+	}
+	if p.len -= to.len; p.indexes == nil {
+		p.offsets = p.offsets[to.len:]
+	} else {
+		p.indexes = p.indexes[to.len:]
+	}
+	return to.len
+}

@@ -27,7 +27,7 @@ func (o *Options) addKafkaFlags(fs *flag.FlagSet) {
 	cli.DurationFlag(fs, &k.TransactionEvery, "transaction-every", "`interval` between two transactions (default 500ms)", time.Millisecond)
 	cli.DurationFlag(fs, &k.SessionTimeout, "session-timeout", "`duration` after which other workers take over from an unresponsive one (default 6s)", 100*time.Millisecond)
 	cli.DurationFlag(fs, &k.StartupTimeout, "startup-timeout", "`duration` for which a starting worker waits for an unreachable or slow cluster (default 1m)", time.Millisecond)
-	fs.StringVar(&k.LocalDir, "local-dir", k.LocalDir, "`directory` for a local copy of the changelog, so that a restart reads only its tail (default none)")
+	fs.StringVar(&k.LocalDir, "local-dir", k.LocalDir, "`directory` for a local copy of the state, so that a restart reads only the changelog's tail; with -state-memory, state spills to it (default none)")
 	cli.CountFlag(fs, &k.Standbys, "standby", "`number` of standby replicas of each key group; needs -local-dir (default none)", 0)
 	fs.StringVar(&k.SaveTo, "save-to", k.SaveTo, "once all other workers have stopped, write a savepoint to this new state `directory`, and exit")
 	fs.BoolVar(&k.Drain, "drain", k.Drain, "once all other workers have stopped, read the input that exists, then end it permanently, so that all windows fire")
@@ -70,11 +70,11 @@ func withoutSettings(settings []cli.Setting, flags ...string) []cli.Setting {
 }
 
 func (o *Options) checkKafka() error {
-	set := describeSetFlags(withoutSettings(o.unsupportedKafkaOptions(), "restore", "checkpoint-storage", "quarantine-after"))
+	set := describeSetFlags(withoutSettings(o.unsupportedKafkaOptions(), "restore", "checkpoint-storage", "quarantine-after", "state-memory"))
 	if set == "" {
 		return o.kafkaRunner().Check()
 	}
-	err := fmt.Errorf("-runner=kafka does not support %s; omit it, or use the direct runner. State is kept in memory and in topics, each transaction is durable, and each key group has a goroutine", set)
+	err := fmt.Errorf("-runner=kafka does not support %s; omit it, or use the direct runner. State is kept in topics, each transaction is durable, and each key group has a goroutine", set)
 	if o.StateDir != "" {
 		err = fmt.Errorf("%w. To start from that directory, use -restore %s", err, o.StateDir)
 	}
@@ -88,6 +88,7 @@ func (o *Options) kafkaRunner() kafka.Runner {
 	r.KeyGroups, r.TLS = cmp.Or(o.Engine.KeyGroups, r.KeyGroups), cmp.Or(o.Engine.Security.TLS, r.TLS)
 	r.Restore, r.CommitEvery = cmp.Or(o.Restore, r.Restore), cmp.Or(o.CheckpointEvery, r.CommitEvery)
 	r.CheckpointStorage, r.QuarantineAfter = cmp.Or(*c.CheckpointStorage, r.CheckpointStorage), cmp.Or(*c.QuarantineAfter, r.QuarantineAfter)
+	r.StateMemory = cmp.Or(o.StateMemory, r.StateMemory)
 	r.AllowDropped, r.AllowChangedIO = r.AllowDropped || o.AllowDroppedState, r.AllowChangedIO || o.AllowChangedIO
 	return r
 }

@@ -76,7 +76,7 @@ var Table = []Row{
 	{Packages: []string{"runners/kafka/internal/changelog"}, Only: []string{}}, // independent of log contents
 	{Packages: []string{"runners/kafka/internal/versions"}, Only: []string{"model", "model/coder", "internal/engine", "internal/state/lineage", "internal/runner/blocks", "runners"}},
 	{Packages: []string{"runners/kafka/internal/assign"}, Only: []string{}},
-	{Packages: []string{"runners/kafka/internal/logcache"}, Only: []string{"runners/kafka/internal/changelog"}},
+	{Packages: []string{"runners/kafka/internal/localstate"}, Only: []string{"internal/state/backend", "internal/runner/blocks", "runners/kafka/internal/changelog"}},
 	{ // independent of the Kafka client
 		Packages: []string{"runners/kafka/internal/keygroup"},
 		Only:     []string{"model", "model/source", "internal/util/quota", "internal/plan", "internal/state/lineage", "internal/engine", "internal/runner/totals", "internal/runner/poison", "internal/runner/blocks", "internal/runner/commit", "runners/kafka/internal/changelog", "runners/kafka/internal/versions"},

@@ -19,10 +19,11 @@ import (
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/logcache"
+	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
 // This file discovers an application in its cluster, and creates its topics.
@@ -42,16 +43,26 @@ type application struct {
 	brokers, replicas int
 	// inTransaction marks the sinks that write to this cluster, and so join the runner's transactions.
 	inTransaction map[kafkautil.Sink]bool
-	// The local changelog cache and the snapshot store. Each is nil unless configured.
-	localCache *logcache.Dir
-	bucket     objectstore.Bucket
+	// The local copies, the memory budget of spilling tasks, and the snapshot store. Each is nil unless configured.
+	local  *localstate.Dir
+	memory *blocks.MemoryPool
+	bucket objectstore.Bucket
 }
+
+// defaultDatabaseMemory is the memory of the local database if no task reads from it.
+const defaultDatabaseMemory = 32 << 20
 
 // openStorage opens the worker's storage outside the cluster.
 func (a *application) openStorage(ctx context.Context) (err error) {
+	if a.StateMemory > 0 { // a quarter is for the database, and a quarter for changes on their way to the cluster
+		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 2, Allocate: checkpoint.Allocate}
+	}
 	if a.LocalDir != "" {
-		a.localCache, err = logcache.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), a.KeyGroups, func(group int, err error) {
-			a.Logger.Warn("discarding the local changelog copy of a key group; its next restore reads the whole changelog", "group", group, "error", err, "to do", "check the disk of -local-dir")
+		a.local, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
+			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/4, defaultDatabaseMemory),
+			OnFailure: func(err error) {
+				a.Logger.Warn("discarding the local copies of the state; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
+			},
 		})
 	}
 	if err != nil {
@@ -62,7 +73,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 
 func (a *application) close() {
 	a.admin.Close()
-	a.localCache.Close()
+	a.local.Close()
 	if a.bucket != nil {
 		a.bucket.Close()
 	}

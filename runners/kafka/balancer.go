@@ -33,7 +33,7 @@ var userDataSeparator = []byte("\x00millrace\x00")
 func (b keyGroupBalancer) JoinGroupMetadata(topics []string, owned map[string][]int32, generation int32) []byte {
 	sticky := b.GroupBalancer.JoinGroupMetadata(topics, owned, generation)
 	var meta kmsg.ConsumerMemberMetadata
-	if b.s.localCache == nil || meta.ReadFrom(sticky) != nil {
+	if b.s.local == nil || meta.ReadFrom(sticky) != nil {
 		return sticky
 	}
 	own, _ := json.Marshal(b.s.describeLocalCopies()) // cannot fail

@@ -33,7 +33,7 @@ func (s *session) runCleanupLoop() error {
 			if err == nil {
 				err = errors.Join(s.deleteObsoleteRecords(purged), s.deleteObsoleteSnapshots(collected))
 			}
-			s.localCache.Expire(time.Now(), localCopyRetention, s.needsLocalCopy)
+			s.local.Expire(time.Now(), localCopyRetention, s.needsLocalCopy)
 		}
 		if err = s.withRemedy(err); restart.IsPermanent(err) {
 			return err

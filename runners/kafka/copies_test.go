@@ -95,14 +95,14 @@ func TestCopyThatIsCorruptCostsOnlyTime(t *testing.T) {
 			first := w.start(local)
 			w.reads(500)
 			first.stop()
-			segments := filesIn(dir, "*.log1")
-			for _, path := range segments {
+			files := slices.Concat(filesIn(dir, "*.sst"), filesIn(dir, "MANIFEST-*"))
+			for _, path := range files {
 				content, err := os.ReadFile(path)
 				w.must(err)
 				w.must(os.WriteFile(path, damage(content), 0o600))
 			}
-			if w.finish(w.start(local)); len(segments) != groups {
-				t.Errorf("the copies were %v", segments)
+			if w.finish(w.start(local)); len(files) < 2 {
+				t.Errorf("the database had the files %v", files)
 			}
 		})
 	}
@@ -116,9 +116,7 @@ func TestAStandbyTakesOverFromItsDisk(t *testing.T) {
 	}
 	first := w.start(standby)
 	w.takes(500, first)
-	w.until("a log begins with a stored snapshot", func() bool {
-		return slices.ContainsFunc(w.cluster.PartitionInfos("app-state"), func(p *kfake.PartitionInfo) bool { return p.LogStartOffset > 0 })
-	})
+	w.until("a log begins with a stored snapshot", w.hasTruncatedChangelog)
 	second := w.start(standby)
 	second.has(groups / 2)
 	first.has(groups / 2)
@@ -151,7 +149,7 @@ func (w *world) ships(store string) []string {
 		w.takes(n, m)
 	}
 	w.until("a log begins with a stored snapshot", func() bool {
-		return len(filesIn(store, "[0-9]*-*")) > 0 && slices.ContainsFunc(w.cluster.PartitionInfos("app-state"), func(p *kfake.PartitionInfo) bool { return p.LogStartOffset > 0 })
+		return len(filesIn(store, "[0-9]*-*")) > 0 && w.hasTruncatedChangelog()
 	})
 	m.stop()
 	return filesIn(store, "[0-9]*-*")

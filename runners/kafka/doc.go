@@ -4,8 +4,8 @@
 //
 // A key group has a task for each stage, and a partition in each of two topics. APP-blocks delivers its elements and
 // watermarks. APP-state is its changelog: state, split positions, the consumed offset in APP-blocks, and prepared
-// sink output. A third topic, APP-plans, lists the versions of the pipeline. Local changelog copies are only a
-// cache; no rule depends on them.
+// sink output. A third topic, APP-plans, lists the versions of the pipeline. Local copies of the state
+// (internal/localstate) are only a cache, even if tasks spill to them; no rule depends on them.
 //
 // A worker commits periodic transactions. Each contains a part from every key group that is ready: the blocks that
 // it has sent, its changelog records, and its records for topics of the same cluster.

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/model"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/logcache"
+	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
 // A groupWorker is the goroutine of a key group. It keeps processing while its last part is being committed.
@@ -29,8 +29,8 @@ type groupWorker struct {
 
 	// Communication with other goroutines.
 	log          chan *changelog.Reader
-	copy         *logcache.Copy // set before log is sent
-	minPosition  position       // likewise; the changelog must reach this position
+	copy         *localstate.Copy // may be nil; set before log is sent
+	minPosition  position         // likewise; the changelog must reach this position
 	inbox        fetchedRecordQueue
 	wake         wakeSignal
 	pendingCalls chan func()
@@ -39,6 +39,7 @@ type groupWorker struct {
 	// In order: a transaction is waiting for its part; the part is committed; a reader has new input; the worker is
 	// stopping.
 	partRequested, partCommitted, woken, workerStopping atomic.Bool
+	hasUnapplied                                        atomic.Bool
 	restoredBytes, localBytes                           atomic.Int64 // bytes
 	meter                                               stageTimeMeter
 
@@ -48,8 +49,9 @@ type groupWorker struct {
 	part         *transactionPart // for the next transaction
 	snapshot     *pendingSnapshot // in progress, or nil
 	committed    position
-	logBegin     int64  // offset of the first changelog record still needed
-	snapshotStep uint64 // transaction number of the last committed snapshot
+	unapplied    []*kgo.Record // committed changelog records that the local copy lacks
+	logBegin     int64         // offset of the first changelog record still needed
+	snapshotStep uint64        // transaction number of the last committed snapshot
 	stats        []keygroup.StageStatus
 	logBytes     int64
 
@@ -63,21 +65,6 @@ type groupWorker struct {
 	firstBlockAt           time.Time // when it produced the first block of its next part, or zero
 	releasing              bool      // it is about to be released, so it starts no snapshot
 	partsSinceLeave        int       // parts cut since it was told to leave
-}
-
-// A pendingSnapshot is a key group's snapshot that is being written.
-type pendingSnapshot struct {
-	step     uint64
-	records  []changelog.Record // still to be written
-	first    *kgo.Record        // nil until it is in a transaction
-	toUpload *keygroup.Snapshot // data to upload to the object store before the last record, or nil
-}
-
-func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
-	if s.bucket != nil && len(of.Values) >= minStoredBytes && s.maintenance == nil {
-		return &pendingSnapshot{step: of.Step, records: []changelog.Record{changelog.SnapshotStartRecord(of.Step)}, toUpload: of}
-	}
-	return &pendingSnapshot{step: of.Step, records: changelog.SnapshotRecords(of.Step, of.Values)}
 }
 
 // A transactionPart is a key group's contribution to a transaction, including its records for user topics.
@@ -115,7 +102,7 @@ func (u *groupWorker) run() {
 	case <-u.ctx.Done():
 		return
 	}
-	saved, err := log.TakeRecoveredState(u.loadStoredSnapshot)
+	saved, err := u.recoverState(log)
 	if u.replayedAt = time.Now(); err == nil && saved.Step < u.minPosition.step { // rule 11
 		err = fmt.Errorf("%w: it ends with transaction %d, but the consumer group has committed transaction %d; %s", changelog.ErrCorrupt, saved.Step, u.minPosition.step, u.s.lostRecordsAdvice())
 	}
@@ -127,13 +114,18 @@ func (u *groupWorker) run() {
 	}
 	var element *engine.FailedElement
 	err = u.openGroup(saved)
+	readsCopy := u.copy != nil && (err != nil || u.s.memory != nil)
 	if saved = (changelog.RecoveredState{}); err == nil { // release the changelog's memory
 		defer u.discardPreparedOutput() // runs after its own error has ended the session
 		err = u.runLoop()
 		u.updateStats()
 		element, err = u.group.FailedElement(), errors.Join(err, u.group.Close())
 	}
-	if err != nil && u.ctx.Err() == nil {
+	switch {
+	case err == nil || u.ctx.Err() != nil:
+	case readsCopy && !u.copy.IsHeld(): // the pipeline is not at fault
+		u.s.end(fmt.Errorf("key group %d has lost its local copy: %v", u.index, err))
+	default:
 		u.s.end(pipelineError{err, element})
 	}
 }
@@ -154,6 +146,9 @@ func (u *groupWorker) discardPreparedOutput() {
 func (u *groupWorker) openGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
 	host := keygroup.Host{Context: kafkautil.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.meter.enter, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
+	if u.copy != nil {
+		host.Table, host.Memory = u.copy.Table, s.memory
+	}
 	if u.group, err = keygroup.Open(s.plan, host, u.index, saved); err != nil {
 		return err
 	}
@@ -218,7 +213,7 @@ func (u *groupWorker) runLoop() error {
 const maxPartBytes = 4 << 20
 
 func (u *groupWorker) isFull(most int) bool {
-	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes
+	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes || u.group.NeedsCommit()
 }
 
 // workOnce does a bounded amount of each kind of work. It returns when more is due; MinTimestamp means immediately.
@@ -303,8 +298,8 @@ const maxDeferredTransactions = 20
 // syncWithTransaction handles the commit of the last part, and cuts the next one if a transaction has requested it.
 func (u *groupWorker) syncWithTransaction() (err error) {
 	s, asked := u.s, u.partRequested.Load() // load before partCommitted, which the previous transaction set earlier
-	if u.partCommitted.Swap(false) {
-		u.commitPending, err = false, u.group.NotifyCommitted(u.workerStopping.Load())
+	if u.partCommitted.Load() || u.hasUnapplied.Load() {
+		err = u.handleCommit()
 	}
 	if err != nil || !asked {
 		return err
@@ -312,7 +307,7 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 	p := &transactionPart{worker: u}
 	if !u.commitPending {
 		s.mu.Lock()
-		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFrozen(), MaySnapshot: u.snapshot == nil && !u.releasing && !u.isLeaving() && !s.isFrozen()}
+		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFrozen(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isLeaving() && !s.isFrozen()}
 		s.mu.Unlock()
 		if !u.commitRequested && !u.releasing && !u.isLeaving() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
 			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
@@ -340,6 +335,51 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 	}
 	u.partRequested.Store(false)
 	s.partReady.send()
+	return nil
+}
+
+// takeCommitted returns the records that were committed since the last call, and whether they include the last part. It
+// also returns a snapshot whose first record is among them, if the others are still to be supplied.
+func (u *groupWorker) takeCommitted() (records []*kgo.Record, part bool, started *pendingSnapshot) {
+	u.s.mu.Lock()
+	defer u.s.mu.Unlock()
+	records, u.unapplied, part = u.unapplied, nil, u.partCommitted.Swap(false)
+	u.hasUnapplied.Store(false)
+	if x := u.snapshot; part && x != nil && x.hasMore && !x.started {
+		x.started, started = true, x
+	}
+	return records, part, started
+}
+
+// handleCommit updates the local copy and notifies the key group. A task that spills therefore never sees the copy
+// change while it reads.
+func (u *groupWorker) handleCommit() error {
+	records, part, snapshot := u.takeCommitted()
+	if err := u.updateLocalCopy(records); u.s.memory != nil { // otherwise the key group does not need the copy
+		if err != nil {
+			return err
+		}
+		at, _ := u.copy.Progress()
+		u.group.SetLogSize(at.SnapshotBytes, at.Since)
+	}
+	if snapshot != nil {
+		if err := u.startSnapshotWriter(snapshot); err != nil {
+			return err
+		}
+	}
+	if !part {
+		return nil
+	}
+	u.commitPending = false
+	return u.group.NotifyCommitted(u.workerStopping.Load())
+}
+
+func (u *groupWorker) updateLocalCopy(records []*kgo.Record) error {
+	for _, r := range records {
+		if err := u.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value}); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

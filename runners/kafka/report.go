@@ -15,6 +15,7 @@ import (
 
 // sessionStats holds the statistics that a session keeps in addition to those of its groupWorkers.
 type sessionStats struct {
+	mostResident      int64                            // the largest spillable state in any report
 	counts            map[*model.Node]engine.Counts    // of released key groups
 	last              [][]keygroup.StageStatus         // of the key groups owned at the session's end
 	dropped           map[int][]runners.DroppedElement // by stage
@@ -89,6 +90,10 @@ func (s *session) observation(now time.Time) diagnostics.Observation {
 		addStageReport(&r, st, groups, s.stats.stages[st.ID])
 		r.LastDropped = append(r.LastDropped, s.stats.dropped[st.ID]...)
 	}
+	if p := &r.Checkpoints.Paging; s.memory != nil {
+		s.stats.mostResident = max(s.stats.mostResident, p.Resident)
+		p.Budget, p.Most = s.memory.Bytes, s.stats.mostResident
+	}
 	tasks := s.taskStatuses(&r, units)
 	return diagnostics.Observation{Report: r, Tasks: tasks, Holder: s.watermarkHolder}
 }
@@ -130,6 +135,8 @@ func addStageReport(r *runners.Report, st *plan.Stage, groups [][]keygroup.Stage
 			stage.Watermark = min(stage.Watermark, l.Watermark)
 		}
 		stage.Elements += l.Elements
+		p := &r.Checkpoints.Paging
+		p.Evicted, p.Loaded, p.Compressed, p.Resident = p.Evicted+l.Spill.Evicted, p.Loaded+l.Spill.Loaded, p.Compressed+l.Spill.Compressed, p.Resident+l.Spill.Resident
 		src.Done, src.Total, src.Waiting = src.Done+l.Done, src.Total+l.Total, src.Waiting+l.Waiting
 		for _, x := range l.Splits {
 			src.Splits = append(src.Splits, runners.SplitReport{ID: x.ID, Done: x.Done, Total: x.Total, Watermark: x.Watermark, Idle: x.Idle, Elements: x.Read})

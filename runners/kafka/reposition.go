@@ -5,10 +5,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -169,7 +169,9 @@ func (a *application) readSavedGroups(ctx context.Context) (groups []savedGroup,
 			return reader.Take(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}, func(int32) {})
 		if err == nil {
-			state, err = reader.TakeRecoveredState(func(ref changelog.SnapshotRef) (changelog.Entry, error) { return a.readStoredSnapshot(ctx, ref) })
+			state, err = reader.TakeRecoveredState(func(ref changelog.SnapshotRef) (changelog.Entry, error) {
+				return a.readStoredSnapshot(ctx, ref, new(atomic.Int64))
+			})
 		}
 		if saved.step = state.Step; err == nil {
 			saved.SavedValues, err = keygroup.ReadSaved(state)
@@ -180,15 +182,6 @@ func (a *application) readSavedGroups(ctx context.Context) (groups []savedGroup,
 		groups = append(groups, saved)
 	}
 	return groups, nil
-}
-
-func (a *application) readStoredSnapshot(ctx context.Context, ref changelog.SnapshotRef) (changelog.Entry, error) {
-	e := make(changelog.Entry, ref.Size)
-	err := a.openStoredSnapshot(ctx, ref, func(r io.Reader) error { _, err := io.ReadFull(r, e); return err })
-	if err == nil && !ref.Matches(e) {
-		err = fmt.Errorf("the snapshot %s in the object store is corrupt; restore the original object, or reset the application", ref.Name)
-	}
-	return e, err
 }
 
 func (p *repositioning) sourceNames() []string {

@@ -12,28 +12,16 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// This file replays the changelogs of newly assigned key groups: from their local copies first, and the rest from
-// the cluster.
-
-// restoreKeyGroups restores key groups in the background. Each opens as soon as its own changelog is replayed.
-func (s *session) restoreKeyGroups(units []*groupWorker) {
-	var small []*groupWorker
-	for _, u := range units {
-		if s.localCache.Bytes(u.index) < maxInboxBytes {
-			small = append(small, u)
-			continue
-		}
-		s.runInBackground(func() error { return s.readChangelogs([]*groupWorker{u}) })
-	}
-	s.runInBackground(func() error { return s.readChangelogs(small) })
-}
+// This file restores newly assigned key groups. It applies the rest of each changelog to the local copy, or replays the
+// whole changelog in memory if the worker has none.
 
 // A restoringGroup is a groupWorker whose changelog is being replayed.
 type restoringGroup struct {
 	*groupWorker
-	reader *changelog.Reader
+	reader *changelog.Reader // unused if it has a local copy
 }
 
+// readChangelogs restores key groups. Each opens as soon as its own changelog is replayed.
 func (s *session) readChangelogs(units []*groupWorker) error {
 	if len(units) == 0 {
 		return nil
@@ -59,7 +47,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 		return err
 	}
 	for g, u := range all {
-		if spans[g], err = u.replayLocalCopy(spans[g]); err != nil {
+		if spans[g], err = u.acquireLocalCopy(spans[g]); err != nil {
 			return err
 		}
 	}
@@ -81,39 +69,53 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringGroup, spans ma
 			return errStopPartition
 		}
 		u.restoredBytes.Add(int64(len(r.Value)))
-		if err := u.reader.Take(r.Offset, record); err != nil {
+		take := u.reader.Take
+		if u.copy != nil {
+			take = u.copy.Append
+		}
+		switch err := take(r.Offset, record); {
+		case u.ctx.Err() != nil: // the next holder may have taken the copy
+			return errStopPartition
+		case err != nil:
 			return u.corruptionError(err)
 		}
-		u.copy.Append(r.Offset, record)
 		return nil
 	}, func(g int32) { all[g].log <- all[g].reader })
 }
 
-// replayLocalCopy replays the local copy of a changelog, and returns the offset range that remains to be read.
-func (u restoringGroup) replayLocalCopy(log offsetRange) (left offsetRange, err error) {
-	u.s.copyMu.Lock()
-	if u.ctx.Err() == nil {
-		u.copy = u.s.localCache.Take(u.index)
+// acquireLocalCopy acquires the key group's local copy, and returns the offset range that remains to be read.
+func (u *groupWorker) acquireLocalCopy(log offsetRange) (left offsetRange, err error) {
+	s := u.s
+	if s.local == nil {
+		return log, nil
 	}
-	u.s.copyMu.Unlock()
-	next := u.copy.Replay(func(offset int64, r changelog.Record) {
-		if offset >= log.begin && err == nil {
-			u.localBytes.Add(int64(len(r.Value)))
-			err = u.reader.Take(offset, r)
-		}
-	})
-	switch {
-	case u.ctx.Err() != nil:
+	s.copyMu.Lock()
+	defer s.copyMu.Unlock()
+	if u.ctx.Err() != nil {
 		return offsetRange{}, nil
-	case err != nil:
-		return left, u.corruptionError(err)
-	case next > log.end:
-		return left, keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
-			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, u.s.stateTopic(), log.end, next, u.s.localCache.Path, u.s.resetAdvice()))
-	case next < log.begin:
-		u.copy.Clear()
 	}
-	return offsetRange{max(next, log.begin), log.end}, nil
+	if u.copy, err = s.local.Acquire(u.index, s.snapshotOpener(u.ctx, &u.restoredBytes)); err != nil && s.memory != nil {
+		return left, fmt.Errorf("key group %d: %w; check the disk of -local-dir", u.index, err)
+	} else if err != nil {
+		return log, nil
+	}
+	at, _ := u.copy.Progress()
+	u.localBytes.Store(int64(at.SnapshotBytes + at.Since))
+	if next := u.copy.Next(); next > log.end {
+		return left, keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
+			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, s.stateTopic(), log.end, next, s.local.Path, s.resetAdvice()))
+	}
+	return offsetRange{max(u.copy.Next(), log.begin), log.end}, nil
+}
+
+// recoverState returns the values of the restored changelog.
+func (u *groupWorker) recoverState(log *changelog.Reader) (changelog.RecoveredState, error) {
+	if u.copy != nil {
+		return u.copy.Recover()
+	}
+	return log.TakeRecoveredState(func(stored changelog.SnapshotRef) (changelog.Entry, error) {
+		return u.s.readStoredSnapshot(u.ctx, stored, &u.restoredBytes)
+	})
 }
 
 // corruptionError returns the error for an unreadable changelog. If part of it came from the local copy, it removes

@@ -50,9 +50,12 @@ type Runner struct {
 	StartupTimeout time.Duration
 	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints].
 	AllowDropped, AllowChangedIO bool
-	// LocalDir is a local directory for copies of changelogs. A worker with a copy fetches only the changelog's tail
+	// LocalDir is a local directory for copies of the state. A worker with a copy fetches only the changelog's tail
 	// on restore. Several workers may share the directory. It is a cache, and may be lost at any time.
 	LocalDir string
+	// StateMemory, if not 0, is the worker's approximate memory budget for state, in bytes. The rest stays in LocalDir,
+	// which must be set. Otherwise all state is in memory.
+	StateMemory int64
 	// Standbys is the number of other workers that keep a standby replica of each key group. It requires LocalDir.
 	Standbys int
 	// CheckpointStorage is an object store URL. Snapshots of 1 MB or more are stored there instead of in the
@@ -112,10 +115,12 @@ func (r Runner) Check() error {
 		return fmt.Errorf("the Kafka runner cannot have %d key groups; choose from 1 to %d", r.KeyGroups, maxKeyGroups)
 	case r.TransactionEvery < 0 || r.CommitEvery < 0 || r.SessionTimeout < 0 || r.StartupTimeout < 0:
 		return errors.New("kafka.Runner has a negative duration; use 0 for the default")
-	case r.Standbys < 0 || r.QuarantineAfter < 0:
+	case r.Standbys < 0 || r.QuarantineAfter < 0 || r.StateMemory < 0:
 		return errors.New("kafka.Runner has a negative count; use 0 for none")
 	case r.Standbys > 0 && r.LocalDir == "":
 		return errors.New("standby replicas need a local directory; set one (-local-dir, or kafka.Runner.LocalDir)")
+	case r.StateMemory > 0 && r.LocalDir == "":
+		return errors.New("a memory budget for state (-state-memory) needs a local directory for the rest; set one (-local-dir, or kafka.Runner.LocalDir)")
 	case r.CheckpointStorage != "" && !objectstore.IsURL(r.CheckpointStorage):
 		return fmt.Errorf("the object store for snapshots (%s) must be a URL, such as s3://bucket/path or file:///mnt/shared", storageOption)
 	case objectstore.IsURL(r.SaveTo):

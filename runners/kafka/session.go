@@ -54,6 +54,8 @@ type session struct {
 	transactionCount atomic.Int64
 	// copyMu is held while acquiring a local copy, so that a standby cannot take that of a groupWorker.
 	copyMu sync.Mutex
+	// snapshotSlots limits how many snapshots are read from the local copies at once.
+	snapshotSlots chan struct{}
 
 	mu              sync.Mutex
 	plan            *keygroup.Plan // nil until the first assignment
@@ -97,6 +99,7 @@ func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, 
 		commitNow: newWakeSignal(), partReady: newWakeSignal(), fetchesChanged: newWakeSignal(), standbysChanged: newWakeSignal(), membersLost: newWakeSignal(), ended: newWakeSignal(),
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
+	s.snapshotSlots = make(chan struct{}, 2)
 	s.queries.begin()
 	s.shares = keygroup.NewShares(len(a.blocks.Plan.Stages), a.KeyGroups)
 	s.flow.begin(a.KeyGroups, a.TransactionEvery)
@@ -222,7 +225,7 @@ func (s *session) openKeyGroups(groups []int32) error {
 	}
 	s.membersLost.send()
 	s.standbysChanged.send()
-	s.runInBackground(func() error { s.restoreKeyGroups(units); return nil })
+	s.runInBackground(func() error { return s.readChangelogs(units) })
 	return nil
 }
 
@@ -280,6 +283,14 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	}
 	s.transaction.Lock() // rule 4
 	defer s.transaction.Unlock()
+	for _, u := range ready {
+		select {
+		case <-u.done: // it may have missed the last records of a snapshot
+			records, _, _ := u.takeCommitted()
+			_ = u.updateLocalCopy(records) // otherwise the next restore fetches them
+		default:
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range units {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,10 +12,10 @@ import (
 	"github.com/millrace/millrace/runners"
 	"github.com/millrace/millrace/runners/kafka/internal/assign"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
-	"github.com/millrace/millrace/runners/kafka/internal/logcache"
+	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
-// This file maintains standby replicas: local copies of the changelogs of other workers' key groups.
+// This file maintains standby replicas: local copies of the state of other workers' key groups.
 
 // A standbyReplica is a key group that the worker replicates. Its first three fields are guarded by the session's lock.
 type standbyReplica struct {
@@ -22,9 +23,9 @@ type standbyReplica struct {
 	awaited bool // the key group moves here once the copy is current
 	lag     int64
 
-	copy            *logcache.Copy // nil until it is fetched
-	next, end       int64
-	missingSnapshot *changelog.SnapshotRef // the last snapshot, if it still has to be downloaded
+	copy      *localstate.Copy // nil until it is fetched
+	next, end int64
+	err       error // the copy must be acquired again
 }
 
 // setStandbys applies the standby assignment in share.
@@ -46,7 +47,7 @@ func (s *session) setStandbys(share assign.Assignment) {
 func (s *session) describeLocalCopies() assign.Member {
 	m := assign.Member{Standbys: s.Standbys}
 	for g := range s.KeyGroups {
-		if s.localCache.Bytes(g) > 0 {
+		if s.local.Bytes(g) > 0 {
 			m.Copies = append(m.Copies, g)
 		}
 	}
@@ -74,7 +75,7 @@ func (s *session) replicateStandbys() error {
 	defer cl.close()
 	followed := map[int32]*standbyReplica{}
 	for s.ctx.Err() == nil {
-		err := errors.Join(s.updateStandbyFetches(cl, followed), s.catchUpStandbys(followed))
+		err := errors.Join(s.updateStandbyFetches(cl, followed), s.catchUpStandbys(cl, followed))
 		if err != nil && s.ctx.Err() == nil {
 			s.Logger.Warn("a standby replica is behind; retrying", "error", s.withRemedy(err))
 			select {
@@ -95,13 +96,8 @@ func (s *session) replicateStandbys() error {
 
 func (b *standbyReplica) appendRecords(records []*kgo.Record) {
 	for _, r := range records {
-		if b.next = r.Offset + 1; r.Attrs.IsControl() {
-			continue
-		}
-		record := changelog.Record{Key: r.Key, Value: r.Value}
-		b.copy.Append(r.Offset, record)
-		if _, last := record.Bounds(); last {
-			b.missingSnapshot, _ = record.SnapshotRef()
+		if b.next = r.Offset + 1; !r.Attrs.IsControl() && b.err == nil {
+			b.err = b.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}
 	}
 }
@@ -132,8 +128,10 @@ func (s *session) updateStandbyFetches(cl *consumer, followed map[int32]*standby
 		return err
 	}
 	for g := range added {
-		b := s.acquireStandbyCopy(int(g))
-		if b == nil {
+		b, err := s.acquireStandbyCopy(int(g))
+		if err != nil {
+			return err
+		} else if b == nil {
 			continue
 		}
 		b.next, b.end = max(b.copy.Next(), spans[g].begin), spans[g].end
@@ -145,36 +143,41 @@ func (s *session) updateStandbyFetches(cl *consumer, followed map[int32]*standby
 
 // acquireStandbyCopy acquires the local copy for a key group's standby. It returns nil if the key group is no longer a
 // standby.
-func (s *session) acquireStandbyCopy(g int) *standbyReplica {
+func (s *session) acquireStandbyCopy(g int) (_ *standbyReplica, err error) {
 	s.copyMu.Lock()
 	defer s.copyMu.Unlock()
 	s.mu.Lock()
 	b, owned := s.standbys[g], s.workers[g] != nil
 	s.mu.Unlock()
 	if b == nil || owned {
-		return nil
+		return nil, nil
 	}
-	b.copy = s.localCache.Take(g)
-	return b
+	b.err = nil
+	b.copy, err = s.local.Acquire(g, s.snapshotOpener(s.ctx, new(atomic.Int64)))
+	return b, err
 }
 
-// catchUpStandbys downloads the stored snapshots that copies lack, and marks the current copies. It triggers a rebalance
-// once all awaited copies are current.
-func (s *session) catchUpStandbys(followed map[int32]*standbyReplica) (all error) {
+// catchUpStandbys marks the current copies, and stops fetching for those that have failed. It triggers a rebalance once all
+// awaited copies are current.
+func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyReplica) (all error) {
 	for g, b := range followed {
-		if b.missingSnapshot != nil && b.next >= b.end { // before the end, a later snapshot may still supersede it
-			if err := s.downloadSnapshot(s.ctx, *b.missingSnapshot, b.copy); err != nil {
-				all = errors.Join(all, fmt.Errorf("key group %d: %w", g, err))
-				continue
-			}
-			b.missingSnapshot = nil
+		if b.err == nil && b.next >= b.end { // before the end, a later snapshot may still fill a gap
+			_, b.err = b.copy.Progress()
+		}
+		if b.err == nil {
+			continue
+		}
+		cl.remove(g)
+		delete(followed, g)
+		if !s.owns(int(g)) { // otherwise its worker has taken the copy
+			all = errors.Join(all, fmt.Errorf("key group %d: %w", g, b.err))
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, b := range followed {
 		b.lag = max(0, b.end-b.next)
-		b.current = b.current || b.lag == 0 && b.missingSnapshot == nil
+		b.current = b.current || b.lag == 0
 	}
 	awaits, ready := false, true
 	for _, b := range s.standbys {
@@ -187,6 +190,12 @@ func (s *session) catchUpStandbys(followed map[int32]*standbyReplica) (all error
 		s.group.ForceRebalance()
 	}
 	return all
+}
+
+func (s *session) owns(group int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.workers[group] != nil
 }
 
 // standbyReports describes the standbys. The caller holds s.mu.

@@ -2,22 +2,23 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/millrace/millrace/internal/kafkautil"
 	"github.com/millrace/millrace/objectstore"
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
-	"github.com/millrace/millrace/runners/kafka/internal/logcache"
+	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
 // This file stores snapshots in an object store. The changelog announces a snapshot after its transaction's entry,
@@ -54,78 +55,82 @@ func (a *application) snapshotObjectPrefix(group int) string {
 }
 
 // uploadSnapshot stores an announced snapshot, and queues its final record for the next transaction.
-func (u *groupWorker) uploadSnapshot(snapshot *keygroup.Snapshot) {
+func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) error) error {
 	s := u.s
-	stored := changelog.NewSnapshotRef(fmt.Sprintf("%s%d-%s", s.snapshotObjectPrefix(u.index), snapshot.Step, randomHex(8)), snapshot.Values)
+	name := fmt.Sprintf("%s%d-%s", s.snapshotObjectPrefix(u.index), x.Step, randomHex(8))
 	for pause := s.TransactionEvery; ; pause = min(2*pause, time.Minute) {
-		err := s.bucket.Put(u.ctx, stored.Name, bytes.NewReader(snapshot.Values))
-		if err == nil {
-			break
+		stored, written := changelog.SnapshotRef{Name: name}, make(chan error, 1)
+		r, w := io.Pipe()
+		go func() {
+			err := write(io.MultiWriter(&stored, w))
+			w.CloseWithError(err)
+			written <- err
+		}()
+		err := s.bucket.Put(u.ctx, name, r)
+		r.Close()
+		if readErr := <-written; errors.Is(readErr, localstate.ErrLost) {
+			return readErr
+		} else if err = cmp.Or(err, readErr); err == nil {
+			return u.supply(x, []changelog.Record{stored.Record(x.Step)}, true)
 		}
 		if u.ctx.Err() == nil {
 			s.Logger.Warn("a snapshot could not be stored, so the changelog of its key group grows; retrying", "group", u.index, "error", err, "in", pause)
 		}
 		select {
 		case <-u.ctx.Done():
-			return
+			return errSnapshotAbandoned
 		case <-time.After(pause):
 		}
 	}
-	_ = u.copy.StoreSnapshot(stored, bytes.NewReader(snapshot.Values)) // best effort; the object store has it
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	u.snapshot.records, u.snapshot.toUpload = []changelog.Record{stored.Record(snapshot.Step)}, nil
-	s.commitNow.send()
 }
 
-// openStoredSnapshot opens a snapshot that a changelog refers to.
+// openStoredSnapshot passes a snapshot that a changelog refers to to read, which must read all of it, and then verifies it.
 func (a *application) openStoredSnapshot(ctx context.Context, stored changelog.SnapshotRef, read func(io.Reader) error) error {
 	if a.bucket == nil {
 		return keygroup.Permanent(fmt.Errorf("the application has snapshots in an object store; configure the same store as the other workers (%s)", storageOption))
 	}
+	found := changelog.SnapshotRef{Name: stored.Name}
 	r, err := a.bucket.Open(ctx, stored.Name)
 	if err == nil {
-		err = errors.Join(read(r), r.Close())
+		err = errors.Join(read(io.TeeReader(r, &found)), r.Close())
 	}
-	if errors.Is(err, fs.ErrNotExist) {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return keygroup.Permanent(fmt.Errorf("the object store has no snapshot %s; all workers must use the same store (%s). If it was deleted, put it back, or start from scratch: %s", stored.Name, storageOption, a.resetAdvice()))
-	} else if err != nil {
+	case errors.Is(err, changelog.ErrCorrupt) || err == nil && found != stored:
+		return keygroup.Permanent(fmt.Errorf("the snapshot %s in the object store is corrupt; restore the original object, or start from scratch: %s", stored.Name, a.resetAdvice()))
+	case err != nil:
 		return fmt.Errorf("reading the snapshot %s from the object store: %w", stored.Name, err)
 	}
 	return nil
 }
 
-// downloadSnapshot adds a stored snapshot to a copy.
-func (a *application) downloadSnapshot(ctx context.Context, stored changelog.SnapshotRef, to *logcache.Copy) error {
-	if to.HasSnapshot(stored) {
-		return nil
-	}
-	return a.openStoredSnapshot(ctx, stored, func(r io.Reader) error { return to.StoreSnapshot(stored, r) })
+// readStoredSnapshot returns a stored snapshot, and adds the bytes that it reads to count.
+func (a *application) readStoredSnapshot(ctx context.Context, stored changelog.SnapshotRef, count *atomic.Int64) (changelog.Entry, error) {
+	e := bytes.NewBuffer(make([]byte, 0, stored.Size+bytes.MinRead))
+	err := a.openStoredSnapshot(ctx, stored, func(r io.Reader) error {
+		_, err := e.ReadFrom(countingReader{r, count})
+		return err
+	})
+	return e.Bytes(), err
 }
 
-// loadStoredSnapshot returns a stored snapshot.
-func (u *groupWorker) loadStoredSnapshot(stored changelog.SnapshotRef) (changelog.Entry, error) {
-	if e, ok := u.copy.CachedSnapshot(stored); ok {
-		u.localBytes.Add(int64(len(e)))
-		return e, nil
+// snapshotOpener returns the Opener of a local copy, which adds the bytes that it reads to count.
+func (a *application) snapshotOpener(ctx context.Context, count *atomic.Int64) localstate.Opener {
+	return func(stored changelog.SnapshotRef, read func(io.Reader) error) error {
+		return a.openStoredSnapshot(ctx, stored, func(r io.Reader) error { return read(countingReader{r, count}) })
 	}
-	e := make(changelog.Entry, stored.Size)
-	if err := u.s.openStoredSnapshot(u.ctx, stored, func(r io.Reader) error {
-		for part := range slices.Chunk(e, 8<<20) {
-			n, err := io.ReadFull(r, part)
-			if u.restoredBytes.Add(int64(n)); err != nil {
-				return err
-			}
-		}
-		return nil
-	}); err != nil {
-		return nil, err
-	}
-	if !stored.Matches(e) {
-		return nil, keygroup.Permanent(fmt.Errorf("the snapshot %s in the object store is corrupt; restore the original object, or start from scratch: %s", stored.Name, u.s.resetAdvice()))
-	}
-	_ = u.copy.StoreSnapshot(stored, bytes.NewReader(e))
-	return e, nil
+}
+
+type countingReader struct {
+	io.Reader
+	count *atomic.Int64
+}
+
+func (r countingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p[:min(len(p), changelog.MaxRecordBytes)])
+	r.count.Add(int64(n))
+	return n, err
 }
 
 // deleteObsoleteSnapshots deletes the objects that are older than their key group's last snapshot. The collected argument has the

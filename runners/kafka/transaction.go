@@ -26,8 +26,6 @@ const (
 	// partWaitTimeout is how long a transaction waits for a key group's part. A later part goes into the next
 	// transaction.
 	partWaitTimeout = 100 * time.Millisecond
-	// maxSnapshotRecordsPerTransaction is the maximum number of records per snapshot in one transaction.
-	maxSnapshotRecordsPerTransaction = 16
 )
 
 // commitLoop commits transactions until the session ends.
@@ -109,9 +107,6 @@ func (s *session) commit() error {
 	if err := t.run(); err != nil {
 		return err
 	}
-	for _, r := range t.changelogWrites { // before the key group can continue or move
-		r.worker.copy.Append(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
-	}
 	for _, p := range t.parts {
 		s.logQuarantined(p.Quarantined)
 	}
@@ -126,7 +121,11 @@ func (s *session) commit() error {
 		}
 	}
 	for _, r := range t.changelogWrites {
-		r.worker.committed = t.offsets[r.Partition]
+		if r.worker.committed = t.offsets[r.Partition]; r.worker.copy != nil {
+			r.worker.unapplied = append(r.worker.unapplied, r.Record)
+			r.worker.hasUnapplied.Store(true)
+			r.worker.wake.send()
+		}
 	}
 	for _, p := range t.parts {
 		p.worker.partCommitted.Store(true)
@@ -137,12 +136,11 @@ func (s *session) commit() error {
 		case len(x.records) > len(written):
 			x.records = x.records[len(written):]
 			s.commitNow.send()
-		case x.toUpload != nil:
-			stores := x.toUpload
+		case x.hasMore:
 			x.records = nil
-			s.workerGoroutines.Go(func() { u.uploadSnapshot(stores) })
+			x.written.send()
 		default:
-			u.snapshot, u.logBegin, u.snapshotStep = nil, x.first.Offset, x.step
+			u.snapshot, u.logBegin, u.snapshotStep = nil, x.first.Offset, x.Step
 		}
 	}
 	return nil
@@ -175,7 +173,7 @@ func (s *session) buildTransaction() *transaction {
 	s.collectingParts = false
 	for g := range s.KeyGroups {
 		u := s.workers[g]
-		if u != nil && u.isLeaving() && u.snapshot != nil && len(u.snapshot.records) > maxSnapshotRecordsPerTransaction {
+		if u != nil && u.isLeaving() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.stored) {
 			u.snapshot = nil // it would only delay the final transactions of the handover
 		}
 		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
@@ -189,7 +187,7 @@ func (s *session) buildTransaction() *transaction {
 			}
 		}
 		if x := u.snapshot; x != nil && x.records != nil {
-			t.snapshots[u] = x.records[:min(len(x.records), maxSnapshotRecordsPerTransaction)]
+			t.snapshots[u] = x.nextRecords()
 		}
 	}
 	for g, u := range s.workers {

@@ -30,7 +30,7 @@ func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibili
 			return f, err
 		}
 	}
-	t, now, err := j.newRestorableTask(context.Background(), j.Plan.Stages[stage], 0, was)
+	t, now, err := j.newRestorableTask(context.Background(), j.Plan.Stages[stage], 0, was, nil)
 	if err != nil {
 		return f, err
 	}

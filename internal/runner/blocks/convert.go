@@ -53,16 +53,12 @@ type ExportedState struct {
 // Export returns the task's state for a runner with the given number of key groups, which must be at least the
 // job's. It must be called directly after Finish.
 func (t *Task) Export(groups int) (e ExportedState, err error) {
-	log, err := t.FullSnapshot()
-	if err != nil {
-		return e, err
-	}
-	saved, err := replayLog(log)
+	saved, err := t.currentState()
 	if err != nil {
 		return e, err
 	}
 	from := ImportedState{Groups: t.job.Groups, Open: saved.iterate, Times: saved.times}
-	for name, schemas := range saved.savedIdentity.Cells {
+	for name, schemas := range saved.identity.Cells {
 		from.Cells = append(from.Cells, Cell{cellID(name), name, schemas})
 	}
 	index, n := t.group, t.job.Groups
@@ -76,6 +72,26 @@ func (t *Task) Export(groups int) (e ExportedState, err error) {
 	store.Schemas(func(id uint32, schemas []string) { e.Cells = append(e.Cells, Cell{id, names[id], schemas}) })
 	e.Changes, e.Times = store.Changes(), saved.times
 	return e, nil
+}
+
+// currentState returns the state as of the last Finish.
+func (t *Task) currentState() (savedState, error) {
+	if s := t.spill; s != nil {
+		header := appendChanges(nil, t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged it yet
+		if err := errors.Join(ApplyLog(s.finished, s.table), ApplyLog(header, s.table)); err != nil {
+			return savedState{}, err
+		}
+		return readTableHeader(s.table)
+	}
+	log, err := t.FullSnapshot()
+	if err != nil {
+		return savedState{}, err
+	}
+	saved, err := replayLog(log)
+	if err != nil {
+		return savedState{}, err
+	}
+	return savedState{saved.savedIdentity, saved.times, true, saved.iterate}, nil
 }
 
 // importIntoStore loads the share of from that belongs to task index of n into a new store, and saves it. It also

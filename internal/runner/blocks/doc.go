@@ -9,6 +9,7 @@
 //   - The system's element is a [Block], a batch of records for one key group.
 //   - The state of a key group is a log, to which each bundle appends its changes. [Job.Open] replays the log, so
 //     retries, restarts and moves between workers are handled alike.
+//   - A runner may also keep a log in replayed form on disk (table.go), to which the task can spill (spill.go).
 //   - The system's timers represent the next time at which a task has work, and hold the watermark for its pending
 //     output.
 //

@@ -105,7 +105,11 @@ func (of *identity) checkCompatible(current *identity, upgrades []schema.Upgrade
 		}
 		dropped = append(dropped, u.Dropped...)
 	}
-	dropped = append(dropped, of.cellsMissingFrom(current)...)
+	for _, cell := range of.cellsMissingFrom(current) {
+		if _, isIndex := backend.IndexOf(cell, of.Cells[cell]); !isIndex { // only a task that spills has indexes
+			dropped = append(dropped, cell)
+		}
+	}
 	if len(dropped) == 0 || allowDropped {
 		return nil
 	}

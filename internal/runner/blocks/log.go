@@ -138,30 +138,39 @@ type logMutation struct {
 }
 
 func cutEntry(b []byte) (at Times, changes []logMutation, err error) {
+	at, err = visitEntry(b, func(c logMutation) error {
+		changes = append(changes, c)
+		return nil
+	})
+	return at, changes, err
+}
+
+// visitEntry passes the mutations of an entry to visit, and returns its times.
+func visitEntry(b []byte, visit func(logMutation) error) (at Times, err error) {
 	for _, t := range []*model.Timestamp{&at.Watermark, &at.Out, &at.Now} {
 		v, n := binary.Varint(b)
 		if n <= 0 {
-			return at, nil, errCorruptLog
+			return at, errCorruptLog
 		}
 		*t, b = model.Timestamp(v), b[n:]
 	}
-	for len(b) > 0 {
+	for len(b) > 0 && err == nil {
 		c := logMutation{kind: b[0]}
 		if c.key, b, err = cutBytes(b[1:]); err != nil {
-			return at, nil, err
+			return at, err
 		}
 		switch c.kind {
 		case opDelete, opIdentity:
 		case opDeleteRange, opPut:
 			if c.value, b, err = cutBytes(b); err != nil {
-				return at, nil, err
+				return at, err
 			}
 		default:
-			return at, nil, errCorruptLog
+			return at, errCorruptLog
 		}
-		changes = append(changes, c)
+		err = visit(c)
 	}
-	return at, changes, nil
+	return at, err
 }
 
 func cutBytes(b []byte) (v, rest []byte, err error) {

@@ -30,6 +30,7 @@ type Task struct {
 	task         *engine.Task
 	group        int
 	store        *backend.Store // nil for a source, and if the state is in memory only
+	spill        *spiller       // nil unless the state may spill
 	isSource     bool           // the task reads a source
 	bundles      uint64
 	loggedTimes  Times // the times last written to the log
@@ -75,43 +76,56 @@ type Result struct {
 // Open restores the task of a key group from its log, which may be empty or in several pieces. It rejects the log of
 // another pipeline.
 func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task, error) {
-	s := j.Plan.Stages[stage]
-	unreadable := func(err error) error {
-		return fmt.Errorf("%v: %s: reading its state: %w", s.Head.Site, s.Head.Name, err)
-	}
 	saved, err := replayLog(log...)
 	if err != nil {
-		return nil, unreadable(err)
+		return nil, unreadableState(j.Plan.Stages[stage], err)
 	}
-	t, now, err := j.newRestorableTask(ctx, s, group, saved.savedIdentity)
+	exists := slices.ContainsFunc(log, func(piece []byte) bool { return len(piece) > 0 })
+	t, err := j.open(ctx, stage, group, savedState{saved.savedIdentity, saved.times, exists, saved.iterate}, nil)
+	if err == nil {
+		t.Live = saved.size()
+	}
+	return t, err
+}
+
+func unreadableState(s *plan.Stage, err error) error {
+	return fmt.Errorf("%v: %s: reading its state: %w", s.Head.Site, s.Head.Name, err)
+}
+
+// open restores a task. Without a spiller, it loads all state into memory.
+func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spill *spiller) (*Task, error) {
+	s := j.Plan.Stages[stage]
+	t, now, err := j.newRestorableTask(ctx, s, group, saved.identity, spill)
 	if err != nil {
 		return nil, err
 	}
-	t.Live = saved.size()
 	t.snapshotHeader = appendIdentity(nil, now.encode(), nil)
-	if saved.savedIdentity == nil {
+	if saved.identity == nil {
 		t.pendingHeader = t.snapshotHeader
-	} else if err := saved.savedIdentity.checkCompatible(now, t.store.Upgrades(), j.AllowDropped); err != nil {
-		return nil, errors.Join(unreadable(err), t.Close())
-	} else if !bytes.Equal(now.encode(), saved.savedIdentity.encode()) {
-		t.pendingHeader = appendIdentity(nil, now.encode(), saved.savedIdentity.cellsMissingFrom(now))
+	} else if err := saved.identity.checkCompatible(now, t.store.Upgrades(), j.AllowDropped); err != nil {
+		return nil, errors.Join(unreadableState(s, err), t.Close())
+	} else if !bytes.Equal(now.encode(), saved.identity.encode()) {
+		t.pendingHeader = appendIdentity(nil, now.encode(), saved.identity.cellsMissingFrom(now))
 	}
-	err = t.loadState(s, saved, slices.ContainsFunc(log, func(piece []byte) bool { return len(piece) > 0 }))
-	if err != nil {
+	if err := t.loadState(s, saved); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
 }
 
-// newRestorableTask creates a task that can read state with savedIdentity, which may be nil. It also returns the
-// new task's identity.
-func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *identity) (*Task, *identity, error) {
+// newRestorableTask creates a task that can read state with savedIdentity. It also returns the new task's identity. The
+// last two arguments may be nil.
+func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *identity, spill *spiller) (*Task, *identity, error) {
 	names := map[uint32]string{}
-	t := &Task{job: j, loggedTimes: noTimes, store: backend.NewStore(func(cell string) uint32 {
+	t := &Task{job: j, spill: spill, loggedTimes: noTimes, store: backend.NewStore(func(cell string) uint32 {
 		id := cellID(cell)
 		names[id] = cell
 		return id
 	}, j.Groups, group, j.Groups)}
+	if spill != nil {
+		spill.task = t
+		t.store.EnableSpilling(&spill.config)
+	}
 	if savedIdentity != nil {
 		t.store.Upgrade(savedIdentity.savedSchemas)
 	}
@@ -130,7 +144,7 @@ func (j *Job) Write(ctx context.Context, stage, group int, a Attempt) (*Task, er
 	if err := t.buildEngineTask(c); err != nil {
 		return nil, err
 	}
-	if err := t.loadState(s, &logState{times: noTimes}, false); err != nil {
+	if err := t.loadState(s, savedState{}); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
@@ -171,13 +185,13 @@ func (t *Task) buildEngineTask(c engine.Config) (err error) {
 	return err
 }
 
-// loadState loads the saved state and starts the task. If goesOn is set, it also restores the task's times.
-func (t *Task) loadState(s *plan.Stage, saved *logState, goesOn bool) error {
-	if err := t.store.Load(saved.iterate, func() error { return nil }); err != nil {
-		return fmt.Errorf("%v: %s: reading its state: %w", s.Head.Site, s.Head.Name, err)
-	}
-	if goesOn {
+// loadState loads the saved state and times, and starts the task.
+func (t *Task) loadState(s *plan.Stage, saved savedState) error {
+	if t.spill.rebalance(); saved.exists {
 		t.loggedTimes = saved.times
+		if err := t.store.Load(saved.iterate, func() error { return nil }); err != nil {
+			return unreadableState(s, err)
+		}
 		t.task.Restore(t.loggedTimes.Watermark, t.loggedTimes.Out, t.loggedTimes.Now)
 		t.task.Outbox() // discard watermarks that the runner already has
 	}
@@ -308,7 +322,7 @@ func (t *Task) RequestFullSnapshot() {
 }
 
 // FullSnapshot returns a full snapshot of the state as a log, without calling user code. It must be called directly after
-// Finish. Later log entries can be appended to either the snapshot or the existing log.
+// Finish, and the task must not spill. Later log entries can be appended to either the snapshot or the existing log.
 func (t *Task) FullSnapshot() ([]byte, error) {
 	defer func(unsaid []byte) { t.pendingHeader = unsaid }(t.pendingHeader)
 	t.RequestFullSnapshot()
@@ -324,6 +338,11 @@ func (t *Task) Finish() (r Result, err error) {
 		t.task.SetFloor(t.watermarkCap)
 		defer t.task.SetFloor(model.MinTimestamp)
 		if err := t.task.SendWatermark(); err != nil {
+			return r, err
+		}
+	}
+	if t.spill != nil && t.store.ScheduleGrownValues() {
+		if err := t.task.EvictExcess(); err != nil {
 			return r, err
 		}
 	}
@@ -357,8 +376,14 @@ func (t *Task) unloggedChanges(now Times) ([]byte, error) {
 		}
 	}
 	c := t.store.Changes()
-	t.store.NotifyCommitted()
-	if c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
+	var log []byte
+	if s := t.spill; s == nil {
+		t.store.NotifyCommitted()
+	} else {
+		log, s.evicted, s.awaitsCommit = s.evicted, nil, true
+		defer func() { s.finished = log }()
+	}
+	if log == nil && c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
 		return nil, nil
 	}
 	of := t.pendingHeader
@@ -366,11 +391,15 @@ func (t *Task) unloggedChanges(now Times) ([]byte, error) {
 		of = t.snapshotHeader
 	}
 	t.loggedTimes, t.snapshotNext, t.pendingHeader = now, false, nil
-	return appendChanges(nil, now, of, &c), nil
+	log = appendChanges(log, now, of, &c)
+	return log, nil
 }
 
 // Close releases the resources of user code. It must be called exactly once, even after an error.
-func (t *Task) Close() error { return t.task.Close() }
+func (t *Task) Close() error {
+	t.spill.leavePool()
+	return t.task.Close()
+}
 
 // appendBytes appends the length of v, and v.
 func appendBytes(b, v []byte) []byte { return append(binary.AppendUvarint(b, uint64(len(v))), v...) }

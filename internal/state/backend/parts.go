@@ -2,8 +2,10 @@ package backend
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math"
 )
 
 // A large append-only value is saved in parts, so that appending an element neither reads nor rewrites it.
@@ -113,7 +115,7 @@ type largeEntry struct {
 // recordSaved is called after a checkpoint has written an entry, which is the last put in c. It schedules a large
 // value for conversion to a part.
 func (p *spillableWindows) recordSaved(t *Table, i Entry, c *Changes) {
-	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= p.state.residentPartBytes() {
+	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= min(p.state.residentPartBytes(), cmp.Or(p.state.spillConfig.MaxRewriteBytes, math.MaxInt)) {
 		p.large = append(p.large, largeEntry{t, i})
 	}
 }
@@ -129,6 +131,19 @@ func (p *spillableWindows) recordSampled(t *Table, i Entry, size int) {
 	if size >= d.immediatePartBytes() {
 		p.large, p.hasOversizedEntry = append(p.large, largeEntry{t, i}), true
 	}
+}
+
+// ScheduleGrownValues makes the next eviction turn the new data of values that have parts into parts too, and reports
+// whether there is any. Called before a checkpoint, it avoids writing that data twice.
+func (d *Store) ScheduleGrownValues() (scheduled bool) {
+	d.budget.forEachEvictableTable(func(t *Table) {
+		for k := 0; t.parts != nil && k < len(t.changed); k++ {
+			if i := t.changed[k]; t.parts[i] > 0 && t.marks[i]&^savedMark != 0 {
+				t.owner.large, scheduled = append(t.owner.large, largeEntry{t, i}), true
+			}
+		}
+	})
+	return scheduled
 }
 
 // flushLargeEntries converts the large entries that still exist to parts, and reports whether any were scheduled.

@@ -34,6 +34,9 @@ type SpillConfig struct {
 	Store SpillStore
 	// Bytes is the approximate memory budget, including garbage collector overhead.
 	Bytes int64
+	// MaxRewriteBytes, if not 0, lowers the size from which a growing value is saved in parts instead of being rewritten
+	// by each checkpoint. It suits frequent checkpoints.
+	MaxRewriteBytes int
 
 	// Allocate, if set, returns n zeroed bytes for compressed entries. They must stay valid until free is called or
 	// becomes unreachable.

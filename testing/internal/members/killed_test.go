@@ -1,3 +1,5 @@
+//go:build unix
+
 package members
 
 import (
@@ -97,7 +99,8 @@ func newApp(t *testing.T) *app {
 	return a
 }
 
-// start starts a member. The third has no disk, and the others keep copies of each other's key groups.
+// start starts a member. The third has no disk, and the others keep copies of each other's key groups. The first
+// spills its state.
 func (a *app) start(i int) {
 	args := []string{
 		"-input", a.input, "-output", a.got.topic, "-folder", a.got.folder,
@@ -107,6 +110,9 @@ func (a *app) start(i int) {
 	}
 	if i < 2 {
 		args = append(args, "-local-dir", filepath.Join(a.folder, "local"), "-standby", "1")
+	}
+	if i == 0 {
+		args = append(args, "-state-memory", "1MB")
 	}
 	a.members[i] = start(a.t, filepath.Join(a.folder, fmt.Sprintf("member-%03d.log", len(a.all))), args...)
 	a.all = append(a.all, a.members[i])

@@ -1,3 +1,5 @@
+//go:build unix
+
 package members
 
 import (
@@ -102,12 +104,13 @@ func BenchmarkAHeavyKeyGroupMoves(b *testing.B) {
 	if os.Getenv("MILLRACE_KAFKA") == "" {
 		b.Skip("enable with MILLRACE_KAFKA, as go run ./testing/services/kafka up says")
 	}
-	for _, name := range []string{"cluster", "store", "standby"} {
+	for _, name := range []string{"cluster", "store", "standby", "spilling"} {
 		b.Run(name, func(b *testing.B) {
 			folder := b.TempDir()
 			move(b, folder, map[string][]string{
-				"store":   {"-checkpoint-storage", "file://" + filepath.Join(folder, "store")},
-				"standby": {"-local-dir", filepath.Join(folder, "local"), "-standby", "1"},
+				"store":    {"-checkpoint-storage", "file://" + filepath.Join(folder, "store")},
+				"standby":  {"-local-dir", filepath.Join(folder, "local"), "-standby", "1"},
+				"spilling": {"-local-dir", filepath.Join(folder, "local"), "-standby", "1", "-state-memory", "128MB"},
 			}[name])
 		})
 	}

@@ -1,3 +1,5 @@
+//go:build unix
+
 package members
 
 import (
@@ -41,7 +43,7 @@ var breaches = []mutant.Bug{
 	breach("5: an illegal generation ends the session", "transaction.go", "case isAnyError(err, kerr.IllegalGeneration, kerr.RebalanceInProgress):", "case false:"),
 	breach("6: the transactions of dead members stay open", "membership.go", "\t\tif !strings.HasPrefix(name, s.namePrefix()) {\n", "		if strings.HasPrefix(name, \"\") {\n"),
 	breach("6: a commit in doubt stays open", "transaction.go", "\t\t_ = s.fenceMember(ctx, s.name)", "		_ = ctx"),
-	breach("7: the first record of a snapshot is deleted", "transaction.go", "nil, x.first.Offset, x.step", "nil, x.first.Offset+1, x.step"),
+	breach("7: the first record of a snapshot is deleted", "transaction.go", "nil, x.first.Offset, x.Step", "nil, x.first.Offset+1, x.Step"),
 	breach("7: a snapshot lacks the positions of splits", "internal/keygroup/cut.go", "\t\te.Set(name, g.log.logged[name])\n", "\t\tif name[0] != 'r' {\n\t\t\te.Set(name, g.log.logged[name])\n\t\t}\n"),
 	breach("8: a member goes on after a step has failed", "transaction.go", "\t\tt.end(err) // before another transaction can begin\n\t\tt.abortTransaction()\n", "\t\tt.abortTransaction()\n\t\treturn nil\n"),
 	breach("9: the next owner does not commit what was prepared", "internal/keygroup/spool.go", "	if list != nil {\n", "	if !g.ownershipConfirmed {\n		sp.saved.Prepared = nil\n	} else if list != nil {\n"),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,10 +23,19 @@ var broker = sync.OnceValue(func() *kfake.Cluster { return kfake.MustCluster(kfa
 
 var apps atomic.Int64
 
-// Run runs p as the only worker of a new application.
+// Run runs p as the only worker of a new application. If MILLRACE_TEST_SPILL is set, nearly all state spills.
 func Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
-	return kafka.Runner{
+	r := kafka.Runner{
 		Brokers: broker().ListenAddrs(), App: fmt.Sprint("story", apps.Add(1)), KeyGroups: 3,
 		SessionTimeout: time.Minute, Restart: restart.None{}, Logger: slog.New(slog.DiscardHandler),
-	}.Run(ctx, p)
+	}
+	if os.Getenv("MILLRACE_TEST_SPILL") != "" {
+		dir, err := os.MkdirTemp("", "millrace-spill-")
+		if err != nil {
+			return runners.Report{}, err
+		}
+		defer os.RemoveAll(dir)
+		r.LocalDir, r.StateMemory = dir, 1<<10
+	}
+	return r.Run(ctx, p)
 }

@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 )
 
 // The format is the first byte of each key. Format 2 is used only for stored snapshots.
@@ -93,24 +94,41 @@ func CutBytes(b []byte) (v, rest []byte, ok bool) {
 	return slices.Clip(b[n : n+int(size)]), b[n+int(size):], true
 }
 
-// apply applies the changes in e. The values may alias e.
-func (v Values) apply(e Entry) error {
+// IsTable reports whether the named value is the state log of a task, which a local copy keeps as a table.
+func IsTable(name string) bool { return strings.HasPrefix(name, "state ") }
+
+// Visit passes the changes in e to visit. Unless whole is set, e may end with the beginning of a change, which it returns.
+func (e Entry) Visit(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
 		name, rest, ok := CutBytes(e[1:])
 		value, rest, also := CutBytes(rest)
-		switch {
-		case !ok || !also || e[0] > opAppend:
-			return fmt.Errorf("%w: an entry cannot be read", ErrCorrupt)
-		case e[0] == opAppend:
-			v[string(name)] = append(v[string(name)], value)
-		case len(value) == 0:
-			delete(v, string(name))
-		default:
-			v[string(name)] = [][]byte{value}
+		if e[0] > opAppend || whole && !(ok && also) {
+			return e, fmt.Errorf("%w: an entry cannot be read", ErrCorrupt)
+		} else if !ok || !also {
+			break
+		}
+		if err := visit(string(name), value, e[0] == opAppend); err != nil {
+			return e, err
 		}
 		e = rest
 	}
-	return nil
+	return e, nil
+}
+
+// apply applies the changes in e. The values may alias e.
+func (v Values) apply(e Entry) error {
+	_, err := e.Visit(true, func(name string, value []byte, appends bool) error {
+		switch {
+		case appends:
+			v[name] = append(v[name], value)
+		case len(value) == 0:
+			delete(v, name)
+		default:
+			v[name] = [][]byte{value}
+		}
+		return nil
+	})
+	return err
 }
 
 // Errors of a Reader.
@@ -118,6 +136,16 @@ var (
 	ErrCorrupt = errors.New("the changelog is corrupt")
 	ErrNewer   = errors.New("a newer version of Millrace has written the changelog")
 )
+
+// MissingStepError returns the error for a changelog that lacks a step.
+func MissingStepError(step uint64) error {
+	return fmt.Errorf("%w: transaction %d is missing, so records were deleted", ErrCorrupt, step)
+}
+
+// DuplicateStepError returns the error for a changelog that repeats a step.
+func DuplicateStepError(step uint64) error {
+	return fmt.Errorf("%w: it has transaction %d twice, so two workers have processed the key group at once", ErrCorrupt, step)
+}
 
 // A Record is the key and value of a Kafka record.
 type Record struct{ Key, Value []byte }
@@ -135,6 +163,11 @@ func StepRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindSt
 // SnapshotRecords returns the records of a snapshot, where e builds all values from empty. The first record must directly
 // follow those of its step.
 func SnapshotRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindSnapshot, step, e) }
+
+// SnapshotRecord returns one record of a snapshot that is written incrementally. Any record may be short or empty.
+func SnapshotRecord(step uint64, part, of int, value []byte) Record {
+	return Record{key{kindSnapshot, step, uint64(part), uint64(of)}.encode(), value}
+}
 
 func splitIntoRecords(kind byte, step uint64, e Entry) []Record {
 	list := make([]Record, max(1, (len(e)+MaxRecordBytes-1)/MaxRecordBytes))

@@ -39,8 +39,8 @@ func randomHistory(rng *rand.Rand) (h history) {
 				whole.Set(name, h.values[name])
 			}
 			if snapshot, begin = SnapshotRecords(step, whole), len(h.records); rng.IntN(2) == 0 {
-				name := fmt.Sprint(step)
-				h.records, h.objects[name], snapshot = append(h.records, SnapshotStartRecord(step)), whole, []Record{NewSnapshotRef(name, whole).Record(step)}
+				ref := SnapshotRef{Name: fmt.Sprint(step), Size: len(whole)}
+				h.records, h.objects[ref.Name], snapshot = append(h.records, SnapshotStartRecord(step)), whole, []Record{ref.Record(step)}
 				continue
 			}
 		}

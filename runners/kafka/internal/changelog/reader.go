@@ -8,6 +8,11 @@ import (
 // RecoveredState is the state recovered from a changelog.
 type RecoveredState struct {
 	Values Values
+	Progress
+}
+
+// Progress is a place in a changelog.
+type Progress struct {
 	// Step is the number of the last step, and SnapshotStep that of the last snapshot, or 0.
 	Step, SnapshotStep uint64
 	// SnapshotBytes is the size of the last snapshot, and Since the size of the entries after it.
@@ -23,14 +28,29 @@ type Reader struct {
 	entries []Entry
 	// firstMissingStep is the first missing step, or 0. A later snapshot may still cover it.
 	firstMissingStep     uint64
-	step                 entryAssembler
-	snapshot             entryAssembler
+	step                 Assembler
+	snapshot             Assembler
 	snapshotOffset       int64   // first offset of that snapshot
 	entriesAfterSnapshot []Entry // entries of the steps after it
 }
 
-// entryAssembler reassembles an entry from its records.
-type entryAssembler struct {
+// A Header describes a record.
+type Header struct {
+	// Snapshot is set if the record is part of a snapshot, and not of the entry of a step.
+	Snapshot       bool
+	Step, Part, Of uint64
+}
+
+// Header parses the record's key.
+func (r Record) Header() (Header, error) {
+	k, err := parseKey(r.Key)
+	return k.header(), err
+}
+
+func (k key) header() Header { return Header{k.kind != kindStep, k.step, k.part, k.of} }
+
+// An Assembler reassembles an entry from its records.
+type Assembler struct {
 	step, next uint64 // step is 0 if none are expected
 	entry      Entry
 }
@@ -73,23 +93,23 @@ func parseKey(b []byte) (k key, err error) {
 	return k, nil
 }
 
-// add adds a record, and returns the entry if it is now complete. It skips the records of an entry whose beginning
+// Add adds a record, and returns the entry if it is now complete. It skips the records of an entry whose beginning
 // was deleted.
-func (p *entryAssembler) add(k key, value []byte) (e Entry, whole bool) {
-	if k.part == 0 {
-		*p = entryAssembler{step: k.step}
+func (p *Assembler) Add(h Header, value []byte) (e Entry, whole bool) {
+	if h.Part == 0 {
+		*p = Assembler{step: h.Step}
 	}
-	if p.step != k.step || p.next != k.part {
+	if p.step != h.Step || p.next != h.Part {
 		return nil, false
 	}
-	if k.part == 0 && len(value) == MaxRecordBytes && k.of < 1<<15 { // preallocate, to avoid repeated copying
-		p.entry = make(Entry, 0, int(k.of)*MaxRecordBytes)
+	if h.Part == 0 && len(value) == MaxRecordBytes && h.Of < 1<<15 { // preallocate, to avoid repeated copying
+		p.entry = make(Entry, 0, int(h.Of)*MaxRecordBytes)
 	}
 	p.entry = append(p.entry, value...)
-	if p.next++; p.next < k.of {
+	if p.next++; p.next < h.Of {
 		return nil, false
 	}
-	e, *p = p.entry, entryAssembler{}
+	e, *p = p.entry, Assembler{}
 	return e, true
 }
 
@@ -102,7 +122,7 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	if k.kind != kindStep {
 		return r.readSnapshotRecord(offset, k, rec.Value)
 	}
-	e, whole := r.step.add(k, rec.Value)
+	e, whole := r.step.Add(k.header(), rec.Value)
 	if !whole {
 		if r.step.step != k.step && r.firstMissingStep == 0 { // its beginning was deleted
 			r.firstMissingStep = r.saved.Step + 1
@@ -111,14 +131,14 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	}
 	if r.snapshot.step != 0 {
 		if k.step != r.snapshot.step+uint64(len(r.entriesAfterSnapshot))+1 {
-			r.snapshot, r.entriesAfterSnapshot = entryAssembler{}, nil // the snapshot cannot cover this gap
+			r.snapshot, r.entriesAfterSnapshot = Assembler{}, nil // the snapshot cannot cover this gap
 		} else {
 			r.entriesAfterSnapshot = append(r.entriesAfterSnapshot, e)
 		}
 	}
 	switch {
 	case k.step <= r.saved.Step:
-		return fmt.Errorf("at offset %d: %w: it has transaction %d twice, so two workers have processed the key group at once", offset, ErrCorrupt, k.step)
+		return fmt.Errorf("at offset %d: %w", offset, DuplicateStepError(k.step))
 	case r.firstMissingStep == 0 && k.step > r.saved.Step+1:
 		r.firstMissingStep = r.saved.Step + 1
 	}
@@ -133,11 +153,11 @@ func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
 	if r.firstMissingStep == 0 && k.step > r.saved.Step {
 		r.firstMissingStep = r.saved.Step + 1
 	}
-	e, whole := r.snapshot.add(k, value)
+	e, whole := r.snapshot.Add(k.header(), value)
 	if !whole {
 		return nil
 	}
-	r.saved = RecoveredState{Step: k.step + uint64(len(r.entriesAfterSnapshot)), SnapshotStep: k.step, Begin: r.snapshotOffset}
+	r.saved.Progress = Progress{Step: k.step + uint64(len(r.entriesAfterSnapshot)), SnapshotStep: k.step, Begin: r.snapshotOffset}
 	r.stored, r.entries, r.firstMissingStep, r.entriesAfterSnapshot = nil, r.entriesAfterSnapshot, 0, nil
 	if k.kind == kindSnapshot {
 		r.entries = append([]Entry{e}, r.entries...)
@@ -153,7 +173,7 @@ func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
 func (r *Reader) TakeRecoveredState(load func(SnapshotRef) (Entry, error)) (RecoveredState, error) {
 	s, stored, entries, lacks := r.saved, r.stored, r.entries, r.firstMissingStep
 	if *r = (Reader{}); lacks != 0 {
-		return RecoveredState{}, fmt.Errorf("%w: transaction %d is missing, so records were deleted", ErrCorrupt, lacks)
+		return RecoveredState{}, MissingStepError(lacks)
 	}
 	if stored != nil {
 		e, err := load(*stored)

@@ -14,13 +14,11 @@ type SnapshotRef struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// NewSnapshotRef returns the reference for snapshot e stored under name.
-func NewSnapshotRef(name string, e Entry) SnapshotRef {
-	return SnapshotRef{name, len(e), crc32.Checksum(e, castagnoli)}
+// Write adds p to the size and checksum of the snapshot.
+func (s *SnapshotRef) Write(p []byte) (int, error) {
+	s.Size, s.Sum = s.Size+len(p), crc32.Update(s.Sum, castagnoli, p)
+	return len(p), nil
 }
-
-// Matches reports whether e matches the snapshot's size and checksum.
-func (s SnapshotRef) Matches(e Entry) bool { return s == NewSnapshotRef(s.Name, e) }
 
 // SnapshotStartRecord returns the first record of a stored snapshot. It must directly follow the records of its step.
 func SnapshotStartRecord(step uint64) Record {
@@ -36,15 +34,6 @@ func (s SnapshotRef) Record(step uint64) Record {
 func decodeStored(b []byte) (s *SnapshotRef, ok bool) {
 	err := json.Unmarshal(b, &s)
 	return s, err == nil && s != nil && s.Size >= 0
-}
-
-// Bounds reports whether r is the first record of a snapshot, and whether it is the last.
-func (r Record) Bounds() (first, last bool) {
-	k, err := parseKey(r.Key)
-	if err != nil || k.kind == kindStep {
-		return false, false
-	}
-	return k.part == 0, k.part+1 == k.of
 }
 
 // MaxEntrySize returns an upper bound for the size of the entry or snapshot that r belongs to.

@@ -37,6 +37,10 @@ type Part struct {
 type Snapshot struct {
 	Step   uint64
 	Values changelog.Entry
+	// Tables names the values that Values lacks because the key group spills. They must be read from the local copy, and
+	// take at most MaxTableBytes.
+	Tables        []string
+	MaxTableBytes int
 }
 
 // CutOptions holds the options for cutting a part.
@@ -56,6 +60,9 @@ const minLogGrowth = 1 << 20
 // CutPart returns the key group's work since the last cut, or nil if there is none or it is deferred.
 func (g *Group) CutPart(c CutOptions) (p *Part, err error) {
 	g.now = max(g.now, c.Now)
+	if err := g.evictExcess(); err != nil {
+		return nil, err
+	}
 	deferred := false
 	if err := engine.CallWithRecover(func() (err error) { deferred, err = g.deferCut(c); return err }); deferred || err != nil {
 		return nil, err
@@ -75,7 +82,7 @@ func (g *Group) CutPart(c CutOptions) (p *Part, err error) {
 	nothing := len(g.log.entry) == 0 && len(p.broadcasts) == 0 && g.bytes == 0 && g.quarantined == nil
 	g.needsAck, g.dirty, g.urgent, g.bytes = false, false, false, 0
 	if nothing { // everything is already committed
-		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return nil })
+		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
 	}
 	p.Sent, g.sent = g.sent, make([][][]byte, len(g.sent))
 	p.Log, p.Quarantined, g.quarantined = g.log.endStep(), g.quarantined, nil
@@ -150,6 +157,7 @@ func (g *Group) finishTaskBundle(s *stage) error {
 // snapshot returns the key group's complete state. It must directly follow a cut.
 func (g *Group) snapshot() (*Snapshot, error) {
 	var e changelog.Entry
+	var tables []string
 	for _, name := range slices.Sorted(maps.Keys(g.log.logged)) {
 		e.Set(name, g.log.logged[name])
 	}
@@ -160,6 +168,8 @@ func (g *Group) snapshot() (*Snapshot, error) {
 			e.Set(s.valueName("spool"), s.sinkBuf.blocks.pieces...)
 		case s.reader != nil:
 			e.Set(s.valueName("splits"), s.reader.encodedSplits)
+		case g.host.Memory != nil:
+			tables = append(tables, s.valueName("state"))
 		default:
 			g.host.Enter(s.ID)
 			log, err := s.task.FullSnapshot()
@@ -169,8 +179,11 @@ func (g *Group) snapshot() (*Snapshot, error) {
 			e.Set(s.valueName("state"), log)
 		}
 	}
+	if tables != nil { // the changelog has every live key, and the rest is room for headers
+		return &Snapshot{g.log.step, e, tables, int(g.LogBytes() + g.LogBytes()/64)}, nil
+	}
 	g.log.snapshotBytes, g.log.bytesSinceSnapshot = len(e), 0
-	return &Snapshot{g.log.step, e}, nil
+	return &Snapshot{Step: g.log.step, Values: e}, nil
 }
 
 // NotifyCommitted notifies the key group that its last part is committed. It commits the sinks and acknowledges the
@@ -182,6 +195,9 @@ func (g *Group) NotifyCommitted(last bool) error {
 		}
 	}
 	return engine.CallWithRecover(func() error {
+		if err := g.notifyTasksCommitted(); err != nil {
+			return err
+		}
 		g.acknowledgeSources(last)
 		// All sinks commit before any sweeps, because one sink's sweep may find another's prepared output.
 		for _, f := range []func(*stage) error{g.commitSink, g.removeUncommittedOutput} {

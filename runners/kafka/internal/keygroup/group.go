@@ -35,6 +35,11 @@ type Host struct {
 	// Shares holds the worker's share of the limits of each stage; see [NewShares]. If it is nil, the key group shares
 	// with no other.
 	Shares []*quota.Share
+	// Table returns a table of the local copy. It is needed if the restored values come from there.
+	Table func(name string) blocks.SpillTable
+	// Memory, if set, makes the tasks spill to their tables. The worker must apply each committed part to the local copy
+	// before it calls [Group.NotifyCommitted].
+	Memory *blocks.MemoryPool
 }
 
 // A Group is an open key group. It is not safe for concurrent use. After an error, it may only be inspected and
@@ -154,7 +159,7 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	if sink, local := sinkOf(s.Stage); sink != nil {
 		return g.openSinkBuffer(s, sink, local)
 	}
-	s.task, err = job.Open(g.stageContext(s), s.ID, g.index, g.log.takeRestoredPieces(s.valueName("state"))...)
+	s.task, err = g.openTask(job, s)
 	return err
 }
 
@@ -174,10 +179,15 @@ func (g *Group) renameSavedStages() error {
 		if now == was {
 			continue
 		}
-		var err error
-		if g.log.entry.Set(name, nil); what != "state" {
+		if g.log.entry.Set(name, nil); !changelog.IsTable(name) {
 			moved[what+" "+now] = g.log.takeRestored(name)
-		} else if moved[what+" "+now], err = blocks.RenameLog(g.log.takeRestoredPieces(name), now); err != nil {
+			continue
+		}
+		log, err := g.takeStateLog(name)
+		if err == nil {
+			moved[what+" "+now], err = blocks.RenameLog(log, now)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -345,7 +355,10 @@ func (g *Group) deliverMark(from *stage, group int, m blocks.Mark) error {
 func (g *Group) runTask(s *stage, f func(*blocks.Task) error) error {
 	s.ranSinceCut, g.dirty = true, true
 	g.host.Enter(s.ID)
-	err := s.task.AdvanceProcessingTime(g.now)
+	err := s.task.EvictExcess()
+	if err == nil {
+		err = s.task.AdvanceProcessingTime(g.now)
+	}
 	if err == nil && f != nil {
 		err = f(s.task)
 	}

@@ -61,7 +61,7 @@ func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 		}
 	}
 	importTotals(&e, past.Totals(), index)
-	return &Snapshot{1, e}, nil
+	return &Snapshot{Step: 1, Values: e}, nil
 }
 
 func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, r SourceProgress, index, groups int) {

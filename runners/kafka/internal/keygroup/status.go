@@ -21,6 +21,8 @@ type StageStatus struct {
 	Others []blocks.Mark
 	// Dropped samples the elements dropped since the last call of Status.
 	Dropped []engine.DroppedSample
+	// Spill has the task's counts of spilled entries and its memory use.
+	Spill blocks.SpillStats
 	// For a source: the active splits, the number of waiting splits, and the overall progress.
 	Splits      []engine.SplitProgress
 	Waiting     int
@@ -49,6 +51,7 @@ func (g *Group) Status() []StageStatus {
 		}
 		l.TaskStatus, l.Dropped = s.task.Engine().Status(), s.task.Engine().TakeDropped()
 		addTaskCounts(l.Counts, s.task)
+		l.Spill = s.task.SpillStats()
 		l.Elements = s.task.Taken + l.Counts[s.Head].Read
 		if r := s.reader; r != nil {
 			p, _ := s.task.Progress() // the next Read returns its error

@@ -1,0 +1,144 @@
+package blocks
+
+import (
+	"context"
+	"iter"
+	"sync/atomic"
+
+	"github.com/millrace/millrace/internal/state/backend"
+)
+
+// This file lets a task spill state to its table. An eviction is a log entry like any other, so the log stays complete,
+// and the table is still only a cache. The runner applies entries to the table once they are durable. Until then, the
+// task reads its evictions from an overlay.
+
+// A SpillTable is a table with an overlay. Writes go to the overlay, and reads see both.
+type SpillTable interface {
+	TableReader
+	TableWriter
+	DiscardOverlay()
+}
+
+// A MemoryPool is the memory budget that the spilling tasks of a process share. Each gets an equal part, and may use
+// what the others do not.
+type MemoryPool struct {
+	Bytes int64
+	// Allocate is as in [backend.SpillConfig].
+	Allocate func(n int) (b []byte, free func())
+
+	tasks, resident atomic.Int64
+}
+
+// A spiller is the spill store of a task.
+type spiller struct {
+	task   *Task
+	table  SpillTable
+	pool   *MemoryPool
+	config backend.SpillConfig
+	joined bool  // the task counts in the pool
+	share  int64 // its part of the pool's resident bytes
+	// evicted is the log of the evictions since the last Finish. finished is the log that Finish returned, until it is
+	// committed.
+	evicted, finished []byte
+	awaitsCommit      bool
+}
+
+// OpenSpilling is [Job.OpenTable] for a task that keeps only part of its state in memory. After each Finish, the caller
+// must apply the result's log to the table, and call [Task.NotifyCommitted] before the next Finish.
+func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTable, pool *MemoryPool) (*Task, error) {
+	saved, err := readTableHeader(table)
+	if err != nil {
+		return nil, unreadableState(j.Plan.Stages[stage], err)
+	}
+	s := &spiller{table: table, pool: pool}
+	s.config = backend.SpillConfig{Store: s, Bytes: pool.Bytes, MaxRewriteBytes: 2 << 10, Allocate: pool.Allocate}
+	return j.open(ctx, stage, group, saved, s)
+}
+
+func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.table.Get(key, dst) }
+
+func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
+	var err error
+	return func(yield func(key, value []byte) bool) {
+		entries := s.table.Iterate(start, end)
+		defer func() { err = entries.Close() }()
+		for entries.Next() && yield(entries.Key(), entries.Value()) {
+		}
+	}, func() error { return err }
+}
+
+func (s *spiller) Write(c *backend.Changes) error {
+	before := len(s.evicted)
+	s.evicted = appendChanges(s.evicted, s.task.loggedTimes, nil, c)
+	return ApplyLog(s.evicted[before:], s.table)
+}
+
+// rebalance updates the task's budget. Here and below, s may be nil.
+func (s *spiller) rebalance() {
+	if s == nil || !s.task.store.IsSpillable() {
+		return
+	}
+	if !s.joined {
+		s.joined = true
+		s.pool.tasks.Add(1)
+	}
+	others := s.pool.resident.Add(s.config.Resident-s.share) - s.config.Resident
+	s.share, s.config.Bytes = s.config.Resident, max(1, s.pool.Bytes/s.pool.tasks.Load(), s.pool.Bytes-others)
+}
+
+func (s *spiller) leavePool() {
+	if s != nil && s.joined {
+		s.joined = false
+		s.pool.tasks.Add(-1)
+		s.pool.resident.Add(-s.share)
+	}
+}
+
+// EvictExcess evicts the state that exceeds the task's current share of memory, which other tasks may have reduced.
+func (t *Task) EvictExcess() error {
+	if t.spill.rebalance(); t.spill == nil || t.spill.config.Resident <= t.spill.config.Bytes && !t.store.HasOversizedValue() {
+		return nil
+	}
+	return t.task.EvictExcess()
+}
+
+// EvictedBytes returns the size of the evictions that the next Finish logs. They are held in memory until it is committed.
+func (t *Task) EvictedBytes() int {
+	if t.spill == nil {
+		return 0
+	}
+	return len(t.spill.evicted)
+}
+
+// NeedsCommit reports whether the task should receive no more input until a bundle is committed, because it cannot evict
+// before that.
+func (t *Task) NeedsCommit() bool {
+	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict())
+}
+
+// NotifyCommitted notifies the task that its table has the log of the last Finish.
+func (t *Task) NotifyCommitted() error {
+	s := t.spill
+	if s == nil || !s.awaitsCommit {
+		return nil
+	}
+	s.awaitsCommit, s.finished = false, nil
+	s.table.DiscardOverlay()
+	if err := ApplyLog(s.evicted, s.table); err != nil {
+		return err
+	}
+	t.store.NotifyCommitted()
+	return nil
+}
+
+// SpillStats holds the counts of a [backend.SpillConfig].
+type SpillStats struct{ Compressed, Evicted, Loaded, Resident int64 }
+
+// SpillStats returns the task's counts, which are zero if it does not spill.
+func (t *Task) SpillStats() SpillStats {
+	if t.spill == nil {
+		return SpillStats{}
+	}
+	c := &t.spill.config
+	return SpillStats{c.Compressed, c.Evicted, c.Loaded, c.Resident}
+}

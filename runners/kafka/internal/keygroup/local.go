@@ -1,0 +1,94 @@
+package keygroup
+
+import (
+	"slices"
+
+	"github.com/millrace/millrace/internal/runner/blocks"
+)
+
+// This file opens tasks from the tables of a local copy, and coordinates the tasks that spill to them.
+
+// minEvictedBytes keeps the transactions of a small memory budget from becoming tiny.
+const minEvictedBytes = 256 << 10
+
+// openTask opens the task of an exchange.
+func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
+	ctx, name := g.stageContext(s), s.valueName("state")
+	log, saved := g.log.saved[name]
+	delete(g.log.saved, name)
+	inTable := saved && log == nil // otherwise the stage is new or was just renamed
+	switch {
+	case g.host.Memory != nil:
+		table := g.host.Table(name)
+		if !inTable {
+			if err := blocks.ReplaceTable(table, log); err != nil {
+				return nil, err
+			}
+		}
+		return job.OpenSpilling(ctx, s.ID, g.index, table, g.host.Memory)
+	case inTable:
+		return job.OpenTable(ctx, s.ID, g.index, g.host.Table(name))
+	}
+	return job.Open(ctx, s.ID, g.index, log...)
+}
+
+// takeStateLog removes a restored state log, and returns it in memory.
+func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
+	if log = g.log.takeRestoredPieces(name); log == nil {
+		err = blocks.SnapshotTable(g.host.Table(name), func(entry []byte) error {
+			log = append(log, slices.Clone(entry))
+			return nil
+		})
+	}
+	return log, err
+}
+
+// NeedsCommit reports whether the key group should do no more work until its next part is committed, because it holds
+// too much state that it cannot release before that.
+func (g *Group) NeedsCommit() bool {
+	if g.host.Memory == nil {
+		return false
+	}
+	evicted := 0
+	for _, s := range g.stages {
+		if s.task != nil {
+			if evicted += s.task.EvictedBytes(); s.task.NeedsCommit() {
+				return true
+			}
+		}
+	}
+	// An eviction is copied several times on its way to the cluster.
+	return evicted > max(minEvictedBytes, int(g.host.Memory.Bytes/16)/g.plan.Groups)
+}
+
+// evictExcess lets idle tasks return memory that they have borrowed.
+func (g *Group) evictExcess() error {
+	for _, s := range g.stages {
+		if s.task == nil {
+			continue
+		}
+		g.host.Enter(s.ID)
+		if err := s.task.EvictExcess(); err != nil {
+			return err
+		}
+		s.ranSinceCut = s.ranSinceCut || s.task.EvictedBytes() > 0 || s.task.NeedsCommit()
+	}
+	return nil
+}
+
+func (g *Group) notifyTasksCommitted() error {
+	for _, s := range g.stages {
+		if s.task != nil {
+			if err := s.task.NotifyCommitted(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// SetLogSize sets the size of the last snapshot and of the entries after it. A key group that spills does not know the
+// size of its snapshots.
+func (g *Group) SetLogSize(snapshot, since int) {
+	g.log.snapshotBytes, g.log.bytesSinceSnapshot = snapshot, since
+}

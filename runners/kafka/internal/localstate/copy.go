@@ -1,0 +1,360 @@
+package localstate
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/runners/kafka/internal/changelog"
+)
+
+// A position is a copy's place in its changelog. The zero value is the beginning.
+type position struct {
+	// Next is the offset after the last record.
+	Next int64
+	changelog.Progress
+	// Pending is the progress that applies once the snapshot that is being written is complete.
+	Pending changelog.Progress
+	// Pieces counts the appended pieces of each value that has any.
+	Pieces map[string]uint64
+}
+
+func (p position) bytes() int64 { return int64(p.SnapshotBytes + p.Since) }
+
+// An Opener passes the contents of a snapshot in the object store to read.
+type Opener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
+
+// A Copy is an exclusive lease on the local copy of a key group. The lease ends when another caller acquires it or the
+// database fails; its methods then return [ErrLost]. One goroutine at a time may use it.
+type Copy struct {
+	db      *database
+	slot    *groupSlot
+	group   int
+	open    Opener
+	revoked atomic.Bool
+
+	position position
+	step     changelog.Assembler
+	err      error // from Append
+	// gap is the reason why the copy lacks values, or nil. It then has no stored position, and waits for a snapshot.
+	gap     error
+	loading *snapshotLoad // nil unless the copy has a gap and is reading a snapshot
+}
+
+// A snapshotLoad is the progress in a snapshot that fills a gap.
+type snapshotLoad struct {
+	nextPart uint64
+	partial  changelog.Entry // the beginning of a change
+	lastStep uint64          // later steps wait in the database, because they are interleaved with its records
+}
+
+// Acquire acquires the lease on a key group's copy, and revokes any previous one.
+func (d *Dir) Acquire(group int, open Opener) (*Copy, error) {
+	slot := &d.groups[group]
+	slot.mu.Lock()
+	defer slot.mu.Unlock()
+	return d.acquireLocked(group, open)
+}
+
+func (d *Dir) acquireLocked(group int, open Opener) (*Copy, error) {
+	slot := &d.groups[group]
+	if slot.holder != nil {
+		slot.holder.revoked.Store(true)
+	}
+	db, err := d.enter()
+	if err != nil {
+		return nil, err
+	}
+	defer db.release()
+	c := &Copy{db: db, slot: slot, group: group, open: open}
+	if c.position, err = readPosition(db, group); err == nil && c.position.Next == 0 && c.hasKeys() {
+		err = c.clear() // an earlier holder was reading a snapshot
+	}
+	if err != nil {
+		return nil, err
+	}
+	slot.holder, slot.lastUsed = c, time.Now()
+	return c, nil
+}
+
+func (c *Copy) hasKeys() bool {
+	all := c.db.iterate(c.db.DB, keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), 0)
+	defer all.Close()
+	return all.Next()
+}
+
+// withDatabase calls f while the database is open, if the lease is held.
+func (c *Copy) withDatabase(f func() error) error {
+	if c.revoked.Load() || !c.db.acquire() {
+		return ErrLost
+	}
+	defer c.db.release()
+	return f()
+}
+
+// IsHeld reports whether c still holds the lease.
+func (c *Copy) IsHeld() bool { return c.withDatabase(func() error { return nil }) == nil }
+
+// write applies the changes that f makes, atomically.
+func (c *Copy) write(f func(b *pebble.Batch) error) error {
+	return c.withDatabase(func() error {
+		b := c.db.NewBatch()
+		defer b.Close()
+		if err := f(b); err != nil {
+			return err
+		}
+		c.slot.mu.Lock()
+		defer c.slot.mu.Unlock()
+		if c.revoked.Load() {
+			return ErrLost
+		}
+		return c.db.check(b.Commit(pebble.NoSync))
+	})
+}
+
+// Clear removes all values, and ends the lease.
+func (c *Copy) Clear() {
+	_ = c.write(c.deleteAll) // after an error, the values belong to another holder or are discarded anyway
+	c.revoked.Store(true)
+}
+
+// clear removes all values. The caller holds the slot's lock.
+func (c *Copy) clear() error {
+	return c.db.check(c.db.DeleteRange(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), pebble.NoSync))
+}
+
+func (c *Copy) deleteAll(b *pebble.Batch) error {
+	c.position.Pieces = nil
+	return b.DeleteRange(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), nil)
+}
+
+// Next returns the offset of the next record that the copy needs.
+func (c *Copy) Next() int64 { return c.position.Next }
+
+// Progress returns the copy's place in the changelog. The error is the reason why the records so far are not enough to
+// build the values.
+func (c *Copy) Progress() (changelog.Progress, error) { return c.position.Progress, c.gap }
+
+// Append applies a committed record. It must follow the last one, unless the cluster has deleted those in between.
+// After an error, the copy accepts no more records.
+func (c *Copy) Append(offset int64, r changelog.Record) error {
+	if c.err != nil || offset < c.position.Next {
+		return c.err
+	}
+	h, err := r.Header()
+	switch {
+	case err != nil:
+	case h.Snapshot:
+		err = c.appendSnapshotRecord(offset, h, r)
+	default:
+		err = c.appendStepRecord(offset, h, r.Value)
+	}
+	if err != nil {
+		c.err = fmt.Errorf("at offset %d: %w", offset, err)
+	}
+	return c.err
+}
+
+func (c *Copy) appendStepRecord(offset int64, h changelog.Header, value []byte) error {
+	e, whole := c.step.Add(h, value)
+	if !whole {
+		return nil // if its beginning was deleted, the next step or the caller finds it missing
+	}
+	p := &c.position
+	p.Next, p.Pending.Since = offset+1, p.Pending.Since+len(e)
+	switch l := c.loading; {
+	case h.Step <= p.Step:
+		return changelog.DuplicateStepError(h.Step)
+	case c.gap == nil && h.Step == p.Step+1:
+		p.Step, p.Since = h.Step, p.Since+len(e)
+		return c.write(func(b *pebble.Batch) error {
+			if _, err := c.apply(b, e, true); err != nil {
+				return err
+			}
+			return c.savePosition(b)
+		})
+	case l != nil && h.Step == l.lastStep+1:
+		l.lastStep = h.Step
+		return c.write(func(b *pebble.Batch) error { return b.Set(c.stepKey(h.Step), e, nil) })
+	}
+	c.recordGap()
+	return nil
+}
+
+func (c *Copy) recordGap() {
+	if c.loading = nil; c.gap == nil {
+		c.gap = changelog.MissingStepError(c.position.Step + 1)
+	}
+}
+
+func (c *Copy) stepKey(step uint64) []byte {
+	return binary.BigEndian.AppendUint64(keyOf(c.group, stepKind, ""), step)
+}
+
+func (c *Copy) savePosition(b *pebble.Batch) error {
+	encoded, _ := json.Marshal(c.position) // cannot fail
+	return b.Set(keyOf(c.group, positionKind, ""), encoded, nil)
+}
+
+// appendSnapshotRecord reads the contents of a snapshot only if the copy has a gap.
+func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelog.Record) error {
+	p := &c.position
+	if p.Next = offset + 1; h.Part == 0 { // an earlier snapshot may have been abandoned
+		p.Pending = changelog.Progress{SnapshotStep: h.Step, Begin: offset}
+		if h.Step > p.Step || h.Step == p.SnapshotStep || c.gap != nil { // an interrupted import repeats its snapshots
+			c.recordGap()
+			c.loading = &snapshotLoad{lastStep: h.Step}
+			if err := c.write(c.deleteAll); err != nil {
+				return err
+			}
+		}
+	}
+	ref, stored := r.SnapshotRef()
+	if p.Pending.SnapshotBytes += len(r.Value); stored {
+		p.Pending.SnapshotBytes = ref.Size
+	}
+	last := h.Part+1 == h.Of && h.Step == p.Pending.SnapshotStep
+	if c.gap != nil {
+		if err := c.loadSnapshotPart(h, r.Value, ref, last); err != nil || c.gap != nil {
+			return err
+		}
+	}
+	if last {
+		p.Pending.Step = p.Step
+		p.Progress = p.Pending
+	}
+	if err := c.write(c.savePosition); err != nil || !last {
+		return err
+	}
+	// Earlier records will be deleted, so a crash must not take the copy back before this one.
+	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.check(err) })
+}
+
+// loadSnapshotPart applies a record of the snapshot that is being loaded. After the last one, it closes the gap.
+func (c *Copy) loadSnapshotPart(h changelog.Header, value []byte, ref *changelog.SnapshotRef, last bool) error {
+	l := c.loading
+	if l == nil || h.Step != c.position.Pending.SnapshotStep || h.Part != l.nextPart {
+		c.loading = nil
+		return nil
+	}
+	if l.nextPart++; ref == nil {
+		if _, err := (snapshotWriter{c}).Write(value); err != nil || !last {
+			return err
+		}
+	} else if err := c.open(*ref, func(r io.Reader) error { _, err := io.Copy(snapshotWriter{c}, r); return err }); err != nil {
+		if c.gap, c.loading = err, nil; c.IsHeld() {
+			return nil // a later snapshot may have replaced the object
+		}
+		return ErrLost
+	}
+	if len(l.partial) > 0 {
+		return fmt.Errorf("%w: a snapshot is truncated", changelog.ErrCorrupt)
+	}
+	for step := h.Step + 1; step <= l.lastStep; step++ {
+		if err := c.write(func(b *pebble.Batch) error {
+			e, _, err := c.db.get(c.db.DB, c.stepKey(step), nil)
+			if err == nil {
+				_, err = c.apply(b, e, true)
+			}
+			if err == nil {
+				err = b.Delete(c.stepKey(step), nil)
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	c.position.Step, c.gap, c.loading = l.lastStep, nil, nil
+	return nil
+}
+
+// A snapshotWriter applies the changes of the snapshot that is being loaded, as soon as each is complete.
+type snapshotWriter struct{ *Copy }
+
+func (w snapshotWriter) Write(p []byte) (int, error) {
+	l := w.loading
+	l.partial = append(l.partial, p...)
+	return len(p), w.write(func(b *pebble.Batch) error {
+		rest, err := w.apply(b, l.partial, false)
+		if len(rest) < len(l.partial) {
+			l.partial = slices.Clone(rest)
+		}
+		return err
+	})
+}
+
+// apply adds the changes in e to b. Unless whole is set, e may end with the beginning of a change, which it returns.
+func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
+	return e.Visit(whole, func(name string, value []byte, appends bool) error {
+		key, pieces := keyOf(c.group, valueKind, name), c.position.Pieces[name]
+		if changelog.IsTable(name) {
+			start, end := rangeOf(c.group, tableKind, name)
+			if !appends {
+				_ = b.DeleteRange(start, end, nil) // a batch without an index returns no errors
+			}
+			if len(value) == 0 {
+				return b.Delete(key, nil)
+			}
+			if err := blocks.ApplyLog(value, &batchWriter{b, start, len(start)}); err != nil {
+				return fmt.Errorf("%w: %s: %w", changelog.ErrCorrupt, name, err)
+			}
+			return b.Set(key, nil, nil)
+		}
+		if appends {
+			if c.position.Pieces == nil {
+				c.position.Pieces = map[string]uint64{}
+			}
+			start, _ := rangeOf(c.group, pieceKind, name)
+			c.position.Pieces[name]++
+			return b.Set(binary.BigEndian.AppendUint64(start, pieces), value, nil)
+		}
+		if delete(c.position.Pieces, name); pieces > 0 {
+			start, end := rangeOf(c.group, pieceKind, name)
+			_ = b.DeleteRange(start, end, nil)
+		}
+		if len(value) == 0 {
+			return b.Delete(key, nil)
+		}
+		return b.Set(key, value, nil)
+	})
+}
+
+// Recover returns the copy's values. That of a table is present but empty; see [Copy.Table].
+func (c *Copy) Recover() (changelog.RecoveredState, error) {
+	s := changelog.RecoveredState{Progress: c.position.Progress, Values: changelog.Values{}}
+	if c.gap != nil {
+		return s, c.gap
+	}
+	return s, c.withDatabase(func() error {
+		prefix := keyOf(c.group, valueKind, "")
+		values := c.db.iterate(c.db.DB, prefix, keyOf(c.group, valueKind+1, ""), len(prefix))
+		for values.Next() {
+			if name := string(values.Key()); changelog.IsTable(name) {
+				s.Values[name] = nil
+			} else {
+				s.Values[name] = [][]byte{slices.Clone(values.Value())}
+			}
+		}
+		if err := values.Close(); err != nil {
+			return err
+		}
+		for name := range c.position.Pieces {
+			start, end := rangeOf(c.group, pieceKind, name)
+			pieces := c.db.iterate(c.db.DB, start, end, 0)
+			for pieces.Next() {
+				s.Values[name] = append(s.Values[name], slices.Clone(pieces.Value()))
+			}
+			if err := pieces.Close(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,237 @@
+package localstate
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// ErrLost is the error of a copy whose lease has ended, or whose database has failed.
+var ErrLost = errors.New("the local copy of the state is not available")
+
+// A key consists of the key group, one of these kinds, and a name.
+const (
+	positionKind byte = iota
+	valueKind         // the first piece of a value
+	pieceKind         // an appended piece; the hash of the name is followed by a sequence number
+	tableKind         // a key of a table; it follows the hash of the name
+	stepKind          // the entry of a step that waits for a snapshot
+	endKind
+)
+
+func keyOf(group int, kind byte, name string) []byte {
+	return append(append(binary.BigEndian.AppendUint16(make([]byte, 0, 64), uint16(group)), kind), name...)
+}
+
+// rangeOf returns the range of the keys that belong to a name. Hashes keep the keys short.
+func rangeOf(group int, kind byte, name string) (start, end []byte) {
+	h := fnv.New64a()
+	h.Write([]byte(name))
+	sum := h.Sum64() >> 1 // so that sum+1 does not overflow
+	return binary.BigEndian.AppendUint64(keyOf(group, kind, ""), sum), binary.BigEndian.AppendUint64(keyOf(group, kind, ""), sum+1)
+}
+
+// A database counts its users, because a key group that is stuck in user code may outlive its worker, and Pebble must
+// not be closed while it is in use.
+type database struct {
+	*pebble.DB
+	path    string
+	options Options
+	failure chan struct{} // closed by the first failure
+
+	mu                      sync.Mutex
+	users                   int
+	retired, failed, closed bool
+	onClosed                func()
+}
+
+// openDatabase opens or creates the database at path. If that fails, it removes the directory.
+func openDatabase(path string, o Options) (*database, error) {
+	o.FS = cmp.Or(o.FS, vfs.Default)
+	db := &database{path: path, options: o, failure: make(chan struct{}), users: 1}
+	const minMemTable, maxMemTable = 1 << 20, 64 << 20
+	memTable := min(max(o.MemoryBytes/4, minMemTable), maxMemTable)
+	p := &pebble.Options{
+		FS: o.FS, DisableWAL: true, FormatMajorVersion: pebble.FormatNewest, Logger: pebbleLog{db},
+		MemTableSize: uint64(memTable), CacheSize: max(o.MemoryBytes, 4*memTable), // the cache's size includes the write buffers
+		L0StopWritesThreshold: 64, // a stall would stop all key groups
+		EventListener:         &pebble.EventListener{BackgroundError: db.fail, DataCorruption: func(i pebble.DataCorruptionInfo) { db.fail(i.Details) }},
+	}
+	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
+	var err error
+	if db.DB, err = pebble.Open(path, p); err != nil {
+		return nil, errors.Join(err, o.FS.RemoveAll(path))
+	}
+	db.release()
+	return db, nil
+}
+
+// acquire adds a user, unless the database is retired.
+func (db *database) acquire() bool {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if !db.retired {
+		db.users++
+	}
+	return !db.retired
+}
+
+// release removes a user. The last user of a retired database closes it.
+func (db *database) release() {
+	db.mu.Lock()
+	db.users--
+	last, failed := db.users == 0 && db.retired, db.failed
+	db.mu.Unlock()
+	if !last {
+		return
+	}
+	if err := db.Close(); err != nil || failed {
+		_ = db.options.FS.RemoveAll(db.path) // otherwise the next Open fails, and tries again
+	}
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.closed = true; db.onClosed != nil {
+		db.onClosed()
+	}
+}
+
+func (db *database) isClosed() bool {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	return db.closed
+}
+
+// fail retires the database. Pebble calls it with its own locks held, so another goroutine does the rest.
+func (db *database) fail(err error) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	first := !db.retired
+	if db.failed, db.retired = true, true; first {
+		db.users++
+		close(db.failure)
+		db.options.OnFailure(err)
+		go db.release()
+	}
+}
+
+// check discards the database if err is not nil.
+func (db *database) check(err error) error {
+	if err == nil {
+		return nil
+	}
+	db.fail(err)
+	return fmt.Errorf("%w: %v", ErrLost, err)
+}
+
+// close saves and retires the database. It calls done once it is closed.
+func (db *database) close(done func()) {
+	db.mu.Lock()
+	if db.onClosed = done; db.closed {
+		done()
+	}
+	db.mu.Unlock()
+	if !db.acquire() {
+		return
+	}
+	defer db.release()
+	if flushed, err := db.AsyncFlush(); db.check(err) == nil {
+		select {
+		case <-flushed:
+		case <-db.failure: // Pebble would retry forever
+		}
+	}
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	db.retired = true
+}
+
+// A reader is the database, a snapshot of it, or a batch on top of it.
+type reader interface {
+	Get(key []byte) ([]byte, io.Closer, error)
+	NewIter(*pebble.IterOptions) (*pebble.Iterator, error)
+}
+
+func (db *database) get(from reader, key, dst []byte) (value []byte, found bool, err error) {
+	v, closer, err := from.Get(key)
+	if err == pebble.ErrNotFound {
+		return dst, false, nil
+	} else if err != nil {
+		return dst, false, db.check(err)
+	}
+	defer closer.Close()
+	return append(dst, v...), true, nil
+}
+
+// entries implements backend.Entries for the keys that start with a prefix, which it removes.
+type entries struct {
+	db      *database // nil if it holds no reference
+	it      *pebble.Iterator
+	prefix  []byte
+	started bool
+	value   []byte
+	err     error
+}
+
+// iterate returns the keys in [start, end), without their first skip bytes.
+func (db *database) iterate(from reader, start, end []byte, skip int) *entries {
+	if !db.acquire() {
+		return &entries{err: ErrLost}
+	}
+	e := &entries{db: db, prefix: start[:skip:skip]}
+	if bytes.Compare(start, end) < 0 {
+		e.it, e.err = from.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
+	}
+	return e
+}
+
+func (e *entries) Next() bool {
+	if e.it != nil && !e.started {
+		return e.load(e.it.First())
+	}
+	return e.it != nil && e.it.Valid() && e.load(e.it.Next())
+}
+
+func (e *entries) Seek(key []byte) bool {
+	if e.it == nil || e.started && (!e.it.Valid() || bytes.Compare(e.Key(), key) >= 0) {
+		return e.it != nil && e.it.Valid() && e.err == nil
+	}
+	return e.load(e.it.SeekGE(append(e.prefix, key...)))
+}
+
+func (e *entries) load(valid bool) bool {
+	if e.started = true; valid && e.err == nil {
+		e.value, e.err = e.it.ValueAndErr()
+	}
+	return valid && e.err == nil
+}
+
+func (e *entries) Key() []byte   { return e.it.Key()[len(e.prefix):] }
+func (e *entries) Value() []byte { return e.value }
+
+func (e *entries) Close() error {
+	if e.it != nil {
+		e.err, e.it = cmp.Or(e.err, e.it.Close()), nil
+	}
+	if db := e.db; db != nil {
+		e.err, e.db = db.check(e.err), nil
+		db.release()
+	}
+	return e.err
+}
+
+// pebbleLog discards Pebble's messages; its errors arrive as events.
+type pebbleLog struct{ db *database }
+
+func (pebbleLog) Infof(string, ...any)  {}
+func (pebbleLog) Errorf(string, ...any) {}
+
+func (l pebbleLog) Fatalf(format string, args ...any) { l.db.fail(fmt.Errorf(format, args...)) }

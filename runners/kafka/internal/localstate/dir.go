@@ -1,0 +1,178 @@
+// Package localstate keeps the committed state of key groups in a Pebble database on the local disk. A worker with a
+// current copy opens a key group without reading its changelog, and can keep state on disk that does not fit in memory.
+//
+// A copy is a cache. It is built only from committed changelog records, and each transaction is applied atomically,
+// together with the position in the changelog. The database has no write-ahead log, so after a crash a copy is at an
+// earlier position. Any error discards the whole database. Its format has no compatibility guarantee; a new format uses
+// a different directory name.
+//
+// Invariant: a copy with a position holds exactly the values of its changelog at that position.
+package localstate
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Options configure a Dir.
+type Options struct {
+	Groups int
+	// MemoryBytes is the memory for the block cache and the write buffers.
+	MemoryBytes int64
+	// OnFailure is called when the database is discarded.
+	OnFailure func(error)
+	// FS is the file system of the database; nil is the disk.
+	FS vfs.FS
+}
+
+// A Dir holds the copies of one worker. It is safe for concurrent use. A nil Dir stores nothing.
+type Dir struct {
+	// Path is the worker's own directory.
+	Path string
+
+	options Options
+	unlock  func() error
+	groups  []groupSlot
+
+	mu         sync.Mutex
+	db         *database
+	reopenedAt time.Time
+	closed     bool
+}
+
+// A groupSlot holds the lease on a key group's copy. Its lock is held during each write.
+type groupSlot struct {
+	mu       sync.Mutex
+	holder   *Copy
+	lastUsed time.Time
+}
+
+const (
+	// maxWorkers is the number of workers that can share a directory.
+	maxWorkers = 256
+	// reopenEvery limits how often a failing disk is tried again.
+	reopenEvery = 10 * time.Second
+
+	lockName, databaseName = "LOCK", "state1"
+)
+
+// Open locks the first subdirectory of path that no other worker holds.
+func Open(path string, o Options) (*Dir, error) {
+	for i := range maxWorkers {
+		d := &Dir{Path: filepath.Join(path, strconv.Itoa(i)), options: o, groups: make([]groupSlot, o.Groups)}
+		if err := os.MkdirAll(d.Path, 0o700); err != nil {
+			return nil, err
+		}
+		lock, err := vfs.Default.Lock(filepath.Join(d.Path, lockName))
+		if errors.As(err, new(*fs.PathError)) {
+			return nil, err // an I/O error, not lock contention
+		} else if err != nil {
+			continue
+		}
+		d.unlock = sync.OnceValue(lock.Close)
+		if err := d.open(); err != nil {
+			return nil, errors.Join(err, d.unlock())
+		}
+		return d, nil
+	}
+	return nil, fmt.Errorf("no directory in %s can be locked; choose one on a local disk", path)
+}
+
+func (d *Dir) open() (err error) {
+	for g := range d.groups {
+		d.groups[g].lastUsed = time.Now()
+		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // the cache of earlier versions
+	}
+	if d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options); err != nil {
+		d.options.OnFailure(err)
+		d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options) // the failure has removed it
+	}
+	return err
+}
+
+// enter returns the database with a reference that the caller must release. It replaces one that has failed.
+func (d *Dir) enter() (*database, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.db.acquire() {
+		return d.db, nil
+	}
+	if d.closed || !d.db.isClosed() || time.Since(d.reopenedAt) < reopenEvery {
+		return nil, ErrLost
+	}
+	d.reopenedAt = time.Now()
+	db, err := openDatabase(d.db.path, d.options)
+	if err != nil {
+		return nil, err
+	}
+	if d.db = db; !db.acquire() {
+		return nil, ErrLost
+	}
+	return db, nil
+}
+
+// Close revokes all leases, saves the copies, and unlocks the directory. Readers that are still active delay the latter.
+func (d *Dir) Close() {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.closed {
+		d.closed = true
+		d.db.close(func() { _ = d.unlock() })
+	}
+}
+
+// Bytes returns the size of the changelog that a key group's copy replaces, or 0 if there is no copy.
+func (d *Dir) Bytes(group int) int64 {
+	if d == nil {
+		return 0
+	}
+	db, err := d.enter()
+	if err != nil {
+		return 0
+	}
+	defer db.release()
+	p, _ := readPosition(db, group)
+	return p.bytes()
+}
+
+func readPosition(db *database, group int) (p position, err error) {
+	b, found, err := db.get(db.DB, keyOf(group, positionKind, ""), nil)
+	if found {
+		err = db.check(json.Unmarshal(b, &p))
+	}
+	return p, err
+}
+
+// Expire removes the copies that have not been needed for longer than after.
+func (d *Dir) Expire(now time.Time, after time.Duration, needed func(group int) bool) {
+	if d == nil {
+		return
+	}
+	for g := range d.groups {
+		slot, needs := &d.groups[g], needed(g)
+		if !slot.mu.TryLock() { // in use
+			continue
+		}
+		if needs {
+			slot.lastUsed = now
+		} else if now.Sub(slot.lastUsed) > after {
+			if c, err := d.acquireLocked(g, nil); err == nil && (c.position.Next > 0 || c.hasKeys()) {
+				_ = c.withDatabase(c.clear) // a failure discards the database
+			}
+			slot.lastUsed = now
+		}
+		slot.mu.Unlock()
+	}
+}

@@ -1,0 +1,118 @@
+package localstate
+
+import (
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/backend"
+	"github.com/millrace/millrace/runners/kafka/internal/changelog"
+)
+
+// A batchWriter writes the keys of a table to a batch.
+type batchWriter struct {
+	batch  *pebble.Batch
+	key    []byte // starts with the table's prefix
+	prefix int    // length
+}
+
+func (w *batchWriter) prefixed(key []byte) []byte {
+	w.key = append(w.key[:w.prefix], key...)
+	return w.key
+}
+
+func (w *batchWriter) Set(key, value []byte) error { return w.batch.Set(w.prefixed(key), value, nil) }
+func (w *batchWriter) Delete(key []byte) error     { return w.batch.Delete(w.prefixed(key), nil) }
+
+func (w *batchWriter) DeleteRange(start, end []byte) error {
+	return w.batch.DeleteRange(slices.Clone(w.prefixed(start)), w.prefixed(end), nil)
+}
+
+// A table implements [blocks.SpillTable]. Its overlay is an indexed batch that is never committed.
+type table struct {
+	copy    *Copy
+	base    reader
+	overlay batchWriter // its batch is nil while it is empty
+}
+
+// Table returns the table with the given name, which is empty if the copy has none.
+func (c *Copy) Table(name string) blocks.SpillTable { return c.tableIn(c.db.DB, name) }
+
+func (c *Copy) tableIn(base reader, name string) *table {
+	prefix, _ := rangeOf(c.group, tableKind, name)
+	return &table{c, base, batchWriter{key: prefix, prefix: len(prefix)}}
+}
+
+func (t *table) reader() reader {
+	if t.overlay.batch != nil {
+		return t.overlay.batch
+	}
+	return t.base
+}
+
+func (t *table) Get(key, dst []byte) (value []byte, found bool, err error) {
+	db := t.copy.db
+	if t.copy.revoked.Load() || !db.acquire() {
+		return dst, false, ErrLost
+	}
+	defer db.release()
+	return db.get(t.reader(), t.overlay.prefixed(key), dst)
+}
+
+func (t *table) Iterate(start, end []byte) backend.Entries {
+	if t.copy.revoked.Load() {
+		return &entries{err: ErrLost}
+	}
+	w := &t.overlay
+	return t.copy.db.iterate(t.reader(), slices.Clone(w.prefixed(start)), slices.Clone(w.prefixed(end)), w.prefix)
+}
+
+func (t *table) writer() *batchWriter {
+	if t.overlay.batch == nil {
+		t.overlay.batch = t.copy.db.NewIndexedBatch()
+	}
+	return &t.overlay
+}
+
+func (t *table) Set(key, value []byte) error         { return t.writer().Set(key, value) }
+func (t *table) Delete(key []byte) error             { return t.writer().Delete(key) }
+func (t *table) DeleteRange(start, end []byte) error { return t.writer().DeleteRange(start, end) }
+
+func (t *table) DiscardOverlay() { t.overlay.batch = nil }
+
+// A Snapshot holds a copy's tables as of one step, while the copy moves on.
+type Snapshot struct {
+	copy     *Copy
+	snapshot *pebble.Snapshot
+}
+
+// Snapshot returns the current tables. The caller must close it.
+func (c *Copy) Snapshot() (*Snapshot, error) {
+	if c.revoked.Load() || !c.db.acquire() {
+		return nil, ErrLost
+	}
+	return &Snapshot{c, c.db.NewSnapshot()}, nil
+}
+
+// WriteTables writes a changelog entry that builds the named tables. It may be called several times.
+func (s *Snapshot) WriteTables(w io.Writer, names []string) (err error) {
+	var e changelog.Entry
+	for _, name := range names {
+		err = errors.Join(err, blocks.SnapshotTable(s.copy.tableIn(s.snapshot, name), func(log []byte) error {
+			e = e[:0]
+			e.Append(name, log)
+			_, err := w.Write(e)
+			return err
+		}))
+	}
+	return err
+}
+
+// Close releases the snapshot.
+func (s *Snapshot) Close() {
+	_ = s.snapshot.Close() // fails only if it is closed
+	s.copy.db.release()
+}

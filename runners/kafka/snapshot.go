@@ -1,0 +1,160 @@
+package kafka
+
+import (
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/millrace/millrace/runners/kafka/internal/changelog"
+	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
+	"github.com/millrace/millrace/runners/kafka/internal/localstate"
+)
+
+// This file writes the snapshots of key groups. A snapshot's first record is in the transaction of its step. The
+// others follow in later transactions, while the key group continues.
+//
+// A key group that spills does not have its state in memory. Its snapshot is read from the local copy, once that has
+// reached the step. The first record must state the number of records, so it states an upper bound, and the last ones
+// are empty.
+
+// maxSnapshotRecordsPerTransaction is the maximum number of non-empty records per snapshot in one transaction.
+const maxSnapshotRecordsPerTransaction = 16
+
+// A pendingSnapshot is a key group's snapshot that is being written. The session's lock guards records and hasMore.
+type pendingSnapshot struct {
+	*keygroup.Snapshot
+	stored  bool               // it goes to the object store
+	records []changelog.Record // still to be written
+	hasMore bool               // a goroutine supplies further records
+	written wakeSignal         // records has become empty
+	first   *kgo.Record        // nil until it is in a transaction
+	started bool               // its goroutine was started
+}
+
+func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
+	x := &pendingSnapshot{Snapshot: of, written: newWakeSignal(), hasMore: true}
+	switch {
+	case s.bucket != nil && len(of.Values)+of.MaxTableBytes >= minStoredBytes && s.maintenance == nil:
+		x.stored, x.records = true, []changelog.Record{changelog.SnapshotStartRecord(of.Step)}
+	case of.Tables != nil:
+		x.records = []changelog.Record{changelog.SnapshotRecord(of.Step, 0, x.maxRecords(), nil)}
+	default:
+		x.records, x.hasMore = changelog.SnapshotRecords(of.Step, of.Values), false
+	}
+	return x
+}
+
+func (x *pendingSnapshot) maxRecords() int {
+	return 2 + (len(x.Values)+x.MaxTableBytes)/changelog.MaxRecordBytes
+}
+
+// nextRecords returns the records for the next transaction.
+func (x *pendingSnapshot) nextRecords() []changelog.Record {
+	if n := maxSnapshotRecordsPerTransaction; len(x.records) > n && len(x.records[n].Value) > 0 {
+		return x.records[:n]
+	}
+	return x.records
+}
+
+// startSnapshotWriter starts the goroutine that supplies the records of x. The local copy must be at x's step.
+func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
+	var tables *localstate.Snapshot
+	if x.Tables != nil {
+		if tables, err = u.copy.Snapshot(); err != nil {
+			return err
+		}
+	}
+	write := func(w io.Writer) error {
+		if _, err := w.Write(x.Values); err != nil || tables == nil {
+			return err
+		}
+		return tables.WriteTables(w, x.Tables)
+	}
+	u.s.workerGoroutines.Go(func() {
+		if tables != nil {
+			defer tables.Close()
+			select { // the buffers of all key groups together could exceed the memory budget
+			case u.s.snapshotSlots <- struct{}{}:
+				defer func() { <-u.s.snapshotSlots }()
+			case <-u.ctx.Done():
+				return
+			}
+		}
+		send := u.produceSnapshot
+		if x.stored {
+			send = u.uploadSnapshot
+		}
+		if err := send(x, write); err != nil && err != errSnapshotAbandoned && u.ctx.Err() == nil {
+			u.s.end(err)
+		}
+	})
+	return nil
+}
+
+var errSnapshotAbandoned = errors.New("the snapshot is abandoned")
+
+// supply hands records to the next transactions. Unless they are the last, it waits until they are committed.
+func (u *groupWorker) supply(x *pendingSnapshot, records []changelog.Record, last bool) error {
+	s := u.s
+	s.mu.Lock()
+	x.records, x.hasMore = records, !last
+	s.mu.Unlock()
+	for s.commitNow.send(); !last; {
+		select {
+		case <-x.written:
+		case <-u.ctx.Done():
+			return errSnapshotAbandoned
+		}
+		s.mu.Lock()
+		last = len(x.records) == 0
+		s.mu.Unlock()
+	}
+	return nil
+}
+
+// produceSnapshot writes a snapshot to the changelog.
+func (u *groupWorker) produceSnapshot(x *pendingSnapshot, write func(io.Writer) error) error {
+	w := &snapshotProducer{worker: u, snapshot: x, part: 1}
+	if err := write(w); err != nil {
+		return err
+	}
+	for w.part < x.maxRecords() {
+		w.endRecord()
+	}
+	return u.supply(x, w.records, true)
+}
+
+// A snapshotProducer divides a snapshot into records.
+type snapshotProducer struct {
+	worker   *groupWorker
+	snapshot *pendingSnapshot
+	records  []changelog.Record
+	part     int
+	value    []byte
+}
+
+func (w *snapshotProducer) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		if len(w.value) == changelog.MaxRecordBytes {
+			if w.endRecord(); w.part == w.snapshot.maxRecords() {
+				return 0, errors.New("a snapshot is larger than the changelog that it replaces")
+			}
+		}
+		if len(w.records) == maxSnapshotRecordsPerTransaction/2 {
+			if err := w.worker.supply(w.snapshot, w.records, false); err != nil {
+				return 0, err
+			}
+			w.records = nil
+		}
+		n := min(len(rest), changelog.MaxRecordBytes-len(w.value))
+		w.value, rest = append(slices.Grow(w.value, changelog.MaxRecordBytes-len(w.value)), rest[:n]...), rest[n:]
+	}
+	return len(p), nil
+}
+
+func (w *snapshotProducer) endRecord() {
+	w.records = append(w.records, changelog.SnapshotRecord(w.snapshot.Step, w.part, w.snapshot.maxRecords(), w.value))
+	w.part, w.value = w.part+1, nil
+}

@@ -123,7 +123,11 @@ func (t *boundFile) seekToRow(group int, row int64) error {
 		return err
 	}
 	for _, c := range t.columns {
-		if err := c.skipRows(row - t.firstRows[group]); err != nil {
+		skip := c.skipRows
+		if slices.ContainsFunc(t.rows.byColumn, func(f columnField) bool { return f.column == c }) {
+			skip = c.skipReadyRows
+		}
+		if err := skip(row - t.firstRows[group]); err != nil {
 			return err
 		}
 	}

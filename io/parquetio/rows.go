@@ -3,6 +3,7 @@ package parquetio
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -204,6 +205,23 @@ func (c *columnReader) readyRows() (int, error) {
 	return n, nil
 }
 
+// skipReadyRows is skipRows for a column that is read by readyRows. It skips dense pages without converting their values.
+func (c *columnReader) skipReadyRows(rows int64) error {
+	for rows > 0 {
+		ready, err := c.readyRows()
+		if err != nil {
+			return err
+		}
+		n := int(min(int64(ready), rows))
+		if rows -= int64(n); c.dense.len > 0 {
+			c.dense.skip(n)
+		} else {
+			c.at += n
+		}
+	}
+	return nil
+}
+
 // nextDensePage opens the next page, and sets c.dense if the page qualifies. Otherwise its values are read one by one,
 // which also reports any corruption.
 func (c *columnReader) nextDensePage() (err error) {
@@ -246,23 +264,32 @@ func (c *columnReader) nextDensePage() (err error) {
 	return nil
 }
 
-// takeNumbers consumes n numbers. The result is valid until the next call, or the next use of scratch.
-func (p *densePage) takeNumbers(n int, scratch *[]int64) (numbers []int64) {
-	if p.len -= n; p.indexes == nil && p.int32s == nil {
-		numbers, p.int64s = p.int64s[:n], p.int64s[n:]
-		return numbers
+func (p *densePage) skip(n int) {
+	switch p.len -= n; {
+	case p.indexes != nil:
+		p.indexes = p.indexes[n:]
+	case p.offsets != nil:
+		p.offsets = p.offsets[n:]
+	case p.int32s != nil:
+		p.int32s = p.int32s[n:]
+	default:
+		p.int64s = p.int64s[n:]
 	}
-	if len(*scratch) < n {
-		*scratch = make([]int64, n)
+}
+
+// takeNumbers consumes n numbers. The result is valid until the next page is opened, or scratch is used again.
+func (p *densePage) takeNumbers(n int, scratch *[]int64) []int64 {
+	defer p.skip(n)
+	if p.indexes == nil && p.int32s == nil {
+		return p.int64s[:n]
 	}
-	numbers = (*scratch)[:n]
+	*scratch = slices.Grow((*scratch)[:0], n)
+	numbers := (*scratch)[:n]
 	switch {
 	case p.indexes == nil:
 		for i, v := range p.int32s[:n] {
 			numbers[i] = int64(v)
 		}
-		p.int32s = p.int32s[n:]
-		return numbers
 	case p.int32s == nil:
 		for i, index := range p.indexes[:n] {
 			numbers[i] = p.int64s[index]
@@ -272,7 +299,6 @@ func (p *densePage) takeNumbers(n int, scratch *[]int64) (numbers []int64) {
 			numbers[i] = int64(p.int32s[index])
 		}
 	}
-	p.indexes = p.indexes[n:]
 	return numbers
 }
 
@@ -297,10 +323,6 @@ func (p *densePage) takeStrings(shared []string, to rowSpan, rowBytes []int64, l
 		}
 		*(*string)(to.at(i)) = shared[index]
 	}
-	if p.len -= to.len; p.indexes == nil {
-		p.offsets = p.offsets[to.len:]
-	} else {
-		p.indexes = p.indexes[to.len:]
-	}
+	p.skip(to.len)
 	return to.len
 }

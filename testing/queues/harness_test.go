@@ -220,6 +220,8 @@ type killTest struct {
 	restartServer func()
 	// drained reports whether the server has nothing left to redeliver.
 	drained func() bool
+	// drainEvery, if not 0, is the number of kills after which the test waits for drained. It bounds the backlog.
+	drainEvery int
 }
 
 func (k killTest) run(t *testing.T) {
@@ -245,6 +247,9 @@ func (k killTest) run(t *testing.T) {
 		// Most kills hit a program that is receiving; the others hit its recovery.
 		if i%4 != 3 {
 			progress()
+		}
+		if k.drainEvery > 0 && i%k.drainEvery == 0 {
+			eventually(t, "the backlog", k.drained)
 		}
 		for ; k.restartServer != nil && serverKilled**kills < (i+1)**serverKills; serverKilled++ {
 			progress()

@@ -151,8 +151,9 @@ func startSQS(t *testing.T, queue string, attributes map[string]string) (drained
 
 func TestSQSKilled(t *testing.T) {
 	killTest{
-		source: "sqs", batch: 10, drained: startSQS(t, "q", map[string]string{"VisibilityTimeout": "2"}),
-		publish: func(bodies []string) error { return write(t.Context(), textSink(sqsURL("q"), nil), bodies) },
+		source: "sqs", batch: 10, drained: startSQS(t, "q", map[string]string{"VisibilityTimeout": "4"}),
+		drainEvery: 8, // moto slows down with its backlog, until receipts expire before they are acknowledged
+		publish:    func(bodies []string) error { return write(t.Context(), textSink(sqsURL("q"), nil), bodies) },
 	}.run(t)
 }
 

@@ -51,7 +51,7 @@ func (s Service) Up(args ...string) error {
 	command := slices.Concat(s.By, []string{"java"}, args)
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // so that it outlives this process and its terminal
+	detach(cmd)
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("starting java: %w; Java 17 must be in the PATH", err)
 	}
@@ -86,12 +86,12 @@ func (s Service) Down() error {
 	if !ok {
 		return nil
 	}
-	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+	if err := signal(pid, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("stopping process %d: %w", pid, err)
 	}
 	for deadline := time.Now().Add(s.Limit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		if _, ok := s.Running(); !ok {
-			_, _ = syscall.Wait4(pid, nil, 0, nil) // if it is a child, add its CPU time to RUSAGE_CHILDREN
+			reap(pid)
 			return os.Remove(s.pidFile())
 		}
 	}
@@ -104,7 +104,7 @@ func (s Service) Kill() error {
 	if !ok {
 		return fmt.Errorf("%s is not running", s.Name)
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+	if err := signal(pid, syscall.SIGKILL); err != nil {
 		return fmt.Errorf("killing process %d: %w", pid, err)
 	}
 	for ; ok; _, ok = s.Running() {
@@ -120,7 +120,7 @@ func (s Service) Running() (pid int, ok bool) {
 		return 0, false
 	}
 	pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil || pid <= 0 || syscall.Kill(pid, 0) != nil {
+	if err != nil || pid <= 0 || signal(pid, 0) != nil {
 		return 0, false
 	}
 	command, err := exec.Command("ps", "-ww", "-o", "command=", "-p", strconv.Itoa(pid)).Output()

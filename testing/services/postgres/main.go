@@ -1,3 +1,5 @@
+//go:build unix
+
 // Postgres starts and stops a PostgreSQL server for tests. It is reachable only from this machine.
 //
 //	go run ./testing/services/postgres up

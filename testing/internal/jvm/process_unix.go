@@ -1,0 +1,16 @@
+//go:build unix
+
+package jvm
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// detach makes cmd outlive this process and its terminal.
+func detach(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
+
+func signal(pid int, s syscall.Signal) error { return syscall.Kill(pid, s) }
+
+// reap adds the CPU time of a child that has exited to RUSAGE_CHILDREN.
+func reap(pid int) { _, _ = syscall.Wait4(pid, nil, 0, nil) }

@@ -68,7 +68,7 @@ func rows(t *testing.T, input string) []expect.Row {
 }
 
 // runWith runs the example with the embedded tables.
-func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeline, Settings) *Found) (*Found, runners.GroupingReport) {
+func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeline, Settings) model.PCollection[Results]) (*Results, runners.GroupingReport) {
 	t.Helper()
 	dir := t.TempDir()
 	if err := errors.Join(
@@ -79,7 +79,8 @@ func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeli
 		t.Fatal(err)
 	}
 	var p model.Pipeline
-	found := build(&p, s)
+	found := new(Results)
+	transforms.ForEach(build(&p, s), func(r Results) { *found = r })
 	rep, err := r.Run(context.Background(), &p)
 	if err != nil {
 		t.Fatal(err)
@@ -88,13 +89,9 @@ func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeli
 }
 
 // buildHours leaves out all results but the hours.
-func buildHours(p *model.Pipeline, s Settings) *Found {
-	found := &Found{}
+func buildHours(p *model.Pipeline, s Settings) model.PCollection[Results] {
 	departed, cancelled, bad := Read(p, s)
-	transforms.ForEach(Hourly(departed, s), appendTo(found, &found.Hours))
-	transforms.ForEach(transforms.CombineGlobally(cancelled, transforms.Counting[Flight]), found.addCancelled)
-	transforms.ForEach(bad, appendTo(found, &found.BadRows))
-	return found
+	return gather(countedParts(Hourly(departed, s), cancelled, bad)...)
 }
 
 // sorted returns hours in the form and order of the CSV file.

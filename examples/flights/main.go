@@ -54,11 +54,11 @@ func program(stdout, stderr io.Writer) Program {
 	fs.StringVar(&s.Input, "input", "", "CSV `file` of flights, optionally compressed (default: the embedded 2013 table, which is written to -out)")
 	fs.StringVar(&s.Weather, "weather", "", "`file` of rainfall at the airports (default: the embedded table)")
 	fs.StringVar(&s.Airlines, "airlines", "", "`file` of airline names (default: the embedded table)")
-	out := fs.String("out", "flights-out", "`directory` for hours.csv and flights.html")
+	out := fs.String("out", "flights-out", "`directory` for results.json, hours.csv and flights.html")
 	duration(fs, &s.Window, "window", time.Hour, time.Minute, "window size")
 	duration(fs, &s.Bound, "bound", time.Hour, 0, "watermark lag behind the latest scheduled departure seen")
 	duration(fs, &s.Lateness, "lateness", 24*time.Hour, 0, "allowed lateness of a window, in event time")
-	var found *Found
+	results := func() string { return filepath.Join(*out, "results.json") }
 	return Program{
 		Flags: fs,
 		Options: Options{
@@ -79,11 +79,15 @@ func program(stdout, stderr io.Writer) Program {
 				unpack(&s.Airlines, filepath.Join(*out, "airlines.csv"), data.Airlines()),
 			)
 			if err == nil {
-				found = Build(p, s)
+				WriteResults(Build(p, s), results())
 			}
 			return err
 		},
 		Then: func(r runners.Report) error {
+			found, err := ReadResults(results())
+			if err != nil {
+				return err
+			}
 			return present(stdout, *out, s, found, r.Grouping(grouping), r.Elapsed)
 		},
 	}
@@ -119,7 +123,7 @@ func unpack(input *string, path string, table []byte) error {
 }
 
 // present prints the results and writes them to files in the directory out.
-func present(w io.Writer, out string, s Settings, found *Found, delays groupingReport, elapsed time.Duration) error {
+func present(w io.Writer, out string, s Settings, found *Results, delays groupingReport, elapsed time.Duration) error {
 	csv, page := filepath.Join(out, "hours.csv"), filepath.Join(out, "flights.html")
 	if err := write(csv, func(w io.Writer) error { return report.WriteCSV(w, found.Hours) }); err != nil {
 		return err

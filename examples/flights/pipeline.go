@@ -1,7 +1,6 @@
 package main
 
 import (
-	"sync"
 	"time"
 
 	"github.com/millrace/millrace/examples/flights/report"
@@ -35,28 +34,28 @@ type Settings struct {
 	Lateness time.Duration // allowed lateness
 }
 
-// Found collects the job's results.
-type Found struct {
-	mu        sync.Mutex
-	Hours     []report.Hour
-	Rain      []Delays // by rain category
-	Airlines  []Delays
-	Routes    []Delays // the ten worst
-	Cancelled int64
-	BadRows   []csvio.BadRow
+// Build adds the example's pipeline to p. Each result is defined in its own source file.
+func Build(p *model.Pipeline, s Settings) model.PCollection[Results] {
+	departed, cancelled, bad := Read(p, s)
+	rain := ByRain(departed, ReadWeather(p, s.Weather))
+	airlines := ByAirline(departed, ReadAirlines(p, s.Airlines))
+	return gather(append(
+		countedParts(Hourly(departed, s), cancelled, bad),
+		partOf(rain, func(e model.Element[Delays]) Results { return Results{Rain: []Delays{e.Value}} }),
+		partOf(airlines, func(e model.Element[Delays]) Results { return Results{Airlines: []Delays{e.Value}} }),
+		partOf(transforms.Changes(WorstRoutes(departed, 100)), func(e model.Element[transforms.Change[[]Delays]]) Results {
+			return Results{Routes: e.Value.New, Ranking: e.Pane.Index + 1}
+		}),
+	)...)
 }
 
-// Build adds the example's pipeline to p. Each result is defined in its own source file.
-func Build(p *model.Pipeline, s Settings) *Found {
-	found := &Found{}
-	departed, cancelled, bad := Read(p, s)
-	transforms.ForEach(Hourly(departed, s), appendTo(found, &found.Hours))
-	transforms.ForEach(ByRain(departed, ReadWeather(p, s.Weather)), appendTo(found, &found.Rain))
-	transforms.ForEach(ByAirline(departed, ReadAirlines(p, s.Airlines)), appendTo(found, &found.Airlines))
-	transforms.ForEach(transforms.Changes(WorstRoutes(departed, 100)), found.changeRoutes)
-	transforms.ForEach(transforms.CombineGlobally(cancelled, transforms.Counting[Flight]), found.addCancelled)
-	transforms.ForEach(bad, appendTo(found, &found.BadRows))
-	return found
+// countedParts returns the parts of the results that together account for every row of the input.
+func countedParts(hours model.PCollection[report.Hour], cancelled model.PCollection[Flight], bad model.PCollection[csvio.BadRow]) []model.PCollection[Results] {
+	return []model.PCollection[Results]{
+		partOf(hours, func(e model.Element[report.Hour]) Results { return Results{Hours: []report.Hour{e.Value}} }),
+		partOf(cancelled, func(model.Element[Flight]) Results { return Results{Cancelled: 1} }),
+		partOf(bad, func(e model.Element[csvio.BadRow]) Results { return Results{BadRows: []csvio.BadRow{e.Value}} }),
+	}
 }
 
 // Read returns the departed flights, the cancelled flights and the rows that could not be parsed.
@@ -73,25 +72,4 @@ func Read(p *model.Pipeline, s Settings) (departed, cancelled model.PCollection[
 		return 1
 	})
 	return parts[1], parts[0], rejected.Collection()
-}
-
-// appendTo returns a function that appends to list while holding f's lock.
-func appendTo[T any](f *Found, list *[]T) func(T) {
-	return func(v T) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		*list = append(*list, v)
-	}
-}
-
-func (f *Found) addCancelled(v int64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.Cancelled += v
-}
-
-func (f *Found) changeRoutes(c transforms.Change[[]Delays]) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.Routes = c.New
 }

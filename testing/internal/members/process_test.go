@@ -23,6 +23,8 @@ func TestMain(m *testing.M) {
 		switch os.Args[1] {
 		case heavyProgram:
 			os.Exit(heavy(os.Args[2:]))
+		case largeProgram:
+			os.Exit(large(os.Args[2:]))
 		case ordersProgram:
 			os.Exit(orders(os.Args[2:]))
 		}

@@ -84,17 +84,24 @@ var sources embed.FS
 
 const dataStreamVersion = "flink-2.3.0"
 
+// DataStreamJars returns the directory of the jars of Flink and its Kafka connector.
+func DataStreamJars() (string, error) { return jarsOf(dataStreamVersion+"-kafka", "flink/pom.xml") }
+
+func jarsOf(name, pomFile string) (string, error) {
+	pom, err := sources.ReadFile(pomFile)
+	if err != nil {
+		return "", err
+	}
+	return jvm.Jars(name, pom)
+}
+
 // dataStreams returns the directories of Flink's jars and of the compiled queries.
 func dataStreams() (jars, classes string, err error) {
-	pom, err := sources.ReadFile("flink/pom.xml")
-	if err != nil {
-		return "", "", err
-	}
 	source, err := sources.ReadFile("flink/Queries.java")
 	if err != nil {
 		return "", "", err
 	}
-	if jars, err = jvm.Jars(dataStreamVersion+"-kafka", pom); err != nil {
+	if jars, err = DataStreamJars(); err != nil {
 		return "", "", err
 	}
 	classes, err = jvm.Classes("Queries", source, jars)

@@ -12,15 +12,14 @@ import (
 	"github.com/millrace/millrace/testing/nexmark/topic"
 )
 
+// KafkaStreamsJars returns the directory of the jars of Kafka Streams.
+func KafkaStreamsJars() (string, error) { return jarsOf("kafka-streams-4.3.1", "kafkastreams/pom.xml") }
+
 // kafkaStreams returns the class path of Kafka Streams and of the compiled queries.
 func kafkaStreams() (string, error) {
-	pom, pomErr := sources.ReadFile("kafkastreams/pom.xml")
+	jars, jarsErr := KafkaStreamsJars()
 	source, sourceErr := sources.ReadFile("kafkastreams/Streams.java")
-	if err := errors.Join(pomErr, sourceErr); err != nil {
-		return "", err
-	}
-	jars, err := jvm.Jars("kafka-streams-4.3.1", pom)
-	if err != nil {
+	if err := errors.Join(jarsErr, sourceErr); err != nil {
 		return "", err
 	}
 	classes, err := jvm.Classes("Streams", source, jars)

@@ -1,0 +1,62 @@
+//go:build unix
+
+// Command endtoend runs the same exactly-once jobs, with JSON in and out of Kafka, on Millrace and on other stream
+// processors. It needs Linux, Java 17, Maven and a local broker:
+//
+//	go run ./testing/services/kafka up -dir /tmp/broker
+//	go run ./testing/endtoend -broker-dir /tmp/broker
+//	go run ./testing/endtoend -broker-dir /tmp/broker -latency
+//
+// The first job sums orders by shop and minute. Its cost is the CPU time of the job's process, including its startup,
+// and of the broker. With -latency, each order passes through one or two shuffles that count it by key, and its latency
+// lasts from when it was due until a read_committed consumer receives it.
+//
+// Invariant: a figure is printed only if the job's output is correct.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var (
+	brokers   = flag.String("brokers", "127.0.0.1:29092", "`address` of the broker")
+	brokerDir = flag.String("broker-dir", "", "the -dir of the broker, whose CPU time then counts")
+	systems   = flag.String("systems", "", "comma-separated `names` (default: direct,kafka,flink,kafka-streams, or kafka,kafka-streams with -latency)")
+	events    = flag.Int("events", 3_000_000, "number of orders to sum")
+	latency   = flag.Bool("latency", false, "measure latency instead of CPU time")
+	rate      = flag.Int("rate", 500, "with -latency: orders per second")
+	duration  = flag.Duration("duration", 30*time.Second, "with -latency: how long to measure")
+)
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == jobCommand {
+		os.Exit(runJob(os.Args[2:]))
+	}
+	flag.Parse()
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
+	defer cancel()
+	client, err := kgo.NewClient(kgo.SeedBrokers(*brokers), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerLinger(0))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	measure, names := measureCPU, "direct,kafka,flink,kafka-streams"
+	if *latency {
+		measure, names = measureLatency, "kafka,kafka-streams"
+	}
+	if *systems != "" {
+		names = *systems
+	}
+	if err := measure(ctx, client, strings.Split(names, ",")); err != nil {
+		fmt.Fprintln(os.Stderr, "endtoend:", err)
+		os.Exit(1)
+	}
+}

@@ -93,9 +93,10 @@ type fetchedRecordQueue struct {
 	mu      sync.Mutex
 	records []*kgo.Record
 	bytes   int
+	limit   int // the size at which fetching pauses
 }
 
-// maxInboxBytes is the inbox size at which fetching pauses.
+// maxInboxBytes is the limit of an inbox, unless the worker has a memory budget.
 const maxInboxBytes = 8 << 20
 
 func (b *fetchedRecordQueue) put(records []*kgo.Record) {
@@ -116,13 +117,13 @@ func (b *fetchedRecordQueue) take() (r *kgo.Record, room bool) {
 	}
 	r, b.records[0], b.records = b.records[0], nil, b.records[1:]
 	b.bytes -= len(r.Value)
-	return r, b.bytes < maxInboxBytes && b.bytes+len(r.Value) >= maxInboxBytes
+	return r, b.bytes < b.limit && b.bytes+len(r.Value) >= b.limit
 }
 
 func (b *fetchedRecordQueue) isFull() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.bytes >= maxInboxBytes
+	return b.bytes >= b.limit
 }
 
 // oldestRecordAge returns the age of the oldest queued record.

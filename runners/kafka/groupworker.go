@@ -58,6 +58,7 @@ type groupWorker struct {
 	// Owned by its goroutine.
 	assignedAt, replayedAt time.Time // when it was assigned, and when its changelog was replayed
 	group                  *keygroup.Group
+	workedAt               model.Timestamp // set only if it spills
 	outlet                 kafkautil.Outlet
 	commitPending          bool         // its last part is not committed yet
 	claim                  *atomic.Bool // of that part
@@ -84,6 +85,9 @@ func newGroupWorker(s *session, index int) *groupWorker {
 		leaving: make(chan struct{}), outlet: kafkautil.Outlet{Sinks: s.inTransaction},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
+	if u.inbox.limit = maxInboxBytes; s.memory != nil {
+		u.inbox.limit = int(min(max(s.StateMemory/16/int64(s.KeyGroups), minWindow), maxInboxBytes))
+	}
 	u.meter.begin(s.blocks.Plan.Stages)
 	var once sync.Once
 	u.leave = func(last bool) {
@@ -216,11 +220,21 @@ func (u *groupWorker) isFull(most int) bool {
 	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes || u.group.NeedsCommit()
 }
 
+// maxCongestionWait limits how long a key group waits for others to commit their evictions. One of them may be stuck in
+// user code.
+const maxCongestionWait = 5 * time.Second
+
 // workOnce does a bounded amount of each kind of work. It returns when more is due; MinTimestamp means immediately.
 func (u *groupWorker) workOnce() (due model.Timestamp, err error) {
 	g, now := u.group, u.s.now()
 	if u.isLeaving() || u.isFull(maxPartBytes) {
 		return model.MaxTimestamp, nil
+	}
+	if m := u.s.memory; m != nil && u.s.script == nil {
+		if until := u.workedAt.Add(maxCongestionWait); now < until && m.IsCongested() {
+			return until, nil
+		}
+		u.workedAt = now
 	}
 	if u.woken.Swap(false) {
 		g.WakeReaders()
@@ -371,7 +385,15 @@ func (u *groupWorker) handleCommit() error {
 		return nil
 	}
 	u.commitPending = false
-	return u.group.NotifyCommitted(u.workerStopping.Load())
+	m := u.s.memory
+	congested := m != nil && m.IsCongested()
+	err := u.group.NotifyCommitted(u.workerStopping.Load())
+	if congested && !m.IsCongested() {
+		for _, other := range u.s.ownedGroupWorkers() {
+			other.wake.send()
+		}
+	}
+	return err
 }
 
 func (u *groupWorker) updateLocalCopy(records []*kgo.Record) error {

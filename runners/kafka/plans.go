@@ -109,5 +109,5 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 			}
 		}
 	}
-	return &keygroup.Plan{Job: a.blocks, Fingerprint: own.Fingerprint, Versions: all, CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Log: a.Logger}, nil
+	return &keygroup.Plan{Job: a.blocks, Fingerprint: own.Fingerprint, Versions: all, CommitEvery: a.CommitEvery, AllowLost: a.AllowDropped, Spills: a.memory != nil, Log: a.Logger}, nil
 }

@@ -95,20 +95,21 @@ func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 
 var errSnapshotAbandoned = errors.New("the snapshot is abandoned")
 
-// supply hands records to the next transactions. Unless they are the last, it waits until they are committed.
+// supply hands records to the next transactions. It waits until they are committed.
 func (u *groupWorker) supply(x *pendingSnapshot, records []changelog.Record, last bool) error {
 	s := u.s
 	s.mu.Lock()
 	x.records, x.hasMore = records, !last
 	s.mu.Unlock()
-	for s.commitNow.send(); !last; {
+	s.commitNow.send()
+	for done := false; !done; {
 		select {
 		case <-x.written:
 		case <-u.ctx.Done():
 			return errSnapshotAbandoned
 		}
 		s.mu.Lock()
-		last = len(x.records) == 0
+		done = len(x.records) == 0
 		s.mu.Unlock()
 	}
 	return nil

@@ -132,14 +132,13 @@ func (s *session) commit() error {
 		p.worker.wake.send()
 	}
 	for u, written := range t.snapshots {
-		switch x := u.snapshot; {
-		case len(x.records) > len(written):
-			x.records = x.records[len(written):]
+		x := u.snapshot
+		if x.records = x.records[len(written):]; len(x.records) > 0 {
 			s.commitNow.send()
-		case x.hasMore:
-			x.records = nil
-			x.written.send()
-		default:
+			continue
+		}
+		x.records = nil
+		if x.written.send(); !x.hasMore {
 			u.snapshot, u.logBegin, u.snapshotStep = nil, x.first.Offset, x.Step
 		}
 	}

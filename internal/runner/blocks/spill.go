@@ -27,7 +27,12 @@ type MemoryPool struct {
 	Allocate func(n int) (b []byte, free func())
 
 	tasks, resident atomic.Int64
+	uncommitted     atomic.Int64 // the size of the tasks' evicted and finished logs
 }
+
+// IsCongested reports whether the tasks should wait until their logs are committed. A log is copied several times on
+// its way to durable storage, so it may take only a small part of the budget.
+func (p *MemoryPool) IsCongested() bool { return p.uncommitted.Load() > max(p.Bytes/8, 1<<20) }
 
 // A spiller is the spill store of a task.
 type spiller struct {
@@ -41,6 +46,7 @@ type spiller struct {
 	// committed.
 	evicted, finished []byte
 	awaitsCommit      bool
+	uncommitted       int64 // its part of the pool's uncommitted bytes
 }
 
 // OpenSpilling is [Job.OpenTable] for a task that keeps only part of its state in memory. After each Finish, the caller
@@ -70,7 +76,14 @@ func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() err
 func (s *spiller) Write(c *backend.Changes) error {
 	before := len(s.evicted)
 	s.evicted = appendChanges(s.evicted, s.task.loggedTimes, nil, c)
+	s.countUncommitted()
 	return ApplyLog(s.evicted[before:], s.table)
+}
+
+func (s *spiller) countUncommitted() {
+	n := int64(len(s.evicted) + len(s.finished))
+	s.pool.uncommitted.Add(n - s.uncommitted)
+	s.uncommitted = n
 }
 
 // rebalance updates the task's budget. Here and below, s may be nil.
@@ -92,6 +105,10 @@ func (s *spiller) leavePool() {
 		s.pool.tasks.Add(-1)
 		s.pool.resident.Add(-s.share)
 	}
+	if s != nil {
+		s.evicted, s.finished = nil, nil
+		s.countUncommitted()
+	}
 }
 
 // EvictExcess evicts the state that exceeds the task's current share of memory, which other tasks may have reduced.
@@ -102,18 +119,13 @@ func (t *Task) EvictExcess() error {
 	return t.task.EvictExcess()
 }
 
-// EvictedBytes returns the size of the evictions that the next Finish logs. They are held in memory until it is committed.
-func (t *Task) EvictedBytes() int {
-	if t.spill == nil {
-		return 0
-	}
-	return len(t.spill.evicted)
-}
+// HasEvicted reports whether the next Finish has evictions to log.
+func (t *Task) HasEvicted() bool { return t.spill != nil && len(t.spill.evicted) > 0 }
 
-// NeedsCommit reports whether the task should receive no more input until a bundle is committed, because it cannot evict
-// before that.
+// NeedsCommit reports whether the task should receive no more input until a bundle is committed, because it cannot release
+// memory before that.
 func (t *Task) NeedsCommit() bool {
-	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict())
+	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict() || t.HasEvicted() && t.spill.pool.IsCongested())
 }
 
 // NotifyCommitted notifies the task that its table has the log of the last Finish.
@@ -123,6 +135,7 @@ func (t *Task) NotifyCommitted() error {
 		return nil
 	}
 	s.awaitsCommit, s.finished = false, nil
+	s.countUncommitted()
 	s.table.DiscardOverlay()
 	if err := ApplyLog(s.evicted, s.table); err != nil {
 		return err

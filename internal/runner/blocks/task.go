@@ -158,7 +158,7 @@ func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
 	return j.ResumeReader(ctx, stage, index, model.MinTimestamp, nil)
 }
 
-// ResumeReader is like OpenReader, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
+// ResumeReader is like Read, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
 // when a split has new elements.
 func (j *Job) ResumeReader(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
 	t := &Task{job: j, isSource: true, watermarkCap: model.MaxTimestamp}
@@ -381,7 +381,7 @@ func (t *Task) unloggedChanges(now Times) ([]byte, error) {
 		t.store.NotifyCommitted()
 	} else {
 		log, s.evicted, s.awaitsCommit = s.evicted, nil, true
-		defer func() { s.finished = log }()
+		defer func() { s.finished = log; s.countUncommitted() }()
 	}
 	if log == nil && c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
 		return nil, nil

@@ -8,9 +8,6 @@ import (
 
 // This file opens tasks from the tables of a local copy, and coordinates the tasks that spill to them.
 
-// minEvictedBytes keeps the transactions of a small memory budget from becoming tiny.
-const minEvictedBytes = 256 << 10
-
 // openTask opens the task of an exchange.
 func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
 	ctx, name := g.stageContext(s), s.valueName("state")
@@ -46,19 +43,7 @@ func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
 // NeedsCommit reports whether the key group should do no more work until its next part is committed, because it holds
 // too much state that it cannot release before that.
 func (g *Group) NeedsCommit() bool {
-	if g.host.Memory == nil {
-		return false
-	}
-	evicted := 0
-	for _, s := range g.stages {
-		if s.task != nil {
-			if evicted += s.task.EvictedBytes(); s.task.NeedsCommit() {
-				return true
-			}
-		}
-	}
-	// An eviction is copied several times on its way to the cluster.
-	return evicted > max(minEvictedBytes, int(g.host.Memory.Bytes/16)/g.plan.Groups)
+	return g.host.Memory != nil && slices.ContainsFunc(g.stages, func(s *stage) bool { return s.task != nil && s.task.NeedsCommit() })
 }
 
 // evictExcess lets idle tasks return memory that they have borrowed.
@@ -71,7 +56,7 @@ func (g *Group) evictExcess() error {
 		if err := s.task.EvictExcess(); err != nil {
 			return err
 		}
-		s.ranSinceCut = s.ranSinceCut || s.task.EvictedBytes() > 0 || s.task.NeedsCommit()
+		s.ranSinceCut = s.ranSinceCut || s.task.HasEvicted() || s.task.NeedsCommit()
 	}
 	return nil
 }

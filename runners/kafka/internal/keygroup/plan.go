@@ -33,7 +33,9 @@ type Plan struct {
 	CommitEvery time.Duration
 	// AllowLost lets a key group continue if prepared sink output is missing.
 	AllowLost bool
-	Log       *slog.Logger
+	// Spills is set if the worker has a memory budget. The other workers are assumed to have one too.
+	Spills bool
+	Log    *slog.Logger
 }
 
 // NewJob plans p. Each sink that does not write in the runner's transaction gets its own stage, which buffers its

@@ -24,6 +24,8 @@ const (
 	broadcastSender = 0xffff
 	// recordBytes is the target record size. A key group processes a whole record at a time.
 	recordBytes = 64 << 10
+	// spillingRecordBytes is smaller, because each element may evict much more than its own size.
+	spillingRecordBytes = 4 << 10
 )
 
 // Kinds of frames.
@@ -81,7 +83,11 @@ func IsBroadcast(record []byte) bool {
 // packFrame adds a frame to the records of a sender.
 func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	size := binary.MaxVarintLen64 + frameHeaderSize + len(f.body)
-	if last := len(records) - 1; last >= 0 && len(records[last])+size <= recordBytes {
+	target := recordBytes
+	if p.Spills {
+		target = spillingRecordBytes
+	}
+	if last := len(records) - 1; last >= 0 && len(records[last])+size <= target {
 		records[last] = f.append(records[last])
 		return records
 	}

@@ -230,7 +230,7 @@ func TestFullDiskEndsTheLeaseInsteadOfBlocking(t *testing.T) {
 	var full atomic.Bool
 	var failures atomic.Int32
 	fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if full.Load() && op.Kind == errorfs.OpFileWrite && strings.HasSuffix(op.Path, ".sst") {
+		if full.Load() && op.Kind == errorfs.OpFileWrite && (strings.HasSuffix(op.Path, ".sst") || strings.HasSuffix(op.Path, ".blob")) {
 			return errors.New("no space left on device")
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"hash/fnv"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -59,12 +60,16 @@ func openDatabase(path string, o Options) (*database, error) {
 	o.FS = cmp.Or(o.FS, vfs.Default)
 	db := &database{path: path, options: o, failure: make(chan struct{}), users: 1}
 	const minMemTable, maxMemTable = 1 << 20, 64 << 20
-	memTable := min(max(o.MemoryBytes/4, minMemTable), maxMemTable)
+	memTable := min(max(o.MemoryBytes/6, minMemTable), maxMemTable)
 	p := &pebble.Options{
 		FS: o.FS, DisableWAL: true, FormatMajorVersion: pebble.FormatNewest, Logger: pebbleLog{db},
 		MemTableSize: uint64(memTable), CacheSize: max(o.MemoryBytes, 4*memTable), // the cache's size includes the write buffers
 		L0StopWritesThreshold: 64, // a stall would stop all key groups
 		EventListener:         &pebble.EventListener{BackgroundError: db.fail, DataCorruption: func(i pebble.DataCorruptionInfo) { db.fail(i.Details) }},
+	}
+	// Large values are stored apart. Compactions then seldom rewrite them, and the keys and filters fit in the cache.
+	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
+		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: 256, MaxBlobReferenceDepth: 100, RewriteMinimumAge: time.Minute, TargetGarbageRatio: 0.5}
 	}
 	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	var err error

@@ -31,8 +31,8 @@ func fill(ctx context.Context, client *kgo.Client, topic string) (map[shopMinute
 		sums[shopMinute{o.Shop, o.At.Unix() / 60}] += o.Cents
 		client.Produce(ctx, recordOf(topic, i, o), written.Promise())
 	}
-	for i := range shops * partitions { // close all windows; Kafka Streams needs a late record in each of its partitions
-		client.Produce(ctx, recordOf(topic, i, order{At: first.AddDate(0, 1, 0), Shop: shopName(i / partitions)}), written.Promise())
+	for i := range partitions { // close all windows
+		client.Produce(ctx, recordOf(topic, i, order{At: first.AddDate(0, 1, 0)}), written.Promise())
 	}
 	return sums, written.Err()
 }
@@ -47,7 +47,7 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 		return err
 	}
 	fmt.Println("| system | wall s | job's CPU s | broker's CPU s | million events per CPU-second |\n|---|---|---|---|---|")
-	for _, system := range systems {
+	for i, system := range append([]string{systems[0]}, systems...) { // the first run warms up the broker
 		j := job{system: system, in: in, commitEvery: time.Second}
 		if j.out, err = createTopic(ctx, client); err != nil {
 			return err
@@ -58,7 +58,11 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 		got := map[shopMinute]bool{}
 		cpu, err := j.run(ctx, func() { began, before = time.Now(), brokerCPU() }, func(o order) bool {
 			key := shopMinute{o.Shop, o.At.Unix() / 60}
-			if sum, ok := want[key]; !ok || got[key] || sum != o.Cents {
+			sum, ok := want[key]
+			if system == "kafka-streams" && (o.Shop == "" || o.Cents < sum || got[key] && o.Cents == sum) { // an update
+				return false
+			}
+			if !ok || got[key] || sum != o.Cents {
 				wrong = fmt.Errorf("%s: the result %v is wrong or repeated; want %d cents", system, o, sum)
 			}
 			got[key] = true
@@ -68,6 +72,9 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 			return err
 		}
 		broker := brokerCPU() - before
+		if i == 0 {
+			continue
+		}
 		fmt.Printf("| %s | %.1f | %.1f | %.1f | %.3f |\n", system, time.Since(began).Seconds(), cpu.Seconds(), broker.Seconds(), float64(*events)/1e6/(cpu+broker).Seconds())
 	}
 	return nil

@@ -15,7 +15,6 @@ import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Produced;
 import org.apache.kafka.streams.kstream.Repartitioned;
-import org.apache.kafka.streams.kstream.Suppressed;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.processor.api.FixedKeyProcessor;
 import org.apache.kafka.streams.processor.api.FixedKeyProcessorContext;
@@ -62,13 +61,15 @@ public class StreamsOrders {
     new KafkaStreams(builder.build(), p).start();
   }
 
-  /** No watermark crosses the repartition topic, so the grace period must cover the skew between the input partitions. */
+  /**
+   * No watermark crosses the repartition topic, so a window cannot close without dropping the records of a slower input
+   * partition. This emits updates of the sums instead, when they leave the cache.
+   */
   static KStream<String, Order> sumByMinute(KStream<String, Order> orders) {
     return orders.map((k, o) -> KeyValue.pair(o.shop, o.cents))
         .groupByKey(Grouped.with(Serdes.String(), Serdes.Long()))
-        .windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofMinutes(1), Duration.ofDays(1)))
+        .windowedBy(TimeWindows.ofSizeAndGrace(Duration.ofMinutes(1), Duration.ofDays(60)))
         .reduce(Long::sum)
-        .suppress(Suppressed.untilWindowCloses(Suppressed.BufferConfig.unbounded()))
         .toStream()
         .map((w, cents) -> KeyValue.pair(w.key(), new Order(w.window().startTime().toString(), w.key(), cents)));
   }

@@ -172,7 +172,7 @@ var elsewhere = map[string]string{
 	"io/internal/filesource.rejectWorkbook":                "of a file",
 	"io/jsonio.readPlan.detectLayout":                      "of a file",
 	"io/jsonio.readPlan.rejectNonJSON":                     "of a file",
-	"io/parquetio.columnBinder.bindStruct":                 "of a file",
+	"io/parquetio.columnBinder.bindFields":                 "of a file",
 	"io/parquetio.corruptError":                            "of a file",
 	"io/internal/hive":                                     "of a file",
 	"io/parquetio.checkFooter":                             "of a file",

@@ -45,25 +45,25 @@ var totalMutations = []mutation{
 // blockMutations are bugs of package blocks, which TestBlocksAgreeWithReference must notice.
 var blockMutations = []mutation{
 	{"keys that were removed come back", []change{{blockLog,
-		"				known[string(c.key)] = true\n				if c.kind == put {\n", "				if c.kind == put {\n					known[string(c.key)] = true\n"}}},
+		"				known[string(c.key)] = true\n				if c.kind == opPut {\n", "				if c.kind == opPut {\n					known[string(c.key)] = true\n"}}},
 	{"the watermark passes what a key group still holds", []change{{blockTask, "t.task.NextWatermark(), t.task.Hold()", "t.task.NextWatermark(), model.MaxTimestamp"}}},
-	{"a task that is opened again forgets its watermark", []change{{blockTask, "t.task.Restore(t.logged.Watermark,", "t.task.Restore(model.MinTimestamp,"}}},
+	{"a task that is opened again forgets its watermark", []change{{blockTask, "t.task.Restore(t.loggedTimes.Watermark,", "t.task.Restore(model.MinTimestamp,"}}},
 	{"a task is not told the watermark at which a window ends", []change{{byWindow,
 		"return min(g.due.earliestTime(), g.expiring.earliestTime())", "return g.expiring.earliestTime()"}}},
 }
 
 // partMutations are bugs in the splitting of sessions, which TestRetractionsEndAsBatch must detect.
 var partMutations = []mutation{
-	{"a session keeps its bounds when elements are taken back", []change{{parts, "	p.wide = true\n", ""}}},
+	{"a session keeps its bounds when elements are taken back", []change{{parts, "	p.boundsExceedParts = true\n", ""}}},
 	{"a session holds together over a gap", []change{{parts, "last >= 0 && w.Start < spans[last].End", "last >= 0"}}},
 	{"a session that comes apart forgets what it said", []change{{parts, "\t\t\to.emitted = append(o.emitted, s)\n", ""}}},
 	{"the parts of a session take back each other's panes", []change{{parts, "\t\t\tif containsWindow(span, s.meta.Window) {\n", "			if j == 0 && len(spans) > 1 {\n"}}},
 	{"a session that comes apart has all its elements in each part", []change{{parts, "	g.accs.Start(n.acc)\n", ""}}},
 	{"a session forgets its parts when it joins another", []change{{panedMerge, "\tg.windows.mergeParts(n, o)\n", ""}}},
 	{"a session without elements keeps its bounds for those to come", []change{{parts,
-		"!p.wide || len(p.list) == 0 {\n", "!p.wide || len(p.list) == 0 {\n		p.wide = false\n"}}},
-	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "	if o.parts != nil {\n", "	if o.parts != nil && o.net == 0 {\n"}}},
-	{"a session that shrinks loses its wakeups", []change{{parts, "	o.wake, o.wakeNow = never, never\n", ""}}},
+		"!p.boundsExceedParts || len(p.list) == 0 {\n", "!p.boundsExceedParts || len(p.list) == 0 {\n		p.boundsExceedParts = false\n"}}},
+	{"a session that was saved does not come apart", []change{{"internal/engine/saved.go", "	if o.parts != nil {\n", "	if o.parts != nil && o.netCount == 0 {\n"}}},
+	{"a session that shrinks loses its wakeups", []change{{parts, "	o.eventWakeup, o.processingWakeup = never, never\n", ""}}},
 }
 
 // mutations are bugs that engines have had, or might have. TestEngineAgreesWithReference must
@@ -122,7 +122,7 @@ var mutations = []mutation{
 		"g.op.Counts.Dropped += count\n		if !known", "if !known"}}},
 	{"what is dropped is not handed on", []change{{edge, "\t\t\t\tdrop(r, g.lastWindow, g.watermark, reason)\n", "				_ = reason\n"}}},
 	{"a window whose trigger has finished takes elements", []change{{paned,
-		"if !g.plain && g.triggerContext(o).Cell().Finished {", "if g.triggerContext(o); false {"}}},
+		"if !g.usesDefaultTrigger && g.triggerContext(o).Cell().Finished {", "if g.triggerContext(o); false {"}}},
 	{"a finished trigger is asked again", []change{{paned,
 		"if !ctx.Cell().Finished && ctx.Trigger()", "if ctx.Trigger()"}}},
 	{"pane numbers stand still", []change{{paned, "	o.panes++\n", "	o.panes = 1\n"}}},
@@ -133,7 +133,7 @@ var mutations = []mutation{
 	{"no on-time pane without something new", []change{{paned,
 		"onTime := g.strategy.OnTime == model.FireAlways && ", "onTime := false && "}}},
 	{"discarding panes accumulate", []change{{paned,
-		"		g.accs.Free(o.acc)\n		o.live = false\n", ""}}},
+		"		g.accs.Free(o.acc)\n		o.hasAccumulator = false\n", ""}}},
 	{"accumulating panes discard", []change{{paned,
 		"if g.strategy.Panes != model.Accumulating {", "{"}}},
 	{"nothing is taken back", []change{{retracting,
@@ -142,7 +142,7 @@ var mutations = []mutation{
 		{retracting, "\tg.retractPanes(o)\n", "	before := slices.Clone(o.emitted)\n	o.emitted = o.emitted[:0]\n"},
 		{retracting, "\tif !g.sharedUpdate {\n\t\tg.op.task.endUpdate()", "\tnow := slices.Clone(o.emitted)\n\to.emitted = before\n\tg.retractPanes(o)\n\to.emitted = now\n\tif !g.sharedUpdate {\n\t\tg.op.task.endUpdate()"}}},
 	{"a pane that says something else is left out", []change{{retracting, "s.meta.Window != o.window || s.meta.Timestamp", "s.meta.Timestamp"}}},
-	{"a pane of what was all taken back is emitted", []change{{retracting, "	if o.net > 0 {\n", "	{\n"}}},
+	{"a pane of what was all taken back is emitted", []change{{retracting, "	if o.netCount > 0 {\n", "	{\n"}}},
 	{"a retraction is numbered as the pane that it precedes", []change{{retracting,
 		"g.meta.Pane.Retraction = true", "g.meta.Pane.Retraction = true\n		g.meta.Pane.Index = o.panes - 1"}}},
 	{"what merged windows said is let go of before it is taken back", []change{{holds,
@@ -165,9 +165,9 @@ var mutations = []mutation{
 	{"what is behind the watermark counts for the timestamp of what came in time", []change{{paned,
 		"\tif at >= g.watermark {\n\t\tg.updatePaneTimestamp(o, at)", "\t{\n\t\tg.updatePaneTimestamp(o, at)"}}},
 	{"a pane has the timestamp of the one before", []change{{paned,
-		"o.newElements, o.onTime, o.at = 0, false, never", "o.newElements, o.onTime = 0, false"}}},
+		"o.newElements, o.onTime, o.paneTime = 0, false, never", "o.newElements, o.onTime = 0, false"}}},
 	{"the timestamp of a window that merges is lost", []change{{panedMerge,
-		"\tif o.at < never {\n\t\tg.updatePaneTimestamp(n, o.at)\n\t}\n", ""}}},
+		"\tif o.paneTime < never {\n\t\tg.updatePaneTimestamp(n, o.paneTime)\n\t}\n", ""}}},
 	{"windows see the watermark where it goes, not where it is", []change{{panedTime,
 		"g.watermark = max(g.watermark, min(due.at, watermark))", "g.watermark = watermark"}}},
 	{"windows see processing time where it goes, not where it is", []change{{panedTime,
@@ -187,7 +187,7 @@ var mutations = []mutation{
 	{"keys that are not in memory are not looked at", []change{{"internal/engine/queue.go",
 		"\tkeys.LoadDueKeys(clock, queued, now)\n", "	_ = queued\n"}}},
 	{"processing time wakes nobody", []change{{paned,
-		"g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.wakeNow })", ""}}},
+		"g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.processingWakeup })", ""}}},
 
 	// Bugs in merging windows.
 	{"sessions that touch are one", []change{
@@ -202,7 +202,7 @@ var mutations = []mutation{
 	{"a window that merged loses its wakeups", []change{{panedTime,
 		"if *at != due.at || !containsWindow(o.window, due.window) {", "if *at != due.at || o.window != due.window {"}}},
 	{"a window that merged loses its hold", []change{
-		{holds, "return o.held == t && containsWindow(o.window, w)", "return o.held == t && o.window == w"},
+		{holds, "return o.watermarkHold == t && containsWindow(o.window, w)", "return o.watermarkHold == t && o.window == w"},
 		{holds, "o.queuedHold == h.at && containsWindow(o.window, h.window)", "o.queuedHold == h.at && o.window == h.window"}}},
 	{"a window whose hold has risen is not queued anew", []change{{holds,
 		"\t\tg.requeueHold(h)\n", ""}}},
@@ -211,7 +211,7 @@ var mutations = []mutation{
 	{"a window that joins another forgets what its trigger remembers", []change{{panedMerge,
 		"\t\tg.mergeTriggerState(n, g.windows.triggerState(o))\n", ""}}},
 	{"a window that nothing has fallen into has a say when windows merge", []change{{panedMerge,
-		"func (o *openWindow) hasReceivedElement() bool { return o.wake < never }", "func (o *openWindow) hasReceivedElement() bool { return true }"}}},
+		"func (o *openWindow) hasReceivedElement() bool { return o.eventWakeup < never }", "func (o *openWindow) hasReceivedElement() bool { return true }"}}},
 	{"what a window said is not taken back when it joins another", []change{{panedMerge,
 		"\tn.emitted = append(n.emitted, o.emitted...)\n", ""}}},
 	{"what a window holds is lost when it joins another", []change{{panedMerge,

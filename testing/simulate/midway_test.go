@@ -162,7 +162,7 @@ func (d flusher) OnWindowExpiration(ctx context.Context, f *transforms.Firing[in
 // Bugs in barriers that pass a long step.
 var midwayMutations = []mutant.Bug{
 	bug("a checkpoint does not say that a step is half done", finishes, "		if p.PartialAdvance != nil {\n", "		if false {\n"),
-	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.paused || t.yieldState.on {\n", "	if t.pause.paused {\n"),
+	bug("a task that has yielded sends its watermark", "internal/engine/task.go", "	if t.pause.paused || t.yieldState.yielded {\n", "	if t.pause.paused {\n"),
 	bug("elements meet keys that are half way", catchUps, "if known && !c.advanceKey(k, backend.EventTime, target) {", "if false {"),
 	bug("elements come before timers that are due", catchUps, "known && !c.advanceKey(k, backend.ProcessingTime, c.op.task.now) {", "false {"),
 	bug("a restored window fires again for all key groups", midways, "		g.setGroupWatermarks(groups...)\n", "		_ = g\n"),

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -52,18 +51,26 @@ type keyAtTime struct {
 	key int64
 }
 
-// sumsInto adds up the values of each key and time.
-func sumsInto(sum map[keyAtTime]int64, c keyedInts) {
-	var mu sync.Mutex
-	transforms.ForEachElement(c, func(_ context.Context, e model.Element[model.KV[int64, int64]]) error {
-		mu.Lock()
-		defer mu.Unlock()
-		sum[keyAtTime{e.Timestamp, e.Value.Key}] += e.Value.Value
-		return nil
-	})
+// writeResults writes each result as one number. ForEach would not do: if a stop interrupts a slow window, the next run
+// repeats the calls that followed the checkpoint.
+func writeResults(b *book, c keyedInts) {
+	transforms.Write(transforms.MapElement(c, func(e model.Element[model.KV[int64, int64]]) int {
+		return int(e.Timestamp)<<40 | int(e.Value.Key)<<24 | int(e.Value.Value)
+	}), b)
 }
 
-// Each run is stopped twice, and continues with another number of tasks. The memory has memory for a few hundred keys.
+// committedSums adds up the values that writeResults has committed for each key and time.
+func committedSums(b *book) map[keyAtTime]int64 {
+	sums := map[keyAtTime]int64{}
+	for _, batch := range b.committed {
+		for _, n := range batch {
+			sums[keyAtTime{model.Timestamp(n >> 40), int64(n >> 24 & 0xffff)}] += int64(n & 0xffffff)
+		}
+	}
+	return sums
+}
+
+// Each run is stopped twice, and continues with another number of tasks. The budget holds a few hundred keys.
 func TestWindowsLargerThanTheirMemory(t *testing.T) {
 	d := draws{n: long(32_000), keys: 6000}
 	quarter := time.Duration(d.n/4) * time.Microsecond
@@ -75,9 +82,9 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 		"JoinWithin":               func(c keyedInts) keyedInts { return joinWithin(c, c, quarter) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			want, got := map[keyAtTime]int64{}, map[keyAtTime]int64{}
+			inMemory, spilled := &book{}, &book{}
 			var p model.Pipeline
-			sumsInto(want, build(keyedDraws(&p, d)))
+			writeResults(inMemory, build(keyedDraws(&p, d)))
 			if _, err := (direct.Runner{Logger: quietly}).Run(t.Context(), &p); err != nil {
 				t.Fatal(err)
 			}
@@ -90,7 +97,7 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 				var report runners.Report
 				stop, read, d := make(chan struct{}), int64(0), d
 				d.closed = stop
-				sumsInto(got, build(transforms.KeyBy(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
+				writeResults(spilled, build(transforms.KeyBy(transforms.Read(&p, source.Source[int64](d)), func(k int64) int64 {
 					if read++; read == d.n*2/5 {
 						close(stop)
 					}
@@ -101,7 +108,7 @@ func TestWindowsLargerThanTheirMemory(t *testing.T) {
 				}.On(fs)}.Run(t.Context(), &p)
 				evicted += report.Checkpoints.Paging.Evicted
 			}
-			if !maps.Equal(got, want) {
+			if got, want := committedSums(spilled), committedSums(inMemory); len(want) == 0 || !maps.Equal(got, want) {
 				t.Errorf("%d results, which differ from the %d in memory", len(got), len(want))
 			}
 			if evicted == 0 {

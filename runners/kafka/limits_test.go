@@ -59,7 +59,7 @@ func TestAtOnceAppliesToTheWholeApplication(t *testing.T) {
 		name                string
 		workers, partitions int
 		shares              []float64
-	}{{"one worker", 1, 4, []float64{1}}, {"one split", 2, 1, []float64{1.0 / 8, 1}}, {"two workers", 2, 8, []float64{0.5, 0.5}}} {
+	}{{"one worker", 1, 8, []float64{1}}, {"one split", 2, 1, []float64{1.0 / 8, 1}}, {"two workers", 2, 8, []float64{0.5, 0.5}}} {
 		t.Run(c.name, func(t *testing.T) {
 			const atOnce, each = 50, 200
 			w := newWorld(t, kfake.SeedTopics(int32(c.partitions), "in"))

@@ -80,7 +80,7 @@ var mutations = []mutation{
 		"lo = min(lo, c)", "lo = max(lo, c)"}}},
 	{"a key goes to the wrong task now and then", []change{{exchange,
 		"	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {",
-		"	task = (task + len(o.link.task.outbox)) % o.link.tasks\n	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {"}}},
+		"	task = (task + len(o.writer.task.outbox)) % o.writer.tasks\n	b := o.batches[task]\n	if b == nil || len(b.Rows) == cap(b.Rows) {"}}},
 	{"a full batch is not sent", []change{{exchange,
 		"		l.send(task, model.MinTimestamp, false)\n		return false\n", "		return false\n"}}},
 	{"a result is emitted between a retraction and what replaces it", []change{{edge, "if update {\n\t\t\t\tg.afterUpdateElement(k)", "if false {\n\t\t\t\tg.afterUpdateElement(k)"}}},

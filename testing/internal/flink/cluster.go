@@ -17,7 +17,8 @@ import (
 // for its log and temporary files.
 type Cluster struct {
 	Dir          string
-	Port         int // job service port; the next two are Flink's REST and job manager ports
+	Port         int    // job service port; the next two are Flink's REST and job manager ports
+	Version      string // of Flink; empty means DefaultVersion
 	TaskManagers int
 	Slots        int // per task manager
 	// Hosts runs the second task manager in a Linux network namespace, which simulates a separate host. It requires
@@ -51,7 +52,7 @@ func (c Cluster) component(name string) jvm.Service {
 
 // Up starts the components that are not running.
 func (c Cluster) Up() error {
-	jars, err := jvm.Jars(versions, pom)
+	jars, err := fetch(c.Version)
 	if err != nil {
 		return err
 	}
@@ -145,8 +146,8 @@ taskmanager.load-balance.mode: SLOTS
 cluster.registration.error-delay: 500
 heartbeat.interval: 1000
 heartbeat.timeout: 10000
-state.checkpoints.dir: file://%[4]s/checkpoints
-state.savepoints.dir: file://%[4]s/savepoints
+execution.checkpointing.dir: file://%[4]s/checkpoints
+execution.checkpointing.savepoint-dir: file://%[4]s/savepoints
 `, c.Port+1, c.Port+2, c.Slots, c.Dir, c.address(jobManager), bind)
 	return os.WriteFile(filepath.Join(c.Dir, "config.yaml"), []byte(text), 0o644)
 }

@@ -5,6 +5,7 @@
 package flink
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"os"
@@ -15,15 +16,30 @@ import (
 )
 
 //go:embed pom.xml
-var pom []byte
+var pom string
 
-// versions names the versions in pom.xml.
-const versions = "flink-1.19.0-beam-2.62.0"
+// DefaultVersion is the newest version of Flink for which Beam has a runner.
+const DefaultVersion = "2.1.3"
+
+// beamVersion is the version of the job service.
+const beamVersion = "2.77.0"
+
+// fetch returns the directory with the jars of a Flink version and of Beam's runner for it.
+func fetch(version string) (string, error) {
+	version = cmp.Or(version, DefaultVersion)
+	parts := strings.Split(version, ".")
+	if len(parts) != 3 {
+		return "", fmt.Errorf("the Flink version %q must have three parts, as in %s", version, DefaultVersion)
+	}
+	filled := strings.NewReplacer("${flink}", version, "${flink.minor}", parts[0]+"."+parts[1], "${beam}", beamVersion).Replace(pom)
+	return jvm.Jars("flink-"+version+"-beam-"+beamVersion, []byte(filled))
+}
 
 // A Local is a single-process Flink embedded in the job service. Its log is in Dir.
 type Local struct {
-	Dir  string
-	Port int // job service port
+	Dir     string
+	Port    int    // job service port
+	Version string // of Flink; empty means DefaultVersion
 }
 
 func (l Local) service() jvm.Service {
@@ -32,7 +48,7 @@ func (l Local) service() jvm.Service {
 
 // Fetch downloads the jars that Up needs, unless they are cached.
 func Fetch() error {
-	_, err := jvm.Jars(versions, pom)
+	_, err := fetch(DefaultVersion)
 	return err
 }
 
@@ -41,7 +57,7 @@ func (l Local) Up() error {
 	if err := os.MkdirAll(l.Dir, 0o755); err != nil {
 		return err
 	}
-	jars, err := jvm.Jars(versions, pom)
+	jars, err := fetch(l.Version)
 	if err != nil {
 		return err
 	}

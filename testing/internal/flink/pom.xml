@@ -4,9 +4,7 @@
   <artifactId>flink</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
-  <properties>
-    <beam>2.62.0</beam>
-  </properties>
+  <!-- flink.go fills in the versions. -->
   <dependencyManagement>
     <dependencies>
       <!-- The job service brings these two. They must have its version, or streaming jobs fail with NoSuchMethodError. -->
@@ -25,7 +23,7 @@
   <dependencies>
     <dependency>
       <groupId>org.apache.beam</groupId>
-      <artifactId>beam-runners-flink-1.19</artifactId>
+      <artifactId>beam-runners-flink-${flink.minor}</artifactId>
       <version>${beam}</version>
     </dependency>
     <dependency>
@@ -36,12 +34,12 @@
     <dependency>
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-statebackend-rocksdb</artifactId>
-      <version>1.19.0</version>
+      <version>${flink}</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.17</version>
     </dependency>
   </dependencies>
 </project>

@@ -50,13 +50,14 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-cluster] [-hosts] [-taskmanagers n] [-slots n] [-clean] [process...]"
+	const usage = "usage: go run ./testing/services/flink up|down|kill|part|join [-dir directory] [-port n] [-version v] [-cluster] [-hosts] [-taskmanagers n] [-slots n] [-clean] [process...]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
 	flags := flag.NewFlagSet("flink", flag.ContinueOnError)
 	dir := flags.String("dir", filepath.Join(os.TempDir(), fmt.Sprintf("millrace-flink-%d", os.Getuid())), "`directory` for logs, checkpoints and PID files")
 	port := flags.Int("port", 28099, "job service port; with -cluster, the next two ports are Flink's REST and job manager ports")
+	version := flags.String("version", flink.DefaultVersion, "up: the `version` of Flink, for which Beam must have a runner")
 	separate := flags.Bool("cluster", false, "up: start each component as a separate process")
 	hosts := flags.Bool("hosts", false, "up -cluster: run the second task manager on a simulated separate host")
 	managers := flags.Int("taskmanagers", 2, "up -cluster: number of task managers")
@@ -69,8 +70,8 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	local := flink.Local{Dir: folder, Port: *port}
-	c := flink.Cluster{Dir: folder, Port: *port, TaskManagers: *managers, Slots: *slots, Hosts: *hosts}
+	local := flink.Local{Dir: folder, Port: *port, Version: *version}
+	c := flink.Cluster{Dir: folder, Port: *port, Version: *version, TaskManagers: *managers, Slots: *slots, Hosts: *hosts}
 	switch args[0] {
 	case "up":
 		if *separate {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"text/template"
 	"time"
 
@@ -16,17 +17,17 @@ import (
 )
 
 //go:embed pom.xml
-var pom []byte
+var pom string
 
 //go:embed server.properties.tmpl
 var properties string
 
-// version is the version of the broker in pom.xml.
-const version = "4.4.0"
+const defaultVersion = "4.4.0"
 
 // A broker is a node of the cluster identified by -dir and -port. It may or may not be running.
 type broker struct {
 	dir        string
+	version    string
 	node       int // 1-based
 	host       netip.Addr
 	port       int
@@ -60,7 +61,7 @@ func (b broker) up() error {
 			return fmt.Errorf("another process is listening on %s; stop it, or choose another -port", b.address())
 		}
 	}
-	jars, err := jvm.Jars("kafka-"+version, pom)
+	jars, err := jvm.Jars("kafka-"+b.version, []byte(strings.Replace(pom, "${kafka}", b.version, 1)))
 	if err != nil {
 		return err
 	}

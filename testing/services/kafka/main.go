@@ -1,7 +1,8 @@
 // Kafka starts and stops an Apache Kafka broker for tests. The broker has no authentication, so it listens on
 // loopback; -host selects another address, for use with network namespaces. With -nodes 2, partitions can move
 // between brokers. With -replicas 2, the cluster also survives the loss of the second broker: kill sends SIGKILL to
-// the last of -nodes, and up restarts it.
+// one -node, and up starts it again. The restart command stops one gracefully and starts it. The first node is also the
+// only controller.
 //
 //	go run ./testing/services/kafka up
 //	export MILLRACE_KAFKA=127.0.0.1:29092
@@ -20,6 +21,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -37,7 +39,7 @@ func main() {
 }
 
 func run(args []string) error {
-	const usage = "usage: go run ./testing/services/kafka up|down|kill [-dir directory] [-host address] [-port n] [-nodes n] [-replicas n] [-secure] [-clean]"
+	const usage = "usage: go run ./testing/services/kafka up|down|kill|restart [-dir directory] [-version v] [-host address] [-port n] [-nodes n] [-replicas n] [-node n] [-secure] [-clean]"
 	if len(args) == 0 {
 		return errors.New(usage)
 	}
@@ -47,7 +49,9 @@ func run(args []string) error {
 	port := flags.Int("port", 29092, "broker port; the controller and further nodes use the following ports")
 	host := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	flags.TextVar(&host, "host", host, "up: the IPv4 `address` at which the brokers listen")
-	nodes := flags.Int("nodes", 1, "up, kill: number of brokers")
+	version := flags.String("version", defaultVersion, "up, restart: the `version` of Kafka")
+	nodes := flags.Int("nodes", 1, "up, kill, restart: number of brokers")
+	node := flags.Int("node", 0, "kill, restart: the broker, counted from 1 (default: the last)")
 	replicas := flags.Int("replicas", 1, "up: replication factor of new topics")
 	secure := flags.Bool("secure", false, "up: add a listener that requires a client certificate and SCRAM, and enforces ACLs")
 	clean := flags.Bool("clean", false, "down: remove the directory")
@@ -67,10 +71,15 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
+	if *node = cmp.Or(*node, *nodes); *node < 1 || *node > *nodes {
+		return fmt.Errorf("-node is %d, but must be between 1 and -nodes (%d)", *node, *nodes)
+	}
+	brokers := cluster(folder, host, *port, *nodes, *replicas)
+	for i := range brokers {
+		brokers[i].version, brokers[i].secure = *version, *secure
+	}
 	switch args[0] {
 	case "up":
-		brokers := cluster(folder, host, *port, *nodes, *replicas)
-		brokers[0].secure = *secure
 		for _, b := range brokers {
 			if err := b.up(); err != nil {
 				return err
@@ -82,7 +91,12 @@ func run(args []string) error {
 		}
 		return nil
 	case "kill":
-		return cluster(folder, host, *port, *nodes, *replicas)[*nodes-1].service().Kill()
+		return brokers[*node-1].service().Kill()
+	case "restart":
+		if err := brokers[*node-1].down(); err != nil {
+			return err
+		}
+		return brokers[*node-1].up()
 	case "down":
 		const most = 10 // nodes that are not running are skipped
 		for _, b := range slices.Backward(cluster(folder, host, *port, most, *replicas)) {

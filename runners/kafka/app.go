@@ -52,10 +52,20 @@ type application struct {
 // defaultDatabaseMemory is the memory of the local database if no task reads from it.
 const defaultDatabaseMemory = 32 << 20
 
+// bufferShare returns the size of a buffer that exists once for each key group: usual, unless the memory budget is too
+// small for that.
+func (a *application) bufferShare(usual int) int {
+	if a.memory == nil {
+		return usual
+	}
+	return int(min(max(a.StateMemory/32/int64(a.KeyGroups), minWindow), int64(usual)))
+}
+
 // openStorage opens the worker's storage outside the cluster.
 func (a *application) openStorage(ctx context.Context) (err error) {
 	if a.StateMemory > 0 { // a quarter is for the database, and a quarter for changes on their way to the cluster
 		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 2, Allocate: checkpoint.Allocate}
+		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>10, 32), int64(a.blocks.BatchSize))) // each pair of key groups has a batch
 	}
 	if a.LocalDir != "" {
 		a.local, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{

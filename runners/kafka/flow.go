@@ -18,6 +18,7 @@ import (
 // does not stall the others.
 type flowController struct {
 	promptAckLimit time.Duration
+	windowLimit    int
 	paused         atomic.Bool
 	largestWindow  atomic.Int64 // the largest window
 
@@ -50,7 +51,8 @@ const minWindow, maxWindow = 64 << 10, 32 << 20
 // brokers' disks.
 const creditWindows, maxCredit = 32, 256 << 20
 
-func (f *flowController) begin(groups int, step time.Duration) {
+func (f *flowController) begin(groups int, step time.Duration, windowLimit int) {
+	f.windowLimit = windowLimit
 	f.promptAckLimit, f.inFlight = 2*time.Second+2*step, make([]inFlightBlocks, groups)
 	for i := range f.inFlight {
 		f.inFlight[i].window = minWindow
@@ -102,7 +104,7 @@ func (f *flowController) acknowledge(group int, offset int64, now time.Time) (op
 	for l.ackedOffset = offset; len(l.sent) > 0 && l.sent[0].last < offset; l.sent = l.sent[1:] {
 		s := l.sent[0]
 		if l.bytes -= s.bytes; now.Sub(s.at) < f.promptAckLimit {
-			l.window = min(l.window+3*s.bytes, maxWindow)
+			l.window = min(l.window+3*s.bytes, f.windowLimit)
 		} else if l.credit == 0 { // otherwise the move caused the delay
 			l.window = max(l.window/2, minWindow)
 		}

@@ -65,6 +65,7 @@ type groupWorker struct {
 	commitRequested        bool
 	firstBlockAt           time.Time // when it produced the first block of its next part, or zero
 	releasing              bool      // it is about to be released, so it starts no snapshot
+	minLogForSnapshot      int64     // see snapshotWouldShrinkLog
 	partsSinceLeave        int       // parts cut since it was told to leave
 }
 
@@ -85,9 +86,7 @@ func newGroupWorker(s *session, index int) *groupWorker {
 		leaving: make(chan struct{}), outlet: kafkautil.Outlet{Sinks: s.inTransaction},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
-	if u.inbox.limit = maxInboxBytes; s.memory != nil {
-		u.inbox.limit = int(min(max(s.StateMemory/16/int64(s.KeyGroups), minWindow), maxInboxBytes))
-	}
+	u.inbox.limit = s.bufferShare(maxInboxBytes)
 	u.meter.begin(s.blocks.Plan.Stages)
 	var once sync.Once
 	u.leave = func(last bool) {
@@ -323,6 +322,7 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 		s.mu.Lock()
 		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFrozen(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isLeaving() && !s.isFrozen()}
 		s.mu.Unlock()
+		cut.MaySnapshot = cut.MaySnapshot && u.snapshotWouldShrinkLog()
 		if !u.commitRequested && !u.releasing && !u.isLeaving() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
 			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
 		}

@@ -102,7 +102,7 @@ func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, 
 	s.snapshotSlots = make(chan struct{}, 2)
 	s.queries.begin()
 	s.shares = keygroup.NewShares(len(a.blocks.Plan.Stages), a.KeyGroups)
-	s.flow.begin(a.KeyGroups, a.TransactionEvery)
+	s.flow.begin(a.KeyGroups, a.TransactionEvery, a.bufferShare(maxWindow))
 	if s.script = scriptOf(a.blocks.Plan); e != nil && e.frozen {
 		s.script = frozenScript()
 	}
@@ -149,8 +149,9 @@ func (s *session) open() (err error) {
 	if err := s.openProducer(); err != nil {
 		return err
 	}
-	if s.fetcher, err = s.newConsumer(s.blocksTopic(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond), kgo.FetchMaxBytes(16<<20),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset())); err != nil {
+	partitionBytes := s.bufferShare(1 << 20)
+	if s.fetcher, err = s.newConsumer(s.blocksTopic(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond),
+		kgo.FetchMaxBytes(int32(min(16<<20, s.KeyGroups*partitionBytes))), kgo.FetchMaxPartitionBytes(int32(partitionBytes)), kgo.ConsumeResetOffset(kgo.NoResetOffset())); err != nil {
 		return err
 	}
 	return s.joinGroup()

@@ -58,6 +58,18 @@ func (x *pendingSnapshot) nextRecords() []changelog.Record {
 	return x.records
 }
 
+// snapshotWouldShrinkLog reports whether the changelog is twice the size of the state. While spilled state only grows,
+// a snapshot would rewrite all of it and free nothing. Without spilling, there is no estimate of the size.
+func (u *groupWorker) snapshotWouldShrinkLog() bool {
+	if u.s.memory == nil {
+		return true
+	}
+	if u.group.LogBytes() > u.minLogForSnapshot {
+		u.minLogForSnapshot = 2 * u.copy.DiskBytes()
+	}
+	return u.group.LogBytes() > u.minLogForSnapshot
+}
+
 // startSnapshotWriter starts the goroutine that supplies the records of x. The local copy must be at x's step.
 func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 	var tables *localstate.Snapshot

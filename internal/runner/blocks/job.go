@@ -20,6 +20,8 @@ type Job struct {
 	Plan *plan.Plan
 	// Groups is the number of key groups. It is fixed for the life of the state.
 	Groups int
+	// BatchSize is the maximum number of records in a block.
+	BatchSize int
 	// AllowDropped lets tasks restore a savepoint with state that the pipeline no longer declares.
 	AllowDropped bool
 	// Loads is set if the runner propagates [Mark.Loaded] between tasks.
@@ -79,7 +81,7 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &Job{Plan: pl, Groups: groups, siblings: siblingsByStage(pl), ports: map[portKey]*exchangePort{}}
+	j := &Job{Plan: pl, Groups: groups, BatchSize: defaultBatchSize, siblings: siblingsByStage(pl), ports: map[portKey]*exchangePort{}}
 	var errs []error
 	for _, n := range p.Nodes() {
 		if n.Class != model.Exchange {
@@ -144,8 +146,7 @@ func cellID(cell string) uint32 {
 	return h.Sum32() >> 1 // so that id+1 does not overflow
 }
 
-// batchSize is the maximum number of records in a block.
-const batchSize = 1024
+const defaultBatchSize = 1024
 
 // An Attempt identifies a writer to a sink; see [sink.Shard].
 type Attempt struct {
@@ -167,7 +168,7 @@ func (j *Job) taskConfig(ctx context.Context, s *plan.Stage, group int, store *b
 		Index:             group,
 		Of:                j.Groups,
 		KeyGroups:         j.Groups,
-		BatchSize:         batchSize,
+		BatchSize:         j.BatchSize,
 		Store:             store,
 		TracksInitialLoad: j.Loads,
 		Pool:              func(n *model.Node, i int) engine.Pool { return j.ports[portKey{n, i}] },

@@ -135,6 +135,17 @@ func (c *Copy) deleteAll(b *pebble.Batch) error {
 	return b.DeleteRange(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), nil)
 }
 
+// DiskBytes estimates the disk space of the copy, which is compressed and includes some overwritten values. It returns 0
+// after an error.
+func (c *Copy) DiskBytes() int64 {
+	var n uint64
+	_ = c.withDatabase(func() (err error) {
+		n, err = c.db.EstimateDiskUsage(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""))
+		return err
+	})
+	return int64(n)
+}
+
 // Next returns the offset of the next record that the copy needs.
 func (c *Copy) Next() int64 { return c.position.Next }
 

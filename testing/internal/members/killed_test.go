@@ -23,11 +23,12 @@ var (
 	pauses  = flag.Int("pauses", 3, "how many members are paused for longer than their session")
 	outages = flag.Int("outages", 0, "how often the command of -outage is run")
 	outage  = flag.String("outage", "", "a shell `command` that kills a broker, and starts it again")
-	seed    = flag.Uint64("seed", 0, "the seed of the events and the blows; 0 draws one")
+	seed    = flag.Uint64("seed", 0, "the seed of the events and the faults; 0 draws one")
 	rate    = flag.Int("rate", 500, "events a second")
 )
 
 const (
+	keyGroups      = 8
 	sessionTimeout = time.Second
 	// patience is the maximum time without progress. It is longer than the transaction timeout.
 	patience = 90 * time.Second
@@ -43,13 +44,17 @@ func TestMembersThatAreKilledAndPausedCommitWhatTheDirectRunnerDoes(t *testing.T
 	seed := cmp.Or(*seed, rand.Uint64())
 	a := newApp(t)
 	t.Logf("-seed=%d; the app is %s; if the test fails, its topics stay, and so does %s", seed, a.name, a.folder)
-	finish := fill(t, a.input, seed)
+	input := fill(t, a.input, seed)
 	for i := range a.members {
 		a.start(i)
 	}
 	a.disturb(rand.New(rand.NewPCG(seed, 2)))
-	events := finish()
+	a.compareWithDirectRunner(input.finish())
+}
 
+// compareWithDirectRunner waits for the results of the given number of events, and stops the workers.
+func (a *app) compareWithDirectRunner(events int64) {
+	t := a.t
 	want := a.direct(events)
 	topic := newTail(t, a.got.topic)
 	a.await(topic, want)
@@ -74,7 +79,9 @@ type app struct {
 	name, input, folder string
 	got, want           place
 	members             [3]*process
-	all                 []*process // with the dead
+	all                 []*process // including those that have exited
+	programArgs         []string   // also for the direct runner
+	runnerArgs          func(worker int) []string
 }
 
 func newApp(t *testing.T) *app {
@@ -89,6 +96,7 @@ func newApp(t *testing.T) *app {
 	})
 	name := filepath.Base(folder)
 	a := &app{t: t, name: name, input: name + "-events", folder: folder}
+	a.runnerArgs = a.shortIntervalArgs
 	a.got, a.want = place{name + "-got", filepath.Join(folder, "got")}, place{name + "-want", filepath.Join(folder, "want")}
 	for _, p := range []place{a.got, a.want} {
 		if err := os.Mkdir(p.folder, 0o755); err != nil {
@@ -99,12 +107,19 @@ func newApp(t *testing.T) *app {
 	return a
 }
 
-// start starts a member. The third has no disk, and the others keep copies of each other's key groups. The first
-// spills its state.
 func (a *app) start(i int) {
-	args := []string{
+	args := slices.Concat(a.programArgs, a.runnerArgs(i), []string{
 		"-input", a.input, "-output", a.got.topic, "-folder", a.got.folder,
-		"-runner", "kafka", "-brokers", strings.Join(brokers(), ","), "-app", a.name, "-key-groups", "8",
+		"-runner", "kafka", "-brokers", strings.Join(brokers(), ","), "-app", a.name, "-key-groups", fmt.Sprint(keyGroups),
+	})
+	a.members[i] = start(a.t, filepath.Join(a.folder, fmt.Sprintf("member-%03d.log", len(a.all))), args...)
+	a.all = append(a.all, a.members[i])
+}
+
+// shortIntervalArgs returns the flags of a worker in the kill test. The third has no disk, and the others keep copies of
+// each other's key groups. The first spills its state.
+func (a *app) shortIntervalArgs(i int) []string {
+	args := []string{
 		"-session-timeout", sessionTimeout.String(), "-transaction-every", "100ms", "-checkpoint-every", "500ms",
 		"-checkpoint-storage", "file://" + filepath.Join(a.folder, "snapshots"),
 	}
@@ -114,8 +129,7 @@ func (a *app) start(i int) {
 	if i == 0 {
 		args = append(args, "-state-memory", "1MB")
 	}
-	a.members[i] = start(a.t, filepath.Join(a.folder, fmt.Sprintf("member-%03d.log", len(a.all))), args...)
-	a.all = append(a.all, a.members[i])
+	return args
 }
 
 func (a *app) mustRun() {
@@ -127,22 +141,22 @@ func (a *app) mustRun() {
 
 // disturb injects the faults. A pause or an outage overlaps the following faults.
 func (a *app) disturb(r *rand.Rand) {
-	blows := slices.Concat(slices.Repeat([]string{"kill"}, *kills), slices.Repeat([]string{"pause"}, *pauses), slices.Repeat([]string{"outage"}, *outages))
-	r.Shuffle(len(blows), func(i, j int) { blows[i], blows[j] = blows[j], blows[i] })
+	faults := slices.Concat(slices.Repeat([]string{"kill"}, *kills), slices.Repeat([]string{"pause"}, *pauses), slices.Repeat([]string{"outage"}, *outages))
+	r.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 	var down sync.WaitGroup
 	defer down.Wait()
 	began, working := time.Now(), map[string]int{}
-	for n, blow := range blows {
+	for n, kind := range faults {
 		i := r.IntN(len(a.members))
 		p := a.members[i]
-		if r.IntN(4) > 0 || blow == "outage" { // or all blows might meet members that are still joining
+		if r.IntN(4) > 0 || kind == "outage" { // or all faults might meet members that are still joining
 			a.awaitWork(p)
 		}
 		time.Sleep(time.Duration(r.Int64N(int64(sessionTimeout))))
 		if a.mustRun(); p.works(a.t) {
-			working[blow]++
+			working[kind]++
 		}
-		switch blow {
+		switch kind {
 		case "kill":
 			p.kill()
 			a.start(i)
@@ -157,8 +171,8 @@ func (a *app) disturb(r *rand.Rand) {
 				}
 			})
 		}
-		if blow == "outage" || (n+1)%25 == 0 {
-			a.t.Logf("blow %d of %d, after %.0f s: %s", n+1, len(blows), time.Since(began).Seconds(), blow)
+		if kind == "outage" || (n+1)%25 == 0 {
+			a.t.Logf("fault %d of %d, after %.0f s: %s", n+1, len(faults), time.Since(began).Seconds(), kind)
 		}
 	}
 	a.t.Logf("%d kills, %d pauses and %d outages in %.0f s; %d kills and %d pauses met a member that had committed",
@@ -185,14 +199,18 @@ func (a *app) dumpStacks() {
 // direct returns the results of the direct runner for the whole input.
 func (a *app) direct(events int64) results {
 	t := a.t
-	p := start(t, filepath.Join(a.folder, "direct.log"), "-input", a.input, "-to-end", "-output", a.want.topic, "-folder", a.want.folder)
+	p := start(t, filepath.Join(a.folder, "direct.log"), slices.Concat(a.programArgs, []string{"-input", a.input, "-to-end", "-output", a.want.topic, "-folder", a.want.folder})...)
+	select {
+	case <-p.ended:
+	case <-time.After(*endurance / 4): // a long input needs more than the usual time
+	}
 	if p.mustEndWell(t); strings.Contains(p.output(t), saysDropped) {
 		p.fatal(t, "the direct runner has dropped elements")
 	}
 	want := a.want.results(t, newTail(t, a.want.topic))
 	count := kinds(want["topic"])
 	t.Logf("the direct runner has these lines in each of three sinks: %v; and %d rows in the table", count, len(want["table"]))
-	if count["event"] != int(events) || len(count) != 6 || len(want["table"]) == 0 {
+	if count["event"] != int(events) || len(count) < 6 || len(want["table"]) == 0 {
 		t.Fatalf("these are not the results of %d events", events)
 	}
 	return want

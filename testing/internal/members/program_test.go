@@ -64,6 +64,7 @@ func program(args []string) int {
 	flags := flag.NewFlagSet("member", flag.ContinueOnError)
 	input := flags.String("input", "", "the topic of the events")
 	toEnd := flags.Bool("to-end", false, "end with the input")
+	largeValues := flags.Int64("large-values", 0, "the number of keys with a large value")
 	flags.StringVar(&to.topic, "output", "", "the topic of the results")
 	flags.StringVar(&to.folder, "folder", "", "the folder of the other results")
 	working := false
@@ -81,7 +82,7 @@ func program(args []string) int {
 		Build: func(p *model.Pipeline) error {
 			records := kafkaio.Source(kafkaio.ReadOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topics: []string{*input}, ToEnd: *toEnd})
 			timed := source.WithEventTime(records, func(r kafkaio.Record) model.Timestamp { return decode(r).At }, source.BoundedOutOfOrderness(disorder))
-			build(transforms.Filter(transforms.Map(transforms.Read(p, timed), decode), func(e event) bool { return e.ID >= 0 }), to)
+			build(transforms.Filter(transforms.Map(transforms.Read(p, timed), decode), func(e event) bool { return e.ID >= 0 }), *largeValues, to)
 			return nil
 		},
 	}.Run(args, os.Stdout, os.Stderr)
@@ -105,7 +106,7 @@ func lines[T any](kind string, c model.PCollection[T]) model.PCollection[string]
 }
 
 // build makes results that do not depend on the order in which events come.
-func build(events model.PCollection[event], to place) {
+func build(events model.PCollection[event], largeValues int64, to place) {
 	second := windowing.Fixed{Size: time.Second}
 	sums := transforms.CombinePerKey(in(amounts(events), second), transforms.Sum, model.Name("sums"))
 	teams := transforms.Map(sums, func(a amount) amount { return model.KVOf(a.Key[len(a.Key)-1:], a.Value) })
@@ -128,6 +129,9 @@ func build(events model.PCollection[event], to place) {
 
 	// Each sink gets all of these. With the lines of events, it has one for each record that was read.
 	all := transforms.Flatten(lines("event", ids(events)), lines("team", teams), lines("session", sessions), lines("balance", balances), lines("pair", pairs), lines("share", shares))
+	if largeValues > 0 {
+		all = transforms.Flatten(all, lines("version", rewriteLargeValues(events, largeValues)))
+	}
 	records := transforms.Map(all, func(line string) kafkaio.Record { return kafkaio.Record{Key: []byte(line), Value: []byte(line)} })
 	kafkaio.Write(records, kafkaio.WriteOptions{Cluster: kafkaio.Cluster{Brokers: brokers()}, Topic: to.topic}, model.Name("topic"))
 	textio.Write(all, filepath.Join(to.files(), "lines"), textio.WriteOptions{}, model.Name("files"))

@@ -3,11 +3,13 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -72,8 +74,16 @@ func allKnow(ctx context.Context, cl *kgo.Client, topic string) bool {
 	})
 }
 
-// fill writes events until finish is called. That moves the watermark past them all, and returns their number.
-func fill(t *testing.T, topic string, seed uint64) (finish func() int64) {
+// A feeder controls the goroutine that writes the input.
+type feeder struct {
+	addPartition func()
+	// finish moves the watermark past all events, and returns their number.
+	finish func() int64
+}
+
+// fill writes events until finish is called.
+func fill(t *testing.T, topic string, seed uint64) *feeder {
+	var added atomic.Int64 // partitions
 	cl := connect(t, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(1<<20))
 	failed := make(chan error, 1)
 	put := func(partition int64, e event) {
@@ -95,16 +105,27 @@ func fill(t *testing.T, topic string, seed uint64) (finish func() int64) {
 		for began := time.Now(); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 			for due := int64(time.Since(began).Seconds() * float64(*rate)); n < due; n++ {
 				ms := n - r.Int64N(disorder.Milliseconds()-1)
-				put(n%partitions, event{n, first + model.Timestamp(ms*1000+n%1000), fmt.Sprint("u", r.IntN(200)), r.Int64N(1000)})
+				put(n%(partitions+added.Load()), event{n, first + model.Timestamp(ms*1000+n%1000), fmt.Sprint("u", r.IntN(200)), r.Int64N(1000)})
 			}
 		}
 	})
 	t.Cleanup(filling.Wait)
-	return func() int64 {
+	addPartition := func() {
+		created, err := kadm.NewClient(cl).CreatePartitions(t.Context(), 1, topic)
+		if err := cmp.Or(err, created.Error()); err != nil {
+			t.Fatalf("adding a partition to topic %s: %v", topic, err)
+		}
+		for range 5 { // the client rejects a partition that it has not seen
+			time.Sleep(time.Second)
+			cl.ForceMetadataRefresh()
+		}
+		added.Add(1)
+	}
+	return &feeder{addPartition, func() int64 {
 		t.Helper()
 		stop()
 		filling.Wait()
-		for p := range int64(partitions) {
+		for p := range partitions + added.Load() {
 			put(p, event{-1, first.Add(time.Duration(n)*time.Millisecond + time.Hour), "nobody", 0})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -117,7 +138,7 @@ func fill(t *testing.T, topic string, seed uint64) (finish func() int64) {
 			t.Fatalf("filling topic %s: %v", topic, err)
 		}
 		return n
-	}
+	}}
 }
 
 // A tail has the committed values of a topic.

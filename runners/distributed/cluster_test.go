@@ -34,7 +34,7 @@ func aCluster(t *testing.T) cluster {
 	t.Helper()
 	c := cluster{program: t.TempDir() + "/flink", dir: os.Getenv("MILLRACE_TEST_FLINK_DIR"), rest: os.Getenv("MILLRACE_TEST_FLINK")}
 	if c.dir == "" || c.rest == "" {
-		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up -cluster; .ci/soak engines does it")
+		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up -cluster; .ci/soak flink does it")
 	}
 	_, c.port, _ = strings.Cut(endpoint(t), ":")
 	if out, err := exec.Command("go", "build", "-o", c.program, "../../testing/services/flink").CombinedOutput(); err != nil {
@@ -61,7 +61,7 @@ func (c cluster) do(t *testing.T, args ...string) {
 func (c cluster) up(t *testing.T) (wait func()) {
 	t.Helper()
 	var out bytes.Buffer
-	cmd := exec.Command(c.program, "up", "-cluster", "-dir", c.dir, "-port", c.port)
+	cmd := exec.Command(c.program, "up", "-cluster", "-dir", c.dir, "-port", c.port, "-version", os.Getenv("MILLRACE_TEST_FLINK_VERSION"))
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -303,7 +303,7 @@ func TestEndingAJobEndsItOnTheCluster(t *testing.T) {
 func TestAPartitionOfTheNetworkChangesNothing(t *testing.T) {
 	host := os.Getenv("MILLRACE_TEST_FLINK_HOST")
 	if host == "" {
-		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up -cluster -hosts; .ci/soak engines does it")
+		t.Skip("enable with the variables that this prints: go run ./testing/services/flink up -cluster -hosts; .ci/soak flink does it")
 	}
 	c := aCluster(t)
 	folder, began, address := t.TempDir(), time.Now().UTC().Truncate(time.Second), freeAddress(t)

@@ -70,7 +70,7 @@ func works(r distributed.Runner, arguments []string) error {
 func needsKills(t *testing.T) {
 	t.Helper()
 	if *kills == 0 {
-		t.Skip("enable with: go test ./runners/distributed -kills=N, and MILLRACE_TEST_ENGINE=localhost:PORT of a Flink; .ci/soak engines does it")
+		t.Skip("enable with: go test ./runners/distributed -kills=N, and MILLRACE_TEST_ENGINE=localhost:PORT of a Flink; .ci/soak flink does it")
 	}
 }
 

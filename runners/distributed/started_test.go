@@ -71,7 +71,7 @@ func TestTheEngineStartsWorkers(t *testing.T) {
 func TestBeamsBootProgramFetchesTheProgram(t *testing.T) {
 	boot := os.Getenv("MILLRACE_TEST_BOOT")
 	if boot == "" {
-		t.Skip("enable with: MILLRACE_TEST_BOOT=PATH of Beam's boot program, and MILLRACE_TEST_ENGINE=localhost:PORT of a Flink; .ci/soak engines does it")
+		t.Skip("enable with: MILLRACE_TEST_BOOT=PATH of Beam's boot program, and MILLRACE_TEST_ENGINE=localhost:PORT of a Flink; .ci/soak flink does it")
 	}
 	t.Run("as a process", func(t *testing.T) { bootCounts(t, t.TempDir(), boot) })
 	t.Run("with the folder and the variables of a container", func(t *testing.T) {

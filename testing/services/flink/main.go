@@ -84,7 +84,7 @@ func run(args []string) error {
 		}
 		fmt.Printf("export MILLRACE_TEST_ENGINE=localhost:%d\n", *port)
 		if *separate {
-			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\n", *port+1, folder)
+			fmt.Printf("export MILLRACE_TEST_FLINK=localhost:%d\nexport MILLRACE_TEST_FLINK_DIR=%s\nexport MILLRACE_TEST_FLINK_VERSION=%s\n", *port+1, folder, *version)
 		}
 		if *hosts {
 			fmt.Printf("export MILLRACE_TEST_FLINK_HOST=%s\n", flink.Host)

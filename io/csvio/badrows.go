@@ -37,7 +37,8 @@ func (b *BadRows) Collection() model.PCollection[BadRow] {
 // A badRowsRequest is the option returned by BadRows.To.
 type badRowsRequest struct{ to *BadRows }
 
-// Refuse implements [model.Request].
+// Refuse implements [model.Request]. It returns the construction error for passing the option to a transform other
+// than [Read].
 func (r badRowsRequest) Refuse(p *model.Pipeline) error {
 	r.attach(model.OutputOf[BadRow](p, nil, 0))
 	return errors.New("this transform does not accept csvio.BadRows; pass the option to csvio.Read")
@@ -82,7 +83,7 @@ func readWithBadRows[T any](p *model.Pipeline, pattern string, opts Options[T], 
 
 // ReadWithDeadLetters is like [Read] but also returns the bad rows.
 //
-// Deprecated: Pass [BadRows.To] to Read. The source keeps its name and its position.
+// Deprecated: Pass [BadRows.To] to Read. The source keeps its name and its checkpointed position.
 func ReadWithDeadLetters[T any](p *model.Pipeline, pattern string, opts Options[T], more ...model.Option) (model.PCollection[T], model.PCollection[BadRow]) {
 	var bad BadRows
 	rows := Read(p, pattern, opts, append(slices.Clip(more), bad.To())...)

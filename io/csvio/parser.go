@@ -356,8 +356,8 @@ func (p *parser) strayQuoteAdvice(blanks bool) string {
 
 const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '\\'`
 
-// quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent, and the usual argument
-// otherwise.
+// quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent. Otherwise it
+// returns the default advice, usual.
 func (p *parser) quoteAdvice(usual string) string {
 	if what := detectNonCSVFormat(p.record); what != "" {
 		return "; the line looks like " + what + ", not CSV"

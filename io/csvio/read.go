@@ -174,7 +174,7 @@ type readPlan struct {
 }
 
 // allowsParallel reports whether parts of a file may be decoded out of order, and more than once. That would be visible
-// to the check of years, and to UnmarshalText methods with side effects.
+// to the missing-year check, and to UnmarshalText methods with side effects.
 func (p *readPlan) allowsParallel() bool {
 	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.custom })
 }

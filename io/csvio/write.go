@@ -180,7 +180,7 @@ func quoteFrom(dst []byte, from int, comma byte) []byte {
 	cell := dst[from:]
 	to := len(cell) - 1
 	cell[to] = '"'
-	for i := n - 1; i >= 0; i-- { // backwards, since to is always ahead of i
+	for i := n - 1; i >= 0; i-- { // backwards, because the write index is always ahead of i
 		c := cell[i]
 		to--
 		cell[to] = c

@@ -13,7 +13,7 @@ func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts 
 	transforms.Write(c, SinkBy(path, by, opts), more...)
 }
 
-// SinkBy returns a sink that writes each row to the directory selected by by. The directories are inserted before
+// SinkBy returns a sink that writes each row to the directory that the by argument selects. The directories are inserted before
 // the last path element: out/sales becomes out/day=2024-02-29/sales-00000-of-00004.
 //
 // The file format and guarantees match [Sink], and each file has the header. A directory gets new files at

@@ -39,7 +39,8 @@ type request struct {
 
 var requests = sync.Pool{New: func() any { return new(request) }}
 
-// smallBodyBytes is the size up to which a request's buffers are reused, and its memory needs no limit.
+// smallBodyBytes is the size up to which a request's buffers are reused, and an uncompressed request is exempt
+// from largeRequestSlots.
 const smallBodyBytes = 128 << 10
 
 // ServeHTTP stores the events of a request. It responds with 202 and {"accepted":N}, or with an error status and

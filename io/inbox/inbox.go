@@ -41,10 +41,10 @@ type Options struct {
 // A Receiver feeds an inbox. Both functions are optional.
 type Receiver struct {
 	// Consume receives messages from a queue, appends them and then acknowledges them, until ctx is done. It runs in
-	// the one process that reads the inbox. If it returns earlier, the job fails. It restarts unless the inbox
+	// the one process that reads the inbox. If Consume returns earlier, the job fails. The job restarts unless the inbox
 	// has never received a message, because the configuration is then probably wrong.
 	Consume func(ctx context.Context, in *Inbox) error
-	// Listen starts accepting messages in the background, and returns a function that stops that. It is called in
+	// Listen starts accepting messages in the background, and returns a function that stops accepting them. It is called in
 	// every process of the job.
 	Listen func(ctx context.Context, in *Inbox) (stop func(), err error)
 	// Duplicates, if set, is the reason why a redelivered message cannot be recognized, such as a missing ID. The

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
-// A position is where a reader continues.
+// A position is the point in the log at which a reader resumes.
 type position struct {
 	location string
 	msglog.Position
@@ -142,13 +142,13 @@ type reader struct {
 	seen    recentIDs
 
 	entries []msglog.Entry // polled, and not yet fully emitted
-	// unpacker holds the rest of entries[0], once that has begun.
+	// unpacker holds the remaining messages of entries[0], once the reader has begun to emit them.
 	unpacker unpacker
 	message  message.Message
 
 	stop  context.CancelFunc // nil without a Consume function
 	ended chan struct{}      // closed when Consume has returned
-	err   error              // its result
+	err   error              // the result of Consume
 }
 
 func (r *reader) consume(ctx context.Context, in *Inbox) {
@@ -243,13 +243,13 @@ func (r *reader) WakeBy(wake func()) {
 	}
 }
 
-// MarkBacklog implements [source.Backlogged].
+// MarkBacklog implements [source.Backlogged]. It marks the end of the backlog that a drain must read.
 func (r *reader) MarkBacklog(ctx context.Context) (err error) {
 	_, r.backlog, err = r.log.Bounds(ctx)
 	return err
 }
 
-// BacklogRead implements [source.Backlogged].
+// BacklogRead implements [source.Backlogged]. It reports whether the backlog marked by MarkBacklog has been read.
 func (r *reader) BacklogRead() bool { return r.at.Next >= r.backlog }
 
 // queueQuietFor is how long a queue must deliver nothing to count as empty.

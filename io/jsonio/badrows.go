@@ -37,7 +37,8 @@ func (b *BadRows) Collection() model.PCollection[BadRow] {
 // A badRowsRequest is the option returned by BadRows.To.
 type badRowsRequest struct{ to *BadRows }
 
-// Refuse implements [model.Request].
+// Refuse implements [model.Request]. It returns the construction error for passing the option to a transform other
+// than [Read].
 func (r badRowsRequest) Refuse(p *model.Pipeline) error {
 	r.attach(model.OutputOf[BadRow](p, nil, 0))
 	return errors.New("this transform does not accept jsonio.BadRows; pass the option to jsonio.Read")

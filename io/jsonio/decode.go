@@ -109,7 +109,7 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, asText(string(row[:min(len(row), maxRawBytes)])), f.err}
 }
 
-// decode decodes b into the row variable. It validates UTF-8 only if doubtful is set.
+// decode decodes b into the row variable. It validates UTF-8 only if doubtful is set, meaning that b may be invalid.
 func (d *decoder) decode(b []byte, doubtful bool) *fieldError {
 	if doubtful && !utf8.Valid(b) {
 		return fieldErrorf("", "row is not UTF-8; set Encoding, for example to charset.Windows1252")

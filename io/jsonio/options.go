@@ -44,7 +44,8 @@ type Options[T any] struct {
 	RefuseMissing bool
 	// TimeField is the JSON name of the event time field of T; "meta.at" denotes a nested field. The field must be a
 	// [time.Time], a [model.Timestamp], a timestamp string, or a number with a TimeUnit. A row without it is bad,
-	// unless the field is optional, in which case the row has no event time (see [Source]), as it has for a zero number.
+	// unless the field is optional, in which case the row has no event time (see [Source]). An optional number that is 0
+	// also means no event time.
 	TimeField string
 	// TimeUnit is the unit of a numeric TimeField, measured from the Unix epoch: time.Second, Millisecond,
 	// Microsecond or Nanosecond. A time outside the years 1 to 9999 makes the row bad.
@@ -54,8 +55,8 @@ type Options[T any] struct {
 	// overrides it for one field. Without a layout, ISO 8601 and the other common spellings that
 	// docs/connectors/json-and-logs.md lists are accepted. RFC 3339 is always accepted.
 	TimeLayout string
-	// Zone is the time zone of timestamps that have none, and it resolves abbreviations such as CST; nil is UTC.
-	// A local time that a daylight saving change skips makes a bad row. A repeated one is read as its first occurrence.
+	// Zone is the time zone of timestamps that have none, and it resolves abbreviations such as CST; nil means UTC.
+	// A local time that a daylight saving change skips makes the row bad. A repeated time is read as its first occurrence.
 	Zone *time.Location
 	// EventTime is an alternative to TimeField. It returns the event time of a row, or [model.NoTimestamp] or the
 	// zero [time.Time] if there is none.

@@ -40,7 +40,7 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 	return newSource(p, eventTimeFunc(p, opts.EventTime), func(row *T) any { return row }, func(_ *T, bad *RowError) error { return withRowAdvice(bad) })
 }
 
-// withRowAdvice appends the remedy to bad. In this package, go:noinline avoids compiling a copy for each row type.
+// withRowAdvice appends the remedy to the row error bad. In this package, go:noinline avoids compiling a copy for each row type.
 //
 //go:noinline
 func withRowAdvice(bad *RowError) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A batchDecoder decodes the records of an enveloped batch one at a time. It yields the same records as the client's
+// A batchDecoder decodes the records of an enveloped batch (see envelope.go) one at a time. It yields the same records as the client's
 // own decoder.
 type batchDecoder struct {
 	records []byte // never reused, because users may retain keys and values

@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A batchStore holds the batches whose envelopes a client is reading. An envelope carries only a ticket, so the
+// A batchStore holds the batches whose envelopes (see envelope.go) a client is reading.
+// An envelope carries only a ticket (a [batchTicket]), which identifies its batch in the store, so the
 // client neither copies nor checksums the batch. The ticket is replaced with the batch before the client returns the
 // record.
 //

@@ -97,7 +97,7 @@ func (r *reader) mayHaveMore() bool {
 	return looked == nil || time.Since(*looked) > endOffsetTTL || r.isLagging()
 }
 
-// MarkBacklog implements source.Backlogged.
+// MarkBacklog implements source.Backlogged. It records the end offset up to which a drain must read.
 func (r *reader) MarkBacklog(ctx context.Context) error {
 	if r.backlogEnd = r.end; r.end >= 0 || r.queue == nil { // bounded, or the topic was deleted
 		return nil
@@ -113,10 +113,10 @@ func (r *reader) MarkBacklog(ctx context.Context) error {
 	return nil
 }
 
-// BacklogRead implements source.Backlogged.
+// BacklogRead implements source.Backlogged. It reports whether the reader has reached the offset set by MarkBacklog.
 func (r *reader) BacklogRead() bool { return r.next >= r.backlogEnd || r.queue == nil }
 
-// CaughtUp implements source.CaughtUp.
+// CaughtUp implements source.CaughtUp. It returns how long ago the reader was known to be at the partition's end.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	if r.queue == nil { // the topic was deleted
 		return time.Since(r.deletedAt), true

@@ -22,7 +22,7 @@ const (
 	listPatternEvery = time.Second
 )
 
-// RefreshEvery implements source.Growing.
+// RefreshEvery implements source.Growing. It returns the partition discovery interval.
 func (s *topicSource) RefreshEvery() time.Duration {
 	every := s.ReadOptions.RefreshEvery
 	switch {
@@ -34,7 +34,7 @@ func (s *topicSource) RefreshEvery() time.Duration {
 	return every
 }
 
-// ListEvery implements source.Partitioned.
+// ListEvery implements source.Partitioned. It returns the partition discovery interval while a watermark is waiting.
 func (s *topicSource) ListEvery() time.Duration {
 	if s.Pattern != "" {
 		return min(s.RefreshEvery(), listPatternEvery)
@@ -42,7 +42,7 @@ func (s *topicSource) ListEvery() time.Duration {
 	return min(s.RefreshEvery(), listTopicsEvery)
 }
 
-// NewSplits implements source.Growing.
+// NewSplits implements source.Growing. It returns a split for each newly discovered partition.
 func (s *topicSource) NewSplits(ctx context.Context, known func(id string) bool) (splits []source.Split, err error) {
 	if s.hasNoNewPartitions(ctx, known) {
 		return nil, nil

@@ -47,7 +47,7 @@ type fetcher struct {
 	lastEndPoll time.Time // start of the last end offset request
 
 	// borrowed counts other users of the client, the last of which closes it if the fetcher has ended. The source's
-	// mu guards both fields.
+	// mu guards borrowed and ended.
 	borrowed int
 	ended    bool
 }

@@ -36,7 +36,7 @@ func (c *Cluster) AddFlags(fs *flag.FlagSet, prefix string) {
 		}
 		text, err := os.ReadFile(path)
 		if config.RootCAs = x509.NewCertPool(); err == nil && !config.RootCAs.AppendCertsFromPEM(text) {
-			return errors.New("it has no certificate in PEM")
+			return errors.New("the file has no certificate in PEM format")
 		}
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// Acknowledges implements source.Acknowledging.
+// Acknowledges implements source.Acknowledging. It reports whether the source commits consumer group offsets.
 func (s *topicSource) Acknowledges() bool { return s.Group != "" }
 
 // Replayable implements source.Replayable. A position is an offset, and committing it deletes nothing.

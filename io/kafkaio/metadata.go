@@ -53,7 +53,8 @@ func isUnknownTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 }
 
-// retryStaleMetadata retries the request while it returns an unknownPartitionError that the gone callback does not confirm.
+// retryStaleMetadata retries the request while it returns an unknownPartitionError and the gone callback does not
+// confirm that the partition is missing.
 func (c Cluster) retryStaleMetadata(ctx context.Context, gone func(context.Context, *unknownPartitionError) (bool, error), ask func() error) error {
 	var unknown *unknownPartitionError
 	for range maxMetadataAttempts {

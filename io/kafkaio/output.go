@@ -5,10 +5,10 @@ import "github.com/millrace/millrace/model"
 // A recordOutput is the destination of one Read or Fill call. Records are decoded into it in place.
 type recordOutput struct {
 	n, limit int
-	// For Read:
+	// Used by Read.
 	emit func(*Record, model.Timestamp)
 	one  *Record
-	// For Fill:
+	// Used by Fill.
 	records []Record
 	times   []model.Timestamp
 }

@@ -24,7 +24,7 @@ type reader struct {
 	queue     *partitionQueue // nil if there is nothing to fetch
 	deletedAt time.Time       // when the topic was last seen to be deleted
 	batch     []*kgo.Record   // remainder of the current batch
-	opened    batchDecoder    // read before batch
+	opened    batchDecoder    // the open enveloped batch, which is read before batch
 	record    Record          // reused, because emit takes its address
 	// emptyWaits counts consecutive waits that timed out although records were expected.
 	emptyWaits int
@@ -229,7 +229,7 @@ func (r *reader) Read(ctx context.Context, max int, emit func(*Record, model.Tim
 	return r.read(ctx, &recordOutput{limit: max, emit: emit, one: &r.record})
 }
 
-// Fill implements source.Filler.
+// Fill implements source.Filler. It is like Read, but decodes into the caller's slices.
 func (r *reader) Fill(ctx context.Context, records []Record, times []model.Timestamp) (int, source.Status, error) {
 	to := recordOutput{limit: len(records), records: records, times: times}
 	status, err := r.read(ctx, &to)
@@ -402,7 +402,7 @@ func (r *reader) reopen(ctx context.Context) error {
 	return r.startFetching(ctx)
 }
 
-// WakeBy implements source.Waking.
+// WakeBy implements source.Waking. It registers a callback that is called when records may be available.
 func (r *reader) WakeBy(wake func()) {
 	r.wake = wake
 	if r.queue != nil {

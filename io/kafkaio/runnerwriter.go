@@ -17,7 +17,7 @@ import (
 // This file implements the sink for the Kafka runner when both use the same cluster. The records are part of the
 // runner's transaction, so there is nothing to prepare or commit.
 
-// ClusterID implements [kafkautil.Sink].
+// ClusterID implements [kafkautil.Sink]. The Kafka runner uses it to detect that the sink writes to the same cluster.
 func (s *topicSink) ClusterID(ctx context.Context) (string, error) {
 	if err := s.retryStaleMetadata(ctx, s.isMissingOnReachableBrokers, func() error { return s.checkTopic(ctx, "DESCRIBE") }); err != nil {
 		return "", err

@@ -174,7 +174,7 @@ func (s *topicSource) describeInput() string {
 // Bounded implements source.Source.
 func (s *topicSource) Bounded() bool { return s.ToEnd }
 
-// Tails implements source.Tailing.
+// Tails implements source.Tailing. It reports whether the source starts at the latest offsets.
 func (s *topicSource) Tails() bool { return s.Start.at == atLatest }
 
 // Concurrent implements source.Concurrent: event time advances in all partitions in parallel.

@@ -32,7 +32,7 @@ type partitionCursor struct {
 	epoch int32
 }
 
-// positionFormat is the stored encoding of a cursor; the topic and partition are in the split ID. Format 1 has no
+// positionFormat is the stored encoding of a partitionCursor; the topic and partition are in the split ID. Format 1 has no
 // epoch.
 const (
 	positionFormat  = "kafka 2 %s %d %d %d %d"

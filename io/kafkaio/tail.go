@@ -13,7 +13,7 @@ import (
 // their transaction was aborted.
 type invisibleTail struct{ from, to int64 }
 
-// skipInvisibleTail advances the position past a tail. The client skips tails too, but reveals that only with the next
+// skipInvisibleTail advances the position past an invisibleTail. The client skips tails too, but reveals that only with the next
 // record, which may be blocked by another producer's open transaction. The reader therefore fetches the tail again,
 // in the background because a broker may throttle the request for a long time.
 func (r *reader) skipInvisibleTail() {

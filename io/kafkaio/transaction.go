@@ -114,7 +114,7 @@ func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Commit
 		return err
 	}
 	defer cl.Close()
-	// The group has no context, because one failure must not leave other transactions open.
+	// The errgroup has no context, because one failure must not leave other transactions open.
 	var ending errgroup.Group
 	errs, gone := make([]error, len(all)), make([]bool, len(all))
 	for i, t := range all {

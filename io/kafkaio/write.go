@@ -112,7 +112,7 @@ func (s *topicSink) String() string {
 // Describe implements [sink.Described].
 func (s *topicSink) Describe() string { return "kafka: " + s.String() }
 
-// Repeats implements [sink.Repeating].
+// Repeats implements [sink.Repeating]. It returns the reason why records may be duplicated, or "".
 func (s *topicSink) Repeats() string {
 	if s.AtLeastOnce {
 		return "records are written immediately and may be duplicated after a failure; unset AtLeastOnce to write them in transactions"
@@ -120,7 +120,7 @@ func (s *topicSink) Repeats() string {
 	return ""
 }
 
-// Changelog implements [sink.Changing].
+// Changelog implements [sink.Changing]. It returns the changelog mode that the sink accepts, which depends on Upserts.
 func (s *topicSink) Changelog() (takes sink.Changelog, option string) {
 	if s.Upserts {
 		return sink.Upserts, ""
@@ -136,7 +136,7 @@ func (s *topicSink) AppendKey(dst []byte, r *Record) []byte {
 	return append(dst, r.Key...)
 }
 
-// Immediate implements [sink.Immediate].
+// Immediate implements [sink.Immediate]. Without a state directory, records are visible without waiting for a commit.
 func (s *topicSink) Immediate() bool { return true }
 
 // Open implements [sink.Sink]. It checks that the cluster can be reached and has the topic.

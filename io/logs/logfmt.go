@@ -23,7 +23,7 @@ type Logfmt struct {
 	// TimeUnit is the unit of numeric Unix times: time.Second, Millisecond, Microsecond or Nanosecond. Other times
 	// must be in RFC 3339 format.
 	TimeUnit time.Duration
-	// Zone is the time zone of times without an offset; nil is UTC.
+	// Zone is the time zone of times without an offset; nil means UTC.
 	Zone *time.Location
 }
 

@@ -18,7 +18,7 @@ import (
 //
 // The zero value suits logs of the last twelve months from a machine in UTC.
 type Syslog struct {
-	// Zone is the time zone of times without an offset; nil is UTC. An ambiguous local time resolves to its first
+	// Zone is the time zone of times without an offset; nil means UTC. An ambiguous local time resolves to its first
 	// occurrence.
 	Zone *time.Location
 	// LastDay supplies the year for times that lack one: they are placed in the twelve months ending on this day.

@@ -18,11 +18,12 @@ import (
 
 // An Entry is the unit of storage and of deduplication.
 type Entry struct {
-	// ID is "" if the entry is never a duplicate.
+	// ID is "" if the entry is exempt from deduplication.
 	ID   string
 	Time model.Timestamp
 	Data []byte
-	// Offset is the entry's position, and Next is above it and at most that of the next entry. A cursor sets them.
+	// Offset is the entry's position, and Next is greater than Offset and at most the next entry's Offset.
+	// A cursor sets both.
 	Offset, Next int64
 }
 
@@ -51,7 +52,8 @@ func Decode(b []byte) (Entry, error) {
 	return Entry{ID: string(rest[:n]), Time: model.Timestamp(binary.BigEndian.Uint64(b[1:])), Data: rest[n:]}, nil
 }
 
-// A Position is the part of a log that a reader still needs: the entries from Next on, and the IDs from IDs on.
+// A Position is the part of a log that a reader still needs: the entries from offset Next on, and the
+// deduplication IDs from offset IDs on.
 type Position struct{ IDs, Next int64 }
 
 // Errors of [Log.Append] after which nothing was stored.
@@ -80,9 +82,9 @@ type Cursor interface {
 	// Poll returns the next entries without waiting for any, and the last known end of the log, or -1. An error
 	// that wraps [source.ErrChanged] reports that needed entries are missing.
 	Poll() (entries []Entry, end int64, err error)
-	// WakeBy is as in [source.Waking]. It reports whether the cursor supports that.
+	// WakeBy registers a callback for new entries, as in [source.Waking]. It reports whether callbacks are supported.
 	WakeBy(wake func()) bool
-	// Reported notifies the log that the reader has reported p, which a checkpoint in progress may store.
+	// Reported notifies the log that the reader has reported position p, which a checkpoint in progress may store.
 	Reported(p Position)
 	Close() error
 }

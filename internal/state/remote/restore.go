@@ -24,11 +24,11 @@ type Checkpoint struct {
 	name string
 	// Manifest is the manifest of the checkpoint.
 	Manifest *checkpoint.Manifest
-	// SinksCommitted is as in [checkpoint.Inspection].
+	// SinksCommitted is set if the sinks had committed the checkpoint's output; see [checkpoint.Inspection].
 	SinksCommitted bool
 }
 
-// ParseURL splits off the fragment of a bucket's URL. It names a checkpoint by its number,
+// ParseURL splits off the fragment of a bucket's URL. The fragment names a checkpoint by its number,
 // or by its name as a savepoint: s3://bucket/flights#before-v2.
 func ParseURL(url string) (bucket, selector string) {
 	bucket, selector, _ = strings.Cut(url, "#")
@@ -184,7 +184,8 @@ func (s *Checkpoint) openFile(ctx context.Context, name string) (io.ReadCloser, 
 // Name returns the name of s, which no other checkpoint in the bucket has.
 func (s *Checkpoint) Name() string { return s.name }
 
-// CopyTo creates a state directory at dir containing only this checkpoint and the given notes, verifying every file.
+// CopyTo creates a state directory at dir containing only this checkpoint and the metadata files in notes.
+// It verifies every file.
 // [IsCorrupt] reports whether an error means that the checkpoint is corrupt.
 func (s *Checkpoint) CopyTo(ctx context.Context, fs vfs.FS, dir string, notes map[string][]byte) error {
 	open := func(name string) (io.ReadCloser, error) { return s.openFile(ctx, name) }

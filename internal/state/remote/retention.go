@@ -64,7 +64,7 @@ func (s *Uploader) partitionByRetention(ctx context.Context, names []string, upl
 			l, err = s.readFileList(ctx, name)
 			isDamaged := errors.As(err, &damage)
 			if isDamaged && checkpointPattern.FindStringSubmatch(name)[3] != "" {
-				// Savepoints belong to the user, and without the list its files cannot be identified.
+				// Savepoints belong to the user, and a savepoint's files cannot be identified without its file list.
 				return nil, nil, fmt.Errorf("the savepoint %s cannot be read, so nothing is removed: %w; remove that object if the error persists", name, err)
 			}
 			if isDamaged {

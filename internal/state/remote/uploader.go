@@ -38,8 +38,8 @@ func IsPermanent(err error) bool {
 	return false
 }
 
-// IsLocalCheckpointLost reports whether err means that the local checkpoint is corrupt or deleted. It cannot be uploaded, but others
-// can.
+// IsLocalCheckpointLost reports whether err means that the local checkpoint is corrupt or deleted. That checkpoint
+// cannot be uploaded, but other checkpoints can.
 func IsLocalCheckpointLost(err error) bool {
 	return errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, checkpoint.ErrDeleted)
 }
@@ -88,8 +88,9 @@ func NewUploader(b objectstore.Bucket, url string, o Options) *Uploader {
 	return &Uploader{bucketPrefix: bucketPrefix{b, url}, o: o, token: rand.Text(), sums: map[uint64]string{}}
 }
 
-// Claim claims the prefix for the state directory with these notes, unless another one has
-// it. Call it before the first Upload, and again after an error that is not [IsPermanent].
+// Claim makes a state directory the owner of the remote prefix, unless another state directory owns the prefix. The
+// claim is recorded in notes, the directory's metadata files. Call Claim before the first Upload, and again after an
+// error that is not [IsPermanent].
 func (s *Uploader) Claim(ctx context.Context, notes Notes) error {
 	return s.wrapError("claiming the prefix", s.claimFor(ctx, notes))
 }
@@ -374,7 +375,7 @@ func readNote(notes Notes) (n claimRecord, err error) {
 	return n, nil
 }
 
-// write writes n, with token added.
+// write stores the record in the state directory, with token added to its claims.
 func (n claimRecord) write(notes Notes, token string) error {
 	if !slices.Contains(n.Tokens, token) {
 		n.Tokens = append(slices.Clip(n.Tokens), token)

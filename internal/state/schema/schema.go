@@ -40,7 +40,7 @@ type TimerPart struct {
 
 // An Upgrade describes how state saved by another pipeline version is migrated.
 type Upgrade struct {
-	// Cell is the name of the declaration.
+	// Cell is the name of the declared state.
 	Cell string
 	// Fresh is set if there is no saved state.
 	Fresh bool

@@ -78,7 +78,8 @@ type Pool struct {
 	waiting         []chan struct{}
 }
 
-// Pool returns the pool of the named transform, which may make limit calls of batch elements in all processes.
+// Pool returns the pool of the named transform, which may make limit concurrent calls across all processes,
+// each with batch elements.
 func (s *Share) Pool(name string, limit, batch int) *Pool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ const (
 	hour                   = 60 * minute
 )
 
-// candidates are the settings of out-of-orderness whose cost is measured.
+// candidates are the out-of-orderness settings for which late elements are counted.
 var candidates = [...]model.Timestamp{
 	second / 100, second / 10, second / 2, second, 2 * second, 5 * second, 10 * second, 20 * second, 30 * second, 45 * second,
 	minute, 2 * minute, 3 * minute, 5 * minute, 10 * minute, 15 * minute, 30 * minute,
@@ -60,14 +60,14 @@ func (d *Delays) moveTo(total *Delays) {
 	*d = Delays{Allowed: d.Allowed}
 }
 
-// A Cost is the number of elements that are late with an out-of-orderness.
+// A Cost is the number of elements that would be late under a given out-of-orderness setting.
 type Cost struct {
 	Allowed time.Duration
 	Late    int64
 }
 
 // Costs returns the cost of the configured setting, of each larger one that at least halves the previous cost, and
-// of the setting that is needed for no late element.
+// of the setting under which no element is late.
 func (b Bound) Costs() []Cost {
 	late := b.Delays.late
 	costs := []Cost{{b.Allowed, late}}

@@ -58,10 +58,10 @@ type Source struct {
 	delays   Delays
 }
 
-// maxParts bounds the memory of a Source. Further parts count as inputs of their own.
+// maxParts bounds the memory of a Source. Further parts are treated as separate inputs.
 const maxParts = 100_000
 
-// Report records the range that a reader has seen so far, and takes the counts from its delays.
+// Report records the range that a reader has seen so far, and moves the counts of the reader's Delays into the Source.
 func (s *Source) Report(p Part, r Range, delays *Delays) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,9 +97,9 @@ func (s *Source) Disorder() time.Duration {
 
 // A Bound describes the out-of-orderness that a source allows.
 type Bound struct {
-	// Option is the name under which users set it.
+	// Option is the name of the option that sets the out-of-orderness.
 	Option string
-	// Allowed is its value, and Needed the result of [Source.Disorder].
+	// Allowed is the option's value, and Needed is the result of [Source.Disorder].
 	Allowed, Needed time.Duration
 	Delays          Delays
 }
@@ -130,7 +130,8 @@ const (
 // IsPlausible reports whether Check certainly accepts an event time.
 func IsPlausible(t model.Timestamp) bool { return t >= year2050/1e3 && t < year3000 }
 
-// Check logs a warning if a range is implausible. The log attribute key with the value name identifies its origin.
+// Check logs a warning if a range is implausible. The arguments key and name form a log attribute that
+// identifies the range's origin.
 func (u *UnitChecker) Check(ctx context.Context, r Range, key, name string) {
 	if IsPlausible(r.Earliest) && IsPlausible(r.Latest) || r.Earliest > r.Latest || u.warned.Load() {
 		return

@@ -18,7 +18,7 @@ import (
 // outageLimit is how long a source reconnects before it leaves recovery to the job's restart strategy.
 const outageLimit = time.Minute
 
-// Reconnect calls session until ctx is done. A session calls connected once it works, from the goroutine that runs
+// Reconnect calls session until ctx is done. A session calls connected once it has connected, from the goroutine that runs
 // it. Reconnect returns an error if the first session does not connect, which suggests a wrong configuration, if none
 // connects for a minute, or if the error is [source.ErrChanged].
 func Reconnect(ctx context.Context, name string, session func(ctx context.Context, connected func()) error) error {

@@ -61,7 +61,7 @@ var records = sync.OnceValues(commitbuffer.NewCodec[record])
 // Validate implements [sink.Validator].
 func (s *Sink[T]) Validate() error { return s.wrapError(s.Err) }
 
-// Repeats implements [sink.Repeating].
+// Repeats implements [sink.Repeating]. It returns the reason why messages may be duplicated, or "".
 func (s *Sink[T]) Repeats() string { return s.Duplicates }
 
 // Describe implements [sink.Described].

@@ -156,7 +156,7 @@ func (b *Bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	return b.callStore(ctx, "sending", name, func(s objectstore.FileBucket) error { return s.Put(ctx, name, r) })
 }
 
-// Copy makes an object with the content of another.
+// Copy copies an object within the bucket.
 func (b *Bucket) Copy(ctx context.Context, to string, from objectstore.Object) error {
 	return b.callStore(ctx, "copying to", to, func(s objectstore.FileBucket) error { return s.Copy(ctx, to, from) })
 }

@@ -23,7 +23,7 @@ type commitBatch struct {
 	// or shard count.
 	foreign []string
 	lists   []string // list files that exist
-	// repeated is set if an earlier Commit removed a list file, and therefore also the replaced files.
+	// repeated is set if an earlier Commit removed a list file, which means that it also removed the replaced files.
 	repeated bool
 	// unlisted holds committables whose list file disappeared before their commit, so their file names are unknown.
 	unlisted []committable

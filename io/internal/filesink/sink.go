@@ -65,7 +65,7 @@ type Files struct {
 	Err error
 
 	levels []directoryLevel // see [Sink.By]
-	// windowZone is the default zone of the levels; nil is UTC. It is not part of Describe, so that checkpoints
+	// windowZone is the default zone of the directory levels; nil means UTC. It is not part of Describe, so that checkpoints
 	// taken before it existed still resume.
 	windowZone *time.Location
 	parts      partTracker
@@ -207,10 +207,10 @@ func (s *Files) Describe() string {
 	return path
 }
 
-// Shards implements [sink.Sharded].
+// Shards implements [sink.Sharded]. It returns the configured number of shards.
 func (s *Files) Shards() int { return s.Options.Shards }
 
-// Changelog implements [sink.Changing].
+// Changelog implements [sink.Changing]. It returns the changelog mode that the sink accepts.
 func (s *Files) Changelog() (takes sink.Changelog, option string) {
 	if s.Inserted != "" {
 		return sink.Retractions, ""

@@ -12,7 +12,7 @@ import (
 
 const bufferBytes = 64 << 10
 
-// A writer is a [sink.Writer].
+// A writer is the [sink.Writer] that encodes elements and writes them to its shards' files.
 type writer[T any] struct {
 	shardSet
 	encoders []Encoder[T] // one per shard

@@ -35,7 +35,7 @@ type Cursor struct {
 	// text holds the UTF-8 conversion of the current record's first c.converted bytes.
 	text      []byte
 	converted int
-	// The value of lines before the current record and after its first line.
+	// linesBefore and linesAtFirst are the values of lines before the current record and after its first line.
 	linesBefore, linesAtFirst int64
 
 	// If validatesUTF8 is set, the content is valid UTF-8 up to offset validatedUpTo, unless maybeInvalid is set.

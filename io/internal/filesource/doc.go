@@ -18,7 +18,8 @@
 // before it. This also applies to multi-frame Zstandard files: a frame need not declare its content size or start at
 // a line boundary.
 //
-// All followed files form one split (follow.go), whose position is a ledger of the files. A scan (scan.go)
+// All followed files form one split (follow.go), whose position is a ledger: a list of the files and their
+// offsets. A scan (scan.go)
 // reconciles the ledger with the file system, and the files are read in turns (turn.go). A store (store.go) lists
 // and opens files. A fold (fold.go) represents many unstarted splits compactly in a checkpoint.
 package filesource

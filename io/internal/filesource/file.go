@@ -26,7 +26,7 @@ type File struct {
 	// Head and Tail are the CRC-32C of the first and last sampleBytes bytes.
 	Head, Tail uint32
 	// Modified is the modification time in Unix nanoseconds, or 0 if unknown. It detects changes between Head and
-	// Tail without reading them. A copy has a different time; the error explains how to restore it.
+	// Tail without reading them. A copied file has a different time; the error explains how to restore the time.
 	Modified int64
 	// Format is the compression format; never Auto.
 	Format compression.Format

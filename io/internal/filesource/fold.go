@@ -16,7 +16,7 @@ import (
 
 const (
 	foldVersion = 1
-	// minFoldedFiles is the smallest number of files worth folding.
+	// minFoldedFiles is the smallest number of files that are worth replacing with a fold.
 	minFoldedFiles = 8
 )
 
@@ -80,7 +80,8 @@ func splitPattern(pattern string) (folder, rest, prefix string) {
 	return folder, strings.Join(segments, separator), prefix
 }
 
-// Fold implements [source.Folding]. Partial-file splits are not folded. A fold covers only consecutive files, even
+// Fold implements [source.Folding]. It replaces the splits of many unstarted files with one fold, to keep checkpoints
+// small. Partial-file splits are not folded. A fold covers only consecutive files, even
 // if a wrapper has omitted splits.
 func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	listed := s.listed.Load()
@@ -116,7 +117,7 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	return folded
 }
 
-// Unfold implements [source.Folding].
+// Unfold implements [source.Folding]. It expands each checkpointed fold back into the splits of its files.
 func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.Split, error) {
 	unfolded, listings := make([][]source.Split, len(splits)), map[string][]Info{}
 	for i, split := range splits {

@@ -76,7 +76,7 @@ func (s *Files) DisorderOption() string {
 	return ""
 }
 
-// DisorderBound implements [timestats.Bounded] for followed files.
+// DisorderBound implements [timestats.Bounded]. It returns the allowed and observed out-of-orderness of followed files.
 func (s *Files) DisorderBound() (timestats.Bound, bool) {
 	return s.stats.Bound(s.DisorderOption(), s.outOfOrderness), s.hasEventTimes
 }
@@ -95,7 +95,7 @@ type fileFollower struct {
 
 	now       model.Timestamp // processing time
 	clockLead time.Duration   // lead of processing time over the wall clock
-	// The last scan, in processing time and wall-clock time, and the next scan.
+	// The time of the last scan, in processing time and wall-clock time, and the time of the next scan.
 	lastScan, lastScanWall, nextScan model.Timestamp
 	activeLogs                       map[string]bool // paths of active logs, from which rotated names derive
 	untracked                        map[string]untrackedFile
@@ -248,10 +248,10 @@ func (f *fileFollower) advanceWatermark() {
 // AdvanceProcessingTime implements [source.Clocked].
 func (f *fileFollower) AdvanceProcessingTime(now model.Timestamp) { f.now = now }
 
-// SetAhead implements [source.Corrected].
+// SetAhead implements [source.Corrected]. It records how far processing time is ahead of the wall clock.
 func (f *fileFollower) SetAhead(by time.Duration) { f.clockLead = by }
 
-// CaughtUp implements [source.CaughtUp].
+// CaughtUp implements [source.CaughtUp]. It returns how long ago all available data was known to have been read.
 func (f *fileFollower) CaughtUp() (time.Duration, bool) {
 	ago := f.now.Sub(f.lastScan)
 	known := f.decidedUpTo.wall > model.MinTimestamp

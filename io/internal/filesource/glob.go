@@ -165,7 +165,7 @@ func matchName(segment, name string) bool {
 }
 
 type globber struct {
-	// toleratesRemovals tolerates files and directories that disappear during the walk.
+	// toleratesRemovals is set if files and directories may disappear during the walk.
 	toleratesRemovals bool
 	found             []Info
 	// linked holds the matches that a wildcard reached through a symbolic link.

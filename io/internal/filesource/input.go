@@ -133,7 +133,7 @@ func (in *Input) currentPosition() position {
 }
 
 // splitOff splits off the end of the split and returns the residual's position. It keeps about the given fraction of
-// the remainder, provided that both parts have at least least bytes.
+// the remainder, provided that both parts have the minimum size, least, in bytes.
 func (in *Input) splitOff(fraction float64, least int64) (position, bool) {
 	p := &in.position
 	left := p.End - in.Offset()

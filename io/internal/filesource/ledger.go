@@ -76,8 +76,8 @@ type entry struct {
 	retried        bool // quarantined by an earlier reader; this reader has not warned yet
 	missedScans    int  // consecutive scans that did not find the file
 	firstMissedAt  model.Timestamp
-	secondMissedAt model.Timestamp // time of the second such scan
-	awaited        model.Timestamp // last scan that saw the content being rewritten
+	secondMissedAt model.Timestamp // time of the second consecutive scan that did not find the file
+	awaited        model.Timestamp // time of the last scan that saw the content being rewritten
 }
 
 func (e *entry) originalPath() string {

@@ -19,7 +19,7 @@ func (c *Cursor) growForLine() {
 	}
 }
 
-// remainingLineLength counts the bytes up to the next "\n", or to about most, without advancing. An error just ends the
+// remainingLineLength counts the bytes up to the next "\n", stopping at about most bytes, without advancing. An error just ends the
 // count; the following read reports it.
 func (b *rawFileReader) remainingLineLength(most int) (n int) {
 	ahead, buf := rawFileReader{file: b.file, at: b.at, size: b.size}, make([]byte, bufferBytes)

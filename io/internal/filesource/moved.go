@@ -56,7 +56,7 @@ func relocateSplit(in store, pattern string, split source.Split) (source.Split, 
 	return split, nil
 }
 
-// findMoved finds the file that matches pattern and shares the longest path suffix with was. A pattern without
+// findMoved finds the file that matches pattern and shares the longest path suffix with the old path, was. A pattern without
 // wildcards matches its one file, whatever the name.
 func findMoved(in store, pattern, was string) (string, bool) {
 	root, segments := segmentsOf(pattern)

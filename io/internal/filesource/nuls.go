@@ -16,7 +16,7 @@ import (
 // trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because they
 // may span gigabytes and every scan calls it.
 func (c fileContent) trailingNULsOffset() (int64, error) {
-	written, blank := int64(0), c.size // the result lies in [sawChange, blank]
+	written, blank := int64(0), c.size // the result lies in [written, blank]
 	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+sampleBytes) {
 		b, reached, err := c.bytesBefore(end, sampleBytes)
 		if err != nil || reached != end {

@@ -51,7 +51,7 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 				clear(records[slot])
 				decoded := records[slot][:0]
 				defer func() { records[slot] = decoded }()
-				_ = decode(maxChunkRecords, func(v *T, _ model.Timestamp) { // the reader repeats a failed record
+				_ = decode(maxChunkRecords, func(v *T, _ model.Timestamp) { // the reader decodes a failed record again
 					decoded = append(decoded, *v)
 					c.markBoundary()
 				})
@@ -79,23 +79,23 @@ func (s *Files) suitsSpeculation(in *Input) bool {
 		!in.customFormat && in.stop-in.Offset() > 2*SequentialBytes
 }
 
-// A speculation is the non-generic state of a reader with chunks.
+// A speculation is the non-generic state of a reader that decodes chunks ahead of its position.
 type speculation struct {
 	ctx     context.Context
 	files   *Files
 	in      *Input
-	end     int64         // of the file
+	end     int64         // the end offset of the file
 	readers *atomic.Int32 // the source's open readers that could speculate
 	// newDecode returns a function that decodes the current range of a chunk.
 	newDecode func(slot int, c *chunk) (func(), error)
 
 	startAt int64    // the offset from which chunks may be started
-	chunks  []*chunk // a ring; empty before the start
-	head    int      // the earliest chunk
+	chunks  []*chunk // a ring buffer; empty until start is called
+	head    int      // index of the earliest chunk
 	next    int64    // the start of the next range to assign
 }
 
-// A chunk decodes one range of the file at a time. Its goroutine owns it until running is done.
+// A chunk decodes one range of the file at a time. Its goroutine owns it until the running wait group is done.
 type chunk struct {
 	in      *Input
 	decode  func()

@@ -34,7 +34,7 @@ type position struct {
 	Modified int64 `json:"modified,omitempty"`
 
 	hole int64 // the number of leading NULs, if known
-	// As in File:
+	// live and from have the same meaning as in File.
 	live *liveFile
 	from store
 }

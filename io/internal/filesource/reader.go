@@ -29,7 +29,7 @@ func (r *reader[T]) Read(ctx context.Context, max int, emit func(*T, model.Times
 	return readStatus(&r.splitReaderCore, r.decode(max, emit))
 }
 
-// Fill implements [source.Filler].
+// Fill implements [source.Filler]. It is like Read, but decodes into the caller's slices.
 func (r *reader[T]) Fill(ctx context.Context, vs []T, times []model.Timestamp) (int, source.Status, error) {
 	if err := ctx.Err(); err != nil || r.done {
 		return 0, source.Status{Done: err == nil}, err

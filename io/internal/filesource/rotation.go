@@ -11,7 +11,8 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// An entry is lost if a scan does not find its file. A successor is another file with the same content: a compressed
+// An entry is lost if a scan does not find its file. A successor, or rotated copy, is another file
+// with the same content: a compressed
 // archive, or the copy made before truncation. Reading resumes in the successor at the same offset.
 
 // findSuccessors finds the files that now hold the lost entries' content. It returns the other entries, by stem.

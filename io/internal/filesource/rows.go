@@ -36,7 +36,7 @@ func (in *Input) Row() (row int64, known bool) {
 // Stop returns the split's end offset. It may decrease between decoder calls, but never below Offset.
 func (in *Input) Stop() int64 { return in.stop }
 
-// ClaimUpTo records that the split has claimed all offsets before place.
+// ClaimUpTo records that the split has claimed all offsets before the offset place.
 func (in *Input) ClaimUpTo(place int64) { in.base = max(in.base, place) }
 
 // SetRow sets the index of the next row. A decoder calls it before emitting the preceding row.

@@ -139,7 +139,8 @@ func (s *Files) Describe() string {
 // followedSuffix ends the description of a source that follows its files.
 const followedSuffix = ", followed"
 
-// Continues reports whether the source follows the same files as the source described by was, differing only in read
+// Continues reports whether the source follows the same files as the previous source, whose description
+// is the argument was, differing only in read
 // options. An error explains why it cannot resume. It is used by the upgrade compatibility check.
 func (s *Files) Continues(was string) (bool, error) {
 	switch {
@@ -174,10 +175,10 @@ func (s *Files) Finds(file string) bool {
 	return unescape(pattern) != path && matchesPattern(pattern, path)
 }
 
-// Moves implements [source.Movable].
+// Moves implements [source.Movable]. It reports whether the source can resume after its files are relocated.
 func (s *Files) Moves() bool { return s.Bounded() }
 
-// Moved implements [source.Movable].
+// Moved implements [source.Movable]. It maps a checkpointed split to the current location of its file.
 func (s *Files) Moved(split source.Split) (source.Split, error) {
 	split, err := relocateSplit(s.store(), s.pattern(), split)
 	if err != nil {
@@ -221,7 +222,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return splits, nil
 }
 
-// Newer returns the matching files modified after than. The direct runner uses it to warn that they will not be
+// Newer returns the matching files modified after the given time. The direct runner uses it to warn that they will not be
 // read.
 func (s *Files) Newer(than time.Time) (newer []string) {
 	if !s.Bounded() {
@@ -254,7 +255,7 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 	return s.examineAll(ctx, found)
 }
 
-// splitFile divides f into roughly equal ranges of at least share bytes.
+// splitFile divides f into roughly equal ranges; share is their minimum size in bytes.
 func (s *Files) splitFile(f File, share int64) []source.Split {
 	if f.Size == 0 {
 		return nil

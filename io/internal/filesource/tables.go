@@ -35,7 +35,7 @@ var tableFormats = []tableFormat{
 // hands out the source.
 func RejectTables(s *Files) { s.cachedStore = &tableGuard{store: s.store()} }
 
-// tableGuard is a store whose list fails if a file belongs to a table of a tableFormat.
+// tableGuard is a store whose list method fails if a file belongs to a Delta Lake, Iceberg or Hudi table.
 type tableGuard struct {
 	store
 	mu sync.Mutex

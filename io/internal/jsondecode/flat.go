@@ -25,7 +25,8 @@ import (
 // the value, or -1 to give up.
 type valueDecoder func(b []byte, i int, p unsafe.Pointer) int
 
-// flatDecoderOf returns the decoder of t, whose shape is s, or nil if t is not supported. The outer types contain t.
+// flatDecoderOf returns the decoder of t, whose shape is s, or nil if t is not supported. The outer argument lists
+// the types that enclose t.
 func flatDecoderOf(t reflect.Type, s *Shape, outer []reflect.Type) valueDecoder {
 	switch methods := reflect.PointerTo(t); {
 	case t == timeType:
@@ -69,7 +70,7 @@ type expectedMember struct {
 	// Comparing words is faster than comparing strings.
 	words, masks [maxExpectedBytes / 8]uint64
 	len          int
-	field        int // -1 if the key has none
+	field        int // -1 if the key matches no field
 }
 
 func newExpectedMember(text []byte, field int) expectedMember {
@@ -206,7 +207,8 @@ func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int
 	return SkipSpace(b, colon+1), d.find(b[i+1 : end])
 }
 
-// resynchronize returns the member to expect after one of the given field, where next was expected.
+// resynchronize returns the index of the member to expect after an unexpected member of the given field. The next
+// argument is the index that was expected.
 func resynchronize(expected []expectedMember, next, field int) int {
 	for i := next; field >= 0 && i < min(len(expected), next+4); i++ {
 		if expected[i].field == field {

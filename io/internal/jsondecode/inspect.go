@@ -30,7 +30,7 @@ type recordInspector struct {
 	// folded and exact are stacks with a segment for each open object.
 	folded []caseFoldedKey
 	exact  []bool // by field
-	text   []byte // the replacements of the edits
+	text   []byte // the replacement text of the edits
 	out    []byte
 
 	size        int  // estimated decoded bytes

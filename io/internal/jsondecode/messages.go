@@ -25,7 +25,7 @@ func NewMessageDecoder(t reflect.Type, timeLayout string, zone *time.Location, m
 	return d.(*Decoder)
 }
 
-// ErrNull is the error for a message that is null, if its type is not [IsNullable]. Decoding it would silently give
+// ErrNull is the error for a message that is null, if [IsNullable] is false for its type. Decoding it would silently give
 // the zero value.
 var ErrNull = errors.New("unexpected JSON null; decode into a pointer")
 

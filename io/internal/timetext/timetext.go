@@ -18,7 +18,7 @@ type Parser struct {
 	// Layout is a layout of [time.Parse], or unix, unixms, unixus or unixns. If it is set, the only other
 	// accepted spelling is RFC 3339.
 	Layout string
-	// Zone applies to timestamps without a zone, and resolves abbreviations. Nil is UTC.
+	// Zone applies to timestamps without a zone, and resolves abbreviations. Nil means UTC.
 	Zone *time.Location
 }
 

@@ -12,7 +12,7 @@ var unambiguousZoneOffsets = map[string]int{
 	"NZST": 12, "NZDT": 13, "EDT": -4, "MDT": -6, "PDT": -7, "AKDT": -8, "AKST": -9, "HST": -10,
 }
 
-// applyZone returns the instant at which clocks in zone show wall. zone is the text after the time of day in s.
+// applyZone returns the instant at which clocks in zone show the time wall. zone is the text after the time of day in s.
 func (p Parser) applyZone(s string, wall time.Time, zone string) (time.Time, error) {
 	zone = strings.TrimSpace(zone)
 	switch zone {

@@ -17,7 +17,7 @@ type protoMessage struct {
 	position []int
 }
 
-// forProtoMessage returns the layout for the named message in the .proto text schema. Each encoded message is prefixed with
+// forProtoMessage returns the codec for the named message in the .proto text schema. Each encoded message is prefixed with
 // its index path.
 func (l layout[T]) forProtoMessage(schema string, name protoreflect.FullName) (layout[T], error) {
 	all := messagesOf(schema)

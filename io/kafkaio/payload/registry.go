@@ -64,7 +64,7 @@ type schemaMismatchError struct{ error }
 
 func (m schemaMismatchError) Unwrap() error { return m.error }
 
-// A registry caches the layout of each schema seen.
+// A registry caches the codec of each schema seen.
 type registry[T any] struct {
 	server *registryClient
 	bind   func(schemas []string) (layout[T], error)
@@ -80,12 +80,12 @@ type registry[T any] struct {
 type registryClient struct {
 	client *sr.Client
 	kind   sr.SchemaType
-	// unknownIDs holds the IDs that were retried without success after the time since.
+	// unknownIDs holds the IDs that were retried without success in the period that began at since.
 	unknownIDs map[int]bool
 	since      time.Time
 }
 
-// A layoutBinder builds the layout for the last of schemas. The earlier ones are its references.
+// A layoutBinder builds the codec for the last of schemas. The earlier ones are its references.
 type layoutBinder func(schemas []string) error
 
 const (

@@ -43,7 +43,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// A Log is a [msglog.Log].
+// A Log stores an inbox's entries in a Pebble database. It implements [msglog.Log].
 type Log struct {
 	o  Options
 	db *pebble.DB
@@ -200,7 +200,7 @@ func (l *Log) Bounds(context.Context) (first, end int64, err error) {
 	return l.first, l.durable, nil
 }
 
-// Release implements [msglog.Log].
+// Release implements [msglog.Log]. It allows the entries before a checkpointed position to be deleted.
 func (l *Log) Release(_ context.Context, p msglog.Position) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

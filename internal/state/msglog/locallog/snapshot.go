@@ -65,7 +65,7 @@ func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
 	return nil
 }
 
-// changes implements [checkpoint.Changes].
+// changes is an incremental update of the log's copy in the checkpoint store. It implements [checkpoint.Changes].
 type changes struct {
 	db         *pebble.DB
 	prefix     []byte
@@ -82,6 +82,7 @@ func (c *changes) Drops() iter.Seq2[[]byte, []byte] {
 	}
 }
 
+// Gone yields the individually deleted keys. There are none, because Drops deletes whole key ranges.
 func (*changes) Gone() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
 func (c *changes) Puts() iter.Seq2[[]byte, []byte] {

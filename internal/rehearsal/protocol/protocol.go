@@ -22,7 +22,7 @@ const Version = 1
 const Flag = "rehearse"
 
 // FlagUsage describes Flag. The command refuses to start an executable that does not contain this text, because a
-// program that ignores its flags would run in earnest. The text must therefore never change.
+// program that ignores its flags would run as a real job. The text must therefore never change.
 const FlagUsage = "set by \"millrace rehearse\": run from the checkpoint copy in this `directory`, and record the output there instead of writing it"
 
 // StateDir returns the path of the private state directory in dir.
@@ -53,7 +53,7 @@ type Result struct {
 
 // An Input summarizes the elements that a source has produced.
 type Input struct {
-	// Splits has the number of elements by split ID.
+	// Splits maps each split ID to its element count.
 	Splits map[string]int64
 	// Digest is a hash of the elements' values that does not depend on their order. Two digests are comparable only
 	// if Type, the structure of the element type, is equal.
@@ -78,7 +78,7 @@ type Record struct {
 	Retraction       bool `json:",omitempty"`
 	// Speculative is set if the value depends on when a trigger has fired, as for an early or late pane.
 	Speculative bool `json:",omitempty"`
-	// Replaces is set if the record replaces those with the same sink, key and window, and a lower Pane index.
+	// Replaces is set if the record replaces earlier records with the same sink, key and window, and a lower Pane index.
 	Replaces bool  `json:",omitempty"`
 	Pane     int64 `json:",omitempty"`
 }

@@ -28,7 +28,7 @@ func (j *Job) CallsOf(from ImportedState, group int) (*PendingCalls, error) {
 	for _, cell := range c.Cells {
 		list := from.Open(binary.BigEndian.AppendUint32(nil, cell.ID), binary.BigEndian.AppendUint32(nil, cell.ID+1))
 		for list.Next() {
-			if key := list.Key(); backend.OwnerOfGroup(int(binary.BigEndian.Uint16(key[len(key)-2:])), from.Groups, j.Groups) == group { // these keys end with their key group
+			if key := list.Key(); backend.OwnerOfGroup(int(binary.BigEndian.Uint16(key[len(key)-2:])), from.Groups, j.Groups) == group { // the keys of pending calls end with their key group
 				c.Entries = append(c.Entries, [2][]byte{bytes.Clone(key), bytes.Clone(list.Value())})
 			}
 		}
@@ -56,7 +56,7 @@ func (c *PendingCalls) Err() error {
 	}
 	for _, cell := range c.Cells {
 		if !slices.Contains(c.taken, cell.Name) {
-			return fmt.Errorf("the pipeline no longer has %s, which holds pending elements; start the version that was restored once more", cell.Name)
+			return fmt.Errorf("the pipeline no longer has %s, which holds pending elements; restart with the pipeline version whose state was restored", cell.Name)
 		}
 	}
 	return nil

@@ -23,7 +23,7 @@ type Cell struct {
 
 // ImportedState is state saved by another runner.
 type ImportedState struct {
-	// Groups is its number of key groups.
+	// Groups is the number of key groups of the imported state.
 	Groups int
 	Cells  []Cell
 	// Open iterates over the entries with keys in [start, end).
@@ -94,7 +94,7 @@ func (t *Task) currentState() (savedState, error) {
 	return savedState{saved.savedIdentity, saved.times, true, saved.iterate}, nil
 }
 
-// importIntoStore loads the share of from that belongs to task index of n into a new store, and saves it. It also
+// importIntoStore loads one task's share of the imported state into a new store, and saves it. It also
 // returns the state cell names by ID.
 func (j *Job) importIntoStore(s *plan.Stage, from ImportedState, groups, index, n int) (store *backend.Store, names map[uint32]string, err error) {
 	names, foreign := map[uint32]string{}, map[string]Cell{}

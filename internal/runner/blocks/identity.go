@@ -29,7 +29,7 @@ type identity struct {
 	// Unsaved is set if the state was kept only in memory; see [Job.OpenInMemory].
 	Unsaved bool `json:"unsaved,omitempty"`
 	// Alike distinguishes the unnamed transforms that could be assigned each other's names. It is nil if the user
-	// named this one.
+	// named this transform.
 	Alike map[string][]string `json:"alike,omitempty"`
 
 	marks lineage.Signature // signature of the transform; not saved

@@ -69,10 +69,10 @@ func (p *exchangePort) encode(number int, batch any) (_ []byte, err error) {
 // largeBlock is the size above which a block takes over its buffer instead of being copied.
 const largeBlock = 1 << 20
 
-// Get implements [engine.Pool].
+// Get returns an empty batch from the pool. It implements [engine.Pool].
 func (p *exchangePort) Get() any { return p.pool.Get() }
 
-// Put implements [engine.Pool].
+// Put returns a batch to the pool for reuse. It implements [engine.Pool].
 func (p *exchangePort) Put(batch any) { p.pool.Put(batch) }
 
 // NewJob plans p. The error lists all construction errors, and all element and state types that cannot be encoded.

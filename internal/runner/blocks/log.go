@@ -77,7 +77,7 @@ func (s *logState) size() (n int) {
 var errCorruptLog = errors.New("corrupt state log for key group")
 
 // replayLog reads a log backwards, so that only the latest value of each key is retained and deleted keys are skipped.
-// Each piece must contain whole entries.
+// Each piece of the log must contain whole entries.
 func replayLog(pieces ...[]byte) (*logState, error) {
 	var all [][]byte
 	for _, log := range pieces {
@@ -131,7 +131,7 @@ func appendTimes(b []byte, at Times) []byte {
 	return b
 }
 
-// A logMutation is one mutation in a log entry. Its value is the new value for a put, or the end of the range for a drop.
+// A logMutation is one mutation in a log entry. Its value is the new value for a put, or the end key for a range deletion.
 type logMutation struct {
 	kind       byte
 	key, value []byte

@@ -8,7 +8,7 @@ import (
 // This file supports runners without built-in watermarks. Each task publishes its Mark after a bundle, and
 // downstream tasks take the minimum, as in the direct runner. Such a runner never calls Advance.
 
-// A Mark is the progress of a task.
+// A Mark is a task's output watermark, with its idle and loaded status.
 type Mark struct {
 	// Watermark is a lower bound on the event times of its future output, except for late elements.
 	Watermark model.Timestamp

@@ -17,7 +17,7 @@ type siblingSignature struct {
 	featuresByName map[string][]string
 }
 
-// siblingsByStage returns the siblings of each stage.
+// siblingsByStage returns the siblingSignature of each stage.
 func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 	p := pl.Pipeline
 	steps := lineage.StepsOf(p, engine.Describe)

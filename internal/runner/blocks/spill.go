@@ -19,11 +19,11 @@ type SpillTable interface {
 	DiscardOverlay()
 }
 
-// A MemoryPool is the memory budget that the spilling tasks of a process share. Each gets an equal part, and may use
-// what the others do not.
+// A MemoryPool is the memory budget that the spilling tasks of a process share. Each task gets an equal share, and
+// may also use memory that the other tasks leave unused.
 type MemoryPool struct {
 	Bytes int64
-	// Allocate is as in [backend.SpillConfig].
+	// Allocate allocates memory for compressed entries; see [backend.SpillConfig].
 	Allocate func(n int) (b []byte, free func())
 
 	tasks, resident atomic.Int64
@@ -40,13 +40,13 @@ type spiller struct {
 	table  SpillTable
 	pool   *MemoryPool
 	config backend.SpillConfig
-	joined bool  // the task counts in the pool
-	share  int64 // its part of the pool's resident bytes
+	joined bool  // the task is counted as a member of the pool
+	share  int64 // the task's share of the pool's resident bytes
 	// evicted is the log of the evictions since the last Finish. finished is the log that Finish returned, until it is
 	// committed.
 	evicted, finished []byte
 	awaitsCommit      bool
-	uncommitted       int64 // its part of the pool's uncommitted bytes
+	uncommitted       int64 // the task's share of the pool's uncommitted bytes
 }
 
 // OpenSpilling is [Job.OpenTable] for a task that keeps only part of its state in memory. After each Finish, the caller
@@ -86,7 +86,7 @@ func (s *spiller) countUncommitted() {
 	s.uncommitted = n
 }
 
-// rebalance updates the task's budget. Here and below, s may be nil.
+// rebalance updates the task's budget. In this and the following methods, s may be nil.
 func (s *spiller) rebalance() {
 	if s == nil || !s.task.store.IsSpillable() {
 		return
@@ -128,7 +128,7 @@ func (t *Task) NeedsCommit() bool {
 	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict() || t.HasEvicted() && t.spill.pool.IsCongested())
 }
 
-// NotifyCommitted notifies the task that its table has the log of the last Finish.
+// NotifyCommitted notifies the task that the log of the last Finish has been applied to its table.
 func (t *Task) NotifyCommitted() error {
 	s := t.spill
 	if s == nil || !s.awaitsCommit {
@@ -144,10 +144,10 @@ func (t *Task) NotifyCommitted() error {
 	return nil
 }
 
-// SpillStats holds the counts of a [backend.SpillConfig].
+// SpillStats holds the spill counters of a [backend.SpillConfig].
 type SpillStats struct{ Compressed, Evicted, Loaded, Resident int64 }
 
-// SpillStats returns the task's counts, which are zero if it does not spill.
+// SpillStats returns the task's spill counters, which are zero if it does not spill.
 func (t *Task) SpillStats() SpillStats {
 	if t.spill == nil {
 		return SpillStats{}

@@ -73,7 +73,8 @@ func ReplaceTable(table TableWriter, log [][]byte) error {
 // snapshotEntryBytes is the approximate size of the entries that SnapshotTable writes.
 const snapshotEntryBytes = 256 << 10
 
-// SnapshotTable passes a log that builds the table to write, one entry at a time. The entry is valid only during the call.
+// SnapshotTable converts a table to an equivalent log, and calls write with each log entry. The entry is valid only
+// during the call.
 func SnapshotTable(from TableReader, write func(entry []byte) error) (err error) {
 	times, found, err := from.Get(timesKey, nil)
 	if err != nil || !found {

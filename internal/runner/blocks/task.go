@@ -53,7 +53,7 @@ type Times struct{ Watermark, Out, Now model.Timestamp }
 
 // A Result is the output of a bundle.
 type Result struct {
-	// Blocks are for other stages.
+	// Blocks holds the output for downstream stages.
 	Blocks []Block
 	// Log is to be appended to the task's log. It may be empty.
 	Log []byte
@@ -62,7 +62,7 @@ type Result struct {
 	Next, NextNow, Hold model.Timestamp
 	// Reached is the watermark of the task's input. With side inputs, it is MinTimestamp.
 	Reached model.Timestamp
-	// Splits are the unread remainders, and Watermark is a lower bound on the event times of their elements.
+	// Splits are the unread remainders of a source's splits, and Watermark is a lower bound on the event times of their elements.
 	Splits    []source.Split
 	Watermark model.Timestamp
 	// Ended lists the finished splits, if their source needs to be notified.
@@ -281,13 +281,13 @@ func (t *Task) Idle() bool {
 	return len(splits) > 0 && !slices.ContainsFunc(splits, func(s engine.SplitProgress) bool { return !s.Idle })
 }
 
-// Counts calls visit with the counts so far, by transform.
+// Counts calls visit with the current counters of each transform.
 func (t *Task) Counts(visit func(*model.Node, engine.Counts)) { t.task.Counts(visit) }
 
 // Now returns the processing time of scripted sources, or false if there are none.
 func (t *Task) Now() (now model.Timestamp, scripted bool) { return t.task.Now() }
 
-// encodeOutputBlocks encodes the task's output batches as blocks with the lower bound at.
+// encodeOutputBlocks encodes the task's output batches as blocks. Their event-time lower bound is at.
 func (t *Task) encodeOutputBlocks(at model.Timestamp) error {
 	for _, e := range t.task.Outbox() {
 		m := e.Message

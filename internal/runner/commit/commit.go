@@ -19,7 +19,7 @@ type Attempt struct {
 	Relocated bool
 }
 
-// An Outcome is the meaning of a call's result.
+// An Outcome classifies the result of a Commit call.
 type Outcome int
 
 const (
@@ -29,7 +29,7 @@ const (
 	Failed
 	// Lost means that output was deleted before its commit. Retrying cannot help.
 	Lost
-	// Discarded is Lost when the user has allowed it.
+	// Discarded means that output was lost, and the user has allowed the loss.
 	Discarded
 	// Consumed means that missing output is assumed to have been committed earlier, and removed by its readers.
 	Consumed

@@ -32,7 +32,7 @@ type Request struct {
 	// Stop ends the process after the checkpoint. Drain ends the input before the checkpoint, so that all windows
 	// and event-time timers fire first.
 	Stop, Drain bool
-	// SkipBacklog makes a drain end the input where it is. Otherwise the input that exists now is read first.
+	// SkipBacklog makes a drain stop reading immediately. Otherwise the current backlog is read first.
 	SkipBacklog bool
 	// Report requests only the job's report.
 	Report bool
@@ -42,7 +42,7 @@ type Request struct {
 	Inspect json.RawMessage `json:",omitempty"`
 }
 
-// A Query is a runners.Query whose keys are text. They are bytes here, since strings in JSON must be UTF-8.
+// A Query is a runners.Query whose keys are text. The keys are byte slices here, because strings in JSON must be UTF-8.
 type Query struct {
 	Table         string
 	Key, From, To *[]byte
@@ -53,7 +53,7 @@ type Query struct {
 // A Response is the result of a Request.
 type Response struct {
 	Checkpoint uint64
-	Dir        string // of the checkpoint, below the state directory; "" after a stop that took none
+	Dir        string // checkpoint path within the state directory; "" after a stop without a checkpoint
 	Error      string
 	Report     json.RawMessage
 	Rows       json.RawMessage // a runners.Answer

@@ -43,7 +43,7 @@ type Observation struct {
 	Report runners.Report
 	// Tasks is indexed by stage ID. It is nil between attempts.
 	Tasks [][]Task
-	// Holder returns what holds back a task's watermark.
+	// Holder returns the cause of a task's watermark hold.
 	Holder func(stage, task int) engine.HoldCause
 	// Quarantines reports that quarantine is enabled.
 	Quarantines bool
@@ -293,7 +293,7 @@ func (t *analysisPass) trackWatermarks() {
 		at := t.outputWatermark(id)
 		if s.Head.Class != model.Source {
 			in := t.Tasks[id][t.lowestInputTask(id)].In
-			if !s.Head.Traits.LooksUp || at > in { // else its elements may wait for a side input
+			if !s.Head.Traits.LooksUp || at > in { // otherwise its elements may wait for a side input
 				at = in
 			}
 		}

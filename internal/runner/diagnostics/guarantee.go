@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// An Output is a sink, or a ForEach.
+// An Output is a transform with external effects: a sink or a ForEach.
 type Output struct {
 	Name    string
 	Sink    engine.SinkSpec // nil for ForEach

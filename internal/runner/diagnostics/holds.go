@@ -17,7 +17,7 @@ import (
 // This file determines what holds results back. It follows the lowest watermark upstream, from the waiting window to
 // the responsible split, timer, call or task.
 
-// A holdChain is a hold with its cause.
+// A holdChain explains why results are held back, as a chain of links that ends at the root cause.
 type holdChain struct {
 	runners.Hold
 	stage *plan.Stage
@@ -80,7 +80,7 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	return h
 }
 
-// externalHold returns the links if results wait for a commit, a checkpoint or a restart rather than a watermark.
+// externalHold returns the hold chain's links if results wait for a commit, a checkpoint or a restart rather than a watermark.
 func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
 	r, at := &t.Report, model.MinTimestamp
 	if s.ID < len(r.Stages) {
@@ -116,7 +116,7 @@ func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners
 	return append(links, runners.Link{Kind: runners.TransformLink, Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoteFirstLine(f.Error))}), f.At
 }
 
-// firstLink returns the first link, and whether results depend on a watermark that can stall.
+// firstLink returns the first link of a hold chain, and whether results depend on a watermark that can stall.
 func (t *analysisPass) firstLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
 	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].at}
 	next := slices.MinFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.Due, b.Due) })
@@ -248,7 +248,7 @@ func (t *analysisPass) holdingTaskLink(s *plan.Stage, task int) runners.Link {
 	return l
 }
 
-// sourceLinks returns the last links of a chain.
+// sourceLinks returns the final links of a hold chain that ends at a source.
 func (t *analysisPass) sourceLinks(s *plan.Stage, stalled bool) (links []runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == s.Head.Name })]
 	l := runners.Link{Kind: runners.SourceLink, Name: src.Name, Stage: s.ID, Watermark: t.outputWatermark(s.ID)}
@@ -334,7 +334,7 @@ func (t *analysisPass) describeTask(i int) string {
 	return fmt.Sprint("task ", i)
 }
 
-// lastHungTaskLink returns the most downstream hung task or call. Upstream hangs may be caused by it.
+// lastHungTaskLink returns the most downstream hung task or call. That hang may cause the upstream ones.
 func (t *analysisPass) lastHungTaskLink() *runners.Link {
 	for stage := len(t.Tasks) - 1; stage >= 0; stage-- {
 		if l := t.hungTaskLink(stage); l != nil {

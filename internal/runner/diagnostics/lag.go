@@ -103,7 +103,7 @@ func estimateQueueDelay(length, done int64, in time.Duration) time.Duration {
 	return time.Duration(float64(in) * min(float64(length)/float64(done), 1e6))
 }
 
-// slowWatermarkDiagnostic reports a live source whose watermark moves, but has lost time against the clock.
+// slowWatermarkDiagnostic reports a live source whose watermark moves, but has fallen behind the wall clock.
 func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 	at := t.minSplitWatermark(stage)
 	if at <= model.MinTimestamp || at >= model.EndOfGlobalWindow {
@@ -134,8 +134,8 @@ func (t *analysisPass) slowWatermarkDiagnostic(stage int) *runners.Diagnostic {
 		"If the source has unread input instead: "+t.capacityAdvice())
 }
 
-// minSplitWatermark returns the lowest watermark of a source's active splits, or MaxTimestamp. Unlike that of the
-// stage, it is not held by service calls.
+// minSplitWatermark returns the lowest watermark of a source's active splits, or MaxTimestamp. Unlike the stage's
+// watermark, it is not held by service calls.
 func (t *analysisPass) minSplitWatermark(stage int) model.Timestamp {
 	at := model.MaxTimestamp
 	for _, src := range t.Report.Sources {
@@ -148,7 +148,7 @@ func (t *analysisPass) minSplitWatermark(stage int) model.Timestamp {
 	return at
 }
 
-// slowQueueDiagnostic reports elements that were read, and wait for a stage.
+// slowQueueDiagnostic reports elements that were read but are still queued for a stage.
 func (t *analysisPass) slowQueueDiagnostic(stage int) *runners.Diagnostic {
 	s, was := t.Report.Stages[stage], t.sampleOlderThan(time.Minute)
 	var wait time.Duration

@@ -60,7 +60,7 @@ func disorderBound(src *model.Node) (timestats.Bound, bool) {
 	return timestats.Bound{}, false
 }
 
-// disorderReport returns nil if the disorder of src is unknown.
+// disorderReport reports how far out of order the input of src was. It returns nil if that is unknown.
 func disorderReport(src *model.Node) *runners.DisorderReport {
 	b, ok := disorderBound(src)
 	if !ok || b.Delays.Elements == 0 {
@@ -73,7 +73,7 @@ func disorderReport(src *model.Node) *runners.DisorderReport {
 	return r
 }
 
-// disorderSummary describes the cost of each setting for the sources upstream of n that have had late elements.
+// disorderSummary describes the cost of each out-of-orderness bound for the sources upstream of n that have had late elements.
 func disorderSummary(n *model.Node) string {
 	var parts []string
 	for src := range disorderBounds(n) {
@@ -84,7 +84,7 @@ func disorderSummary(n *model.Node) string {
 	return strings.Join(parts, ". ")
 }
 
-// upstreamSources returns the sources that cs come from, directly or through transforms.
+// upstreamSources returns the sources that the collections cs come from, directly or through transforms.
 func upstreamSources(cs []*model.Collection) (sources []*model.Node) {
 	seen := map[*model.Node]bool{}
 	var visit func([]*model.Collection)

@@ -43,7 +43,8 @@ func (w *Warnings) Check(report runners.Report) {
 	}
 }
 
-// Drops is the subset of Check that is valid for a report that covers only some key groups.
+// Drops logs only the warnings about dropped elements. Unlike Check, it is valid for a report that covers only some
+// key groups.
 func (w *Warnings) Drops(report runners.Report) { w.logDroppedElements(report.ThisAttempt(), 2) }
 
 // End logs the warnings from the final report that have not been logged yet.

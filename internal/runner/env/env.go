@@ -20,7 +20,7 @@ type Driver interface {
 	FS() vfs.FS
 	// Now is the time of the wall clock.
 	Now() time.Time
-	// AfterFunc makes Next call f once d has passed. Stop cancels this.
+	// AfterFunc makes Next call f once d has passed. Stopping the returned Timer cancels the call.
 	AfterFunc(d time.Duration, f func()) Timer
 	Limits() Limits
 	// Next chooses the action to take at m. An error fails the job, which may then restart.
@@ -37,7 +37,7 @@ type Timer interface{ Stop() bool }
 type Limits struct {
 	// Batch is the maximum number of records in a message.
 	Batch int
-	// Mailbox is the number of messages queued for a task at which its senders block.
+	// Mailbox is the capacity of a task's message queue. Senders block when the queue is full.
 	Mailbox int
 	// Messages is the number of messages that a task processes in one scheduling step.
 	Messages int

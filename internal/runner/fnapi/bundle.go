@@ -224,7 +224,7 @@ type Application struct {
 	After time.Duration
 }
 
-// Resume returns a to the runner as a residual.
+// Resume returns unfinished work to the runner as a residual.
 func (b *Bundle) Resume(a *Application) { b.residuals = append(b.residuals, a.toDelayedProto()) }
 
 // finish waits for pending state writes, then flushes and closes the outputs.
@@ -247,7 +247,7 @@ func (b *Bundle) finish() error {
 }
 
 func (b *Bundle) notifyEnded(err error) {
-	b.writes.Wait() // so that no write fails after this
+	b.writes.Wait() // so that no state write fails after the bundle has ended
 	for _, f := range b.onEnd {
 		f(err)
 	}

@@ -35,7 +35,7 @@ func (w *worker) dataStreamFor(url string) (*dataStream, error) {
 }
 
 // receiveData puts the received blocks into the inboxes until the channel ends. The next
-// bundle opens a new one.
+// bundle opens a new channel.
 func (w *worker) receiveData(s *dataStream) {
 	for {
 		m, err := s.stream.Recv()

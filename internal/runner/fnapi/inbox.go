@@ -9,7 +9,7 @@ import (
 // A dataBlock is a received chunk of encoded elements or timers for one bundle.
 type dataBlock struct {
 	transform string
-	family    string // of timers; "" for elements
+	family    string // timer family; "" for elements
 	data      []byte
 	last      bool // the last block of the transform or family
 }
@@ -76,7 +76,7 @@ func (in *inputBuffer) claimInbox(id string, urls []string) (*bundleInbox, error
 	}
 	box := in.inboxFor(id)
 	if box.claimed {
-		return nil, fmt.Errorf("fnapi: the runner sent the bundle %s twice at once", id)
+		return nil, fmt.Errorf("fnapi: the runner sent bundle %s again while it was still running", id)
 	}
 	if in.ended[id] {
 		delete(in.ended, id) // the runner reuses the ID, so stop dropping its data
@@ -137,7 +137,7 @@ func (box *bundleInbox) nextBlock() (dataBlock, error) {
 	return b, nil
 }
 
-// countBlocks returns the number of waiting blocks for which last is true.
+// countBlocks returns the number of queued blocks that satisfy the predicate.
 func (box *bundleInbox) countBlocks(last func(*dataBlock) bool) (n int) {
 	box.in.mu.Lock()
 	defer box.in.mu.Unlock()

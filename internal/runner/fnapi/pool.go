@@ -40,8 +40,7 @@ func NewPool(ctx context.Context, o Options) *Pool {
 // Register registers the pool's service with s.
 func (p *Pool) Register(s *grpc.Server) { fnpb.RegisterBeamFnExternalWorkerPoolServer(s, p) }
 
-// StartWorker implements the service. If there is a worker with the same id for the same address,
-// it is replaced.
+// StartWorker starts a worker on a runner's request. It replaces any worker with the same ID and address.
 func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fnpb.StartWorkerResponse, error) {
 	o := p.options
 	o.ID, o.caller = r.GetWorkerId(), callerHost(ctx)
@@ -81,7 +80,7 @@ func (p *Pool) StartWorker(ctx context.Context, r *fnpb.StartWorkerRequest) (*fn
 	return &fnpb.StartWorkerResponse{}, nil
 }
 
-// StopWorker implements the service. It returns after the worker has exited. The request carries only an ID, so if
+// StopWorker stops a worker on a runner's request, and waits for it to exit. The request carries only an ID, so if
 // several runner processes have used that ID, StopWorker does nothing: the worker exits when its control stream
 // closes.
 func (p *Pool) StopWorker(ctx context.Context, r *fnpb.StopWorkerRequest) (*fnpb.StopWorkerResponse, error) {

@@ -28,7 +28,7 @@ func (s Security) Check() error {
 	return nil
 }
 
-// A Dialer opens the connection to an address; nil is TCP.
+// A Dialer opens the connection to an address; nil means TCP.
 type Dialer func(ctx context.Context, address string) (net.Conn, error)
 
 const flowControlWindow = 4 << 20 // flow control window per stream, in bytes

@@ -39,7 +39,7 @@ func (b *Bundle) SetSplitter(s Splitter) {
 	b.readPos.splitter = s
 }
 
-// advance goes to the next element. It returns false if that was split off.
+// advance moves to the next element. It returns false if that element was split off.
 func (r *readPosition) advance() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

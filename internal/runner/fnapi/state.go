@@ -113,7 +113,7 @@ func (e *stateError) Error() string {
 
 func (e *stateError) Unwrap() error { return e.err }
 
-// sendStateRequest sends a state request. It calls answered exactly once, possibly from another goroutine.
+// sendStateRequest sends a state request. It calls the answered callback exactly once, possibly from another goroutine.
 func (b *Bundle) sendStateRequest(bag Bag, r *fnpb.StateRequest, answered func(*fnpb.StateResponse)) {
 	s, err := b.worker.stateStreamFor(b.desc.stateURL)
 	if err != nil {

@@ -65,7 +65,7 @@ type Timer struct {
 	Key []byte
 	// Tag distinguishes timers of the same key and family.
 	Tag []byte
-	// Clear cancels the timer instead of setting it. It has no times then.
+	// Clear cancels the timer instead of setting it. Fire and Hold are then unused.
 	Clear bool
 	// Fire is the time at which the timer fires. Until then, the transform's output watermark does not pass Hold.
 	Fire, Hold int64
@@ -95,7 +95,7 @@ func skipGlobalWindows(b []byte) (int, error) {
 		return 0, errShort
 	}
 	if n := binary.BigEndian.Uint32(b); n != 1 {
-		return 0, fmt.Errorf("it is in %d windows, not in the global one alone", n)
+		return 0, fmt.Errorf("found %d windows, but expected only the global window", n)
 	}
 	return 4, nil
 }
@@ -107,7 +107,7 @@ func skipPane(b []byte) (int, error) {
 	}
 	numbers := b[0] >> 4
 	if numbers > 2 {
-		return 0, fmt.Errorf("its pane has the unknown encoding %d", numbers)
+		return 0, fmt.Errorf("the pane has the unknown encoding %d", numbers)
 	}
 	n := 1
 	for ; numbers > 0; numbers-- {

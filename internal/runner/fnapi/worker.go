@@ -41,11 +41,11 @@ type Options struct {
 	Control, Logging, Status string
 	Handler                  Handler
 	Security                 Security
-	// Dial opens connections; nil is TCP.
+	// Dial opens connections; nil means TCP.
 	Dial Dialer
 	// Log receives the records that cannot be sent to the runner; nil drops them.
 	Log slog.Handler
-	// InputLimit limits the bytes of buffered input; 0 is 64 MiB.
+	// InputLimit limits the bytes of buffered input; 0 means 64 MiB.
 	InputLimit int
 	// Now returns the time; nil uses the machine's clock.
 	Now func() time.Time

@@ -45,7 +45,7 @@ func New(p *model.Pipeline, sampling, tracing bool, key string) (*Recorder, erro
 	return r, r.selectTraceKey(key, false)
 }
 
-// BeginAttempt starts the trace again, because a restarted job repeats its input since the last checkpoint. It returns
+// BeginAttempt resets the trace, because a restarted job repeats its input since the last checkpoint. It returns
 // the Inspector for the attempt's tasks, which is nil if r is.
 func (r *Recorder) BeginAttempt() engine.Inspector {
 	if r == nil {
@@ -59,7 +59,7 @@ func (r *Recorder) BeginAttempt() engine.Inspector {
 	return r
 }
 
-// Sampler implements [engine.Inspector].
+// Sampler returns the sampler for a transform's input. It implements [engine.Inspector].
 func (r *Recorder) Sampler(n *model.Node, port int) engine.Sampler {
 	for _, s := range r.samplers {
 		if s.node == n {
@@ -69,7 +69,7 @@ func (r *Recorder) Sampler(n *model.Node, port int) engine.Sampler {
 	return nil
 }
 
-// Tracer implements [engine.Inspector].
+// Tracer returns the key tracer of a transform. It implements [engine.Inspector].
 func (r *Recorder) Tracer(n *model.Node) engine.Tracer {
 	for _, t := range r.tracers {
 		if t.node == n {
@@ -79,7 +79,7 @@ func (r *Recorder) Tracer(n *model.Node) engine.Tracer {
 	return nil
 }
 
-// Inspect implements [trace.Source].
+// Inspect answers a request for samples or for a key's trace. It implements [trace.Source].
 func (r *Recorder) Inspect(q trace.Request) (a trace.Response, err error) {
 	if r == nil {
 		r = new(Recorder)
@@ -110,7 +110,7 @@ func (r *Recorder) Inspect(q trace.Request) (a trace.Response, err error) {
 	return a, err
 }
 
-// selectTraceKey traces a key in every transform whose key type accepts the text. "" stops tracing.
+// selectTraceKey traces a key in every transform whose key type accepts the text. An empty key stops tracing.
 func (r *Recorder) selectTraceKey(text string, running bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

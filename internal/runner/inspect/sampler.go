@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// maxSamples is the number of samples that are kept per transform, and again for its selected key.
+// maxSamples is the number of samples that are kept per transform. As many are kept for its selected key.
 const maxSamples = 100
 
 // A sampler keeps the latest samples of a transform's inputs.
@@ -81,7 +81,7 @@ func windowsOf(w *model.Windowing, m *model.Meta) string {
 	return cmp.Or(strings.Join(names, " "), "no window")
 }
 
-// read returns the samples of a key, or of all keys if it is "". With selects, it first starts to sample that key.
+// read returns the samples of a key, or of all keys if it is "". If selects is set, it first starts sampling that key.
 func (s *sampler) read(key string, selects bool) (*trace.Samples, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,13 +11,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A transform's trace ends at the first of these limits. It keeps its beginning, because a replay needs that.
+// A transform's trace ends at the first of these limits. The earliest events are kept, because a replay needs them.
 const (
 	maxEvents     = 10_000
 	maxValueBytes = 8 << 20
 )
 
-// A tracer implements [engine.Tracer].
+// A tracer records the events of the traced key in one transform. It implements [engine.Tracer].
 type tracer struct {
 	*Values
 	node      *model.Node
@@ -46,7 +46,7 @@ func (t *tracer) start(p reflect.Value, partial bool) {
 	}
 }
 
-// restart is start for the same key. The caller holds the Recorder's lock, as do all callers of start.
+// restart discards the trace and begins a new one for the same key. The caller holds the Recorder's lock, as do all callers of start.
 func (t *tracer) restart() { t.start(t.key, false) }
 
 func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
@@ -79,7 +79,7 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	}
 }
 
-// latestAdvances removes an advance that the last one supersedes. There is at most one.
+// latestAdvances removes the time advance, if any, that the newest advance supersedes.
 func latestAdvances(advances []trace.Event) []trace.Event {
 	for i := range len(advances) - 1 {
 		if advances[i].Kind == advances[len(advances)-1].Kind {
@@ -121,7 +121,7 @@ var kinds = map[engine.TraceKind]trace.Kind{
 	engine.TraceDropped: trace.Dropped, engine.TraceTimer: trace.Timer, engine.TracePane: trace.Pane,
 }
 
-// EventOf converts an event of transform n.
+// EventOf converts an engine event of transform n to a [trace.Event].
 func EventOf(n *model.Node, from engine.TraceEvent) trace.Event {
 	e := trace.Event{
 		Kind: kinds[from.Kind], Now: from.Now, Watermark: from.Watermark, At: from.Meta.Timestamp, Port: from.Port,

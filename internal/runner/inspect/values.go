@@ -34,10 +34,10 @@ func NewValues(n *model.Node) *Values {
 	return &Values{node: n, groups: k.Groups}
 }
 
-// Input implements a method of [engine.Tracer].
+// Input converts an input element to text and a literal, for [engine.Tracer].
 func (c *Values) Input(kv reflect.Value) engine.TracedValue { return c.convert(kv.Field(1)) }
 
-// Output implements a method of [engine.Tracer].
+// Output converts an output element to text and a literal, for [engine.Tracer].
 func (c *Values) Output(key *engine.SelectedKey, v reflect.Value) engine.TracedValue {
 	if engine.KeyTypeOf(v.Type()) == engine.KeyTypeOf(c.node.Inputs[0].Type) && key.Matches(v) {
 		v = v.Field(1)
@@ -143,7 +143,7 @@ func marshal(v reflect.Value) (string, error) {
 // maxText is the length in bytes at which the text of a value is cut.
 const maxText = 1000
 
-// describe returns a value's text for people. It never reads a sequence, which may be readable only once.
+// describe returns human-readable text for a value. It never reads a sequence, which may be readable only once.
 func describe(v reflect.Value) string {
 	if v.Kind() == reflect.Func {
 		return typename.Of(v.Type())

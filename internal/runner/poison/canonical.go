@@ -40,7 +40,7 @@ func canonicalText(v reflect.Value) ([]byte, error) {
 		return nil, fmt.Errorf("the element cannot be read: %w", err)
 	}
 	if s.isFull() {
-		return nil, errors.New("the element, with all that it points to, is larger than 64 MiB or nested more than 10,000 times")
+		return nil, errors.New("the element, with all that it points to, is larger than 64 MiB or nested more than 10,000 levels deep")
 	}
 	return s.text, nil
 }

@@ -39,7 +39,7 @@ type FailureHistory struct {
 }
 
 // FailedElementOf returns the element that caused err, or nil. If it cannot be quarantined, exempt is the reason.
-// The function find looks it up in the tasks.
+// The find function looks up the element in the tasks.
 func FailedElementOf(err error, find func(*model.UserError) *engine.FailedElement) (c *engine.FailedElement, exempt string) {
 	var user *model.UserError
 	if errors.As(err, &user) {
@@ -65,7 +65,7 @@ func isPermanentError(err error) bool {
 	return errors.As(err, &p) && p.Permanent()
 }
 
-// RecordFailure counts a failure of c, and arms a rule once the count reaches times. If c cannot be quarantined,
+// RecordFailure counts a failure of c, and arms a rule once c has failed the given number of times. If c cannot be quarantined,
 // exempt is the reason. The tasks argument is the parallelism.
 func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, times, tasks int) (s *FailureHistory, armed bool, exempt string) {
 	s = p.countFailure(c, rules.CheckpointCount())

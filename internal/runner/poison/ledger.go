@@ -12,12 +12,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Ledger implements [engine.Ledger] for all tasks that are restored from the same totals. It is safe for concurrent use.
+// A Ledger records quarantined elements, so that their retractions can be withheld too. It implements [engine.Ledger]
+// for all tasks that are restored from the same totals, and is safe for concurrent use.
 //
 // Invariant: a retraction is withheld only if an equal element, with the same timestamp and window, was quarantined and
 // has not been retracted since.
 type Ledger struct {
-	size atomic.Int64 // of all entries, so that the usual empty ledger needs no lock
+	size atomic.Int64 // total count of all entries, so that the usual empty ledger needs no lock
 
 	mu      sync.Mutex
 	entries map[timestampBucket]map[string]int64
@@ -58,14 +59,14 @@ func (l *Ledger) adjustCount(s timestampBucket, key string, n int64) {
 	l.size.Add(n)
 }
 
-// Add implements [engine.Ledger].
+// Add records a quarantined element. It implements [engine.Ledger].
 func (l *Ledger) Add(op *engine.Op, m *model.Meta, digest string) {
 	key := ledgerKey(m, digest)
 	l.adjustCount(timestampBucket{op.Node.Name, m.Timestamp}, key, 1)
 	op.CountWithheld(key, 1)
 }
 
-// Filter implements [engine.Ledger].
+// Filter withholds the retractions of quarantined elements. It implements [engine.Ledger].
 func (l *Ledger) Filter(op *engine.Op, emit any) any {
 	if !op.QuarantineEnabled() && l.size.Load() == 0 {
 		return emit

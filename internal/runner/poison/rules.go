@@ -106,7 +106,7 @@ func (rs *Rules) listFor(n *model.Node) *ruleList {
 // RulesFor returns the rules of a transform. The caller must not change the list.
 func (rs *Rules) RulesFor(n *model.Node) []*Rule { return rs.listFor(n).list() }
 
-// Arm adds a rule.
+// Arm activates a rule, so that matching elements are quarantined.
 func (rs *Rules) Arm(r *Rule) {
 	g := rs.listFor(r.Node)
 	rs.mu.Lock()
@@ -158,7 +158,7 @@ func (rs *Rules) NewTaskFilter() engine.PoisonFilter {
 // A taskFilter is the [engine.PoisonFilter] of a task.
 type taskFilter struct {
 	rules *Rules
-	lists []*ruleList // of the transforms that it filters
+	lists []*ruleList // rules of the transforms that this task filters
 }
 
 func (*taskFilter) Digest(element reflect.Value) (string, error) { return elementDigest(element) }

@@ -29,7 +29,7 @@ type Assessment struct {
 }
 
 // Record counts the failure err, and arms a rule once its element has failed the given number of times. The function
-// find looks up the element in the tasks, of which tasks run concurrently. If rules is nil, nothing is counted.
+// find looks up the failed element, and tasks is the parallelism. If rules is nil, nothing is counted.
 func (t *Tracker) Record(err error, find func(*model.UserError) *engine.FailedElement, rules *Rules, times, tasks int) (a Assessment) {
 	if a.Element, a.Exempt = FailedElementOf(err, find); a.Exempt != "" || rules == nil {
 		return a

@@ -65,9 +65,9 @@ func (l *Lookup) parseQuery(q runners.Query) (err error) {
 	case q.Key != nil && (q.From != nil || q.To != nil || q.Prefix != "" || q.Limit != 0):
 		return errors.New("a key cannot be combined with a range, prefix or limit")
 	case q.Limit < 0 || q.Limit > runners.MaxRows:
-		return fmt.Errorf("its limit is %d, and must be from 1 to %d; to read more, query again from the next key", q.Limit, runners.MaxRows)
+		return fmt.Errorf("the query's limit is %d, but must be from 1 to %d; to read more, query again from the next key", q.Limit, runners.MaxRows)
 	case q.Prefix != "" && l.leadingString == nil:
-		return fmt.Errorf("it has a prefix, and keys of type %v do not begin with a string, or are ordered by their own encoding; use a range", t)
+		return fmt.Errorf("the query has a prefix, but keys of type %v do not begin with a string, or are ordered by their own encoding; use a range", t)
 	}
 	return engine.CallWithRecover(func() error { // parsing a key may run user code
 		var errs [3]error
@@ -112,7 +112,7 @@ type PartialResult struct {
 	rows      []engine.Row
 }
 
-// EmptyResult returns the empty result, the identity for Merge.
+// EmptyResult returns a result without rows, into which others can be merged.
 func EmptyResult() PartialResult { return PartialResult{watermark: model.MaxTimestamp} }
 
 // Read returns the result from one task, which must be paused.

@@ -23,7 +23,7 @@ func (t Total) Restored() engine.Counts {
 	return engine.Counts{DroppedRestored: t.Dropped, WindowlessRestored: t.Windowless}
 }
 
-// ByName has totals by the name of their transform. A total of zero has no entry.
+// ByName maps transform names to their totals. A total of zero has no entry.
 type ByName map[string]Total
 
 // Add adds t to the total of a transform. It does not retain t's map.
@@ -44,7 +44,7 @@ func (all ByName) Add(name string, t Total) {
 	}
 }
 
-// AddAll adds each total of more.
+// AddAll adds all the given totals to those of the same transforms.
 func (all ByName) AddAll(more ByName) {
 	for name, t := range more {
 		all.Add(name, t)

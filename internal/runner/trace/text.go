@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Caveats returns what a reader must know about the limits of x.
+// Caveats returns warnings about the ways in which the trace is incomplete.
 func (x *Transform) Caveats() (notes []string) {
 	if x.Partial {
 		notes = append(notes, "The trace is partial: it began after the job's first element, so panes may include earlier elements.")

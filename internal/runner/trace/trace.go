@@ -18,7 +18,7 @@ type Source interface {
 	Inspect(Request) (Response, error)
 }
 
-// ErrSamplingOff is the error for a request for samples that are not taken.
+// ErrSamplingOff is returned if samples are requested while sampling is disabled.
 var ErrSamplingOff = errors.New("sampling is off, because samples contain your data; start the job with -sample")
 
 // A Request asks for samples or for the trace. The zero Request asks only what is enabled.
@@ -108,7 +108,7 @@ type Event struct {
 	Window string `json:"window,omitempty"`
 	Pane   string `json:"pane,omitempty"`
 	Port   int    `json:"port,omitempty"`
-	// Text is the value for people, and may be shortened. Literal identifies it exactly; it is "" if that is impossible.
+	// Text is the human-readable value, and may be shortened. Literal encodes the value exactly; it is "" if that is impossible.
 	Text    string `json:"text,omitempty"`
 	Literal string `json:"literal,omitempty"`
 	// Update is an element's position in an atomic update, from 1, or 0. UpdateAt is the update's event time.

@@ -64,7 +64,7 @@ func (r *memoryBudget) hasSpilledEntries() bool {
 	return slices.ContainsFunc(r.all, func(p *spillableWindows) bool { return p.spilledTables > 0 })
 }
 
-// HasOversizedValue reports whether a value must become a part before it grows further. [Store.EvictExcessWindows] converts it once
+// HasOversizedValue reports whether a value must be saved in parts before it grows further. [Store.EvictExcessWindows] converts it once
 // the checkpoint in progress has been committed.
 func (d *Store) HasOversizedValue() bool {
 	return slices.ContainsFunc(d.budget.all, func(p *spillableWindows) bool { return p.hasOversizedEntry })
@@ -147,7 +147,7 @@ func (d *Store) evictWindows(most int64) {
 		if p.preloader != nil && p.preloader.table.segmented {
 			p.preloader.discardReadAhead() // those keys may now be in a segment
 		} else {
-			p.preloader = nil // it may have passed an evicted key
+			p.preloader = nil // the preloader may already be past an evicted key
 		}
 	}
 	r.hasEvicted = true

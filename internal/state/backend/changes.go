@@ -15,7 +15,7 @@ type Changes struct {
 
 // Minimum checkpoint format versions for features that older releases would silently skip.
 const (
-	cellsFormat = 4 // segments, parts, journals, ranks, and side inputs in pieces
+	cellsFormat = 4 // segments, parts, journals, sort indexes, and side inputs in pieces
 	listsFormat = 6 // parts and chunks of lists that are read by key
 )
 

@@ -24,7 +24,7 @@ func compressedBudget(budget int64) int64 {
 	return budget - budget/8
 }
 
-// PrefetchCompressed is [Table.Prefetch] for the compressed entries that some hashes may have.
+// PrefetchCompressed is [Table.Prefetch] for any compressed entries with the given key hashes.
 func (t *Table) PrefetchCompressed(hashes []uint64) (seen int) {
 	if !t.HasCompressedKeys() {
 		return 0
@@ -47,7 +47,7 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 	if !p.mayFitInPage(i) {
 		return false
 	}
-	if p.order != nil && p.marks[i]&savedMark == 0 { // queries can find it only through its rank
+	if p.order != nil && p.marks[i]&savedMark == 0 { // queries can find it only through the sort index
 		p.write(i, &d.next)
 		p.marks[i] = savedMark
 	}
@@ -122,7 +122,7 @@ func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read 
 	return read
 }
 
-// hashOf implements [pagesOwner]. It leaves the decoded key in the scratch key.
+// hashOf hashes an encoded key, for [pagesOwner]. It leaves the decoded key in the scratch key.
 func (p *spillableTable) hashOf(key []byte) uint64 {
 	hash, err := p.state.decodeKey(key, p.Keys)
 	if err != nil {
@@ -131,7 +131,7 @@ func (p *spillableTable) hashOf(key []byte) uint64 {
 	return nonzeroHash(hash)
 }
 
-// spill implements [pagesOwner].
+// spill writes out a record that is evicted from the compressed pages. It implements [pagesOwner].
 func (p *spillableTable) spill(r compressedRecord) {
 	d := p.state.Store
 	group := KeyGroup(p.hashOf(r.key()), d.groups)
@@ -160,7 +160,7 @@ func (p *spillableTable) writeRecord(r compressedRecord, group int, c *Changes) 
 	r.markWritten()
 }
 
-// saveCompressed saves about budget frozen records.
+// saveCompressed saves frozen records. The budget is the approximate number to save.
 func (p *spillableTable) saveCompressed(budget int) (spent int) {
 	d := p.state.Store
 	return p.frozenWriter.save(d, &p.pages, budget, func(r compressedRecord, c *Changes) {

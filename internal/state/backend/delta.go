@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// A deltaBase is a reference value against which a table's other values are delta-encoded. Values consist mostly of
-// similar varints (flags, counts, and unset or nearby times), so the delta works varint by varint. Arbitrary bytes
+// A deltaBase is a reference value, the pattern, against which a table's other values are delta-encoded. Values consist
+// mostly of similar varints (flags, counts, and unset or nearby times), so the delta works varint by varint. Arbitrary bytes
 // are still encoded correctly, with at most three bytes of overhead.
 //
 // A delta is a list of one-byte steps, each holding a kind and the number of pattern bytes to copy first. After the

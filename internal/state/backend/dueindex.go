@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A dueIndex finds the spilled keys that are due next, for one of the [DueTimes]. It is kept in the spill store as
-// keys without values: (state, time kind, key group, time, key). It also contains keys that are in memory; those are
+// A dueIndex finds the spilled keys with the earliest timer or hold, for one of the [DueTimes]. It is kept in the
+// spill store as keys without values: (state, time kind, key group, time, key). It also contains keys that are in memory; those are
 // skipped, because their times may be stale.
 type dueIndex struct {
 	groups []dueGroup      // one per key group of the task
@@ -288,7 +288,7 @@ func (t *Table) NextDue(what int) model.Timestamp {
 	return min(compressed, d.at)
 }
 
-// LoadDueKeys loads compressed and spilled keys that are due by now and before queued, the earliest due time in memory.
+// LoadDueKeys loads compressed and spilled keys that are due by now and before queued, which is the earliest due time in memory.
 // It reports whether it loaded any. It loads a limited number at a time, so call it again before processing each due
 // key.
 func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {

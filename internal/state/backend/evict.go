@@ -15,7 +15,7 @@ const (
 	// overhead of Go's garbage collector with default settings.
 	decodedSizeFactor = 4
 	gcOverheadFactor  = 2
-	// queueBytes is the size of a key in the queues.
+	// queueBytes is the size of a key in the operator's timer queues.
 	queueBytes = 80
 	// entryOverheadBytes is the per-entry overhead of the table's hash index and metadata.
 	entryOverheadBytes = 40
@@ -98,7 +98,7 @@ func (t *Table) EvictExcess() {
 	d.spillConfig.Resident = p.bytes()
 	p.raisedThreshold = min(p.raisedThreshold, d.spillConfig.Resident+d.spillConfig.Bytes/8) // a large entry may have been removed
 	switch over := d.spillConfig.Resident > max(d.spillConfig.Bytes, p.raisedThreshold); {
-	case d.commitPending && over && p.pages.bytes > 0 && p.order == nil: // not for ordered tables: queries need ranks, which are not readable yet
+	case d.commitPending && over && p.pages.bytes > 0 && p.order == nil: // not for ordered tables: queries need the sort index, which is not readable yet
 		p.compressColdEntries()
 	case !d.commitPending && (over || p.pages.bytes > 0 && (len(d.next.full) > 0 || p.pages.isSparse())):
 		p.evictColdEntries()

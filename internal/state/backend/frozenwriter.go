@@ -16,7 +16,7 @@ func (e *frozenRecordWriter) freeze(d *Store, p *compressedPages) {
 	}
 }
 
-// save passes about budget frozen records to write.
+// save calls write for frozen records. The budget is the approximate number of records.
 func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, write func(r compressedRecord, c *Changes)) (spent int) {
 	c := e.changes
 	if c == nil {

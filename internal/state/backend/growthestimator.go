@@ -6,7 +6,7 @@ import "math"
 // and after an element is added. It samples elements because sampling entries would miss hot keys.
 type growthEstimator struct {
 	fixedSize   bool  // values have a fixed size
-	rows        int64 // elements between the previous due element and the next
+	rows        int64 // elements between the previous sample and the next
 	untilSample int64 // elements until the next sample
 	sinceSample int64
 	samples     int64 // number of samples taken
@@ -17,7 +17,7 @@ type growthEstimator struct {
 }
 
 const (
-	// maxSampleInterval is the maximum number of elements between due elements.
+	// maxSampleInterval is the maximum number of elements between samples.
 	maxSampleInterval = 256
 	// movingAverageSamples is the approximate number of samples in the moving average.
 	movingAverageSamples = 32

@@ -98,7 +98,7 @@ func (x *Index[K]) At(i Entry) *K { return &x.keys[i] }
 // Hash returns the hash passed to Place for an entry's key, with 0 mapped to 1.
 func (x *Index[K]) Hash(i Entry) uint64 { return x.s.hashes[i] }
 
-// Like implements [Keys].
+// Like returns an empty index for the same key type. It implements [Keys].
 func (x *Index[K]) Like() Keys { return new(Index[K]) }
 
 // Key implements [Keys].
@@ -175,7 +175,7 @@ func nonzeroHash(hash uint64) uint64 { return max(hash, 1) }
 
 func (s *hashSlots) len() int { return len(s.hashes) - len(s.free) }
 
-// has reports whether a key has entry i.
+// has reports whether entry i is in use.
 func (s *hashSlots) has(i Entry) bool { return s.hashes[i] != 0 }
 
 // allocateEntry allocates an entry for a hash, at slot at of the hash table.

@@ -34,7 +34,7 @@ type JournalCodec interface {
 	// it is not tracked. It returns the estimated size of the whole entry. It may fail with [ErrTrackingInconsistent].
 	WriteParts(w *PartWriter, i Entry) (size int, err error)
 	Unwatch(i Entry)
-	// PartsFrom is From for journals. A nil history selects the current schema.
+	// PartsFrom is like [ValueCodec]'s From, but returns a decoder for journals. A nil history selects the current schema.
 	PartsFrom(history []*schema.Schema) (PartsDecoder, error)
 }
 
@@ -124,7 +124,7 @@ func asJournalCodec(f ValueCodec) JournalCodec {
 	return parted
 }
 
-// addParts adds the decoder of journals for the next version.
+// addParts adds the journal decoder for the next schema version.
 func (e *versionedCodec) addParts(history []*schema.Schema) error {
 	parted, ok := e.ValueCodec.(JournalCodec)
 	if !ok {
@@ -135,7 +135,7 @@ func (e *versionedCodec) addParts(history []*schema.Schema) error {
 	return err
 }
 
-// writeEntry adds an entry, or its changes, to the puts of to.
+// writeEntry adds an entry, or its changes, as puts to the given Changes.
 func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 	size, done := 0, false
 	if j := p.journals[i]; j != nil {
@@ -240,7 +240,7 @@ func (p *spillableTable) putParts(w *PartWriter, j *journal, to *Changes) error 
 	})
 }
 
-// dropParts deletes an entry's parts numbered from onward, if it has any.
+// dropParts deletes an entry's parts, if it has any, starting at the given part number.
 func (p *spillableTable) dropParts(i Entry, from uint32, to *Changes) {
 	j := p.journals[i]
 	if j == nil {

@@ -13,10 +13,10 @@ func KeyGroup(hash uint64, groups int) int {
 	return int(hi)
 }
 
-// OwnerOfGroup returns the task, of n, that owns a key group. Each task owns a contiguous range.
+// OwnerOfGroup returns the index of the task that owns a key group, given n tasks. Each task owns a contiguous range.
 func OwnerOfGroup(group, groups, n int) int { return group * n / groups }
 
-// OwnedGroups returns the range of key groups that task index of n owns.
+// OwnedGroups returns the range of key groups that the task with the given index owns, given n tasks.
 func OwnedGroups(groups, index, n int) (lo, hi int) {
 	return (index*groups + n - 1) / n, ((index+1)*groups + n - 1) / n
 }

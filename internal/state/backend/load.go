@@ -64,7 +64,7 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 	return d.failed
 }
 
-// loadAll reads windows from entries, and closes them.
+// loadAll reads the windows from the iterator, and closes the iterator.
 func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 	if ws.spill != nil {
 		return ws.spill.openStoredWindows(entries, checkCanceled)
@@ -76,7 +76,7 @@ func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 	return err
 }
 
-// load reads c from entries, and closes them.
+// load reads the state c from the iterator, and closes the iterator.
 func (d *Store) load(c storedState, entries Entries, checkCanceled func() error) (err error) {
 	defer func() {
 		if failed := entries.Close(); err == nil {

@@ -14,11 +14,11 @@ import (
 // This file supports scanning a spillable table in key order. The spill store sorts by key group and encoded key, so
 // the table's index gets two more kinds of entries:
 //
-//   - (index, rankKind, key group, rank, key, key size), without a value, for each stored key;
+//   - (index, rankKind, key group, sort key, key, key size), without a value, for each stored key (the sort index);
 //   - (index, countKind, key group), holding the number of keys.
 //
-// A table writes these from its first eviction onward. The counts are committed in the same checkpoint as the ranks,
-// so their presence also shows that a key group's ranks are complete.
+// A table writes these from its first eviction onward. The counts are committed in the same checkpoint as the sort index,
+// so their presence also shows that a key group's sort index is complete.
 
 // Index entry kinds, numbered after those of [DueTimes].
 const (
@@ -32,7 +32,7 @@ type SortKeyEncoder func(dst []byte, key any) []byte
 // A rankIndexState holds the ordering state of a spillable table.
 type rankIndexState struct {
 	rank    SortKeyEncoder
-	counts  []int64 // keys per key group of the task; nil until ranks are stored
+	counts  []int64 // keys per key group of the task; nil until the sort index is stored
 	changed bool    // counts changed since the last freeze
 }
 
@@ -47,7 +47,7 @@ func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager Pag
 	return t
 }
 
-// hasRankIndex reports whether the spill store holds the table's ranks.
+// hasRankIndex reports whether the spill store holds the table's sort index.
 func (p *spillableTable) hasRankIndex() bool { return p.order != nil && p.order.counts != nil }
 
 // Count is the number of entries of an ordered table, in memory or not.
@@ -69,7 +69,7 @@ func (p *spillableTable) addKeyCount(hash uint64, n int64) {
 	}
 }
 
-// rankKey appends the rank index key for a key.
+// rankKey appends the sort index key for a key.
 func (p *spillableTable) rankKey(c *Changes, hash uint64, key any) byteSpan {
 	start := c.beginKey()
 	c.bytes = p.order.rank(p.appendDueIndexPrefix(c.bytes, rankKind, KeyGroup(hash, p.state.groups)), key)
@@ -87,14 +87,14 @@ func (p *spillableTable) putRank(c *Changes, hash uint64, key any) {
 	c.puts = append(c.puts, putSpan{key: s})
 }
 
-// addToRankIndex adds an entry to the rank index when it is first written.
+// addToRankIndex adds an entry to the sort index when it is first written.
 func (p *spillableTable) addToRankIndex(i Entry, c *Changes) {
 	if p.hasRankIndex() && p.marks[i]&savedMark == 0 {
 		p.putRank(c, p.hash(i), p.Keys.Key(i))
 	}
 }
 
-// removeFromRankIndex removes a deleted entry from the rank index.
+// removeFromRankIndex removes a deleted entry from the sort index.
 func (p *spillableTable) removeFromRankIndex(i Entry, c *Changes) {
 	if p.addKeyCount(p.hash(i), -1); p.hasRankIndex() && p.marks[i]&savedMark != 0 {
 		s := p.rankKey(c, p.hash(i), p.Keys.Key(i))
@@ -102,7 +102,7 @@ func (p *spillableTable) removeFromRankIndex(i Entry, c *Changes) {
 	}
 }
 
-// buildRankIndex builds the rank index from the in-memory entries, unless it already exists.
+// buildRankIndex builds the sort index from the in-memory entries, unless it already exists.
 func (p *spillableTable) buildRankIndex() (err error) {
 	if p.order == nil || p.hasRankIndex() {
 		return nil
@@ -110,7 +110,7 @@ func (p *spillableTable) buildRankIndex() (err error) {
 	p.order.counts, p.order.changed = make([]int64, p.state.hi-p.state.lo), true
 	c := &Changes{}
 	p.Each(func(i Entry) bool {
-		if p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 { // unsaved entries are ranked when they are written
+		if p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 { // unsaved entries are indexed when they are written
 			p.putRank(c, p.hash(i), p.Keys.Key(i))
 		}
 		err = p.writeRanks(c, batchBytes)
@@ -134,14 +134,14 @@ func (p *spillableTable) writeRanks(c *Changes, minBytes int) error {
 	return nil
 }
 
-// freezeCounts adds the counts to the checkpoint.
+// freezeCounts adds the key counts to the checkpoint.
 func (p *spillableTable) freezeCounts() {
 	if !p.hasRankIndex() || !p.order.changed {
 		return
 	}
 	c := &p.state.saving
 	p.order.changed = false
-	c.requireFormat(cellsFormat) // older versions would not keep the ranks up to date
+	c.requireFormat(cellsFormat) // older versions would not keep the sort index up to date
 	for g, n := range p.order.counts {
 		start := c.beginKey()
 		c.bytes = p.appendDueIndexPrefix(c.bytes, countKind, p.state.lo+g)
@@ -150,7 +150,7 @@ func (p *spillableTable) freezeCounts() {
 }
 
 // loadOrdered loads only the key counts if every key group has one. Otherwise it loads entries up to the memory
-// budget and ranks the rest.
+// budget and adds the rest to the sort index.
 func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	d := p.state.Store
 	found, err := p.readCounts(open(p.appendDueIndexPrefix(nil, countKind, d.lo), p.appendDueIndexPrefix(nil, countKind, d.hi)))
@@ -186,7 +186,7 @@ func (p *spillableTable) readCounts(entries Entries) (found []int64, err error) 
 	return found, errors.Join(err, entries.Close())
 }
 
-// An orderedLoader loads a table that has no ranks yet.
+// An orderedLoader loads a table that has no sort index yet.
 type orderedLoader struct {
 	*Table
 	ranks *Changes
@@ -245,13 +245,13 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	return found, nil
 }
 
-// A rankedKey is a pointer to a key and its index entry, starting at the rank.
+// A rankedKey is a pointer to a key and its index entry, starting at the sort key.
 type rankedKey struct {
 	rank []byte
 	key  any
 }
 
-// StoredKeys returns pointers to the first n stored keys in order, starting at rank from and stopping at the first
+// StoredKeys returns pointers to the first n stored keys in order, starting at the sort key from and stopping at the first
 // key for which within is false. Some of them may also be in memory, and memory may hold other keys.
 func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys []any, err error) {
 	if t.spill == nil || !t.spill.mayHaveSpilled {

@@ -325,7 +325,7 @@ func (p *compressedPages) anyRecordLocation() recordLocation {
 	}
 }
 
-// save visits about budget records that last changed in the given interval, and returns the budget spent. A result
+// save visits records that last changed in the given interval, up to about budget, and returns the budget spent. A result
 // below budget means that none remain. Until then, records may be added only by addIfFits, and none from that interval.
 func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r compressedRecord)) (spent int) {
 	for at := &p.saving; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
@@ -378,7 +378,7 @@ func (p *compressedPages) dueTimeOffset(due DueTimes) uint64 {
 	return 2 * uint64(due.firstOr(p.base)-p.base)
 }
 
-// firstOr returns the first time that is not Never, or otherwise if there is none.
+// firstOr returns the first time that is not Never, or the given default if there is none.
 func (d DueTimes) firstOr(otherwise model.Timestamp) model.Timestamp {
 	for _, t := range d {
 		if t < Never {

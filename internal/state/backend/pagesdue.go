@@ -27,7 +27,7 @@ func (e minTree) minIndex() int {
 	return i - len(e)/2
 }
 
-// lowerTo reduces the time at index i, of n, to at most t.
+// lowerTo reduces the time of leaf i to at most t. The tree has n leaves.
 func (e *minTree) lowerTo(i, n int, t model.Timestamp) {
 	if *e == nil {
 		*e = make(minTree, 2*n)

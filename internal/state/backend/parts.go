@@ -133,8 +133,8 @@ func (p *spillableWindows) recordSampled(t *Table, i Entry, size int) {
 	}
 }
 
-// ScheduleGrownValues makes the next eviction turn the new data of values that have parts into parts too, and reports
-// whether there is any. Called before a checkpoint, it avoids writing that data twice.
+// ScheduleGrownValues makes the next eviction save newly appended data as parts, for values that already have parts.
+// It reports whether there is such data. Called before a checkpoint, it avoids writing that data twice.
 func (d *Store) ScheduleGrownValues() (scheduled bool) {
 	d.budget.forEachEvictableTable(func(t *Table) {
 		for k := 0; t.parts != nil && k < len(t.changed); k++ {
@@ -186,7 +186,7 @@ func (j *valueMerger) keyText() string {
 	return j.into.keyText(j.i)
 }
 
-// begin starts a new value in entry i of into.
+// begin starts a new value in entry i of the destination.
 func (j *valueMerger) begin(into *Table, i Entry) {
 	into.Values.New(i)
 	j.into, j.i, j.begun = into, i, false

@@ -185,7 +185,7 @@ func (t *Table) shrinkToSegments(maxBytes int64) {
 	}
 }
 
-// evictToSegments evicts the entries numbered from onward.
+// evictToSegments evicts all entries from the given entry number onward.
 func (t *Table) evictToSegments(from Entry) {
 	p, c := t.owner, t.state
 	var toCompact []int

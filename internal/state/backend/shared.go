@@ -318,7 +318,7 @@ func (c *ReplicaTracker) writeKeys(to *Changes) {
 	}
 }
 
-// put adds an entry whose key is to.bytes[start:].
+// put adds a piece to the changes. Its key is already in to.bytes[start:].
 func (c *ReplicaTracker) put(to *Changes, start int, packed any, numbers ...uint64) {
 	to.requireFormat(cellsFormat)
 	err := to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {

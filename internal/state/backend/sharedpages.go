@@ -84,7 +84,7 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	if !p.hasListValues() || d.budget.pagesBudget == 0 || t.values > 4*maxRecordBytes*int64(t.Len()) || t.listBytes(i) > 2*maxRecordBytes {
 		return 0, false
 	}
-	if t.pageRef == nil && t.parts[i] > 0 { // it would be a poor pattern for the others
+	if t.pageRef == nil && t.parts[i] > 0 { // this value would be a poor delta base for the others
 		return 0, false
 	}
 	r := &d.budget.sharedPages
@@ -140,7 +140,7 @@ func (o *pageTableRef) appendValue(dst []byte, r compressedRecord) []byte {
 	return o.pattern.appendValue(dst, r[len(r.key())+2:], 0, &o.owner.state.budget.pages.shapes)
 }
 
-// decompress decompresses a new entry's record, if it has one, and removes the record. For grows, see decodeIntoEntry.
+// decompress decompresses a new entry's record, if it has one, and removes the record. See decodeIntoEntry for the grows argument.
 func (t *Table) decompress(i Entry, grows bool) (found bool) {
 	at, rec := t.findRecord(t.hash(i), t.Keys.Key(i))
 	if rec == nil {
@@ -207,7 +207,7 @@ func (r *sharedPages) purgeDroppedTables() {
 	}
 }
 
-// hashOf implements [pagesOwner].
+// hashOf hashes a record key. It implements [pagesOwner].
 func (r *sharedPages) hashOf(key []byte) uint64 {
 	o, key := r.splitRecordKey(key)
 	return o.hash(o.keyHash(key))
@@ -221,7 +221,7 @@ func (o *pageTableRef) keyHash(key []byte) uint64 {
 	return hash
 }
 
-// spill implements [pagesOwner].
+// spill writes out a record that is evicted from the compressed pages. It implements [pagesOwner].
 func (r *sharedPages) spill(rec compressedRecord) {
 	o, key := r.splitRecordKey(rec.key())
 	if r.recordRemoved(o, rec); o.table == nil {
@@ -252,7 +252,7 @@ func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *C
 	}
 }
 
-// save saves about budget frozen records, including those of tables dropped since the checkpoint began.
+// save saves frozen records, up to about budget, including those of tables dropped since the checkpoint began.
 func (r *sharedPages) save(d *Store, budget int) (spent int) {
 	return r.frozenWriter.save(d, &r.pages, budget, func(rec compressedRecord, c *Changes) {
 		if o, key := r.splitRecordKey(rec.key()); o.table != nil || o.droppedIn == d.epoch {

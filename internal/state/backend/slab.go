@@ -21,7 +21,7 @@ type Slab[A any] struct {
 type Fold[A any] struct {
 	// Init resets *into to an empty accumulator.
 	Init func(into *A)
-	// Merge merges from into into without modifying from. A combiner may modify its first argument, so an
+	// Merge adds the accumulator *from to *into without modifying *from. A combiner may modify its first argument, so an
 	// accumulator that must be preserved can only be passed as from.
 	Merge func(into, from *A)
 	// Reuses is set if Init may reuse an accumulator's memory, which nothing else may reference once the slab is
@@ -38,7 +38,7 @@ type Folds interface {
 	Value(i Entry) any
 	// Start resets accumulator i to empty.
 	Start(i Entry)
-	// Merge merges accumulator from of other into accumulator into.
+	// Merge adds the accumulator at index from in other to this slab's accumulator at index into.
 	Merge(into Entry, other Folds, from Entry)
 }
 
@@ -48,7 +48,7 @@ func NewSlab[A any](f *Fold[A]) *Slab[A] { return &Slab[A]{f: f} }
 // At returns a pointer to value i. It is valid until the next New.
 func (s *Slab[A]) At(i Entry) *A { return &s.at[i] }
 
-// New implements [Values].
+// New allocates an empty value for an entry. It implements [Values].
 func (s *Slab[A]) New(i Entry) {
 	var zero A
 	if int(i) < len(s.at) {
@@ -68,18 +68,18 @@ func (s *Slab[A]) Free(i Entry) {
 	s.at[i] = zero
 }
 
-// Like implements [Folds].
+// Like returns an empty slab for the same accumulator type. It implements [Folds].
 //
 //go:noinline
 func (s *Slab[A]) Like() Folds { return &Slab[A]{f: s.f} }
 
-// Value implements [Folds].
+// Value returns a pointer to an accumulator. It implements [Folds].
 func (s *Slab[A]) Value(i Entry) any { return &s.at[i] }
 
-// Start implements [Folds].
+// Start resets an accumulator to empty. It implements [Folds].
 func (s *Slab[A]) Start(i Entry) { s.f.Init(&s.at[i]) }
 
-// Merge implements [Folds].
+// Merge merges an accumulator of another slab into one of this slab. It implements [Folds].
 func (s *Slab[A]) Merge(into Entry, other Folds, from Entry) {
 	s.f.Merge(&s.at[into], &other.(*Slab[A]).at[from])
 }

@@ -77,7 +77,7 @@ func (d *Store) NotifyCommitted() {
 	}
 }
 
-// OverBudget reports whether, during a checkpoint, the state exceeds its memory budget by half or a value is too
+// OverBudget reports whether, during a checkpoint, the state exceeds its memory budget by 50% or a value is too
 // large for one part. The task should then receive no more work until NotifyCommitted.
 func (d *Store) OverBudget() bool {
 	return d.spillConfig != nil && d.commitPending && (d.spillConfig.Resident > d.spillConfig.Bytes+d.spillConfig.Bytes/2 || d.HasOversizedValue())

@@ -58,8 +58,8 @@ const savedMark entryEpoch = 1 << 7
 
 // storedState is implemented by every kind of declared state.
 type storedState interface {
-	// save writes out about budget frozen entries, and returns how many it wrote. Fewer
-	// than budget means that none are left.
+	// save writes frozen entries, up to about budget, and returns how many it wrote. A result
+	// below budget means that none are left.
 	save(budget int) int
 	load(key, value []byte) error
 	// keyLayout reports whether stored keys start with a window, and whether other tasks' key groups are loaded too.
@@ -69,7 +69,7 @@ type storedState interface {
 	touch()
 }
 
-// NewStore returns the store for task index of n. The id function maps state names to key prefixes and must be
+// NewStore returns the store for the task with the given index, of n tasks. The id function maps state names to key prefixes and must be
 // stable across restarts.
 func NewStore(id func(cell string) uint32, groups, index, n int) *Store {
 	d := &Store{id: id, groups: groups, epoch: 1 | savedStamp, currentMark: 1 | savedMark}
@@ -153,8 +153,8 @@ func (d *Store) MarkAllDirty() {
 
 const unlimitedBudget = 1 << 62
 
-// Save writes about budget entries of the frozen state and reports whether it is done. Changes then returns what it
-// wrote.
+// Save writes entries of the frozen state, up to about budget, and reports whether it is done. Changes then returns
+// the written entries.
 func (d *Store) Save(budget int) (done bool, err error) {
 	for d.saveCursor < len(d.states) && budget > 0 {
 		budget -= d.states[d.saveCursor].save(budget)

@@ -120,8 +120,8 @@ func withGroup(prefix []byte, group int) []byte {
 	return binary.BigEndian.AppendUint16(slices.Clip(prefix), uint16(group))
 }
 
-// eachWindow visits the key prefix of each window, starting at the window of from. It passes from on only for that
-// window.
+// eachWindow visits the key prefix of each window, starting at the window of from. It passes the from argument
+// to visit only for that first window.
 func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, from *StoredEntry) error) error {
 	next := binary.BigEndian.AppendUint32(nil, r.ID)
 	if r.Layout == ByKey {

@@ -196,7 +196,7 @@ func (t *Table) saveEntry(i Entry) {
 	t.saved = true
 }
 
-// write adds an entry to the puts of to.
+// write adds an entry as a put to the given Changes.
 func (t *Table) write(i Entry, to *Changes) {
 	var err error
 	if t.spill != nil {
@@ -211,7 +211,7 @@ func (t *Table) write(i Entry, to *Changes) {
 	}
 }
 
-// writeWhole adds an entry to the puts of to as a single value, and returns the value's size.
+// writeWhole adds an entry to the given Changes as a single put, and returns the value's size.
 func (t *Table) writeWhole(i Entry, to *Changes) (size int, err error) {
 	key, err := t.state.appendStoredKey(to, t.window, t.Keys, i)
 	if err == nil {
@@ -249,7 +249,7 @@ func (t *Table) touch() {
 	t.Each(func(i Entry) bool { t.Touch(i); return true })
 }
 
-// save saves about budget frozen entries.
+// save saves frozen entries. The budget is the approximate number to save.
 func (t *Table) save(budget int) (spent int) {
 	for ; t.saveCursor < len(t.frozen) && spent < budget; t.saveCursor++ {
 		if t.BeforeSave != nil && spent%beforeSaveBatch == 0 {

@@ -25,7 +25,7 @@ type TaskCells struct {
 
 // A TaskKind describes the values of TaskCells.
 type TaskKind struct {
-	// New makes a value, and returns a pointer to it.
+	// New allocates a value and returns a pointer to it.
 	New func() any
 	// Replicated is set if all tasks hold the same values. Merge combines the values that several earlier tasks or key
 	// groups saved for one window.

@@ -22,7 +22,7 @@ type ValueCodec interface {
 	From(history []*schema.Schema, u *schema.Upgrade) (Decoder, error)
 }
 
-// A Decoder is the Decode of a [ValueCodec].
+// A Decoder decodes an entry's value, like the Decode method of a [ValueCodec].
 type Decoder func(src []byte, values Values, i Entry) (rest []byte, err error)
 
 // versionedCodec is the codec for state that may have been saved with several schemas. Each value is prefixed with its
@@ -148,7 +148,7 @@ func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.val
 func (e Value) Schema() *coder.Schema { return e.valueCoder.Schema() }
 
 // From returns a decoder for values encoded with the oldest schema that part selects from history. It records
-// migrated fields in u, prefixed with what.
+// migrated fields in u, prefixed with the what argument.
 func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.Schema, u *schema.Upgrade, what string) (ValueDecoder, error) {
 	var schemas []*coder.Schema
 	for _, h := range history {

@@ -60,7 +60,7 @@ func (ws *Windows) NewMerger(windows []model.Window, from int) *WindowMerger {
 	return k
 }
 
-// Next fills into, an empty in-memory table, with the next keys of one key group and their merged values. It returns
+// Next fills the given empty in-memory table with the next keys of one key group and their merged values. It returns
 // false if the merge has ended or the store has failed.
 func (k *WindowMerger) Next(into *Table) bool {
 	d := k.windows.state.Store
@@ -242,7 +242,7 @@ type sortedKey struct {
 	i    Entry
 }
 
-// newSortedIterator returns an iterator over the entries numbered from onward.
+// newSortedIterator returns an iterator over the entries from the given entry number onward.
 func newSortedIterator(t *Table, from Entry) *sortedIterator {
 	s := &sortedIterator{table: t, rest: make([]Entry, t.Len()-int(from))}
 	if len(s.rest) == 0 {

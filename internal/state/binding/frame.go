@@ -17,7 +17,7 @@ type Access interface {
 	Change(i int) Slot
 	// Drop empties a cell.
 	Drop(i int)
-	// Wake notifies the host that some contents expire at t.
+	// Wake asks the host to schedule a cleanup at t, when some contents expire.
 	Wake(c Clock, t model.Timestamp)
 	// Time returns the time of the call.
 	Time(c Clock) model.Timestamp
@@ -56,10 +56,10 @@ func NewFrame(l *Layout, a Access) *Frame { return &Frame{layout: l, access: a} 
 
 func (f *Frame) frame() *Frame { return f }
 
-// Begin begins a call.
+// Begin marks the start of a DoFn call.
 func (f *Frame) Begin() { f.inCall = true }
 
-// End ends a call. It returns and clears the first state access error since the previous End.
+// End marks the end of a DoFn call. It returns and clears the first state access error since the previous End.
 func (f *Frame) End() error {
 	f.inCall = false
 	err := f.err

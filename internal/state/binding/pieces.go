@@ -135,7 +135,7 @@ func (l *ChangeLog) Take(end int64) []Span {
 // this.
 func (f *Frame) Watch(logs []ChangeLog) { f.logs = logs }
 
-// Log returns the log of the cell d in the present call, or nil.
+// Log returns the change log of the cell d in the current call, or nil.
 func (d *Declaration) Log(f *Frame) *ChangeLog {
 	if f.logs == nil {
 		return nil

@@ -26,7 +26,7 @@ type Expiring interface {
 type Spec struct {
 	Name string
 	Kind Kind
-	// TTL is how long contents last after a write, by Clock. If it is 0, they do not expire.
+	// TTL is how long contents last after a write, in the time domain Clock. If it is 0, they do not expire.
 	TTL   time.Duration
 	Clock Clock
 	// Types are the types of the contents. The encoding of a slot depends on them, on the
@@ -104,7 +104,7 @@ func (s *Spec) decode(src []byte, slot Slot, piece bool) (rest []byte, err error
 	return rest, nil
 }
 
-// Merge moves the contents of from into into. It panics if cells of this kind do not merge.
+// Merge moves the contents of the slot from to the slot into. It panics if cells of this kind do not merge.
 func (s *Spec) Merge(into, from Slot) { s.Slots.MergeSlots(into, from) }
 
 // Expire removes the contents of a slot that have expired at now, by the spec's clock. It

@@ -17,7 +17,7 @@ const (
 	Dead model.Timestamp = math.MinInt64
 )
 
-// Read returns the frame of s and the slot of the cell d there. The slot is nil if the cell
+// Read returns the frame of s and the slot of the cell d in that frame. The slot is nil if the cell
 // is empty.
 func Read[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)

@@ -255,7 +255,7 @@ func (e foreignFilesError) Error() string {
 
 func (foreignFilesError) Unwrap() error { return ErrForeign }
 
-// inspectForReading is inspect for callers that want existing checkpoints. Its error does not suggest using an empty
+// inspectForReading is like inspect, for callers that read checkpoints. Its error does not suggest using an empty
 // directory.
 func (d directory) inspectForReading() (used bool, err error) {
 	used, err = d.inspect()

@@ -303,7 +303,7 @@ func (l *keyLog) removeKeys(dropped func(key []byte) bool, buf *[]byte) error {
 		l.mu.Lock()
 		at, err = l.visitLiveRecords(at, buf, dropped, func(r logRecord, b *hashBucket, i int) {
 			b.set(i, 0, 0)
-			l.compactedSize = max(0, l.compactedSize-int64(len(r))) // brings the next compaction forward
+			l.compactedSize = max(0, l.compactedSize-int64(len(r))) // makes the next compaction happen sooner
 		})
 		l.mu.Unlock()
 	}

@@ -47,12 +47,12 @@ func (s *Store) openBase() (*workingDB, error) {
 	return l, err
 }
 
-// Get is [Store.Get].
+// Get reads one key of the checkpoint, like [Store.Get].
 func (l *LastCheckpointReader) Get(key, dst []byte) (value []byte, found bool, err error) {
 	return l.s.Get(key, dst)
 }
 
-// Scan is [Store.Scan].
+// Scan iterates over a key range of the checkpoint, like [Store.Scan].
 func (l *LastCheckpointReader) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	return l.s.Scan(start, end)
 }

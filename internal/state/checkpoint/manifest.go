@@ -143,7 +143,7 @@ func (m *Manifest) HasPartialAdvance() bool {
 type Source struct {
 	Name   string
 	Splits []source.Split
-	// Tasks holds the task that owned each split, and Of the parallelism. They are absent in older checkpoints and
+	// Tasks holds the task that owned each split, and the field Of holds the parallelism. They are absent in older checkpoints and
 	// for splits that any task may read.
 	Tasks []int
 	Of    int

@@ -69,7 +69,7 @@ func (d directory) listCheckpoints() (found []*storedCheckpoint, leftovers []str
 		number, savepoint, _ := strings.Cut(n, "-")
 		id, parseErr := strconv.ParseUint(number, 10, 64)
 		if parseErr != nil || checkpointDir(id, savepoint) != n {
-			continue // not ours
+			continue // not a checkpoint directory
 		}
 		found = append(found, &storedCheckpoint{id: id, savepoint: savepoint, dir: n})
 	}

@@ -74,7 +74,7 @@ type CopySource struct {
 	from *storedCheckpoint
 	// Manifest is the manifest of the checkpoint.
 	Manifest *Manifest
-	// Skipped and SinksCommitted are as in [Inspection].
+	// Skipped and SinksCommitted have the same meaning as in [Inspection].
 	Skipped        []SkippedCheckpoint
 	SinksCommitted bool
 	sinksLost      []string // as in [Store.SinksLost]

@@ -36,7 +36,7 @@ type spillBuffer struct {
 const (
 	// logCount is the number of logs. Each has a range of key groups, so a checkpoint sorts one at a time.
 	logCount = 16
-	// maxRunBytes and minCompactBytes are the upper bounds of the spill fields of the same names.
+	// maxRunBytes and minCompactBytes are the upper bounds of the spillBuffer fields of the same names.
 	maxRunBytes     = 8 << 20
 	minCompactBytes = 1 << 20
 	// sortBufferBytes is the approximate memory that a checkpoint uses to sort a log's entries.
@@ -225,7 +225,7 @@ func (s *Store) prefetch(c Changes) {
 	}
 }
 
-// trimSpill keeps the memory and the files of spill within their bounds.
+// trimSpill keeps the spill buffer's memory and files within their limits.
 func (s *Store) trimSpill() error {
 	p := &s.spill
 	for i := range p.logs {

@@ -70,10 +70,10 @@ type Store struct {
 	lastID           uint64   // highest checkpoint ID that may ever have been used
 	lastIDFile       string   // name of the file that records lastID, or ""
 	scans            int      // number of open iterators
-	mayCompact       bool     // the restored state has been read, so live may compact
+	mayCompact       bool     // the restored state has been read, so live may be compacted
 	format           int      // highest format version required by any changes
 
-	bytes atomic.Int64 // the size of base
+	bytes atomic.Int64 // size of the base checkpoint
 
 	// readMu is read-locked by Get, and write-locked while live is missing written data.
 	readMu sync.RWMutex

@@ -12,11 +12,11 @@ import (
 // A Transfer is a checkpoint to be imported from another location.
 type Transfer struct {
 	Manifest *Manifest
-	// SinksCommitted is as in [Inspection].
+	// SinksCommitted is set if the checkpoint's sink output is recorded as committed.
 	SinksCommitted bool
-	// SinksLost is as in [Store.SinksLost].
+	// SinksLost names the sinks whose prepared output was lost; see [Store.SinksLost].
 	SinksLost []string
-	// Notes are written to the state directory before the checkpoint is.
+	// Notes are metadata files ([Store.SetNote]) that are written to the state directory before the checkpoint.
 	Notes map[string][]byte
 	// Open opens one of the checkpoint's files. It fails if the file is corrupt.
 	Open func(name string) (io.ReadCloser, error)
@@ -114,7 +114,7 @@ func (t Transfer) writeCommitted(to directory, tmp string) error {
 	return to.writeCommitRecords(note)
 }
 
-// copyFile copies a file, and checks that it has f's size; -1 allows any.
+// copyFile copies a file, and checks that it has f's size; a size of -1 skips the check.
 func (t Transfer) copyFile(to directory, f File) error {
 	from, err := t.Open(f.Name)
 	if err != nil {

@@ -41,7 +41,7 @@ func applyRenames(m *checkpoint.Manifest, p *model.Pipeline) renamedManifest {
 	return out
 }
 
-// replaceNames renames everything in the manifest according to now, which maps old names to current ones.
+// replaceNames renames everything in the manifest according to the now argument, which maps old names to current ones.
 func (r renamedManifest) replaceNames(now map[string]string) {
 	m := r.Manifest
 	m.Transforms, m.Cells = slices.Clone(m.Transforms), slices.Clone(m.Cells)

@@ -47,8 +47,8 @@ type formerTrigger struct {
 
 func (t formerTrigger) String() string { return t.text }
 
-// hasCompatibleWindows reports whether n can restore the state of was. They may differ only in allowed lateness, or in
-// a trigger change that preserves the state layout.
+// hasCompatibleWindows reports whether n can restore the state of the checkpointed transform. They may differ only in
+// allowed lateness, or in a trigger change that preserves the state layout.
 func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 	if was.Windows == describeWindows(n) {
 		return true

@@ -90,7 +90,7 @@ func (c *Checkpoint) newState(cell checkpoint.Cell) (s *State, err error) {
 		return nil, err
 	}
 	if len(cell.Schemas) == 0 {
-		return nil, errors.New("the manifest has no schema for it")
+		return nil, errors.New("the manifest has no schema for this state")
 	}
 	for _, text := range cell.Schemas {
 		parsed, err := schema.Parse(text)

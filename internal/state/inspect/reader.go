@@ -29,7 +29,7 @@ func (r *reader) fail(err error) {
 	}
 }
 
-// advance takes the results of a decoder.
+// advance continues with the input that a decoder left unread, and records the decoder's error.
 func (r *reader) advance(rest []byte, err error) {
 	r.src = rest
 	r.fail(err)

@@ -179,7 +179,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 	return err
 }
 
-// concatenate joins JSON arrays without white space, any of which may be null.
+// concatenate joins JSON arrays that contain no white space. Any of them may be null.
 func concatenate(lists []json.RawMessage) json.RawMessage {
 	var elements [][]byte
 	for _, list := range lists {

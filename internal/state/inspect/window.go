@@ -165,7 +165,7 @@ func (s *State) newCellsDecoder(version int) (windowDecoder, error) {
 	}, err
 }
 
-// keptSince reports whether all schemas after the given version satisfy has.
+// keptSince reports whether all schemas after the given version satisfy the predicate.
 func (s *State) keptSince(version int, has func(*schema.Schema) bool) bool {
 	return !slices.ContainsFunc(s.Schemas[version+1:], func(later *schema.Schema) bool { return !has(later) })
 }

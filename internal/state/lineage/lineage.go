@@ -129,9 +129,9 @@ func DownstreamSignature(steps []Step, i int) Signature {
 	return all
 }
 
-// MatchesFormer reports whether a transform with signature now appears to be the former transform other, rather than was,
-// which previously had its name. Every mark that distinguishes was from other must favor other. If no mark
-// distinguishes them, it returns false.
+// MatchesFormer reports whether a transform appears to have swapped names with another. The now argument is its
+// signature; was is the signature of the transform that previously had its name, and other that of another former
+// transform. The result is true if some marks distinguish was from other, and all of those marks favor other.
 func MatchesFormer(now, was, other Signature) bool {
 	found := false
 	for m := range other {

@@ -2,5 +2,5 @@
 
 package lineage
 
-// codeOf returns "": on some systems, a program may not read its own code.
-func codeOf(uintptr) string { return "" }
+// machineCodeHash returns "": on some systems, a program may not read its own code.
+func machineCodeHash(uintptr) string { return "" }

@@ -14,8 +14,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// commonOptions returns the options that all entry packages have. Where a field has a deprecated name, the value moves
-// there, because programs read that field after [Options.AddFlags] has set it.
+// commonOptions returns the options that packages millrace and local share. If an option also has a deprecated field,
+// its value moves to that field, because programs read it after [Options.AddFlags] has set it.
 func (o *Options) commonOptions() cli.Options {
 	o.CheckpointShip, o.CheckpointStorage = cmp.Or(o.CheckpointStorage, o.CheckpointShip), ""
 	o.CommitShipped, o.CommitAfterUpload = o.CommitAfterUpload || o.CommitShipped, false
@@ -66,8 +66,8 @@ func (b backend) AddFlags(fixed, yielding *flag.FlagSet) {
 	cli.Alias(yielding, yielding, "step-every")
 }
 
-// Configure drops the program's defaults that the selected runner does not support. The same options are errors if
-// the command line gives them.
+// Configure drops the program's defaults that the selected runner does not support. Setting such an option on the
+// command line is an error.
 func (b backend) Configure(given map[string]bool, args []string) error {
 	b.Engine.Arguments = args
 	if !b.isDirect() {
@@ -94,7 +94,7 @@ func (b backend) rejectDebugOptions() error {
 	return nil
 }
 
-// describeSetFlags names the settings that are set, or returns "".
+// describeSetFlags lists the flags of the options that have a value, or returns "" if there are none.
 func describeSetFlags(settings []cli.Setting) string {
 	var set []string
 	for _, s := range settings {
@@ -135,7 +135,7 @@ func (b backend) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	return b.start(ctx, p, true)
 }
 
-// start starts a job. With finalReport, Progress gets the job's last report before the job counts as ended.
+// start starts a job. With finalReport, Progress gets the job's last report before the job is reported as done.
 func (b backend) start(ctx context.Context, p *model.Pipeline, finalReport bool) (runners.Job, error) {
 	switch err := b.check(p); {
 	case err != nil:

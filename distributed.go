@@ -96,7 +96,7 @@ func (o *Options) unsupportedDistributedOptions() []cli.Setting {
 
 func (o *Options) checkDistributed() error {
 	if set := describeSetFlags(o.unsupportedDistributedOptions()); set != "" {
-		return fmt.Errorf("-runner=distributed does not support %s: the portable runner manages state, checkpoints and restarts, with its own settings; omit it, or see -engine-option", set)
+		return fmt.Errorf("-runner=distributed does not support %s: the portable runner manages state, checkpoints and restarts, with its own settings; omit the option, or see -engine-option", set)
 	}
 	return nil
 }

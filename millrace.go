@@ -44,23 +44,23 @@ type Options struct {
 
 	// The following fields are documented in [github.com/millrace/millrace/local.Options].
 
-	Parallelism        int                  // tasks per stage; 0 is one per core
+	Parallelism        int                  // tasks per stage; 0 means one per core
 	SourceBatch        int                  // elements read between two watermark updates
 	Progress           func(runners.Report) // called every ProgressEvery, and once at the end
 	ProgressEvery      time.Duration
-	Logger             *slog.Logger    // nil is slog.Default
+	Logger             *slog.Logger    // nil means slog.Default
 	Stop               <-chan struct{} // closing it stops the job gracefully
 	StopTimeout        time.Duration
 	Status             string // address of the status server
 	StatusAccess       status.Access
 	Debug              direct.Debug  // sampling and tracing; direct runner only
 	StateDir           string        // directory for state and checkpoints
-	StateMemory        int64         // memory budget for state, in bytes; 0 is 1 GiB
-	CheckpointEvery    time.Duration // 0 is 10 s
+	StateMemory        int64         // memory budget for state, in bytes; 0 means 1 GiB
+	CheckpointEvery    time.Duration // 0 means 10 s
 	CheckpointPause    time.Duration
-	CheckpointTimeout  time.Duration // 0 is 10 min
+	CheckpointTimeout  time.Duration // 0 means 10 min
 	CheckpointFailures int           // consecutive failures to tolerate
-	CheckpointRetain   int           // 0 is 2
+	CheckpointRetain   int           // 0 means 2
 	CheckpointStorage  string        // URL of an object store for checkpoints
 	CommitAfterUpload  bool
 	Restore            string // savepoint, state directory or URL to start from
@@ -110,7 +110,7 @@ func Diff(ctx context.Context, p *model.Pipeline, o Options) (*runners.PlanDiff,
 }
 
 // AddFlags defines the flags that set o, with its current values as defaults. Like package flag, it panics if fs
-// already has one of their names. For that reason the set never grows: only [Program] has the flags for Kafka, Status,
+// already has one of their names. Therefore no flag is ever added here: only [Program] has the flags for Kafka, Status,
 // StatusAccess, StopTimeout and quarantine, and here the flags for checkpoint storage keep their deprecated names.
 func (o *Options) AddFlags(fs *flag.FlagSet) {
 	yielding := flag.NewFlagSet("", flag.ContinueOnError)

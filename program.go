@@ -27,7 +27,7 @@ func Main(build func(p *model.Pipeline) error) { Program{Build: build}.Main() }
 // A Program is a pipeline with a command line. Run it with -h to see the flags. A program defines its own flags with
 // package flag before it calls Main or Run; they are parsed when Build is called.
 //
-// If the program uses the name of a flag of Millrace, it keeps that name, and Millrace's flag takes the prefix
+// If a program's flag has the same name as a Millrace flag, the program keeps the name, and Millrace's flag gets the prefix
 // "millrace-", as in -millrace-listen. Only -plan-diff is reserved.
 //
 // The first SIGINT or SIGTERM stops the job gracefully. The second cancels the context of user code, and ends the job as
@@ -43,7 +43,7 @@ type Program struct {
 	// exit with ExitFailed. A job is successful if its input has ended, or if its input is unbounded and it was stopped.
 	// Then is not called in a worker of a portable runner.
 	Then func(runners.Report) error
-	// Flags holds the program's own flags; nil is [flag.CommandLine].
+	// Flags holds the program's own flags; nil means [flag.CommandLine].
 	Flags *flag.FlagSet
 }
 

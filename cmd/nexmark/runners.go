@@ -32,7 +32,7 @@ func runnerSupportsQuery(runner string, q nexmark.Query) bool {
 // runnerSetups holds the setup functions of the runners that need one, by name.
 var runnerSetups = map[string]func(context.Context) error{}
 
-// runnersOf returns the runners of pipelines that read the events from in.
+// runnersOf returns the Millrace runners, by name, for pipelines that read the events from in.
 func runnersOf(in pipeline.Input) map[string]Runner {
 	return map[string]Runner{
 		"direct":           in.Run,

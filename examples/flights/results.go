@@ -20,7 +20,7 @@ type Results struct {
 	Rain      []Delays // by rain category
 	Airlines  []Delays
 	Routes    []Delays // the ten worst
-	Ranking   int64    // the number of rankings up to Routes
+	Ranking   int64    // number of rankings emitted, up to and including Routes
 	Cancelled int64
 	BadRows   []csvio.BadRow
 }

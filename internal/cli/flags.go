@@ -17,9 +17,10 @@ import (
 // A flag that the program defines takes precedence, and Millrace's flag of that name takes YieldPrefix.
 //
 // Millrace has two kinds of flags. Fixed flags are added to the program's flag set after parsing, because programs look
-// them up there. Yielding flags are not, because programs may define their names in Build. Every new flag must yield.
+// them up there. Yielding flags are not added, so that programs may reuse their names in Build. Every new flag must be a
+// yielding flag.
 
-// YieldPrefix precedes the name of a flag that the program defines, too.
+// YieldPrefix is prepended to the name of a Millrace flag if the program defines a flag with the same name.
 const YieldPrefix = "millrace-"
 
 // AddFixedFlags defines the fixed flags that set o. Their defaults are its current values.
@@ -105,7 +106,7 @@ func Alias(fs, from *flag.FlagSet, old string) {
 // parseFlags parses args into fs, which holds the program's own flags. It returns the current names of Millrace's flags
 // that args set, and a function that reports whether a flag of fs is a yielding one.
 //
-// Before parsing, it defines only those that args name, so that the usage of fs lists the program's flags and
+// Before parsing, it defines only the Millrace flags in args, so that the usage of fs lists the program's flags and
 // printUsage can group the others. Yielding flags stay undefined, because the program may define flags in Build.
 func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string) (given map[string]bool, yields func(name string) bool, err error) {
 	named := func(name string) bool {
@@ -149,7 +150,8 @@ func parseFlags(fs, fixed, yielding *flag.FlagSet, args []string, runner string)
 	return given, func(name string) bool { return yielding.Lookup(defined[name]) != nil }, nil
 }
 
-// checkReservedFlag rejects the one flag that a program cannot have: millrace plan diff passes it, and would start the job.
+// checkReservedFlag rejects a program that defines -plan-diff. The command millrace plan diff passes that flag, and such
+// a program would start its job instead.
 func checkReservedFlag(fs *flag.FlagSet) error {
 	if fs.Lookup("plan-diff") != nil {
 		return errors.New("the program defines the flag -plan-diff, which Millrace reserves; rename the program's flag")

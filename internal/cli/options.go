@@ -1,4 +1,4 @@
-// Package cli implements what the entry packages millrace and local share: flags, signals, logging, exit codes, and
+// Package cli implements the code that packages millrace and local share: flags, signals, logging, exit codes, and
 // running a job on the direct runner with its status server. Package millrace adds the other runners as a [Backend].
 //
 // The invariant: it imports no runner but the direct one, so a program that uses package local links no gRPC or Kafka
@@ -42,12 +42,12 @@ const (
 	Distributed = "distributed"
 )
 
-// A Role describes a process.
+// A Role describes a process's runner and its part in the job.
 type Role struct {
 	Runner string
-	// Worker is set if it executes jobs that other processes submit.
+	// Worker is set if the process executes jobs that other processes submit.
 	Worker bool
-	// NoResults is set if it does not produce the pipeline's results, so Program.Then is skipped.
+	// NoResults is set if the process does not produce the pipeline's results, so Program.Then is skipped.
 	NoResults bool
 }
 
@@ -97,7 +97,7 @@ func Validate(p *model.Pipeline) error {
 	return nil
 }
 
-// Run implements [Backend].
+// Run implements [Backend]. It runs p on the direct runner and waits for the job to end.
 func (o Options) Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	if *o.Status != "" {
 		return Wait(o.Start(ctx, p))
@@ -109,7 +109,7 @@ func (o Options) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	return o.Runner().Run(ctx, p)
 }
 
-// Start implements [Backend].
+// Start implements [Backend]. It starts p on the direct runner, with a status server if Status is set.
 func (o Options) Start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
 	if err := Validate(p); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (o Options) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	})
 }
 
-// Wait waits for a job, unless starting it has failed.
+// Wait takes the results of a Start call. It waits for job, or returns err if the job did not start.
 func Wait(job runners.Job, err error) (runners.Report, error) {
 	if err != nil {
 		return runners.Report{State: runners.Failed}, err
@@ -128,7 +128,7 @@ func Wait(job runners.Job, err error) (runners.Report, error) {
 	return job.Wait()
 }
 
-// Explain implements [Backend].
+// Explain implements [Backend]. It describes the direct runner's execution plan for p.
 func (o Options) Explain(p *model.Pipeline) (string, error) {
 	if err := Validate(p); err != nil {
 		return "", err
@@ -136,7 +136,7 @@ func (o Options) Explain(p *model.Pipeline) (string, error) {
 	return o.Runner().Explain(p)
 }
 
-// Diff implements [Backend].
+// Diff implements [Backend]. It compares p with the checkpointed state.
 func (o Options) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff, error) {
 	if err := Validate(p); err != nil {
 		return nil, err
@@ -144,10 +144,10 @@ func (o Options) Diff(ctx context.Context, p *model.Pipeline) (*runners.PlanDiff
 	return direct.Runner{Logger: *o.Logger, Checkpoints: o.Runner().Checkpoints}.Diff(ctx, p)
 }
 
-// Role implements [Backend].
+// Role implements [Backend]. The runner is always the direct runner.
 func (Options) Role() Role { return Role{Runner: Direct} }
 
-// AddFlags implements [Backend].
+// AddFlags implements [Backend]. It defines a -runner flag that accepts only "direct".
 func (Options) AddFlags(fixed, _ *flag.FlagSet) {
 	fixed.Func("runner", "the runner; this program supports only direct", func(s string) error {
 		if s != Direct {
@@ -157,7 +157,7 @@ func (Options) AddFlags(fixed, _ *flag.FlagSet) {
 	})
 }
 
-// Configure implements [Backend].
+// Configure implements [Backend]. It rejects flags that require another flag that is not set.
 func (o Options) Configure(given map[string]bool, _ []string) error {
 	_, noRestart := (*o.Restart).(restart.None)
 	switch durable := *o.StateDir != ""; {
@@ -195,7 +195,7 @@ func SettingOf[T comparable](flag string, field *T) Setting {
 	return Setting{flag, *field != zero, func() { *field = zero }}
 }
 
-// ClearDefaults clears the settings that the command line does not give.
+// ClearDefaults resets the settings that were not set on the command line.
 func ClearDefaults(settings []Setting, given map[string]bool) {
 	for _, s := range settings {
 		if !given[s.Flag] {
@@ -222,7 +222,7 @@ func (o Options) unusedOptions() []Setting {
 	}
 }
 
-// warnOfUnusedOptions only warns, because released versions accept these options.
+// warnOfUnusedOptions logs a warning for ignored options. They are not errors, because released versions accept them.
 func (o Options) warnOfUnusedOptions() {
 	for _, s := range o.unusedOptions() {
 		if s.IsSet {

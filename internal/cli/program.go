@@ -21,7 +21,7 @@ import (
 	"github.com/millrace/millrace/runners/metrics"
 )
 
-// Exit codes. The entry packages document them.
+// Exit codes. Packages millrace and local document them.
 const (
 	ExitOK     = 0
 	ExitFailed = 1
@@ -98,7 +98,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 	}
 	err = cmp.Or(checkMisplacedFlags(fs, args, func(name string) bool { return !yields(name) }), p.Backend.Configure(given, args))
 	if err == nil && p.strict && !p.planDiff {
-		err = errors.New("-strict requires -plan-diff; a job starts whether or not fields are lost")
+		err = errors.New("-strict requires -plan-diff; it does not prevent a job from starting when state fields would be lost")
 	}
 	if err != nil {
 		return fail(ExitUsage, err)
@@ -201,7 +201,7 @@ func (p *Program) supervise(pipeline *model.Pipeline, logger *slog.Logger) (int,
 	*p.Options.Stop = signals.stop
 	report, err := p.run(signals.ctx, pipeline, l, logger)
 	switch {
-	case err == nil, err == runners.ErrStopped && (hasUnboundedSource(pipeline) || signals.firstSignal() == nil): // as requested
+	case err == nil, err == runners.ErrStopped && (hasUnboundedSource(pipeline) || signals.firstSignal() == nil): // the job finished, or stopped on request
 		if p.Then == nil || role.NoResults {
 			return ExitOK, nil
 		}
@@ -244,7 +244,7 @@ func (p *Program) run(ctx context.Context, pipeline *model.Pipeline, l net.Liste
 	server := httplimit.NewServer(mux, nil)
 	defer server.Close()
 	go server.Serve(l)
-	logger.Info("metrics are served", "at", fmt.Sprintf("http://%v/metrics", l.Addr()))
+	logger.Info("serving metrics", "at", fmt.Sprintf("http://%v/metrics", l.Addr()))
 	return job.Wait()
 }
 

@@ -54,7 +54,7 @@ func watchSignals(ctx context.Context, logger *slog.Logger, incoming <-chan os.S
 				}
 				last = time.Now()
 				if n > 1 {
-					logger.Warn("second signal: cancelling the job; a third does not wait for user code", "signal", sig.String())
+					logger.Warn("second signal: cancelling the job; a third signal exits without waiting for user code", "signal", sig.String())
 					s.cancel(fmt.Errorf("ended by signal: %v", sig))
 					return
 				}

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// usageSections groups the flags for -h. A topic with runners is described only if one of them is selected.
+// usageSections groups the flags for -h. A section for specific runners is shown only if one of them is selected.
 var usageSections = []struct {
 	title   string
 	runners []string
@@ -34,7 +34,7 @@ var Renamed = map[string]string{
 	"step-every":      "transaction-every",
 }
 
-// printUsage prints Millrace's flags by topic. The map has them under their own names, even if one has taken
+// printUsage prints Millrace's flags by topic. The map is keyed by their original names, without
 // YieldPrefix. Flags of other runners and deprecated flags are only named, so that programs can avoid their names.
 func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 	w := fs.Output()
@@ -66,7 +66,7 @@ func printUsage(fs *flag.FlagSet, flags map[string]flag.Flag, runner string) {
 	}
 }
 
-// runnerFromArgs returns the value of -runner in args, which -h may have kept from being parsed, or else the default.
+// runnerFromArgs returns the value of -runner in args, or else the default. Parsing may have stopped at an earlier -h.
 func runnerFromArgs(args []string, runner string) string {
 	for i, arg := range args {
 		if _, value, inline := strings.Cut(arg, "="); flagName(arg) == "runner" && inline {

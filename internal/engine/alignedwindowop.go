@@ -50,7 +50,7 @@ type alignedWindowOp struct {
 	prefetcher      prefetcher
 }
 
-// A slowPathRow is a record on the slow path: it arrived after the end of its slice, or its size is being sampled.
+// A slowPathRow is a record that needs special handling: it arrived after the end of its slice, or its size is being sampled.
 type slowPathRow struct {
 	row any // a *Record
 	// add folds the row's value into its key's accumulator in t and returns the key's entry.
@@ -94,7 +94,7 @@ type closedPanes struct {
 	Panes int64
 }
 
-// New implements [backend.Values].
+// New implements [backend.Values]. It allocates the state of a new key.
 func (c *firedWindowValues) New(i backend.Entry) {
 	c.accs.New(i)
 	if int(i) == len(c.panes) {
@@ -103,13 +103,13 @@ func (c *firedWindowValues) New(i backend.Entry) {
 	c.panes[i] = closedPanes{}
 }
 
-// Free implements [backend.Values].
+// Free implements [backend.Values]. It releases the state of a key.
 func (c *firedWindowValues) Free(i backend.Entry) {
 	c.accs.Free(i)
 	c.panes[i] = closedPanes{}
 }
 
-// Clear implements [backend.Values].
+// Clear implements [backend.Values]. It releases the state of all keys.
 func (c *firedWindowValues) Clear(keep bool) {
 	c.accs.Clear(keep)
 	if c.panes = c.panes[:0]; !keep {
@@ -376,7 +376,8 @@ func (g *alignedWindowOp) setCurrentWindow(w model.Window) {
 }
 
 // selectRunningTotal reports whether the window with the given slices should use the running total, and resets the
-// total if not. It decides from the previous window's load, so a task that fires only one window never builds a total.
+// total if not. It decides from the previous window's accumulator count, so a task that fires only one window never
+// builds a total.
 func (g *alignedWindowOp) selectRunningTotal(parts []model.Window) bool {
 	if g.total == nil {
 		return false

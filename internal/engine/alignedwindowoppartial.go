@@ -28,8 +28,8 @@ func (g *alignedWindowOp) partialAdvance() (PartialAdvance, bool) {
 	return m, between && !ahead && g.lastFiredEnd < g.watermark
 }
 
-// yield stops firing a spilled window, because new elements will modify its tables. The window is requeued and later fires for the
-// remaining key groups.
+// yield suspends the firing of a spilled window, because new elements will modify its tables. The window is requeued
+// and later fires for the remaining key groups.
 func (g *alignedWindowOp) yield(m PartialAdvance) {
 	g.groupWatermarks = nil
 	if g.spilledFiring.WindowMerger != nil {

@@ -161,7 +161,7 @@ func (t *Task) pendingWatermarkHold() model.Timestamp {
 	return w
 }
 
-// freezeState fixes the contents of the checkpoint in d and returns Snapshot.Waiting. In-flight elements are copied
+// freezeState captures the contents of the checkpoint in d and returns Snapshot.Waiting. In-flight elements are copied
 // into state only for this moment, and are encoded immediately because downstream operators may modify them.
 func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
 	for _, o := range t.ops {
@@ -184,8 +184,8 @@ func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
 	return waiting
 }
 
-// resumePending resubmits the checkpointed in-flight elements to their operators. None of them holds the watermark
-// before out, the checkpointed output watermark.
+// resumePending resubmits the checkpointed in-flight elements to their operators. Their watermark holds are no
+// earlier than out, the checkpointed output watermark.
 func (t *Task) resumePending(out model.Timestamp) {
 	if !t.hasAsync {
 		return

@@ -134,7 +134,7 @@ type Snapshot struct {
 	Done    bool
 	// Quarantined lists the elements quarantined since the previous snapshot.
 	Quarantined []QuarantinedElement
-	// Tallies are cumulative; see [Task.Tallies].
+	// Tallies are the operators' cumulative counters; see [Task.Tallies].
 	Tallies []Tally
 }
 
@@ -188,7 +188,7 @@ type restorableReceiver interface {
 // Restore resumes the task from a checkpoint, given the times in its [Snapshot]. It must be called after the state
 // is loaded and before the first step.
 //
-// Restore resends out, because downstream tasks checkpoint only the minimum over all their inputs. It then sends the
+// Restore resends the output watermark out, because downstream tasks checkpoint only the minimum over all their inputs. It then sends the
 // current watermark, which may exceed out if rescaling moved a watermark hold to another task.
 func (t *Task) Restore(watermark, out, now model.Timestamp) {
 	defer t.recover()

@@ -93,7 +93,7 @@ func (c *rowCoder) Decode(src []byte, spare any) (batch any, rows int, err error
 	return v.Interface(), list.Len(), nil
 }
 
-// A sideBatch is the result of Batch for a side input port. The port's rows point to values of type element.
+// A sideBatch is the result of [ExchangeSpec.Batch] for a side input port. The port's rows point to values of type element.
 type sideBatch struct{ element reflect.Type }
 
 // A sideCoder encodes the Records of a side input.

@@ -50,7 +50,7 @@ func AcknowledgingSourceOf(s SourceSpec) source.Acknowledging {
 	return nil
 }
 
-// MaxDrift returns the maximum event-time skew between the splits of s, or 0 for no limit.
+// MaxDrift returns the maximum event-time skew that watermark alignment allows between the splits of s, or 0 for no limit.
 func MaxDrift(s SourceSpec) time.Duration {
 	if a, ok := source.As[source.Aligned](s.Reads()); ok && ReadsSplitsConcurrently(s) && !s.Lockstep() {
 		return a.MaxDrift()
@@ -98,7 +98,7 @@ func (s *WriteSpec) Immediate() bool {
 	return ok && i.Immediate()
 }
 
-// Describe returns n's description of its input or output, or "" if it gives none.
+// Describe returns the description that the source or sink n gives of its location, or "" if it gives none.
 func Describe(n *model.Node) string {
 	switch spec := n.Spec.(type) {
 	case interface{ Reads() any }:

@@ -64,7 +64,7 @@ type windowExploder struct {
 	scratch     []model.Window
 }
 
-// windows returns the windows of an element, and copies its Meta to em.
+// windows returns the windows of an element, and copies its Meta to x.elementMeta.
 func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
 	x.op.Enter(m, v)
 	if isGlobalWindowFn(x.w.Strategy.Windows) {
@@ -75,7 +75,7 @@ func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
 }
 
 // validateWindows validates and returns the windows assigned to an element, failing the task if one is invalid. It
-// copies the element's Meta to em.
+// copies the element's Meta to x.elementMeta.
 func (x *windowExploder) validateWindows(m *model.Meta, v any, windows []model.Window) []model.Window {
 	x.elementMeta, x.scratch = *m, windows
 	if err := validateAssignment(x.w, x.scratch, m.Timestamp); err != nil {

@@ -79,7 +79,7 @@ func (o *Op) emitBatch(e *Elements) {
 }
 
 // emitsBatches reports whether all consumers of o's first output accept batches. The result may change when a sink
-// opens its writer. Batching is suspended while a poison filter is armed, because filters work on single elements.
+// opens its writer. Batching is suspended while a poison filter is active, because filters work on single elements.
 func (o *Op) emitsBatches() bool {
 	for _, next := range o.consumers {
 		if next.processBatch == nil && !(next.forwardsBatches && next.emitsBatches()) {
@@ -96,7 +96,7 @@ func (o *Op) staysBatched() bool {
 			return false
 		}
 	}
-	return !o.QuarantineEnabled() && o.emitsBatches() // a filter may be armed at any time
+	return !o.QuarantineEnabled() && o.emitsBatches() // a poison filter may become active at any time
 }
 
 // element returns the element most recently passed to user code. The value is nil if the code received a batch and

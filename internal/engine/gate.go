@@ -12,10 +12,10 @@ type Gate struct {
 	op            *Op
 	meta          model.Meta
 	element       any
-	matchesPoison func(*model.Meta, reflect.Value) bool // nil if no rule was armed when the task was built
+	matchesPoison func(*model.Meta, reflect.Value) bool // nil if no quarantine rule was active when the task was built
 }
 
-// Gate returns the operator's gate.
+// Gate returns the operator's quarantine gate.
 func (o *Op) Gate() *Gate {
 	if o.gate == nil {
 		o.gate = &Gate{op: o, meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}}
@@ -26,7 +26,7 @@ func (o *Op) Gate() *Gate {
 	return o.gate
 }
 
-// Armed reports whether Rejects can return true.
+// Armed reports whether any quarantine rule is active, so that Rejects can return true.
 func (g *Gate) Armed() bool { return g.matchesPoison != nil }
 
 // Rejects quarantines the element that v points to, if a rule matches it. The caller must then discard the element.

@@ -122,7 +122,7 @@ func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *
 }
 
 // newRecomputingReceiver returns a Receiver for combiners that cannot subtract a value. It retains all values and
-// recomputes the result without the retracted ones. A Retractor retains fewer values.
+// recomputes the result without the retracted ones. With a Retractor, it retains fewer values.
 func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, outs [][]any, next Emit[model.KV[K, O]]) Receiver {
 	c := s.Combiner
 	fold, add, remove := retainAllFold[V](), retainValue[V], valueRemover[V](op, s.Encode, false)
@@ -260,7 +260,7 @@ func NewGroup[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
 func groupReceiver[K comparable, V any](s *GroupSpec[K, V], op *Op, outs [][]any) Receiver {
 	next := Tee[model.KV[K, iter.Seq[V]]](outs[0])
 	out := singleResultEmitter(next, func(values *[]V) iter.Seq[V] {
-		// Clip, so that values appended later do not appear in a sequence that user code retained.
+		// Clip the slice, so that values appended later do not appear in a sequence that user code retained.
 		return slices.Values(slices.Clip(*values))
 	})
 	fold := retainAllFold[V]()

@@ -13,9 +13,9 @@ import (
 
 // An Inspector observes the elements of a job. All tasks share it, and call it and its results concurrently.
 type Inspector interface {
-	// Sampler returns the observer of an input of n, or nil. It must be nil unless [IsSampled] accepts n.
+	// Sampler returns the Sampler for an input of n, or nil. It must return nil if [IsSampled] is false for n.
 	Sampler(n *model.Node, port int) Sampler
-	// Tracer returns the observer of n, for which [KeyedTransformOf] succeeds, or nil.
+	// Tracer returns the Tracer for n, or nil. The node n is one for which [KeyedTransformOf] succeeds.
 	Tracer(n *model.Node) Tracer
 }
 
@@ -23,7 +23,8 @@ type Inspector interface {
 type Sampler interface {
 	// Key returns a key whose elements are sampled separately, or nil. It must be cheap.
 	Key() *SelectedKey
-	// Sample receives an element, which is valid during the call. The key is nil unless it selected the element.
+	// Sample receives an element, which is valid during the call. The key is nil unless the element was sampled
+	// because it has the selected key.
 	Sample(key *SelectedKey, m *model.Meta, element reflect.Value)
 }
 
@@ -73,8 +74,8 @@ func (k *SelectedKey) index(e *Elements, from int) int {
 // A probe is an Emit for elements of any type; v points to the element. [Tee] accepts it in place of an Emit.
 type probe func(m *model.Meta, v any)
 
-// A task samples at most sampleBurst elements of an input per sampleInterval of processing time, and as many of the
-// selected key.
+// A task samples at most sampleBurst elements of an input per sampleInterval of processing time, plus as many with
+// the selected key.
 const (
 	sampleBurst    = 10
 	sampleInterval = 100 * time.Millisecond
@@ -88,11 +89,11 @@ type sampleProbe struct {
 	refillAt                    model.Timestamp
 }
 
-// IsSampled reports whether the inputs of n can be sampled. Only those of exchanges and sinks can, so that fused
+// IsSampled reports whether the inputs of n can be sampled. Only exchange and sink inputs can, so that fused
 // transforms keep calling each other directly.
 func IsSampled(n *model.Node) bool { return n.Class == model.Exchange || len(n.Outputs) == 0 }
 
-// addSampleProbe samples the elements that from passes to use.
+// addSampleProbe samples the elements that the operator from sends to the downstream input given by use.
 func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []any) []any {
 	to := t.cfg.Inspector.Sampler(use.Node, use.Port)
 	if to == nil {

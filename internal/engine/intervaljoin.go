@@ -124,7 +124,7 @@ func (l *stampedList[T]) searchChunk(from model.Timestamp) int {
 	return lo
 }
 
-// forEachInRange calls near for the elements with timestamps in [doneAtOpen, to].
+// forEachInRange calls near for the elements with timestamps in [from, to].
 func (l *stampedList[T]) forEachInRange(from, to model.Timestamp, near func(*stamped[T])) {
 	if from <= l.First.At && l.First.At <= to {
 		near(&l.First)
@@ -138,7 +138,7 @@ func (l *stampedList[T]) forEachInRange(from, to model.Timestamp, near func(*sta
 	}
 }
 
-// listValueKind describes the lists of a side.
+// listValueKind describes the per-key element lists of one join input to the state backend.
 func listValueKind[T any]() backend.ValueKind {
 	return backend.ValueKind{Type: reflect.TypeFor[stampedList[T]](), Appends: true, Len: func(lists backend.Values, k backend.Entry) int {
 		switch l := lists.(*backend.Slab[stampedList[T]]).At(k); {
@@ -301,7 +301,7 @@ func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
 	return s.open[lo:]
 }
 
-// sliceFor returns the slice for an element. It is nil if nothing can match the element any more.
+// sliceFor returns the time slice that stores an element. It is nil if nothing can match the element any more.
 func (s *intervalJoinSide) sliceFor(at, watermark model.Timestamp) *backend.Table {
 	if s.last != nil && s.last.Window().Contains(at) {
 		return s.last

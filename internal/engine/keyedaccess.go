@@ -10,12 +10,12 @@ import (
 // keyedAccess implements [binding.Access] for the callbacks of a keyedOp.
 type keyedAccess keyedOp
 
-// Slot implements [binding.Access].
+// Slot implements [binding.Access]. It returns the contents of state cell i for reading, or nil if the cell is empty.
 func (a *keyedAccess) Slot(i int) binding.Slot {
 	return a.call.slots[i]
 }
 
-// Change implements [binding.Access].
+// Change implements [binding.Access]. It returns the contents of state cell i for writing, allocating them if necessary.
 func (a *keyedAccess) Change(i int) binding.Slot {
 	slots := a.call.slots
 	if slots[i] == nil {
@@ -24,7 +24,7 @@ func (a *keyedAccess) Change(i int) binding.Slot {
 	return slots[i]
 }
 
-// Drop implements [binding.Access].
+// Drop implements [binding.Access]. It clears state cell i.
 func (a *keyedAccess) Drop(i int) {
 	if slots := a.call.slots; slots[i] != nil {
 		(*keyedOp)(a).recycleSlot(i, slots[i])
@@ -33,7 +33,7 @@ func (a *keyedAccess) Drop(i int) {
 	}
 }
 
-// Wake implements [binding.Access].
+// Wake implements [binding.Access]. It schedules the removal of expired state values at time t on clock c.
 func (a *keyedAccess) Wake(c binding.Clock, t model.Timestamp) {
 	// An OrderedList may receive an already expired value. If this key completed the watermark advance early
 	// (catchup.go), the rest of the advance must not revisit it, or its timers would see the watermark move
@@ -44,7 +44,7 @@ func (a *keyedAccess) Wake(c binding.Clock, t model.Timestamp) {
 	(*keyedOp)(a).scheduleTTLExpiry(a.call.w, int(c), t)
 }
 
-// Time implements [binding.Access].
+// Time implements [binding.Access]. It returns the callback's current time on clock c.
 func (a *keyedAccess) Time(c binding.Clock) model.Timestamp {
 	if c == binding.ProcessingTime {
 		return a.now
@@ -52,7 +52,7 @@ func (a *keyedAccess) Time(c binding.Clock) model.Timestamp {
 	return max(a.call.at, a.watermark)
 }
 
-// Expiry implements [binding.Access].
+// Expiry implements [binding.Access]. It returns when the current window's state expires.
 func (a *keyedAccess) Expiry() model.Timestamp {
 	w := a.call.w
 	e := a.strategy.Expiry(w.window)

@@ -17,7 +17,7 @@ func (g *keyedOp) trackCallChanges(w *keyedWindow) {
 	g.frame.Watch(g.windows.journals.changeLogs(w.number))
 }
 
-// Unwatch implements [backend.JournalCodec].
+// Unwatch implements [backend.JournalCodec]. It stops tracking changes to a key.
 func (e keyedCodec) Unwatch(k backend.Entry) {
 	if e.largeKeyJournals.Unwatch(k); !e.isTracking() {
 		e.g.frame.Watch(nil) // trackCallChanges is no longer called
@@ -50,7 +50,7 @@ func (g *keyedOp) clearColumn(n backend.Entry, column int) {
 
 func (g *keyedOp) discardWindow(n backend.Entry) { g.freeWindow(g.windows.at(n)) }
 
-// PartsFrom implements [backend.JournalCodec].
+// PartsFrom implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
 func (e keyedCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder, err error) {
 	g, places := e.g, e.currentMapping
 	if history != nil {

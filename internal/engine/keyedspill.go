@@ -10,10 +10,10 @@ import (
 // keyedEntrySize is the size of a key with one window, without the contents of its cells.
 var keyedEntrySize = backend.EntrySize{Memory: 90, Encoded: 76}
 
-// New implements [backend.Values].
+// New implements [backend.Values]. It allocates the state of a new key.
 func (g *keyedOp) New(k backend.Entry) { g.windows.newKey(k) }
 
-// Free implements [backend.Values].
+// Free implements [backend.Values]. It releases the windows of a key.
 func (g *keyedOp) Free(k backend.Entry) {
 	open := g.windows.openWindows(k)
 	for _, n := range open {
@@ -22,14 +22,14 @@ func (g *keyedOp) Free(k backend.Entry) {
 	g.windows.removeRange(k, 0, len(open))
 }
 
-// Clear implements [backend.Values]. No key is left.
+// Clear implements [backend.Values]. It releases all memory once no keys remain.
 func (g *keyedOp) Clear(bool) {
 	g.windows.clearLists()
 	g.windows.clearChunks()
 	g.due, g.holds, g.call = [2]keyQueue{}, timerHoldQueue{}, keyedCall{}
 }
 
-// DueAt implements [backend.Pager].
+// DueAt implements [backend.Pager]. It returns when a key next has work due, and so must be reloaded.
 func (g *keyedOp) DueAt(k backend.Entry) backend.DueTimes {
 	t := backend.NotDue
 	for _, n := range g.windows.openWindows(k) {
@@ -47,7 +47,7 @@ func (g *keyedOp) DueAt(k backend.Entry) backend.DueTimes {
 	return t
 }
 
-// PageOut implements [backend.Pager].
+// PageOut implements [backend.Pager]. It is called for a key that is being evicted.
 func (g *keyedOp) PageOut(k backend.Entry) {
 	open := g.windows.openWindows(k)
 	g.openWindowCount -= len(open)
@@ -56,7 +56,7 @@ func (g *keyedOp) PageOut(k backend.Entry) {
 	}
 }
 
-// PagedOut implements [backend.Pager].
+// PagedOut implements [backend.Pager]. It removes evicted keys from the queues.
 func (g *keyedOp) PagedOut() {
 	for c := range g.due {
 		g.due[c].retainResidentKeys(g.keys)

@@ -109,7 +109,7 @@ func (l *largeKeyJournals) trackWindow(k, n backend.Entry, saved bool) {
 	key.touched, l.touched[n] = append(key.touched, t), t
 }
 
-// markMergeableModified touches the windows of key k that w, whose insertion index is i, may merge with.
+// markMergeableModified marks as modified the windows of key k that may merge with w, whose insertion index is i.
 func (l *largeKeyJournals) markMergeableModified(k backend.Entry, i int, w model.Window) {
 	if !l.isTracking() || l.keys[k] == nil {
 		return
@@ -184,7 +184,7 @@ func (l *largeKeyJournals) trackKey(k backend.Entry) *largeKey {
 	return l.keys[k]
 }
 
-// Unwatch implements [backend.JournalCodec].
+// Unwatch implements [backend.JournalCodec]. It stops tracking changes to a key.
 func (l *largeKeyJournals) Unwatch(k backend.Entry) {
 	if l.keys[k] == nil {
 		return
@@ -206,7 +206,7 @@ func (l *largeKeyJournals) Count(k backend.Entry) (count int) {
 	return count
 }
 
-// WriteParts implements [backend.JournalCodec].
+// WriteParts implements [backend.JournalCodec]. It writes a key's journal records.
 func (l *largeKeyJournals) WriteParts(w *backend.PartWriter, k backend.Entry) (size int, err error) {
 	key, open := l.keys[k], l.lists.openWindows(k)
 	if key != nil {
@@ -315,7 +315,7 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 	limit := values // reduced after an oversized piece
 	for _, span := range log.Take(end) {
 		for span.From < span.To {
-			// Aim for an eighth of a part, based on the average value size so far. Grow gradually while that
+			// Aim for pieces an eighth the size of a journal part, based on the average value size so far. Grow gradually while that
 			// estimate has few samples.
 			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
 			l.piece = binding.Piece{Span: span, MaxValues: most}
@@ -339,7 +339,7 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 	return nil
 }
 
-// maxPieceParts limits the size of a multi-value piece, in parts. Without it, large values that follow many small
+// maxPieceParts limits the size of a multi-value piece, in journal parts. Without it, large values that follow many small
 // ones could produce a piece that the spill store rejects.
 const maxPieceParts = 16
 

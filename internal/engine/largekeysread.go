@@ -41,7 +41,7 @@ func (l *largeKeyJournals) decoder(d windowDecoder) backend.PartsDecoder {
 	}
 }
 
-// Read implements [backend.PartReader].
+// Read implements [backend.PartReader]. It applies journal records to the key's windows.
 func (j *journalReader) Read(src []byte) (err error) {
 	for len(src) > 0 && err == nil {
 		switch record := src[0]; record {

@@ -14,5 +14,5 @@ const (
 	DropsBehindWatermark
 )
 
-// LateRuleOf returns the rule of n.
+// LateRuleOf returns the rule by which n drops late elements.
 func LateRuleOf(n *model.Node) LateRule { return exchangeOf(n).Late }

@@ -88,7 +88,7 @@ func (c *Counts) Add(o Counts) {
 // Context is the context that user code is called with.
 func (o *Op) Context() context.Context { return o.task.cfg.Context }
 
-// Instance is the index of the task, and the number of tasks in its stage.
+// Instance returns the task's index and the parallelism of its stage.
 func (o *Op) Instance() (index, count int) { return o.task.cfg.Index, o.task.cfg.Of }
 
 // Owner returns the index of the task that owns keys with the given hash.

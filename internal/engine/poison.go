@@ -17,7 +17,7 @@ type PoisonFilter interface {
 	// Filter wraps emit, which processes op's input. The wrapper calls [Op.Quarantine] for the elements that it
 	// withholds.
 	Filter(op *Op, emit any) any
-	// Sieve is like Filter for elements passed by reflection. It returns nil if no rule applies to op.
+	// Sieve is the form of Filter for elements that are passed by reflection. It returns nil if no rule applies to op.
 	Sieve(op *Op) (quarantines func(m *model.Meta, element reflect.Value) bool)
 	// Armed reports whether any of the task's filters is still waiting to match an element.
 	Armed() bool
@@ -184,7 +184,7 @@ func reconstructKV(row reflect.Value, typ reflect.Type, at *model.Timestamp) (no
 	return kv
 }
 
-// readFrom reads up to limit elements. While a poison filter is armed, it reads one at a time to determine each
+// readFrom reads up to limit elements. While a poison filter is active, it reads one at a time to determine each
 // element's position. No watermark is emitted in between, so lateness is unaffected.
 func (t *Task) readFrom(r *openSplit, limit int) (st source.Status, err error) {
 	if t.cfg.PoisonFilter == nil || !t.cfg.PoisonFilter.Armed() {

@@ -103,7 +103,7 @@ func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
 	l.nonResident = l.nonResident[:n]
 }
 
-// prefetch loads the keys and element lists for the rows read by l, in the time slices that overlap [doneAtOpen, to].
+// prefetch loads the keys and element lists for the rows read by l, in the time slices that overlap [from, to].
 func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
 	for i := range s.lengths {
 		for _, t := range s.lengths[i].slicesFrom(from) {

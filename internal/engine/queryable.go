@@ -79,8 +79,8 @@ func (s *QueryableTable) get(key any) (row Row, found bool, err error) {
 // A KeyRange starts after the keys for which Before is true and ends at the first key for which Within is false.
 type KeyRange struct {
 	Before, Within func(key any) bool
-	// From is the start of the range as a rank: greater than the rank of every key that is Before, and at most that
-	// of any other.
+	// From is the start of the range as an encoded sort key ([Publication.Rank]). It is greater than the sort key of every
+	// key for which Before is true, and not greater than that of any other key.
 	From []byte
 }
 
@@ -154,16 +154,16 @@ func (s *QueryableTable) mergeSpilledRows(rows []Row, keys []any, n int) ([]Row,
 // Watermark returns the input watermark. The rows reflect all on-time results before it.
 func (s *QueryableTable) Watermark() model.Timestamp { return s.watermark }
 
-// DueAt implements [backend.Pager].
+// DueAt implements [backend.Pager]. Rows have no timers, so they are never due.
 func (*QueryableTable) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
 
-// PageIn implements [backend.Pager].
+// PageIn implements [backend.Pager]. It adds a reloaded row to the in-memory sort order.
 func (s *QueryableTable) PageIn(i backend.Entry) { s.order.insert(i) }
 
-// PageOut implements [backend.Pager].
+// PageOut implements [backend.Pager]. It is called for a row that is being evicted.
 func (s *QueryableTable) PageOut(i backend.Entry) { s.order.remove(i) }
 
-// PagedOut implements [backend.Pager].
+// PagedOut implements [backend.Pager]. It is called after rows have been evicted.
 func (*QueryableTable) PagedOut() {}
 
 // prefetch loads the compressed rows for upcoming elements into the CPU caches.

@@ -5,7 +5,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// never is later than MaxTimestamp, at which a window can still be due.
+// never marks work that is not scheduled. It is later than MaxTimestamp, because a window can be due at MaxTimestamp.
 const never = backend.Never
 
 // A windowHeap is a priority queue of windows, each with a payload of type T. Entries are ordered by time, window end,

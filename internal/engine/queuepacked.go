@@ -112,7 +112,7 @@ func (q *keyQueue) addPack(entries []queuedKey) {
 	}
 }
 
-// dropFirst drops the first entry of p. It reports whether there is another one.
+// dropFirst drops the first entry of p. It reports whether any entries remain.
 func (p *packedQueueEntries) dropFirst() bool {
 	if len(p.rest) == 0 {
 		return false

@@ -69,7 +69,7 @@ type shuffled[T any] struct {
 	v    T
 }
 
-// Sender implements [ExchangeSpec].
+// Sender implements [ExchangeSpec]. It returns the Emit that distributes elements to the downstream tasks.
 func (s *ReshuffleSpec) Sender(op *Op, port int) any {
 	first, of := op.Instance()
 	if s.Tasks > 0 {
@@ -135,7 +135,7 @@ func windowOrigin(origin int, w model.Window, groups int) int {
 	return (origin + backend.KeyGroup((uint64(w.Start)*odd+uint64(w.End))*odd, groups)) % groups
 }
 
-// Batch implements [ExchangeSpec].
+// Batch implements [ExchangeSpec]. It returns a nil batch of the type that the senders produce.
 func (s *ReshuffleSpec) Batch(*model.Node, int) any { return s.batch }
 
 // Receiver implements [ExchangeSpec].

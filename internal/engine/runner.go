@@ -69,8 +69,8 @@ type Config struct {
 	// Ready, if set, signals that an [AsyncOperator] has results and the runner should call [Task.Settle]. It may
 	// be called from any goroutine. If Ready is nil, every step waits for all results.
 	Ready func()
-	// Resumes lets a runner without Ready restore in-flight elements that another runner checkpointed. It is loaded
-	// like Store.
+	// Resumes is a store that lets a runner without Ready restore in-flight elements that another runner checkpointed.
+	// It is loaded like Store.
 	Resumes *backend.Store
 	// After and Random replace time.AfterFunc and rand.Int64N in each [AsyncOperator]. After returns the equivalent
 	// of [time.Timer.Stop]. Only simulations set them.

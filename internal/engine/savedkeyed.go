@@ -13,7 +13,7 @@ import (
 // This file encodes the state cells and timers of a DoFn.
 
 // savedKeyedWindow is the saved form of a keyedWindow. Its slots are encoded by their cells.
-// appendKey and read must follow its fields.
+// appendKey and read must encode and decode its fields in declaration order.
 type savedKeyedWindow struct {
 	Window  model.Window
 	Slots   [][]byte // nil for an empty cell
@@ -189,7 +189,7 @@ func (g *keyedOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 	})
 }
 
-// PageIn implements [backend.Pager].
+// PageIn implements [backend.Pager]. It queues the wakeups and watermark holds of a reloaded key.
 func (g *keyedOp) PageIn(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		w := g.windows.at(n)

@@ -80,7 +80,7 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 	s.publishProgress()
 }
 
-// merge appends the elements of a waitingCell to those of another.
+// merge appends the elements of one waitingCell to another waitingCell.
 func (k waitingCellOps) merge(into, from any) {
 	elements := func(cell any) reflect.Value { return reflect.ValueOf(cell).Elem().FieldByName("Elements") }
 	elements(into).Set(reflect.AppendSlice(elements(into), elements(from)))

@@ -17,7 +17,7 @@ type SideContents interface {
 	// earlier panes, such as those with the same key.
 	add(v any, pane int64)
 	remove(v any)
-	// each visits the elements of the entries in [doneAtOpen, to) and returns the total number of entries. An entry is a
+	// each visits the elements of the entries in [from, to) and returns the total number of entries. An entry is a
 	// key in keyed contents and an element otherwise. Adding the elements in this order reproduces the contents.
 	each(from, to int, visit func(v any, pane int64)) (entries int)
 }
@@ -321,7 +321,7 @@ func (m *SideMultimap[K, V]) All() iter.Seq2[K, []V] {
 	}
 }
 
-// Add adds a value to those of k.
+// Add appends a value to k's values.
 func (m *SideMultimap[K, V]) Add(k K, v V) {
 	c, _ := m.keyed.upsert(&k)
 	c.values = append(c.values, v)

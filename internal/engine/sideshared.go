@@ -22,7 +22,7 @@ func (t *sideTable) openCells(port int) {
 	t.cells = backend.OpenShared(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
 		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
 		Replicated: true,
-		// All tasks have the same contents of a window, except for those that have dropped it.
+		// A window has the same contents in every task that has not dropped it.
 		Merge: func(_, _ any) {},
 		First: op.task.firstKeyGroup,
 	}, how)
@@ -81,7 +81,7 @@ func (t *sideTable) dropWindow(w model.Window) {
 	}
 }
 
-// Track implements [backend.Pieces].
+// Track implements [backend.Pieces]. It makes the window report its changes to the given tracker.
 func (c *sideWindowState) Track(to *backend.ReplicaTracker) {
 	if c.tracker = to; c.table.byKey {
 		c.contents.(keyedSideContents).track(to)

@@ -53,7 +53,7 @@ func NewSideView[E any, C SideContents, S any](equal reflect.Type, empty func(Eq
 	}}
 }
 
-// CombineViews returns the view that pair makes of a and b.
+// CombineViews returns a view that combines the views a and b with the function pair.
 func CombineViews[A, B, S any](a SideView[A], b SideView[B], pair func(A, B) S) SideView[S] {
 	n := len(a.Inputs)
 	return SideView[S]{append(a.Inputs[:n:n], b.Inputs...), func(tables []*sideTable, windows []model.Window) (s S, err error) {

@@ -10,10 +10,10 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A Split is [source.Split]: the engine passes it through.
+// A Split is a [source.Split]. The engine does not interpret it.
 type Split = source.Split
 
-// A SourceHead opens the splits that a task is given.
+// A SourceHead is the first operator of a source stage. It opens the splits assigned to a task.
 type SourceHead func(ctx context.Context, s Split) (*SplitReader, error)
 
 // A SplitReader is a [source.Reader] whose elements go to the outputs of its SourceHead.
@@ -52,7 +52,8 @@ func NewReadSpec[T any](src source.Source[T]) *ReadSpec {
 // Bounded implements [SourceSpec].
 func (s *ReadSpec) Bounded() bool { return s.source.Bounded() }
 
-// Lockstep implements [SourceSpec].
+// Lockstep implements [SourceSpec]. It reports whether the source is read only while the rest of the
+// pipeline is idle; see [source.Lockstep].
 func (s *ReadSpec) Lockstep() bool {
 	_, ok := source.As[source.Lockstep](s.source)
 	return ok
@@ -63,7 +64,7 @@ func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
 	return s.source.Splits(ctx, hint)
 }
 
-// Head implements [SourceSpec].
+// Head implements [SourceSpec]. It returns the operator that opens the splits of one task.
 func (s *ReadSpec) Head(op *Op, outs [][]any) SourceHead { return s.head(op, outs) }
 
 // checkOpened validates the result of a source's Open. If timed is set, it notifies the reader that the pipeline
@@ -178,8 +179,8 @@ func (t *Task) addSplit(s Split, again bool) {
 // OpenSplitCount is how many splits the task is reading.
 func (t *Task) OpenSplitCount() int { return len(t.readers) }
 
-// SetFloor limits the task's watermark to that of the splits it may be assigned later, including residuals of other
-// tasks' splits, whose elements would otherwise be late. MaxTimestamp removes the limit. A floor below the current
+// SetFloor caps the task's watermark at the lowest watermark of the splits it may be assigned later, including residuals
+// of other tasks' splits, whose elements would otherwise be late. MaxTimestamp removes the limit. A floor below the current
 // watermark stalls it.
 func (t *Task) SetFloor(floor model.Timestamp) { t.floor = floor }
 

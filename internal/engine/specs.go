@@ -48,7 +48,7 @@ type Exchange struct {
 	hash         any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
 	isGroupByKey bool // the exchange is a GroupByKey
 
-	// Late is for diagnostics only.
+	// Late is the rule by which the exchange drops late elements. It is used only in diagnostics.
 	Late LateRule
 }
 

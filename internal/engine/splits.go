@@ -15,7 +15,7 @@ type openSplit struct {
 	timekeeper source.Timekeeper // timekeeper, clocked and splitter are the reader's optional interfaces, or nil
 	clocked    source.Clocked
 	splitter   source.Splitter
-	progress   source.Progress // progress and watermark cache the reader's last answers
+	progress   source.Progress // progress and watermark cache the values that the reader last reported
 	watermark  model.Timestamp
 	// emptySince is the processing time since which the split has returned no elements, or MaxTimestamp if the last
 	// read returned some.

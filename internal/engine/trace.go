@@ -34,7 +34,7 @@ type TracedValue struct{ Text, Literal string }
 // A TraceKind is the kind of a TraceEvent.
 type TraceKind uint8
 
-// The kinds of events. Elements and time advances are causes; drops, timers and panes follow their cause.
+// The kinds of events. Each drop, timer or pane follows the element or time advance that caused it.
 const (
 	TraceRestored  TraceKind = iota // the task starts from a checkpoint
 	TraceElement                    // Meta, Port, Value, Update
@@ -94,7 +94,7 @@ func (k *SelectedKey) hashIn(n *model.Node) uint64 {
 	return reflect.ValueOf(exchangeOf(n).hash).Call([]reflect.Value{k.key.Addr()})[0].Uint()
 }
 
-// A senderTrace surrounds the sender of a traced transform.
+// A senderTrace wraps the sender of a traced transform, to separate the traced key's elements from the others.
 type senderTrace struct {
 	op     *Op
 	out    *exchangeWriter
@@ -102,11 +102,11 @@ type senderTrace struct {
 
 	open       *TracedElements // elements whose rows are in the batch for owner; nil if there are none
 	owner      int
-	sending    bool // between before and after of a traced element
+	sending    bool // the sender is processing a traced element
 	lateBefore model.Timestamp
 }
 
-// newSenderTrace returns nil unless use is traced. Its sender, to, must be the one that was created last.
+// newSenderTrace returns nil unless the input given by use is traced. The sender to must be the task's newest sender.
 func (t *Task) newSenderTrace(use model.Consumer, to fusedOp) *senderTrace {
 	tracer := t.tracerOf(use.Node)
 	if tracer == nil {
@@ -183,7 +183,7 @@ func (s *senderTrace) after(*model.Meta, any) {
 	}
 }
 
-// send sends the open elements with their rows.
+// send sends the descriptions in s.open together with their rows.
 func (s *senderTrace) send() {
 	if s.open == nil {
 		return
@@ -242,7 +242,7 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 // isTracing reports whether the task owns a key that is being traced.
 func (t *Task) isTracing() bool { return t.trace != nil && t.trace.owns }
 
-// refresh follows a change of the selected key, and reports whether the task owns it.
+// refresh reloads the selected key from the Tracer, and reports whether the task owns that key.
 func (r *receiverTrace) refresh() bool {
 	if key := r.tracer.Key(); key != r.key {
 		r.key, r.owns, r.watermark, r.now = key, false, model.MinTimestamp, model.MinTimestamp

@@ -118,7 +118,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 			g.trackLargeElement(k, g.windows.openWindows(k)[i], n < 0)
 		}
 		g.lastWindow = g.windows.windowAt(k, i).window
-		if open = g.strategy.Expiry(g.lastWindow) > g.watermark; !open { // it was not merged into a live window
+		if open = g.strategy.Expiry(g.lastWindow) > g.watermark; !open { // the element's window was not merged into a live window
 			g.removeWindow(k, i)
 		}
 	}
@@ -212,7 +212,7 @@ func (g *triggerOp) afterElement(k backend.Entry) {
 // complete.
 type partialUpdate struct {
 	k      backend.Entry
-	window model.Window // it may have merged since
+	window model.Window // the window may have been merged since
 }
 
 // afterUpdateElement is afterElement for an element of an update. It defers trigger evaluation to finishUpdate.

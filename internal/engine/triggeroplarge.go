@@ -85,7 +85,7 @@ func (g *triggerOpColumns) clearColumn(n backend.Entry, c int) {
 
 func (g *triggerOpColumns) discardWindow(n backend.Entry) { g.releaseWindow(g.windows.at(n)) }
 
-// PartsFrom implements [backend.JournalCodec].
+// PartsFrom implements [backend.JournalCodec]. It returns the decoder for journals saved with the schema history[0].
 func (f triggerOpCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder, err error) {
 	r, said := frameDecoders{f.value.Decode, decodeSavedWindow}, f.decodePane
 	if history != nil {

@@ -11,13 +11,13 @@ import (
 // triggerOpEntrySize is the size of a key with one window, without its accumulator.
 var triggerOpEntrySize = backend.EntrySize{Memory: 68, Encoded: 64}
 
-// New implements [backend.Values].
+// New implements [backend.Values]. It allocates the state of a new key.
 func (g *triggerOp) New(k backend.Entry) { g.windows.newKey(k) }
 
-// Free implements [backend.Values].
+// Free implements [backend.Values]. It releases the windows of a key.
 func (g *triggerOp) Free(k backend.Entry) { g.windows.releaseKey(k, g.accs) }
 
-// Clear implements [backend.Values]. No key is left.
+// Clear implements [backend.Values]. It releases all memory once no keys remain.
 func (g *triggerOp) Clear(bool) {
 	p := &g.windows
 	p.clearLists()
@@ -37,7 +37,7 @@ func (g *triggerOp) Postpone(k backend.Entry) {
 	}
 }
 
-// DueAt implements [backend.Pager].
+// DueAt implements [backend.Pager]. It returns when a key next has work due, and so must be reloaded.
 func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 	t := backend.NotDue
 	for _, n := range g.windows.openWindows(k) {
@@ -51,7 +51,7 @@ func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 	return t
 }
 
-// PageIn implements [backend.Pager].
+// PageIn implements [backend.Pager]. It queues the wakeups and watermark holds of a reloaded key.
 func (g *triggerOp) PageIn(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
@@ -65,10 +65,10 @@ func (g *triggerOp) PageIn(k backend.Entry) {
 	}
 }
 
-// PageOut implements [backend.Pager].
+// PageOut implements [backend.Pager]. It is called for a key that is being evicted.
 func (g *triggerOp) PageOut(backend.Entry) {}
 
-// PagedOut implements [backend.Pager].
+// PagedOut implements [backend.Pager]. It removes evicted keys from the queues.
 func (g *triggerOp) PagedOut() {
 	for _, q := range []*keyQueue{&g.eventTimeQueue, &g.processingTimeQueue, &g.holds} {
 		q.retainResidentKeys(g.keys)

@@ -246,7 +246,7 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 			k, fresh := keys.Place(r.Hash, &r.Key)
 			known := g.keys.Prepare(k, fresh)
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
-			g.op.enterRow(r.Window, r) // again: admitElement may have fired a merged window
+			g.op.enterRow(r.Window, r) // repeated because admitElement may have fired a merged window
 			switch {
 			case o == nil:
 				g.op.recordDroppedRow(r, g.watermark)

@@ -47,7 +47,7 @@ func (e keyedCodec) decodeOlder(src []byte, k backend.Entry, read backend.ValueD
 	return rest, err
 }
 
-// Describe implements [backend.ValueCodec].
+// Describe implements [backend.ValueCodec]. It describes the schemas of the state cells and timers.
 func (e keyedCodec) Describe(s *schema.Schema) {
 	s.Value = e.value.Schema()
 	for _, c := range e.g.layout.Specs {
@@ -85,7 +85,7 @@ func identityMapping(l *binding.Layout) *cellMapping {
 	return k
 }
 
-// From implements [backend.ValueCodec].
+// From implements [backend.ValueCodec]. It returns the decoder for data saved with an earlier schema.
 func (e keyedCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.Decoder, error) {
 	places, err := e.mappingFrom(history, u)
 	if err != nil {
@@ -121,7 +121,7 @@ func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*c
 	return places, nil
 }
 
-// cellFrom returns the current state cell for the saved cell part. A cell that any intermediate version lacked stays
+// cellFrom returns the current state cell for the saved cell that part describes. A cell that any intermediate version lacked stays
 // dropped.
 func (e keyedCodec) cellFrom(part schema.CellPart, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
 	var later [][]binding.TypeSpec

@@ -264,7 +264,7 @@ func (g *triggerOp) assignParts(n *openWindow, from []windowPart) []windowPart {
 	return from[to:]
 }
 
-// resetWindow reinitializes o, which was split from window was. Its pane indexes restart at 0, and its trigger
+// resetWindow reinitializes o after a split; was is the window that it was split from. Its pane indexes restart at 0, and its trigger
 // restarts from the given state.
 func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCell) {
 	o.closed = false
@@ -309,7 +309,7 @@ func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read
 	}
 	if g.windows.partAccs != nil {
 		p.boundsExceedParts = len(p.list) == 0
-		if o.parts = p; p.boundsExceedParts && w.Net != 0 { // it was saved without parts
+		if o.parts = p; p.boundsExceedParts && w.Net != 0 { // the window was saved without parts
 			o.parts = nil
 		}
 	}

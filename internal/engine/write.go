@@ -84,7 +84,7 @@ func (s *WriteSpec) Sweep(ctx context.Context, owner string) (int, error) {
 	return 0, nil
 }
 
-// Fuse implements [FusedSpec].
+// Fuse implements [FusedSpec]. It returns the Emit that writes elements to the task's shard.
 func (s *WriteSpec) Fuse(op *Op, _ [][]any) any {
 	out := &shardWriter{op: op, shard: op.sinkShard()}
 	if s.Shards > 0 {

@@ -33,8 +33,8 @@ func Retry(ctx context.Context, ask func() error) error {
 	}
 }
 
-// IsTransient reports whether err is worth retrying. An unknown topic is not: it could still be created, but more
-// often its name is wrong.
+// IsTransient reports whether err is worth retrying. An unknown-topic error is not: the topic could still be created,
+// but more often its name is wrong.
 func IsTransient(err error) bool {
 	var network net.Error
 	switch {

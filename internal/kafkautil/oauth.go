@@ -88,8 +88,8 @@ func (e *tokenEndpoint) validate() error {
 	return nil
 }
 
-// token returns a cached token for half of its lifetime, because a broker ends a session when its token expires. The
-// other half bridges an outage of the endpoint.
+// token returns a cached token for half of its lifetime, because a broker ends a session when its token expires. If
+// the endpoint is unavailable, the token remains usable for the other half.
 func (e *tokenEndpoint) token(ctx context.Context) (string, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -14,7 +14,7 @@ type Sink interface {
 
 // An Outlet collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.
 type Outlet struct {
-	// Sinks are the sinks that write to it.
+	// Sinks are the sinks that write to this outlet.
 	Sinks   map[Sink]bool
 	Records []*kgo.Record
 	// Bytes estimates the memory used by Records.
@@ -50,7 +50,7 @@ func OutletOf(ctx context.Context, s Sink) *Outlet {
 	return nil
 }
 
-// A Route is the context of records whose sink chooses their partition.
+// A Route is the Context of a record. It carries the sink's partitioner and its error annotator.
 type Route struct {
 	context.Context
 	// Partition returns one of n partitions. Several goroutines may call it.

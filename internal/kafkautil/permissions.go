@@ -21,7 +21,7 @@ func (e *PermissionError) Error() string {
 
 func (e *PermissionError) Unwrap() error { return e.Err }
 
-// NamesPermission reports whether err has a [PermissionError].
+// NamesPermission reports whether err is or wraps a [PermissionError].
 func NamesPermission(err error) bool { return errors.As(err, new(*PermissionError)) }
 
 // WithPermission wraps err in a [PermissionError] if it matches denied and does not name a permission yet.

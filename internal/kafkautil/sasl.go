@@ -24,7 +24,7 @@ func ReadSASLFile(path string) (sasl.Mechanism, error) {
 	}
 	lines := strings.FieldsFunc(strings.TrimPrefix(string(text), "\ufeff"), func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) == 0 {
-		return nil, errors.New("it is empty; write the mechanism on its first line")
+		return nil, errors.New("the SASL file is empty; write the mechanism on its first line")
 	}
 	name := strings.ToUpper(strings.TrimSpace(lines[0]))
 	switch {
@@ -35,7 +35,7 @@ func ReadSASLFile(path string) (sasl.Mechanism, error) {
 	case name == "AWS_MSK_IAM":
 		return newIAMMechanism()
 	case len(lines) != 3:
-		return nil, fmt.Errorf("it must have three lines, not %d: the mechanism, the user and the password; or begin with OAUTHBEARER or AWS_MSK_IAM", len(lines))
+		return nil, fmt.Errorf("the SASL file must have three lines, not %d: the mechanism, the user and the password; or begin with OAUTHBEARER or AWS_MSK_IAM", len(lines))
 	}
 	switch user, password := lines[1], lines[2]; name {
 	case "PLAIN":
@@ -45,7 +45,7 @@ func ReadSASLFile(path string) (sasl.Mechanism, error) {
 	case "SCRAM-SHA-512":
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
 	}
-	return nil, errors.New("its first line must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM")
+	return nil, errors.New("the SASL file's first line must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM")
 }
 
 // NewSDKMechanism is set during initialization by package awsiam, so that other programs do not link the AWS SDK.

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// CheckStart checks the first records that a client returns of a partition that it was told to read from an offset.
+// CheckStart checks the first fetch result of a partition against the offset at which the client was asked to start.
 // If that offset was deleted, the client may move to the start of the log without an error, despite
 // [kgo.NoResetOffset]. CheckStart then returns [kerr.OffsetOutOfRange].
 func CheckStart(p kgo.FetchPartition, offset int64) error {

@@ -28,14 +28,14 @@ type Stage struct {
 	// Copies holds, for each transform of the body, the number of stages that contain it and this stage's index
 	// among them.
 	Copies map[*model.Node]Copy
-	// Feeds are the stages whose tails lead to this one, if its head is an exchange.
+	// Feeds are the upstream stages' outputs to this stage, if its head is an exchange.
 	Feeds []Feed
 }
 
 // A Copy is a stage's index among the stages that contain the same fused transform.
 type Copy struct{ Index, Of int }
 
-// A Tail is an input of an exchange.
+// A Tail is an output of a stage: the exchange input port to which it sends elements.
 type Tail struct {
 	Node *model.Node
 	Port int

@@ -115,7 +115,7 @@ func runToEnd(ctx context.Context, p *model.Pipeline, program direct.Runner, dir
 		},
 	}
 	job := runner.Start(ctx, p)
-	// Each split ends by itself, but a source that discovers splits ends only with a drain. The request fails if
+	// Each split ends by itself, but a source that discovers splits ends only with a drain. The drain request fails if
 	// the job ends first, and otherwise only for a reason that ends the job.
 	_, _ = job.StopWithSavepoint(ctx, "", true)
 	_, err := job.Wait()

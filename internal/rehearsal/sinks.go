@@ -28,7 +28,7 @@ type recorder struct {
 	name string
 	emit reflect.Type
 	out  *recordFile
-	// appendKey is the method of a [sink.Keyed], which is a pure function, or else invalid.
+	// appendKey is the sink's AppendKey method ([sink.Keyed]), which has no side effects, or the zero Value.
 	appendKey reflect.Value
 	// replaces is set if each pane replaces the earlier ones of its key and window.
 	replaces bool
@@ -69,7 +69,7 @@ func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
 	return r
 }
 
-// takesUpserts reports whether s uses its key. Otherwise it need not have been configured with one.
+// takesUpserts reports whether s writes upserts by key. Other sinks may have no key function configured.
 func takesUpserts(s any) bool {
 	c, ok := s.(sink.Changing)
 	if !ok {

@@ -33,11 +33,11 @@ func readSideEffects(spec engine.SourceSpec) string {
 }
 
 // An input wraps a real source. It hides acknowledgements, ends each split, and summarizes what was read. The first
-// run ends a split at the end of its backlog, and later runs end it after as many elements as the first has read.
+// run ends a split at the end of its backlog, and later runs end it after as many elements as the first run read.
 type input struct {
 	real    engine.SourceSpec
 	request protocol.Request
-	// repeat has the number of elements to read by [splitKey], or is nil if no earlier run had this source.
+	// repeat maps each [splitKey] to the number of elements to read. It is nil if no earlier run had this source.
 	repeat map[string]int64
 
 	mu         sync.Mutex
@@ -91,10 +91,10 @@ func (*input) Acknowledges() bool { return false }
 // Acknowledge implements [source.Acknowledging].
 func (*input) Acknowledge(context.Context, []source.Split) error { return nil }
 
-// IdleAfter implements [source.Idling]. Idleness depends on the clock, and a split without data ends anyway.
+// IdleAfter implements [source.Idling]. It disables idleness, which depends on the clock; a split without data ends anyway.
 func (*input) IdleAfter() time.Duration { return 0 }
 
-// RefreshEvery implements [source.Growing].
+// RefreshEvery implements [source.Growing]. It returns the real source's split discovery interval, or 0 if it has none.
 func (in *input) RefreshEvery() time.Duration {
 	if g := engine.GrowingSourceOf(in.real); g != nil {
 		return g.RefreshEvery()
@@ -239,8 +239,8 @@ func (in *input) add(split string, count int64, digest uint64) {
 	s.Limited = s.Limited || s.Splits[split] >= in.request.Limit
 }
 
-// Watermark holds the watermark at that of the checkpoint, unless the request advances it. Otherwise, the elements that
-// are late would depend on how the splits are interleaved, and on the clock.
+// Watermark stays at the checkpoint's watermark, unless the rehearsal request asks to advance it. Otherwise, which
+// elements are late would depend on how the splits are interleaved, and on the clock.
 func (r *reader) Watermark() model.Timestamp {
 	if r.in.request.AdvanceWatermarks {
 		return r.untypedReader.Watermark()

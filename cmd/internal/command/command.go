@@ -240,7 +240,7 @@ func runList(args []string, stdout, stderr io.Writer) error {
 // runPlanDiff runs the program with -plan-diff, because only the program knows its pipeline.
 func runPlanDiff(args []string, stdout, stderr io.Writer) error {
 	if len(args) < 2 || args[0] != "diff" {
-		return usageError{errors.New("millrace plan diff needs the program")}
+		return usageError{errors.New("millrace plan diff needs the program to check: pass the path of the pipeline's executable, followed by its flags")}
 	}
 	program := exec.Command(args[1], append([]string{"-plan-diff"}, args[2:]...)...)
 	program.Stdout, program.Stderr = stdout, stderr

@@ -21,7 +21,7 @@ import (
 
 func runCopy(args []string, _, _ io.Writer) error {
 	if len(args) != 2 {
-		return usageError{errors.New("millrace copy needs the checkpoint, and the directory or URL to copy it to")}
+		return usageError{errors.New("millrace copy needs the checkpoint to copy and the destination directory or URL as its two arguments")}
 	}
 	return copyCheckpoint(args[0], args[1])
 }

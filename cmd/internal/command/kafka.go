@@ -32,7 +32,7 @@ var stdin io.Reader = os.Stdin
 
 type commandFunc = func(args []string, stdout, stderr io.Writer) error
 
-// byRunner selects onKafka if the arguments name brokers or an application.
+// byRunner returns a command that runs onKafka if the arguments include -brokers or -app, and direct otherwise.
 func byRunner(direct, onKafka commandFunc) commandFunc {
 	return func(args []string, stdout, stderr io.Writer) error {
 		if slices.ContainsFunc(args, func(arg string) bool {
@@ -45,7 +45,7 @@ func byRunner(direct, onKafka commandFunc) commandFunc {
 	}
 }
 
-// kafkaFlags are the flags of a command.
+// kafkaFlags are the flags of a command that operates on a Kafka runner application.
 type kafkaFlags struct {
 	*flag.FlagSet
 	connection   func() kafka.Runner
@@ -173,7 +173,7 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 	f.takesArgs = true
 	return f.run(args, func(ctx context.Context, r kafka.Runner) error {
 		if *to == "" || f.NArg() == 0 {
-			return usageError{errors.New("millrace savepoint needs -to, and then the workers' program with its flags")}
+			return usageError{errors.New("millrace savepoint needs -to, followed by the executable that the workers run and its flags")}
 		}
 		if err := r.SaveWhileRunning(ctx, *to, func(ctx context.Context) error {
 			own := []string{"-runner=kafka", "-brokers=" + strings.Join(r.Brokers, ","), "-app=" + r.App, "-save-to=" + *to}

@@ -13,7 +13,7 @@ import (
 	"github.com/millrace/millrace/cmd/internal/rehearse"
 )
 
-// An exitCode ends a command that has printed its result.
+// An exitCode is an error that only sets the exit code, for a command that has already printed its result.
 type exitCode int
 
 func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
@@ -36,7 +36,7 @@ func runRehearse(args []string, stdout, stderr io.Writer) error {
 	case err != nil:
 		return err
 	case len(words) < 2:
-		return usageError{errors.New("millrace rehearse needs the old and the new program")}
+		return usageError{errors.New("millrace rehearse needs two executables: the old and the new version of the pipeline program")}
 	case r.Request.Limit < 1 || r.Show < 0:
 		return usageError{errors.New("millrace rehearse: -limit must be at least 1, and -show at least 0")}
 	}

@@ -28,7 +28,7 @@ const maxValues = 5
 // A group is the comparison of one key and window.
 type group struct {
 	groupID
-	// values has the first values that the old and the new run have a different number of, and omitted counts the rest.
+	// values lists the first values whose counts differ between the old and the new run; omitted counts the rest.
 	values  [2][]countedValue
 	omitted [2]int
 

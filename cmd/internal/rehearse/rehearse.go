@@ -44,7 +44,7 @@ const (
 	Inconclusive
 )
 
-// The numRuns of a rehearsal. The control run repeats the old one, to detect nondeterministic output.
+// The runs of a rehearsal. The control run repeats the old one, to detect nondeterministic output.
 const (
 	oldRun = iota
 	newRun
@@ -122,7 +122,7 @@ func findProgram(name string) (string, error) {
 func (r Rehearsal) copyBase(work string) (*checkpoint.CopySource, error) {
 	dir := filepath.Join(work, "checkpoint")
 	err := r.CopyCheckpoint(dir)
-	// A running job may delete the checkpoint during the copy. It has a newer one then.
+	// A running job may delete the checkpoint during the copy. In that case, a newer checkpoint exists.
 	for retries := 3; retries > 0 && errors.Is(err, os.ErrNotExist); retries-- {
 		if err = os.RemoveAll(dir); err == nil {
 			err = r.CopyCheckpoint(dir)
@@ -145,8 +145,8 @@ func (r Rehearsal) runProgram(ctx context.Context, program string, base *checkpo
 	if err := q.Write(dir); err != nil {
 		return nil, err
 	}
-	// The flag comes first, so that no argument can end flag parsing before it. It has the prefix of a yielding
-	// flag, because the program may have its own -rehearse.
+	// The flag comes first, so that no argument can end flag parsing before it. It has the "millrace-"
+	// prefix, because the program may have its own -rehearse.
 	cmd := exec.CommandContext(ctx, program, append([]string{"-millrace-" + protocol.Flag + "=" + dir, "-log-level=warn"}, r.Args...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Run(); err != nil {

@@ -29,7 +29,7 @@ func (r *report) count(k kind) (n int) {
 	return n
 }
 
-// inputMismatches describes each source for which a later run has read other elements than the old run.
+// inputMismatches describes each source for which a later run read different elements from the old run.
 func (r *report) inputMismatches() (list []string) {
 	for run := newRun; run < numRuns && r.results[run] != nil; run++ {
 		for _, name := range slices.Sorted(maps.Keys(r.results[oldRun].Inputs)) {

@@ -28,7 +28,7 @@ type recordStore struct {
 
 const entryPrefix, panePrefix, separator = "e", "p", "\x00"
 
-// An entry has the run and the flags of a record.
+// An entry is the stored value of a record: the run that wrote it, and its flags.
 type entry byte
 
 const (

@@ -12,7 +12,7 @@ import (
 // canvas collects the text of an SVG picture.
 type canvas struct{ strings.Builder }
 
-// f writes formatted text.
+// f appends formatted text to the SVG document.
 func (c *canvas) f(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
 // text writes a label. It writes the attributes, such as a class, unchanged.

@@ -25,7 +25,7 @@ import (
 
 // Options configure a job. The zero Options run it on all cores, with its state in memory.
 type Options struct {
-	// Parallelism is the number of tasks per stage; 0 is one per core. Results do not depend on it.
+	// Parallelism is the number of tasks per stage; 0 means one per core. Results do not depend on it.
 	Parallelism int
 	// SourceBatch is the number of elements read between two watermark updates; 0 lets the runner choose. With 1,
 	// lateness is decided exactly, at a cost in throughput.
@@ -33,7 +33,7 @@ type Options struct {
 	// Progress, if set, is called every ProgressEvery, and once at the end.
 	Progress      func(runners.Report)
 	ProgressEvery time.Duration
-	// Logger receives the job's events, including the number of elements dropped as late. Nil is slog.Default.
+	// Logger receives the job's events, including the number of elements dropped as late. Nil means slog.Default.
 	Logger *slog.Logger
 	// Stop, when closed, stops the job gracefully; see [github.com/millrace/millrace/runners/direct.Runner].
 	Stop <-chan struct{}
@@ -50,18 +50,18 @@ type Options struct {
 	// StateDir is the directory for state and checkpoints. The job resumes from its newest checkpoint. If it is empty,
 	// state is only in memory, and the job warns about options that need a state directory.
 	StateDir string
-	// StateMemory is the approximate memory budget for state, in bytes; the rest spills to StateDir. 0 is 1 GiB. See
+	// StateMemory is the approximate memory budget for state, in bytes; the rest spills to StateDir. 0 means 1 GiB. See
 	// docs/operations/checkpoints.md for what it covers.
 	StateMemory int64
-	// CheckpointEvery is the checkpoint interval; 0 is 10 s.
+	// CheckpointEvery is the checkpoint interval; 0 means 10 s.
 	CheckpointEvery time.Duration
 	// CheckpointPause is the minimum time from the end of one checkpoint to the start of the next.
 	CheckpointPause time.Duration
-	// CheckpointTimeout is the time after which a checkpoint fails; 0 is 10 min.
+	// CheckpointTimeout is the time after which a checkpoint fails; 0 means 10 min.
 	CheckpointTimeout time.Duration
 	// CheckpointFailures is the number of consecutive checkpoint failures that the job tolerates.
 	CheckpointFailures int
-	// CheckpointRetain is the number of checkpoints to retain; 0 is 2.
+	// CheckpointRetain is the number of checkpoints to retain; 0 means the default, 2.
 	CheckpointRetain int
 	// CheckpointStorage is the URL of an object store to which checkpoints are uploaded, so that they survive the loss of
 	// the machine. The program must import a driver; see docs/operations/checkpoint-storage.md.
@@ -73,7 +73,7 @@ type Options struct {
 	// #NAME or #NUMBER.
 	Restore string
 
-	// Restart is the restart strategy. With a state directory, nil is [restart.Default]. Without one, the first failure
+	// Restart is the restart strategy. With a state directory, nil means [restart.Default]. Without one, the first failure
 	// ends the job.
 	Restart restart.Strategy
 	// QuarantineAfter, if not 0, is the number of failures after which a poison element is written to a file in
@@ -128,7 +128,7 @@ type Program struct {
 	Build   func(p *model.Pipeline) error // constructs the pipeline
 	Options Options                       // the defaults of the flags
 	Then    func(runners.Report) error    // if set, is called after a successful job
-	Flags   *flag.FlagSet                 // the program's own flags; nil is [flag.CommandLine]
+	Flags   *flag.FlagSet                 // the program's own flags; nil means [flag.CommandLine]
 }
 
 // Main runs the program with the command line of the process, and exits.

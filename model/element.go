@@ -16,8 +16,8 @@ func KVOf[K comparable, V any](k K, v V) KV[K, V] { return KV[K, V]{k, v} }
 
 func (kv KV[K, V]) String() string { return formatKV(kv.Key, kv.Value, (*V)(nil)) }
 
-// formatKV formats a KV. It is not inlined, to avoid a copy per instantiation. of is a nil pointer to the value
-// type.
+// formatKV formats a KV. It is not inlined, to avoid a copy per instantiation. The last argument is a nil pointer
+// to the value type.
 //
 //go:noinline
 func formatKV(key, value, of any) string {

@@ -54,7 +54,7 @@ type Definition struct {
 	// Appends is set if the transform treats every element as an insert. An input with retractions is then a
 	// construction error without the option [WithRetractions].
 	Appends bool
-	// Instead is the remedy in that error; "" suggests other Panes or that option.
+	// Instead is the remedy given in that error. If it is "", the error suggests another pane mode or WithRetractions.
 	Instead     string
 	late        []lateOutput // set by the option LateData.To
 	formerNames []string     // set by the option FormerName

@@ -54,7 +54,7 @@ type Node struct {
 	Functions []any
 }
 
-// A Collection is the untyped side of a PCollection.
+// A Collection is the untyped representation of a PCollection.
 //
 // Not for users.
 type Collection struct {
@@ -70,7 +70,7 @@ type Collection struct {
 	Consumers []Consumer
 }
 
-// Collection returns the untyped side of c, or nil after a construction error.
+// Collection returns the untyped representation of c, or nil after a construction error.
 //
 // Not for users.
 func (c PCollection[T]) Collection() *Collection { return c.collection }
@@ -142,7 +142,7 @@ type Traits struct {
 	LooksUp bool
 	// Pairs is set if the transform joins the values of two inputs by key.
 	Pairs bool
-	// PartsKeys is set if the transform splits keys into parts.
+	// PartsKeys is set if the transform splits each key into several sub-keys.
 	PartsKeys bool
 	// CallsService is set if the transform's purpose is to call an external service.
 	CallsService bool

@@ -17,7 +17,7 @@ type Wakeups struct {
 type TriggerTree struct {
 	nodes    []Trigger
 	children [][]int
-	end      []int // end[i] is past the last node below i
+	end      []int // end[i] is the index after the last descendant of node i
 }
 
 // NewTriggerTree lays out t.
@@ -56,7 +56,7 @@ func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []Trigge
 	return &all[0]
 }
 
-// Set moves c, the context of a whole tree, to another window or time.
+// Set reuses c, the context of a whole tree, for another window or time.
 //
 // Not for users.
 func (c *TriggerContext) Set(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) {

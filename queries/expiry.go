@@ -14,12 +14,13 @@ import (
 // window. With an early trigger, ExpireAfter(0) shows only the windows in progress. With fixed windows and the default
 // trigger, ExpireAfter(size) shows only the last complete window.
 //
-// For sliding windows, the default is their Every. Rows of other windows do not expire by default.
+// For sliding windows, the default is their slide interval, Every. Rows of other windows do not expire by default.
 func ExpireAfter(d time.Duration) model.Option { return model.Requesting(expiryRequest{d}) }
 
 type expiryRequest struct{ after time.Duration }
 
-// Refuse implements [model.Request].
+// Refuse implements [model.Request]. It returns the construction error for passing ExpireAfter to a transform other
+// than Publish.
 func (expiryRequest) Refuse(*model.Pipeline) error {
 	return errors.New("queries.ExpireAfter is an option of queries.Publish only")
 }

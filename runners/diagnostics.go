@@ -49,8 +49,8 @@ const (
 	FallsBehind        DiagnosticKind = "falls-behind"     // the input grows faster than it is read
 	ResultsLag         DiagnosticKind = "results-lag"      // the job makes progress, but results are delayed by 30 s or more
 	HotKeyFound        DiagnosticKind = "hot-key"          // one key overloads its task
-	ElementsDropped    DiagnosticKind = "elements-dropped" // as too late, in the last minute
-	ElementQuarantined DiagnosticKind = "set-aside"        // in the last hour
+	ElementsDropped    DiagnosticKind = "elements-dropped" // late elements were dropped in the last minute
+	ElementQuarantined DiagnosticKind = "set-aside"        // an element was quarantined in the last hour
 )
 
 // DiagnosticKinds lists all kinds.

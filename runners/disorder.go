@@ -12,7 +12,7 @@ import (
 // An element counts as late if it is further behind an earlier element of its split than the setting allows. Fewer
 // elements may be dropped: a late element's window may still be open, and a slower split holds the watermark back.
 type DisorderReport struct {
-	// Option is the name under which the setting is made, and Allowed is its value.
+	// Option is the name of the option that sets the out-of-orderness, and Allowed is its value.
 	Option  string        `json:"option"`
 	Allowed time.Duration `json:"allowedNanos"`
 	// Elements counts the measured elements.

@@ -38,7 +38,7 @@ type KeyGroupReport struct {
 	Local     int64 `json:"local,omitempty"`
 	// LogBytes is the changelog size that the next owner must replay.
 	LogBytes int64 `json:"logBytes"`
-	// Lag is the age of the oldest unprocessed block sent to the key group.
+	// Lag is the age of the oldest unprocessed batch of elements sent to the key group.
 	Lag time.Duration `json:"lagNanos"`
 }
 

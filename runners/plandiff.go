@@ -156,10 +156,10 @@ func (d *PlanDiff) Err(allowDropped bool) error {
 // changedIOError returns the error for sources and sinks whose input or output has changed.
 func (d *PlanDiff) changedIOError(which string) error {
 	if d.App != "" {
-		return fmt.Errorf("%s had another input or output:%s\nuse the same ones again, or rename the transform (model.Name) to read all its input from the beginning", d.baselineName(), which)
+		return fmt.Errorf("%s had a different input or output:%s\nuse the original input and output, or rename the transform (model.Name) to read all its input from the beginning", d.baselineName(), which)
 	}
 	if d.Finished {
-		return fmt.Errorf("checkpoint %d is the end of a job that had another input or output:%s\nuse the same ones again, or use a new state directory to start from scratch", d.Checkpoint, which)
+		return fmt.Errorf("checkpoint %d is the end of a job that had a different input or output:%s\nuse the original input and output, or use a new state directory to start from scratch", d.Checkpoint, which)
 	}
-	return fmt.Errorf("checkpoint %d was taken with another input or output:%s\nuse the same ones again, use a new state directory to start from scratch, or rename the transform (model.Name) to read all its input from the beginning", d.Checkpoint, which)
+	return fmt.Errorf("checkpoint %d was taken with a different input or output:%s\nuse the original input and output, use a new state directory to start from scratch, or rename the transform (model.Name) to read all its input from the beginning", d.Checkpoint, which)
 }

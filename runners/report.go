@@ -223,7 +223,7 @@ type RestartReport struct {
 // Dropped returns the total number of elements dropped as late or for lack of a window.
 func (r Report) Dropped() int64 { return r.lateElements() + r.windowlessElements() }
 
-// ThisAttempt returns r with only those dropped elements that the current attempt has dropped. Use it to compute rates.
+// ThisAttempt returns r with its drop counts limited to the current attempt. Use it to compute rates.
 func (r Report) ThisAttempt() Report {
 	r.Groupings, r.Windowless = slices.Clone(r.Groupings), slices.Clone(r.Windowless)
 	for i := range r.Groupings {

@@ -24,7 +24,7 @@ type JSONOptions struct {
 	// "unixns" for numbers. A struct tag such as `layout:"unixus"` overrides it for one field. Without a layout, ISO 8601
 	// and other common spellings are accepted. RFC 3339 is always accepted, and is what Marshal writes.
 	TimeLayout string
-	// Zone is the time zone of timestamps that have none, and it resolves abbreviations such as CST; nil is UTC.
+	// Zone is the time zone of timestamps that have none, and it resolves abbreviations such as CST; nil means UTC.
 	Zone *time.Location
 	// MaxDecodedBytes limits the estimated memory of the slices, maps and interface values of one message.
 	// A larger message is an error, and is not decoded. 0 means 64 MiB.

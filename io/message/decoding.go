@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// decoderOf returns a function that decodes and annotates a message. The value must be zero.
+// decoderOf returns a function that decodes and annotates a message. The destination value must be zero.
 func decoderOf[M Raw, T any](o Options[T]) func(context.Context, *M, *T) error {
 	if o.Codec == nil {
 		o.Codec = JSON[T]()
@@ -83,7 +83,7 @@ func (s *decodingSource[M, T]) Open(ctx context.Context, split source.Split) (so
 			r.emit(&v, t)
 		}
 	}
-	if _, ok := inner.(source.Filler[M]); !ok { // it may reuse the memory of a message, which a codec may have retained
+	if _, ok := inner.(source.Filler[M]); !ok { // a Filler may reuse a message's memory, which a codec may have retained
 		return r, nil
 	}
 	f := &fillingReader[M, T]{reader: r}

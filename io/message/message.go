@@ -46,10 +46,10 @@ type Raw interface {
 	Message() Message
 }
 
-// Payload implements [Raw].
+// Payload implements [Raw]. It returns the bytes to decode.
 func (m Message) Payload() []byte { return m.Data }
 
-// Message implements [Raw].
+// Message implements [Raw]. It returns the message unchanged.
 func (m Message) Message() Message { return m }
 
 // Options configure how messages become elements.
@@ -102,7 +102,7 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 		}
 		return nil
 	})
-	// TryMap repeats the failure, so that these dead letters are counted and reported like all others.
+	// TryMap decodes each invalid message again, so that these dead letters are counted and reported like all others.
 	var letters []model.Option
 	for _, r := range requests {
 		letters = append(letters, model.Requesting(r))
@@ -128,7 +128,7 @@ func Source[M Raw, T any](src source.Source[M], opts Options[T]) source.Source[T
 	}}, opts.EventTime, opts.Watermarks)
 }
 
-// An outcome is either a decoded value or an invalid message.
+// An outcome is the result of decoding one message: either the decoded value or the invalid message.
 type outcome[M, T any] struct {
 	Value T
 	Bad   *M

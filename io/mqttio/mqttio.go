@@ -56,7 +56,7 @@ func wait(ctx context.Context, t mqtt.Token) error {
 	}
 }
 
-// validTopic reports whether s is a topic name, or with wildcards set, a topic filter.
+// validTopic reports whether s is a topic name, or a topic filter if wildcards is true.
 func validTopic(s string, wildcards bool) bool {
 	if s == "" || len(s) > 65535 || !utf8.ValidString(s) || strings.Contains(s, "\x00") {
 		return false

@@ -121,7 +121,7 @@ func (o Options) session(ctx context.Context, in *inbox.Inbox, connected func())
 		}
 		return nil
 	})
-	// A failure of the inbox does not count as a working session, so that a permanent one fails the job.
+	// A session in which the inbox fails does not count as working, so that a permanent inbox failure fails the job.
 	lost := ctx.Err() != nil
 	if fail(err); <-subscribed && lost {
 		connected()

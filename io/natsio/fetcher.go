@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	prefetch   = 512         // messages between the fetcher and the reader
+	prefetch   = 512         // messages buffered between the fetcher and the reader
 	checkEvery = time.Second // how often the stream's state is polled
 	stallLimit = 10          // checks without an expected delivery before the consumer is replaced
 )
@@ -87,7 +87,7 @@ func (f *fetcher) session(ctx context.Context, connected func()) error {
 		return err
 	}
 	defer js.Conn().Close()
-	// The consumer is created first, so that a stream recreated after the verification deletes it.
+	// The consumer is created first, so that recreating the stream after the verification deletes the consumer.
 	consumer, err := st.CreateConsumer(ctx, jetstream.ConsumerConfig{
 		DeliverPolicy: jetstream.DeliverByStartSequencePolicy, OptStartSeq: f.at.read + 1,
 		AckPolicy: jetstream.AckNonePolicy, MemoryStorage: true, Replicas: 1, InactiveThreshold: inactiveThreshold(st),
@@ -98,7 +98,7 @@ func (f *fetcher) session(ctx context.Context, connected func()) error {
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_ = st.DeleteConsumer(ctx, consumer.CachedInfo().Name) // otherwise it expires
+		_ = st.DeleteConsumer(ctx, consumer.CachedInfo().Name) // if this fails, the consumer expires
 	}()
 	info, err := st.Info(ctx)
 	if err != nil {
@@ -131,7 +131,7 @@ func (f *fetcher) session(ctx context.Context, connected func()) error {
 		err = f.monitor(ctx, js, st)
 	}
 	fail(err)
-	// A send in progress ends now, and later ones see the cancellation.
+	// A send in progress ends now, and later sends see the cancellation.
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return context.Cause(ctx)

@@ -58,7 +58,7 @@ func (s Server) apiPrefix() string {
 	return "$JS." + s.Domain + ".API."
 }
 
-// validSubject reports whether s is a subject, or with wildcards set, a subject filter.
+// validSubject reports whether s is a subject, or a subject filter if wildcards is true.
 func validSubject(s string, wildcards bool) bool {
 	for more := true; more; {
 		var token string

@@ -30,7 +30,7 @@ type reader struct {
 func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message, model.Timestamp)) (source.Status, error) {
 	defer r.warn(ctx)
 	emitted := 0
-	// The second bound keeps Read short if the filters reject most messages.
+	// The bound on seen keeps Read short if the filters reject most messages.
 	for seen := 0; r.err == nil && emitted < limit && seen < limit+prefetch; seen++ {
 		d, ok := r.next(ctx, emitted == 0)
 		if !ok {
@@ -118,15 +118,16 @@ func (r *reader) warn(ctx context.Context) {
 func (r *reader) Position() source.Split   { return r.at.split() }
 func (*reader) Watermark() model.Timestamp { return model.MinTimestamp }
 
-// Progress is in sequence numbers.
+// Progress is measured in sequence numbers.
 func (r *reader) Progress() source.Progress {
 	return source.Progress{Done: int64(r.at.read), Total: int64(max(r.at.read, r.fetcher.last.Load()))}
 }
 
-// WakeBy implements [source.Waking]. The reader still polls, to notice a failure of the fetcher.
+// WakeBy implements [source.Waking]: it registers the callback that signals new messages. The reader still polls, to
+// notice a failure of the fetcher.
 func (r *reader) WakeBy(wake func()) { r.fetcher.wake.Store(&wake) }
 
-// MarkBacklog implements [source.Backlogged].
+// MarkBacklog implements [source.Backlogged]. It marks the current end of the stream, up to which a drain reads.
 func (r *reader) MarkBacklog(ctx context.Context) error {
 	info, err := r.stream.info(ctx)
 	if err == nil {
@@ -135,10 +136,10 @@ func (r *reader) MarkBacklog(ctx context.Context) error {
 	return err
 }
 
-// BacklogRead implements [source.Backlogged].
+// BacklogRead implements [source.Backlogged]. It reports whether the reader has reached the mark set by MarkBacklog.
 func (r *reader) BacklogRead() bool { return r.at.read >= r.backlog }
 
-// CaughtUp implements [source.CaughtUp].
+// CaughtUp implements [source.CaughtUp]. It returns how long ago the reader was known to have no unread messages.
 func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 	return time.Since(*r.fetcher.checked.Load()), r.at.read >= r.fetcher.last.Load()
 }

@@ -73,7 +73,7 @@ func (s *stream) wrapError(err error) error {
 	return fmt.Errorf("natsio: stream %s: %w", s.Stream, err)
 }
 
-// A position is where a reader continues.
+// A position is the checkpointed progress from which a reader resumes.
 type position struct {
 	created int64  // the stream's creation time, in nanoseconds
 	read    uint64 // the last sequence number that was processed; 0 starts at the oldest message

@@ -82,14 +82,14 @@ func (o *outbox[T]) Validate() error {
 	return nil
 }
 
-// Repeats implements [sink.Repeating].
+// Repeats implements [sink.Repeating]. It returns the reason why delivery is only at least once.
 func (*outbox[T]) Repeats() string {
 	return "after a failure, elements may be redelivered with the same keys: exactly once if the receiver deduplicates by key"
 }
 
 func (o *outbox[T]) String() string { return o.name }
 
-// Describe implements [sink.Described].
+// Describe implements [sink.Described]. It identifies the destination for the compatibility check on restore.
 func (o *outbox[T]) Describe() string { return o.name }
 
 // Open implements [sink.Sink].
@@ -103,7 +103,8 @@ func (o *outbox[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 // Abort implements [sink.Sink]. It does nothing, because the elements exist only in the committables.
 func (*outbox[T]) Abort(context.Context, []sink.Committable) error { return nil }
 
-// Commit implements [sink.Sink]. It delivers lanes concurrently, and the elements of each lane in order.
+// Commit implements [sink.Sink]. It divides the elements into lanes by shard or key. Lanes are delivered
+// concurrently, and the elements of each lane in order.
 func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) error {
 	if err := o.Validate(); err != nil {
 		return err
@@ -142,7 +143,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	return nil
 }
 
-// An element refers to one encoded element of a batch and to its delivery mark.
+// An element refers to one encoded element of a batch and to the flag that marks it as delivered.
 type element struct {
 	batch     *commitbuffer.Batch
 	index     int
@@ -184,7 +185,7 @@ func (o *outbox[T]) deliverAll(ctx context.Context, lane []element) error {
 	return nil
 }
 
-// deliveryProgress returns the delivery marks of a batch's elements.
+// deliveryProgress returns the flags that mark which of a batch's elements were delivered.
 func (o *outbox[T]) deliveryProgress(b *commitbuffer.Batch) []atomic.Bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

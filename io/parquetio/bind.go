@@ -164,7 +164,7 @@ func (b *columnBinder) bindPointer(s *typeShape, n *schemaNode, element bool) (f
 	return pointerFieldReader(s, fill), err
 }
 
-// pointerFieldReader returns the fieldReader of the pointer s, given that of its target.
+// pointerFieldReader returns the fieldReader of the pointer s, given the fieldReader of its pointee.
 func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
 	switch form := s.elem.kind; {
@@ -348,7 +348,7 @@ func forEachElement(columns []*columnReader, repeated *schemaNode, take func() e
 	return err
 }
 
-// typeAdvice suggests a compatible field type for each column class.
+// typeAdvice suggests a compatible field type for each logical column type.
 var typeAdvice = map[logicalType]string{
 	logicalBoolean: "make it a bool", logicalFloat: "make it a float32 or a float64", logicalDouble: "make it a float64",
 	logicalInteger: "make it an integer without a scale, or a time or a duration with the option unit=s, ms, us or ns",

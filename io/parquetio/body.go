@@ -13,10 +13,10 @@ import (
 // dictionaryBytes is the dictionary size at which a text column stops using dictionary encoding.
 const dictionaryBytes = 1 << 20
 
-// A fileWriter writes encoded cells to one Parquet file. It buffers one row group in memory.
+// A fileWriter writes encoded rows (see encode.go) to one Parquet file. It buffers one row group in memory.
 type fileWriter struct {
 	to     *parquet.GenericWriter[any]
-	out    *switchableWriter // the writer underlying to
+	out    *switchableWriter // receives the Parquet writer's output
 	layout *outputLayout
 	leaves []leafColumn
 	// partitions has an entry for each leaf, which is nil unless a directory has the name of the column.
@@ -39,7 +39,7 @@ func newFileWriter(to io.Writer, l *outputLayout, codec compress.Codec, groupByt
 func (b *fileWriter) Write(cells []byte) (int, error) {
 	for rest := cells; len(rest) > 0; {
 		column, n := binary.Uvarint(rest)
-		if c := b.partitions[column]; c != nil && !bytes.HasPrefix(rest, c.cell) { // no cell is a prefix of another
+		if c := b.partitions[column]; c != nil && !bytes.HasPrefix(rest, c.cell) { // no encoded value is a prefix of another
 			c.cell = nil
 		}
 		rep, def := rest[n], rest[n+1]

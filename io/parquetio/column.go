@@ -18,7 +18,7 @@ type columnReader struct {
 	limits readLimits
 	pages  parquet.Pages
 	page   parquet.Page
-	from   parquet.ValueReader // reads page; nil when it is exhausted
+	from   parquet.ValueReader // reads the current page; nil when the page is exhausted
 	// values[at:] are decoded but not yet consumed.
 	values []parquet.Value
 	at     int

@@ -193,7 +193,7 @@ func newDecoder(p *readPlan, in *filesource.Input) (d *decoder, err error) {
 		row = d.firstRows[sort.Search(len(d.firstRows)-1, func(g int) bool { return d.nominalOffsetOfRow(d.firstRows[g]) >= in.Offset() })]
 	}
 	if row > d.rowCount() {
-		return nil, d.wrapError(fmt.Errorf("file has %s, but %d were already read from it; restore the old file, or rename this one", plural.Of(d.rowCount(), "row"), row))
+		return nil, d.wrapError(fmt.Errorf("file has %s, but %d were already read from it; restore the original file, or rename the new file", plural.Of(d.rowCount(), "row"), row))
 	}
 	d.row, d.groupEnd = row, row
 	return d, nil
@@ -204,7 +204,7 @@ func (d *decoder) wrapError(err error) error {
 	return cmp.Or(d.in.CheckUnchanged(), fmt.Errorf("%s: %w", d.in.File.Path, err))
 }
 
-// availableRows returns the number of rows left in the row group, up to most. It returns io.EOF at the end of the split.
+// availableRows returns the number of rows left in the row group, capped at most. It returns io.EOF at the end of the split.
 func (d *decoder) availableRows(most int) (int, error) {
 	for d.row == d.groupEnd {
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.row }) - 1

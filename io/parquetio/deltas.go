@@ -75,7 +75,7 @@ func (c *pageChecker) encodedValues(h *format.PageHeader, data []byte) (_ []byte
 	return data, nil
 }
 
-// skipDeltas returns what follows a DELTA_BINARY_PACKED stream. It fails if the stream declares more than most values.
+// skipDeltas returns what follows a DELTA_BINARY_PACKED stream. It fails if the stream's value count exceeds most.
 func skipDeltas(data []byte, most int64) ([]byte, error) {
 	s := thriftScanner{rest: data}
 	var header [4]uint64 // values per block, miniblocks per block, values, and the first value

@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Rows may be spilled to disk when there are many keys, so they are passed to the file as bytes, in cells. A cell is
+// Rows may be spilled to disk when there are many keys, so they are passed to the file as bytes: one cell per value. A cell is
 // a column index, a repetition level and a definition level, followed, unless the value is null, by either eight
 // bytes or a length-prefixed byte string. Cells never outlive the process.
 
@@ -72,7 +72,7 @@ func outputLayoutOf(row reflect.Type, changeColumn string) (*outputLayout, error
 	return l, nil
 }
 
-// changeCell returns the encoded cell for the ChangeColumn.
+// changeCell returns the encoded value of the ChangeColumn.
 func changeCell(word string) string { return string(appendText(appendCell(nil, 0, 0, 0), word)) }
 
 func appendCell(dst []byte, column int, rep, def byte) []byte {
@@ -227,7 +227,7 @@ func (l *outputLayout) addMap(s *typeShape, at nestingLevels) (parquet.Node, enc
 	}, nil
 }
 
-// A cellGetter appends the value of a cell.
+// A cellGetter appends the encoded value of one field.
 type cellGetter func(dst []byte, p unsafe.Pointer) ([]byte, error)
 
 func textNode() parquet.Node { return parquet.Encoded(parquet.String(), &parquet.RLEDictionary) }

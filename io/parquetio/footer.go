@@ -60,7 +60,7 @@ func openFile(from io.ReaderAt, size int64) (f *file, err error) {
 	f.root = (&schemaTreeBuilder{remaining: f.Metadata().Schema}).buildNode(nil)
 	for _, group := range f.Metadata().RowGroups {
 		if group.NumRows < 0 || f.rowCount()+group.NumRows < 0 {
-			return nil, fmt.Errorf("a row group has %d rows", group.NumRows)
+			return nil, fmt.Errorf("a row group has the invalid row count %d", group.NumRows)
 		}
 		f.firstRows = append(f.firstRows, f.rowCount()+group.NumRows)
 	}
@@ -199,7 +199,7 @@ type schemaNode struct {
 	name, path string
 	class      logicalType
 	physical   format.Type
-	// Set only for some classes.
+	// Set only for the logical types that have them.
 	unsigned      bool
 	unit          time.Duration
 	scale, length int
@@ -273,7 +273,8 @@ var physicalClasses = map[format.Type]logicalType{
 	format.Float: logicalFloat, format.Double: logicalDouble, format.ByteArray: logicalBinary, format.FixedLenByteArray: logicalBinary,
 }
 
-// refineLogicalType changes the class of n to the given type if it is one of from, and to logicalUnsupported otherwise.
+// refineLogicalType sets the logical type of n to the given type if its current type is in from, and to
+// logicalUnsupported otherwise.
 func (n *schemaNode) refineLogicalType(to logicalType, from ...logicalType) {
 	if !slices.Contains(from, n.class) {
 		to = logicalUnsupported
@@ -325,7 +326,7 @@ func (n *schemaNode) setUnit(to logicalType, unit format.TimeUnit) {
 }
 
 func (n *schemaNode) setDecimal(scale int32) {
-	const largest = 1000 // far beyond any writer's; stops a corrupt footer from requesting a huge number
+	const largest = 1000 // far above what any writer uses; stops a corrupt footer from requesting a huge number
 	if n.refineLogicalType(logicalDecimal, logicalInteger, logicalBinary); scale < 0 || scale > largest {
 		n.class = logicalUnsupported
 	}

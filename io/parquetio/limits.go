@@ -16,7 +16,7 @@ import (
 
 const (
 	defaultMaxRowBytes = 64 << 20
-	// defaultMaxPageBytes is above DuckDB's pages of 100 MB. Most writers stay near 1 MiB.
+	// defaultMaxPageBytes exceeds DuckDB's page size of 100 MB. Most writers stay near 1 MiB.
 	defaultMaxPageBytes = 256 << 20
 	maxFooterBytes      = 128 << 20
 	// maxFooterEntries limits schema elements, row groups and column chunks together. Each takes about 500 bytes of memory.
@@ -147,7 +147,7 @@ func (c *pageChecker) checkHeader(head []byte) error {
 	if size := max(int64(h.CompressedPageSize), int64(h.UncompressedPageSize), values*width); size > c.limits.pageBytes {
 		return c.limits.pageTooLarge(values, size)
 	}
-	// If the average value is too large, there is no need to decompress the page to find one that is.
+	// If the average value is too large, there is no need to decompress the page to find an oversized value.
 	const overhead = 4096
 	if int64(h.UncompressedPageSize)/max(values, 1)-overhead > c.limits.rowBytes {
 		return c.limits.rowTooLarge(c.path)

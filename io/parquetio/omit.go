@@ -19,7 +19,7 @@ import (
 // column is redundant only if the directory reproduces its value in every row. That is known only at the end of the
 // file. The column is therefore written, which takes a few bytes for a constant, and then removed from the footer.
 
-// A partitionColumn is a column that has the name of a directory above its file.
+// A partitionColumn is a column with the same name as a partition directory above its file.
 type partitionColumn struct {
 	name string
 	// cell is the encoding of the value that a reader would take from the directory. It is nil if there is no such
@@ -27,7 +27,7 @@ type partitionColumn struct {
 	cell []byte
 }
 
-// SetDirectory implements [filesink.PartitionedBody].
+// SetDirectory implements [filesink.PartitionedBody]. It finds the columns that are named after partition directories.
 func (b *fileWriter) SetDirectory(directory string) {
 	for _, partition := range hive.Of(directory) {
 		for _, f := range b.layout.topLevel {
@@ -45,7 +45,7 @@ func (b *fileWriter) SetDirectory(directory string) {
 	}
 }
 
-// redundantColumns returns the leaves that the directories reproduce, the last first. It warns once about the other
+// redundantColumns returns, in descending order, the leaves whose values the directories hold. It warns once about other
 // partition columns.
 func (b *fileWriter) redundantColumns() (leaves []int) {
 	for leaf, c := range slices.Backward(b.partitions) {

@@ -34,7 +34,7 @@ type Options[T any] struct {
 	// set, rows without an event time are dropped. With TimeColumn, row groups whose statistics lie outside the
 	// range are skipped, unless the column is INT96.
 	From, Until time.Time
-	// Follow, if set, makes the source keep reading new files. Each is read once it has settled.
+	// Follow, if set, makes the source keep reading new files. Each is read once it has stopped changing.
 	Follow *files.Follow
 	// AllowNoFiles treats a pattern that matches no file as an empty input.
 	AllowNoFiles bool

@@ -150,7 +150,8 @@ func (r *rowReader) read(to rowSpan) (n int, err error) {
 	return n, err
 }
 
-// readColumn reads to.len values of f, which must be ready. After an error, it returns the number of values read.
+// readColumn reads to.len values of f, which must be in the current page. After an error, it returns the number
+// of values read.
 func (r *rowReader) readColumn(f *columnField, to rowSpan) (n int, err error) {
 	page := &f.column.dense
 	switch {
@@ -170,7 +171,7 @@ func (r *rowReader) readColumn(f *columnField, to rowSpan) (n int, err error) {
 		return n, err
 	}
 	numbers := page.takeNumbers(to.len, &r.numbers)
-	if n = f.store(numbers, to); n < to.len { // the setter describes the cause
+	if n = f.store(numbers, to); n < to.len { // the single-value setter produces the error message
 		v := parquet.Int64Value(numbers[n])
 		if f.column.physical == format.Int32 {
 			v = parquet.Int32Value(int32(numbers[n]))
@@ -222,8 +223,8 @@ func (c *columnReader) skipReadyRows(rows int64) error {
 	return nil
 }
 
-// nextDensePage opens the next page, and sets c.dense if the page qualifies. Otherwise its values are read one by one,
-// which also reports any corruption.
+// nextDensePage opens the next page, and sets c.dense if the page can be read in bulk. Otherwise its values are
+// read one by one, which also reports any corruption.
 func (c *columnReader) nextDensePage() (err error) {
 	defer c.stored.recoverCorruption(&err)
 	if err := c.nextPage(); err != nil || c.pages == nil || c.page.NumNulls() > 0 {

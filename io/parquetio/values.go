@@ -21,7 +21,7 @@ import (
 // A fieldSetter stores a non-null value in the field at p. It copies the value's bytes.
 type fieldSetter func(v *parquet.Value, p unsafe.Pointer) error
 
-// setterOf returns the setter from column n to shape s, or nil if their types are incompatible.
+// setterOf returns the function that stores values of column n in a field of shape s, or nil if their types are incompatible.
 func setterOf(s *typeShape, n *schemaNode) fieldSetter {
 	raw := n.class == logicalText || n.class == logicalBinary || n.class == logicalUUID
 	switch {

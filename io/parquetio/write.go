@@ -87,7 +87,7 @@ func WriteBy[T any](c model.PCollection[T], path string, by folders.By[T], opts 
 // The file format and guarantees match [Sink]. A directory gets new files at each checkpoint for which it has
 // new rows, including late ones. Empty files are never written.
 //
-// As in Spark and Flink, a file omits a column that has the Name of a level. [Source] and other readers take its
+// As in Spark and Flink, a file omits a column that has the Name of a partition level. [Source] and other readers take its
 // value from the directory. If a row's value differs from the directory's, the column stays in the file, with a
 // warning.
 func SinkBy[T any](path string, by folders.By[T], opts WriteOptions) sink.Sink[T] {

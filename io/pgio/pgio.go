@@ -71,7 +71,7 @@ type Change[T any] struct {
 
 // Changes reads the rows of a table, and then its changes in commit order: -> PCollection[Change[T]].
 //
-// State: the LSN and, until the changes have passed the snapshot, a key for each time that the snapshot was resumed.
+// State: the LSN and, until the changes have passed the snapshot, one primary key per snapshot resumption.
 func Changes[T any](p *model.Pipeline, o Options, opts ...model.Option) model.PCollection[Change[T]] {
 	return transforms.Read(p, NewSource[T](o), opts...)
 }

@@ -24,7 +24,7 @@ const (
 // A batch is the unit in which a session passes changes to its reader.
 type batch[T any] struct {
 	items []item[T]
-	keys  []byte    // of snapshot rows
+	keys  []byte    // primary keys of the snapshot rows
 	base  position  // the fields of the position that are the same after each item
 	end   *position // the position after the batch, if it differs from that after the last item
 }
@@ -33,7 +33,7 @@ type item[T any] struct {
 	Change[T]
 	at       model.Timestamp
 	skip     int64
-	from, to int // in keys
+	from, to int // range of the row's key in batch.keys
 }
 
 func (b *batch[T]) after(i int) position {
@@ -94,7 +94,7 @@ func (s *session[T]) monitor(ctx context.Context, db conn) error {
 	var warned time.Time
 	for poll := 0; ; poll++ {
 		status, err := s.status(ctx, db)
-		if err == nil && poll%20 == 0 { // slow for a publication of many tables
+		if err == nil && poll%20 == 0 { // the check is slow for a publication of many tables
 			err = s.checkPublication(ctx, db, s.table)
 		}
 		if err != nil {
@@ -126,7 +126,7 @@ type reader[T any] struct {
 	pos        position
 	session    *session[T] // nil while disconnected
 	batch      *batch[T]
-	next       int // in batch
+	next       int // index of the next item in batch
 	wake       func()
 	started    bool
 	reconnects int
@@ -220,7 +220,7 @@ func (r *reader[T]) WakeBy(wake func())         { r.wake = wake }
 func (r *reader[T]) Position() source.Split     { return r.pos.split() }
 func (r *reader[T]) Watermark() model.Timestamp { return r.pos.Time }
 
-// Progress is in bytes of WAL.
+// Progress is measured in bytes of WAL.
 func (r *reader[T]) Progress() source.Progress {
 	if r.session != nil {
 		if status := r.session.latest.Load(); status != nil {
@@ -241,7 +241,7 @@ func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	return r.wrap(err)
 }
 
-// BacklogRead is false within a transaction, so that a drain does not end with a part of one.
+// BacklogRead is false within a transaction, so that a drain does not end with a partial transaction.
 func (r *reader[T]) BacklogRead() bool {
 	return r.pos.Streaming && r.pos.LSN >= r.backlogEnd && r.pos.Skip == 0
 }

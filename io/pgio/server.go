@@ -112,7 +112,7 @@ type table struct {
 	cluster string
 	oid     uint32
 	name    string   // quoted
-	columns []string // those that logical replication sends
+	columns []string // the columns that logical replication sends
 	key     []keyColumn
 }
 
@@ -199,7 +199,7 @@ func (c *capture) prepare(ctx context.Context) (p position, err error) {
 		return p, errors.New("another connection is still creating the slot, and waits for open transactions; retry when they have ended")
 	}
 	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. A commit
-	// becomes visible only after it is logged, much later with synchronous replication, so wait for all open ones.
+	// becomes visible only after it is logged, much later with synchronous replication, so wait for all open transactions.
 	next, err := db.row(ctx, `SELECT pg_current_xact_id()`)
 	for err == nil {
 		r, err = db.row(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])
@@ -247,7 +247,7 @@ func (c *capture) status(ctx context.Context, db conn) (s slotStatus, err error)
 	return slotStatus{time.UnixMicro(micros), lsnOf(r[1]), lsnOf(r[2]), lsnOf(r[3])}, err
 }
 
-// checkSlot verifies that the slot still has all changes after p. The server would silently skip those it lacks.
+// checkSlot verifies that the slot still has all changes after p. The server would silently skip missing changes.
 func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatus, error) {
 	s, err := c.status(ctx, db)
 	switch {
@@ -262,7 +262,7 @@ func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatu
 	return s, err
 }
 
-// advanceSlot confirms p while no reader is streaming.
+// advanceSlot confirms the LSN of p to the server while no reader is streaming.
 func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -44,7 +44,7 @@ func (r keyRange) sees(xid uint32) bool {
 	return int32(xid-r.Xmax) < 0 && !slices.Contains(r.Running, xid) // transaction IDs wrap around
 }
 
-// A chunk covers the keys in (after, last]. An empty bound is open.
+// A chunk covers the keys in (after, last]. An empty bound means no limit.
 type chunk[T any] struct {
 	after, last string
 	batches     chan *batch[T]

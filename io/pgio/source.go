@@ -23,7 +23,7 @@ type capture struct {
 	fields    []field
 	configErr error
 	// streaming is the flush position of this process's replication connection, or nil if there is none. While that
-	// connection holds the slot, no other can confirm an LSN.
+	// connection holds the slot, no other connection can confirm an LSN.
 	streaming atomic.Pointer[atomic.Uint64]
 	reading   atomic.Int32 // readers that have started and are not closed
 }
@@ -111,12 +111,12 @@ func (c *capture) Acknowledges() bool { return true }
 // Replayable implements [source.Replayable]: the slot retains all changes after the last confirmed LSN.
 func (c *capture) Replayable() bool { return true }
 
-// ReadSideEffects implements [source.SideEffecting].
+// ReadSideEffects implements [source.SideEffecting]. It describes what reading changes on the server.
 func (c *capture) ReadSideEffects() string {
 	return "reading occupies the replication slot, which admits one reader, and may create the slot and the publication"
 }
 
-// Acknowledge is the only origin of confirmed LSNs.
+// Acknowledge confirms a checkpointed LSN to the slot. No other code chooses which LSN is confirmed.
 func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
 		p, err := positionOf(s)

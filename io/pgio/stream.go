@@ -32,8 +32,8 @@ type stream[T any] struct {
 	reportAt time.Time
 	probe    *slotStatus // the watermark advances to its time when the stream has reached its LSN
 
-	pos     position // after the pending changes
-	sent    position // after the last batch
+	pos     position // position after the pending changes
+	sent    position // position after the last batch sent
 	pending []item[T]
 	size    int
 
@@ -60,7 +60,7 @@ func (s *session[T]) stream(ctx context.Context, p position) (err error) {
 	if err := pglogrepl.StartReplication(ctx, st.repl.PgConn, quoteIdentifier(s.Slot), p.LSN, pglogrepl.StartReplicationOptions{PluginArgs: args}); err != nil {
 		return err
 	}
-	status, err := s.checkSlot(ctx, st.db, p) // again, now that no other client can advance the slot
+	status, err := s.checkSlot(ctx, st.db, p) // check again, now that no other client can advance the slot
 	if err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (s *stream[T]) receive(ctx context.Context) error {
 	return nil
 }
 
-// deliver sends the pending changes. It keeps reporting during backpressure, or the server would disconnect.
+// deliver sends the pending changes. It keeps sending status updates during backpressure, or the server would disconnect.
 func (s *stream[T]) deliver(ctx context.Context) error {
 	if len(s.pending) == 0 && s.pos.LSN == s.sent.LSN && s.pos.Time == s.sent.Time {
 		return nil
@@ -213,7 +213,7 @@ func (s *stream[T]) add(c Change[T]) {
 	s.pending = append(s.pending, item[T]{Change: c, at: s.pos.Time, skip: s.index})
 }
 
-// inAllSnapshotRanges reports whether all key ranges reflect the current transaction.
+// inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.
 func (s *stream[T]) inAllSnapshotRanges() bool {
 	return len(s.pos.Ranges) > 0 && s.pos.Ranges[0].sees(s.xid)
 }
@@ -248,7 +248,7 @@ func (s *stream[T]) useRelation(ctx context.Context) (err error) {
 		return err
 	}
 	if len(s.decoder.absent) > 0 {
-		ctxlog.Of(ctx).Warn("the table has no columns for these fields, so they are nil", "table", s.Table, "fields", s.decoder.absent)
+		ctxlog.Of(ctx).Warn("the table has no columns for some optional fields, which stay nil", "table", s.Table, "fields", s.decoder.absent)
 	}
 	for _, i := range s.decoder.key {
 		if s.relation.Columns[i].Flags&1 == 0 {

@@ -39,7 +39,7 @@ func parseURL(raw string, registered func(scheme string) bool) (*url.URL, error)
 	return u, nil
 }
 
-// describe omits the query, which has only client settings.
+// describe returns u without its query, which has only client settings.
 func describe(u *url.URL) string { return u.Scheme + "://" + u.Host + u.Path }
 
 // shutDown flushes and closes a topic or subscription. A failure is harmless: at worst, messages are redelivered.

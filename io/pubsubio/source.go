@@ -124,7 +124,7 @@ func (s subscription) session(ctx context.Context, in *inbox.Inbox, connected fu
 		connected()
 		return nil
 	})
-	// Drivers do not report a successful connection, so an idle session counts once it outlasts their timeouts.
+	// Drivers do not report a successful connection, so an idle session counts as connected once it outlasts their timeouts.
 	if time.Since(began) > 2*time.Minute {
 		connected()
 	}

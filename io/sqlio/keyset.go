@@ -20,7 +20,7 @@ type cursor []any
 type keysetPaginator struct {
 	*relation
 	db      *sql.DB
-	names   []string // of the ordering columns
+	names   []string // names of the ordering columns
 	order   []string // the same columns as SQL
 	casts   []string // format of each column's placeholder
 	cursors string   // select list for a cursor

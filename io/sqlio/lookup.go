@@ -106,7 +106,7 @@ type lookupReader[K comparable, T any] struct {
 	source    *lookupSource[K, T]
 	split     source.Split
 	now, next model.Timestamp
-	loaded    bool // the last Read loaded the rows, so the interval starts at the next one
+	loaded    bool // the last Read loaded the rows, so the interval starts at the next Read
 }
 
 // AdvanceProcessingTime implements [source.Clocked].

@@ -12,7 +12,7 @@ import (
 
 // A field is a struct field that maps to a column.
 type field struct {
-	name   string // in Go
+	name   string // name of the Go field
 	column string // from the tag, or else the name
 	index  []int
 }

@@ -40,7 +40,7 @@ type pageReader[T any] struct {
 	progress source.Progress
 
 	rows     []T
-	cursors  []any // of rows, concatenated
+	cursors  []any // the cursors of rows, concatenated
 	next     int   // index in rows
 	lastPage bool  // no rows remain in the range after this page
 }

@@ -115,7 +115,7 @@ type pollReader[T any] struct {
 	highest       cursor
 	pending       []pollBound // oldest first
 	reading, read pollBound   // the end of the current range, and of the last exhausted range
-	backlog       int         // the poll made by MarkBacklog
+	backlog       int         // sequence number of the poll made by MarkBacklog
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
@@ -188,7 +188,7 @@ func (r *pollReader[T]) Read(ctx context.Context, limit int, emit func(*T, model
 	return source.Status{ResumeAfter: max(wait, time.Millisecond)}, nil
 }
 
-// CaughtUp implements [source.CaughtUp].
+// CaughtUp implements [source.CaughtUp]. It returns how long ago the reader was known to have no unread rows.
 func (r *pollReader[T]) CaughtUp() (time.Duration, bool) {
 	if r.read.poll == 0 || !r.isExhausted() {
 		return 0, false
@@ -196,11 +196,11 @@ func (r *pollReader[T]) CaughtUp() (time.Duration, bool) {
 	return r.now.Sub(r.read.at), true
 }
 
-// MarkBacklog implements [source.Backlogged].
+// MarkBacklog implements [source.Backlogged]. It marks the current last row, up to which a drain reads.
 func (r *pollReader[T]) MarkBacklog(ctx context.Context) error {
 	r.backlog = r.polls + 1
 	return r.poll(ctx)
 }
 
-// BacklogRead implements [source.Backlogged].
+// BacklogRead implements [source.Backlogged]. It reports whether the reader has reached the mark set by MarkBacklog.
 func (r *pollReader[T]) BacklogRead() bool { return r.read.poll >= r.backlog }

@@ -23,7 +23,7 @@ const (
 	sqlServerRows = 100
 )
 
-// detectServer detects the database type. The token table must exist.
+// detectServer detects the database type. The table of commit tokens must exist.
 func detectServer(ctx context.Context, db *sql.DB) (*serverTraits, error) {
 	conn, err := db.Conn(ctx)
 	if err != nil {

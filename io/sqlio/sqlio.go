@@ -12,7 +12,7 @@
 // # Writing
 //
 // [Write] works with any driver. The rows written between two checkpoints are stored in the checkpoint. Once it is
-// durable, one transaction writes the rows and records a token for them in a table.
+// durable, one transaction writes the rows and records a commit token (a unique ID) for them in a table.
 //
 // Invariant: rows and their token are committed in the same transaction, so each row takes effect exactly once, even
 // if the process crashes.
@@ -84,7 +84,7 @@ type database[T any] struct {
 
 	// allOrNothing is set for a job that cannot be restored. It then commits in a single transaction.
 	allOrNothing atomic.Bool
-	// server is set once the token table exists.
+	// server is set once the table of commit tokens exists.
 	server atomic.Pointer[serverTraits]
 
 	mu sync.Mutex
@@ -127,10 +127,10 @@ func (d *database[T]) Describe() string { return "sql: " + d.name }
 // one transaction could not use more.
 func (*database[T]) Shards() int { return 1 }
 
-// Mirrors implements [sink.Mirroring].
+// Mirrors implements [sink.Mirroring]. It marks the sink as one that applies a table's changes by key.
 func (*database[T]) Mirrors() {}
 
-// Open implements [sink.Sink]. It connects to the database and creates the token table if necessary.
+// Open implements [sink.Sink]. It connects to the database and creates the table of commit tokens if necessary.
 func (d *database[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], error) {
 	if err := d.Validate(); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 // The statements have no placeholders, which differ between databases. Tokens, names and times need no
 // quoting.
 
-// createTokens creates the token table.
+// createTokens creates the token table, which records a unique ID (the token) for each committed batch.
 const createTokens = `CREATE TABLE millrace_commits (token VARCHAR(40) PRIMARY KEY, sink VARCHAR(100) NOT NULL, committed_at VARCHAR(20) NOT NULL)`
 
 const (
@@ -68,7 +68,7 @@ func tokenTime(ctx context.Context, tx *sql.Tx, token string) (at string, err er
 	return at, nil
 }
 
-// isCommitted reports whether a batch is committed. A partially committed batch is a misuse error.
+// isCommitted reports whether a batch is committed. It returns a misuseError for a partially committed batch.
 func isCommitted(ctx context.Context, tx *sql.Tx, token string) (bool, error) {
 	at, err := tokenTime(ctx, tx, token)
 	if at == commitInProgress {

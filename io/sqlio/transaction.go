@@ -11,8 +11,8 @@ import (
 	"github.com/millrace/millrace/io/internal/commitbuffer"
 )
 
-// maxAttempts is the number of attempts per transaction. The second covers a conflict or a lost COMMIT response. If
-// the first is still in progress on the server, the second fails and the third sees its tokens.
+// maxAttempts is the number of attempts per transaction. Attempt two covers a conflict or a lost COMMIT response. If
+// attempt one is still in progress on the server, attempt two fails, and attempt three sees the committed tokens.
 const maxAttempts = 3
 
 // maxTransactionRows limits the rows per transaction, so that a large batch is eventually committed despite Commit's

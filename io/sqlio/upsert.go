@@ -192,7 +192,7 @@ type upsertBatch struct {
 	tx     *sql.Tx
 	params statementArgs
 	tuples []string
-	keys   map[string]bool // of tuples
+	keys   map[string]bool // keys of the buffered rows
 }
 
 func (b *upsertBatch) value(row any, field int) any {

@@ -170,7 +170,7 @@ func (b *codecBuilder) compileSlice(c *codec, t reflect.Type, m codecMode, path 
 	}
 	size := t.Elem().Size()
 	if elem.minSize == 0 && size > 0 {
-		// Otherwise one byte of input could cause an arbitrarily large allocation.
+		// Without this check, one byte of input could cause an arbitrarily large allocation.
 		b.rejectType(path+"[]", paddingReason(t.Elem()))
 	}
 	c.node.kind, c.node.elem = kindSlice, elem.node

@@ -39,7 +39,7 @@ func (s *Schema) AppendJSON(dst, src []byte) (out, rest []byte, err error) {
 // A jsonWriter converts the encoding in src to JSON.
 type jsonWriter struct {
 	out, src []byte
-	empty    int // number of elements so far that took no input, and that its size therefore does not bound
+	empty    int // number of zero-size elements so far, which the input size does not bound
 }
 
 // maxEmptyJSON limits the zero-size elements of a value, which do take space as JSON.

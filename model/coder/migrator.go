@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/internal/util/typename"
 )
 
-// A migration is one type in the stored schema, and the type that it is read into.
+// A migration pairs a type in the stored schema with the Go type that it is read into.
 type migration struct {
 	stored *schemaNode
 	into   codecRequest
@@ -79,7 +79,7 @@ func (b *migrator) structDecoder(stored, current *schemaNode, t reflect.Type, m 
 	type step struct {
 		name   string
 		offset uintptr
-		read   decodeFunc // nil: skip
+		read   decodeFunc // nil if the stored field is skipped
 		skip   skipFunc
 	}
 	var steps []step
@@ -113,7 +113,7 @@ func (b *migrator) structDecoder(stored, current *schemaNode, t reflect.Type, m 
 func (b *migrator) sliceDecoder(stored *schemaNode, t reflect.Type, m codecMode, path string) decodeFunc {
 	elem := &codec{dec: b.decoderFor(stored.elem, t.Elem(), m, path), minSize: b.minSize(stored.elem)}
 	if elem.minSize == 0 && t.Elem().Size() > 0 {
-		// Otherwise one byte of input could cause an arbitrarily large allocation.
+		// Without this check, one byte of input could cause an arbitrarily large allocation.
 		b.rejected = append(b.rejected, Difference{Path: path, Kind: Incompatible, Stored: shortTypeName(stored.elem) + ", stored as nothing,", Current: typename.Of(t.Elem())})
 	}
 	return decodeSlice(elem, t, false)

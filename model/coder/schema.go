@@ -86,7 +86,7 @@ var kindNames = [...]string{
 
 // Equal reports whether both schemas describe the same encoding with the same field names.
 func (s *Schema) Equal(other *Schema) bool {
-	return len(Compare(s, other)) == 0 && len(Compare(other, s)) == 0 // tags work in one direction
+	return len(Compare(s, other)) == 0 && len(Compare(other, s)) == 0 // compare both ways, because rename tags apply in only one direction
 }
 
 // String returns the text form.

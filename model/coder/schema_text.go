@@ -228,7 +228,7 @@ func (r *schemaReader) attachFormerNames(name string) error {
 		i := slices.IndexFunc(fields, func(g nodeField) bool { return g.name == f.name })
 		was, ok := parseNames(f.node.name)
 		if i < 0 || !ok {
-			return fmt.Errorf("type %q has no field %q that was called %q", name, f.name, f.node.name)
+			return fmt.Errorf("type %q has no field %q with the former name %q", name, f.name, f.node.name)
 		}
 		fields[i].formerNames = was
 	}

@@ -168,7 +168,7 @@ func dynamicReason(t reflect.Type) unsupportedReason {
 	}
 }
 
-// isTime also accepts types declared from time.Time: no others convert to it.
+// isTime also accepts types declared from time.Time: no other types are convertible to time.Time.
 func isTime(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && t.ConvertibleTo(timeType)
 }

@@ -15,7 +15,7 @@ const (
 	maxDepth = 10_000
 
 	// maxZeroSizeElements bounds the length of a slice whose elements encode to nothing. The size of the
-	// input does not bound it. Such a slice takes no memory, and no time.
+	// input does not bound it. Such a slice takes no memory, and no time to decode.
 	maxZeroSizeElements = 1 << 30
 
 	// maxErrorPathLen limits the length of the field path in an error.
@@ -26,7 +26,7 @@ var (
 	errTruncated            = errors.New("unexpected end of input")
 	errOverflow             = errors.New("varint overflows 64 bits")
 	errRange                = errors.New("number out of range for its type")
-	errInvalidBool          = errors.New("a flag is neither 0 nor 1")
+	errInvalidBool          = errors.New("a boolean or presence byte is neither 0 nor 1")
 	errTimeOutOfRange       = errors.New("a time is out of range")
 	errDuplicateKey         = errors.New("duplicate map key")
 	errTooDeep              = fmt.Errorf("nested more than %d deep: is the value cyclic? (a long chain is better kept as a slice)", maxDepth)
@@ -142,7 +142,7 @@ func initialCap(n int, size uintptr, input, depth int) int {
 }
 
 // writeLengthPrefix writes the length of dst[start+1:] to dst[start]. If the length takes more
-// than that one byte, it moves the content. For something that may be nil, bias is 1.
+// than that one byte, it moves the content. For a nilable value, bias is 1.
 func writeLengthPrefix(dst []byte, start, bias int) []byte {
 	n := len(dst) - start - 1
 	length := uint64(n + bias)
@@ -185,7 +185,7 @@ func wrapWithField(step string, err error) error {
 
 func wrapWithIndex(i int, err error) error { return wrapWithField("["+strconv.Itoa(i)+"]", err) }
 
-// joinPath joins steps as Go would write them: A.B, A[], [].B.
+// joinPath joins path components as Go would write them: A.B, A[], [].B.
 func joinPath(a, b string) string {
 	if a == "" || b == "" || strings.HasPrefix(b, "[") {
 		return a + b

@@ -115,7 +115,7 @@ func (s *firstTimeSearch) scanForFirstTime(maxTime model.Timestamp) (t model.Tim
 	return t
 }
 
-// firstEventTimeIn looks for an event time in one split, among up to left elements.
+// firstEventTimeIn looks for an event time in one split, scanning no more elements than the budget in left.
 func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTime model.Timestamp, left *int) (first model.Timestamp, err error) {
 	first = model.MinTimestamp
 	r, err := s.src.Open(ctx, split)

@@ -37,7 +37,7 @@ type watermarkEstimator struct {
 
 	seen   timestats.Range // range of event times seen by this reader
 	part   timestats.Part
-	delays timestats.Delays // since the last read
+	delays timestats.Delays // element delays observed since the last read
 
 	firstTimeSearch
 }

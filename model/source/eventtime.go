@@ -47,7 +47,7 @@ func WithWatermarks[T any](src Source[T], w Watermarks) Source[T] {
 type eventTime[T any] struct {
 	eventTimeConfig
 	src Source[T]
-	at  func(T) model.Timestamp // nil for the timestamps of src
+	at  func(T) model.Timestamp // nil to keep the timestamps of src
 }
 
 //go:noinline
@@ -191,7 +191,8 @@ func (r *eventTimeReader[T]) Read(ctx context.Context, limit int, emit func(*T, 
 	return status, err
 }
 
-// FillWrapped is the Fill of a [Filler]. The engine calls it only while Fills returns true.
+// FillWrapped reads a batch from the wrapped [Filler] and assigns its timestamps.
+// The engine calls it only while Fills returns true.
 func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []model.Timestamp) (int, Status, error) {
 	n, status, err := r.filler.Fill(ctx, vs, times)
 	if n < 0 || n > len(vs) { // the engine reports the invalid count
@@ -225,7 +226,7 @@ type clockedReader[T any] struct{ eventTimeReader[T] }
 // AdvanceProcessingTime implements [Clocked].
 func (r *clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) { r.estimate.advance(now) }
 
-// SetAhead implements [Corrected].
+// SetAhead implements [Corrected]. It records how far processing time is ahead of the wall clock.
 func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimate.setAhead(by) }
 
 // An estimatorMethods provides the non-generic methods of an eventTimeReader.

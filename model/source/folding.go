@@ -18,7 +18,7 @@ type Folding interface {
 	Unfold(ctx context.Context, splits []Split) ([][]Split, error)
 }
 
-// Fold implements [Folding].
+// Fold implements [Folding]. It has the wrapped source compact a list of unstarted splits for a checkpoint.
 func (w sourceForwarder) Fold(splits []Split) []Split {
 	f, ok := As[Folding](w.src)
 	inner, fresh := unwrapSplits(splits)
@@ -29,7 +29,7 @@ func (w sourceForwarder) Fold(splits []Split) []Split {
 	return folded
 }
 
-// Unfold implements [Folding].
+// Unfold implements [Folding]. It has the wrapped source expand compacted splits into the original splits.
 func (w sourceForwarder) Unfold(ctx context.Context, splits []Split) ([][]Split, error) {
 	f, ok := As[Folding](w.src)
 	if !ok {

@@ -70,7 +70,7 @@ func (p Periodic) Open(_ context.Context, s Split) (Reader[model.Timestamp], err
 	return r, nil
 }
 
-// periodicPosition has the first instant and the next; both are MinTimestamp before they are known.
+// periodicPosition is the stored format of the first and the next instant; both are MinTimestamp before they are known.
 const periodicPosition = "periodic 1 %d %d"
 
 type periodicReader struct {

@@ -118,7 +118,7 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 		return nil, fmt.Errorf("split %q: the position %s was not written by source.Sequence: use the source that wrote it, or start without the checkpoint", split.ID, quotePrefix(split.Position))
 	}
 	if r.step < 1 || uint64(r.step) > uint64(s.limit())-uint64(s.From) || r.first < s.From || r.next < r.first || r.end > s.limit() {
-		return nil, fmt.Errorf("split %q: the position %s was written by a source.Sequence other than %v: use that one, or start without the checkpoint", split.ID, quotePrefix(split.Position), s)
+		return nil, fmt.Errorf("split %q: the position %s was written by a source.Sequence other than %v: use the Sequence that wrote it, or start without the checkpoint", split.ID, quotePrefix(split.Position), s)
 	}
 	if s.hasRateLimit() {
 		return clockedSequence{r}, nil
@@ -259,5 +259,5 @@ func (r *sequenceReader) TrySplit(fraction float64) (Split, bool, error) {
 }
 
 func errFraction(fraction float64) error {
-	return errors.New("source: a split cannot be cut at the fraction " + strconv.FormatFloat(fraction, 'g', -1, 64) + "; it must be at least 0 and less than 1")
+	return errors.New("source: invalid split fraction " + strconv.FormatFloat(fraction, 'g', -1, 64) + "; it must be at least 0 and less than 1")
 }

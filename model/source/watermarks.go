@@ -19,7 +19,7 @@ type Watermarks struct {
 	maxDrift    time.Duration // 0 means no limit
 	// While a split has no data, the watermark trails the clock by clockLag; 0 means that it does not advance.
 	clockLag time.Duration
-	atEnd    bool // the estimate only stamps elements without an event time
+	atEnd    bool // the estimate is used only as the timestamp of elements without an event time
 }
 
 // A watermarkBasis is the kind of time from which a watermark is derived.

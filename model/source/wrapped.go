@@ -20,7 +20,8 @@ type sourceForwarder struct {
 // Unwrap lets [As] find the interfaces that sourceForwarder does not implement.
 func (w sourceForwarder) Unwrap() any { return w.src }
 
-// DisorderBound implements [timestats.Bounded]. A connector that wraps itself names its own option.
+// DisorderBound implements [timestats.Bounded]. It returns the configured out-of-orderness and the name of the option
+// that sets it. A connector that calls WithEventTime itself supplies the name of its own option.
 func (w sourceForwarder) DisorderBound() (timestats.Bound, bool) {
 	b := w.stats.Bound("source.BoundedOutOfOrderness", w.watermarks.delay)
 	if c, ok := As[interface{ DisorderOption() string }](w.src); ok && c.DisorderOption() != "" {
@@ -29,7 +30,7 @@ func (w sourceForwarder) DisorderBound() (timestats.Bound, bool) {
 	return b, w.watermarks.basis == eventTimes && !w.watermarks.atEnd
 }
 
-// IdleAfter implements [Idling].
+// IdleAfter implements [Idling]. It returns the idle timeout of a split.
 func (w sourceForwarder) IdleAfter() time.Duration {
 	if i, ok := As[Idling](w.src); ok && w.watermarks.idleTimeout == 0 {
 		return i.IdleAfter()
@@ -37,7 +38,7 @@ func (w sourceForwarder) IdleAfter() time.Duration {
 	return w.watermarks.idleTimeout
 }
 
-// MaxDrift implements [Aligned].
+// MaxDrift implements [Aligned]. It returns the drift limit for watermark alignment.
 func (w sourceForwarder) MaxDrift() time.Duration {
 	if a, ok := As[Aligned](w.src); ok && w.watermarks.maxDrift == 0 {
 		return a.MaxDrift()
@@ -45,13 +46,13 @@ func (w sourceForwarder) MaxDrift() time.Duration {
 	return w.watermarks.maxDrift
 }
 
-// Moves implements [Movable].
+// Moves implements [Movable]. It reports whether the wrapped source supports a relocated input.
 func (w sourceForwarder) Moves() bool {
 	m, ok := As[Movable](w.src)
 	return ok && m.Moves()
 }
 
-// Moved implements [Movable].
+// Moved implements [Movable]. It maps a checkpointed split to the input's new location.
 func (w sourceForwarder) Moved(split Split) (Split, error) {
 	latest, timed, position, err := unwrapPosition(split.Position)
 	if err != nil {
@@ -65,7 +66,7 @@ func (w sourceForwarder) Moved(split Split) (Split, error) {
 	return split, err
 }
 
-// RefreshEvery implements [Growing].
+// RefreshEvery implements [Growing]. It returns the wrapped source's split discovery interval.
 func (w sourceForwarder) RefreshEvery() time.Duration {
 	if g, ok := As[Growing](w.src); ok {
 		return g.RefreshEvery()
@@ -73,7 +74,7 @@ func (w sourceForwarder) RefreshEvery() time.Duration {
 	return 0
 }
 
-// NewSplits implements [Growing].
+// NewSplits implements [Growing]. It returns the splits that the wrapped source has newly discovered.
 func (w sourceForwarder) NewSplits(ctx context.Context, known func(id string) bool) ([]Split, error) {
 	g, _ := As[Growing](w.src)
 	return wrapNewSplits(g.NewSplits(ctx, known))

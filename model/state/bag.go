@@ -124,7 +124,7 @@ func (b *bag[T]) merge(from *bag[T]) {
 	b.expires = append(b.expires, from.expires...)
 }
 
-// append appends the encoding of b, or of its piece p, to dst.
+// append appends the encoding of b, or of the part that p requests, to dst.
 func (b *bag[T]) append(d *decl, c codec[T], dst []byte, p *binding.Piece) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {

@@ -10,7 +10,7 @@ import (
 // A Cell is a declared state cell or timer: a [Value], [Bag], [Map], [Set], [Multimap], [OrderedList], [Combining],
 // [EventTimer], [ProcessingTimer], [EventTimerFamily] or [ProcessingTimerFamily].
 type Cell interface {
-	// Name returns the name that the cell was declared with. A firing has the name of its timer.
+	// Name returns the name that the cell was declared with. A timer firing has the name of its timer.
 	Name() string
 	cell
 }
@@ -19,7 +19,7 @@ type Cell interface {
 // during that call.
 type Scope = interface{ scope }
 
-// Types embed these under unexported names, which keeps them out of the package's docs.
+// State types embed these binding types under unexported names, which keeps them out of the package's docs.
 type (
 	cell   = binding.Cell
 	scope  = binding.Scope
@@ -61,7 +61,7 @@ func ExpireAfterProcessingTime(d time.Duration) Option {
 // A decl is the declaration that the copies of a cell share.
 type decl = binding.Declaration
 
-// declare declares a cell with its options. The caller adds the types that it holds.
+// declare declares a cell with its options. The caller registers the types that the cell holds.
 func declare(name string, k binding.Kind, opts []Option) *decl {
 	d := binding.Declare(name, k)
 	for _, o := range opts {

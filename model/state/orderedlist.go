@@ -121,7 +121,8 @@ func (c *listCell[T]) RecycleSlot(s binding.Slot) bool {
 	return true
 }
 
-// AppendSlot implements [binding.SlotType]. A piece begins with the time span that it replaces, and never splits
+// AppendSlot implements [binding.SlotType]. A piece (an incrementally saved part of the list) begins with the time span
+// that it replaces, and never splits
 // the values of one timestamp.
 func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (_ []byte, err error) {
 	l := s.(*sortedList[T])

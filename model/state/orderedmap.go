@@ -20,7 +20,7 @@ type orderedMap[K comparable, V any] struct {
 type entry[K comparable, V any] struct {
 	key     K
 	value   V
-	expires model.Timestamp // dead if the entry was removed
+	expires model.Timestamp // the constant dead if the entry was removed
 }
 
 // maxEntriesWithoutIndex is the largest number of entries that an orderedMap searches without an index.
@@ -167,7 +167,7 @@ func (t *orderedMap[K, V]) expire(now model.Timestamp) (next model.Timestamp) {
 	return next
 }
 
-// append appends the encoding of t, or of its piece p, to dst. The value function encodes an entry's value.
+// append appends the encoding of t, or of the piece that p requests, to dst. The value function encodes an entry's value.
 //
 // A piece begins with its first position and has a presence flag per position. Entries therefore keep their
 // positions when decoded, so later pieces can refer to them.
@@ -211,7 +211,7 @@ func appendPresence(dst []byte, p *binding.Piece, present bool) []byte {
 	return append(dst, 1)
 }
 
-// decode reads the encoding that append wrote. Unless that is a piece, t must be empty.
+// decode reads the encoding that append wrote. Unless it encodes only a piece of the map, t must be empty.
 func (t *orderedMap[K, V]) decode(d *decl, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
 	i, n, src, err := decodePositions(src, piece, len(t.entries))
 	t.iterators++ // prevent put from compacting

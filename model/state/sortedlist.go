@@ -72,7 +72,8 @@ func (l *sortedList[T]) EachExpiry(visit func(*model.Timestamp)) {
 	}
 }
 
-// seek returns the position of the first item at or after t. Only in the first run can that be the run's start.
+// seek returns the position of the first item at or after t. The position is at the start of a run only for the
+// first run.
 func (l *sortedList[T]) seek(t model.Timestamp) listPosition {
 	switch n := len(l.runs); { // most ranges start before the list or end after it
 	case n == 0:

@@ -91,7 +91,7 @@ func Bucket(b *blob.Bucket) objectstore.Bucket { return prefixedBucket{Bucket: b
 type prefixedBucket struct {
 	*blob.Bucket
 	prefix string
-	scheme string // of the URL, if the bucket was opened by one
+	scheme string // URL scheme, if the bucket was opened by URL
 	owned  bool   // Close closes the bucket, too
 }
 
@@ -102,7 +102,7 @@ func (b prefixedBucket) Put(ctx context.Context, name string, r io.Reader) error
 		return b.write(ctx, name, r, false)
 	}
 	start, err := seeker.Seek(0, io.SeekCurrent)
-	if err != nil { // a pipe
+	if err != nil { // not seekable, such as a pipe
 		return b.write(ctx, name, r, false)
 	}
 	return b.retry(ctx, func(ctx context.Context) error {

@@ -18,7 +18,7 @@ type download struct {
 
 	failures  int
 	delivered int64
-	sum       maphash.Hash // of the delivered bytes
+	sum       maphash.Hash // hash of the delivered bytes
 	err       error        // ends the download
 }
 

@@ -22,7 +22,7 @@ const (
 
 var errTimeout = fmt.Errorf("no successful response from the store in %v", responseTimeout)
 
-// timeoutError returns errTimeout if that ended ctx, and otherwise err. The result does not match the context's error,
+// timeoutError returns errTimeout if the timeout ended ctx, and otherwise err. The result does not match the context's error,
 // which callers would mistake for their own cancellation.
 func timeoutError(ctx context.Context, err error) error {
 	if err != nil && context.Cause(ctx) == errTimeout {

@@ -23,7 +23,7 @@ import (
 type job struct {
 	dir         string        // the state directory, or ""
 	stopTimeout time.Duration // Runner.StopTimeout
-	// skipBacklog is Runner.SkipBacklog. Callers may not read cfg, which the job's goroutine replaces.
+	// skipBacklog is Runner.SkipBacklog. Callers may not read cfg, because the job's goroutine replaces it.
 	skipBacklog bool
 	// Both are nil in Run, where the caller has no handle to the job.
 	stop   func()

@@ -71,7 +71,7 @@ type failureHistory struct {
 	decide   restart.Decider
 	restarts int
 	first    time.Time
-	counts   map[string]int    // by first line
+	counts   map[string]int    // failure counts, by the first line of the error
 	last     string            // the last failure that led to a restart
 	recent   []runners.Failure // the newest first
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // This file acknowledges source positions. A source may delete acknowledged input, so a position is acknowledged only
-// when the job can no longer lose its checkpoint, even with the machine.
+// when the job can no longer lose its checkpoint, even if the machine is lost.
 
 // A pendingAcknowledgement is a committed checkpoint, with the splits that ended since the previous one.
 type pendingAcknowledgement struct {

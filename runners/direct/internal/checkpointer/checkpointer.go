@@ -98,7 +98,7 @@ type Attempt struct {
 	// Context is cancelled when the attempt fails, and Caller only when the job is cancelled.
 	Context, Caller context.Context
 	Steps           *scheduler.Scheduler
-	// Between is called between two external effects of a commit. A simulation runs tasks in it.
+	// Between is called between two external effects of a commit. A simulation uses it to run tasks mid-commit.
 	Between func() error
 }
 
@@ -118,7 +118,7 @@ type Saver interface {
 	// committing it. It reports whether there is such a checkpoint, and whether the pipeline had finished at it.
 	Resume() (resumed, ended bool, err error)
 	scheduler.InitialStateProvider
-	// Load loads the state of the tasks. It calls open when their sinks may be opened.
+	// Load loads the state of the tasks. It calls open once the tasks' sinks may be opened.
 	Load(open func() error) error
 	// StartBackground starts the saver's background work. Call wait after the workers have exited; it returns the error that
 	// ends the job. A simulation calls Driven instead.
@@ -148,7 +148,7 @@ type Saver interface {
 // SimulatedSaver is a saver under the control of a simulation driver.
 type SimulatedSaver interface {
 	Phase() env.Phase
-	// Do performs v if the current phase allows it. An error ends the job.
+	// Do performs the action v if the current checkpoint phase allows it. An error ends the job.
 	Do(v env.ActionKind) error
 	// Finish commits the pending checkpoint if all tasks have completed it. The tasks must have ended.
 	Finish() error
@@ -165,8 +165,8 @@ func (r permanentError) Unwrap() error { return r.error }
 // IsPermanent reports whether a saver has marked err as permanent.
 func IsPermanent(err error) bool { return errors.As(err, new(permanentError)) }
 
-// JoinShutdownError combines a job's error with an error from its shutdown. It then drops ErrStopped, which callers would mistake
-// for a graceful stop.
+// JoinShutdownError combines a job's error with an error from its shutdown. If the shutdown failed, it drops
+// ErrStopped, which callers would mistake for a graceful stop.
 func JoinShutdownError(err, more error) error {
 	switch {
 	case more == nil:

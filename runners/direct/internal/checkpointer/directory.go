@@ -42,7 +42,7 @@ type directorySaver struct {
 	requests       chan controlRequest
 	requestsClosed chan struct{}   // closed when requests are no longer handled
 	drainRequest   *controlRequest // the pending drain request, or nil
-	backlogRead    <-chan struct{} // closed when the backlog is read; nil unless a drain waits for that
+	backlogRead    <-chan struct{} // closed when the backlog is read; nil unless a drain is reading the backlog
 	draining       bool            // a drain is in progress
 
 	unacknowledged []pendingAcknowledgement // oldest first

@@ -203,7 +203,7 @@ func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
 	return nil
 }
 
-// alignRestoredWatermarks advances each task whose key groups had different watermarks to the highest, so that elements
+// alignRestoredWatermarks advances each task whose key groups had different watermarks to the highest of them, so that elements
 // dropped as late stay dropped. Windows may fire, so the sinks must be open. A paused task does this in its next
 // step.
 func (d *directorySaver) alignRestoredWatermarks(tasks []pendingTask) error {

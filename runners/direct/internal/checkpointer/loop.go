@@ -155,7 +155,7 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 		case <-x.Done:
 			return true, nil
 		case <-done:
-			return isClosed(x.Done), nil // if so, the job ended cleanly and the checkpoint is complete
+			return isClosed(x.Done), nil // if x is done, the job ended cleanly and the checkpoint is complete
 		case <-timeout.C:
 			return false, fmt.Errorf("checkpoint %d: it took too long, more than %v; it waits for %s", x.ID, d.Timeout, d.Steps.DescribeOutstanding(x))
 		case <-long.C:
@@ -268,7 +268,7 @@ func IsStopInProgress(err error) bool { return errors.As(err, new(stopInProgress
 // handleControlRequest executes q. It returns an error if the job must end.
 func (d *directorySaver) handleControlRequest(q controlRequest, done <-chan struct{}) error {
 	if d.backlogRead != nil && q.Drain && q.SkipBacklog {
-		d.drainRequest.response <- controlResponse{err: errors.New("a later request has drained the job without reading the rest of its backlog")}
+		d.drainRequest.response <- controlResponse{err: errors.New("a later drain request ended the input before the backlog was fully read")}
 		d.drainRequest = nil
 	}
 	if d.drainRequest != nil || d.draining && !q.Drain {

@@ -85,7 +85,7 @@ func (d *directorySaver) makeQuarantineDir() error {
 	}
 	for dir := d.quarantineDir(); dir != d.Dir && dir != d.FS.PathDir(dir); {
 		dir = d.FS.PathDir(dir)
-		if err := d.syncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) { // without permission, this job cannot have changed it
+		if err := d.syncDir(dir); err != nil && !errors.Is(err, fs.ErrPermission) { // a job without permission cannot have changed the directory
 			return err
 		}
 	}
@@ -193,7 +193,7 @@ func (d *directorySaver) readFile(path string) ([]byte, error) {
 func (d *directorySaver) logQuarantined(file uint64, path string) {
 	elements, known := d.jobState.unpublishedQuarantine[file]
 	if delete(d.jobState.unpublishedQuarantine, file); !known {
-		d.Log.Warn("an earlier process has quarantined elements", "file", path)
+		d.Log.Warn("elements were quarantined by an earlier process", "file", path)
 	}
 	for _, a := range elements {
 		d.QuarantineTally.Record(a, d.Rules, d.Host.Now(), d.Log, slog.String("file", path))

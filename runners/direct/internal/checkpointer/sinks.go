@@ -144,8 +144,8 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 }
 
 // commitSink commits the output that sink n prepared for m. Missing output counts as already committed and consumed,
-// unless lost is set, which returns the reason why it cannot have been. If elsewhere is set, the output was prepared
-// for another location, where this sink cannot find it.
+// unless lost is set; lost returns the reason why the output cannot have been committed.
+// If elsewhere is set, the output was prepared for another location, where this sink cannot find it.
 func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest, n *model.Node, prepared []sink.Committable, elsewhere bool, lost func() string) error {
 	d.jobState.Commits.recordCommitStart(n.Name)
 	err := d.commitWithTimeout(ctx, n.Name, func(ctx context.Context) error {
@@ -194,7 +194,7 @@ func (d *directorySaver) recommitSinks() error {
 	from := d.restorePlan.From
 	for _, s := range from.Sinks {
 		n := d.sinkNamed(s.Name)
-		if n == nil { // the pipeline no longer has it, and AllowDropped is set
+		if n == nil { // the pipeline no longer has the sink, and AllowDropped is set
 			continue
 		}
 		var lost func() string

@@ -67,7 +67,7 @@ func (b *spillStore) openLatestCheckpoint() (err error) {
 	return err
 }
 
-// query implements Query of [Saver].
+// query implements Query of [Saver]: it calls read while the spilled state is readable.
 func (b *spillStore) query(read func() error) (err error) {
 	if b.queries.RLock(); !b.closed {
 		defer b.queries.RUnlock()

@@ -46,12 +46,12 @@ type uploader struct {
 	mu       sync.Mutex
 	queue    []queuedUpload // oldest first
 	busy     bool           // an upload is in progress
-	changed  chan struct{}  // closed when any of these changes
+	changed  chan struct{}  // closed when any field guarded by mu changes
 	newest   *checkpoint.Manifest
-	oldest   *checkpoint.Manifest // the first one of this call of Run
+	oldest   *checkpoint.Manifest // the first checkpoint queued in this call of Run
 	uploaded *checkpoint.Manifest
 	report   runners.ShippingReport
-	failure  error // the last one
+	failure  error // the last upload error
 }
 
 type queuedUpload struct {

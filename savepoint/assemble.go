@@ -50,7 +50,7 @@ func (t Target) assemble(ctx context.Context, builtPath, scratch string) (err er
 	return result.CopyTo(t.Dir)
 }
 
-// manifestWith returns the manifest of the new savepoint, still with the original's cells. It fails if the job could
+// manifestWith returns the manifest of the new savepoint, which still lists the original's state. It fails if the job could
 // not use the built state in place of the original's.
 func (t Target) manifestWith(built *inspect.Checkpoint) (*checkpoint.Manifest, error) {
 	states, err := built.StatesOf(t.Transform)

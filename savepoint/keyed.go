@@ -21,7 +21,7 @@ type Keyed[K comparable] struct {
 	state.Scope
 	Key    K
 	Window model.Window
-	// Timers lists all pending timers, whether or not they are among the cells.
+	// Timers lists all pending timers, including those that were not passed to ReadKeyed as cells.
 	Timers []Timer
 }
 

@@ -151,7 +151,7 @@ func (*entryReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (*entryReader) Progress() source.Progress  { return source.Progress{} }
 func (*entryReader) Close() error               { return nil }
 
-// checkConsumed takes the results of a decoder that must consume its input.
+// checkConsumed returns a decoder's error, or an error if the decoder left trailing bytes.
 func checkConsumed(rest []byte, err error) error {
 	if err == nil && len(rest) > 0 {
 		return errors.New("unexpected trailing bytes")

@@ -70,7 +70,7 @@ func (w *spoolWriter[T]) Close() error {
 	return os.RemoveAll(w.dir)
 }
 
-// A spoolSource reads a spool once, and is its own reader. It then advances to the given watermark and closes read.
+// A spoolSource reads a spool once, and is its own reader. It then advances to the given watermark and closes its read channel.
 // It never ends, because that would fire all windows and release their state.
 type spoolSource[T any] struct {
 	dir       string

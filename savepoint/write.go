@@ -157,7 +157,7 @@ var quietLog = slog.New(slog.DiscardHandler)
 // savepointName is the name of every savepoint that Write creates.
 const savepointName = "written"
 
-// runUntil runs p until read is closed, and returns the path of its final savepoint.
+// runUntil runs p until the read channel is closed, and returns the path of its final savepoint.
 func runUntil(ctx context.Context, p *model.Pipeline, dir string, read <-chan struct{}) (path string, err error) {
 	job := direct.Runner{Logger: quietLog, Checkpoints: direct.Checkpoints{Dir: dir, Retain: 1}}.Start(ctx, p)
 	select {

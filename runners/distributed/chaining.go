@@ -41,7 +41,7 @@ func (j *job) prepareResubmit() bool {
 	return true
 }
 
-// cancelIfStopped cancels the job if it was stopped during resubmission. A stop with a savepoint needs no help,
+// cancelIfStopped cancels the job if it was stopped during resubmission. A stop with a savepoint is not repeated here,
 // because it retries until it succeeds.
 func (j *job) cancelIfStopped() {
 	j.mu.Lock()

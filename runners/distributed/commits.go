@@ -203,8 +203,8 @@ func (b *committerBundle) commitAll(bag fnapi.Bag) error {
 	return b.commit(list, !b.w.unbounded) // with unbounded input, some may already be committed
 }
 
-// commit commits list in shard order. The first argument is true if this is the first attempt for all of its
-// entries.
+// commit commits list in shard order. If first is set, this is the first attempt for all entries in
+// list.
 func (b *committerBundle) commit(list []sink.Committable, first bool) error {
 	if len(list) == 0 {
 		return nil
@@ -272,7 +272,7 @@ func (s *sinkCommitter) encodeEntry(entry []byte) []byte {
 }
 
 // forgetEntries drops the bookkeeping for entries that have left the state. It reports whether the state must be rewritten
-// to remove committed entries or mark missed ones.
+// to remove committed entries or mark those with missing output.
 func (s *sinkCommitter) forgetEntries(entries [][]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -333,7 +333,7 @@ func (b *committerBundle) commitEntries(question int, entries [][]byte, list []s
 		return err
 	}
 	fresh, missed, others := b.classifyDueEntries(entries, due)
-	errs := []error{try(others, false), try(missed, true)} // these are older than the fresh entries
+	errs := []error{try(others, false), try(missed, true)} // these are older than the unattempted entries
 	if errors.Join(errs...) != nil {
 		// A shard's newer entries must not be committed before its older ones.
 		waits := map[int]bool{}
@@ -367,7 +367,7 @@ func (s *sinkCommitter) classifyDueEntries(entries [][]byte, due []int) (fresh, 
 	return fresh, missed, others
 }
 
-// recordFirstAttempt records the result of the first commit attempt for the fresh entries.
+// recordFirstAttempt records the result of the first commit attempt for previously unattempted entries.
 func (s *sinkCommitter) recordFirstAttempt(entries [][]byte, fresh []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -117,7 +117,7 @@ const (
 	// staticListInterval is the timer interval for a source that does not grow. The timer is kept because an
 	// upgraded program may have a growing source.
 	staticListInterval = time.Minute
-	// confirmEvery is the shortest interval of listings for which watermarks wait. Each causes a bundle of the reader.
+	// confirmEvery is the minimum interval between the listings that confirm watermarks. Each listing costs the reader a bundle.
 	confirmEvery = time.Second
 )
 

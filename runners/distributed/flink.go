@@ -161,7 +161,7 @@ func (f *flinkClient) cancel(ctx context.Context) error {
 	return f.request(ctx, http.MethodPatch, job+"?mode=cancel", nil, nil)
 }
 
-// savepoint takes a savepoint in the given directory; "" is Flink's configured default.
+// savepoint takes a savepoint in the given directory; "" means Flink's configured default.
 func (f *flinkClient) savepoint(ctx context.Context, folder string) (path string, err error) {
 	body := map[string]any{"cancel-job": false}
 	if folder != "" {

@@ -345,7 +345,7 @@ func (j *job) report(err error) runners.Report {
 	return rep
 }
 
-// latestMetrics returns now or, if it is nil, the previous metrics. Counts that briefly dropped to zero would look
+// latestMetrics stores and returns the given metrics, or the previous ones if given nil. Counts that briefly dropped to zero would look
 // like a restart.
 func (j *job) latestMetrics(now *jobpb.MetricResults) *jobpb.MetricResults {
 	j.mu.Lock()
@@ -369,7 +369,7 @@ func (j *job) Report() runners.Report {
 var errSavepoints = errors.New("distributed: the portable runner controls checkpoints; to take savepoints on a Flink cluster, set Runner.Flink (-flink) to the address of Flink's REST API, such as localhost:8081")
 
 // Checkpoint implements [runners.Job]. It takes a savepoint and requires [Runner.Flink]. The name is a directory on
-// Flink's machines; "" is Flink's configured default. Sinks commit later, in this job or in one restored from the
+// Flink's machines; "" means Flink's configured default. Sinks commit later, in this job or in one restored from the
 // savepoint.
 func (j *job) Checkpoint(ctx context.Context, folder string) (path string, err error) {
 	if j.rest == nil {
@@ -439,17 +439,17 @@ func (j *job) stopWithRetries(ctx context.Context) {
 		if ctx.Err() != nil || j.hasTerminated() {
 			return
 		}
-		j.runner.Logger.Warn("savepoint failed; the job keeps running until one succeeds; another signal ends it without one", "error", err)
+		j.runner.Logger.Warn("savepoint failed; the job keeps running until one succeeds; another signal ends the job without a savepoint", "error", err)
 		if !sleep(ctx, savepointRetryInterval) {
 			return
 		}
 	}
 }
 
-// Done implements [runners.Job].
+// Done implements [runners.Job]. The channel is closed when the job has ended.
 func (j *job) Done() <-chan struct{} { return j.done }
 
-// Wait implements [runners.Job].
+// Wait implements [runners.Job]. It blocks until the job has ended.
 func (j *job) Wait() (runners.Report, error) {
 	<-j.done
 	return j.last, j.err

@@ -54,8 +54,8 @@ type residual struct {
 	watermark model.Timestamp // lower bound for the remaining elements
 }
 
-// readSome reads from the encoded splits and the fresh ones, until the duration share has passed or the bundle's
-// output exceeds sent bytes.
+// readSome reads from the encoded splits and the newly assigned ones in fresh. It stops after the time budget in share,
+// or when the bundle's output exceeds the byte limit in sent.
 func (s *splitReaderCache) readSome(r *bundleContext, splits []byte, fresh []source.Split, share time.Duration, sent int64) (residual, error) {
 	t, err := s.readerFor(splits, fresh)
 	if err != nil {

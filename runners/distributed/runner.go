@@ -22,15 +22,15 @@ import (
 type Runner struct {
 	// Endpoint is the address of the Beam job service, such as "localhost:8099".
 	Endpoint string
-	// Name is the job name; "" is "millrace".
+	// Name is the job name; "" means "millrace".
 	Name string
-	// KeyGroups is the number of key groups; 0 is 32. It limits the parallelism of a stage across the cluster. More
+	// KeyGroups is the number of key groups; 0 means 32. It limits the parallelism of a stage across the cluster. More
 	// groups mean smaller blocks and more overhead. The number is part of the job's state and cannot change when a
 	// savepoint is restored.
 	KeyGroups int
 	// Options are pipeline options for the portable runner, by their Beam names, such as "parallelism".
 	Options map[string]any
-	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 is 10 s.
+	// CheckpointEvery is the checkpoint interval for unbounded pipelines; 0 means 10 s.
 	CheckpointEvery time.Duration
 	// Savepoint is the path, on Flink's machines, of a savepoint to restore. The pipeline and KeyGroups must be
 	// unchanged; the parallelism may differ. "" starts the job from scratch. Only a Flink cluster supports
@@ -44,7 +44,7 @@ type Runner struct {
 	// because Beam's job service can do neither. Savepoints require state.savepoints.dir in Flink's configuration.
 	// The job name gets a random suffix.
 	Flink string
-	// Listen is the address of this process's worker pool. The portable runner must be able to reach it; "" is a
+	// Listen is the address of this process's worker pool. The portable runner must be able to reach it; "" means a
 	// free port on localhost.
 	Listen string
 	// Workers selects external worker processes, which may be restarted. "" runs the workers in this process.
@@ -55,7 +55,7 @@ type Runner struct {
 	//   - "docker:IMAGE" makes the portable runner start a container on each of its machines. The entry point must
 	//     be one of those two programs. The apache/beam_go_sdk images use Beam's.
 	Workers string
-	// WorkerBinary is the path of the binary to stage for launched workers, where Beam's boot program runs it. "" is
+	// WorkerBinary is the path of the binary to stage for launched workers, where Beam's boot program runs it. "" means
 	// this program, which must then be built for linux/amd64. "none" skips staging, for workers that already have
 	// the binary.
 	WorkerBinary string
@@ -66,7 +66,7 @@ type Runner struct {
 	Launch *Launch
 	// Security protects the connections in both directions.
 	Security Security
-	// Logger receives the portable runner's messages; nil is slog.Default.
+	// Logger receives the portable runner's messages; nil means slog.Default.
 	Logger *slog.Logger
 
 	tick time.Duration // for tests: the resolution of the watermarkTimerSet

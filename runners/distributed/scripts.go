@@ -20,7 +20,7 @@ import (
 // runner with TestStream support, such as Prism, which emits the next event only when the pipeline is quiescent.
 //
 // The TestStream's elements are ticks. On each tick, a scriptDriver polls the sources once and sends the result to
-// the source's player, which holds the watermark at the scripted time. The TestStream's own watermark is later than
+// the source's scriptPlayer, which holds the watermark at the scripted time. The TestStream's own watermark is later than
 // all of those holds.
 
 const (

@@ -45,7 +45,7 @@ func (s *sideInputStep) begin(r *bundleContext) stepBundle {
 	return &sideInputBundle{sideInputStep: s, bundle: r, firedTimers: map[int]firedSideInputTimers{}}
 }
 
-// A sideInputBundle is the per-bundle state of a side step.
+// A sideInputBundle is the per-bundle state of a sideInputStep.
 type sideInputBundle struct {
 	*sideInputStep
 	bundle      *bundleContext

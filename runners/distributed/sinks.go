@@ -42,7 +42,7 @@ func isSinkStage(s *plan.Stage) bool {
 	return ok && engine.IsRedistributionOnly(s.Head)
 }
 
-// A sinkWriterStep buffers the blocks for a sink and periodically writes them.
+// A sinkWriterStep buffers blocks (batches of encoded elements) and periodically writes their elements to a sink.
 type sinkWriterStep struct {
 	w    *worker
 	part planPart
@@ -58,7 +58,7 @@ func (s *sinkWriterStep) begin(r *bundleContext) stepBundle {
 	return &sinkWriterBundle{sinkWriterStep: s, bundle: r, used: map[int]*groupInput{}}
 }
 
-// A sinkWriterBundle is the per-bundle state of a writer.
+// A sinkWriterBundle is the per-bundle state of a sinkWriterStep.
 type sinkWriterBundle struct {
 	*sinkWriterStep
 	bundle *bundleContext
@@ -118,7 +118,7 @@ func (b *sinkWriterBundle) finish() error {
 }
 
 // finishGroup buffers the new blocks, or writes the whole buffer. In an unbounded pipeline, every key group opens
-// its writer at startup, so that this precedes any commit.
+// its writer at startup, so that opening precedes any commit.
 func (b *sinkWriterBundle) finishGroup(g int, w *groupInput) error {
 	key := b.bundle.encodedKey(g)
 	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}

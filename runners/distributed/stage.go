@@ -31,7 +31,7 @@ type worker struct {
 	// The numbers of blocks sent and of end-of-input timers set.
 	sentBlockCount, endTimerCount atomic.Int64
 	failures                      bundleFailures
-	// scripted is set if processing time comes from scripted sources instead of now.
+	// scripted is set if processing time comes from scripted sources instead of the clock.
 	scripted bool
 	// maxPendingBytes limits the size of a sink's entries whose commit has failed.
 	maxPendingBytes int
@@ -107,13 +107,13 @@ type stepBundle interface {
 // A stage is a group of transforms fused by the portable runner. It implements [fnapi.Processor].
 type stage struct {
 	w             *worker
-	in            map[string]string       // from ports to collections
+	in            map[string]string       // maps each input port to its collection
 	consumers     map[string][]step       // by collection
 	statefulSteps map[string]statefulStep // by transform
 	closers       []io.Closer
 }
 
-// Compile implements [fnapi.Handler].
+// Compile implements [fnapi.Handler]. It creates the steps of a fused stage.
 func (w *worker) Compile(d *fnapi.Descriptor) (fnapi.Processor, error) {
 	s := &stage{w: w, in: map[string]string{}, consumers: map[string][]step{}, statefulSteps: map[string]statefulStep{}}
 	for id, p := range d.In {
@@ -241,7 +241,7 @@ type bundleContext struct {
 	unsaltedKeys bool
 }
 
-// Process implements [fnapi.Processor].
+// Process implements [fnapi.Processor]. It processes one bundle.
 func (s *stage) Process(b *fnapi.Bundle) error {
 	err := s.process(b)
 	if err != nil {
@@ -286,7 +286,7 @@ func (r *bundleContext) finish() error {
 	return nil
 }
 
-// Close implements [fnapi.Processor].
+// Close implements [fnapi.Processor]. It releases the resources of the stage's steps.
 func (s *stage) Close() error {
 	var errs []error
 	for _, c := range s.closers {

@@ -78,7 +78,7 @@ func (j *job) stageBinary(prepared *jobpb.PrepareJobResponse) error {
 	return nil
 }
 
-// withHostOf replaces an unspecified or loopback host in at with the host of other. Beam's job service advertises
+// withHostOf replaces an unspecified or loopback host in the first address with the host of the second. Beam's job service advertises
 // its own --job-host, 0.0.0.0 or localhost, which remote clients cannot use.
 func withHostOf(at, other string) string {
 	host, port, err := net.SplitHostPort(at)

@@ -45,7 +45,7 @@ type planPart struct {
 	// Unsaved is set if the runner takes no checkpoints and restarts a failed job from scratch. Stage state can then
 	// stay in the workers' memory.
 	Unsaved bool `json:"unsaved,omitempty"`
-	// Owner and Every are for sinks: the job's identity and the write interval.
+	// For sinks, Owner is the job's identity and Every is the write interval.
 	Owner string        `json:"owner,omitempty"`
 	Every time.Duration `json:"every,omitempty"`
 }

@@ -103,7 +103,7 @@ const (
 	// maxReadPause.
 	minReadPause = 90 * time.Millisecond
 	maxReadPause = 5 * time.Second
-	// lateBundlesToWarn is the number of consecutive bundles a second late that triggers a warning.
+	// lateBundlesToWarn is how many consecutive bundles must start a second late before a warning is logged.
 	lateBundlesToWarn = 30
 	// discoveryWait is how long a group waits, after the job was paused for a long time, for the enumerator to find new
 	// splits. Otherwise their records would be late.
@@ -157,7 +157,7 @@ func (b *unboundedReadBundle) finish() error {
 	return nil
 }
 
-// readKeyGroup reads from one group. It returns the delay before the next read, or that its splits have ended.
+// readKeyGroup reads from one group. It returns the delay before the next read, or reports that the group's splits have ended.
 func (b *unboundedReadBundle) readKeyGroup(g int, share time.Duration, sent int64) (after time.Duration, ends bool, err error) {
 	fresh, growing := b.due[g], engine.GrowingSourceOf(b.identity.head.Spec.(engine.SourceSpec))
 	if _, known := b.wasBusy(g); !known {

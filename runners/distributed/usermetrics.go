@@ -39,7 +39,7 @@ func addUserMetrics(r *bundleContext, transform string) {
 	}
 }
 
-// setUserMetrics replaces the values of reports, which are those of this process, with those of the whole job.
+// setUserMetrics replaces this process's metric values in reports with the values of the whole job.
 func setUserMetrics(reports []runners.MetricReport, results *jobpb.MetricResults) {
 	for i := range reports {
 		m := &reports[i]

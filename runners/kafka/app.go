@@ -52,8 +52,8 @@ type application struct {
 // defaultDatabaseMemory is the memory of the local database if no task reads from it.
 const defaultDatabaseMemory = 32 << 20
 
-// bufferShare returns the size of a buffer that exists once for each key group: usual, unless the memory budget is too
-// small for that.
+// bufferShare returns the size of a per-key-group buffer: the given default size, or less if the memory budget is too
+// small.
 func (a *application) bufferShare(usual int) int {
 	if a.memory == nil {
 		return usual
@@ -106,7 +106,7 @@ func (r Runner) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(own, opts...)...)
 }
 
-// inspectApplication inspects the cluster and plans p for it. If create is set, it creates the topics of a new application.
+// inspectApplication inspects the cluster and builds the plan for p. If create is set, it creates the topics of a new application.
 func (r Runner) inspectApplication(ctx context.Context, p *model.Pipeline, create bool) (_ *application, err error) {
 	if err := cmp.Or(r.Check(), p.Err()); err != nil {
 		return nil, err
@@ -234,7 +234,7 @@ func (a *application) openTopics(ctx context.Context, create bool) error {
 	}
 	for _, name := range names[:2] {
 		if n := len(found[name].Partitions); n != a.KeyGroups || n > maxKeyGroups {
-			return fmt.Errorf("topic %s has %d partitions, but the program has %d key groups; the number is fixed for the life of an application, and is at most %d: set -key-groups to that of the first start, or choose another -app", name, n, a.KeyGroups, maxKeyGroups)
+			return fmt.Errorf("topic %s has %d partitions, but the program has %d key groups; the number is fixed for the life of an application, and is at most %d: set -key-groups to the value used at the first start, or choose another -app", name, n, a.KeyGroups, maxKeyGroups)
 		}
 	}
 	a.replicas = found[names[1]].Partitions.NumReplicas()

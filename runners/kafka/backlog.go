@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
-// readBacklog precedes a drain. It runs the application alone until its sources have read the input that existed at
+// readBacklog precedes a drain. It runs the application on this worker alone until its sources have read the input that existed at
 // the start. If it is interrupted, the application is not drained.
 func (j *job) readBacklog(ctx context.Context, a *application) error {
 	a.Drain = false
@@ -26,7 +26,7 @@ func (j *job) readBacklog(ctx context.Context, a *application) error {
 	return j.runSessions(ctx, a, pipelineVersion{own.Fingerprint, versions.CompatibilityKey(all)}, &maintenanceOp{activity: "drains the application", pastParticiple: "drained", run: (*session).awaitBacklog})
 }
 
-// awaitBacklog returns when all key groups have read their backlog. They commit that when the session ends.
+// awaitBacklog returns when all key groups have read their backlog. They commit their progress when the session ends.
 func (s *session) awaitBacklog() error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -36,7 +36,7 @@ func (s *session) awaitBacklog() error {
 			return nil
 		case <-tick.C:
 		}
-		// Key group 0 comes first, so a split that it has assigned is either received or counted as in transit.
+		// Key group 0 is checked first, so a split that it has assigned is either received or counted as in transit.
 		units, inTransit := s.ownedGroupWorkers(), 0
 		read := len(units) == s.KeyGroups
 		for _, u := range units {

@@ -46,7 +46,7 @@ func (b keyGroupBalancer) MemberBalancer(members []kmsg.JoinGroupResponseMember)
 	return all, all.MemberTopics(), err
 }
 
-// Balance implements [kgo.ConsumerBalancerBalance].
+// Balance implements [kgo.ConsumerBalancerBalance]. It assigns key groups and standby replicas to the members.
 func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32) kgo.IntoSyncAssignment {
 	topic, members := b.s.blocksTopic(), make([]assign.Member, len(all.Members()))
 	type claim struct{ member, generation int }
@@ -89,7 +89,7 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 	return d
 }
 
-// groupAssignment holds the shares of all members, by member ID.
+// groupAssignment holds the assignments of all members, by member ID.
 type groupAssignment struct {
 	plan   *kgo.BalancePlan
 	shares map[string]assign.Assignment

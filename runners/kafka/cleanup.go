@@ -26,7 +26,7 @@ func (s *session) runCleanupLoop() error {
 		case <-s.membersLost:
 			err = s.abortOrphanTransactions()
 		case <-tick.C:
-			// A worker may wake from a pause, begin a transaction, and die, so another one checks periodically.
+			// A worker may wake from a pause, begin a transaction, and die, so another worker checks periodically.
 			if s.shouldAbortOrphans() {
 				err = s.abortOrphanTransactions()
 			}
@@ -66,8 +66,8 @@ func (s *session) shouldAbortOrphans() bool {
 	return false
 }
 
-// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). The purged argument has the offsets
-// of earlier calls.
+// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). The purged argument holds
+// the offsets up to which earlier calls deleted.
 func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	old := kadm.Offsets{}
 	s.mu.Lock()

@@ -67,7 +67,7 @@ func (c *controlClient) send(ctx context.Context, op controlOp, workers []string
 	return nil
 }
 
-// receive passes records to take until it returns true or ctx is done.
+// receive passes records to the take callback until the callback returns true or ctx is done.
 func (c *controlClient) receive(ctx context.Context, take func(slip, []byte) (done bool)) error {
 	for ctx.Err() == nil {
 		fetches := c.client.PollFetches(ctx)

@@ -53,7 +53,7 @@ func (s *session) retryIfFenced(err error) error {
 	var missing gapError
 	switch {
 	case errors.Is(answer, kerr.UnknownMemberID):
-		return fmt.Errorf("%w; before noticing, it failed with: %v", errFenced, err)
+		return fmt.Errorf("%w; before noticing, the worker failed with: %v", errFenced, err)
 	case errors.As(err, &missing):
 		// Only the key group's changelog shows whether another owner has processed those blocks, and the next
 		// session reads it.
@@ -67,7 +67,7 @@ func (s *session) retryIfFenced(err error) error {
 	return err
 }
 
-var errMemberKnown = errors.New("the member is known")
+var errMemberKnown = errors.New("the worker is still a member of the consumer group")
 
 // sendHeartbeat sends a heartbeat and returns its result.
 func (s *session) sendHeartbeat(ctx context.Context, member string) error {
@@ -83,8 +83,9 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 	})
 }
 
-// mayBeTransient is false if the partition has lost its end: new records would hide that from the next session. A
-// missing beginning may have been purged by the next owner, and an existing offset was rejected by a former leader.
+// mayBeTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted the first
+// records, or a former leader may have rejected a valid offset. It returns false if the partition was truncated below
+// the committed offset, because new records would hide that loss from the next session.
 func (s *session) mayBeTransient(ctx context.Context, g missingBlocks) bool {
 	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
 	end, ok := ends.Lookup(s.blocksTopic(), g.partition)

@@ -40,7 +40,7 @@ func (l *inFlightBlocks) isFull(more int) bool { return l.bytes+more >= l.window
 
 // A sentBatch is the blocks sent to a key group in one transaction.
 type sentBatch struct {
-	last  int64 // offset
+	last  int64 // offset of its last block
 	bytes int
 	at    time.Time
 }
@@ -160,7 +160,7 @@ func (f *flowController) updatePaused() (opened bool) {
 	return f.paused.Swap(closed) && !closed
 }
 
-// onAcknowledged implements [keygroup.Host].
+// onAcknowledged is the [keygroup.Host] callback for a key group that has acknowledged this worker's blocks.
 func (s *session) onAcknowledged(group int, offset int64) {
 	if s.flow.acknowledge(group, offset, time.Now()) {
 		s.wakeAllGroups()

@@ -30,7 +30,7 @@ type groupWorker struct {
 	// Communication with other goroutines.
 	log          chan *changelog.Reader
 	copy         *localstate.Copy // may be nil; set before log is sent
-	minPosition  position         // likewise; the changelog must reach this position
+	minPosition  position         // set before log is sent; the changelog must reach this position
 	inbox        fetchedRecordQueue
 	wake         wakeSignal
 	pendingCalls chan func()
@@ -61,7 +61,7 @@ type groupWorker struct {
 	workedAt               model.Timestamp // set only if it spills
 	outlet                 kafkautil.Outlet
 	commitPending          bool         // its last part is not committed yet
-	claim                  *atomic.Bool // of that part
+	claim                  *atomic.Bool // the claim of the uncommitted part; see transactionPart
 	commitRequested        bool
 	firstBlockAt           time.Time // when it produced the first block of its next part, or zero
 	releasing              bool      // it is about to be released, so it starts no snapshot
@@ -75,7 +75,7 @@ type transactionPart struct {
 	worker       *groupWorker
 	records      []*kgo.Record
 	urgent       bool
-	firstBlockAt time.Time // of its first block
+	firstBlockAt time.Time // when its first block was produced
 	// claim is won by either the transaction that tries to commit the part, or the groupWorker that abandons it.
 	claim *atomic.Bool
 }
@@ -219,11 +219,11 @@ func (u *groupWorker) isFull(most int) bool {
 	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes || u.group.NeedsCommit()
 }
 
-// maxCongestionWait limits how long a key group waits for others to commit their evictions. One of them may be stuck in
+// maxCongestionWait limits how long a key group waits for other key groups to commit their evicted state. One of them may be stuck in
 // user code.
 const maxCongestionWait = 5 * time.Second
 
-// workOnce does a bounded amount of each kind of work. It returns when more is due; MinTimestamp means immediately.
+// workOnce does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means immediately.
 func (u *groupWorker) workOnce() (due model.Timestamp, err error) {
 	g, now := u.group, u.s.now()
 	if u.isLeaving() || u.isFull(maxPartBytes) {
@@ -353,7 +353,7 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 }
 
 // takeCommitted returns the records that were committed since the last call, and whether they include the last part. It
-// also returns a snapshot whose first record is among them, if the others are still to be supplied.
+// also returns a snapshot whose first record is among them, if its remaining records are still to be produced.
 func (u *groupWorker) takeCommitted() (records []*kgo.Record, part bool, started *pendingSnapshot) {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()

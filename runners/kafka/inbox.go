@@ -53,7 +53,7 @@ func (j *job) attachInboxes(ctx context.Context, a *application) (detach func(),
 	return detach, err
 }
 
-// A topicLog is a [msglog.Log].
+// A topicLog is a [msglog.Log] that stores an inbox's messages in a single-partition topic.
 type topicLog struct {
 	*application
 	topic    string
@@ -81,7 +81,7 @@ func (l *topicLog) Append(ctx context.Context, entries []msglog.Entry) error {
 	for i := range entries {
 		records[i] = &kgo.Record{Value: entries[i].Encode(nil)}
 		if len(records[i].Value) > maxInboxBatch-1024 {
-			return fmt.Errorf("%w: it has %d bytes, and the limit on Kafka is 8 MiB", msglog.ErrTooLarge, len(entries[i].Data))
+			return fmt.Errorf("%w: the message has %d bytes, and the limit on Kafka is 8 MiB", msglog.ErrTooLarge, len(entries[i].Data))
 		}
 	}
 	// The client cannot abandon a request that is in flight, so ProduceSync would ignore ctx during an outage. The
@@ -94,7 +94,7 @@ func (l *topicLog) Append(ctx context.Context, entries []msglog.Entry) error {
 		select {
 		case err := <-results:
 			if errors.Is(err, kgo.ErrMaxBuffered) {
-				return fmt.Errorf("topic %s does not keep up: %w", l.topic, err)
+				return fmt.Errorf("topic %s cannot keep up, and the producer's buffer is full: %w", l.topic, err)
 			} else if err != nil {
 				return fmt.Errorf("topic %s: %w", l.topic, err)
 			}

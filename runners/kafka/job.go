@@ -119,7 +119,7 @@ func (j *job) openAndRun(ctx context.Context) error {
 func (j *job) logIdleExit(err error, isNew bool) {
 	switch {
 	case isNew && errors.As(err, new(pipelineError)):
-		j.Logger.Warn("the application has recorded the inputs and outputs of this first start", "to do", "if you correct one, start once with -allow-changed-io, or choose another -app")
+		j.Logger.Warn("the application has recorded the inputs and outputs of this first start", "to do", "if you correct an input or output, start once with -allow-changed-io, or choose another -app")
 	case !isNew && err == nil:
 		j.Logger.Info("the application's input has ended, and nothing was left for this worker", "to do", "to read the input again, choose another -app")
 	}

@@ -40,7 +40,7 @@ type maintenanceOp struct {
 // completed one. The receiver may be nil.
 func (e *maintenanceOp) finalError(err error) error {
 	if e != nil && err == runners.ErrStopped {
-		return fmt.Errorf("the worker was stopped before the application was %s; start it again", e.pastParticiple)
+		return fmt.Errorf("the worker was stopped before the application was %s; start the worker again", e.pastParticiple)
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func (s *session) writeSavepoint() error {
 	err := savepoints.Write(s.SaveTo, s.job.pipeline, time.Now(), func(to keygroup.ExportTarget) (err error) {
 		for _, u := range s.ownedGroupWorkers() {
 			if !u.runOnGroupGoroutine(s.ctx, func() { err = engine.CallWithRecover(func() error { return u.group.Export(to) }) }) {
-				return errors.New("the worker stopped, or lost its key groups, before the savepoint was complete; start it again")
+				return errors.New("the worker stopped, or lost its key groups, before the savepoint was complete; start the worker again to retry the savepoint")
 			}
 			if err != nil {
 				return err
@@ -122,7 +122,7 @@ func (s *session) writeSavepoint() error {
 	}
 	s.mu.Unlock()
 	if _, err := s.commitRecords(first, &kgo.Record{Topic: s.plansTopic(), Value: saved.Encode()}); err != nil {
-		return keygroup.Permanent(fmt.Errorf("%s is saved to %s, but recording that in the application failed: %w", s.App, s.SaveTo, err))
+		return keygroup.Permanent(fmt.Errorf("%s is saved to %s, but recording the savepoint in the application failed: %w", s.App, s.SaveTo, err))
 	}
 	s.Logger.Info("the application is saved", "to", s.SaveTo, "to do", "resume from there with -state-dir or -restore; if this application also runs again, all later results are duplicated")
 	return nil
@@ -142,9 +142,9 @@ func (a *application) pendingRestoreCheckpoint(ctx context.Context, p *model.Pip
 	case err != nil && all == nil:
 		return nil, fmt.Errorf("restoring %s: %w", a.Restore, err)
 	case err != nil && all[0].From == "":
-		return nil, fmt.Errorf("restoring %s: %w\n%s has state already; omit -restore to resume from that", a.Restore, err, a.App)
+		return nil, fmt.Errorf("restoring %s: %w\n%s has state already; omit -restore to resume from that state", a.Restore, err, a.App)
 	case err != nil:
-		a.Logger.Warn("the checkpoint of -restore is not found; the application was restored before, and continues", "from", all[0].From, "error", err, "to do", "omit -restore")
+		a.Logger.Warn("the -restore checkpoint was not found; the application was restored before, and continues from its own state", "from", all[0].From, "error", err, "to do", "omit -restore")
 		return nil, nil
 	case all == nil:
 		return from, nil
@@ -236,7 +236,7 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 }
 
 // commitRecords commits a transaction that has no parts, with records for one partition. Rule 2 needs an offset, so it
-// also commits at as the position of the key group with that partition's number, and returns the new position.
+// also commits the given position for the key group with that partition's number, and returns the new position.
 func (s *session) commitRecords(at position, records ...*kgo.Record) (position, error) {
 	s.transaction.Lock()
 	defer s.transaction.Unlock()

@@ -18,7 +18,7 @@ import (
 
 const (
 	observeEvery = time.Second
-	// Intervals, counted in observations, for refreshing log warnings and for aging quarantine rules, which age as
+	// Intervals, counted in observations, for repeating log warnings and for aging quarantine rules. The rules age as
 	// if there were a checkpoint every ten seconds.
 	warnInterval, ruleAgingInterval = 3, 10
 	// visitTimeout is how long an observation waits for a key group.
@@ -121,7 +121,7 @@ func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][
 	return all
 }
 
-// watermarkHolder implements Holder of [diagnostics.Observation].
+// watermarkHolder returns what holds back a task's watermark. It is the Holder of a [diagnostics.Observation].
 func (s *session) watermarkHolder(stage, group int) (h engine.HoldCause) {
 	ctx, cancel := context.WithTimeout(s.ctx, visitTimeout)
 	defer cancel()
@@ -137,7 +137,7 @@ func (s *session) watermarkHolder(stage, group int) (h engine.HoldCause) {
 
 // A stageTimeMeter measures a groupWorker's time per stage.
 type stageTimeMeter struct {
-	labels []context.Context // for profiles, by stage
+	labels []context.Context // pprof labels, by stage
 
 	recordSentAt time.Time // send time of the record being processed, or zero; used only by the groupWorker
 
@@ -156,7 +156,7 @@ func (m *stageTimeMeter) begin(stages []*plan.Stage) {
 	}
 }
 
-// enter implements [keygroup.Host].
+// enter is the [keygroup.Host] callback that attributes the following work to a stage.
 func (m *stageTimeMeter) enter(stage int) {
 	labels := context.Background()
 	if stage != noStage {

@@ -110,7 +110,7 @@ func assignedKeyGroups(m kadm.DescribedGroupMember) []int {
 	return groups
 }
 
-// combineReports fills in all, which has its workers. The reports have the same stages, because the consumer group admits
+// combineReports merges the workers' reports into an application report that already lists the workers. The reports have the same stages, because the consumer group admits
 // only one pipeline at a time.
 func combineReports(all *runners.ApplicationReport, reports []workerReport) {
 	covered := map[int]bool{}
@@ -181,7 +181,7 @@ func combineSource(reports []workerReport, i int) runners.ApplicationSource {
 	return all
 }
 
-// traceHold returns the chain of a hold across workers. It starts at a worker where the hold has stalled, or else has
+// traceHold traces the causes of a held watermark across workers. It starts at a worker where the hold has stalled, or else has
 // the lowest watermark. Where a chain ends at another worker's key group, it continues with that worker's chain.
 func traceHold(name string, workers []runners.ApplicationWorker, reports []workerReport) runners.ApplicationHold {
 	chains, worker := map[string]runners.Hold{}, ""
@@ -220,7 +220,7 @@ func traceHold(name string, workers []runners.ApplicationWorker, reports []worke
 }
 
 // withSlowestSplit makes a chain that ends at a source end at its slowest split in any worker. A worker compares only its
-// own splits, and key group 0 holds the source's watermark on behalf of all others, so its worker blames a local split.
+// own splits, and key group 0 holds the source's watermark on behalf of all others, so its worker reports a local split as the cause.
 func withSlowestSplit(links []runners.ApplicationLink, reports []workerReport) []runners.ApplicationLink {
 	cause := links[len(links)-1]
 	if cause.Kind != runners.SourceLink && cause.Kind != runners.SplitLink {

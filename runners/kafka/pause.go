@@ -15,7 +15,7 @@ import (
 )
 
 // This file takes a savepoint of a running application. The workers commit and leave the consumer group, so that a
-// worker with SaveTo, the saver, can join. The group then keeps them out until the saver has left or died, so they need
+// worker with SaveTo, the saver, can join. The group then excludes the workers until the saver has left or died, so they need
 // no request to resume.
 
 const (
@@ -83,7 +83,7 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 	if err != nil {
 		return c.app.withRemedy(err)
 	}
-	var since time.Time // of the first pause request, or when the saver was last seen
+	var since time.Time // when the first pause was requested, or when the saver was last seen
 	for joined := false; ctx.Err() == nil; {
 		group, err := c.app.describeGroup(ctx)
 		if err != nil {
@@ -91,14 +91,14 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 		}
 		if end, _ := c.app.plansEndOffset(ctx); since.IsZero() {
 			plansEnd = max(plansEnd, end)
-		} else if end > plansEnd { // a quick saver may come and go between two polls
+		} else if end > plansEnd { // a fast saver may join and leave between two polls
 			joined = true
 		}
 		switch {
 		case c.app.isInMaintenance(group):
 			joined, since = true, time.Now()
 		case !since.IsZero() && time.Since(since) > pauseTimeout:
-			return fmt.Errorf("the workers have kept the program out of the consumer group for %v, and continue; check the logs of both", pauseTimeout)
+			return fmt.Errorf("the workers have kept the program out of the consumer group for %v, and keep running; check the logs of the program and the workers", pauseTimeout)
 		case joined || len(group.Members) == 0 || group.Protocol == "" && since.IsZero(): // brokers omit the protocol during a rebalance
 		case group.Protocol != "" && group.Protocol != saver.Protocol:
 			return errors.New("the program's pipeline differs from that of the running workers; use the same program and flags")
@@ -121,7 +121,8 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 	return nil
 }
 
-// checkAllRespond precedes a pause, because a worker that does not pause would take over all key groups.
+// checkAllRespond checks that all workers respond before they are paused, because a worker that does not pause would take
+// over all key groups.
 func (c *controlClient) checkAllRespond(ctx context.Context, workers []string) error {
 	responses, err := c.requestAll(ctx, opReport, workers)
 	for _, name := range workers {
@@ -164,7 +165,7 @@ func (a *application) announceSaver(ctx context.Context) error {
 	return nil
 }
 
-// A pausedError ends the session of a worker that makes way for a saver.
+// A pausedError ends the session of a worker that leaves the consumer group so that a savepoint can be taken.
 type pausedError struct {
 	plansEnd int64 // end offset of the plans topic before the worker left
 }

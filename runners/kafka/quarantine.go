@@ -80,7 +80,7 @@ func encodeQuarantined(r poison.Record) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(r) // its raw parts were encoded as JSON
+	_ = e.Encode(r) // cannot fail: its raw fields are valid JSON
 	return bytes.TrimSpace(b.Bytes())
 }
 
@@ -94,6 +94,6 @@ func (s *session) logQuarantined(list []engine.QuarantinedElement) {
 // logQuarantineInDoubt logs the quarantined elements of a transaction whose commit failed but may have taken effect.
 func (s *session) logQuarantineInDoubt(list []engine.QuarantinedElement) {
 	if len(list) > 0 {
-		s.Logger.Warn("elements may have been quarantined, but the cluster has not confirmed it; the topic has those that were", "elements", len(list), "topic", s.quarantineTopic())
+		s.Logger.Warn("elements may have been quarantined, but the cluster has not confirmed it; check the quarantine topic for them", "elements", len(list), "topic", s.quarantineTopic())
 	}
 }

@@ -27,9 +27,9 @@ func (r Runner) queriesTopic() string { return r.App + "-queries" }
 
 // A slip is the record key of a query request, or of one part of a response.
 type slip struct {
-	// Version is the pipeline fingerprint. Workers with another one may have different types.
+	// Version is the pipeline fingerprint. Workers with a different fingerprint may have different types.
 	Version uint64 `json:"version,string"`
-	// Question is a request ID, unique for the worker Asker.
+	// Asker is the requesting worker, and Question is a request ID that is unique within that worker.
 	Asker    string `json:"asker"`
 	Question uint64 `json:"question"`
 	// Groups are the key groups queried, or those that a response covers.
@@ -85,7 +85,7 @@ func hasTables(pl *plan.Plan) bool {
 }
 
 // openQueryTopic consumes the topic from its end. Only a pipeline with tables creates it; other workers wait until a
-// control client has. The worker can run without the topic, so errors do not end the session.
+// control client has created it. The worker can run without the topic, so errors do not end the session.
 func (s *session) openQueryTopic() (opened bool) {
 	for pause := queryTopicPollInterval / 16; ; {
 		ready, longest := hasTables(s.blocks.Plan), queryTopicPollInterval
@@ -235,7 +235,7 @@ func (s *session) openGroupWorkers(groups []int) (list []*groupWorker) {
 	return list
 }
 
-// readRows merges the rows of the given key groups into found. It returns those that were still open.
+// readRows merges the rows of the given key groups into found. It returns the key groups that were still open.
 func readRows(ctx context.Context, l *query.Lookup, units []*groupWorker, found *query.PartialResult) (read []int, err error) {
 	for _, u := range units {
 		var more query.PartialResult

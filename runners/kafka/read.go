@@ -82,8 +82,8 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 // the controller is replaced as a leader after 9 seconds by default. Tests shorten it.
 var staleOffsetTimeout = 30 * time.Second
 
-// offsetRanges returns the offset ranges of some partitions, up to their high watermarks. For each partition, least has an
-// offset that is known to be committed. An end below it comes from a former leader, so the listing is retried (rule 11).
+// offsetRanges returns the offset ranges of some partitions, up to their high watermarks. For each partition, the least
+// argument holds an offset that is known to be committed. An end below it comes from a former leader, so the listing is retried (rule 11).
 func (a *application) offsetRanges(ctx context.Context, topic string, least map[int32]int64) (map[int32]offsetRange, error) {
 	for began := time.Now(); ; {
 		spans, err := a.listOffsetRanges(ctx, topic, slices.Sorted(maps.Keys(least)))

@@ -38,7 +38,7 @@ func (f *sessionStats) addClosedGroup(u *groupWorker, last bool) {
 		f.stages[id] = runners.StageReport{Elements: f.stages[id].Elements + l.Elements, Busy: f.stages[id].Busy + busy}
 		for n, c := range l.Counts {
 			c.Waiting, c.Rows = 0, 0 // these move to the next owner
-			// So do the totals of dropped elements, which must not count twice.
+			// The totals of dropped elements also move to the next owner, and must not count twice.
 			c.DroppedRestored, c.WindowlessRestored = -c.Dropped, -c.Windowless
 			c.Add(f.counts[n])
 			f.counts[n] = c
@@ -63,7 +63,7 @@ func (s *session) observation(now time.Time) diagnostics.Observation {
 	pl := s.blocks.Plan
 	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.transactionCount.Load(), Paused: !s.flow.canRead()}
 	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: diagnostics.HasUnboundedSource(pl.Pipeline), Member: m, Guarantees: deliveryGuarantees(s.job.pipeline)}
-	if id := s.memberID.Load(); id != nil && *id != "" { // a spare without key groups is healthy
+	if id := s.memberID.Load(); id != nil && *id != "" { // a worker without key groups is healthy
 		r.State = runners.Running
 	}
 	units := s.ownedGroupWorkers()

@@ -221,7 +221,7 @@ func (p *repositioning) selectSources(names []string) ([]string, error) {
 		return splits == nil || slices.ContainsFunc(splits, func(x savedSplit) bool { _, ok := parseInputCursor(x.source.Splits[x.index]); return !ok })
 	})
 	if len(kafka) == 0 {
-		return nil, fmt.Errorf("%s has no positions of a Kafka source; only those can be moved", p.app.App)
+		return nil, fmt.Errorf("%s has no positions of a Kafka source; only Kafka sources can be moved", p.app.App)
 	}
 	if unknown := removeAll(names, kafka); len(unknown) > 0 {
 		return nil, fmt.Errorf("%s has no Kafka source %q; it has %q", p.app.App, unknown[0], kafka)
@@ -263,7 +263,7 @@ func (p *repositioning) rewindSource(ctx context.Context, name string, since int
 			listed = s.Listed
 		}
 	}
-	if len(splits) != listed { // the others are in the blocks that a rewind discards
+	if len(splits) != listed { // the missing splits are in transit, in blocks that a rewind discards
 		return fmt.Errorf("source %s has %s, but only %d have reached their key groups; run a worker for a few seconds, stop it, and try again", name, plural.Of(listed, "partition"), len(splits))
 	}
 	starts := map[string]kadm.ListedOffsets{}

@@ -62,7 +62,7 @@ func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetai
 	if ours, err := a.ownsTopics(ctx, found); err != nil {
 		return nil, a.withRemedy(err)
 	} else if !ours {
-		return nil, fmt.Errorf("%s is not recognized as a Millrace application, so nothing is deleted; check -app, or delete those of %s that belong to it with Kafka's tools", a.App, strings.Join(names, ", "))
+		return nil, fmt.Errorf("%s is not recognized as a Millrace application, so nothing is deleted; check -app, or use Kafka's tools to delete whichever of the topics %s belong to the application", a.App, strings.Join(names, ", "))
 	}
 	return list, nil
 }

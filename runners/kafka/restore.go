@@ -38,7 +38,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	for g, u := range all {
 		u.minPosition, logEnds[g], blockEnds[g] = positions[g], positions[g].logEnd, positions[g].next
 	}
-	// If the blocks topic had lost its end, new records would get offsets that the key group skips as already processed.
+	// If the blocks topic had been truncated, new records would get offsets that the key group skips as already processed.
 	if _, err := s.offsetRanges(s.ctx, s.blocksTopic(), blockEnds); err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	return s.readRemainingChangelogs(all, spans)
 }
 
-// readRemainingChangelogs reads changelogs from the cluster. One that turns out to be large moves to its own goroutine, so that it
+// readRemainingChangelogs reads changelogs from the cluster. A changelog that turns out to be large moves to its own goroutine, so that it
 // does not delay the others.
 func (s *session) readRemainingChangelogs(all map[int32]restoringGroup, spans map[int32]offsetRange) error {
 	return s.readCommitted(s.ctx, s.stateTopic(), spans, func(r *kgo.Record) error {

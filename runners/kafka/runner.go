@@ -120,7 +120,7 @@ func (r Runner) Check() error {
 	case r.Standbys > 0 && r.LocalDir == "":
 		return errors.New("standby replicas need a local directory; set one (-local-dir, or kafka.Runner.LocalDir)")
 	case r.StateMemory > 0 && r.LocalDir == "":
-		return errors.New("a memory budget for state (-state-memory) needs a local directory for the rest; set one (-local-dir, or kafka.Runner.LocalDir)")
+		return errors.New("a memory budget for state (-state-memory) needs a local directory for the state that exceeds it; set one (-local-dir, or kafka.Runner.LocalDir)")
 	case r.CheckpointStorage != "" && !objectstore.IsURL(r.CheckpointStorage):
 		return fmt.Errorf("the object store for snapshots (%s) must be a URL, such as s3://bucket/path or file:///mnt/shared", storageOption)
 	case objectstore.IsURL(r.SaveTo):

@@ -43,7 +43,7 @@ func (r Runner) awaitCluster(ctx context.Context, try func(context.Context) erro
 		if last == nil && limit.Err() == nil {
 			r.Logger.Warn("the cluster is not available; retrying", "error", err, "for", r.StartupTimeout)
 		}
-		if last == nil || limit.Err() == nil { // an attempt that was cut short explains less
+		if last == nil || limit.Err() == nil { // the error of an interrupted attempt is less informative
 			last = err
 		}
 		select {
@@ -94,7 +94,7 @@ func isPolicyRejection(err error) bool {
 
 const (
 	segmentBytesSetting = "segment.bytes"
-	// commonSegmentBytes satisfies the services that have a minimum segment size.
+	// commonSegmentBytes is large enough for the managed Kafka services that enforce a minimum segment size.
 	commonSegmentBytes = 64 << 20
 )
 

@@ -34,7 +34,7 @@ type session struct {
 
 	membership
 	producer    *kgo.Client                   // replaced only under the transaction lock
-	unanswered  *kafkautil.UnansweredRequests // of producer
+	unanswered  *kafkautil.UnansweredRequests // the producer's requests that got no response
 	fetcher     *consumer
 	batchLimits kafkautil.BatchLimits
 	flow        flowController
@@ -52,7 +52,7 @@ type session struct {
 	// transaction is held from collecting a transaction's parts until they are committed.
 	transaction      sync.Mutex
 	transactionCount atomic.Int64
-	// copyMu is held while acquiring a local copy, so that a standby cannot take that of a groupWorker.
+	// copyMu is held while acquiring a local copy, so that a standby cannot take a groupWorker's copy.
 	copyMu sync.Mutex
 	// snapshotSlots limits how many snapshots are read from the local copies at once.
 	snapshotSlots chan struct{}

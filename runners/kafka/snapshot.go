@@ -12,11 +12,11 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
-// This file writes the snapshots of key groups. A snapshot's first record is in the transaction of its step. The
-// others follow in later transactions, while the key group continues.
+// This file writes the snapshots of key groups. A snapshot's first record is in the transaction whose state it captures. The
+// other records follow in later transactions, while the key group continues.
 //
-// A key group that spills does not have its state in memory. Its snapshot is read from the local copy, once that has
-// reached the step. The first record must state the number of records, so it states an upper bound, and the last ones
+// A key group that spills does not have its state in memory. Its snapshot is read from the local copy, once the copy has
+// applied that transaction. The first record must state the number of records, so it states an upper bound, and the last ones
 // are empty.
 
 // maxSnapshotRecordsPerTransaction is the maximum number of non-empty records per snapshot in one transaction.
@@ -70,7 +70,7 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 	return u.group.LogBytes() > u.minLogForSnapshot
 }
 
-// startSnapshotWriter starts the goroutine that supplies the records of x. The local copy must be at x's step.
+// startSnapshotWriter starts the goroutine that supplies the records of x. The local copy must be at x's transaction.
 func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 	var tables *localstate.Snapshot
 	if x.Tables != nil {

@@ -28,7 +28,7 @@ type standbyReplica struct {
 	err       error // the copy must be acquired again
 }
 
-// setStandbys applies the standby assignment in share.
+// setStandbys applies the worker's standby assignment.
 func (s *session) setStandbys(share assign.Assignment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

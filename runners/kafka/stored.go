@@ -84,7 +84,8 @@ func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) e
 	}
 }
 
-// openStoredSnapshot passes a snapshot that a changelog refers to to read, which must read all of it, and then verifies it.
+// openStoredSnapshot opens a snapshot in the object store and passes it to the read callback, which must consume all of it.
+// It then verifies the snapshot.
 func (a *application) openStoredSnapshot(ctx context.Context, stored changelog.SnapshotRef, read func(io.Reader) error) error {
 	if a.bucket == nil {
 		return keygroup.Permanent(fmt.Errorf("the application has snapshots in an object store; configure the same store as the other workers (%s)", storageOption))

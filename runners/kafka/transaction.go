@@ -53,7 +53,7 @@ func (s *session) requestParts() {
 	s.mu.Lock()
 	s.collectingParts = true
 	for _, u := range s.workers {
-		if u.open && u.part == nil && !u.partRequested.Swap(true) { // do not wait again for one that has not answered the last request
+		if u.open && u.part == nil && !u.partRequested.Swap(true) { // do not wait again for a key group that has not answered the last request
 			units = append(units, u)
 			u.wake.send()
 		}
@@ -330,7 +330,7 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "WRITE and DESCRIBE", "the topic "+r.Topic+", because the runner writes it with its own credentials")
 	case isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException):
-		err = pipelineError{error: route.Explain(fmt.Errorf("the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
+		err = pipelineError{error: route.Explain(fmt.Errorf("writing the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
 	}
 	t.failureMu.Lock()
 	defer t.failureMu.Unlock()

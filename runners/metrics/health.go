@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// This file exports the metrics that portable runners do not provide, except those of splits.
+// This file exports the metrics that portable runners do not provide. Per-split metrics are in splits.go.
 
 func (s sampleWriter) exportHealth(r runners.Report) {
 	s.exportDiagnostics(r.Findings, runners.DiagnosticKinds())

@@ -100,7 +100,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	s.exportCheckpoints(r.Checkpoints)
-	if !r.Now.IsZero() { // portable runners report none of this, and a 0 would look healthy
+	if !r.Now.IsZero() { // portable runners do not report these metrics, and a 0 would look healthy
 		s.exportHealth(r)
 		s.exportCommits(r)
 		s.exportSpilling(r.Checkpoints.Paging)

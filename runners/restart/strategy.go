@@ -35,7 +35,7 @@ type FixedDelay struct {
 // causes few restarts.
 type ExponentialDelay struct {
 	// Initial is the first delay; 0 means 1 s. Each later delay is Factor times the one
-	// before, up to Max; 0 means 2 for Factor, and a minute for Max.
+	// before, up to Max. A zero Factor means 2, and a zero Max means a minute.
 	Initial, Max time.Duration
 	Factor       float64
 	// Jitter changes each delay at random by up to this fraction of it, so that jobs that
@@ -118,13 +118,13 @@ func (e ExponentialDelay) validate() error {
 
 func (f FailureRate) validate() error {
 	if f.Failures < 1 || f.Within <= 0 || f.Delay < 0 {
-		return fmt.Errorf("%v: failures must be at least 1, within more than 0, and delay not negative", f)
+		return fmt.Errorf("%v: failures must be at least 1, the within setting must be positive, and delay must not be negative", f)
 	}
 	return nil
 }
 
-// Parse reads a strategy as its String prints it: the name none, fixed, exponential
-// or rate, then settings in any order, all separated by commas:
+// Parse parses the String form of a strategy: the name "none", "fixed", "exponential"
+// or "rate", then settings in any order, all separated by commas:
 //
 //	fixed,attempts=3,delay=10s
 //	exponential,initial=1s,max=1m,factor=2,jitter=0.1,reset=10m,attempts=10

@@ -25,7 +25,7 @@ func (a Access) requiresAuth() bool { return a.Token != "" || httpauth.UsesClien
 
 func (a Access) checkToken() error {
 	if !httpauth.IsValidToken(a.Token) {
-		return errors.New("status: the token has a line break, another control character, or leading or trailing whitespace, so no client could send it; remove that")
+		return errors.New("status: the token has a line break, another control character, or leading or trailing whitespace, so no client could send it; remove those characters")
 	}
 	return nil
 }

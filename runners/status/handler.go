@@ -24,7 +24,7 @@ type Handler struct {
 
 // NewHandler returns a handler to mount in your own server. It polls the job's report every second until Close.
 //
-// Of access.TLS it uses only ClientCAs. Your server must request and verify client certificates.
+// The only field of access.TLS that it uses is ClientCAs. Your server must request and verify client certificates.
 func NewHandler(job runners.Job, access Access) (*Handler, error) {
 	if err := access.checkToken(); err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func unhealthyReason(r runners.Report) string {
 	case runners.Failed:
 		return string(r.State)
 	case runners.Starting, runners.Restarting:
-		if r.Member == nil { // a new process would only wait again; on Kafka, though, code may hang while a worker rejoins
+		if r.Member == nil { // restarting the process would not end the wait; on Kafka, though, user code may hang while a worker rejoins
 			return ""
 		}
 	}

@@ -130,7 +130,7 @@ func (h *sampleHistory) summary(now time.Time) historySummary {
 	return out
 }
 
-// pointInterval returns the interval between points, which is shorter for a young job.
+// pointInterval returns the interval between points, which is shorter for a recently started job.
 func pointInterval(age time.Duration) time.Duration {
 	for _, seconds := range []time.Duration{1, 2, 5, 10, 20, 30} {
 		if step := seconds * time.Second; age <= 60*step {

@@ -44,7 +44,7 @@ type reportPoller struct {
 	latest  atomic.Pointer[reportSnapshot]
 
 	started chan struct{}
-	// close cancels closing. The goroutine then polls once more and cancels closed.
+	// The close method cancels the closing context. The goroutine then polls once more and cancels the closed context.
 	closing, closed        context.Context
 	beginClose, markClosed context.CancelFunc
 }

@@ -54,7 +54,7 @@ func (h *Handler) serveTable(w http.ResponseWriter, r *http.Request, route strin
 		}
 		writeError(w, code, err.Error())
 	case q.Key != nil && len(found.Rows) == 0:
-		// The table and watermark distinguish a missing row from a missing table, and show as of when it is missing.
+		// The table and watermark distinguish a missing row from a missing table, and show the event time at which the row is missing.
 		writeJSON(w, http.StatusNotFound, struct {
 			errorResponse
 			Table     string          `json:"table"`

@@ -11,7 +11,7 @@ type sourceReader struct {
 	task *blocks.Task
 	// lockstep restricts reads to times when the rest of the pipeline is idle.
 	lockstep, bounded bool
-	done, idle        bool // waits: the last poll found no elements
+	done, idle        bool // idle: the last poll found no elements
 }
 
 func (r *execution) openReader(s *stage, spec engine.SourceSpec) error {

@@ -20,8 +20,8 @@ func Adopt() {
 }
 
 // Again reruns the package's tests in a subprocess with this runner in place of the direct runner, so every
-// streamtest pipeline must produce the same results on both. Tests that match the regular expression except are
-// skipped. Again itself is skipped with -short, which is used for the race detector, because this runner is
+// streamtest pipeline must produce the same results on both. The except argument is a regular expression for
+// tests to skip. Again itself is skipped with -short, which is used for the race detector, because this runner is
 // single-threaded.
 func Again(t *testing.T, except string) {
 	if testing.Short() {

@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// This file has Millrace's implementation of the jobs. The others are in the directory java.
+// This file has Millrace's implementation of the jobs. The other systems' implementations are in the directory java.
 
 // jobCommand is the first argument of a process that runs a job.
 const jobCommand = "job"
@@ -64,7 +64,7 @@ func sumByMinute(orders model.PCollection[order]) model.PCollection[order] {
 	})
 }
 
-// countByKey counts the orders of each key and passes them on. Each step has other keys.
+// countByKey counts the orders of each key and passes them on. Each step uses different keys.
 func countByKey(orders model.PCollection[order], step int) model.PCollection[order] {
 	count := state.NewValue[int64]("count")
 	keyed := transforms.KeyBy(orders, func(o order) string { return o.Shop + string(rune('a'+step)) })

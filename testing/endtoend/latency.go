@@ -31,7 +31,7 @@ func measureLatency(ctx context.Context, client *kgo.Client, systems []string) e
 	return nil
 }
 
-// latencies returns the latency of each order in the measured period. An order's cents are its number.
+// latencies returns the latency of each order in the measured period. An order's Cents field holds its sequence number.
 func latencies(ctx context.Context, client *kgo.Client, j job) (all []time.Duration, err error) {
 	var inErr, outErr, wrong error
 	j.in, inErr = createTopic(ctx, client)
@@ -49,7 +49,7 @@ func latencies(ctx context.Context, client *kgo.Client, j job) (all []time.Durat
 		for i := 0; ctx.Err() == nil; i++ {
 			due := began.Add(time.Duration(i) * interval)
 			time.Sleep(time.Until(due))
-			client.Produce(ctx, recordOf(j.in, i, order{due, shopName(i * 7 % shops), int64(i)}), nil) // a lost order never completes the run
+			client.Produce(ctx, recordOf(j.in, i, order{due, shopName(i * 7 % shops), int64(i)}), nil) // errors need no check: the run cannot complete if an order is lost
 		}
 	}
 	first, count, seen := int64(-1), int64(*duration/interval), map[int64]bool{}

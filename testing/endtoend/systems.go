@@ -31,7 +31,7 @@ const partitions = 4
 // A job is one run of a system.
 type job struct {
 	system, in, out string
-	shuffles        int // 0 for the sums
+	shuffles        int // 0 for the job that sums orders
 	commitEvery     time.Duration
 }
 
@@ -61,7 +61,7 @@ func (j job) javaCommand(class string, fetch func() (string, error), dir string)
 		class, *brokers, j.in, j.out, fmt.Sprint(j.shuffles), fmt.Sprint(j.commitEvery.Milliseconds()), dir)...), err
 }
 
-// run runs the job, and passes its committed output to receive until that returns true. It calls started first, once
+// run runs the job, and passes its committed output to the receive callback until it returns true. It calls started first, once
 // everything is downloaded and compiled. It returns the CPU time of the job's process.
 func (j job) run(ctx context.Context, started func(), receive func(order) (done bool)) (cpu time.Duration, err error) {
 	dir, err := os.MkdirTemp("", "endtoend-")

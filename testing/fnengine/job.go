@@ -73,7 +73,7 @@ func (j *Job) Run() (err error) {
 	j.Engine.State.Page = 50 + j.Luck.IntN(300) // smaller pages make long jobs take minutes
 	j.Engine.State.Fail = func(r *fnpb.StateRequest) error {
 		if j.failState[r.GetInstructionId()] {
-			return errors.New("refused")
+			return errors.New("injected state request failure")
 		}
 		return nil
 	}
@@ -172,7 +172,7 @@ func (j *Job) advanceWatermarks() (moved bool) {
 	return moved
 }
 
-// timerWatermarksUpTo returns the watermarks between the current one and to at which a timer fires.
+// timerWatermarksUpTo returns the watermarks at which timers fire, from the current watermark up to the given one.
 func (e *executableStage) timerWatermarksUpTo(to int64, flink bool) (at []int64) {
 	for _, t := range e.timers {
 		if fires := t.firingWatermark(flink); fires > e.in && fires < to && !e.timerFamilies[t.family] {

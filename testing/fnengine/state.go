@@ -96,7 +96,7 @@ func (e *Engine) serveState(m *fnpb.StateRequest) *fnpb.StateResponse {
 	return out
 }
 
-// statePage returns the page of all that starts at the continuation token.
+// statePage returns the page of a bag's contents that starts at the continuation token.
 func (e *Engine) statePage(all, continuation []byte) *fnpb.StateGetResponse {
 	from, _ := strconv.Atoi(string(continuation))
 	to := len(all)

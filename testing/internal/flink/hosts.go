@@ -51,7 +51,7 @@ func createSecondHost() error {
 // Partition creates a network partition between the two hosts.
 func Partition() error { return runIPCommand("link", "set", vethName, "down") }
 
-// Heal heals the partition created by Part.
+// Heal heals the partition created by [Partition].
 func Heal() error { return runIPCommand("link", "set", vethName, "up") }
 
 // removeSecondHost removes the second host if it exists.

@@ -2,7 +2,7 @@ package scheduler
 
 import "time"
 
-// This file records when elements were read, so that the saver can measure their commit latency.
+// This file records when elements were read, so that the checkpointer can measure their commit latency.
 
 // A ReadBatchTime counts elements that were read at about the same time.
 type ReadBatchTime struct {
@@ -10,7 +10,7 @@ type ReadBatchTime struct {
 	Elements int64
 }
 
-// Arrivals are in chronological order.
+// Arrivals lists batches of read elements in chronological order.
 type Arrivals []ReadBatchTime
 
 const (

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// backlogPollEvery is the longest pause of a task that a drain waits for.
+// backlogPollEvery is the longest that a source task sleeps while a drain waits for it to read its backlog.
 const backlogPollEvery = 10 * time.Millisecond
 
 // ReadBacklog makes the sources read the input that exists now, including splits that were not listed yet. The returned
-// channel is closed when they have. The sources keep reading after that, until [Scheduler.Stop].
+// channel is closed once they have read that input. The sources then keep reading until [Scheduler.Stop].
 func (s *Scheduler) ReadBacklog() (<-chan struct{}, error) {
 	for _, st := range s.stages {
 		if st.splits != nil && st.splits.GrowingSource() != nil {

@@ -21,7 +21,7 @@ import (
 //     durable, however many checkpoints fail meanwhile. If it goes over budget before then, it waits for the commit
 //     or, after a failure, for the next barrier. It still takes messages to reach that barrier. If it goes over
 //     budget while firing timers or closing windows, it pauses there ([engine.Task.Paused]). Side-input keys can be
-//     evicted only after a checkpoint. A task whose memory is full of modified ones requests a checkpoint and waits
+//     evicted only after a checkpoint. A task whose memory is full of modified keys requests a checkpoint and waits
 //     for its barrier.
 
 // A taskLoad is a task's resource usage after its last step.
@@ -33,9 +33,9 @@ type taskLoad struct {
 	blockedTime     time.Duration // saturated time not yet added to its stage's row cost
 	overBudget      bool
 	needsCheckpoint bool
-	paused          bool // it has paused in a watermark or timer advance
+	paused          bool // it has paused while advancing its watermark or firing timers
 	farOverBudget   bool // it exceeds its memory budget by half
-	// Share is the memory guaranteed to its state, and resident the current usage.
+	// share is the memory guaranteed to the task's state, and resident is the memory that the state currently uses.
 	share, resident int64
 }
 
@@ -159,7 +159,7 @@ func (s *Scheduler) updateMemory(t *taskState, r *stepResult) {
 	if tooBig && !t.load.farOverBudget {
 		t.stats.overBudgetCount++
 		if n := t.stats.overBudgetCount; n&(n-1) == 0 { // log with exponential backoff
-			s.cfg.Log.Warn("state exceeds its memory budget; the task waits until a checkpoint is durable; nothing is lost, and more -state-memory makes that rarer",
+			s.cfg.Log.Warn("state exceeds its memory budget; the task waits until a checkpoint is durable; nothing is lost, and a larger -state-memory makes these waits rarer",
 				"transform", t.stage.Head.Name, "task", t.index, "takes", m.resident, "may take", m.budget, "times", n)
 		}
 	}

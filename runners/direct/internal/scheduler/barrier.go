@@ -24,7 +24,7 @@ type PendingCheckpoint struct {
 	ID     uint64
 	Begun  time.Time
 	Done   chan struct{}
-	Stages []StageSnapshot // by the ID of the stage
+	Stages []StageSnapshot // by stage ID
 	// Arrivals covers the elements read since the previous barrier.
 	Arrivals Arrivals
 
@@ -44,7 +44,7 @@ type barrierState struct {
 	processed  bool
 	saving     bool   // it has processed the barrier, and still has state to save
 	inputEnded bool   // its input has ended, so messages deliver no more barriers
-	frozenAtID uint64 // the last barrier processed; 0 once the task is notified that it is durable
+	frozenAtID uint64 // the last barrier processed; 0 once the task is notified that the checkpoint is durable
 }
 
 // StartCheckpoint starts checkpoint id, or returns nil if the job has ended. If patient is set, the barrier does not interrupt

@@ -26,7 +26,7 @@ type Config struct {
 	Context context.Context
 	Cancel  context.CancelCauseFunc
 	Plan    *plan.Plan
-	// Parallelism is the number of workers, and of the tasks of each stage.
+	// Parallelism is the number of workers, and the number of tasks per stage.
 	Parallelism int
 	// SourceBatch is the maximum number of elements that a task reads in one step.
 	SourceBatch int
@@ -142,7 +142,7 @@ func (s *Scheduler) Open() error {
 	return nil
 }
 
-// Close closes the tasks. It returns their prepared sink output that is in no [TaskSnapshot].
+// Close closes the tasks. It returns any prepared sink output that no [TaskSnapshot] contains.
 func (s *Scheduler) Close() (left []engine.PreparedOutput, err error) {
 	var errs []error
 	for _, t := range s.tasks {

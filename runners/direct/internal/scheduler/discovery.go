@@ -22,7 +22,7 @@ type splitDiscoverer struct {
 	scheduler *Scheduler
 	stage     *stage
 	ctx       context.Context
-	// A timer fires each tick. The source is asked then if a watermark waits, and otherwise every refresh.
+	// tick is the interval between listings while a watermark awaits confirmation, and refresh is the interval otherwise.
 	tick, refresh time.Duration
 
 	mu               sync.Mutex // held during a listing
@@ -76,7 +76,7 @@ func (x *splitDiscoverer) discoverSplits() {
 	case x.ctx.Err() != nil:
 	case err != nil && x.logSuppressedFor <= 0:
 		x.logSuppressedFor = x.refresh
-		s.cfg.Log.Warn("a source could not list its new splits, so those are not read yet", "error", err,
+		s.cfg.Log.Warn("a source could not list its new splits, so they are not read yet", "error", err,
 			"to do", "nothing if this passes: the source is asked again", "in", x.tick)
 	case len(added) > 0:
 		s.cfg.Log.Info("a source has new splits", "source", x.stage.Head.Name, "splits", added)
@@ -86,7 +86,7 @@ func (x *splitDiscoverer) discoverSplits() {
 	}
 }
 
-// unconfirmedWatermarks returns the watermarks of st's tasks if one of them waits for a listing, and otherwise nil. None can be
+// unconfirmedWatermarks returns the watermarks of st's tasks if one of them waits for a listing, and otherwise nil. No watermark can be
 // confirmed while a split is unopened, because downstream tasks may still consider its task idle.
 func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timestamp) {
 	s.mu.Lock()
@@ -100,7 +100,7 @@ func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timesta
 	return watermarks
 }
 
-// confirmWatermarks lets the tasks of st emit watermarks that they had before a listing that found nothing.
+// confirmWatermarks lets the tasks of st emit watermarks that they reached before a listing that found no new splits.
 func (s *Scheduler) confirmWatermarks(st *stage, watermarks []model.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

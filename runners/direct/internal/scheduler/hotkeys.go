@@ -36,7 +36,7 @@ const (
 	hotDecay = 0.8
 )
 
-// HotKeys updates the hot keys that Stats reports, and returns those that are the first of their stage. It asks each
+// HotKeys updates the hot keys that Stats reports, and returns each stage's first hot key when it is detected. It asks each
 // overloaded task to sample its keys for the next call. Call it every second.
 func (s *Scheduler) HotKeys() (first []HotKey) {
 	s.mu.Lock()

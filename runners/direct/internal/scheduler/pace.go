@@ -59,7 +59,7 @@ func DefaultStepLimits() env.Limits {
 // it is owned by the scheduler.
 type rowCostEstimator struct {
 	rows, time float64 // exponentially decayed sums over past steps
-	cost       float64 // of a row, in nanoseconds
+	cost       float64 // estimated nanoseconds per row
 	// batchLimit is the maximum number of rows in a batch. Upstream tasks read it during their steps.
 	batchLimit atomic.Int64
 }
@@ -69,7 +69,7 @@ func (p *rowCostEstimator) begin() {
 	p.batchLimit.Store(initialBatchLimit)
 }
 
-// recordStep adds a step that processed rows in time nanoseconds.
+// recordStep adds a step's row count and its duration in nanoseconds.
 func (p *rowCostEstimator) recordStep(rows int64, time float64) {
 	const kept = 7.0 / 8
 	p.rows = p.rows*kept + float64(rows)
@@ -86,8 +86,8 @@ func (p *rowCostEstimator) maxElementsPerStep() int {
 	return max(1, int(float64(targetStepTime)/p.cost))
 }
 
-// updateRowCost updates the row cost of t's stage with a step's measurements. Caused is the estimated downstream time for
-// the step's output.
+// updateRowCost updates the row cost of t's stage with a step's measurements. The caused argument is the estimated
+// downstream time for the step's output.
 func (s *Scheduler) updateRowCost(t *taskState, w stepMeasurements, caused float64) {
 	if s.timeBounded && w.rows > 0 {
 		t.stage.rowCost.recordStep(w.rows, float64(w.time+t.load.blockedTime)+caused)

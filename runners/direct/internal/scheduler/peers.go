@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets the tasks of a stage share which side-input windows they still need, because only one of them saves
-// those. Workers call it during steps, so it has its own lock.
+// This file lets the tasks of a stage share which side-input windows they still need, because only one task saves
+// those windows. Workers access the shared progress during steps, so it has its own lock.
 
 // A peerProgress holds the progress that each task of a stage has published, by state cell and task.
 type peerProgress struct {
@@ -27,7 +27,7 @@ func newPeerProgress(tasks int) *peerProgress {
 	return &peerProgress{tasks: tasks, bounds: map[uint32][]windowExpiryBound{}}
 }
 
-// taskPeers is the [saveEntries.Peers] of a task.
+// taskPeers implements [backend.Peers]: it exchanges a task's progress with the other tasks of its stage.
 type taskPeers struct {
 	sync.Mutex // for the task's own goroutines
 	shared     *peerProgress
@@ -48,7 +48,7 @@ func (p *taskPeers) Passed(cells uint32, interval int, end model.Timestamp) mode
 			*n = windowExpiryBound{interval, end, n.end}
 		case i == p.index:
 			n.end = end
-		case n.interval > interval: // the peer is past a barrier that the caller is not, and that checkpoint needs the older windows
+		case n.interval > interval: // the peer is one barrier ahead of the caller, and that checkpoint needs the older windows
 			others = min(others, n.before)
 		default:
 			others = min(others, n.end)

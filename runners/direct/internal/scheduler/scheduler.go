@@ -53,7 +53,7 @@ type Scheduler struct {
 
 	pending       *PendingCheckpoint // the checkpoint in progress
 	lastDurableID uint64             // the last checkpoint that is durable
-	arrivals      Arrivals           // that are in no checkpoint yet
+	arrivals      Arrivals           // read times of the elements that no checkpoint covers yet
 }
 
 // A stage is a plan stage with the scheduling state of its tasks.
@@ -63,7 +63,7 @@ type stage struct {
 	paddings []cacheLinePadding // padding between its tasks
 	priority int                // scheduling priority, highest first
 	rowCost  rowCostEstimator
-	labels   context.Context // for profiles
+	labels   context.Context // pprof labels
 
 	upstream, downstream []*stage
 	descendants          []*stage // all stages transitively downstream
@@ -75,7 +75,8 @@ type stage struct {
 	openedSplits       int      // splits that its tasks have opened and reported downstream
 	tasksBeforeBarrier int      // tasks that have not processed the pending barrier
 
-	// Numbers of tasks with a full mailbox, that are overloaded, and with a full alignment buffer (backpressure.go).
+	// Three task counts: tasks with a full mailbox, tasks that have accepted elements beyond their capacity for
+	// asynchronous calls, and tasks with a full barrier alignment buffer (backpressure.go).
 	fullMailboxes, overloaded, fullAlignmentBuffers int
 
 	sideInputs sideInputDependencies
@@ -100,12 +101,12 @@ type taskState struct {
 	// Wake-up conditions (time.go).
 	wakeAt      model.Timestamp // processing time
 	parked      bool            // a source task that sleeps until woken
-	timer       env.Timer       // unparks it
+	timer       env.Timer       // wakes the parked task
 	needsSplits bool            // a source task that waits for splits
 	woken       bool            // a reader has signaled new input since the last step began
 	hasResults  bool            // an asynchronous operator has produced results since the last step began
 	progress    watermarkRateTracker
-	backlogged  bool // a drain waits for it
+	backlogged  bool // a drain is waiting for it to read its backlog
 	discovery   discoveryWatermarks
 
 	load    taskLoad
@@ -175,7 +176,7 @@ func (s *Scheduler) runWorkers() {
 	workers.Wait()
 }
 
-// Outcome stops the tasks' timers and returns their result. It returns [runners.ErrStopped] if a source was stopped
+// Outcome stops the tasks' timers and returns the job's error. It returns [runners.ErrStopped] if a source was stopped
 // before its end.
 func (s *Scheduler) Outcome() error {
 	s.mu.Lock()

@@ -18,7 +18,8 @@ type sideInputDependencies struct {
 	// For a stage with side inputs: all stages upstream of them, and the number of waiting elements.
 	feeders []*stage
 	waiting int64
-	// The stages whose side inputs this stage feeds and, for a source that feeds none, the stages that it may pause for.
+	// The stages whose side inputs this stage feeds. For a source that feeds no side input, the stages whose waiting
+	// elements can pause the source.
 	feedsSideInputsOf, pausesFor []*stage
 	// sourcesToWake are the sources whose pause may end with a step of this stage.
 	sourcesToWake []*stage

@@ -100,7 +100,7 @@ type StatsSnapshot struct {
 	// Checkpoints has the tasks' checkpoint overhead: spilling, pauses and alignment.
 	Checkpoints runners.CheckpointReport
 	Dropped     []runners.DroppedElement
-	Tasks       [][]diagnostics.Task // by the ID of their stage
+	Tasks       [][]diagnostics.Task // by stage ID
 }
 
 // Stats aggregates the latest statistics of the tasks.
@@ -156,7 +156,7 @@ func (v *StatsSnapshot) addNodeCounts(counts []nodeCounts) {
 
 func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 	rep := runners.StageReport{Transforms: st.transformNames(), Line: st.Head.Site.String(), Tasks: len(st.tasks), Watermark: model.MaxTimestamp, HotKey: st.hotKey}
-	awaiting, highest := 0, model.MinTimestamp // of idle tasks
+	awaiting, highest := 0, model.MinTimestamp // the number of idle tasks, and their highest watermark
 	for _, t := range st.tasks {
 		switch {
 		case t.finished:

@@ -91,7 +91,7 @@ type stepResult struct {
 	alignmentBuffered int  // messages buffered for barrier alignment
 	overBudget        bool // its state exceeds the memory budget
 	needsCheckpoint   bool // its memory is full of changes that only a checkpoint can release
-	paused            bool // it has paused in a watermark or timer advance
+	paused            bool // it has paused while advancing its watermark or firing timers
 
 	barrierProcessed bool          // it processed the barrier in this step
 	snapshot         *TaskSnapshot // set once all its state is saved
@@ -114,7 +114,7 @@ type initialStatus struct {
 	outbox            []engine.Envelope // messages sent during the restore
 	wakeAt, watermark model.Timestamp
 	hasResults        bool         // asynchronous calls were pending at the checkpoint
-	paused            bool         // it was in a watermark or timer advance
+	paused            bool         // it was advancing its watermark or firing timers at the checkpoint
 	share             int64        // its memory share, if its state can spill
 	counts            []nodeCounts // such as the rows of a table
 }
@@ -186,7 +186,7 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 			if r.backlogRead, err = t.BacklogRead(); err != nil {
 				return false, err
 			}
-			// A bounded reader that waits is paced by the clock, so the splits after it do not exist yet either.
+			// A bounded reader that waits is paced by the clock, so later splits have no backlog yet either.
 			r.backlogRead = r.backlogRead && (!t.splits.HasMoreSplits(t.index) || t.bounded && r.resumeAfter > 0)
 			if !r.backlogRead {
 				r.resumeAfter = min(r.resumeAfter, backlogPollEvery)
@@ -213,7 +213,7 @@ func (t *task) processMessages(o stepInput) error {
 			}
 		}
 	}
-	if !o.saveOnly { // timers would emit, also on the way to a barrier
+	if !o.saveOnly { // timers would emit elements, even while the task only advances to a barrier
 		// Alternate between timers and messages, or timers that are always due would starve messages and barriers.
 		messagesFirst := t.PausedInTimers() && len(o.messages) > 0
 		err := t.Resume()

@@ -29,7 +29,7 @@ type watermarkRateTracker struct {
 	throttled    bool          // it was ahead when its last step began
 }
 
-// recordStep adds a step that ended with the watermark to.
+// recordStep records the watermark that a step ended with.
 func (m *watermarkRateTracker) recordStep(to model.Timestamp) {
 	from := m.watermark
 	m.watermark = to

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets other goroutines read a task between two of its steps. They need no worker, so they succeed even
+// This file lets other goroutines read a task between two of its steps. Such reads need no worker, so they succeed even
 // while all workers hang in the user code of other stages.
 
 // A taskLock guards a task. It is a channel, so that waiters acquire it in FIFO order and can be cancelled.

@@ -11,7 +11,7 @@ import (
 )
 
 // This file keeps checkpoints small when a [source.Folding] source has many splits. Tasks take unread splits from
-// the front, so a checkpoint lists the first few individually and the rest in their precomputed folded form.
+// the front, so a checkpoint lists the first few individually and the rest in a precomputed compact (folded) form.
 
 // minFolded is the minimum number of splits that are folded. Shorter lists stay human-readable.
 const minFolded = 1000
@@ -29,7 +29,7 @@ func foldingSource(n *model.Node) (source.Folding, bool) {
 	return f, ok && !engine.ReadsSplitsConcurrently(spec)
 }
 
-// Fold folds the splits that [List] has found. It must be called before any task reads.
+// Fold precomputes the compact checkpoint form of the splits that [List] has found. It must be called before any task reads.
 func (d *Assigner) Fold() error {
 	f, ok := foldingSource(d.source)
 	left := len(d.unstarted)

@@ -88,7 +88,7 @@ type ProbeResult uint8
 
 const (
 	// ProbeInconclusive means that the split has no watermark yet, and probing continues. The split is not shared meanwhile,
-	// because the floors of other tasks depend on it.
+	// because it limits the watermarks of other tasks ([Assignment.Floor]).
 	ProbeInconclusive ProbeResult = iota
 	// ProbeKeepReading means that no unassigned split has a lower watermark.
 	ProbeKeepReading
@@ -96,7 +96,7 @@ const (
 	ProbeSplitReturned
 )
 
-// EvaluateProbe evaluates the split that t, the task with the given index, has just probed.
+// EvaluateProbe decides whether t, the task with the given index, keeps the split that it has just probed.
 func (d *Assigner) EvaluateProbe(t *engine.Task, task int) (ProbeResult, error) {
 	d.mu.Lock()
 	lowest, others := d.minUnassignedWatermark(), d.unassignedCount() > 0

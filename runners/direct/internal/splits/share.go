@@ -56,15 +56,15 @@ func (d *Assigner) MarkExhausted(task int) {
 	d.readers[task] = readerState{}
 }
 
-// RebalanceSplit records the progress of t, the task with the given index, and splits its work for waiting tasks. Batch is
-// its maximum number of elements per step.
+// RebalanceSplit records the progress of t, the task with the given index, and splits its work for waiting tasks. The
+// batch argument is t's maximum number of elements per step.
 func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	if !d.oneAtATime {
 		return nil
 	}
 	read := t.ReadCount()
 	pieces, turnOver := d.requestSplitPieces(task, read, t.ReadersWatermark())
-	turn := 0 // how many elements the task may keep; 0 is all
+	turn := 0 // how many elements the task may keep; 0 means all
 	if turnOver {
 		turn = turnBatches * batch
 	}

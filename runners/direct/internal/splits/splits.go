@@ -37,17 +37,17 @@ type Assigner struct {
 	mu sync.Mutex
 	// Used if tasks take one split at a time.
 	unstarted       []source.Split   // not read by any task so far
-	folds           []Fold           // of unstarted, in order
+	folds           []Fold           // the compact form of the unstarted splits, in order
 	size            int64            // total size of unstarted and started
 	started         startedSplitHeap // other unassigned splits
-	seq             int              // of the last started split
+	seq             int              // sequence number of the last started split
 	readers         []readerState    // by task
 	requestedPieces int              // pieces requested from tasks
 	// Used if splits stay with their tasks.
-	assigned [][]source.Split // by task, until it takes them
+	assigned [][]source.Split // by task, until the task takes them
 	count    int              // total splits assigned
 	next     int              // the task that gets the next split
-	// known has the IDs of all splits that an unbounded source ever had. It is nil for others.
+	// known has the IDs of all splits that an unbounded source ever had. It is nil for a bounded source.
 	known map[string]bool
 	// taskWatermarks holds each task's last engine.Task.SlowestWatermark. MinTimestamp means unknown.
 	taskWatermarks []model.Timestamp
@@ -78,7 +78,8 @@ type CheckpointedSplits struct {
 	Splits []source.Split
 	// Folds are the folds that [Unfold] returned with Splits.
 	Folds []Fold
-	// Tasks has the task of each split, out of Of tasks. It is empty if splits do not stay with their tasks.
+	// Tasks holds the task index of each split, and Of is the number of tasks. Tasks is empty if splits do not stay
+	// with their tasks.
 	Tasks []int
 	Of    int
 	// Ended are the IDs of the splits that were read to their end.
@@ -195,11 +196,11 @@ func (d *Assigner) isKnown(id string) bool {
 // HasNewSplits reports whether a task of a growing source has newly assigned splits.
 func (d *Assigner) HasNewSplits(task int) bool { return d.growing != nil && d.HasMoreSplits(task) }
 
-// An Assignment is the next work of a task. One without splits ends the task, unless Wait is set.
+// An Assignment is the next work of a task. An assignment without splits ends the task, unless Wait is set.
 type Assignment struct {
 	Splits []source.Split
 	Floor  model.Timestamp // upper bound for the task's watermark
-	Wait   bool            // for another task to share, or for the source to grow
+	Wait   bool            // wait for another task to share its split, or for new splits
 	Probe  bool            // probe the start first, to learn the split's event times
 	Again  bool            // the elements read so far have been counted
 }

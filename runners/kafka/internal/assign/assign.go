@@ -21,7 +21,7 @@ type Member struct {
 	// to date.
 	Copies  []int `json:"copies,omitempty"`
 	Current []int `json:"current,omitempty"`
-	// Standbys is the number of followers that it requests for each key group. A member that requests none is never
+	// Standbys is the number of followers (standby replicas) that it requests for each key group. A member that requests none is never
 	// a follower.
 	Standbys int `json:"standbys,omitempty"`
 }
@@ -52,7 +52,7 @@ type assignmentTable struct {
 	owner     []int
 }
 
-// Assign returns the share of each member.
+// Assign returns the assignment of each member.
 func Assign(members []Member, groups int) []Assignment {
 	t := assignmentTable{members: members, owner: slices.Repeat([]int{unowned}, groups)}
 	for i, m := range members {
@@ -96,8 +96,8 @@ func (t assignmentTable) targetOwners() []int {
 	return to
 }
 
-// quotas returns how many key groups of a band each member should gain, or lose if negative. It adds their shares to
-// total.
+// quotas returns how many key groups of a band (a range of key groups) each member should gain, or lose if negative. It
+// adds each member's share to total.
 func (t assignmentTable) quotas(band []int, first int, total []int) []int {
 	room, warm := make([]int, len(t.members)), make([]int, len(t.members))
 	for n, owner := range band {

@@ -31,7 +31,7 @@ const (
 // MaxRecordBytes is the maximum record size, well below the brokers' default limit of one megabyte.
 const MaxRecordBytes = 512 << 10
 
-// Values are a key group's saved values, by name. An empty value is equivalent to none. Each stays in the pieces in
+// Values are a key group's saved values, by name. An empty value is equivalent to none. Each value stays in the pieces in
 // which it was appended, because concatenating a gigabyte would take seconds.
 type Values map[string][][]byte
 
@@ -64,7 +64,7 @@ func totalBytes(pieces [][]byte) (n int) {
 	return n
 }
 
-// AppendBytes appends the length of v, and v, which may be given in pieces.
+// AppendBytes appends v with a length prefix. The value may be given in pieces.
 func AppendBytes(b []byte, v ...[]byte) []byte {
 	n := totalBytes(v)
 	if b = binary.AppendUvarint(b, uint64(n)); n <= MaxRecordBytes {
@@ -97,13 +97,13 @@ func CutBytes(b []byte) (v, rest []byte, ok bool) {
 // IsTable reports whether the named value is the state log of a task, which a local copy keeps as a table.
 func IsTable(name string) bool { return strings.HasPrefix(name, "state ") }
 
-// Visit passes the changes in e to visit. Unless whole is set, e may end with the beginning of a change, which it returns.
+// Visit passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which Visit returns.
 func (e Entry) Visit(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
 		name, rest, ok := CutBytes(e[1:])
 		value, rest, also := CutBytes(rest)
 		if e[0] > opAppend || whole && !(ok && also) {
-			return e, fmt.Errorf("%w: an entry cannot be read", ErrCorrupt)
+			return e, fmt.Errorf("%w: a changelog entry cannot be decoded", ErrCorrupt)
 		} else if !ok || !also {
 			break
 		}

@@ -11,7 +11,7 @@ type RecoveredState struct {
 	Progress
 }
 
-// Progress is a place in a changelog.
+// Progress is a position in a changelog.
 type Progress struct {
 	// Step is the number of the last step, and SnapshotStep that of the last snapshot, or 0.
 	Step, SnapshotStep uint64
@@ -86,7 +86,7 @@ func parseKey(b []byte) (k key, err error) {
 	for _, to := range []*uint64{&k.step, &k.part, &k.of} {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
-			return k, fmt.Errorf("%w: a key cannot be read", ErrCorrupt)
+			return k, fmt.Errorf("%w: a record key cannot be decoded", ErrCorrupt)
 		}
 		*to, b = v, b[n:]
 	}

@@ -6,7 +6,7 @@ import "github.com/millrace/millrace/model"
 type Backlog struct {
 	// Read reports whether its splits are read up to where they ended at the first call of [Group.Backlog].
 	Read bool
-	// Assigned and Received count the splits that it has sent to key groups, and received. The sums over all key groups
+	// Assigned and Received count the splits that it has sent to key groups and those that it has received. The sums over all key groups
 	// differ while a split is in transit.
 	Assigned, Received int
 }

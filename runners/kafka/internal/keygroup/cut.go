@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A Part is a key group's work between two cuts. It must be committed in a single transaction, except for the
+// A Part is a key group's work between two calls of [Group.CutPart]. It must be committed in a single transaction, except for the
 // snapshot. [Group.NotifyCommitted] must be called before the next cut.
 type Part struct {
 	// Next is the offset of the next record to process.
@@ -199,7 +199,7 @@ func (g *Group) NotifyCommitted(last bool) error {
 			return err
 		}
 		g.acknowledgeSources(last)
-		// All sinks commit before any sweeps, because one sink's sweep may find another's prepared output.
+		// All sinks commit before any removes uncommitted output, because one sink may find another's prepared output.
 		for _, f := range []func(*stage) error{g.commitSink, g.removeUncommittedOutput} {
 			for _, s := range g.stages {
 				if s.sinkBuf == nil {

@@ -8,11 +8,11 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file defers the cuts of a key group that has little input.
+// This file lets a key group with little input skip transactions, by deferring [Group.CutPart].
 //
 // A watermark goes to every key group, and each then logs it, so a transaction costs kilobytes even for one element.
 // If a pipeline emits results only at the ends of windows, its key groups can accumulate their work until a watermark
-// reaches one, without delaying any result. Deferral never affects correctness, because a part may be cut at any time.
+// reaches a window end, without delaying any result. Deferral never affects correctness, because a part may be cut at any time.
 
 // A key group with this much work since its last cut is busy enough to justify a transaction. The bytes are well below
 // the smallest flow control window, so that deferred acknowledgements do not pause sources.

@@ -9,8 +9,8 @@ import (
 
 // This file holds the watermark of a [source.Partitioned] source until a listing has confirmed it.
 //
-// Key group 0 lists the splits and receives the marks of all key groups, so it applies the hold on behalf of all.
-// Its own mark is the watermark that the whole source had before the last listing that found nothing. After it has
+// Key group 0 lists the splits and receives the marks (watermark and idleness) of all key groups, so it applies the hold on behalf of all.
+// Its own mark is the watermark that the whole source had before the last listing without new splits. After it has
 // assigned a split, it confirms nothing until that split's key group reports that its mark covers the split.
 
 // holdsSourceWatermark reports whether this key group holds the watermark of a source.
@@ -59,7 +59,7 @@ func (g *Group) confirmWatermark(s *stage) {
 	}
 }
 
-// heldMark returns the mark that a key group reports for a source, given that of its task.
+// heldMark returns the mark that a key group reports for a source, given the mark of the source's task.
 func (g *Group) heldMark(s *stage, own blocks.Mark) blocks.Mark {
 	r := s.reader
 	// A mark never decreases, so it covers a new split only after that split has caught up with it.

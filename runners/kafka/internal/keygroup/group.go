@@ -80,8 +80,8 @@ type stage struct {
 	reader  *sourceReader
 	sinkBuf *sinkBuffer
 
-	marks        []mark // as received from all key groups
-	out          mark   // its own, at the last cut
+	marks        []mark // the last mark received from each key group
+	out          mark   // this key group's mark at the last cut
 	announced    mark
 	propagated   blocks.Mark // last mark passed downstream, except for sources
 	outAtCut     blocks.Mark // with inputAtCut, the progress at the last cut; see deferral.go
@@ -285,7 +285,8 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 	return errUnreadableRecord
 }
 
-// processBlock processes a block from stage from in key group sender. From is -1 if this version lacks that stage.
+// processBlock processes a block that the key group sender produced in the stage with index from. The index is -1 if this
+// version lacks that stage.
 func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, data []byte) error {
 	if as.err != nil {
 		return as.err

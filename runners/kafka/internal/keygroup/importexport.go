@@ -108,7 +108,7 @@ type ExportTarget interface {
 	AddTotals(totals.ByName)
 }
 
-// Export passes the key group's state to f. The key group must be settled, and unchanged since its last cut.
+// Export passes the key group's state to f. The key group must have no in-flight records, and be unchanged since its last cut.
 func (g *Group) Export(f ExportTarget) error {
 	f.AddTotals(g.exportTotals())
 	for _, s := range g.stages {

@@ -35,7 +35,7 @@ func (p *readSizeController) startSlowly() { p.limit, p.gradual = 1, true }
 
 // size returns the number of elements to read for a stage with the given [Group.demand].
 func (p *readSizeController) size(demand int) int {
-	return max(p.limit, min(cmp.Or(demand, minElements), 8*pollElements)) // batches may be unlimited
+	return max(p.limit, min(cmp.Or(demand, minElements), 8*pollElements)) // the demand of a batching stage may be unlimited
 }
 
 // ShouldProcessBlocksFirst reports whether queued blocks have priority over the next read. After a long read, they get an equal

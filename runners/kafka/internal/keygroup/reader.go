@@ -24,7 +24,7 @@ type sourceReader struct {
 	assigns       bool
 	saved         reading
 	splits        []source.Split // all assigned splits
-	encodedSplits []byte         // the same, in changelog encoding
+	encodedSplits []byte         // the assigned splits, in changelog encoding
 	open          int            // number of splits being read
 
 	// The time of the next read; MinTimestamp means immediately.
@@ -201,7 +201,8 @@ func (g *Group) Read(now model.Timestamp) error {
 	return nil
 }
 
-// ReadScriptStep reads one step of a lockstep source. Until is the processing time that its script has reached.
+// ReadScriptStep reads the next event of a scripted test source. The until result is the processing time that the script
+// has reached.
 func (g *Group) ReadScriptStep(stage int, now model.Timestamp) (until model.Timestamp, done bool, err error) {
 	s := g.stages[stage]
 	if g.now = max(g.now, now); !s.reader.isDone() {
@@ -294,7 +295,7 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 	if err != nil {
 		if g.host.Context.Err() == nil && g.now >= r.warnedAt.Add(r.growing.RefreshEvery()) {
 			r.warnedAt = g.now
-			g.plan.Log.Warn("a source could not list its new splits, so those are not read yet", "source", s.Head.Name, "error", err,
+			g.plan.Log.Warn("a source could not list its new splits, so they are not read yet", "source", s.Head.Name, "error", err,
 				"to do", "nothing if this passes: the source is asked again", "in", g.nextListingTime(s).Sub(g.now))
 		}
 		return nil, nil

@@ -16,8 +16,8 @@ import (
 // A SavedSource is a source's state in one key group.
 type SavedSource struct {
 	Name string
-	// Splits are all splits assigned to the key group, each at its latest saved position. That of a finished split is
-	// its initial one.
+	// Splits are all splits assigned to the key group, each at its latest saved position. A finished split has its
+	// initial position.
 	Splits []source.Split
 	// Listed is the number of splits that the key group has assigned to all key groups.
 	Listed int
@@ -66,7 +66,7 @@ func (s *SavedSource) openIndex(i int) int {
 	return slices.IndexFunc(s.saved.Left, func(x split) bool { return string(x.ID) == s.Splits[i].ID })
 }
 
-// WritePositions adds to e that the unfinished splits continue at their positions in Splits.
+// WritePositions adds a change to e that makes the unfinished splits resume at their positions in Splits.
 func (s *SavedSource) WritePositions(e *changelog.Entry) {
 	stored := toStoredSplits(s.Splits)
 	for i, x := range stored {

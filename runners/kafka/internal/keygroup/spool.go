@@ -53,7 +53,7 @@ type prepared struct {
 	Data         []byte `json:"data"`
 }
 
-// A sinkBuffer is flushed at sinkBufferFlushBytes bytes. At maxSinkBufferBytes, it pauses the sources of its key group.
+// A sinkBuffer is flushed when it reaches sinkBufferFlushBytes. At maxSinkBufferBytes, it pauses the sources of its key group.
 const sinkBufferFlushBytes, maxSinkBufferBytes = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
@@ -199,7 +199,7 @@ func (g *Group) removeUncommittedOutput(s *stage) error {
 }
 
 // DiscardUncommittedOutput removes the sink output written since the last committed part. The caller must ensure that no later part
-// is ever committed. The next owner also sweeps, but a worker that wakes from a pause may write after that.
+// is ever committed. The next owner also removes such output, but a worker that wakes from a pause may write after that.
 func (g *Group) DiscardUncommittedOutput(ctx context.Context) error {
 	return engine.CallWithRecover(func() (all error) {
 		for _, s := range g.stages {
@@ -228,7 +228,7 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	case commit.Discarded:
 		g.plan.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", sp.sink.Name, "what", gone)
 	case commit.Lost:
-		sp.lossErr = Permanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow that (-allow-dropped-state), or start from scratch under another -app", err))
+		sp.lossErr = Permanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
 			return sp.lossErr
 		}

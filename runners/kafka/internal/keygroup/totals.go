@@ -9,11 +9,11 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// These values in the log of a key group are optional: they are written only if they are not empty, and older versions
+// These values in a key group's changelog are optional: they are written only if they are not empty, and older versions
 // discard them.
 const (
 	totalsName = "totals"
-	// copiedName is the part of the totals that is a copy of those of key group 0; see importTotals.
+	// copiedName names the value that holds the totals copied from key group 0; see importTotals.
 	copiedName = "copied"
 )
 

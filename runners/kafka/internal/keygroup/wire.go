@@ -32,7 +32,7 @@ const (
 const (
 	blockFrame      byte = iota // a block for stage, from the stage given by number
 	splitsFrame                 // splits assigned for a source stage
-	markFrame                   // the mark of stage in the key group given by number
+	markFrame                   // the mark of the frame's stage in the key group given by number
 	ackFrame                    // the key group given by number has processed the records before an offset
 	ackRequestFrame             // a worker's sources are paused until its records are acknowledged
 )
@@ -100,10 +100,10 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	return records
 }
 
-// Broadcasts returns the broadcast records for the parts of a transaction. Setting waits requests a prompt acknowledgement.
+// Broadcasts returns the broadcast records for the parts of a transaction. If waits is set, they request a prompt acknowledgement.
 //
 // Arrived lists the key groups assigned to the worker since its last transaction. They are marked active: their
-// splits may have received elements while unowned, and the watermark must not pass those during the restore.
+// splits may have received elements while unowned, and the watermark must not pass those elements during the restore.
 func (p *Plan) Broadcasts(arrived []int, parts []*Part, waits bool) (records [][]byte) {
 	for _, group := range arrived {
 		for _, s := range p.Plan.Stages {

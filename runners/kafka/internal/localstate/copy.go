@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A position is a copy's place in its changelog. The zero value is the beginning.
+// A position records how far a copy has applied its changelog. The zero value is the beginning.
 type position struct {
 	// Next is the offset after the last record.
 	Next int64
@@ -28,7 +28,7 @@ type position struct {
 
 func (p position) bytes() int64 { return int64(p.SnapshotBytes + p.Since) }
 
-// An Opener passes the contents of a snapshot in the object store to read.
+// An Opener opens a snapshot in the object store, and passes its contents to the read callback.
 type Opener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
 
 // A Copy is an exclusive lease on the local copy of a key group. The lease ends when another caller acquires it or the
@@ -42,7 +42,7 @@ type Copy struct {
 
 	position position
 	step     changelog.Assembler
-	err      error // from Append
+	err      error // the error with which Append failed
 	// gap is the reason why the copy lacks values, or nil. It then has no stored position, and waits for a snapshot.
 	gap     error
 	loading *snapshotLoad // nil unless the copy has a gap and is reading a snapshot
@@ -51,7 +51,7 @@ type Copy struct {
 // A snapshotLoad is the progress in a snapshot that fills a gap.
 type snapshotLoad struct {
 	nextPart uint64
-	partial  changelog.Entry // the beginning of a change
+	partial  changelog.Entry // an incomplete change
 	lastStep uint64          // later steps wait in the database, because they are interleaved with its records
 }
 
@@ -149,7 +149,7 @@ func (c *Copy) DiskBytes() int64 {
 // Next returns the offset of the next record that the copy needs.
 func (c *Copy) Next() int64 { return c.position.Next }
 
-// Progress returns the copy's place in the changelog. The error is the reason why the records so far are not enough to
+// Progress returns the copy's position in the changelog. The error is the reason why the records so far are not enough to
 // build the values.
 func (c *Copy) Progress() (changelog.Progress, error) { return c.position.Progress, c.gap }
 
@@ -301,7 +301,7 @@ func (w snapshotWriter) Write(p []byte) (int, error) {
 	})
 }
 
-// apply adds the changes in e to b. Unless whole is set, e may end with the beginning of a change, which it returns.
+// apply adds the changes in e to b. Unless whole is set, e may end with an incomplete change, which is returned.
 func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
 	return e.Visit(whole, func(name string, value []byte, appends bool) error {
 		key, pieces := keyOf(c.group, valueKind, name), c.position.Pieces[name]
@@ -337,7 +337,7 @@ func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest chang
 	})
 }
 
-// Recover returns the copy's values. That of a table is present but empty; see [Copy.Table].
+// Recover returns the copy's values. The value of a table is present but empty; see [Copy.Table].
 func (c *Copy) Recover() (changelog.RecoveredState, error) {
 	s := changelog.RecoveredState{Progress: c.position.Progress, Values: changelog.Values{}}
 	if c.gap != nil {

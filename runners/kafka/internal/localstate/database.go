@@ -176,7 +176,7 @@ func (db *database) get(from reader, key, dst []byte) (value []byte, found bool,
 	return append(dst, v...), true, nil
 }
 
-// entries implements backend.Entries for the keys that start with a prefix, which it removes.
+// entries implements backend.Entries for the keys that start with a prefix. It strips the prefix.
 type entries struct {
 	db      *database // nil if it holds no reference
 	it      *pebble.Iterator

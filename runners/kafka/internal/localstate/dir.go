@@ -30,7 +30,7 @@ type Options struct {
 	MemoryBytes int64
 	// OnFailure is called when the database is discarded.
 	OnFailure func(error)
-	// FS is the file system of the database; nil is the disk.
+	// FS is the file system of the database; nil means the local disk.
 	FS vfs.FS
 }
 
@@ -120,7 +120,7 @@ func (d *Dir) enter() (*database, error) {
 	return db, nil
 }
 
-// Close revokes all leases, saves the copies, and unlocks the directory. Readers that are still active delay the latter.
+// Close revokes all leases, saves the copies, and unlocks the directory. Unlocking waits for active readers.
 func (d *Dir) Close() {
 	if d == nil {
 		return
@@ -155,7 +155,7 @@ func readPosition(db *database, group int) (p position, err error) {
 	return p, err
 }
 
-// Expire removes the copies that have not been needed for longer than after.
+// Expire removes the copies that have not been needed for longer than the given duration.
 func (d *Dir) Expire(now time.Time, after time.Duration, needed func(group int) bool) {
 	if d == nil {
 		return

@@ -16,7 +16,7 @@ import (
 type batchWriter struct {
 	batch  *pebble.Batch
 	key    []byte // starts with the table's prefix
-	prefix int    // length
+	prefix int    // length of the table's prefix
 }
 
 func (w *batchWriter) prefixed(key []byte) []byte {
@@ -83,7 +83,7 @@ func (t *table) DeleteRange(start, end []byte) error { return t.writer().DeleteR
 
 func (t *table) DiscardOverlay() { t.overlay.batch = nil }
 
-// A Snapshot holds a copy's tables as of one step, while the copy moves on.
+// A Snapshot holds a copy's tables as of one step, while the copy keeps changing.
 type Snapshot struct {
 	copy     *Copy
 	snapshot *pebble.Snapshot

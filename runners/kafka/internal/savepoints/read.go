@@ -116,7 +116,7 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 	const again = "start the program once more with that state directory"
 	switch m := f.manifest; {
 	case backend.DefaultKeyGroups%groups != 0:
-		return fmt.Errorf("%d key groups cannot take over the %d of a checkpoint; set -key-groups to 1, 2, 4, 8, 16, 32, 64 or 128", groups, backend.DefaultKeyGroups)
+		return fmt.Errorf("%d key groups cannot take over the %d key groups of a checkpoint; set -key-groups to 1, 2, 4, 8, 16, 32, 64 or 128", groups, backend.DefaultKeyGroups)
 	case m.Finished || m.Draining:
 		return errors.New("its input has ended or was drained, so it cannot be resumed; use an earlier checkpoint")
 	case m.HasPartialAdvance():
@@ -172,7 +172,7 @@ func (f *LocatedCheckpoint) Import(ctx context.Context, job *blocks.Job, dir str
 
 var discardLog = slog.New(slog.DiscardHandler)
 
-// importSource implements [keygroup.ImportSource].
+// importSource implements [keygroup.ImportSource] by reading a checkpoint of the direct runner.
 type importSource struct {
 	restore  *compat.RestorePlan
 	plan     *plan.Plan

@@ -22,12 +22,12 @@ import (
 // CheckWritable returns an error if the state of that many key groups cannot be written to dir. It has no side effects.
 func CheckWritable(dir string, groups int) error {
 	if groups > backend.DefaultKeyGroups {
-		return fmt.Errorf("a checkpoint has %d key groups, and cannot hold the %d of this application", backend.DefaultKeyGroups, groups)
+		return fmt.Errorf("a checkpoint has %d key groups, and cannot hold the %d key groups of this application", backend.DefaultKeyGroups, groups)
 	}
 	return checkpoint.CheckVacant(vfs.Default, dir)
 }
 
-// Write creates a state directory with one checkpoint in dir. Export must export all key groups, in order.
+// Write creates a state directory with one checkpoint in dir. The export callback must export all key groups, in order.
 func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.ExportTarget) error) (err error) {
 	f := &exportTarget{totals: totals.ByName{}, times: map[string][]blocks.Times{}, readings: map[string][]keygroup.SourceProgress{}}
 	if f.plan, err = plan.New(p); err != nil {
@@ -56,7 +56,7 @@ func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.Ex
 	return f.store.RecordCommitted(m.ID)
 }
 
-// exportTarget implements [keygroup.ExportTarget].
+// exportTarget implements [keygroup.ExportTarget] by writing a checkpoint of the direct runner.
 type exportTarget struct {
 	plan              *plan.Plan
 	store             *checkpoint.Store

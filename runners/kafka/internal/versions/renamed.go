@@ -49,7 +49,7 @@ func (v Version) withCurrentNames(job *blocks.Job) (_ *Version, stages map[strin
 	return &v, stages, nil
 }
 
-// LatestStageName returns the name in the latest version of a stage of version i.
+// LatestStageName returns the name that a stage of version i has in the latest version.
 func LatestStageName(all []*Version, i int, name string) string {
 	for i++; i < len(all); i++ {
 		// Workers that take over concurrently may each write the same version.

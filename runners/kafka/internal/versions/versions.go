@@ -132,14 +132,14 @@ func (v *Version) StageIndex(name string) int {
 	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
 }
 
-// Coders returns the coders that decode blocks sent to a stage by an earlier version; was is the stage in that version.
+// Coders returns the coders that decode blocks sent to a stage by an earlier version. The last argument is that version's stage.
 func Coders(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
 	list := job.Coders(stage)
 	if len(list) != len(was.Inputs) {
 		return nil, fmt.Errorf("it had %d inputs, and now has %d", len(was.Inputs), len(list))
 	}
 	if was.Folded != engine.SendsAccumulators(job.Plan.Stages[stage].Head) {
-		return nil, errors.New("only one of the two versions combines elements before it sends them; LateData decides that")
+		return nil, errors.New("only one of the two versions combines elements before it sends them; this depends on the LateData option")
 	}
 	for i, c := range list {
 		var err error
@@ -201,7 +201,7 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 	return v, changes, nil
 }
 
-// setVerdict sets the verdict for a stage's state in c. Unreadable is the error from decoding its blocks, if any.
+// setVerdict sets the verdict for a stage's state in c. The unreadable argument is the error from decoding its blocks, if any.
 func setVerdict(c *runners.PlanChange, fit blocks.Compatibility, unreadable error) {
 	var refused, changed []string
 	dropped := fit.Dropped

@@ -20,7 +20,7 @@ type Calls struct {
 	AtOnce int
 	// Timeout is the context timeout of each attempt; 0 means none.
 	Timeout time.Duration
-	// Attempts is the maximum number of attempts per call; 0 means one. A [Permanent] error is not retried. Pause is
+	// Attempts is the maximum number of attempts per call; 0 means 1. A [Permanent] error is not retried. Pause is
 	// the initial backoff, which doubles after each retry, up to a minute; 0 means 100 ms. Random jitter shortens
 	// each pause by up to half, so that calls that fail together do not retry together.
 	Attempts int
@@ -47,8 +47,8 @@ func (c Calls) validate() error {
 //	prices := transforms.Async(orders, transforms.Calls{AtOnce: 50, Timeout: time.Second, Attempts: 3}, askPrice)
 //
 // If the last attempt fails, the job fails with its error, unless the transform has a [DeadLetters]. Fn must be safe
-// for concurrent use. While AtOnce calls are in progress, as many elements are queued; beyond that, the task applies
-// backpressure.
+// for concurrent use. While AtOnce calls are in progress, up to AtOnce more elements are queued; beyond that, the task
+// applies backpressure.
 //
 // If the service accepts batches, use [AsyncBatches]. If many elements make the same request, use a cache in fn; see
 // docs/guide/services.md.
@@ -165,7 +165,7 @@ type asyncSpec[T, U any] struct {
 	fn func(context.Context, []T) ([]U, error)
 }
 
-// Fuse implements engine.FusedSpec.
+// Fuse creates a task's async operator and returns its input function. It implements engine.FusedSpec.
 func (a asyncSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
 	impl := asyncFunction[T, U]{op: op, fn: a.fn, next: engine.Tee[U](outs[0])}
 	if len(outs) > 1 {

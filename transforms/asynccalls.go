@@ -35,7 +35,7 @@ type asyncCalls struct {
 	// waiting holds the calls that have not started, in input order. The last may still grow.
 	waiting       []*asyncCall
 	minHolds      []*asyncCall // waiting calls whose hold is below that of every later call, in order
-	queued        int          // elements in waiting
+	queued        int          // number of elements in the waiting calls
 	lastInputStep uint64       // scheduling step in which the last element arrived
 	// unsent holds the started calls whose results have not been emitted, in input order. retries holds the subset
 	// of single-element calls, split from a failed batch, that await a free slot.
@@ -59,7 +59,7 @@ type asyncCall struct {
 	origins  []int           // origin of each element; see engine.Op
 	hold     model.Timestamp // lowest watermark hold of the elements
 	tried    int             // attempts of this call
-	attempts int             // tried, plus the attempts of the failed batch it was split from
+	attempts int             // attempts of this call and of the failed batch it was split from
 	stop     func() bool     // cancels the backoff timer
 	err      error
 	done     bool
@@ -207,7 +207,7 @@ func (a *asyncCalls) setBusy(busy bool) {
 	}
 }
 
-// Settle implements [engine.AsyncOperator].
+// Settle emits the available results and, if all is set, waits for the rest. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Settle(all bool) {
 	for {
 		a.collectFinished()
@@ -237,10 +237,11 @@ func (a *asyncCalls) shouldWaitForInput() bool {
 	return len(a.waiting) > 0 && a.open > 0 && len(a.unsent) < a.maxCalls && a.op.StepCount() < a.lastInputStep+2
 }
 
-// Waits implements [engine.AsyncOperator].
+// Waits reports whether any results are outstanding. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Waits() bool { return len(a.unsent)+len(a.waiting) > 0 }
 
-// Outstanding implements [engine.AsyncOperator].
+// Outstanding returns the sequence numbers of the oldest and newest outstanding calls. It implements
+// [engine.AsyncOperator].
 func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
 	for _, calls := range [][]*asyncCall{a.unsent, a.waiting} {
 		if n := len(calls); n > 0 {
@@ -253,19 +254,19 @@ func (a *asyncCalls) Outstanding() (oldest, newest uint64) {
 	return oldest, newest
 }
 
-// Limits implements [engine.AsyncOperator].
+// Limits returns the timeout and attempt limits of the calls. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Limits() engine.CallLimits {
 	return engine.CallLimits{Paced: a.paced, Timeout: a.calls.Timeout, Attempts: max(1, a.calls.Attempts)}
 }
 
-// Room implements [engine.AsyncOperator]. The queue holds one full batch per call slot, so that a new call can start as
-// soon as another finishes.
+// Room returns the remaining queue capacity, in elements. It implements [engine.AsyncOperator]. The queue holds one
+// full batch per call slot, so that a new call can start as soon as another finishes.
 func (a *asyncCalls) Room() int {
 	const many = 1 << 20 // caps an unlimited batch size
 	return max(0, a.maxCalls*min(a.batchSize, many)-a.queued)
 }
 
-// Hold implements [engine.AsyncOperator].
+// Hold returns the watermark hold of the pending elements. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Hold() model.Timestamp {
 	at := model.MaxTimestamp
 	if len(a.minHolds) > 0 {
@@ -277,7 +278,7 @@ func (a *asyncCalls) Hold() model.Timestamp {
 	return at
 }
 
-// Save implements [engine.AsyncOperator].
+// Save adds the pending elements to a checkpoint. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Save(into func(origin int) any) {
 	last, list := -1, any(nil)
 	for _, calls := range [][]*asyncCall{a.unsent, a.waiting} {
@@ -292,7 +293,7 @@ func (a *asyncCalls) Save(into func(origin int) any) {
 	}
 }
 
-// Resume implements [engine.AsyncOperator].
+// Resume resubmits elements restored from a checkpoint. It implements [engine.AsyncOperator].
 func (a *asyncCalls) Resume(from any) { a.take(from) }
 
 // startCalls starts calls while slots are free. It starts a partial batch only if allowPartial is set.
@@ -409,7 +410,7 @@ func (a *asyncCalls) runAttempt(q *asyncCall) {
 		}
 		defer a.pool.Release()
 	}
-	q.err = errExited // unless invokeWithRecover returns
+	q.err = errExited // overwritten unless the function calls runtime.Goexit
 	q.err = a.invokeWithRecover(q)
 }
 

@@ -17,10 +17,10 @@ import (
 //
 //	orders := transforms.Flatten(transforms.Backfill(p, archive, stream, cutover))
 //
-// An element of history is kept if its event time is before cutover, and an element of live if it is not. The inputs
-// may therefore overlap. There is no gap if history has all events before cutover and live has all others. Cutover
-// must be a fixed time: a checkpoint taken with another one is rejected. A live element without an event time is an
-// error.
+// An element of history is kept if its event time is before cutover, and an element of live if its event time is at
+// or after cutover. The inputs may therefore overlap. There is no gap if history has all events before cutover and
+// live has all others. Cutover must be a fixed time: a checkpoint taken with a different cut-over time is rejected. A
+// live element without an event time is an error.
 //
 // The merged watermark is that of history, capped at cutover, until history is exhausted. It then advances to cutover,
 // even if live has no elements, and follows live from there. The switch makes no element late.

@@ -129,7 +129,7 @@ func (b batches[K, V]) emit(f *Firing[K], out Output[model.KV[K, []V]]) error {
 	return nil
 }
 
-// batchLimiter is the part of batches that does not depend on the types. All tasks share it.
+// batchLimiter enforces the batch limits. It is the non-generic part of batches. All tasks share it.
 type batchLimiter struct {
 	limits Batches
 	encode *coder.Untyped
@@ -143,8 +143,8 @@ type batchLimiter struct {
 // A batchSize tracks the encoded size of a batch.
 type batchSize struct {
 	Bytes int
-	Waits bool // due is set
-	// Over reports that the last value overflowed the batch. At is its timestamp and Last its size.
+	Waits bool // the due timer is set
+	// Over reports that the last value overflowed the batch. At is that value's timestamp, and Last is its size.
 	Over bool
 	At   model.Timestamp
 	Last int

@@ -167,7 +167,7 @@ func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Em
 	}
 }
 
-// emit emits the change from old to now; -1 stands for no element.
+// emit emits the change from the element at index old to the one at index now. An index of -1 means no element.
 func (c *changeBuffer[T]) emit(old, now int) {
 	var m model.Meta
 	var origin int

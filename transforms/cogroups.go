@@ -110,7 +110,7 @@ func (l *lists[A, B, C, D, E]) add(v oneOf[A, B, C, D, E]) {
 type coGroupConfig struct {
 	kind    string
 	inputs  []model.Input
-	missing bool           // the function is nil
+	missing bool           // the user's function is nil
 	values  []reflect.Type // value type of each input
 	opts    []model.Option
 }

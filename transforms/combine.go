@@ -126,7 +126,7 @@ func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.
 	return out
 }
 
-// lateDataOptions returns the option that sends dropped elements to l. It returns none if late is
+// lateDataOptions returns the option that sends dropped elements to l. It returns no options if late is
 // empty.
 //
 //go:noinline

@@ -33,8 +33,8 @@ func (t *overTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, waterma
 	}
 }
 
-// recomputeResults computes the results of the elements from the index first to end, and leaves them in now. The
-// element at the index own is new, so only it can be quarantined.
+// recomputeResults computes the results of the elements from index first to index end, and stores them in t.now. Only
+// the new element, at index own, can be quarantined.
 func (t *overTask[K, V, A, O]) recomputeResults(k *overKey[V, A, O], first, end, own int) {
 	t.op.Enter(&t.meta, &t.element)
 	t.initFrame(k, k.Elements[first].At, first)

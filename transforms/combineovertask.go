@@ -38,8 +38,8 @@ func (t *overTask[K, V, A, O]) bufferElement(k *overKey[V, A, O], at model.Times
 	}
 }
 
-// setTimer sets due for the earliest waiting element and holds the watermark there. The timer is capped at the end of
-// the global window, after which no element can arrive.
+// setTimer sets the due timer for the earliest waiting element and holds the watermark there. The timer is capped at
+// the end of the global window, after which no element can arrive.
 func (t *overTask[K, V, A, O]) setTimer(first model.Timestamp) {
 	t.due.SetWithOutput(t.s, min(first+1, model.GlobalWindow.MaxTimestamp()), first)
 }
@@ -135,7 +135,7 @@ func (t *overTask[K, V, A, O]) emit(e *overElement[V], r *overResult[O], retract
 	t.next(&t.meta, &t.out)
 }
 
-// discardBefore discards the elements earlier than before, which no future frame includes.
+// discardBefore discards the elements earlier than the given time, which no future frame includes.
 func (t *overTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.Timestamp) {
 	if t.fold.keeps == foldNone {
 		k.Fold = foldedKey[V, A]{}
@@ -150,7 +150,7 @@ func (t *overTask[K, V, A, O]) discardBefore(k *overKey[V, A, O], before model.T
 	k.removeFirst(n)
 }
 
-// scheduleCleanup sets due for the time at which no future frame includes the element with timestamp last.
+// scheduleCleanup sets the due timer to the time at which no future frame includes the element with timestamp last.
 func (t *overTask[K, V, A, O]) scheduleCleanup(last model.Timestamp) {
 	setOrClearTimer(t.due, t.s, t.over.lastIncludingTime(last).Add(t.over.Lateness)+1)
 }

@@ -26,7 +26,7 @@ func (counting[V]) Add(a int64, _ V) int64 { return a + 1 }
 func (counting[V]) Merge(a, b int64) int64 { return a + b }
 func (counting[V]) Result(a int64) int64   { return a }
 
-// OnlyCounts implements [engine.Counter].
+// OnlyCounts marks the accumulator as a plain count, which speeds up combiner lifting. It implements [engine.Counter].
 func (counting[V]) OnlyCounts() {}
 
 // Subtract implements [model.Inverter].

@@ -71,7 +71,8 @@ type deadLetterRequest struct {
 	attempts int
 }
 
-// Refuse implements [model.Request].
+// Refuse returns the construction error for a transform that does not accept DeadLetters. It implements
+// [model.Request].
 func (r deadLetterRequest) Refuse(p *model.Pipeline) error {
 	r.attach(p, nil)
 	return errors.New("this transform does not accept transforms.DeadLetters; pass the option to TryMap, Async or AsyncBatches")
@@ -156,7 +157,7 @@ type noDeadLetterError struct{ error }
 
 func (e noDeadLetterError) Unwrap() error { return e.error }
 
-// NoDeadLetter lets connectors recognize the mark.
+// NoDeadLetter is a marker method by which connectors recognize an error that must not produce a dead letter.
 func (noDeadLetterError) NoDeadLetter() {}
 
 // deadLetterSpec is the FusedSpec of a TryMap with dead letters.
@@ -165,7 +166,7 @@ type deadLetterSpec[T, U any] struct {
 	fn       func(context.Context, T) (U, error)
 }
 
-// Fuse implements engine.FusedSpec.
+// Fuse returns a task's function that maps each element or emits it as a dead letter. It implements engine.FusedSpec.
 func (d deadLetterSpec[T, U]) Fuse(op *engine.Op, outs [][]any) any {
 	next, dead := engine.CollectOutput(op, engine.Tee[U](outs[0])), engine.Tee[DeadLetter[T]](outs[1])
 	var u U

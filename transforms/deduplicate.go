@@ -15,9 +15,9 @@ import (
 //
 //	once := transforms.Deduplicate(orders, func(o Order) string { return o.ID }, 24*time.Hour)
 //
-// The period within is in event time. It starts at the emitted element's timestamp or, for a late element, at the
-// watermark on arrival. Out-of-order duplicates are dropped too. Once the watermark passes the end of the period,
-// the next element of the key is emitted however old it is, so within must cover the lateness of duplicates.
+// The period, given by within, is in event time. It starts at the emitted element's timestamp or, for a late element,
+// at the watermark on arrival. Out-of-order duplicates are dropped too. Once the watermark passes the end of the period,
+// the next element of the key is emitted however old it is, so the period must cover the lateness of duplicates.
 //
 // Deduplication is per window; to deduplicate across windows, apply it upstream of [Window]. Merging windows and
 // inputs with retractions are construction errors.
@@ -27,7 +27,7 @@ import (
 // To deduplicate for the lifetime of a window, use [Distinct]. If the timestamps are not meaningful, use
 // [DeduplicateByProcessingTime].
 //
-// State: about 200 bytes per key, for within plus up to an eighth, or until the window expires.
+// State: about 200 bytes per key, for the period plus up to an eighth of it, or until the window expires.
 func Deduplicate[T any, K comparable](c model.PCollection[T], key func(T) K, within time.Duration, opts ...model.Option) model.PCollection[T] {
 	// A timer at the element's timestamp plus within would expire a late element immediately.
 	return deduplicate(c, "Deduplicate", key, within, state.ExpireAfterEventTime, opts)
@@ -41,7 +41,7 @@ func Deduplicate[T any, K comparable](c model.PCollection[T], key func(T) K, wit
 // The output therefore depends on arrival times. While a job catches up on a backlog, hours of data arrive within
 // minutes and more elements are dropped; a replay may emit only the first element of each key.
 //
-// State: about 200 bytes per key, for within plus up to an eighth, or until the window expires.
+// State: about 200 bytes per key, for the period plus up to an eighth of it, or until the window expires.
 func DeduplicateByProcessingTime[T any, K comparable](c model.PCollection[T], key func(T) K, within time.Duration, opts ...model.Option) model.PCollection[T] {
 	return deduplicate(c, "DeduplicateByProcessingTime", key, within, state.ExpireAfterProcessingTime, opts)
 }

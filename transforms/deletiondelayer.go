@@ -22,7 +22,7 @@ type deletionDelayer[K comparable, V any] struct {
 	due   state.EventTimer
 }
 
-// cells appends the state of h to that of its operator.
+// cells appends the delayer's state cells to those of its operator.
 func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	if h == nil {
 		return others
@@ -31,7 +31,7 @@ func (h *deletionDelayer[K, V]) cells(others ...state.Cell) []state.Cell {
 	return append(others, h.queue, h.due)
 }
 
-// calls returns the calls of an operator that applies each change with process.
+// calls returns the callbacks of an operator that applies each change with process.
 func (h *deletionDelayer[K, V]) calls(s state.Scope, process func(*model.Meta, *engine.KeyedElement[K, V])) engine.KeyedCalls[K, V] {
 	calls := engine.KeyedCalls[K, V]{Process: func(m *model.Meta, e *engine.KeyedElement[K, V]) error {
 		if h == nil || !h.delayIfNeeded(s, m.Timestamp, &e.Value) {

@@ -26,8 +26,8 @@ type currentElement struct {
 	meta *model.Meta // nil when emitting is not allowed
 	v    any         // a pointer
 	err  error       // error from Emit or EmitAt
-	// If the DoFn is a Flusher (flushed), last is a copy of the latest meta, which itself is valid only during the
-	// call. given reports whether last is set.
+	// flushed is set if the DoFn is a Flusher. In that case last holds a copy of the latest element's metadata, because
+	// meta is valid only during the call. given reports whether last is set.
 	flushed, given bool
 	last           model.Meta
 }
@@ -106,10 +106,10 @@ type DoFn[T, U any] interface {
 	Process(ctx context.Context, e model.Element[T], out Output[U]) error
 }
 
-// An Instancer makes a DoFn of the same type for each task.
+// An Instancer is a DoFn that creates a separate instance of its own type for each task.
 type Instancer[T, U any] interface{ Instance() DoFn[T, U] }
 
-// An Opener is called before the first element of its task.
+// An Opener is a DoFn whose Open method is called before the first element of each task.
 type Opener interface{ Open(context.Context) error }
 
 // A Flusher is a DoFn that buffers elements and releases them in Flush. Flush is called before each checkpoint and
@@ -144,7 +144,7 @@ func Do[T, U any](c model.PCollection[T], fn func(ctx context.Context, e model.E
 }
 
 // MapElement is [Map] for a function that also sees the element's timestamp, window and
-// pane: PCollection[T] -> PCollection[U]. This one puts the start of the window into a row:
+// pane: PCollection[T] -> PCollection[U]. This example adds the window's start to each row:
 //
 //	rows := transforms.MapElement(counts, func(e model.Element[model.KV[string, int64]]) string {
 //		return fmt.Sprint(e.Window.Start, e.Value.Key, e.Value.Value)

@@ -63,7 +63,7 @@ func fuse[T, U any](f func(op *engine.Op, next engine.Emit[U]) engine.Emit[T]) e
 	return func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) }
 }
 
-// requireFunction returns an error if a function is missing.
+// requireFunction returns an error if the user's function is nil.
 //
 //go:noinline
 func requireFunction(missing bool) error {
@@ -146,7 +146,7 @@ func mayHaveMultiplePanes(s model.WindowingStrategy) bool {
 }
 
 // rejectDiscarding returns an error if c may have several Discarding panes per window. It is for transforms that
-// need all elements of a window together; what describes the consequence.
+// need all elements of a window together. The what argument describes the consequence in the error message.
 func rejectDiscarding(c model.Input, what string) error {
 	w := windowingOf(c)
 	if w == nil || normalizeStrategy(w.Strategy).Panes != 0 || !mayHaveMultiplePanes(w.Strategy) {
@@ -189,7 +189,7 @@ func preservedWindowing(c model.Input) *model.Windowing {
 	return nil
 }
 
-// windowingAfterGrouping returns the output windowing of a grouping.
+// windowingAfterGrouping returns the output windowing of an aggregation.
 func windowingAfterGrouping(c model.Input) *model.Windowing {
 	col := c.Collection()
 	if col == nil {

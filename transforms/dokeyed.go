@@ -59,8 +59,8 @@ type KeyedDoFn[K comparable, V, U any] interface {
 	Process(ctx context.Context, e *Keyed[K, V], out Output[U]) error
 }
 
-// A KeyedInstancer makes a KeyedDoFn of the same type, with the same cells, for
-// each task.
+// A KeyedInstancer is a KeyedDoFn that creates a separate instance of its own type for each task. All instances must
+// share the same state cells.
 type KeyedInstancer[K comparable, V, U any] interface {
 	Instance() KeyedDoFn[K, V, U]
 }

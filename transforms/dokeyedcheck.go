@@ -60,7 +60,7 @@ func bindCells(fn any, cells []state.Cell) (*binding.Layout, error) {
 	return binding.Bind(reflect.TypeOf(fn), cells)
 }
 
-// checkTimers returns an error if there are timers, but no method to call for them.
+// checkTimers returns an error if the DoFn declares timers but lacks the methods that handle them.
 func checkTimers(fn any, types keyedTypes, layout *binding.Layout) error {
 	var names, processing []string
 	for _, t := range layout.Timers {

@@ -95,7 +95,7 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 	}
 }
 
-// exactAddToCount adds n to the count at i, or subtracts it if sign is -1. N is less than
+// exactAddToCount adds n to the count at index i, or subtracts it if sign is -1. The value n must be less than
 // exactCarry.
 func exactAddToCount[N Number](acc []N, i int, n N, sign int64) {
 	if sign < 0 {
@@ -108,7 +108,7 @@ func exactAddToCount[N Number](acc []N, i int, n N, sign int64) {
 	acc[i+1] -= carry * exactUnit[N]()
 }
 
-// exactUnit is exactCarry as an N.
+// exactUnit returns exactCarry converted to type N.
 func exactUnit[N Number]() N {
 	n := exactCarry
 	return N(n)
@@ -184,7 +184,7 @@ func exactTrim[N Number](acc *[]N) {
 	*acc = a
 }
 
-// exactMerge adds the sum other to the sum into.
+// exactMerge merges two exact accumulators, adding other to into.
 func exactMerge[N Number](into, other *[]N) {
 	from := *other
 	if from == nil {
@@ -204,7 +204,7 @@ func exactMerge[N Number](into, other *[]N) {
 	exactTrim(into)
 }
 
-// exactCountAt returns the count at i.
+// exactCountAt returns the count stored at index i of the accumulator.
 func exactCountAt[N Number](acc []N, i int) int64 {
 	return int64(acc[i])*exactCarry + int64(acc[i+1])
 }

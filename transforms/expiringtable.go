@@ -15,10 +15,10 @@ import (
 //
 //	online := transforms.ExpiringTable(heartbeats, 5*time.Minute)
 //
-// A row is deleted when the watermark reaches its timestamp plus after. The deletion is a retraction without a
-// replacement, which removes the row from downstream aggregations and joins; [Changes] reports it as a Delete. A
-// later value for the key creates a new row. A value equal to the current one only extends the row's lifetime. If a
-// row has expired by the timestamp of the next value, it is deleted regardless of the watermark.
+// A row is deleted when the watermark reaches its timestamp plus the time to live (after). The deletion is a
+// retraction without a replacement, which removes the row from downstream aggregations and joins; [Changes] reports
+// it as a Delete. A later value for the key creates a new row. A value equal to the current one only extends the
+// row's lifetime. If a row has expired by the timestamp of the next value, it is deleted regardless of the watermark.
 //
 // A value that has already expired on arrival is dropped and counted, or sent to a [model.LateData]. The end of the
 // input deletes nothing: unexpired rows remain in the result.

@@ -71,7 +71,7 @@ func nextGridPoint(every, t model.Timestamp) model.Timestamp {
 // Linear interpolates linearly between two numbers, for use with [FillGaps]. Integers are rounded to the nearest
 // value.
 func Linear[N Number](before, after N, part float64) N {
-	if before == after { // rounding errors would change it
+	if before == after { // interpolating could introduce a rounding error
 		return before
 	}
 	at := float64(before)*(1-part) + float64(after)*part
@@ -87,13 +87,14 @@ type fillGaps[K comparable, V any] struct {
 	every, maxGap model.Timestamp
 	between       func(before, after V, part float64) V
 	ahead         timeOrderedBuffer[V]
-	last          state.Value[stamped[V]] // the last value passed, if a point may need it
-	// point holds the watermark at the next point that may need last. It fires when the watermark has
-	// passed that point or, with between, when the next value would be too far away.
+	last          state.Value[stamped[V]] // the last value that the watermark passed, if a grid point may need it
+	// point holds the watermark at the next grid point that may need the last value. It fires when the watermark has
+	// passed that grid point or, when interpolating, once no next value can arrive within MaxGap.
 	point state.EventTimer
 }
 
-// Cells lists passed before point, so that a value is applied before a grid point with the same timestamp.
+// Cells lists the buffer's timer before the point timer, so that a value is applied before a grid point with the same
+// timestamp.
 func (g *fillGaps[K, V]) Cells() []state.Cell {
 	return []state.Cell{g.last, g.ahead.values, g.ahead.passed, g.point}
 }
@@ -149,7 +150,7 @@ func (g *fillGaps[K, V]) dropUnneededValue(s state.Scope, at model.Timestamp) {
 	}
 }
 
-// emitPointsBetween calls emit for each point between last and a value at to.
+// emitPointsBetween calls emit for each grid point between the last value and the next one, whose timestamp is to.
 func (g *fillGaps[K, V]) emitPointsBetween(s state.Scope, to model.Timestamp, v V, emit func(at model.Timestamp, before V, part float64)) {
 	last, some := g.last.Lookup(s)
 	if !some || to-last.At > g.maxGap {
@@ -169,7 +170,7 @@ func (g *fillGaps[K, V]) processReadyValue(s state.Scope, at model.Timestamp, v 
 	g.scheduleNext(s, at, at)
 }
 
-// scheduleNext sets the timer for the next grid point, or clears last if no further point needs it.
+// scheduleNext sets the timer for the next grid point, or clears the last value if no further point needs it.
 func (g *fillGaps[K, V]) scheduleNext(s state.Scope, last, after model.Timestamp) {
 	at := nextGridPoint(g.every, after+1)
 	fires, until := at+1, last+g.maxGap
@@ -184,8 +185,8 @@ func (g *fillGaps[K, V]) scheduleNext(s state.Scope, last, after model.Timestamp
 	g.point.SetWithOutput(s, fires, at)
 }
 
-// emitPoint emits last at a grid point that the watermark has passed. When interpolating it emits nothing, because
-// no value arrived within MaxGap.
+// emitPoint emits the last value at a grid point that the watermark has passed. When interpolating it emits nothing,
+// because no value arrived within MaxGap.
 func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(model.Timestamp, V)) {
 	last := g.last.Get(s)
 	if g.between != nil {

@@ -131,7 +131,7 @@ func twoInputs[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(
 	return &twoInputSpec{engine.NewKeyed(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
 }
 
-// Sender implements engine.ExchangeSpec.
+// Sender returns the function that converts and shuffles the elements of one input. It implements engine.ExchangeSpec.
 func (s *twoInputSpec) Sender(op *engine.Op, port int) any {
 	return s.side(port, s.Exchange.Sender(op, port))
 }

@@ -258,7 +258,8 @@ func (r referringRows[K, F, A, B, R]) resultUpdaters(op *engine.Op, outs [][]any
 	}
 }
 
-// applyResponse returns known updated with response. It does not modify known, which is stored in state.
+// applyResponse returns the cached right rows, updated with a response. It does not modify the cache, which is stored
+// in state.
 func applyResponse[F comparable, B any](known []rightRows[F, B], response *rightRows[F, B]) []rightRows[F, B] {
 	known = slices.DeleteFunc(slices.Clone(known), func(r rightRows[F, B]) bool { return r.Key == response.Key })
 	if response.Refers {

@@ -18,7 +18,7 @@ type spreadSpec[K comparable, A any] struct {
 	hashPart func(*KeyPart[K]) uint64
 }
 
-// Fuse implements engine.FusedSpec.
+// Fuse returns a task's function that assigns each element to a part of its key. It implements engine.FusedSpec.
 func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 	next, tell := engine.Tee[model.KV[KeyPart[K], A]](outs[0]), engine.Tee[model.KV[K, partNumber]](outs[1])
 	keys := map[K]*hotKey{}
@@ -94,8 +94,8 @@ func (f *hotKeyFinder) halveCounts() {
 	f.forget(f.op.Watermark())
 }
 
-// partsOf returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to another
-// task. The hash argument hashes a part.
+// partsOf returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to a
+// different task. The hash argument hashes a part.
 func (f *hotKeyFinder) partsOf(hash func(part uint32) uint64) []uint32 {
 	_, tasks := f.op.Instance()
 	parts := []uint32{0}

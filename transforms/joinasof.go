@@ -67,7 +67,7 @@ func HistoryRetention(d time.Duration) model.Option { return model.Requesting(hi
 
 type historyRequest struct{ retention time.Duration }
 
-// Refuse implements [model.Request].
+// Refuse returns the construction error for a transform other than JoinAsOf. It implements [model.Request].
 func (historyRequest) Refuse(*model.Pipeline) error {
 	return errors.New("HistoryRetention is an option of transforms.JoinAsOf only")
 }
@@ -117,10 +117,10 @@ func extractValidity(opts []model.Option) (limit time.Duration, others []model.O
 // element finds its version however far the watermark jumps.
 type asOf[A, B any] struct {
 	waiting state.OrderedList[A]
-	// versions has at most one version from before the history retention: the first.
+	// Only the first entry of versions may be older than the history retention.
 	versions state.OrderedList[B]
 	// complete is the time from which versions has no gaps, which matters after an upgrade to a longer retention. It is
-	// declared only with a history retention. Keys that were stored without one lack it.
+	// declared only with a history retention. It is unset for keys stored by a job without one.
 	complete state.Value[model.Timestamp]
 	history  time.Duration    // how long a version is kept after its end
 	due      state.EventTimer // fires when the watermark passes the earliest waiting element
@@ -138,7 +138,7 @@ func newAsOf[A, B any](valid, history time.Duration) *asOf[A, B] {
 	}
 }
 
-// Cells lists due before replaced, so that due fires first when both are set for the same time.
+// Cells lists the due timer before the replaced timer, so that due fires first when both are set for the same time.
 func (j *asOf[A, B]) Cells() []state.Cell {
 	cells := []state.Cell{j.waiting, j.versions, j.due, j.replaced}
 	if j.history > 0 {
@@ -189,8 +189,8 @@ func (j *asOf[A, B]) isBeforeHistory(s state.Scope, at, watermark model.Timestam
 	return !known || at < since
 }
 
-// setJoinTimer sets due to just after first, because a version with the same timestamp may arrive until the watermark
-// passes it. Elements at the end of the global window are handled by onInputEnd.
+// setJoinTimer sets the due timer to just after the timestamp first, because a version with the same timestamp may
+// arrive until the watermark passes it. Elements at the end of the global window are handled by onInputEnd.
 func (j *asOf[A, B]) setJoinTimer(s state.Scope, first model.Timestamp) {
 	if first < model.GlobalWindow.MaxTimestamp() {
 		j.due.Set(s, first+1)
@@ -217,7 +217,7 @@ func (j *asOf[A, B]) versionExpiry(at model.Timestamp, b B) model.Timestamp {
 	return model.MaxTimestamp + 1
 }
 
-// scheduleNext sets replaced to the end of the first version plus the history retention.
+// scheduleNext sets the replaced timer to the end of the first version plus the history retention.
 func (j *asOf[A, B]) scheduleNext(s state.Scope) {
 	ends := model.EndOfGlobalWindow
 	n := 0
@@ -273,7 +273,7 @@ func (j *asOf[A, B]) versionSearchStart(s state.Scope, at model.Timestamp) model
 	return model.MinTimestamp
 }
 
-// joinWaitingBefore joins and removes the waiting elements with timestamps less than before.
+// joinWaitingBefore joins and removes the waiting elements whose timestamps precede the given time.
 func (j *asOf[A, B]) joinWaitingBefore(s state.Scope, before model.Timestamp, emit emitJoined[A, B]) {
 	var valid B
 	found := false

@@ -32,8 +32,8 @@ func (w Within) check() error {
 //
 // Both collections must be in the global window. Apply windows downstream.
 //
-// State: each a until the watermark is After past it, and each b until it is Before past it. Cleanup may lag by half
-// of Before plus After, or by a second, and by more if the watermark was lagging. With a state directory, the state
+// State: each a until the watermark is After past it, and each b until it is Before past it. Cleanup may lag by
+// (Before+After)/2, or by a second, and by more if the watermark was lagging. With a state directory, the state
 // may exceed memory.
 func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
 	hash, err := hashOf[K]()
@@ -126,8 +126,8 @@ func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at model.Timesta
 	}
 }
 
-// releaseLefts removes the left elements earlier than before and emits the unmatched ones. now is the time of the
-// timer that fired.
+// releaseLefts removes the left elements whose timestamps precede the before argument, and emits the unmatched ones.
+// The now argument is the time of the timer that fired.
 func (j *joinWithin[A, B]) releaseLefts(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
 	var none B
 	for at, a := range j.lefts.unmatched.Range(s, model.MinTimestamp, before) {

@@ -47,7 +47,7 @@ func (w *intervalJoinSide[T]) add(s state.Scope, at model.Timestamp, v T, matche
 	}
 }
 
-// markMatched marks the elements in [from, to) as matched by moving them to kept.
+// markMatched marks the elements in [from, to) as matched by moving them to the kept list.
 func (w *intervalJoinSide[T]) markMatched(s state.Scope, from, to model.Timestamp) {
 	if !w.outer {
 		return
@@ -76,15 +76,15 @@ func (w *intervalJoinSide[T]) earliestTimestamp(s state.Scope) (at model.Timesta
 	return at, ok
 }
 
-// resetTimer sets done for the earliest element.
+// resetTimer sets the cleanup timer (done) for the earliest element.
 func (w *intervalJoinSide[T]) resetTimer(s state.Scope) {
 	if first, ok := w.earliestTimestamp(s); ok {
 		w.setTimerFor(s, first)
 	}
 }
 
-// setTimerFor sets done to just after the last possible match of an element with timestamp at. Elements that can
-// match until the end of the global window are handled by onInputEnd.
+// setTimerFor sets the cleanup timer to just after the last possible match of an element with timestamp at. Elements
+// that can match until the end of the global window are handled by onInputEnd.
 func (w *intervalJoinSide[T]) setTimerFor(s state.Scope, at model.Timestamp) {
 	if last := at.Add(w.reach); last < model.GlobalWindow.MaxTimestamp() {
 		w.done.Set(s, last+1)

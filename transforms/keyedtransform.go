@@ -68,7 +68,7 @@ func requireUnwindowed(c model.Input, what string) error {
 	return err
 }
 
-// inputEnded reports whether the input of a call in the global window has ended.
+// inputEnded reports whether the input has ended. The current callback must be in the global window.
 func inputEnded(s state.Scope) bool { return state.Expiry(s) < model.EndOfGlobalWindow }
 
 // checkDuration returns an error if d is less than the resolution of a timestamp. The what argument names the

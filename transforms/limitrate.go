@@ -48,7 +48,7 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 	return model.Add1[T](c.Pipeline(), d)
 }
 
-// A rateLimiter is a rate limiter that admits one caller per interval. All tasks share it.
+// A rateLimiter admits one caller per interval. All tasks share it.
 type rateLimiter struct {
 	every time.Duration
 	mu    sync.Mutex

@@ -148,8 +148,8 @@ func (m *patternMatcher) save(s state.Scope, progress state.Value[patternState],
 	progress.Set(s, *st)
 }
 
-// setTimer sets due for a waiting value, unless it is already set earlier. If the state was written for a different
-// pattern, the timer's time is unknown and it is always set.
+// setTimer sets the due timer for a waiting value, unless the timer is already set earlier. If the state was written
+// for a different pattern, the timer's time is unknown, so the timer is always set.
 func (p *patternSteps) setTimer(s state.Scope, progress state.Value[patternState], due state.EventTimer, at model.Timestamp) {
 	if st, some := progress.Lookup(s); some {
 		if st.Pattern == p.id && p.deadline(&st) <= at {

@@ -30,7 +30,7 @@ func addMirroring(c model.Input, edge rowAdapter, s any, opts []model.Option) (l
 
 // restateConfig configures [addRestatedRows].
 type restateConfig struct {
-	oneTask   bool // the changes of different keys keep their order, too
+	oneTask   bool // route all keys to one task, to preserve the order across keys
 	perWindow bool // rows of different windows are independent, as in the output of Changes
 }
 
@@ -132,7 +132,7 @@ type changeEncoder struct {
 	encode    *coder.Untyped
 	key       appendKey
 	perWindow bool              // the window is part of the key
-	gathers   *singleTaskRouter // nil if all tasks share the keys
+	gathers   *singleTaskRouter // nil if the keys are distributed across all tasks
 	next      engine.Emit[model.KV[string, loggedChange]]
 	scratch   []byte
 }
@@ -172,7 +172,7 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 	l.next(&model.Meta{Timestamp: m.Timestamp, Window: model.GlobalWindow, Pane: model.NoPane}, &kv)
 }
 
-// remainingRows is the keyedTransform that passes changes on, and restates the row that a deletion leaves.
+// remainingRows is the keyedTransform that forwards changes and, after a deletion, re-emits the key's remaining row.
 //
 // Invariant: if a key has any rows, the rows cell is not empty.
 type remainingRows struct {
@@ -252,8 +252,8 @@ func (r remainingRows) apply(s state.Scope, c *loggedChange) (latest writtenRow)
 	return latest
 }
 
-// maxSearchedRows limits the overflow rows that are searched for a row whose value has changed in an upgrade. Rows from before the
-// state existed cause the same search, so it must stay cheap.
+// maxSearchedRows limits the overflow rows that are searched for a row whose value has changed in an upgrade. Rows
+// written before this state existed trigger the same search, so the search must stay cheap.
 const maxSearchedRows = 1024
 
 // findReplaced returns the index in rows of the row that old refers to. An overflow row is removed

@@ -81,7 +81,7 @@ func (o orderByTime[K, V]) OnWindowExpiration(_ context.Context, f *Firing[K], o
 
 // emit emits and removes the values with timestamp at.
 func (o orderByTime[K, V]) emit(f *Firing[K], at model.Timestamp, out Output[model.KV[K, V]]) {
-	values := make([]V, 0, 4) // on the stack
+	values := make([]V, 0, 4) // small enough to be allocated on the stack
 	for _, v := range o.waiting.Range(f, at, at+1) {
 		values = append(values, v)
 	}

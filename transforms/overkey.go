@@ -65,8 +65,8 @@ func (k *overKey[V, A, O]) removeFirst(n int) {
 	k.Fold.First = max(0, k.Fold.First-n)
 }
 
-// withoutFirst removes the first n elements of s. It moves the others only if they are fewer, or would keep much
-// more memory than they need.
+// withoutFirst removes the first n elements of s. It moves the remaining elements only if they are fewer than those
+// removed, or would otherwise retain much more memory than they need.
 func withoutFirst[T any](s []T, n int) []T {
 	rest := s[n:]
 	most := 4*len(rest) + 1024

@@ -41,7 +41,7 @@ func Partition[T any](c model.PCollection[T], n int, part func(T) int, opts ...m
 
 type partition[T any] struct{ part func(T) int }
 
-// Fuse implements engine.FusedSpec.
+// Fuse returns a task's function that routes each element to its output. It implements engine.FusedSpec.
 func (s partition[T]) Fuse(op *engine.Op, outs [][]any) any {
 	nexts := make([]engine.Emit[T], len(outs))
 	for i := range outs {

@@ -26,7 +26,7 @@ type patternStep struct {
 	err       error
 }
 
-// add adds a step.
+// add validates a step and appends it to the pattern.
 func (p *patternSteps) add(name string, minCount, maxCount int, next, not bool) {
 	s := patternStep{name: name, min: minCount, max: maxCount, next: next, not: not}
 	switch {
@@ -84,7 +84,7 @@ func (p *patternSteps) indexOfStep(name string) int {
 type patternState struct {
 	// Pattern is the id of the patternSteps that produced Runs.
 	Pattern uint64
-	// First is the number of the first value that is kept. Times has the timestamps from there on.
+	// First is the number of the first value that is kept. Times holds the timestamps of the kept values.
 	First int64
 	Times []model.Timestamp
 	// Fed is the number of the next value to feed to the partial matches.
@@ -134,7 +134,7 @@ func (p *patternPath) assignValue(step int, n int64) {
 	p.Taken = append(p.Taken, patternRange{step, n, n + 1})
 }
 
-// end returns the number after the last value.
+// end returns the sequence number that follows the path's last value.
 func (p *patternPath) end() int64 { return p.Taken[len(p.Taken)-1].To }
 
 // lastValueOfStep returns the last value that a step matched.

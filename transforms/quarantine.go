@@ -2,7 +2,7 @@ package transforms
 
 // A runner that quarantines poison elements classifies errors by these methods.
 
-// NotCausedByElement marks the error as not caused by the element.
+// NotCausedByElement prevents the runner from quarantining the element, which did not cause the error.
 func (noDeadLetterError) NotCausedByElement() {}
 
 // NotCausedByElement marks the error as not attributable to a single element.

@@ -48,7 +48,7 @@ func keyOf(t reflect.Type) appendKey {
 // A rowFusedSpec is the FusedSpec of a transform that accesses its rows through a rowAdapter.
 type rowFusedSpec func(op *engine.Op, outs [][]any) any
 
-// Fuse implements engine.FusedSpec.
+// Fuse returns a task's function that processes the rows. It implements engine.FusedSpec.
 func (f rowFusedSpec) Fuse(op *engine.Op, outs [][]any) any { return f(op, outs) }
 
 // rowWindows is the windowing of encoded rows. Each row carries its original window, because it may replace a row of
@@ -85,7 +85,7 @@ func decodedRows[V any](rows model.PCollection[V], edge rowAdapter, traits model
 		Spec: rowFusedSpec(func(op *engine.Op, outs [][]any) any {
 			next := edge.give(outs[0])
 			return engine.Emit[V](func(m *model.Meta, r *V) {
-				v := reflect.New(edge.typ).Interface() // the previous one may have been retained
+				v := reflect.New(edge.typ).Interface() // a consumer may have retained the previous value
 				if err := decode(r, v); err != nil {
 					op.Fail(m, nil, err)
 					return

@@ -24,7 +24,8 @@ func hasOneRowPerKey(c model.Input) bool {
 	return overall
 }
 
-// hasUniqueKeys reports whether c has at most one present row for each key in each window, and whether it is [hasOneRowPerKey].
+// hasUniqueKeys reports whether c has at most one current row for each key in each window, and whether c also
+// satisfies [hasOneRowPerKey].
 func hasUniqueKeys(c model.Input) (perWindow, overall bool) {
 	deletes := false
 	for col := c.Collection(); col != nil; {
@@ -43,7 +44,7 @@ func hasUniqueKeys(c model.Input) (perWindow, overall bool) {
 		}
 		col = n.Inputs[0]
 		if n.Traits.Rewindows && normalizeStrategy(col.Windowing.Strategy).Windows != nil {
-			return false, false // rows of several windows may now be in one
+			return false, false // rows from several windows may now share one window
 		}
 	}
 	return true, true

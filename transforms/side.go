@@ -98,7 +98,8 @@ func AsSingleton[T any](c model.PCollection[T]) Side[T] {
 	})
 }
 
-// AsSingletonOr is like [AsSingleton], but yields none for an empty window: PCollection[T], T -> Side[T].
+// AsSingletonOr is like [AsSingleton], but yields the default value none for an empty window:
+// PCollection[T], T -> Side[T].
 //
 // State: as for AsSingleton.
 func AsSingletonOr[T any](c model.PCollection[T], none T) Side[T] {
@@ -186,8 +187,8 @@ func asSide[E, Q any, C engine.SideContents, S any](c model.PCollection[E], kind
 	return Side[S]{sideCollections{leaf}, view}
 }
 
-// newSideCollection validates c as a side input and configures its storage in in. After a construction error, the
-// result's input is the placeholder argument none.
+// newSideCollection validates c as a side input and configures its storage in the in argument. After a construction
+// error, the result's input is the placeholder argument none.
 //
 //go:noinline
 func newSideCollection(c model.Input, kind string, err error, element reflect.Type, in *engine.SideInput, none model.Input) sideCollection {
@@ -311,7 +312,7 @@ func checkSideInputWindowing(c model.Input, kind string) error {
 	return nil
 }
 
-// panesOf makes each pane of c one element.
+// panesOf collects the elements of each pane of c into one slice element.
 func panesOf[E any](c model.PCollection[E], kind string) (out model.PCollection[[]E]) {
 	inScope(c, kind, nil, func() {
 		keyed := mapKind(c, "WithVoidKey", func(v E) model.KV[struct{}, E] { return model.KV[struct{}, E]{Value: v} }, nil)
@@ -336,7 +337,7 @@ func (s sideCollections) inputs() (ins []model.Input) {
 	return ins
 }
 
-// detail lists the views of s.
+// detail lists the side-input views of s for the plan.
 func (s sideCollections) detail() string {
 	var kinds []string
 	for _, l := range s {

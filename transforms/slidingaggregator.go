@@ -15,8 +15,8 @@ import (
 // One type handles all combiners, because an interface would make Go instantiate each method several times.
 type slidingAggregator[V, A, O any] struct {
 	by      model.Combiner[V, A, O]
-	inverse model.Inverter[V, A]    // nil unless by is an Inverter
-	exact   engine.Retracting[V, O] // zero unless by is an engine.Retractor
+	inverse model.Inverter[V, A]    // nil unless the combiner is an Inverter
+	exact   engine.Retracting[V, O] // zero unless the combiner is an engine.Retractor
 	keeps   foldMode                // kind of accumulator stored per key, if any
 	now     *V                      // input of the combiner, for error messages
 	end     int                     // index after the last element of the range

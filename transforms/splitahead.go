@@ -42,7 +42,7 @@ func SplitAhead[T any](c model.PCollection[T], d time.Duration, opts ...model.Op
 
 type splitAhead[T any] time.Duration
 
-// Fuse implements engine.FusedSpec.
+// Fuse returns a task's function that routes each element by its timestamp. It implements engine.FusedSpec.
 func (s splitAhead[T]) Fuse(op *engine.Op, outs [][]any) any {
 	rest, ahead := engine.Tee[T](outs[0]), engine.Tee[T](outs[1])
 	return engine.Emit[T](func(m *model.Meta, v *T) {

@@ -71,7 +71,7 @@ func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], 
 	return as, bs
 }
 
-// requireSinglePane returns an error if the windows of the cs may merge, or may have several panes.
+// requireSinglePane returns an error if the windows of the collections may merge, or may have several panes.
 func requireSinglePane(cs ...model.Input) error {
 	for _, c := range cs {
 		if w := windowingOf(c); w != nil && !engine.EmitsSinglePane(w) {

@@ -28,8 +28,8 @@ func isTable(s model.WindowingStrategy) bool {
 	return reflect.DeepEqual(normalizeStrategy(s), normalizeStrategy(tableWindows))
 }
 
-// tableInputError returns the error of a transform that does not accept a table. cannot is the reason, and instead
-// an optional further remedy.
+// tableInputError returns the error of a transform that does not accept a table. The cannot argument is the reason,
+// and the instead argument is an optional further remedy.
 func tableInputError(table *model.Windowing, cannot, instead string) error {
 	return fmt.Errorf("input is a table (created at %v), whose updates retract old rows, and %s; pass the table's input stream, or its changelog from transforms.Changes%s", table.Site, cannot, instead)
 }

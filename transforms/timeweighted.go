@@ -64,7 +64,7 @@ func (l *lasting) advance(to model.Timestamp) {
 	l.At = to
 }
 
-// Cells lists passed before step, so that a value at the last instant of an interval is included in it.
+// Cells lists the buffer's timer before the step timer, so that an interval includes a value at its last instant.
 func (w *timeWeighted[K, N]) Cells() []state.Cell {
 	return []state.Cell{w.ahead.values, w.sum, w.ahead.passed, w.step}
 }

@@ -99,7 +99,7 @@ func (t upsertTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[
 	}
 }
 
-// rowOfPointer returns the row with the value itself. A deletion has the zero value, which is never encoded.
+// rowOfPointer converts a row of *V to a row of V. A deletion has the zero value, which is never encoded.
 func rowOfPointer[V any](r tableRow[*V]) tableRow[V] {
 	row := tableRow[V]{At: r.At, Said: r.Said, Pane: r.Pane}
 	if r.Value != nil {

@@ -14,11 +14,11 @@ import (
 //	orders = transforms.Wait(orders, customers) // so that each order finds its customer in the database
 //
 // Windows are mapped as for a [Side]: if both collections have the same windows, an element waits for its own. A
-// window is complete when the watermark of the collection on reaches its end, regardless of late data and triggers.
+// window is complete when the awaited collection's watermark reaches its end, regardless of late data and triggers.
 //
-// To wait for a write, on must be the output of the writing transform, such as a [ParDo] or [Async].
+// To wait for a write, await the output of the writing transform, such as a [ParDo] or [Async].
 //
-// State: the waiting elements, in memory; they hold the watermark. No elements of on are stored.
+// State: the waiting elements, in memory; they hold the watermark. The awaited collection is not stored.
 func Wait[T, S any](c model.PCollection[T], on model.PCollection[S], opts ...model.Option) (out model.PCollection[T]) {
 	if err := checkWaitable(on); err != nil {
 		return model.Add1[T](c.Pipeline(), model.Definition{Kind: "Wait", Inputs: inputList(c, on), Err: err, Options: opts})

@@ -118,7 +118,7 @@ func mergeComposite(c *model.TriggerContext, from []model.TriggerCell) {
 		if cell.Finished {
 			c.Reset()
 		}
-		cell.Count += max(was.Count, 1) // nonzero marks that a source window has been merged
+		cell.Count += max(was.Count, 1) // a nonzero Count records that a source window has been merged
 		mergeSubtriggers(c, from)
 		return
 	}

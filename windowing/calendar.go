@@ -146,13 +146,13 @@ type calendarWindowCache struct {
 	offset time.Duration
 	// recent is a direct-mapped cache of windows, indexed by the hour of the timestamp.
 	recent [256]atomic.Pointer[model.Window]
-	// next is another calendar of the same zone and unit, with another offset.
+	// next is the cache for the same zone and unit with a different offset.
 	next atomic.Pointer[calendarWindowCache]
 }
 
-// calendars holds the few calendars in use, by unit and zone. latest holds the most recently used one of each unit.
+// calendars holds the few window caches in use, by unit and zone. latest holds each unit's most recently used cache.
 var (
-	calendars [3]sync.Map // from *time.Location to *calendar
+	calendars [3]sync.Map // from *time.Location to *calendarWindowCache
 	latest    [3]atomic.Pointer[calendarWindowCache]
 )
 
@@ -191,7 +191,7 @@ func (c *calendarWindowCache) computeWindow(t model.Timestamp) model.Window {
 	y, m, d := t.Time().In(c.zone).Date()
 	switch c.unit {
 	case week:
-		d -= (int(t.Time().In(c.zone).Weekday()) + 6) % 7 // to Monday
+		d -= (int(t.Time().In(c.zone).Weekday()) + 6) % 7 // go back to Monday
 	case month:
 		d = 1
 	}

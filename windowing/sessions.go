@@ -33,7 +33,7 @@ func (s Sessions) String() string { return fmt.Sprintf("sessions(%v)", s.Gap) }
 // MergeWindows implements [model.MergingWindowFn].
 func (Sessions) MergeWindows(windows, into []model.Window) { MergeOverlapping(windows, into) }
 
-// MergesOverlapping implements [model.OverlapMerging].
+// MergesOverlapping declares that exactly the overlapping windows merge. It implements [model.OverlapMerging].
 func (Sessions) MergesOverlapping() {}
 
 // MergeOverlapping merges windows that overlap, directly or transitively. A [model.MergingWindowFn] can use it as

@@ -79,7 +79,7 @@ type Config struct {
 
 // Saved holds a job's checkpoint statistics.
 type Saved struct {
-	Checkpoints int64 // on Kafka: transactions
+	Checkpoints int64 // the number of transactions on the Kafka runner
 	// LongestPause is the longest time that a checkpoint blocked a task.
 	LongestPause time.Duration
 	StateBytes   int64

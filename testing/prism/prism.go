@@ -17,12 +17,12 @@ import (
 func Start(ctx context.Context) (endpoint string, err error) {
 	client, err := prism.CreateJobServer(ctx, prism.Options{})
 	if err != nil {
-		return "", fmt.Errorf("prism: starting the engine: %w", err)
+		return "", fmt.Errorf("prism: starting the job service: %w", err)
 	}
 	// Prism chooses its own port, and reveals it in the response to Prepare.
 	r, err := client.Prepare(ctx, &jobpb.PrepareJobRequest{JobName: "address", Pipeline: &pipepb.Pipeline{Components: &pipepb.Components{}}})
 	if err != nil {
-		return "", fmt.Errorf("prism: asking for its address: %w", err)
+		return "", fmt.Errorf("prism: querying the job service address: %w", err)
 	}
 	return r.GetArtifactStagingEndpoint().GetUrl(), nil
 }

@@ -97,12 +97,12 @@ func (k *keyState) applyStep(s Step) {
 	k.wm = max(k.wm, s.Watermark)
 }
 
-// eventDeadlines returns the event times at which l must be evaluated.
+// eventDeadlines returns the event times at which window l must be evaluated.
 func (k *keyState) eventDeadlines(l *openWindow) []model.Timestamp {
 	return []model.Timestamp{l.End, k.strategy.Expiry(l.Window)}
 }
 
-// processingDeadlines returns the processing times that l's trigger waits for.
+// processingDeadlines returns the processing times that the trigger of window l waits for.
 func (k *keyState) processingDeadlines(l *openWindow) []model.Timestamp {
 	if isTriggerFinished(k.strategy.Trigger, l.history) {
 		return nil
@@ -219,7 +219,7 @@ func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 	return l
 }
 
-// evaluate fires l's trigger if it is ready, and closes l if it has expired.
+// evaluate fires the trigger of window l if it is ready, and closes the window if it has expired.
 func (k *keyState) evaluate(l *openWindow) {
 	t := k.strategy.Trigger
 	expired := k.strategy.Expiry(l.Window) <= k.wm
@@ -257,12 +257,12 @@ func (k *keyState) isDisposable(l *openWindow) bool {
 	return len(l.history.paneContents(k.strategy.Panes)) == 0 && (k.isRow(l) || renews && len(l.history.unretractedPanes()) == 0 && (len(l.history.unemittedElements()) == 0 || !k.awaitsTime(l)))
 }
 
-// awaitsTime reports whether l's trigger waits for a future processing time.
+// awaitsTime reports whether the trigger of window l waits for a future processing time.
 func (k *keyState) awaitsTime(l *openWindow) bool {
 	return slices.ContainsFunc(k.processingDeadlines(l), func(at model.Timestamp) bool { return at > k.now })
 }
 
-// isRow reports whether l is a table row. A row is not re-emitted if only its timestamp changes.
+// isRow reports whether window l represents a table row. A row is not re-emitted if only its timestamp changes.
 func (k *keyState) isRow(l *openWindow) bool {
 	_, always := k.strategy.Trigger.(triggers.Always)
 	return always && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
@@ -280,7 +280,7 @@ func (k *keyState) hasPendingPane(l *openWindow) bool {
 		slices.ContainsFunc(l.history.unretractedPanes(), func(p Pane) bool { return p.Window != l.Window })
 }
 
-// emitPane emits l's next pane, preceded by retractions of the panes that it replaces.
+// emitPane emits the next pane of window l, preceded by retractions of the panes that it replaces.
 func (k *keyState) emitPane(l *openWindow, last bool) {
 	s, mode := l.history, k.strategy.Panes
 	p := Pane{

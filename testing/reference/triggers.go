@@ -88,7 +88,7 @@ func finishState(t model.Trigger, s history) (yes, byEnd bool) {
 	return yes, false
 }
 
-// wasFinalFiring reports whether the last firing in s was t's last.
+// wasFinalFiring reports whether the latest firing in history s finished trigger t.
 func wasFinalFiring(t model.Trigger, s history) bool {
 	switch t.(type) {
 	case triggers.AfterCount, triggers.AfterProcessingTime, triggers.AfterSynchronizedProcessingTime, triggers.AfterAll, triggers.AfterAny:

@@ -134,7 +134,7 @@ func readFile(fs vfs.FS, path string) []byte {
 	return b
 }
 
-// writeDurableFile writes a durable file. The caller syncs its directory.
+// writeDurableFile writes and syncs a file. The caller syncs its directory.
 func writeDurableFile(fs vfs.FS, path string, b []byte) {
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 	must(err)

@@ -55,8 +55,8 @@ const (
 // pebbleDir is Pebble's directory. Only the process that writes it reads it.
 const pebbleDir = stateDir + "/live/"
 
-// beforeOperation counts an operation and decides whether it fails. The part result is the percentage of a write that
-// completes before the error.
+// beforeOperation counts an operation and decides whether it fails. The result named part is the percentage of a
+// write that completes before the error.
 func (d *simulatedDisk) beforeOperation(what, path string, kind opKind) (part int, err error) {
 	if d.dead {
 		return 0, errCrashed

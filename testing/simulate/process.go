@@ -24,7 +24,7 @@ const stateDir = "/state"
 type process struct {
 	number                      int
 	disk                        *simulatedDisk
-	events                      []event // future events at steps
+	events                      []event // future events that occur at scheduling steps
 	trace                       *trace
 	tasks                       int
 	limits                      env.Limits
@@ -88,7 +88,7 @@ func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t 
 	return l
 }
 
-// run runs the pipeline until it finishes or the process terminates. If saved is set, the job has a state directory.
+// run runs the pipeline until it finishes or the process terminates. If saved is true, the job has a state directory.
 func (l *process) run(build func(*model.Pipeline), saved bool) (err error) {
 	err = errors.New("user code exited its goroutine, as t.FailNow does; return an error instead")
 	done := make(chan struct{})

@@ -60,7 +60,7 @@ func (k eventKind) String() string { return kinds[k] }
 // An event is a fault or other action scheduled in one simulated process.
 type event struct {
 	process int
-	// at is the number of the step or operation at which it happens, counted from 1.
+	// at is the 1-based number of the scheduling step or disk operation at which the event occurs.
 	at   int
 	kind eventKind
 	a, b int

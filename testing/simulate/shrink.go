@@ -2,7 +2,7 @@ package simulate
 
 import "slices"
 
-// maxReplays limits how long shrinking takes.
+// maxReplays limits the number of replays used to minimize a failing schedule.
 const maxReplays = 1000
 
 // shrinkSchedule minimizes a failing schedule. While the schedule still fails, it removes whole processes, then single

@@ -45,10 +45,10 @@ var _ interface {
 // Bounded implements [source.Source].
 func (s Stream[T]) Bounded() bool { return s.Ends }
 
-// Concurrent implements [source.Concurrent].
+// Concurrent makes the runner read all splits at once. It implements [source.Concurrent].
 func (s Stream[T]) Concurrent() {}
 
-// IdleAfter implements [source.Idling].
+// IdleAfter returns the idle timeout of a split. It implements [source.Idling].
 func (s Stream[T]) IdleAfter() time.Duration { return s.Idle }
 
 func (s Stream[T]) partitions() int {
@@ -76,7 +76,7 @@ func (s Stream[T]) Open(_ context.Context, split source.Split) (source.Reader[T]
 	i, err := strconv.Atoi(split.ID)
 	n, perr := strconv.Atoi(string(split.Position))
 	if err != nil || perr != nil || i < 0 || n < 0 || i >= s.partitions() {
-		return nil, fmt.Errorf("simulate.Stream: the position %q of split %q was not made by simulate.Stream", split.Position, split.ID)
+		return nil, fmt.Errorf("simulate.Stream: the position %q of split %q is not a valid simulate.Stream position", split.Position, split.ID)
 	}
 	r := &streamReader[T]{stream: s, split: i, next: n}
 	for j := i; j < len(s.Events); j += s.partitions() {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A trace logs the events of a replay in the test's output. The nil trace logs nothing.
+// A trace logs the events of a replay in the test's output. A nil value logs nothing.
 type trace struct{ t testing.TB }
 
 var discardLogger = slog.New(slog.DiscardHandler)

@@ -59,10 +59,10 @@ func toUntypedPlace[T any](p Place[T]) untypedPlace {
 	}
 }
 
-// writerOf returns a writer that passes each element to w through v.
+// writerOf returns a writer that copies each element into *v and passes v to w.
 func writerOf[T any](w sink.Writer[T], v *T) writer {
 	u := writer{untypedWriter: w, write: func(ctx context.Context, element any, m *model.Meta) error {
-		*v, _ = element.(T) // not ok for a nil interface
+		*v, _ = element.(T) // the assertion fails for a nil interface value
 		return w.Write(ctx, v, m)
 	}}
 	if all, ok := w.(sink.AllWriter[T]); ok {

@@ -76,7 +76,7 @@ func (r *checkedReader) readBatchWith(read readFunc, n int) error {
 		return fmt.Errorf("the split continues after %s, which is more than expected for the whole source", plural.Of(r.maxElements, "element"))
 	}
 	r.ended = status.Done
-	_, clocked := source.As[source.Clocked](r.untypedReader) // its clock does not advance
+	_, clocked := source.As[source.Clocked](r.untypedReader) // a Clocked reader's clock does not advance in this test
 	if waits := got == 0 && status.ResumeAfter > 0; waits && r.src.Bounded() && !clocked {
 		if err := r.waitForResume(status.ResumeAfter); err != nil {
 			return err
@@ -110,9 +110,9 @@ func (r *checkedReader) checkStatus() error {
 	case p.Total > 0 && p.Done > p.Total:
 		return fmt.Errorf("after %s, Progress is %d of %d", plural.Of(len(r.read), "element"), p.Done, p.Total)
 	case r.ended && p.Total > 0 && p.Done != p.Total:
-		return fmt.Errorf("the split is done, and Progress is %d of %d", p.Done, p.Total)
+		return fmt.Errorf("the split is done, but Progress is %d of %d", p.Done, p.Total)
 	case r.ended && at.Size != 0:
-		return fmt.Errorf("the split is done, and the Size of its Position is %d", at.Size)
+		return fmt.Errorf("the split is done, but the Size of its Position is %d, want 0", at.Size)
 	case at.ID != r.id:
 		return fmt.Errorf("after %s, Position refers to split %q, but the reader was opened for %q", plural.Of(len(r.read), "element"), at.ID, r.id)
 	}
@@ -181,7 +181,7 @@ func (r *checkedReader) trySplit(fraction float64) (residual source.Split, ok bo
 	residual, ok, err = s.TrySplit(fraction)
 	switch {
 	case err != nil:
-		return residual, false, fmt.Errorf("cutting: %w", err)
+		return residual, false, fmt.Errorf("TrySplit: %w", err)
 	case ok && residual.ID == r.id:
 		return residual, false, fmt.Errorf("TrySplit: the residual reuses the ID of the original split, %q", r.id)
 	case !ok && !reflect.DeepEqual(before, r.Position()):

@@ -10,7 +10,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// fractions are the arguments of TrySplit.
+// fractions are the split fractions that the checks pass to TrySplit.
 var fractions = []float64{0, 0.25, 0.5, 0.75, 0.999}
 
 // A resumePoint is a reader position, with the watermark and the number of elements read at that position.
@@ -71,7 +71,7 @@ func (c *checker) checkZeroRead(s source.Split) error {
 	return r.close()
 }
 
-// resume opens a reader at p. It checks its elements against those of the whole split.
+// resume opens a reader at p and compares the reader's elements with those of the whole split.
 func (c *checker) resume(p resumePoint, whole []element) error {
 	r, err := c.open(p.split)
 	if err != nil {

@@ -71,7 +71,7 @@ func (s *captureSpec) begin(o *jobResult) { s.recording.begin(o) }
 func (k *Captured[T]) Elements() []Fired[T] {
 	var fired []Fired[T]
 	for _, e := range k.recording.elements() {
-		v, _ := e.Value.(T) // a nil interface has no type
+		v, _ := e.Value.(T) // the assertion fails for a nil interface value
 		fired = append(fired, Fired[T]{model.Element[T]{Meta: e.Meta, Value: v}, e.Step})
 	}
 	return fired

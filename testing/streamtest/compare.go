@@ -26,7 +26,7 @@ var Exactly cmp.Option = exactly{}
 
 type exactly struct{ cmp.Options }
 
-// newValueComparer returns the equality of a Capture with these options.
+// newValueComparer returns the comparer for a Capture with the given options.
 func newValueComparer(t reflect.Type, opts []cmp.Option) valueComparer {
 	e := valueComparer{valueType: t, defaultsOnly: len(opts) == 0}
 	exact, messages := false, false

@@ -73,7 +73,7 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 	k.recording.wantDrops(t, reflect.TypeFor[Drop[T]](), wanted, got)
 }
 
-// wantDrops asserts that got equals want. The of argument is the original Drop type.
+// wantDrops asserts that got equals want. The argument named of is the caller's Drop type.
 func (k *recording) wantDrops(t testing.TB, of reflect.Type, want, got []Drop[any]) {
 	t.Helper()
 	if !k.requireRun(t) {
@@ -190,7 +190,7 @@ func (k *recording) explainDropped(want, got int64) string {
 type transformDrops struct {
 	transform  string
 	elements   int64
-	windowless bool // otherwise they were too late
+	windowless bool // the elements had no window; if false, they were too late
 }
 
 // upstreamDrops returns the drop counts of the transforms upstream of the Capture.

@@ -37,7 +37,7 @@ func WantErrorAs[E error](t testing.TB, p *model.Pipeline, opts ...Option) (foun
 	return found
 }
 
-// wantError runs p and fails the test unless p fails with an error that satisfies the predicate is.
+// wantError runs p and fails the test unless p fails with an error for which the predicate argument returns true.
 func wantError(t testing.TB, p *model.Pipeline, what string, is func(error) bool, opts []Option) error {
 	t.Helper()
 	out, err := runPipeline(t, p, opts)

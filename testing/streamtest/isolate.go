@@ -23,7 +23,7 @@ type Isolated struct {
 	run    *engine.Isolated
 	output isolatedOutput
 	key    reflect.Value
-	// watermark and now are the latest times of the steps.
+	// watermark and now are the current input watermark and processing time.
 	watermark, now model.Timestamp
 	step           string // describes the last step
 }
@@ -130,7 +130,7 @@ func sortedLines(panes []Traced) string {
 	return cmp.Or(strings.Join(lines, "\n\t"), "none")
 }
 
-// begin starts a step. The previous one must have no unasserted panes.
+// begin starts a step. All panes of the previous step must have been checked with Want.
 func (s *Isolated) begin(format string, args ...any) {
 	s.t.Helper()
 	s.Want()

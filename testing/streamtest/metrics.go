@@ -22,7 +22,7 @@ func WantMetric(t testing.TB, p *model.Pipeline, name string, want int64) {
 func WantHistogram(t testing.TB, p *model.Pipeline, name string, want ...int64) {
 	t.Helper()
 	if m := findMetric(t, p, name); m != nil && !slices.Equal(m.Snapshot().Counts, want) {
-		t.Errorf("the %s %q has the counts %v for the bounds %v, want %v", m.Kind, name, m.Snapshot().Counts, m.Bounds, want)
+		t.Errorf("the %s %q has bucket counts %v for bucket bounds %v, want %v", m.Kind, name, m.Snapshot().Counts, m.Bounds, want)
 	}
 }
 

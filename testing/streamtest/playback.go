@@ -97,7 +97,7 @@ func (p *playback) describeSteps() (lines []string) {
 }
 
 // start prepares the playback for a job. If waits is set, the playback uses the clock of package time, and each step
-// begins stepDelay after the previous step or the end of its Elapse. The over function is called after the last
+// begins stepDelay after the previous step or the end of its Elapse. The callback over is called after the last
 // step.
 func (p *playback) start(waits bool, over func()) {
 	p.mu.Lock()
@@ -138,8 +138,8 @@ func (p *playback) finishEvent(t *inputTrack) {
 	}
 }
 
-// beginStep starts the next step of t if it is due. Otherwise, a nonzero later is the delay before the caller should
-// retry.
+// beginStep starts the next step of t if it is due. Otherwise the result named later, if nonzero, is the delay
+// before the caller should retry.
 func (p *playback) beginStep(t *inputTrack) (later time.Duration, begun bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

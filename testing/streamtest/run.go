@@ -133,10 +133,10 @@ func hasUnboundedSource(p *model.Pipeline) bool {
 	return false
 }
 
-// isInSynctestBubble reports whether it is called in a bubble of testing/synctest.
+// isInSynctestBubble reports whether the caller runs in a testing/synctest bubble.
 func isInSynctestBubble() (in bool) {
 	defer func() { in = recover() == nil }()
-	synctest.Wait() // panics elsewhere
+	synctest.Wait() // panics outside a bubble
 	return true
 }
 

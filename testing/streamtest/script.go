@@ -48,7 +48,7 @@ type inputTrack struct {
 // An event is the effect of a step on an input.
 type event struct {
 	kind   eventKind
-	at     model.Timestamp // of the elements or the watermark
+	at     model.Timestamp // the elements' timestamp, or the new watermark
 	values int             // the index in the stream's values
 	count  int             // the number of values
 	elapse time.Duration
@@ -126,8 +126,8 @@ func (s *Script) End() { s.end(nil) }
 
 const scriptName = "Script"
 
-// openTracks returns the inputs that have not ended. If there are none, it records a construction error for the method
-// named by method.
+// openTracks returns the inputs that have not ended. If there are none, it records a construction error that names
+// the calling method.
 func (s *Script) openTracks(transform, method string) (open []*inputTrack) {
 	for _, t := range s.tracks {
 		if !t.ended {

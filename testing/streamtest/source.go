@@ -22,7 +22,7 @@ var (
 	_ source.Timekeeper  = (*scriptReader[int])(nil)
 )
 
-// Lockstep implements [source.Lockstep].
+// Lockstep makes the pipeline fully process each Read before the next one. It implements [source.Lockstep].
 func (s *scriptSource[T]) Lockstep() {}
 
 // Bounded implements [source.Source].
@@ -62,7 +62,7 @@ func (r *scriptReader[T]) Position() source.Split { return splitAt(r.at.next, r.
 // Watermark implements [source.Reader].
 func (r *scriptReader[T]) Watermark() model.Timestamp { return r.at.watermark }
 
-// Now implements [source.Timekeeper].
+// Now returns the script's processing time. It implements [source.Timekeeper].
 func (r *scriptReader[T]) Now() model.Timestamp { return r.at.play.now() }
 
 // Progress implements [source.Reader].

@@ -150,8 +150,8 @@ func (s *Stream[T]) addExplainDetail() {
 	}
 }
 
-// acceptsSteps reports whether the stream accepts more steps. If not, it records a construction error for the method named
-// by method.
+// acceptsSteps reports whether the stream accepts more steps. If not, it records a construction error that names
+// the calling method.
 func (s *Stream[T]) acceptsSteps(method string) bool {
 	switch {
 	case s.script.ended || s.track.ended && s.script.single:

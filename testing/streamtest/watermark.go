@@ -156,7 +156,7 @@ func (s *watermarkSpec) begin(o *jobResult) {
 	k.tasks, k.run = nil, o
 }
 
-// Receiver implements engine.ExchangeSpec.
+// Receiver returns the operator that records a task's watermark advances. It implements engine.ExchangeSpec.
 func (s *watermarkSpec) Receiver(op *engine.Op, outs [][]any) engine.Receiver {
 	index, of := op.Instance()
 	k := s.captured

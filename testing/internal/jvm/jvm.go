@@ -158,7 +158,7 @@ func build(dir, file string, text []byte, command ...string) error {
 	return nil
 }
 
-// cacheDir returns the named cache directory. If it does not exist, cached creates it atomically by calling fill.
+// cacheDir returns the named cache directory. If it does not exist, cacheDir creates it atomically by calling fill.
 func cacheDir(name string, fill func(dir string) error) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Services need Unix signals, so they cannot start here.
+// Services need Unix signals, so they cannot start on this platform.
 
 var errNotUnix = errors.New("test services need a Unix system")
 

@@ -65,7 +65,7 @@ func (s mutatedSources) addMutation(root string, files map[string]string, name s
 	return true, nil
 }
 
-// add adds a mutated function. A line directive attributes its compiler errors to the mutation's name.
+// add adds a mutated copy of a function. A line directive attributes its compiler errors to the mutation's name.
 func (s *mutatedFile) add(f *function, bug string, number int) {
 	name := fmt.Sprintf("%s_bug%d", f.name, number)
 	s.calls[f.id] += fmt.Sprintf(" if plantedBug == %d { %s };", number, fmt.Sprintf(f.call, name))

@@ -29,7 +29,8 @@ type Case struct {
 	// Observe, if set, concurrently receives each result for Key of the last transform, as formatted by fmt.Sprint.
 	Observe func(m model.Meta, value string)
 
-	// Build sets these. Last names the last keyed transform. Deterministic is set if every run has the same results.
+	// Build sets the following fields.
+	// Last names the last keyed transform. Deterministic is set if every run has the same results.
 	Shape, Last   string
 	Deterministic bool
 

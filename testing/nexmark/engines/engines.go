@@ -128,7 +128,7 @@ func DataStreamsFrom(at topic.Place) func(context.Context, nexmark.Query, nexmar
 	}
 }
 
-// runJava runs the query with a Java class that embeds its engine, passing more as additional arguments.
+// runJava runs the query with a Java class that embeds its engine, and appends the extra arguments in more.
 func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c nexmark.Config, more ...string) (result nexmark.Result, err error) {
 	dir, remove, err := makeTempDir()
 	if err != nil {
@@ -155,7 +155,7 @@ func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c ne
 var prism = sync.OnceValues(func() (string, error) {
 	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}", "github.com/millrace/millrace").Output()
 	if err != nil {
-		return "", fmt.Errorf("prism: finding its source: %w; run this within the repository", err)
+		return "", fmt.Errorf("prism: locating the launcher's source: %w; run the benchmark within the repository", err)
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -165,7 +165,7 @@ var prism = sync.OnceValues(func() (string, error) {
 	build := exec.Command("go", "build", "-o", program, "./serve")
 	build.Dir = filepath.Join(strings.TrimSpace(string(module)), "testing", "prism")
 	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("prism: building it: %w\n%s", err, out)
+		return "", fmt.Errorf("prism: building the launcher: %w\n%s", err, out)
 	}
 	return program, nil
 })
@@ -189,7 +189,7 @@ func onPrism(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nex
 	}
 	defer func() { err = errors.Join(err, stdin.Close(), cmd.Wait()) }()
 	if _, err := fmt.Fscanln(stdout, &c.Endpoint); err != nil {
-		return result, fmt.Errorf("prism: reading its address: %w", err)
+		return result, fmt.Errorf("prism: reading the job service address: %w", err)
 	}
 	go io.Copy(io.Discard, stdout)
 	return pipeline.Generated.RunDistributed(ctx, q, c)

@@ -31,7 +31,7 @@ func q1(ctx context.Context, n int64, p int) nexmark.Result {
 }
 
 func q1Worker(ctx context.Context, n, p, k int64) q1Part {
-	const chunk = 1 << 16 // events between two checks of the context
+	const chunk = 1 << 16 // events between checks for context cancellation
 	var (
 		e          nexmark.Event
 		count, sum int64

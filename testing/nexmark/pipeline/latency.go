@@ -48,7 +48,7 @@ func (p Pace) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexma
 	return p.run(ctx, q, c, s, paced{s})
 }
 
-// run is Run with a source that follows s.
+// run is like Run, but its source emits events on the schedule s.
 func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *schedule, from source.Source[nexmark.Event]) (nexmark.Result, Latency, error) {
 	var pipeline model.Pipeline
 	w := &stopwatch{schedule: s, warmup: p.Warmup, totals: &totals{sum: nexmark.Result{Query: q}}}

@@ -89,7 +89,7 @@ func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Ev
 	return r.advance(n, due, status), err
 }
 
-// Fill implements [source.Filler], as the reader of [Events] does.
+// Fill reads the due events into a buffer. It implements [source.Filler], as the reader of [Events] does.
 func (r *pacedReader) Fill(ctx context.Context, vs []nexmark.Event, times []model.Timestamp) (int, source.Status, error) {
 	due := r.due()
 	room := min(due, len(vs))

@@ -35,7 +35,7 @@ func (w *totaller[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 	return nil
 }
 
-// WriteAll implements [sink.AllWriter].
+// WriteAll adds a batch of elements to the sums. It implements [sink.AllWriter].
 func (w *totaller[T]) WriteAll(_ context.Context, vs []T, m *sink.Metas) error {
 	for m.At = range vs {
 		v := &vs[m.At]

@@ -111,8 +111,7 @@ func (s server) start(port int) error {
 	return nil
 }
 
-// down stops the server if it is running, and removes its directory. The kill command
-// crashes the server with SIGKILL, and returns when it has restarted and recovered.
+// down stops the server if it is running, and removes its directory.
 func (s server) down() error {
 	if _, err := os.Stat(s.markerFile()); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -128,7 +127,7 @@ func (s server) down() error {
 // kill sends SIGKILL to the server and its child processes, and restarts it with the same data and options.
 func (s server) kill() error {
 	if _, err := os.Stat(s.markerFile()); err != nil || !s.isRunning() {
-		return fmt.Errorf("no server is running in %s; start one with up", s.dir)
+		return fmt.Errorf("no server is running in %s; start one with the \"up\" subcommand", s.dir)
 	}
 	lock, err := os.ReadFile(s.file("data/postmaster.pid"))
 	if err != nil {

@@ -59,11 +59,11 @@ func (b backend) AddFlags(fixed, yielding *flag.FlagSet) {
 	})
 	b.addDistributedFlags(fixed)
 	b.addKafkaFlags(yielding)
-	cli.Alias(fixed, yielding, "checkpoint-ship")
-	cli.Alias(fixed, yielding, "commit-shipped")
-	cli.Alias(yielding, yielding, "set-aside")
-	cli.Alias(yielding, yielding, "set-aside-dir")
-	cli.Alias(yielding, yielding, "step-every")
+	cli.DefineFlagAlias(fixed, yielding, "checkpoint-ship")
+	cli.DefineFlagAlias(fixed, yielding, "commit-shipped")
+	cli.DefineFlagAlias(yielding, yielding, "set-aside")
+	cli.DefineFlagAlias(yielding, yielding, "set-aside-dir")
+	cli.DefineFlagAlias(yielding, yielding, "step-every")
 }
 
 // Configure drops the program's defaults that the selected runner does not support. Setting such an option on the
@@ -117,7 +117,7 @@ func (b backend) check(p *model.Pipeline) error {
 
 func (b backend) Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	if err := b.check(p); err != nil {
-		return cli.Wait(nil, err)
+		return cli.WaitForJob(nil, err)
 	}
 	if b.Engine.Launch != nil { // a launched worker has the flags of the process that serves the status
 		b.Status = ""
@@ -128,7 +128,7 @@ func (b backend) Run(ctx context.Context, p *model.Pipeline) (runners.Report, er
 	case b.Status == "" && b.Work:
 		return b.runWorker(ctx, p)
 	}
-	return cli.Wait(b.start(ctx, p, true))
+	return cli.WaitForJob(b.start(ctx, p, true))
 }
 
 func (b backend) Start(ctx context.Context, p *model.Pipeline) (runners.Job, error) {
@@ -141,7 +141,7 @@ func (b backend) start(ctx context.Context, p *model.Pipeline, finalReport bool)
 	case err != nil:
 		return nil, err
 	case b.Work && b.Status != "":
-		return nil, cli.AddressError{Err: errors.New("-status: a worker process has no status of its own; query the process that submits the job")}
+		return nil, cli.StatusAddressError{Err: errors.New("-status: a worker process has no status of its own; query the process that submits the job")}
 	case b.isDirect():
 		return b.commonOptions().Start(ctx, p)
 	}

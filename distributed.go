@@ -148,7 +148,7 @@ func (p Program) runLaunchedWorker(l *distributed.Launch, stdout, stderr io.Writ
 	fs.Init(fs.Name(), flag.ContinueOnError) // so that invalid arguments are reported to the portable runner
 	fs.SetOutput(stderr)
 	fs.Usage = func() {}
-	code := p.run(l.Arguments, cli.Notify, stdout, stderr)
+	code := p.run(l.Arguments, cli.NotifyShutdownSignals, stdout, stderr)
 	if code != ExitOK {
 		if err := l.Refuse(context.Background(), errors.New(output.String())); err != nil {
 			fmt.Fprintln(stderr, err)

@@ -61,14 +61,14 @@ func (p Program) Run(args []string, stdout, stderr io.Writer) int {
 	case launch != nil:
 		return p.runLaunchedWorker(launch, stdout, stderr)
 	}
-	return p.run(args, cli.Notify, stdout, stderr)
+	return p.run(args, cli.NotifyShutdownSignals, stdout, stderr)
 }
 
-func (p Program) run(args []string, notify cli.Notifier, stdout, stderr io.Writer) int {
+func (p Program) run(args []string, notify cli.SignalNotifier, stdout, stderr io.Writer) int {
 	return p.cliProgram(notify).Run(args, stdout, stderr)
 }
 
-func (p Program) cliProgram(notify cli.Notifier) *cli.Program {
+func (p Program) cliProgram(notify cli.SignalNotifier) *cli.Program {
 	o := &p.Options
 	return &cli.Program{Build: p.Build, Then: p.Then, Flags: p.Flags, Options: o.commonOptions(), Backend: backend{o}, Notify: notify, Launched: o.Engine.Launch != nil}
 }

@@ -137,5 +137,5 @@ func (p Program) Main() { os.Exit(p.Run(os.Args[1:], os.Stdout, os.Stderr)) }
 // Run runs the program with these arguments, and returns its exit code.
 func (p Program) Run(args []string, stdout, stderr io.Writer) int {
 	o := p.Options.commonOptions()
-	return (&cli.Program{Build: p.Build, Then: p.Then, Flags: p.Flags, Options: o, Backend: o, Notify: cli.Notify}).Run(args, stdout, stderr)
+	return (&cli.Program{Build: p.Build, Then: p.Then, Flags: p.Flags, Options: o, Backend: o, Notify: cli.NotifyShutdownSignals}).Run(args, stdout, stderr)
 }

@@ -31,10 +31,10 @@ func (e *UserError) Error() string {
 	}
 	fmt.Fprintf(&b, "%v", e.Err)
 	if e.Element != "" {
-		fmt.Fprintf(&b, "\n  element: %s", oneline.Of(e.Element))
+		fmt.Fprintf(&b, "\n  element: %s", oneline.Escape(e.Element))
 	}
 	if e.Key != "" {
-		fmt.Fprintf(&b, "\n  key: %s", oneline.Of(e.Key))
+		fmt.Fprintf(&b, "\n  key: %s", oneline.Escape(e.Key))
 	}
 	if e.Element != "" || e.Key != "" {
 		fmt.Fprintf(&b, "\n  timestamp: %v", e.Timestamp)

@@ -149,7 +149,7 @@ func (p *Pipeline) validateDefinition(d *Definition, n *Node) bool {
 		n.Inputs = append(n.Inputs, c)
 		d.Unbounded = d.Unbounded || c.Unbounded && i < len(d.Inputs)
 	}
-	name, nameErr := p.nameFor(*d, n.Site)
+	name, nameErr := p.transformNameFor(*d, n.Site)
 	n.Name = name
 	nameErr = errors.Join(nameErr, p.recordFormerNames(d, name, n.Site, false))
 	if d.Err == nil && nameErr == nil {
@@ -223,7 +223,7 @@ func (p *Pipeline) Beside(kind, suffix string, opts []Option) []Option {
 	d.applyOptions()
 	name := d.Name
 	if name == "" {
-		full := p.nextName(p.scopePrefix() + kind)
+		full := p.nextGeneratedName(p.scopePrefix() + kind)
 		if p.helperSuffixes == nil {
 			p.helperSuffixes = map[string]string{}
 		}
@@ -264,7 +264,7 @@ func PartLate(opts []Option) (late, others []Option) {
 //
 //go:noinline
 func GiveLate[T any](p *Pipeline, late []Option, dropped func() PCollection[LateElement[T]]) bool {
-	to, err := lateOutputs(late, reflect.TypeFor[T]())
+	to, err := unboundLateOutputs(late, reflect.TypeFor[T]())
 	if err != nil {
 		p.Fail(UserSite(), strings.TrimSuffix(p.scopePrefix(), "/"), err)
 	}
@@ -281,9 +281,9 @@ func GiveLate[T any](p *Pipeline, late []Option, dropped func() PCollection[Late
 	return err == nil
 }
 
-// lateOutputs returns the unbound LateData in late, and an error for those that are already bound or not for
+// unboundLateOutputs returns the unbound LateData in late, and an error for those that are already bound or not for
 // elements of type t.
-func lateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
+func unboundLateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
 	var d Definition
 	for _, o := range late {
 		o(&d)
@@ -294,7 +294,7 @@ func lateOutputs(late []Option, t reflect.Type) (to []lateOutput, err error) {
 			err = errors.Join(err, errLateDataInUse)
 			continue // keep the existing binding
 		case l.typ != t:
-			err = errors.Join(err, lateTypeError(l.typ, t))
+			err = errors.Join(err, lateDataTypeError(l.typ, t))
 		}
 		to = append(to, l)
 	}

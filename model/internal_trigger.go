@@ -25,17 +25,17 @@ type TriggerTree struct {
 // Not for users.
 func NewTriggerTree(t Trigger) *TriggerTree {
 	tree := &TriggerTree{}
-	tree.add(t)
+	tree.addSubtree(t)
 	return tree
 }
 
-func (tree *TriggerTree) add(t Trigger) int {
+func (tree *TriggerTree) addSubtree(t Trigger) int {
 	i := len(tree.nodes)
 	tree.nodes = append(tree.nodes, t)
 	tree.children = append(tree.children, nil)
 	tree.end = append(tree.end, 0)
 	for _, s := range t.Subtriggers() {
-		c := tree.add(s)
+		c := tree.addSubtree(s)
 		tree.children[i] = append(tree.children[i], c)
 	}
 	tree.end[i] = len(tree.nodes)

@@ -113,7 +113,7 @@ func (d *Definition) addLateOutputs(n *Node) error {
 		case l.bound:
 			return errLateDataInUse
 		case !slices.ContainsFunc(n.Inputs[:len(d.Inputs)], func(c *Collection) bool { return c.Type == l.typ }):
-			return lateTypeError(l.typ, n.Inputs[0].Type)
+			return lateDataTypeError(l.typ, n.Inputs[0].Type)
 		case slices.ContainsFunc(d.late[:i], func(o lateOutput) bool { return o.typ == l.typ }):
 			return fmt.Errorf("two LateData options have element type %v, and one would stay empty; remove one, as the other collects the late elements of all inputs", l.typ)
 		}
@@ -124,6 +124,6 @@ func (d *Definition) addLateOutputs(n *Node) error {
 
 var errLateDataInUse = errors.New("the LateData is already used by another transform; declare one per transform")
 
-func lateTypeError(of, grouped reflect.Type) error {
+func lateDataTypeError(of, grouped reflect.Type) error {
 	return fmt.Errorf("the LateData has element type %v, but the input has %v; declare a model.LateData[%[2]v]", of, grouped)
 }

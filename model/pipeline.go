@@ -54,13 +54,13 @@ type Option func(*Definition)
 // upgrade. The default name depends on the transform's position among those of its kind.
 func Name(name string) Option { return func(d *Definition) { d.Name = name } }
 
-func (p *Pipeline) nameFor(d Definition, site Site) (string, error) {
+func (p *Pipeline) transformNameFor(d Definition, site Site) (string, error) {
 	if p.names == nil {
 		p.names = map[string]Site{}
 	}
 	prefix := p.scopePrefix()
 	if d.Name == "" {
-		name := p.nextName(prefix + d.Kind)
+		name := p.nextGeneratedName(prefix + d.Kind)
 		p.names[name] = site
 		p.numbered = append(p.numbered, Numbered{Name: name, Base: prefix + d.Kind})
 		return name, p.checkFormerNameConflict(name)
@@ -73,8 +73,8 @@ func (p *Pipeline) nameFor(d Definition, site Site) (string, error) {
 	return name, p.checkFormerNameConflict(name)
 }
 
-// nextName returns the next generated name for base.
-func (p *Pipeline) nextName(base string) string {
+// nextGeneratedName returns the next generated name for base.
+func (p *Pipeline) nextGeneratedName(base string) string {
 	name := base
 	for i := 2; ; i++ {
 		if _, taken := p.names[name]; !taken {
@@ -107,7 +107,7 @@ func (p *Pipeline) ScopeName(kind string, opts []Option) string {
 	d.applyOptions()
 	d.rejectRequests(p)
 	site := UserSite()
-	name, err := p.nameFor(d, site)
+	name, err := p.transformNameFor(d, site)
 	err = errors.Join(d.Err, err, p.recordFormerNames(&d, name, site, true))
 	if len(d.late) > 0 {
 		err = errors.Join(err, (&Definition{Kind: kind, late: d.late}).addLateOutputs(nil))

@@ -53,9 +53,9 @@ const tempSuffix = ".unfinished"
 // abandonedAge is the age at which a temporary file is assumed to have no writer.
 const abandonedAge = 24 * time.Hour
 
-// removeAbandoned removes temporary files left by killed processes. It ignores errors, because the files only waste
+// removeAbandonedTempFiles removes temporary files left by killed processes. It ignores errors, because the files only waste
 // space.
-func (f *dirBucket) removeAbandoned() {
+func (f *dirBucket) removeAbandonedTempFiles() {
 	_ = filepath.WalkDir(f.path, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !tempNamePattern.MatchString(d.Name()) {
 			return nil
@@ -94,7 +94,7 @@ func (f *dirBucket) linkOrRename(from, to string) error {
 	if linking == nil || errors.Is(linking, fs.ErrExist) {
 		return linking
 	}
-	switch err := renameNew(from, to); {
+	switch err := renameNoReplace(from, to); {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrExist):
@@ -109,7 +109,7 @@ func (f *dirBucket) write(name string, r io.Reader, into func(from, to string) e
 	if err != nil {
 		return err
 	}
-	f.cleanupOnce.Do(f.removeAbandoned)
+	f.cleanupOnce.Do(f.removeAbandonedTempFiles)
 	dir := filepath.Dir(path)
 	if err := mkdirAllSync(dir); err != nil {
 		return err

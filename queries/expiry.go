@@ -26,7 +26,7 @@ func (expiryRequest) Refuse(*model.Pipeline) error {
 }
 
 // setExpiry configures the expiry of the rows of c.
-func setExpiry(table *engine.Publication, c *model.Collection, requests []expiryRequest) error {
+func setExpiry(table *engine.QueryableTableInfo, c *model.Collection, requests []expiryRequest) error {
 	windows := c.Windowing.Strategy.Windows
 	if sliding, ok := windows.(windowing.Sliding); ok {
 		// By then the next window has fired, so a key without a newer result had no elements in it.

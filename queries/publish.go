@@ -36,26 +36,26 @@ func Publish[K comparable, V any](c model.PCollection[model.KV[K, V]], name stri
 		Options: append([]model.Option{model.Name("Publish(" + name + ")")}, opts...),
 	}
 	if err == nil && c.Collection() != nil {
-		var table engine.Publication
+		var table engine.QueryableTableInfo
 		table, d.Err = newPublication(c, name, reflect.TypeFor[K](), reflect.TypeFor[V]())
 		d.Err = errors.Join(d.Err, setExpiry(&table, c.Collection(), expiry))
-		d.Spec = engine.NewPublish[K, V](&table, hash)
+		d.Spec = engine.NewQueryableTableExchange[K, V](&table, hash)
 	}
 	c.Pipeline().Add(d)
 	return Table[K, V]{name}
 }
 
-func newPublication(c model.Input, name string, key, value reflect.Type) (engine.Publication, error) {
+func newPublication(c model.Input, name string, key, value reflect.Type) (engine.QueryableTableInfo, error) {
 	keys, err := coder.ForKeyType(key)
 	if err != nil {
-		return engine.Publication{}, err
+		return engine.QueryableTableInfo{}, err
 	}
 	values, err := coder.ForType(value)
 	if err != nil {
 		err = fmt.Errorf("the value cannot be encoded: %w", err)
 	}
-	table := engine.Publication{Table: name, Keys: keys, Values: values, Compare: query.CompareFunc(key), Rank: query.SortKeyEncoder(key)}
-	return table, errors.Join(err, checkName(c.Pipeline(), name), query.CheckKeys(key), checkPanes(c.Collection()))
+	table := engine.QueryableTableInfo{Table: name, Keys: keys, Values: values, Compare: query.CompareFunc(key), Rank: query.SortKeyEncoder(key)}
+	return table, errors.Join(err, checkName(c.Pipeline(), name), query.CheckKeyTextUnique(key), checkLastPaneIsComplete(c.Collection()))
 }
 
 func checkName(p *model.Pipeline, name string) error {
@@ -66,15 +66,15 @@ func checkName(p *model.Pipeline, name string) error {
 		return fmt.Errorf("invalid table name %q, which is used in URLs and commands; use letters and digits, optionally separated by -, _ or .", name)
 	}
 	for _, n := range p.Nodes() {
-		if other := engine.PublicationOf(n); other != nil && other.Table == name {
+		if other := engine.QueryableTableInfoOf(n); other != nil && other.Table == name {
 			return fmt.Errorf("the table at %v is also named %q; rename one of them", n.Site, name)
 		}
 	}
 	return nil
 }
 
-// checkPanes returns an error if the last pane that arrives may not be the whole result of its window.
-func checkPanes(c *model.Collection) error {
+// checkLastPaneIsComplete returns an error if the last pane that arrives may not be the whole result of its window.
+func checkLastPaneIsComplete(c *model.Collection) error {
 	several := c.Windowing.Several
 	if several == nil {
 		return nil

@@ -77,7 +77,7 @@ func (r ShippingReport) String() string {
 		s = fmt.Sprintf("checkpoint %d uploaded, %v behind", r.Checkpoint, r.Lag.Round(time.Millisecond))
 	}
 	if r.InARow > 0 {
-		s += fmt.Sprintf("; upload failed %s: %s", plural.Of(r.InARow, "time"), r.LastFailure)
+		s += fmt.Sprintf("; upload failed %s: %s", plural.Format(r.InARow, "time"), r.LastFailure)
 	}
 	return s
 }

@@ -11,7 +11,7 @@ import (
 type ConstructionError struct{ Err error }
 
 func (e *ConstructionError) Error() string {
-	return fmt.Sprintf("the pipeline has %s and was not started:\n%v", plural.Of(strings.Count(e.Err.Error(), "\n")+1, "construction error"), e.Err)
+	return fmt.Sprintf("the pipeline has %s and was not started:\n%v", plural.Format(strings.Count(e.Err.Error(), "\n")+1, "construction error"), e.Err)
 }
 
 func (e *ConstructionError) Unwrap() error { return e.Err }

@@ -66,7 +66,7 @@ func (m *MemberReport) String() string {
 			slowest = g
 		}
 	}
-	s := fmt.Sprintf("%d of %s", len(m.KeyGroups), plural.Of(m.Of, "key group"))
+	s := fmt.Sprintf("%d of %s", len(m.KeyGroups), plural.Format(m.Of, "key group"))
 	if restoring > 0 {
 		s += fmt.Sprintf(", %d being restored (%d MB read)", restoring, restored>>20)
 	}

@@ -221,7 +221,7 @@ type RestartReport struct {
 }
 
 // Dropped returns the total number of elements dropped as late or for lack of a window.
-func (r Report) Dropped() int64 { return r.lateElements() + r.windowlessElements() }
+func (r Report) Dropped() int64 { return r.lateElementCount() + r.windowlessElementCount() }
 
 // ThisAttempt returns r with its drop counts limited to the current attempt. Use it to compute rates.
 func (r Report) ThisAttempt() Report {
@@ -237,16 +237,16 @@ func (r Report) ThisAttempt() Report {
 	return r
 }
 
-// lateElements returns the number of elements dropped as late.
-func (r Report) lateElements() (n int64) {
+// lateElementCount returns the number of elements dropped as late.
+func (r Report) lateElementCount() (n int64) {
 	for _, g := range r.Groupings {
 		n += g.Dropped
 	}
 	return n
 }
 
-// windowlessElements returns the number of elements that had no window.
-func (r Report) windowlessElements() (n int64) {
+// windowlessElementCount returns the number of elements that had no window.
+func (r Report) windowlessElementCount() (n int64) {
 	for _, w := range r.Windowless {
 		n += w.Elements
 	}
@@ -271,8 +271,8 @@ func (r Report) Grouping(name string) GroupingReport {
 	return GroupingReport{}
 }
 
-// idleSplits returns the number of idle splits.
-func (s SourceReport) idleSplits() (n int) {
+// idleSplitCount returns the number of idle splits.
+func (s SourceReport) idleSplitCount() (n int) {
 	for _, x := range s.Splits {
 		if x.Idle {
 			n++

@@ -19,12 +19,12 @@ func (r Report) String() string {
 		if b.Len() > 0 {
 			b.WriteString("; ")
 		}
-		fmt.Fprintf(&b, "%s: %s", s.Name, plural.Of(s.Elements, "element"))
+		fmt.Fprintf(&b, "%s: %s", s.Name, plural.Format(s.Elements, "element"))
 		if s.Total > 0 {
 			fmt.Fprintf(&b, ", %d%%", min(100, s.Done*100/s.Total))
 		}
-		if n := s.idleSplits(); n > 0 {
-			fmt.Fprintf(&b, ", %d of %s idle", n, plural.Of(len(s.Splits), "split"))
+		if n := s.idleSplitCount(); n > 0 {
+			fmt.Fprintf(&b, ", %d of %s idle", n, plural.Format(len(s.Splits), "split"))
 		}
 		switch {
 		case s.Watermark == 0, r.Member != nil && s.Watermark <= model.MinTimestamp && len(s.Splits) == 0: // unknown, or read by another worker
@@ -34,10 +34,10 @@ func (r Report) String() string {
 			fmt.Fprintf(&b, ", watermark %v", s.Watermark)
 		}
 	}
-	if n := r.lateElements(); n > 0 {
+	if n := r.lateElementCount(); n > 0 {
 		fmt.Fprintf(&b, "; %d dropped as too late", n)
 	}
-	if n := r.windowlessElements(); n > 0 {
+	if n := r.windowlessElementCount(); n > 0 {
 		fmt.Fprintf(&b, "; %d in no window", n)
 	}
 	if n := r.Waiting(); n == 1 {
@@ -47,7 +47,7 @@ func (r Report) String() string {
 	}
 	r.Checkpoints.writeSummary(&b)
 	if n := r.Restart.Restarts; n > 0 {
-		fmt.Fprintf(&b, "; restarted %s", plural.Of(n, "time"))
+		fmt.Fprintf(&b, "; restarted %s", plural.Format(n, "time"))
 	}
 	if r.SetAside > 0 {
 		fmt.Fprintf(&b, "; %d quarantined", r.SetAside)
@@ -65,7 +65,7 @@ func (r Report) String() string {
 // writeSummary appends the checkpoint part of a report's summary line.
 func (c CheckpointReport) writeSummary(b *strings.Builder) {
 	if c.Taken > 0 {
-		b.WriteString("; " + plural.Of(c.Taken, "checkpoint"))
+		b.WriteString("; " + plural.Format(c.Taken, "checkpoint"))
 		switch {
 		case c.Last >= time.Millisecond:
 			fmt.Fprintf(b, ", the last in %v", c.Last.Round(time.Millisecond))
@@ -78,19 +78,19 @@ func (c CheckpointReport) writeSummary(b *strings.Builder) {
 		if p.Budget < 10<<20 {
 			unit, shift = "kB", 10
 		}
-		fmt.Fprintf(b, "; %d %s of %d for state in use, %s written out and %d read back", p.Resident>>shift, unit, p.Budget>>shift, plural.Of(p.Evicted, "entry"), p.Loaded)
+		fmt.Fprintf(b, "; %d %s of %d for state in use, %s written out and %d read back", p.Resident>>shift, unit, p.Budget>>shift, plural.Format(p.Evicted, "entry"), p.Loaded)
 		if p.Compressed > 0 {
 			fmt.Fprintf(b, ", %d compressed", p.Compressed)
 		}
 		if p.Over > 0 {
-			fmt.Fprintf(b, ", %s for memory", plural.Of(p.Over, "wait"))
+			fmt.Fprintf(b, ", %s for memory", plural.Format(p.Over, "wait"))
 		}
 	}
 	if c.InARow > 0 {
 		text, _, _ := strings.Cut(c.LastFailure, "\n")
 		which := "checkpoint"
 		if c.InARow > 1 {
-			which = plural.Of(c.InARow, which)
+			which = plural.Format(c.InARow, which)
 		}
 		fmt.Fprintf(b, "; the last %s failed: %s", which, text)
 	}

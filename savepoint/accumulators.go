@@ -39,12 +39,12 @@ func ReadAccumulators[K comparable, A any](p *model.Pipeline, from *Savepoint, t
 	return transforms.Do(src.readWindows(p, opts), func(_ context.Context, e model.Element[*storedWindow], out transforms.Output[Accumulator[K, A]]) error {
 		w := e.Value
 		acc := Accumulator[K, A]{Window: w.Bounds, Panes: w.Panes}
-		if err := checkConsumed(src.keys.Decode(w.key, &acc.Key)); err != nil || len(w.Values) == 0 {
+		if err := checkNoTrailingBytes(src.keys.Decode(w.key, &acc.Key)); err != nil || len(w.Values) == 0 {
 			return err
 		}
 		for i, v := range w.Values {
 			var next A
-			if err := checkConsumed(decoders[w.state][v.Version].Decode(v.Bytes, &next)); err != nil {
+			if err := checkNoTrailingBytes(decoders[w.state][v.Version].Decode(v.Bytes, &next)); err != nil {
 				return fmt.Errorf("key %v: %w", acc.Key, err)
 			}
 			if i > 0 {

@@ -15,15 +15,15 @@ import (
 	"github.com/millrace/millrace/internal/state/inspect"
 )
 
-// assemble creates t.Dir from t.From and the transform's state in the savepoint at builtPath. It works in a scratch
+// assembleSavepoint creates t.Dir from t.From and the transform's state in the savepoint at builtPath. It works in a scratch
 // directory, so that t.Dir never holds the unmodified original.
-func (t Target) assemble(ctx context.Context, builtPath, scratch string) (err error) {
+func (t Target) assembleSavepoint(ctx context.Context, builtPath, scratch string) (err error) {
 	built, err := inspect.Open(builtPath)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, built.Close()) }()
-	m, err := t.manifestWith(built)
+	m, err := t.manifestWithBuiltState(built)
 	if err == nil && t.From != nil {
 		err = t.From.c.CopyTo(vfs.Default, scratch)
 	}
@@ -35,7 +35,7 @@ func (t Target) assemble(ctx context.Context, builtPath, scratch string) (err er
 		return err
 	}
 	if err = t.replaceState(ctx, store, m, built); err == nil {
-		err = commit(store, m)
+		err = commitManifest(store, m)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {
 		return err
@@ -50,9 +50,9 @@ func (t Target) assemble(ctx context.Context, builtPath, scratch string) (err er
 	return result.CopyTo(t.Dir)
 }
 
-// manifestWith returns the manifest of the new savepoint, which still lists the original's state. It fails if the job could
+// manifestWithBuiltState returns the manifest of the new savepoint, which still lists the original's state. It fails if the job could
 // not use the built state in place of the original's.
-func (t Target) manifestWith(built *inspect.Checkpoint) (*checkpoint.Manifest, error) {
+func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.Manifest, error) {
 	states, err := built.StatesOf(t.Transform)
 	if err != nil || slices.ContainsFunc(states, func(s *inspect.State) bool { return !s.Keyed() }) {
 		return nil, fmt.Errorf("the transform %q has no keyed state; Write supports DoKeyed, ParDoKeyed and aggregations", t.Transform)
@@ -111,7 +111,7 @@ func (t Target) replaceState(ctx context.Context, store *checkpoint.Store, m *ch
 			continue
 		}
 		lastID++
-		entries := built.Entries(idPrefix(c.ID), idPrefix(c.ID+1))
+		entries := built.Entries(stateKeyPrefix(c.ID), stateKeyPrefix(c.ID+1))
 		err := store.Apply(stateChanges{ctx, lastID, entries, built.Manifest.Format})
 		if err := errors.Join(err, entries.Close(), context.Cause(ctx)); err != nil {
 			return err
@@ -121,22 +121,22 @@ func (t Target) replaceState(ctx context.Context, store *checkpoint.Store, m *ch
 	return nil
 }
 
-// commit writes m as the next checkpoint, with the commit status of the restored one.
-func commit(store *checkpoint.Store, m *checkpoint.Manifest) error {
+// commitManifest writes m as the next checkpoint, with the commit status of the restored one.
+func commitManifest(store *checkpoint.Store, m *checkpoint.Manifest) error {
 	m.ID = store.NextID()
 	err := store.Commit(m)
 	if err == nil && (store.Recovered() == nil || store.SinksCommitted()) {
 		err = store.RecordCommitted(m.ID)
 	}
-	for _, sink := range store.SinksLost() {
+	for _, sink := range store.SinksWithLostOutput() {
 		if err == nil {
-			err = store.RecordLost(m.ID, sink)
+			err = store.RecordLostSinkOutput(m.ID, sink)
 		}
 	}
 	return err
 }
 
-func idPrefix(id uint32) []byte { return binary.BigEndian.AppendUint32(nil, id) }
+func stateKeyPrefix(id uint32) []byte { return binary.BigEndian.AppendUint32(nil, id) }
 
 // stateChanges is the [checkpoint.Changes] that replace all keys of state id with the entries of another state, if any.
 type stateChanges struct {
@@ -150,12 +150,12 @@ func (c stateChanges) Format() int          { return c.format }
 func (stateChanges) Gone() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
 func (c stateChanges) Drops() iter.Seq2[[]byte, []byte] {
-	return func(yield func(start, end []byte) bool) { yield(idPrefix(c.id), idPrefix(c.id+1)) }
+	return func(yield func(start, end []byte) bool) { yield(stateKeyPrefix(c.id), stateKeyPrefix(c.id+1)) }
 }
 
 func (c stateChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		key := idPrefix(c.id)
+		key := stateKeyPrefix(c.id)
 		for n := len(key); c.entries != nil && c.ctx.Err() == nil && c.entries.Next(); {
 			if key = append(key[:n], c.entries.Key()[n:]...); !yield(key, c.entries.Value()) {
 				return

@@ -52,7 +52,7 @@ func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transfor
 	return transforms.Do(src.readWindows(p, opts), func(_ context.Context, e model.Element[*storedWindow], out transforms.Output[T]) error {
 		w := e.Value
 		k := &Keyed[K]{Window: w.Bounds}
-		if err := checkConsumed(src.keys.Decode(w.key, &k.Key)); err != nil {
+		if err := checkNoTrailingBytes(src.keys.Decode(w.key, &k.Key)); err != nil {
 			return err
 		}
 		slots, err := reader.decode(w.Cells)
@@ -62,7 +62,7 @@ func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transfor
 		for _, t := range w.Timers {
 			k.Timers = append(k.Timers, Timer{t.Name, t.Tag, t.At, t.Output})
 		}
-		access := &savedAccess{specs: reader.layout.Specs, slots: slots, clocks: [2]model.Timestamp{src.watermark, src.now}, expiry: w.Bounds.End.Add(src.states[0].Transform.Lateness)}
+		access := &savedStateAccess{specs: reader.layout.Specs, slots: slots, clocks: [2]model.Timestamp{src.watermark, src.now}, expiry: w.Bounds.End.Add(src.states[0].Transform.Lateness)}
 		frame := binding.NewFrame(reader.layout, access)
 		frame.Begin()
 		k.Scope = frame
@@ -88,7 +88,7 @@ func newCellReader(s *inspect.State, cells []state.Cell) (*cellReader, error) {
 	}
 	r := &cellReader{layout: layout}
 	for _, spec := range layout.Specs {
-		versions, err := migrationsOf(spec, s.Schemas)
+		versions, err := specsBySchemaVersion(spec, s.Schemas)
 		if err != nil {
 			return nil, fmt.Errorf("the %v %q cannot be read from %q: %w", spec.Kind, spec.Name, s.Transform.Name, err)
 		}
@@ -97,12 +97,12 @@ func newCellReader(s *inspect.State, cells []state.Cell) (*cellReader, error) {
 	return r, nil
 }
 
-// migrationsOf returns, for each schema version, a copy of spec that decodes the cell as saved with that version.
-func migrationsOf(spec *binding.Spec, history []*schema.Schema) (versions []*binding.Spec, err error) {
+// specsBySchemaVersion returns, for each schema version, a copy of spec that decodes the cell as saved with that version.
+func specsBySchemaVersion(spec *binding.Spec, history []*schema.Schema) (versions []*binding.Spec, err error) {
 	versions = make([]*binding.Spec, len(history))
 	var later [][]binding.TypeSpec
 	for version, stored := range slices.Backward(history) {
-		i := slices.IndexFunc(stored.Cells, func(c schema.CellPart) bool { return c.Name == spec.Name })
+		i := slices.IndexFunc(stored.Cells, func(c schema.StateCellSchema) bool { return c.Name == spec.Name })
 		if i < 0 && later != nil {
 			break
 		} else if i < 0 {
@@ -135,10 +135,10 @@ func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.Slot, err err
 		}
 		spec := r.specs[i][c.Version]
 		if slots[i] = spec.New(); c.Whole != nil {
-			err = checkConsumed(spec.DecodeInto(c.Whole, slots[i]))
+			err = checkNoTrailingBytes(spec.DecodeInto(c.Whole, slots[i]))
 		}
 		for j := 0; j < len(c.Pieces) && err == nil; j++ {
-			err = checkConsumed(spec.DecodePiece(c.Pieces[j], slots[i]))
+			err = checkNoTrailingBytes(spec.DecodePiece(c.Pieces[j], slots[i]))
 		}
 		if err != nil {
 			return nil, err
@@ -147,8 +147,8 @@ func (r *cellReader) decode(cells []inspect.Cell) (slots []binding.Slot, err err
 	return slots, nil
 }
 
-// savedAccess implements [binding.Access] for a saved window. It records modifications, which would be lost.
-type savedAccess struct {
+// savedStateAccess implements [binding.Access] for a saved window. It records modifications, which would be lost.
+type savedStateAccess struct {
 	specs    []*binding.Spec
 	slots    []binding.Slot
 	clocks   [2]model.Timestamp
@@ -156,17 +156,17 @@ type savedAccess struct {
 	modified bool
 }
 
-func (a *savedAccess) Change(i int) binding.Slot {
+func (a *savedStateAccess) Change(i int) binding.Slot {
 	if a.modified = true; a.slots[i] == nil {
 		a.slots[i] = a.specs[i].New()
 	}
 	return a.slots[i]
 }
 
-func (a *savedAccess) Slot(i int) binding.Slot                        { return a.slots[i] }
-func (a *savedAccess) Drop(int)                                       { a.modified = true }
-func (*savedAccess) Wake(binding.Clock, model.Timestamp)              {}
-func (a *savedAccess) Time(c binding.Clock) model.Timestamp           { return a.clocks[c] }
-func (a *savedAccess) Expiry() model.Timestamp                        { return a.expiry }
-func (*savedAccess) SetTimer(int, string, binding.TimerSetting) error { return errReadOnly }
-func (a *savedAccess) ClearTimer(int, string)                         { a.modified = true }
+func (a *savedStateAccess) Slot(i int) binding.Slot                        { return a.slots[i] }
+func (a *savedStateAccess) Drop(int)                                       { a.modified = true }
+func (*savedStateAccess) Wake(binding.Clock, model.Timestamp)              {}
+func (a *savedStateAccess) Time(c binding.Clock) model.Timestamp           { return a.clocks[c] }
+func (a *savedStateAccess) Expiry() model.Timestamp                        { return a.expiry }
+func (*savedStateAccess) SetTimer(int, string, binding.TimerSetting) error { return errReadOnly }
+func (a *savedStateAccess) ClearTimer(int, string)                         { a.modified = true }

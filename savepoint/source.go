@@ -51,7 +51,7 @@ func newEntrySource(from *Savepoint, transform string, key reflect.Type, functio
 		return s
 	}
 	if s.keys, s.err = coder.ForKeyType(key); s.err == nil {
-		_, s.err = coder.CompareKeys(s.states[0].Latest().Key, s.keys.Schema())
+		_, s.err = coder.CompareKeys(s.states[0].LatestSchema().Key, s.keys.Schema())
 	}
 	if s.err != nil {
 		s.err = fmt.Errorf("the keys of %q cannot be read as %v: %w", transform, key, s.err)
@@ -75,19 +75,19 @@ func (s *entrySource) Validate() error  { return s.err }
 func (s *entrySource) Describe() string { return s.description }
 func (s *entrySource) Bounded() bool    { return true }
 
-// A position is a range of key groups in one state, and the last entry read from it.
-type position struct {
+// A splitPosition is a range of key groups in one state, and the last entry read from it.
+type splitPosition struct {
 	State, First, End int
-	Last              *lastEntry
+	Last              *lastReadEntry
 }
 
-type lastEntry struct {
+type lastReadEntry struct {
 	Window model.Window
 	Group  int
 	Key    []byte
 }
 
-func (p position) split() source.Split {
+func (p splitPosition) toSplit() source.Split {
 	text, _ := json.Marshal(p) // cannot fail for these types
 	return source.Split{ID: fmt.Sprintf("state %d, key groups %d-%d", p.State, p.First, p.End-1), Position: text}
 }
@@ -97,7 +97,7 @@ func (s *entrySource) Splits(_ context.Context, hint int) (splits []source.Split
 	for state := range s.states {
 		for i := range n {
 			first, end := backend.OwnedGroups(backend.DefaultKeyGroups, i, n)
-			splits = append(splits, position{State: state, First: first, End: end}.split())
+			splits = append(splits, splitPosition{State: state, First: first, End: end}.toSplit())
 		}
 	}
 	return splits, nil
@@ -113,7 +113,7 @@ func (s *entrySource) Open(_ context.Context, split source.Split) (source.Reader
 
 type entryReader struct {
 	states []*inspect.State
-	at     position
+	at     splitPosition
 }
 
 var errBatchFull = errors.New("the batch is full")
@@ -132,7 +132,7 @@ func (r *entryReader) Read(_ context.Context, limit int, emit func(*[]storedWind
 		if err != nil {
 			return err
 		}
-		r.at.Last = &lastEntry{e.Window, e.Group, bytes.Clone(e.Key)}
+		r.at.Last = &lastReadEntry{e.Window, e.Group, bytes.Clone(e.Key)}
 		element := make([]storedWindow, len(windows))
 		for i, w := range windows {
 			element[i] = storedWindow{w, r.at.State, r.at.Last.Key}
@@ -146,13 +146,13 @@ func (r *entryReader) Read(_ context.Context, limit int, emit func(*[]storedWind
 	return source.Status{Done: err == nil}, s.WrapError(err)
 }
 
-func (r *entryReader) Position() source.Split   { return r.at.split() }
+func (r *entryReader) Position() source.Split   { return r.at.toSplit() }
 func (*entryReader) Watermark() model.Timestamp { return model.MinTimestamp }
 func (*entryReader) Progress() source.Progress  { return source.Progress{} }
 func (*entryReader) Close() error               { return nil }
 
-// checkConsumed returns a decoder's error, or an error if the decoder left trailing bytes.
-func checkConsumed(rest []byte, err error) error {
+// checkNoTrailingBytes returns a decoder's error, or an error if the decoder left trailing bytes.
+func checkNoTrailingBytes(rest []byte, err error) error {
 	if err == nil && len(rest) > 0 {
 		return errors.New("unexpected trailing bytes")
 	}

@@ -153,5 +153,5 @@ func (s *spoolSource[T]) readValue() error {
 	if _, err := io.ReadFull(s.buffer, s.encoded); err != nil {
 		return err
 	}
-	return checkConsumed(s.elements.Decode(s.encoded, &s.value))
+	return checkNoTrailingBytes(s.elements.Decode(s.encoded, &s.value))
 }

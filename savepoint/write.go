@@ -106,7 +106,7 @@ func (s *stateSink[T]) Open(_ context.Context, shard sink.Shard) (sink.Writer[T]
 			return nil, fmt.Errorf("savepoint.Write needs a bounded pipeline, but %s is unbounded", n.Name)
 		}
 	}
-	if err := checkpoint.CheckVacant(vfs.Default, s.to.Dir); err != nil {
+	if err := checkpoint.CheckCopyDestination(vfs.Default, s.to.Dir); err != nil {
 		return nil, err
 	}
 	dir, err := filepath.Abs(s.to.Dir)
@@ -149,7 +149,7 @@ func (s *stateSink[T]) Commit(ctx context.Context, prepared []sink.Committable) 
 	if err != nil {
 		return fmt.Errorf("building the state of %q: %w", s.to.Transform, err)
 	}
-	return s.to.assemble(ctx, built, filepath.Join(work, "assembled"))
+	return s.to.assembleSavepoint(ctx, built, filepath.Join(work, "assembled"))
 }
 
 var quietLog = slog.New(slog.DiscardHandler)

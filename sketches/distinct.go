@@ -38,12 +38,12 @@ func (d distinct[T]) Add(r Registers, v T) Registers {
 	if r.s == nil {
 		r.s = hyperloglog.New()
 	}
-	r.s.InsertHash(mix(d.hash(&v)))
+	r.s.InsertHash(finalizeHash(d.hash(&v)))
 	return r
 }
 
-// mix applies a finalizer to h, because the sketch needs well-distributed bits.
-func mix(h uint64) uint64 {
+// finalizeHash applies a finalizer to h, because the sketch needs well-distributed bits.
+func finalizeHash(h uint64) uint64 {
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
 	h = (h ^ h>>27) * 0x94d049bb133111eb
 	return h ^ h>>31

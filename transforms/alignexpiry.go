@@ -46,7 +46,7 @@ func alignExpiry[A, B any](a model.PCollection[A], b model.PCollection[B], kind 
 	}
 	p, left, right := a.Pipeline(), rowAdapterFor[A](), rowAdapterFor[B]()
 	var rows []*model.Node
-	inScope(a, "InStep", p.Beside(kind, " in step", opts), func() { rows = addExpiryAlignment(inputList(a, b), []rowAdapter{left, right}) })
+	inCompositeScope(a, "InStep", p.Beside(kind, " in step", opts), func() { rows = addExpiryAlignment(inputList(a, b), []rowAdapter{left, right}) })
 	return model.OutputOf[A](p, rows[0], 0), model.OutputOf[B](p, rows[1], 0)
 }
 
@@ -68,7 +68,7 @@ func alignAllExpiry[T any](cs []model.PCollection[T]) []model.PCollection[T] {
 		inputs, edges = append(inputs, c), append(edges, edge)
 	}
 	out := make([]model.PCollection[T], len(cs))
-	inScope(cs[0], "InStep", nil, func() {
+	inCompositeScope(cs[0], "InStep", nil, func() {
 		for i, n := range addExpiryAlignment(inputs, edges) {
 			out[i] = model.OutputOf[T](cs[i].Pipeline(), n, 0)
 		}
@@ -88,18 +88,18 @@ func addExpiryAlignment(cs []model.Input, edges []rowAdapter) (rows []*model.Nod
 		if encode[i], e = coder.ForType(edges[i].typ); err == nil {
 			err = e
 		}
-		changes[i] = changesByKey(c, edges[i], encode[i], keyOf(edges[i].typ), i)
+		changes[i] = changesByKey(c, edges[i], encode[i], keyAppenderFor(edges[i].typ), i)
 	}
 	all := Flatten(changes...)
 	impl := lateDeletions{state.NewValue[[]rowChange]("waiting"), state.NewEventTimer("due")}
-	embedRows(impl.waiting, encode...)
+	declareEncodedRows(impl.waiting, encode...)
 	layout, errCells := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	hash, errKey := hashOf[string]()
 	n := p.Add(model.Definition{
 		Kind:   "Rows",
 		Class:  model.Exchange,
 		Detail: layout.String(),
-		Spec: engine.NewKeyed(&engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, rowChange] {
+		Spec: engine.NewKeyedExchange(&engine.KeyedSpec[string, rowChange]{Hash: hash, Layout: layout, Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[string, rowChange] {
 			return impl.calls(op, s, outs)
 		}}),
 		Inputs:    inputList(all),
@@ -126,7 +126,7 @@ type lateDeletions struct {
 func (l lateDeletions) Cells() []state.Cell { return []state.Cell{l.waiting, l.due} }
 
 func (l lateDeletions) calls(op *engine.Op, s state.Scope, outs [][]any) engine.KeyedCalls[string, rowChange] {
-	out := &stepOutput{op: op}
+	out := &alignedJoinOutput{op: op}
 	for i := range outs {
 		out.next = append(out.next, engine.Tee[writtenRow](outs[i]))
 	}
@@ -167,17 +167,17 @@ func (l lateDeletions) calls(op *engine.Op, s state.Scope, outs [][]any) engine.
 	}
 }
 
-// A stepOutput emits each change to its input of the join.
+// An alignedJoinOutput emits each change to its input of the join.
 //
 // Each input is buffered in its own channel. A deletion must not overtake an insert buffered in another channel,
 // because the two rows may join.
-type stepOutput struct {
+type alignedJoinOutput struct {
 	op       *engine.Op
 	next     []engine.Emit[writtenRow]
 	buffered []bool // per input, whether inserts may still be buffered
 }
 
-func (o *stepOutput) emit(c *rowChange) error {
+func (o *alignedJoinOutput) emit(c *rowChange) error {
 	if c.Side >= len(o.next) { // possible after an upgrade from state without row schemas
 		return fmt.Errorf("restored state has a change for input %d, but there are now %d inputs; restore with all inputs, or rename the transform to start it with empty state (-allow-dropped-state)", c.Side+1, len(o.next))
 	}

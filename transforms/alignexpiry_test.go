@@ -110,7 +110,7 @@ func valuesOf(c *streamtest.Captured[string]) (all []string) {
 // Each row expires before the next one of its key comes. Two rows are a pair if they are there at the same time, whichever
 // input is read first. In the end, all are deleted.
 func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	names := slices.Sorted(maps.Keys(joinsOfTwo))
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
@@ -145,7 +145,7 @@ func TestAJoinLosesNoPairToTheInputThatIsReadFaster(t *testing.T) {
 
 // Each way has the rows that are there at the same time, in all inputs that it takes. In the end, none is left.
 func TestAllCoexistingRowsAreJoined(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	pair := func(k string, a, b int) order { return buy(k, 1000*a+b) }
 	ways := []struct {
 		name   string

@@ -117,7 +117,7 @@ func requireOneResultEach[T, U any](fn func(context.Context, []T) ([]U, error)) 
 type resultCountError struct{ results, elements int }
 
 func (m resultCountError) Error() string {
-	return fmt.Sprintf("the function returned %s for %s; it must return exactly one result per element, in the same order", plural.Of(m.results, "result"), plural.Of(m.elements, "element"))
+	return fmt.Sprintf("the function returned %s for %s; it must return exactly one result per element, in the same order", plural.Format(m.results, "result"), plural.Format(m.elements, "element"))
 }
 
 func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int, missing bool, fn func(context.Context, []T) ([]U, error), opts []model.Option) model.PCollection[U] {
@@ -140,7 +140,7 @@ func addAsync[T, U any](c model.PCollection[T], kind string, calls Calls, n int,
 }
 
 func asyncDefinition(c model.Input, kind string, calls Calls, n int, missing bool, opts []model.Option) model.Definition {
-	err := errors.Join(requireFunction(missing), calls.validate())
+	err := errors.Join(checkFunctionNotNil(missing), calls.validate())
 	if n < 1 {
 		err = errors.Join(err, fmt.Errorf("batch size is %d; it must be at least 1, such as 100", n))
 	}
@@ -155,8 +155,8 @@ func asyncDefinition(c model.Input, kind string, calls Calls, n int, missing boo
 	return model.Definition{Kind: kind, Class: model.Fused, Inputs: inputList(c), Err: err, Traits: model.Traits{KeepsAll: true, Reorders: calls.Unordered, CallsService: true}, Options: opts}
 }
 
-// reorders reports whether results may be emitted out of input order.
-func (c Calls) reorders() bool { return c.Unordered }
+// mayReorderResults reports whether results may be emitted out of input order.
+func (c Calls) mayReorderResults() bool { return c.Unordered }
 
 // asyncSpec is the FusedSpec of Async and AsyncBatches. Its second output, if any, takes dead letters.
 type asyncSpec[T, U any] struct {

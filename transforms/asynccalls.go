@@ -115,7 +115,7 @@ func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved
 	}
 	most := max(1, calls.AtOnce/of)
 	var pool *quota.Pool
-	if share := quota.From(op.Context()); share != nil {
+	if share := quota.ShareFromContext(op.Context()); share != nil {
 		most, pool = calls.AtOnce, share.Pool(op.Node.Name, calls.AtOnce, n)
 	}
 	a := &asyncCalls{op: op, calls: calls, hasDeadLetters: hasDeadLetters, maxCalls: most, batchSize: n, finished: make(chan *asyncCall, most), pool: pool}
@@ -189,7 +189,7 @@ func (a *asyncCalls) recordElementMeta(q *asyncCall, m *model.Meta) {
 // collectFinished handles the attempts that have finished, and emits their results.
 func (a *asyncCalls) collectFinished() {
 	for len(a.finished) > 0 {
-		a.handleResult(<-a.finished)
+		a.handleAttemptResult(<-a.finished)
 	}
 	a.emitFinished()
 	a.setBusy(a.Waits())
@@ -222,7 +222,7 @@ func (a *asyncCalls) Settle(all bool) {
 		}
 		select {
 		case q := <-a.finished:
-			a.handleResult(q)
+			a.handleAttemptResult(q)
 		case <-a.ctx.Done(): // do not wait out a backoff
 			q := a.unsent[0]
 			a.op.Fail(&q.metas[0], q.elements.firstElement(), context.Cause(a.ctx))
@@ -329,8 +329,8 @@ func (a *asyncCalls) scheduleAttempt(q *asyncCall, pause time.Duration) {
 	q.stop = a.after(pause, func() { a.runAttempt(q) })
 }
 
-// handleResult processes a finished attempt, retrying or splitting the call if it failed.
-func (a *asyncCalls) handleResult(q *asyncCall) {
+// handleAttemptResult processes a finished attempt, retrying or splitting the call if it failed.
+func (a *asyncCalls) handleAttemptResult(q *asyncCall) {
 	q.tried++
 	q.attempts++
 	if q.err != nil && a.ctx.Err() == nil && !errors.As(q.err, new(resultCountError)) {

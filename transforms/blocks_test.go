@@ -12,6 +12,6 @@ func init() { blockengine.Adopt() }
 
 // The excepted tests are about tasks, or compile programs.
 func TestAllFiguresOnTheBlockEngine(t *testing.T) {
-	thorough.Only(t, "runs all tests again")
+	thorough.SkipUnlessEnabled(t, "runs all tests again")
 	blockengine.Again(t, "TestInstancesOfAKeyedDoFn|TestAHotKeyIsSpreadOverTheTasks|TestFunctions")
 }

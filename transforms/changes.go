@@ -86,7 +86,7 @@ func (k *ChangeKind) UnmarshalText(text []byte) error {
 // State: none, unless the elements are of a [model.KV] type and may have been rekeyed, in which case the current
 // rows of each key are kept. [KeepsKeys] on the Map avoids that.
 func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollection[Change[T]] {
-	if unique, _ := hasUniqueKeys(c); unique || c.Collection().Windowing.TakenBack == nil || keyOf(reflect.TypeFor[T]()) == nil {
+	if unique, _ := hasUniqueKeys(c); unique || c.Collection().Windowing.TakenBack == nil || keyAppenderFor(reflect.TypeFor[T]()) == nil {
 		return changelog(c, opts)
 	}
 	p := c.Pipeline()
@@ -95,7 +95,7 @@ func Changes[T any](c model.PCollection[T], opts ...model.Option) model.PCollect
 	if log.Collection() == nil {
 		return log
 	}
-	return model.OutputOf[Change[T]](p, addRestatedRows(log, rowAdapterFor[Change[T]](), restateConfig{perWindow: true}, beside), 0)
+	return model.OutputOf[Change[T]](p, addRestatedRows(log, rowAdapterFor[Change[T]](), rowRestatementConfig{perWindow: true}, beside), 0)
 }
 
 // changelog is [Changes] without the repeated rows. It is stateless.
@@ -107,7 +107,7 @@ func changelog[T any](c model.PCollection[T], opts []model.Option) model.PCollec
 	return model.Add1[Change[T]](c.Pipeline(), model.Definition{
 		Kind:  "Changes",
 		Class: model.Fused,
-		Spec: fuse[T, Change[T]](func(op *engine.Op, next engine.Emit[Change[T]]) engine.Emit[T] {
+		Spec: singleOutputFusedSpec[T, Change[T]](func(op *engine.Op, next engine.Emit[Change[T]]) engine.Emit[T] {
 			return newChangeBuffer(op, encode, next)
 		}),
 		Inputs:  inputList(c),
@@ -142,7 +142,7 @@ func newChangeBuffer[T any](op *engine.Op, encode *coder.Untyped, next engine.Em
 		old: func(i int) (any, *model.Meta) { return &c.old[i].value, &c.old[i].meta },
 		now: func(i int) (any, *model.Meta) { return &c.now[i].value, &c.now[i].meta },
 	}
-	op.OnUpdate(func() {
+	op.OnUpdateEnd(func() {
 		if len(c.old)+len(c.now) == 0 {
 			return
 		}
@@ -188,10 +188,10 @@ func (c *changeBuffer[T]) emit(old, now int) {
 	}
 	before := c.op.SetOrigin(origin)
 	if old >= 0 {
-		c.op.SetReplaced(&c.old[old].meta)
+		c.op.SetReplacedMeta(&c.old[old].meta)
 	}
 	c.next(&m, &c.out)
-	c.op.SetReplaced(nil)
+	c.op.SetReplacedMeta(nil)
 	c.op.RestoreOrigin(before)
 }
 
@@ -211,7 +211,7 @@ type changedRowID struct {
 	window model.Window
 }
 
-func rowOf(v any, m *model.Meta) changedRowID {
+func changedRowIDOf(v any, m *model.Meta) changedRowID {
 	r := changedRowID{window: m.Window}
 	if kv, ok := v.(interface{ AnyKey() any }); ok {
 		r.key = kv.AnyKey()
@@ -224,7 +224,7 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 		p.a, p.b = p.encodeElement(p.a, p.old, 0), p.encodeElement(p.b, p.now, 0)
 		switch {
 		case bytes.Equal(p.a, p.b):
-		case rowOf(p.old(0)) == rowOf(p.now(0)):
+		case changedRowIDOf(p.old(0)) == changedRowIDOf(p.now(0)):
 			p.emit(0, 0)
 		default:
 			p.emit(0, -1)
@@ -235,14 +235,14 @@ func (p *changeMatcher) matchPairs(olds, nows int) {
 	said, gone := p.findUnchanged(olds, nows)
 	rows := map[changedRowID][]int{} // indexes of the removed elements
 	for _, i := range gone {
-		r := rowOf(p.old(i))
+		r := changedRowIDOf(p.old(i))
 		rows[r] = append(rows[r], i)
 	}
 	replaces := make([]int, nows)  // index of the replaced element, or -1
 	replaced := make([]bool, olds) // not derivable from rows, where keys with a NaN never match
 	for i := range nows {
 		replaces[i] = -1
-		if r := rowOf(p.now(i)); !said[i] && len(rows[r]) > 0 {
+		if r := changedRowIDOf(p.now(i)); !said[i] && len(rows[r]) > 0 {
 			replaces[i], rows[r] = rows[r][0], rows[r][1:]
 			replaced[replaces[i]] = true
 		}

@@ -127,8 +127,8 @@ func conformWindowing[T any](c model.PCollection[T], w *model.Windowing) model.P
 		Windowing: &to,
 		Inputs:    inputList(c),
 		Traits:    model.Traits{KeepsAll: true, KeepsKeys: true},
-		Spec: fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
-			return engine.Explode(op, op.Node.Inputs[0].Windowing, next)
+		Spec: singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+			return engine.ExplodeWindows(op, op.Node.Inputs[0].Windowing, next)
 		}),
 	})
 }

@@ -22,7 +22,7 @@ import (
 func CoGroup3[K comparable, A, B, C, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], c model.PCollection[model.KV[K, C]],
 	fn func(k K, a []A, b []B, c []C, emit func(R)), opts ...model.Option) model.PCollection[R] {
 	type one = oneOf[A, B, C, absent, absent]
-	g := coGroupConfig{"CoGroup3", inputList(a, b, c), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C]()}, opts}
+	g := multiCoGroupConfig{"CoGroup3", inputList(a, b, c), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C]()}, opts}
 	return coGroups(g, func() []model.PCollection[model.KV[K, one]] {
 		return []model.PCollection[model.KV[K, one]]{
 			valuesAs(a, func(v A) one { return one{A: &v} }),
@@ -39,7 +39,7 @@ func CoGroup3[K comparable, A, B, C, R any](a model.PCollection[model.KV[K, A]],
 func CoGroup4[K comparable, A, B, C, D, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], c model.PCollection[model.KV[K, C]], d model.PCollection[model.KV[K, D]],
 	fn func(k K, a []A, b []B, c []C, d []D, emit func(R)), opts ...model.Option) model.PCollection[R] {
 	type one = oneOf[A, B, C, D, absent]
-	g := coGroupConfig{"CoGroup4", inputList(a, b, c, d), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C](), reflect.TypeFor[D]()}, opts}
+	g := multiCoGroupConfig{"CoGroup4", inputList(a, b, c, d), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C](), reflect.TypeFor[D]()}, opts}
 	return coGroups(g, func() []model.PCollection[model.KV[K, one]] {
 		return []model.PCollection[model.KV[K, one]]{
 			valuesAs(a, func(v A) one { return one{A: &v} }),
@@ -57,7 +57,7 @@ func CoGroup4[K comparable, A, B, C, D, R any](a model.PCollection[model.KV[K, A
 func CoGroup5[K comparable, A, B, C, D, E, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], c model.PCollection[model.KV[K, C]], d model.PCollection[model.KV[K, D]], e model.PCollection[model.KV[K, E]],
 	fn func(k K, a []A, b []B, c []C, d []D, e []E, emit func(R)), opts ...model.Option) model.PCollection[R] {
 	type one = oneOf[A, B, C, D, E]
-	g := coGroupConfig{"CoGroup5", inputList(a, b, c, d, e), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C](), reflect.TypeFor[D](), reflect.TypeFor[E]()}, opts}
+	g := multiCoGroupConfig{"CoGroup5", inputList(a, b, c, d, e), fn == nil, []reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[B](), reflect.TypeFor[C](), reflect.TypeFor[D](), reflect.TypeFor[E]()}, opts}
 	return coGroups(g, func() []model.PCollection[model.KV[K, one]] {
 		return []model.PCollection[model.KV[K, one]]{
 			valuesAs(a, func(v A) one { return one{A: &v} }),
@@ -106,8 +106,8 @@ func (l *lists[A, B, C, D, E]) add(v oneOf[A, B, C, D, E]) {
 	}
 }
 
-// A coGroupConfig holds the non-generic arguments of coGroups.
-type coGroupConfig struct {
+// A multiCoGroupConfig holds the non-generic arguments of coGroups.
+type multiCoGroupConfig struct {
 	kind    string
 	inputs  []model.Input
 	missing bool           // the user's function is nil
@@ -116,7 +116,7 @@ type coGroupConfig struct {
 }
 
 // validate reports construction errors early, so that they do not mention this file's internal types.
-func (g coGroupConfig) validate() error {
+func (g multiCoGroupConfig) validate() error {
 	err := errors.Join(checkJoin(g.inputs[0], g.missing), rejectSeparatelyMerged(g.inputs...))
 	for _, t := range g.values {
 		err = errors.Join(err, checkEncodable(t, "value"))
@@ -128,11 +128,11 @@ func (g coGroupConfig) validate() error {
 }
 
 // coGroups flattens the inputs and groups them by key. It calls inputs inside the transform's name scope.
-func coGroups[K comparable, A, B, C, D, E, R any](g coGroupConfig, inputs func() []model.PCollection[model.KV[K, oneOf[A, B, C, D, E]]], fn func(K, *lists[A, B, C, D, E], func(R))) (out model.PCollection[R]) {
+func coGroups[K comparable, A, B, C, D, E, R any](g multiCoGroupConfig, inputs func() []model.PCollection[model.KV[K, oneOf[A, B, C, D, E]]], fn func(K, *lists[A, B, C, D, E], func(R))) (out model.PCollection[R]) {
 	if err := g.validate(); err != nil {
 		return model.Add1[R](g.inputs[0].Pipeline(), model.Definition{Kind: g.kind, Inputs: inputList(g.inputs[0]), Err: err, Options: g.opts})
 	}
-	inScope(g.inputs[0], g.kind, g.opts, func() {
+	inCompositeScope(g.inputs[0], g.kind, g.opts, func() {
 		groups := GroupByKey(Flatten(alignAllExpiry(inputs())...))
 		out = FlatMap(groups, func(kv model.KV[K, iter.Seq[oneOf[A, B, C, D, E]]]) iter.Seq[R] {
 			return func(yield func(R) bool) {

@@ -17,7 +17,7 @@ import (
 
 // The last pane of each key and window has the values that a loop over all inputs finds, also the late ones.
 func TestCoGroupsWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	type group struct {
 		key    string
 		window model.Window

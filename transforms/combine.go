@@ -71,7 +71,7 @@ func addCombine(c model.Input, kind string, opts []model.Option, config combineC
 		Kind:      kind,
 		Class:     model.Exchange,
 		TakesLate: true,
-		Detail:    planDetail(c, true),
+		Detail:    describeAggregation(c, true),
 		Spec:      config.spec,
 		Inputs:    inputList(c),
 		Windowing: windowingAfterGrouping(c),
@@ -81,7 +81,7 @@ func addCombine(c model.Input, kind string, opts []model.Option, config combineC
 		Options:   opts,
 	})
 	if n != nil && len(n.Outputs) > 1 { // LateData needs the original elements, which rules out combiner lifting
-		n.Detail = planDetail(c, false)
+		n.Detail = describeAggregation(c, false)
 	}
 	return p, n
 }
@@ -111,7 +111,7 @@ func CombineGlobally[T, A, O any](c model.PCollection[T], by func() model.Combin
 
 func globally[T, A, O any](c model.PCollection[T], kind string, by func() model.Combiner[T, A, O], opts []model.Option) (out model.PCollection[O]) {
 	late, opts := model.PartLate(opts)
-	inScope(c, kind, opts, func() {
+	inCompositeScope(c, kind, opts, func() {
 		keyed := mapBatched(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, func(vs []T, kvs []model.KV[struct{}, T]) {
 			for i := range kvs[:len(vs)] {
 				kvs[i].Value = vs[i]
@@ -158,10 +158,10 @@ func forwardLate[T, G any](c model.PCollection[T], dropped *model.LateData[G], l
 	})
 }
 
-// inScope builds a composite transform, whose name prefixes the names of its parts.
+// inCompositeScope builds a composite transform, whose name prefixes the names of its parts.
 //
 //go:noinline
-func inScope(c model.Input, kind string, opts []model.Option, build func()) {
+func inCompositeScope(c model.Input, kind string, opts []model.Option, build func()) {
 	p := c.Pipeline()
 	p.InScope(p.ScopeName(kind, opts), build)
 }
@@ -177,7 +177,7 @@ func inScope(c model.Input, kind string, opts []model.Option, build func()) {
 //
 // State: one value per key and window, until the window expires.
 func Reduce[K comparable, V any](c model.PCollection[model.KV[K, V]], fn func(V, V) V, opts ...model.Option) model.PCollection[model.KV[K, V]] {
-	if err := errors.Join(requireFunction(fn == nil), checkEncodable(reflect.TypeFor[V](), "value")); err != nil {
+	if err := errors.Join(checkFunctionNotNil(fn == nil), checkEncodable(reflect.TypeFor[V](), "value")); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "Reduce", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	return combine(c, "Reduce", func() model.Combiner[V, reduced[V], V] { return &reducer[V]{fn} }, withRecordedFunction(fn, opts))
@@ -219,7 +219,7 @@ func (r *reducer[V]) Result(a reduced[V]) V { return a.Value }
 // State: one counter per distinct element and window, until the window expires.
 func Count[T comparable](c model.PCollection[T], opts ...model.Option) (out model.PCollection[model.KV[T, int64]]) {
 	late, opts := model.PartLate(opts)
-	inScope(c, "Count", opts, func() { out = keyedByItself(c, Counting[struct{}], late) })
+	inCompositeScope(c, "Count", opts, func() { out = keyedByItself(c, Counting[struct{}], late) })
 	return out
 }
 
@@ -229,7 +229,7 @@ func Count[T comparable](c model.PCollection[T], opts ...model.Option) (out mode
 // State: each distinct element per window, until the window expires.
 func Distinct[T comparable](c model.PCollection[T], opts ...model.Option) (out model.PCollection[T]) {
 	late, opts := model.PartLate(opts)
-	inScope(c, "Distinct", opts, func() {
+	inCompositeScope(c, "Distinct", opts, func() {
 		out = firstPanes(Keys(keyedByItself(c, func() model.Combiner[struct{}, occurrences, struct{}] { return anything{} }, late)))
 	})
 	return out
@@ -248,7 +248,7 @@ func firstPanes[T any](c model.PCollection[T]) model.PCollection[T] {
 	return model.Add1[T](c.Pipeline(), model.Definition{
 		Kind:  "FirstPanes",
 		Class: model.Fused,
-		Spec: fuse[T, T](func(_ *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+		Spec: singleOutputFusedSpec[T, T](func(_ *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 			return func(m *model.Meta, v *T) {
 				if m.Pane.First {
 					next(m, v)

@@ -32,7 +32,7 @@ type field[T, V, A, O any] struct {
 
 // Validate reports a nil function or an invalid combiner.
 func (o field[T, V, A, O]) Validate() error {
-	return errors.Join(requireFunction(o.value == nil), validateCombiner(o.by == nil, o.by))
+	return errors.Join(checkFunctionNotNil(o.value == nil), validateCombiner(o.by == nil, o.by))
 }
 
 func (o field[T, V, A, O]) New() A         { return o.by.New() }
@@ -79,7 +79,7 @@ type combine2[V, A1, O1, A2, O2, R any] struct {
 
 // Validate reports a nil function or an invalid combiner.
 func (c combine2[V, A1, O1, A2, O2, R]) Validate() error {
-	return errors.Join(requireFunction(c.result == nil), validateCombiner(c.first == nil, c.first), validateCombiner(c.second == nil, c.second))
+	return errors.Join(checkFunctionNotNil(c.result == nil), validateCombiner(c.first == nil, c.first), validateCombiner(c.second == nil, c.second))
 }
 
 func (c combine2[V, A1, O1, A2, O2, R]) New() Pair[A1, A2] {

@@ -19,7 +19,7 @@ import (
 // Several aggregates of one pass are those that loops find. The second aggregation retracts what late values change in
 // the first one. For that, its sum and count subtract, and the greatest value is found again.
 func TestAggregatesOfOnePass(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	type part struct {
 		key    string
 		window model.Window

@@ -56,7 +56,7 @@ func CombineOver[K comparable, V, A, O any](c model.PCollection[model.KV[K, V]],
 		due:     state.NewEventTimer("due"),
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "CombineOver", opts, func() {
+	inCompositeScope(c, "CombineOver", opts, func() {
 		d := model.Definition{Kind: "Results", Windowing: preservedWindowing(c), Traits: model.Traits{KeepsAll: true, KeepsKeys: true, AwaitsTime: true}, Options: late}
 		if over.Lateness > 0 {
 			c = Window(c, tableWindows)
@@ -81,7 +81,7 @@ type combineOver[K comparable, V, A, O any] struct {
 func (o *combineOver[K, V, A, O]) Cells() []state.Cell { return []state.Cell{o.keys, o.due} }
 
 func (o *combineOver[K, V, A, O]) calls(op *engine.Op, s state.Scope, next engine.Emit[model.KV[K, Pair[V, O]]], drop func(model.Timestamp, model.KV[K, V])) engine.KeyedCalls[K, V] {
-	t := &overTask[K, V, A, O]{over: o.over, results: o.results, due: o.due, op: op, gate: op.Gate(), s: s, next: next}
+	t := &overTask[K, V, A, O]{over: o.over, results: o.results, due: o.due, op: op, gate: op.QuarantineGate(), s: s, next: next}
 	t.meta = model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	t.fold = newSlidingAggregator(o.by, o.over, &t.element.Value)
 	return engine.KeyedCalls[K, V]{

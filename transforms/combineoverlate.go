@@ -10,7 +10,7 @@ import (
 // applyLateElement emits the result of a late element, and updates the results of the later elements whose frames include it.
 func (t *overTask[K, V, A, O]) applyLateElement(k *overKey[V, A, O], at, watermark model.Timestamp, e *engine.KeyedElement[K, V]) {
 	t.out.Key, t.element.Key = e.Key, e.Key
-	first, end := k.search(at), min(k.search(t.over.lastIncludingTime(at)+1), k.Passed)
+	first, end := k.indexAtOrAfter(at), min(k.indexAtOrAfter(t.over.lastIncludingTime(at)+1), k.Passed)
 	own := k.insert(at, &e.Value)
 	k.Results = slices.Insert(k.Results, own, overResult[O]{})
 	k.Passed++

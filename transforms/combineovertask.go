@@ -16,7 +16,7 @@ type overTask[K comparable, V, A, O any] struct {
 	results *encodingComparer
 	due     state.EventTimer
 	op      *engine.Op
-	gate    *engine.Gate
+	gate    *engine.QuarantineGate
 	s       state.Scope
 	next    engine.Emit[model.KV[K, Pair[V, O]]]
 	fold    slidingAggregator[V, A, O]
@@ -47,7 +47,7 @@ func (t *overTask[K, V, A, O]) setTimer(first model.Timestamp) {
 // initFrame initializes the aggregator with the elements before index end that are in the frame of timestamp at.
 func (t *overTask[K, V, A, O]) initFrame(k *overKey[V, A, O], at model.Timestamp, end int) {
 	since := t.over.frameStart(at)
-	first := min(k.search(since), end)
+	first := min(k.indexAtOrAfter(since), end)
 	t.fold.resetRange(&k.Fold, since, first)
 	for _, e := range k.Elements[first:end] {
 		t.fold.add(&k.Fold, e.Value)

@@ -117,7 +117,7 @@ func indexSplits(values, hint int) []source.Split {
 	n := max(1, min(hint, values/worthwhile))
 	splits := make([]source.Split, n)
 	for i := range splits {
-		splits[i] = (&createRange{id: strconv.Itoa(i), next: values * i / n, end: values * (i + 1) / n}).position()
+		splits[i] = (&createValueRange{id: strconv.Itoa(i), next: values * i / n, end: values * (i + 1) / n}).position()
 	}
 	return splits
 }
@@ -130,14 +130,14 @@ func (c *created[T]) Open(_ context.Context, s source.Split) (source.Reader[T], 
 	return r, nil
 }
 
-// A createRange is the range of a Create's values assigned to one reader.
-type createRange struct {
+// A createValueRange is the range of a Create's values assigned to one reader.
+type createValueRange struct {
 	id               string
 	start, next, end int
 }
 
 //go:noinline
-func (r *createRange) seek(s source.Split, values int) error {
+func (r *createValueRange) seek(s source.Split, values int) error {
 	if _, err := fmt.Sscanf(string(s.Position), "%d %d", &r.next, &r.end); err != nil || r.next < 0 || r.end > values {
 		return fmt.Errorf("invalid position %q for a Create of %s", s.Position, formatValueCount(values))
 	}
@@ -146,13 +146,13 @@ func (r *createRange) seek(s source.Split, values int) error {
 }
 
 //go:noinline
-func (r *createRange) position() source.Split {
+func (r *createValueRange) position() source.Split {
 	return source.Split{ID: r.id, Position: fmt.Appendf(nil, "%d %d", r.next, r.end), Size: int64(r.end - r.next)}
 }
 
 type createdReader[T any] struct {
 	values []T
-	at     createRange
+	at     createValueRange
 }
 
 func (r *createdReader[T]) Read(_ context.Context, max int, emit func(*T, model.Timestamp)) (source.Status, error) {

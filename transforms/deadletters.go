@@ -108,7 +108,7 @@ func addWithDeadLetters(p *model.Pipeline, d model.Definition, element reflect.T
 // tryMapDeadLetters implements [TryMap] with a DeadLetters.
 func tryMapDeadLetters[T, U any](c model.PCollection[T], requests []deadLetterRequest, fn func(context.Context, T) (U, error), opts []model.Option) model.PCollection[U] {
 	attempts := requests[0].attempts
-	err := requireFunction(fn == nil)
+	err := checkFunctionNotNil(fn == nil)
 	if attempts < 1 {
 		err = errors.Join(err, fmt.Errorf("the number of attempts is %d; it must be at least 1", attempts))
 	}

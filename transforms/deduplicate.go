@@ -47,7 +47,7 @@ func DeduplicateByProcessingTime[T any, K comparable](c model.PCollection[T], ke
 }
 
 func deduplicate[T any, K comparable](c model.PCollection[T], kind string, key func(T) K, within time.Duration, expire func(time.Duration) state.Option, opts []model.Option) (out model.PCollection[T]) {
-	err := errors.Join(requireFunction(key == nil), requireNonMerging(c))
+	err := errors.Join(checkFunctionNotNil(key == nil), requireNonMerging(c))
 	if within < time.Microsecond {
 		err = errors.Join(err, fmt.Errorf("deduplication period is %v; it must be at least 1µs, the resolution of a timestamp", within))
 	}
@@ -55,7 +55,7 @@ func deduplicate[T any, K comparable](c model.PCollection[T], kind string, key f
 		return model.Add1[T](c.Pipeline(), model.Definition{Kind: kind, Inputs: inputList(c), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, kind, opts, func() {
+	inCompositeScope(c, kind, opts, func() {
 		seen := state.NewValue[struct{}]("seen", expire(within))
 		var dropped model.LateData[model.KV[K, T]]
 		out = DoKeyed(KeyBy(c, key), []state.Cell{seen}, func(_ context.Context, e *Keyed[K, T], out Output[T]) error {

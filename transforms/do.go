@@ -56,10 +56,10 @@ func (in *currentElement) failEmitInFlush() {
 	in.err = errors.New("Flush emitted an element, which is allowed only in the global window; emit it in Process, or buffer it in ParDoKeyed state until a timer fires")
 }
 
-// failEarlyTimestamp records that EmitAt was called with a time t before the element's timestamp.
+// failTimestampBeforeElement records that EmitAt was called with a time t before the element's timestamp.
 //
 //go:noinline
-func (in *currentElement) failEarlyTimestamp(t model.Timestamp) {
+func (in *currentElement) failTimestampBeforeElement(t model.Timestamp) {
 	in.err = fmt.Errorf("EmitAt(%v) is before the element's own timestamp, %v; output must not be earlier, because the watermark may have passed it", t, in.meta.Timestamp)
 }
 
@@ -84,7 +84,7 @@ func (o Output[T]) EmitAt(t model.Timestamp, v T) {
 		return
 	}
 	if t < s.in.meta.Timestamp {
-		s.in.failEarlyTimestamp(t)
+		s.in.failTimestampBeforeElement(t)
 		return
 	}
 	s.meta, s.v = *s.in.meta, v
@@ -237,16 +237,16 @@ func newOutput[U any](op *engine.Op, in *currentElement, outs []any) Output[U] {
 //go:noinline
 func newFirstOutput[U any](op *engine.Op, in *currentElement, outs []any) Output[U] {
 	out := newOutput[U](op, in, outs)
-	if keepsBatches(op) {
+	if canBatchOutput(op) {
 		out.s.next = engine.CollectOutput(op, out.s.next)
 	}
 	return out
 }
 
-// keepsBatches reports whether the results of a [doSpec] for one batch share a window.
+// canBatchOutput reports whether the results of a [doSpec] for one batch share a window.
 //
 //go:noinline
-func keepsBatches(op *engine.Op) bool {
+func canBatchOutput(op *engine.Op) bool {
 	w := op.Node.Inputs[0].Windowing
 	return len(op.Node.Outputs) > 0 && (w.Assigned || normalizeStrategy(w.Strategy).Windows == nil)
 }
@@ -258,7 +258,7 @@ func doDefinition(c model.Input, kind string, missing bool, opts []model.Option)
 		Class:     model.Fused,
 		Inputs:    inputList(c),
 		Windowing: preservedWindowing(c),
-		Err:       requireFunction(missing),
+		Err:       checkFunctionNotNil(missing),
 		Options:   opts,
 	}
 }
@@ -270,7 +270,7 @@ func doSpec[T any](build func(op *engine.Op, outs [][]any, in *currentElement) f
 	return func(op *engine.Op, outs [][]any) any {
 		in := &currentElement{}
 		process := build(op, outs, in)
-		emit := engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) {
+		emit := engine.ExplodeWindows(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) {
 			if op.Failed() {
 				return
 			}
@@ -284,7 +284,7 @@ func doSpec[T any](build func(op *engine.Op, outs [][]any, in *currentElement) f
 				op.Fail(m, *v, err)
 			}
 		}))
-		if keepsBatches(op) {
+		if canBatchOutput(op) {
 			engine.AcceptBatches(op, emit)
 		}
 		return emit
@@ -362,6 +362,6 @@ func forEach[T any](c model.PCollection[T], kind string, fn func(context.Context
 	spec := doSpec[T](func(*engine.Op, [][]any, *currentElement) func(context.Context, model.Element[T]) error {
 		return func(ctx context.Context, e model.Element[T]) error { return fn(ctx, e) }
 	})
-	d.Spec = forEachSpec{spec, outputMark{reflect.TypeOf(engine.Emit[T](nil))}}
+	d.Spec = forEachSpec{spec, outputTransformMarker{reflect.TypeOf(engine.Emit[T](nil))}}
 	c.Pipeline().Add(d)
 }

@@ -44,7 +44,7 @@ func addFused(c model.Input, kind string, traits model.Traits, missing bool, spe
 		Class:   model.Fused,
 		Spec:    spec,
 		Inputs:  inputList(c),
-		Err:     requireFunction(missing),
+		Err:     checkFunctionNotNil(missing),
 		Traits:  traits,
 		Options: opts,
 	})
@@ -56,17 +56,17 @@ func addSingleOutput(p *model.Pipeline, out reflect.Type, d model.Definition) (*
 	return p, p.Add(d)
 }
 
-// fuse returns the FusedSpec of a transform with one output.
+// singleOutputFusedSpec returns the FusedSpec of a transform with one output.
 //
 //go:noinline
-func fuse[T, U any](f func(op *engine.Op, next engine.Emit[U]) engine.Emit[T]) engine.FuseFunc {
+func singleOutputFusedSpec[T, U any](f func(op *engine.Op, next engine.Emit[U]) engine.Emit[T]) engine.FuseFunc {
 	return func(op *engine.Op, outs [][]any) any { return f(op, engine.Tee[U](outs[0])) }
 }
 
-// requireFunction returns an error if the user's function is nil.
+// checkFunctionNotNil returns an error if the user's function is nil.
 //
 //go:noinline
-func requireFunction(missing bool) error {
+func checkFunctionNotNil(missing bool) error {
 	if missing {
 		return errors.New("the function is nil")
 	}

@@ -154,18 +154,18 @@ func parDoKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], kin
 	}
 	hash, _ := hashOf[K]() // checkKeyed has validated K
 	d.Detail = layout.String()
-	d.Spec = engine.NewKeyed(&engine.KeyedSpec[K, V]{
+	d.Spec = engine.NewKeyedExchange(&engine.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {
-			return keyedCalls(op, outs, s, layout, fn)
+			return keyedDoFnCallbacks(op, outs, s, layout, fn)
 		},
 	})
 	return model.Add1[U](c.Pipeline(), d)
 }
 
-// keyedCalls returns the functions through which a task calls fn.
-func keyedCalls[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, fn KeyedDoFn[K, V, U]) (calls engine.KeyedCalls[K, V]) {
+// keyedDoFnCallbacks returns the functions through which a task calls fn.
+func keyedDoFnCallbacks[K comparable, V, U any](op *engine.Op, outs [][]any, s binding.Scope, layout *binding.Layout, fn KeyedDoFn[K, V, U]) (calls engine.KeyedCalls[K, V]) {
 	var wrong error
 	if i, ok := fn.(KeyedInstancer[K, V, U]); ok {
 		instance := i.Instance()

@@ -15,22 +15,22 @@ import (
 
 // checkKeyed returns the layout of fn's cells, or an error if fn cannot run on c.
 func checkKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], fn KeyedDoFn[K, V, U]) (*binding.Layout, error) {
-	return checkDoFn(c, fn, keyedTypes{
+	return checkDoFn(c, fn, keyedDoFnTypes{
 		key: reflect.TypeFor[K](), value: reflect.TypeFor[V](), firing: reflect.TypeFor[Firing[K]](), output: reflect.TypeFor[Output[U]](),
 		timer: reflect.TypeFor[timerDoFn[K, U]](), expiry: reflect.TypeFor[expiryDoFn[K, U]](), instancer: reflect.TypeFor[KeyedInstancer[K, V, U]](),
 	})
 }
 
-// keyedTypes holds the reflected types of a KeyedDoFn.
-type keyedTypes struct {
+// keyedDoFnTypes holds the reflected types of a KeyedDoFn.
+type keyedDoFnTypes struct {
 	key, value, firing, output reflect.Type
 	timer, expiry, instancer   reflect.Type // its optional interfaces
 }
 
 //go:noinline
-func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, types keyedTypes) (*binding.Layout, error) {
+func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, types keyedDoFnTypes) (*binding.Layout, error) {
 	if fn == nil {
-		return nil, requireFunction(true)
+		return nil, checkFunctionNotNil(true)
 	}
 	_, err := coder.ForKeyType(types.key)
 	err = errors.Join(err, checkEncodable(types.value, "value"))
@@ -55,13 +55,13 @@ func checkDoFn(c model.Input, fn interface{ Cells() []state.Cell }, types keyedT
 // bindCells returns the layout of the cells of fn.
 func bindCells(fn any, cells []state.Cell) (*binding.Layout, error) {
 	if _, ok := fn.(interface{ plain() }); ok {
-		return binding.BindPlain(reflect.TypeOf(fn), cells)
+		return binding.BindFunc(reflect.TypeOf(fn), cells)
 	}
 	return binding.Bind(reflect.TypeOf(fn), cells)
 }
 
 // checkTimers returns an error if the DoFn declares timers but lacks the methods that handle them.
-func checkTimers(fn any, types keyedTypes, layout *binding.Layout) error {
+func checkTimers(fn any, types keyedDoFnTypes, layout *binding.Layout) error {
 	var names, processing []string
 	for _, t := range layout.Timers {
 		names = append(names, fmt.Sprintf("%q", t.Name))
@@ -83,7 +83,7 @@ func checkTimers(fn any, types keyedTypes, layout *binding.Layout) error {
 
 // checkOptionalMethods returns an error if an optional method has the wrong type, and so would never
 // be called.
-func checkOptionalMethods(fn any, types keyedTypes) error {
+func checkOptionalMethods(fn any, types keyedDoFnTypes) error {
 	return errors.Join(
 		checkMethodSignature(fn, types.timer, "OnTimer"),
 		checkMethodSignature(fn, types.expiry, "OnWindowExpiration"),
@@ -129,7 +129,7 @@ func checkMergeableCells(c model.Input, layout *binding.Layout) error {
 	if _, merging := col.Windowing.Strategy.Windows.(model.MergingWindowFn); !merging {
 		return nil
 	}
-	cells := layout.Unmergeable()
+	cells := layout.UnmergeableCells()
 	if len(cells) == 0 {
 		return nil
 	}

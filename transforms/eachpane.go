@@ -18,7 +18,7 @@ func EachPane[T any](c model.PCollection[T], opts ...model.Option) model.PCollec
 	return model.Add1[T](c.Pipeline(), model.Definition{
 		Kind:  "EachPane",
 		Class: model.Fused,
-		Spec: fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+		Spec: singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 			op.ForwardBatches()
 			return next
 		}),

@@ -91,7 +91,7 @@ func exactAdd[N Number](acc *[]N, v N, sign int64) {
 			exactAddToDigit(acc, place, float64(sign)*float64(m%(1<<exactBits)))
 			place++
 		}
-		exactTrim(acc)
+		exactTrimZeros(acc)
 	}
 }
 
@@ -105,18 +105,18 @@ func exactAddToCount[N Number](acc []N, i int, n N, sign int64) {
 	}
 	carry := exactCarryOf(acc[i+1])
 	acc[i] += carry
-	acc[i+1] -= carry * exactUnit[N]()
+	acc[i+1] -= carry * exactCarryUnit[N]()
 }
 
-// exactUnit returns exactCarry converted to type N.
-func exactUnit[N Number]() N {
+// exactCarryUnit returns exactCarry converted to type N.
+func exactCarryUnit[N Number]() N {
 	n := exactCarry
 	return N(n)
 }
 
 // exactCarryOf returns the carry of a low part n: 1, -1 or 0.
 func exactCarryOf[N Number](n N) N {
-	switch u := exactUnit[N](); {
+	switch u := exactCarryUnit[N](); {
 	case n >= u:
 		return 1
 	case n+u <= 0:
@@ -128,7 +128,7 @@ func exactCarryOf[N Number](n N) N {
 // exactAddToDigit adds d to the digit at place, and carries.
 func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 	for d != 0 {
-		i := exactIndex(acc, place)
+		i := exactDigitIndex(acc, place)
 		sum := float64((*acc)[i]) + d
 		d = 0
 		switch {
@@ -142,8 +142,8 @@ func exactAddToDigit[N Number](acc *[]N, place int, d float64) {
 	}
 }
 
-// exactIndex returns the index in acc of the digit at place, growing acc if needed.
-func exactIndex[N Number](acc *[]N, place int) int {
+// exactDigitIndex returns the index in acc of the digit at place, growing acc if needed.
+func exactDigitIndex[N Number](acc *[]N, place int) int {
 	a := *acc
 	if len(a) == exactDigits {
 		a[exactPlace] = N(place)
@@ -167,8 +167,8 @@ func exactIndex[N Number](acc *[]N, place int) int {
 	return i
 }
 
-// exactTrim drops zeros at both ends of the digits.
-func exactTrim[N Number](acc *[]N) {
+// exactTrimZeros drops zeros at both ends of the digits.
+func exactTrimZeros[N Number](acc *[]N) {
 	a := *acc
 	for len(a) > exactDigits && a[len(a)-1] == 0 {
 		a = a[:len(a)-1]
@@ -201,7 +201,7 @@ func exactMerge[N Number](into, other *[]N) {
 	for i, d := range from[exactDigits:] {
 		exactAddToDigit(into, int(from[exactPlace])+i, float64(d))
 	}
-	exactTrim(into)
+	exactTrimZeros(into)
 }
 
 // exactCountAt returns the count stored at index i of the accumulator.
@@ -223,8 +223,8 @@ func exactNonFiniteSum[N Number](acc []N) (sum float64, any bool) {
 	return 0, false
 }
 
-// exactTotal returns the sum of all finite values.
-func exactTotal[N Number](acc []N) *big.Float {
+// exactFiniteSum returns the sum of all finite values.
+func exactFiniteSum[N Number](acc []N) *big.Float {
 	sum := new(big.Int)
 	for i := len(acc) - 1; i >= exactDigits; i-- {
 		sum.Lsh(sum, exactBits).Add(sum, big.NewInt(int64(acc[i])))
@@ -242,7 +242,7 @@ func exactSum[N Number](of *[]N) N {
 	if f, special := exactNonFiniteSum(acc); special {
 		return N(f)
 	}
-	total := exactTotal(acc)
+	total := exactFiniteSum(acc)
 	large := 1 << 24
 	if N(large)+1 == N(large) { // a float32
 		f, _ := total.Float32()
@@ -261,10 +261,10 @@ func exactMean[N Number](of *[]N) float64 {
 	if f, special := exactNonFiniteSum(acc); special {
 		return f
 	}
-	return quotient(exactTotal(acc), exactCountAt(acc, exactCount))
+	return divideToFloat64(exactFiniteSum(acc), exactCountAt(acc, exactCount))
 }
 
-func quotient(total *big.Float, n int64) float64 {
+func divideToFloat64(total *big.Float, n int64) float64 {
 	precision := total.Prec() + 128 // enough to round only once: no quotient is closer to a tie
 	f, _ := new(big.Float).SetPrec(precision).Quo(total, new(big.Float).SetInt64(n)).Float64()
 	return f
@@ -276,10 +276,10 @@ type wideMean[N Number] struct{ mean[N] }
 
 // Retracting implements engine.Retractor.
 func (wideMean[N]) Retracting() engine.Retracting[N, float64] {
-	return engine.Retracting[N, float64]{Put: wideAddValue[N], Take: wideRetractValue[N], Join: wideMerge[N], Read: wideResult[N]}
+	return engine.Retracting[N, float64]{Put: int128MeanAdd[N], Take: int128MeanRetract[N], Join: int128MeanMerge[N], Read: int128MeanResult[N]}
 }
 
-func wideAddValue[N Number](into *[]N, v *N) {
+func int128MeanAdd[N Number](into *[]N, v *N) {
 	if *into == nil {
 		*into = make([]N, 3)
 	}
@@ -289,7 +289,7 @@ func wideAddValue[N Number](into *[]N, v *N) {
 	a[0], a[1], a[2] = a[0]+1, N(low), N(high)
 }
 
-func wideRetractValue[N Number](into *[]N, v *N) {
+func int128MeanRetract[N Number](into *[]N, v *N) {
 	if *into == nil {
 		*into = make([]N, 3)
 	}
@@ -299,7 +299,7 @@ func wideRetractValue[N Number](into *[]N, v *N) {
 	a[0], a[1], a[2] = a[0]-1, N(low), N(high)
 }
 
-func wideMerge[N Number](into, from *[]N) {
+func int128MeanMerge[N Number](into, from *[]N) {
 	a, b := *into, *from
 	switch {
 	case b == nil:
@@ -312,14 +312,14 @@ func wideMerge[N Number](into, from *[]N) {
 	}
 }
 
-func wideResult[N Number](acc *[]N) float64 {
+func int128MeanResult[N Number](acc *[]N) float64 {
 	a := *acc
 	if a == nil || a[0] == 0 {
 		return math.NaN()
 	}
 	sum := big.NewInt(int64(a[2]))
 	sum.Lsh(sum, 64).Add(sum, new(big.Int).SetUint64(uint64(a[1])))
-	return quotient(new(big.Float).SetInt(sum), int64(a[0]))
+	return divideToFloat64(new(big.Float).SetInt(sum), int64(a[0]))
 }
 
 // signExtension returns the high half of v, extended to 128 bits.

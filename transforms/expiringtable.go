@@ -32,7 +32,7 @@ func ExpiringTable[K comparable, V any](c model.PCollection[model.KV[K, V]], aft
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "ExpiringTable", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "ExpiringTable", opts, func() {
+	inCompositeScope(c, "ExpiringTable", opts, func() {
 		rows := Window(c, tableWindows)
 		out = addKeyed(rows, expiringTable[K, V]{after, newEncodingComparer(encode), state.NewValue[tableRow[V]]("row"), state.NewEventTimer("expires")},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: model.Traits{KeepsKeys: true, OneRow: true, Expires: true}, Options: late})

@@ -167,11 +167,11 @@ func (g *fillGaps[K, V]) processReadyValue(s state.Scope, at model.Timestamp, v 
 		emit(at, v)
 	}
 	g.last.Set(s, stamped[V]{true, at, v})
-	g.scheduleNext(s, at, at)
+	g.scheduleNextPoint(s, at, at)
 }
 
-// scheduleNext sets the timer for the next grid point, or clears the last value if no further point needs it.
-func (g *fillGaps[K, V]) scheduleNext(s state.Scope, last, after model.Timestamp) {
+// scheduleNextPoint sets the timer for the next grid point, or clears the last value if no further point needs it.
+func (g *fillGaps[K, V]) scheduleNextPoint(s state.Scope, last, after model.Timestamp) {
 	at := nextGridPoint(g.every, after+1)
 	fires, until := at+1, last+g.maxGap
 	if g.between != nil {
@@ -195,7 +195,7 @@ func (g *fillGaps[K, V]) emitPoint(s state.Scope, at model.Timestamp, emit func(
 	}
 	emit(at, last.Value)
 	if !inputEnded(s) {
-		g.scheduleNext(s, last.At, at)
+		g.scheduleNextPoint(s, last.At, at)
 		return
 	}
 	// The input has ended, so emit the remaining points directly rather than with a timer each.

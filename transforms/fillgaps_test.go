@@ -139,7 +139,7 @@ func filled(values []timedValue, every, most model.Timestamp, linear bool) (out 
 
 // For any input, FillGaps emits the same as filled, and no output is late.
 func TestFillGapsWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		c, came := irregular(rt, &p)

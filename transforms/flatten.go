@@ -25,7 +25,7 @@ func Flatten[T any](cs ...model.PCollection[T]) model.PCollection[T] {
 	return model.Add1[T](cs[0].Pipeline(), model.Definition{
 		Kind:  "Flatten",
 		Class: model.Fused,
-		Spec: fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+		Spec: singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 			op.ForwardBatches()
 			return next
 		}),

@@ -39,7 +39,7 @@ import (
 // country, adding an order makes the next checkpoint write a million keys. The same applies to multiple rows under
 // one left key.
 func JoinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model.KV[K, A]], right model.PCollection[model.KV[F, B]], foreignKey func(k K, a A) F, fn func(k K, a A, b B) R, opts ...model.Option) model.PCollection[model.KV[K, R]] {
-	return joinByForeignKey(left, right, "JoinByForeignKey", requireFunction(fn == nil), foreignKey, func(to []R, k K, a A, bs []B) []R {
+	return joinByForeignKey(left, right, "JoinByForeignKey", checkFunctionNotNil(fn == nil), foreignKey, func(to []R, k K, a A, bs []B) []R {
 		for _, b := range bs {
 			to = append(to, fn(k, a, b))
 		}
@@ -52,7 +52,7 @@ func JoinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 //
 // State: as for JoinByForeignKey.
 func LeftJoinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model.KV[K, A]], right model.PCollection[model.KV[F, B]], foreignKey func(k K, a A) F, fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[model.KV[K, R]] {
-	return joinByForeignKey(left, right, "LeftJoinByForeignKey", requireFunction(fn == nil), foreignKey, func(to []R, k K, a A, bs []B) []R {
+	return joinByForeignKey(left, right, "LeftJoinByForeignKey", checkFunctionNotNil(fn == nil), foreignKey, func(to []R, k K, a A, bs []B) []R {
 		for _, b := range bs {
 			to = append(to, fn(k, a, b, true))
 		}
@@ -83,7 +83,7 @@ func joinByForeignKey[K, F comparable, A, B, R any](left model.PCollection[model
 	if err = errors.Join(err, errK, errF, errA, errB, errR, requireBoundedOrTable(left, "left"), requireBoundedOrTable(right, "right")); err != nil {
 		return model.Add1[model.KV[K, R]](left.Pipeline(), model.Definition{Kind: kind, Inputs: inputList(left, right), Err: err, Options: opts})
 	}
-	inScope(left, kind, opts, func() {
+	inCompositeScope(left, kind, opts, func() {
 		references := Map(left, func(kv model.KV[K, A]) model.KV[K, reference[F, A]] {
 			return model.KV[K, reference[F, A]]{Key: kv.Key, Value: reference[F, A]{foreignKey(kv.Key, kv.Value), kv.Value}}
 		})
@@ -126,9 +126,9 @@ type twoInputSpec struct {
 	side func(port int, next any) any
 }
 
-// twoInputs returns a twoInputSpec. Each of sides returns the Emit that converts one input and forwards it to next.
-func twoInputs[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *twoInputSpec {
-	return &twoInputSpec{engine.NewKeyed(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
+// newTwoInputSpec returns a twoInputSpec. Each of sides returns the Emit that converts one input and forwards it to next.
+func newTwoInputSpec[K comparable, V any](spec *engine.KeyedSpec[K, V], sides [2]func(next engine.Emit[model.KV[K, V]]) any) *twoInputSpec {
+	return &twoInputSpec{engine.NewKeyedExchange(spec), func(port int, next any) any { return sides[port](next.(engine.Emit[model.KV[K, V]])) }}
 }
 
 // Sender returns the function that converts and shuffles the elements of one input. It implements engine.ExchangeSpec.
@@ -144,7 +144,7 @@ func addTwoInputExchange[U any, K comparable, V any](inputs []model.Input, kind 
 		Kind:      kind,
 		Class:     model.Exchange,
 		Detail:    layout.String(),
-		Spec:      twoInputs(&spec, sides),
+		Spec:      newTwoInputSpec(&spec, sides),
 		Inputs:    inputs,
 		Windowing: w,
 		Traits:    traits,

@@ -181,7 +181,7 @@ func sumsByRemainder(l map[string]int) map[string]int {
 // After each step, a join by a foreign key has the rows that plain tables give. If its inputs change one row at a time, each
 // of its rows changes at most once in a step.
 func TestForeignKeyJoinsWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	to := func(_ string, n int) string { return string("abcd"[n%4]) } // there is never a d
 	inner := func(_ string, a, b int) string { return sides(a, b, true, true) }
 	outer := func(_ string, a, b int, found bool) string { return sides(a, b, true, found) }

@@ -80,7 +80,7 @@ func (r referredRows[K, F, A, B]) inputAdapters() [2]func(next engine.Emit[model
 		func(next engine.Emit[model.KV[F, referral[K, B]]]) any {
 			var out model.KV[F, referral[K, B]]
 			return engine.Emit[Change[model.KV[F, B]]](func(m *model.Meta, c *Change[model.KV[F, B]]) {
-				out.Key, out.Value.Right = keyedChange(c)
+				out.Key, out.Value.Right = splitKeyAndChange(c)
 				next(m, &out)
 			})
 		},
@@ -179,7 +179,7 @@ func (r referringRows[K, F, A, B, R]) inputAdapters() [2]func(next engine.Emit[m
 		func(next engine.Emit[model.KV[K, leftNews[F, A, B]]]) any {
 			var out model.KV[K, leftNews[F, A, B]]
 			return engine.Emit[Change[model.KV[K, reference[F, A]]]](func(m *model.Meta, c *Change[model.KV[K, reference[F, A]]]) {
-				out.Key, out.Value.Left = keyedChange(c)
+				out.Key, out.Value.Left = splitKeyAndChange(c)
 				next(m, &out)
 			})
 		},
@@ -213,7 +213,7 @@ func (r referringRows[K, F, A, B, R]) calls(op *engine.Op, outs [][]any, s bindi
 					row.Said = of.Rows[at].Said
 				}
 				renew(m, e.Key, &row)
-				of.Rows = withRow(of.Rows, at, row)
+				of.Rows = replaceOrAppendRow(of.Rows, at, row)
 			case at >= 0:
 				replace(e.Key, &of.Rows[at].Said, &resultPane[R]{At: of.Heard})
 				of.Rows = slices.Delete(slices.Clone(of.Rows), at, at+1)
@@ -303,8 +303,8 @@ func replaceResults[K comparable, R any](op *engine.Op, outs [][]any) func(k K, 
 	}
 }
 
-// keyedChange returns the key of a change, and the change of its value.
-func keyedChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, Change[V]) {
+// splitKeyAndChange returns the key of a change, and the change of its value.
+func splitKeyAndChange[K comparable, V any](c *Change[model.KV[K, V]]) (K, Change[V]) {
 	k := c.New.Key
 	if c.Kind == Delete {
 		k = c.Old.Key
@@ -318,7 +318,7 @@ func applyChange[T any](rows []T, c *Change[T], alike *encodingComparer) []T {
 	at := findReplacedRow(c, len(rows), func(i int) *T { return &rows[i] }, alike)
 	switch {
 	case c.Kind != Delete:
-		return withRow(rows, at, c.New)
+		return replaceOrAppendRow(rows, at, c.New)
 	case at >= 0:
 		return slices.Delete(slices.Clone(rows), at, at+1)
 	}
@@ -335,10 +335,10 @@ func findReplacedRow[T any](c *Change[T], n int, row func(i int) *T, alike *enco
 	return -1
 }
 
-// withRow returns rows with the element at index at replaced by row, or with row appended if at is -1. It does not
+// replaceOrAppendRow returns rows with the element at index at replaced by row, or with row appended if at is -1. It does not
 // modify existing elements, which are stored in state. Appending in place is safe because only a key's latest slice
 // is extended.
-func withRow[T any](rows []T, at int, row T) []T {
+func replaceOrAppendRow[T any](rows []T, at int, row T) []T {
 	if at < 0 {
 		return append(rows, row)
 	}

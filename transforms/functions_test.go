@@ -19,7 +19,7 @@ import (
 //	functions VERB... [less=SOURCE] most=N  counts those of VERB, without those of
 //	                                        SOURCE, which makes only its inputs
 func TestFunctions(t *testing.T) {
-	thorough.Only(t, "builds a program")
+	thorough.SkipUnlessEnabled(t, "builds a program")
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("builds a program; go test without -short does")

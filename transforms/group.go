@@ -28,7 +28,7 @@ import (
 func GroupByKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) model.PCollection[model.KV[K, iter.Seq[V]]] {
 	hash, err := hashOf[K]()
 	spec := &engine.GroupSpec[K, V]{Hash: hash}
-	p, n := addGroup(c, engine.NewGroup(spec), &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
+	p, n := addGroup(c, engine.NewGroupByKey(spec), &spec.Encode, err, reflect.TypeFor[V](), reflect.TypeFor[model.KV[K, iter.Seq[V]]](), opts)
 	return model.OutputOf[model.KV[K, iter.Seq[V]]](p, n, 0)
 }
 
@@ -42,7 +42,7 @@ func addGroup(c model.Input, spec any, encode **coder.Untyped, keyErr error, val
 		Kind:      "GroupByKey",
 		Class:     model.Exchange,
 		TakesLate: true,
-		Detail:    planDetail(c, false),
+		Detail:    describeAggregation(c, false),
 		Spec:      spec,
 		Inputs:    inputList(c),
 		Windowing: windowingAfterGrouping(c),
@@ -52,9 +52,9 @@ func addGroup(c model.Input, spec any, encode **coder.Untyped, keyErr error, val
 	})
 }
 
-// planDetail returns an aggregation's description in the plan: whether its combiner is lifted, and how it stores
+// describeAggregation returns an aggregation's description in the plan: whether its combiner is lifted, and how it stores
 // windows.
-func planDetail(c model.Input, lifts bool) string {
+func describeAggregation(c model.Input, lifts bool) string {
 	col := c.Collection()
 	switch {
 	case col == nil:

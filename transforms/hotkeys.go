@@ -34,7 +34,7 @@ func (s spreadSpec[K, A]) Fuse(op *engine.Op, outs [][]any) any {
 		if finder.parts > 1 && finder.countAndCheckHot(s.hash(&kv.Key)) && m.Window.End > op.Watermark() {
 			h := keys[kv.Key]
 			if h == nil {
-				h = &hotKey{turn: consecutivePerPart - 1, parts: finder.partsOf(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
+				h = &hotKey{turn: consecutivePerPart - 1, parts: finder.chooseKeyParts(func(part uint32) uint64 { return s.hashPart(&KeyPart[K]{kv.Key, part}) })}
 				keys[kv.Key] = h
 			}
 			part, fresh := h.nextPart(m.Window)
@@ -94,16 +94,16 @@ func (f *hotKeyFinder) halveCounts() {
 	f.forget(f.op.Watermark())
 }
 
-// partsOf returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to a
+// chooseKeyParts returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to a
 // different task. The hash argument hashes a part.
-func (f *hotKeyFinder) partsOf(hash func(part uint32) uint64) []uint32 {
+func (f *hotKeyFinder) chooseKeyParts(hash func(part uint32) uint64) []uint32 {
 	_, tasks := f.op.Instance()
 	parts := []uint32{0}
 	taken := make([]bool, tasks)
-	taken[f.op.Owner(hash(0))] = true
+	taken[f.op.OwnerTaskOf(hash(0))] = true
 	tries := uint32(64 * tasks) // there may be more tasks than key groups
 	for part := uint32(1); part < tries && len(parts) < int(f.parts); part++ {
-		if owner := f.op.Owner(hash(part)); !taken[owner] {
+		if owner := f.op.OwnerTaskOf(hash(part)); !taken[owner] {
 			taken[owner] = true
 			parts = append(parts, part)
 		}

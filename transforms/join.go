@@ -19,7 +19,7 @@ import (
 //
 // State: every value of both inputs, until the window expires.
 func CoGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], fn func(k K, a []A, b []B, emit func(R)), opts ...model.Option) model.PCollection[R] {
-	return coGroup(a, b, joinConfig{kind: "CoGroup"}, requireFunction(fn == nil), fn, opts)
+	return coGroup(a, b, joinConfig{kind: "CoGroup"}, checkFunctionNotNil(fn == nil), fn, opts)
 }
 
 // A joinConfig describes the transform that calls coGroup.
@@ -34,7 +34,7 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 	encodeA, errA := coderForType(reflect.TypeFor[A](), "left value")
 	encodeB, errB := coderForType(reflect.TypeFor[B](), "right value")
 	err = errors.Join(err, errK, errA, errB, addTableStreamHint(a, b, requireSameWindows(a, b)), rejectSeparatelyMerged(a, b), checkGroupable(a, b),
-		checkAfterSpread(*new(K), a, config.outer[1]), checkAfterSpread(*new(K), b, config.outer[0]))
+		checkTransformsAfterSpread(*new(K), a, config.outer[1]), checkTransformsAfterSpread(*new(K), b, config.outer[0]))
 	if err == nil {
 		a, b = alignExpiry(a, b, config.kind, opts)
 	}
@@ -44,7 +44,7 @@ func coGroup[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b m
 		Kind:      config.kind,
 		Class:     model.Exchange,
 		TakesLate: true,
-		Detail:    planDetail(inputs[0], false),
+		Detail:    describeAggregation(inputs[0], false),
 		Spec:      engine.NewCoGroup(&engine.CoGroupSpec[K, A, B, R]{Hash: hash, EncodeA: encodeA, EncodeB: encodeB, Fire: fn, Outer: config.outer}),
 		Inputs:    inputs,
 		Windowing: windowingAfterGrouping(inputs[0]),
@@ -88,7 +88,7 @@ func Join[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b mode
 
 // checkJoin returns an error if a join would lose pairs or its function is nil.
 func checkJoin(c model.Input, missing bool) error {
-	return errors.Join(requireFunction(missing), rejectDiscarding(c, "lose pairs whose values arrive in different panes"), rejectFinishingTrigger(c))
+	return errors.Join(checkFunctionNotNil(missing), rejectDiscarding(c, "lose pairs whose values arrive in different panes"), rejectFinishingTrigger(c))
 }
 
 // rejectFinishingTrigger returns an error if the trigger of c's windows may finish between the two values of a pair. A

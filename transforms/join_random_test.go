@@ -82,7 +82,7 @@ func TestJoinsInWindowsWithRandomScripts(t *testing.T) {
 // If a window has several panes, each retracts the one before. What is left in the end is what the loops find, also of
 // late values. An early pane never says that a value has no match.
 func TestJoinsInSeveralPanesWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	again := triggers.Repeatedly{Trigger: triggers.AfterCount{N: 2}}
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline

@@ -38,15 +38,15 @@ import (
 // State: the waiting elements and, per key, the version valid at the watermark minus the history retention, plus all
 // newer ones. The last version of a key is kept until it is deleted or expires, or until the input ends.
 func JoinAsOf[K comparable, A, B, R any](c model.PCollection[model.KV[K, A]], table model.PCollection[model.KV[K, B]], fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
-	valid, opts := extractValidity(opts)
+	valid, opts := extractValidFor(opts)
 	var history time.Duration
 	for _, input := range inputList(c, table) {
 		if w := windowingOf(input); w != nil {
 			history = max(history, w.Strategy.Lateness)
 		}
 	}
-	err := requireFunction(fn == nil)
-	requests, opts := model.PartRequests[historyRequest](opts)
+	err := checkFunctionNotNil(fn == nil)
+	requests, opts := model.PartRequests[historyRetentionOption](opts)
 	for _, r := range requests {
 		if history = r.retention; history < 0 {
 			err = errors.Join(err, fmt.Errorf("HistoryRetention is %v; it must not be negative", history))
@@ -63,12 +63,14 @@ func JoinAsOf[K comparable, A, B, R any](c model.PCollection[model.KV[K, A]], ta
 //	transforms.JoinAsOf(usage, prices, fn, transforms.HistoryRetention(time.Hour))
 //
 // Unlike a slower watermark, it delays no result. Windows downstream need a Lateness to accept the late results.
-func HistoryRetention(d time.Duration) model.Option { return model.Requesting(historyRequest{d}) }
+func HistoryRetention(d time.Duration) model.Option {
+	return model.Requesting(historyRetentionOption{d})
+}
 
-type historyRequest struct{ retention time.Duration }
+type historyRetentionOption struct{ retention time.Duration }
 
 // Refuse returns the construction error for a transform other than JoinAsOf. It implements [model.Request].
-func (historyRequest) Refuse(*model.Pipeline) error {
+func (historyRetentionOption) Refuse(*model.Pipeline) error {
 	return errors.New("HistoryRetention is an option of transforms.JoinAsOf only")
 }
 
@@ -82,7 +84,7 @@ func (historyRequest) Refuse(*model.Pipeline) error {
 func ValidFor(d time.Duration) model.Option {
 	err := checkDuration("the duration of ValidFor", d)
 	return func(to *model.Definition) {
-		v, ok := to.Spec.(*validity)
+		v, ok := to.Spec.(*validForSpec)
 		switch {
 		case err != nil:
 			to.Err = errors.Join(to.Err, err)
@@ -94,13 +96,13 @@ func ValidFor(d time.Duration) model.Option {
 	}
 }
 
-// A validity is the Spec in which ValidFor stores its limit; 0 means none.
-type validity struct{ limit time.Duration }
+// A validForSpec is the Spec in which ValidFor stores its limit; 0 means none.
+type validForSpec struct{ limit time.Duration }
 
-// extractValidity removes the valid ValidFor options from opts and returns the limit.
-func extractValidity(opts []model.Option) (limit time.Duration, others []model.Option) {
+// extractValidFor removes the valid ValidFor options from opts and returns the limit.
+func extractValidFor(opts []model.Option) (limit time.Duration, others []model.Option) {
 	for _, o := range opts {
-		var v validity
+		var v validForSpec
 		if o != nil {
 			o(&model.Definition{Spec: &v})
 		}
@@ -150,7 +152,7 @@ func (j *asOf[A, B]) Cells() []state.Cell {
 func (*asOf[A, B]) lateRule() engine.LateRule { return engine.DropsAfterHistory }
 
 func (j *asOf[A, B]) processLeft(s state.Scope, at, watermark model.Timestamp, a A, _ emitJoined[A, B]) bool {
-	if j.isBeforeHistory(s, at, watermark) || at < watermark.Add(-j.history) && j.maybeDiscarded(s, at) {
+	if j.isBeforeHistory(s, at, watermark) || at < watermark.Add(-j.history) && j.versionMayBeDiscarded(s, at) {
 		return false
 	}
 	if first, ok := earliestTimestamp(j.waiting, s); !ok || at < first {
@@ -169,7 +171,7 @@ func (j *asOf[A, B]) processRight(s state.Scope, at, watermark model.Timestamp, 
 	}
 	j.versions.ClearRange(s, at, at+1)
 	j.versions.Add(s, at, b)
-	j.scheduleNext(s)
+	j.scheduleVersionCleanup(s)
 	return true
 }
 
@@ -197,8 +199,8 @@ func (j *asOf[A, B]) setJoinTimer(s state.Scope, first model.Timestamp) {
 	}
 }
 
-// maybeDiscarded reports whether a version valid at the given time may have been discarded.
-func (j *asOf[A, B]) maybeDiscarded(s state.Scope, at model.Timestamp) bool {
+// versionMayBeDiscarded reports whether a version valid at the given time may have been discarded.
+func (j *asOf[A, B]) versionMayBeDiscarded(s state.Scope, at model.Timestamp) bool {
 	first, ok := earliestTimestamp(j.versions, s)
 	return (j.deletes || j.valid > 0) && !(ok && first <= at)
 }
@@ -217,8 +219,8 @@ func (j *asOf[A, B]) versionExpiry(at model.Timestamp, b B) model.Timestamp {
 	return model.MaxTimestamp + 1
 }
 
-// scheduleNext sets the replaced timer to the end of the first version plus the history retention.
-func (j *asOf[A, B]) scheduleNext(s state.Scope) {
+// scheduleVersionCleanup sets the replaced timer to the end of the first version plus the history retention.
+func (j *asOf[A, B]) scheduleVersionCleanup(s state.Scope) {
 	ends := model.EndOfGlobalWindow
 	n := 0
 	for at, b := range j.versions.All(s) {
@@ -253,7 +255,7 @@ func (j *asOf[A, B]) removeExpiredVersions(s state.Scope, now model.Timestamp) {
 func (j *asOf[A, B]) onTimer(s state.Scope, timer string, at model.Timestamp, emit emitJoined[A, B]) {
 	if timer == j.replaced.Name() {
 		j.removeExpiredVersions(s, at.Add(-j.history))
-		j.scheduleNext(s)
+		j.scheduleVersionCleanup(s)
 		return
 	}
 	j.joinWaitingBefore(s, at, emit)

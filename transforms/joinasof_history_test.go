@@ -33,7 +33,7 @@ func ExampleHistoryRetention() {
 }
 
 func TestElementsWithinTheHistoryRetentionJoinAsIfOnTime(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		const retention = 20
 		validFor := rapid.SampledFrom([]int{3, 1000}).Draw(rt, "valid for")

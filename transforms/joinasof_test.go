@@ -179,7 +179,7 @@ func TestJoinAsOfAtTheEndOfTime(t *testing.T) {
 
 // TestJoinAsOfMatchesALinearSearch compares JoinAsOf with a search through all versions.
 func TestJoinAsOfMatchesALinearSearch(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawJoinSteps(rt)
 		validFor := rapid.SampledFrom([]int{3, 10, 2 * endOfSteps}).Draw(rt, "valid for")

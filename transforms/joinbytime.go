@@ -39,13 +39,13 @@ func joinByTime[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 	layout, err := binding.Bind(reflect.TypeOf(by), by.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	spec := twoInputs(&engine.KeyedSpec[K, leftOrRight[A, B]]{
+	spec := newTwoInputSpec(&engine.KeyedSpec[K, leftOrRight[A, B]]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, leftOrRight[A, B]] {
-			return timeJoinCalls(op, outs, s, by, fn)
+			return timeJoinCallbacks(op, outs, s, by, fn)
 		},
-	}, leftAndRight[K, A, B]())
+	}, joinInputAdapters[K, A, B]())
 	d.Spec, spec.Late = spec, engine.DropsBehindWatermark
 	if rule, ok := by.(interface{ lateRule() engine.LateRule }); ok {
 		spec.Late = rule.lateRule()
@@ -104,8 +104,8 @@ type leftOrRight[A, B any] struct {
 	isRight bool
 }
 
-// leftAndRight returns twoInputSpec adapters that wrap the elements of each input in a leftOrRight.
-func leftAndRight[K comparable, A, B any]() [2]func(next engine.Emit[model.KV[K, leftOrRight[A, B]]]) any {
+// joinInputAdapters returns twoInputSpec adapters that wrap the elements of each input in a leftOrRight.
+func joinInputAdapters[K comparable, A, B any]() [2]func(next engine.Emit[model.KV[K, leftOrRight[A, B]]]) any {
 	return [2]func(next engine.Emit[model.KV[K, leftOrRight[A, B]]]) any{
 		func(next engine.Emit[model.KV[K, leftOrRight[A, B]]]) any {
 			var out model.KV[K, leftOrRight[A, B]]
@@ -125,8 +125,8 @@ func leftAndRight[K comparable, A, B any]() [2]func(next engine.Emit[model.KV[K,
 	}
 }
 
-// timeJoinCalls returns the functions through which a task joins.
-func timeJoinCalls[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, by timeJoin[A, B], fn func(K, A, B, bool, bool) R) engine.KeyedCalls[K, leftOrRight[A, B]] {
+// timeJoinCallbacks returns the functions through which a task joins.
+func timeJoinCallbacks[K comparable, A, B, R any](op *engine.Op, outs [][]any, s state.Scope, by timeJoin[A, B], fn func(K, A, B, bool, bool) R) engine.KeyedCalls[K, leftOrRight[A, B]] {
 	next := engine.Tee[R](outs[0])
 	dropLeft, dropRight := lateElementDropper[K, A](op, outs), lateElementDropper[K, B](op, outs)
 	meta := model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}

@@ -37,7 +37,7 @@ func (w Within) check() error {
 // may exceed memory.
 func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(K, A, B) R, opts ...model.Option) model.PCollection[R] {
 	hash, err := hashOf[K]()
-	d := timeJoinDefinition[K, A, B](a, b, "JoinWithin", errors.Join(requireFunction(fn == nil), within.check(), err), opts)
+	d := timeJoinDefinition[K, A, B](a, b, "JoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check(), err), opts)
 	spec := engine.NewIntervalJoin(&engine.IntervalJoinSpec[K, A, B, R]{Hash: hash, Before: within.Before, After: within.After, Pair: fn})
 	d.Spec, spec.Late = spec, engine.DropsBehindWatermark
 	return model.Add1[R](a.Pipeline(), d)
@@ -52,7 +52,7 @@ func JoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], 
 // State: each a until the watermark is After past it, and each b until it is Before past it. With a state directory,
 // idle keys may spill to disk.
 func LeftJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(k K, a A, b B, found bool) R, opts ...model.Option) model.PCollection[R] {
-	return joinByTime(a, b, "LeftJoinWithin", errors.Join(requireFunction(fn == nil), within.check()), newJoinWithin[A, B](within, false),
+	return joinByTime(a, b, "LeftJoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check()), newJoinWithin[A, B](within, false),
 		func(k K, a A, b B, _, found bool) R { return fn(k, a, b, found) }, opts)
 }
 
@@ -64,7 +64,7 @@ func LeftJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A
 //
 // State: each a until the watermark is After past it, and each b until it is Before past it.
 func FullJoinWithin[K comparable, A, B, R any](a model.PCollection[model.KV[K, A]], b model.PCollection[model.KV[K, B]], within Within, fn func(k K, a A, b B, inA, inB bool) R, opts ...model.Option) model.PCollection[R] {
-	return joinByTime(a, b, "FullJoinWithin", errors.Join(requireFunction(fn == nil), within.check()), newJoinWithin[A, B](within, true), fn, opts)
+	return joinByTime(a, b, "FullJoinWithin", errors.Join(checkFunctionNotNil(fn == nil), within.check()), newJoinWithin[A, B](within, true), fn, opts)
 }
 
 // joinWithin is the timeJoin of LeftJoinWithin and FullJoinWithin. JoinWithin needs no timers, so it has
@@ -118,17 +118,17 @@ func (j *joinWithin[A, B]) onTimer(s state.Scope, timer string, at model.Timesta
 	case state.Expiry(s) < model.EndOfGlobalWindow: // the input has ended: nothing more can match
 		j.onInputEnd(s, at, emit)
 	case timer == j.lefts.done.Name():
-		j.releaseLefts(s, at.Add(-j.After), at, emit)
+		j.releaseLeftElements(s, at.Add(-j.After), at, emit)
 		j.lefts.resetTimer(s)
 	default:
-		j.releaseRights(s, at.Add(-j.Before), at, emit)
+		j.releaseRightElements(s, at.Add(-j.Before), at, emit)
 		j.rights.resetTimer(s)
 	}
 }
 
-// releaseLefts removes the left elements whose timestamps precede the before argument, and emits the unmatched ones.
+// releaseLeftElements removes the left elements whose timestamps precede the before argument, and emits the unmatched ones.
 // The now argument is the time of the timer that fired.
-func (j *joinWithin[A, B]) releaseLefts(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
+func (j *joinWithin[A, B]) releaseLeftElements(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
 	var none B
 	for at, a := range j.lefts.unmatched.Range(s, model.MinTimestamp, before) {
 		emit(j.lefts.unmatchedTime(at, now), a, none, true, false)
@@ -136,8 +136,8 @@ func (j *joinWithin[A, B]) releaseLefts(s state.Scope, before, now model.Timesta
 	j.lefts.removeBefore(s, before)
 }
 
-// releaseRights is releaseLefts for the right elements.
-func (j *joinWithin[A, B]) releaseRights(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
+// releaseRightElements is releaseLeftElements for the right elements.
+func (j *joinWithin[A, B]) releaseRightElements(s state.Scope, before, now model.Timestamp, emit emitJoined[A, B]) {
 	if j.rights.outer {
 		var none A
 		for at, b := range j.rights.unmatched.Range(s, model.MinTimestamp, before) {
@@ -149,8 +149,8 @@ func (j *joinWithin[A, B]) releaseRights(s state.Scope, before, now model.Timest
 
 func (j *joinWithin[A, B]) onInputEnd(s state.Scope, at model.Timestamp, emit emitJoined[A, B]) {
 	const all = model.MaxTimestamp + 1 // timestamps may exceed the end of the global window
-	j.releaseLefts(s, all, at, emit)
-	j.releaseRights(s, all, at, emit)
+	j.releaseLeftElements(s, all, at, emit)
+	j.releaseRightElements(s, all, at, emit)
 	j.lefts.done.Clear(s)
 	j.rights.done.Clear(s)
 }

@@ -129,7 +129,7 @@ func TestResultsOfFullJoinWithinAreOnTime(t *testing.T) {
 
 // TestJoinWithinMatchesANestedLoop compares the joins with a loop over all pairs of elements.
 func TestJoinWithinMatchesANestedLoop(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawJoinSteps(rt)
 		before := rapid.IntRange(-5, 10).Draw(rt, "before")

@@ -254,7 +254,7 @@ func recordOf(cell string) record {
 	return model.KVOf(key, value)
 }
 
-// rowOf returns the row of the left value that result has.
+// changedRowIDOf returns the row of the left value that result has.
 func (b *besideTable) rowOf(result string) *besideRow {
 	left, _, _ := strings.Cut(result, "-")
 	return &b.rows[slices.IndexFunc(b.rows, func(r besideRow) bool { return r.cells[1] == left })]

@@ -31,7 +31,7 @@ func addKeyed[K comparable, V, U any](c model.PCollection[model.KV[K, V]], impl 
 	layout, err := binding.Bind(reflect.TypeOf(impl), impl.Cells())
 	d.Err = err
 	d.Detail = layout.String()
-	d.Spec = engine.NewKeyed(&engine.KeyedSpec[K, V]{
+	d.Spec = engine.NewKeyedExchange(&engine.KeyedSpec[K, V]{
 		Hash:   hash,
 		Layout: layout,
 		Calls: func(op *engine.Op, outs [][]any, s binding.Scope) engine.KeyedCalls[K, V] {

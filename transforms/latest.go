@@ -30,7 +30,7 @@ func LatestPerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], opts
 // latestBy implements LatestPerKey without checking that V is encodable.
 func latestBy[K comparable, V any](c model.PCollection[model.KV[K, V]], opts []model.Option) (out model.PCollection[model.KV[K, V]]) {
 	late, opts := model.PartLate(opts)
-	inScope(c, "LatestPerKey", opts, func() {
+	inCompositeScope(c, "LatestPerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, stamped[V]]]
 		out = combine(withTimes(c), "CombinePerKey", func() model.Combiner[stamped[V], stamped[V], V] { return latest[V]{} }, lateDataOptions(&dropped, late))
 		if !forwardLate(c, &dropped, late, func(kv model.KV[K, stamped[V]]) model.KV[K, V] {

@@ -42,7 +42,7 @@ func LimitRate[T any](c model.PCollection[T], n int, per time.Duration, opts ...
 	d.Detail = fmt.Sprintf("%d per %v", n, per)
 	turns := &rateLimiter{every: max(1, per/time.Duration(n))}
 	calls := Calls{AtOnce: int(max(1, min(time.Second/10/turns.every, 1000)))}
-	d.Spec = fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+	d.Spec = singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 		return newAsync(op, calls, 1, asyncFunction[T, T]{op: op, paced: true, fn: func(ctx context.Context, in []T) ([]T, error) { return in, turns.wait(ctx) }, next: next})
 	})
 	return model.Add1[T](c.Pipeline(), d)
@@ -58,7 +58,7 @@ type rateLimiter struct {
 // wait blocks until the caller is admitted, or returns an error if ctx is done first.
 func (t *rateLimiter) wait(ctx context.Context) error {
 	every := t.every
-	if share := quota.From(ctx); share != nil {
+	if share := quota.ShareFromContext(ctx); share != nil {
 		every = time.Duration(float64(every) / share.Fraction())
 	}
 	t.mu.Lock()

@@ -62,7 +62,7 @@ func (m Match[V]) All(step string) iter.Seq2[model.Timestamp, V] {
 	return func(yield func(model.Timestamp, V) bool) {
 		for _, r := range m.path.Taken {
 			for n := r.From; r.Step == i && n < r.To; n++ {
-				if !yield(m.values.state.at(n), m.values.get(n)) {
+				if !yield(m.values.state.timestampOfValue(n), m.values.valueAt(n)) {
 					return
 				}
 			}
@@ -73,7 +73,7 @@ func (m Match[V]) All(step string) iter.Seq2[model.Timestamp, V] {
 // Last returns the last value that a step matched, or the zero V if there is none.
 func (m Match[V]) Last(step string) (v V) {
 	if n, some := m.path.lastValueOfStep(m.values.steps.indexOfStep(step)); some {
-		return m.values.get(n)
+		return m.values.valueAt(n)
 	}
 	return v
 }
@@ -86,7 +86,7 @@ func (m Match[V]) Len(step string) int {
 // Start returns the timestamp of the first value. If there is none yet, it returns m.Timestamp.
 func (m Match[V]) Start() model.Timestamp {
 	if taken := m.path.Taken; len(taken) > 0 {
-		return m.values.state.at(taken[0].From)
+		return m.values.state.timestampOfValue(taken[0].From)
 	}
 	return m.Timestamp
 }
@@ -94,7 +94,7 @@ func (m Match[V]) Start() model.Timestamp {
 // End returns the timestamp of the last value. If there is none yet, it returns m.Timestamp.
 func (m Match[V]) End() model.Timestamp {
 	if taken := m.path.Taken; len(taken) > 0 {
-		return m.values.state.at(taken[len(taken)-1].To - 1)
+		return m.values.state.timestampOfValue(taken[len(taken)-1].To - 1)
 	}
 	return m.Timestamp
 }
@@ -150,7 +150,7 @@ func MatchPattern[K comparable, V, R any](c model.PCollection[model.KV[K, V]], p
 		Kind:      "MatchPattern",
 		Windowing: preservedWindowing(c),
 		Traits:    model.Traits{AwaitsTime: true},
-		Err:       errors.Join(requireFunction(fn == nil), steps.check(), err, requireUnwindowed(c, "a match")),
+		Err:       errors.Join(checkFunctionNotNil(fn == nil), steps.check(), err, requireUnwindowed(c, "a match")),
 		Options:   opts,
 	})
 }

@@ -204,7 +204,7 @@ func drawPattern(rt *rapid.T) *plainPattern {
 
 // For any input, MatchPattern finds the same matches as an exhaustive search, and no output is late.
 func TestMatchPatternMatchesExhaustiveSearch(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		plain := drawPattern(rt)
 		var ties func(a, b int) int

@@ -40,7 +40,7 @@ type patternValues[V any] struct {
 	first  int64
 }
 
-func (p *patternValues[V]) get(n int64) (v V) {
+func (p *patternValues[V]) valueAt(n int64) (v V) {
 	if n >= p.first {
 		return p.passed[n-p.first]
 	}
@@ -61,12 +61,12 @@ func (v *matchPattern[K, V, R]) calls(op *engine.Op, s state.Scope, next engine.
 		if where == nil {
 			return true
 		}
-		meta.Timestamp, row.Value = values.state.at(n), values.get(n)
+		meta.Timestamp, row.Value = values.state.timestampOfValue(n), values.valueAt(n)
 		op.Enter(&meta, &row)
 		return where(row.Value, Match[V]{meta.Timestamp, values, p})
 	}
 	matcher.found = func(at model.Timestamp, p *patternPath) {
-		meta.Timestamp, row.Value = at, values.get(p.end()-1)
+		meta.Timestamp, row.Value = at, values.valueAt(p.endValueNumber()-1)
 		op.Enter(&meta, &row)
 		out = v.fn(row.Key, Match[V]{at, values, p})
 		next(&meta, &out)
@@ -109,34 +109,34 @@ func (v *matchPattern[K, V, R]) feedReadyValues(values *patternValues[V], at mod
 	}
 	v.waiting.ClearRange(s, at, at+1)
 	if v.compare != nil && len(values.passed) > 1 {
-		v.sort(values.passed)
+		v.sortTies(values.passed)
 	}
 
 	// The matcher modifies this state in place. That is safe because a checkpoint in progress has already captured
 	// it.
 	values.state = v.progress.Get(s)
 	before := values.state.First
-	values.first = values.state.end()
+	values.first = values.state.endValueNumber()
 	matcher.processValues(&values.state, len(values.passed), at)
 	after := values.state.First
 	if after > before {
 		v.kept.ClearRange(s, model.Timestamp(before), model.Timestamp(after))
 	}
-	for n := max(after, values.first); n < values.state.end(); n++ {
-		v.kept.Add(s, model.Timestamp(n), values.get(n))
+	for n := max(after, values.first); n < values.state.endValueNumber(); n++ {
+		v.kept.Add(s, model.Timestamp(n), values.valueAt(n))
 	}
 	clear(values.passed)
-	matcher.save(s, v.progress, &values.state)
+	matcher.saveState(s, v.progress, &values.state)
 }
 
-// sort orders values with equal timestamps by Ties. Ties are rare, so it uses package sort to avoid generic
+// sortTies orders values with equal timestamps by Ties. Ties are rare, so it uses package sort to avoid generic
 // instantiation.
-func (v *matchPattern[K, V, R]) sort(values []V) {
+func (v *matchPattern[K, V, R]) sortTies(values []V) {
 	sort.SliceStable(values, func(i, j int) bool { return v.compare(values[i], values[j]) < 0 })
 }
 
-// save stores the state of a key, or clears it if there are no partial matches.
-func (m *patternMatcher) save(s state.Scope, progress state.Value[patternState], st *patternState) {
+// saveState stores the state of a key, or clears it if there are no partial matches.
+func (m *patternMatcher) saveState(s state.Scope, progress state.Value[patternState], st *patternState) {
 	if len(st.Runs) == 0 {
 		progress.Clear(s)
 		*st = patternState{}

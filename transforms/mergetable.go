@@ -24,11 +24,11 @@ func MergeTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], laten
 	if lateness < 0 {
 		err = errors.Join(err, fmt.Errorf("lateness is %v; it must not be negative", lateness))
 	}
-	if err = errors.Join(err, requireFunction(merge == nil), requireAppendOnly(c)); err != nil {
+	if err = errors.Join(err, checkFunctionNotNil(merge == nil), requireAppendOnly(c)); err != nil {
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "MergeTable", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "UpsertTable", opts, func() {
+	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindows)
 		table := upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets")}
 		out = addKeyed(rows, mergeTable[K, V]{table, merge}, model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})

@@ -25,11 +25,11 @@ import (
 // c is not a changelog of keyed rows.
 func addMirroring(c model.Input, edge rowAdapter, s any, opts []model.Option) (last *model.Node) {
 	sharded, ok := s.(sink.Sharded)
-	return addRestatedRows(c, edge, restateConfig{oneTask: ok && sharded.Shards() == 1}, opts)
+	return addRestatedRows(c, edge, rowRestatementConfig{oneTask: ok && sharded.Shards() == 1}, opts)
 }
 
-// restateConfig configures [addRestatedRows].
-type restateConfig struct {
+// rowRestatementConfig configures [addRestatedRows].
+type rowRestatementConfig struct {
 	oneTask   bool // route all keys to one task, to preserve the order across keys
 	perWindow bool // rows of different windows are independent, as in the output of Changes
 }
@@ -43,19 +43,19 @@ type restatingSpec struct {
 
 // addRestatedRows adds the transforms that follow each deletion in the changelog c by the remaining row of its key, and
 // returns the last one. It returns nil if the rows of c have no keys.
-func addRestatedRows(c model.Input, edge rowAdapter, config restateConfig, opts []model.Option) (last *model.Node) {
-	logged, ok := reflect.New(edge.typ).Interface().(loggedRow)
+func addRestatedRows(c model.Input, edge rowAdapter, config rowRestatementConfig, opts []model.Option) (last *model.Node) {
+	logged, ok := reflect.New(edge.typ).Interface().(untypedChange)
 	if !ok {
 		return nil
 	}
 	_, old, _ := logged.rows()
 	row := reflect.TypeOf(old).Elem()
 	encode, err := coder.ForType(row)
-	key := keyOf(row)
+	key := keyAppenderFor(row)
 	if err != nil || key == nil {
 		return nil
 	}
-	inScope(c, "Mirrored", opts, func() {
+	inCompositeScope(c, "Mirrored", opts, func() {
 		changes := encodedRows(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, loggedChange]]) func(*model.Meta, any) {
 			if len(last.Outputs[0].Consumers) == 0 { // only mirroring sinks read the changelog
 				return func(*model.Meta, any) {}
@@ -68,10 +68,10 @@ func addRestatedRows(c model.Input, edge rowAdapter, config restateConfig, opts 
 			return log.encodeChange
 		})
 		w := preservedWindowing(c)
-		impl := remainingRows{newPresentRows(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
-		embedRows(impl.more, encode)
+		impl := remainingRows{newLatestRowSelector(w, encode), state.NewMap[string, moreRows]("more"), config.perWindow}
+		declareEncodedRows(impl.more, encode)
 		rows := addKeyed(changes, impl, model.Definition{Kind: "Rows", Windowing: w})
-		last = decodedRows(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(loggedRow)) })
+		last = decodedRows(rows, edge, model.Traits{KeepsAll: true, OneRow: !config.perWindow}, func(c *loggedChange, to any) error { return c.decode(encode, to.(untypedChange)) })
 		if last != nil && config.perWindow {
 			last.Spec = restatingSpec{last.Spec.(rowFusedSpec), c.Collection().Producer}
 		}
@@ -95,8 +95,8 @@ func (g *singleTaskRouter) key(key []byte) string {
 	}
 }
 
-// A loggedRow is a pointer to a [Change] of any type.
-type loggedRow interface {
+// A untypedChange is a pointer to a [Change] of any type.
+type untypedChange interface {
 	// rows returns pointers to the kind, the old and the new row.
 	rows() (kind *ChangeKind, old, now any)
 }
@@ -109,7 +109,7 @@ type loggedChange struct {
 	Old, New writtenRow
 }
 
-func (c *loggedChange) decode(row *coder.Untyped, to loggedRow) error {
+func (c *loggedChange) decode(row *coder.Untyped, to untypedChange) error {
 	kind, old, now := to.rows()
 	*kind = c.Kind
 	for _, side := range []struct {
@@ -130,7 +130,7 @@ func (c *loggedChange) decode(row *coder.Untyped, to loggedRow) error {
 type changeEncoder struct {
 	op        *engine.Op
 	encode    *coder.Untyped
-	key       appendKey
+	key       appendKeyFunc
 	perWindow bool              // the window is part of the key
 	gathers   *singleTaskRouter // nil if the keys are distributed across all tasks
 	next      engine.Emit[model.KV[string, loggedChange]]
@@ -138,7 +138,7 @@ type changeEncoder struct {
 }
 
 func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
-	kind, old, now := v.(loggedRow).rows()
+	kind, old, now := v.(untypedChange).rows()
 	kv := model.KV[string, loggedChange]{Value: loggedChange{Kind: *kind}}
 	var err error
 	for _, side := range []struct {
@@ -158,7 +158,7 @@ func (l *changeEncoder) encodeChange(m *model.Meta, v any) {
 		l.op.Fail(m, nil, err)
 		return
 	}
-	if replaced := l.op.Replaced(); replaced != nil && kv.Value.Old.Some {
+	if replaced := l.op.ReplacedMeta(); replaced != nil && kv.Value.Old.Some {
 		kv.Value.Old.At, kv.Value.Old.Pane.Index = replaced.Timestamp, replaced.Pane.Index
 	}
 	if l.perWindow && m.Window != model.GlobalWindow {
@@ -205,10 +205,10 @@ func (r remainingRows) calls(op *engine.Op, s state.Scope, next engine.Emit[logg
 				m = c.Old.meta()
 			}
 			replaced = model.Meta{Timestamp: c.Old.At, Pane: c.Old.Pane}
-			op.SetReplaced(&replaced)
+			op.SetReplacedMeta(&replaced)
 			next(&m, c)
-			op.SetReplaced(nil)
-			if left := r.apply(s, c); c.Kind == Delete && left.Some {
+			op.SetReplacedMeta(nil)
+			if left := r.applyChange(s, c); c.Kind == Delete && left.Some {
 				left.Said = max(left.Said, m.Timestamp)
 				m = left.meta()
 				next(&m, &loggedChange{Update, left, left})
@@ -225,12 +225,12 @@ func (r remainingRows) calls(op *engine.Op, s state.Scope, next engine.Emit[logg
 	}
 }
 
-// apply applies a change and returns a current row of the key: the latest one, unless rows have overflowed.
-func (r remainingRows) apply(s state.Scope, c *loggedChange) (latest writtenRow) {
+// applyChange applies a change and returns a current row of the key: the latest one, unless rows have overflowed.
+func (r remainingRows) applyChange(s state.Scope, c *loggedChange) (latest writtenRow) {
 	rows := r.rows.Get(s)
 	change := rowChange{At: model.MinTimestamp}
 	if c.Old.Some {
-		if i := r.findReplaced(s, rows, &c.Old); i >= 0 {
+		if i := r.findReplacedRow(s, rows, &c.Old); i >= 0 {
 			change.Old = rows[i : i+1]
 		}
 	}
@@ -256,9 +256,9 @@ func (r remainingRows) apply(s state.Scope, c *loggedChange) (latest writtenRow)
 // written before this state existed trigger the same search, so the search must stay cheap.
 const maxSearchedRows = 1024
 
-// findReplaced returns the index in rows of the row that old refers to. An overflow row is removed
+// findReplacedRow returns the index in rows of the row that old refers to. An overflow row is removed
 // instead. The result is -1 for an overflow row or an unknown row.
-func (r remainingRows) findReplaced(s state.Scope, rows []writtenRow, old *writtenRow) int {
+func (r remainingRows) findReplacedRow(s state.Scope, rows []writtenRow, old *writtenRow) int {
 	if i := findEqualRow(rows, old); i >= 0 || r.removeOverflowRow(s, old) {
 		return i
 	}

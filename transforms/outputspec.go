@@ -6,21 +6,21 @@ import (
 	"github.com/millrace/millrace/internal/engine"
 )
 
-// An outputMark marks the spec of a transform that passes elements out of the pipeline. A rehearsal (dry run) replaces such a spec
+// An outputTransformMarker marks the spec of a transform that passes elements out of the pipeline. A rehearsal (dry run) replaces such a spec
 // with a recorder, which it builds by reflection, so that programs compile no code for it per element type.
-type outputMark struct{ emit reflect.Type }
+type outputTransformMarker struct{ emit reflect.Type }
 
 // EmitType returns the type engine.Emit[T] of the transform's input.
-func (o outputMark) EmitType() reflect.Type { return o.emit }
+func (o outputTransformMarker) EmitType() reflect.Type { return o.emit }
 
 // A writeSpec is the spec of [Write].
 type writeSpec struct {
 	*engine.WriteSpec
-	outputMark
+	outputTransformMarker
 }
 
 // A forEachSpec is the spec of [ForEach], [ForEachElement] and [Print].
 type forEachSpec struct {
 	engine.FuseFunc
-	outputMark
+	outputTransformMarker
 }

@@ -30,8 +30,8 @@ type overResult[O any] struct {
 	Result O
 }
 
-// search returns the index of the first element at or after a time.
-func (k *overKey[V, A, O]) search(at model.Timestamp) int {
+// indexAtOrAfter returns the index of the first element at or after a time.
+func (k *overKey[V, A, O]) indexAtOrAfter(at model.Timestamp) int {
 	i, end := 0, len(k.Elements)
 	if end > 0 && k.Elements[end-1].At < at { // most elements come in order
 		return end
@@ -48,7 +48,7 @@ func (k *overKey[V, A, O]) search(at model.Timestamp) int {
 
 // insert adds an element after those with the same timestamp, and returns its index.
 func (k *overKey[V, A, O]) insert(at model.Timestamp, v *V) int {
-	i := k.search(at + 1)
+	i := k.indexAtOrAfter(at + 1)
 	if e := (overElement[V]{at, *v}); i == len(k.Elements) {
 		k.Elements = append(k.Elements, e)
 	} else {
@@ -59,15 +59,15 @@ func (k *overKey[V, A, O]) insert(at model.Timestamp, v *V) int {
 
 // removeFirst removes the first n elements.
 func (k *overKey[V, A, O]) removeFirst(n int) {
-	k.Elements = withoutFirst(k.Elements, n)
-	k.Results = withoutFirst(k.Results, min(n, len(k.Results)))
+	k.Elements = dropFirstN(k.Elements, n)
+	k.Results = dropFirstN(k.Results, min(n, len(k.Results)))
 	k.Passed -= n
 	k.Fold.First = max(0, k.Fold.First-n)
 }
 
-// withoutFirst removes the first n elements of s. It moves the remaining elements only if they are fewer than those
+// dropFirstN removes the first n elements of s. It moves the remaining elements only if they are fewer than those
 // removed, or would otherwise retain much more memory than they need.
-func withoutFirst[T any](s []T, n int) []T {
+func dropFirstN[T any](s []T, n int) []T {
 	rest := s[n:]
 	most := 4*len(rest) + 1024
 	switch {

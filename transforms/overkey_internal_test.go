@@ -12,7 +12,7 @@ import (
 
 // An overKey has the same contents as a sorted list. It releases the memory of removed elements.
 func TestOverKeyIsASortedList(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var k overKey[int, int, int]
 		var want []overElement[int]

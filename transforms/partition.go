@@ -20,7 +20,7 @@ func Partition[T any](c model.PCollection[T], n int, part func(T) int, opts ...m
 		Detail:  fmt.Sprintf("%d ways", n),
 		Spec:    partition[T]{part},
 		Inputs:  inputList(c),
-		Err:     requireFunction(part == nil),
+		Err:     checkFunctionNotNil(part == nil),
 		Traits:  model.Traits{KeepsKeys: true},
 		Options: withRecordedFunction(part, opts),
 	}

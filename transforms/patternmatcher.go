@@ -45,9 +45,9 @@ func (m *patternMatcher) processValues(s *patternState, n int, at model.Timestam
 		m.times = s.Times
 	}
 	for {
-		until, more := at, s.Fed < s.end()
+		until, more := at, s.Fed < s.endValueNumber()
 		if more {
-			until = s.at(s.Fed) - 1
+			until = s.timestampOfValue(s.Fed) - 1
 		}
 		switch {
 		case m.finishDecidedMatches(s, until, at):
@@ -107,7 +107,7 @@ func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 		m.paths = append(m.paths, *p)
 		return
 	}
-	m.findCandidates(p)
+	m.findCandidateSteps(p)
 	m.fitting = m.fitting[:0]
 	for _, step := range m.open {
 		if m.accepts(step, n, p) {
@@ -124,7 +124,7 @@ func (m *patternMatcher) appendSuccessors(p *patternPath, n int64) {
 			fork.Taken = slices.Clone(p.Taken)
 		}
 		fork.assignValue(step, n)
-		m.keepIfViable(fork)
+		m.keepPathIfViable(fork)
 	}
 }
 
@@ -141,12 +141,12 @@ func (m *patternMatcher) skipValue(p *patternPath, n int64) {
 			break
 		}
 	}
-	m.keepIfViable(after)
+	m.keepPathIfViable(after)
 }
 
-// keepIfViable adds p to m.paths, unless it can never be completed.
-func (m *patternMatcher) keepIfViable(p patternPath) {
-	complete := m.findCandidates(&p)
+// keepPathIfViable adds p to m.paths, unless it can never be completed.
+func (m *patternMatcher) keepPathIfViable(p patternPath) {
+	complete := m.findCandidateSteps(&p)
 	if len(m.open) == 0 {
 		if !complete {
 			return
@@ -156,9 +156,9 @@ func (m *patternMatcher) keepIfViable(p patternPath) {
 	m.paths = append(m.paths, p)
 }
 
-// findCandidates sets m.open to the steps that may match the next value of p, and m.nots to the Not steps that a
+// findCandidateSteps sets m.open to the steps that may match the next value of p, and m.nots to the Not steps that a
 // skipped value must not satisfy. It reports whether p is already a valid match.
-func (m *patternMatcher) findCandidates(p *patternPath) (complete bool) {
+func (m *patternMatcher) findCandidateSteps(p *patternPath) (complete bool) {
 	m.open, m.nots = m.open[:0], m.nots[:0]
 	if p.Step >= 0 {
 		s := &m.steps[p.Step]
@@ -206,7 +206,7 @@ func (m *patternMatcher) finishDecidedMatches(s *patternState, until, now model.
 		}
 		again = true
 		if s.Fed = r.Start + 1; match != nil {
-			s.Fed = match.end()
+			s.Fed = match.endValueNumber()
 		}
 	}
 	clear(s.Runs[len(open):])
@@ -220,7 +220,7 @@ func (m *patternMatcher) preferredMatch(paths []patternPath, over bool) (match *
 	for i := range paths {
 		p := &paths[i]
 		switch {
-		case p.Whole, over && m.findCandidates(p):
+		case p.Whole, over && m.findCandidateSteps(p):
 			return p, true
 		case !over:
 			return nil, false
@@ -231,7 +231,7 @@ func (m *patternMatcher) preferredMatch(paths []patternPath, over bool) (match *
 
 // lastMatchTime returns the last time at which r may match a value.
 func (p *patternSteps) lastMatchTime(s *patternState, r *patternRun) model.Timestamp {
-	return min(s.at(r.Start).Add(p.within), model.GlobalWindow.MaxTimestamp())
+	return min(s.timestampOfValue(r.Start).Add(p.within), model.GlobalWindow.MaxTimestamp())
 }
 
 // deadline returns the deadline of the oldest partial match, which must exist.

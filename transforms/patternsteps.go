@@ -93,8 +93,8 @@ type patternState struct {
 	Runs []patternRun
 }
 
-func (s *patternState) end() int64                 { return s.First + int64(len(s.Times)) }
-func (s *patternState) at(n int64) model.Timestamp { return s.Times[n-s.First] }
+func (s *patternState) endValueNumber() int64                    { return s.First + int64(len(s.Times)) }
+func (s *patternState) timestampOfValue(n int64) model.Timestamp { return s.Times[n-s.First] }
 
 // A patternRun is a partial match that begins at value Start. Paths holds its alternatives, in order of preference.
 type patternRun struct {
@@ -134,8 +134,8 @@ func (p *patternPath) assignValue(step int, n int64) {
 	p.Taken = append(p.Taken, patternRange{step, n, n + 1})
 }
 
-// end returns the sequence number that follows the path's last value.
-func (p *patternPath) end() int64 { return p.Taken[len(p.Taken)-1].To }
+// endValueNumber returns the sequence number that follows the path's last value.
+func (p *patternPath) endValueNumber() int64 { return p.Taken[len(p.Taken)-1].To }
 
 // lastValueOfStep returns the last value that a step matched.
 func (p *patternPath) lastValueOfStep(step int) (n int64, ok bool) {

@@ -39,6 +39,6 @@ func formatLine(m model.Meta, v any) string {
 	if m.Pane.Retraction {
 		b.WriteString("retraction ")
 	}
-	b.WriteString(oneline.Of(fmt.Sprint(v)))
+	b.WriteString(oneline.Escape(fmt.Sprint(v)))
 	return b.String()
 }

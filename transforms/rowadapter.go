@@ -30,11 +30,11 @@ func rowAdapterFor[T any]() rowAdapter {
 	}
 }
 
-// An appendKey appends the key of a row to dst. The argument v points to the row.
-type appendKey func(dst []byte, v any) ([]byte, error)
+// An appendKeyFunc appends the key of a row to dst. The argument v points to the row.
+type appendKeyFunc func(dst []byte, v any) ([]byte, error)
 
-// keyOf returns the appendKey for rows of type t, or nil if t is not a [model.KV] with an encodable key.
-func keyOf(t reflect.Type) appendKey {
+// keyAppenderFor returns the appendKeyFunc for rows of type t, or nil if t is not a [model.KV] with an encodable key.
+func keyAppenderFor(t reflect.Type) appendKeyFunc {
 	if _, ok := reflect.Zero(t).Interface().(interface{ AnyKey() any }); !ok {
 		return nil
 	}

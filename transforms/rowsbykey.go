@@ -76,7 +76,7 @@ func LatestRow[K comparable, V any](table model.PCollection[model.KV[K, V]], opt
 		return model.Add1[model.KV[K, V]](table.Pipeline(), model.Definition{Kind: "LatestRow", Inputs: inputList(table), Err: err, Options: opts})
 	}
 	edge := rowAdapterFor[model.KV[K, V]]()
-	return model.OutputOf[model.KV[K, V]](table.Pipeline(), rowsByKey(table, edge, "LatestRow", opts, keyOf(edge.typ)), 0)
+	return model.OutputOf[model.KV[K, V]](table.Pipeline(), addLatestRowByKey(table, edge, "LatestRow", opts, keyAppenderFor(edge.typ)), 0)
 }
 
 // A writtenRow is an encoded row with its metadata; Some is false for no row. At is the row's own timestamp. Said is
@@ -101,23 +101,23 @@ type rowChange struct {
 	At       model.Timestamp
 }
 
-// rowsByKey adds the transforms that emit the latest row of each key in c, and returns the last one.
-func rowsByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option, key appendKey) (last *model.Node) {
+// addLatestRowByKey adds the transforms that emit the latest row of each key in c, and returns the last one.
+func addLatestRowByKey(c model.Input, edge rowAdapter, kind string, opts []model.Option, key appendKeyFunc) (last *model.Node) {
 	encode, err := coderForType(edge.typ, "row")
 	if err != nil {
 		err = fmt.Errorf("%w; rows that may have been rekeyed must be stored to distinguish them; if their keys are unique, declare that with transforms.KeepsKeys on the transform that assigns them", err)
 		return c.Pipeline().Add(model.Definition{Kind: kind, Inputs: inputList(c), Err: err, Options: opts})
 	}
 	w := preservedWindowing(c)
-	inScope(c, kind, opts, func() {
-		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newPresentRows(w, encode), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true}})
+	inCompositeScope(c, kind, opts, func() {
+		rows := addKeyed(changesByKey(c, edge, encode, key, 0), newLatestRowSelector(w, encode), model.Definition{Kind: "Rows", Windowing: w, Traits: model.Traits{OneRow: true}})
 		last = addRowDecoder(rows, edge, encode, model.Traits{KeepsAll: true, OneRow: true})
 	})
 	return last
 }
 
 // changesByKey turns the updates of a table into changes of the rows of each key.
-func changesByKey(c model.Input, edge rowAdapter, encode *coder.Untyped, key appendKey, side int) model.PCollection[model.KV[string, rowChange]] {
+func changesByKey(c model.Input, edge rowAdapter, encode *coder.Untyped, key appendKeyFunc, side int) model.PCollection[model.KV[string, rowChange]] {
 	return encodedRows(c, edge, func(op *engine.Op, next engine.Emit[model.KV[string, rowChange]]) func(*model.Meta, any) {
 		return newRowChangeCollector(op, encode, key, side, next).addRow
 	})
@@ -135,7 +135,7 @@ func addRowDecoder(rows model.PCollection[writtenRow], edge rowAdapter, encode *
 type rowChangeCollector struct {
 	op      *engine.Op
 	encode  *coder.Untyped
-	key     appendKey
+	key     appendKeyFunc
 	side    int
 	next    engine.Emit[model.KV[string, rowChange]]
 	scratch []byte
@@ -143,9 +143,9 @@ type rowChangeCollector struct {
 	at      map[string]int                // index into all, by key
 }
 
-func newRowChangeCollector(op *engine.Op, encode *coder.Untyped, key appendKey, side int, next engine.Emit[model.KV[string, rowChange]]) *rowChangeCollector {
+func newRowChangeCollector(op *engine.Op, encode *coder.Untyped, key appendKeyFunc, side int, next engine.Emit[model.KV[string, rowChange]]) *rowChangeCollector {
 	r := &rowChangeCollector{op: op, encode: encode, key: key, side: side, next: next, at: map[string]int{}}
-	op.OnUpdate(r.flush)
+	op.OnUpdateEnd(r.flush)
 	return r
 }
 
@@ -204,9 +204,9 @@ type presentRows struct {
 	forgets  state.EventTimer // set if a row is in a non-global window
 }
 
-func newPresentRows(table *model.Windowing, encode *coder.Untyped) presentRows {
+func newLatestRowSelector(table *model.Windowing, encode *coder.Untyped) presentRows {
 	p := presentRows{table.Strategy, state.NewValue[[]writtenRow]("rows"), state.NewEventTimer("forgets")}
-	embedRows(p.rows, encode)
+	declareEncodedRows(p.rows, encode)
 	return p
 }
 
@@ -283,7 +283,7 @@ func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before
 	}
 	after = slices.Clone(rows)
 	for _, old := range c.Old {
-		if i := findRetracted(after, &old); i >= 0 {
+		if i := findRetractedRow(after, &old); i >= 0 {
 			after = slices.Delete(after, i, i+1)
 		}
 	}
@@ -304,9 +304,9 @@ func applyRowChange(rows []writtenRow, c *rowChange) (after []writtenRow, before
 	return after, before
 }
 
-// findRetracted returns the index of the row that old retracts, or -1. After an upgrade of an upstream function, the
+// findRetractedRow returns the index of the row that old retracts, or -1. After an upgrade of an upstream function, the
 // retraction may have another value than the row, but it still has the row's window, timestamp and pane.
-func findRetracted(rows []writtenRow, old *writtenRow) int {
+func findRetractedRow(rows []writtenRow, old *writtenRow) int {
 	equal := findEqualRow(rows, old)
 	if equal < 0 || rows[equal].At != old.At {
 		if i := findMostSimilarRow(rows, old, samePane); i >= 0 {
@@ -323,7 +323,7 @@ func findMostSimilarRow(rows []writtenRow, old *writtenRow, candidate func(row, 
 	best, most := -1, -1
 	for i := range rows {
 		if r := &rows[i]; r.Window == old.Window && candidate(r, old) {
-			if n := engine.Similarity(r.Row, old.Row); n > most {
+			if n := engine.CommonPrefixSuffixLen(r.Row, old.Row); n > most {
 				best, most = i, n
 			}
 		}

@@ -184,7 +184,7 @@ func TestAllRowsShiftByOneKey(t *testing.T) {
 
 // In the end, each owner has a locker of its own or none.
 func TestRowsThatChangeTheirKeysAreAllWritten(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		owners := rapid.IntRange(1, 8).Draw(rt, "owners")
 		var moves []move

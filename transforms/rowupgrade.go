@@ -10,21 +10,21 @@ import (
 
 // This file migrates encoded rows ([writtenRow]) when an upgrade changes their type.
 
-// embedRows declares that cell contains encoded rows, with one type per input. It does nothing if a type has no
+// declareEncodedRows declares that cell contains encoded rows, with one type per input. It does nothing if a type has no
 // coder, which is already a construction error.
-func embedRows(cell state.Cell, rows ...*coder.Untyped) {
-	var types []binding.Embedded
+func declareEncodedRows(cell state.Cell, rows ...*coder.Untyped) {
+	var types []binding.EmbeddedType
 	for i, by := range rows {
 		if by == nil {
 			return
 		}
-		row := binding.Embedded{Role: fmt.Sprint("row", i), Coder: by}
-		if keyOf(by.Type()) != nil {
+		row := binding.EmbeddedType{Role: fmt.Sprint("row", i), Coder: by}
+		if keyAppenderFor(by.Type()) != nil {
 			row.Key = "Key"
 		}
 		types = append(types, row)
 	}
-	binding.DeclarationOf(cell).Embed(recodeRows, types...)
+	binding.DeclarationOf(cell).DeclareEmbeddedTypes(recodeRows, types...)
 }
 
 // recodeRows migrates the encoded rows in *v.
@@ -35,7 +35,7 @@ func recodeRows(v any, by []*binding.Recoder) (err error) {
 		}
 	}
 	change := func(c *rowChange) {
-		if c.Side < len(by) { // otherwise stepOutput reports the error
+		if c.Side < len(by) { // otherwise alignedJoinOutput reports the error
 			recode(c.Old, c.Side)
 			recode(c.New, c.Side)
 		}

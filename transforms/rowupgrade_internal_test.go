@@ -16,10 +16,10 @@ func TestRowsInElementsFollowTheirType(t *testing.T) {
 			t.Fatal(err)
 		}
 		cell := state.NewValue[[]rowChange]("waiting")
-		embedRows(cell, by, by)
+		declareEncodedRows(cell, by, by)
 		return binding.DeclarationOf(cell)
 	}
-	recode, err := cellFor(struct{ B, A uint8 }{}).Recoding(cellFor(struct{ A, B uint8 }{}).Types)
+	recode, err := cellFor(struct{ B, A uint8 }{}).EmbeddedValueMigrator(cellFor(struct{ A, B uint8 }{}).Types)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func SamplePerKey[K comparable, V any](c model.PCollection[model.KV[K, V]], n in
 		return model.Add1[model.KV[K, []V]](c.Pipeline(), model.Definition{Kind: "SamplePerKey", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "SamplePerKey", opts, func() {
+	inCompositeScope(c, "SamplePerKey", opts, func() {
 		var dropped model.LateData[model.KV[K, ranked[V]]]
 		out = combine(withRanks(c, encode), "CombinePerKey", sampling[V](n, c), lateDataOptions(&dropped, late))
 		if !forwardLate(c, &dropped, late, func(kv model.KV[K, ranked[V]]) model.KV[K, V] {
@@ -58,7 +58,7 @@ func Sample[T any](c model.PCollection[T], n int, opts ...model.Option) (out mod
 		return model.Add1[[]T](c.Pipeline(), model.Definition{Kind: "Sample", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "Sample", opts, func() {
+	inCompositeScope(c, "Sample", opts, func() {
 		keyed := mapKind(c, "WithVoidKey", func(v T) model.KV[struct{}, T] { return model.KV[struct{}, T]{Value: v} }, nil)
 		var dropped model.LateData[model.KV[struct{}, ranked[T]]]
 		out = Values(combine(withRanks(keyed, encode), "CombinePerKey", sampling[T](n, keyed), lateDataOptions(&dropped, late)))

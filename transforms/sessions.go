@@ -89,7 +89,7 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 		}
 		g.values.ClearRange(s, model.MinTimestamp, last+1)
 		if start, more := earliestTimestamp(g.values, s); more {
-			g.scheduleNext(s, at, g.findSessionEnd(s, start))
+			g.scheduleSessionEnd(s, at, g.findSessionEnd(s, start))
 		} else {
 			g.first.Clear(s)
 			g.over.Clear(s)
@@ -113,7 +113,7 @@ func (g *sessions[K, V]) calls(_ *engine.Op, s state.Scope, next engine.Emit[mod
 				out.Key = e.Key
 				emit(reached, at)
 			case !some:
-				g.scheduleNext(s, reached, sessionEnd{at, ends})
+				g.scheduleSessionEnd(s, reached, sessionEnd{at, ends})
 			default:
 				g.recordValue(s, reached, start, at, ends)
 			}
@@ -137,9 +137,9 @@ func (g *sessions[K, V]) recordValue(s state.Scope, reached, start, at model.Tim
 	switch first := g.first.Get(s); {
 	case at > first.At && (first.Final || at >= first.At.Add(g.gap)): // in a later session
 	case at > first.At, ends:
-		g.scheduleNext(s, reached, g.findSessionEnd(s, at))
+		g.scheduleSessionEnd(s, reached, g.findSessionEnd(s, at))
 	case at.Add(g.gap) <= start: // in a session before the others
-		g.scheduleNext(s, reached, sessionEnd{At: at})
+		g.scheduleSessionEnd(s, reached, sessionEnd{At: at})
 	}
 }
 
@@ -155,9 +155,9 @@ func (g *sessions[K, V]) findSessionEnd(s state.Scope, from model.Timestamp) ses
 	return end
 }
 
-// scheduleNext records the end of the first session and sets its timer. The output timestamp is at least reached,
+// scheduleSessionEnd records the end of the first session and sets its timer. The output timestamp is at least reached,
 // because an upgrade may have shortened the gap.
-func (g *sessions[K, V]) scheduleNext(s state.Scope, reached model.Timestamp, end sessionEnd) {
+func (g *sessions[K, V]) scheduleSessionEnd(s state.Scope, reached model.Timestamp, end sessionEnd) {
 	over := end.At.Add(g.gap)
 	if end.Final {
 		over = end.At + 1

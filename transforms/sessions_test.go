@@ -128,7 +128,7 @@ func TestSessionsNeedEventTime(t *testing.T) {
 // The sessions equal those of a naive list, including late values. None is late for the second that contains its
 // timestamp.
 func TestSessionsWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		script := orderScript(&p)

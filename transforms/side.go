@@ -142,7 +142,7 @@ func AsIterable[T any](c model.PCollection[T]) Side[[]T] {
 func AsMap[K comparable, V any](c model.PCollection[model.KV[K, V]]) Side[MapView[K, V]] {
 	_, err := hashOf[K]()
 	return asSide[model.KV[K, V], V](c, "AsMap", err, engine.NewSideMap[K, V], func(m *engine.SideMap[K, V]) (MapView[K, V], error) {
-		if k, n := m.Ambiguous(); n > 0 {
+		if k, n := m.FindDuplicateKey(); n > 0 {
 			return MapView[K, V]{}, fmt.Errorf("the window has %d values for the key %v, but a map must have one; apply transforms.LatestPerKey (for a table, transforms.LatestRow) or transforms.CombinePerKey upstream, or use transforms.AsMultimap", n, k)
 		}
 		return MapView[K, V]{m}, nil
@@ -255,7 +255,7 @@ func mayBeReordered(c *model.Collection) bool {
 		return false
 	}
 	n := c.Producer
-	if async, ok := n.Spec.(interface{ reorders() bool }); ok && async.reorders() || engine.IsRedistributionOnly(n) {
+	if async, ok := n.Spec.(interface{ mayReorderResults() bool }); ok && async.mayReorderResults() || engine.IsRedistributionOnly(n) {
 		return true
 	}
 	if n.Class == model.Fused {
@@ -314,7 +314,7 @@ func checkSideInputWindowing(c model.Input, kind string) error {
 
 // panesOf collects the elements of each pane of c into one slice element.
 func panesOf[E any](c model.PCollection[E], kind string) (out model.PCollection[[]E]) {
-	inScope(c, kind, nil, func() {
+	inCompositeScope(c, kind, nil, func() {
 		keyed := mapKind(c, "WithVoidKey", func(v E) model.KV[struct{}, E] { return model.KV[struct{}, E]{Value: v} }, nil)
 		out = mapKind(GroupByKey(keyed), "Panes", func(g model.KV[struct{}, iter.Seq[E]]) []E { return slices.Collect(g.Value) }, nil)
 	})
@@ -337,8 +337,8 @@ func (s sideCollections) inputs() (ins []model.Input) {
 	return ins
 }
 
-// detail lists the side-input views of s for the plan.
-func (s sideCollections) detail() string {
+// describeViews lists the side-input views of s for the plan.
+func (s sideCollections) describeViews() string {
 	var kinds []string
 	for _, l := range s {
 		kinds = append(kinds, l.kind)

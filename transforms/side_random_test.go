@@ -17,7 +17,7 @@ import (
 
 // Each element sees the side input of its window, whichever comes first.
 func TestSideInputsWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		s := drawJoinScript(rt, &p, 0)

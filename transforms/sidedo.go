@@ -22,7 +22,7 @@ func DoWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(ctx conte
 		out := newOutput[U](op, in, outs[0])
 		next := out.s.next
 		out.s.next = func(m *model.Meta, u *U) {
-			if !op.LookupFailed() {
+			if !op.SideInputLookupFailed() {
 				next(m, u)
 			}
 		}
@@ -51,7 +51,7 @@ func MapWith[T, S, U any](c model.PCollection[T], side Side[S], fn func(T, S) U,
 		var u U
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
-			if u = fn(*v, *side); !op.LookupFailed() {
+			if u = fn(*v, *side); !op.SideInputLookupFailed() {
 				next(m, &u)
 			}
 		}
@@ -67,7 +67,7 @@ func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) 
 		next := engine.Tee[T](outs[0])
 		return func(m *model.Meta, v *T, side *S) {
 			op.Enter(m, v)
-			if keep(*v, *side) && !op.LookupFailed() {
+			if keep(*v, *side) && !op.SideInputLookupFailed() {
 				next(m, v)
 			}
 		}
@@ -77,7 +77,7 @@ func FilterWith[T, S any](c model.PCollection[T], side Side[S], keep func(T, S) 
 // withSide adds a transform that has a side input.
 func withSide[T, S, U any](c model.PCollection[T], side Side[S], kind string, traits model.Traits, missing bool, opts []model.Option, process func(op *engine.Op, outs [][]any) func(*model.Meta, *T, *S)) model.PCollection[U] {
 	spec := engine.NewSideInputExchange(&engine.SideSpec[T, S]{View: side.view, Process: process})
-	err := errors.Join(requireFunction(missing), checkEncodable(reflect.TypeFor[T](), "element, which may have to wait for the side input,"), side.leaves.checkMainInput(c, len(side.view.Inputs) == 0))
+	err := errors.Join(checkFunctionNotNil(missing), checkEncodable(reflect.TypeFor[T](), "element, which may have to wait for the side input,"), side.leaves.checkMainInput(c, len(side.view.Inputs) == 0))
 	p, n := addSideInputTransform(c, side.leaves, kind, traits, spec, err, reflect.TypeFor[U](), opts)
 	return model.OutputOf[U](p, n, 0)
 }
@@ -89,7 +89,7 @@ func addSideInputTransform(c model.Input, side sideCollections, kind string, tra
 		Kind:      kind,
 		Class:     model.Exchange,
 		TakesLate: true,
-		Detail:    side.detail(),
+		Detail:    side.describeViews(),
 		Spec:      spec,
 		Inputs:    inputList(c),
 		Sides:     side.inputs(),

@@ -87,7 +87,7 @@ func (f *slidingAggregator[V, A, O]) removeFirst(k *foldedKey[V, A], elements []
 		k.Sum = f.inverse.Subtract(k.Sum, *f.now)
 	default:
 		if len(f.older) == 0 {
-			f.rebuildOlder(elements[k.First:f.end])
+			f.rebuildSuffixAggregates(elements[k.First:f.end])
 			k.Sum, f.newer = f.by.New(), f.end
 		}
 		f.older = f.older[:len(f.older)-1]
@@ -95,8 +95,8 @@ func (f *slidingAggregator[V, A, O]) removeFirst(k *foldedKey[V, A], elements []
 	k.First++
 }
 
-// rebuildOlder computes the suffix aggregates of elements into older.
-func (f *slidingAggregator[V, A, O]) rebuildOlder(elements []overElement[V]) {
+// rebuildSuffixAggregates computes the suffix aggregates of elements into older.
+func (f *slidingAggregator[V, A, O]) rebuildSuffixAggregates(elements []overElement[V]) {
 	for i := len(elements) - 1; i >= 0; i-- {
 		*f.now = elements[i].Value
 		sum := f.by.Add(f.by.New(), *f.now)

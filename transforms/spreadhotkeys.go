@@ -50,7 +50,7 @@ func SpreadHotKeys[K comparable, A, B any](a model.PCollection[model.KV[K, A]], 
 		return model.OutputOf[model.KV[KeyPart[K], A]](p, n, 0), model.OutputOf[model.KV[KeyPart[K], B]](p, n, 0)
 	}
 	late, opts := model.PartLate(opts)
-	inScope(a, "SpreadHotKeys", opts, func() {
+	inCompositeScope(a, "SpreadHotKeys", opts, func() {
 		w := commonWindowing(a, b)
 		if w != nil {
 			w.Assigned = true // parts are assigned per window
@@ -95,12 +95,12 @@ func rejectKeyParts(key any) error {
 	return errors.New("this join matches by timestamp, but its keys come from SpreadHotKeys, which moves the second collection's timestamps to the end of the window; join the inputs of SpreadHotKeys instead")
 }
 
-// checkAfterSpread returns an error if a transform between SpreadHotKeys and a join of c removes elements from their
+// checkTransformsAfterSpread returns an error if a transform between SpreadHotKeys and a join of c removes elements from their
 // announced parts. The join would lose pairs or, if it is an outer join, report a b as unmatched although its a is
 // in another part. It returns nil unless key, any key of the join, is a KeyPart.
 //
 // WithTimestamps is allowed, because it keeps the windows that SpreadHotKeys assigned.
-func checkAfterSpread(key any, c model.Input, reportsUnmatched bool) error {
+func checkTransformsAfterSpread(key any, c model.Input, reportsUnmatched bool) error {
 	if !isKeyPart(key) || c.Collection() == nil {
 		return nil
 	}

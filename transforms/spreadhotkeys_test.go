@@ -171,7 +171,7 @@ func drawBursts(rt *rapid.T, p *model.Pipeline) (a, b orders) {
 
 // TestSpreadHotKeysChangesNoResult compares joins with and without it, step by step.
 func TestSpreadHotKeysChangesNoResult(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		join := drawJoin(rt)

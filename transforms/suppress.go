@@ -33,7 +33,7 @@ func Suppress[K comparable, V any](table model.PCollection[model.KV[K, V]], unti
 		return model.Add1[model.KV[K, V]](table.Pipeline(), model.Definition{Kind: "Suppress", Inputs: inputList(table), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(table, "Suppress", opts, func() {
+	inCompositeScope(table, "Suppress", opts, func() {
 		rows := GroupByKey(Window(table, model.WindowingStrategy{
 			Windows:    windowing.Global{},
 			Trigger:    triggers.Repeatedly{Trigger: until},

@@ -16,7 +16,7 @@ import (
 
 // Each row that is sent is the one that the table has at that moment. In the end, the rows are those of the table.
 func TestSuppressOfRandomTables(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		s := drawTables(rt, &p, time.Hour)

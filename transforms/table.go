@@ -19,7 +19,7 @@ import "github.com/millrace/millrace/model"
 // rows, and [ExpiringTable] releases rows that are not updated.
 func Table[K comparable, V any](c model.PCollection[model.KV[K, V]], opts ...model.Option) (out model.PCollection[model.KV[K, V]]) {
 	late, opts := model.PartLate(opts)
-	inScope(c, "Table", opts, func() {
+	inCompositeScope(c, "Table", opts, func() {
 		out = latestBy(Window(c, tableWindows), late)
 	})
 	return out

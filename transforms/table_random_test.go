@@ -223,7 +223,7 @@ func (j *plainAsOf) join(watermark model.Timestamp) (joined []string) {
 
 // For any input and order, tables have the same rows as plain maps after each step. Each change has the previous row.
 func TestTablesWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		lateness := time.Duration(rapid.SampledFrom([]int{0, 10, 1000}).Draw(rt, "lateness")) * time.Second

@@ -20,10 +20,10 @@ func WithTimestamps[T any](c model.PCollection[T], fn func(T) model.Timestamp, o
 		Kind:    "WithTimestamps",
 		Class:   model.Fused,
 		Inputs:  inputList(c),
-		Err:     requireFunction(fn == nil),
+		Err:     checkFunctionNotNil(fn == nil),
 		Traits:  model.Traits{KeepsAll: true, KeepsKeys: true, Retimes: true},
 		Options: withRecordedFunction(fn, opts),
-		Spec: fuse[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
+		Spec: singleOutputFusedSpec[T, T](func(op *engine.Op, next engine.Emit[T]) engine.Emit[T] {
 			var out model.Meta
 			check := newTimeUnitChecker(op, units)
 			return func(m *model.Meta, v *T) {
@@ -48,7 +48,7 @@ func WithTimestamps[T any](c model.PCollection[T], fn func(T) model.Timestamp, o
 //
 //go:noinline
 func newTimeUnitChecker(op *engine.Op, units *timestats.UnitChecker) func(model.Timestamp) {
-	seen := timestats.Empty()
+	seen := timestats.EmptyRange()
 	return func(t model.Timestamp) {
 		if t > model.MinTimestamp && t < model.EndOfGlobalWindow {
 			seen.Add(t)

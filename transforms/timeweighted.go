@@ -96,7 +96,7 @@ func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit
 			if some {
 				sum.advance(at)
 			} else {
-				w.scheduleNext(s, nextGridPoint(w.every, at+1))
+				w.scheduleIntervalEnd(s, nextGridPoint(w.every, at+1))
 			}
 			sum.At, sum.Until, sum.Value = at, at+w.maxGap, float64(v)
 			w.sum.Set(s, sum)
@@ -105,8 +105,8 @@ func (w *timeWeighted[K, N]) calls(_ *engine.Op, s state.Scope, next engine.Emit
 	}
 }
 
-// scheduleNext sets the timer for the interval that ends at end, and holds the watermark at its last timestamp.
-func (w *timeWeighted[K, N]) scheduleNext(s state.Scope, end model.Timestamp) {
+// scheduleIntervalEnd sets the timer for the interval that ends at end, and holds the watermark at its last timestamp.
+func (w *timeWeighted[K, N]) scheduleIntervalEnd(s state.Scope, end model.Timestamp) {
 	if end < model.EndOfGlobalWindow {
 		w.step.SetWithOutput(s, end, end-1)
 	}
@@ -128,7 +128,7 @@ func (w *timeWeighted[K, N]) finishInterval(s state.Scope, end model.Timestamp, 
 			return
 		case !last: // at the end of the input, loop instead of setting a timer per interval
 			w.sum.Set(s, sum)
-			w.scheduleNext(s, end+w.every)
+			w.scheduleIntervalEnd(s, end+w.every)
 			return
 		}
 	}

@@ -52,7 +52,7 @@ func means(values []timedValue, every, most model.Timestamp) (out []timedValue) 
 
 // For any input, TimeWeightedMean emits the same as means, and no output is late.
 func TestTimeWeightedMeanWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		var p model.Pipeline
 		c, came := irregular(rt, &p)

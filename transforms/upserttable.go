@@ -38,7 +38,7 @@ func UpsertTable[K comparable, V any](c model.PCollection[model.KV[K, *V]], late
 		return model.Add1[model.KV[K, V]](c.Pipeline(), model.Definition{Kind: "UpsertTable", Inputs: inputList(c), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "UpsertTable", opts, func() {
+	inCompositeScope(c, "UpsertTable", opts, func() {
 		rows := Window(c, tableWindows)
 		out = addKeyed(rows, upsertTable[K, V]{lateness, newEncodingComparer(encode), state.NewValue[tableRow[*V]]("row"), state.NewEventTimer("forgets")},
 			model.Definition{Kind: "Rows", Windowing: windowingAfterGrouping(rows), Traits: rowTraits, Options: late})
@@ -89,7 +89,7 @@ func (t upsertTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[
 				}
 			}
 			t.row.Set(s, now)
-			replace(e.Key, rowOfPointer(old), rowOfPointer(now))
+			replace(e.Key, dereferenceRow(old), dereferenceRow(now))
 			return nil
 		},
 		OnTimer: func(*model.Meta, *engine.KeyedFiring) error {
@@ -99,8 +99,8 @@ func (t upsertTable[K, V]) calls(op *engine.Op, s state.Scope, next engine.Emit[
 	}
 }
 
-// rowOfPointer converts a row of *V to a row of V. A deletion has the zero value, which is never encoded.
-func rowOfPointer[V any](r tableRow[*V]) tableRow[V] {
+// dereferenceRow converts a row of *V to a row of V. A deletion has the zero value, which is never encoded.
+func dereferenceRow[V any](r tableRow[*V]) tableRow[V] {
 	row := tableRow[V]{At: r.At, Said: r.Said, Pane: r.Pane}
 	if r.Value != nil {
 		row.Value = *r.Value

@@ -24,10 +24,10 @@ func Wait[T, S any](c model.PCollection[T], on model.PCollection[S], opts ...mod
 		return model.Add1[T](c.Pipeline(), model.Definition{Kind: "Wait", Inputs: inputList(c, on), Err: err, Options: opts})
 	}
 	late, opts := model.PartLate(opts)
-	inScope(c, "Wait", opts, func() {
+	inCompositeScope(c, "Wait", opts, func() {
 		// A side input without elements is ready when its window has ended.
 		d := model.Definition{Kind: "Nothing", Class: model.Fused, Inputs: inputList(on)}
-		d.Spec = fuse[S, struct{}](func(*engine.Op, engine.Emit[struct{}]) engine.Emit[S] { return func(*model.Meta, *S) {} })
+		d.Spec = singleOutputFusedSpec[S, struct{}](func(*engine.Op, engine.Emit[struct{}]) engine.Emit[S] { return func(*model.Meta, *S) {} })
 		if w := windowingOf(on); w != nil {
 			d.Windowing = &model.Windowing{Strategy: model.WindowingStrategy{Windows: w.Strategy.Windows}, Site: w.Site, Assigned: true}
 		}

@@ -15,7 +15,7 @@ import (
 
 // An element is emitted exactly when the other input's watermark has passed the corresponding window.
 func TestWaitWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := drawJoinSteps(rt)
 		size, lateness := rapid.SampledFrom([]int{5, 10, 20}).Draw(rt, "size"), rapid.IntRange(0, 5).Draw(rt, "lateness")

@@ -34,9 +34,9 @@ func Window[T any](c model.PCollection[T], s model.WindowingStrategy, opts ...mo
 	p, n := addWindow(c, s, reflect.TypeFor[T](), looks, opts, func(op *engine.Op, outs [][]any) any {
 		next := engine.Tee[T](outs[0])
 		if looks {
-			return engine.ExplodeBy(op, byElement, next)
+			return engine.ExplodeWindowsByValue(op, byElement, next)
 		}
-		return engine.Explode(op, windowingToAssign(op), next)
+		return engine.ExplodeWindows(op, windowingToAssign(op), next)
 	})
 	return model.OutputOf[T](p, n, 0)
 }

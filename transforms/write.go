@@ -38,7 +38,7 @@ func Write[T any](c model.PCollection[T], s sink.Sink[T], opts ...model.Option) 
 			c = reshuffle(c, shards, nil)
 		}
 		spec := engine.NewWriteSpec(s)
-		d.Spec, spec.Shards = writeSpec{spec, outputMark{reflect.TypeOf(engine.Emit[T](nil))}}, shards
+		d.Spec, spec.Shards = writeSpec{spec, outputTransformMarker{reflect.TypeOf(engine.Emit[T](nil))}}, shards
 	}
 	d.Inputs = inputList(c)
 	c.Pipeline().Add(*d)
@@ -50,7 +50,7 @@ func Write[T any](c model.PCollection[T], s sink.Sink[T], opts ...model.Option) 
 //go:noinline
 func writeDefinition(c model.Input, s any, keyed bool, opts []model.Option) (d *model.Definition, shards int) {
 	d = &model.Definition{Kind: "Write", Class: model.Fused, Options: opts}
-	if d.Err = errors.Join(checkSink(s, keyed), checkTarget(c, s), checkChanges(s, c, d)); d.Err != nil {
+	if d.Err = errors.Join(checkSink(s, keyed), checkSinkTarget(c, s), checkSinkAcceptsPanes(s, c, d)); d.Err != nil {
 		return d, 0
 	}
 	// File sinks name their directories in the time zone of calendar windows.
@@ -66,14 +66,14 @@ func writeDefinition(c model.Input, s any, keyed bool, opts []model.Option) (d *
 	return d, shards
 }
 
-// checkTarget returns an error if the target of s is also written, or read, by another transform of the pipeline.
-func checkTarget(c model.Input, s any) error {
-	target := targetOf(s)
+// checkSinkTarget returns an error if the target of s is also written, or read, by another transform of the pipeline.
+func checkSinkTarget(c model.Input, s any) error {
+	target := exclusiveSinkTarget(s)
 	if target == "" {
 		return nil
 	}
 	if f, ok := s.(interface{ Replaces() []string }); ok {
-		if err := checkNotRead(c.Pipeline().Nodes(), f.Replaces()); err != nil {
+		if err := checkOutputNotRead(c.Pipeline().Nodes(), f.Replaces()); err != nil {
 			return err
 		}
 	}
@@ -85,9 +85,9 @@ func checkTarget(c model.Input, s any) error {
 	return nil
 }
 
-// checkNotRead returns an error if a source matches one of the output files, because the next job would read this
+// checkOutputNotRead returns an error if a source matches one of the output files, because the next job would read this
 // job's output and then overwrite it.
-func checkNotRead(nodes []*model.Node, files []string) error {
+func checkOutputNotRead(nodes []*model.Node, files []string) error {
 	for _, n := range nodes {
 		spec, ok := n.Spec.(engine.SourceSpec)
 		if !ok {
@@ -100,8 +100,8 @@ func checkNotRead(nodes []*model.Node, files []string) error {
 	return nil
 }
 
-// targetOf returns the target of a sink that must be its only writer, or "".
-func targetOf(s any) string {
+// exclusiveSinkTarget returns the target of a sink that must be its only writer, or "".
+func exclusiveSinkTarget(s any) string {
 	if e, ok := s.(sink.Exclusive); ok {
 		return e.Target()
 	}
@@ -112,7 +112,7 @@ func checkSink(s any, keyed bool) error {
 	if s == nil {
 		return errors.New("the sink is nil")
 	}
-	err := checkUpserts(s, keyed)
+	err := checkUpsertSink(s, keyed)
 	if v, ok := s.(sink.Validator); ok {
 		err = errors.Join(v.Validate(), err)
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// checkChanges returns an error if sink s would misinterpret the panes of c. It records in d whether s is
+// checkSinkAcceptsPanes returns an error if sink s would misinterpret the panes of c. It records in d whether s is
 // append-only.
-func checkChanges(s any, c model.Input, d *model.Definition) error {
+func checkSinkAcceptsPanes(s any, c model.Input, d *model.Definition) error {
 	takes, option := sink.Appends, ""
 	if changing, ok := s.(sink.Changing); ok {
 		takes, option = changing.Changelog()
@@ -58,11 +58,11 @@ func appendOnlyRemedy(option string) string {
 	return text
 }
 
-// checkUpserts returns an error if s takes upserts or mirrors a table but cannot receive the changes in order. keyed
+// checkUpsertSink returns an error if s takes upserts or mirrors a table but cannot receive the changes in order. keyed
 // reports whether s implements sink.Keyed.
-func checkUpserts(s any, keyed bool) error {
+func checkUpsertSink(s any, keyed bool) error {
 	if !takesUpserts(s) {
-		return checkMirror(s)
+		return checkMirroringSink(s)
 	}
 	if !keyed {
 		return errors.New("the sink takes upserts but does not define the key of an element; implement the method AppendKey of sink.Keyed")
@@ -73,8 +73,8 @@ func checkUpserts(s any, keyed bool) error {
 	return nil
 }
 
-// checkMirror returns an error if s mirrors a table and cannot receive its changes in order.
-func checkMirror(s any) error {
+// checkMirroringSink returns an error if s mirrors a table and cannot receive its changes in order.
+func checkMirroringSink(s any) error {
 	_, mirrors := s.(sink.Mirroring)
 	if sharded, ok := s.(sink.Sharded); ok && mirrors && sharded.Shards() > 1 {
 		return fmt.Errorf("the sink mirrors a table from a changelog and requests %d shards, which would reorder the changes of a key; its Shards method must return 0 or 1", sharded.Shards())
@@ -94,7 +94,7 @@ func resolveRekeyedRows[T any](c model.PCollection[T], s any, opts []model.Optio
 	keyed, ok := s.(sink.Keyed[T])
 	var last *model.Node
 	if ok && !mirrors && c.Collection().Windowing.TakenBack != nil {
-		last = rowsByKey(c, edge, "RowsByKey", beside, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
+		last = addLatestRowByKey(c, edge, "RowsByKey", beside, func(dst []byte, v any) ([]byte, error) { return keyed.AppendKey(dst, v.(*T)), nil })
 	} else if mirrors {
 		if spec, ok := c.Collection().Producer.Spec.(restatingSpec); ok {
 			c = model.OutputOf[T](p, spec.plain, 0)

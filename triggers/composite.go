@@ -8,7 +8,7 @@ import (
 
 // Repeatedly fires whenever Trigger fires, and resets it when it finishes. It never finishes.
 type Repeatedly struct {
-	part
+	triggerDefaults
 	Trigger model.Trigger
 }
 
@@ -63,7 +63,9 @@ func (t AfterAll) OnElement(c *model.TriggerContext) {
 }
 
 // OnMerge implements [model.Trigger].
-func (t AfterAll) OnMerge(c *model.TriggerContext, from []model.TriggerCell) { mergeComposite(c, from) }
+func (t AfterAll) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
+	mergeCompositeTrigger(c, from)
+}
 
 // ShouldFire implements [model.Trigger].
 func (t AfterAll) ShouldFire(c *model.TriggerContext) bool {
@@ -100,7 +102,9 @@ func (t AfterAny) OnElement(c *model.TriggerContext) {
 }
 
 // OnMerge implements [model.Trigger].
-func (t AfterAny) OnMerge(c *model.TriggerContext, from []model.TriggerCell) { mergeComposite(c, from) }
+func (t AfterAny) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
+	mergeCompositeTrigger(c, from)
+}
 
 // ShouldFire implements [model.Trigger].
 func (t AfterAny) ShouldFire(c *model.TriggerContext) bool {
@@ -232,7 +236,7 @@ func (t OrFinally) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
 	if goesOn && from[0].Finished && from[0].At&byMain != 0 {
 		mergeSubtriggers(c, from)
 	} else {
-		mergeComposite(c, from)
+		mergeCompositeTrigger(c, from)
 		if cell.Finished && cell.At&byMain != 0 && c.Watermark < c.Window.End && !main.Cell().Finished {
 			cell.Finished, cell.At = false, 0
 			cell.Count = max(cell.Count, 1)

@@ -9,7 +9,7 @@ import (
 
 // AfterCount fires once, when a pane has N elements, and then finishes.
 type AfterCount struct {
-	part
+	triggerDefaults
 	N int64
 }
 
@@ -31,7 +31,7 @@ func (AfterCount) OnElement(c *model.TriggerContext) { c.Cell().Count++ }
 
 // OnMerge implements [model.Trigger].
 func (AfterCount) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
-	if mergeLeaf(c, from) {
+	if mergeLeafTrigger(c, from) {
 		c.Cell().Count += from[0].Count
 	}
 }

@@ -4,7 +4,7 @@ import "github.com/millrace/millrace/model"
 
 // Default fires when the watermark passes the end of the window, and again for every late element. It never
 // finishes, and needs no per-key state. It applies when a strategy has no Trigger.
-type Default struct{ part }
+type Default struct{ triggerDefaults }
 
 func (Default) String() string { return "default" }
 
@@ -23,7 +23,7 @@ func isPastWindowEnd(c *model.TriggerContext) bool {
 
 // Never never fires. The window emits a single pane when it expires, that is, when the watermark passes its end plus
 // the allowed lateness.
-type Never struct{ part }
+type Never struct{ triggerDefaults }
 
 func (Never) String() string { return "never" }
 
@@ -31,7 +31,7 @@ func (Never) String() string { return "never" }
 func (Never) ShouldFire(*model.TriggerContext) bool { return false }
 
 // Always fires for every element. It never finishes.
-type Always struct{ part }
+type Always struct{ triggerDefaults }
 
 func (Always) String() string { return "always" }
 

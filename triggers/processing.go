@@ -10,7 +10,7 @@ import (
 // AfterProcessingTime fires once, Delay of processing time after the first element of a pane, and then finishes.
 // Align rounds the firing time up to a multiple of Align since the Unix epoch, so that many keys fire together.
 type AfterProcessingTime struct {
-	part
+	triggerDefaults
 	Delay, Align time.Duration
 }
 
@@ -51,11 +51,11 @@ func (t AfterProcessingTime) OnElement(c *model.TriggerContext) {
 
 // OnMerge implements [model.Trigger]. The merged trigger keeps the earliest firing time.
 func (AfterProcessingTime) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
-	mergeTime(c, from)
+	mergeFiringTime(c, from)
 }
 
-func mergeTime(c *model.TriggerContext, from []model.TriggerCell) {
-	if !mergeLeaf(c, from) {
+func mergeFiringTime(c *model.TriggerContext, from []model.TriggerCell) {
+	if !mergeLeafTrigger(c, from) {
 		return
 	}
 	cell := c.Cell()
@@ -84,7 +84,7 @@ func (AfterProcessingTime) OnFire(c *model.TriggerContext) { c.Cell().Finished =
 // AfterSynchronizedProcessingTime fires once, when processing time has advanced past the arrival of a pane's first
 // element, and then finishes. The pane therefore includes everything that upstream transforms emitted at that
 // instant. Use it downstream of an aggregation with a processing-time trigger.
-type AfterSynchronizedProcessingTime struct{ part }
+type AfterSynchronizedProcessingTime struct{ triggerDefaults }
 
 func (AfterSynchronizedProcessingTime) String() string { return "synchronized-processing-time" }
 
@@ -101,7 +101,7 @@ func (AfterSynchronizedProcessingTime) OnElement(c *model.TriggerContext) {
 
 // OnMerge implements [model.Trigger].
 func (AfterSynchronizedProcessingTime) OnMerge(c *model.TriggerContext, from []model.TriggerCell) {
-	mergeTime(c, from)
+	mergeFiringTime(c, from)
 }
 
 // ShouldFire implements [model.Trigger].

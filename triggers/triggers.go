@@ -19,15 +19,15 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// part provides no-op defaults for the methods of a trigger.
-type part struct{}
+// triggerDefaults provides no-op defaults for the methods of a trigger.
+type triggerDefaults struct{}
 
-func (part) Subtriggers() []model.Trigger                       { return nil }
-func (part) Finishes(time.Duration) bool                        { return false }
-func (part) Validate() error                                    { return nil }
-func (part) OnElement(*model.TriggerContext)                    {}
-func (part) OnMerge(*model.TriggerContext, []model.TriggerCell) {}
-func (part) OnFire(*model.TriggerContext)                       {}
+func (triggerDefaults) Subtriggers() []model.Trigger                       { return nil }
+func (triggerDefaults) Finishes(time.Duration) bool                        { return false }
+func (triggerDefaults) Validate() error                                    { return nil }
+func (triggerDefaults) OnElement(*model.TriggerContext)                    {}
+func (triggerDefaults) OnMerge(*model.TriggerContext, []model.TriggerCell) {}
+func (triggerDefaults) OnFire(*model.TriggerContext)                       {}
 
 // formatCall formats ts as the arguments of name.
 func formatCall(name string, ts ...model.Trigger) string {
@@ -52,7 +52,7 @@ func formatCall(name string, ts ...model.Trigger) string {
 func validateSubtriggers(name string, atLeast int, ts []model.Trigger) error {
 	var errs []error
 	if len(ts) < atLeast {
-		errs = append(errs, fmt.Errorf("%s has %s; it needs at least %d", name, plural.Of(len(ts), "trigger"), atLeast))
+		errs = append(errs, fmt.Errorf("%s has %s; it needs at least %d", name, plural.Format(len(ts), "trigger"), atLeast))
 	}
 	for i, t := range ts {
 		if t == nil {
@@ -77,10 +77,10 @@ func forEachUnfinished(c *model.TriggerContext, f func(i int, s *model.TriggerCo
 
 // A trigger that may finish counts the elements it has seen in its cell's Count.
 
-// mergeLeaf merges the finished flag of a source window's cell into a leaf trigger, and reports whether the source
+// mergeLeafTrigger merges the finished flag of a source window's cell into a leaf trigger, and reports whether the source
 // was unfinished, so that its state must be merged too. The merged trigger is finished only if it was finished in
 // all source windows.
-func mergeLeaf(c *model.TriggerContext, from []model.TriggerCell) bool {
+func mergeLeafTrigger(c *model.TriggerContext, from []model.TriggerCell) bool {
 	cell := c.Cell()
 	switch {
 	case from[0].Finished:
@@ -110,9 +110,9 @@ func markFinished(c *model.TriggerContext) {
 	}
 }
 
-// mergeComposite merges a composite that finishes as a whole. One that finished because its window ended is
+// mergeCompositeTrigger merges a composite that finishes as a whole. One that finished because its window ended is
 // reactivated if the merged window has not ended.
-func mergeComposite(c *model.TriggerContext, from []model.TriggerCell) {
+func mergeCompositeTrigger(c *model.TriggerContext, from []model.TriggerCell) {
 	cell, was := c.Cell(), from[0]
 	if !was.Finished || was.At&byEnd != 0 && c.Watermark < c.Window.End {
 		if cell.Finished {

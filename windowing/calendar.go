@@ -60,17 +60,17 @@ func (m Months) AssignWindows(dst []model.Window, t model.Timestamp) []model.Win
 
 // Slice implements [model.SlicingWindowFn]: a day is one slice.
 func (d Days) Slice(t model.Timestamp) model.Window {
-	return calendarOf(d.Zone, day, d.Offset).windowContaining(t)
+	return windowCacheFor(d.Zone, day, d.Offset).windowContaining(t)
 }
 
 // Slice implements [model.SlicingWindowFn]: a week is one slice.
 func (w Weeks) Slice(t model.Timestamp) model.Window {
-	return calendarOf(w.Zone, week, w.Offset).windowContaining(t)
+	return windowCacheFor(w.Zone, week, w.Offset).windowContaining(t)
 }
 
 // Slice implements [model.SlicingWindowFn]: a month is one slice.
 func (m Months) Slice(t model.Timestamp) model.Window {
-	return calendarOf(m.Zone, month, m.Offset).windowContaining(t)
+	return windowCacheFor(m.Zone, month, m.Offset).windowContaining(t)
 }
 
 // SliceWindows implements [model.SlicingWindowFn].
@@ -119,17 +119,17 @@ func validateCalendar(windows string, z *time.Location, begins time.Duration) (e
 	return errors.Join(err, checkOffset(windows+".Offset", begins, "length of a day", 24*time.Hour))
 }
 
-// calendarString formats a calendar WindowFn. The text is stored in checkpoints and must not change.
-func calendarString(windows string, z *time.Location, offset time.Duration) string {
+// formatCalendarWindowFn formats a calendar WindowFn. The text is stored in checkpoints and must not change.
+func formatCalendarWindowFn(windows string, z *time.Location, offset time.Duration) string {
 	if offset != 0 {
 		return fmt.Sprintf("%s(%v, offset %v)", windows, z, offset)
 	}
 	return fmt.Sprintf("%s(%v)", windows, z)
 }
 
-func (d Days) String() string   { return calendarString("days", d.Zone, d.Offset) }
-func (w Weeks) String() string  { return calendarString("weeks", w.Zone, w.Offset) }
-func (m Months) String() string { return calendarString("months", m.Zone, m.Offset) }
+func (d Days) String() string   { return formatCalendarWindowFn("days", d.Zone, d.Offset) }
+func (w Weeks) String() string  { return formatCalendarWindowFn("weeks", w.Zone, w.Offset) }
+func (m Months) String() string { return formatCalendarWindowFn("months", m.Zone, m.Offset) }
 
 type calendarUnit uint8
 
@@ -156,7 +156,7 @@ var (
 	latest    [3]atomic.Pointer[calendarWindowCache]
 )
 
-func calendarOf(zone *time.Location, u calendarUnit, offset time.Duration) *calendarWindowCache {
+func windowCacheFor(zone *time.Location, u calendarUnit, offset time.Duration) *calendarWindowCache {
 	if c := latest[u].Load(); c != nil && c.zone == zone && c.offset == offset {
 		return c
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A brokerMeter measures the broker CPU time caused by a job. A nil brokerMeter measures nothing.
-type brokerMeter struct {
+// A brokerCPUMeter measures the broker CPU time caused by a job. A nil brokerCPUMeter measures nothing.
+type brokerCPUMeter struct {
 	cpu        func() (time.Duration, error) // cumulative since the broker started
 	idleCores  float64                       // cores used without a client
 	cpuAtStart time.Duration
@@ -18,19 +18,19 @@ const (
 	idleSampleInterval = time.Second
 )
 
-func (o options) startBrokerMeter() (*brokerMeter, error) {
+func (o options) startBrokerCPUMeter() (*brokerCPUMeter, error) {
 	if o.brokerPID == 0 {
 		return nil, nil
 	}
-	m, err := newBrokerMeter(func() (time.Duration, error) { return processCPUTime(o.brokerPID) }, time.Sleep)
+	m, err := newBrokerCPUMeter(func() (time.Duration, error) { return processCPUTime(o.brokerPID) }, time.Sleep)
 	if err != nil {
 		return nil, fmt.Errorf("-broker-pid: reading the CPU time of process %d: %w; it must run on this machine, on Linux", o.brokerPID, err)
 	}
 	return m, nil
 }
 
-func newBrokerMeter(cpu func() (time.Duration, error), sleep func(time.Duration)) (*brokerMeter, error) {
-	m := &brokerMeter{cpu: cpu}
+func newBrokerCPUMeter(cpu func() (time.Duration, error), sleep func(time.Duration)) (*brokerCPUMeter, error) {
+	m := &brokerCPUMeter{cpu: cpu}
 	for look := range idleSamples + 1 {
 		if look > 0 {
 			sleep(idleSampleInterval)
@@ -47,8 +47,8 @@ func newBrokerMeter(cpu func() (time.Duration, error), sleep func(time.Duration)
 	return m, nil
 }
 
-// addTo adds the broker's CPU time for the job that has just ended to used, and returns that time in seconds.
-func (m *brokerMeter) addTo(used *resourceUsage, wall time.Duration) (*float64, error) {
+// addJobCPUTime adds the broker's CPU time for the job that has just ended to used, and returns that time in seconds.
+func (m *brokerCPUMeter) addJobCPUTime(used *resourceUsage, wall time.Duration) (*float64, error) {
 	if m == nil {
 		return nil, nil
 	}

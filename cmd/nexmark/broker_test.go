@@ -23,7 +23,7 @@ func TestBrokerCPUExcludesIdleUsage(t *testing.T) {
 		"busy in the second look": {[]time.Duration{9000 * ms, 9125 * ms, 9625 * ms, 12875 * ms}, 2000 * ms},
 		"quieter during the run":  {[]time.Duration{0, 125 * ms, 250 * ms, 300 * ms}, 0},
 	} {
-		m, err := newBrokerMeter(func() (now time.Duration, _ error) {
+		m, err := newBrokerCPUMeter(func() (now time.Duration, _ error) {
 			now, c.clock = c.clock[0], c.clock[1:]
 			return now, nil
 		}, func(time.Duration) {})
@@ -31,7 +31,7 @@ func TestBrokerCPUExcludesIdleUsage(t *testing.T) {
 			t.Fatal(err)
 		}
 		used := resourceUsage{cpu: time.Second}
-		seconds, err := m.addTo(&used, 10*time.Second)
+		seconds, err := m.addJobCPUTime(&used, 10*time.Second)
 		if err != nil || *seconds != c.want.Seconds() || used.cpu != time.Second+c.want {
 			t.Errorf("%s: the broker has %v s of %v (%v), want %v", name, *seconds, used.cpu, err, c.want)
 		}

@@ -118,7 +118,7 @@ func measureInChild(ctx context.Context, o options, runner string, cores int) (r
 	if o.latency {
 		args = append(args, "-latency", "-rate", strconv.FormatInt(o.pace.Rate, 10), "-warmup", o.pace.Warmup.String())
 	}
-	printed, err := o.runSelf(ctx, args...)
+	printed, err := o.runInSubprocess(ctx, args...)
 	if err != nil {
 		return report{}, fmt.Errorf("%s on %s: %w", o.query, runner, err)
 	}
@@ -129,8 +129,8 @@ func measureInChild(ctx context.Context, o options, runner string, cores int) (r
 	return r, nil
 }
 
-// runSelf re-executes this program for the same query and events, and returns its standard output.
-func (o options) runSelf(ctx context.Context, args ...string) ([]byte, error) {
+// runInSubprocess re-executes this program for the same query and events, and returns its standard output.
+func (o options) runInSubprocess(ctx context.Context, args ...string) ([]byte, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err

@@ -45,7 +45,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 	ctx := context.Background()
 	if o.fill {
-		if err := o.topicPlace().Fill(ctx, o.config.Events); err != nil {
+		if err := o.inputTopicLocation().Fill(ctx, o.config.Events); err != nil {
 			fmt.Fprintln(stderr, "nexmark:", err)
 			return exitFailed
 		}

@@ -37,11 +37,11 @@ func measure(ctx context.Context, o options) (report, error) {
 	if err := o.prepareRunner(ctx); err != nil {
 		return report{}, err
 	}
-	before, err := engineUsage()
+	before, err := childProcessUsage()
 	if err != nil {
 		return report{}, err
 	}
-	broker, err := o.startBrokerMeter()
+	broker, err := o.startBrokerCPUMeter()
 	if err != nil {
 		return report{}, err
 	}
@@ -49,7 +49,7 @@ func measure(ctx context.Context, o options) (report, error) {
 	result, latency, err := o.runQuery(ctx)
 	wall := time.Since(start)
 	used, usageErr := usageSince(before)
-	brokerSeconds, brokerErr := broker.addTo(&used, wall)
+	brokerSeconds, brokerErr := broker.addJobCPUTime(&used, wall)
 	usageErr, profileErr := errors.Join(usageErr, brokerErr), stopProfile()
 	switch {
 	case err != nil:
@@ -89,17 +89,17 @@ func (o options) fillTopic(ctx context.Context) error {
 	if o.brokers == nil {
 		return nil
 	}
-	if full, err := o.topicPlace().Filled(ctx, o.config.Events); full || err != nil {
+	if full, err := o.inputTopicLocation().Filled(ctx, o.config.Events); full || err != nil {
 		return err
 	}
-	_, err := o.runSelf(ctx, "-fill")
+	_, err := o.runInSubprocess(ctx, "-fill")
 	return err
 }
 
 // usageSince returns this process's resource usage, plus that of external engines since before.
 func usageSince(before resourceUsage) (resourceUsage, error) {
 	used, err := processUsage()
-	engine, engineErr := engineUsage()
+	engine, engineErr := childProcessUsage()
 	if engine.cpu > before.cpu {
 		used.cpu += engine.cpu - before.cpu
 	}

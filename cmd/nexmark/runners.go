@@ -17,7 +17,7 @@ import (
 type Runner func(context.Context, nexmark.Query, nexmark.Config) (nexmark.Result, error)
 
 // runners holds the runners for generated events, by their -runner and -compare names.
-var runners = runnersOf(pipeline.Generated)
+var runners = runnersForInput(pipeline.Generated)
 
 func init() { runners["loop"] = loop.Run }
 
@@ -32,8 +32,8 @@ func runnerSupportsQuery(runner string, q nexmark.Query) bool {
 // runnerSetups holds the setup functions of the runners that need one, by name.
 var runnerSetups = map[string]func(context.Context) error{}
 
-// runnersOf returns the Millrace runners, by name, for pipelines that read the events from in.
-func runnersOf(in pipeline.Input) map[string]Runner {
+// runnersForInput returns the Millrace runners, by name, for pipelines that read the events from in.
+func runnersForInput(in pipeline.Input) map[string]Runner {
 	return map[string]Runner{
 		"direct":           in.Run,
 		"direct-debug":     in.RunDebug,
@@ -48,9 +48,9 @@ func (o options) supportedRunners() map[string]Runner {
 	if o.brokers == nil {
 		return runners
 	}
-	all := runnersOf(o.topicPlace().Events)
+	all := runnersForInput(o.inputTopicLocation().Events)
 	for name, reader := range topicReaders {
-		all[name] = reader(o.topicPlace())
+		all[name] = reader(o.inputTopicLocation())
 	}
 	return all
 }
@@ -58,7 +58,7 @@ func (o options) supportedRunners() map[string]Runner {
 // topicReaders holds the other engines that can read the events from a topic, by name.
 var topicReaders = map[string]func(topic.Place) Runner{}
 
-func (o options) topicPlace() topic.Place {
+func (o options) inputTopicLocation() topic.Place {
 	return topic.Place{Brokers: o.brokers, Partitions: o.partitions}
 }
 

@@ -17,7 +17,7 @@ func processUsage() (resourceUsage, error) {
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err != nil {
 		return resourceUsage{}, err
 	}
-	u := usageOf(ru)
+	u := convertRusage(ru)
 	if runtime.GOOS != "linux" && runtime.GOOS != "android" {
 		return u, nil
 	}
@@ -27,14 +27,14 @@ func processUsage() (resourceUsage, error) {
 	return u, err
 }
 
-// engineUsage returns the resource usage of this process's terminated children.
-func engineUsage() (resourceUsage, error) {
+// childProcessUsage returns the resource usage of this process's terminated children.
+func childProcessUsage() (resourceUsage, error) {
 	var ru syscall.Rusage
 	err := syscall.Getrusage(syscall.RUSAGE_CHILDREN, &ru)
-	return usageOf(ru), err
+	return convertRusage(ru), err
 }
 
-func usageOf(ru syscall.Rusage) resourceUsage {
+func convertRusage(ru syscall.Rusage) resourceUsage {
 	u := resourceUsage{cpu: time.Duration(ru.Utime.Nano() + ru.Stime.Nano()), maxRSS: int64(ru.Maxrss) << 10}
 	if runtime.GOOS == "darwin" || runtime.GOOS == "ios" { // reported in bytes, not KiB
 		u.maxRSS = int64(ru.Maxrss)

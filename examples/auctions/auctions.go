@@ -46,7 +46,7 @@ import (
 // Events are persons, auctions and bids.
 type Events = model.PCollection[nexmark.Event]
 
-func of(events Events, kind nexmark.Kind) Events {
+func eventsOfKind(events Events, kind nexmark.Kind) Events {
 	return transforms.Filter(events, func(e nexmark.Event) bool { return e.Kind == kind })
 }
 
@@ -65,8 +65,8 @@ type Suggestion struct {
 // Suggestions returns the auctions in category 0 whose sellers are in one of three states. It looks up each seller
 // with an as-of join against all persons seen so far.
 func Suggestions(events Events) model.PCollection[Suggestion] {
-	offers := transforms.Filter(of(events, nexmark.Auction), func(e nexmark.Event) bool { return Category(e.ID) == 0 })
-	all := transforms.JoinAsOf(transforms.KeyBy(offers, seller), transforms.KeyBy(of(events, nexmark.Person), id),
+	offers := transforms.Filter(eventsOfKind(events, nexmark.Auction), func(e nexmark.Event) bool { return Category(e.ID) == 0 })
+	all := transforms.JoinAsOf(transforms.KeyBy(offers, seller), transforms.KeyBy(eventsOfKind(events, nexmark.Person), id),
 		func(_ int64, offer, seller nexmark.Event, _ bool) Suggestion {
 			return Suggestion{offer.ID, seller.S1, seller.S2}
 		})
@@ -106,8 +106,8 @@ func bidByAuction(e nexmark.Event) model.KV[int64, shortBid] {
 // best returns the best bid of each auction. The windowing strategy determines when results are emitted.
 func best(events Events, windows model.WindowingStrategy) model.PCollection[Sale] {
 	type opening struct{ Ref, Time int64 }
-	offers := transforms.Map(of(events, nexmark.Auction), func(e nexmark.Event) model.KV[int64, opening] { return model.KVOf(e.ID, opening{e.Ref, e.Time}) })
-	bids := transforms.JoinWithin(offers, transforms.Map(of(events, nexmark.Bid), bidByAuction), transforms.Within{After: Open},
+	offers := transforms.Map(eventsOfKind(events, nexmark.Auction), func(e nexmark.Event) model.KV[int64, opening] { return model.KVOf(e.ID, opening{e.Ref, e.Time}) })
+	bids := transforms.JoinWithin(offers, transforms.Map(eventsOfKind(events, nexmark.Bid), bidByAuction), transforms.Within{After: Open},
 		func(auction int64, offer opening, bid shortBid) model.KV[int64, Sale] {
 			return model.KVOf(auction, Sale{auction, offer.Ref, bid.Ref, bid.Price, model.Timestamp(offer.Time * 1000)})
 		})
@@ -162,7 +162,7 @@ func SellerPrices(events Events) model.PCollection[model.KV[int64, int64]] {
 
 // HighestBids returns the highest bid in each ten-second window. It supports retracted bids.
 func HighestBids(events Events) model.PCollection[[]nexmark.Event] {
-	bids := transforms.Window(of(events, nexmark.Bid), model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}, Panes: model.Retracting})
+	bids := transforms.Window(eventsOfKind(events, nexmark.Bid), model.WindowingStrategy{Windows: windowing.Fixed{Size: 10 * time.Second}, Panes: model.Retracting})
 	return transforms.CombineGlobally(bids, transforms.Top(1, func(a, b nexmark.Event) int {
 		return cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.ID, a.ID), cmp.Compare(b.Ref, a.Ref))
 	}))
@@ -170,7 +170,7 @@ func HighestBids(events Events) model.PCollection[[]nexmark.Event] {
 
 // Named returns the name and price for each bid whose auction is in the side input names.
 func Named(events Events, names model.PCollection[model.KV[int64, string]]) model.PCollection[model.KV[string, int64]] {
-	return transforms.DoWith(of(events, nexmark.Bid), transforms.AsMap(names), func(_ context.Context, e model.Element[nexmark.Event], names transforms.MapView[int64, string], out transforms.Output[model.KV[string, int64]]) error {
+	return transforms.DoWith(eventsOfKind(events, nexmark.Bid), transforms.AsMap(names), func(_ context.Context, e model.Element[nexmark.Event], names transforms.MapView[int64, string], out transforms.Output[model.KV[string, int64]]) error {
 		if name, ok := names.Get(e.Value.ID); ok {
 			out.Emit(model.KVOf(name, e.Value.Price))
 		}
@@ -187,8 +187,8 @@ type Offer struct {
 // Offers returns the bids for items in category 0.
 func Offers(events Events) model.PCollection[Offer] {
 	first := func(e nexmark.Event) bool { return Category(e.ID) == 0 }
-	bids := transforms.Map(transforms.Filter(of(events, nexmark.Bid), first), bidByAuction)
-	items := transforms.Map(transforms.Filter(of(events, nexmark.Auction), first), func(e nexmark.Event) model.KV[int64, string] { return model.KVOf(e.ID, e.S1) })
+	bids := transforms.Map(transforms.Filter(eventsOfKind(events, nexmark.Bid), first), bidByAuction)
+	items := transforms.Map(transforms.Filter(eventsOfKind(events, nexmark.Auction), first), func(e nexmark.Event) model.KV[int64, string] { return model.KVOf(e.ID, e.S1) })
 	return transforms.JoinAsOf(bids, items, func(auction int64, bid shortBid, item string, _ bool) Offer {
 		return Offer{auction, bid.Ref, bid.Price, item}
 	})

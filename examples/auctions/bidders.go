@@ -26,16 +26,16 @@ func BidsSince(events Events, trigger model.Trigger) model.PCollection[model.KV[
 	return transforms.Count(transforms.Window(transforms.Map(Bids(events), bidder), panes))
 }
 
-// tableOf applies a retracting windowing strategy, so that downstream aggregations produce tables. A row is updated
+// withRetractingWindows applies a retracting windowing strategy, so that downstream aggregations produce tables. A row is updated
 // when refresh fires and when its window ends.
-func tableOf(bids Events, windows model.WindowFn, refresh model.Trigger) Events {
+func withRetractingWindows(bids Events, windows model.WindowFn, refresh model.Trigger) Events {
 	return transforms.Window(bids, model.WindowingStrategy{Windows: windows, Trigger: triggers.AfterWatermark{Early: refresh}, Panes: model.Retracting})
 }
 
 // LastBids returns a table with the last bid of each bidder for each auction. Rows change when refresh fires.
 func LastBids(events Events, refresh model.Trigger) Events {
 	type pair struct{ Bidder, Auction int64 }
-	bids := transforms.KeyBy(tableOf(Bids(events), windowing.Global{}, refresh), func(bid nexmark.Event) pair { return pair{bid.Ref, bid.ID} })
+	bids := transforms.KeyBy(withRetractingWindows(Bids(events), windowing.Global{}, refresh), func(bid nexmark.Event) pair { return pair{bid.Ref, bid.ID} })
 	return transforms.Values(transforms.Reduce(bids, func(a, b nexmark.Event) nexmark.Event {
 		if a.Time > b.Time || a.Time == b.Time && a.Price > b.Price {
 			return a
@@ -46,7 +46,7 @@ func LastBids(events Events, refresh model.Trigger) Events {
 
 // TopBids returns a table with the ten highest bids for each auction, the highest first. Rows change when refresh fires.
 func TopBids(events Events, refresh model.Trigger) model.PCollection[model.KV[int64, []nexmark.Event]] {
-	bids := transforms.KeyBy(tableOf(Bids(events), windowing.Global{}, refresh), id)
+	bids := transforms.KeyBy(withRetractingWindows(Bids(events), windowing.Global{}, refresh), id)
 	return transforms.CombinePerKey(bids, transforms.Top(10, func(a, b nexmark.Event) int {
 		return cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.Ref, a.Ref))
 	}))

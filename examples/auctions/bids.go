@@ -13,7 +13,7 @@ import (
 )
 
 // Bids returns the bid events.
-func Bids(events Events) Events { return of(events, nexmark.Bid) }
+func Bids(events Events) Events { return eventsOfKind(events, nexmark.Bid) }
 
 // Watched returns the bids for every 123rd auction.
 func Watched(events Events) Events {
@@ -46,13 +46,13 @@ type LargeBid struct {
 
 // LargeBids returns the bids between one and fifty million euros.
 func LargeBids(events Events) model.PCollection[LargeBid] {
-	large := transforms.Filter(Bids(events), func(bid nexmark.Event) bool { return euros(bid) > 1_000_000 && euros(bid) < 50_000_000 })
+	large := transforms.Filter(Bids(events), func(bid nexmark.Event) bool { return priceInEuros(bid) > 1_000_000 && priceInEuros(bid) < 50_000_000 })
 	return transforms.Map(large, func(bid nexmark.Event) LargeBid {
-		return LargeBid{bid, euros(bid), timeOfDay(bid), int64(strings.Count(bid.S2, "c"))}
+		return LargeBid{bid, priceInEuros(bid), timeOfDay(bid), int64(strings.Count(bid.S2, "c"))}
 	})
 }
 
-func euros(bid nexmark.Event) int64 { return bid.Price * 908 / 1000 }
+func priceInEuros(bid nexmark.Event) int64 { return bid.Price * 908 / 1000 }
 
 func timeOfDay(bid nexmark.Event) string {
 	switch hour := time.UnixMilli(bid.Time).UTC().Hour(); {

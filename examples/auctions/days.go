@@ -14,11 +14,11 @@ var days = windowing.Fixed{Size: 24 * time.Hour}
 // ByRank holds four counts: all bids, and bids with a low, medium or high price.
 type ByRank [4]int64
 
-// ranks is a bit set of ByRank indices.
-type ranks uint8
+// priceRangeSet is a bit set of ByRank indices.
+type priceRangeSet uint8
 
-// ranksOf returns the counts that include a bid: the total, and the bid's price range.
-func ranksOf(bid nexmark.Event) ranks {
+// priceRangesOf returns the counts that include a bid: the total, and the bid's price range.
+func priceRangesOf(bid nexmark.Event) priceRangeSet {
 	switch {
 	case bid.Price < 10_000:
 		return 0b0011
@@ -28,7 +28,7 @@ func ranksOf(bid nexmark.Event) ranks {
 	return 0b1001
 }
 
-func (c ByRank) with(r ranks) ByRank {
+func (c ByRank) incremented(r priceRangeSet) ByRank {
 	for i := range c {
 		c[i] += int64(r >> i & 1)
 	}
@@ -53,8 +53,8 @@ func (p Prices) Average() int64 { return p.Sum / p.Bids[0] }
 
 // DailyPrices returns a table with the prices of each auction on each day. Rows change when refresh fires.
 func DailyPrices(events Events, refresh model.Trigger) model.PCollection[model.KV[int64, Prices]] {
-	prices := transforms.Map(tableOf(Bids(events), days, refresh), func(bid nexmark.Event) model.KV[int64, Prices] {
-		return model.KVOf(bid.ID, Prices{ByRank{}.with(ranksOf(bid)), bid.Price, bid.Price, bid.Price})
+	prices := transforms.Map(withRetractingWindows(Bids(events), days, refresh), func(bid nexmark.Event) model.KV[int64, Prices] {
+		return model.KVOf(bid.ID, Prices{ByRank{}.incremented(priceRangesOf(bid)), bid.Price, bid.Price, bid.Price})
 	})
 	return transforms.Reduce(prices, func(a, b Prices) Prices {
 		return Prices{a.Bids.plus(b.Bids), min(a.Lowest, b.Lowest), max(a.Highest, b.Highest), a.Sum + b.Sum}
@@ -81,31 +81,31 @@ func ChannelTraffic(events Events, refresh model.Trigger) model.PCollection[mode
 }
 
 func trafficBy(events Events, refresh model.Trigger, key func(nexmark.Event) string) model.PCollection[model.KV[string, Traffic]] {
-	bids := transforms.KeyBy(tableOf(Bids(events), days, refresh), key)
-	return transforms.CombinePerKey(bids, func() model.Combiner[nexmark.Event, tally, Traffic] { return tallying{} })
+	bids := transforms.KeyBy(withRetractingWindows(Bids(events), days, refresh), key)
+	return transforms.CombinePerKey(bids, func() model.Combiner[nexmark.Event, trafficAccumulator, Traffic] { return tallying{} })
 }
 
 // tallying is the combiner that computes Traffic.
 type tallying struct{}
 
-// A tally is the accumulator for Traffic. Its maps record the counts that already include each bidder and auction.
-type tally struct {
+// A trafficAccumulator is the accumulator for Traffic. Its maps record the counts that already include each bidder and auction.
+type trafficAccumulator struct {
 	Traffic           Traffic
-	Bidders, Auctions map[int64]ranks
+	Bidders, Auctions map[int64]priceRangeSet
 }
 
-func (tallying) New() tally { return tally{} }
+func (tallying) New() trafficAccumulator { return trafficAccumulator{} }
 
-func (tallying) Add(t tally, bid nexmark.Event) tally {
-	r := ranksOf(bid)
-	t.Traffic.Bids = t.Traffic.Bids.with(r)
+func (tallying) Add(t trafficAccumulator, bid nexmark.Event) trafficAccumulator {
+	r := priceRangesOf(bid)
+	t.Traffic.Bids = t.Traffic.Bids.incremented(r)
 	t.Traffic.Last = max(t.Traffic.Last, bid.Time)
 	countOnce(&t.Traffic.Bidders, &t.Bidders, bid.Ref, r)
 	countOnce(&t.Traffic.Auctions, &t.Auctions, bid.ID, r)
 	return t
 }
 
-func (tallying) Merge(t, other tally) tally {
+func (tallying) Merge(t, other trafficAccumulator) trafficAccumulator {
 	t.Traffic.Bids = t.Traffic.Bids.plus(other.Traffic.Bids)
 	t.Traffic.Last = max(t.Traffic.Last, other.Traffic.Last)
 	for bidder, r := range other.Bidders {
@@ -117,17 +117,17 @@ func (tallying) Merge(t, other tally) tally {
 	return t
 }
 
-func (tallying) Result(t tally) Traffic { return t.Traffic }
+func (tallying) Result(t trafficAccumulator) Traffic { return t.Traffic }
 
 // countOnce increments each count in r that does not include id yet.
-func countOnce(counts *ByRank, seen *map[int64]ranks, id int64, r ranks) {
+func countOnce(counts *ByRank, seen *map[int64]priceRangeSet, id int64, r priceRangeSet) {
 	had := (*seen)[id]
 	if r&^had == 0 {
 		return
 	}
 	if *seen == nil {
-		*seen = map[int64]ranks{}
+		*seen = map[int64]priceRangeSet{}
 	}
 	(*seen)[id] = had | r
-	*counts = counts.with(r &^ had)
+	*counts = counts.incremented(r &^ had)
 }

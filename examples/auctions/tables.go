@@ -13,8 +13,8 @@ import (
 // SuggestionTable is [Suggestions] for input with retractions, such as a transforms.Table. A suggestion is updated
 // when its auction or seller changes.
 func SuggestionTable(events Events) model.PCollection[Suggestion] {
-	offers := transforms.Filter(of(events, nexmark.Auction), func(e nexmark.Event) bool { return Category(e.ID) == 0 })
-	all := transforms.JoinByForeignKey(transforms.KeyBy(offers, id), transforms.KeyBy(of(events, nexmark.Person), id),
+	offers := transforms.Filter(eventsOfKind(events, nexmark.Auction), func(e nexmark.Event) bool { return Category(e.ID) == 0 })
+	all := transforms.JoinByForeignKey(transforms.KeyBy(offers, id), transforms.KeyBy(eventsOfKind(events, nexmark.Person), id),
 		func(_ int64, offer nexmark.Event) int64 { return offer.Ref },
 		func(auction int64, _, seller nexmark.Event) Suggestion {
 			return Suggestion{auction, seller.S1, seller.S2}
@@ -25,8 +25,8 @@ func SuggestionTable(events Events) model.PCollection[Suggestion] {
 // OfferTable is [Offers] for input with retractions.
 func OfferTable(events Events) model.PCollection[Offer] {
 	first := transforms.Filter(events, func(e nexmark.Event) bool { return Category(e.ID) == 0 })
-	bids := transforms.KeyBy(of(first, nexmark.Bid), func(e nexmark.Event) nexmark.Event { return e })
-	return transforms.Values(transforms.JoinByForeignKey(bids, transforms.KeyBy(of(first, nexmark.Auction), id),
+	bids := transforms.KeyBy(eventsOfKind(first, nexmark.Bid), func(e nexmark.Event) nexmark.Event { return e })
+	return transforms.Values(transforms.JoinByForeignKey(bids, transforms.KeyBy(eventsOfKind(first, nexmark.Auction), id),
 		func(_, bid nexmark.Event) int64 { return bid.ID },
 		func(_, bid, offer nexmark.Event) Offer { return Offer{bid.ID, bid.Ref, bid.Price, offer.S1} }))
 }

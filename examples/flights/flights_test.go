@@ -72,9 +72,9 @@ func runWith(t *testing.T, r direct.Runner, s Settings, build func(*model.Pipeli
 	t.Helper()
 	dir := t.TempDir()
 	if err := errors.Join(
-		unpack(&s.Input, filepath.Join(dir, "flights.csv.gz"), data.Compressed()),
-		unpack(&s.Weather, filepath.Join(dir, "weather.csv.gz"), data.Weather()),
-		unpack(&s.Airlines, filepath.Join(dir, "airlines.csv"), data.Airlines()),
+		extractEmbeddedTable(&s.Input, filepath.Join(dir, "flights.csv.gz"), data.Compressed()),
+		extractEmbeddedTable(&s.Weather, filepath.Join(dir, "weather.csv.gz"), data.Weather()),
+		extractEmbeddedTable(&s.Airlines, filepath.Join(dir, "airlines.csv"), data.Airlines()),
 	); err != nil {
 		t.Fatal(err)
 	}

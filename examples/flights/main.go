@@ -55,9 +55,9 @@ func program(stdout, stderr io.Writer) Program {
 	fs.StringVar(&s.Weather, "weather", "", "`file` of rainfall at the airports (default: the embedded table)")
 	fs.StringVar(&s.Airlines, "airlines", "", "`file` of airline names (default: the embedded table)")
 	out := fs.String("out", "flights-out", "`directory` for results.json, hours.csv and flights.html")
-	duration(fs, &s.Window, "window", time.Hour, time.Minute, "window size")
-	duration(fs, &s.Bound, "bound", time.Hour, 0, "watermark lag behind the latest scheduled departure seen")
-	duration(fs, &s.Lateness, "lateness", 24*time.Hour, 0, "allowed lateness of a window, in event time")
+	durationFlag(fs, &s.Window, "window", time.Hour, time.Minute, "window size")
+	durationFlag(fs, &s.Bound, "bound", time.Hour, 0, "watermark lag behind the latest scheduled departure seen")
+	durationFlag(fs, &s.Lateness, "lateness", 24*time.Hour, 0, "allowed lateness of a window, in event time")
 	results := func() string { return filepath.Join(*out, "results.json") }
 	return Program{
 		Flags: fs,
@@ -74,9 +74,9 @@ func program(stdout, stderr io.Writer) Program {
 				return fmt.Errorf("-out: %w", err)
 			}
 			err := errors.Join(
-				unpack(&s.Input, filepath.Join(*out, "flights.csv.gz"), data.Compressed()),
-				unpack(&s.Weather, filepath.Join(*out, "weather.csv.gz"), data.Weather()),
-				unpack(&s.Airlines, filepath.Join(*out, "airlines.csv"), data.Airlines()),
+				extractEmbeddedTable(&s.Input, filepath.Join(*out, "flights.csv.gz"), data.Compressed()),
+				extractEmbeddedTable(&s.Weather, filepath.Join(*out, "weather.csv.gz"), data.Weather()),
+				extractEmbeddedTable(&s.Airlines, filepath.Join(*out, "airlines.csv"), data.Airlines()),
 			)
 			if err == nil {
 				WriteResults(Build(p, s), results())
@@ -88,13 +88,13 @@ func program(stdout, stderr io.Writer) Program {
 			if err != nil {
 				return err
 			}
-			return present(stdout, *out, s, found, r.Grouping(grouping), r.Elapsed)
+			return printAndSaveResults(stdout, *out, s, found, r.Grouping(grouping), r.Elapsed)
 		},
 	}
 }
 
-// duration defines a flag for a duration that is not less than least.
-func duration(fs *flag.FlagSet, d *time.Duration, name string, def, least time.Duration, usage string) {
+// durationFlag defines a flag for a duration that is not less than least.
+func durationFlag(fs *flag.FlagSet, d *time.Duration, name string, def, least time.Duration, usage string) {
 	*d = def
 	fs.Func(name, fmt.Sprintf("%s, a `duration` of at least %v such as 90m (default %v)", usage, least, def), func(text string) error {
 		v, err := time.ParseDuration(text)
@@ -106,9 +106,9 @@ func duration(fs *flag.FlagSet, d *time.Duration, name string, def, least time.D
 	})
 }
 
-// unpack writes the embedded table to path and sets *input to path, unless *input is already set. An identical
+// extractEmbeddedTable writes the embedded table to path and sets *input to path, unless *input is already set. An identical
 // existing file is not rewritten.
-func unpack(input *string, path string, table []byte) error {
+func extractEmbeddedTable(input *string, path string, table []byte) error {
 	if *input != "" {
 		return nil
 	}
@@ -116,19 +116,19 @@ func unpack(input *string, path string, table []byte) error {
 	if there, err := os.ReadFile(path); err == nil && bytes.Equal(there, table) {
 		return nil
 	}
-	return write(path, func(w io.Writer) error {
+	return writeFileAtomically(path, func(w io.Writer) error {
 		_, err := w.Write(table)
 		return err
 	})
 }
 
-// present prints the results and writes them to files in the directory out.
-func present(w io.Writer, out string, s Settings, found *Results, delays groupingReport, elapsed time.Duration) error {
+// printAndSaveResults prints the results and writes them to files in the directory out.
+func printAndSaveResults(w io.Writer, out string, s Settings, found *Results, delays groupingReport, elapsed time.Duration) error {
 	csv, page := filepath.Join(out, "hours.csv"), filepath.Join(out, "flights.html")
-	if err := write(csv, func(w io.Writer) error { return report.WriteCSV(w, found.Hours) }); err != nil {
+	if err := writeFileAtomically(csv, func(w io.Writer) error { return report.WriteCSV(w, found.Hours) }); err != nil {
 		return err
 	}
-	err := write(page, func(w io.Writer) error {
+	err := writeFileAtomically(page, func(w io.Writer) error {
 		return report.Page(w, report.Input{
 			Hours: found.Hours, OnTime: int(delays.OnTime), Late: int(delays.Late), Dropped: int(delays.Dropped),
 			Cancelled: int(found.Cancelled), Window: s.Window, Bound: s.Bound, Lateness: s.Lateness,
@@ -139,7 +139,7 @@ func present(w io.Writer, out string, s Settings, found *Results, delays groupin
 	}
 	fmt.Fprintf(w, "\nDepartures, in windows of %v per airport:\n", s.Window)
 	for _, t := range report.Totals(found.Hours) {
-		fmt.Fprintf(w, "  %-3s  %7s\n", t.Origin, thousands(int64(t.Flights)))
+		fmt.Fprintf(w, "  %-3s  %7s\n", t.Origin, formatThousands(int64(t.Flights)))
 	}
 	zone, err := report.Zone()
 	if err != nil {
@@ -154,26 +154,26 @@ func present(w io.Writer, out string, s Settings, found *Results, delays groupin
 	means(w, "Mean delay of each airline", found.Airlines)
 	means(w, "The worst routes with at least 100 flights", found.Routes)
 	fmt.Fprintf(w, "\nThe stream, with the watermark %v behind and windows kept for %v:\n", s.Bound, s.Lateness)
-	fmt.Fprintf(w, "  %s on time, %s late, %s dropped as too late\n", thousands(delays.OnTime), thousands(delays.Late), thousands(delays.Dropped))
+	fmt.Fprintf(w, "  %s on time, %s late, %s dropped as too late\n", formatThousands(delays.OnTime), formatThousands(delays.Late), formatThousands(delays.Dropped))
 	are := "are"
 	if found.Cancelled == 1 {
 		are = "is"
 	}
-	fmt.Fprintf(w, "  %s never left, and %s left out\n", counted(found.Cancelled, "flight"), are)
+	fmt.Fprintf(w, "  %s never left, and %s left out\n", pluralize(found.Cancelled, "flight"), are)
 	if n := len(found.BadRows); n > 0 {
 		b := found.BadRows[0]
-		fmt.Fprintf(w, "  %s could not be read; one is at %s:%d:%d: %s\n", counted(int64(n), "row"), b.File, b.Line, b.Column, b.Reason)
+		fmt.Fprintf(w, "  %s could not be read; one is at %s:%d:%d: %s\n", pluralize(int64(n), "row"), b.File, b.Line, b.Column, b.Reason)
 	}
-	fmt.Fprintf(w, "\n%s in %v\n  %s\n  %s (open it in a browser)\n", counted(int64(len(found.Hours)), "result"), elapsed.Round(time.Millisecond), csv, page)
+	fmt.Fprintf(w, "\n%s in %v\n  %s\n  %s (open it in a browser)\n", pluralize(int64(len(found.Hours)), "result"), elapsed.Round(time.Millisecond), csv, page)
 	return nil
 }
 
-// counted formats a count with a singular or plural noun.
-func counted(n int64, noun string) string {
+// pluralize formats a count with a singular or plural noun.
+func pluralize(n int64, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
-	return thousands(n) + " " + noun
+	return formatThousands(n) + " " + noun
 }
 
 // means prints mean delays, the largest first.
@@ -181,14 +181,14 @@ func means(w io.Writer, title string, rows []Delays) {
 	slices.SortFunc(rows, func(a, b Delays) int { return worse(b, a) })
 	fmt.Fprintf(w, "\n%s:\n", title)
 	for _, r := range rows {
-		fmt.Fprintf(w, "  %-27s  %7s flights  %6.2f min\n", r.Key, thousands(int64(r.Value.Flights)), r.Value.Mean())
+		fmt.Fprintf(w, "  %-27s  %7s flights  %6.2f min\n", r.Key, formatThousands(int64(r.Value.Flights)), r.Value.Mean())
 	}
 }
 
 type groupingReport = runners.GroupingReport
 
-// write writes a file atomically.
-func write(path string, content func(io.Writer) error) error {
+// writeFileAtomically writes a file atomically.
+func writeFileAtomically(path string, content func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err
@@ -200,8 +200,8 @@ func write(path string, content func(io.Writer) error) error {
 	return os.Rename(f.Name(), path)
 }
 
-// thousands formats n with thousands separators.
-func thousands(n int64) string {
+// formatThousands formats n with thousands separators.
+func formatThousands(n int64) string {
 	s := fmt.Sprint(n)
 	var b strings.Builder
 	for i, r := range s {

@@ -82,18 +82,18 @@ func run(ctx context.Context, out io.Writer, s Settings, opts millrace.Options) 
 	}()
 	sent, err := replay(replaying, cluster, topics.Flights, s)
 	if err == nil {
-		err = finish(ctx, job, sent)
+		err = drainWhenAllRead(ctx, job, sent)
 	}
 	if err != nil {
 		job.Stop()
 		_, jobErr := job.Wait()
 		return errors.Join(err, jobErr)
 	}
-	return show(ctx, out, cluster, topics, sent)
+	return printOutputTopic(ctx, out, cluster, topics, sent)
 }
 
-// finish waits until the job has read all flights, then drains it so that the last month's window fires.
-func finish(ctx context.Context, job runners.Job, sent int64) error {
+// drainWhenAllRead waits until the job has read all flights, then drains it so that the last month's window fires.
+func drainWhenAllRead(ctx context.Context, job runners.Job, sent int64) error {
 	for read := int64(0); read < sent; {
 		for _, s := range job.Report().Sources { // empty until the job has started
 			read = s.Done // cumulative across restarts
@@ -111,8 +111,8 @@ func finish(ctx context.Context, job runners.Job, sent int64) error {
 	return err
 }
 
-// show prints the committed contents of the output topic.
-func show(ctx context.Context, out io.Writer, cluster kafkaio.Cluster, topics Topics, sent int64) error {
+// printOutputTopic prints the committed contents of the output topic.
+func printOutputTopic(ctx context.Context, out io.Writer, cluster kafkaio.Cluster, topics Topics, sent int64) error {
 	var p model.Pipeline
 	rows, err := direct.Collect(ctx, Results(&p, cluster, topics))
 	if err != nil {

@@ -80,7 +80,7 @@ func replay(ctx context.Context, cluster kafkaio.Cluster, topic string, s Settin
 		if err != nil {
 			return sent, err
 		}
-		r, left, err := record(row)
+		r, left, err := toKafkaRecord(row)
 		if err != nil {
 			return sent, err
 		}
@@ -105,9 +105,9 @@ func replay(ctx context.Context, cluster kafkaio.Cluster, topic string, s Settin
 	return sent, client.Flush(ctx)
 }
 
-// record converts a table row to a Kafka record and returns the actual departure time. The record is nil for a
+// toKafkaRecord converts a table row to a Kafka record and returns the actual departure time. The record is nil for a
 // cancelled flight.
-func record(row []string) (r *kgo.Record, left time.Time, err error) {
+func toKafkaRecord(row []string) (r *kgo.Record, left time.Time, err error) {
 	const scheduled, origin, delay = 0, 1, 5 // columns
 	if row[delay] == "" {
 		return nil, left, nil

@@ -97,8 +97,8 @@ func FileFlag(fs *flag.FlagSet, ignored bool, name, usage string, read func(path
 	})
 }
 
-// Alias defines the deprecated flag old in fs, with the value of its replacement in from.
-func Alias(fs, from *flag.FlagSet, old string) {
+// DefineFlagAlias defines the deprecated flag old in fs, with the value of its replacement in from.
+func DefineFlagAlias(fs, from *flag.FlagSet, old string) {
 	f := from.Lookup(Renamed[old])
 	fs.Var(f.Value, old, f.Usage)
 }

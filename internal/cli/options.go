@@ -100,10 +100,10 @@ func Validate(p *model.Pipeline) error {
 // Run implements [Backend]. It runs p on the direct runner and waits for the job to end.
 func (o Options) Run(ctx context.Context, p *model.Pipeline) (runners.Report, error) {
 	if *o.Status != "" {
-		return Wait(o.Start(ctx, p))
+		return WaitForJob(o.Start(ctx, p))
 	}
 	if err := Validate(p); err != nil {
-		return Wait(nil, err)
+		return WaitForJob(nil, err)
 	}
 	o.warnOfUnusedOptions()
 	return o.Runner().Run(ctx, p)
@@ -120,8 +120,8 @@ func (o Options) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	})
 }
 
-// Wait takes the results of a Start call. It waits for job, or returns err if the job did not start.
-func Wait(job runners.Job, err error) (runners.Report, error) {
+// WaitForJob takes the results of a Start call. It waits for job, or returns err if the job did not start.
+func WaitForJob(job runners.Job, err error) (runners.Report, error) {
 	if err != nil {
 		return runners.Report{State: runners.Failed}, err
 	}

@@ -35,7 +35,7 @@ type Program struct {
 	Flags   *flag.FlagSet
 	Options Options
 	Backend Backend
-	Notify  Notifier
+	Notify  SignalNotifier
 	// Launched is set in a worker process that a portable runner has started.
 	Launched bool
 
@@ -107,7 +107,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 		logger.Warn(err.Error())
 	}
 	var pipeline model.Pipeline
-	if err := p.build(&pipeline, fixed); err != nil {
+	if err := p.buildPipeline(&pipeline, fixed); err != nil {
 		return fail(ExitUsage, err)
 	}
 	if p.explain {
@@ -126,7 +126,7 @@ func (p *Program) Run(args []string, stdout, stderr io.Writer) int {
 	case p.planDiff:
 		code, err = p.printDiff(&pipeline, stdout)
 	default:
-		code, err = p.supervise(&pipeline, logger)
+		code, err = p.runWithSignalHandling(&pipeline, logger)
 	}
 	if err != nil {
 		return fail(code, err)
@@ -141,8 +141,8 @@ func (p *Program) logger(w io.Writer, level slog.Level) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
-// build calls Build. Package flag panics if Build defines a flag with the name of a fixed flag; build returns that as an error.
-func (p *Program) build(pipeline *model.Pipeline, fixed *flag.FlagSet) (err error) {
+// buildPipeline calls Build. Package flag panics if Build defines a flag with the name of a fixed flag; build returns that as an error.
+func (p *Program) buildPipeline(pipeline *model.Pipeline, fixed *flag.FlagSet) (err error) {
 	defer func() {
 		v := recover()
 		if v == nil {
@@ -179,8 +179,8 @@ func (p *Program) printDiff(pipeline *model.Pipeline, stdout io.Writer) (int, er
 	return ExitFailed, err
 }
 
-// supervise runs the job and handles signals. The exit code applies only if there is an error.
-func (p *Program) supervise(pipeline *model.Pipeline, logger *slog.Logger) (int, error) {
+// runWithSignalHandling runs the job and handles signals. The exit code applies only if there is an error.
+func (p *Program) runWithSignalHandling(pipeline *model.Pipeline, logger *slog.Logger) (int, error) {
 	role := p.Backend.Role()
 	p.reportProgress(role, logger)
 	var l net.Listener
@@ -199,14 +199,14 @@ func (p *Program) supervise(pipeline *model.Pipeline, logger *slog.Logger) (int,
 	defer signals.stopWatching()
 	defer signals.restoreAfterSecondSignal(restore)() // user code may ignore the cancelled context, so a third signal must terminate
 	*p.Options.Stop = signals.stop
-	report, err := p.run(signals.ctx, pipeline, l, logger)
+	report, err := p.runWithMetrics(signals.ctx, pipeline, l, logger)
 	switch {
 	case err == nil, err == runners.ErrStopped && (hasUnboundedSource(pipeline) || signals.firstSignal() == nil): // the job finished, or stopped on request
 		if p.Then == nil || role.NoResults {
 			return ExitOK, nil
 		}
 		return ExitFailed, p.Then(report)
-	case errors.As(err, new(*runners.ConstructionError)), errors.As(err, new(AddressError)):
+	case errors.As(err, new(*runners.ConstructionError)), errors.As(err, new(StatusAddressError)):
 		return ExitUsage, err
 	}
 	if s, ok := signals.firstSignal().(syscall.Signal); ok {
@@ -229,15 +229,15 @@ func (p *Program) reportProgress(role Role, logger *slog.Logger) {
 	}
 }
 
-// run runs the job, and meanwhile serves its metrics on l unless that is nil.
-func (p *Program) run(ctx context.Context, pipeline *model.Pipeline, l net.Listener, logger *slog.Logger) (runners.Report, error) {
+// runWithMetrics runs the job, and meanwhile serves its metrics on l unless that is nil.
+func (p *Program) runWithMetrics(ctx context.Context, pipeline *model.Pipeline, l net.Listener, logger *slog.Logger) (runners.Report, error) {
 	if l == nil {
 		return p.Backend.Run(ctx, pipeline)
 	}
 	defer l.Close()
 	job, err := p.Backend.Start(ctx, pipeline)
 	if err != nil {
-		return Wait(nil, err)
+		return WaitForJob(nil, err)
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics.Handler(job.Report))

@@ -7,11 +7,11 @@ import (
 	"github.com/millrace/millrace/runners/status"
 )
 
-// An AddressError reports that the status server cannot start. The pipeline was not started.
-type AddressError struct{ Err error }
+// A StatusAddressError reports that the status server cannot start. The pipeline was not started.
+type StatusAddressError struct{ Err error }
 
-func (e AddressError) Error() string { return e.Err.Error() }
-func (e AddressError) Unwrap() error { return e.Err }
+func (e StatusAddressError) Error() string { return e.Err.Error() }
+func (e StatusAddressError) Unwrap() error { return e.Err }
 
 // Serve calls start. If Status is set, it binds that address first, and serves the job there until it ends.
 func (o Options) Serve(start func() (runners.Job, error)) (runners.Job, error) {
@@ -20,7 +20,7 @@ func (o Options) Serve(start func() (runners.Job, error)) (runners.Job, error) {
 	}
 	server, err := status.Listen(*o.Status, *o.StatusAccess)
 	if err != nil {
-		return nil, AddressError{err}
+		return nil, StatusAddressError{err}
 	}
 	job, err := start()
 	if err != nil {

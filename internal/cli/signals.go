@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// A Notifier subscribes to the process's signals until restore is called.
-type Notifier func() (signals <-chan os.Signal, restore func())
+// A SignalNotifier subscribes to the process's signals until restore is called.
+type SignalNotifier func() (signals <-chan os.Signal, restore func())
 
-// Notify is the Notifier for SIGINT and SIGTERM. Outside the subscription, they terminate the process.
-func Notify() (signals <-chan os.Signal, restore func()) {
+// NotifyShutdownSignals is the Notifier for SIGINT and SIGTERM. Outside the subscription, they terminate the process.
+func NotifyShutdownSignals() (signals <-chan os.Signal, restore func()) {
 	c := make(chan os.Signal, 2)
 	signal.Notify(c, os.Interrupt, syscall.SIGTERM)
 	return c, func() { signal.Stop(c) }

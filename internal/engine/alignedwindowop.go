@@ -61,11 +61,11 @@ type slowPathRow struct {
 
 // An accumulatorInit prepares the accumulator of entry i for adding and returns t's accumulators. The known argument
 // is true if the entry already has state.
-type accumulatorInit func(t *backend.Table, i backend.Entry, known bool) backend.Folds
+type accumulatorInit func(t *backend.Table, i backend.Entry, known bool) backend.AccumulatorSlab
 
 // initOpenAccumulator is the accumulatorInit for slices with unfired windows.
-func initOpenAccumulator(t *backend.Table, i backend.Entry, known bool) backend.Folds {
-	accs := t.Values.(backend.Folds)
+func initOpenAccumulator(t *backend.Table, i backend.Entry, known bool) backend.AccumulatorSlab {
+	accs := t.Values.(backend.AccumulatorSlab)
 	if !known {
 		accs.Start(i)
 	}
@@ -73,7 +73,7 @@ func initOpenAccumulator(t *backend.Table, i backend.Entry, known bool) backend.
 }
 
 // initFiredAccumulator is the accumulatorInit for fired windows.
-func initFiredAccumulator(t *backend.Table, i backend.Entry, _ bool) backend.Folds {
+func initFiredAccumulator(t *backend.Table, i backend.Entry, _ bool) backend.AccumulatorSlab {
 	values := t.Values.(*firedWindowValues)
 	if c := &values.panes[i]; !c.Live {
 		values.accs.Start(i)
@@ -84,7 +84,7 @@ func initFiredAccumulator(t *backend.Table, i backend.Entry, _ bool) backend.Fol
 
 // firedWindowValues holds the per-key accumulators and pane counts of a fired window.
 type firedWindowValues struct {
-	accs  backend.Folds
+	accs  backend.AccumulatorSlab
 	panes []closedPanes // by entry
 }
 
@@ -193,14 +193,14 @@ func (g *alignedWindowOp) openSlice(s model.Window) {
 func (g *alignedWindowOp) scheduleWindowsOf(s model.Window) {
 	for _, w := range g.windowsOf(s) {
 		if w.End > g.watermark || w.End == g.watermark && g.groupWatermarks != nil {
-			g.enqueue(w)
+			g.enqueueWindow(w)
 		}
 	}
 	last := g.lastWindowOf(s)
 	g.slicesToDrop[last] = append(g.slicesToDrop[last], s)
 }
 
-func (g *alignedWindowOp) enqueue(w model.Window) {
+func (g *alignedWindowOp) enqueueWindow(w model.Window) {
 	if _, ok := g.queued[w]; !ok {
 		g.queued[w] = struct{}{}
 		g.due.add(w.End, w)
@@ -242,7 +242,7 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 			}
 		default:
 			g.op.Counts.Late += n
-			g.fireLate(w, row)
+			g.fireLatePane(w, row)
 		}
 	}
 	if g.op.Counts.Dropped > dropped {
@@ -258,7 +258,7 @@ func (g *alignedWindowOp) addLateElements(s model.Window, n int64, row *slowPath
 	}
 }
 
-func (g *alignedWindowOp) fireLate(w model.Window, row *slowPathRow) {
+func (g *alignedWindowOp) fireLatePane(w model.Window, row *slowPathRow) {
 	t, fresh := g.firedWindows.Window(w)
 	if fresh {
 		g.expiring.add(g.strategy.Expiry(w), w)
@@ -284,7 +284,7 @@ func (g *alignedWindowOp) discardFiredAccumulator(values *firedWindowValues, i b
 }
 
 // emitPane emits the pane of entry i, which indexes both keys and accs.
-func (g *alignedWindowOp) emitPane(w model.Window, pane model.Pane, keys backend.Keys, i backend.Entry, accs backend.Folds) {
+func (g *alignedWindowOp) emitPane(w model.Window, pane model.Pane, keys backend.Keys, i backend.Entry, accs backend.AccumulatorSlab) {
 	g.meta = model.Meta{Timestamp: w.MaxTimestamp(), Window: w, Pane: pane}
 	g.firing = firingKey{keys, i}
 	g.op.Counts.Panes++
@@ -325,7 +325,7 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 	t := g.unfiredSlices.Lookup(parts[0])
 	shared := g.hasSharedSlices(w, parts)
 	if walk := g.unfiredSlices.NewMerger(parts, g.firstUnfiredKeyGroup(w)); walk != nil {
-		g.resetTotal()
+		g.resetRunningTotal()
 		g.spilledFiring = spilledWindowIterator{walk, w}
 		return
 	}
@@ -340,8 +340,8 @@ func (g *alignedWindowOp) fireWindow(w model.Window) {
 		}
 	}
 	if t != nil && t.Len() > 0 {
-		g.op.addWork(t.Len())
-		g.fireTable(w, t, order)
+		g.op.countDueKeys(t.Len())
+		g.fireOnTimePanes(w, t, order)
 	}
 	g.dropFinishedSlices(w)
 }
@@ -358,12 +358,12 @@ func (g *alignedWindowOp) dropFinishedSlices(w model.Window) {
 		g.dropSlice(s)
 	}
 	delete(g.slicesToDrop, w)
-	g.clearMerged()
+	g.clearMergedSlices()
 }
 
-func (g *alignedWindowOp) clearMerged() {
+func (g *alignedWindowOp) clearMergedSlices() {
 	if g.acc.reuses {
-		g.merged.Reuse()
+		g.merged.ClearForReuse()
 	} else {
 		g.merged.Clear()
 	}
@@ -417,9 +417,9 @@ func (g *alignedWindowOp) mergeSlices(parts []model.Window) *backend.Table {
 	return g.merged
 }
 
-// fireTable emits the on-time panes of w and retains the state needed for late panes. If t came from a running
+// fireOnTimePanes emits the on-time panes of w and retains the state needed for late panes. If t came from a running
 // total, order is that total; otherwise it is nil.
-func (g *alignedWindowOp) fireTable(w model.Window, t *backend.Table, order *slidingTotal) {
+func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, order *slidingTotal) {
 	expiry := g.strategy.Expiry(w)
 	var keep *backend.Table
 	var kept *firedWindowValues
@@ -430,7 +430,7 @@ func (g *alignedWindowOp) fireTable(w model.Window, t *backend.Table, order *sli
 		}
 		kept = keep.Values.(*firedWindowValues)
 	}
-	accs := t.Values.(backend.Folds)
+	accs := t.Values.(backend.AccumulatorSlab)
 	pane := model.Pane{Timing: model.OnTime, First: true, Last: keep == nil}
 	if keep == nil && g.canFireBatched(t) { // a result may alias an accumulator that is retained for late panes
 		g.fireBatched(w, pane, t, order)

@@ -35,7 +35,7 @@ func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backen
 	if g.batch == nil {
 		g.batch = &paneBatch{Elements{Times: make([]model.Timestamp, MaxBatchLen)}, make([]backend.Entry, 0, MaxBatchLen)}
 	}
-	r, accs := g.batch, t.Values.(backend.Folds)
+	r, accs := g.batch, t.Values.(backend.AccumulatorSlab)
 	g.meta = model.Meta{Timestamp: w.MaxTimestamp(), Window: w, Pane: pane}
 	r.out.Meta, r.out.Times = g.meta, r.out.Times[:min(t.Len(), MaxBatchLen)]
 	for i := range r.out.Times {
@@ -87,7 +87,7 @@ func (r *joinResultBatch) withBatchEmission(f paneEmitter) paneEmitter {
 		return f
 	}
 	fire := f.fire
-	f.fireBatch = func(panes *Elements, at *firingKey, accs backend.Folds, entries []backend.Entry) {
+	f.fireBatch = func(panes *Elements, at *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry) {
 		r.collecting, r.out.Meta = true, panes.Meta
 		for i := 0; i < len(entries) && !r.op.Failed(); i++ {
 			at.k = entries[i]

@@ -14,7 +14,7 @@ import (
 // partialAdvance implements [yieldingReceiver]. A PartialAdvance identifies a window only by its end, so ok is false
 // between two windows with the same end.
 func (g *alignedWindowOp) partialAdvance() (PartialAdvance, bool) {
-	m := g.op.advanceOfOwnedGroups(g.watermark)
+	m := g.op.partialAdvanceForAllKeyGroups(g.watermark)
 	if g.due.earliestTime() <= g.watermark || g.maxGroupWatermark > g.watermark {
 		return m, false
 	}
@@ -34,7 +34,7 @@ func (g *alignedWindowOp) yield(m PartialAdvance) {
 	g.groupWatermarks = nil
 	if g.spilledFiring.WindowMerger != nil {
 		g.spilledFiring.Stop()
-		g.enqueue(g.spilledFiring.window)
+		g.enqueueWindow(g.spilledFiring.window)
 		g.spilledFiring = spilledWindowIterator{}
 		g.setGroupWatermarks(m)
 	}
@@ -77,7 +77,7 @@ func (g *alignedWindowOp) firstUnfiredKeyGroup(w model.Window) int {
 	if g.groupWatermarks == nil {
 		return 0
 	}
-	m := g.op.advanceOfOwnedGroups(w.End)
+	m := g.op.partialAdvanceForAllKeyGroups(w.End)
 	for m.Fired < m.End && g.groupWatermarks[m.Fired] >= w.End {
 		m.Fired++
 	}
@@ -89,7 +89,7 @@ func (g *alignedWindowOp) resetGroupWatermarksBefore(w model.Window) {
 	if g.groupWatermarks == nil {
 		return
 	}
-	if m := g.op.advanceOfOwnedGroups(w.End); m.First == m.End || slices.Max(g.groupWatermarks[m.First:m.End]) < w.End {
+	if m := g.op.partialAdvanceForAllKeyGroups(w.End); m.First == m.End || slices.Max(g.groupWatermarks[m.First:m.End]) < w.End {
 		g.groupWatermarks = nil
 	}
 }

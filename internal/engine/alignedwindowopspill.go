@@ -41,7 +41,7 @@ func addRowToTable(ws *backend.Windows, t *backend.Table, row *slowPathRow, star
 	if !ws.ShouldSampleSize() {
 		return row.add(t, row.row, start)
 	}
-	i := row.add(t, row.row, func(t *backend.Table, i backend.Entry, known bool) backend.Folds {
+	i := row.add(t, row.row, func(t *backend.Table, i backend.Entry, known bool) backend.AccumulatorSlab {
 		t.MeasureBeforeAdd(i, known)
 		return start(t, i, known)
 	})
@@ -54,9 +54,9 @@ func (g *alignedWindowOp) fireNextKeys() {
 	w := g.spilledFiring.window
 	g.setCurrentWindow(w)
 	if g.spilledFiring.Next(g.merged) {
-		g.op.addWork(g.merged.Len())
-		g.fireTable(w, g.merged, nil)
-		g.clearMerged()
+		g.op.countDueKeys(g.merged.Len())
+		g.fireOnTimePanes(w, g.merged, nil)
+		g.clearMergedSlices()
 		return
 	}
 	g.spilledFiring = spilledWindowIterator{}
@@ -68,11 +68,11 @@ func (g *alignedWindowOp) fireNextKeys() {
 // evictExcess evicts state that exceeds the memory budget. It is called between elements and between panes.
 func (g *alignedWindowOp) evictExcess() {
 	if g.op.evictWindows() {
-		g.resetTotal()
+		g.resetRunningTotal()
 	}
 }
 
-func (g *alignedWindowOp) resetTotal() {
+func (g *alignedWindowOp) resetRunningTotal() {
 	if g.total != nil && g.total.inUse() {
 		g.total.reset()
 	}

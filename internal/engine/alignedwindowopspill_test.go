@@ -47,7 +47,7 @@ func TestAPanicWhileSegmentsAreMergedIsBlamedOnNoElement(t *testing.T) {
 // The spill store copies a value several times, so storing a large group as one part would multiply its memory.
 func TestAHugeGroupIsWrittenInSmallPartsThoughItFitsIntoMemory(t *testing.T) {
 	const values, memory, part = 3_000_000, 1 << 30, 4 << 20 // each value takes 8 bytes
-	spec, disk := NewGroup(&GroupSpec[int, float64]{Hash: hashInt}), backendtest.New()
+	spec, disk := NewGroupByKey(&GroupSpec[int, float64]{Hash: hashInt}), backendtest.New()
 	input := &model.Collection{Type: reflect.TypeFor[model.KV[int, float64]](), Windowing: &model.Windowing{Strategy: model.WindowingStrategy{Windows: tenTicks}}}
 	node := &model.Node{Name: "Group", Class: model.Exchange, Spec: spec, Inputs: []*model.Collection{input}, Outputs: []*model.Collection{{}}}
 	task := &Task{cfg: Config{Store: disk.Open(memory), Stage: &plan.Stage{Head: node}}}

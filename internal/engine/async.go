@@ -101,9 +101,9 @@ func (t *Task) IsAwaitingFinalResults() bool {
 	return t.awaitingAsync || t.yieldState.yielded && t.yieldState.ended
 }
 
-// Capacity returns the number of elements that the task can accept before the next Settle. At 0, the runner should
+// AsyncCapacity returns the number of elements that the task can accept before the next Settle. At 0, the runner should
 // deliver elements only to let a barrier through.
-func (t *Task) Capacity() int {
+func (t *Task) AsyncCapacity() int {
 	switch {
 	case t.awaitingAsync:
 		return 0
@@ -129,7 +129,7 @@ func (o *Op) StepCount() uint64 { return o.task.steps }
 // advanceWhileAsyncCapacity advances processing time one timer at a time while the asynchronous operators have
 // capacity. This keeps a repeating timer from catching up on a long interval in a single step.
 func (t *Task) advanceWhileAsyncCapacity(now model.Timestamp) {
-	for t.now < now && t.err == nil && t.Capacity() > 0 {
+	for t.now < now && t.err == nil && t.AsyncCapacity() > 0 {
 		t.now = min(now, max(t.receiver.NextProcessingTime(), t.now+1))
 		t.traceTime()
 		t.receiver.AdvanceProcessingTime(t.now)
@@ -174,7 +174,7 @@ func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
 		waits := o.async.Waits()
 		if waiting[o.stateName(inFlightStateName)] = waits; waits {
 			o.async.Save(func(origin int) any {
-				cell, _ := o.inFlight.Of(model.GlobalWindow, origin)
+				cell, _ := o.inFlight.WindowInGroup(model.GlobalWindow, origin)
 				return cell.V
 			})
 		}
@@ -184,9 +184,9 @@ func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
 	return waiting
 }
 
-// resumePending resubmits the checkpointed in-flight elements to their operators. Their watermark holds are no
+// resubmitInFlight resubmits the checkpointed in-flight elements to their operators. Their watermark holds are no
 // earlier than out, the checkpointed output watermark.
-func (t *Task) resumePending(out model.Timestamp) {
+func (t *Task) resubmitInFlight(out model.Timestamp) {
 	if !t.hasAsync {
 		return
 	}
@@ -195,7 +195,7 @@ func (t *Task) resumePending(out model.Timestamp) {
 		if o.inFlight == nil {
 			continue
 		}
-		o.inFlight.EachSaved(func(c *backend.TaskCell) {
+		o.inFlight.EachCheckpointed(func(c *backend.TaskCell) {
 			t.setOrigin(c.Group())
 			o.async.Resume(c.V)
 		})

@@ -134,12 +134,12 @@ type Snapshot struct {
 	Done    bool
 	// Quarantined lists the elements quarantined since the previous snapshot.
 	Quarantined []QuarantinedElement
-	// Tallies are the operators' cumulative counters; see [Task.Tallies].
-	Tallies []Tally
+	// Tallies are the operators' cumulative counters; see [Task.CheckpointedCounters].
+	Tallies []OperatorCounters
 }
 
 func (t *Task) takeSnapshot(id uint64) {
-	s := &Snapshot{Barrier: id, Watermark: model.MinTimestamp, Out: t.sentWatermark, Now: t.now, Done: t.done, Tallies: t.Tallies()}
+	s := &Snapshot{Barrier: id, Watermark: model.MinTimestamp, Out: t.sentWatermark, Now: t.now, Done: t.done, Tallies: t.CheckpointedCounters()}
 	if t.in != nil {
 		s.Watermark = t.in.checkpointWatermark()
 	}
@@ -200,7 +200,7 @@ func (t *Task) Restore(watermark, out, now model.Timestamp) {
 	if r, ok := t.receiver.(restorableReceiver); ok {
 		r.rebuildAfterRestore(watermark, now)
 	}
-	t.resumePending(out)
+	t.resubmitInFlight(out)
 	if out > model.MinTimestamp {
 		for _, s := range t.senders {
 			s.flush(out)

@@ -9,12 +9,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file migrates pre-encoded values ([binding.Embedded]) in elements sent by an earlier pipeline version. The
+// This file migrates pre-encoded values ([binding.EmbeddedType]) in elements sent by an earlier pipeline version. The
 // batch schema does not describe these values; the schema of the destination state cell does.
 
-// NewRecodingCoder wraps c, which decodes batches that an earlier version sent to exchange n, so that it also migrates
+// NewMigratingCoder wraps c, which decodes batches that an earlier version sent to exchange n, so that it also migrates
 // embedded values. The stored function returns a state's schema history up to that version, oldest first.
-func NewRecodingCoder(n *model.Node, c BatchCoder, stored func(cell string) []string) (BatchCoder, error) {
+func NewMigratingCoder(n *model.Node, c BatchCoder, stored func(cell string) []string) (BatchCoder, error) {
 	layout, schemas := exchangeOf(n).layout, stored(n.Name+"/cells")
 	if layout == nil || len(schemas) == 0 {
 		return c, nil
@@ -24,25 +24,25 @@ func NewRecodingCoder(n *model.Node, c BatchCoder, stored func(cell string) []st
 		return nil, err
 	}
 	for _, s := range layout.Specs {
-		i := slices.IndexFunc(parts, func(p schema.CellPart) bool { return p.Name == s.Name })
+		i := slices.IndexFunc(parts, func(p schema.StateCellSchema) bool { return p.Name == s.Name })
 		if i < 0 {
 			continue
 		}
 		// Several state cells may share the same values, which must be migrated only once.
-		if recode, err := s.Recoding(parts[i].Types); recode != nil || err != nil {
-			return recodingCoder{c, recode}, err
+		if recode, err := s.EmbeddedValueMigrator(parts[i].Types); recode != nil || err != nil {
+			return migratingCoder{c, recode}, err
 		}
 	}
 	return c, nil
 }
 
-// A recodingCoder decodes Records of KeyedElements and migrates their embedded values.
-type recodingCoder struct {
+// A migratingCoder decodes Records of KeyedElements and migrates their embedded values.
+type migratingCoder struct {
 	BatchCoder
 	recode func(v any) error
 }
 
-func (c recodingCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
+func (c migratingCoder) Decode(src []byte, spare any) (batch any, rows int, err error) {
 	if batch, rows, err = c.BatchCoder.Decode(src, spare); err != nil {
 		return nil, 0, err
 	}

@@ -50,8 +50,8 @@ func AcknowledgingSourceOf(s SourceSpec) source.Acknowledging {
 	return nil
 }
 
-// MaxDrift returns the maximum event-time skew that watermark alignment allows between the splits of s, or 0 for no limit.
-func MaxDrift(s SourceSpec) time.Duration {
+// MaxWatermarkDrift returns the maximum event-time skew that watermark alignment allows between the splits of s, or 0 for no limit.
+func MaxWatermarkDrift(s SourceSpec) time.Duration {
 	if a, ok := source.As[source.Aligned](s.Reads()); ok && ReadsSplitsConcurrently(s) && !s.Lockstep() {
 		return a.MaxDrift()
 	}

@@ -20,8 +20,8 @@ type wakeupScheduler interface {
 	runWakeup(due queueEntry[backend.Entry], clock int)
 }
 
-// A keyCatchUp completes a wakeupScheduler's watermark advance for individual keys.
-type keyCatchUp struct {
+// A perKeyAdvancer completes a wakeupScheduler's watermark advance for individual keys.
+type perKeyAdvancer struct {
 	wakeupScheduler
 	op        *Op
 	keys      *backend.Table
@@ -32,7 +32,7 @@ type keyCatchUp struct {
 // receive processes a batch at the target watermark of the advance. It returns false if the task must pause first,
 // in which case it is called again. It uses reflection because it is rarely called and generic code would be
 // instantiated for each type.
-func (c keyCatchUp) receive(port int, batch any) (taken bool) {
+func (c perKeyAdvancer) receive(port int, batch any) (taken bool) {
 	step, target := *c.watermark, c.op.FirstInputWatermark()
 	defer func() { *c.watermark = step }()
 	rows, done := reflect.ValueOf(batch).Elem().FieldByName("Rows"), map[any]bool{}
@@ -60,7 +60,7 @@ func (c keyCatchUp) receive(port int, batch any) (taken bool) {
 
 // advanceKey runs a key's wakeups up to the given time, in order. It returns false if the step's work limit is
 // reached.
-func (c keyCatchUp) advanceKey(k backend.Entry, clock int, to model.Timestamp) bool {
+func (c perKeyAdvancer) advanceKey(k backend.Entry, clock int, to model.Timestamp) bool {
 	var q windowHeap[backend.Entry]
 	note := func(w model.Window) {
 		if at := c.wakeupTime(k, w, clock); at <= to {
@@ -80,7 +80,7 @@ func (c keyCatchUp) advanceKey(k backend.Entry, clock int, to model.Timestamp) b
 			*c.watermark = max(*c.watermark, due.at)
 		}
 		c.runWakeup(due, clock)
-		if c.op.addWork(1); c.op.task.workLimitReached() && !c.op.Failed() {
+		if c.op.countDueKeys(1); c.op.task.workLimitReached() && !c.op.Failed() {
 			return false
 		}
 		note(due.window)

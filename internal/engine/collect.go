@@ -10,8 +10,8 @@ import (
 // This file keeps batches flowing through operators that process one element at a time, such as TryMap, FlatMap and
 // Do. AcceptBatches unpacks the operator's input, and CollectOutput packs its first output again.
 
-// A collector is the non-generic state of [CollectOutput].
-type collector struct {
+// An outputBatcher is the non-generic state of [CollectOutput].
+type outputBatcher struct {
 	op     *Op
 	active bool // op is processing a batch, and its consumers accept batches
 	// out holds the elements that are not emitted yet.
@@ -42,7 +42,7 @@ func AcceptBatches[T any](o *Op, emit Emit[T]) Emit[T] {
 //
 //go:noinline
 func CollectOutput[U any](o *Op, next Emit[U]) Emit[U] {
-	c := o.newCollector(reflect.TypeFor[U]())
+	c := o.newOutputBatcher(reflect.TypeFor[U]())
 	if c == nil {
 		return next
 	}
@@ -67,9 +67,9 @@ func CollectOutput[U any](o *Op, next Emit[U]) Emit[U] {
 }
 
 //go:noinline
-func (o *Op) newCollector(element reflect.Type) *collector {
+func (o *Op) newOutputBatcher(element reflect.Type) *outputBatcher {
 	if isImmutable(element) {
-		o.collector = &collector{op: o}
+		o.collector = &outputBatcher{op: o}
 	}
 	return o.collector
 }
@@ -92,20 +92,20 @@ func isImmutable(t reflect.Type) bool {
 }
 
 // begin starts collecting. In this and the following methods, c may be nil.
-func (c *collector) begin() {
+func (c *outputBatcher) begin() {
 	if c != nil {
 		c.active = c.op.emitsBatches()
 	}
 }
 
-func (c *collector) end() {
+func (c *outputBatcher) end() {
 	if c != nil {
 		c.flush()
 		c.active = false
 	}
 }
 
-func (c *collector) flush() {
+func (c *outputBatcher) flush() {
 	if c == nil || len(c.out.Times) == 0 {
 		return
 	}

@@ -33,11 +33,11 @@ func Tee[T any](outs []any) Emit[T] {
 	}
 }
 
-// Explode returns an Emit that passes each element to next once per window, with that window in its Meta. Elements
+// ExplodeWindows returns an Emit that passes each element to next once per window, with that window in its Meta. Elements
 // without a window are counted and discarded. If windows are already assigned, Explode returns next.
 //
 //go:noinline
-func Explode[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
+func ExplodeWindows[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
 	if w.Assigned {
 		return next
 	}
@@ -79,7 +79,7 @@ func (x *windowExploder) windows(m *model.Meta, v any) []model.Window {
 func (x *windowExploder) validateWindows(m *model.Meta, v any, windows []model.Window) []model.Window {
 	x.elementMeta, x.scratch = *m, windows
 	if err := validateAssignment(x.w, x.scratch, m.Timestamp); err != nil {
-		x.op.Fail(m, pointee(v), err)
+		x.op.Fail(m, dereference(v), err)
 		return nil
 	}
 	if len(x.scratch) == 0 {
@@ -88,10 +88,10 @@ func (x *windowExploder) validateWindows(m *model.Meta, v any, windows []model.W
 	return x.scratch
 }
 
-// ExplodeBy is like Explode for a WindowFn that depends on the element's value.
+// ExplodeWindowsByValue is like Explode for a WindowFn that depends on the element's value.
 //
 //go:noinline
-func ExplodeBy[T any](op *Op, fn model.ElementWindowFn[T], next Emit[T]) Emit[T] {
+func ExplodeWindowsByValue[T any](op *Op, fn model.ElementWindowFn[T], next Emit[T]) Emit[T] {
 	x := newWindowExploder(op, fn)
 	return func(m *model.Meta, v *T) {
 		op.Enter(m, v)

@@ -105,11 +105,11 @@ func (c *userCodeCursor) element() (*model.Meta, any) {
 	e, ok := c.v.(*Elements)
 	switch {
 	case !ok:
-		return c.meta, pointee(c.v)
+		return c.meta, dereference(c.v)
 	case e.At < 0 || e.At >= len(e.Times):
 		return c.meta, nil
 	}
-	return e.MetaOf(e.At), pointee(reflect.ValueOf(e.Values).Index(e.At).Addr().Interface())
+	return e.MetaOf(e.At), dereference(reflect.ValueOf(e.Values).Index(e.At).Addr().Interface())
 }
 
 // A pollFunc is the Poll of a [SplitReader].

@@ -86,13 +86,13 @@ func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *
 	if windowingOf(op.Node).Retractions && !invertible {
 		return newRecomputingReceiver(s, op, outs, next)
 	}
-	fold := &backend.Fold[A]{
+	fold := &backend.AccumulatorOps[A]{
 		Init:  func(into *A) { *into = c.New() },
 		Merge: func(into, from *A) { *into = c.Merge(*into, *from) },
 	}
 	acc := newAggregator[K](fold, singleResultEmitter(next, func(acc *A) O { return c.Result(*acc) }))
 	var panes []model.KV[K, O]
-	acc.out.fireBatch = func(out *Elements, f *firingKey, accs backend.Folds, entries []backend.Entry) {
+	acc.out.fireBatch = func(out *Elements, f *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry) {
 		if panes == nil {
 			panes = make([]model.KV[K, O], MaxBatchLen)
 			out.Values = panes
@@ -107,7 +107,7 @@ func combineReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *
 	}
 	acc.tables = tableOpsFor[K](fold)
 	if u, ok := c.(model.Unmerger[A]); ok {
-		acc.tables.unmerge = func(into backend.Folds, j backend.Entry, from backend.Folds, i backend.Entry) {
+		acc.tables.unmerge = func(into backend.AccumulatorSlab, j backend.Entry, from backend.AccumulatorSlab, i backend.Entry) {
 			a := into.(*backend.Slab[A]).At(j)
 			*a = u.Unmerge(*a, *from.(*backend.Slab[A]).At(i))
 		}
@@ -156,8 +156,8 @@ type Retracting[V, O any] struct {
 // retainAllFold returns the fold that retains every value.
 //
 //go:noinline
-func retainAllFold[V any]() *backend.Fold[[]V] {
-	return &backend.Fold[[]V]{
+func retainAllFold[V any]() *backend.AccumulatorOps[[]V] {
+	return &backend.AccumulatorOps[[]V]{
 		Init:  func(into *[]V) { *into = nil },
 		Merge: func(into, from *[]V) { *into = append(*into, *from...) },
 	}
@@ -233,7 +233,7 @@ func (c *encodingComparer) matchesTarget(v any) bool {
 func (c *encodingComparer) appendEncoding(dst []byte, v any) []byte {
 	b, err := c.valueCoder.Append(dst[:0], v)
 	if err != nil {
-		c.op.Fail(&c.op.task.rowMeta, pointee(v), fmt.Errorf("encoding the value to match a retraction: %w", err))
+		c.op.Fail(&c.op.task.rowMeta, dereference(v), fmt.Errorf("encoding the value to match a retraction: %w", err))
 	}
 	return b
 }
@@ -244,10 +244,10 @@ type GroupSpec[K comparable, V any] struct {
 	Encode *coder.Untyped // coder for V
 }
 
-// NewGroup returns the exchange that s describes.
+// NewGroupByKey returns the exchange that s describes.
 //
 //go:noinline
-func NewGroup[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
+func NewGroupByKey[K comparable, V any](s *GroupSpec[K, V]) *Exchange {
 	return &Exchange{
 		sender:       func(op *Op, port int) any { return newUnliftedSender[K, V](op, port, s.Hash) },
 		receiver:     func(op *Op, outs [][]any) Receiver { return groupReceiver(s, op, outs) },
@@ -331,7 +331,7 @@ func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *
 	// The slices can be reused because a join function never sees them and a single-pane window does not retain
 	// them.
 	reuses := op.Node.Traits.Pairs && EmitsSinglePane(windowingOf(op.Node))
-	fold := &backend.Fold[Both[A, B]]{
+	fold := &backend.AccumulatorOps[Both[A, B]]{
 		Reuses: reuses,
 		Init: func(into *Both[A, B]) {
 			if !reuses || max(cap(into.A), cap(into.B)) > maxReusedJoinValues {
@@ -350,7 +350,7 @@ func coGroupReceiver[K comparable, A, B, O any](s *CoGroupSpec[K, A, B, O], op *
 	acc := newAggregator[K](fold, out)
 	acc.tables, acc.appends = tableOpsFor[K](fold), true
 	if s.Outer != [2]bool{} {
-		acc.hasUnmatched = func(accs backend.Folds, a backend.Entry) bool {
+		acc.hasUnmatched = func(accs backend.AccumulatorSlab, a backend.Entry) bool {
 			both := accs.(*backend.Slab[Both[A, B]]).At(a)
 			return s.Outer[0] && len(both.A) > 0 && len(both.B) == 0 || s.Outer[1] && len(both.B) > 0 && len(both.A) == 0
 		}

@@ -170,7 +170,7 @@ func (f *feeder) read(i, limit int) error {
 	if len(f.waiting) > 0 {
 		floor = model.MinTimestamp
 	}
-	t.SetFloor(floor)
+	t.SetUnassignedSplitsWatermark(floor)
 	status, err := t.Poll(limit, max(limit, f.batch))
 	if err == nil && status.ResumeAfter > 0 && f.stopped && len(f.waiting) == 0 {
 		return t.EndSource(true)

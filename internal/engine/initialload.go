@@ -23,8 +23,8 @@ func (t *Task) markChannelLoaded(channel int) {
 	}
 }
 
-// isLoaded reports whether the task has emitted all output derived from the sources' initial contents.
-func (t *Task) isLoaded() bool {
+// hasFinishedInitialLoad reports whether the task has emitted all output derived from the sources' initial contents.
+func (t *Task) hasFinishedInitialLoad() bool {
 	if t.receiver == nil {
 		for _, r := range t.readers {
 			if !r.loaded {

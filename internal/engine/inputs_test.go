@@ -10,7 +10,7 @@ import (
 func TestPortsHaveSeparateWatermarks(t *testing.T) {
 	stage := &plan.Stage{
 		Head:  &model.Node{Inputs: make([]*model.Collection, 2)},
-		Feeds: []plan.Feed{{Port: 1}, {Port: 0}, {Port: 1}},
+		Feeds: []plan.StageInput{{Port: 1}, {Port: 0}, {Port: 1}},
 	}
 	for _, tt := range []struct {
 		name  string
@@ -41,7 +41,7 @@ func TestPortsHaveSeparateWatermarks(t *testing.T) {
 }
 
 func TestAnInputEndsWithItsLastChannel(t *testing.T) {
-	in := newInputChannels(&plan.Stage{Head: &model.Node{}, Feeds: []plan.Feed{{}}}, 3, false)
+	in := newInputChannels(&plan.Stage{Head: &model.Node{}, Feeds: []plan.StageInput{{}}}, 3, false)
 	for i, want := range []int{2, 1, 0} {
 		in.markEnded(i)
 		in.markEnded(i) // which it may say again

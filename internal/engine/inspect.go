@@ -57,8 +57,8 @@ func KeyTypeOf(t reflect.Type) reflect.Type {
 // Matches reports whether kv, a [model.KV], has the key.
 func (k *SelectedKey) Matches(kv reflect.Value) bool { return kv.Field(0).Equal(k.key) }
 
-// index returns the index of the next element of e that has the key, starting at from, or -1.
-func (k *SelectedKey) index(e *Elements, from int) int {
+// nextMatchIndex returns the index of the next element of e that has the key, starting at from, or -1.
+func (k *SelectedKey) nextMatchIndex(e *Elements, from int) int {
 	values := reflect.ValueOf(e.Values)
 	if k.integerKeyField.BelongsTo(values.Type()) {
 		return k.integerKeyField.Index(values, from, len(e.Times), k.integerKey)
@@ -101,13 +101,13 @@ func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []an
 	}
 	p := &sampleProbe{task: t, sampler: to, refillAt: model.MinTimestamp}
 	if port == 0 {
-		from.consumers = append(from.consumers, &Op{task: t, Node: use.Node, processBatch: p.batch})
+		from.consumers = append(from.consumers, &Op{task: t, Node: use.Node, processBatch: p.sampleBatch})
 	}
-	return append(emits, probe(p.element))
+	return append(emits, probe(p.sampleElement))
 }
 
-// refill starts a new interval if one is due, and returns the key to look for, or nil.
-func (p *sampleProbe) refill() *SelectedKey {
+// refillSampleBudget starts a new interval if one is due, and returns the key to look for, or nil.
+func (p *sampleProbe) refillSampleBudget() *SelectedKey {
 	if now := p.task.now; now >= p.refillAt {
 		p.samplesLeft, p.keySamplesLeft, p.refillAt = sampleBurst, sampleBurst, now.Add(sampleInterval)
 	}
@@ -117,8 +117,8 @@ func (p *sampleProbe) refill() *SelectedKey {
 	return p.sampler.Key()
 }
 
-func (p *sampleProbe) element(m *model.Meta, v any) {
-	if key := p.refill(); key != nil && key.Matches(reflect.ValueOf(v).Elem()) {
+func (p *sampleProbe) sampleElement(m *model.Meta, v any) {
+	if key := p.refillSampleBudget(); key != nil && key.Matches(reflect.ValueOf(v).Elem()) {
 		p.keySamplesLeft--
 		p.sampler.Sample(key, m, reflect.ValueOf(v).Elem())
 	}
@@ -128,9 +128,9 @@ func (p *sampleProbe) element(m *model.Meta, v any) {
 	}
 }
 
-func (p *sampleProbe) batch(e *Elements) {
-	if key := p.refill(); key != nil {
-		for i := key.index(e, 0); i >= 0 && p.keySamplesLeft > 0; i = key.index(e, i+1) {
+func (p *sampleProbe) sampleBatch(e *Elements) {
+	if key := p.refillSampleBudget(); key != nil {
+		for i := key.nextMatchIndex(e, 0); i >= 0 && p.keySamplesLeft > 0; i = key.nextMatchIndex(e, i+1) {
 			p.keySamplesLeft--
 			p.sampler.Sample(key, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
 		}
@@ -141,11 +141,11 @@ func (p *sampleProbe) batch(e *Elements) {
 	}
 }
 
-// withProbes appends to.emit and its probes to emits, the consumers of an output of from.
-func (t *Task) withProbes(from *Op, port int, use model.Consumer, to fusedOp, emits []any) []any {
+// appendEmitWithProbes appends to.emit and its probes to emits, the consumers of an output of from.
+func (t *Task) appendEmitWithProbes(from *Op, port int, use model.Consumer, to fusedOp, emits []any) []any {
 	emits = t.addSampleProbe(from, port, use, emits)
 	if s := t.newSenderTrace(use, to); s != nil {
-		return append(emits, probe(s.before), to.emit, probe(s.after))
+		return append(emits, probe(s.beforeElement), to.emit, probe(s.afterElement))
 	}
 	return append(emits, to.emit)
 }

@@ -154,7 +154,7 @@ func listValueKind[T any]() backend.ValueKind {
 
 // newSliceTable creates the keys and values of one time slice.
 func newSliceTable[K comparable, T any]() (backend.Keys, backend.Values) {
-	return new(backend.Index[K]), backend.NewSlab(&backend.Fold[stampedList[T]]{
+	return new(backend.Index[K]), backend.NewSlab(&backend.AccumulatorOps[stampedList[T]]{
 		Init: func(l *stampedList[T]) { *l = stampedList[T]{First: stamped[T]{At: backend.Never}} },
 		Merge: func(into, from *stampedList[T]) {
 			into.add(from.First, true)
@@ -225,7 +225,7 @@ func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, d
 				}
 			}
 			if t := own.sliceFor(r.At, j.watermark); t != nil {
-				k, fresh := t.Keys.(*backend.Index[K]).Place(r.Hash, &r.Key)
+				k, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
 				known, due := t.Prepare(k, fresh), own.slices.ShouldSampleSize()
 				if due {
 					t.MeasureBeforeAdd(k, known)
@@ -423,6 +423,6 @@ func (j *intervalJoin) rebuildAfterRestore(watermark, _ model.Timestamp) {
 	j.watermark = watermark
 	for i := range j.sides {
 		s := &j.sides[i]
-		s.slices.EachSaved(func(w model.Window) { s.slicesWithLength(w.End.Sub(w.Start)).add(s.slices.Lookup(w)) })
+		s.slices.EachCheckpointed(func(w model.Window) { s.slicesWithLength(w.End.Sub(w.Start)).add(s.slices.Lookup(w)) })
 	}
 }

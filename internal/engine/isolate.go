@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An Isolated runs one keyed transform without the rest of its pipeline, on elements and time advances from its
+// An IsolatedTransform runs one keyed transform without the rest of its pipeline, on elements and time advances from its
 // caller. It is the counterpart of a trace (trace.go).
-type Isolated struct {
+type IsolatedTransform struct {
 	sender, receiver *Task
 	inputs           []isolatedInput // by port
 }
@@ -21,9 +21,9 @@ type isolatedInput struct {
 	emit  reflect.Value
 }
 
-// Isolate builds n, for which [KeyedTransformOf] must succeed. The tracer must select the key of all elements, and
+// IsolateTransform builds n, for which [KeyedTransformOf] must succeed. The tracer must select the key of all elements, and
 // receives the output. The caller must call Close.
-func Isolate(ctx context.Context, n *model.Node, tracer Tracer) (*Isolated, error) {
+func IsolateTransform(ctx context.Context, n *model.Node, tracer Tracer) (*IsolatedTransform, error) {
 	head := *n
 	head.Outputs = nil
 	for _, c := range n.Outputs {
@@ -33,8 +33,8 @@ func Isolate(ctx context.Context, n *model.Node, tracer Tracer) (*Isolated, erro
 	}
 	from, to := &plan.Stage{Head: &head}, &plan.Stage{ID: 1, Head: &head}
 	for port := range n.Inputs {
-		from.Tails = append(from.Tails, plan.Tail{Node: &head, Port: port, To: to})
-		to.Feeds = append(to.Feeds, plan.Feed{From: from, Port: port})
+		from.Tails = append(from.Tails, plan.StageOutput{Node: &head, Port: port, To: to})
+		to.Feeds = append(to.Feeds, plan.StageInput{From: from, Port: port})
 	}
 	cfg := Config{
 		Context: ctx, Stage: to, Of: 1, KeyGroups: backend.DefaultKeyGroups, BatchSize: initialBatchCapacity,
@@ -45,7 +45,7 @@ func Isolate(ctx context.Context, n *model.Node, tracer Tracer) (*Isolated, erro
 		return nil, err
 	}
 	cfg.Stage = from
-	x := &Isolated{sender: &Task{cfg: cfg, lateBefore: model.MinTimestamp}, receiver: receiver}
+	x := &IsolatedTransform{sender: &Task{cfg: cfg, lateBefore: model.MinTimestamp}, receiver: receiver}
 	for port := range n.Inputs {
 		op := x.sender.op(&head)
 		op.isSender = true
@@ -70,23 +70,23 @@ func (noPool) Get() any { return nil }
 func (noPool) Put(any)  {}
 
 // Add processes the element that p points to. Within an update, that is deferred to EndUpdate.
-func (x *Isolated) Add(port int, m model.Meta, p reflect.Value) error {
+func (x *IsolatedTransform) Add(port int, m model.Meta, p reflect.Value) error {
 	in := x.inputs[port]
 	return x.deliver(func() {
-		in.trace.before(&m, p.Interface())
+		in.trace.beforeElement(&m, p.Interface())
 		in.emit.Call([]reflect.Value{reflect.ValueOf(&m), p})
-		in.trace.after(nil, nil)
+		in.trace.afterElement(nil, nil)
 	})
 }
 
 // BeginUpdate starts an atomic update with the given event time.
-func (x *Isolated) BeginUpdate(at model.Timestamp) { x.sender.beginUpdate(at) }
+func (x *IsolatedTransform) BeginUpdate(at model.Timestamp) { x.sender.beginUpdate(at) }
 
 // EndUpdate processes the elements added since BeginUpdate.
-func (x *Isolated) EndUpdate() error { return x.deliver(x.sender.endUpdate) }
+func (x *IsolatedTransform) EndUpdate() error { return x.deliver(x.sender.endUpdate) }
 
 // deliver calls send, and passes the resulting messages to the receiver.
-func (x *Isolated) deliver(send func()) error {
+func (x *IsolatedTransform) deliver(send func()) error {
 	if err := x.sender.callWithRecover(nil, func() error { send(); return x.sender.err }); err != nil {
 		return err
 	}
@@ -99,12 +99,14 @@ func (x *Isolated) deliver(send func()) error {
 }
 
 // AdvanceWatermark raises the input watermark.
-func (x *Isolated) AdvanceWatermark(to model.Timestamp) error { return x.receiver.Advance(0, to) }
+func (x *IsolatedTransform) AdvanceWatermark(to model.Timestamp) error {
+	return x.receiver.Advance(0, to)
+}
 
 // AdvanceProcessingTime raises the processing time.
-func (x *Isolated) AdvanceProcessingTime(to model.Timestamp) error {
+func (x *IsolatedTransform) AdvanceProcessingTime(to model.Timestamp) error {
 	return x.receiver.AdvanceProcessingTime(to)
 }
 
 // Close closes the transform.
-func (x *Isolated) Close() error { return x.receiver.Close() }
+func (x *IsolatedTransform) Close() error { return x.receiver.Close() }

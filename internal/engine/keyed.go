@@ -65,10 +65,10 @@ func (f KeyedFiring) String() string {
 	return fmt.Sprintf("the timer %q at %v", f.Timer, f.At)
 }
 
-// NewKeyed returns the exchange that s describes.
+// NewKeyedExchange returns the exchange that s describes.
 //
 //go:noinline
-func NewKeyed[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
+func NewKeyedExchange[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
 	return &Exchange{
 		sender:   func(op *Op, port int) any { return keyedSender[K, V](op, port, s.Hash) },
 		receiver: func(op *Op, outs [][]any) Receiver { return keyedReceiver(s, op, outs) },
@@ -83,7 +83,7 @@ func NewKeyed[K comparable, V any](s *KeyedSpec[K, V]) *Exchange {
 //go:noinline
 func keyedSender[K comparable, V any](op *Op, port int, hash func(*K) uint64) any {
 	out := newExchangeOutput[KeyedElement[K, V]](op, port)
-	return Explode(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
+	return ExplodeWindows(op, op.Node.Inputs[port].Windowing, Emit[model.KV[K, V]](func(m *model.Meta, kv *model.KV[K, V]) {
 		h := hash(&kv.Key)
 		r := appendRowForTask(out, out.writer.taskOf(h))
 		r.Hash, r.Key, r.Meta, r.Value = h, kv.Key, *m, kv.Value
@@ -131,7 +131,7 @@ func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m
 		r := &rows[i]
 		g.call.meta = r.Meta
 		g.op.Enter(&g.call.meta, r)
-		k, fresh := keys.Place(r.Hash, &r.Key)
+		k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 		g.call.k = k
 		g.keys.Prepare(k, fresh)
 		w := g.beginElement(&r.Meta)

@@ -42,7 +42,7 @@ func newKeyedTestIn[V any](store *engcells.Store, t interface{ Fatal(...any) }, 
 	spec := KeyedSpec[string, V]{Layout: layout, Calls: func(_ *Op, _ [][]any, scope binding.Scope) KeyedCalls[string, V] {
 		return calls(k, scope)
 	}}
-	k.keyedOp = NewKeyed(&spec).Receiver(op, [][]any{nil}).(*keyedOp)
+	k.keyedOp = NewKeyedExchange(&spec).Receiver(op, [][]any{nil}).(*keyedOp)
 	return k
 }
 

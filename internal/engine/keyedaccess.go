@@ -56,7 +56,7 @@ func (a *keyedAccess) Time(c binding.Clock) model.Timestamp {
 func (a *keyedAccess) Expiry() model.Timestamp {
 	w := a.call.w
 	e := a.strategy.Expiry(w.window)
-	return min(e, w.readExtra().horizon)
+	return min(e, w.readTimersAndTTLs().horizon)
 }
 
 // SetTimer implements [binding.Access].
@@ -75,7 +75,7 @@ func (a *keyedAccess) SetTimer(i int, tag string, s binding.TimerSetting) error 
 		t.output = max(min(s.At, c.w.window.MaxTimestamp()), c.meta.Timestamp)
 	}
 	g := (*keyedOp)(a)
-	h := &g.mutableExtra(c.w).timers[spec.Clock]
+	h := &g.mutableTimersAndTTLs(c.w).timers[spec.Clock]
 	holds := s.HasOutput && (spec.Clock == binding.ProcessingTime || s.Output < s.At) &&
 		c.w.window.End > a.op.Watermark() // otherwise the output is late regardless of a hold
 	if j := h.find(i, tag); j >= 0 {
@@ -114,7 +114,7 @@ func (a *keyedAccess) validateTimer(spec binding.TimerSpec, s binding.TimerSetti
 
 // ClearTimer implements [binding.Access].
 func (a *keyedAccess) ClearTimer(i int, tag string) {
-	h := &a.call.w.readExtra().timers[a.layout.Timers[i].Clock]
+	h := &a.call.w.readTimersAndTTLs().timers[a.layout.Timers[i].Clock]
 	if j := h.find(i, tag); j >= 0 {
 		if h.remove(j).hold != 0 {
 			a.holds.live--

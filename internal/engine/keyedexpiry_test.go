@@ -299,7 +299,7 @@ func TestExpiredValueStaysExpiredAcrossABarrier(t *testing.T) {
 		})
 		task := k.op.task
 		task.receiver, task.pools = k.keyedOp, []Pool{new(sync.Pool)}
-		task.in = newInputChannels(&plan.Stage{Feeds: make([]plan.Feed, 1)}, 1, false)
+		task.in = newInputChannels(&plan.Stage{Feeds: make([]plan.StageInput, 1)}, 1, false)
 		task.cfg.KeyGroups, task.cfg.Of = 1, 1
 		send := func(key string) error {
 			return task.Receive(Message{Watermark: model.MinTimestamp, Batch: &Records[KeyedElement[string, int]]{Rows: []KeyedElement[string, int]{{

@@ -27,7 +27,7 @@ func (e keyedCodec) Unwatch(k backend.Entry) {
 // appendPiece implements [columnOwner].
 func (g *keyedOp) appendPiece(dst []byte, n backend.Entry, column int, p *binding.Piece) ([]byte, error) {
 	spec, slot := g.layout.Specs[column], g.windows.cellsOf(n)[column]
-	if slot == nil || !spec.InPieces() {
+	if slot == nil || !spec.SupportsPieces() {
 		return dst, nil
 	}
 	return spec.AppendPiece(dst, slot, p)
@@ -36,14 +36,14 @@ func (g *keyedOp) appendPiece(dst []byte, n backend.Entry, column int, p *bindin
 func (g *keyedOp) moveColumns(to, from backend.Entry) {
 	into, slots := g.windows.cellsOf(to), g.windows.cellsOf(from)
 	for i, spec := range g.layout.Specs {
-		if spec.InPieces() {
+		if spec.SupportsPieces() {
 			into[i], slots[i] = slots[i], nil
 		}
 	}
 }
 
 func (g *keyedOp) clearColumn(n backend.Entry, column int) {
-	if g.layout.Specs[column].InPieces() {
+	if g.layout.Specs[column].SupportsPieces() {
 		g.windows.cellsOf(n)[column] = nil
 	}
 }
@@ -69,7 +69,7 @@ func (e keyedCodec) PartsFrom(history []*schema.Schema) (_ backend.PartsDecoder,
 		},
 		piece: func(src []byte, n backend.Entry, column int) ([]byte, error) {
 			to, slots := places.cells[column], g.windows.cellsOf(n)
-			if !to.spec.InPieces() {
+			if !to.spec.SupportsPieces() {
 				return src, errCorruptJournal
 			}
 			if slots[to.index] == nil {

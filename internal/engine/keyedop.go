@@ -36,10 +36,10 @@ type keyedOp struct {
 	due               [2]keyQueue   // by clock
 	holds             timerHoldQueue
 
-	call       keyedCall
-	firing     KeyedFiring
-	freeSlots  [][]binding.Slot    // recycled slots, per state cell
-	freeExtras []*keyedWindowExtra // recycled keyedWindowExtras
+	call              keyedCall
+	firing            KeyedFiring
+	freeSlots         [][]binding.Slot // recycled slots, per state cell
+	freeTimersAndTTLs []*timersAndTTLs // recycled keyedWindowExtras
 
 	prefetchBuf []backend.Entry // keys to prefetch
 	prefetcher  prefetcher
@@ -57,7 +57,7 @@ type keyedWindow struct {
 	eventWakeup   model.Timestamp
 	eventQueueSeq uint32
 	number        backend.Entry
-	extra         *keyedWindowExtra // allocated on demand
+	extra         *timersAndTTLs // allocated on demand
 }
 
 // nextWakeup returns w's next wakeup on the given clock, or never.
@@ -65,7 +65,7 @@ func (w *keyedWindow) nextWakeup(clock int) model.Timestamp {
 	if clock == backend.EventTime {
 		return w.eventWakeup
 	}
-	return w.readExtra().processingWakeup
+	return w.readTimersAndTTLs().processingWakeup
 }
 
 // isLiveQueueEntry reports whether number identifies w's live entry in the given clock's queue.
@@ -73,7 +73,7 @@ func (w *keyedWindow) isLiveQueueEntry(clock int, number uint32) bool {
 	if clock == backend.EventTime {
 		return w.eventWakeup < never && w.eventQueueSeq == number
 	}
-	r := w.readExtra()
+	r := w.readTimersAndTTLs()
 	return r.processingWakeup < never && r.processingQueueSeq == number
 }
 
@@ -83,13 +83,13 @@ func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, numbe
 	case clock == backend.EventTime:
 		w.eventWakeup, w.eventQueueSeq = at, number
 	case at < never || w.extra != nil:
-		r := g.mutableExtra(w)
+		r := g.mutableTimersAndTTLs(w)
 		r.processingWakeup, r.processingQueueSeq = at, number
 	}
 }
 
-// A keyedWindowExtra holds the fields that only some windows need.
-type keyedWindowExtra struct {
+// A timersAndTTLs holds the fields that only some windows need.
+type timersAndTTLs struct {
 	timers [2]timerHeap // by clock
 	// expires is the next TTL expiry in any state cell, per clock.
 	expires [2]model.Timestamp
@@ -102,22 +102,22 @@ type keyedWindowExtra struct {
 	processingWakeup   model.Timestamp
 }
 
-// isEmpty reports whether r is equivalent to emptyKeyedExtra.
-func (r *keyedWindowExtra) isEmpty() bool {
+// isEmpty reports whether r is equivalent to emptyTimersAndTTLs.
+func (r *timersAndTTLs) isEmpty() bool {
 	return len(r.timers[0].items)+len(r.timers[1].items) == 0 && min(r.expires[0], r.expires[1], r.horizon, r.processingWakeup) == never
 }
 
-// emptyKeyedExtra stands in for windows that have no keyedWindowExtra. It must not be modified.
-var emptyKeyedExtra = newKeyedWindowExtra()
+// emptyTimersAndTTLs stands in for windows that have no timersAndTTLs. It must not be modified.
+var emptyTimersAndTTLs = newTimersAndTTLs()
 
-func newKeyedWindowExtra() *keyedWindowExtra {
-	return &keyedWindowExtra{expires: [2]model.Timestamp{never, never}, horizon: never, processingWakeup: never}
+func newTimersAndTTLs() *timersAndTTLs {
+	return &timersAndTTLs{expires: [2]model.Timestamp{never, never}, horizon: never, processingWakeup: never}
 }
 
-// readExtra returns w's keyedWindowExtra for read-only use.
-func (w *keyedWindow) readExtra() *keyedWindowExtra {
+// readTimersAndTTLs returns w's timersAndTTLs for read-only use.
+func (w *keyedWindow) readTimersAndTTLs() *timersAndTTLs {
 	if w.extra == nil {
-		return emptyKeyedExtra
+		return emptyTimersAndTTLs
 	}
 	return w.extra
 }
@@ -147,7 +147,7 @@ func (c *keyedCall) isEmpty() bool {
 			return false
 		}
 	}
-	r := c.w.readExtra()
+	r := c.w.readTimersAndTTLs()
 	return len(r.timers[0].items)+len(r.timers[1].items) == 0
 }
 
@@ -286,7 +286,7 @@ func (g *keyedOp) storeOrRemoveWindow(w *keyedWindow) {
 			g.storeWindow(w)
 		}
 		if g.scheduleWakeups(w); w.extra != nil && w.extra.isEmpty() { // otherwise a key that once had a timer would keep the memory forever
-			g.releaseExtra(w)
+			g.releaseTimersAndTTLs(w)
 		}
 	case g.isStored(w):
 		g.removeWindow(w)

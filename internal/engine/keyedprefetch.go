@@ -40,9 +40,9 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 	g.prefetcher.checksum = seen
 }
 
-// prefetchDue prefetches the keys that are due next. Most are near the top of the heap or were unpacked most
+// prefetchDueKeys prefetches the keys that are due next. Most are near the top of the heap or were unpacked most
 // recently.
-func (g *keyedOp) prefetchDue(q *keyQueue, now model.Timestamp) {
+func (g *keyedOp) prefetchDueKeys(q *keyQueue, now model.Timestamp) {
 	g.prefetchBuf = g.prefetchBuf[:0]
 	for _, next := range [][]queuedKey{q.unpacked, q.items} {
 		for i := range next[:min(prefetchKeys-len(g.prefetchBuf), len(next))] {

@@ -31,7 +31,7 @@ func isMostlyStale(n, live int) bool { return n > 2*live+64 }
 // scheduleWakeups queues w's next wakeup on each clock.
 func (g *keyedOp) scheduleWakeups(w *keyedWindow) {
 	for c := range g.due {
-		r := w.readExtra()
+		r := w.readTimersAndTTLs()
 		next := min(r.timers[c].earliestTime(), r.expires[c])
 		if c == 0 && !isUnboundedWindow(w.window) {
 			next = min(next, g.strategy.Expiry(w.window))
@@ -68,7 +68,7 @@ func (g *keyedOp) isLiveHold(e *queueEntry[holdingTimer]) bool {
 	if w == nil {
 		return false
 	}
-	h := &w.readExtra().timers[e.payload.clock]
+	h := &w.readTimersAndTTLs().timers[e.payload.clock]
 	i := h.find(e.payload.cell, e.payload.tag)
 	return i >= 0 && h.items[i].hold == e.seq
 }

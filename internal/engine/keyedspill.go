@@ -29,12 +29,12 @@ func (g *keyedOp) Clear(bool) {
 	g.due, g.holds, g.call = [2]keyQueue{}, timerHoldQueue{}, keyedCall{}
 }
 
-// DueAt implements [backend.Pager]. It returns when a key next has work due, and so must be reloaded.
+// DueAt implements [backend.SpillListener]. It returns when a key next has work due, and so must be reloaded.
 func (g *keyedOp) DueAt(k backend.Entry) backend.DueTimes {
 	t := backend.NotDue
 	for _, n := range g.windows.openWindows(k) {
 		w := g.windows.at(n)
-		timers := &w.readExtra().timers
+		timers := &w.readTimersAndTTLs().timers
 		for c := range timers {
 			t[c] = min(t[c], w.nextWakeup(c))
 			for i := range timers[c].items {
@@ -47,7 +47,7 @@ func (g *keyedOp) DueAt(k backend.Entry) backend.DueTimes {
 	return t
 }
 
-// PageOut implements [backend.Pager]. It is called for a key that is being evicted.
+// PageOut implements [backend.SpillListener]. It is called for a key that is being evicted.
 func (g *keyedOp) PageOut(k backend.Entry) {
 	open := g.windows.openWindows(k)
 	g.openWindowCount -= len(open)
@@ -56,7 +56,7 @@ func (g *keyedOp) PageOut(k backend.Entry) {
 	}
 }
 
-// PagedOut implements [backend.Pager]. It removes evicted keys from the queues.
+// PagedOut implements [backend.SpillListener]. It removes evicted keys from the queues.
 func (g *keyedOp) PagedOut() {
 	for c := range g.due {
 		g.due[c].retainResidentKeys(g.keys)

@@ -14,7 +14,7 @@ func (g *keyedOp) Advance(_ int, watermark model.Timestamp) {
 	for n := 0; !g.op.Failed(); n++ {
 		loadDueKeys(&g.due[binding.EventTime], g.keys, backend.EventTime, watermark)
 		if n%(prefetchKeys/2) == 0 && g.shouldPrefetch() {
-			g.prefetchDue(&g.due[binding.EventTime], watermark)
+			g.prefetchDueKeys(&g.due[binding.EventTime], watermark)
 		}
 		due, ok := g.due[binding.EventTime].popDue(watermark)
 		if !ok {
@@ -68,13 +68,13 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 	if w == nil || !w.isLiveQueueEntry(int(clock), due.seq) {
 		return
 	}
-	g.keys.Touch(due.payload)
+	g.keys.MarkDirty(due.payload)
 	g.setWakeup(w, int(clock), never, 0)
 	g.call.k = due.payload
 	g.setCurrentWindow(w)
-	g.setHorizon(w)
+	g.setEffectiveWindowEnd(w)
 	g.fireDueTimers(w)
-	g.purgeExpired(w, false)
+	g.purgeExpiredValues(w, false)
 	if !g.op.Failed() && g.strategy.Expiry(w.window) <= g.watermark && !isUnboundedWindow(w.window) {
 		g.expireWindow(w)
 		return
@@ -82,19 +82,19 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 	g.storeOrRemoveWindow(w)
 }
 
-// setHorizon sets the horizon of an unbounded window once the input has ended.
-func (g *keyedOp) setHorizon(w *keyedWindow) {
-	if r := w.readExtra(); g.inputEnded && r.horizon == never && isUnboundedWindow(w.window) {
-		g.mutableExtra(w).horizon = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
+// setEffectiveWindowEnd sets the horizon of an unbounded window once the input has ended.
+func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
+	if r := w.readTimersAndTTLs(); g.inputEnded && r.horizon == never && isUnboundedWindow(w.window) {
+		g.mutableTimersAndTTLs(w).horizon = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
 	}
 }
 
-// purgeExpired removes expired values from w's state cells. Callbacks cannot see expired values, so removal may be
+// purgeExpiredValues removes expired values from w's state cells. Callbacks cannot see expired values, so removal may be
 // delayed by up to an eighth of the TTL. If last is set, all cells are purged immediately.
-func (g *keyedOp) purgeExpired(w *keyedWindow, last bool) {
+func (g *keyedOp) purgeExpiredValues(w *keyedWindow, last bool) {
 	times := [2]model.Timestamp{g.watermark, g.now}
 	for clock, now := range times {
-		if !g.hasTTL[clock] || !last && w.readExtra().expires[clock] > now {
+		if !g.hasTTL[clock] || !last && w.readTimersAndTTLs().expires[clock] > now {
 			continue
 		}
 		expires, slots := never, g.stateSlots(w)
@@ -121,7 +121,7 @@ func (g *keyedOp) purgeExpired(w *keyedWindow, last bool) {
 
 // expireWindow calls the DoFn's OnWindowExpiration and removes the current window.
 func (g *keyedOp) expireWindow(w *keyedWindow) {
-	g.purgeExpired(w, true)
+	g.purgeExpiredValues(w, true)
 	if g.onExpiry != nil && !g.call.isEmpty() {
 		c := &g.call
 		c.windowExpiring = true
@@ -138,7 +138,7 @@ func (g *keyedOp) expireWindow(w *keyedWindow) {
 
 // expireUnboundedWindows expires all unbounded windows at the end of the input.
 func (g *keyedOp) expireUnboundedWindows() {
-	for !g.op.Failed() && (g.keys.Len() > 0 || g.onExpiry != nil && g.keys.LoadSomeSpilled()) {
+	for !g.op.Failed() && (g.keys.Len() > 0 || g.onExpiry != nil && g.keys.LoadNextSpilledBatch()) {
 		var paused bool
 		g.keys.EachFrom(g.expiryCursor, func(k backend.Entry) bool {
 			g.expireKeyWindows(k)
@@ -159,25 +159,25 @@ func (g *keyedOp) expireUnboundedWindows() {
 
 func (g *keyedOp) expireKeyWindows(k backend.Entry) {
 	c := &g.call
-	g.keys.Touch(k)
+	g.keys.MarkDirty(k)
 	for open := g.windows.openWindows(k); len(open) > 0 && !g.op.Failed(); open = g.windows.openWindows(k) {
 		c.k = k
 		g.setCurrentWindow(g.windows.at(open[0]))
-		g.setHorizon(c.w)
+		g.setEffectiveWindowEnd(c.w)
 		g.expireWindow(c.w)
 	}
 }
 
 // partialAdvance implements [yieldingReceiver].
 func (g *keyedOp) partialAdvance() (PartialAdvance, bool) {
-	return g.op.advanceOfOwnedGroups(g.watermark), true
+	return g.op.partialAdvanceForAllKeyGroups(g.watermark), true
 }
 
 func (g *keyedOp) yield(PartialAdvance) { g.justRestored, g.now = false, max(g.now, g.op.task.now) }
 
 func (g *keyedOp) receiveYielded(port int, batch any) bool {
 	g.now, g.inputEnded = max(g.now, g.op.task.now), g.op.FirstInputWatermark() >= g.strategy.Expiry(model.GlobalWindow)
-	return keyCatchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+	return perKeyAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
 // canExtendAdvance reports whether an advance to from may be extended to to. It must not cross the end of the global
@@ -198,7 +198,7 @@ func (g *keyedOp) wakeupTime(k backend.Entry, window model.Window, clock int) mo
 func (g *keyedOp) runWakeup(due queueEntry[backend.Entry], clock int) {
 	w := g.windows.find(due.payload, due.window)
 	if due.seq = w.eventQueueSeq; clock == backend.ProcessingTime {
-		due.seq = w.readExtra().processingQueueSeq
+		due.seq = w.readTimersAndTTLs().processingQueueSeq
 	}
 	g.processDueWindow(&due, binding.Clock(clock))
 }

@@ -70,7 +70,7 @@ func (g *keyedOp) removeWindow(w *keyedWindow) {
 }
 
 func (w *keyedWindow) holdCount() (n int) {
-	for _, h := range w.readExtra().timers {
+	for _, h := range w.readTimersAndTTLs().timers {
 		for i := range h.items {
 			if h.items[i].hold != 0 {
 				n++
@@ -90,10 +90,10 @@ func (g *keyedOp) freeWindow(w *keyedWindow) {
 	g.recycleWindow(w)
 }
 
-// recycleWindow recycles w and its keyedWindowExtra.
+// recycleWindow recycles w and its timersAndTTLs.
 func (g *keyedOp) recycleWindow(w *keyedWindow) {
 	if w.extra != nil {
-		g.releaseExtra(w)
+		g.releaseTimersAndTTLs(w)
 	}
 	if !g.isStored(w) {
 		g.unstoredWindow = 0
@@ -103,37 +103,37 @@ func (g *keyedOp) recycleWindow(w *keyedWindow) {
 	*w = keyedWindow{}
 }
 
-// releaseExtra detaches and recycles w's keyedWindowExtra.
-func (g *keyedOp) releaseExtra(w *keyedWindow) {
+// releaseTimersAndTTLs detaches and recycles w's timersAndTTLs.
+func (g *keyedOp) releaseTimersAndTTLs(w *keyedWindow) {
 	rest := w.extra
-	if w.extra = nil; len(g.freeExtras) == maxFreeListLen {
+	if w.extra = nil; len(g.freeTimersAndTTLs) == maxFreeListLen {
 		return
 	}
 	timers := rest.timers
-	*rest = *emptyKeyedExtra
+	*rest = *emptyTimersAndTTLs
 	for i := range timers {
 		rest.timers[i] = timers[i].emptyHeap()
 	}
-	g.freeExtras = append(g.freeExtras, rest)
+	g.freeTimersAndTTLs = append(g.freeTimersAndTTLs, rest)
 }
 
-// mutableExtra returns w's keyedWindowExtra for modification, allocating it if necessary.
-func (g *keyedOp) mutableExtra(w *keyedWindow) *keyedWindowExtra {
+// mutableTimersAndTTLs returns w's timersAndTTLs for modification, allocating it if necessary.
+func (g *keyedOp) mutableTimersAndTTLs(w *keyedWindow) *timersAndTTLs {
 	if w.extra != nil {
 		return w.extra
 	}
-	if n := len(g.freeExtras); n > 0 {
-		w.extra, g.freeExtras = g.freeExtras[n-1], g.freeExtras[:n-1]
+	if n := len(g.freeTimersAndTTLs); n > 0 {
+		w.extra, g.freeTimersAndTTLs = g.freeTimersAndTTLs[n-1], g.freeTimersAndTTLs[:n-1]
 	} else {
-		w.extra = newKeyedWindowExtra()
+		w.extra = newTimersAndTTLs()
 	}
 	return w.extra
 }
 
 // scheduleTTLExpiry lowers w's next TTL expiry on the given clock to t.
 func (g *keyedOp) scheduleTTLExpiry(w *keyedWindow, clock int, t model.Timestamp) {
-	if t < w.readExtra().expires[clock] {
-		g.mutableExtra(w).expires[clock] = t
+	if t < w.readTimersAndTTLs().expires[clock] {
+		g.mutableTimersAndTTLs(w).expires[clock] = t
 	}
 }
 
@@ -215,7 +215,7 @@ func (g *keyedOp) mergeWindows(first, second backend.Entry) backend.Entry {
 		}
 	}
 	n.latestTimestamp = max(n.latestTimestamp, o.latestTimestamp)
-	for c, at := range o.readExtra().expires {
+	for c, at := range o.readTimersAndTTLs().expires {
 		g.scheduleTTLExpiry(n, c, at)
 	}
 	g.openWindowCount--

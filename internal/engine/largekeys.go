@@ -283,7 +283,7 @@ func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n b
 			}
 			w.Records = w.Records[:start]
 		}
-		b = l.makePiecewise(key, n)
+		b = l.trackColumnChanges(key, n)
 	}
 	w.Records, err = l.owner.appendOpenWindow(append(w.Records, record), n, false)
 	b.frame = len(w.Records) - start
@@ -295,7 +295,7 @@ func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n b
 	return err
 }
 
-func (l *largeKeyJournals) makePiecewise(key *largeKey, n backend.Entry) *piecewiseWindow {
+func (l *largeKeyJournals) trackColumnChanges(key *largeKey, n backend.Entry) *piecewiseWindow {
 	key.bigWindows++
 	l.piecewise[n] = &piecewiseWindow{key: key, logs: make([]binding.ChangeLog, l.columns), pieces: make([]pieceTotals, l.columns)}
 	return l.piecewise[n]

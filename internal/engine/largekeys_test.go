@@ -159,7 +159,7 @@ func groups(w model.Windowing, two bool) func(testing.TB, *backend.Store) *subje
 			Node: &model.Node{Name: "Group", Inputs: []*model.Collection{{Windowing: &w}}},
 		}
 		ints, _ := coder.ForType(reflect.TypeFor[int]())
-		spec := NewGroup(&GroupSpec[string, int]{Encode: ints})
+		spec := NewGroupByKey(&GroupSpec[string, int]{Encode: ints})
 		if two {
 			spec = NewCoGroup(&CoGroupSpec[string, int, int, int]{Fire: func(_ string, a, _ []int, _ func(int)) { slices.Sort(a) }})
 		}

@@ -109,7 +109,7 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 func (j *journalReader) inheritColumns(n, old backend.Entry) *piecewiseWindow {
 	b := j.piecewise[old]
 	if b == nil {
-		return j.makePiecewise(j.key, n)
+		return j.trackColumnChanges(j.key, n)
 	}
 	j.owner.moveColumns(n, old)
 	delete(j.piecewise, old)

@@ -56,7 +56,7 @@ func TestStoredJournalsOpen(t *testing.T) {
 			saved, want := kind.sample(t)
 			dir.Durable = saved
 			s, d := kind.reopen(t, dir, 1<<30, model.MinTimestamp)
-			for s.keys.LoadSomeSpilled() {
+			for s.keys.LoadNextSpilledBatch() {
 			}
 			if d.Failure() != nil {
 				t.Fatal(d.Failure())
@@ -162,7 +162,7 @@ func TestAMissingPartIsAnError(t *testing.T) {
 		dir.Durable = maps.Clone(whole)
 		delete(dir.Durable, part)
 		s, d := kind.reopen(t, dir, 1<<30, model.MinTimestamp)
-		for s.keys.LoadSomeSpilled() {
+		for s.keys.LoadNextSpilledBatch() {
 		}
 		_, _, err := kind.loadAll(t, dir.Durable)
 		if got := fmt.Sprint(d.Failure(), err); strings.Count(got, "is missing") != 2 {
@@ -243,7 +243,7 @@ func TestAJournalOutlivesACellThatIsDropped(t *testing.T) {
 	// run resumes from the last checkpoint with some elements, and returns how many values the bag has then.
 	run := func(withSet bool, elements int) (values int) {
 		d := dir.Open(8000)
-		d.Upgrade(func(cell string) []string { return schemas })
+		d.EnableSchemaMigration(func(cell string) []string { return schemas })
 		set, bag := state.NewSet[int]("set"), state.NewBag[[]int]("bag")
 		all := []state.Cell{set, bag}
 		if !withSet {

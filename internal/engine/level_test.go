@@ -15,7 +15,7 @@ import (
 // other had the watermark 90.
 func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 	var said []string
-	fold := &backend.Fold[string]{Init: func(into *string) { *into = "" }, Merge: func(into, from *string) { *into += *from }}
+	fold := &backend.AccumulatorOps[string]{Init: func(into *string) { *into = "" }, Merge: func(into, from *string) { *into += *from }}
 	acc := newAggregator[string](fold, sayer(func(at *model.Meta, what string) {
 		said = append(said, fmt.Sprintf("%d-%d %s", at.Window.Start, at.Window.End, what))
 	}))
@@ -28,7 +28,7 @@ func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 	for _, hash := range []uint64{1, high} {
 		key := fmt.Sprint("of ", hash/high)
 		slice := g.tableForSlice(model.Window{Start: 90, End: 95}, 1)
-		k, fresh := slice.Keys.(*backend.Index[string]).Place(hash, &key)
+		k, fresh := slice.Keys.(*backend.Index[string]).FindOrInsert(hash, &key)
 		initOpenAccumulator(slice, k, slice.Prepare(k, fresh))
 		*slice.Values.(*backend.Slab[string]).At(k) = key
 	}

@@ -21,10 +21,10 @@ type liftedCombiner[K comparable, V, A any] struct {
 	hash  func(*K) uint64
 	adder valueAdder[V, A]
 
-	open             []*liftWindow[K, A] // in order of opening
-	current          *liftWindow[K, A]
+	open             []*liftedWindow[K, A] // in order of opening
+	current          *liftedWindow[K, A]
 	accumulatorCount int
-	free             []*liftWindow[K, A]
+	free             []*liftedWindow[K, A]
 
 	// accumulatorFromCount builds the accumulator for n values. It is set if the combiner only counts, so that batches can skip
 	// Add.
@@ -42,7 +42,7 @@ type valueAdder[V, A any] interface {
 // A Counter is a [model.Combiner] whose int64 accumulator is the number of values, which a liftedCombiner tracks anyway.
 type Counter interface{ OnlyCounts() }
 
-type liftWindow[K comparable, A any] struct {
+type liftedWindow[K comparable, A any] struct {
 	window       model.Window
 	keys         backend.Index[K]
 	accumulators []liftedAccumulator[A] // by entry
@@ -130,7 +130,7 @@ func hashIntegers(hashes []uint64, keys *peek.Field, in *Elements) {
 func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window, in *Elements, kvs []model.KV[K, V], hashes []uint64, entries []backend.Entry) {
 	c, first := l.current, in.At
 	if c == nil || c.window != w {
-		c = liftWindowOf(l, w)
+		c = liftedWindowOf(l, w)
 	}
 	if l.integerKeyField != nil {
 		hashIntegers(hashes, l.integerKeyField, in)
@@ -140,13 +140,13 @@ func preAggregateBatch[K comparable, V, A any](l *liftedCombiner[K, V, A], w mod
 			hashes[i] = l.hash(&kvs[i].Key)
 		}
 	}
-	backend.GuessEntries(&c.keys, hashes, entries)
+	backend.FindLikelyEntries(&c.keys, hashes, entries)
 	for i, j := range entries {
 		kv := &kvs[i]
 		if int(j) >= len(c.accumulators) || *c.keys.At(j) != kv.Key {
 			in.At = first + i
 			fresh := false
-			if j, fresh = c.keys.Place(hashes[i], &kv.Key); fresh {
+			if j, fresh = c.keys.FindOrInsert(hashes[i], &kv.Key); fresh {
 				l.accumulatorCount++
 				c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
 			}
@@ -171,9 +171,9 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	}
 	c := l.current
 	if c == nil || c.window != w {
-		c = liftWindowOf(l, w)
+		c = liftedWindowOf(l, w)
 	}
-	i, fresh := c.keys.Place(hash, &kv.Key)
+	i, fresh := c.keys.FindOrInsert(hash, &kv.Key)
 	if fresh {
 		l.accumulatorCount++
 		c.accumulators = append(c.accumulators, liftedAccumulator[A]{acc: l.adder.New()})
@@ -186,7 +186,7 @@ func preAggregateElement[K comparable, V, A any](l *liftedCombiner[K, V, A], w m
 	}
 }
 
-func liftWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window) *liftWindow[K, A] {
+func liftedWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Window) *liftedWindow[K, A] {
 	for _, o := range l.open {
 		if o.window == w {
 			l.current = o
@@ -196,11 +196,11 @@ func liftWindowOf[K comparable, V, A any](l *liftedCombiner[K, V, A], w model.Wi
 	if len(l.open) >= maxLiftedWindows {
 		flushLiftedWindows(l, model.MaxTimestamp)
 	}
-	var o *liftWindow[K, A]
+	var o *liftedWindow[K, A]
 	if n := len(l.free); n > 0 {
 		o, l.free = l.free[n-1], l.free[:n-1]
 	} else {
-		o = &liftWindow[K, A]{}
+		o = &liftedWindow[K, A]{}
 	}
 	o.window = w
 	l.open = append(l.open, o)

@@ -75,7 +75,7 @@ func reminding(t *testing.T) *Exchange {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewKeyed(&KeyedSpec[int, int]{Hash: hashInt, Layout: layout, Calls: func(_ *Op, _ [][]any, s binding.Scope) KeyedCalls[int, int] {
+	return NewKeyedExchange(&KeyedSpec[int, int]{Hash: hashInt, Layout: layout, Calls: func(_ *Op, _ [][]any, s binding.Scope) KeyedCalls[int, int] {
 		return KeyedCalls[int, int]{
 			Process: func(m *model.Meta, e *KeyedElement[int, int]) error {
 				timer.SetWithOutput(s, m.Timestamp.Add(time.Hour), m.Timestamp)

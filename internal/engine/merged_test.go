@@ -43,7 +43,7 @@ func mergingIn(store *backend.Store, w *model.Windowing) *merging {
 		}
 		m.said = append(m.said, fmt.Sprintf("%s[%d,%d) %s%s", sign, at.Window.Start, at.Window.End, what, last))
 	}
-	fold := &backend.Fold[string]{
+	fold := &backend.AccumulatorOps[string]{
 		Init:  func(into *string) { *into = "" },
 		Merge: func(into, from *string) { *into = sortedRunes(*into + *from) },
 	}
@@ -54,10 +54,10 @@ func mergingIn(store *backend.Store, w *model.Windowing) *merging {
 // sayer returns a firer that reports the contents of the accumulator.
 func sayer(say func(at *model.Meta, what string)) paneEmitter {
 	return paneEmitter{
-		fire: func(at *model.Meta, _ backend.Keys, _ backend.Entry, accs backend.Folds, a backend.Entry) {
+		fire: func(at *model.Meta, _ backend.Keys, _ backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) {
 			say(at, *accs.Value(a).(*string))
 		},
-		buildPane: func(_ backend.Keys, _ backend.Entry, accs backend.Folds, a backend.Entry) any {
+		buildPane: func(_ backend.Keys, _ backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) any {
 			pane := *accs.Value(a).(*string)
 			return &pane
 		},
@@ -76,7 +76,7 @@ func sortedRunes(s string) string {
 func (m *merging) add(what string, n int64, at model.Timestamp) {
 	w := m.strategy.Windows.AssignWindows(nil, at)[0]
 	key := 0
-	k, fresh := m.keys.Keys.(*backend.Index[int]).Place(0, &key)
+	k, fresh := m.keys.Keys.(*backend.Index[int]).FindOrInsert(0, &key)
 	o, _ := m.admitElement(w, k, m.keys.Prepare(k, fresh), n, at)
 	if o == nil {
 		return

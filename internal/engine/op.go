@@ -40,10 +40,10 @@ type Op struct {
 	processBatch    func(*Elements) // nil if the op accepts only single elements or forwards batches
 	forwardsBatches bool            // see ForwardBatches
 	unpacksBatches  bool            // see AcceptBatches
-	collector       *collector      // see CollectOutput; may be nil
+	collector       *outputBatcher  // see CollectOutput; may be nil
 
-	gate     *Gate           // nil until it is requested
-	withheld []WithheldDelta // see CountWithheld
+	gate     *QuarantineGate // nil until it is requested
+	withheld []WithheldDelta // see CountPendingRetractions
 }
 
 // Counts holds an operator's element counters. An element in several windows is on time if any of them has not
@@ -91,8 +91,8 @@ func (o *Op) Context() context.Context { return o.task.cfg.Context }
 // Instance returns the task's index and the parallelism of its stage.
 func (o *Op) Instance() (index, count int) { return o.task.cfg.Index, o.task.cfg.Of }
 
-// Owner returns the index of the task that owns keys with the given hash.
-func (o *Op) Owner(hash uint64) int {
+// OwnerTaskOf returns the index of the task that owns keys with the given hash.
+func (o *Op) OwnerTaskOf(hash uint64) int {
 	groups := o.task.cfg.KeyGroups
 	return backend.OwnerOfGroup(backend.KeyGroup(hash, groups), groups, o.task.cfg.Of)
 }
@@ -126,8 +126,8 @@ func (o *Op) OnPrepare(shard sink.Shard, f func() ([]byte, error)) { o.shard, o.
 
 // Fail fails the task with an error that user code returned for element v. Only the first error is kept.
 func (o *Op) Fail(m *model.Meta, v any, err error) {
-	o.collector.flush()    // an earlier element may fail downstream
-	if !o.LookupFailed() { // a failed side input lookup is the root cause and takes precedence
+	o.collector.flush()             // an earlier element may fail downstream
+	if !o.SideInputLookupFailed() { // a failed side input lookup is the root cause and takes precedence
 		o.task.err = o.userError(m, v, err)
 	}
 }
@@ -227,8 +227,8 @@ func (o *Op) userError(m *model.Meta, v any, err error) *model.UserError {
 	return e
 }
 
-// pointee returns the value that p points to, or p itself if p exposes a key.
-func pointee(p any) any {
+// dereference returns the value that p points to, or p itself if p exposes a key.
+func dereference(p any) any {
 	switch p.(type) {
 	case interface{ AnyKey() any }, keyedElement:
 		return p

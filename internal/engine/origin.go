@@ -45,7 +45,7 @@ func (t *Task) setOrigin(group int) { t.originOverride = group + 1 }
 
 func (t *Task) clearOrigin() { t.originOverride = 0 }
 
-func (c *Config) firstGroup() int {
+func (c *Config) firstKeyGroup() int {
 	if first, end := backend.OwnedGroups(c.KeyGroups, c.Index, c.Of); first < end {
 		return first
 	}

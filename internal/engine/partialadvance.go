@@ -116,8 +116,8 @@ func (t *Task) RestorePartialAdvance(groups []PartialAdvance, watermark, out, no
 	}
 }
 
-// advanceOfOwnedGroups returns a PartialAdvance in which all of the task's key groups have completed the work due before at.
-func (o *Op) advanceOfOwnedGroups(at model.Timestamp) PartialAdvance {
+// partialAdvanceForAllKeyGroups returns a PartialAdvance in which all of the task's key groups have completed the work due before at.
+func (o *Op) partialAdvanceForAllKeyGroups(at model.Timestamp) PartialAdvance {
 	c := &o.task.cfg
 	first, end := backend.OwnedGroups(c.KeyGroups, c.Index, c.Of)
 	return PartialAdvance{First: first, Fired: first, End: end, At: at}

@@ -138,8 +138,8 @@ func (o *Op) shouldPause() bool {
 	return t.pause.paused
 }
 
-// addWork counts n due keys in addition to those counted by shouldPause.
-func (o *Op) addWork(n int) { o.task.pause.work += n }
+// countDueKeys counts n due keys in addition to those counted by shouldPause.
+func (o *Op) countDueKeys(n int) { o.task.pause.work += n }
 
 // workLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input
 // has ended, because the runner may then inject a barrier at any time.

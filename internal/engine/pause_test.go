@@ -30,7 +30,7 @@ func (d *diarist) Advance(_ int, watermark model.Timestamp) {
 func TestTaskPausedAtABarrierProcessesEachBufferedMessageOnce(t *testing.T) {
 	store := backend.NewStore(nil, 1, 0, 1)
 	store.EnableSpilling(&backend.SpillConfig{Bytes: 1, Resident: 100})
-	stage := &plan.Stage{Head: &model.Node{}, Feeds: make([]plan.Feed, 2)}
+	stage := &plan.Stage{Head: &model.Node{}, Feeds: make([]plan.StageInput, 2)}
 	task := &Task{cfg: Config{Stage: stage, Store: store}, in: newInputChannels(stage, 1, false), pools: []Pool{new(sync.Pool)}}
 	d := &diarist{op: task.op(stage.Head)}
 	task.receiver = d

@@ -23,10 +23,10 @@ type PoisonFilter interface {
 	Armed() bool
 }
 
-// A Ledger remembers quarantined elements until their retractions arrive, and withholds those too. Otherwise downstream
+// A QuarantineLedger remembers quarantined elements until their retractions arrive, and withholds those too. Otherwise downstream
 // transforms would retract a result that they never received. It applies without a [PoisonFilter] as well, because a
 // retraction may arrive long after the code was fixed.
-type Ledger interface {
+type QuarantineLedger interface {
 	// Add records that op has quarantined the element with this digest.
 	Add(op *Op, m *model.Meta, digest string)
 	// Filter wraps emit, which takes the input of op.
@@ -70,9 +70,9 @@ func (t *Task) FailedElement() *FailedElement { return t.poison.failed }
 func (o *Op) QuarantineEnabled() bool { return o.task.cfg.PoisonFilter != nil }
 
 // WithPoisonFilter wraps emit, which processes o's first input, in the runner's poison filter.
-func (o *Op) WithPoisonFilter(emit any) any { return o.withPortFilter(0, emit) }
+func (o *Op) WithPoisonFilter(emit any) any { return o.withPoisonFilterForPort(0, emit) }
 
-func (o *Op) withPortFilter(port int, emit any) any {
+func (o *Op) withPoisonFilterForPort(port int, emit any) any {
 	if port > 0 {
 		return emit
 	}
@@ -184,9 +184,9 @@ func reconstructKV(row reflect.Value, typ reflect.Type, at *model.Timestamp) (no
 	return kv
 }
 
-// readFrom reads up to limit elements. While a poison filter is active, it reads one at a time to determine each
+// readFromSplit reads up to limit elements. While a poison filter is active, it reads one at a time to determine each
 // element's position. No watermark is emitted in between, so lateness is unaffected.
-func (t *Task) readFrom(r *openSplit, limit int) (st source.Status, err error) {
+func (t *Task) readFromSplit(r *openSplit, limit int) (st source.Status, err error) {
 	if t.cfg.PoisonFilter == nil || !t.cfg.PoisonFilter.Armed() {
 		return r.Poll(t.cfg.Context, limit)
 	}

@@ -52,7 +52,7 @@ func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 		return nil
 	}
 	entries := l.entries[:l.rows]
-	backend.GuessEntries(t.Keys, l.hashes[:], entries)
+	backend.FindLikelyEntries(t.Keys, l.hashes[:], entries)
 	l.checksum = backend.PrefetchKeys(t.Keys, entries)
 	return entries
 }
@@ -93,7 +93,7 @@ func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
 	if l.nonResident = append(l.nonResident[:0], l.hashes[:l.rows]...); t == nil || !t.HasSpilledKeys() {
 		return
 	}
-	backend.GuessEntries(t.Keys, l.nonResident, l.entries[:l.rows])
+	backend.FindLikelyEntries(t.Keys, l.nonResident, l.entries[:l.rows])
 	n := 0
 	for i, hash := range l.nonResident {
 		if l.nonResident[n] = hash; l.entries[i] == 0 {

@@ -13,8 +13,8 @@ import (
 // This file maintains the latest result of each key for interactive queries. The transform calls no user code and
 // emits nothing, so its steps are short and the runner can serve queries between them.
 
-// A Publication is the type-erased description of a queryable table. Keys are passed as pointers.
-type Publication struct {
+// A QueryableTableInfo is the type-erased description of a queryable table. Keys are passed as pointers.
+type QueryableTableInfo struct {
 	Table        string
 	Keys, Values *coder.Untyped
 	Compare      func(a, b any) int
@@ -24,15 +24,15 @@ type Publication struct {
 	ExpiresAfter time.Duration
 }
 
-// PublicationOf returns the table that n publishes, or nil.
-func PublicationOf(n *model.Node) *Publication {
+// QueryableTableInfoOf returns the table that n publishes, or nil.
+func QueryableTableInfoOf(n *model.Node) *QueryableTableInfo {
 	return exchangeOf(n).publication
 }
 
-// NewPublish returns the exchange for a queryable table. Elements are shuffled as for a stateful DoFn.
+// NewQueryableTableExchange returns the exchange for a queryable table. Elements are shuffled as for a stateful DoFn.
 //
 //go:noinline
-func NewPublish[K comparable, V any](p *Publication, hash func(*K) uint64) *Exchange {
+func NewQueryableTableExchange[K comparable, V any](p *QueryableTableInfo, hash func(*K) uint64) *Exchange {
 	return &Exchange{
 		sender:      func(op *Op, port int) any { return keyedSender[K, V](op, port, hash) },
 		receiver:    func(op *Op, _ [][]any) Receiver { return publishReceiver[K, V](op, p, hash) },
@@ -54,7 +54,7 @@ type publishedResult[V any] struct {
 	Window    model.Window
 }
 
-func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) uint64) Receiver {
+func publishReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash func(*K) uint64) Receiver {
 	keys, rows, stored := new(backend.Index[K]), backend.NewSlab[publishedRow[V]](nil), backend.NewSlab[publishedRow[V]](nil)
 	table := newQueryableTable(op, s, keys, rows, reflect.TypeFor[publishedRow[V]]())
 	table.order.compare = func(a, b backend.Entry) int { return s.Compare(keys.At(a), keys.At(b)) }
@@ -74,7 +74,7 @@ func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) 
 			}
 			e := &elements[j]
 			op.Enter(&e.Meta, e)
-			i, fresh := keys.Place(e.Hash, &e.Key)
+			i, fresh := keys.FindOrInsert(e.Hash, &e.Key)
 			known, result := table.table.Prepare(i, fresh), publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
 			switch retraction := e.Meta.Pane.Retraction; {
 			case retraction && known:
@@ -85,7 +85,7 @@ func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) 
 			case retraction:
 				table.table.Remove(i)
 			case known:
-				rows.At(i).put(&result, e.Meta.Pane.Timing != model.Unknown, retractions)
+				rows.At(i).addResult(&result, e.Meta.Pane.Timing != model.Unknown, retractions)
 			default:
 				rows.At(i).Latest = result
 				table.order.insert(i)
@@ -96,9 +96,9 @@ func publishReceiver[K comparable, V any](op *Op, s *Publication, hash func(*K) 
 	return table
 }
 
-// put adds a result. A later window supersedes an earlier one. Within a window, a pane always supersedes the
+// addResult adds a result. A later window supersedes an earlier one. Within a window, a pane always supersedes the
 // previous result, and any other element does so unless its timestamp is earlier.
-func (r *publishedRow[V]) put(result *publishedResult[V], pane, retractions bool) {
+func (r *publishedRow[V]) addResult(result *publishedResult[V], pane, retractions bool) {
 	switch end := r.Latest.Window.End; {
 	case result.Window.End < end:
 	case result.Window.End > end:
@@ -142,7 +142,7 @@ func (r *publishedRow[V]) findRetracted(m *model.Meta, values *encodingComparer)
 			case values.matchesTarget(&result.Value):
 				return i
 			case byTimestamp:
-				if n := Similarity(values.candidate, values.target); n > most {
+				if n := CommonPrefixSuffixLen(values.candidate, values.target); n > most {
 					best, most = i, n
 				}
 			}

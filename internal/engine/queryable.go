@@ -20,11 +20,11 @@ type Row struct {
 	Window     model.Window
 }
 
-// A QueryableTable holds one task's rows of a published table. It is the Receiver of [NewPublish]. Its exported
+// A QueryableTable holds one task's rows of a published table. It is the Receiver of [NewQueryableTableExchange]. Its exported
 // query methods are read-only; a runner may call them between steps and after Close.
 type QueryableTable struct {
 	op          *Op
-	publication *Publication
+	publication *QueryableTableInfo
 	table       *backend.Table
 	order       sortedEntries  // in-memory entries in key order
 	spilledRow  backend.Values // scratch space for a row read from the spill store
@@ -38,7 +38,7 @@ type QueryableTable struct {
 	row     func(key any, of backend.Values, i backend.Entry) Row
 }
 
-func newQueryableTable(op *Op, publication *Publication, keys backend.Keys, rows backend.Values, row reflect.Type) *QueryableTable {
+func newQueryableTable(op *Op, publication *QueryableTableInfo, keys backend.Keys, rows backend.Values, row reflect.Type) *QueryableTable {
 	s := &QueryableTable{op: op, publication: publication, watermark: model.MinTimestamp, expiryClock: model.MinTimestamp}
 	takes := backend.EntrySize{Memory: int(row.Size()) + 8, Encoded: 26} // memory includes the sort index; the encoding includes the timestamps
 	s.table = backend.OpenOrdered(op.store(), op.declareState("rows", backend.PlainCodec(row)), keys, rows, s, takes, publication.Rank)
@@ -79,7 +79,7 @@ func (s *QueryableTable) get(key any) (row Row, found bool, err error) {
 // A KeyRange starts after the keys for which Before is true and ends at the first key for which Within is false.
 type KeyRange struct {
 	Before, Within func(key any) bool
-	// From is the start of the range as an encoded sort key ([Publication.Rank]). It is greater than the sort key of every
+	// From is the start of the range as an encoded sort key ([QueryableTableInfo.Rank]). It is greater than the sort key of every
 	// key for which Before is true, and not greater than that of any other key.
 	From []byte
 }
@@ -154,16 +154,16 @@ func (s *QueryableTable) mergeSpilledRows(rows []Row, keys []any, n int) ([]Row,
 // Watermark returns the input watermark. The rows reflect all on-time results before it.
 func (s *QueryableTable) Watermark() model.Timestamp { return s.watermark }
 
-// DueAt implements [backend.Pager]. Rows have no timers, so they are never due.
+// DueAt implements [backend.SpillListener]. Rows have no timers, so they are never due.
 func (*QueryableTable) DueAt(backend.Entry) backend.DueTimes { return backend.NotDue }
 
-// PageIn implements [backend.Pager]. It adds a reloaded row to the in-memory sort order.
+// PageIn implements [backend.SpillListener]. It adds a reloaded row to the in-memory sort order.
 func (s *QueryableTable) PageIn(i backend.Entry) { s.order.insert(i) }
 
-// PageOut implements [backend.Pager]. It is called for a row that is being evicted.
+// PageOut implements [backend.SpillListener]. It is called for a row that is being evicted.
 func (s *QueryableTable) PageOut(i backend.Entry) { s.order.remove(i) }
 
-// PagedOut implements [backend.Pager]. It is called after rows have been evicted.
+// PagedOut implements [backend.SpillListener]. It is called after rows have been evicted.
 func (*QueryableTable) PagedOut() {}
 
 // prefetch loads the compressed rows for upcoming elements into the CPU caches.

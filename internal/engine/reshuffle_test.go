@@ -18,8 +18,8 @@ type shuffling struct {
 func newShuffling(w model.Windowing) *shuffling {
 	n := &model.Node{Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &w}}}
 	from, to := &plan.Stage{}, &plan.Stage{ID: 1}
-	from.Tails = []plan.Tail{{Node: n, To: to}}
-	to.Feeds = []plan.Feed{{From: from}}
+	from.Tails = []plan.StageOutput{{Node: n, To: to}}
+	to.Feeds = []plan.StageInput{{From: from}}
 	t := &Task{cfg: Config{
 		Context: context.Background(), Stage: from, Of: 3, KeyGroups: 3, BatchSize: 1024, Store: nil,
 		Pool: func(*model.Node, int) Pool { return noPool{} },

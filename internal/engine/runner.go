@@ -101,7 +101,7 @@ type Config struct {
 	// PoisonFilter, if set, enables quarantine of poison elements.
 	PoisonFilter PoisonFilter
 	// Ledger, if set, withholds the retractions of quarantined elements. Without one, inputs with retractions are exempt from quarantine.
-	Ledger Ledger
+	Ledger QuarantineLedger
 }
 
 // An Event is a point within a step that the runner can observe.

@@ -56,8 +56,8 @@ func (f frameCodec) currentDecoders() frameDecoders {
 }
 
 func (f frameCodec) decodersForHistory(history []*schema.Schema, u *schema.Upgrade) (r frameDecoders, err error) {
-	if r.value, err = f.value.From(history, backend.ValuePart, u, ""); err == nil {
-		r.frame, err = f.frame.From(history, backend.FramePart, u, "")
+	if r.value, err = f.value.From(history, backend.ValueSchemaOf, u, ""); err == nil {
+		r.frame, err = f.frame.From(history, backend.FrameSchemaOf, u, "")
 	}
 	return r, err
 }
@@ -105,8 +105,8 @@ func (r frameDecoders) decodeFiredWindow(src []byte, values backend.Values, i ba
 // rebuildAfterRestore rebuilds the queues from the loaded state, given the checkpoint's watermark.
 func (g *alignedWindowOp) rebuildAfterRestore(watermark, _ model.Timestamp) {
 	g.watermark = watermark
-	g.unfiredSlices.EachSaved(g.scheduleWindowsOf)
-	g.firedWindows.EachSaved(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
+	g.unfiredSlices.EachCheckpointed(g.scheduleWindowsOf)
+	g.firedWindows.EachCheckpointed(func(w model.Window) { g.expiring.add(g.strategy.Expiry(w), w) })
 }
 
 // savedWindow is the stored form of an openWindow, excluding its accumulator. appendFrame and read must match its
@@ -268,11 +268,11 @@ func (f triggerOpCodec) restoreWindow(w *savedWindow, o *openWindow, read paneDe
 	o.eventWakeup = min(w.Wake, expiry)
 	f.g.setNextEvaluationTime(o, min(w.Next, expiry))
 	if w.Panes > 0 {
-		f.g.windows.ensureMutableExtra(o)
+		f.g.windows.ensureMutableFiringState(o)
 		o.closed = w.Closed
 		o.panes, o.nonEarlyPanes = w.Panes, w.Settled
 	}
-	if f.g.windows.needsExtra {
+	if f.g.windows.needsFiringState {
 		o.netCount, o.processingWakeup, o.watermarkHold = w.Net, w.WakeNow, w.Held
 		if w.Fresh > 0 {
 			o.paneTime = w.At
@@ -311,7 +311,7 @@ func (g *triggerOp) restoreTriggerState(w *savedWindow, o *openWindow) {
 	}
 	o.eventWakeup = model.MinTimestamp
 	g.setNextEvaluationTime(o, model.MinTimestamp)
-	if g.windows.needsExtra {
+	if g.windows.needsFiringState {
 		o.processingWakeup = model.MinTimestamp
 	}
 }

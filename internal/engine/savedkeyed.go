@@ -54,7 +54,7 @@ func (g *keyedOp) appendOpenWindow(dst []byte, n backend.Entry, columns bool) (_
 	dst = appendLen(appendWindow(dst, w.window), len(slots))
 	for i, slot := range slots {
 		at := len(dst)
-		if dst = append(dst, 0); slot == nil || !columns && g.layout.Specs[i].InPieces() {
+		if dst = append(dst, 0); slot == nil || !columns && g.layout.Specs[i].SupportsPieces() {
 			continue
 		}
 		if dst, err = g.layout.Specs[i].Append(dst, slot); err != nil {
@@ -62,7 +62,7 @@ func (g *keyedOp) appendOpenWindow(dst []byte, n backend.Entry, columns bool) (_
 		}
 		dst = writeBytesLength(dst, at)
 	}
-	r := w.readExtra()
+	r := w.readTimersAndTTLs()
 	for c := range r.timers {
 		dst = appendTimers(dst, r.timers[c].items)
 	}
@@ -128,7 +128,7 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 	g.setWakeup(w, backend.ProcessingTime, s.Wake[backend.ProcessingTime], 0)
 	g.unstoredWindow = 0
 	if s.Horizon != never {
-		g.mutableExtra(w).horizon = s.Horizon
+		g.mutableTimersAndTTLs(w).horizon = s.Horizon
 	}
 	for c, at := range s.Expires {
 		g.scheduleTTLExpiry(w, c, at)
@@ -149,7 +149,7 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 			if t.Holds {
 				set.hold = 1 // placeholder until PageIn queues the hold
 			}
-			g.mutableExtra(w).timers[c].set(set)
+			g.mutableTimersAndTTLs(w).timers[c].set(set)
 		}
 	}
 	return w.number, nil
@@ -189,12 +189,12 @@ func (g *keyedOp) rebuildAfterRestore(watermark, now model.Timestamp) {
 	})
 }
 
-// PageIn implements [backend.Pager]. It queues the wakeups and watermark holds of a reloaded key.
+// PageIn implements [backend.SpillListener]. It queues the wakeups and watermark holds of a reloaded key.
 func (g *keyedOp) PageIn(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		w := g.windows.at(n)
 		g.openWindowCount++
-		timers := &w.readExtra().timers
+		timers := &w.readTimersAndTTLs().timers
 		for c := range timers {
 			if at := w.nextWakeup(c); at < never {
 				g.setWakeup(w, c, at, g.due[c].add(at, w.window, k))

@@ -68,8 +68,8 @@ func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 			t.releasedUntil = p.Released[i]
 		}
 	}
-	s.waiting.EachSaved(func(c *backend.TaskCell) {
-		g := s.waitingGroupOf(c.Window(), func(t *sideTable, _ int) model.Window { return t.sideWindowFor(c.Window()) })
+	s.waiting.EachCheckpointed(func(c *backend.TaskCell) {
+		g := s.blockedWindowOf(c.Window(), func(t *sideTable, _ int) model.Window { return t.sideWindowFor(c.Window()) })
 		g.recordArrival(c, s.cellOps.len(c.V))
 		s.hold = min(s.hold, *s.cellOps.earliest(c.V))
 		s.op.Counts.Waiting += int64(s.cellOps.len(c.V))
@@ -110,7 +110,7 @@ func (t *sideTable) currentWatermark() model.Timestamp { return t.watermark }
 // checkpoint. It queues the windows that were loaded.
 func (t *sideTable) rebuildAfterRestore(watermark, main model.Timestamp) {
 	t.watermark, t.mainWatermark = watermark, main
-	t.cells.EachSaved(func(c *backend.TaskCell) { t.expiring.add(c.Window().End.Add(t.lateness), c.Window()) })
+	t.cells.EachCheckpointed(func(c *backend.TaskCell) { t.expiring.add(c.Window().End.Add(t.lateness), c.Window()) })
 }
 
 func (l *SideList[E]) each(from, to int, visit func(v any, pane int64)) int {

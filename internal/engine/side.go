@@ -27,8 +27,8 @@ type sideInputOp struct {
 	cellOps            waitingCellOps
 	waiting            *backend.TaskCells // a waitingCell per main input window
 	progress           *backend.TaskCells // a sideProgress in the global window
-	groups             []*waitingGroup    // ordered by arrival of their first element
-	byWindow           map[model.Window]*waitingGroup
+	groups             []*blockedWindow   // ordered by arrival of their first element
+	byWindow           map[model.Window]*blockedWindow
 	hold               model.Timestamp // earliest timestamp of a buffered element
 	groupsCreated      uint64          // number of groups created
 	loadChecked        bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
@@ -48,7 +48,7 @@ func newSideInputOp(op *Op, inputs []*SideInput, kind waitingCellOps) *sideInput
 		watermark: model.MinTimestamp,
 		cellOps:   kind,
 		hold:      model.MaxTimestamp,
-		byWindow:  map[model.Window]*waitingGroup{},
+		byWindow:  map[model.Window]*blockedWindow{},
 	}
 	s.waiting = openTaskCells(op, "waiting", kind.codec, backend.TaskKind{New: kind.empty, Merge: kind.merge})
 	s.progress = openTaskCells(op, "watermarks", backend.PlainCodec(reflect.TypeFor[sideProgress]()), backend.TaskKind{
@@ -70,8 +70,8 @@ const (
 	dispositionDrop
 )
 
-// A waitingGroup is a main input window with buffered elements, and the side input windows that they wait for.
-type waitingGroup struct {
+// A blockedWindow is a main input window with buffered elements, and the side input windows that they wait for.
+type blockedWindow struct {
 	window model.Window
 	number uint64 // increases with creation order
 	sides  []model.Window
@@ -82,7 +82,7 @@ type waitingGroup struct {
 
 type arrivalSpan struct{ cell, n int }
 
-func (g *waitingGroup) recordArrival(c *backend.TaskCell, n int) {
+func (g *blockedWindow) recordArrival(c *backend.TaskCell, n int) {
 	last := len(g.order) - 1
 	if last >= 0 && g.cells[g.order[last].cell] == c {
 		g.order[last].n += n
@@ -148,8 +148,8 @@ func (s *sideInputOp) droppedMeta(m *model.Meta) *model.Meta {
 
 // bufferFor returns the waitingCell to which the caller must append an element being buffered.
 func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
-	cell, _ := s.waiting.Of(m.Window, s.op.Origin())
-	s.waitingGroupOf(m.Window, func(_ *sideTable, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
+	cell, _ := s.waiting.WindowInGroup(m.Window, s.op.Origin())
+	s.blockedWindowOf(m.Window, func(_ *sideTable, i int) model.Window { return s.windows[i] }).recordArrival(cell, 1)
 	if earliest := s.cellOps.earliest(cell.V); m.Timestamp < *earliest {
 		*earliest = m.Timestamp
 		s.hold = min(s.hold, m.Timestamp)
@@ -158,13 +158,13 @@ func (s *sideInputOp) bufferFor(m *model.Meta) (waiting any) {
 	return cell.V
 }
 
-// waitingGroupOf returns the waitingGroup of w, creating it if necessary. The side function returns the matching window
+// blockedWindowOf returns the blockedWindow of w, creating it if necessary. The side function returns the matching window
 // of a side input.
-func (s *sideInputOp) waitingGroupOf(w model.Window, side func(t *sideTable, i int) model.Window) *waitingGroup {
+func (s *sideInputOp) blockedWindowOf(w model.Window, side func(t *sideTable, i int) model.Window) *blockedWindow {
 	g := s.byWindow[w]
 	if g == nil {
 		s.groupsCreated++
-		g = &waitingGroup{window: w, number: s.groupsCreated}
+		g = &blockedWindow{window: w, number: s.groupsCreated}
 		for i, t := range s.tables {
 			g.sides = append(g.sides, side(t, i))
 			t.pin(g.sides[i])
@@ -178,13 +178,13 @@ func (s *sideInputOp) waitingGroupOf(w model.Window, side func(t *sideTable, i i
 func (s *sideInputOp) releaseReadyElements() {
 	s.dispositionCached = false
 	if s.readinessChanged() {
-		s.processReady()
+		s.processReadyWindows()
 	}
 	s.publishProgress()
 	s.evictExcess()
 }
 
-func (s *sideInputOp) processReady() {
+func (s *sideInputOp) processReadyWindows() {
 	kept := s.groups[:0]
 	hold := model.MaxTimestamp
 	for _, g := range s.groups {
@@ -198,7 +198,7 @@ func (s *sideInputOp) processReady() {
 			}
 			continue
 		}
-		s.processGroup(g)
+		s.processBlockedWindow(g)
 	}
 	clear(s.groups[len(kept):])
 	s.groups, s.hold = kept, hold
@@ -229,8 +229,8 @@ func (s *sideInputOp) areWindowsReady(windows []model.Window) bool {
 // resumeBatchSize is the number of buffered elements processed between evictions.
 const resumeBatchSize = 1024
 
-// processGroup processes the buffered elements of g.
-func (s *sideInputOp) processGroup(g *waitingGroup) {
+// processBlockedWindow processes the buffered elements of g.
+func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 	s.loadView(g.sides)
 	back := s.op.Node.Inputs[0].Windowing.Retractions
 	if back { // emit one update, because the intermediate states were never visible downstream

@@ -47,7 +47,7 @@ func equalByEncoding(op *Op, valueCoder *coder.Untyped) EqualFunc {
 	}
 }
 
-func withoutValue[V any](same EqualFunc, values []V, v *V) []V {
+func removeEqualValue[V any](same EqualFunc, values []V, v *V) []V {
 	for i := range values {
 		if same(&values[i], v) {
 			// Copy, because user code may still hold the old slice.
@@ -71,7 +71,7 @@ func NewSideList[E any](same EqualFunc) *SideList[E] { return &SideList[E]{equal
 func (l *SideList[E]) Values() []E { return slices.Clip(l.values) }
 
 func (l *SideList[E]) add(v any, _ int64) { l.values = append(l.values, *v.(*E)) }
-func (l *SideList[E]) remove(v any)       { l.values = withoutValue(l.equal, l.values, v.(*E)) }
+func (l *SideList[E]) remove(v any)       { l.values = removeEqualValue(l.equal, l.values, v.(*E)) }
 
 // singleValue holds a value that should be unique. It keeps duplicates so that they can be reported or retracted.
 type singleValue[V any] struct {
@@ -99,7 +99,7 @@ func (s *singleValue[V]) remove(v *V, same EqualFunc) {
 	switch {
 	case s.n == 0:
 	case !same(&s.v, v):
-		s.duplicates = withoutValue(same, s.duplicates, v)
+		s.duplicates = removeEqualValue(same, s.duplicates, v)
 		s.n = 1 + len(s.duplicates)
 	case s.n == 1:
 		*s = singleValue[V]{}
@@ -207,9 +207,9 @@ func (m *SideMap[K, V]) All() iter.Seq2[K, V] {
 	}
 }
 
-// Ambiguous returns a key that has more than one value, and its value count, or n == 0 if there is no such key. Such
+// FindDuplicateKey returns a key that has more than one value, and its value count, or n == 0 if there is no such key. Such
 // keys are never evicted.
-func (m *SideMap[K, V]) Ambiguous() (k K, n int) {
+func (m *SideMap[K, V]) FindDuplicateKey() (k K, n int) {
 	if m.duplicateCount > 0 {
 		for i := range m.keyed.entries {
 			if e := &m.keyed.entries[i]; e.c.n > 1 {
@@ -355,7 +355,7 @@ func (m *SideMultimap[K, V]) remove(v any) {
 		return
 	}
 	c := &m.keyed.entries[i].c
-	if c.values = withoutValue(m.equal, c.values, &kv.Value); len(c.values) == 0 {
+	if c.values = removeEqualValue(m.equal, c.values, &kv.Value); len(c.values) == 0 {
 		m.keyed.tracker.RecordDeletion(i, &kv.Key)
 		m.keyed.delete(i)
 		return

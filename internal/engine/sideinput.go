@@ -81,7 +81,7 @@ type sideInputBroadcaster struct {
 
 func newSideInputBroadcaster(op *Op, port int) *sideInputBroadcaster {
 	b := &sideInputBroadcaster{op: op, out: newExchangeOutput[sideRow](op, port)}
-	op.OnUpdate(b.flushRetractions)
+	op.OnUpdateEnd(b.flushRetractions)
 	b.out.writer.beforeWatermark = func(model.Timestamp) { b.flushRetractions() }
 	return b
 }
@@ -186,7 +186,7 @@ func (in *SideInput) newTable(op *Op, port int) *sideTable {
 		earliestAwaitedEnd: model.MaxTimestamp,
 		peerProgress:       model.MinTimestamp,
 	}
-	t.openCells(port)
+	t.openState(port)
 	t.emptyContents = t.newContents()
 	return t
 }
@@ -225,7 +225,7 @@ func (t *sideTable) applyElement(m *model.Meta, v any) {
 		return
 	}
 	if !t.byKey && (t.in.Whole || !t.in.Appends || m.Pane.Retraction) {
-		c.tracker.Rewrite()
+		c.tracker.RequireFullRewrite()
 	}
 	switch {
 	case t.in.Whole:

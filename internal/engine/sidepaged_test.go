@@ -130,7 +130,7 @@ func TestAnUpdateDoesNotEndAfterAKeyCouldNotBeRead(t *testing.T) {
 	s := filled(t, 5, 0)
 	s.disk.Fails = errors.New("the disk is gone")
 	op := s.tasks[0].op
-	op.OnUpdate(func() { t.Error("the update has ended") })
+	op.OnUpdateEnd(func() { t.Error("the update has ended") })
 	op.BeginUpdate(0)
 	byKey, _, _ := viewsOf(s.tasks[0])
 	byKey.Get(1)
@@ -151,7 +151,7 @@ func TestALookupInAnotherGoroutineLeavesTheErrorToTheTask(t *testing.T) {
 	if lookups.Wait(); during || op.Failed() {
 		t.Error("another goroutine has written the task's error")
 	}
-	if !op.LookupFailed() || !errors.Is(op.task.err, s.disk.Fails) {
+	if !op.SideInputLookupFailed() || !errors.Is(op.task.err, s.disk.Fails) {
 		t.Errorf("the task goes on: %v", op.task.err)
 	}
 }
@@ -162,8 +162,8 @@ func TestTaskSeesConcurrentLookupErrorWhileEmitting(t *testing.T) {
 	byKey, _, _ := viewsOf(s.tasks[0])
 	var lookup sync.WaitGroup
 	lookup.Go(func() { byKey.Get(1) })
-	s.tasks[0].op.LookupFailed() // for the race detector
-	if lookup.Wait(); !s.tasks[0].op.LookupFailed() {
+	s.tasks[0].op.SideInputLookupFailed() // for the race detector
+	if lookup.Wait(); !s.tasks[0].op.SideInputLookupFailed() {
 		t.Error("the task goes on")
 	}
 }

@@ -12,14 +12,14 @@ import (
 // it, because other tasks may lag or have buffered elements. Saved maps and multimaps can spill and so exceed
 // memory.
 
-// openCells opens the state of the side input at the given port.
-func (t *sideTable) openCells(port int) {
+// openState opens the state of the side input at the given port.
+func (t *sideTable) openState(port int) {
 	op, in := t.op, t.in
 	how := backend.SharedKind{Freezes: t.publishProgress, Single: in.Single, RowBytes: int(in.element.Size())}
 	if t.byKey = in.Keyed && !in.Whole; t.byKey { // a whole pane changes all keys
 		how.Key = in.element.Field(0).Type
 	}
-	t.cells = backend.OpenShared(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
+	t.cells = backend.OpenBroadcastState(op.store(), op.declareState(fmt.Sprintf("side input %d", port), t.codec()), backend.TaskKind{
 		New:        func() any { return &sideWindowState{contents: t.newContents(), table: t} },
 		Replicated: true,
 		// A window has the same contents in every task that has not dropped it.
@@ -36,8 +36,8 @@ func (s *sideInputOp) evictExcess() {
 	}
 }
 
-// LookupFailed is [Op.Failed] for code that reads side inputs. It first fails the task if a key could not be read.
-func (o *Op) LookupFailed() bool {
+// SideInputLookupFailed is [Op.Failed] for code that reads side inputs. It first fails the task if a key could not be read.
+func (o *Op) SideInputLookupFailed() bool {
 	o.task.checkLookupFailure()
 	return o.Failed()
 }
@@ -45,7 +45,7 @@ func (o *Op) LookupFailed() bool {
 // checkLookupFailure fails the task if a side input key could not be read. Lookups cannot fail the task directly,
 // because user code may call them from other goroutines.
 func (t *Task) checkLookupFailure() {
-	if d := t.Store(); d != nil && d.SharedFailure() != nil {
+	if d := t.Store(); d != nil && d.ConcurrentFailure() != nil {
 		t.checkStoreFailure()
 	}
 }
@@ -81,7 +81,7 @@ func (t *sideTable) dropWindow(w model.Window) {
 	}
 }
 
-// Track implements [backend.Pieces]. It makes the window report its changes to the given tracker.
+// Track implements [backend.PiecewiseValue]. It makes the window report its changes to the given tracker.
 func (c *sideWindowState) Track(to *backend.ReplicaTracker) {
 	if c.tracker = to; c.table.byKey {
 		c.contents.(keyedSideContents).track(to)

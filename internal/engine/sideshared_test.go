@@ -63,7 +63,7 @@ func newTableTask(d *backend.Store, index, of int) *sideInputOp {
 	table := &model.Collection{Windowing: &model.Windowing{Grouped: true, Retractions: true, Assigned: true}}
 	n := &model.Node{Name: "with", Class: model.Exchange, Inputs: []*model.Collection{{Windowing: &model.Windowing{}}, table, table, table}}
 	cfg := Config{Context: context.Background(), Stage: &plan.Stage{Head: n}, Index: index, Of: of, KeyGroups: 4, Store: d}
-	return newSideInputOp(&Op{Node: n, task: &Task{cfg: cfg, firstKeyGroup: cfg.firstGroup()}}, threeViews(), waitingCellOpsFor[int]())
+	return newSideInputOp(&Op{Node: n, task: &Task{cfg: cfg, firstKeyGroup: cfg.firstKeyGroup()}}, threeViews(), waitingCellOpsFor[int]())
 }
 
 var sideCellNames = []string{"with/waiting", "with/watermarks", "with/side input 1", "with/side input 2", "with/side input 3"}
@@ -74,7 +74,7 @@ func (s *sideStage) start(memory ...int64) error {
 	maps.Copy(s.disk.Now, s.disk.Durable)
 	for i, n := range memory {
 		d := backend.NewStore(func(cell string) uint32 { return uint32(1 + slices.Index(sideCellNames, cell)) }, 4, i, len(memory))
-		d.Upgrade(func(cell string) []string { return s.schemas[cell] })
+		d.EnableSchemaMigration(func(cell string) []string { return s.schemas[cell] })
 		s.paging = append(s.paging, &backend.SpillConfig{Store: s.disk, Bytes: n})
 		if n >= 0 {
 			d.EnableSpilling(s.paging[i])
@@ -205,7 +205,7 @@ func shown(task *sideInputOp, inOrder bool, keys ...int) string {
 		slices.Sort(one)
 		slices.Sort(many)
 	}
-	_, n := byKey.Ambiguous()
+	_, n := byKey.FindDuplicateKey()
 	defer task.evictExcess()
 	return fmt.Sprint(byKey.Len(), one, n > 0, multi.Len(), many, list.Values(), asked)
 }

@@ -187,7 +187,7 @@ func TestTaskStateIsStoredUnderAnOwnedKeyGroup(t *testing.T) {
 		for of := 1; of <= 5; of++ {
 			for i := range of {
 				c := Config{Index: i, Of: of, KeyGroups: groups}
-				g := c.firstGroup()
+				g := c.firstKeyGroup()
 				if owner := backend.OwnerOfGroup(g, groups, of); owner != i && groups >= of {
 					t.Errorf("of %d tasks, the state of %d lies under group %d of %d, which is %d's", of, i, g, groups, owner)
 				}
@@ -216,7 +216,7 @@ func TestSideContents(t *testing.T) {
 				multi.add(&kv, 0)
 				continue
 			}
-			left = withoutValue(same, left, &kv)
+			left = removeEqualValue(same, left, &kv)
 			list.remove(&kv)
 			value.remove(&kv)
 			byKey.remove(&kv)
@@ -243,7 +243,7 @@ func checkContents(t *rapid.T, left, list []model.KV[int, int], value *SideValue
 			several++
 		}
 	}
-	if k, n := byKey.Ambiguous(); (n > 0) != (several > 0) || n > 0 && n != len(keys[k]) {
+	if k, n := byKey.FindDuplicateKey(); (n > 0) != (several > 0) || n > 0 && n != len(keys[k]) {
 		t.Fatalf("the map has %d values of %d; want those of %v", n, k, keys)
 	}
 	if byKey.Len() != len(keys) || multi.Len() != len(keys) {
@@ -269,7 +269,7 @@ func TestPanesReplaceEarlierOnes(t *testing.T) {
 		byKey.add(&kv, pane)
 		multi.add(&kv, pane)
 		value.add(&kv, pane)
-		if _, n := byKey.Ambiguous(); (n > 0) != (i == 3) {
+		if _, n := byKey.FindDuplicateKey(); (n > 0) != (i == 3) {
 			t.Errorf("after pane %d there are %d values", pane, n)
 		}
 	}

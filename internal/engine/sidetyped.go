@@ -123,7 +123,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 	g.loadView = func(windows []model.Window) { side, unseen = s.View.read(g.tables, windows) }
 	hand := func(m *model.Meta, v *T) {
 		switch {
-		case op.LookupFailed():
+		case op.SideInputLookupFailed():
 		case unseen != nil:
 			op.Fail(m, *v, unseen)
 		default:
@@ -140,7 +140,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 	if len(outs) > 1 {
 		drop = Tee[model.LateElement[T]](outs[1])
 	}
-	each := Explode(op, op.Node.Inputs[0].Windowing, func(m *model.Meta, v *T) {
+	each := ExplodeWindows(op, op.Node.Inputs[0].Windowing, func(m *model.Meta, v *T) {
 		switch g.admitElement(m) {
 		case dispositionProcess:
 			hand(m, v)
@@ -162,7 +162,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 	return g
 }
 
-// A waitingCell holds the elements of a waitingGroup that have the same origin. It is also their stored form.
+// A waitingCell holds the elements of a blockedWindow that have the same origin. It is also their stored form.
 type waitingCell[T any] struct {
 	Elements []waitingElement[T]
 	Earliest model.Timestamp

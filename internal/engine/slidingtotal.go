@@ -19,7 +19,7 @@ const slidingTotalOverhead = 32
 type slidingTotal struct {
 	acc *aggregator
 	// copies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
-	copies backend.Folds
+	copies backend.AccumulatorSlab
 
 	table     *backend.Table
 	refCounts []uint32 // per table entry: number of slices that contain the key
@@ -118,7 +118,7 @@ func (t *slidingTotal) incrementSliceCount(j backend.Entry) {
 }
 
 func (t *slidingTotal) removeSlice(s *totalSlice) {
-	accs, from := t.table.Values.(backend.Folds), s.table.Values.(backend.Folds)
+	accs, from := t.table.Values.(backend.AccumulatorSlab), s.table.Values.(backend.AccumulatorSlab)
 	for i, j := range s.entries {
 		if t.refCounts[j]--; t.refCounts[j] == 0 {
 			t.table.Remove(j)
@@ -166,7 +166,7 @@ func (t *slidingTotal) paneTable() *backend.Table {
 	if t.copies == nil {
 		return t.table
 	}
-	accs := t.table.Values.(backend.Folds)
+	accs := t.table.Values.(backend.AccumulatorSlab)
 	for j := range backend.Entry(len(t.refCounts)) {
 		if t.copies.New(j); t.refCounts[j] > 0 {
 			t.copies.Start(j)

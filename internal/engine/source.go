@@ -67,9 +67,9 @@ func (s *ReadSpec) Splits(ctx context.Context, hint int) ([]Split, error) {
 // Head implements [SourceSpec]. It returns the operator that opens the splits of one task.
 func (s *ReadSpec) Head(op *Op, outs [][]any) SourceHead { return s.head(op, outs) }
 
-// checkOpened validates the result of a source's Open. If timed is set, it notifies the reader that the pipeline
+// checkOpenedReader validates the result of a source's Open. If timed is set, it notifies the reader that the pipeline
 // needs event times.
-func checkOpened(r untypedReader, err error, timed bool) error {
+func checkOpenedReader(r untypedReader, err error, timed bool) error {
 	if err != nil {
 		return err
 	}
@@ -88,9 +88,9 @@ func newSourceHead[T any](src source.Source[T], op *Op, outs [][]any) SourceHead
 	var vs []T // values of the batch, shared by the task's readers
 	var run Elements
 	return func(ctx context.Context, split Split) (*SplitReader, error) {
-		typed, err := src.Open(op.contextWithGate(ctx), split)
+		typed, err := src.Open(op.contextWithQuarantineGate(ctx), split)
 		var r untypedReader = typed
-		if err := checkOpened(r, err, timed); err != nil {
+		if err := checkOpenedReader(r, err, timed); err != nil {
 			return nil, err
 		}
 		m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
@@ -127,12 +127,12 @@ func newSourceHead[T any](src source.Source[T], op *Op, outs [][]any) SourceHead
 	}
 }
 
-// contextWithGate adds the gate of a source to ctx, if elements may be quarantined.
-func (o *Op) contextWithGate(ctx context.Context) context.Context {
+// contextWithQuarantineGate adds the gate of a source to ctx, if elements may be quarantined.
+func (o *Op) contextWithQuarantineGate(ctx context.Context) context.Context {
 	if !o.QuarantineEnabled() {
 		return ctx
 	}
-	return stamping.With(ctx, readerGate{o.Gate()})
+	return stamping.WithGate(ctx, readerQuarantineGate{o.QuarantineGate()})
 }
 
 // conditionalFiller is implemented by the readers of [source.WithEventTime], which can act as a [source.Filler] only
@@ -179,14 +179,14 @@ func (t *Task) addSplit(s Split, again bool) {
 // OpenSplitCount is how many splits the task is reading.
 func (t *Task) OpenSplitCount() int { return len(t.readers) }
 
-// SetFloor caps the task's watermark at the lowest watermark of the splits it may be assigned later, including residuals
+// SetUnassignedSplitsWatermark caps the task's watermark at the lowest watermark of the splits it may be assigned later, including residuals
 // of other tasks' splits, whose elements would otherwise be late. MaxTimestamp removes the limit. A floor below the current
 // watermark stalls it.
-func (t *Task) SetFloor(floor model.Timestamp) { t.floor = floor }
+func (t *Task) SetUnassignedSplitsWatermark(floor model.Timestamp) { t.floor = floor }
 
-// SetCeiling limits the watermark of a source's task until the input ends. Unlike a floor, it does not keep the task
+// SetWatermarkCap limits the watermark of a source's task until the input ends. Unlike a floor, it does not keep the task
 // from becoming idle.
-func (t *Task) SetCeiling(ceiling model.Timestamp) { t.ceiling = ceiling }
+func (t *Task) SetWatermarkCap(ceiling model.Timestamp) { t.ceiling = ceiling }
 
 // UncappedWatermark returns the watermark that a source's task would have last emitted without its ceiling.
 func (t *Task) UncappedWatermark() model.Timestamp { return t.uncappedWatermark }

@@ -44,7 +44,7 @@ type Exchange struct {
 	liftedBatch  any             // batch type for a lifted combine's accumulators
 	sides        []*SideInput    // side inputs, starting at port 1
 	layout       *binding.Layout // state layout of a DoFn
-	publication  *Publication
+	publication  *QueryableTableInfo
 	hash         any  // the func(*K) uint64 that partitions the keys; nil if the exchange cannot be traced
 	isGroupByKey bool // the exchange is a GroupByKey
 
@@ -100,7 +100,7 @@ type SourceSpec interface {
 // A Receiver is the operator at the head of a stage that an exchange feeds.
 //
 // Its durable data must live in the state store or, for a [restorableReceiver], be rebuilt from it; anything else is
-// lost on restart. It must call [backend.Table.Touch] before modifying an entry's state.
+// lost on restart. It must call [backend.Table.MarkDirty] before modifying an entry's state.
 type Receiver interface {
 	// Receive processes a batch that a sender of the same spec made for port. The
 	// batch may be reused afterwards.

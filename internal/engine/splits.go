@@ -47,7 +47,7 @@ func (t *Task) syncReaderClock(r *openSplit) {
 func (t *Task) pollSplit(r *openSplit, limit int) (source.Status, error) {
 	t.syncReaderClock(r)
 	before := t.head.Counts.Read
-	st, err := t.readFrom(r, limit)
+	st, err := t.readFromSplit(r, limit)
 	r.read += t.head.Counts.Read - before
 	r.resumeAt, r.noDataAvailable = model.MaxTimestamp, st.ResumeAfter > 0
 	if r.clocked != nil && st.ResumeAfter > 0 {
@@ -99,16 +99,16 @@ type SplitResult struct {
 	Watermark model.Timestamp
 	// More reports whether a later call might split off more.
 	More bool
-	// Short is set if the retained part is at most about turn elements long; see [Task.SplitOff].
+	// Short is set if the retained part is at most about turn elements long; see [Task.SplitOffResiduals].
 	Short bool
 }
 
-// SplitOff splits off the end of the task's split as up to n residuals, each about as large as the part that the task
+// SplitOffResiduals splits off the end of the task's split as up to n residuals, each about as large as the part that the task
 // retains.
 //
 // If elements have event times and turn is not 0, each part is limited to about turn elements, and the remainder
 // becomes one additional residual.
-func (t *Task) SplitOff(n, turn int) (SplitResult, error) {
+func (t *Task) SplitOffResiduals(n, turn int) (SplitResult, error) {
 	s := SplitResult{Watermark: model.MinTimestamp}
 	if t.err == nil {
 		t.splitIntoResiduals(&s, n, turn)

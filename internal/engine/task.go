@@ -37,7 +37,7 @@ type Task struct {
 
 	in                *inputChannels  // nil for a source
 	floor             model.Timestamp // lower bound on the timestamps in unassigned splits
-	ceiling           model.Timestamp // see SetCeiling
+	ceiling           model.Timestamp // see SetWatermarkCap
 	uncappedWatermark model.Timestamp // the watermark without the ceiling
 	sentWatermark     model.Timestamp // last output watermark
 	lateBefore        model.Timestamp // earlier timestamps are late in some downstream task; at least sentWatermark
@@ -69,7 +69,7 @@ type Task struct {
 	inputWatermark  model.Timestamp // headWatermark as of the last step, if hasAsync is set
 
 	snapshot       *Snapshot
-	droppedSamples []DroppedSample // samples awaiting TakeDropped
+	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
 	poison         quarantineState
 	trace          *receiverTrace // nil unless the head can be traced
 }
@@ -92,7 +92,7 @@ type sender interface {
 
 // NewTask builds a task, converting a panic in user code into an error. After an error, there is nothing to close.
 func NewTask(cfg Config) (*Task, error) {
-	t := &Task{cfg: cfg, sentWatermark: model.MinTimestamp, lateBefore: model.MinTimestamp, inputWatermark: model.MinTimestamp, floor: model.MinTimestamp, ceiling: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeer: model.MaxTimestamp, firstKeyGroup: cfg.firstGroup()}
+	t := &Task{cfg: cfg, sentWatermark: model.MinTimestamp, lateBefore: model.MinTimestamp, inputWatermark: model.MinTimestamp, floor: model.MinTimestamp, ceiling: model.MaxTimestamp, uncappedWatermark: model.MinTimestamp, now: model.MinTimestamp, slowestPeer: model.MaxTimestamp, firstKeyGroup: cfg.firstKeyGroup()}
 	if err := t.callWithRecover(nil, t.build); err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (t *Task) build() error {
 		t.source = spec.Head(t.head, t.outputConsumers(t.head, built))
 		t.idleTimeout = IdleTimeout(spec)
 		t.expectsMoreSplits = GrowingSourceOf(spec) != nil
-		t.maxDrift = MaxDrift(spec)
+		t.maxDrift = MaxWatermarkDrift(spec)
 		t.acknowledges = AcknowledgingSourceOf(spec) != nil
 	case ExchangeSpec:
 		op := t.op(s.Head)
@@ -157,12 +157,12 @@ func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any 
 			if use.Node.Class == model.Exchange {
 				to.op = t.op(use.Node)
 				to.op.isSender = true
-				to.emit = to.op.withPortFilter(use.Port, use.Node.Spec.(ExchangeSpec).Sender(to.op, use.Port))
+				to.emit = to.op.withPoisonFilterForPort(use.Port, use.Node.Spec.(ExchangeSpec).Sender(to.op, use.Port))
 			}
 			if t.cfg.Inspector == nil {
 				outs[port] = append(outs[port], to.emit)
 			} else {
-				outs[port] = t.withProbes(from, port, use, to, outs[port])
+				outs[port] = t.appendEmitWithProbes(from, port, use, to, outs[port])
 			}
 			if port == 0 {
 				from.consumers = append(from.consumers, to.op)
@@ -288,12 +288,12 @@ func (t *Task) InputWatermarkCount() int { return len(t.in.ports) }
 // watermarks themselves instead of sending them in messages.
 func (t *Task) Advance(port int, watermark model.Timestamp) error {
 	if t.err == nil {
-		t.advanceAll(port, watermark)
+		t.advanceAllChannels(port, watermark)
 	}
 	return t.err
 }
 
-func (t *Task) advanceAll(port int, watermark model.Timestamp) {
+func (t *Task) advanceAllChannels(port int, watermark model.Timestamp) {
 	defer t.recover()
 	if t.in.ports[port].advanceAll(watermark) {
 		t.traceTime()
@@ -329,7 +329,7 @@ func (t *Task) forwardWatermark() {
 	if t.emitPendingResults(); t.err != nil {
 		return
 	}
-	was, load := t.idle, t.cfg.TracksInitialLoad && !t.loaded && t.isLoaded()
+	was, load := t.idle, t.cfg.TracksInitialLoad && !t.loaded && t.hasFinishedInitialLoad()
 	t.idle, t.loaded = t.isIdle(), t.loaded || load
 	w := t.watermark()
 	if t.checkStoreFailure() {

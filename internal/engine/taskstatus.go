@@ -135,7 +135,7 @@ func (t *Task) HoldCause() (h HoldCause) {
 		name(g.keys, first.payload.k, first.window)
 		h.Timer, h.ByClock = g.layout.Timers[first.payload.cell].Name, first.payload.clock == backend.ProcessingTime
 		if w := g.windows.find(first.payload.k, first.window); w != nil {
-			timers := &w.readExtra().timers[first.payload.clock]
+			timers := &w.readTimersAndTTLs().timers[first.payload.clock]
 			h.Due = timers.items[timers.find(first.payload.cell, first.payload.tag)].at
 		}
 	}
@@ -149,7 +149,7 @@ type DroppedSample struct {
 	At, Watermark model.Timestamp
 }
 
-// maxDroppedSamples is the maximum number of dropped elements that a task records between calls to TakeDropped, which
+// maxDroppedSamples is the maximum number of dropped elements that a task records between calls to TakeDroppedSamples, which
 // keeps the cost low when many are dropped.
 const maxDroppedSamples = 3
 
@@ -183,8 +183,8 @@ func (o *Op) recordDroppedRow(row any, watermark model.Timestamp) {
 	o.RecordDroppedSample(key, value, at, watermark)
 }
 
-// TakeDropped returns the first few elements that were dropped since the last call.
-func (t *Task) TakeDropped() []DroppedSample {
+// TakeDroppedSamples returns the first few elements that were dropped since the last call.
+func (t *Task) TakeDroppedSamples() []DroppedSample {
 	list := t.droppedSamples
 	t.droppedSamples = nil
 	return list

@@ -89,8 +89,8 @@ func (t *Task) tracerOf(n *model.Node) Tracer {
 	return t.cfg.Inspector.Tracer(n)
 }
 
-// hashIn returns the hash by which n partitions the key.
-func (k *SelectedKey) hashIn(n *model.Node) uint64 {
+// partitionHash returns the hash by which n partitions the key.
+func (k *SelectedKey) partitionHash(n *model.Node) uint64 {
 	return reflect.ValueOf(exchangeOf(n).hash).Call([]reflect.Value{k.key.Addr()})[0].Uint()
 }
 
@@ -113,26 +113,26 @@ func (t *Task) newSenderTrace(use model.Consumer, to fusedOp) *senderTrace {
 		return nil
 	}
 	s := &senderTrace{op: to.op, out: t.senders[len(t.senders)-1].(*exchangeWriter), tracer: tracer}
-	to.op.OnUpdate(s.send)
+	to.op.OnUpdateEnd(s.send)
 	if process := to.op.processBatch; process != nil {
 		var part Elements
-		to.op.processBatch = func(e *Elements) { s.batch(e, &part, process, to.emit) }
+		to.op.processBatch = func(e *Elements) { s.processBatch(e, &part, process, to.emit) }
 	}
 	return s
 }
 
-// batch passes the elements of the traced key to emit, and the ranges between them to process.
-func (s *senderTrace) batch(e, part *Elements, process func(*Elements), emit any) {
+// processBatch passes the elements of the traced key to emit, and the ranges between them to process.
+func (s *senderTrace) processBatch(e, part *Elements, process func(*Elements), emit any) {
 	key, i := s.tracer.Key(), -1
 	if key != nil {
-		i = key.index(e, 0)
+		i = key.nextMatchIndex(e, 0)
 	}
 	if i < 0 {
 		process(e)
 		return
 	}
 	values := reflect.ValueOf(e.Values)
-	for from := 0; from < len(e.Times) && !s.op.Failed(); from, i = i+1, key.index(e, i+1) {
+	for from := 0; from < len(e.Times) && !s.op.Failed(); from, i = i+1, key.nextMatchIndex(e, i+1) {
 		if i < 0 {
 			i = len(e.Times)
 		}
@@ -144,20 +144,20 @@ func (s *senderTrace) batch(e, part *Elements, process func(*Elements), emit any
 			return
 		}
 		m, v := s.op.EnterAt(e, i), values.Index(i).Addr()
-		s.before(m, v.Interface())
+		s.beforeElement(m, v.Interface())
 		reflect.ValueOf(emit).Call([]reflect.Value{reflect.ValueOf(m), v})
-		s.after(nil, nil)
+		s.afterElement(nil, nil)
 	}
 }
 
-func (s *senderTrace) before(m *model.Meta, v any) {
+func (s *senderTrace) beforeElement(m *model.Meta, v any) {
 	key := s.tracer.Key()
 	if key == nil || !key.Matches(reflect.ValueOf(v).Elem()) || s.open != nil && s.open.key != key {
 		return
 	}
 	t := s.op.task
 	if s.open == nil {
-		s.open, s.owner = &TracedElements{key: key}, s.out.taskOf(key.hashIn(s.op.Node))
+		s.open, s.owner = &TracedElements{key: key}, s.out.taskOf(key.partitionHash(s.op.Node))
 		if !s.op.InUpdate() { // the message then has only this element, which identifies the output of an interval join
 			if b, rows := s.out.takeBatch(s.owner); b != nil {
 				s.out.sendMessage(s.owner, Message{Batch: b, Rows: rows, Watermark: model.MinTimestamp})
@@ -173,7 +173,7 @@ func (s *senderTrace) before(m *model.Meta, v any) {
 	s.sending, s.out.traced, s.lateBefore, t.lateBefore = true, true, t.lateBefore, model.MaxTimestamp
 }
 
-func (s *senderTrace) after(*model.Meta, any) {
+func (s *senderTrace) afterElement(*model.Meta, any) {
 	if !s.sending {
 		return
 	}
@@ -218,7 +218,7 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 		if !c.Late {
 			outs[port] = slices.Insert(outs[port], 0, any(probe(func(m *model.Meta, v any) {
 				if r.isEmittingKey() {
-					r.pane(port, m, reflect.ValueOf(v).Elem())
+					r.recordPane(port, m, reflect.ValueOf(v).Elem())
 				}
 			})))
 		}
@@ -232,8 +232,8 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 			return
 		}
 		inOutput.key, inOutput.integerKey = r.key.key, r.key.integerKey
-		for i := inOutput.index(e, 0); i >= 0; i = inOutput.index(e, i+1) { // only a combine gets here; see canFireBatched
-			r.pane(0, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
+		for i := inOutput.nextMatchIndex(e, 0); i >= 0; i = inOutput.nextMatchIndex(e, i+1) { // only a combine gets here; see canFireBatched
+			r.recordPane(0, e.MetaOf(i), reflect.ValueOf(e.Values).Index(i))
 		}
 	}})
 	return outs
@@ -242,12 +242,12 @@ func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 // isTracing reports whether the task owns a key that is being traced.
 func (t *Task) isTracing() bool { return t.trace != nil && t.trace.owns }
 
-// refresh reloads the selected key from the Tracer, and reports whether the task owns that key.
-func (r *receiverTrace) refresh() bool {
+// refreshSelectedKey reloads the selected key from the Tracer, and reports whether the task owns that key.
+func (r *receiverTrace) refreshSelectedKey() bool {
 	if key := r.tracer.Key(); key != r.key {
 		r.key, r.owns, r.watermark, r.now = key, false, model.MinTimestamp, model.MinTimestamp
 		if cfg := &r.task.cfg; key != nil {
-			r.hash = key.hashIn(cfg.Stage.Head)
+			r.hash = key.partitionHash(cfg.Stage.Head)
 			r.owns = backend.OwnerOfGroup(backend.KeyGroup(r.hash, cfg.KeyGroups), cfg.KeyGroups, cfg.Of) == cfg.Index
 		}
 	}
@@ -262,7 +262,7 @@ func (r *receiverTrace) record(e TraceEvent) {
 // traceTime records that the receiver is about to advance to the task's processing time and input watermark.
 func (t *Task) traceTime() {
 	r := t.trace
-	if r == nil || !r.refresh() {
+	if r == nil || !r.refreshSelectedKey() {
 		return
 	}
 	if t.now != r.now {
@@ -277,7 +277,7 @@ func (t *Task) traceTime() {
 
 // traceRestore records that the key may have state from before the trace.
 func (t *Task) traceRestore() {
-	if r := t.trace; r != nil && r.refresh() {
+	if r := t.trace; r != nil && r.refreshSelectedKey() {
 		r.record(TraceEvent{Kind: TraceRestored})
 	}
 }
@@ -302,7 +302,7 @@ func (r *receiverTrace) isEmittingKey() bool {
 	return keys != nil && backend.HashOf(keys, k) == max(r.hash, 1) && reflect.ValueOf(keys.Key(k)).Elem().Equal(r.key.key)
 }
 
-func (r *receiverTrace) pane(port int, m *model.Meta, v reflect.Value) {
+func (r *receiverTrace) recordPane(port int, m *model.Meta, v reflect.Value) {
 	r.record(TraceEvent{Kind: TracePane, Meta: *m, Port: port, Value: r.tracer.Output(r.key, v)})
 }
 

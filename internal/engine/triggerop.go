@@ -25,14 +25,14 @@ type triggerOp struct {
 
 	watermark, now      model.Timestamp
 	keys                *backend.Table
-	windows             triggerOpWindows // the open windows of all keys
-	accs                backend.Folds    // indexed by window number
-	eventTimeQueue      keyQueue         // event time
-	processingTimeQueue keyQueue         // processing time
-	holds               keyQueue         // watermark holds
-	mayHoldWatermark    bool             // whether windows may hold the watermark
-	usesDefaultTrigger  bool             // the trigger is the default one, and windows need no windowExtra
-	justRestored        bool             // no batch has arrived since the restore
+	windows             triggerOpWindows        // the open windows of all keys
+	accs                backend.AccumulatorSlab // indexed by window number
+	eventTimeQueue      keyQueue                // event time
+	processingTimeQueue keyQueue                // processing time
+	holds               keyQueue                // watermark holds
+	mayHoldWatermark    bool                    // whether windows may hold the watermark
+	usesDefaultTrigger  bool                    // the trigger is the default one, and windows need no windowFiringState
+	justRestored        bool                    // no batch has arrived since the restore
 	ctx                 *model.TriggerContext
 	wakeups             model.Wakeups
 	partialUpdates      []partialUpdate
@@ -74,8 +74,8 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	}
 	none := make([]model.TriggerCell, g.tree.Size())
 	g.ctx = g.tree.Root(model.Window{}, 0, 0, none, &g.wakeups)
-	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: none, defaultExtra: new(windowExtra)}
-	*g.windows.defaultExtra = emptyWindowExtra
+	g.windows = triggerOpWindows{windowLists: newWindowLists(g, w, true), statelessCells: none, defaultFiringState: new(windowFiringState)}
+	*g.windows.defaultFiringState = emptyWindowExtra
 	g.keys = backend.OpenSpillable(op.store(), op.declareState("windows", g.newCodec), acc.keys.Like(), g, g, triggerOpEntrySize)
 	_, always := trigger.(triggers.Always)
 	_, repeats := trigger.(triggers.Repeatedly)
@@ -86,8 +86,8 @@ func newTriggerOp(op *Op, w *model.Windowing, trigger model.Trigger, acc aggrega
 	g.windows.partAccs = newPartAccumulators(w, acc.accs)
 	_, g.sessions = g.windows.merging.(windowing.Sessions)
 	g.sessions = g.sessions && g.windows.partAccs == nil
-	g.windows.needsExtra = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
-	g.usesDefaultTrigger = !g.windows.needsExtra
+	g.windows.needsFiringState = g.mayHoldWatermark || w.Strategy.Panes == model.Retracting
+	g.usesDefaultTrigger = !g.windows.needsFiringState
 	if !g.needsCompaction() {
 		g.eventTimeQueue.maxHeap, g.holds.maxHeap = maxHeapLen, maxHeapLen
 	}
@@ -115,7 +115,7 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 	i, open := g.windowFor(k, w, n)
 	if g.lastWindow = w; open {
 		if g.windows.journals.isTracking() {
-			g.trackLargeElement(k, g.windows.openWindows(k)[i], n < 0)
+			g.trackElementInJournal(k, g.windows.openWindows(k)[i], n < 0)
 		}
 		g.lastWindow = g.windows.windowAt(k, i).window
 		if open = g.strategy.Expiry(g.lastWindow) > g.watermark; !open { // the element's window was not merged into a live window
@@ -153,16 +153,16 @@ func (g *triggerOp) admitElement(w model.Window, k backend.Entry, known bool, n 
 		g.accs.Start(o.acc)
 		o.hasAccumulator = true
 	}
-	if g.windows.needsExtra {
-		g.updateWindowExtra(o, n, at)
+	if g.windows.needsFiringState {
+		g.updateFiringState(o, n, at)
 	}
 	o.newElements += count
 	g.targetWindow, g.targetIndex = o, i
 	return o, 0
 }
 
-// updateWindowExtra updates the windowExtra of o for an element.
-func (g *triggerOp) updateWindowExtra(o *openWindow, n int64, at model.Timestamp) {
+// updateFiringState updates the windowFiringState of o for an element.
+func (g *triggerOp) updateFiringState(o *openWindow, n int64, at model.Timestamp) {
 	if n < 0 && o.window == model.GlobalWindow && g.strategy.Timestamps == model.Latest {
 		at = max(at, g.updateAt) // use the time of the retraction
 	}
@@ -221,7 +221,7 @@ func (g *triggerOp) afterUpdateElement(k backend.Entry) {
 	g.wakeups = model.Wakeups{}
 	g.scheduleWakeups(k, g.targetWindow) // merging treats only queued windows as non-empty
 	if !g.targetWindow.inPartialUpdate {
-		g.windows.ensureMutableExtra(g.targetWindow)
+		g.windows.ensureMutableFiringState(g.targetWindow)
 		g.targetWindow.inPartialUpdate = true
 		g.partialUpdates = append(g.partialUpdates, partialUpdate{k, g.targetWindow.window})
 	}
@@ -296,9 +296,9 @@ func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
 		return
 	}
 	if w := &g.wakeups; w.HasEvent && w.EventTime <= g.watermark || w.HasProcessing && w.ProcessingTime <= g.now {
-		g.windows.ensureMutableExtra(o)
+		g.windows.ensureMutableFiringState(o)
 		if o.pastWakeups++; o.pastWakeups > maxPastWakeups {
-			g.failPastWakeups(k, o)
+			g.failOnWakeupLoop(k, o)
 			return
 		}
 	}
@@ -314,7 +314,7 @@ func (g *triggerOp) scheduleWakeups(k backend.Entry, o *openWindow) {
 			o.processingWakeup = never // cancel earlier requests
 		}
 	case at != o.processingWakeup:
-		g.windows.ensureMutableExtra(o)
+		g.windows.ensureMutableFiringState(o)
 		o.processingWakeup = at
 		g.compactQueue(&g.processingTimeQueue, g.processingTimeQueue.add(at, o.window, k), func(o *openWindow) model.Timestamp { return o.processingWakeup })
 	}
@@ -360,7 +360,7 @@ func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) 
 // presumed infinite loop.
 const maxPastWakeups = 1 << 16
 
-func (g *triggerOp) failPastWakeups(k backend.Entry, o *openWindow) {
+func (g *triggerOp) failOnWakeupLoop(k backend.Entry, o *openWindow) {
 	g.firing = firingKey{g.keys.Keys, k}
 	g.op.Fail(&model.Meta{Timestamp: o.window.MaxTimestamp(), Window: o.window}, g.firing,
 		fmt.Errorf("the trigger %v requested a wakeup in the past %d times; it must request a time after the TriggerContext's Watermark or Now", g.strategy.Trigger, o.pastWakeups))
@@ -388,7 +388,7 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 	onTime := g.strategy.OnTime == model.FireAlways && o.nonEarlyPanes == 0 && o.window.End <= g.watermark
 	switch {
 	case !o.hasChanges() && !onTime:
-	case !last && g.hasUnmatched(o):
+	case !last && g.hasUnmatchedJoinValues(o):
 		g.retractWithoutReplacement(k, o)
 	default:
 		g.emitPane(k, o, last)
@@ -398,7 +398,7 @@ func (g *triggerOp) fireIfNeeded(k backend.Entry, o *openWindow, last bool) {
 func (g *triggerOp) emitPane(k backend.Entry, o *openWindow, last bool) {
 	g.firing = firingKey{g.keys.Keys, k}
 	if g.windows.journals.isTracking() {
-		g.trackLargePane(o)
+		g.trackPaneInJournal(o)
 	}
 	if !o.hasAccumulator {
 		g.accs.Start(o.acc)
@@ -426,7 +426,7 @@ func (g *triggerOp) beginPane(o *openWindow, pane model.Pane) {
 
 // nextPane returns the index and timing of o's next pane, and advances the pane counters.
 func (g *triggerOp) nextPane(o *openWindow, last bool) model.Pane {
-	g.windows.ensureMutableExtra(o)
+	g.windows.ensureMutableFiringState(o)
 	pane := model.Pane{Index: o.panes, NonSpeculativeIndex: -1, First: o.panes == 0, Last: last}
 	switch {
 	case o.window.End > g.watermark:

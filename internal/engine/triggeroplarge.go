@@ -34,17 +34,17 @@ func accumulatorColumn(acc any, c int) reflect.Value {
 	return v
 }
 
-// trackLargePane updates change tracking when o emits a pane. The change logs stay valid only for a GroupByKey that
+// trackPaneInJournal updates change tracking when o emits a pane. The change logs stay valid only for a GroupByKey that
 // retains its values; a CoGroup function receives slices and may sort them.
-func (g *triggerOp) trackLargePane(o *openWindow) {
+func (g *triggerOp) trackPaneInJournal(o *openWindow) {
 	if g.strategy.Panes != model.Accumulating && g.strategy.Panes != model.Retracting || g.acc.value.Kind() == reflect.Struct {
 		clear(g.windows.journals.changeLogs(o.acc))
 	}
 }
 
-// trackLargeElement updates change tracking before window n of key k gains or loses an element. A window that can
+// trackElementInJournal updates change tracking before window n of key k gains or loses an element. A window that can
 // split may have its values rebuilt, so its logs are reset.
-func (g *triggerOp) trackLargeElement(k, n backend.Entry, retraction bool) {
+func (g *triggerOp) trackElementInJournal(k, n backend.Entry, retraction bool) {
 	if g.windows.journals.markWindowModified(k, n); retraction || g.windows.partAccs != nil {
 		clear(g.windows.journals.changeLogs(n))
 	}

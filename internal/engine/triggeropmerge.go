@@ -51,14 +51,14 @@ func (g *triggerOp) findOrCreateWindow(k backend.Entry, w model.Window) int {
 		g.op.failCurrentElement(err)
 	}
 	if !g.windows.overlapping {
-		g.reevaluateMerged(k, i)
+		g.reevaluateMergedWindows(k, i)
 	}
 	return i
 }
 
-// reevaluateMerged evaluates the triggers of k's windows that a merge changed, except for the i'th, which receives
+// reevaluateMergedWindows evaluates the triggers of k's windows that a merge changed, except for the i'th, which receives
 // the element.
-func (g *triggerOp) reevaluateMerged(k backend.Entry, i int) {
+func (g *triggerOp) reevaluateMergedWindows(k backend.Entry, i int) {
 	for j := 0; j < len(g.windows.openWindows(k)); j++ { // reevaluateTrigger may remove a window
 		o := g.windows.windowAt(k, j)
 		if o.changedByMerge && j != i {
@@ -120,11 +120,11 @@ func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
 		}
 		g.accs.Merge(n.acc, g.accs, o.acc)
 	}
-	if g.windows.needsExtra {
-		g.mergeWindowExtra(n, o)
+	if g.windows.needsFiringState {
+		g.mergeFiringState(n, o)
 	}
 	if o.inPartialUpdate {
-		g.windows.ensureMutableExtra(n)
+		g.windows.ensureMutableFiringState(n)
 		n.inPartialUpdate = true
 	}
 	n.changedByMerge = true
@@ -136,8 +136,8 @@ func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
 	}
 }
 
-// mergeWindowExtra merges the windowExtra of o into that of n.
-func (g *triggerOp) mergeWindowExtra(n, o *openWindow) {
+// mergeFiringState merges the windowFiringState of o into that of n.
+func (g *triggerOp) mergeFiringState(n, o *openWindow) {
 	if o.paneTime < never {
 		g.updatePaneTimestamp(n, o.paneTime)
 	}

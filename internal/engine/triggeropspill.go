@@ -28,7 +28,7 @@ func (g *triggerOp) Clear(bool) {
 	g.eventTimeQueue, g.processingTimeQueue, g.holds = keyQueue{}, keyQueue{}, keyQueue{}
 }
 
-// Postpone implements [backend.Postponer]. Without it, a session that has grown would be reloaded only to be
+// Postpone implements [backend.WakeupPostponer]. Without it, a session that has grown would be reloaded only to be
 // requeued.
 func (g *triggerOp) Postpone(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
@@ -37,7 +37,7 @@ func (g *triggerOp) Postpone(k backend.Entry) {
 	}
 }
 
-// DueAt implements [backend.Pager]. It returns when a key next has work due, and so must be reloaded.
+// DueAt implements [backend.SpillListener]. It returns when a key next has work due, and so must be reloaded.
 func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 	t := backend.NotDue
 	for _, n := range g.windows.openWindows(k) {
@@ -51,7 +51,7 @@ func (g *triggerOp) DueAt(k backend.Entry) backend.DueTimes {
 	return t
 }
 
-// PageIn implements [backend.Pager]. It queues the wakeups and watermark holds of a reloaded key.
+// PageIn implements [backend.SpillListener]. It queues the wakeups and watermark holds of a reloaded key.
 func (g *triggerOp) PageIn(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
@@ -65,10 +65,10 @@ func (g *triggerOp) PageIn(k backend.Entry) {
 	}
 }
 
-// PageOut implements [backend.Pager]. It is called for a key that is being evicted.
+// PageOut implements [backend.SpillListener]. It is called for a key that is being evicted.
 func (g *triggerOp) PageOut(backend.Entry) {}
 
-// PagedOut implements [backend.Pager]. It removes evicted keys from the queues.
+// PagedOut implements [backend.SpillListener]. It removes evicted keys from the queues.
 func (g *triggerOp) PagedOut() {
 	for _, q := range []*keyQueue{&g.eventTimeQueue, &g.processingTimeQueue, &g.holds} {
 		q.retainResidentKeys(g.keys)

@@ -64,7 +64,7 @@ func (g *triggerOp) processWakeup(due queueEntry[backend.Entry], processing bool
 		if *at != due.at || !containsWindow(o.window, due.window) {
 			continue
 		}
-		g.keys.Touch(due.payload)
+		g.keys.MarkDirty(due.payload)
 		g.windows.journals.markWindowModified(due.payload, o.acc)
 		*at = never
 		if next := g.nextEvaluationTime(o); !processing && next > g.watermark {
@@ -82,14 +82,14 @@ func (g *triggerOp) processWakeup(due queueEntry[backend.Entry], processing bool
 
 // partialAdvance implements [yieldingReceiver].
 func (g *triggerOp) partialAdvance() (PartialAdvance, bool) {
-	return g.op.advanceOfOwnedGroups(g.watermark), true
+	return g.op.partialAdvanceForAllKeyGroups(g.watermark), true
 }
 
 func (g *triggerOp) yield(PartialAdvance) { g.justRestored, g.now = false, max(g.now, g.op.task.now) }
 
 func (g *triggerOp) receiveYielded(port int, batch any) bool {
 	g.now = max(g.now, g.op.task.now)
-	return keyCatchUp{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
+	return perKeyAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
 // wakeupTime implements [wakeupScheduler].

@@ -14,9 +14,9 @@ type openWindow struct {
 	newElements int64 // elements since the last pane
 	// eventWakeup is the time of the window's event-time queue entry, or never.
 	eventWakeup model.Timestamp
-	// All windows that need no windowExtra share one. Call ensureMutableExtra before changing any
+	// All windows that need no windowFiringState share one. Call ensureMutableFiringState before changing any
 	// of its fields.
-	*windowExtra
+	*windowFiringState
 	acc            backend.Entry // window number, which also indexes its accumulator
 	hasAccumulator bool          // the accumulator is not empty
 	onTime         bool          // an element since the last pane arrived before the watermark reached the window end
@@ -29,7 +29,7 @@ type openWindow struct {
 type wakeupKind uint8
 
 const (
-	wakeAtOtherTime wakeupKind = iota // see windowExtra.otherTime
+	wakeAtOtherTime wakeupKind = iota // see windowFiringState.otherTime
 	wakeAtWindowEnd
 	wakeAtExpiry
 )
@@ -54,13 +54,13 @@ func (g *triggerOp) setNextEvaluationTime(o *openWindow, at model.Timestamp) {
 	case g.strategy.Expiry(o.window):
 		o.nextWakeup = wakeAtExpiry
 	default:
-		g.windows.ensureMutableExtra(o)
+		g.windows.ensureMutableFiringState(o)
 		o.nextWakeup, o.otherTime = wakeAtOtherTime, at
 	}
 }
 
-// A windowExtra holds the fields that a window under the default trigger does not need before its first pane.
-type windowExtra struct {
+// A windowFiringState holds the fields that a window under the default trigger does not need before its first pane.
+type windowFiringState struct {
 	netCount int64 // elements minus retractions
 	panes    int64
 	// nonEarlyPanes counts the panes that were not early.
@@ -82,7 +82,7 @@ type windowExtra struct {
 	closed          bool            // the final pane was emitted
 }
 
-var emptyWindowExtra = windowExtra{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
+var emptyWindowExtra = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
 
 // triggerOpWindows holds the open windows of all keys. A window's slots hold its trigger state.
 type triggerOpWindows struct {
@@ -90,11 +90,11 @@ type triggerOpWindows struct {
 	windowChunks[openWindow, model.TriggerCell]
 	last backend.Entry // highest window number with an allocated accumulator
 
-	statelessCells []model.TriggerCell // placeholder trigger state for stateless triggers
-	defaultExtra   *windowExtra        // shared default windowExtra
-	needsExtra     bool                // whether each window needs a windowExtra of its own
-	freeExtras     []*windowExtra      // free list
-	partAccs       *partAccumulators   // nil if windows cannot split
+	statelessCells     []model.TriggerCell  // placeholder trigger state for stateless triggers
+	defaultFiringState *windowFiringState   // shared default windowFiringState
+	needsFiringState   bool                 // whether each window needs a windowFiringState of its own
+	freeFiringStates   []*windowFiringState // free list
+	partAccs           *partAccumulators    // nil if windows cannot split
 }
 
 // windowAt returns k's i'th open window.
@@ -110,29 +110,29 @@ func (p *triggerOpWindows) triggerState(o *openWindow) []model.TriggerCell {
 	return p.cellsOf(o.acc)
 }
 
-// ensureMutableExtra makes sure that o has a windowExtra of its own, which may be changed.
-func (p *triggerOpWindows) ensureMutableExtra(o *openWindow) {
-	if o.windowExtra != p.defaultExtra {
+// ensureMutableFiringState makes sure that o has a windowFiringState of its own, which may be changed.
+func (p *triggerOpWindows) ensureMutableFiringState(o *openWindow) {
+	if o.windowFiringState != p.defaultFiringState {
 		return
 	}
-	if n := len(p.freeExtras); n > 0 {
-		o.windowExtra, p.freeExtras = p.freeExtras[n-1], p.freeExtras[:n-1]
+	if n := len(p.freeFiringStates); n > 0 {
+		o.windowFiringState, p.freeFiringStates = p.freeFiringStates[n-1], p.freeFiringStates[:n-1]
 		return
 	}
-	o.windowExtra = new(windowExtra)
-	*o.windowExtra = emptyWindowExtra
+	o.windowFiringState = new(windowFiringState)
+	*o.windowFiringState = emptyWindowExtra
 }
 
 // newWindow returns a new open window, with a new accumulator in accs.
-func (p *triggerOpWindows) newWindow(w model.Window, accs backend.Folds) *openWindow {
+func (p *triggerOpWindows) newWindow(w model.Window, accs backend.AccumulatorSlab) *openWindow {
 	n, o := p.allocate()
 	if n > p.last {
 		p.last = n
 		accs.New(n)
 	}
-	*o = openWindow{acc: n, window: w, eventWakeup: never, windowExtra: p.defaultExtra}
-	if p.needsExtra {
-		p.ensureMutableExtra(o)
+	*o = openWindow{acc: n, window: w, eventWakeup: never, windowFiringState: p.defaultFiringState}
+	if p.needsFiringState {
+		p.ensureMutableFiringState(o)
 	}
 	if p.partAccs != nil {
 		o.parts = new(windowParts)
@@ -140,7 +140,7 @@ func (p *triggerOpWindows) newWindow(w model.Window, accs backend.Folds) *openWi
 	return o
 }
 
-func (p *triggerOpWindows) release(o *openWindow, accs backend.Folds) {
+func (p *triggerOpWindows) release(o *openWindow, accs backend.AccumulatorSlab) {
 	accs.Free(o.acc)
 	if p.cells == 0 {
 		clear(p.statelessCells)
@@ -148,20 +148,20 @@ func (p *triggerOpWindows) release(o *openWindow, accs backend.Folds) {
 	if o.parts != nil {
 		p.partAccs.release(o.parts.list...)
 	}
-	if x := o.windowExtra; x != p.defaultExtra && len(p.freeExtras) < maxFreeListLen {
+	if x := o.windowFiringState; x != p.defaultFiringState && len(p.freeFiringStates) < maxFreeListLen {
 		clear(x.emitted)
 		said := x.emitted[:0]
 		*x = emptyWindowExtra
 		x.emitted = said
-		p.freeExtras = append(p.freeExtras, x)
+		p.freeFiringStates = append(p.freeFiringStates, x)
 	}
-	o.windowExtra = p.defaultExtra
+	o.windowFiringState = p.defaultFiringState
 	p.journals.recordWindowClosed(o.acc)
 	p.deallocate(o.acc)
 }
 
 // releaseKey releases all of k's open windows.
-func (p *triggerOpWindows) releaseKey(k backend.Entry, accs backend.Folds) {
+func (p *triggerOpWindows) releaseKey(k backend.Entry, accs backend.AccumulatorSlab) {
 	open := p.openWindows(k)
 	if len(open) == 0 {
 		return

@@ -48,11 +48,11 @@ func newManyWindows(size int, extra bool) *manyWindows {
 	m := &manyWindows{accs: backend.NewSlab[int](nil)}
 	m.accs.New(0)
 	m.triggerOpWindows = triggerOpWindows{
-		windowLists: newWindowLists(m, &model.Windowing{}, true), defaultExtra: new(windowExtra),
-		statelessCells: make([]model.TriggerCell, max(size, 1)), needsExtra: extra,
+		windowLists: newWindowLists(m, &model.Windowing{}, true), defaultFiringState: new(windowFiringState),
+		statelessCells: make([]model.TriggerCell, max(size, 1)), needsFiringState: extra,
 	}
 	m.byKey, m.cells = make([]backend.Entry, len(m.want)), size
-	*m.defaultExtra = emptyWindowExtra
+	*m.defaultFiringState = emptyWindowExtra
 	return m
 }
 
@@ -79,16 +79,16 @@ func (m *manyWindows) add(t *rapid.T, k backend.Entry, w model.Window) {
 		cells[0].Count, cells[len(cells)-1].At = int64(m.made), model.Timestamp(m.made)
 	}
 	m.insert(k, i, o.acc, w)
-	m.want[k] = slices.Insert(m.want[k], i, wantWindow{w, m.made, m.needsExtra})
-	if m.needsExtra {
+	m.want[k] = slices.Insert(m.want[k], i, wantWindow{w, m.made, m.needsFiringState})
+	if m.needsFiringState {
 		m.say(k, i)
 	}
 }
 
-// say gives k's i'th window a windowExtra of its own.
+// say gives k's i'th window a windowFiringState of its own.
 func (m *manyWindows) say(k backend.Entry, i int) {
 	o := m.windowAt(k, i)
-	m.ensureMutableExtra(o)
+	m.ensureMutableFiringState(o)
 	w := &m.want[k][i]
 	w.extra = true
 	o.netCount, o.emitted = int64(w.mark), append(o.emitted[:0], emittedPane{contents: w.mark})
@@ -128,8 +128,8 @@ func (m *manyWindows) check(t *rapid.T) {
 			if cells := m.triggerState(o); m.cells > 0 && (cells[0].Count != int64(w.mark) || cells[len(cells)-1].At != model.Timestamp(w.mark)) {
 				t.Fatalf("the trigger of window %d of key %d remembers %v, want %d", i, k, cells, w.mark)
 			}
-			if own := o.windowExtra != m.defaultExtra; own != w.extra || own && (o.netCount != int64(w.mark) || o.emitted[0].contents != w.mark) {
-				t.Fatalf("window %d of key %d has %+v, want %v", i, k, *o.windowExtra, w)
+			if own := o.windowFiringState != m.defaultFiringState; own != w.extra || own && (o.netCount != int64(w.mark) || o.emitted[0].contents != w.mark) {
+				t.Fatalf("window %d of key %d has %+v, want %v", i, k, *o.windowFiringState, w)
 			}
 		}
 	}
@@ -139,8 +139,8 @@ func (m *manyWindows) check(t *rapid.T) {
 		}
 		open -= c.open
 	}
-	if open != 0 || !reflect.DeepEqual(*m.defaultExtra, emptyWindowExtra) {
-		t.Fatalf("%d windows are in no chunk, and those of no extra share %+v", open, *m.defaultExtra)
+	if open != 0 || !reflect.DeepEqual(*m.defaultFiringState, emptyWindowExtra) {
+		t.Fatalf("%d windows are in no chunk, and those of no extra share %+v", open, *m.defaultFiringState)
 	}
 }
 
@@ -205,8 +205,8 @@ func TestSharedWindowStateIsImmutable(t *testing.T) {
 				m.Advance(0, max(m.watermark, 0)+model.Timestamp(rapid.IntRange(0, 9).Draw(t, "by")))
 			},
 			"": func(t *rapid.T) {
-				if !reflect.DeepEqual(*m.windows.defaultExtra, emptyWindowExtra) {
-					t.Fatalf("it is %+v", *m.windows.defaultExtra)
+				if !reflect.DeepEqual(*m.windows.defaultFiringState, emptyWindowExtra) {
+					t.Fatalf("it is %+v", *m.windows.defaultFiringState)
 				}
 			},
 		})

@@ -20,24 +20,24 @@ import (
 
 // An aggregator is the type-erased interface through which an aggregation handles keys and accumulators.
 type aggregator struct {
-	keys      backend.Keys  // empty prototype for key indexes
-	accs      backend.Folds // empty prototype for accumulator slabs
+	keys      backend.Keys            // empty prototype for key indexes
+	accs      backend.AccumulatorSlab // empty prototype for accumulator slabs
 	value     reflect.Type
 	out       paneEmitter
 	tables    tableOps // used only by alignedWindowOp
 	paneCodec paneCodec
 	// appends is set if an accumulator retains all of its values.
 	appends bool
-	reuses  bool // see backend.Fold
-	// hasUnmatched reports whether an outer join would emit unmatched values from this accumulator. It is nil for
+	reuses  bool // see backend.AccumulatorOps
+	// hasUnmatchedJoinValues reports whether an outer join would emit unmatched values from this accumulator. It is nil for
 	// other aggregations.
-	hasUnmatched func(accs backend.Folds, a backend.Entry) bool
+	hasUnmatched func(accs backend.AccumulatorSlab, a backend.Entry) bool
 }
 
 // newAggregator returns an aggregator without tableOps.
 //
 //go:noinline
-func newAggregator[K comparable, A any](fold *backend.Fold[A], out paneEmitter) aggregator {
+func newAggregator[K comparable, A any](fold *backend.AccumulatorOps[A], out paneEmitter) aggregator {
 	return aggregator{
 		keys:      new(backend.Index[K]),
 		accs:      backend.NewSlab(fold),
@@ -51,12 +51,12 @@ func newAggregator[K comparable, A any](fold *backend.Fold[A], out paneEmitter) 
 // A paneEmitter emits panes. It may read an accumulator during the call only, unless it emits a copy.
 type paneEmitter struct {
 	// fire emits the pane for key entry k and accumulator entry a.
-	fire func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry)
+	fire func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry)
 	// fireBatch emits the panes of the given entries of f.keys and accs, all with the Meta of out. It sets f.k
 	// before calling user code. It is nil if panes must be fired one at a time.
-	fireBatch func(out *Elements, f *firingKey, accs backend.Folds, entries []backend.Entry)
+	fireBatch func(out *Elements, f *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry)
 	// buildPane builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
-	buildPane func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) (pane any)
+	buildPane func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) (pane any)
 	emitPane  func(m *model.Meta, pane any)
 	// paneType is the type that the result of buildPane points to.
 	paneType reflect.Type
@@ -68,11 +68,11 @@ type paneEmitter struct {
 func singleResultEmitter[K comparable, A, O any](next Emit[model.KV[K, O]], result func(*A) O) paneEmitter {
 	var out model.KV[K, O]
 	return paneEmitter{
-		fire: func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) {
+		fire: func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) {
 			out.Key, out.Value = *keys.(*backend.Index[K]).At(k), result(accs.(*backend.Slab[A]).At(a))
 			next(m, &out)
 		},
-		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) any {
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) any {
 			return &model.KV[K, O]{Key: *keys.(*backend.Index[K]).At(k), Value: result(accs.(*backend.Slab[A]).At(a))}
 		},
 		emitPane: func(m *model.Meta, pane any) { next(m, pane.(*model.KV[K, O])) },
@@ -106,11 +106,11 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 		op.task.cursor = at
 	}
 	return pairs.withBatchEmission(paneEmitter{
-		fire: func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) {
+		fire: func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) {
 			meta = m
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), emit)
 		},
-		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.Folds, a backend.Entry) any {
+		buildPane: func(keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry) any {
 			pane := new([]O)
 			call(*keys.(*backend.Index[K]).At(k), accs.(*backend.Slab[A]).At(a), func(o O) { *pane = append(*pane, o) })
 			return pane
@@ -132,22 +132,22 @@ type tableOps struct {
 	merge func(into, from *backend.Table, placed []backend.Entry)
 	// unmerge subtracts accumulator i of from from accumulator j of into. It is nil if the combiner does not support
 	// this.
-	unmerge func(into backend.Folds, j backend.Entry, from backend.Folds, i backend.Entry)
+	unmerge func(into backend.AccumulatorSlab, j backend.Entry, from backend.AccumulatorSlab, i backend.Entry)
 	// copyAccumulator copies the accumulator of from's entry i into accs and returns its index, which is the key's entry in
 	// to.
-	copyAccumulator func(to *backend.Table, accs backend.Folds, from *backend.Table, i backend.Entry) backend.Entry
+	copyAccumulator func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry
 }
 
 // tableOpsFor is not inlined, for the same reason as alignedRowHandler.
 //
 //go:noinline
-func tableOpsFor[K comparable, A any](fold *backend.Fold[A]) tableOps {
+func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps {
 	return tableOps{
 		merge: func(into, from *backend.Table, placed []backend.Entry) {
 			keys, accs := into.Keys.(*backend.Index[K]), into.Values.(*backend.Slab[A])
 			fromKeys, fromAccs := from.Keys.(*backend.Index[K]), from.Values.(*backend.Slab[A])
 			for i := range backend.Entry(from.Len()) { // entries are never removed individually from these tables
-				j, fresh := keys.Place(fromKeys.Hash(i), fromKeys.At(i))
+				j, fresh := keys.FindOrInsert(fromKeys.Hash(i), fromKeys.At(i))
 				if !into.Prepare(j, fresh) {
 					fold.Init(accs.At(j))
 				}
@@ -157,9 +157,9 @@ func tableOpsFor[K comparable, A any](fold *backend.Fold[A]) tableOps {
 				}
 			}
 		},
-		copyAccumulator: func(to *backend.Table, accs backend.Folds, from *backend.Table, i backend.Entry) backend.Entry {
+		copyAccumulator: func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry {
 			keys := from.Keys.(*backend.Index[K])
-			j, fresh := to.Keys.(*backend.Index[K]).Place(keys.Hash(i), keys.At(i))
+			j, fresh := to.Keys.(*backend.Index[K]).FindOrInsert(keys.Hash(i), keys.At(i))
 			to.Prepare(j, fresh)
 			*accs.(*backend.Slab[A]).At(j) = *from.Values.(*backend.Slab[A]).At(i)
 			return j
@@ -182,7 +182,7 @@ type portHandler struct {
 func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop droppedElementEmitter) func(*alignedWindowOp, any) {
 	late := &slowPathRow{drop: drop, add: func(t *backend.Table, row any, start accumulatorInit) backend.Entry {
 		r := row.(*Record[K, P])
-		i, fresh := t.Keys.(*backend.Index[K]).Place(r.Hash, &r.Key)
+		i, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
 		add(start(t, i, t.Prepare(i, fresh)).(*backend.Slab[A]).At(i), &r.Part)
 		return i
 	}}
@@ -209,7 +209,7 @@ func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop 
 			if t != last {
 				last, keys, accs = t, t.Keys.(*backend.Index[K]), t.Values.(*backend.Slab[A])
 			}
-			j, fresh := keys.Place(r.Hash, &r.Key)
+			j, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 			if !t.Prepare(j, fresh) {
 				accs.Start(j)
 			}
@@ -243,7 +243,7 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 			}
 			r := &b.Rows[i]
 			g.op.enterRow(r.Window, r)
-			k, fresh := keys.Place(r.Hash, &r.Key)
+			k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 			known := g.keys.Prepare(k, fresh)
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
 			g.op.enterRow(r.Window, r) // repeated because admitElement may have fired a merged window
@@ -264,7 +264,7 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 				if r.N < 0 {
 					fold = remove
 				}
-				fold(parts.Folds.(*backend.Slab[A]).At(parts.selected), &r.Part)
+				fold(parts.AccumulatorSlab.(*backend.Slab[A]).At(parts.selected), &r.Part)
 			}
 			if update {
 				g.afterUpdateElement(k)

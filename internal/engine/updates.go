@@ -160,8 +160,8 @@ func (o *Op) forEachRow(u *Updates, rows int, take func(i int)) {
 	o.task.clearOrigin()
 }
 
-// OnUpdate makes the task call f at the end of each update. Elements that f emits belong to the update.
-func (o *Op) OnUpdate(f func()) { o.task.updateCallbacks = append(o.task.updateCallbacks, f) }
+// OnUpdateEnd makes the task call f at the end of each update. Elements that f emits belong to the update.
+func (o *Op) OnUpdateEnd(f func()) { o.task.updateCallbacks = append(o.task.updateCallbacks, f) }
 
 // BeginUpdate starts an update, with event time at, that includes all of o's output until EndUpdate. A head operator
 // calls it when it retracts and replaces its own output.
@@ -170,12 +170,12 @@ func (o *Op) BeginUpdate(at model.Timestamp) { o.task.beginUpdate(at) }
 // EndUpdate completes the current update. It must not be called after a panic, which leaves the update incomplete.
 func (o *Op) EndUpdate() { o.task.endUpdate() }
 
-// SetReplaced records the Meta of the element that the next changelog entry of o replaces or deletes. The entry itself has
+// SetReplacedMeta records the Meta of the element that the next changelog entry of o replaces or deletes. The entry itself has
 // the timestamp of the change. The caller resets it to nil after emitting.
-func (o *Op) SetReplaced(m *model.Meta) { o.replacedMeta = m }
+func (o *Op) SetReplacedMeta(m *model.Meta) { o.replacedMeta = m }
 
-// Replaced returns the Meta that an upstream operator of the task has passed to SetReplaced, or nil.
-func (o *Op) Replaced() *model.Meta {
+// ReplacedMeta returns the Meta that an upstream operator of the task has passed to SetReplacedMeta, or nil.
+func (o *Op) ReplacedMeta() *model.Meta {
 	for _, other := range o.task.ops {
 		if other.replacedMeta != nil {
 			return other.replacedMeta

@@ -28,7 +28,7 @@ type savedCells struct {
 // open returns the store of the next version of the pipeline.
 func (s *savedCells) open() *engcells.Store {
 	d := engcells.NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
-	d.Upgrade(func(string) []string { return s.schemas })
+	d.EnableSchemaMigration(func(string) []string { return s.schemas })
 	return d
 }
 
@@ -96,10 +96,10 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	if first.stateSlots(w)[0], _, err = first.layout.Specs[0].Decode([]byte{14}); err != nil { // a value of 7
 		t.Fatal(err)
 	}
-	first.mutableExtra(w).timers[binding.EventTime].set(timer{cell: 0, at: 10})
-	first.mutableExtra(w).timers[binding.EventTime].set(timer{cell: 1, at: 20})
+	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{cell: 0, at: 10})
+	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{cell: 1, at: 20})
 	key := "k"
-	k, fresh := first.keys.Keys.(*engcells.Index[string]).Place(hashSaved(key), &key)
+	k, fresh := first.keys.Keys.(*engcells.Index[string]).FindOrInsert(hashSaved(key), &key)
 	first.keys.Prepare(k, fresh)
 	first.windows.insert(k, 0, w.number, w.window)
 	saved.save(t, d)
@@ -112,7 +112,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 		t.Error(got)
 	}
 	got := second.windows.at(second.windows.singleWindow(0))
-	timers := got.readExtra().timers[binding.EventTime].items
+	timers := got.readTimersAndTTLs().timers[binding.EventTime].items
 	if second.stateSlots(got)[0] != nil || len(timers) != 1 || timers[0].cell != 0 || timers[0].at != 20 {
 		t.Errorf("%+v", got)
 	}

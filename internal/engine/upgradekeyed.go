@@ -37,8 +37,8 @@ func (e keyedCodec) Decode(src []byte, _ backend.Values, k backend.Entry) ([]byt
 	return r.rest(), r.err
 }
 
-// decodeOlder is Decode for data saved with an earlier schema.
-func (e keyedCodec) decodeOlder(src []byte, k backend.Entry, read backend.ValueDecoder, places *cellMapping) ([]byte, error) {
+// decodeOlderSchema is Decode for data saved with an earlier schema.
+func (e keyedCodec) decodeOlderSchema(src []byte, k backend.Entry, read backend.ValueDecoder, places *cellMapping) ([]byte, error) {
 	var saved []savedKeyedWindow
 	rest, err := read(src, &saved)
 	for i := 0; i < len(saved) && err == nil; i++ {
@@ -51,14 +51,14 @@ func (e keyedCodec) decodeOlder(src []byte, k backend.Entry, read backend.ValueD
 func (e keyedCodec) Describe(s *schema.Schema) {
 	s.Value = e.value.Schema()
 	for _, c := range e.g.layout.Specs {
-		part := schema.CellPart{Name: c.Name, Kind: c.Kind.String(), Expires: c.Expires(), Types: c.Types}
+		part := schema.StateCellSchema{Name: c.Name, Kind: c.Kind.String(), Expires: c.Expires(), Types: c.Types}
 		if part.Expires {
 			part.Clock = c.Clock.String()
 		}
 		s.Cells = append(s.Cells, part)
 	}
 	for _, t := range e.g.layout.Timers {
-		s.Timers = append(s.Timers, schema.TimerPart{Name: t.Name, Clock: t.Clock.String(), Family: t.Family})
+		s.Timers = append(s.Timers, schema.TimerSchema{Name: t.Name, Clock: t.Clock.String(), Family: t.Family})
 	}
 }
 
@@ -91,12 +91,12 @@ func (e keyedCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.D
 	if err != nil {
 		return nil, err
 	}
-	read, err := e.value.From(history, backend.ValuePart, u, "")
+	read, err := e.value.From(history, backend.ValueSchemaOf, u, "")
 	if err != nil {
 		return nil, err
 	}
 	return func(src []byte, _ backend.Values, k backend.Entry) ([]byte, error) {
-		return e.decodeOlder(src, k, read, places)
+		return e.decodeOlderSchema(src, k, read, places)
 	}, nil
 }
 
@@ -104,29 +104,29 @@ func (e keyedCodec) From(history []*schema.Schema, u *schema.Upgrade) (backend.D
 func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*cellMapping, error) {
 	places := &cellMapping{}
 	for _, part := range history[0].Cells {
-		c, err := e.cellFrom(part, history, u)
+		c, err := e.mapSavedCell(part, history, u)
 		if err != nil {
 			return nil, fmt.Errorf("the %s %q: %w", part.Kind, part.Name, err)
 		}
 		places.cells = append(places.cells, c)
 	}
 	for _, part := range history[0].Timers {
-		at, err := e.timerFrom(part, history, u)
+		at, err := e.mapSavedTimer(part, history, u)
 		if err != nil {
 			return nil, fmt.Errorf("the timer %q: %w", part.Name, err)
 		}
 		places.timers = append(places.timers, at)
 	}
-	e.recordAdded(history[len(history)-1], u)
+	e.recordAddedStateAndTimers(history[len(history)-1], u)
 	return places, nil
 }
 
-// cellFrom returns the current state cell for the saved cell that part describes. A cell that any intermediate version lacked stays
+// mapSavedCell returns the current state cell for the saved cell that part describes. A cell that any intermediate version lacked stays
 // dropped.
-func (e keyedCodec) cellFrom(part schema.CellPart, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
+func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
 	var later [][]binding.TypeSpec
 	for _, h := range history[1:] {
-		i := slices.IndexFunc(h.Cells, func(c schema.CellPart) bool { return c.Name == part.Name })
+		i := slices.IndexFunc(h.Cells, func(c schema.StateCellSchema) bool { return c.Name == part.Name })
 		if i < 0 {
 			return mappedCell{}, nil // already reported by an earlier upgrade
 		}
@@ -157,9 +157,9 @@ func (e keyedCodec) cellFrom(part schema.CellPart, history []*schema.Schema, u *
 	return mappedCell{old, i}, nil
 }
 
-func (e keyedCodec) timerFrom(part schema.TimerPart, history []*schema.Schema, u *schema.Upgrade) (int, error) {
+func (e keyedCodec) mapSavedTimer(part schema.TimerSchema, history []*schema.Schema, u *schema.Upgrade) (int, error) {
 	for _, h := range history[1:] {
-		if !slices.ContainsFunc(h.Timers, func(t schema.TimerPart) bool { return t.Name == part.Name }) {
+		if !slices.ContainsFunc(h.Timers, func(t schema.TimerSchema) bool { return t.Name == part.Name }) {
 			return -1, nil
 		}
 	}
@@ -178,15 +178,15 @@ func (e keyedCodec) timerFrom(part schema.TimerPart, history []*schema.Schema, u
 	return i, nil
 }
 
-// recordAdded records the state cells and timers added since the previous version.
-func (e keyedCodec) recordAdded(last *schema.Schema, u *schema.Upgrade) {
+// recordAddedStateAndTimers records the state cells and timers added since the previous version.
+func (e keyedCodec) recordAddedStateAndTimers(last *schema.Schema, u *schema.Upgrade) {
 	for _, s := range e.g.layout.Specs {
-		if !slices.ContainsFunc(last.Cells, func(c schema.CellPart) bool { return c.Name == s.Name }) {
+		if !slices.ContainsFunc(last.Cells, func(c schema.StateCellSchema) bool { return c.Name == s.Name }) {
 			u.Note(&u.Added, fmt.Sprintf("the %v %q", s.Kind, s.Name))
 		}
 	}
 	for _, t := range e.g.layout.Timers {
-		if !slices.ContainsFunc(last.Timers, func(p schema.TimerPart) bool { return p.Name == t.Name }) {
+		if !slices.ContainsFunc(last.Timers, func(p schema.TimerSchema) bool { return p.Name == t.Name }) {
 			u.Note(&u.Added, fmt.Sprintf("the timer %q", t.Name))
 		}
 	}

@@ -15,7 +15,7 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 	}
 	var rows []row
 	var keys updateKeys
-	op.OnUpdate(func() {
+	op.OnUpdateEnd(func() {
 		keys.finish()
 		for i := range rows {
 			r := &rows[i]
@@ -62,7 +62,7 @@ func (k *updateKeys) add(bytes []byte, retraction bool) {
 	k.bytes, k.ends, k.isRetraction = bytes, append(k.ends, len(bytes)), append(k.isRetraction, retraction)
 }
 
-func (k *updateKeys) at(i int) []byte {
+func (k *updateKeys) keyAt(i int) []byte {
 	from := 0
 	if i > 0 {
 		from = k.ends[i-1]
@@ -80,7 +80,7 @@ func (k *updateKeys) finish() {
 	}
 	for i, old := range k.isRetraction {
 		if !old {
-			k.lastInsert[string(k.at(i))] = i
+			k.lastInsert[string(k.keyAt(i))] = i
 		}
 	}
 }
@@ -91,9 +91,9 @@ func (k *updateKeys) isReplaced(i int) bool {
 	case 1:
 		return false
 	case 2:
-		return i == 0 && !k.isRetraction[1] && string(k.at(0)) == string(k.at(1))
+		return i == 0 && !k.isRetraction[1] && string(k.keyAt(0)) == string(k.keyAt(1))
 	}
-	last, ok := k.lastInsert[string(k.at(i))]
+	last, ok := k.lastInsert[string(k.keyAt(i))]
 	return ok && last > i
 }
 

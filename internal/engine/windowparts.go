@@ -17,18 +17,18 @@ import (
 
 // partAccumulators holds the accumulators of all windows' parts. The number 0 is invalid.
 type partAccumulators struct {
-	backend.Folds
+	backend.AccumulatorSlab
 	free     []backend.Entry // stack of free numbers
 	last     backend.Entry   // highest number allocated
 	selected backend.Entry   // accumulator of the part last selected by admitElement; 0 if the window has no parts
 }
 
 // newPartAccumulators returns the part accumulators for w, or nil if its windows cannot split.
-func newPartAccumulators(w *model.Windowing, accs backend.Folds) *partAccumulators {
+func newPartAccumulators(w *model.Windowing, accs backend.AccumulatorSlab) *partAccumulators {
 	if _, overlapping := w.Strategy.Windows.(model.OverlapMerging); !overlapping || w.Grouped || !w.Retractions {
 		return nil
 	}
-	a := &partAccumulators{Folds: accs.Like()}
+	a := &partAccumulators{AccumulatorSlab: accs.Like()}
 	a.New(0)
 	return a
 }
@@ -213,8 +213,8 @@ func (p *windowParts) dropEmpty(accs *partAccumulators) {
 func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (torn bool) {
 	o := g.windows.windowAt(k, i)
 	was := *o
-	extra := *o.windowExtra
-	was.windowExtra = &extra
+	extra := *o.windowFiringState
+	was.windowFiringState = &extra
 	var remembered []model.TriggerCell
 	if o.hasReceivedElement() {
 		remembered = slices.Clone(g.windows.triggerState(o))
@@ -256,7 +256,7 @@ func (g *triggerOp) assignParts(n *openWindow, from []windowPart) []windowPart {
 	n.newElements, n.netCount, n.hasAccumulator = 0, 0, true
 	g.accs.Start(n.acc)
 	for ; to < len(from) && containsWindow(n.window, from[to].window); to++ {
-		g.accs.Merge(n.acc, g.windows.partAccs.Folds, from[to].acc)
+		g.accs.Merge(n.acc, g.windows.partAccs.AccumulatorSlab, from[to].acc)
 		n.netCount += from[to].netCount
 	}
 	n.newElements = n.netCount
@@ -296,7 +296,7 @@ func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read
 		return src, nil
 	}
 	if accs == nil {
-		accs = &partAccumulators{Folds: g.accs.Like()} // windows can no longer split, but the saved parts must still be consumed
+		accs = &partAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but the saved parts must still be consumed
 		accs.New(0)
 	}
 	p := new(windowParts)

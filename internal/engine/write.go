@@ -131,7 +131,7 @@ func newSinkEmit[T any](s sink.Sink[T], out *shardWriter) Emit[T] {
 	if oneByOne {
 		write = convertToUpserts(op, keyed.AppendKey, write)
 	}
-	return Explode(op, op.Node.Inputs[0].Windowing, write)
+	return ExplodeWindows(op, op.Node.Inputs[0].Windowing, write)
 }
 
 func acceptsUpserts(s any) bool {

@@ -21,12 +21,12 @@ func (e *PermissionError) Error() string {
 
 func (e *PermissionError) Unwrap() error { return e.Err }
 
-// NamesPermission reports whether err is or wraps a [PermissionError].
-func NamesPermission(err error) bool { return errors.As(err, new(*PermissionError)) }
+// IsPermissionError reports whether err is or wraps a [PermissionError].
+func IsPermissionError(err error) bool { return errors.As(err, new(*PermissionError)) }
 
 // WithPermission wraps err in a [PermissionError] if it matches denied and does not name a permission yet.
 func WithPermission(err error, denied *kerr.Error, operation, resource string) error {
-	if !errors.Is(err, denied) || NamesPermission(err) {
+	if !errors.Is(err, denied) || IsPermissionError(err) {
 		return err
 	}
 	return &PermissionError{err, operation, resource}

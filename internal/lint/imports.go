@@ -59,8 +59,8 @@ func importPositions(f *ast.File) map[string]token.Pos {
 	return out
 }
 
-// Imports lists the module's imports that table does not allow, and the packages missing from table.
-func Imports(module fs.FS, table []Row) ([]string, error) {
+// ImportViolations lists the module's imports that table does not allow, and the packages missing from table.
+func ImportViolations(module fs.FS, table []Row) ([]string, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.ImportsOnly)
 	if err != nil {
@@ -74,7 +74,7 @@ func Imports(module fs.FS, table []Row) ([]string, error) {
 			continue
 		}
 		for p, pos := range importPositions(f.ast) {
-			dir, ok := dirOf(p)
+			dir, ok := packageDir(p)
 			if !ok {
 				continue
 			}
@@ -87,8 +87,8 @@ func Imports(module fs.FS, table []Row) ([]string, error) {
 	return slices.Compact(problems), nil
 }
 
-// dirOf returns the directory of a package in the module.
-func dirOf(importPath string) (dir string, ok bool) {
+// packageDir returns the directory of a package in the module.
+func packageDir(importPath string) (dir string, ok bool) {
 	if importPath == Module {
 		return ".", true
 	}

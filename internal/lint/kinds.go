@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// KindNames lists the non-test code that compares a transform's Kind with a string. Such code silently misses new
+// KindStringComparisons lists the non-test code that compares a transform's Kind with a string. Such code silently misses new
 // transforms, and should check their model.Traits instead.
-func KindNames(module fs.FS) ([]string, error) {
+func KindStringComparisons(module fs.FS) ([]string, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.SkipObjectResolution)
 	if err != nil {
@@ -42,13 +42,13 @@ func KindNames(module fs.FS) ([]string, error) {
 func comparesKind(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.BinaryExpr:
-		return (n.Op == token.EQL || n.Op == token.NEQ) && (isKind(n.X) && hasStringLiteral(n.Y) || isKind(n.Y) && hasStringLiteral(n.X))
+		return (n.Op == token.EQL || n.Op == token.NEQ) && (isKindField(n.X) && hasStringLiteral(n.Y) || isKindField(n.Y) && hasStringLiteral(n.X))
 	case *ast.CallExpr:
 		f, ok := n.Fun.(*ast.SelectorExpr)
 		pkg, ok2 := selectorBase(f, ok)
-		return ok2 && (pkg == "slices" || pkg == "strings") && slices.ContainsFunc(n.Args, isKind) && slices.ContainsFunc(n.Args, hasStringLiteral)
+		return ok2 && (pkg == "slices" || pkg == "strings") && slices.ContainsFunc(n.Args, isKindField) && slices.ContainsFunc(n.Args, hasStringLiteral)
 	case *ast.SwitchStmt:
-		return n.Tag != nil && isKind(n.Tag) && slices.ContainsFunc(n.Body.List, func(s ast.Stmt) bool {
+		return n.Tag != nil && isKindField(n.Tag) && slices.ContainsFunc(n.Body.List, func(s ast.Stmt) bool {
 			return slices.ContainsFunc(s.(*ast.CaseClause).List, hasStringLiteral)
 		})
 	}
@@ -67,7 +67,7 @@ func selectorBase(f *ast.SelectorExpr, ok bool) (string, bool) {
 	return x.Name, true
 }
 
-func isKind(e ast.Expr) bool {
+func isKindField(e ast.Expr) bool {
 	s, ok := e.(*ast.SelectorExpr)
 	return ok && s.Sel.Name == "Kind"
 }

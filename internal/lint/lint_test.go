@@ -11,22 +11,22 @@ import (
 var module = os.DirFS("../..")
 
 func TestPackagesImportOnlyLowerLayers(t *testing.T) {
-	problems, err := Imports(module, Table)
+	problems, err := ImportViolations(module, Table)
 	wantNone(t, problems, err)
 }
 
 func TestCoreIsPure(t *testing.T) {
-	problems, err := Impurities(module, Pure)
+	problems, err := PurityViolations(module, Pure)
 	wantNone(t, problems, err)
 }
 
 func TestCoreDoesNotIterateMaps(t *testing.T) {
-	problems, err := MapWalks(module, []string{"internal/engine", "internal/state/backend", "internal/state/binding", "model/state"})
+	problems, err := MapRangeLoops(module, []string{"internal/engine", "internal/state/backend", "internal/state/binding", "model/state"})
 	wantNone(t, problems, err)
 }
 
 func TestTransformKindsAreNotComparedByName(t *testing.T) {
-	problems, err := KindNames(module)
+	problems, err := KindStringComparisons(module)
 	wantNone(t, problems, err)
 }
 
@@ -91,7 +91,7 @@ func TestForbiddenImportsAreDetected(t *testing.T) {
 		{"model/a_test.go", m + "/runners/direct", ""},
 		{"model/testdata/a.go", m + "/runners/direct", ""},
 	} {
-		got, err := Imports(planted(tt.name, "package a\nimport \""+tt.imports+"\"\n"), Table)
+		got, err := ImportViolations(planted(tt.name, "package a\nimport \""+tt.imports+"\"\n"), Table)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestImpuritiesAreDetected(t *testing.T) {
 		{`import "time"; func f(t time.Time) bool { return t.After(t) }`, ""},
 		{`import "` + Module + `/model"`, ""},
 	} {
-		got, err := Impurities(planted("triggers/a.go", "package a; "+tt.code), Pure)
+		got, err := PurityViolations(planted("triggers/a.go", "package a; "+tt.code), Pure)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestPlantedKindNamesAreFound(t *testing.T) {
 		`err = fmt.Errorf("%s: %w", n.Kind, err)`:                    0,
 		`if n.Traits.Pairs && strings.HasPrefix(n.Name, "Count") {}`: 0,
 	} {
-		got, err := KindNames(planted("transforms/a.go", "package a; func f() { "+code+" }"))
+		got, err := KindStringComparisons(planted("transforms/a.go", "package a; func f() { "+code+" }"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -175,7 +175,7 @@ func TestMapIterationsAreDetected(t *testing.T) {
 				_ = model.Make().In["a"]
 			}`)},
 	}
-	got, err := MapWalks(module, []string{"internal/engine"})
+	got, err := MapRangeLoops(module, []string{"internal/engine"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,11 +205,11 @@ func TestDocMismatchesAreDetected(t *testing.T) {
 			import "` + Module + `/model"
 			func Map() error { return model.T[int]{}.Check() }`)},
 	}
-	texts, err := BuildTexts(module, Building)
+	texts, err := ConstructionErrorTexts(module, ConstructionPackages)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []Text{
+	want := []ErrorText{
 		{"model.Option", "in an option"},
 		{"model.T.Check", "in a method"},
 		{"model.T.Validate", "a variable"},

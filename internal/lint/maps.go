@@ -11,12 +11,12 @@ import (
 	"slices"
 )
 
-// MapWalks lists the range loops over maps in the given package directories. Such loops have a nondeterministic
+// MapRangeLoops lists the range loops over maps in the given package directories. Such loops have a nondeterministic
 // order.
 //
 // Type checking uses only the module's own sources and treats other packages as empty, so maps returned by external
 // functions are missed.
-func MapWalks(module fs.FS, dirs []string) ([]string, error) {
+func MapRangeLoops(module fs.FS, dirs []string) ([]string, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.SkipObjectResolution)
 	if err != nil {
@@ -69,7 +69,7 @@ type moduleImporter struct {
 
 // Import implements types.Importer.
 func (s *moduleImporter) Import(importPath string) (*types.Package, error) {
-	dir, ok := dirOf(importPath)
+	dir, ok := packageDir(importPath)
 	if !ok {
 		p := types.NewPackage(importPath, path.Base(importPath))
 		p.MarkComplete()

@@ -38,9 +38,9 @@ var impure = map[string][]string{
 	"hash/maphash": {"MakeSeed"},
 }
 
-// Impurities lists the impure constructs in the given package directories: clocks, goroutines, channels, and imports
+// PurityViolations lists the impure constructs in the given package directories: clocks, goroutines, channels, and imports
 // of packages that use these or perform I/O.
-func Impurities(module fs.FS, dirs []string) ([]string, error) {
+func PurityViolations(module fs.FS, dirs []string) ([]string, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.SkipObjectResolution)
 	if err != nil {

@@ -24,26 +24,26 @@ type Stage struct {
 	// Body is the fused transforms in topological order.
 	Body []*model.Node
 	// Tails are the exchange inputs through which the stage's elements leave.
-	Tails []Tail
+	Tails []StageOutput
 	// Copies holds, for each transform of the body, the number of stages that contain it and this stage's index
 	// among them.
-	Copies map[*model.Node]Copy
+	Copies map[*model.Node]TransformCopy
 	// Feeds are the upstream stages' outputs to this stage, if its head is an exchange.
-	Feeds []Feed
+	Feeds []StageInput
 }
 
-// A Copy is a stage's index among the stages that contain the same fused transform.
-type Copy struct{ Index, Of int }
+// A TransformCopy is a stage's index among the stages that contain the same fused transform.
+type TransformCopy struct{ Index, Of int }
 
-// A Tail is an output of a stage: the exchange input port to which it sends elements.
-type Tail struct {
+// A StageOutput is an output of a stage: the exchange input port to which it sends elements.
+type StageOutput struct {
 	Node *model.Node
 	Port int
 	To   *Stage
 }
 
-// A Feed is an upstream stage's tail, as seen from the stage that it feeds.
-type Feed struct {
+// A StageInput is an upstream stage's tail, as seen from the stage that it feeds.
+type StageInput struct {
 	From *Stage
 	Port int
 }
@@ -65,22 +65,22 @@ func New(p *model.Pipeline) (*Plan, error) {
 	for _, s := range pl.Stages {
 		s.collectFusedNodes(byHead)
 	}
-	pl.countCopies()
+	pl.countTransformCopies()
 	return pl, nil
 }
 
-func (pl *Plan) countCopies() {
+func (pl *Plan) countTransformCopies() {
 	of := map[*model.Node]int{}
 	for _, s := range pl.Stages {
-		s.Copies = map[*model.Node]Copy{}
+		s.Copies = map[*model.Node]TransformCopy{}
 		for _, n := range s.Body {
-			s.Copies[n] = Copy{Index: of[n]}
+			s.Copies[n] = TransformCopy{Index: of[n]}
 			of[n]++
 		}
 	}
 	for _, s := range pl.Stages {
 		for n, c := range s.Copies {
-			s.Copies[n] = Copy{c.Index, of[n]}
+			s.Copies[n] = TransformCopy{c.Index, of[n]}
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (pl *Plan) countCopies() {
 // collectFusedNodes fills Body and Tails with everything that the head's elements reach.
 func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 	reached := map[*model.Node]bool{s.Head: true}
-	var tails []Tail
+	var tails []StageOutput
 	frontier := []*model.Node{s.Head}
 	for len(frontier) > 0 {
 		n := frontier[0]
@@ -96,7 +96,7 @@ func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 		for _, c := range n.Outputs {
 			for _, use := range c.Consumers {
 				if use.Node.Class == model.Exchange {
-					tails = append(tails, Tail{use.Node, use.Port, byHead[use.Node]})
+					tails = append(tails, StageOutput{use.Node, use.Port, byHead[use.Node]})
 				} else if !reached[use.Node] {
 					reached[use.Node] = true
 					frontier = append(frontier, use.Node)
@@ -111,15 +111,15 @@ func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 
 // addTails adds each exchange input once: two fused transforms of a stage that
 // feed the same port share its sender.
-func (s *Stage) addTails(tails []Tail) {
-	seen := map[Tail]bool{}
+func (s *Stage) addTails(tails []StageOutput) {
+	seen := map[StageOutput]bool{}
 	for _, t := range tails {
 		if seen[t] {
 			continue
 		}
 		seen[t] = true
 		s.Tails = append(s.Tails, t)
-		t.To.Feeds = append(t.To.Feeds, Feed{From: s, Port: t.Port})
+		t.To.Feeds = append(t.To.Feeds, StageInput{From: s, Port: t.Port})
 	}
 }
 

@@ -88,7 +88,7 @@ func TestTailsAndFeedsAreTwoSidesOfTheSame(t *testing.T) {
 				if tail.To.Head != tail.Node || tail.To.ID <= s.ID {
 					t.Errorf("stage %d sends to %s in stage %d", s.ID, tail.Node.Name, tail.To.ID)
 				}
-				if !slices.Contains(tail.To.Feeds, plan.Feed{From: s, Port: tail.Port}) {
+				if !slices.Contains(tail.To.Feeds, plan.StageInput{From: s, Port: tail.Port}) {
 					t.Errorf("stage %d does not know that stage %d feeds its port %d", tail.To.ID, s.ID, tail.Port)
 				}
 			}

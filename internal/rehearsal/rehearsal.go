@@ -31,7 +31,7 @@ func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir stri
 	if err != nil {
 		return err
 	}
-	inputs, sinks, err := isolate(p, q, out)
+	inputs, sinks, err := replaceSourcesAndSinks(p, q, out)
 	if err == nil {
 		err = runToEnd(ctx, p, program, dir)
 	}
@@ -45,23 +45,23 @@ func Run(ctx context.Context, p *model.Pipeline, program direct.Runner, dir stri
 	return result.Write(dir)
 }
 
-// isolate replaces the sources and sinks of p, and returns them under the names by which they are compared. Kinds and
+// replaceSourcesAndSinks replaces the sources and sinks of p, and returns them under the names by which they are compared. Kinds and
 // names stay unchanged in p, so that it is exactly as compatible with the checkpoint as before.
-func isolate(p *model.Pipeline, q protocol.Request, out *recordFile) (inputs map[string]*input, sinks []string, err error) {
-	inputs = map[string]*input{}
+func replaceSourcesAndSinks(p *model.Pipeline, q protocol.Request, out *recordFile) (inputs map[string]*boundedSource, sinks []string, err error) {
+	inputs = map[string]*boundedSource{}
 	var errs []error
 	for _, n := range p.Nodes() {
 		reject := func(format string, args ...any) {
 			errs = append(errs, fmt.Errorf("%v: %s: cannot be rehearsed: %s", n.Site, n.Name, fmt.Sprintf(format, args...)))
 		}
-		name := comparedName(p, n.Name, q.Repeat)
+		name := nameInEarlierRun(p, n.Name, q.Repeat)
 		switch spec := n.Spec.(type) {
 		case engine.SourceSpec:
 			if why := readSideEffects(spec); why != "" {
 				reject("%s; compare the versions on a copy of the input instead", why)
 				continue
 			}
-			inputs[name] = newInput(n, name, q)
+			inputs[name] = newBoundedSource(n, name, q)
 			n.Spec = inputs[name].spec()
 		case outputSpec:
 			sinks = append(sinks, name)
@@ -80,8 +80,8 @@ func isolate(p *model.Pipeline, q protocol.Request, out *recordFile) (inputs map
 	return inputs, sinks, errors.Join(errs...)
 }
 
-// comparedName returns the name that a transform had in the earlier run, or else its current name.
-func comparedName(p *model.Pipeline, name string, earlier *protocol.Result) string {
+// nameInEarlierRun returns the name that a transform had in the earlier run, or else its current name.
+func nameInEarlierRun(p *model.Pipeline, name string, earlier *protocol.Result) string {
 	if earlier == nil {
 		return name
 	}

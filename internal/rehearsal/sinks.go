@@ -62,7 +62,7 @@ func newRecorder(n *model.Node, name string, out *recordFile) engine.FusedSpec {
 			r.appendKey = m
 		}
 	}
-	r.replaces = (r.appendKey.IsValid() || in.Type.Implements(reflect.TypeFor[keyed]())) && hasAccumulatingPanes(in)
+	r.replaces = (r.appendKey.IsValid() || in.Type.Implements(reflect.TypeFor[keyedElement]())) && hasAccumulatingPanes(in)
 	if isSink {
 		return sinkRecorder{r, engine.Describe(n), w.Target()}
 	}
@@ -99,12 +99,12 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 	_, merging := windowing.Strategy.Windows.(model.MergingWindowFn)
 	// Firing times do not matter if each pane is retracted or replaced by the next, unless windows merge in between.
 	settles := windowing.TakenBack != nil || r.replaces && !merging
-	record := engine.Explode(op, windowing, func(m *model.Meta, v *reflect.Value) {
+	record := engine.ExplodeWindows(op, windowing, func(m *model.Meta, v *reflect.Value) {
 		if op.Failed() {
 			return
 		}
 		op.Enter(m, v.Addr().Interface())
-		value, err := textOf(*v)
+		value, err := canonicalText(*v)
 		if err == nil {
 			err = r.out.write(protocol.Record{
 				Sink: r.name, Key: r.keyOf(*v), Value: value, Window: m.Window, Retraction: m.Pane.Retraction,
@@ -125,8 +125,8 @@ func (r *recorder) Fuse(op *engine.Op, _ [][]any) any {
 	}).Interface()
 }
 
-// keyed is implemented by [model.KV].
-type keyed interface{ AnyKey() any }
+// keyedElement is implemented by [model.KV].
+type keyedElement interface{ AnyKey() any }
 
 // keyOf returns the key under which v is compared. If neither the sink nor the type defines one, the leading field
 // serves as the key. That guess affects only how differences are grouped.
@@ -135,7 +135,7 @@ func (r *recorder) keyOf(v reflect.Value) string {
 		key := r.appendKey.Call([]reflect.Value{reflect.ValueOf([]byte(nil)), v.Addr()})[0]
 		return strconv.Quote(string(key.Bytes()))
 	}
-	text, _ := textOf(leadingField(v)) // part of a value whose text is valid
+	text, _ := canonicalText(leadingField(v)) // part of a value whose text is valid
 	return text
 }
 

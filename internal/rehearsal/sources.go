@@ -32,9 +32,9 @@ func readSideEffects(spec engine.SourceSpec) string {
 	return ""
 }
 
-// An input wraps a real source. It hides acknowledgements, ends each split, and summarizes what was read. The first
+// A boundedSource wraps a real source. It hides acknowledgements, ends each split, and summarizes what was read. The first
 // run ends a split at the end of its backlog, and later runs end it after as many elements as the first run read.
-type input struct {
+type boundedSource struct {
 	real    engine.SourceSpec
 	request protocol.Request
 	// repeat maps each [splitKey] to the number of elements to read. It is nil if no earlier run had this source.
@@ -45,9 +45,9 @@ type input struct {
 	discovered bool // NewSplits has been called
 }
 
-func newInput(n *model.Node, name string, q protocol.Request) *input {
-	in := &input{real: n.Spec.(engine.SourceSpec), request: q}
-	in.summary = protocol.Input{Splits: map[string]int64{}, Type: structureOf(n.Outputs[0].Type, map[reflect.Type]bool{})}
+func newBoundedSource(n *model.Node, name string, q protocol.Request) *boundedSource {
+	in := &boundedSource{real: n.Spec.(engine.SourceSpec), request: q}
+	in.summary = protocol.Input{Splits: map[string]int64{}, Type: describeTypeStructure(n.Outputs[0].Type, map[reflect.Type]bool{})}
 	if q.Repeat != nil {
 		in.repeat = q.Repeat.Inputs[name].Splits
 	}
@@ -57,12 +57,14 @@ func newInput(n *model.Node, name string, q protocol.Request) *input {
 // splitKey returns a form of a split ID that JSON preserves, even if the ID is not valid UTF-8.
 func splitKey(id string) string { return strconv.Quote(id) }
 
-// An inputSpec reads an input, and passes its elements to the typed consumers of the real source.
-type inputSpec struct{ *engine.ReadSpec }
+// A boundedSourceSpec reads an input, and passes its elements to the typed consumers of the real source.
+type boundedSourceSpec struct{ *engine.ReadSpec }
 
-func (in *input) spec() engine.SourceSpec { return inputSpec{engine.NewReadSpec[reflect.Value](in)} }
+func (in *boundedSource) spec() engine.SourceSpec {
+	return boundedSourceSpec{engine.NewReadSpec[reflect.Value](in)}
+}
 
-func (s inputSpec) Head(op *engine.Op, outs [][]any) engine.SourceHead {
+func (s boundedSourceSpec) Head(op *engine.Op, outs [][]any) engine.SourceHead {
 	forward := engine.Emit[reflect.Value](func(m *model.Meta, v *reflect.Value) {
 		for _, next := range outs[0] {
 			reflect.ValueOf(next).Call([]reflect.Value{reflect.ValueOf(m), *v})
@@ -71,31 +73,31 @@ func (s inputSpec) Head(op *engine.Op, outs [][]any) engine.SourceHead {
 	return s.ReadSpec.Head(op, [][]any{{forward}})
 }
 
-func (in *input) Bounded() bool { return in.real.Bounded() }
+func (in *boundedSource) Bounded() bool { return in.real.Bounded() }
 
-func (in *input) Splits(ctx context.Context, hint int) ([]source.Split, error) {
+func (in *boundedSource) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return in.real.Splits(ctx, hint)
 }
 
 // Unwrap exposes the optional interfaces that input does not override.
-func (in *input) Unwrap() any {
+func (in *boundedSource) Unwrap() any {
 	if inbox, ok := source.As[msglog.Source](in.real.Reads()); ok {
-		return closedInbox{inbox, in.real.Reads()}
+		return nonReceivingInbox{inbox, in.real.Reads()}
 	}
 	return in.real.Reads()
 }
 
 // Acknowledges implements [source.Acknowledging], and hides the real source's implementation.
-func (*input) Acknowledges() bool { return false }
+func (*boundedSource) Acknowledges() bool { return false }
 
 // Acknowledge implements [source.Acknowledging].
-func (*input) Acknowledge(context.Context, []source.Split) error { return nil }
+func (*boundedSource) Acknowledge(context.Context, []source.Split) error { return nil }
 
 // IdleAfter implements [source.Idling]. It disables idleness, which depends on the clock; a split without data ends anyway.
-func (*input) IdleAfter() time.Duration { return 0 }
+func (*boundedSource) IdleAfter() time.Duration { return 0 }
 
 // RefreshEvery implements [source.Growing]. It returns the real source's split discovery interval, or 0 if it has none.
-func (in *input) RefreshEvery() time.Duration {
+func (in *boundedSource) RefreshEvery() time.Duration {
 	if g := engine.GrowingSourceOf(in.real); g != nil {
 		return g.RefreshEvery()
 	}
@@ -103,7 +105,7 @@ func (in *input) RefreshEvery() time.Duration {
 }
 
 // NewSplits implements [source.Growing]. Only the first call, during the restore, discovers splits.
-func (in *input) NewSplits(ctx context.Context, known func(id string) bool) ([]source.Split, error) {
+func (in *boundedSource) NewSplits(ctx context.Context, known func(id string) bool) ([]source.Split, error) {
 	in.mu.Lock()
 	again := in.discovered
 	in.discovered = true
@@ -118,21 +120,21 @@ func (in *input) NewSplits(ctx context.Context, known func(id string) bool) ([]s
 	}), err
 }
 
-// A closedInbox attaches an inbox to its log without starting its receiver, so that it neither listens on a port nor
+// A nonReceivingInbox attaches an inbox to its log without starting its receiver, so that it neither listens on a port nor
 // consumes a queue. The log is the copy in the checkpoint.
-type closedInbox struct {
+type nonReceivingInbox struct {
 	msglog.Source
 	real any
 }
 
-func (c closedInbox) Unwrap() any { return c.real }
+func (c nonReceivingInbox) Unwrap() any { return c.real }
 
-func (c closedInbox) Attach(ctx context.Context, log msglog.Log, _ bool) (func(), error) {
+func (c nonReceivingInbox) Attach(ctx context.Context, log msglog.Log, _ bool) (func(), error) {
 	return c.Source.Attach(ctx, log, false)
 }
 
 // Open implements [source.Source]. The elements are pointers to those of the real source.
-func (in *input) Open(ctx context.Context, split source.Split) (source.Reader[reflect.Value], error) {
+func (in *boundedSource) Open(ctx context.Context, split source.Split) (source.Reader[reflect.Value], error) {
 	opened := reflect.ValueOf(in.real.Reads()).MethodByName("Open").Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(split)})
 	if err, _ := opened[1].Interface().(error); err != nil || opened[0].IsNil() {
 		return nil, err
@@ -161,7 +163,7 @@ type untypedReader interface {
 type reader struct {
 	untypedReader
 	read reflect.Value // the real reader's Read method
-	in   *input
+	in   *boundedSource
 	key  string
 	left int64 // the maximum number of elements still to read
 
@@ -180,7 +182,7 @@ const maxPause = 10 * time.Millisecond
 func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, model.Timestamp)) (status source.Status, err error) {
 	var count int64
 	var digest uint64
-	defer func() { r.in.add(r.key, count, digest) }()
+	defer func() { r.in.addToSummary(r.key, count, digest) }()
 	if r.left <= 0 {
 		return source.Status{Done: true}, nil
 	}
@@ -192,7 +194,7 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 		}
 	}
 	typedEmit := reflect.MakeFunc(r.read.Type().In(2), func(args []reflect.Value) []reflect.Value {
-		text, textErr := textOf(args[0].Elem())
+		text, textErr := canonicalText(args[0].Elem())
 		if textErr != nil {
 			err = fmt.Errorf("recording an element: %w", textErr)
 		}
@@ -206,14 +208,14 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*reflect.Value, 
 		return status, readErr
 	}
 	status = results[0].Interface().(source.Status)
-	if r.left -= count; status.Done || r.left <= 0 || r.atEnd(count, status) {
+	if r.left -= count; status.Done || r.left <= 0 || r.atEndOfBacklog(count, status) {
 		return source.Status{Done: true}, err
 	}
 	return source.Status{ResumeAfter: min(status.ResumeAfter, maxPause)}, err
 }
 
-// atEnd reports whether the backlog has been read, given the result of the last Read.
-func (r *reader) atEnd(count int64, status source.Status) bool {
+// atEndOfBacklog reports whether the backlog has been read, given the result of the last Read.
+func (r *reader) atEndOfBacklog(count int64, status source.Status) bool {
 	waits := status.ResumeAfter > 0
 	switch {
 	case r.backlog != nil:
@@ -230,7 +232,7 @@ func (r *reader) atEnd(count int64, status source.Status) bool {
 	return false
 }
 
-func (in *input) add(split string, count int64, digest uint64) {
+func (in *boundedSource) addToSummary(split string, count int64, digest uint64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	s := &in.summary

@@ -13,9 +13,9 @@ import (
 // maxDepth bounds the nesting of a value, so that a cycle is an error.
 const maxDepth = 200
 
-// textOf returns the canonical text of v: equal values have the same text in any process. Package fmt does not
+// canonicalText returns the canonical text of v: equal values have the same text in any process. Package fmt does not
 // suffice, because it prints addresses, and String methods may round or omit data.
-func textOf(v reflect.Value) (string, error) {
+func canonicalText(v reflect.Value) (string, error) {
 	var w textWriter
 	text := w.text(v, 0)
 	return text, w.err
@@ -38,7 +38,7 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 	case reflect.String:
 		return strconv.Quote(v.String())
 	}
-	v = accessible(v)
+	v = makeAddressable(v)
 	switch m := v.Addr().Interface().(type) {
 	case encoding.TextMarshaler:
 		// A struct that embeds a time.Time inherits a method that omits its other fields.
@@ -56,7 +56,7 @@ func (w *textWriter) text(v reflect.Value, depth int) string {
 		_, isProto := v.Addr().Type().MethodByName("ProtoReflect") // its unexported fields are caches
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() || !isProto {
-				parts = append(parts, f.Name+": "+w.text(accessible(v.Field(i)), depth+1))
+				parts = append(parts, f.Name+": "+w.text(makeAddressable(v.Field(i)), depth+1))
 			}
 		}
 		return "{" + strings.Join(parts, ", ") + "}"
@@ -100,8 +100,8 @@ func scalarText(v reflect.Value) string {
 	return strconv.FormatBool(v.Bool())
 }
 
-// accessible returns v as an addressable value whose methods can be called, even if it is an unexported field.
-func accessible(v reflect.Value) reflect.Value {
+// makeAddressable returns v as an addressable value whose methods can be called, even if it is an unexported field.
+func makeAddressable(v reflect.Value) reflect.Value {
 	if v.CanAddr() {
 		return reflect.NewAt(v.Type(), unsafe.Pointer(v.UnsafeAddr())).Elem()
 	}
@@ -134,8 +134,8 @@ func leadingField(v reflect.Value) reflect.Value {
 	return v
 }
 
-// structureOf describes the fields and kinds of t, without type names. It expands each named type once.
-func structureOf(t reflect.Type, seen map[reflect.Type]bool) string {
+// describeTypeStructure describes the fields and kinds of t, without type names. It expands each named type once.
+func describeTypeStructure(t reflect.Type, seen map[reflect.Type]bool) string {
 	if seen[t] {
 		return "repeated"
 	}
@@ -144,13 +144,13 @@ func structureOf(t reflect.Type, seen map[reflect.Type]bool) string {
 	case reflect.Struct:
 		var fields []string
 		for i := range t.NumField() {
-			fields = append(fields, t.Field(i).Name+" "+structureOf(t.Field(i).Type, seen))
+			fields = append(fields, t.Field(i).Name+" "+describeTypeStructure(t.Field(i).Type, seen))
 		}
 		return "{" + strings.Join(fields, "; ") + "}"
 	case reflect.Map:
-		return "map[" + structureOf(t.Key(), seen) + "]" + structureOf(t.Elem(), seen)
+		return "map[" + describeTypeStructure(t.Key(), seen) + "]" + describeTypeStructure(t.Elem(), seen)
 	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return t.Kind().String() + " " + structureOf(t.Elem(), seen)
+		return t.Kind().String() + " " + describeTypeStructure(t.Elem(), seen)
 	}
 	return t.Kind().String()
 }

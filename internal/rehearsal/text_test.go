@@ -26,8 +26,8 @@ func TestCanonicalText(t *testing.T) {
 		{stamped{at, map[string]*int{"b": nil, "a": &n}}, `{Time: "1970-01-01T00:00:00Z", hidden: ["a": 7, "b": nil]}`, `"1970-01-01T00:00:00Z"`},
 		{[]any{math.NaN(), []byte("x"), errors.New("e")}, `[NaN, "x", "e"]`, `[NaN, "x", "e"]`},
 	} {
-		text, err := textOf(reflect.ValueOf(c.value))
-		key, _ := textOf(leadingField(reflect.ValueOf(c.value)))
+		text, err := canonicalText(reflect.ValueOf(c.value))
+		key, _ := canonicalText(leadingField(reflect.ValueOf(c.value)))
 		if text != c.text || key != c.key || err != nil {
 			t.Errorf("got %s with key %s, %v; want %s with key %s", text, key, err, c.text, c.key)
 		}
@@ -38,7 +38,7 @@ func TestCyclicValueIsAnError(t *testing.T) {
 	type node struct{ Left, Right *node }
 	n := new(node)
 	n.Left, n.Right = n, n
-	if _, err := textOf(reflect.ValueOf(n)); err == nil {
+	if _, err := canonicalText(reflect.ValueOf(n)); err == nil {
 		t.Error("no error")
 	}
 }

@@ -62,7 +62,7 @@ func codecFor(t reflect.Type, layout string, cal timeDefaults) (codec, error) {
 		}
 		return c.value, err
 	}
-	c, ok := plainCodec(base)
+	c, ok := builtinTypeCodecs(base)
 	if !ok {
 		return codec{}, fmt.Errorf("unsupported column type %v; use a string, bool, number, time.Time, time.Duration, a type with UnmarshalText and MarshalText, or a pointer to one of those", t)
 	}
@@ -84,7 +84,7 @@ func isTime(t reflect.Type) bool {
 // codecPair holds the codecs for a type and for pointers to it.
 type codecPair struct{ value, pointer codec }
 
-func plainCodec(t reflect.Type) (codecPair, bool) {
+func builtinTypeCodecs(t reflect.Type) (codecPair, bool) {
 	if t == durationType {
 		return codecsOf(parseDuration, appendDuration, false), true
 	}
@@ -221,20 +221,20 @@ func textCodec(t reflect.Type, pointer bool) codec {
 	if methods.Implements(marshalerType) || methods.Implements(appenderType) {
 		c.get = func(field reflect.Value) cellAppender {
 			if !pointer {
-				return appendText(target(field))
+				return textAppenderFor(target(field))
 			}
 			return func(dst []byte) ([]byte, bool, error) {
 				if field.IsNil() {
 					return dst, false, nil
 				}
-				return appendText(target(field))(dst)
+				return textAppenderFor(target(field))(dst)
 			}
 		}
 	}
 	return c
 }
 
-func appendText(v any) cellAppender {
+func textAppenderFor(v any) cellAppender {
 	if a, ok := v.(encoding.TextAppender); ok {
 		return func(dst []byte) ([]byte, bool, error) {
 			dst, err := a.AppendText(dst)

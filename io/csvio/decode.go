@@ -21,7 +21,7 @@ import (
 type decoder struct {
 	parser     parser
 	cells      []columnBinding
-	partitions []partitionCell
+	partitions []partitionFieldBinding
 	row        reflect.Value
 }
 
@@ -67,7 +67,7 @@ func newDecoder(ctx context.Context, s *schema, d dialect, in *filesource.Input,
 		}
 		dec.cells = append(dec.cells, columnBinding{columns[i], names[columns[i]], f.optional, f.codec.pointer, f.codec.verbatim, f.codec.number, f.codec.integer, set})
 	}
-	if dec.partitions, err = s.partitionCells(in.File.Path, columns, row); err != nil {
+	if dec.partitions, err = s.bindPartitionFields(in.File.Path, columns, row); err != nil {
 		return nil, err
 	}
 	dec.parser.width, dec.parser.skipEmpty = len(names), !d.keepEmpty && d.columns == nil && !s.hasOnlyTextPointers()
@@ -95,7 +95,7 @@ func (d *decoder) next() error {
 // decodeRecord decodes the current record into the row.
 func (d *decoder) decodeRecord() error {
 	if len(d.parser.fields) != d.parser.width {
-		if err := d.adjustWidth(); err != nil {
+		if err := d.adjustFieldCount(); err != nil {
 			return err
 		}
 	}
@@ -123,8 +123,8 @@ func (d *decoder) decodeRecord() error {
 	return nil
 }
 
-// adjustWidth pads a short record or accepts a long one, if the options allow it.
-func (d *decoder) adjustWidth() error {
+// adjustFieldCount pads a short record or accepts a long one, if the options allow it.
+func (d *decoder) adjustFieldCount() error {
 	p := &d.parser
 	n, at, advice := len(p.fields), len(p.record), "if trailing cells may be omitted, set AllowShortRows"
 	switch {
@@ -148,7 +148,7 @@ func (d *decoder) adjustWidth() error {
 	default:
 		advice = strings.TrimPrefix(p.quoteAdvice(advice), "; ")
 	}
-	return p.rowError(at, "", fmt.Errorf("record has %s, want %d; %s", plural.Of(n, "field"), p.width, advice))
+	return p.rowError(at, "", fmt.Errorf("record has %s, want %d; %s", plural.Format(n, "field"), p.width, advice))
 }
 
 // checkUTF8 returns an error for the first cell that is not valid UTF-8. Unmapped columns are not checked.

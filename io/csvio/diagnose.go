@@ -163,7 +163,7 @@ func (g dialectGuess) countMatchingFields(s *schema, line string, quote byte) (k
 // firstLines returns prefixes of the first lines of f, stopping at the first error.
 func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []string) {
 	const some, longest = 100, 16 << 10
-	in, err := filesource.Peek(ctx, f, d.text, d.maxRecordBytes)
+	in, err := filesource.OpenFirstLines(ctx, f, d.text, d.maxRecordBytes)
 	if err != nil {
 		return nil
 	}

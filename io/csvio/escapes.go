@@ -55,7 +55,7 @@ func (p *parser) parseEscapedUnquotedField(at int) (int, error) {
 			}
 			return p.finishSpan(s, at)
 		case c == p.escape && c != 0 && at+1 == len(p.record):
-			if p.oneLine || p.in.More() != nil {
+			if p.oneLine || p.in.ExtendRecord() != nil {
 				p.record = p.in.Raw()
 				return 0, p.rejectRecord(at, "the Escape character ends the line, but the record cannot continue on another line; double it if it is literal")
 			}

@@ -22,7 +22,7 @@ type Outcome[T any] = outcome[T]
 
 // OutcomeSource is the source of a Read with a BadRows.
 func OutcomeSource[T any](pattern string, opts Options[T]) source.Source[Outcome[T]] {
-	return outcomeSource(pattern, opts)
+	return sourceWithBadRows(pattern, opts)
 }
 
 // Untyped is OutcomeSource for options without EventTime, with each row in an any. Go compiles next to

@@ -51,7 +51,7 @@ func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []strin
 	if d.columns != nil && d.skip == 0 {
 		return d.columns, 0, nil
 	}
-	in, err := filesource.Peek(ctx, f, d.text, d.maxRecordBytes)
+	in, err := filesource.OpenFirstLines(ctx, f, d.text, d.maxRecordBytes)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -70,9 +70,9 @@ func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File,
 	} else if err != nil {
 		return nil, err
 	}
-	columns, err := s.matchColumns(names, hive.Of(f.Path))
+	columns, err := s.matchColumns(names, hive.PartitionsOf(f.Path))
 	if err == nil {
-		if _, err := s.partitionCells(f.Path, columns, reflect.New(s.typ).Elem()); err != nil {
+		if _, err := s.bindPartitionFields(f.Path, columns, reflect.New(s.typ).Elem()); err != nil {
 			return nil, err
 		}
 	}
@@ -128,5 +128,5 @@ func (d dialect) checkHeaders(ctx context.Context, s *schema, files []filesource
 	if empty == 1 {
 		return fmt.Errorf("%s has no header: all lines are empty or comments; %s", files[0].Path, advice)
 	}
-	return errors.New("none of the " + plural.Of(empty, "file") + ", such as " + files[0].Path + ", has a header: all lines are empty or comments; " + advice)
+	return errors.New("none of the " + plural.Format(empty, "file") + ", such as " + files[0].Path + ", has a header: all lines are empty or comments; " + advice)
 }

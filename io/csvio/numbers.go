@@ -37,7 +37,7 @@ func (n numberFormat) wrapSetter(set cellSetter, whole bool) cellSetter {
 		}
 		var ok bool
 		if plain, ok = n.appendNormalized(plain[:0], cell); !ok {
-			return fmt.Errorf("%s is not a number like %s, the format specified by Decimal and Thousands", quoteCell(cell), n.example())
+			return fmt.Errorf("%s is not a number like %s, the format specified by Decimal and Thousands", quoteCell(cell), n.exampleNumber())
 		}
 		if digits, zeros, _ := bytes.Cut(plain, []byte{'.'}); whole && len(digits) > 0 && allZeros(zeros) {
 			plain = digits
@@ -46,7 +46,7 @@ func (n numberFormat) wrapSetter(set cellSetter, whole bool) cellSetter {
 	}
 }
 
-func (n numberFormat) example() string {
+func (n numberFormat) exampleNumber() string {
 	thousands := ""
 	if n.thousands != 0 {
 		thousands = string(n.thousands)

@@ -71,7 +71,7 @@ func TestParallelParsingMatchesSequentialParsing(t *testing.T) {
 		size, opts := rapid.IntRange(1, 40).Draw(rt, "size"), Options[note]{MaxRecordBytes: rapid.SampledFrom([]int{0, 100}).Draw(rt, "limit")}
 		read := func() []string {
 			return append(transcript(t, Source(path, opts), size, func(n *note) string { return fmt.Sprint(*n) }),
-				transcript(t, outcomeSource(path, opts), size, func(o *outcome[note]) string { return fmt.Sprintf("%v %+v", o.Row, o.Bad) })...)
+				transcript(t, sourceWithBadRows(path, opts), size, func(o *outcome[note]) string { return fmt.Sprintf("%v %+v", o.Row, o.Bad) })...)
 		}
 		setSizes(1<<20, 1<<20)
 		want := read()

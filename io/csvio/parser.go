@@ -123,7 +123,7 @@ func (p *parser) parsePlain() {
 	record := p.record
 	starts := append(p.starts[:0], 0)
 	for at := 0; at < len(record); at += 64 {
-		for found := positionsOf(record[at:], p.comma); found != 0; found &= found - 1 {
+		for found := matchingByteBitmap(record[at:], p.comma); found != 0; found &= found - 1 {
 			starts = append(starts, at+bits.TrailingZeros64(found)+1)
 		}
 	}
@@ -149,9 +149,9 @@ func (p *parser) parsePlain() {
 	p.fields, p.starts = fields, starts[:n]
 }
 
-// positionsOf returns a bit for each of the first 64 bytes of b that equals c. Its branches depend only on the length, so
+// matchingByteBitmap returns a bit for each of the first 64 bytes of b that equals c. Its branches depend only on the length, so
 // the CPU predicts them better than those of a search.
-func positionsOf(b []byte, c byte) (found uint64) {
+func matchingByteBitmap(b []byte, c byte) (found uint64) {
 	const lowBits, gather = 0x7f7f7f7f7f7f7f7f, 0x0002040810204081 // multiplying by gather packs the high bits into a byte
 	n, pattern := min(len(b), 64), uint64(c)*0x0101010101010101
 	if n < 8 {
@@ -317,7 +317,7 @@ func (p *parser) extendRecord(at int, strays bool) error {
 	if p.oneLine {
 		return p.rejectRecord(at, "the quote is not closed on its line, as SingleLineRecords requires")
 	}
-	err := p.in.More()
+	err := p.in.ExtendRecord()
 	p.record = p.in.Raw() // the buffer may have moved, even on error
 	var long *filesource.TooLongError
 	switch {
@@ -331,13 +331,13 @@ func (p *parser) extendRecord(at int, strays bool) error {
 
 // strayTextError returns the error for text at offset stray, after the closing quote of the field at offset at.
 func (p *parser) strayTextError(at, stray int) error {
-	lines, _ := p.in.Lines(p.record[at:stray])
+	lines, _ := p.in.CountLineEndings(p.record[at:stray])
 	if lines == 0 {
 		end := p.skipSpace(stray)
 		advice := p.strayQuoteAdvice(end == len(p.record) || p.record[end] == p.comma)
 		return p.rejectRecord(stray, "text after the closing quote of a field"+p.quoteAdvice("; double any quotes within the field"+advice))
 	}
-	return p.rejectRecord(at, fmt.Sprintf("the quote is not closed; the next quote is %s further on and is followed by text", plural.Of(lines, "line")))
+	return p.rejectRecord(at, fmt.Sprintf("the quote is not closed; the next quote is %s further on and is followed by text", plural.Format(lines, "line")))
 }
 
 // strayQuoteError returns the error for a quote at offset at in an unquoted field.
@@ -389,7 +389,7 @@ func (p *parser) rowError(at int, field string, cause error) error {
 	if err != nil {
 		return err
 	}
-	ends, last := p.in.Lines(p.record[:at])
+	ends, last := p.in.CountLineEndings(p.record[:at])
 	return &RowError{
 		File:   p.in.File.Path,
 		Line:   line + ends,

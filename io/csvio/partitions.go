@@ -10,16 +10,16 @@ import (
 	"github.com/millrace/millrace/io/internal/hive"
 )
 
-// A partitionCell fills a field from a partition directory. It is set for each row, so that rows share no pointers.
-type partitionCell struct {
+// A partitionFieldBinding fills a field from a partition directory. It is set for each row, so that rows share no pointers.
+type partitionFieldBinding struct {
 	text []byte // nil means null
 	set  cellSetter
 }
 
-// partitionCells binds the fields of row that have no column to the partition directories in path. It returns an
+// bindPartitionFields binds the fields of row that have no column to the partition directories in path. It returns an
 // error if a value does not fit its field, because that would affect every row of the file.
-func (s *schema) partitionCells(path string, columns []int, row reflect.Value) (cells []partitionCell, err error) {
-	partitions := hive.Of(path)
+func (s *schema) bindPartitionFields(path string, columns []int, row reflect.Value) (cells []partitionFieldBinding, err error) {
+	partitions := hive.PartitionsOf(path)
 	for i, f := range s.fields {
 		partition, ok := partitions.Find(f.name)
 		if !ok || columns[i] >= 0 {
@@ -33,7 +33,7 @@ func (s *schema) partitionCells(path string, columns []int, row reflect.Value) (
 			continue
 		}
 		field := row.FieldByIndex(f.index)
-		c := partitionCell{nilIfEmpty([]byte(value)), f.codec.set(field)}
+		c := partitionFieldBinding{nilIfEmpty([]byte(value)), f.codec.set(field)}
 		if t := field.Type(); f.layout == "" && (t == timeType || t == reflect.PointerTo(timeType)) {
 			if at, err := hive.ParseTime(value, cmp.Or(s.zone, time.UTC)); err == nil {
 				c.text = at.AppendFormat(nil, time.RFC3339Nano)

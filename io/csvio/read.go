@@ -61,9 +61,9 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 //
 //go:noinline
 func newRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[T] {
-	return filesource.NewParallel(p.files, p.allowsParallel(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
+	return filesource.NewParallel(p.files, p.allowsParallelDecoding(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[T], error) {
 		row, zero := new(T), *new(T)
-		dec, year, err := p.newDecoder(ctx, in, row, func() model.Timestamp { return stamping.Peek(at, row) })
+		dec, year, err := p.newDecoder(ctx, in, row, func() model.Timestamp { return stamping.PeekEventTime(at, row) })
 		if err != nil {
 			return nil, err
 		}
@@ -118,10 +118,10 @@ func badRowOf(bad *RowError) *BadRow {
 	return &row
 }
 
-// outcomeSource is like [Source] but also emits bad rows.
-func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
+// sourceWithBadRows is like [Source] but also emits bad rows.
+func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
 	p, at := readPlanOf(pattern, &opts), opts.EventTime
-	src := newOutcomeSource(p, at)
+	src := newRowOrBadRowSource(p, at)
 	if at == nil {
 		return src
 	}
@@ -133,13 +133,13 @@ func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome
 	}, opts.OutOfOrderness)
 }
 
-// newOutcomeSource is outcomeSource without event times.
+// newRowOrBadRowSource is sourceWithBadRows without event times.
 //
 //go:noinline
-func newOutcomeSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
-	return filesource.NewParallel(p.files, p.allowsParallel(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
+func newRowOrBadRowSource[T any](p *readPlan, at func(T) model.Timestamp) *filesource.Source[outcome[T]] {
+	return filesource.NewParallel(p.files, p.allowsParallelDecoding(), func(ctx context.Context, in *filesource.Input) (filesource.Decoder[outcome[T]], error) {
 		o, zero := new(outcome[T]), *new(outcome[T])
-		dec, year, err := p.newDecoder(ctx, in, &o.Row, func() model.Timestamp { return stamping.Peek(at, &o.Row) })
+		dec, year, err := p.newDecoder(ctx, in, &o.Row, func() model.Timestamp { return stamping.PeekEventTime(at, &o.Row) })
 		if err != nil {
 			return nil, err
 		}
@@ -173,9 +173,9 @@ type readPlan struct {
 	checksYear bool
 }
 
-// allowsParallel reports whether parts of a file may be decoded out of order, and more than once. That would be visible
+// allowsParallelDecoding reports whether parts of a file may be decoded out of order, and more than once. That would be visible
 // to the missing-year check, and to UnmarshalText methods with side effects.
-func (p *readPlan) allowsParallel() bool {
+func (p *readPlan) allowsParallelDecoding() bool {
 	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.custom })
 }
 

@@ -40,5 +40,5 @@ func escapeSpreadsheetCell(dst []byte, from int, comma byte, isString bool) []by
 	if i := bytes.IndexAny(dst[from:], ",;\t"); i >= 0 {
 		comma = dst[from+i]
 	}
-	return quoteFrom(dst, from, comma)
+	return quoteCellIfNeeded(dst, from, comma)
 }

@@ -97,7 +97,7 @@ func encodeHeader(names []string, comma byte, spreadsheet bool) []byte {
 		if line = append(line, name...); spreadsheet {
 			line = escapeSpreadsheetCell(line, from, comma, true)
 		} else {
-			line = quoteFrom(line, from, comma)
+			line = quoteCellIfNeeded(line, from, comma)
 		}
 	}
 	return append(line, '\n')
@@ -166,11 +166,11 @@ func (c *cellEncoder) append(dst []byte, comma byte) ([]byte, error) {
 	case len(dst) == from && c.pointer && present:
 		return append(dst, `""`...), nil // an empty string, as opposed to nil
 	}
-	return quoteFrom(dst, from, comma), nil
+	return quoteCellIfNeeded(dst, from, comma), nil
 }
 
-// quoteFrom quotes dst[from:] if necessary.
-func quoteFrom(dst []byte, from int, comma byte) []byte {
+// quoteCellIfNeeded quotes dst[from:] if necessary.
+func quoteCellIfNeeded(dst []byte, from int, comma byte) []byte {
 	if !needsQuotes(dst[from:], comma) {
 		return dst
 	}

@@ -209,7 +209,7 @@ func TestWriteReadRoundTrip(t *testing.T) {
 		cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
 		cmp.Comparer(func(a, b *big.Int) bool { return a == b || a != nil && b != nil && a.Cmp(b) == 0 }),
 	}
-	readtest.SlowCheck(t, func(rt *rapid.T) {
+	readtest.CheckWithFewerCases(t, func(rt *rapid.T) {
 		rows := rapid.SliceOfN(wideRows(), 0, 10).Draw(rt, "rows")
 		comma := rapid.SampledFrom([]rune{0, ';', '\t', '|', 0x1e}).Draw(rt, "comma")
 		if _, err := output(rt, path, csvio.WriteOptions{Comma: comma}, rows...); err != nil {

@@ -160,7 +160,7 @@ func (f *filler) untilAllIsCommitted() {
 }
 
 func TestKilledWhileADirectoryFillsUp(t *testing.T) {
-	thorough.Only(t, "kills processes at random")
+	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short; -kills=N says how many)")
 	}

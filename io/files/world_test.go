@@ -60,7 +60,7 @@ func both(t *testing.T, play func(w *world)) {
 
 func newWorld(t *testing.T) *world {
 	w := &world{T: t, dir: t.TempDir(), now: noon}
-	w.ctx = ctxlog.With(t.Context(), slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	w.ctx = ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&w.log, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	return w
 }
 

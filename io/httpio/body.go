@@ -17,8 +17,8 @@ import (
 // maxEvents limits the events of a request, because each needs memory however small it is.
 const maxEvents = 100_000
 
-// parse appends the messages of a request to list. They have the given ID, unless they are CloudEvents.
-func (e *Endpoint) parse(list []message.Message, r *http.Request, id string, body []byte) ([]message.Message, *rejection) {
+// parseMessages appends the messages of a request to list. They have the given ID, unless they are CloudEvents.
+func (e *Endpoint) parseMessages(list []message.Message, r *http.Request, id string, body []byte) ([]message.Message, *rejection) {
 	m := message.Message{ID: id, Topic: r.URL.Path, Data: body}
 	for _, name := range e.opts.Headers {
 		if values := r.Header.Values(name); values != nil {
@@ -35,7 +35,7 @@ func (e *Endpoint) parse(list []message.Message, r *http.Request, id string, bod
 	case e.opts.Raw:
 		return append(list, m), nil
 	case !structured && r.Header.Get("Ce-Specversion") != "":
-		rejected := applyCloudEventContext(&m, binaryContext(r.Header))
+		rejected := applyCloudEventContext(&m, binaryCloudEventAttributes(r.Header))
 		return append(list, m), rejected
 	// curl -d labels its JSON as a form.
 	case !structured && media != "" && media != "text/plain" && media != "application/x-www-form-urlencoded" && !strings.Contains(media, "json"):
@@ -55,7 +55,7 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 	b := bytes.TrimPrefix(m.Data, []byte("\uFEFF"))
 	invalid := func(i int) *rejection {
 		line := 1 + bytes.Count(b[:i], []byte("\n"))
-		return reject(http.StatusBadRequest, "invalid JSON in line %d, at byte %d of the body; no event was stored", line, i)
+		return newRejection(http.StatusBadRequest, "invalid JSON in line %d, at byte %d of the body; no event was stored", line, i)
 	}
 	for i, inArray := jsondecode.SkipSpace(b, 0), false; i < len(b) || inArray; {
 		if !inArray && b[i] == '[' {
@@ -70,7 +70,7 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 			return list, invalid(end)
 		}
 		if len(list) == maxEvents {
-			return list, reject(http.StatusRequestEntityTooLarge, "the body has more than %d events; send smaller batches", maxEvents)
+			return list, newRejection(http.StatusRequestEntityTooLarge, "the body has more than %d events; send smaller batches", maxEvents)
 		}
 		m.Data = b[i:end]
 		list, i = append(list, m), jsondecode.SkipSpace(b, end)
@@ -84,8 +84,8 @@ func splitJSON(list []message.Message, m message.Message) ([]message.Message, *r
 	return list, nil
 }
 
-// binaryContext returns the context attributes of a CloudEvent in binary mode.
-func binaryContext(h http.Header) map[string]string {
+// binaryCloudEventAttributes returns the context attributes of a CloudEvent in binary mode.
+func binaryCloudEventAttributes(h http.Header) map[string]string {
 	attributes := map[string]string{}
 	for name, values := range h {
 		if name, ok := strings.CutPrefix(strings.ToLower(name), "ce-"); ok {
@@ -105,7 +105,7 @@ func binaryContext(h http.Header) map[string]string {
 func unwrapCloudEvent(m *message.Message) *rejection {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(m.Data, &fields) != nil {
-		return reject(http.StatusBadRequest, "a CloudEvent must be a JSON object")
+		return newRejection(http.StatusBadRequest, "a CloudEvent must be a JSON object")
 	}
 	attributes := map[string]string{}
 	for name, value := range fields {
@@ -118,7 +118,7 @@ func unwrapCloudEvent(m *message.Message) *rejection {
 	m.Data = fields["data"]
 	if encoded, ok := fields["data_base64"]; ok && !jsondecode.IsNull(encoded) {
 		if m.Data = nil; json.Unmarshal(encoded, &m.Data) != nil {
-			return reject(http.StatusBadRequest, "data_base64 is not valid Base64")
+			return newRejection(http.StatusBadRequest, "data_base64 is not valid Base64")
 		}
 	} else if media := attributes["datacontenttype"]; media != "" && !strings.Contains(strings.ToLower(media), "json") && json.Unmarshal(m.Data, &text) == nil {
 		m.Data = []byte(text)
@@ -130,12 +130,12 @@ func unwrapCloudEvent(m *message.Message) *rejection {
 func applyCloudEventContext(m *message.Message, attributes map[string]string) *rejection {
 	id, source := attributes["id"], attributes["source"]
 	if id == "" || source == "" || len(id)+len(source) > 4*maxIDBytes {
-		return reject(http.StatusBadRequest, "a CloudEvent needs an id and a source, of at most %d bytes together", 4*maxIDBytes)
+		return newRejection(http.StatusBadRequest, "a CloudEvent needs an id and a source, of at most %d bytes together", 4*maxIDBytes)
 	}
 	if at, ok := attributes["time"]; ok {
 		var err error
 		if m.Time, err = time.Parse(time.RFC3339, strings.ToUpper(at)); err != nil {
-			return reject(http.StatusBadRequest, "the time %.40q of the CloudEvent is not in RFC 3339 format", at)
+			return newRejection(http.StatusBadRequest, "the time %.40q of the CloudEvent is not in RFC 3339 format", at)
 		}
 	}
 	maps.Copy(attributes, m.Attributes)

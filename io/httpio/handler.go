@@ -27,17 +27,17 @@ type rejection struct {
 	reason string
 }
 
-func reject(status int, format string, args ...any) *rejection {
+func newRejection(status int, format string, args ...any) *rejection {
 	return &rejection{status, fmt.Sprintf(format, args...)}
 }
 
-// A request holds the buffers of a request, for reuse.
-type request struct {
+// A requestBuffers holds the buffers of a request, for reuse.
+type requestBuffers struct {
 	body     bytes.Buffer
 	messages []message.Message
 }
 
-var requests = sync.Pool{New: func() any { return new(request) }}
+var requests = sync.Pool{New: func() any { return new(requestBuffers) }}
 
 // smallBodyBytes is the size up to which a request's buffers are reused, and an uncompressed request is exempt
 // from largeRequestSlots.
@@ -46,8 +46,8 @@ const smallBodyBytes = 128 << 10
 // ServeHTTP stores the events of a request. It responds with 202 and {"accepted":N}, or with an error status and
 // {"error":TEXT}. The sender should retry after 429 and 503.
 func (e *Endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	q := requests.Get().(*request)
-	rejected := e.store(w, r, q)
+	q := requests.Get().(*requestBuffers)
+	rejected := e.storeRequest(w, r, q)
 	w.Header().Set("Content-Type", "application/json")
 	if rejected == nil {
 		w.WriteHeader(http.StatusAccepted)
@@ -83,15 +83,15 @@ func (e *Endpoint) hasCredentials(r *http.Request) bool {
 	return o.Authenticated || o.Token != "" && httpauth.HasToken(r, o.Token) || httpauth.HasCertificate(r, o.TLS)
 }
 
-func (e *Endpoint) store(w http.ResponseWriter, r *http.Request, q *request) *rejection {
+func (e *Endpoint) storeRequest(w http.ResponseWriter, r *http.Request, q *requestBuffers) *rejection {
 	o, admitted := &e.opts, e.hasCredentials(r)
 	switch {
 	case !admitted && !o.requiresAuth():
-		return reject(http.StatusForbidden, "the endpoint has no authentication, so it accepts only local clients that are not web pages")
+		return newRejection(http.StatusForbidden, "the endpoint has no authentication, so it accepts only local clients that are not web pages")
 	case !admitted && o.Signature.verify == nil:
-		return reject(http.StatusUnauthorized, "the token or client certificate is missing or wrong")
+		return newRejection(http.StatusUnauthorized, "the token or client certificate is missing or wrong")
 	case r.Method != http.MethodPost:
-		return reject(http.StatusMethodNotAllowed, "send events with POST")
+		return newRejection(http.StatusMethodNotAllowed, "send events with POST")
 	}
 	deadline := time.Now().Add(o.Timeout)
 	ctx, cancel := context.WithDeadline(r.Context(), deadline)
@@ -103,19 +103,19 @@ func (e *Endpoint) store(w http.ResponseWriter, r *http.Request, q *request) *re
 	}
 	body := q.body.Bytes()
 	if !admitted && !o.Signature.verify(r.Header, body, time.Now()) {
-		return reject(http.StatusUnauthorized, "the signature is missing or wrong, or its timestamp is more than %v from the server's clock", maxSignatureAge)
+		return newRejection(http.StatusUnauthorized, "the signature is missing or wrong, or its timestamp is more than %v from the server's clock", maxSignatureAge)
 	}
 	encoding := strings.ToLower(strings.Join(r.Header.Values("Content-Encoding"), ","))
 	compressed := encoding == "gzip" || encoding == "x-gzip"
 	if !compressed && encoding != "" && encoding != "identity" {
-		return reject(http.StatusUnsupportedMediaType, "unsupported Content-Encoding %.40q; use gzip or none", encoding)
+		return newRejection(http.StatusUnsupportedMediaType, "unsupported Content-Encoding %.40q; use gzip or none", encoding)
 	}
 	if compressed || len(body) > smallBodyBytes {
 		select {
 		case e.largeRequestSlots <- struct{}{}:
 			defer func() { <-e.largeRequestSlots }()
 		case <-ctx.Done():
-			return reject(http.StatusServiceUnavailable, "too many large requests are in progress")
+			return newRejection(http.StatusServiceUnavailable, "too many large requests are in progress")
 		}
 	}
 	var rejected *rejection
@@ -129,9 +129,9 @@ func (e *Endpoint) store(w http.ResponseWriter, r *http.Request, q *request) *re
 		id = r.Header.Get(o.IDHeader)
 	}
 	if len(id) > maxIDBytes {
-		return reject(http.StatusBadRequest, "the idempotency key has %d bytes; the limit is %d", len(id), maxIDBytes)
+		return newRejection(http.StatusBadRequest, "the idempotency key has %d bytes; the limit is %d", len(id), maxIDBytes)
 	}
-	if q.messages, rejected = e.parse(q.messages, r, id, body); rejected != nil {
+	if q.messages, rejected = e.parseMessages(q.messages, r, id, body); rejected != nil {
 		return rejected
 	}
 	if len(q.messages) > 0 && q.messages[0].ID != id { // CloudEvents have their own IDs
@@ -143,13 +143,13 @@ func (e *Endpoint) store(w http.ResponseWriter, r *http.Request, q *request) *re
 	case err == nil:
 		return nil
 	case errors.Is(err, inbox.ErrFull):
-		return reject(http.StatusTooManyRequests, "%v; retry later", err)
+		return newRejection(http.StatusTooManyRequests, "%v; retry later", err)
 	case errors.Is(err, inbox.ErrTooLarge):
-		return reject(http.StatusRequestEntityTooLarge, "%v", err)
+		return newRejection(http.StatusRequestEntityTooLarge, "%v", err)
 	case errors.Is(err, inbox.ErrUnavailable):
-		return reject(http.StatusServiceUnavailable, "%v; retry later", err)
+		return newRejection(http.StatusServiceUnavailable, "%v; retry later", err)
 	default:
-		return reject(http.StatusServiceUnavailable, "the events may not have been stored; retry with the same idempotency key: %v", err)
+		return newRejection(http.StatusServiceUnavailable, "the events may not have been stored; retry with the same idempotency key: %v", err)
 	}
 }
 
@@ -166,11 +166,11 @@ func (e *Endpoint) readBody(w http.ResponseWriter, r *http.Request, into *bytes.
 	case err == nil:
 		return nil
 	case errors.As(err, new(*http.MaxBytesError)):
-		return reject(http.StatusRequestEntityTooLarge, "the body exceeds %d bytes; send smaller batches", limit)
+		return newRejection(http.StatusRequestEntityTooLarge, "the body exceeds %d bytes; send smaller batches", limit)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return reject(http.StatusRequestTimeout, "the body did not arrive within %v", e.opts.Timeout)
+		return newRejection(http.StatusRequestTimeout, "the body did not arrive within %v", e.opts.Timeout)
 	}
-	return reject(http.StatusBadRequest, "reading the body: %v", err)
+	return newRejection(http.StatusBadRequest, "reading the body: %v", err)
 }
 
 func decompress(body []byte, limit int64) ([]byte, *rejection) {
@@ -180,9 +180,9 @@ func decompress(body []byte, limit int64) ([]byte, *rejection) {
 	}
 	switch {
 	case err != nil:
-		return nil, reject(http.StatusBadRequest, "the body is not valid gzip: %v", err)
+		return nil, newRejection(http.StatusBadRequest, "the body is not valid gzip: %v", err)
 	case int64(len(body)) > limit:
-		return nil, reject(http.StatusRequestEntityTooLarge, "the decompressed body exceeds %d bytes; send smaller batches", limit)
+		return nil, newRejection(http.StatusRequestEntityTooLarge, "the decompressed body exceeds %d bytes; send smaller batches", limit)
 	}
 	return body, nil
 }

@@ -106,7 +106,7 @@ func (o *Options) validate() error {
 		return fmt.Errorf("httpio: Listen is %q; set a host and a port, such as localhost:8081", o.Listen)
 	case o.Authenticated:
 		return errors.New("httpio: Authenticated is only for an endpoint in your own server; remove it or Listen")
-	case !httpauth.CanServe(o.TLS):
+	case !httpauth.HasServerCertOrIsNil(o.TLS):
 		return errors.New("httpio: TLS has no server certificate; set TLS.Certificates")
 	case !o.requiresAuth() && !httpauth.IsLoopback(host):
 		return fmt.Errorf("httpio: other machines may reach %q; set Token, Signature or TLS.ClientCAs, or listen on localhost", o.Listen)
@@ -120,7 +120,7 @@ func (e *Endpoint) listen(ctx context.Context, _ *inbox.Inbox) (stop func(), err
 	if err != nil {
 		return nil, fmt.Errorf("httpio: %w", err)
 	}
-	log := ctxlog.Of(ctx)
+	log := ctxlog.FromContext(ctx)
 	// Requests without valid credentials have their own limit, so that they cannot lock out the others.
 	server := httplimit.NewServer(e, func(r *http.Request) string { return fmt.Sprint(e.hasCredentials(r)) })
 	server.ErrorLog, server.TLSConfig = slog.NewLogLogger(log.Handler(), slog.LevelDebug), httpauth.ServerTLS(e.opts.TLS)

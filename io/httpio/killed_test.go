@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestEveryEventOfAKilledServerIsCountedOnce(t *testing.T) {
-	thorough.Only(t, "starts and kills processes")
+	thorough.SkipUnlessEnabled(t, "starts and kills processes")
 	const batch = 10
 	dir, address := t.TempDir(), freeAddress(t)
 	var next, acknowledged atomic.Int64

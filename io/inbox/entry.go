@@ -21,7 +21,7 @@ const (
 	knownFlags = hasAttributes<<1 - 1
 )
 
-func pack(messages []message.Message) []byte {
+func encodeMessages(messages []message.Message) []byte {
 	size := 64
 	for i := range messages {
 		size += len(messages[i].Data) + 4
@@ -56,15 +56,15 @@ func appendString[S string | []byte](b []byte, s S) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// An unpacker decodes the messages of an entry.
-type unpacker struct {
+// A messageDecoder decodes the messages of an entry.
+type messageDecoder struct {
 	rest    []byte
 	last    message.Message
 	corrupt bool
 }
 
 // next decodes the next message into u.last. Its Time is zero if it had none.
-func (u *unpacker) next() error {
+func (u *messageDecoder) next() error {
 	m, flags := &u.last, u.rest[0]
 	u.rest = u.rest[1:]
 	for bit, s := range [...]*string{&m.ID, &m.Topic, &m.Key} {
@@ -92,7 +92,7 @@ func (u *unpacker) next() error {
 	return nil
 }
 
-func (u *unpacker) uvarint() uint64 {
+func (u *messageDecoder) uvarint() uint64 {
 	n, size := binary.Uvarint(u.rest)
 	if size <= 0 {
 		u.corrupt = true
@@ -102,7 +102,7 @@ func (u *unpacker) uvarint() uint64 {
 	return n
 }
 
-func (u *unpacker) bytes() []byte {
+func (u *messageDecoder) bytes() []byte {
 	n := u.uvarint()
 	if n > uint64(len(u.rest)) {
 		u.corrupt = true

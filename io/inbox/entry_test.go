@@ -8,11 +8,11 @@ import (
 )
 
 func FuzzCorruptEntriesAreErrors(f *testing.F) {
-	e := msglog.Entry{ID: "id", Data: pack([]message.Message{{ID: "a", Topic: "t", Data: []byte("x"), Attributes: map[string]string{"k": "v"}}, {}})}
+	e := msglog.Entry{ID: "id", Data: encodeMessages([]message.Message{{ID: "a", Topic: "t", Data: []byte("x"), Attributes: map[string]string{"k": "v"}}, {}})}
 	f.Add(e.Encode(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := msglog.Decode(b)
-		for u := (unpacker{rest: e.Data}); err == nil && len(u.rest) > 0; {
+		for u := (messageDecoder{rest: e.Data}); err == nil && len(u.rest) > 0; {
 			before := len(u.rest)
 			if err = u.next(); len(u.rest) >= before {
 				t.Fatalf("no progress in %q", b)

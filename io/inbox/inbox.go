@@ -59,13 +59,13 @@ type Receiver struct {
 type Inbox struct {
 	opts     Options
 	receiver Receiver
-	attached atomic.Pointer[attachment] // nil while no job is running
+	attached atomic.Pointer[attachedLog] // nil while no job is running
 	now      func() time.Time
 	// lastActiveNanos is when Consume started or a message last arrived, in Unix nanoseconds.
 	lastActiveNanos atomic.Int64
 }
 
-type attachment struct {
+type attachedLog struct {
 	msglog.Log
 	receive bool
 }
@@ -140,12 +140,12 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 		if id := messages[0].ID; batchID == "" && id != "" {
 			e.ID = "m" + id
 		} else {
-			n = countFittingEntry(messages, batchID != "")
+			n = countMessagesFittingEntry(messages, batchID != "")
 			if batchID != "" {
 				e.ID = "b" + strconv.Itoa(len(entries)) + "/" + batchID
 			}
 		}
-		e.Data = pack(messages[:n])
+		e.Data = encodeMessages(messages[:n])
 		entries, messages = append(entries, e), messages[n:]
 	}
 	return log.Append(ctx, entries)
@@ -154,8 +154,8 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 // entryBytes is the size up to which messages share an entry. It keeps a large batch within Kafka's record limit.
 const entryBytes = 1 << 20
 
-// countFittingEntry returns how many leading messages fit into one entry.
-func countFittingEntry(messages []message.Message, withIDs bool) (n int) {
+// countMessagesFittingEntry returns how many leading messages fit into one entry.
+func countMessagesFittingEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]
 		size += len(m.ID) + len(m.Topic) + len(m.Key) + len(m.Data) + 24

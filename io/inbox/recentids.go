@@ -15,17 +15,17 @@ import (
 // unacknowledged messages after any length of downtime, so downtime must not expire their IDs.
 type recentIDs struct {
 	period time.Duration
-	counts map[digest]uint32
+	counts map[idHash]uint32
 	queue  []recentID // oldest first
 	clock  time.Duration
 	latest model.Timestamp // time of the newest entry
 }
 
-// A digest is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
-type digest [16]byte
+// An idHash is the hash of an ID of any length. Senders choose IDs, so it must resist deliberate collisions.
+type idHash [16]byte
 
 type recentID struct {
-	digest
+	idHash
 	offset int64
 	clock  time.Duration
 }
@@ -40,21 +40,21 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 	}
 	s.latest = e.Time
 	for len(s.queue) > 0 && s.clock-s.queue[0].clock > s.period {
-		old := s.queue[0].digest
+		old := s.queue[0].idHash
 		if s.counts[old]--; s.counts[old] == 0 {
 			delete(s.counts, old)
 		}
 		s.queue = s.queue[1:]
 	}
 	sum := sha256.Sum256([]byte(e.ID))
-	d := digest(sum[:])
+	d := idHash(sum[:])
 	s.queue = append(s.queue, recentID{d, e.Offset, s.clock})
 	s.counts[d]++
 	return s.counts[d] > 1
 }
 
-// oldest returns the offset of the oldest remembered entry, or next if there is none.
-func (s *recentIDs) oldest(next int64) int64 {
+// oldestOffset returns the offset of the oldest remembered entry, or next if there is none.
+func (s *recentIDs) oldestOffset(next int64) int64 {
 	if len(s.queue) == 0 {
 		return next
 	}

@@ -24,12 +24,12 @@ type position struct {
 
 const positionFormat = "inbox 1 %q %d %d %d"
 
-func (p position) split() source.Split {
+func (p position) toSplit() source.Split {
 	return source.Split{ID: "inbox", Position: fmt.Appendf(nil, positionFormat, p.location, p.IDs, p.Next, p.emitted)}
 }
 
-// resolve returns the attached log and the position of s in it.
-func (in *Inbox) resolve(s source.Split) (log *attachment, p position, err error) {
+// resolvePosition returns the attached log and the position of s in it.
+func (in *Inbox) resolvePosition(s source.Split) (log *attachedLog, p position, err error) {
 	if log = in.attached.Load(); log == nil {
 		return nil, p, errDetached
 	}
@@ -63,7 +63,7 @@ func (in *Inbox) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []source.Split{position{location: log.Location(), Position: msglog.Position{IDs: first, Next: first}}.split()}, nil
+	return []source.Split{position{location: log.Location(), Position: msglog.Position{IDs: first, Next: first}}.toSplit()}, nil
 }
 
 // Unwrap lets [source.As] find the methods that only runners call.
@@ -81,7 +81,7 @@ func (runnerFacade) ReadSideEffects() string { return "" }
 
 func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) (detach func(), err error) {
 	in, stop := r.in, func() {}
-	if !in.attached.CompareAndSwap(nil, &attachment{log, receive}) {
+	if !in.attached.CompareAndSwap(nil, &attachedLog{log, receive}) {
 		return nil, errors.New("the inbox is in use by another job; create one for each job")
 	}
 	if receive && in.receiver.Listen != nil {
@@ -98,7 +98,7 @@ func (r runnerFacade) Attach(ctx context.Context, log msglog.Log, receive bool) 
 
 func (r runnerFacade) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
-		log, p, err := r.in.resolve(s)
+		log, p, err := r.in.resolvePosition(s)
 		if err == nil {
 			err = log.Release(ctx, p.Position)
 		}
@@ -111,7 +111,7 @@ func (r runnerFacade) Acknowledge(ctx context.Context, left []source.Split) erro
 
 // Open implements [source.Source].
 func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[message.Message], error) {
-	log, p, err := in.resolve(s)
+	log, p, err := in.resolvePosition(s)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (in *Inbox) Open(ctx context.Context, s source.Split) (source.Reader[messag
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{in: in, log: log, cursor: cursor, at: p, end: end, poll: 10 * time.Millisecond, seen: recentIDs{period: in.opts.DeduplicateFor, counts: map[digest]uint32{}}}
+	r := &reader{in: in, log: log, cursor: cursor, at: p, end: end, poll: 10 * time.Millisecond, seen: recentIDs{period: in.opts.DeduplicateFor, counts: map[idHash]uint32{}}}
 	if log.receive && in.receiver.Consume != nil {
 		r.consume(ctx, in)
 	}
@@ -143,7 +143,7 @@ type reader struct {
 
 	entries []msglog.Entry // polled, and not yet fully emitted
 	// unpacker holds the remaining messages of entries[0], once the reader has begun to emit them.
-	unpacker unpacker
+	unpacker messageDecoder
 	message  message.Message
 
 	stop  context.CancelFunc // nil without a Consume function
@@ -201,9 +201,9 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 		}
 		if len(r.unpacker.rest) == 0 {
 			if e.Offset >= r.at.Next {
-				r.at.Position, r.at.emitted = msglog.Position{IDs: r.seen.oldest(e.Next), Next: e.Next}, 0
+				r.at.Position, r.at.emitted = msglog.Position{IDs: r.seen.oldestOffset(e.Next), Next: e.Next}, 0
 			}
-			r.entries, r.unpacker = r.entries[1:], unpacker{}
+			r.entries, r.unpacker = r.entries[1:], messageDecoder{}
 		}
 	}
 	return source.Status{}, nil
@@ -226,7 +226,7 @@ func (r *reader) beginEntry(e *msglog.Entry) error {
 
 func (r *reader) Position() source.Split {
 	r.cursor.Reported(r.at.Position)
-	return r.at.split()
+	return r.at.toSplit()
 }
 
 func (*reader) Watermark() model.Timestamp { return model.MinTimestamp }

@@ -33,7 +33,7 @@ func (r strictFieldChecks) checkFields(s *jsondecode.Shape, b []byte) *fieldErro
 	for i, m := range s.Match(b) {
 		key, value := m.Key, m.Value
 		if i < 0 && r.unknown {
-			return fieldErrorf(string(key), "%v has no such field, and RefuseUnknown is set; it has %s", s.Type, s.Names())
+			return fieldErrorf(string(key), "%v has no such field, and RefuseUnknown is set; it has %s", s.Type, s.FieldNames())
 		}
 		if i < 0 || value[0] == 'n' && s.Fields[i].Optional {
 			continue
@@ -55,7 +55,7 @@ func (r strictFieldChecks) checkFields(s *jsondecode.Shape, b []byte) *fieldErro
 func noMatchingFieldsError(s *jsondecode.Shape, b []byte) *fieldError {
 	var keys []string
 	for key := range jsondecode.Members(b) {
-		if s.Find(key) >= 0 {
+		if s.FindField(key) >= 0 {
 			return nil
 		}
 		if len(keys) < 20 {
@@ -66,12 +66,12 @@ func noMatchingFieldsError(s *jsondecode.Shape, b []byte) *fieldError {
 		return nil // the zero value is encoded as an empty object
 	}
 	if keys == nil {
-		return fieldErrorf("", "object is empty and has none of the fields of %v, which are %s", s.Type, s.Names())
+		return fieldErrorf("", "object is empty and has none of the fields of %v, which are %s", s.Type, s.FieldNames())
 	}
 	if f := wrapperFormatError(s, b); f != nil {
 		return f
 	}
-	return fieldErrorf("", "object has none of the fields of %v, which are %s; its keys are %.40q; name the fields with tags such as `json:\"name\"`", s.Type, s.Names(), keys)
+	return fieldErrorf("", "object has none of the fields of %v, which are %s; its keys are %.40q; name the fields with tags such as `json:\"name\"`", s.Type, s.FieldNames(), keys)
 }
 
 // hasValue reports whether b has a non-null value in the nested field at path.

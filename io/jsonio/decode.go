@@ -106,7 +106,7 @@ func (d *decoder) rowError(row []byte, f *fieldError) error {
 	if err != nil {
 		return err
 	}
-	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, asText(string(row[:min(len(row), maxRawBytes)])), f.err}
+	return &RowError{d.in.File.Path, line, d.in.Start(), f.field, toValidUTF8(string(row[:min(len(row), maxRawBytes)])), f.err}
 }
 
 // decode decodes b into the row variable. It validates UTF-8 only if doubtful is set, meaning that b may be invalid.

@@ -44,10 +44,10 @@ type BadRow struct {
 }
 
 func (e *RowError) badRow() *BadRow {
-	return &BadRow{e.File, e.Line, e.Offset, e.Field, e.Raw, asText(e.Err.Error())}
+	return &BadRow{e.File, e.Line, e.Offset, e.Field, e.Raw, toValidUTF8(e.Err.Error())}
 }
 
-func asText(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
+func toValidUTF8(s string) string { return strings.ToValidUTF8(s, "\ufffd") }
 
 // A fieldError is a row error together with the path of the field that caused it.
 type fieldError struct {

@@ -20,7 +20,7 @@ func (p *readPlan) detectLayout(ctx context.Context, f filesource.File) (Layout,
 	if p.layout == Lines {
 		return Lines, charset.Auto, nil // the cursor transcodes lines
 	}
-	in, err := filesource.Peek(ctx, f, filesource.Text{Encoding: charset.Bytes}, headBytes)
+	in, err := filesource.OpenFirstLines(ctx, f, filesource.Text{Encoding: charset.Bytes}, headBytes)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -47,8 +47,8 @@ func (p *readPlan) describeFormat() string {
 	return format
 }
 
-// onListed is called with all files of a bounded input before any is read.
-func (p *readPlan) onListed(ctx context.Context, files []filesource.File) error {
+// onFilesListed is called with all files of a bounded input before any is read.
+func (p *readPlan) onFilesListed(ctx context.Context, files []filesource.File) error {
 	p.mu.Lock()
 	p.unread = map[string]bool{}
 	for _, f := range files {

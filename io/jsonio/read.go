@@ -53,8 +53,8 @@ type outcome[T any] struct {
 	Bad *BadRow
 }
 
-// outcomeSource is like [Source] but also emits bad rows.
-func outcomeSource[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
+// sourceWithBadRows is like [Source] but also emits bad rows.
+func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[outcome[T]] {
 	p := readPlanOf(pattern, &opts)
 	var at func(outcome[T]) model.Timestamp
 	if ofRow := eventTimeFunc(p, opts.EventTime); ofRow != nil {
@@ -139,7 +139,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		p.fieldMonitor = p.json.NewFieldMonitor(pattern, o.Follow == nil)
 	}
 	if p.strict == (strictFieldChecks{missing: true}) {
-		p.required, _ = requiredSpans(p.shape, 0)
+		p.required, _ = requiredFieldRanges(p.shape, 0)
 	}
 	switch {
 	case o.TimeField != "" && hasEventTime:
@@ -155,7 +155,7 @@ func newReadPlan(row reflect.Type, pattern string, hasEventTime bool, o Options[
 		layoutErr = fmt.Errorf("Layout is %v; use a jsonio constant, such as jsonio.Lines", o.Layout)
 	}
 	p.files = &filesource.Files{
-		Name: "jsonio", Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.json.Err(), timeErr, layoutErr), Check: p.onListed, AnyUnsplittable: p.unsplittable.Load,
+		Name: "jsonio", Pattern: pattern, Format: p.describeFormat(), Err: errors.Join(shapeErr, p.json.Err(), timeErr, layoutErr), Check: p.onFilesListed, AnyUnsplittable: p.unsplittable.Load,
 		Options: filesource.Options{
 			Compression: o.Compression, AllowNoFiles: o.AllowNoFiles, MaxLineBytes: o.MaxRecordBytes, MinSplitBytes: o.MinSplitBytes,
 			Unsplittable: o.Layout > Lines, Follow: o.Follow, Text: filesource.Text{Encoding: o.Encoding, Sniff: p.rejectNonJSON, CheckUTF8: true},

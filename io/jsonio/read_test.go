@@ -112,7 +112,7 @@ func TestEachRowIsReadOnceInEachLayout(t *testing.T) {
 				// The buffer is smaller than the file.
 				src := jsonio.Source(file(t, store(text)), jsonio.Options[item]{MinSplitBytes: 16, MaxRecordBytes: 160})
 				sourcetest.Check(t, src, items)
-				readtest.SlowCheck(t, func(t *rapid.T) { same(t, readtest.ReadWithRestarts(t, src), items) })
+				readtest.CheckWithFewerCases(t, func(t *rapid.T) { same(t, readtest.ReadWithRestarts(t, src), items) })
 			})
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // A fieldMemoryRange is the byte range of a field within a row's memory.
 type fieldMemoryRange struct{ from, to uintptr }
 
-// requiredSpans returns the spans of the required fields of struct s, which starts at offset. ok is false if they
+// requiredFieldRanges returns the spans of the required fields of struct s, which starts at offset. ok is false if they
 // are insufficient because a list, map or optional field may contain a struct with required fields of its own.
-func requiredSpans(s *jsondecode.Shape, offset uintptr) (spans []fieldMemoryRange, ok bool) {
+func requiredFieldRanges(s *jsondecode.Shape, offset uintptr) (spans []fieldMemoryRange, ok bool) {
 	for _, f := range s.Fields {
 		if (f.Optional || f.Kind != jsondecode.Struct) && mayHaveStruct(f.Shape) {
 			return nil, false
@@ -28,7 +28,7 @@ func requiredSpans(s *jsondecode.Shape, offset uintptr) (spans []fieldMemoryRang
 		}
 		spans = append(spans, fieldMemoryRange{from, from + t.Size()})
 		if f.Kind == jsondecode.Struct {
-			inner, ok := requiredSpans(f.Shape, from)
+			inner, ok := requiredFieldRanges(f.Shape, from)
 			if !ok {
 				return nil, false
 			}

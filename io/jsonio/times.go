@@ -61,7 +61,7 @@ func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.D
 			i = slices.IndexFunc(s.Fields, func(f jsondecode.Field) bool { return strings.HasPrefix(rest, f.Name+".") })
 		}
 		if i < 0 {
-			return nil, fmt.Errorf("TimeField is %q, but %v has no field %q; its fields in JSON are %s", name, s.Type, rest, s.Names())
+			return nil, fmt.Errorf("TimeField is %q, but %v has no field %q; its fields in JSON are %s", name, s.Type, rest, s.FieldNames())
 		}
 		next := s.Fields[i]
 		f.text.Layout = cmp.Or(next.Layout, f.text.Layout)

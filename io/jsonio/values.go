@@ -37,7 +37,7 @@ func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 	i := s.at
 	for ; i+s.unit <= len(b) && !s.malformed; i += s.unit {
 		if s.unit == 1 && s.depth > 0 && !s.quoted {
-			i = skipPlain(b, i)
+			i = skipNonStructuralBytes(b, i)
 		}
 		for s.unit == 1 && !s.escaped && i < len(b)-1 && !isDelimiter[b[i]] {
 			i++
@@ -64,9 +64,9 @@ func (s *valueBoundaryScanner) findValueEnd(b []byte) (end int, ok bool) {
 	return 0, false
 }
 
-// skipPlain advances i, which is inside brackets and outside strings, past input that does not change the scanner's
+// skipNonStructuralBytes advances i, which is inside brackets and outside strings, past input that does not change the scanner's
 // state. It stops at a bracket, a newline, an escaped or unterminated string, or the last byte.
-func skipPlain(b []byte, i int) int {
+func skipNonStructuralBytes(b []byte, i int) int {
 	for ; i < len(b)-1; i++ {
 		if c := b[i]; !endsPlain[c] {
 			continue
@@ -211,7 +211,7 @@ func (v *valueReader) readRow() (_ []byte, err error) {
 func (v *valueReader) truncatedError() error {
 	err := v.corruptError("the file is truncated: this row or its enclosing array is unterminated; fetch or write the file again")
 	v.advance(len(v.buffered), 0)
-	if more := v.in.More(); more != nil && more != io.EOF {
+	if more := v.in.ExtendRecord(); more != nil && more != io.EOF {
 		return more
 	}
 	return err

@@ -55,7 +55,7 @@ func wrapperFormatError(s *jsondecode.Shape, b []byte) *fieldError {
 			continue
 		}
 		return fieldErrorf("", "object has none of the fields of %v, which are %s; it has an array of rows under the key %q%s; read it as struct{ Rows []%v `json:%q` }, emit the Rows with transforms.FlatMap, and set event times after that instead of with TimeField",
-			s.Type, s.Names(), key, format, s.Type, key)
+			s.Type, s.FieldNames(), key, format, s.Type, key)
 	}
 	if log && stream {
 		return fieldErrorf("", "object has none of the fields of %v; it is a line of Docker's json-file log; read it as struct{ Log string }, and decode Log with transforms.TryMap", s.Type)
@@ -70,7 +70,7 @@ func startsWithRow(s *jsondecode.Shape, array []byte) bool {
 		return false
 	}
 	for key := range jsondecode.Members(first) {
-		if s.Find(key) >= 0 {
+		if s.FindField(key) >= 0 {
 			return true
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A batchStore holds the batches whose envelopes (see envelope.go) a client is reading.
-// An envelope carries only a ticket (a [batchTicket]), which identifies its batch in the store, so the
+// An envelope carries only a ticket (a [storedBatchID]), which identifies its batch in the store, so the
 // client neither copies nor checksums the batch. The ticket is replaced with the batch before the client returns the
 // record.
 //
@@ -19,14 +19,14 @@ import (
 // batches of a response when the next response arrives. If one was still needed, the reader fetches it again.
 type batchStore struct {
 	mu      sync.Mutex
-	batches map[batchTicket][]byte
-	last    batchTicket
+	batches map[storedBatchID][]byte
+	last    storedBatchID
 	// probes counts in-flight fetches issued by tail.go. Their responses do not imply that the client has consumed
 	// earlier responses.
 	probes atomic.Int32
 }
 
-type batchTicket uint64
+type storedBatchID uint64
 
 const ticketBytes = 8
 
@@ -35,7 +35,7 @@ var errDiscarded = errors.New("a batch was discarded before the client had read 
 var _ kgo.HookFetchRecordBuffered = (*batchStore)(nil)
 
 // put stores a copy of a batch.
-func (d *batchStore) put(batch []byte) batchTicket {
+func (d *batchStore) put(batch []byte) storedBatchID {
 	if codecOf(batch) == kgo.CodecNone { // users may retain its keys and values
 		batch = bytes.Clone(batch)
 	} else {
@@ -44,7 +44,7 @@ func (d *batchStore) put(batch []byte) batchTicket {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.last++; d.batches == nil {
-		d.batches = map[batchTicket][]byte{}
+		d.batches = map[storedBatchID][]byte{}
 	}
 	d.batches[d.last] = batch
 	return d.last
@@ -55,7 +55,7 @@ func (d *batchStore) OnFetchRecordBuffered(r *kgo.Record) {
 	if !isEnvelope(r) {
 		return
 	}
-	t := batchTicket(binary.BigEndian.Uint64(r.Value))
+	t := storedBatchID(binary.BigEndian.Uint64(r.Value))
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r.Key, r.Value = envelopeKey, d.batches[t] // the original key would retain the whole response
@@ -63,7 +63,7 @@ func (d *batchStore) OnFetchRecordBuffered(r *kgo.Record) {
 }
 
 // discard drops the unclaimed batches among tickets.
-func (d *batchStore) discard(tickets []batchTicket) {
+func (d *batchStore) discard(tickets []storedBatchID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, t := range tickets {

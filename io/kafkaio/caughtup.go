@@ -87,9 +87,9 @@ func (r *reader) isLagging() bool {
 	return r.opened.left > 0 || len(r.batch) > 0 || r.next < r.queue.end.Load()
 }
 
-// mayHaveMore reports whether the partition has unread records or its end offset is out of date. In either case it
+// mayHaveUnreadRecords reports whether the partition has unread records or its end offset is out of date. In either case it
 // must not be treated as idle.
-func (r *reader) mayHaveMore() bool {
+func (r *reader) mayHaveUnreadRecords() bool {
 	if r.queue == nil {
 		return false
 	}
@@ -106,7 +106,7 @@ func (r *reader) MarkBacklog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.backlogEnd, err = offsetIn(b.to, &r.partitionCursor); err != nil {
+	if r.backlogEnd, err = lookupListedOffset(b.to, &r.partitionCursor); err != nil {
 		return r.src.withRemedy(err)
 	}
 	r.queue.advanceEnd(r.backlogEnd)

@@ -45,7 +45,7 @@ type envelopingConn struct {
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // API versions of in-flight fetches, by correlation ID
-	tickets []batchTicket   // from the last response, or from several after a probe
+	tickets []storedBatchID // from the last response, or from several after a probe
 	closed  bool
 
 	// The remaining fields are used only by Read.
@@ -80,13 +80,13 @@ func (c *envelopingConn) Close() error {
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
-	c.recordTickets(nil)
+	c.recordStoredBatchIDs(nil)
 	return c.Conn.Close()
 }
 
-// recordTickets records the tickets of a response and discards those of earlier responses, which the client has finished
+// recordStoredBatchIDs records the tickets of a response and discards those of earlier responses, which the client has finished
 // with because it fetched again.
-func (c *envelopingConn) recordTickets(tickets []batchTicket) {
+func (c *envelopingConn) recordStoredBatchIDs(tickets []storedBatchID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.store.probes.Load() == 0 {
@@ -167,7 +167,7 @@ func (c *envelopingConn) nextResponse() error {
 		clear(a.list)
 		a.list = append(a.list[:0], a.sent)
 	}
-	c.recordTickets(a.tickets)
+	c.recordStoredBatchIDs(a.tickets)
 	a.store = nil // a pooled response must not retain the store
 	return nil
 }
@@ -204,7 +204,7 @@ func (a *fetchResponse) wrapBatches(version int16) bool {
 			a.add(before)
 			a.list = append(a.list, nil) // placeholder for the length of the batches
 			slot, begin := len(a.list)-1, a.size
-			a.addEnveloped(batches)
+			a.addPartitionBatches(batches)
 			a.list[slot] = a.lengthPrefix(a.size-begin, resp.IsFlexible())
 			a.size += len(a.list[slot])
 			done = at + len(batches)

@@ -128,8 +128,8 @@ func (f *fetcher) hasStaleTopic(p partitionCursor) bool {
 	return f.queues[partitionKey{p.topic, p.partition}] != nil && id != p.id && id != kadm.TopicID{} && p.id != kadm.TopicID{}
 }
 
-// resetToRecreated moves the position to the first record of a recreated topic.
-func (r *reader) resetToRecreated(id kadm.TopicID, from int64) {
+// resetToRecreatedTopic moves the position to the first record of a recreated topic.
+func (r *reader) resetToRecreatedTopic(id kadm.TopicID, from int64) {
 	r.src.logger().Warn("topic was deleted and recreated", "topic", r.topic, "partition", r.partition, "read", r.next, "goingOnAt", from)
 	r.partitionCursor.id, r.epoch = id, -1
 	if r.end >= 0 {

@@ -69,7 +69,7 @@ type byteSlices struct {
 	added []byte // backs the pieces that the broker did not send
 
 	store   *batchStore
-	tickets []batchTicket // one per envelope
+	tickets []storedBatchID // one per envelope
 }
 
 func (p *byteSlices) add(b []byte) {
@@ -78,8 +78,8 @@ func (p *byteSlices) add(b []byte) {
 	}
 }
 
-// addEnveloped appends the batches of a partition, wrapping the suitable ones in envelopes.
-func (p *byteSlices) addEnveloped(batches []byte) {
+// addPartitionBatches appends the batches of a partition, wrapping the suitable ones in envelopes.
+func (p *byteSlices) addPartitionBatches(batches []byte) {
 	done := 0
 	for at := 0; len(batches)-at > magicAt; {
 		size := epochAt + int64(int32At(batches, at+lengthAt))
@@ -87,7 +87,7 @@ func (p *byteSlices) addEnveloped(batches []byte) {
 			break
 		}
 		batch := batches[at : at+int(size)]
-		if fitsEnvelope(batch) {
+		if shouldWrapInEnvelope(batch) {
 			p.add(batches[done:at])
 			p.addEnvelope(batch)
 			done = at + len(batch)
@@ -97,7 +97,7 @@ func (p *byteSlices) addEnveloped(batches []byte) {
 	p.add(batches[done:])
 }
 
-func fitsEnvelope(batch []byte) bool {
+func shouldWrapInEnvelope(batch []byte) bool {
 	if len(batch) <= recordsAt || batch[magicAt] != 2 {
 		return false
 	}

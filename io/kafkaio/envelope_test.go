@@ -134,7 +134,7 @@ func enveloped(p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartit
 
 func envelopedBy(d *batchStore, p kmsg.FetchResponseTopicPartition) kmsg.FetchResponseTopicPartition {
 	all := byteSlices{store: d}
-	all.addEnveloped(p.RecordBatches)
+	all.addPartitionBatches(p.RecordBatches)
 	p.RecordBatches = slices.Concat(all.list...)
 	return p
 }
@@ -365,7 +365,7 @@ func TestQueuedCompressedTransactionsRetainNoResponse(t *testing.T) {
 func TestDiscardedBatchEndsItsQueueAndIsNotSkipped(t *testing.T) {
 	p := enveloped(kmsg.FetchResponseTopicPartition{RecordBatches: slices.Concat(
 		plainBatch(0, 5, kgo.SnappyCompression()), plainBatch(5, 5, kgo.SnappyCompression()), plainBatch(10, 5, kgo.SnappyCompression()))})
-	inTransit.discard([]batchTicket{inTransit.last - 1})
+	inTransit.discard([]storedBatchID{inTransit.last - 1})
 	got, _ := process(p, 0, kgo.ReadCommitted())
 	r := readerOf(got, 0, -1)
 	if first, err := r.fetcher.takeBatch(r.queue); len(first) != 1 || first[0].Offset != 4 || err != nil {

@@ -35,7 +35,7 @@ func (c Cluster) withRemedy(err error) error {
 	if err == nil {
 		return nil
 	}
-	if kafkautil.NamesPermission(err) {
+	if kafkautil.IsPermissionError(err) {
 		return fmt.Errorf("kafkaio: %w", err)
 	}
 	for _, e := range errorRemedies {

@@ -71,7 +71,7 @@ type partitionQueue struct {
 	// endPolledAt is the time of the last successful end offset request, or nil.
 	endPolledAt atomic.Pointer[time.Time]
 	// tail is a trailing offset range without records that the reader has yet to skip.
-	tail        atomic.Pointer[invisibleTail]
+	tail        atomic.Pointer[trailingEmptyOffsets]
 	probingTail bool // a tail probe is in flight
 	// ready holds a token when the queue may have changed.
 	ready chan struct{}
@@ -226,13 +226,13 @@ func (f *fetcher) run(ctx context.Context) {
 		if ctx.Err() != nil || fetches.IsClientClosed() {
 			return
 		}
-		f.deliverAll(fetches)
+		f.deliverFetches(fetches)
 	}
 }
 
-// deliverAll delivers errors before records. The client reports a log truncation after the records that it has
+// deliverFetches delivers errors before records. The client reports a log truncation after the records that it has
 // fetched since, and a reader would otherwise treat those records as contiguous with its last one.
-func (f *fetcher) deliverAll(fetches kgo.Fetches) {
+func (f *fetcher) deliverFetches(fetches kgo.Fetches) {
 	for _, errs := range []bool{true, false} {
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if (p.Err != nil) == errs {
@@ -320,7 +320,7 @@ func (f *fetcher) enqueue(p kgo.FetchTopicPartition) (wake []func()) {
 		return nil
 	}
 	if len(p.Records) > 0 && q.start >= 0 {
-		if err := kafkautil.CheckStart(p.FetchPartition, q.start); err != nil {
+		if err := kafkautil.CheckStartOffset(p.FetchPartition, q.start); err != nil {
 			q.fail(err)
 		}
 		q.start = -1

@@ -42,7 +42,7 @@ func TestAnErrorEndsOnlyTheQueuesThatItConcerns(t *testing.T) {
 		{"of the client", fetched("", -1, errors.New("it is too large")), true, true},
 	} {
 		f := fetching("a", "b")
-		f.deliverAll(kgo.Fetches{tc.fetch})
+		f.deliverFetches(kgo.Fetches{tc.fetch})
 		for topic, ends := range map[string]bool{"a": tc.endsA, "b": tc.endsB} {
 			if _, err := f.takeBatch(f.queues[partitionKey{topic, 0}]); (err != nil) != ends {
 				t.Errorf("an error %s: the queue of topic %s has the error %v", tc.name, topic, err)
@@ -56,9 +56,9 @@ func TestAnErrorEndsOnlyTheQueuesThatItConcerns(t *testing.T) {
 func TestDataLossIsReportedBeforeLaterRecords(t *testing.T) {
 	f := fetching("a")
 	q := f.queues[partitionKey{"a", 0}]
-	f.deliverAll(kgo.Fetches{fetched("a", 0, nil, 98, 99)})
+	f.deliverFetches(kgo.Fetches{fetched("a", 0, nil, 98, 99)})
 	loss := &kgo.ErrDataLoss{Topic: "a", ConsumedTo: 100, ResetTo: 80}
-	f.deliverAll(kgo.Fetches{fetched("a", 0, nil, 80, 100), fetched("a", 0, loss)})
+	f.deliverFetches(kgo.Fetches{fetched("a", 0, nil, 80, 100), fetched("a", 0, loss)})
 	if batch, err := f.takeBatch(q); err != nil || len(batch) != 2 || batch[0].Offset != 98 {
 		t.Fatalf("what was fetched before the loss is %v, %v", batch, err)
 	}

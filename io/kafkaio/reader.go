@@ -93,7 +93,7 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 	if err != nil {
 		return 0, asked, err
 	}
-	from, to, _, err := r.compareWithBounds(ctx, b)
+	from, to, _, err := r.resolveOffsetRange(ctx, b)
 	if err != nil {
 		return 0, asked, err
 	}
@@ -108,7 +108,7 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 
 // awaitEndOffset retries for a while if b ends before the reader's position. A former leader reports a stale end offset,
 // and treating that as log truncation would fail the job or, with OnGap, duplicate records.
-func (r *reader) awaitEndOffset(ctx context.Context, b topicBounds) (_ topicBounds, err error) {
+func (r *reader) awaitEndOffset(ctx context.Context, b topicOffsetRanges) (_ topicOffsetRanges, err error) {
 	for range staleRetries {
 		end, ok := b.to.Lookup(r.topic, r.partition)
 		newLeader := r.epoch >= 0 && end.LeaderEpoch > r.epoch // newer than the leader of the last record read
@@ -129,9 +129,9 @@ func (r *reader) awaitEndOffset(ctx context.Context, b topicBounds) (_ topicBoun
 // leader.
 const staleRetries = 12
 
-// compareWithBounds returns the partition's offset range in b. If the topic was recreated, it moves the position to the first
+// resolveOffsetRange returns the partition's offset range in b. If the topic was recreated, it moves the position to the first
 // record.
-func (r *reader) compareWithBounds(ctx context.Context, b topicBounds) (from, to int64, recreated bool, err error) {
+func (r *reader) resolveOffsetRange(ctx context.Context, b topicOffsetRanges) (from, to int64, recreated bool, err error) {
 	recreated = r.partitionCursor.id != b.id && b.id != kadm.TopicID{} && r.partitionCursor.id != kadm.TopicID{}
 	if recreated { // b may be from a broker that still has a previous topic of this name
 		gone, err := r.src.confirmDeleted(ctx, &unknownPartitionError{topic: r.topic, id: r.partitionCursor.id})
@@ -145,13 +145,13 @@ func (r *reader) compareWithBounds(ctx context.Context, b topicBounds) (from, to
 	if recreated && r.src.OnGap == GapFails {
 		return 0, 0, recreated, fmt.Errorf("kafkaio: topic %q was deleted and recreated; to read the new topic from its first record, set OnGap or start without the checkpoint", r.topic)
 	}
-	from, ferr := offsetIn(b.from, &r.partitionCursor)
-	to, terr := offsetIn(b.to, &r.partitionCursor)
+	from, ferr := lookupListedOffset(b.from, &r.partitionCursor)
+	to, terr := lookupListedOffset(b.to, &r.partitionCursor)
 	if err := errors.Join(ferr, terr); err != nil {
 		return 0, 0, recreated, r.src.withRemedy(err)
 	}
 	if recreated {
-		r.resetToRecreated(b.id, from)
+		r.resetToRecreatedTopic(b.id, from)
 	}
 	if b.id != (kadm.TopicID{}) {
 		r.partitionCursor.id = b.id // an older broker version may have had no topic IDs
@@ -177,20 +177,20 @@ func (r *reader) skipGap(from, to int64) error {
 const boundsCacheTTL = time.Second
 
 // offsetBounds returns the offset ranges of p's topic. It ignores a cached result that predates p's partition.
-func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topicBounds, error) {
+func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topicOffsetRanges, error) {
 	s.mu.Lock()
 	b := s.ends[p.topic]
 	s.mu.Unlock()
-	if b.has(p) && time.Since(b.requestedAt) < boundsCacheTTL {
+	if b.hasPartition(p) && time.Since(b.requestedAt) < boundsCacheTTL {
 		return b, nil
 	}
-	b = topicBounds{}
+	b = topicOffsetRanges{}
 	var err error
 	if f := s.borrowFetcher(); f != nil {
-		b, err = s.requestBounds(ctx, kadm.NewClient(f.client), p.topic)
+		b, err = s.requestOffsetBounds(ctx, kadm.NewClient(f.client), p.topic)
 		s.releaseFetcher(f)
 	}
-	if err == nil && !b.has(p) {
+	if err == nil && !b.hasPartition(p) {
 		return s.currentOffsetBounds(ctx, p)
 	}
 	if err != nil {
@@ -202,7 +202,7 @@ func (s *topicSource) offsetBounds(ctx context.Context, p partitionCursor) (topi
 	return b, nil
 }
 
-func (s *topicSource) requestBounds(ctx context.Context, admin *kadm.Client, topic string) (b topicBounds, err error) {
+func (s *topicSource) requestOffsetBounds(ctx context.Context, admin *kadm.Client, topic string) (b topicOffsetRanges, err error) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	b.requestedAt = time.Now()
@@ -248,12 +248,12 @@ func (r *reader) read(ctx context.Context, to *recordOutput) (source.Status, err
 	none := to.n == 0 && to.limit > 0
 	if none && r.queue != nil && !r.hasEnded() {
 		r.fetcher.pollEndOffsets()
-		r.skipInvisibleTail()
+		r.skipTrailingEmptyOffsets()
 	}
 	switch {
 	case r.hasEnded():
 		return source.Status{Done: true}, r.Close() // stop fetching the partition
-	case none && !r.mayHaveMore():
+	case none && !r.mayHaveUnreadRecords():
 		if r.wake != nil {
 			return source.Status{ResumeAfter: pollIntervalWithWake}, nil
 		}
@@ -330,7 +330,7 @@ func (r *reader) nextBatch(ctx context.Context, wait bool) ([]*kgo.Record, error
 		if err != nil {
 			return nil, r.handleFetchError(ctx, err)
 		}
-		if len(batch) > 0 || !wait || !r.mayHaveMore() {
+		if len(batch) > 0 || !wait || !r.mayHaveUnreadRecords() {
 			return batch, nil
 		}
 		wait = false
@@ -369,7 +369,7 @@ func (r *reader) handleFetchError(ctx context.Context, err error) error {
 	if err != nil {
 		return err
 	}
-	from, to, recreated, err := r.compareWithBounds(ctx, b)
+	from, to, recreated, err := r.resolveOffsetRange(ctx, b)
 	if isUnknownTopic(err) {
 		return r.reopen(ctx)
 	}
@@ -412,13 +412,13 @@ func (r *reader) WakeBy(wake func()) {
 
 // currentOffsetBounds returns the current offset ranges of p's topic. It uses a new client, because a client caches topic
 // metadata for several seconds.
-func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor) (topicBounds, error) {
+func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor) (topicOffsetRanges, error) {
 	own, err := s.newCheckedClient(ctx)
 	if err != nil {
-		return topicBounds{}, err
+		return topicOffsetRanges{}, err
 	}
 	defer own.Close()
-	b, err := s.requestBounds(ctx, kadm.NewClient(own), p.topic)
+	b, err := s.requestOffsetBounds(ctx, kadm.NewClient(own), p.topic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.ends, p.topic)
@@ -429,7 +429,7 @@ func (s *topicSource) currentOffsetBounds(ctx context.Context, p partitionCursor
 }
 
 // Position implements source.Reader.
-func (r *reader) Position() source.Split { return r.partitionCursor.split() }
+func (r *reader) Position() source.Split { return r.partitionCursor.toSplit() }
 
 // Watermark implements source.Reader. The order of timestamps is unknown.
 func (r *reader) Watermark() model.Timestamp { return model.MinTimestamp }

@@ -33,23 +33,23 @@ func (s *topicSink) ClusterID(ctx context.Context) (string, error) {
 	return m.Cluster, s.withRemedy(err)
 }
 
-// A runnerWriter passes the records of one key group to the Kafka runner.
-type runnerWriter struct {
+// A kafkaRunnerWriter passes the records of one key group to the Kafka runner.
+type kafkaRunnerWriter struct {
 	to      *topicSink
-	outlet  *kafkautil.Outlet
+	outlet  *kafkautil.RecordCollector
 	route   context.Context
 	byKey   kgo.TopicPartitioner
 	keyless atomic.Uint32 // counts records without a key
 }
 
-func (s *topicSink) newRunnerWriter(outlet *kafkautil.Outlet) *runnerWriter {
-	w := &runnerWriter{to: s, outlet: outlet, byKey: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
+func (s *topicSink) newKafkaRunnerWriter(outlet *kafkautil.RecordCollector) *kafkaRunnerWriter {
+	w := &kafkaRunnerWriter{to: s, outlet: outlet, byKey: kgo.StickyKeyPartitioner(s.Partitioner.hashFunc()).ForTopic("")}
 	w.keyless.Store(rand.Uint32())
 	w.route = kafkautil.WithRoute(w.partition, s.withRemedy)
 	return w
 }
 
-func (w *runnerWriter) partition(r *kgo.Record, n int) (partition int, err error) {
+func (w *kafkaRunnerWriter) partition(r *kgo.Record, n int) (partition int, err error) {
 	const run = 256 // consecutive keyless records per partition
 	switch {
 	case w.to.Partition != nil:
@@ -71,7 +71,7 @@ func (w *runnerWriter) partition(r *kgo.Record, n int) (partition int, err error
 }
 
 // Write implements [sink.Writer].
-func (w *runnerWriter) Write(_ context.Context, r *Record, m *model.Meta) error {
+func (w *kafkaRunnerWriter) Write(_ context.Context, r *Record, m *model.Meta) error {
 	out, err := w.to.toClientRecord(r, m)
 	if err != nil {
 		return err
@@ -81,6 +81,6 @@ func (w *runnerWriter) Write(_ context.Context, r *Record, m *model.Meta) error 
 	return nil
 }
 
-func (*runnerWriter) Prepare(context.Context) ([]byte, error) { return nil, nil }
+func (*kafkaRunnerWriter) Prepare(context.Context) ([]byte, error) { return nil, nil }
 
-func (*runnerWriter) Close() error { return nil }
+func (*kafkaRunnerWriter) Close() error { return nil }

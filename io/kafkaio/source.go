@@ -77,7 +77,7 @@ func Read(p *model.Pipeline, opts ReadOptions, more ...model.Option) model.PColl
 // Prefetched records are held in memory, up to MaxBufferedBytes. Above that limit, only partitions with an empty
 // queue are fetched. Reading a record does not allocate, except for its headers.
 func Source(opts ReadOptions) source.Source[Record] {
-	return &topicSource{ReadOptions: opts, ends: map[string]topicBounds{}}
+	return &topicSource{ReadOptions: opts, ends: map[string]topicOffsetRanges{}}
 }
 
 // topicSource implements the source. Its readers in this process share the fields below, which mu guards.
@@ -86,7 +86,7 @@ type topicSource struct {
 
 	mu       sync.Mutex
 	fetchers []*fetcher
-	ends     map[string]topicBounds
+	ends     map[string]topicOffsetRanges
 
 	deletionMu sync.Mutex // held while confirming a topic's deletion with the brokers
 	deletions  map[topicKey]partitionCount

@@ -41,7 +41,7 @@ const (
 
 func (p partitionCursor) splitID() string { return p.topic + "/" + strconv.Itoa(int(p.partition)) }
 
-func (p partitionCursor) split() source.Split {
+func (p partitionCursor) toSplit() source.Split {
 	s := source.Split{
 		ID:       p.splitID(),
 		Position: fmt.Appendf(nil, positionFormat, hex.EncodeToString(p.id[:]), p.first, p.next, p.end, p.epoch),
@@ -120,7 +120,7 @@ func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func
 	}
 	splits := make([]source.Split, len(places))
 	for i, p := range places {
-		splits[i] = p.split()
+		splits[i] = p.toSplit()
 	}
 	return splits, nil
 }
@@ -186,8 +186,8 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, pl
 	}
 	for i := range places {
 		p := &places[i]
-		from, ferr := offsetIn(earliest, p)
-		to, terr := offsetIn(latest, p)
+		from, ferr := lookupListedOffset(earliest, p)
+		to, terr := lookupListedOffset(latest, p)
 		if err := errors.Join(ferr, terr); err != nil {
 			return wrapUnknownPartition(p.topic, p.partition, fmt.Errorf("%s, partition %d: %w", p.topic, p.partition, s.withRemedy(err)))
 		}
@@ -215,7 +215,7 @@ func (s *topicSource) resolveOffsets(ctx context.Context, admin *kadm.Client, pl
 func (s *topicSource) startOffsetResolver(ctx context.Context, admin *kadm.Client, start Start, earliest, latest kadm.ListedOffsets, topics []string) (func(*partitionCursor) (int64, bool), error) {
 	listed := func(l kadm.ListedOffsets) func(*partitionCursor) (int64, bool) {
 		return func(p *partitionCursor) (int64, bool) {
-			at, err := offsetIn(l, p)
+			at, err := lookupListedOffset(l, p)
 			return at, err == nil
 		}
 	}
@@ -291,7 +291,7 @@ func (s *topicSource) offsetAfterGap(p *partitionCursor, from, to int64) (int64,
 	return next, nil
 }
 
-func offsetIn(l kadm.ListedOffsets, p *partitionCursor) (int64, error) {
+func lookupListedOffset(l kadm.ListedOffsets, p *partitionCursor) (int64, error) {
 	o, ok := l.Lookup(p.topic, p.partition)
 	if !ok {
 		return 0, kerr.UnknownTopicOrPartition // the topic was recreated with fewer partitions
@@ -308,16 +308,16 @@ func topicsOf(places []partitionCursor) (topics []string) {
 	return topics
 }
 
-// topicBounds holds a topic's offset ranges as of requestedAt.
-type topicBounds struct {
+// topicOffsetRanges holds a topic's offset ranges as of requestedAt.
+type topicOffsetRanges struct {
 	requestedAt time.Time
 	id          kadm.TopicID
 	from, to    kadm.ListedOffsets
 }
 
-// has reports whether b has both offsets of p's partition. The client may have discovered the partition between the
+// hasPartition reports whether b has both offsets of p's partition. The client may have discovered the partition between the
 // two requests.
-func (b *topicBounds) has(p partitionCursor) bool {
+func (b *topicOffsetRanges) hasPartition(p partitionCursor) bool {
 	_, from := b.from.Lookup(p.topic, p.partition)
 	_, to := b.to.Lookup(p.topic, p.partition)
 	return from && to

@@ -8,15 +8,15 @@ import (
 // A Start is the initial position in each partition if there is no checkpoint to restore. The zero Start is
 // [Earliest].
 type Start struct {
-	at      startAt
+	at      startMode
 	time    time.Time
 	offsets map[string]map[int32]int64
 }
 
-type startAt uint8
+type startMode uint8
 
 const (
-	atEarliest startAt = iota
+	atEarliest startMode = iota
 	atLatest
 	atTime
 	atCommitted

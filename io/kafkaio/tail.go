@@ -9,14 +9,14 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// An invisibleTail is an offset range [from, to) at the end of a partition that has no visible records, for example because
+// A trailingEmptyOffsets is an offset range [from, to) at the end of a partition that has no visible records, for example because
 // their transaction was aborted.
-type invisibleTail struct{ from, to int64 }
+type trailingEmptyOffsets struct{ from, to int64 }
 
-// skipInvisibleTail advances the position past an invisibleTail. The client skips tails too, but reveals that only with the next
+// skipTrailingEmptyOffsets advances the position past an trailingEmptyOffsets. The client skips tails too, but reveals that only with the next
 // record, which may be blocked by another producer's open transaction. The reader therefore fetches the tail again,
 // in the background because a broker may throttle the request for a long time.
-func (r *reader) skipInvisibleTail() {
+func (r *reader) skipTrailingEmptyOffsets() {
 	if t := r.queue.tail.Swap(nil); t != nil && t.from == r.next {
 		r.next = t.to
 		if r.end >= 0 {
@@ -35,18 +35,18 @@ func (r *reader) skipInvisibleTail() {
 	}
 	q.probingTail = true
 	f.background.Go(func() {
-		to := f.skipTail(from, q.end.Load())
+		to := f.offsetAfterEmptyRange(from, q.end.Load())
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		q.probingTail = false
 		if to > from.next {
-			q.tail.Store(&invisibleTail{from.next, to})
+			q.tail.Store(&trailingEmptyOffsets{from.next, to})
 		}
 	})
 }
 
-// skipTail returns the offset after the tail that begins at p.next, at most end.
-func (f *fetcher) skipTail(p partitionCursor, end int64) int64 {
+// offsetAfterEmptyRange returns the offset after the tail that begins at p.next, at most end.
+func (f *fetcher) offsetAfterEmptyRange(p partitionCursor, end int64) int64 {
 	ctx, cancel := context.WithTimeout(f.ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	for p.next < end {

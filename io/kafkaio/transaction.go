@@ -38,12 +38,12 @@ func (t transaction) encode() []byte { return stored.Encode(t) }
 // transactionalOptions returns the options of a transactional producer. Open has already reached the cluster, so an
 // immediately closed connection is retried instead of being blamed on TLS or credentials.
 func transactionalOptions(id string, timeout time.Duration) []kgo.Opt {
-	return []kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), idempotentEndTxn(), kgo.AlwaysRetryEOF()}
+	return []kgo.Opt{kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), pinIdempotentEndTxnVersions(), kgo.AlwaysRetryEOF()}
 }
 
-// idempotentEndTxn pins clients to the transaction protocol of Kafka 3. In Kafka 4 each EndTxn bumps the producer
+// pinIdempotentEndTxnVersions pins clients to the transaction protocol of Kafka 3. In Kafka 4 each EndTxn bumps the producer
 // epoch, so a process that repeats the request cannot determine whether the first one succeeded.
-func idempotentEndTxn() kgo.Opt {
+func pinIdempotentEndTxnVersions() kgo.Opt {
 	v := kversion.V3_7_0()
 	return kgo.MaxVersions(v)
 }
@@ -109,7 +109,7 @@ func (s *topicSink) commitOrAbortAll(ctx context.Context, prepared []sink.Commit
 			return fmt.Errorf("kafkaio: %w", err)
 		}
 	}
-	cl, err := s.newLazyClient(idempotentEndTxn())
+	cl, err := s.newLazyClient(pinIdempotentEndTxnVersions())
 	if err != nil {
 		return err
 	}

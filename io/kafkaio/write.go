@@ -141,8 +141,8 @@ func (s *topicSink) Immediate() bool { return true }
 
 // Open implements [sink.Sink]. It checks that the cluster can be reached and has the topic.
 func (s *topicSink) Open(ctx context.Context, shard sink.Shard) (sink.Writer[Record], error) {
-	if to := kafkautil.OutletOf(ctx, s); to != nil {
-		return s.newRunnerWriter(to), nil
+	if to := kafkautil.RecordCollectorFor(ctx, s); to != nil {
+		return s.newKafkaRunnerWriter(to), nil
 	}
 	if err := s.retryStaleMetadata(ctx, s.isMissingOnReachableBrokers, func() error { return s.checkTopic(ctx, "WRITE and DESCRIBE") }); err != nil {
 		return nil, err

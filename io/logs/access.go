@@ -104,8 +104,8 @@ func ParseAccess(_ context.Context, line string) (Access, error) {
 
 // setClient parses the fields before the time. A user name may contain spaces.
 func (a *Access) setClient(s string) bool {
-	first, rest := cutList(s)
-	second, rest := cutList(rest)
+	first, rest := cutAddressList(s)
+	second, rest := cutAddressList(rest)
 	if third, user, ok := strings.Cut(rest, " "); ok && second != "-" && (third == "-" || isAddress(second)) {
 		a.VirtualHost, first, second, rest = dashToEmpty(first), second, third, user
 	}
@@ -119,8 +119,8 @@ func (a *Access) setClient(s string) bool {
 	return true
 }
 
-// cutList cuts s at the first space that does not follow a comma.
-func cutList(s string) (list, rest string) {
+// cutAddressList cuts s at the first space that does not follow a comma.
+func cutAddressList(s string) (list, rest string) {
 	for i := range len(s) {
 		if s[i] == ' ' && (i == 0 || s[i-1] != ',') {
 			return s[:i], s[i+1:]

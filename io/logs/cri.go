@@ -34,13 +34,13 @@ type ContainerEntry struct {
 
 // Time returns the time of a line, or [model.NoTimestamp] if the line is not in the CRI format.
 func (CRI) Time(line string) model.Timestamp {
-	e, ok := containerEntry(line)
+	e, ok := parseContainerEntry(line)
 	return toTimestamp(e.Time, ok)
 }
 
 // Parse parses a line.
 func (f CRI) Parse(_ context.Context, line string) (ContainerEntry, error) {
-	e, ok := containerEntry(line)
+	e, ok := parseContainerEntry(line)
 	switch {
 	case !ok && isBlank(line):
 		return ContainerEntry{}, errBlank
@@ -60,7 +60,7 @@ var (
 	errContainer = transforms.Permanent(errors.New("logs: the line is from a CRI container log; parse it with logs.CRI first, and then parse its Text"))
 )
 
-func containerEntry(line string) (e ContainerEntry, ok bool) {
+func parseContainerEntry(line string) (e ContainerEntry, ok bool) {
 	when, rest, _ := strings.Cut(line, " ")
 	if e.Stream, rest, _ = strings.Cut(rest, " "); e.Stream != "stdout" && e.Stream != "stderr" {
 		return ContainerEntry{}, false

@@ -135,12 +135,12 @@ func skipBlanks(s string) string {
 
 // cutPair returns the first pair of s, still quoted, and the remaining pairs.
 func cutPair(s string) (key, value, rest string, ok bool) {
-	n := wordLen(s, true)
+	n := keyOrValueLen(s, true)
 	if n <= 0 {
 		return "", "", "", false
 	}
 	if key, rest = s[:n], s[n:]; strings.HasPrefix(rest, "=") {
-		if n = wordLen(rest[1:], false); n < 0 {
+		if n = keyOrValueLen(rest[1:], false); n < 0 {
 			return "", "", "", false
 		}
 		value, rest = rest[1:1+n], rest[1+n:]
@@ -148,8 +148,8 @@ func cutPair(s string) (key, value, rest string, ok bool) {
 	return key, value, skipBlanks(rest), rest == "" || rest[0] <= ' '
 }
 
-// wordLen returns the length of the key or value at the start of s, or -1 if its quote is unterminated.
-func wordLen(s string, key bool) (n int) {
+// keyOrValueLen returns the length of the key or value at the start of s, or -1 if its quote is unterminated.
+func keyOrValueLen(s string, key bool) (n int) {
 	if strings.HasPrefix(s, `"`) {
 		for n = 1; n < len(s); n++ {
 			if s[n] == '\\' {

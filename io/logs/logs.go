@@ -34,7 +34,7 @@ func checkLine(line string) error {
 	if isBlank(line) {
 		return errBlank
 	}
-	if _, ok := containerEntry(line); ok {
+	if _, ok := parseContainerEntry(line); ok {
 		return errContainer
 	}
 	return nil

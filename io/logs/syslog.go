@@ -226,7 +226,7 @@ func parseStructuredData(s string) (data []Element, rest string, ok bool) {
 		e := Element{ID: s[1:n]}
 		for s = s[n:]; strings.HasPrefix(s, " "); {
 			key, value, _ := strings.Cut(s[1:], "=")
-			if n = wordLen(value, false); n < 2 || value[0] != '"' || key == "" || strings.ContainsAny(key, ` ]"`) {
+			if n = keyOrValueLen(value, false); n < 2 || value[0] != '"' || key == "" || strings.ContainsAny(key, ` ]"`) {
 				return nil, "", false
 			}
 			text := value[1 : n-1]

@@ -16,7 +16,7 @@ func decoderOf[M Raw, T any](o Options[T]) func(context.Context, *M, *T) error {
 	}
 	return func(ctx context.Context, m *M, v *T) error {
 		if err := o.Codec.Unmarshal(ctx, (*m).Payload(), v); err != nil {
-			return withOrigin((*m).Message(), err)
+			return wrapErrorWithMessageID((*m).Message(), err)
 		}
 		if o.Annotate != nil {
 			o.Annotate(v, (*m).Message())
@@ -25,10 +25,10 @@ func decoderOf[M Raw, T any](o Options[T]) func(context.Context, *M, *T) error {
 	}
 }
 
-// withOrigin adds the message's identity to err.
+// wrapErrorWithMessageID adds the message's identity to err.
 //
 //go:noinline
-func withOrigin(m Message, err error) error {
+func wrapErrorWithMessageID(m Message, err error) error {
 	origin := "message"
 	if m.ID != "" {
 		origin += fmt.Sprintf(" %q", m.ID)

@@ -87,9 +87,9 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 			return opts.EventTime(o.Value)
 		}
 	}
-	all := transforms.Read(p, withTimes(&decodingSource[M, outcome[M, T]]{src, func(ctx context.Context, m *M, o *outcome[M, T]) error {
+	all := transforms.Read(p, withTimesAndWatermarks(&decodingSource[M, outcome[M, T]]{src, func(ctx context.Context, m *M, o *outcome[M, T]) error {
 		err := decode(ctx, m, &o.Value)
-		if err != nil && ctx.Err() == nil && !isOutage(err) {
+		if err != nil && ctx.Err() == nil && !isNoDeadLetterError(err) {
 			o.Bad, err = new(*m), nil
 		}
 		return err
@@ -119,9 +119,9 @@ func Read[M Raw, T any](p *model.Pipeline, src source.Source[M], opts Options[T]
 // Source is like [Read] without dead letters, but returns a source, which can be combined with others.
 func Source[M Raw, T any](src source.Source[M], opts Options[T]) source.Source[T] {
 	decode := decoderOf[M](opts)
-	return withTimes(&decodingSource[M, T]{src, func(ctx context.Context, m *M, v *T) error {
+	return withTimesAndWatermarks(&decodingSource[M, T]{src, func(ctx context.Context, m *M, v *T) error {
 		err := decode(ctx, m, v)
-		if err != nil && !isOutage(err) {
+		if err != nil && !isNoDeadLetterError(err) {
 			return fmt.Errorf("%w; to continue without such messages, pass a transforms.DeadLetters to message.Read", err)
 		}
 		return err
@@ -134,13 +134,13 @@ type outcome[M, T any] struct {
 	Bad   *M
 }
 
-// isOutage reports whether err is marked with [transforms.NoDeadLetter].
-func isOutage(err error) bool {
+// isNoDeadLetterError reports whether err is marked with [transforms.NoDeadLetter].
+func isNoDeadLetterError(err error) bool {
 	var marked interface{ NoDeadLetter() }
 	return errors.As(err, &marked)
 }
 
-func withTimes[T any](src source.Source[T], at func(T) model.Timestamp, w source.Watermarks) source.Source[T] {
+func withTimesAndWatermarks[T any](src source.Source[T], at func(T) model.Timestamp, w source.Watermarks) source.Source[T] {
 	if at == nil {
 		return source.WithWatermarks(src, w)
 	}

@@ -39,15 +39,15 @@ func (b Broker) validate() error {
 	return nil
 }
 
-// options returns the options of a client that never reconnects, because acknowledgements belong to one connection.
-func (b Broker) options(clientID string) *mqtt.ClientOptions {
+// clientOptions returns the options of a client that never reconnects, because acknowledgements belong to one connection.
+func (b Broker) clientOptions(clientID string) *mqtt.ClientOptions {
 	return mqtt.NewClientOptions().AddBroker(b.URL).SetUsername(b.Username).SetPassword(b.Password).SetTLSConfig(b.TLS).
 		SetClientID(clientID).SetProtocolVersion(4).SetAutoReconnect(false)
 }
 
 const disconnectMillis = 250
 
-func wait(ctx context.Context, t mqtt.Token) error {
+func awaitToken(ctx context.Context, t mqtt.Token) error {
 	select {
 	case <-t.Done():
 		return t.Error()

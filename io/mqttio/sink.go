@@ -48,8 +48,8 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		},
 		Connect: func(ctx context.Context) (broker.Publisher, error) {
 			// Commits may be concurrent, so each needs its own client ID. Brokers must accept 23 alphanumerics.
-			p := publisher{mqtt.NewClient(opts.Broker.options("millrace" + rand.Text()[:15])), opts.Retain}
-			err := wait(ctx, p.client.Connect())
+			p := publisher{mqtt.NewClient(opts.Broker.clientOptions("millrace" + rand.Text()[:15])), opts.Retain}
+			err := awaitToken(ctx, p.client.Connect())
 			if err != nil {
 				p.Close()
 			}
@@ -65,13 +65,13 @@ type publisher struct {
 
 func (p publisher) Close() { p.client.Disconnect(disconnectMillis) }
 
-func (p publisher) Publish(ctx context.Context, messages []broker.Outgoing) error {
+func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
 	acks := make([]mqtt.Token, len(messages))
 	for i, m := range messages {
 		acks[i] = p.client.Publish(m.Route, 1, p.retain, m.Data)
 	}
 	for i, ack := range acks {
-		if err := wait(ctx, ack); err != nil {
+		if err := awaitToken(ctx, ack); err != nil {
 			return fmt.Errorf("topic %q: %w", messages[i].Route, err)
 		}
 	}

@@ -38,7 +38,7 @@ type Options struct {
 // Processing is exactly once with [Options.ID], and at least once without it.
 func Source(opts Options) source.Source[message.Message] {
 	opts.Inbox.Name, opts.Topics = cmp.Or(opts.Inbox.Name, "mqtt"), slices.Clone(opts.Topics)
-	r := inbox.Receiver{Consume: opts.consume}
+	r := inbox.Receiver{Consume: opts.consumeIntoInbox}
 	if err := opts.validate(); err != nil {
 		r.Err = fmt.Errorf("mqttio: %w", err)
 	}
@@ -63,16 +63,16 @@ func (o Options) validate() error {
 	return o.Broker.validate()
 }
 
-func (o Options) consume(ctx context.Context, in *inbox.Inbox) error {
-	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error { return o.session(ctx, in, connected) })
+func (o Options) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
+	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error { return o.runSession(ctx, in, connected) })
 	return fmt.Errorf("mqttio: client %s: %w", o.ClientID, err)
 }
 
-func (o Options) session(ctx context.Context, in *inbox.Inbox, connected func()) error {
+func (o Options) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	received := make(chan mqtt.Message, broker.BatchSize)
 	// The default handler is used because queued messages arrive before the subscription is renewed.
-	client := mqtt.NewClient(o.Broker.options(o.ClientID).SetCleanSession(false).SetAutoAckDisabled(true).
+	client := mqtt.NewClient(o.Broker.clientOptions(o.ClientID).SetCleanSession(false).SetAutoAckDisabled(true).
 		SetConnectionLostHandler(func(_ mqtt.Client, err error) { fail(fmt.Errorf("connection lost: %w", err)) }).
 		SetDefaultPublishHandler(func(_ mqtt.Client, m mqtt.Message) {
 			select {
@@ -83,11 +83,11 @@ func (o Options) session(ctx context.Context, in *inbox.Inbox, connected func())
 	defer client.Disconnect(disconnectMillis)
 	defer fail(nil)
 	connecting := client.Connect()
-	if err := wait(ctx, connecting); err != nil {
+	if err := awaitToken(ctx, connecting); err != nil {
 		return fmt.Errorf("connecting: %w", err)
 	}
 	if !connecting.(*mqtt.ConnectToken).SessionPresent() {
-		ctxlog.Of(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
+		ctxlog.FromContext(ctx).Warn("the MQTT broker started a new session; unless this is the job's first start, queued messages were lost", "client", o.ClientID)
 	}
 	// The subscription's acknowledgement may follow more queued messages than the channel holds.
 	subscribed := make(chan bool, 1)
@@ -99,7 +99,7 @@ func (o Options) session(ctx context.Context, in *inbox.Inbox, connected func())
 	}()
 	var messages []message.Message
 	var warning sync.Once
-	err := broker.Batches(ctx, received, func(batch []mqtt.Message) error {
+	err := broker.StoreInBatches(ctx, received, func(batch []mqtt.Message) error {
 		messages = messages[:0]
 		for _, m := range batch {
 			if m.Retained() {
@@ -135,7 +135,7 @@ func (o Options) subscribe(ctx context.Context, client mqtt.Client) error {
 		filters[topic] = 1
 	}
 	t := client.SubscribeMultiple(filters, nil)
-	if err := wait(ctx, t); err != nil {
+	if err := awaitToken(ctx, t); err != nil {
 		return err
 	}
 	for topic, granted := range t.(*mqtt.SubscribeToken).Result() {

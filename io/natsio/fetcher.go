@@ -58,7 +58,7 @@ func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error)
 		var once sync.Once
 		f.err = broker.Reconnect(f.ctx, s.String(), func(ctx context.Context, connected func()) error {
 			defer f.connected.Store(false)
-			return f.session(ctx, func() {
+			return f.runSession(ctx, func() {
 				connected()
 				f.connected.Store(true)
 				once.Do(func() { started <- nil })
@@ -80,9 +80,9 @@ func (f *fetcher) close() {
 	}
 }
 
-func (f *fetcher) session(ctx context.Context, connected func()) error {
+func (f *fetcher) runSession(ctx context.Context, connected func()) error {
 	asked := time.Now()
-	js, st, err := f.stream.lookUp(ctx)
+	js, st, err := f.stream.connectAndLookUp(ctx)
 	if err != nil {
 		return err
 	}
@@ -104,12 +104,12 @@ func (f *fetcher) session(ctx context.Context, connected func()) error {
 	if err != nil {
 		return err
 	}
-	if err := f.verify(ctx, js, info); err != nil {
+	if err := f.verifyStreamHistory(ctx, js, info); err != nil {
 		return err
 	}
-	f.observe(info, asked)
+	f.recordStreamInfo(info, asked)
 	if info.State.Msgs == 0 {
-		f.send(ctx, delivery{sequence: info.State.LastSeq})
+		f.sendDelivery(ctx, delivery{sequence: info.State.LastSeq})
 	}
 
 	ctx, fail := context.WithCancelCause(ctx)
@@ -121,14 +121,14 @@ func (f *fetcher) session(ctx context.Context, connected func()) error {
 		} else if meta.Sequence.Consumer != received {
 			fail(errors.New("a delivery was dropped in transit"))
 		} else {
-			f.send(ctx, delivery{m, meta.Sequence.Stream, meta.Timestamp.UnixNano()})
+			f.sendDelivery(ctx, delivery{m, meta.Sequence.Stream, meta.Timestamp.UnixNano()})
 		}
 	}, jetstream.PullMaxBytes(max(4<<20, 2*js.Conn().MaxPayload())),
 		jetstream.ConsumeErrHandler(func(_ jetstream.ConsumeContext, err error) { fail(err) }))
 	if err == nil {
 		defer consuming.Stop()
 		connected()
-		err = f.monitor(ctx, js, st)
+		err = f.pollStreamState(ctx, js, st)
 	}
 	fail(err)
 	// A send in progress ends now, and later sends see the cancellation.
@@ -145,7 +145,7 @@ func inactiveThreshold(st jetstream.Stream) time.Duration {
 	return time.Minute
 }
 
-func (f *fetcher) send(ctx context.Context, d delivery) {
+func (f *fetcher) sendDelivery(ctx context.Context, d delivery) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if ctx.Err() != nil || d.sequence <= f.at.read {
@@ -166,13 +166,13 @@ func (f *fetcher) send(ctx context.Context, d delivery) {
 	}
 }
 
-func (f *fetcher) observe(info *jetstream.StreamInfo, asked time.Time) {
+func (f *fetcher) recordStreamInfo(info *jetstream.StreamInfo, asked time.Time) {
 	f.last.Store(info.State.LastSeq)
 	f.checked.Store(&asked)
 }
 
-// verify checks that the stream still has the history that was read.
-func (f *fetcher) verify(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
+// verifyStreamHistory checks that the stream still has the history that was read.
+func (f *fetcher) verifyStreamHistory(ctx context.Context, js jetstream.JetStream, info *jetstream.StreamInfo) error {
 	const remedy = "to read it as a new input, rename the transform (model.Name) and restore with -allow-dropped-state"
 	sameCreation := info.Created.UnixNano() == f.at.created
 	same := sameCreation && info.State.LastSeq >= f.at.read
@@ -197,8 +197,8 @@ func (f *fetcher) verify(ctx context.Context, js jetstream.JetStream, info *jets
 	return fmt.Errorf("%w: the stream was recreated at %s; %s", source.ErrChanged, info.Created.UTC().Format(time.RFC3339), remedy)
 }
 
-// monitor polls the stream's state for the lag. It also finds out why expected messages do not arrive.
-func (f *fetcher) monitor(ctx context.Context, js jetstream.JetStream, st jetstream.Stream) error {
+// pollStreamState polls the stream's state for the lag. It also finds out why expected messages do not arrive.
+func (f *fetcher) pollStreamState(ctx context.Context, js jetstream.JetStream, st jetstream.Stream) error {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	var previous uint64
@@ -216,7 +216,7 @@ func (f *fetcher) monitor(ctx context.Context, js jetstream.JetStream, st jetstr
 		if info.Created.UnixNano() != f.at.created || info.State.LastSeq < expected {
 			return errors.New("the stream's state was reset")
 		}
-		f.observe(info, asked)
+		f.recordStreamInfo(info, asked)
 		if !f.mu.TryLock() { // a delivery is in progress, or the reader is backpressured
 			stalls = 0
 			continue
@@ -232,7 +232,7 @@ func (f *fetcher) monitor(ctx context.Context, js jetstream.JetStream, st jetstr
 			return err
 		}
 		if stalls++; sequence == 0 {
-			f.send(ctx, delivery{sequence: expected})
+			f.sendDelivery(ctx, delivery{sequence: expected})
 		}
 	}
 	return errors.New("the consumer stopped delivering messages")

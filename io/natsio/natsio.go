@@ -70,8 +70,8 @@ func validSubject(s string, wildcards bool) bool {
 	return true
 }
 
-// matches reports whether subject matches filter.
-func matches(filter, subject string) bool {
+// subjectMatchesFilter reports whether subject matches filter.
+func subjectMatchesFilter(filter, subject string) bool {
 	for {
 		f, filterRest, filterMore := strings.Cut(filter, ".")
 		s, subjectRest, subjectMore := strings.Cut(subject, ".")

@@ -28,15 +28,15 @@ type reader struct {
 }
 
 func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message, model.Timestamp)) (source.Status, error) {
-	defer r.warn(ctx)
+	defer r.warnAboutSkippedMessages(ctx)
 	emitted := 0
 	// The bound on seen keeps Read short if the filters reject most messages.
 	for seen := 0; r.err == nil && emitted < limit && seen < limit+prefetch; seen++ {
-		d, ok := r.next(ctx, emitted == 0)
+		d, ok := r.nextDelivery(ctx, emitted == 0)
 		if !ok {
 			break
 		}
-		if r.advance(d) && r.stream.matchesSubjects(d.msg.Subject()) {
+		if r.advancePosition(d) && r.stream.matchesSubjects(d.msg.Subject()) {
 			r.message = message.Message{ID: strconv.FormatUint(d.sequence, 10), Topic: d.msg.Subject(), Data: d.msg.Data(), Time: time.Unix(0, d.stored).UTC()}
 			if headers := d.msg.Headers(); len(headers) > 0 {
 				r.message.Attributes = make(map[string]string, len(headers))
@@ -61,8 +61,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	return source.Status{ResumeAfter: 10 * time.Millisecond}, nil
 }
 
-// next returns the next delivery. If wait is set, it waits briefly for a message that is known to exist.
-func (r *reader) next(ctx context.Context, wait bool) (d delivery, ok bool) {
+// nextDelivery returns the next delivery. If wait is set, it waits briefly for a message that is known to exist.
+func (r *reader) nextDelivery(ctx context.Context, wait bool) (d delivery, ok bool) {
 	f, open := r.fetcher, true
 	if len(f.deliveries) == 0 {
 		f.needsWake.Store(true) // before the last attempt, so that no notification is missed
@@ -87,8 +87,8 @@ func (r *reader) next(ctx context.Context, wait bool) (d delivery, ok bool) {
 	return d, open
 }
 
-// advance moves the position past d, and reports whether d is a new message.
-func (r *reader) advance(d delivery) bool {
+// advancePosition moves the position past d, and reports whether d is a new message.
+func (r *reader) advancePosition(d delivery) bool {
 	if d.sequence <= r.at.read {
 		return false
 	}
@@ -96,11 +96,11 @@ func (r *reader) advance(d delivery) bool {
 	if d.msg != nil {
 		missing--
 	}
-	if lost := at.skip(missing); r.stream.SkipRemoved {
+	if lost := at.skipMissingSequences(missing); r.stream.SkipRemoved {
 		r.skipped += lost
 	} else if lost > 0 {
 		r.err = fmt.Errorf("%w: %s removed before being read, by retention, a purge or a delete (sequence numbers %d to %d are missing); "+
-			"to accept the loss, set Options.SkipRemoved", source.ErrChanged, plural.Of(int(lost), "message"), r.at.read+1, missing)
+			"to accept the loss, set Options.SkipRemoved", source.ErrChanged, plural.Format(int(lost), "message"), r.at.read+1, missing)
 		return false
 	}
 	r.at = at
@@ -108,14 +108,14 @@ func (r *reader) advance(d delivery) bool {
 	return d.msg != nil
 }
 
-func (r *reader) warn(ctx context.Context) {
+func (r *reader) warnAboutSkippedMessages(ctx context.Context) {
 	if r.skipped > 0 && time.Since(r.warned) > 10*time.Second {
-		ctxlog.Of(ctx).Warn("skipped messages that were removed before being read", "stream", r.stream.Stream, "messages", r.skipped, "sequence", r.at.read)
+		ctxlog.FromContext(ctx).Warn("skipped messages that were removed before being read", "stream", r.stream.Stream, "messages", r.skipped, "sequence", r.at.read)
 		r.skipped, r.warned = 0, time.Now()
 	}
 }
 
-func (r *reader) Position() source.Split   { return r.at.split() }
+func (r *reader) Position() source.Split   { return r.at.toSplit() }
 func (*reader) Watermark() model.Timestamp { return model.MinTimestamp }
 
 // Progress is measured in sequence numbers.
@@ -129,7 +129,7 @@ func (r *reader) WakeBy(wake func()) { r.fetcher.wake.Store(&wake) }
 
 // MarkBacklog implements [source.Backlogged]. It marks the current end of the stream, up to which a drain reads.
 func (r *reader) MarkBacklog(ctx context.Context) error {
-	info, err := r.stream.info(ctx)
+	info, err := r.stream.fetchInfo(ctx)
 	if err == nil {
 		r.backlog = info.State.LastSeq
 	}
@@ -146,7 +146,7 @@ func (r *reader) CaughtUp() (ago time.Duration, known bool) {
 
 func (r *reader) Close() error {
 	r.warned = time.Time{}
-	r.warn(r.fetcher.ctx)
+	r.warnAboutSkippedMessages(r.fetcher.ctx)
 	r.fetcher.close()
 	return nil
 }

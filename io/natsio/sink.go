@@ -55,7 +55,7 @@ type publisher struct{ js jetstream.JetStream }
 
 func (p publisher) Close() { p.js.Conn().Close() }
 
-func (p publisher) Publish(ctx context.Context, messages []broker.Outgoing) (err error) {
+func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) (err error) {
 	acks := make([]jetstream.PubAckFuture, len(messages))
 	for i, m := range messages {
 		// The client's own retries would reorder messages.

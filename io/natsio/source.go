@@ -66,7 +66,7 @@ func (s *stream) Validate() error {
 }
 
 func (s *stream) matchesSubjects(subject string) bool {
-	return len(s.Subjects) == 0 || slices.ContainsFunc(s.Subjects, func(filter string) bool { return matches(filter, subject) })
+	return len(s.Subjects) == 0 || slices.ContainsFunc(s.Subjects, func(filter string) bool { return subjectMatchesFilter(filter, subject) })
 }
 
 func (s *stream) wrapError(err error) error {
@@ -90,12 +90,12 @@ func parsePosition(b []byte) (p position, err error) {
 	return p, err
 }
 
-func (p position) split() source.Split {
+func (p position) toSplit() source.Split {
 	return source.Split{ID: "stream", Position: fmt.Appendf(nil, positionFormat, p.created, p.read, p.stored, p.initial, p.gaps)}
 }
 
-// skip advances p over the missing sequence numbers up to last, and returns how many are lost messages.
-func (p *position) skip(last uint64) (lost uint64) {
+// skipMissingSequences advances p over the missing sequence numbers up to last, and returns how many are lost messages.
+func (p *position) skipMissingSequences(last uint64) (lost uint64) {
 	lost = last - p.read
 	if p.read < p.initial {
 		old := min(last, p.initial) - p.read
@@ -109,8 +109,8 @@ func (p *position) skip(last uint64) (lost uint64) {
 	return lost
 }
 
-// lookUp connects and fetches the stream's state. Unless it fails, the caller must close the connection.
-func (s *stream) lookUp(ctx context.Context) (jetstream.JetStream, jetstream.Stream, error) {
+// connectAndLookUp connects and fetches the stream's state. Unless it fails, the caller must close the connection.
+func (s *stream) connectAndLookUp(ctx context.Context) (jetstream.JetStream, jetstream.Stream, error) {
 	js, err := s.Server.connect()
 	if err != nil {
 		return nil, nil, fmt.Errorf("connecting: %w", err)
@@ -129,8 +129,8 @@ func (s *stream) lookUp(ctx context.Context) (jetstream.JetStream, jetstream.Str
 	return js, st, nil
 }
 
-func (s *stream) info(ctx context.Context) (*jetstream.StreamInfo, error) {
-	js, st, err := s.lookUp(ctx)
+func (s *stream) fetchInfo(ctx context.Context) (*jetstream.StreamInfo, error) {
+	js, st, err := s.connectAndLookUp(ctx)
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
@@ -142,7 +142,7 @@ func (s *stream) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	info, err := s.info(ctx)
+	info, err := s.fetchInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (s *stream) Splits(ctx context.Context, _ int) ([]source.Split, error) {
 	if s.Latest {
 		p.read, p.gaps = p.initial, 0
 	}
-	return []source.Split{p.split()}, nil
+	return []source.Split{p.toSplit()}, nil
 }
 
 func (s *stream) Open(ctx context.Context, split source.Split) (source.Reader[message.Message], error) {

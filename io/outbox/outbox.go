@@ -109,7 +109,7 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	lanes, tokens := map[int][]element{}, []string{}
+	lanes, tokens := map[int][]elementRef{}, []string{}
 	for _, c := range prepared {
 		b, err := o.codec.Open(c.Data)
 		if err != nil {
@@ -117,11 +117,11 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 		}
 		delivered := o.deliveryProgress(&b)
 		for i := range b.Elements {
-			lane, err := o.laneOf(c.Shard, b.Elements[i])
+			lane, err := o.deliveryLaneOf(c.Shard, b.Elements[i])
 			if err != nil {
 				return fmt.Errorf("outbox: %s: %w", o.name, err)
 			}
-			lanes[lane] = append(lanes[lane], element{&b, i, &delivered[i]})
+			lanes[lane] = append(lanes[lane], elementRef{&b, i, &delivered[i]})
 		}
 		tokens = append(tokens, b.Token)
 	}
@@ -143,15 +143,15 @@ func (o *outbox[T]) Commit(ctx context.Context, prepared []sink.Committable) err
 	return nil
 }
 
-// An element refers to one encoded element of a batch and to the flag that marks it as delivered.
-type element struct {
+// An elementRef refers to one encoded element of a batch and to the flag that marks it as delivered.
+type elementRef struct {
 	batch     *commitbuffer.Batch
 	index     int
 	delivered *atomic.Bool
 }
 
-// laneOf returns the lane of an element: its shard, or the hash of its key.
-func (o *outbox[T]) laneOf(shard sink.Shard, encoded []byte) (lane int, err error) {
+// deliveryLaneOf returns the lane of an element: its shard, or the hash of its key.
+func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, err error) {
 	if o.key == nil {
 		return shard.Index, nil
 	}
@@ -159,14 +159,14 @@ func (o *outbox[T]) laneOf(shard sink.Shard, encoded []byte) (lane int, err erro
 	if err := o.codec.Decode(encoded, &v); err != nil {
 		return 0, err
 	}
-	err = commitbuffer.Call("the key function", func() error {
+	err = commitbuffer.CallWithRecover("the key function", func() error {
 		lane = int(crc32.ChecksumIEEE([]byte(o.key(v))) % uint32(o.lanes))
 		return nil
 	})
 	return lane, err
 }
 
-func (o *outbox[T]) deliverAll(ctx context.Context, lane []element) error {
+func (o *outbox[T]) deliverAll(ctx context.Context, lane []elementRef) error {
 	for _, e := range lane {
 		if e.delivered.Load() {
 			continue
@@ -175,10 +175,10 @@ func (o *outbox[T]) deliverAll(ctx context.Context, lane []element) error {
 		key := fmt.Sprintf("%s-%s-%d", o.name, e.batch.Token, e.index)
 		err := o.codec.Decode(e.batch.Elements[e.index], &v)
 		if err == nil {
-			err = commitbuffer.Call("the deliver function", func() error { return o.deliver(ctx, key, v) })
+			err = commitbuffer.CallWithRecover("the deliver function", func() error { return o.deliver(ctx, key, v) })
 		}
 		if err != nil {
-			return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, e.index, plural.Of(len(e.batch.Elements), "element"), err)
+			return fmt.Errorf("outbox: delivering %s, after %d of the %s of its batch: %w", key, e.index, plural.Format(len(e.batch.Elements), "element"), err)
 		}
 		e.delivered.Store(true)
 	}

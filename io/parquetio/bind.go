@@ -47,7 +47,7 @@ func (b *columnBinder) bindRow(s *typeShape, root *schemaNode, partitions hive.P
 // addRowBytes adds size bytes of column n to the current row.
 func (b *columnBinder) addRowBytes(n *schemaNode, size int) error {
 	if b.rowBytes += int64(size); b.rowBytes > b.limits.rowBytes {
-		return b.limits.rowTooLarge(n.path)
+		return b.limits.rowTooLargeError(n.path)
 	}
 	return nil
 }
@@ -72,12 +72,12 @@ func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldRea
 		case !allowed:
 			return fmt.Errorf("column %q is null, but %s is a %v; make it a pointer, or tag it optional", n.path, s.path, s.typ)
 		}
-		return skipAbsent(columns)
+		return skipNullOrEmpty(columns)
 	}, nil
 }
 
-// skipAbsent consumes the one value with which each column marks a null or empty entry.
-func skipAbsent(columns []*columnReader) error {
+// skipNullOrEmpty consumes the one value with which each column marks a null or empty entry.
+func skipNullOrEmpty(columns []*columnReader) error {
 	for _, c := range columns {
 		if _, err := c.peek(); err != nil {
 			return err
@@ -108,14 +108,14 @@ func (b *columnBinder) bindNonNull(s *typeShape, n *schemaNode, element bool) (f
 		fields, err := b.bindFields(s, n, nil)
 		return func(p unsafe.Pointer) error { return readFields(fields, p) }, err
 	}
-	set := setterOf(s, n)
+	set := fieldSetterOf(s, n)
 	if set == nil || len(n.children) > 0 {
 		return nil, typeMismatchError(s, n)
 	}
 	c := &columnReader{schemaNode: n}
 	b.columns, b.leaves[s] = append(b.columns, c), n
 	if s.kind == stringShape && (n.class == logicalText || n.class == logicalBinary) {
-		c.strings = new(sharedStrings)
+		c.strings = new(dictionaryStringCache)
 		set = func(v *parquet.Value, p unsafe.Pointer) error {
 			*(*string)(p) = c.strings.stringOf(c.at-1, v)
 			return nil
@@ -245,7 +245,7 @@ func matchColumn(s *typeShape, f field, group *schemaNode) (*schemaNode, error) 
 	for _, c := range group.children {
 		if c.name == f.name {
 			exact = append(exact, c)
-		} else if _, other := s.fieldNamed(c.name); !other && normalizeName(c.name) == normalizeName(f.name) {
+		} else if _, other := s.fieldNamed(c.name); !other && normalizeColumnName(c.name) == normalizeColumnName(f.name) {
 			alike = append(alike, c)
 		}
 	}
@@ -261,7 +261,7 @@ func matchColumn(s *typeShape, f field, group *schemaNode) (*schemaNode, error) 
 	return nil, nil
 }
 
-func normalizeName(name string) string {
+func normalizeColumnName(name string) string {
 	return strings.ToLower(strings.Join(strings.Fields(name), ""))
 }
 
@@ -338,7 +338,7 @@ func forEachElement(columns []*columnReader, repeated *schemaNode, take func() e
 		return err
 	}
 	if v.DefinitionLevel() < repeated.def {
-		return skipAbsent(columns)
+		return skipNullOrEmpty(columns)
 	}
 	for more := true; more && err == nil; {
 		if err = take(); err == nil {

@@ -25,19 +25,19 @@ type columnReader struct {
 	// first is true until a value of the row group has been decoded.
 	first bool
 	// strings is set if the column is read into a string.
-	strings *sharedStrings
+	strings *dictionaryStringCache
 	// dense is the unread part of page, if a rowReader reads it directly. In that case, from is nil.
-	dense densePage
+	dense nullFreePage
 }
 
 var errTooFewValues = corruptError(errors.New("a column has fewer values than its row group has rows"))
 
-func (c *columnReader) begin(pages parquet.Pages) {
+func (c *columnReader) beginRowGroup(pages parquet.Pages) {
 	if c.values == nil {
 		c.values = make([]parquet.Value, batchValues)
 	}
 	c.pages, c.from, c.values, c.at = pages, nil, c.values[:0], 0
-	c.first, c.dense = true, densePage{}
+	c.first, c.dense = true, nullFreePage{}
 }
 
 // peek returns the next value. The error is errTooFewValues at the end of the row group.
@@ -45,11 +45,11 @@ func (c *columnReader) peek() (*parquet.Value, error) {
 	if c.at < len(c.values) {
 		return &c.values[c.at], nil
 	}
-	return c.refill()
+	return c.refillAndPeek()
 }
 
-func (c *columnReader) refill() (*parquet.Value, error) {
-	if err := c.fill(); err != nil {
+func (c *columnReader) refillAndPeek() (*parquet.Value, error) {
+	if err := c.decodeMoreValues(); err != nil {
 		return nil, fmt.Errorf("column %q: %w", c.path, err)
 	}
 	if len(c.values) == 0 {
@@ -58,8 +58,8 @@ func (c *columnReader) refill() (*parquet.Value, error) {
 	return &c.values[0], nil
 }
 
-// fill decodes more values, or none at the end.
-func (c *columnReader) fill() (err error) {
+// decodeMoreValues decodes more values, or none at the end.
+func (c *columnReader) decodeMoreValues() (err error) {
 	defer c.stored.recoverCorruption(&err)
 	for c.values, c.at = c.values[:0], 0; len(c.values) == 0 && c.pages != nil; {
 		if c.from == nil {

@@ -27,12 +27,12 @@ type boundFile struct {
 	rows *rowReader
 }
 
-func (p *readPlan) open(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
+func (p *readPlan) openAndBindFile(path string, from io.ReaderAt, size int64) (t *boundFile, err error) {
 	t = &boundFile{plan: p, columnBinder: columnBinder{leaves: map[*typeShape]*schemaNode{}, limits: p.limits}}
 	if t.file, err = openFile(from, size); err != nil {
 		return nil, err
 	}
-	partitions := hive.Of(path)
+	partitions := hive.PartitionsOf(path)
 	if t.rows, err = t.bindRow(p.row, t.root, partitions); err != nil {
 		return nil, err
 	}
@@ -119,13 +119,13 @@ func (t *boundFile) seekToRow(group int, row int64) error {
 	if err := t.stored.prefetch(t.smallColumnRanges(group)); err != nil {
 		return err
 	}
-	if err := t.beginPages(group); err != nil {
+	if err := t.openColumnPages(group); err != nil {
 		return err
 	}
 	for _, c := range t.columns {
 		skip := c.skipRows
-		if slices.ContainsFunc(t.rows.byColumn, func(f columnField) bool { return f.column == c }) {
-			skip = c.skipReadyRows
+		if slices.ContainsFunc(t.rows.byColumn, func(f vectorizedField) bool { return f.column == c }) {
+			skip = c.skipRowsByPage
 		}
 		if err := skip(row - t.firstRows[group]); err != nil {
 			return err
@@ -134,13 +134,13 @@ func (t *boundFile) seekToRow(group int, row int64) error {
 	return nil
 }
 
-func (t *boundFile) beginPages(group int) (err error) {
+func (t *boundFile) openColumnPages(group int) (err error) {
 	defer t.stored.recoverCorruption(&err)
 	chunks := t.RowGroups()[group].ColumnChunks()
 	for _, c := range t.columns {
 		chunk := &t.Metadata().RowGroups[group].Columns[c.index]
 		checker := &pageChecker{columnReader: c, codec: chunk.MetaData.Codec, next: chunkByteRange(chunk).from, end: chunkByteRange(chunk).to}
-		c.begin(chunks[c.index].(*parquet.FileColumnChunk).PagesFrom(checker))
+		c.beginRowGroup(chunks[c.index].(*parquet.FileColumnChunk).PagesFrom(checker))
 	}
 	return nil
 }
@@ -175,37 +175,37 @@ func (t *boundFile) finishRowGroup() error {
 	return nil
 }
 
-// A decoder reads the rows of one split. It is not generic, so it is compiled only once.
-type decoder struct {
+// A splitDecoder reads the rows of one split. It is not generic, so it is compiled only once.
+type splitDecoder struct {
 	*boundFile
 	in *filesource.Input
 	// row is the next row to read, and groupEnd the end of the open row group. They are equal if no group is open.
 	row, groupEnd int64
 }
 
-func newDecoder(p *readPlan, in *filesource.Input) (d *decoder, err error) {
-	d = &decoder{in: in}
-	if d.boundFile, err = p.open(in.File.Path, in.RawFile(), in.File.Size); err != nil {
+func newDecoder(p *readPlan, in *filesource.Input) (d *splitDecoder, err error) {
+	d = &splitDecoder{in: in}
+	if d.boundFile, err = p.openAndBindFile(in.File.Path, in.RawFile(), in.File.Size); err != nil {
 		return nil, d.wrapError(err)
 	}
-	row, known := in.Row()
+	row, known := in.NextRowIndex()
 	if !known {
 		row = d.firstRows[sort.Search(len(d.firstRows)-1, func(g int) bool { return d.nominalOffsetOfRow(d.firstRows[g]) >= in.Offset() })]
 	}
 	if row > d.rowCount() {
-		return nil, d.wrapError(fmt.Errorf("file has %s, but %d were already read from it; restore the original file, or rename the new file", plural.Of(d.rowCount(), "row"), row))
+		return nil, d.wrapError(fmt.Errorf("file has %s, but %d were already read from it; restore the original file, or rename the new file", plural.Format(d.rowCount(), "row"), row))
 	}
 	d.row, d.groupEnd = row, row
 	return d, nil
 }
 
 // wrapError adds the file name to err. If the file has changed, it reports that as the cause instead.
-func (d *decoder) wrapError(err error) error {
+func (d *splitDecoder) wrapError(err error) error {
 	return cmp.Or(d.in.CheckUnchanged(), fmt.Errorf("%s: %w", d.in.File.Path, err))
 }
 
 // availableRows returns the number of rows left in the row group, capped at most. It returns io.EOF at the end of the split.
-func (d *decoder) availableRows(most int) (int, error) {
+func (d *splitDecoder) availableRows(most int) (int, error) {
 	for d.row == d.groupEnd {
 		group := sort.Search(len(d.firstRows), func(g int) bool { return d.firstRows[g] > d.row }) - 1
 		if d.row == d.rowCount() || d.nominalOffsetOfRow(d.firstRows[group]) >= d.in.Stop() {
@@ -223,14 +223,14 @@ func (d *decoder) availableRows(most int) (int, error) {
 		if err != nil {
 			return 0, d.wrapError(err)
 		}
-		d.in.SetRow(d.row)
+		d.in.SetNextRowIndex(d.row)
 	}
 	d.in.ClaimUpTo(d.nominalOffsetOfRow(d.row) + 1)
 	return int(min(int64(most), d.groupEnd-d.row)), nil
 }
 
 // read reads up to to.len rows into zero structs, and returns their number. It returns io.EOF at the end of the split.
-func (d *decoder) read(to rowSpan) (n int, err error) {
+func (d *splitDecoder) read(to stridedRows) (n int, err error) {
 	if to.len, err = d.availableRows(to.len); err != nil {
 		return 0, err
 	}
@@ -240,7 +240,7 @@ func (d *decoder) read(to rowSpan) (n int, err error) {
 		}
 	}
 	d.row += int64(n)
-	if d.in.SetRow(d.row); err != nil {
+	if d.in.SetNextRowIndex(d.row); err != nil {
 		err = d.wrapError(fmt.Errorf("row %d: %w", d.row+1, err))
 	}
 	return n, err

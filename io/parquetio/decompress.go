@@ -37,7 +37,7 @@ var boundedCodecs = []compress.Codec{
 	boundedCodec{&parquet.Snappy, decodeSnappy},
 	boundedCodec{&parquet.Zstd, decodeZstd},
 	boundedCodec{&parquet.Gzip, decodeGzip},
-	boundedCodec{&parquet.Brotli, func(dst, src []byte) ([]byte, error) { return readInto(dst, brotli.NewReader(bytes.NewReader(src))) }},
+	boundedCodec{&parquet.Brotli, func(dst, src []byte) ([]byte, error) { return readAllInto(dst, brotli.NewReader(bytes.NewReader(src))) }},
 	boundedCodec{&parquet.Lz4Raw, decodeLZ4},
 	boundedCodec{parquet.LookupCompressionCodec(format.Lz4), decodeLegacyLZ4},
 }
@@ -72,11 +72,11 @@ func decodeGzip(dst, src []byte) ([]byte, error) {
 	if err := z.Reset(bytes.NewReader(src)); err != nil {
 		return nil, err
 	}
-	return readInto(dst, z)
+	return readAllInto(dst, z)
 }
 
-// readInto reads all of r, which must fit in dst.
-func readInto(dst []byte, r io.Reader) ([]byte, error) {
+// readAllInto reads all of r, which must fit in dst.
+func readAllInto(dst []byte, r io.Reader) ([]byte, error) {
 	var excess [1]byte
 	for n := 0; ; {
 		into := dst[n:]

@@ -18,17 +18,17 @@ func isDeltaEncoded(h *format.PageHeader) bool {
 	return e == format.DeltaBinaryPacked || e == format.DeltaLengthByteArray || e == format.DeltaByteArray
 }
 
-// checkDeltas checks a delta-encoded page with the given number of values. stored is the page before decompression.
-func (c *pageChecker) checkDeltas(h *format.PageHeader, stored []byte, values int64) error {
+// checkDeltaPage checks a delta-encoded page with the given number of values. stored is the page before decompression.
+func (c *pageChecker) checkDeltaPage(h *format.PageHeader, stored []byte, values int64) error {
 	data, err := c.encodedValues(h, stored)
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	rest, err := skipDeltas(data, values)
+	rest, err := skipDeltaStream(data, values)
 	if err != nil || encodingOf(h) != format.DeltaByteArray {
 		return err
 	}
-	if _, err := skipDeltas(rest, values); err != nil { // the lengths of the suffixes
+	if _, err := skipDeltaStream(rest, values); err != nil { // the lengths of the suffixes
 		return err
 	}
 	prefixes, err := parquet.DeltaBinaryPacked.DecodeInt32(nil, data)
@@ -37,7 +37,7 @@ func (c *pageChecker) checkDeltas(h *format.PageHeader, stored []byte, values in
 		size += int64(max(length, 0))
 	}
 	if size > c.limits.pageBytes {
-		return c.limits.pageTooLarge(values, size)
+		return c.limits.pageTooLargeError(values, size)
 	}
 	return err
 }
@@ -75,13 +75,13 @@ func (c *pageChecker) encodedValues(h *format.PageHeader, data []byte) (_ []byte
 	return data, nil
 }
 
-// skipDeltas returns what follows a DELTA_BINARY_PACKED stream. It fails if the stream's value count exceeds most.
-func skipDeltas(data []byte, most int64) ([]byte, error) {
+// skipDeltaStream returns what follows a DELTA_BINARY_PACKED stream. It fails if the stream's value count exceeds most.
+func skipDeltaStream(data []byte, most int64) ([]byte, error) {
 	s := thriftScanner{rest: data}
 	var header [4]uint64 // values per block, miniblocks per block, values, and the first value
 	for i := range header {
 		var err error
-		if header[i], err = s.varint(); err != nil {
+		if header[i], err = s.readVarint(); err != nil {
 			return nil, errTruncatedPage
 		}
 	}
@@ -90,8 +90,8 @@ func skipDeltas(data []byte, most int64) ([]byte, error) {
 		return nil, fmt.Errorf("a page of %d values has a delta stream of %d values in blocks of %d", most, values, blockValues)
 	}
 	for done, each := uint64(1), blockValues/miniblocks; done < values; {
-		_, badMinimum := s.varint()
-		widths, err := s.take(miniblocks)
+		_, badMinimum := s.readVarint()
+		widths, err := s.readBytes(miniblocks)
 		if badMinimum != nil || err != nil {
 			return nil, errTruncatedPage
 		}

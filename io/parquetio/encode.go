@@ -20,16 +20,16 @@ import (
 // a column index, a repetition level and a definition level, followed, unless the value is null, by either eight
 // bytes or a length-prefixed byte string. Cells never outlive the process.
 
-// An encoder appends the cells of the value at p. rep is the repetition level of each column's first cell. Encoders
+// A fieldEncoder appends the cells of the value at p. rep is the repetition level of each column's first cell. Encoders
 // are stateless.
-type encoder func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error)
+type fieldEncoder func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error)
 
 // An outputLayout describes the columns of a sink's files. It is immutable after construction.
 type outputLayout struct {
 	row    *typeShape
 	schema *parquet.Schema
 	leaves []leafColumn
-	encode encoder
+	encode fieldEncoder
 	// topLevel has the fields of the row type, which may be partition columns (omit.go).
 	topLevel             []topLevelField
 	keepPartitionColumns bool
@@ -39,7 +39,7 @@ type outputLayout struct {
 type topLevelField struct {
 	field
 	firstLeaf int
-	encode    encoder
+	encode    fieldEncoder
 }
 
 type leafColumn struct {
@@ -58,11 +58,11 @@ func outputLayoutOf(row reflect.Type, changeColumn string) (*outputLayout, error
 	l, root := &outputLayout{row: s}, orderedGroup{Group: parquet.Group{}}
 	if changeColumn != "" {
 		for _, f := range s.fields {
-			if normalizeName(f.name) == normalizeName(changeColumn) {
+			if normalizeColumnName(f.name) == normalizeColumnName(changeColumn) {
 				return nil, fmt.Errorf("ChangeColumn %q conflicts with the column of %s; choose another name", changeColumn, f.path)
 			}
 		}
-		root.add(changeColumn, textNode())
+		root.add(changeColumn, stringColumnNode())
 		l.leaves = append(l.leaves, leafColumn{kind: parquet.ByteArray})
 	}
 	if l.encode, err = l.addStruct(s, &root, nestingLevels{}); err != nil {
@@ -72,14 +72,16 @@ func outputLayoutOf(row reflect.Type, changeColumn string) (*outputLayout, error
 	return l, nil
 }
 
-// changeCell returns the encoded value of the ChangeColumn.
-func changeCell(word string) string { return string(appendText(appendCell(nil, 0, 0, 0), word)) }
+// encodeChangeKind returns the encoded value of the ChangeColumn.
+func encodeChangeKind(word string) string {
+	return string(appendByteString(appendValueHeader(nil, 0, 0, 0), word))
+}
 
-func appendCell(dst []byte, column int, rep, def byte) []byte {
+func appendValueHeader(dst []byte, column int, rep, def byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(column)), rep, def)
 }
 
-func appendText[S string | []byte](dst []byte, text S) []byte {
+func appendByteString[S string | []byte](dst []byte, text S) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
 
@@ -87,10 +89,10 @@ func appendNumber(dst []byte, i int64) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(i))
 }
 
-// appendAbsent appends a null or empty marker to each column in [first, end).
-func appendAbsent(dst []byte, first, end int, rep, def byte) []byte {
+// appendNullOrEmpty appends a null or empty marker to each column in [first, end).
+func appendNullOrEmpty(dst []byte, first, end int, rep, def byte) []byte {
 	for column := first; column < end; column++ {
-		dst = appendCell(dst, column, rep, def)
+		dst = appendValueHeader(dst, column, rep, def)
 	}
 	return dst
 }
@@ -108,8 +110,8 @@ func (o *orderedGroup) add(name string, n parquet.Node) {
 	o.fields = append(o.fields, parquet.Group{name: n}.Fields()...)
 }
 
-func (l *outputLayout) addStruct(s *typeShape, group *orderedGroup, at nestingLevels) (encoder, error) {
-	encoders := make([]encoder, len(s.fields))
+func (l *outputLayout) addStruct(s *typeShape, group *orderedGroup, at nestingLevels) (fieldEncoder, error) {
+	encoders := make([]fieldEncoder, len(s.fields))
 	for i, f := range s.fields {
 		first := len(l.leaves)
 		n, encode, err := l.addColumns(f.typeShape, at)
@@ -133,7 +135,7 @@ func (l *outputLayout) addStruct(s *typeShape, group *orderedGroup, at nestingLe
 }
 
 // addColumns adds the columns of s.
-func (l *outputLayout) addColumns(s *typeShape, at nestingLevels) (parquet.Node, encoder, error) {
+func (l *outputLayout) addColumns(s *typeShape, at nestingLevels) (parquet.Node, fieldEncoder, error) {
 	if !s.isNilable() {
 		return l.addNonNull(s, at)
 	}
@@ -145,14 +147,14 @@ func (l *outputLayout) addColumns(s *typeShape, at nestingLevels) (parquet.Node,
 	end := len(l.leaves)
 	return parquet.Optional(n), func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error) {
 		if *(*unsafe.Pointer)(p) == nil { // the first word of a pointer, a slice and a map
-			return appendAbsent(dst, first, end, rep, at.def), nil
+			return appendNullOrEmpty(dst, first, end, rep, at.def), nil
 		}
 		return encode(dst, p, rep)
 	}, nil
 }
 
 // addNonNull is like addColumns for a value that is not nil.
-func (l *outputLayout) addNonNull(s *typeShape, at nestingLevels) (parquet.Node, encoder, error) {
+func (l *outputLayout) addNonNull(s *typeShape, at nestingLevels) (parquet.Node, fieldEncoder, error) {
 	switch s.kind {
 	case pointerShape:
 		n, encode, err := l.addNonNull(s.elem, at)
@@ -172,15 +174,15 @@ func (l *outputLayout) addNonNull(s *typeShape, at nestingLevels) (parquet.Node,
 			return nil, nil, fmt.Errorf("%s is a duration, which is stored as an integer; specify the unit with the tag option unit=s, ms, us or ns", s.path)
 		}
 	}
-	n, get := getterOf(s)
+	n, get := nodeAndAppenderOf(s)
 	column := len(l.leaves)
 	l.leaves = append(l.leaves, leafColumn{n.Type().Kind(), at.def})
 	return n, func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error) {
-		return get(appendCell(dst, column, rep, at.def), p)
+		return get(appendValueHeader(dst, column, rep, at.def), p)
 	}, nil
 }
 
-func (l *outputLayout) addList(s *typeShape, at nestingLevels) (parquet.Node, encoder, error) {
+func (l *outputLayout) addList(s *typeShape, at nestingLevels) (parquet.Node, fieldEncoder, error) {
 	first, inner := len(l.leaves), nestingLevels{at.rep + 1, at.def + 1}
 	n, encode, err := l.addColumns(s.elem, inner)
 	if err != nil {
@@ -190,7 +192,7 @@ func (l *outputLayout) addList(s *typeShape, at nestingLevels) (parquet.Node, en
 	return parquet.List(n), func(dst []byte, p unsafe.Pointer, rep byte) (_ []byte, err error) {
 		list := reflect.NewAt(s.typ, p).Elem()
 		if list.Len() == 0 {
-			return appendAbsent(dst, first, end, rep, at.def), nil
+			return appendNullOrEmpty(dst, first, end, rep, at.def), nil
 		}
 		for i := 0; i < list.Len() && err == nil; i, rep = i+1, inner.rep {
 			dst, err = encode(dst, unsafe.Add(list.UnsafePointer(), uintptr(i)*size), rep)
@@ -199,7 +201,7 @@ func (l *outputLayout) addList(s *typeShape, at nestingLevels) (parquet.Node, en
 	}, nil
 }
 
-func (l *outputLayout) addMap(s *typeShape, at nestingLevels) (parquet.Node, encoder, error) {
+func (l *outputLayout) addMap(s *typeShape, at nestingLevels) (parquet.Node, fieldEncoder, error) {
 	first, inner := len(l.leaves), nestingLevels{at.rep + 1, at.def + 1}
 	keys, encodeKey, err := l.addColumns(s.key, inner)
 	if err != nil {
@@ -213,7 +215,7 @@ func (l *outputLayout) addMap(s *typeShape, at nestingLevels) (parquet.Node, enc
 	return parquet.Map(keys, values), func(dst []byte, p unsafe.Pointer, rep byte) (_ []byte, err error) {
 		m := reflect.NewAt(s.typ, p).Elem()
 		if m.Len() == 0 {
-			return appendAbsent(dst, first, end, rep, at.def), nil
+			return appendNullOrEmpty(dst, first, end, rep, at.def), nil
 		}
 		key, value := reflect.New(s.key.typ), reflect.New(s.elem.typ)
 		for entry := m.MapRange(); err == nil && entry.Next(); rep = inner.rep {
@@ -227,39 +229,41 @@ func (l *outputLayout) addMap(s *typeShape, at nestingLevels) (parquet.Node, enc
 	}, nil
 }
 
-// A cellGetter appends the encoded value of one field.
-type cellGetter func(dst []byte, p unsafe.Pointer) ([]byte, error)
+// A valueAppender appends the encoded value of one field.
+type valueAppender func(dst []byte, p unsafe.Pointer) ([]byte, error)
 
-func textNode() parquet.Node { return parquet.Encoded(parquet.String(), &parquet.RLEDictionary) }
+func stringColumnNode() parquet.Node {
+	return parquet.Encoded(parquet.String(), &parquet.RLEDictionary)
+}
 
-func getterOf(s *typeShape) (parquet.Node, cellGetter) {
+func nodeAndAppenderOf(s *typeShape) (parquet.Node, valueAppender) {
 	switch s.kind {
 	case boolShape:
-		return parquet.Leaf(parquet.BooleanType), bitsGetter(s)
+		return parquet.Leaf(parquet.BooleanType), rawBitsAppender(s)
 	case floatShape:
 		if s.typ.Kind() == reflect.Float32 {
-			return parquet.Leaf(parquet.FloatType), bitsGetter(s)
+			return parquet.Leaf(parquet.FloatType), rawBitsAppender(s)
 		}
-		return parquet.Leaf(parquet.DoubleType), bitsGetter(s)
+		return parquet.Leaf(parquet.DoubleType), rawBitsAppender(s)
 	case stringShape:
-		return textNode(), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
+		return stringColumnNode(), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 			text := *(*string)(p)
 			if !utf8.ValidString(text) {
 				return dst, fmt.Errorf("%s is %.40q, which is not UTF-8, so other programs would reject the file; convert it, or make the field a []byte", s.path, text)
 			}
-			return appendText(dst, text), nil
+			return appendByteString(dst, text), nil
 		}
 	case bytesShape:
 		return parquet.Encoded(parquet.Leaf(parquet.ByteArrayType), &parquet.Plain), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
-			return appendText(dst, *(*[]byte)(p)), nil
+			return appendByteString(dst, *(*[]byte)(p)), nil
 		}
 	case byteArrayShape:
 		length := s.typ.Len()
 		return parquet.Leaf(parquet.FixedLenByteArrayType(length)), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
-			return appendText(dst, unsafe.Slice((*byte)(p), length)), nil
+			return appendByteString(dst, unsafe.Slice((*byte)(p), length)), nil
 		}
 	case timeShape:
-		return timeGetter(s)
+		return timeAppender(s)
 	case durationShape:
 		return parquet.Int(64), func(dst []byte, p unsafe.Pointer) ([]byte, error) {
 			d := *(*time.Duration)(p)
@@ -269,16 +273,16 @@ func getterOf(s *typeShape) (parquet.Node, cellGetter) {
 			return appendNumber(dst, int64(d/s.unit)), nil
 		}
 	}
-	return intGetter(s)
+	return intAppender(s)
 }
 
-// bitsGetter appends a field's raw bits.
-func bitsGetter(s *typeShape) cellGetter {
+// rawBitsAppender appends a field's raw bits.
+func rawBitsAppender(s *typeShape) valueAppender {
 	from := intField{size: s.typ.Size(), unsigned: true}
 	return func(dst []byte, p unsafe.Pointer) ([]byte, error) { return appendNumber(dst, from.load(p)), nil }
 }
 
-func intGetter(s *typeShape) (parquet.Node, cellGetter) {
+func intAppender(s *typeShape) (parquet.Node, valueAppender) {
 	const tooLarge = 1_000_000_000_000_000_000
 	from, n := intFieldOf(s.typ), parquet.Int(s.typ.Bits())
 	if s.scaled {
@@ -297,7 +301,7 @@ func intGetter(s *typeShape) (parquet.Node, cellGetter) {
 
 var firstInNanoseconds, lastInNanoseconds = time.Unix(0, math.MinInt64), time.Unix(0, math.MaxInt64)
 
-func timeGetter(s *typeShape) (parquet.Node, cellGetter) {
+func timeAppender(s *typeShape) (parquet.Node, valueAppender) {
 	n, count := parquet.Timestamp(parquet.Microsecond), time.Time.UnixMicro
 	switch unit := cmp.Or(s.unit, time.Microsecond); {
 	case s.date:

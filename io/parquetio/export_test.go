@@ -9,7 +9,7 @@ import (
 // the reads, and make them fail.
 func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (rows int, err error) {
 	_, p := readPlanOf(row, "", false, opts)
-	t, err := p.open("", from, size)
+	t, err := p.openAndBindFile("", from, size)
 	if err != nil {
 		return 0, err
 	}
@@ -33,7 +33,7 @@ func Scan(row reflect.Type, opts Options[any], from io.ReaderAt, size int64) (ro
 }
 
 func (t *boundFile) readOne(pointer reflect.Value) error {
-	_, err := t.rows.read(rowSpan{first: pointer.UnsafePointer(), len: 1})
+	_, err := t.rows.read(stridedRows{first: pointer.UnsafePointer(), len: 1})
 	return err
 }
 
@@ -50,7 +50,7 @@ func Mistake(row reflect.Type, opts Options[any], write *WriteOptions) error {
 // First returns the first n rows of a file.
 func First(row reflect.Type, from io.ReaderAt, size int64, n int) (rows []reflect.Value, err error) {
 	_, p := readPlanOf(row, "", false, Options[any]{})
-	t, err := p.open("", from, size)
+	t, err := p.openAndBindFile("", from, size)
 	if err == nil {
 		err = t.seekToRow(0, 0)
 	}

@@ -38,12 +38,12 @@ func limitErrorf(format string, args ...any) error {
 	return unsupportedError{fmt.Errorf(format, args...)}
 }
 
-func (l readLimits) rowTooLarge(column string) error {
+func (l readLimits) rowTooLargeError(column string) error {
 	return limitErrorf("row exceeds the limit of %d bytes at column %q; raise MaxRowBytes, or remove the field from the struct", l.rowBytes, column)
 }
 
-func (l readLimits) pageTooLarge(values, size int64) error {
-	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise MaxPageBytes, or write the file again with smaller pages", plural.Of(values, "value"), size, l.pageBytes)
+func (l readLimits) pageTooLargeError(values, size int64) error {
+	return limitErrorf("a page of %s needs %d bytes of memory, and the limit is %d; raise MaxPageBytes, or write the file again with smaller pages", plural.Format(values, "value"), size, l.pageBytes)
 }
 
 // checkFooter validates a footer of length bytes in a file of the given size, and caches it for the library.
@@ -123,7 +123,7 @@ func (c *pageChecker) checkHeader(head []byte) error {
 	scan := thriftScanner{rest: head}
 	err := scan.skip(thrift.STRUCT, 0)
 	for most := min(c.end-c.next, maxPageHeaderBytes); err == io.ErrUnexpectedEOF && int64(len(head)) < most; {
-		if head, err = c.read(c.next, min(most, 4*int64(len(head))+4096)); err != nil {
+		if head, err = c.readBytes(c.next, min(most, 4*int64(len(head))+4096)); err != nil {
 			return err
 		}
 		scan = thriftScanner{rest: head}
@@ -145,12 +145,12 @@ func (c *pageChecker) checkHeader(head []byte) error {
 		width = max(width, int64(c.length))
 	}
 	if size := max(int64(h.CompressedPageSize), int64(h.UncompressedPageSize), values*width); size > c.limits.pageBytes {
-		return c.limits.pageTooLarge(values, size)
+		return c.limits.pageTooLargeError(values, size)
 	}
 	// If the average value is too large, there is no need to decompress the page to find an oversized value.
 	const overhead = 4096
 	if int64(h.UncompressedPageSize)/max(values, 1)-overhead > c.limits.rowBytes {
-		return c.limits.rowTooLarge(c.path)
+		return c.limits.rowTooLargeError(c.path)
 	}
 	c.next += int64(len(head))
 	if isDeltaEncoded(&h) {
@@ -170,14 +170,14 @@ func (c *pageChecker) collectDeltaPage(b []byte) error {
 		return nil
 	}
 	c.deltas = nil
-	return c.checkDeltas(h, c.page, pageValueCount(h))
+	return c.checkDeltaPage(h, c.page, pageValueCount(h))
 }
 
 func pageValueCount(h *format.PageHeader) int64 {
 	return int64(max(h.DataPageHeader.V.NumValues, h.DataPageHeaderV2.V.NumValues, h.DictionaryPageHeader.V.NumValues))
 }
 
-func (c *pageChecker) read(at, length int64) ([]byte, error) {
+func (c *pageChecker) readBytes(at, length int64) ([]byte, error) {
 	b := make([]byte, length)
 	if n, err := c.stored.ReadAt(b, at); n < len(b) {
 		return nil, cmp.Or(c.stored.failure, fmt.Errorf("reading a page: %v", err))

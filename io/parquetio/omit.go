@@ -29,7 +29,7 @@ type partitionColumn struct {
 
 // SetDirectory implements [filesink.PartitionedBody]. It finds the columns that are named after partition directories.
 func (b *fileWriter) SetDirectory(directory string) {
-	for _, partition := range hive.Of(directory) {
+	for _, partition := range hive.PartitionsOf(directory) {
 		for _, f := range b.layout.topLevel {
 			if f.name != partition.Name || b.layout.keepPartitionColumns {
 				continue

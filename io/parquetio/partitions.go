@@ -37,7 +37,7 @@ func partitionFieldReader(s *typeShape, partition hive.Partition) (fieldReader, 
 	var fill fieldReader
 	v, n, err := parsePartitionValue(target, text)
 	if err == nil {
-		set := setterOf(target, &n)
+		set := fieldSetterOf(target, &n)
 		fill = func(p unsafe.Pointer) error { return set(&v, p) }
 		if target.kind == stringShape { // strings are immutable, so rows can share one
 			fill = func(p unsafe.Pointer) error { *(*string)(p) = text; return nil }
@@ -79,7 +79,7 @@ func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNo
 			v, n.unit = parquet.Int64Value(t.UnixNano()), time.Nanosecond
 		}
 	case s.kind == intShape, s.unit != 0 && (s.kind == timeShape || s.kind == durationShape):
-		v, n, err = parseScaled(text, s)
+		v, n, err = parseScaledDecimal(text, s)
 		if s.scaled {
 			n.class, n.scale = logicalDecimal, s.scale
 		}
@@ -92,8 +92,8 @@ func parsePartitionValue(s *typeShape, text string) (v parquet.Value, n schemaNo
 	return v, n, err
 }
 
-// parseScaled returns a decimal number in units of 10^-s.scale.
-func parseScaled(text string, s *typeShape) (parquet.Value, schemaNode, error) {
+// parseScaledDecimal returns a decimal number in units of 10^-s.scale.
+func parseScaledDecimal(text string, s *typeShape) (parquet.Value, schemaNode, error) {
 	scale := s.scale
 	whole, fraction, _ := strings.Cut(text, ".")
 	if fraction = strings.TrimRight(fraction, "0"); plainDecimal.MatchString(text) && len(fraction) <= scale {

@@ -83,13 +83,13 @@ func Source[T any](pattern string, opts Options[T]) source.Source[T] {
 		at = func(row T) model.Timestamp { return timestampOrNone(opts.EventTime(row)) }
 	}
 	src := filesource.NewBatched(all, func(_ context.Context, in *filesource.Input) (filesource.BatchDecoder[T], error) {
-		if p.isAuxiliary(in.File.Path) {
+		if p.isAuxiliaryFile(in.File.Path) {
 			return func([]T) (int, error) { in.ClaimUpTo(in.Stop()); return 0, io.EOF }, nil
 		}
 		d, err := newDecoder(p, in)
 		return func(rows []T) (int, error) {
 			clear(rows)
-			n, err := d.read(rowSpan{unsafe.Pointer(unsafe.SliceData(rows)), p.row.typ.Size(), len(rows)})
+			n, err := d.read(stridedRows{unsafe.Pointer(unsafe.SliceData(rows)), p.row.typ.Size(), len(rows)})
 			if !p.hasTimeRange {
 				return n, err
 			}
@@ -159,7 +159,7 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 		},
 	}
 	if !o.IgnoreTableLog {
-		filesource.RejectTables(all)
+		filesource.RejectLakehouseTables(all)
 	}
 	return all, p
 }
@@ -167,7 +167,7 @@ func readPlanOf(row reflect.Type, pattern string, timed bool, o Options[any]) (*
 func (p *readPlan) findTimeColumn(column string) error {
 	f, found := p.row.fieldNamed(column)
 	for _, other := range p.row.fields {
-		if !found && normalizeName(other.name) == normalizeName(column) {
+		if !found && normalizeColumnName(other.name) == normalizeColumnName(column) {
 			f, found = other, true
 		}
 	}
@@ -214,8 +214,8 @@ func timestampOrNone(t model.Timestamp) model.Timestamp {
 	return t
 }
 
-// isAuxiliary reports whether path is an auxiliary file written by Spark or Hadoop.
-func (p *readPlan) isAuxiliary(path string) bool {
+// isAuxiliaryFile reports whether path is an auxiliary file written by Spark or Hadoop.
+func (p *readPlan) isAuxiliaryFile(path string) bool {
 	const unfinished = "/_temporary/"
 	name := filepath.Base(path)
 	return strings.HasSuffix(name, ".crc") || strings.HasPrefix(name, "_") && !strings.HasSuffix(name, ".parquet") ||
@@ -229,14 +229,14 @@ func (p *readPlan) checkFooters(ctx context.Context, all []filesource.File) erro
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if p.isAuxiliary(f.Path) {
+		if p.isAuxiliaryFile(f.Path) {
 			continue
 		}
 		stored, err := f.Open()
 		if err != nil {
 			return err
 		}
-		_, err = p.open(f.Path, stored, f.Size)
+		_, err = p.openAndBindFile(f.Path, stored, f.Size)
 		if stored.Close(); err != nil {
 			return fmt.Errorf("%s: %w", f.Path, err)
 		}

@@ -86,7 +86,7 @@ func TestSourceContract(t *testing.T) {
 
 func TestEachRowIsReadOnceWhereverReadingStops(t *testing.T) {
 	dir := t.TempDir()
-	readtest.SlowCheck(t, func(r *rapid.T) {
+	readtest.CheckWithFewerCases(t, func(r *rapid.T) {
 		want := tagged(rapid.IntRange(1, 60).Draw(r, "rows"))
 		path := put(t, dir, "a.parquet", fileOf(t, want, rapid.Int64Range(1, 30).Draw(r, "rows in a group"), 16))
 		if got := readtest.ReadWithRestarts(r, parquetio.Source(path, options{MinSplitBytes: 16})); !reflect.DeepEqual(got, want) {
@@ -264,7 +264,7 @@ func TestTheDescriptionHasTheRange(t *testing.T) {
 
 func TestFollowedFilesAreReadOnceTheyAreComplete(t *testing.T) {
 	var log bytes.Buffer
-	ctx := ctxlog.With(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
+	ctx := ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
 	dir, now, events := t.TempDir(), hour(100), tagged(30)
 	arrive := func(name string, b []byte) { must(t, os.Chtimes(put(t, dir, name, b), now, now)) }
 	src := parquetio.Source(dir+"/*", options{TimeColumn: "at", Follow: &files.Follow{IgnoreClock: true}, AllowNoFiles: true})

@@ -14,34 +14,34 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A rowSpan locates one field in consecutive rows, or the rows themselves.
-type rowSpan struct {
+// A stridedRows locates one field in consecutive rows, or the rows themselves.
+type stridedRows struct {
 	first  unsafe.Pointer
 	stride uintptr
 	len    int
 }
 
-func (s rowSpan) at(i int) unsafe.Pointer { return unsafe.Add(s.first, uintptr(i)*s.stride) }
+func (s stridedRows) at(i int) unsafe.Pointer { return unsafe.Add(s.first, uintptr(i)*s.stride) }
 
 // A rowReader reads batches of rows. It reads the common scalar fields column by column, from the arrays of a page
 // straight into the structs, and other fields row by row.
 type rowReader struct {
 	binder   *columnBinder
 	byRow    []boundField
-	byColumn []columnField
+	byColumn []vectorizedField
 	rowBytes []int64 // the binder's rowBytes for each row of the batch
 	numbers  []int64 // scratch space
 }
 
-// A columnField is a field that is read column by column.
-type columnField struct {
+// A vectorizedField is a field that is read column by column.
+type vectorizedField struct {
 	boundField
 	// store converts numbers, and returns how many it stored before one that does not fit. It is nil for strings.
-	store func(numbers []int64, to rowSpan) int
+	store func(numbers []int64, to stridedRows) int
 }
 
-// A densePage is the unread part of a page without nulls.
-type densePage struct {
+// A nullFreePage is the unread part of a page without nulls.
+type nullFreePage struct {
 	len int
 	// indexes is set if the page is dictionary-encoded. The other slices then hold the dictionary.
 	indexes []int32
@@ -57,9 +57,9 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 		if f.column == nil {
 			r.byRow = append(r.byRow, f)
 		} else if store := numberStoreOf(f.typeShape, f.column.schemaNode); store != nil {
-			r.byColumn = append(r.byColumn, columnField{f, store})
+			r.byColumn = append(r.byColumn, vectorizedField{f, store})
 		} else if f.kind == stringShape && f.column.strings != nil && f.column.physical == format.ByteArray {
-			r.byColumn = append(r.byColumn, columnField{f, nil})
+			r.byColumn = append(r.byColumn, vectorizedField{f, nil})
 		} else {
 			r.byRow = append(r.byRow, f)
 		}
@@ -67,13 +67,13 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 	return r
 }
 
-// numberStoreOf returns the batch form of setterOf(s, n), or nil if there is none.
-func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, rowSpan) int {
+// numberStoreOf returns the batch form of fieldSetterOf(s, n), or nil if there is none.
+func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
 	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
 	switch {
 	case n.class == logicalInteger && integers && s.kind == intShape && intFieldOf(s.typ) == intField{size: 8},
 		n.class == logicalDouble && s.typ.Kind() == reflect.Float64:
-		return func(numbers []int64, to rowSpan) int {
+		return func(numbers []int64, to stridedRows) int {
 			for i, v := range numbers {
 				*(*int64)(to.at(i)) = v
 			}
@@ -81,7 +81,7 @@ func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, rowSpan) int {
 		}
 	case n.class == logicalInteger && integers && s.kind == intShape:
 		field := intFieldOf(s.typ)
-		return func(numbers []int64, to rowSpan) int {
+		return func(numbers []int64, to stridedRows) int {
 			for i, v := range numbers {
 				if field.store(to.at(i), v, false) != nil {
 					return i
@@ -90,13 +90,13 @@ func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, rowSpan) int {
 			return len(numbers)
 		}
 	case n.class == logicalTimestamp && integers && s.kind == timeShape:
-		return func(numbers []int64, to rowSpan) int { return storeTimes(numbers, n.unit, s.typ == timeType, to) }
+		return func(numbers []int64, to stridedRows) int { return storeTimes(numbers, n.unit, s.typ == timeType, to) }
 	}
 	return nil
 }
 
 // storeTimes stores each number as a time.Time if asTime is set, and otherwise as a model.Timestamp.
-func storeTimes(numbers []int64, unit time.Duration, asTime bool, to rowSpan) int {
+func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows) int {
 	for i, v := range numbers {
 		var seconds, nanoseconds int64
 		switch unit { // constant divisors are much faster
@@ -120,10 +120,10 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to rowSpan) in
 }
 
 // read reads up to to.len rows into zero structs. An error belongs to the row after the n complete ones.
-func (r *rowReader) read(to rowSpan) (n int, err error) {
+func (r *rowReader) read(to stridedRows) (n int, err error) {
 	n = to.len
 	for _, f := range r.byColumn {
-		ready, err := f.column.readyRows()
+		ready, err := f.column.readableRowsInPage()
 		if err != nil {
 			return 0, err
 		}
@@ -143,7 +143,7 @@ func (r *rowReader) read(to rowSpan) (n int, err error) {
 	}
 	for i := range r.byColumn {
 		f := &r.byColumn[i]
-		if read, fieldErr := r.readColumn(f, rowSpan{unsafe.Add(to.first, f.offset), to.stride, n}); fieldErr != nil {
+		if read, fieldErr := r.readColumn(f, stridedRows{unsafe.Add(to.first, f.offset), to.stride, n}); fieldErr != nil {
 			n, err = read, fieldErr
 		}
 	}
@@ -152,7 +152,7 @@ func (r *rowReader) read(to rowSpan) (n int, err error) {
 
 // readColumn reads to.len values of f, which must be in the current page. After an error, it returns the number
 // of values read.
-func (r *rowReader) readColumn(f *columnField, to rowSpan) (n int, err error) {
+func (r *rowReader) readColumn(f *vectorizedField, to stridedRows) (n int, err error) {
 	page := &f.column.dense
 	switch {
 	case page.len == 0:
@@ -166,7 +166,7 @@ func (r *rowReader) readColumn(f *columnField, to rowSpan) (n int, err error) {
 		return n, nil
 	case f.store == nil:
 		if n = page.takeStrings(f.column.strings.entries, to, r.rowBytes, r.binder.limits.rowBytes); n < to.len {
-			err = r.binder.limits.rowTooLarge(f.column.path)
+			err = r.binder.limits.rowTooLargeError(f.column.path)
 		}
 		return n, err
 	}
@@ -176,16 +176,16 @@ func (r *rowReader) readColumn(f *columnField, to rowSpan) (n int, err error) {
 		if f.column.physical == format.Int32 {
 			v = parquet.Int32Value(int32(numbers[n]))
 		}
-		err = conversionError(f.typeShape, f.column.schemaNode, setterOf(f.typeShape, f.column.schemaNode)(&v, to.at(n)))
+		err = conversionError(f.typeShape, f.column.schemaNode, fieldSetterOf(f.typeShape, f.column.schemaNode)(&v, to.at(n)))
 	}
 	return n, err
 }
 
-// readyRows returns how many rows can be read from the current page, which bounds the memory of a batch. If there are
+// readableRowsInPage returns how many rows can be read from the current page, which bounds the memory of a batch. If there are
 // none, it opens the next page.
-func (c *columnReader) readyRows() (int, error) {
+func (c *columnReader) readableRowsInPage() (int, error) {
 	if c.dense.len == 0 && c.at == len(c.values) && c.from == nil && c.pages != nil {
-		if err := c.nextDensePage(); err != nil {
+		if err := c.nextNullFreePage(); err != nil {
 			return 0, fmt.Errorf("column %q: %w", c.path, err)
 		}
 	}
@@ -206,10 +206,10 @@ func (c *columnReader) readyRows() (int, error) {
 	return n, nil
 }
 
-// skipReadyRows is skipRows for a column that is read by readyRows. It skips dense pages without converting their values.
-func (c *columnReader) skipReadyRows(rows int64) error {
+// skipRowsByPage is skipRows for a column that is read by readableRowsInPage. It skips dense pages without converting their values.
+func (c *columnReader) skipRowsByPage(rows int64) error {
 	for rows > 0 {
-		ready, err := c.readyRows()
+		ready, err := c.readableRowsInPage()
 		if err != nil {
 			return err
 		}
@@ -223,14 +223,14 @@ func (c *columnReader) skipReadyRows(rows int64) error {
 	return nil
 }
 
-// nextDensePage opens the next page, and sets c.dense if the page can be read in bulk. Otherwise its values are
+// nextNullFreePage opens the next page, and sets c.dense if the page can be read in bulk. Otherwise its values are
 // read one by one, which also reports any corruption.
-func (c *columnReader) nextDensePage() (err error) {
+func (c *columnReader) nextNullFreePage() (err error) {
 	defer c.stored.recoverCorruption(&err)
 	if err := c.nextPage(); err != nil || c.pages == nil || c.page.NumNulls() > 0 {
 		return err
 	}
-	p, data := densePage{len: int(c.page.NumValues())}, c.page.Data()
+	p, data := nullFreePage{len: int(c.page.NumValues())}, c.page.Data()
 	if dictionary := c.page.Dictionary(); dictionary != nil {
 		if c.strings != nil && !c.strings.indexed {
 			return nil
@@ -265,7 +265,7 @@ func (c *columnReader) nextDensePage() (err error) {
 	return nil
 }
 
-func (p *densePage) skip(n int) {
+func (p *nullFreePage) skip(n int) {
 	switch p.len -= n; {
 	case p.indexes != nil:
 		p.indexes = p.indexes[n:]
@@ -279,7 +279,7 @@ func (p *densePage) skip(n int) {
 }
 
 // takeNumbers consumes n numbers. The result is valid until the next page is opened, or scratch is used again.
-func (p *densePage) takeNumbers(n int, scratch *[]int64) []int64 {
+func (p *nullFreePage) takeNumbers(n int, scratch *[]int64) []int64 {
 	defer p.skip(n)
 	if p.indexes == nil && p.int32s == nil {
 		return p.int64s[:n]
@@ -305,7 +305,7 @@ func (p *densePage) takeNumbers(n int, scratch *[]int64) []int64 {
 
 // takeStrings consumes to.len strings and adds their sizes to rowBytes. It stops at a row that exceeds limit, and returns
 // the number of strings stored. The shared slice caches the strings of the dictionary.
-func (p *densePage) takeStrings(shared []string, to rowSpan, rowBytes []int64, limit int64) int {
+func (p *nullFreePage) takeStrings(shared []string, to stridedRows, rowBytes []int64, limit int64) int {
 	for i := range to.len {
 		index := i
 		if p.indexes != nil {

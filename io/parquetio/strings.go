@@ -6,9 +6,9 @@ import "github.com/parquet-go/parquet-go"
 // repeated.
 const maxSharedStrings = 1 << 17
 
-// sharedStrings converts the values of a column to strings, and copies each dictionary entry only once. Entries are
+// dictionaryStringCache converts the values of a column to strings, and copies each dictionary entry only once. Entries are
 // copied separately, so that a retained string does not keep the whole dictionary in memory.
-type sharedStrings struct {
+type dictionaryStringCache struct {
 	dictionary parquet.Dictionary
 	entries    []string // by dictionary index; "" until first used
 	// pending has the dictionary indexes of the page's remaining non-null values.
@@ -17,7 +17,7 @@ type sharedStrings struct {
 	batch   [batchValues]int32
 }
 
-func (s *sharedStrings) beginPage(page parquet.Page) {
+func (s *dictionaryStringCache) beginPage(page parquet.Page) {
 	dictionary := page.Dictionary()
 	if s.indexed = dictionary != nil && dictionary.Len() <= maxSharedStrings; !s.indexed {
 		return
@@ -30,7 +30,7 @@ func (s *sharedStrings) beginPage(page parquet.Page) {
 }
 
 // beginBatch finds the dictionary indexes of the page's next values.
-func (s *sharedStrings) beginBatch(values []parquet.Value) {
+func (s *dictionaryStringCache) beginBatch(values []parquet.Value) {
 	for i := 0; s.indexed && i < len(values); i++ {
 		if !values[i].IsNull() {
 			s.batch[i], s.pending = s.pending[0], s.pending[1:]
@@ -39,7 +39,7 @@ func (s *sharedStrings) beginBatch(values []parquet.Value) {
 }
 
 // stringOf converts v, which is the i'th value of the batch.
-func (s *sharedStrings) stringOf(i int, v *parquet.Value) string {
+func (s *dictionaryStringCache) stringOf(i int, v *parquet.Value) string {
 	if !s.indexed {
 		return string(v.ByteArray())
 	}

@@ -24,16 +24,16 @@ func (s *thriftScanner) skip(t thrift.Type, depth int) (err error) {
 	var n uint64
 	switch t {
 	case thrift.TRUE, thrift.FALSE, thrift.I8:
-		_, err = s.take(1)
+		_, err = s.readBytes(1)
 	case thrift.I16, thrift.I32, thrift.I64:
-		_, err = s.varint()
+		_, err = s.readVarint()
 	case thrift.DOUBLE:
-		_, err = s.take(8)
+		_, err = s.readBytes(8)
 	case thrift.UUID:
-		_, err = s.take(16)
+		_, err = s.readBytes(16)
 	case thrift.BINARY:
-		if n, err = s.varint(); err == nil {
-			_, err = s.take(n)
+		if n, err = s.readVarint(); err == nil {
+			_, err = s.readBytes(n)
 		}
 	case thrift.LIST, thrift.SET:
 		err = s.skipList(depth)
@@ -46,13 +46,13 @@ func (s *thriftScanner) skip(t thrift.Type, depth int) (err error) {
 }
 
 func (s *thriftScanner) skipList(depth int) error {
-	header, err := s.take(1)
+	header, err := s.readBytes(1)
 	if err != nil {
 		return err
 	}
 	n := uint64(header[0] >> 4)
 	if n == 15 {
-		n, err = s.varint()
+		n, err = s.readVarint()
 	}
 	for ; n > 0 && err == nil; n-- {
 		if err = s.skip(thrift.Type(header[0]&15), depth+1); depth <= 3 {
@@ -64,12 +64,12 @@ func (s *thriftScanner) skipList(depth int) error {
 
 func (s *thriftScanner) skipFields(depth int) error {
 	for {
-		header, err := s.take(1)
+		header, err := s.readBytes(1)
 		if err != nil || header[0] == 0 {
 			return err
 		}
 		if header[0]>>4 == 0 { // the field ID follows
-			_, err = s.varint()
+			_, err = s.readVarint()
 		}
 		if t := thrift.Type(header[0] & 15); err == nil && t != thrift.TRUE && t != thrift.FALSE { // a boolean field's value is encoded in its type
 			err = s.skip(t, depth+1)
@@ -80,7 +80,7 @@ func (s *thriftScanner) skipFields(depth int) error {
 	}
 }
 
-func (s *thriftScanner) take(n uint64) (taken []byte, err error) {
+func (s *thriftScanner) readBytes(n uint64) (taken []byte, err error) {
 	if n > uint64(len(s.rest)) {
 		return nil, io.ErrUnexpectedEOF
 	}
@@ -88,7 +88,7 @@ func (s *thriftScanner) take(n uint64) (taken []byte, err error) {
 	return taken, nil
 }
 
-func (s *thriftScanner) varint() (uint64, error) {
+func (s *thriftScanner) readVarint() (uint64, error) {
 	v, n := binary.Uvarint(s.rest)
 	switch {
 	case n == 0:

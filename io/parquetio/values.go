@@ -21,8 +21,8 @@ import (
 // A fieldSetter stores a non-null value in the field at p. It copies the value's bytes.
 type fieldSetter func(v *parquet.Value, p unsafe.Pointer) error
 
-// setterOf returns the function that stores values of column n in a field of shape s, or nil if their types are incompatible.
-func setterOf(s *typeShape, n *schemaNode) fieldSetter {
+// fieldSetterOf returns the function that stores values of column n in a field of shape s, or nil if their types are incompatible.
+func fieldSetterOf(s *typeShape, n *schemaNode) fieldSetter {
 	raw := n.class == logicalText || n.class == logicalBinary || n.class == logicalUUID
 	switch {
 	case n.class == logicalNull:
@@ -313,13 +313,13 @@ func decimalSetter(s *typeShape, n *schemaNode) fieldSetter {
 			return err
 		}
 	case s.kind == intShape && (s.scaled || n.scale == 0):
-		return scaledSetter(s, n)
+		return scaledIntSetter(s, n)
 	}
 	return nil
 }
 
-// scaledSetter stores decimals as integers of the field's scale.
-func scaledSetter(s *typeShape, n *schemaNode) fieldSetter {
+// scaledIntSetter stores decimals as integers of the field's scale.
+func scaledIntSetter(s *typeShape, n *schemaNode) fieldSetter {
 	power := func(exponent int) *big.Int {
 		return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(exponent)), nil)
 	}

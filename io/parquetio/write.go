@@ -102,7 +102,7 @@ func newSink[T any](path string, opts WriteOptions) *filesink.Sink[T] {
 }
 
 // planOutput returns the output file configuration and the row encoder.
-func planOutput(row reflect.Type, path string, o WriteOptions) (*filesink.Files, encoder) {
+func planOutput(row reflect.Type, path string, o WriteOptions) (*filesink.Files, fieldEncoder) {
 	out := &filesink.Files{
 		Name: "parquetio", Path: path, Format: "Parquet",
 		Options: filesink.Options{
@@ -118,7 +118,7 @@ func planOutput(row reflect.Type, path string, o WriteOptions) (*filesink.Files,
 	}
 	if o.ChangeColumn != "" {
 		out.Format += fmt.Sprintf(", changes in %q", o.ChangeColumn)
-		out.Inserted, out.Deleted = changeCell(transforms.Insert.String()), changeCell(transforms.Delete.String())
+		out.Inserted, out.Deleted = encodeChangeKind(transforms.Insert.String()), encodeChangeKind(transforms.Delete.String())
 	}
 	l, err := outputLayoutOf(row, o.ChangeColumn)
 	if out.Err = errors.Join(out.Err, err); out.Err != nil {

@@ -174,7 +174,7 @@ func TestValueThatNoColumnHoldsIsRejected(t *testing.T) {
 }
 
 func TestOnlyThisPackageLinksTheLibrary(t *testing.T) {
-	thorough.Only(t, "lists all packages")
+	thorough.SkipUnlessEnabled(t, "lists all packages")
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.ImportPath}} {{.Deps}}", "github.com/millrace/millrace/...").Output()
 	must(t, err)
 	for line := range strings.Lines(string(out)) {

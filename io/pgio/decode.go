@@ -50,12 +50,12 @@ func (f field) columnIndex(columns []string) int {
 // is needed only once.
 type decoder[T any] struct {
 	row     T
-	targets []target
+	targets []scanTarget
 	key     []int    // columns of the primary key
 	absent  []string // optional fields without a column
 }
 
-type target struct {
+type scanTarget struct {
 	field, column string
 	index         int
 	plan          pgtype.ScanPlan
@@ -69,7 +69,7 @@ func newDecoder[T any](fields []field, t *table, columns []string, oids []uint32
 		switch i := f.columnIndex(columns); {
 		case i >= 0:
 			pointer := reflect.ValueOf(&d.row).Elem().FieldByIndex(f.index).Addr().Interface()
-			d.targets = append(d.targets, target{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
+			d.targets = append(d.targets, scanTarget{f.name, columns[i], i, types.PlanScan(oids[i], pgtype.TextFormatCode, pointer), pointer})
 		case f.optional:
 			d.absent = append(d.absent, f.name)
 		default:
@@ -108,7 +108,7 @@ func (d *decoder[T]) appendKey(b []byte, values [][]byte) []byte {
 	return b
 }
 
-func keyValues(key string) []string {
+func splitKeyColumns(key string) []string {
 	values := strings.Split(key, "\x00")
 	return values[:len(values)-1]
 }

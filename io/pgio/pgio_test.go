@@ -11,12 +11,12 @@ import (
 // The tests that need a server are in testing/databases/cdc.
 
 func TestVisibilityAcrossTransactionIDWraparound(t *testing.T) {
-	r, err := parseRange("", "4294967290:4294967300:4294967290,4294967299")
+	r, err := parseSnapshotRange("", "4294967290:4294967300:4294967290,4294967299")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for xid, want := range map[uint32]bool{4294967289: true, 4294967290: false, 4294967295: true, 3: false, 4: false, 100: false} {
-		if r.sees(xid) != want {
+		if r.seesTransaction(xid) != want {
 			t.Errorf("sees(%d) = %t, want %t", xid, !want, want)
 		}
 	}
@@ -36,8 +36,8 @@ func TestInvalidURLDoesNotRevealThePassword(t *testing.T) {
 func TestStoredPosition(t *testing.T) {
 	const stored = `{"cluster":"7","table":16384,"lsn":24000000,"skip":2,"time":"2024-02-29T12:00:00.000001Z","streaming":true,"last":"k","file":"16384",` +
 		`"ranges":[{"after":"a","xmax":740,"running":[738]}],"until":24000100}`
-	p, err := positionOf(source.Split{Position: []byte(stored)})
-	if got := p.split().Position; err != nil || string(got) != stored {
+	p, err := parsePosition(source.Split{Position: []byte(stored)})
+	if got := p.toSplit().Position; err != nil || string(got) != stored {
 		t.Errorf("got %s, %v", got, err)
 	}
 }

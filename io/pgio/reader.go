@@ -36,7 +36,7 @@ type item[T any] struct {
 	from, to int // range of the row's key in batch.keys
 }
 
-func (b *batch[T]) after(i int) position {
+func (b *batch[T]) positionAfter(i int) position {
 	p, it := b.base, &b.items[i]
 	if it.Op == Snapshot {
 		p.Last = string(b.keys[it.from:it.to])
@@ -76,24 +76,24 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	}
 	s.backlog.Store(uint64(status.flushed))
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.monitor(ctx, db) })
+	g.Go(func() error { return s.pollSlotStatus(ctx, db) })
 	g.Go(func() (err error) {
 		if !p.Streaming {
-			if p, err = s.snapshot(ctx, p); err != nil {
+			if p, err = s.readSnapshot(ctx, p); err != nil {
 				return err
 			}
 		}
-		return s.stream(ctx, p)
+		return s.streamChanges(ctx, p)
 	})
 	return g.Wait()
 }
 
-// monitor polls the slot for the lag and the idle watermark. It also checks the publication, because the stream of a
+// pollSlotStatus polls the slot for the lag and the idle watermark. It also checks the publication, because the stream of a
 // dropped table only looks idle.
-func (s *session[T]) monitor(ctx context.Context, db conn) error {
+func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 	var warned time.Time
 	for poll := 0; ; poll++ {
-		status, err := s.status(ctx, db)
+		status, err := s.querySlotStatus(ctx, db)
 		if err == nil && poll%20 == 0 { // the check is slow for a publication of many tables
 			err = s.checkPublication(ctx, db, s.table)
 		}
@@ -103,7 +103,7 @@ func (s *session[T]) monitor(ctx context.Context, db conn) error {
 		s.latest.Store(&status)
 		if retained := int64(status.flushed - status.restart); retained > s.WarnRetainedBytes && status.at.Sub(warned) > time.Minute {
 			warned = status.at
-			ctxlog.Of(ctx).Warn("the replication slot retains WAL, which can fill the server's disk; it advances only after checkpoints, so check that the job has a state directory and keeps up",
+			ctxlog.FromContext(ctx).Warn("the replication slot retains WAL, which can fill the server's disk; it advances only after checkpoints, so check that the job has a state directory and keeps up",
 				"slot", s.Slot, "retained_bytes", retained, "unconfirmed_bytes", int64(status.flushed-status.confirmed))
 		}
 		select {
@@ -114,7 +114,7 @@ func (s *session[T]) monitor(ctx context.Context, db conn) error {
 	}
 }
 
-func (s *session[T]) send(ctx context.Context, b *batch[T]) error {
+func (s *session[T]) sendBatch(ctx context.Context, b *batch[T]) error {
 	defer s.wake()
 	return sendOrCancel(ctx, s.batches, b)
 }
@@ -150,7 +150,7 @@ func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], m
 	}
 	for n, wait := 0, true; n < limit; {
 		if r.batch == nil {
-			b, open := r.receive(n == 0 && wait)
+			b, open := r.receiveBatch(n == 0 && wait)
 			wait = false
 			switch {
 			case !open:
@@ -166,7 +166,7 @@ func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], m
 		for ; r.next < len(b.items) && n < limit; r.next, n = r.next+1, n+1 {
 			c := &b.items[r.next]
 			if r.next == len(b.items)-1 || n == limit-1 {
-				r.pos = b.after(r.next) // before emit, which may modify the element
+				r.pos = b.positionAfter(r.next) // before emit, which may modify the element
 			}
 			emit(&c.Change, c.at)
 		}
@@ -179,8 +179,8 @@ func (r *reader[T]) Read(ctx context.Context, limit int, emit func(*Change[T], m
 	return source.Status{}, nil
 }
 
-// receive returns the next batch, or nil. It waits briefly if changes are known to be in transit.
-func (r *reader[T]) receive(wait bool) (b *batch[T], open bool) {
+// receiveBatch returns the next batch, or nil. It waits briefly if changes are known to be in transit.
+func (r *reader[T]) receiveBatch(wait bool) (b *batch[T], open bool) {
 	select {
 	case b, open = <-r.session.batches:
 		return b, open
@@ -208,16 +208,16 @@ func (r *reader[T]) reconnect(ctx context.Context) (source.Status, error) {
 	r.session.cancel()
 	r.session = nil
 	if r.reconnects++; !isTransient(err) || r.reconnects > maxReconnects {
-		return source.Status{}, r.wrap(err)
+		return source.Status{}, r.wrapError(err)
 	}
 	if r.reconnects%20 == 1 {
-		ctxlog.Of(ctx).Warn("reading from PostgreSQL failed; reconnecting", "slot", r.Slot, "error", err)
+		ctxlog.FromContext(ctx).Warn("reading from PostgreSQL failed; reconnecting", "slot", r.Slot, "error", err)
 	}
 	return source.Status{ResumeAfter: reconnectAfter}, nil
 }
 
 func (r *reader[T]) WakeBy(wake func())         { r.wake = wake }
-func (r *reader[T]) Position() source.Split     { return r.pos.split() }
+func (r *reader[T]) Position() source.Split     { return r.pos.toSplit() }
 func (r *reader[T]) Watermark() model.Timestamp { return r.pos.Time }
 
 // Progress is measured in bytes of WAL.
@@ -233,12 +233,12 @@ func (r *reader[T]) Progress() source.Progress {
 func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	db, err := r.connect(ctx, false)
 	if err != nil {
-		return r.wrap(err)
+		return r.wrapError(err)
 	}
 	defer db.close()
-	status, err := r.status(ctx, db)
+	status, err := r.querySlotStatus(ctx, db)
 	r.backlogEnd = status.flushed
-	return r.wrap(err)
+	return r.wrapError(err)
 }
 
 // BacklogRead is false within a transaction, so that a drain does not end with a partial transaction.

@@ -55,7 +55,7 @@ func (c conn) close() {
 	_ = c.Close(ctx) // nothing is left to commit
 }
 
-func (c conn) start(ctx context.Context, sql string, args ...string) *pgconn.ResultReader {
+func (c conn) startQuery(ctx context.Context, sql string, args ...string) *pgconn.ResultReader {
 	values := make([][]byte, len(args))
 	for i, arg := range args {
 		values[i] = []byte(arg)
@@ -63,9 +63,9 @@ func (c conn) start(ctx context.Context, sql string, args ...string) *pgconn.Res
 	return c.ExecParams(ctx, sql, values, nil, nil, nil)
 }
 
-// rows returns the result of a query as text. NULL is the empty string.
-func (c conn) rows(ctx context.Context, sql string, args ...string) (rows [][]string, err error) {
-	result := c.start(ctx, sql, args...)
+// queryRows returns the result of a query as text. NULL is the empty string.
+func (c conn) queryRows(ctx context.Context, sql string, args ...string) (rows [][]string, err error) {
+	result := c.startQuery(ctx, sql, args...)
 	for result.NextRow() {
 		var row []string
 		for _, v := range result.Values() {
@@ -77,9 +77,9 @@ func (c conn) rows(ctx context.Context, sql string, args ...string) (rows [][]st
 	return rows, err
 }
 
-// row returns the first row of a query, or nil.
-func (c conn) row(ctx context.Context, sql string, args ...string) ([]string, error) {
-	rows, err := c.rows(ctx, sql, args...)
+// queryRow returns the first row of a query, or nil.
+func (c conn) queryRow(ctx context.Context, sql string, args ...string) ([]string, error) {
+	rows, err := c.queryRows(ctx, sql, args...)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
@@ -91,8 +91,8 @@ func (c conn) exec(ctx context.Context, sql string) error { return c.Exec(ctx, s
 func quoteIdentifier(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
 func quoteLiteral(s string) string    { return `'` + strings.ReplaceAll(s, `'`, `''`) + `'` }
 
-// lsnOf parses a pg_lsn from the server. NULL is 0.
-func lsnOf(s string) pglogrepl.LSN {
+// parseLSN parses a pg_lsn from the server. NULL is 0.
+func parseLSN(s string) pglogrepl.LSN {
 	lsn, _ := pglogrepl.ParseLSN(s)
 	return lsn
 }
@@ -122,7 +122,7 @@ type keyColumn struct {
 }
 
 func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
-	r, err := db.row(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p', relreplident IN ('d', 'f'),
+	r, err := db.queryRow(ctx, `SELECT c.oid, c.oid::regclass, relkind = 'r' AND relpersistence = 'p', relreplident IN ('d', 'f'),
 		current_setting('wal_level'), (pg_control_system()).system_identifier FROM pg_class c WHERE c.oid = to_regclass($1)`, c.Table)
 	switch {
 	case err != nil:
@@ -138,7 +138,7 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	}
 	oid, _ := strconv.ParseUint(r[0], 10, 32)
 	t := &table{cluster: r[5], oid: uint32(oid), name: r[1]}
-	columns, err := db.rows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, '')
+	columns, err := db.queryRows(ctx, `SELECT attname, k.n, format_type(atttypid, atttypmod) || coalesce(' COLLATE ' || nullif(attcollation, 0)::regcollation::text, '')
 		FROM pg_attribute LEFT JOIN (SELECT u.* FROM pg_constraint, unnest(conkey) WITH ORDINALITY u(num, n)
 			WHERE conrelid = $1 AND contype = 'p' AND NOT condeferrable) k ON k.num = attnum
 		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = '' ORDER BY k.n, attnum`, r[0])
@@ -157,8 +157,8 @@ func (c *capture) describeTable(ctx context.Context, db conn) (*table, error) {
 	return t, nil
 }
 
-// prepare creates the publication and the slot, and returns the position of a new job.
-func (c *capture) prepare(ctx context.Context) (p position, err error) {
+// createPublicationAndSlot creates the publication and the slot, and returns the position of a new job.
+func (c *capture) createPublicationAndSlot(ctx context.Context) (p position, err error) {
 	db, err := c.connect(ctx, false)
 	if err != nil {
 		return p, err
@@ -173,7 +173,7 @@ func (c *capture) prepare(ctx context.Context) (p position, err error) {
 			return p, fmt.Errorf("field %s matches none of the columns %v (generated columns are not replicated); give it a db tag with the column's name, or db:\"-\"", f.name, t.columns)
 		}
 	}
-	r, err := db.row(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication)
+	r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication WHERE pubname = $1`, c.Publication)
 	if err == nil && r == nil {
 		err = db.exec(ctx, "CREATE PUBLICATION "+quoteIdentifier(c.Publication)+" FOR TABLE ONLY "+t.name)
 	}
@@ -184,14 +184,14 @@ func (c *capture) prepare(ctx context.Context) (p position, err error) {
 		return p, err
 	}
 	waiting := time.AfterFunc(10*time.Second, func() {
-		ctxlog.Of(ctx).Warn("the PostgreSQL snapshot is waiting for open transactions to end; see pg_stat_activity", "slot", c.Slot)
+		ctxlog.FromContext(ctx).Warn("the PostgreSQL snapshot is waiting for open transactions to end; see pg_stat_activity", "slot", c.Slot)
 	})
 	defer waiting.Stop()
-	if _, err := db.row(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')
+	if _, err := db.queryRow(ctx, `SELECT pg_create_logical_replication_slot($1, 'pgoutput')
 		WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1)`, c.Slot); err != nil {
 		return p, fmt.Errorf("creating the slot: %w", err)
 	}
-	s, err := c.status(ctx, db)
+	s, err := c.querySlotStatus(ctx, db)
 	if err != nil {
 		return p, err
 	}
@@ -200,9 +200,9 @@ func (c *capture) prepare(ctx context.Context) (p position, err error) {
 	}
 	// Transactions that committed before the start LSN are not streamed, so the snapshot must see them. A commit
 	// becomes visible only after it is logged, much later with synchronous replication, so wait for all open transactions.
-	next, err := db.row(ctx, `SELECT pg_current_xact_id()`)
+	next, err := db.queryRow(ctx, `SELECT pg_current_xact_id()`)
 	for err == nil {
-		r, err = db.row(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])
+		r, err = db.queryRow(ctx, `SELECT 1 WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8`, next[0])
 		if r != nil {
 			break
 		}
@@ -212,7 +212,7 @@ func (c *capture) prepare(ctx context.Context) (p position, err error) {
 }
 
 func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error {
-	r, err := db.row(ctx, `SELECT 1 FROM pg_publication JOIN pg_publication_tables t USING (pubname)
+	r, err := db.queryRow(ctx, `SELECT 1 FROM pg_publication JOIN pg_publication_tables t USING (pubname)
 		WHERE pubname = $1 AND pubinsert AND pubupdate AND pubdelete AND pubtruncate AND to_jsonb(t)->>'rowfilter' IS NULL
 		AND (schemaname, tablename) = (SELECT nspname, relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $2)`,
 		c.Publication, fmt.Sprint(t.oid))
@@ -228,10 +228,10 @@ type slotStatus struct {
 	flushed, confirmed, restart pglogrepl.LSN
 }
 
-func (c *capture) status(ctx context.Context, db conn) (s slotStatus, err error) {
+func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	r, err := db.row(ctx, `SELECT (extract(epoch FROM now()) * 1e6)::bigint, pg_current_wal_flush_lsn(), confirmed_flush_lsn, restart_lsn,
+	r, err := db.queryRow(ctx, `SELECT (extract(epoch FROM now()) * 1e6)::bigint, pg_current_wal_flush_lsn(), confirmed_flush_lsn, restart_lsn,
 		wal_status, plugin = 'pgoutput' AND database = current_database() FROM pg_replication_slots WHERE slot_name = $1`, c.Slot)
 	switch {
 	case err != nil:
@@ -244,12 +244,12 @@ func (c *capture) status(ctx context.Context, db conn) (s slotStatus, err error)
 		return s, fmt.Errorf("the server removed WAL that the slot needs (see max_slot_wal_keep_size); run SELECT pg_drop_replication_slot('%s'), and %s (%w)", c.Slot, resnapshotAdvice, source.ErrChanged)
 	}
 	micros, err := strconv.ParseInt(r[0], 10, 64)
-	return slotStatus{time.UnixMicro(micros), lsnOf(r[1]), lsnOf(r[2]), lsnOf(r[3])}, err
+	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3])}, err
 }
 
 // checkSlot verifies that the slot still has all changes after p. The server would silently skip missing changes.
 func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatus, error) {
-	s, err := c.status(ctx, db)
+	s, err := c.querySlotStatus(ctx, db)
 	switch {
 	case err != nil:
 	case s.confirmed == 0:
@@ -272,7 +272,7 @@ func (c *capture) advanceSlot(ctx context.Context, p position) error {
 	}
 	defer db.close()
 	for attempt := 0; ; attempt++ {
-		_, err = db.row(ctx, `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
+		_, err = db.queryRow(ctx, `SELECT pg_replication_slot_advance(slot_name, $2) FROM pg_replication_slots
 			WHERE slot_name = $1 AND confirmed_flush_lsn < $2 AND (pg_control_system()).system_identifier = $3`, c.Slot, p.LSN.String(), p.Cluster)
 		if !isTransient(err) || attempt == 10 {
 			return err

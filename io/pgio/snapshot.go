@@ -24,8 +24,8 @@ type keyRange struct {
 	Running []uint32 `json:"running,omitempty"`
 }
 
-// parseRange parses the text of a pg_snapshot: xmin:xmax:xip,xip.
-func parseRange(after, snapshot string) (keyRange, error) {
+// parseSnapshotRange parses the text of a pg_snapshot: xmin:xmax:xip,xip.
+func parseSnapshotRange(after, snapshot string) (keyRange, error) {
 	var xids []uint32
 	for _, s := range strings.FieldsFunc(snapshot, func(r rune) bool { return r == ':' || r == ',' }) {
 		xid, err := strconv.ParseUint(s, 10, 64)
@@ -40,7 +40,7 @@ func parseRange(after, snapshot string) (keyRange, error) {
 	return keyRange{after, xids[1], xids[2:]}, nil
 }
 
-func (r keyRange) sees(xid uint32) bool {
+func (r keyRange) seesTransaction(xid uint32) bool {
 	return int32(xid-r.Xmax) < 0 && !slices.Contains(r.Running, xid) // transaction IDs wrap around
 }
 
@@ -50,9 +50,9 @@ type chunk[T any] struct {
 	batches     chan *batch[T]
 }
 
-// snapshot sends the rows after p.Last in key order, and returns the position at which streaming starts. One
+// readSnapshot sends the rows after p.Last in key order, and returns the position at which streaming starts. One
 // connection divides the keys into chunks, and others read the chunks in the same MVCC snapshot.
-func (s *session[T]) snapshot(ctx context.Context, p position) (position, error) {
+func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, error) {
 	// The lock precedes the snapshot because TRUNCATE is not MVCC-safe. The timeout resolves the deadlock in which a
 	// worker queues behind a TRUNCATE that waits for the planner.
 	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off; LOCK TABLE ONLY %s IN ACCESS SHARE MODE"
@@ -69,28 +69,28 @@ func (s *session[T]) snapshot(ctx context.Context, p position) (position, error)
 	if err := planner.exec(ctx, fmt.Sprintf(begin, s.table.name)); err != nil {
 		return p, err
 	}
-	r, err := planner.row(ctx, `SELECT pg_export_snapshot(), pg_current_snapshot(), pg_relation_filenode($1::oid)`, fmt.Sprint(p.Table))
+	r, err := planner.queryRow(ctx, `SELECT pg_export_snapshot(), pg_current_snapshot(), pg_relation_filenode($1::oid)`, fmt.Sprint(p.Table))
 	if err != nil {
 		return p, err
 	}
 	// This commit flushes the WAL, so that a server crash cannot undo an asynchronous commit that the snapshot sees.
-	until, err := workers[0].row(ctx, `SELECT pg_logical_emit_message(true, 'millrace', '')`)
+	until, err := workers[0].queryRow(ctx, `SELECT pg_logical_emit_message(true, 'millrace', '')`)
 	if err != nil {
 		return p, err
 	}
 	if p.Last != "" && p.File != r[2] {
 		// A TRUNCATE since the previous range would apply to only some of the emitted rows, so retract them all.
-		ctxlog.Of(ctx).Warn("the table was truncated or rewritten during its snapshot; restarting the snapshot", "table", s.Table)
+		ctxlog.FromContext(ctx).Warn("the table was truncated or rewritten during its snapshot; restarting the snapshot", "table", s.Table)
 		p.Last, p.Ranges = "", nil
-		if err := s.send(ctx, &batch[T]{base: p, items: []item[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {
+		if err := s.sendBatch(ctx, &batch[T]{base: p, items: []item[T]{{Change: Change[T]{Op: Truncate}}}}); err != nil {
 			return p, err
 		}
 	}
-	current, err := parseRange(p.Last, r[1])
+	current, err := parseSnapshotRange(p.Last, r[1])
 	if err != nil {
 		return p, err
 	}
-	p.Ranges, p.Until, p.File = append(slices.Clip(p.Ranges), current), lsnOf(until[0]), r[2]
+	p.Ranges, p.Until, p.File = append(slices.Clip(p.Ranges), current), parseLSN(until[0]), r[2]
 
 	g, running := errgroup.WithContext(ctx)
 	ordered, work := make(chan chunk[T], len(workers)), make(chan chunk[T])
@@ -105,7 +105,7 @@ func (s *session[T]) snapshot(ctx context.Context, p position) (position, error)
 	}
 	g.Go(func() error {
 		return receiveEach(running, ordered, func(c chunk[T]) error {
-			return receiveEach(running, c.batches, func(b *batch[T]) error { return s.send(running, b) })
+			return receiveEach(running, c.batches, func(b *batch[T]) error { return s.sendBatch(running, b) })
 		})
 	})
 	if err := g.Wait(); err != nil {
@@ -113,7 +113,7 @@ func (s *session[T]) snapshot(ctx context.Context, p position) (position, error)
 	}
 	end := p
 	end.Streaming, end.Last, end.File = true, "", ""
-	return end, s.send(ctx, &batch[T]{end: &end})
+	return end, s.sendBatch(ctx, &batch[T]{end: &end})
 }
 
 // receiveEach calls fn for the values of c until c is closed. Producers close a channel only after success, so that a
@@ -145,8 +145,8 @@ func sendOrCancel[V any](ctx context.Context, c chan<- V, v V) error {
 
 func (s *session[T]) planChunks(ctx context.Context, db conn, after string, queues ...chan chunk[T]) error {
 	for {
-		sql, args := s.table.query(nil, after, "")
-		last, err := db.row(ctx, fmt.Sprintf("%s OFFSET %d LIMIT 1", sql, chunkRows-1), args...)
+		sql, args := s.table.chunkQuery(nil, after, "")
+		last, err := db.queryRow(ctx, fmt.Sprintf("%s OFFSET %d LIMIT 1", sql, chunkRows-1), args...)
 		if err != nil {
 			return err
 		}
@@ -177,8 +177,8 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 	}
 	var d *decoder[T]
 	return receiveEach(ctx, work, func(c chunk[T]) (err error) {
-		sql, args := s.table.query(columns, c.after, c.last)
-		result := db.start(ctx, sql, args...)
+		sql, args := s.table.chunkQuery(columns, c.after, c.last)
+		result := db.startQuery(ctx, sql, args...)
 		var b *batch[T]
 		for size := 0; result.NextRow(); {
 			if d == nil {
@@ -221,8 +221,8 @@ func (s *session[T]) readChunks(ctx context.Context, db conn, base position, wor
 	})
 }
 
-// query selects the primary key and the other columns of the rows in (after, last], in key order.
-func (t *table) query(others []string, after, last string) (sql string, args []string) {
+// chunkQuery selects the primary key and the other columns of the rows in (after, last], in key order.
+func (t *table) chunkQuery(others []string, after, last string) (sql string, args []string) {
 	var columns []string
 	for _, k := range t.key {
 		columns = append(columns, quoteIdentifier(k.name))
@@ -233,35 +233,35 @@ func (t *table) query(others []string, after, last string) (sql string, args []s
 	}
 	sql = fmt.Sprintf("SELECT %s FROM ONLY %s WHERE true", strings.Join(columns, ", "), t.name)
 	if after != "" {
-		sql += fmt.Sprintf(" AND (%s) > %s", key, t.bind(&args, after))
+		sql += fmt.Sprintf(" AND (%s) > %s", key, t.bindKey(&args, after))
 	}
 	if last != "" {
-		sql += fmt.Sprintf(" AND (%s) <= %s", key, t.bind(&args, last))
+		sql += fmt.Sprintf(" AND (%s) <= %s", key, t.bindKey(&args, last))
 	}
 	return sql + " ORDER BY " + key, args
 }
 
-// bind appends a key to args, and returns a row expression with the types and collations of the primary key.
-func (t *table) bind(args *[]string, key string) string {
+// bindKey appends a key to args, and returns a row expression with the types and collations of the primary key.
+func (t *table) bindKey(args *[]string, key string) string {
 	var params []string
-	for i, v := range keyValues(key) {
+	for i, v := range splitKeyColumns(key) {
 		*args = append(*args, v)
 		params = append(params, fmt.Sprintf("$%d::%s", len(*args), t.key[i].cast))
 	}
 	return "(" + strings.Join(params, ", ") + ")"
 }
 
-// keyAfter reports whether a sorts after b. Only the server can compare keys of arbitrary types and collations.
-func (t *table) keyAfter(ctx context.Context, db conn, a, b string) (bool, error) {
+// keySortsAfter reports whether a sorts after b. Only the server can compare keys of arbitrary types and collations.
+func (t *table) keySortsAfter(ctx context.Context, db conn, a, b string) (bool, error) {
 	if len(t.key) == 1 && (t.key[0].cast == "integer" || t.key[0].cast == "bigint") {
-		x, errX := strconv.ParseInt(keyValues(a)[0], 10, 64)
-		y, errY := strconv.ParseInt(keyValues(b)[0], 10, 64)
+		x, errX := strconv.ParseInt(splitKeyColumns(a)[0], 10, 64)
+		y, errY := strconv.ParseInt(splitKeyColumns(b)[0], 10, 64)
 		if errX == nil && errY == nil {
 			return x > y, nil
 		}
 	}
 	var args []string
-	sql := "SELECT 1 WHERE " + t.bind(&args, a) + " > " + t.bind(&args, b)
-	r, err := db.row(ctx, sql, args...)
+	sql := "SELECT 1 WHERE " + t.bindKey(&args, a) + " > " + t.bindKey(&args, b)
+	r, err := db.queryRow(ctx, sql, args...)
 	return r != nil, err
 }

@@ -59,7 +59,7 @@ func (c *capture) Describe() string {
 	return fmt.Sprintf("PostgreSQL table %s, slot %s", c.Table, c.Slot)
 }
 
-func (c *capture) wrap(err error) error {
+func (c *capture) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -85,12 +85,12 @@ type position struct {
 	Until  pglogrepl.LSN `json:"until,omitempty"`
 }
 
-func (p position) split() source.Split {
+func (p position) toSplit() source.Split {
 	b, _ := json.Marshal(p) // cannot fail for these field types
 	return source.Split{ID: "slot", Position: b}
 }
 
-func positionOf(s source.Split) (p position, err error) {
+func parsePosition(s source.Split) (p position, err error) {
 	if err := json.Unmarshal(s.Position, &p); err != nil || p.LSN == 0 {
 		return p, fmt.Errorf("invalid position %q", s.Position)
 	}
@@ -99,11 +99,11 @@ func positionOf(s source.Split) (p position, err error) {
 
 // Splits creates the publication and the slot if they are missing.
 func (c *capture) Splits(ctx context.Context, _ int) ([]source.Split, error) {
-	p, err := c.prepare(ctx)
+	p, err := c.createPublicationAndSlot(ctx)
 	if err != nil {
-		return nil, c.wrap(err)
+		return nil, c.wrapError(err)
 	}
-	return []source.Split{p.split()}, nil
+	return []source.Split{p.toSplit()}, nil
 }
 
 func (c *capture) Acknowledges() bool { return true }
@@ -119,14 +119,14 @@ func (c *capture) ReadSideEffects() string {
 // Acknowledge confirms a checkpointed LSN to the slot. No other code chooses which LSN is confirmed.
 func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 	for _, s := range left {
-		p, err := positionOf(s)
+		p, err := parsePosition(s)
 		if err != nil {
-			return c.wrap(err)
+			return c.wrapError(err)
 		}
 		if flush := c.streaming.Load(); flush != nil {
 			flush.Store(max(flush.Load(), uint64(p.LSN)))
 		} else if p.Streaming && c.reading.Load() == 0 { // a reconnecting reader confirms a later checkpoint
-			return c.wrap(c.advanceSlot(ctx, p))
+			return c.wrapError(c.advanceSlot(ctx, p))
 		}
 	}
 	return nil
@@ -135,9 +135,9 @@ func (c *capture) Acknowledge(ctx context.Context, left []source.Split) error {
 type cdcSource[T any] struct{ *capture }
 
 func (s *cdcSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[Change[T]], error) {
-	p, err := positionOf(split)
+	p, err := parsePosition(split)
 	if err != nil {
-		return nil, s.wrap(err)
+		return nil, s.wrapError(err)
 	}
 	return &reader[T]{capture: s.capture, pos: p, wake: func() {}}, nil
 }

@@ -46,7 +46,7 @@ type stream[T any] struct {
 	index         int64 // number of changes so far in the transaction
 }
 
-func (s *session[T]) stream(ctx context.Context, p position) (err error) {
+func (s *session[T]) streamChanges(ctx context.Context, p position) (err error) {
 	st := &stream[T]{session: s, pos: p, sent: p}
 	if st.db, err = s.connect(ctx, false); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (s *session[T]) stream(ctx context.Context, p position) (err error) {
 		_ = st.sendStandbyStatus() // best effort: an LSN that is not confirmed only retains WAL
 	}()
 	for err == nil && ctx.Err() == nil {
-		err = st.receive(ctx)
+		err = st.receiveMessages(ctx)
 	}
 	if err == nil {
 		err = ctx.Err()
@@ -91,7 +91,7 @@ func (s *stream[T]) sendStandbyStatus() error {
 		WALWritePosition: s.pos.LSN, WALFlushPosition: flush, WALApplyPosition: flush, ClientTime: now, ReplyRequested: true})
 }
 
-func (s *stream[T]) receive(ctx context.Context) error {
+func (s *stream[T]) receiveMessages(ctx context.Context) error {
 	if !time.Now().Before(s.reportAt) {
 		if err := s.sendStandbyStatus(); err != nil {
 			return err
@@ -107,18 +107,18 @@ func (s *stream[T]) receive(ctx context.Context) error {
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 		return fmt.Errorf("the server ended replication: %w", io.EOF)
 	case *pgproto3.CopyData:
-		if err := s.handle(ctx, m.Data); err != nil {
+		if err := s.handleMessage(ctx, m.Data); err != nil {
 			return err
 		}
 	}
 	if len(s.pending) >= batchRows || s.size >= batchBytes || s.repl.Frontend().ReadBufferLen() == 0 {
-		return s.deliver(ctx)
+		return s.sendPendingChanges(ctx)
 	}
 	return nil
 }
 
-// deliver sends the pending changes. It keeps sending status updates during backpressure, or the server would disconnect.
-func (s *stream[T]) deliver(ctx context.Context) error {
+// sendPendingChanges sends the pending changes. It keeps sending status updates during backpressure, or the server would disconnect.
+func (s *stream[T]) sendPendingChanges(ctx context.Context) error {
 	if len(s.pending) == 0 && s.pos.LSN == s.sent.LSN && s.pos.Time == s.sent.Time {
 		return nil
 	}
@@ -140,8 +140,8 @@ func (s *stream[T]) deliver(ctx context.Context) error {
 	}
 }
 
-// advance records that all transactions that committed before lsn have been read.
-func (s *stream[T]) advance(lsn pglogrepl.LSN) {
+// advanceToLSN records that all transactions that committed before lsn have been read.
+func (s *stream[T]) advanceToLSN(lsn pglogrepl.LSN) {
 	if lsn > s.pos.LSN {
 		s.pos.LSN, s.pos.Skip = lsn, 0
 	}
@@ -150,13 +150,13 @@ func (s *stream[T]) advance(lsn pglogrepl.LSN) {
 	}
 }
 
-func (s *stream[T]) handle(ctx context.Context, data []byte) error {
+func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	if data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		k, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
 		if err != nil || s.inTransaction {
 			return err
 		}
-		s.advance(k.ServerWALEnd)
+		s.advanceToLSN(k.ServerWALEnd)
 		// The keepalive's own time is unusable, because the server may still be decoding old WAL.
 		if s.probe != nil && s.pos.LSN >= s.probe.flushed && s.pos.Skip == 0 {
 			s.pos.Time, s.probe = max(s.pos.Time, model.TimestampOf(s.probe.at.Add(-idleMargin))), nil
@@ -177,13 +177,13 @@ func (s *stream[T]) handle(ctx context.Context, data []byte) error {
 	s.size += len(data)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
-		s.advance(m.FinalLSN)
+		s.advanceToLSN(m.FinalLSN)
 		// Concurrent commits can be logged out of time order, but a later version must not have an earlier time.
 		s.pos.Time = max(s.pos.Time, model.TimestampOf(m.CommitTime))
 		s.inTransaction, s.xid, s.index = true, m.Xid, 0
 	case *pglogrepl.CommitMessage:
 		s.inTransaction = false
-		s.advance(m.TransactionEndLSN)
+		s.advanceToLSN(m.TransactionEndLSN)
 	case *pglogrepl.RelationMessage:
 		if m.RelationID == s.pos.Table {
 			s.decoder, s.relation = nil, m
@@ -196,7 +196,7 @@ func (s *stream[T]) handle(ctx context.Context, data []byte) error {
 		return s.handleRowMessage(ctx, Delete, m.RelationID, m.OldTuple, nil, m.OldTupleType == pglogrepl.DeleteMessageTupleTypeOld)
 	case *pglogrepl.TruncateMessage:
 		if slices.Contains(m.RelationIDs, s.pos.Table) && !s.inAllSnapshotRanges() && s.countAndCheckUnread() {
-			s.add(Change[T]{Op: Truncate})
+			s.addChange(Change[T]{Op: Truncate})
 		}
 	}
 	return nil
@@ -208,22 +208,22 @@ func (s *stream[T]) countAndCheckUnread() bool {
 	return s.index > s.pos.Skip
 }
 
-func (s *stream[T]) add(c Change[T]) {
+func (s *stream[T]) addChange(c Change[T]) {
 	c.LSN, s.pos.Skip = uint64(s.pos.LSN), s.index
 	s.pending = append(s.pending, item[T]{Change: c, at: s.pos.Time, skip: s.index})
 }
 
 // inAllSnapshotRanges reports whether the snapshots of all key ranges include the current transaction.
 func (s *stream[T]) inAllSnapshotRanges() bool {
-	return len(s.pos.Ranges) > 0 && s.pos.Ranges[0].sees(s.xid)
+	return len(s.pos.Ranges) > 0 && s.pos.Ranges[0].seesTransaction(s.xid)
 }
 
 // inSnapshot reports whether the range of key reflects the current transaction. Later ranges have later snapshots,
 // so only the first range that sees the transaction matters.
 func (s *stream[T]) inSnapshot(ctx context.Context, key []byte) (bool, error) {
 	for _, r := range s.pos.Ranges {
-		if r.sees(s.xid) {
-			return s.table.keyAfter(ctx, s.db, string(key), r.After)
+		if r.seesTransaction(s.xid) {
+			return s.table.keySortsAfter(ctx, s.db, string(key), r.After)
 		}
 	}
 	return false, nil
@@ -248,7 +248,7 @@ func (s *stream[T]) useRelation(ctx context.Context) (err error) {
 		return err
 	}
 	if len(s.decoder.absent) > 0 {
-		ctxlog.Of(ctx).Warn("the table has no columns for some optional fields, which stay nil", "table", s.Table, "fields", s.decoder.absent)
+		ctxlog.FromContext(ctx).Warn("the table has no columns for some optional fields, which stay nil", "table", s.Table, "fields", s.decoder.absent)
 	}
 	for _, i := range s.decoder.key {
 		if s.relation.Columns[i].Flags&1 == 0 {
@@ -270,10 +270,10 @@ func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32
 	}
 	old, now := &s.before, &s.after
 	if before != nil {
-		s.load(old, before, nil, !full)
+		s.loadTuple(old, before, nil, !full)
 	}
 	if after != nil {
-		s.load(now, after, before, false)
+		s.loadTuple(now, after, before, false)
 	}
 	switch {
 	case op == Delete:
@@ -289,8 +289,8 @@ func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32
 	return s.addRowChange(ctx, op, now, nil)
 }
 
-// load fills t from data. Unchanged TOAST values come from the old row if it has them.
-func (s *stream[T]) load(t *tuple, data, old *pglogrepl.TupleData, keyOnly bool) {
+// loadTuple fills t from data. Unchanged TOAST values come from the old row if it has them.
+func (s *stream[T]) loadTuple(t *tuple, data, old *pglogrepl.TupleData, keyOnly bool) {
 	t.values, t.omitted = t.values[:0], t.omitted[:0]
 	for i, c := range data.Columns {
 		if c.DataType == pglogrepl.TupleDataTypeToast && old != nil && old.Columns[i].DataType == pglogrepl.TupleDataTypeText {
@@ -324,6 +324,6 @@ func (s *stream[T]) addRowChange(ctx context.Context, op Op, row, before *tuple)
 		}
 		c.Before = &old
 	}
-	s.add(c)
+	s.addChange(c)
 	return nil
 }

@@ -39,8 +39,8 @@ func parseURL(raw string, registered func(scheme string) bool) (*url.URL, error)
 	return u, nil
 }
 
-// describe returns u without its query, which has only client settings.
-func describe(u *url.URL) string { return u.Scheme + "://" + u.Host + u.Path }
+// urlWithoutQuery returns u without its query, which has only client settings.
+func urlWithoutQuery(u *url.URL) string { return u.Scheme + "://" + u.Host + u.Path }
 
 // shutDown flushes and closes a topic or subscription. A failure is harmless: at worst, messages are redelivered.
 func shutDown(u *url.URL, shutdown func(context.Context) error) {

@@ -51,7 +51,7 @@ func Sink[T any](opts SinkOptions[T]) sink.Sink[T] {
 		u.RawQuery = q.Encode()
 	}
 	return &broker.Sink[T]{
-		Name: "pubsubio", Destination: describe(u), Err: err, Marshal: opts.Codec.Marshal,
+		Name: "pubsubio", Destination: urlWithoutQuery(u), Err: err, Marshal: opts.Codec.Marshal,
 		Duplicates: "after a failure, messages are republished with the same " + IDAttribute + " attribute: exactly once if the receiver deduplicates by it",
 		Route: func(v T) (key string, err error) {
 			if opts.Key != nil {
@@ -79,8 +79,8 @@ type publisher struct {
 func (p publisher) Close() { shutDown(p.url, p.topic.Shutdown) }
 
 // Publish sends concurrently, because the library batches only concurrent calls.
-func (p publisher) Publish(ctx context.Context, messages []broker.Outgoing) error {
-	sequences := map[[2]string][]broker.Outgoing{}
+func (p publisher) Publish(ctx context.Context, messages []broker.OutgoingMessage) error {
+	sequences := map[[2]string][]broker.OutgoingMessage{}
 	for _, m := range messages {
 		key := [2]string{m.Route}
 		if m.Route == "" {
@@ -91,13 +91,13 @@ func (p publisher) Publish(ctx context.Context, messages []broker.Outgoing) erro
 	sending, ctx := errgroup.WithContext(ctx)
 	for _, sequence := range sequences {
 		sending.Go(func() error {
-			return commitbuffer.Call("the Customize function", func() error { return p.send(ctx, sequence) })
+			return commitbuffer.CallWithRecover("the Customize function", func() error { return p.send(ctx, sequence) })
 		})
 	}
 	return sending.Wait()
 }
 
-func (p publisher) send(ctx context.Context, sequence []broker.Outgoing) error {
+func (p publisher) send(ctx context.Context, sequence []broker.OutgoingMessage) error {
 	for _, o := range sequence {
 		m := &pubsub.Message{Body: o.Data, Metadata: map[string]string{IDAttribute: o.ID}}
 		if o.Route != "" {

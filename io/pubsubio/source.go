@@ -43,7 +43,7 @@ func Source(opts Options) source.Source[message.Message] {
 	if s.id == nil && hasStableIDs(u.Scheme) {
 		s.id = func(m *pubsub.Message) string { return m.LoggableID }
 	}
-	r := inbox.Receiver{Consume: s.consume}
+	r := inbox.Receiver{Consume: s.consumeIntoInbox}
 	if err != nil {
 		r.Err = fmt.Errorf("pubsubio: %w", err)
 	}
@@ -64,12 +64,12 @@ type subscription struct {
 	id  func(*pubsub.Message) string
 }
 
-func (s subscription) consume(ctx context.Context, in *inbox.Inbox) error {
-	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error { return s.session(ctx, in, connected) })
-	return fmt.Errorf("pubsubio: %s: %w", describe(s.url), err)
+func (s subscription) consumeIntoInbox(ctx context.Context, in *inbox.Inbox) error {
+	err := broker.Reconnect(ctx, in.String(), func(ctx context.Context, connected func()) error { return s.runSession(ctx, in, connected) })
+	return fmt.Errorf("pubsubio: %s: %w", urlWithoutQuery(s.url), err)
 }
 
-func (s subscription) session(ctx context.Context, in *inbox.Inbox, connected func()) error {
+func (s subscription) runSession(ctx context.Context, in *inbox.Inbox, connected func()) error {
 	// Some drivers keep the context for refreshing credentials, beyond this session.
 	sub, err := pubsub.OpenSubscription(context.WithoutCancel(ctx), s.url.String())
 	if err != nil {
@@ -92,13 +92,13 @@ func (s subscription) session(ctx context.Context, in *inbox.Inbox, connected fu
 	defer func() {
 		fail(nil)
 		for m := range received {
-			release(m)
+			requestRedelivery(m)
 		}
 	}()
-	began, topic := time.Now(), describe(s.url)
+	began, topic := time.Now(), urlWithoutQuery(s.url)
 	var messages []message.Message
 	var warning sync.Once
-	err = broker.Batches(ctx, received, func(batch []*pubsub.Message) error {
+	err = broker.StoreInBatches(ctx, received, func(batch []*pubsub.Message) error {
 		if batch[0] == nil { // the channel is closed
 			return context.Cause(ctx)
 		}
@@ -114,7 +114,7 @@ func (s subscription) session(ctx context.Context, in *inbox.Inbox, connected fu
 		}
 		if err := in.Append(ctx, messages...); err != nil {
 			for _, m := range batch {
-				release(m)
+				requestRedelivery(m)
 			}
 			return err
 		}
@@ -131,8 +131,8 @@ func (s subscription) session(ctx context.Context, in *inbox.Inbox, connected fu
 	return err
 }
 
-// release requests prompt redelivery of a message that was not stored.
-func release(m *pubsub.Message) {
+// requestRedelivery requests prompt redelivery of a message that was not stored.
+func requestRedelivery(m *pubsub.Message) {
 	if m.Nackable() {
 		m.Nack()
 	}

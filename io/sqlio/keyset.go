@@ -120,11 +120,11 @@ func (k *keysetPaginator) queryCursor(ctx context.Context, query string, args []
 	if err != nil {
 		return nil, err
 	}
-	return c, k.checkValues(c)
+	return c, k.checkCursorStorable(c)
 }
 
-// checkValues returns an error if a position cannot hold c.
-func (k *keysetPaginator) checkValues(c cursor) error {
+// checkCursorStorable returns an error if a position cannot hold c.
+func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 	for i, v := range c {
 		switch v.(type) {
 		case int64, uint64, float64, string, []byte, time.Time:
@@ -164,7 +164,7 @@ func (c cursor) scanDestinations() []any {
 	return pointers
 }
 
-// equal reports whether two cursors that passed checkValues are identical.
+// equal reports whether two cursors that passed checkCursorStorable are identical.
 func (c cursor) equal(d cursor) bool {
 	return slices.EqualFunc(c, d, func(a, b any) bool {
 		switch a := a.(type) {
@@ -179,8 +179,8 @@ func (c cursor) equal(d cursor) bool {
 	})
 }
 
-// A storedValue is a cursor value in a position. Exactly one field is set.
-type storedValue struct {
+// A storedCursorValue is a cursor value in a position. Exactly one field is set.
+type storedCursorValue struct {
 	Int   *int64     `json:"int,omitempty"`
 	Uint  *uint64    `json:"uint,omitempty"`
 	Float *string    `json:"float,omitempty"` // JSON numbers cannot be infinite
@@ -190,7 +190,7 @@ type storedValue struct {
 }
 
 func (c cursor) MarshalJSON() ([]byte, error) {
-	stored := make([]storedValue, len(c))
+	stored := make([]storedCursorValue, len(c))
 	for i, v := range c {
 		switch v := v.(type) {
 		case int64:
@@ -211,7 +211,7 @@ func (c cursor) MarshalJSON() ([]byte, error) {
 }
 
 func (c *cursor) UnmarshalJSON(data []byte) error {
-	var stored []storedValue
+	var stored []storedCursorValue
 	err := json.Unmarshal(data, &stored)
 	for i := 0; i < len(stored) && err == nil; i++ {
 		var v any

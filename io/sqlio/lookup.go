@@ -72,7 +72,7 @@ func (s *lookupSource[K, T]) Open(_ context.Context, split source.Split) (source
 	return &lookupReader[K, T]{source: s, split: split, now: model.MinTimestamp, next: model.MinTimestamp}, nil
 }
 
-func (s *lookupSource[K, T]) load(ctx context.Context) (map[K]T, error) {
+func (s *lookupSource[K, T]) loadRows(ctx context.Context) (map[K]T, error) {
 	r, err := inspectRelation(ctx, s.db, s.table, s.query, s.row)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (r *lookupReader[K, T]) Read(ctx context.Context, limit int, emit func(*map
 		r.loaded, r.next = false, r.now.Add(cmp.Or(r.source.opts.Every, time.Minute))
 	}
 	if r.now >= r.next && limit > 0 {
-		rows, err := r.source.load(ctx)
+		rows, err := r.source.loadRows(ctx)
 		if err != nil {
 			return source.Status{}, r.source.wrapError(err)
 		}

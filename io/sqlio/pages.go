@@ -23,9 +23,9 @@ type position struct {
 
 const positionVersion = 1
 
-func (p position) split(id string, size int64) source.Split {
+func (p position) toSplit(id string, size int64) source.Split {
 	p.Version = positionVersion
-	encoded, _ := json.Marshal(p) // checkValues has accepted the cursors; Open rejects an empty position
+	encoded, _ := json.Marshal(p) // checkCursorStorable has accepted the cursors; Open rejects an empty position
 	return source.Split{ID: id, Position: encoded, Size: size}
 }
 
@@ -105,7 +105,7 @@ func (r *pageReader[T]) fetchPage(ctx context.Context) error {
 		if err := rows.Scan(destinations...); err != nil {
 			return scanError(err)
 		}
-		if err := k.checkValues(at); err != nil {
+		if err := k.checkCursorStorable(at); err != nil {
 			return err
 		}
 		if len(r.rows) > 0 && at.equal(r.cursors[len(r.cursors)-len(at):]) {
@@ -121,7 +121,7 @@ func (r *pageReader[T]) fetchPage(ctx context.Context) error {
 }
 
 func (r *pageReader[T]) Position() source.Split {
-	return r.split(r.id, r.progress.Total-r.progress.Done)
+	return r.toSplit(r.id, r.progress.Total-r.progress.Done)
 }
 
 func (r *pageReader[T]) Watermark() model.Timestamp { return model.MinTimestamp }

@@ -82,7 +82,7 @@ func (s *pollSource[T]) Splits(context.Context, int) ([]source.Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	return []source.Split{position{}.split("rows", 0)}, nil
+	return []source.Split{position{}.toSplit("rows", 0)}, nil
 }
 
 func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {
@@ -97,15 +97,15 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 	}, nil
 }
 
-// A pollBound is the highest cursor that a poll has seen. All rows up to it are assumed to be committed one delay later.
+// A polledUpperBound is the highest cursor that a poll has seen. All rows up to it are assumed to be committed one delay later.
 // Because the delay is measured on the reader's clock alone, it works for columns of any type.
-type pollBound struct {
+type polledUpperBound struct {
 	poll    int // sequence number, from 1
 	highest cursor
 	at      model.Timestamp // a time after the poll; MaxTimestamp until the clock next advances
 }
 
-// A pollReader extends the range of a pageReader to each pollBound whose delay has passed.
+// A pollReader extends the range of a pageReader to each polledUpperBound whose delay has passed.
 type pollReader[T any] struct {
 	*pageReader[T]
 	every, delay  time.Duration
@@ -113,9 +113,9 @@ type pollReader[T any] struct {
 
 	polls         int
 	highest       cursor
-	pending       []pollBound // oldest first
-	reading, read pollBound   // the end of the current range, and of the last exhausted range
-	backlog       int         // sequence number of the poll made by MarkBacklog
+	pending       []polledUpperBound // oldest first
+	reading, read polledUpperBound   // the end of the current range, and of the last exhausted range
+	backlog       int                // sequence number of the poll made by MarkBacklog
 }
 
 // AdvanceProcessingTime implements [source.Clocked].
@@ -128,7 +128,7 @@ func (r *pollReader[T]) AdvanceProcessingTime(now model.Timestamp) {
 	r.now = now
 }
 
-// poll adds a pollBound, and adds the new rows to the lag.
+// poll adds a polledUpperBound, and adds the new rows to the lag.
 func (r *pollReader[T]) poll(ctx context.Context) error {
 	highest, err := r.keys.lastCursor(ctx, r.highest)
 	if err != nil {
@@ -142,7 +142,7 @@ func (r *pollReader[T]) poll(ctx context.Context) error {
 		r.highest, r.progress.Total = highest, r.progress.Total+n
 	}
 	r.polls++
-	m := pollBound{r.polls, r.highest, model.MaxTimestamp}
+	m := polledUpperBound{r.polls, r.highest, model.MaxTimestamp}
 	if r.delay < 0 {
 		m.at = r.now
 	}
@@ -150,7 +150,7 @@ func (r *pollReader[T]) poll(ctx context.Context) error {
 	return nil
 }
 
-// nextReadTime returns when the oldest pending pollBound may be read.
+// nextReadTime returns when the oldest pending polledUpperBound may be read.
 func (r *pollReader[T]) nextReadTime() model.Timestamp {
 	if len(r.pending) == 0 || r.pending[0].at == model.MaxTimestamp {
 		return model.MaxTimestamp

@@ -75,13 +75,13 @@ func (s *rangeSource[T]) Splits(ctx context.Context, hint int) ([]source.Split, 
 	if err != nil {
 		return nil, s.wrapError(err)
 	}
-	splits, err := keyRanges(ctx, k, int64(max(hint, 1)), int64(cmp.Or(s.pageRows, defaultPageRows)))
+	splits, err := splitIntoKeyRanges(ctx, k, int64(max(hint, 1)), int64(cmp.Or(s.pageRows, defaultPageRows)))
 	return splits, s.wrapError(err)
 }
 
-// keyRanges divides the rows into at most n ranges of at least minRows rows. Its bounds are quantiles, which suit
+// splitIntoKeyRanges divides the rows into at most n ranges of at least minRows rows. Its bounds are quantiles, which suit
 // every key type and distribution.
-func keyRanges(ctx context.Context, k *keysetPaginator, n, minRows int64) (splits []source.Split, err error) {
+func splitIntoKeyRanges(ctx context.Context, k *keysetPaginator, n, minRows int64) (splits []source.Split, err error) {
 	var left, nulls int64
 	query, _ := k.rangeQuery("COUNT(*), COUNT(CASE WHEN "+strings.Join(k.order, " IS NULL OR ")+" IS NULL THEN 1 END)", nil, nil)
 	if err := k.db.QueryRowContext(ctx, query).Scan(&left, &nulls); err != nil {
@@ -103,10 +103,10 @@ func keyRanges(ctx context.Context, k *keysetPaginator, n, minRows int64) (split
 		if through == nil { // rows were deleted since the count
 			break
 		}
-		splits = append(splits, position{After: after, Through: through}.split(strconv.Itoa(len(splits)), size))
+		splits = append(splits, position{After: after, Through: through}.toSplit(strconv.Itoa(len(splits)), size))
 		after = through
 	}
-	return append(splits, position{After: after, Through: end}.split(strconv.Itoa(len(splits)), left)), nil
+	return append(splits, position{After: after, Through: end}.toSplit(strconv.Itoa(len(splits)), left)), nil
 }
 
 func (s *rangeSource[T]) Open(ctx context.Context, split source.Split) (source.Reader[T], error) {

@@ -69,8 +69,8 @@ func checkSameTransaction(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// begin starts a transaction. The caller must call end after committing or rolling back.
-func (s *serverTraits) begin(ctx context.Context, db *sql.DB) (tx *sql.Tx, end func(), err error) {
+// beginTransaction starts a transaction. The caller must call end after committing or rolling back.
+func (s *serverTraits) beginTransaction(ctx context.Context, db *sql.DB) (tx *sql.Tx, end func(), err error) {
 	if !s.endsImplicitly {
 		tx, err = db.BeginTx(ctx, nil)
 		return tx, func() {}, err

@@ -56,8 +56,8 @@ func (d *database[T]) ensureTokenTable(ctx context.Context) error {
 	return err
 }
 
-// tokenTime returns the committed_at value of a batch: its commit time, commitInProgress, or "" if it has no token.
-func tokenTime(ctx context.Context, tx *sql.Tx, token string) (at string, err error) {
+// lookUpCommitTime returns the committed_at value of a batch: its commit time, commitInProgress, or "" if it has no token.
+func lookUpCommitTime(ctx context.Context, tx *sql.Tx, token string) (at string, err error) {
 	err = tx.QueryRowContext(ctx, "SELECT committed_at FROM millrace_commits WHERE token = '"+token+"'").Scan(&at)
 	if errors.Is(err, sql.ErrNoRows) {
 		return "", nil
@@ -70,7 +70,7 @@ func tokenTime(ctx context.Context, tx *sql.Tx, token string) (at string, err er
 
 // isCommitted reports whether a batch is committed. It returns a misuseError for a partially committed batch.
 func isCommitted(ctx context.Context, tx *sql.Tx, token string) (bool, error) {
-	at, err := tokenTime(ctx, tx, token)
+	at, err := lookUpCommitTime(ctx, tx, token)
 	if at == commitInProgress {
 		err = misuseError{fmt.Errorf(`an earlier attempt committed an unknown subset of the rows of this checkpoint, because the function that writes rows ended the transaction prematurely. In MySQL, CREATE, ALTER, DROP and TRUNCATE do that: remove them from the function. Then delete those rows, unless the function overwrites them, and run this statement to have all rows written again:
 DELETE FROM millrace_commits WHERE token = '%s'`, token)}
@@ -78,9 +78,9 @@ DELETE FROM millrace_commits WHERE token = '%s'`, token)}
 	return at != "", err
 }
 
-// insertToken records a batch as begun or committed. It fails if another process commits the same batch, because the
+// insertCommitToken records a batch as begun or committed. It fails if another process commits the same batch, because the
 // token is the primary key.
-func insertToken(ctx context.Context, tx *sql.Tx, name, token, at string) error {
+func insertCommitToken(ctx context.Context, tx *sql.Tx, name, token, at string) error {
 	if _, err := tx.ExecContext(ctx, "INSERT INTO millrace_commits (token, sink, committed_at) VALUES ('"+token+"', '"+name+"', '"+at+"')"); err != nil {
 		return fmt.Errorf("recording the commit in the table millrace_commits: %w", err)
 	}
@@ -93,11 +93,11 @@ func markCommitted(ctx context.Context, tx *sql.Tx, name, token string, now time
 	if _, err := tx.ExecContext(ctx, "DELETE FROM millrace_commits WHERE token = '"+token+"'"); err != nil {
 		return fmt.Errorf("recording the commit in the table millrace_commits: %w", err)
 	}
-	return insertToken(ctx, tx, name, token, formatSortableTime(now))
+	return insertCommitToken(ctx, tx, name, token, formatSortableTime(now))
 }
 
-// removeTokens deletes the sink's tokens that are older than before.
-func removeTokens(ctx context.Context, tx *sql.Tx, name string, before time.Time) error {
+// removeOldCommitTokens deletes the sink's tokens that are older than before.
+func removeOldCommitTokens(ctx context.Context, tx *sql.Tx, name string, before time.Time) error {
 	if _, err := tx.ExecContext(ctx, "DELETE FROM millrace_commits WHERE sink = '"+name+"' AND committed_at < '"+formatSortableTime(before)+"'"); err != nil {
 		return fmt.Errorf("removing old tokens from the table millrace_commits: %w", err)
 	}

@@ -73,7 +73,7 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 // tryTransaction writes the parts in one transaction. On error it has no effect, except that the outcome of a COMMIT may be
 // unknown. It clears *tidies if a token exists already, and otherwise may remove old tokens.
 func (d *database[T]) tryTransaction(ctx context.Context, parts []batchPart, tidies *bool) error {
-	tx, end, err := d.server.Load().begin(ctx, d.db)
+	tx, end, err := d.server.Load().beginTransaction(ctx, d.db)
 	if err != nil {
 		return fmt.Errorf("beginning a transaction: %w", err)
 	}
@@ -100,7 +100,7 @@ func (d *database[T]) tryTransaction(ctx context.Context, parts []batchPart, tid
 	now := time.Now()
 	tidy := *tidies && d.isCleanupDue(now)
 	if tidy {
-		if err := removeTokens(ctx, tx, d.name, now.Add(-tokenRetention)); err != nil {
+		if err := removeOldCommitTokens(ctx, tx, d.name, now.Add(-tokenRetention)); err != nil {
 			return err
 		}
 	}
@@ -124,7 +124,7 @@ func (d *database[T]) isCleanupDue(now time.Time) bool {
 // writePart inserts the token of a part as begun, passes the rows to the user's function, and marks the token as
 // committed.
 func (d *database[T]) writePart(ctx context.Context, tx *sql.Tx, p batchPart) error {
-	if err := insertToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
+	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {
 		return err
 	}
 	most := d.MaxRows
@@ -139,15 +139,15 @@ func (d *database[T]) writePart(ctx context.Context, tx *sql.Tx, p batchPart) er
 				return err
 			}
 		}
-		err := commitbuffer.Call("the function that writes rows", func() error { return d.apply(ctx, tx, rows) })
+		err := commitbuffer.CallWithRecover("the function that writes rows", func() error { return d.apply(ctx, tx, rows) })
 		if err == nil {
 			err = d.verifyTransaction(ctx, tx, p.token)
 		}
 		if err != nil {
-			return checkTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.first+from+1, p.first+from+len(some), p.batchRows, err))
+			return asMisuseIfTxDone(ctx, fmt.Errorf("writing rows %d to %d of %d: %w", p.first+from+1, p.first+from+len(some), p.batchRows, err))
 		}
 	}
-	return checkTxDone(ctx, markCommitted(ctx, tx, d.name, p.token, time.Now()))
+	return asMisuseIfTxDone(ctx, markCommitted(ctx, tx, d.name, p.token, time.Now()))
 }
 
 // verifyTransaction returns an error unless tx is still the transaction that inserted the token. The user's function
@@ -159,7 +159,7 @@ func (d *database[T]) verifyTransaction(ctx context.Context, tx *sql.Tx, token s
 		}
 		return nil
 	}
-	at, err := tokenTime(ctx, tx, token)
+	at, err := lookUpCommitTime(ctx, tx, token)
 	if err == nil && at != commitInProgress {
 		err = misuseError{errors.New("the database rolled back the transaction, but the function that writes rows continued; it must return every error. Rows that it wrote afterwards may be in the table: remove them before the next start")}
 	}
@@ -172,9 +172,9 @@ type misuseError struct{ error }
 // Permanent implements [model.PermanentError].
 func (misuseError) Permanent() bool { return true }
 
-// checkTxDone turns err into a misuseError if the user's function ended the transaction, because a retry could duplicate
+// asMisuseIfTxDone turns err into a misuseError if the user's function ended the transaction, because a retry could duplicate
 // rows.
-func checkTxDone(ctx context.Context, err error) error {
+func asMisuseIfTxDone(ctx context.Context, err error) error {
 	if errors.Is(err, sql.ErrTxDone) && ctx.Err() == nil {
 		return misuseError{errors.New("the function that writes rows committed or rolled back the transaction; it must not call Commit or Rollback; return an error to roll the rows back")}
 	}

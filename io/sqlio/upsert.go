@@ -81,7 +81,7 @@ type upsertPlan struct {
 func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch) error) (err error) {
 	plan := u.plan.Load()
 	if plan == nil {
-		plan, err = u.prepare(ctx, tx)
+		plan, err = u.buildPlan(ctx, tx)
 	}
 	if err == nil {
 		b := &upsertBatch{upsertPlan: plan, tx: tx, params: statementArgs{dialect: plan.dialect}, keys: map[string]bool{}}
@@ -97,7 +97,7 @@ func (u *upserter) apply(ctx context.Context, tx *sql.Tx, add func(*upsertBatch)
 	return nil
 }
 
-func (u *upserter) prepare(ctx context.Context, tx *sql.Tx) (*upsertPlan, error) {
+func (u *upserter) buildPlan(ctx context.Context, tx *sql.Tx) (*upsertPlan, error) {
 	if u.table == "" || len(u.key) == 0 {
 		return nil, misuseError{errors.New("the table or key is missing; pass the table's name and the columns of its primary key")}
 	}
@@ -195,7 +195,7 @@ type upsertBatch struct {
 	keys   map[string]bool // keys of the buffered rows
 }
 
-func (b *upsertBatch) value(row any, field int) any {
+func (b *upsertBatch) fieldValue(row any, field int) any {
 	v := reflect.ValueOf(row).Elem().FieldByIndex(b.fields[field].index)
 	if valuer, ok := v.Addr().Interface().(driver.Valuer); ok {
 		return valuer
@@ -207,9 +207,9 @@ func (b *upsertBatch) value(row any, field int) any {
 func (b *upsertBatch) keyOf(row any) (string, error) {
 	var text []byte
 	for _, i := range b.key {
-		v, err := driver.DefaultParameterConverter.ConvertValue(b.value(row, i))
+		v, err := driver.DefaultParameterConverter.ConvertValue(b.fieldValue(row, i))
 		if err != nil { // the driver may support the type
-			v = b.value(row, i)
+			v = b.fieldValue(row, i)
 		}
 		switch t := v.(type) {
 		case nil:
@@ -233,7 +233,7 @@ func (b *upsertBatch) upsert(ctx context.Context, row any) error {
 	}
 	placeholders := make([]string, len(b.fields))
 	for i := range b.fields {
-		placeholders[i] = b.params.bind(b.value(row, i))
+		placeholders[i] = b.params.bind(b.fieldValue(row, i))
 	}
 	b.keys[key], b.tuples = true, append(b.tuples, "("+strings.Join(placeholders, ", ")+")")
 	return nil
@@ -258,7 +258,7 @@ func (b *upsertBatch) delete(ctx context.Context, row any) error {
 	p := statementArgs{dialect: b.dialect}
 	var conditions []string
 	for _, i := range b.key {
-		conditions = append(conditions, b.mapped[i]+" = "+p.bind(b.value(row, i)))
+		conditions = append(conditions, b.mapped[i]+" = "+p.bind(b.fieldValue(row, i)))
 	}
 	_, err := b.tx.ExecContext(ctx, "DELETE FROM "+b.from+" WHERE "+strings.Join(conditions, " AND "), p.args...)
 	return err

@@ -70,7 +70,7 @@ func withEventTimes[T any](src *filesource.Source[T], o Options, line func(T) st
 		return filesource.WithEventTimes(src, func(v T) model.Timestamp { return withInferredYear(o.EventTime(line(v)), o.LastDay) }, o.OutOfOrderness)
 	case o.EventTime != nil:
 		src.Files.DatesByFile = true
-		src.Files.Check = func(ctx context.Context, files []filesource.File) error { return o.checkYears(ctx, files) }
+		src.Files.Check = func(ctx context.Context, files []filesource.File) error { return o.checkEventTimesHaveYear(ctx, files) }
 		return filesource.WithEventTimes(src, func(v T) model.Timestamp { return o.EventTime(line(v)) }, o.OutOfOrderness)
 	case o.OutOfOrderness != 0:
 		src.Files.Err = errors.New("OutOfOrderness is set and EventTime is not; set EventTime, too")

@@ -64,7 +64,7 @@ func Write(c model.PCollection[string], path string, opts WriteOptions, more ...
 // With ChangeColumn, the sink accepts retractions, from tables and from windows with Retracting panes.
 // [github.com/millrace/millrace/io/csvio.Sink] describes how to reconstruct the table from the files.
 func Sink(path string, opts WriteOptions) sink.Sink[string] {
-	return filesink.New(fileSpec(path, opts), func() filesink.Encoder[string] { return appendLine })
+	return filesink.New(outputFileSpec(path, opts), func() filesink.Encoder[string] { return appendLine })
 }
 
 // WriteBy writes one line per element, partitioned into directories by day, customer or another key, as [SinkBy]
@@ -84,15 +84,15 @@ func SinkBy[T any](path string, by folders.By[T], line func(T) string, opts Writ
 		text := line(*v)
 		return appendLine(dst, &text)
 	}
-	s := filesink.New(fileSpec(path, opts), func() filesink.Encoder[T] { return encode })
+	s := filesink.New(outputFileSpec(path, opts), func() filesink.Encoder[T] { return encode })
 	if line == nil {
 		s.Files.Err = errors.New("the line function is nil")
 	}
 	return s.By(by)
 }
 
-// fileSpec describes the output files.
-func fileSpec(path string, opts WriteOptions) *filesink.Files {
+// outputFileSpec describes the output files.
+func outputFileSpec(path string, opts WriteOptions) *filesink.Files {
 	s := &filesink.Files{Name: "textio", Path: path, Options: opts.sinkOptions()}
 	if opts.ChangeColumn {
 		s.Format = "changes"

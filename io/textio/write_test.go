@@ -437,7 +437,7 @@ func TestWriteReadRoundTrip(t *testing.T) {
 	d := t.TempDir()
 	line := rapid.OneOf(rapid.StringMatching(`[ -~]{0,20}`), rapid.StringMatching(`é{0,300}`))
 	runs := 0
-	readtest.SlowCheck(t, func(rt *rapid.T) {
+	readtest.CheckWithFewerCases(t, func(rt *rapid.T) {
 		runs++
 		opts := textio.WriteOptions{
 			Suffix:      rapid.SampledFrom([]string{"", ".txt", ".gz", ".zst"}).Draw(rt, "suffix"),

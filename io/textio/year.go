@@ -17,9 +17,9 @@ func withInferredYear(t model.Timestamp, lastDay time.Time) model.Timestamp {
 	return model.TimestampOf(filesource.WithYear(t.Time().UTC(), lastDay))
 }
 
-// checkYears returns an error if the first event time in the files has no year. One sample suffices, because the
+// checkEventTimesHaveYear returns an error if the first event time in the files has no year. One sample suffices, because the
 // same function produces all event times.
-func (o Options) checkYears(ctx context.Context, files []filesource.File) error {
+func (o Options) checkEventTimesHaveYear(ctx context.Context, files []filesource.File) error {
 	const someFiles = 10
 	for _, f := range files[:min(len(files), someFiles)] {
 		if t := o.firstEventTime(ctx, f); t != model.NoTimestamp {
@@ -34,7 +34,7 @@ func (o Options) checkYears(ctx context.Context, files []filesource.File) error 
 func (o Options) firstEventTime(ctx context.Context, f filesource.File) (t model.Timestamp) {
 	const someLines = 100
 	t = model.NoTimestamp
-	in, err := filesource.Peek(ctx, f, o.textOptions(), cmp.Or(o.MaxLineBytes, filesource.DefaultMaxLineBytes))
+	in, err := filesource.OpenFirstLines(ctx, f, o.textOptions(), cmp.Or(o.MaxLineBytes, filesource.DefaultMaxLineBytes))
 	if err != nil {
 		return t
 	}

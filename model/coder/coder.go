@@ -46,7 +46,7 @@ func coderOf[T any](m codecMode) (*Coder[T], error) {
 	if known, ok := coders.Load(r); ok {
 		return known.(*Coder[T]), nil
 	}
-	u, err := untypedOf(r.typ, m)
+	u, err := cachedUntypedCoder(r.typ, m)
 	if err != nil {
 		return nil, err
 	}

@@ -112,12 +112,12 @@ func withArticle(typ string) string {
 // all differences are fields added, removed, renamed or moved, and numbers widened,
 // [Coder.From] returns a decoder that reads it.
 func Compare(stored, current *Schema) []Difference {
-	c := schemaComparison{seen: map[comparedPair]bool{}}
-	c.compare("", rootOf(stored), rootOf(current))
+	c := schemaComparison{seen: map[comparedNodePair]bool{}}
+	c.compare("", schemaRoot(stored), schemaRoot(current))
 	return c.found
 }
 
-func rootOf(s *Schema) *schemaNode {
+func schemaRoot(s *Schema) *schemaNode {
 	if s == nil || s.root == nil {
 		return &schemaNode{}
 	}
@@ -126,7 +126,7 @@ func rootOf(s *Schema) *schemaNode {
 
 // equalTypes reports whether two types are equal, including their tags.
 func equalTypes(a, b *schemaNode) bool {
-	c := schemaComparison{seen: map[comparedPair]bool{}}
+	c := schemaComparison{seen: map[comparedNodePair]bool{}}
 	c.compare("", a, b)
 	return len(c.found) == 0 && !c.retagged
 }
@@ -134,26 +134,26 @@ func equalTypes(a, b *schemaNode) bool {
 // SameEncoding reports whether the current coder can read the stored data without migration, because the schemas
 // differ at most in fields renamed in place.
 func SameEncoding(stored, current *Schema) bool {
-	return len(withoutRenamed(Compare(stored, current))) == 0
+	return len(withoutRenamedFields(Compare(stored, current))) == 0
 }
 
 // CompareKeys is [Compare] for keys, whose encoding must not change. It returns a [*MigrationError] for any
 // difference other than a renamed field.
 func CompareKeys(stored, current *Schema) ([]Difference, error) {
 	changes := Compare(stored, current)
-	if bad := withoutRenamed(changes); len(bad) > 0 {
+	if bad := withoutRenamedFields(changes); len(bad) > 0 {
 		return changes, &MigrationError{Key: true, Refused: bad}
 	}
 	return changes, nil
 }
 
-func withoutRenamed(changes []Difference) []Difference {
+func withoutRenamedFields(changes []Difference) []Difference {
 	return slices.DeleteFunc(slices.Clone(changes), func(d Difference) bool { return d.Kind == FieldRenamed })
 }
 
 // compareStrictly is Compare, but structs without a common field count as different types.
 func compareStrictly(stored, current *schemaNode) []Difference {
-	c := schemaComparison{seen: map[comparedPair]bool{}, disjointStructsDiffer: true}
+	c := schemaComparison{seen: map[comparedNodePair]bool{}, disjointStructsDiffer: true}
 	c.compare("", stored, current)
 	return c.found
 }
@@ -161,7 +161,7 @@ func compareStrictly(stored, current *schemaNode) []Difference {
 // A schemaComparison walks two schemas in parallel. It skips a pair of types that it has already visited, whose
 // differences are already listed.
 type schemaComparison struct {
-	seen  map[comparedPair]bool
+	seen  map[comparedNodePair]bool
 	inKey bool // inside a map key
 	// disjointStructsDiffer makes structs without a common field count as different types.
 	disjointStructsDiffer bool
@@ -173,13 +173,13 @@ type schemaComparison struct {
 	renameHints map[string]string
 }
 
-type comparedPair struct {
+type comparedNodePair struct {
 	stored, current *schemaNode
 	inKey           bool
 }
 
 func (c *schemaComparison) compare(path string, stored, current *schemaNode) {
-	if pair := (comparedPair{stored, current, c.inKey}); stored.isComposite() {
+	if pair := (comparedNodePair{stored, current, c.inKey}); stored.isComposite() {
 		if c.seen[pair] {
 			return
 		}
@@ -218,7 +218,7 @@ func (c *schemaComparison) compareFields(path string, stored, current *schemaNod
 	}
 	last := -1
 	for at, f := range current.fields {
-		place, i := joinPath(path, f.name), from[at]
+		place, i := joinFieldPath(path, f.name), from[at]
 		if i < 0 {
 			c.found = append(c.found, Difference{Path: place, Kind: FieldAdded, Current: shortTypeName(f.node)})
 			continue
@@ -236,7 +236,7 @@ func (c *schemaComparison) compareFields(path string, stored, current *schemaNod
 	}
 	for i, f := range stored.fields {
 		if !f.dropped && !slices.Contains(from, i) {
-			c.found = append(c.found, Difference{Path: joinPath(path, f.name), Kind: FieldRemoved, Stored: shortTypeName(f.node)})
+			c.found = append(c.found, Difference{Path: joinFieldPath(path, f.name), Kind: FieldRemoved, Stored: shortTypeName(f.node)})
 		}
 	}
 }

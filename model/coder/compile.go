@@ -127,7 +127,7 @@ func (b *codecBuilder) compileByKind(c *codec, t reflect.Type, m codecMode, path
 // contains such a link, which enforces the depth limit.
 func recursiveCodec(c *codec, t reflect.Type) *codec {
 	if c.node.label == "" {
-		c.node.label = cleanLabel(typename.Of(t))
+		c.node.label = sanitizeTypeLabel(typename.Of(t))
 	}
 	return &codec{
 		node: c.node,

@@ -20,23 +20,23 @@ type structField struct {
 
 // compileStruct compiles a struct. It inlines the fields of nested structs, whose encoding is the same concatenation.
 func (b *codecBuilder) compileStruct(c *codec, t reflect.Type, m codecMode, path string) {
-	c.node.kind, c.node.label = kindStruct, cleanLabel(typename.Of(t))
+	c.node.kind, c.node.label = kindStruct, sanitizeTypeLabel(typename.Of(t))
 	least := uint64(0)
 	for i := range t.NumField() {
 		f := t.Field(i)
 		if f.Name == "_" {
 			if lock := elementType(f.Type); isLock(lock) {
-				b.rejectType(joinPath(path, "_"), lockReason(lock))
+				b.rejectType(joinFieldPath(path, "_"), unsupportedLockReason(lock))
 			}
 			continue
 		}
-		inner := b.compile(f.Type, m, joinPath(path, f.Name))
-		was := b.formerNames(f, c.node.fields, joinPath(path, f.Name))
+		inner := b.compile(f.Type, m, joinFieldPath(path, f.Name))
+		was := b.formerNames(f, c.node.fields, joinFieldPath(path, f.Name))
 		least += uint64(inner.minSize)
 		c.node.fields = append(c.node.fields, nodeField{name: f.Name, node: inner.node, formerNames: was})
 		if inner.inlinable {
 			for _, g := range inner.fields {
-				g.name, g.offset = joinPath(f.Name, g.name), f.Offset+g.offset
+				g.name, g.offset = joinFieldPath(f.Name, g.name), f.Offset+g.offset
 				c.fields = append(c.fields, g)
 			}
 			continue
@@ -101,7 +101,7 @@ func (b *codecBuilder) compileArray(c *codec, t reflect.Type, m codecMode, path 
 	case n == 0 || elem.minSize == 0:
 		c.enc, c.dec = encodeNothing, decodeNothing
 	case uint64(n) > maxArrayBytes/uint64(elem.minSize):
-		b.rejectType(path, arrayReason(t))
+		b.rejectType(path, oversizedArrayReason(t))
 	case isByte(elem):
 		c.minSize, c.enc, c.dec = n, encodeRaw(n), decodeRaw(n)
 	default:
@@ -171,7 +171,7 @@ func (b *codecBuilder) compileSlice(c *codec, t reflect.Type, m codecMode, path 
 	size := t.Elem().Size()
 	if elem.minSize == 0 && size > 0 {
 		// Without this check, one byte of input could cause an arbitrarily large allocation.
-		b.rejectType(path+"[]", paddingReason(t.Elem()))
+		b.rejectType(path+"[]", emptyEncodingReason(t.Elem()))
 	}
 	c.node.kind, c.node.elem = kindSlice, elem.node
 	c.enc, c.dec = encodeSlice(elem, size), decodeSlice(elem, t, false)

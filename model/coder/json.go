@@ -30,7 +30,7 @@ func (s *Schema) AppendJSON(dst, src []byte) (out, rest []byte, err error) {
 		return dst, nil, errors.New("coder: the schema is empty")
 	}
 	w := jsonWriter{out: dst, src: src}
-	if err := w.value(s.root, 0); err != nil {
+	if err := w.writeValue(s.root, 0); err != nil {
 		return dst, nil, fmt.Errorf("coder: decoding by schema: %w", err)
 	}
 	return w.out, w.src, nil
@@ -45,9 +45,9 @@ type jsonWriter struct {
 // maxEmptyJSON limits the zero-size elements of a value, which do take space as JSON.
 const maxEmptyJSON = 1 << 24
 
-func (w *jsonWriter) text(s string) { w.out = append(w.out, s...) }
+func (w *jsonWriter) writeRaw(s string) { w.out = append(w.out, s...) }
 
-func (w *jsonWriter) take(n int) (b []byte, err error) {
+func (w *jsonWriter) readBytes(n int) (b []byte, err error) {
 	if n > len(w.src) {
 		return nil, errTruncated
 	}
@@ -55,7 +55,7 @@ func (w *jsonWriter) take(n int) (b []byte, err error) {
 	return b, nil
 }
 
-func (w *jsonWriter) value(n *schemaNode, depth int) (err error) {
+func (w *jsonWriter) writeValue(n *schemaNode, depth int) (err error) {
 	if depth >= maxDepth {
 		return errTooDeep
 	}
@@ -73,61 +73,61 @@ func (w *jsonWriter) value(n *schemaNode, depth int) (err error) {
 		u, w.src, err = uvarint(w.src)
 		w.out = strconv.AppendUint(w.out, u, 10)
 	case kindFloat32:
-		return w.float(32)
+		return w.writeFloat(32)
 	case kindFloat64:
-		return w.float(64)
+		return w.writeFloat(64)
 	case kindComplex64:
-		return w.list(2, func() error { return w.float(32) })
+		return w.writeList(2, func() error { return w.writeFloat(32) })
 	case kindComplex128:
-		return w.list(2, func() error { return w.float(64) })
+		return w.writeList(2, func() error { return w.writeFloat(64) })
 	case kindTime:
 		var t time.Time
 		w.src, err = decodeTime(w.src, unsafe.Pointer(&t), 0)
 		w.out = append(t.AppendFormat(append(w.out, '"'), time.RFC3339Nano), '"')
 	case kindString, kindBinary:
 		var size int
-		if size, w.src, err = readSize(w.src); err == nil {
-			err = w.bytes(n, size)
+		if size, w.src, err = readCheckedLength(w.src); err == nil {
+			err = w.writeBytes(n, size)
 		}
 	case kindPointer:
 		var set bool
 		if set, w.src, err = readBool(w.src); set {
-			return w.value(n.elem, depth+1)
+			return w.writeValue(n.elem, depth+1)
 		}
-		w.text("null")
+		w.writeRaw("null")
 	case kindArray:
 		if n.elem.kind == kindUint8 {
-			return w.bytes(n, n.length)
+			return w.writeBytes(n, n.length)
 		}
-		return w.list(n.length, func() error { return w.value(n.elem, depth+1) })
+		return w.writeList(n.length, func() error { return w.writeValue(n.elem, depth+1) })
 	case kindStruct:
-		return w.fields(n, depth)
+		return w.writeFields(n, depth)
 	default:
-		return w.nilable(n, depth)
+		return w.writeNilable(n, depth)
 	}
 	return err
 }
 
-// nilable writes a value whose encoding starts with its length plus one.
-func (w *jsonWriter) nilable(n *schemaNode, depth int) (err error) {
+// writeNilable writes a value whose encoding starts with its length plus one.
+func (w *jsonWriter) writeNilable(n *schemaNode, depth int) (err error) {
 	var size int
 	size, w.src, err = readNilableLen(w.src, 0)
 	switch {
 	case err != nil:
 		return err
 	case size < 0:
-		w.text("null")
+		w.writeRaw("null")
 		return nil
 	case n.kind == kindSlice:
-		return w.list(size, func() error { return w.value(n.elem, depth+1) })
+		return w.writeList(size, func() error { return w.writeValue(n.elem, depth+1) })
 	case n.kind == kindMap:
-		return w.entries(n, size, depth)
+		return w.writeMapEntries(n, size, depth)
 	}
-	return w.bytes(n, size)
+	return w.writeBytes(n, size)
 }
 
-func (w *jsonWriter) float(bits int) error {
-	b, err := w.take(bits / 8)
+func (w *jsonWriter) writeFloat(bits int) error {
+	b, err := w.readBytes(bits / 8)
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (w *jsonWriter) float(bits int) error {
 	}
 	switch abs := math.Abs(f); {
 	case math.IsNaN(f) || math.IsInf(f, 0):
-		w.text(`"` + strconv.FormatFloat(f, 'g', -1, bits) + `"`)
+		w.writeRaw(`"` + strconv.FormatFloat(f, 'g', -1, bits) + `"`)
 	case abs >= 1e-6 && abs < 1e21:
 		w.out = strconv.AppendFloat(w.out, f, 'f', -1, bits)
 	default:
@@ -146,24 +146,24 @@ func (w *jsonWriter) float(bits int) error {
 	return nil
 }
 
-func (w *jsonWriter) bytes(n *schemaNode, size int) error {
-	b, err := w.take(size)
+func (w *jsonWriter) writeBytes(n *schemaNode, size int) error {
+	b, err := w.readBytes(size)
 	if n.kind == kindString && utf8.Valid(b) {
 		w.out = appendJSONString(w.out, string(b))
 		return err
 	}
-	if w.text("{"); n.name != "" {
+	if w.writeRaw("{"); n.name != "" {
 		w.out = append(appendJSONString(append(w.out, `"opaque":`...), n.name), ',')
 	}
 	w.out = append(base64.StdEncoding.AppendEncode(append(w.out, `"base64":"`...), b), `"}`...)
 	return err
 }
 
-func (w *jsonWriter) list(size int, element func() error) error {
-	w.text("[")
+func (w *jsonWriter) writeList(size int, element func() error) error {
+	w.writeRaw("[")
 	for i := range size {
 		if i > 0 {
-			w.text(",")
+			w.writeRaw(",")
 		}
 		before := len(w.src)
 		if err := element(); err != nil {
@@ -175,43 +175,43 @@ func (w *jsonWriter) list(size int, element func() error) error {
 			}
 		}
 	}
-	w.text("]")
+	w.writeRaw("]")
 	return nil
 }
 
-func (w *jsonWriter) fields(n *schemaNode, depth int) error {
-	w.text("{")
+func (w *jsonWriter) writeFields(n *schemaNode, depth int) error {
+	w.writeRaw("{")
 	for i, f := range n.fields {
 		if i > 0 {
-			w.text(",")
+			w.writeRaw(",")
 		}
 		w.out = append(appendJSONString(w.out, f.name), ':')
-		if err := w.value(f.node, depth+1); err != nil {
+		if err := w.writeValue(f.node, depth+1); err != nil {
 			return wrapWithField(f.name, err)
 		}
 	}
-	w.text("}")
+	w.writeRaw("}")
 	return nil
 }
 
-// entries writes a map as a list of entries, and then rewrites it as an object if all keys are JSON strings.
-func (w *jsonWriter) entries(n *schemaNode, size, depth int) error {
+// writeMapEntries writes a map as a list of entries, and then rewrites it as an object if all keys are JSON strings.
+func (w *jsonWriter) writeMapEntries(n *schemaNode, size, depth int) error {
 	const beforeKey, beforeValue = `{"key":`, `,"value":`
 	start, object := len(w.out), n.key.kind == kindString
 	var bounds [][3]int // of each entry: start of the key, end of the key, end of the value
-	err := w.list(size, func() error {
-		w.text(beforeKey)
+	err := w.writeList(size, func() error {
+		w.writeRaw(beforeKey)
 		key := len(w.out)
-		if err := w.value(n.key, depth+1); err != nil {
+		if err := w.writeValue(n.key, depth+1); err != nil {
 			return err
 		}
 		end := len(w.out)
-		w.text(beforeValue)
-		err := w.value(n.elem, depth+1)
+		w.writeRaw(beforeValue)
+		err := w.writeValue(n.elem, depth+1)
 		if object = object && w.out[key] == '"'; object {
 			bounds = append(bounds, [3]int{key - start, end - start, len(w.out) - start})
 		}
-		w.text("}")
+		w.writeRaw("}")
 		return err
 	})
 	if err != nil || !object {
@@ -221,11 +221,11 @@ func (w *jsonWriter) entries(n *schemaNode, size, depth int) error {
 	w.out = append(w.out[:start], '{')
 	for i, b := range bounds {
 		if i > 0 {
-			w.text(",")
+			w.writeRaw(",")
 		}
 		w.out = append(append(append(w.out, list[b[0]:b[1]]...), ':'), list[b[1]+len(beforeValue):b[2]]...)
 	}
-	w.text("}")
+	w.writeRaw("}")
 	return nil
 }
 

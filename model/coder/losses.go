@@ -13,8 +13,8 @@ type Loss struct {
 
 // Losses lists the fields that are lost when values of the stored schema are read with the current one.
 func Losses(stored, current *Schema) []Loss {
-	c := schemaComparison{seen: map[comparedPair]bool{}, renameHints: map[string]string{}}
-	c.compare("", rootOf(stored), rootOf(current))
+	c := schemaComparison{seen: map[comparedNodePair]bool{}, renameHints: map[string]string{}}
+	c.compare("", schemaRoot(stored), schemaRoot(current))
 	var lost []Loss
 	for _, d := range c.found {
 		if d.Kind != FieldAdded && d.Kind != FieldRemoved {
@@ -37,7 +37,7 @@ func (c *schemaComparison) guessRenames(path string, stored, current *schemaNode
 		for i, f := range current.fields {
 			for j, g := range stored.fields {
 				if from[i] < 0 && (anywhere || i == j) && !slices.Contains(from, j) && checkMigratable(compareStrictly(g.node, f.node)) == nil {
-					from[i], c.renameHints[joinPath(path, f.name)] = j, g.name
+					from[i], c.renameHints[joinFieldPath(path, f.name)] = j, g.name
 				}
 			}
 		}

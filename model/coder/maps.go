@@ -108,16 +108,16 @@ func (e *encodedMapEntries) reset() {
 // typedMaps holds specialized codecs for the most common map types.
 var typedMaps = func() map[reflect.Type]mapCodecFactory {
 	all := map[reflect.Type]mapCodecFactory{}
-	registerKey[string](all)
-	registerKey[int](all)
-	registerKey[int64](all)
-	registerKey[uint64](all)
+	registerMapCodecsForKey[string](all)
+	registerMapCodecsForKey[int](all)
+	registerMapCodecsForKey[int64](all)
+	registerMapCodecsForKey[uint64](all)
 	return all
 }()
 
 type mapCodecFactory func(*mapCodec) (encodeFunc, decodeFunc)
 
-func registerKey[K comparable](all map[reflect.Type]mapCodecFactory) {
+func registerMapCodecsForKey[K comparable](all map[reflect.Type]mapCodecFactory) {
 	all[reflect.TypeFor[map[K]string]()] = typedMapFuncs[K, string]
 	all[reflect.TypeFor[map[K]bool]()] = typedMapFuncs[K, bool]
 	all[reflect.TypeFor[map[K]int]()] = typedMapFuncs[K, int]
@@ -127,13 +127,13 @@ func registerKey[K comparable](all map[reflect.Type]mapCodecFactory) {
 	all[reflect.TypeFor[map[K]struct{}]()] = typedMapFuncs[K, struct{}]
 }
 
-type typedScratch[K comparable, V any] struct {
+type typedMapScratch[K comparable, V any] struct {
 	encodedMapEntries
 	key   K
 	value V
 }
 
-func (s *typedScratch[K, V]) release(m *mapCodec) {
+func (s *typedMapScratch[K, V]) release(m *mapCodec) {
 	var (
 		key   K
 		value V
@@ -144,7 +144,7 @@ func (s *typedScratch[K, V]) release(m *mapCodec) {
 }
 
 func typedMapFuncs[K comparable, V any](m *mapCodec) (encodeFunc, decodeFunc) {
-	m.scratch.New = func() any { return new(typedScratch[K, V]) }
+	m.scratch.New = func() any { return new(typedMapScratch[K, V]) }
 	enc := func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		mp := *(*map[K]V)(p)
 		if mp == nil {
@@ -154,7 +154,7 @@ func typedMapFuncs[K comparable, V any](m *mapCodec) (encodeFunc, decodeFunc) {
 		if len(mp) == 0 {
 			return dst, nil
 		}
-		s := m.scratch.Get().(*typedScratch[K, V])
+		s := m.scratch.Get().(*typedMapScratch[K, V])
 		defer s.release(m)
 		for s.key, s.value = range mp {
 			if err := s.add(m, unsafe.Pointer(&s.key), unsafe.Pointer(&s.value), depth); err != nil {
@@ -174,7 +174,7 @@ func typedMapFuncs[K comparable, V any](m *mapCodec) (encodeFunc, decodeFunc) {
 		}
 		mp := make(map[K]V, hint)
 		*(*map[K]V)(p) = mp
-		s := m.scratch.Get().(*typedScratch[K, V])
+		s := m.scratch.Get().(*typedMapScratch[K, V])
 		defer s.release(m)
 		for range n {
 			if src, err = m.decodeEntry(src, unsafe.Pointer(&s.key), unsafe.Pointer(&s.value), depth); err != nil {
@@ -190,13 +190,13 @@ func typedMapFuncs[K comparable, V any](m *mapCodec) (encodeFunc, decodeFunc) {
 	return enc, dec
 }
 
-type reflectedScratch struct {
+type reflectMapScratch struct {
 	encodedMapEntries
 	iter       reflect.MapIter
 	key, value reflect.Value
 }
 
-func (s *reflectedScratch) release(m *mapCodec) {
+func (s *reflectMapScratch) release(m *mapCodec) {
 	s.reset()
 	s.iter.Reset(reflect.Value{})
 	s.key.SetZero()
@@ -206,7 +206,7 @@ func (s *reflectedScratch) release(m *mapCodec) {
 
 func reflectMapFuncs(m *mapCodec, t reflect.Type) (encodeFunc, decodeFunc) {
 	m.scratch.New = func() any {
-		return &reflectedScratch{key: reflect.New(t.Key()).Elem(), value: reflect.New(t.Elem()).Elem()}
+		return &reflectMapScratch{key: reflect.New(t.Key()).Elem(), value: reflect.New(t.Elem()).Elem()}
 	}
 	enc := func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		mp := reflect.NewAt(t, p).Elem()
@@ -217,7 +217,7 @@ func reflectMapFuncs(m *mapCodec, t reflect.Type) (encodeFunc, decodeFunc) {
 		if mp.Len() == 0 {
 			return dst, nil
 		}
-		s := m.scratch.Get().(*reflectedScratch)
+		s := m.scratch.Get().(*reflectMapScratch)
 		defer s.release(m)
 		for s.iter.Reset(mp); s.iter.Next(); {
 			s.key.SetIterKey(&s.iter)
@@ -239,7 +239,7 @@ func reflectMapFuncs(m *mapCodec, t reflect.Type) (encodeFunc, decodeFunc) {
 		}
 		mp := reflect.MakeMapWithSize(t, hint)
 		*(*unsafe.Pointer)(p) = mp.UnsafePointer()
-		s := m.scratch.Get().(*reflectedScratch)
+		s := m.scratch.Get().(*reflectMapScratch)
 		defer s.release(m)
 		for range n {
 			if m.clear {

@@ -90,7 +90,7 @@ func marshalBinary(dst []byte, v any) (out []byte, err error) {
 
 func decodeBinary(t reflect.Type) decodeFunc {
 	return func(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
-		n, src, err := readSize(src)
+		n, src, err := readCheckedLength(src)
 		if err != nil {
 			return nil, err
 		}
@@ -110,18 +110,18 @@ func unmarshalBinary(src []byte, v any) (err error) {
 
 // compileProtoMessage compiles a pointer to a protobuf message.
 func (b *codecBuilder) compileProtoMessage(c *codec, t reflect.Type, path string) {
-	name, err := messageName(t)
+	name, err := protoMessageName(t)
 	if err != nil {
-		b.rejectType(path, dynamicReason(t))
+		b.rejectType(path, dynamicProtoReason(t))
 		return
 	}
 	c.node.kind, c.node.name = kindProto, name
-	c.minSize, c.enc, c.dec = 1, encodeMessage(t.Elem()), decodeMessage(t.Elem())
+	c.minSize, c.enc, c.dec = 1, encodeProtoMessage(t.Elem()), decodeProtoMessage(t.Elem())
 }
 
-// messageName returns the name in a message's descriptor. A message whose fields are known
+// protoMessageName returns the name in a message's descriptor. A message whose fields are known
 // only at run time has none.
-func messageName(t reflect.Type) (name string, err error) {
+func protoMessageName(t reflect.Type) (name string, err error) {
 	defer wrapUserError("ProtoReflect", &err)
 	d := reflect.New(t.Elem()).Interface().(proto.Message).ProtoReflect().Descriptor()
 	if d == nil {
@@ -130,7 +130,7 @@ func messageName(t reflect.Type) (name string, err error) {
 	return string(d.FullName()), nil
 }
 
-func encodeMessage(t reflect.Type) encodeFunc {
+func encodeProtoMessage(t reflect.Type) encodeFunc {
 	return func(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		q := *(*unsafe.Pointer)(p)
 		start := len(dst)
@@ -138,7 +138,7 @@ func encodeMessage(t reflect.Type) encodeFunc {
 		if q == nil {
 			return dst, nil
 		}
-		dst, err := marshalMessage(dst, reflect.NewAt(t, q).Interface())
+		dst, err := marshalProtoMessage(dst, reflect.NewAt(t, q).Interface())
 		if err != nil {
 			return nil, err
 		}
@@ -146,12 +146,12 @@ func encodeMessage(t reflect.Type) encodeFunc {
 	}
 }
 
-func marshalMessage(dst []byte, v any) (out []byte, err error) {
+func marshalProtoMessage(dst []byte, v any) (out []byte, err error) {
 	defer wrapUserError("protobuf", &err)
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, v.(proto.Message))
 }
 
-func decodeMessage(t reflect.Type) decodeFunc {
+func decodeProtoMessage(t reflect.Type) decodeFunc {
 	return func(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		n, src, err := readNilableLen(src, 1)
 		if err != nil {
@@ -162,7 +162,7 @@ func decodeMessage(t reflect.Type) decodeFunc {
 			return src, nil
 		}
 		v := reflect.New(t)
-		if err := unmarshalMessage(src[:n:n], v.Interface()); err != nil {
+		if err := unmarshalProtoMessage(src[:n:n], v.Interface()); err != nil {
 			return nil, err
 		}
 		*(*unsafe.Pointer)(p) = v.UnsafePointer()
@@ -170,7 +170,7 @@ func decodeMessage(t reflect.Type) decodeFunc {
 	}
 }
 
-func unmarshalMessage(src []byte, v any) (err error) {
+func unmarshalProtoMessage(src []byte, v any) (err error) {
 	defer wrapUserError("protobuf", &err)
 	return proto.Unmarshal(src, v.(proto.Message))
 }

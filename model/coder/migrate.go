@@ -87,13 +87,13 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 	if len(later) > 0 {
 		last = later[len(later)-1]
 	}
-	if err := checkMigratable(compareStrictly(rootOf(last), c.node)); err != nil {
+	if err := checkMigratable(compareStrictly(schemaRoot(last), c.node)); err != nil {
 		return nil, changes, err
 	}
 	if err := checkMigratable(changes); err != nil {
 		return nil, changes, err
 	}
-	b := migrator{decoders: map[migration]*decodeFunc{}, skips: map[*schemaNode]*skipFunc{}, minSizes: map[*schemaNode]int{}}
+	b := migrator{decoders: map[migrationTypePair]*decodeFunc{}, skips: map[*schemaNode]*skipFunc{}, minSizes: map[*schemaNode]int{}}
 	dec := b.decoderFor(from.root, r.typ, r.mode, "")
 	if b.rejected != nil {
 		return nil, changes, &MigrationError{Refused: b.rejected}
@@ -104,10 +104,10 @@ func compileMigration(stored *Schema, later []*Schema, r codecRequest) (decodeFu
 // pruneSchema returns stored with the later schemas applied: fields that any of them lacks are marked as dropped, so
 // that their bytes are skipped, and the others get their latest names.
 func pruneSchema(stored *Schema, later []*Schema) *Schema {
-	n := rootOf(stored)
+	n := schemaRoot(stored)
 	for _, l := range later {
 		p := schemaPruner{pruned: map[[2]*schemaNode]*schemaNode{}}
-		n = p.prune(n, rootOf(l))
+		n = p.prune(n, schemaRoot(l))
 	}
 	return &Schema{root: n}
 }

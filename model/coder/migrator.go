@@ -10,8 +10,8 @@ import (
 	"github.com/millrace/millrace/internal/util/typename"
 )
 
-// A migration pairs a type in the stored schema with the Go type that it is read into.
-type migration struct {
+// A migrationTypePair pairs a type in the stored schema with the Go type that it is read into.
+type migrationTypePair struct {
 	stored *schemaNode
 	into   codecRequest
 }
@@ -22,7 +22,7 @@ type skipFunc func(src []byte, depth int) ([]byte, error)
 // A migrator compiles decoders for stored schemas whose differences are all migratable. Its decoders expect zeroed
 // memory, and do not touch fields that are not stored.
 type migrator struct {
-	decoders map[migration]*decodeFunc // a nil function is still being compiled
+	decoders map[migrationTypePair]*decodeFunc // a nil function is still being compiled
 	skips    map[*schemaNode]*skipFunc
 	minSizes map[*schemaNode]int
 	rejected []Difference
@@ -37,7 +37,7 @@ func (b *migrator) decoderFor(stored *schemaNode, t reflect.Type, m codecMode, p
 	if SameEncoding(&Schema{root: stored}, &Schema{root: c.node}) && !hasDroppedField(stored, map[*schemaNode]bool{}) {
 		return c.dec
 	}
-	key := migration{stored, codecRequest{t, m}}
+	key := migrationTypePair{stored, codecRequest{t, m}}
 	if known, ok := b.decoders[key]; ok {
 		return recursiveDecoder(known)
 	}
@@ -91,7 +91,7 @@ func (b *migrator) structDecoder(stored, current *schemaNode, t reflect.Type, m 
 			continue
 		}
 		into, _ := t.FieldByName(current.fields[to].name) // t's own fields hide those of structs that it embeds
-		steps = append(steps, step{name: into.Name, offset: into.Offset, read: b.decoderFor(f.node, into.Type, m, joinPath(path, into.Name))})
+		steps = append(steps, step{name: into.Name, offset: into.Offset, read: b.decoderFor(f.node, into.Type, m, joinFieldPath(path, into.Name))})
 	}
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		var err error
@@ -199,18 +199,18 @@ func hasDroppedField(n *schemaNode, seen map[*schemaNode]bool) bool {
 func wideningDecoder(stored typeKind, into reflect.Kind) decodeFunc {
 	switch numericKinds[stored].family {
 	case kindInt8:
-		return signedWideningDecoder(numericKinds[stored].bits, integerStore(into))
+		return signedWideningDecoder(numericKinds[stored].bits, integerSetter(into))
 	case kindUint8:
-		return unsignedWideningDecoder(numericKinds[stored].bits, integerStore(into))
+		return unsignedWideningDecoder(numericKinds[stored].bits, integerSetter(into))
 	case kindFloat32:
-		return decode32as64
+		return decodeFloat32As64
 	default:
-		return decodePair(decode32as64, 8)
+		return decodeComplex(decodeFloat32As64, 8)
 	}
 }
 
-// integerStore returns a function that stores an integer in a variable of the given kind.
-func integerStore(into reflect.Kind) func(p unsafe.Pointer, bits uint64) {
+// integerSetter returns a function that stores an integer in a variable of the given kind.
+func integerSetter(into reflect.Kind) func(p unsafe.Pointer, bits uint64) {
 	switch into {
 	case reflect.Int16, reflect.Uint16:
 		return func(p unsafe.Pointer, bits uint64) { *(*uint16)(p) = uint16(bits) }
@@ -255,7 +255,7 @@ func unsignedWideningDecoder(bits int, store func(unsafe.Pointer, uint64)) decod
 
 // byteWideningDecoder returns a decoder that widens one element of a byte array.
 func byteWideningDecoder(into reflect.Kind) decodeFunc {
-	store := integerStore(into)
+	store := integerSetter(into)
 	return func(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 		if len(src) == 0 {
 			return nil, errTruncated
@@ -265,7 +265,7 @@ func byteWideningDecoder(into reflect.Kind) decodeFunc {
 	}
 }
 
-func decode32as64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
+func decodeFloat32As64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if len(src) < 4 {
 		return nil, errTruncated
 	}

@@ -34,13 +34,13 @@ func scalarCodec(k reflect.Kind) codec {
 	case reflect.Uint64:
 		return newScalarCodec(kindUint64, 1, encodeUint[uint64], decodeUint[uint64])
 	case reflect.Float32:
-		return newScalarCodec(kindFloat32, 4, encode32, decode32)
+		return newScalarCodec(kindFloat32, 4, encodeFloat32, decodeFloat32)
 	case reflect.Float64:
-		return newScalarCodec(kindFloat64, 8, encode64, decode64)
+		return newScalarCodec(kindFloat64, 8, encodeFloat64, decodeFloat64)
 	case reflect.Complex64:
-		return newScalarCodec(kindComplex64, 8, encodePair(encode32, 4), decodePair(decode32, 4))
+		return newScalarCodec(kindComplex64, 8, encodeComplex(encodeFloat32, 4), decodeComplex(decodeFloat32, 4))
 	case reflect.Complex128:
-		return newScalarCodec(kindComplex128, 16, encodePair(encode64, 8), decodePair(decode64, 8))
+		return newScalarCodec(kindComplex128, 16, encodeComplex(encodeFloat64, 8), decodeComplex(decodeFloat64, 8))
 	case reflect.String:
 		return newScalarCodec(kindString, 1, encodeString, decodeString)
 	default:
@@ -113,11 +113,11 @@ func decodeUint[U uint | uint8 | uint16 | uint32 | uint64](src []byte, p unsafe.
 
 // Floats are encoded as their bits, which preserves NaN payloads and signed zeros.
 
-func encode32(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
+func encodeFloat32(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	return binary.LittleEndian.AppendUint32(dst, *(*uint32)(p)), nil
 }
 
-func decode32(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
+func decodeFloat32(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if len(src) < 4 {
 		return nil, errTruncated
 	}
@@ -125,11 +125,11 @@ func decode32(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	return src[4:], nil
 }
 
-func encode64(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
+func encodeFloat64(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	return binary.LittleEndian.AppendUint64(dst, *(*uint64)(p)), nil
 }
 
-func decode64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
+func decodeFloat64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	if len(src) < 8 {
 		return nil, errTruncated
 	}
@@ -137,15 +137,15 @@ func decode64(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 	return src[8:], nil
 }
 
-// encodePair encodes a complex number as its two parts.
-func encodePair(part encodeFunc, size uintptr) encodeFunc {
+// encodeComplex encodes a complex number as its two parts.
+func encodeComplex(part encodeFunc, size uintptr) encodeFunc {
 	return func(dst []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		dst, _ = part(dst, p, depth)
 		return part(dst, unsafe.Add(p, size), depth)
 	}
 }
 
-func decodePair(part decodeFunc, size uintptr) decodeFunc {
+func decodeComplex(part decodeFunc, size uintptr) decodeFunc {
 	return func(src []byte, p unsafe.Pointer, depth int) ([]byte, error) {
 		src, err := part(src, p, depth)
 		if err != nil {
@@ -161,7 +161,7 @@ func encodeString(dst []byte, p unsafe.Pointer, _ int) ([]byte, error) {
 }
 
 func decodeString(src []byte, p unsafe.Pointer, _ int) ([]byte, error) {
-	n, rest, err := readSize(src)
+	n, rest, err := readCheckedLength(src)
 	if err != nil {
 		return nil, err
 	}

@@ -130,9 +130,9 @@ func nodeText(n *schemaNode, mention func(*schemaNode) string) string {
 	}
 }
 
-// cleanLabel sanitizes a type name into one token of the schema grammar. Type arguments may contain arbitrary text,
+// sanitizeTypeLabel sanitizes a type name into one token of the schema grammar. Type arguments may contain arbitrary text,
 // such as struct tags.
-func cleanLabel(label string) string {
+func sanitizeTypeLabel(label string) string {
 	depth, balanced := 0, true
 	clean := strings.Map(func(r rune) rune {
 		switch {
@@ -226,7 +226,7 @@ func (r *schemaReader) attachFormerNames(name string) error {
 	fields := r.nodes[name].fields
 	for _, f := range list.fields {
 		i := slices.IndexFunc(fields, func(g nodeField) bool { return g.name == f.name })
-		was, ok := parseNames(f.node.name)
+		was, ok := parseFieldNames(f.node.name)
 		if i < 0 || !ok {
 			return fmt.Errorf("type %q has no field %q with the former name %q", name, f.name, f.node.name)
 		}
@@ -263,7 +263,7 @@ func (r *schemaReader) parseDefinition(line string) (*schemaNode, error) {
 }
 
 func (r *schemaReader) defineType(name string) (*schemaNode, error) {
-	if name == "" || cleanLabel(name) != name {
+	if name == "" || sanitizeTypeLabel(name) != name {
 		return nil, fmt.Errorf("invalid type name %q", name)
 	}
 	n := r.namedType(name)
@@ -362,7 +362,7 @@ func (r *schemaReader) parseLeafType(word, rest string) (*schemaNode, string, er
 		n.name, err = strconv.Unquote(quoted)
 		return n, strings.TrimPrefix(rest, " ")[len(quoted):], err
 	}
-	if word == "" || cleanLabel(word) != word {
+	if word == "" || sanitizeTypeLabel(word) != word {
 		return nil, "", fmt.Errorf("invalid type %q", word)
 	}
 	return r.namedType(word), rest, nil

@@ -29,7 +29,7 @@ func (b *migrator) skipByKind(n *schemaNode) skipFunc {
 		return skipRaw(b.minSize(n))
 	case kindString, kindBinary:
 		return func(src []byte, _ int) ([]byte, error) {
-			size, rest, err := readSize(src)
+			size, rest, err := readCheckedLength(src)
 			if err != nil {
 				return nil, err
 			}
@@ -55,7 +55,7 @@ func (b *migrator) skipByKind(n *schemaNode) skipFunc {
 			return elem(rest, depth)
 		}
 	case kindSlice:
-		return skipCounted(b.minSize(n.elem), b.skipFuncFor(n.elem))
+		return skipCountPrefixed(b.minSize(n.elem), b.skipFuncFor(n.elem))
 	case kindArray:
 		switch {
 		case n.length == 0 || b.minSize(n.elem) == 0:
@@ -66,7 +66,7 @@ func (b *migrator) skipByKind(n *schemaNode) skipFunc {
 		return skipRepeated(n.length, b.skipFuncFor(n.elem))
 	case kindMap:
 		key, value := b.skipFuncFor(n.key), b.skipFuncFor(n.elem)
-		return skipCounted(clampToInt(uint64(b.minSize(n.key))+uint64(b.minSize(n.elem))), func(src []byte, depth int) ([]byte, error) {
+		return skipCountPrefixed(clampToInt(uint64(b.minSize(n.key))+uint64(b.minSize(n.elem))), func(src []byte, depth int) ([]byte, error) {
 			src, err := key(src, depth)
 			if err != nil {
 				return nil, err
@@ -118,8 +118,8 @@ func skipRepeated(n int, elem skipFunc) skipFunc {
 	}
 }
 
-// skipCounted skips a count followed by that many elements, each of the given minimum size.
-func skipCounted(minSize int, elem skipFunc) skipFunc {
+// skipCountPrefixed skips a count followed by that many elements, each of the given minimum size.
+func skipCountPrefixed(minSize int, elem skipFunc) skipFunc {
 	return func(src []byte, depth int) ([]byte, error) {
 		n, src, err := readNilableLen(src, minSize)
 		if err != nil || n < 0 || minSize == 0 {

@@ -67,7 +67,7 @@ func checkSupported(t reflect.Type, m codecMode) (r unsupportedReason, bad bool)
 		return unsupportedReason{}, false
 	case !t.Comparable():
 		return checkStructural(t, m)
-	case holdsAddress(t):
+	case comparesByAddress(t):
 		return unsupportedReason{
 			fmt.Sprintf("marshals the value it points to (%s), while == compares the address", typename.Of(t)),
 			"use its string or numeric form",
@@ -88,14 +88,14 @@ func checkValueType(t reflect.Type) (unsupportedReason, bool) {
 	name := typename.Of(t)
 	switch {
 	case isLock(t):
-		return lockReason(t), true
+		return unsupportedLockReason(t), true
 	case t == builderType:
 		return unsupportedReason{"must not be copied (strings.Builder)", "store its String()"}, true
 	case t == locationType:
 		return unsupportedReason{"is a location (time.Location)", "store its name, or a time.Time, which keeps the offset"}, true
 	case t == seedType:
 		return unsupportedReason{"is a process-specific seed (maphash.Seed)", "use a hash that is stable across processes, such as that of package hash/fnv"}, true
-	case isHandle(t):
+	case isUniqueHandle(t):
 		return unsupportedReason{fmt.Sprintf("is an address in this process (%s)", name), "store its Value()"}, true
 	case t.Kind() == reflect.Struct && isProtoMessage(t):
 		return unsupportedReason{fmt.Sprintf("is a protobuf message (%s) by value", name), "use *" + name}, true
@@ -149,19 +149,19 @@ func checkKeyType(t reflect.Type, m codecMode) (unsupportedReason, bool) {
 	return unsupportedReason{}, false
 }
 
-func lockReason(t reflect.Type) unsupportedReason {
+func unsupportedLockReason(t reflect.Type) unsupportedReason {
 	return unsupportedReason{fmt.Sprintf("must not be copied (%s)", typename.Of(t)), "remove locks and atomics from stored types"}
 }
 
-func arrayReason(t reflect.Type) unsupportedReason {
+func oversizedArrayReason(t reflect.Type) unsupportedReason {
 	return unsupportedReason{fmt.Sprintf("is an array (%s) that encodes to more than 2 GiB", typename.Of(t)), "use a slice"}
 }
 
-func paddingReason(t reflect.Type) unsupportedReason {
+func emptyEncodingReason(t reflect.Type) unsupportedReason {
 	return unsupportedReason{fmt.Sprintf("takes memory but encodes to nothing (%s)", typename.Of(t)), "store only the length of the slice"}
 }
 
-func dynamicReason(t reflect.Type) unsupportedReason {
+func dynamicProtoReason(t reflect.Type) unsupportedReason {
 	return unsupportedReason{
 		fmt.Sprintf("is a protobuf message (%s) whose fields are known only at run time", typename.Of(t)),
 		"use a generated message, or its bytes with a description",
@@ -184,23 +184,23 @@ func isLock(t reflect.Type) bool {
 		reflect.PointerTo(t).Implements(lockerType) && !mayInheritMethods(t, lockerType)
 }
 
-// isHandle reports whether t is a unique.Handle: a pointer by structure, yet one
+// isUniqueHandle reports whether t is a unique.Handle: a pointer by structure, yet one
 // that == compares as its value would.
-func isHandle(t reflect.Type) bool {
+func isUniqueHandle(t reflect.Type) bool {
 	return t.PkgPath() == "unique" && strings.HasPrefix(t.Name(), "Handle[")
 }
 
-// holdsAddress reports whether == on t compares an address. Like ==, it ignores fields named _. It does not inspect
+// comparesByAddress reports whether == on t compares an address. Like ==, it ignores fields named _. It does not inspect
 // interface values.
-func holdsAddress(t reflect.Type) bool {
+func comparesByAddress(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Chan, reflect.Func, reflect.UnsafePointer:
 		return true
 	case reflect.Array:
-		return holdsAddress(t.Elem())
+		return comparesByAddress(t.Elem())
 	case reflect.Struct:
 		for i := range t.NumField() {
-			if f := t.Field(i); f.Name != "_" && !isHandle(f.Type) && holdsAddress(f.Type) {
+			if f := t.Field(i); f.Name != "_" && !isUniqueHandle(f.Type) && comparesByAddress(f.Type) {
 				return true
 			}
 		}

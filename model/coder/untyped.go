@@ -24,15 +24,15 @@ type Untyped struct {
 }
 
 // ForType is [For] for a type that is known only at run time.
-func ForType(t reflect.Type) (*Untyped, error) { return untypedOf(t, asValue) }
+func ForType(t reflect.Type) (*Untyped, error) { return cachedUntypedCoder(t, asValue) }
 
 // ForKeyType is [ForKey] for a type that is known only at run time.
-func ForKeyType(t reflect.Type) (*Untyped, error) { return untypedOf(t, asKey) }
+func ForKeyType(t reflect.Type) (*Untyped, error) { return cachedUntypedCoder(t, asKey) }
 
 // untyped caches Untyped coders by request.
 var untyped sync.Map
 
-func untypedOf(t reflect.Type, m codecMode) (*Untyped, error) {
+func cachedUntypedCoder(t reflect.Type, m codecMode) (*Untyped, error) {
 	r := codecRequest{t, m}
 	if known, ok := untyped.Load(r); ok {
 		return known.(*Untyped), nil
@@ -62,18 +62,18 @@ func (u *Untyped) Type() reflect.Type { return u.typ }
 func (u *Untyped) Schema() *Schema { return u.schema }
 
 // Append is [Coder.Append].
-func (u *Untyped) Append(dst []byte, v any) ([]byte, error) { return u.append(dst, u.pointer(v)) }
+func (u *Untyped) Append(dst []byte, v any) ([]byte, error) { return u.append(dst, u.pointerOf(v)) }
 
 // Decode is [Coder.Decode].
 func (u *Untyped) Decode(src []byte, v any) (rest []byte, err error) {
-	return u.decode(src, u.pointer(v))
+	return u.decode(src, u.pointerOf(v))
 }
 
 // Hash is [Coder.Hash].
-func (u *Untyped) Hash(v any) uint64 { return u.hash(u.pointer(v)) }
+func (u *Untyped) Hash(v any) uint64 { return u.hash(u.pointerOf(v)) }
 
-// pointer returns the pointer in v.
-func (u *Untyped) pointer(v any) unsafe.Pointer {
+// pointerOf returns the pointer in v.
+func (u *Untyped) pointerOf(v any) unsafe.Pointer {
 	p := reflect.ValueOf(v)
 	if !p.IsValid() || p.Type() != u.ptr {
 		panic(fmt.Sprintf("coder: got a %T, want a %v", v, u.ptr))
@@ -92,13 +92,13 @@ func (u *Untyped) append(dst []byte, p unsafe.Pointer) ([]byte, error) {
 func (u *Untyped) decode(src []byte, p unsafe.Pointer) (rest []byte, err error) {
 	rest, err = u.codec.dec(src, p, 0)
 	if err != nil {
-		u.zero(p)
+		u.setZero(p)
 		return nil, fmt.Errorf("coder: decoding %s: %w", u.name, err)
 	}
 	return rest, nil
 }
 
-func (u *Untyped) zero(p unsafe.Pointer) { reflect.NewAt(u.typ, p).Elem().SetZero() }
+func (u *Untyped) setZero(p unsafe.Pointer) { reflect.NewAt(u.typ, p).Elem().SetZero() }
 
 // hash hashes the key at p, which escapes to the heap.
 func (u *Untyped) hash(p unsafe.Pointer) uint64 {
@@ -150,7 +150,7 @@ func hashScalar(kind reflect.Kind, p unsafe.Pointer) (uint64, bool) {
 	return 0, false
 }
 
-func hash64(p unsafe.Pointer) uint64 { return splitmix.Hash(*(*uint64)(p)) }
+func hashUint64(p unsafe.Pointer) uint64 { return splitmix.Hash(*(*uint64)(p)) }
 
 // constantHash is not inlined, because Go would copy the closure into each instantiation of its caller.
 //
@@ -176,7 +176,7 @@ func HashOf[K any]() (func(*K) uint64, error) {
 	case u.typ.Size() == 0: // all keys are equal
 		hash = constantHash(u.hash(unsafe.Pointer(new(K))))
 	case u.typ.Size() == 8 && (k == reflect.Int64 || k == reflect.Uint64 || k == reflect.Int || k == reflect.Uint):
-		hash = hash64
+		hash = hashUint64
 	case k == reflect.String:
 		hash = hashString
 	}
@@ -209,13 +209,13 @@ func (m *UntypedMigration) Changes() []Difference { return m.changes }
 
 // Decode is [Coder.Decode] for stored values.
 func (m *UntypedMigration) Decode(src []byte, v any) (rest []byte, err error) {
-	return m.decode(src, m.target.pointer(v))
+	return m.decode(src, m.target.pointerOf(v))
 }
 
 func (m *UntypedMigration) decode(src []byte, p unsafe.Pointer) (rest []byte, err error) {
-	m.target.zero(p)
+	m.target.setZero(p)
 	if rest, err = m.dec(src, p, 0); err != nil {
-		m.target.zero(p)
+		m.target.setZero(p)
 		return nil, fmt.Errorf("coder: decoding %s from its stored schema: %w", m.target.name, err)
 	}
 	return rest, nil

@@ -101,8 +101,8 @@ func gatherVarintBits(w, ends uint64) uint64 {
 func zigzag(i int64) uint64   { return uint64(i)<<1 ^ uint64(i>>63) }
 func unzigzag(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
 
-// readSize reads a length and checks it against the remaining input.
-func readSize(src []byte) (n int, rest []byte, err error) {
+// readCheckedLength reads a length and checks it against the remaining input.
+func readCheckedLength(src []byte) (n int, rest []byte, err error) {
 	u, rest, err := uvarint(src)
 	if err != nil {
 		return 0, nil, err
@@ -179,14 +179,14 @@ func wrapWithField(step string, err error) error {
 	if len(e.path) > maxErrorPathLen {
 		e.path = "…"
 	}
-	e.path = joinPath(step, e.path)
+	e.path = joinFieldPath(step, e.path)
 	return e
 }
 
 func wrapWithIndex(i int, err error) error { return wrapWithField("["+strconv.Itoa(i)+"]", err) }
 
-// joinPath joins path components as Go would write them: A.B, A[], [].B.
-func joinPath(a, b string) string {
+// joinFieldPath joins path components as Go would write them: A.B, A[], [].B.
+func joinFieldPath(a, b string) string {
 	if a == "" || b == "" || strings.HasPrefix(b, "[") {
 		return a + b
 	}

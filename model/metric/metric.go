@@ -22,7 +22,7 @@ type Counter struct{ m *usermetric.Metric }
 
 // NewCounter declares a counter. All declarations of a name in p share one value.
 func NewCounter(p *model.Pipeline, name string) Counter {
-	return Counter{declare(p, usermetric.New(name, usermetric.Counter, nil))}
+	return Counter{declareMetric(p, usermetric.New(name, usermetric.Counter, nil))}
 }
 
 // Inc adds 1.
@@ -41,7 +41,7 @@ type Gauge struct{ m *usermetric.Metric }
 
 // NewGauge declares a gauge. All declarations of a name in p share one value.
 func NewGauge(p *model.Pipeline, name string) Gauge {
-	return Gauge{declare(p, usermetric.New(name, usermetric.Gauge, nil))}
+	return Gauge{declareMetric(p, usermetric.New(name, usermetric.Gauge, nil))}
 }
 
 // Set replaces the value.
@@ -61,7 +61,7 @@ const maxBounds = 100
 // NewHistogram declares a histogram with a bucket for each of 1 to 100 increasing, inclusive upper bounds, and one for
 // larger values. All declarations of a name in p share one histogram.
 func NewHistogram(p *model.Pipeline, name string, bounds ...int64) Histogram {
-	return Histogram{declare(p, usermetric.New(name, usermetric.Histogram, bounds))}
+	return Histogram{declareMetric(p, usermetric.New(name, usermetric.Histogram, bounds))}
 }
 
 // Observe adds a value.
@@ -71,9 +71,9 @@ func (h Histogram) Observe(v int64) {
 	h.m.Counts[i].Add(1)
 }
 
-// declare adds m to p and returns it, unless p already has that metric.
-func declare(p *model.Pipeline, m *usermetric.Metric) *usermetric.Metric {
-	err := validate(m)
+// declareMetric adds m to p and returns it, unless p already has that metric.
+func declareMetric(p *model.Pipeline, m *usermetric.Metric) *usermetric.Metric {
+	err := validateMetric(m)
 	for _, other := range p.Metrics() {
 		switch {
 		case other.Name != m.Name:
@@ -93,7 +93,7 @@ func declare(p *model.Pipeline, m *usermetric.Metric) *usermetric.Metric {
 	return m
 }
 
-func validate(m *usermetric.Metric) error {
+func validateMetric(m *usermetric.Metric) error {
 	if m.Name == "" {
 		return errors.New(`the name is empty; give the metric a name such as "malformed_orders"`)
 	}

@@ -36,8 +36,8 @@ type watermarkEstimator struct {
 	hasEventTimes     bool            // some element had an event time of its own
 
 	seen   timestats.Range // range of event times seen by this reader
-	part   timestats.Part
-	delays timestats.Delays // element delays observed since the last read
+	part   timestats.InputPart
+	delays timestats.DelayHistogram // element delays observed since the last read
 
 	firstTimeSearch
 }
@@ -50,8 +50,8 @@ type untypedReader interface {
 	Close() error
 }
 
-// resume initializes e from the position of a split of s, and sets e.begun to the wrapped source's split.
-func (e *watermarkEstimator) resume(s *eventTimeConfig, split *Split) error {
+// restoreFromSplit initializes e from the position of a split of s, and sets e.begun to the wrapped source's split.
+func (e *watermarkEstimator) restoreFromSplit(s *eventTimeConfig, split *Split) error {
 	if err := s.Validate(); err != nil {
 		return err
 	}
@@ -63,8 +63,8 @@ func (e *watermarkEstimator) resume(s *eventTimeConfig, split *Split) error {
 	*e = watermarkEstimator{
 		basis: w.basis, delay: w.delay, maxAhead: w.maxAhead, clockLag: w.clockLag,
 		latest: latest, hasEventTimes: timed, maxTime: model.MaxTimestamp, clock: model.MinTimestamp,
-		seen:            timestats.Empty(),
-		delays:          timestats.Delays{Allowed: model.Timestamp(w.delay.Microseconds())},
+		seen:            timestats.EmptyRange(),
+		delays:          timestats.DelayHistogram{Allowed: model.Timestamp(w.delay.Microseconds())},
 		firstTimeSearch: firstTimeSearch{source: s, initialSplit: *split},
 	}
 	if w.atEnd { // no element can be late
@@ -75,13 +75,13 @@ func (e *watermarkEstimator) resume(s *eventTimeConfig, split *Split) error {
 }
 
 // attachReader binds e to the wrapped reader and its source. It reports whether e needs processing time.
-func (e *watermarkEstimator) attachReader(r untypedReader, s searchableSource) (needsClock bool) {
+func (e *watermarkEstimator) attachReader(r untypedReader, s firstTimeScanner) (needsClock bool) {
 	e.reader = r
 	e.splitter, _ = As[Splitter](r)
-	if p, ok := As[interface{ Part() timestats.Part }](r); ok && !e.source.watermarks.atEnd {
+	if p, ok := As[interface{ Part() timestats.InputPart }](r); ok && !e.source.watermarks.atEnd {
 		e.part = p.Part()
 	}
-	if again, ok := As[repeatableSource](e.source.inner); ok && again.Repeats() {
+	if again, ok := As[reopenableSource](e.source.inner); ok && again.Repeats() {
 		e.scanner = s
 	}
 	if needsClock = e.basis == processingTime || e.maxAhead > 0 || e.clockLag > 0; needsClock {
@@ -91,8 +91,8 @@ func (e *watermarkEstimator) attachReader(r untypedReader, s searchableSource) (
 	return needsClock
 }
 
-// observe records an element's event time and returns its timestamp.
-func (e *watermarkEstimator) observe(t model.Timestamp) model.Timestamp {
+// observeEventTime records an element's event time and returns its timestamp.
+func (e *watermarkEstimator) observeEventTime(t model.Timestamp) model.Timestamp {
 	e.hasEventTimes = true
 	e.seen.Add(min(t, model.MaxTimestamp))
 	e.delays.Add(e.seen.Latest - t)
@@ -105,11 +105,11 @@ func (e *watermarkEstimator) observe(t model.Timestamp) model.Timestamp {
 	return t
 }
 
-// observeAll assigns the timestamps of a batch. The first event time must be known, if it is needed.
-func (e *watermarkEstimator) observeAll(times []model.Timestamp) {
+// observeBatch assigns the timestamps of a batch. The first event time must be known, if it is needed.
+func (e *watermarkEstimator) observeBatch(times []model.Timestamp) {
 	for i, t := range times {
 		if t > model.MinTimestamp {
-			times[i] = e.observe(t)
+			times[i] = e.observeEventTime(t)
 		} else {
 			times[i] = e.defaultTimestamp(e.watermark())
 		}
@@ -159,7 +159,7 @@ func (e *watermarkEstimator) advanceIdleWatermark() {
 // followClockInterval is how often advanceIdleWatermark advances the watermark.
 const followClockInterval = 200 * time.Millisecond
 
-func (e *watermarkEstimator) advance(now model.Timestamp) {
+func (e *watermarkEstimator) advanceProcessingTime(now model.Timestamp) {
 	if e.clocked != nil {
 		e.clocked.AdvanceProcessingTime(now)
 	}
@@ -187,7 +187,7 @@ func (e *watermarkEstimator) advance(now model.Timestamp) {
 // slightly different moments. A larger lead means that the clock was set back.
 const clockSkewTolerance = time.Second
 
-func (e *watermarkEstimator) setAhead(offset time.Duration) {
+func (e *watermarkEstimator) setClockSkew(offset time.Duration) {
 	e.clockSkew = offset
 	if c, ok := As[Corrected](e.clocked); ok {
 		c.SetAhead(offset)

@@ -127,7 +127,7 @@ func wrapNewSplits(inner []Split, err error) ([]Split, error) {
 func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error) {
 	clocked := new(clockedReader[T])
 	r, e, at := &clocked.eventTimeReader, &clocked.estimate, s.at
-	err := e.resume(&s.eventTimeConfig, &split)
+	err := e.restoreFromSplit(&s.eventTimeConfig, &split)
 	if err == nil {
 		r.inner, err = s.src.Open(ctx, e.initialSplit)
 	}
@@ -141,18 +141,18 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 		}
 		held = nil
 	}
-	gate := stamping.From(ctx)
+	gate := stamping.GateFromContext(ctx)
 	r.at, r.gate = at, gate
 	r.filler, e.isFiller = r.inner.(Filler[T])
 	r.stamp = func(v *T, t model.Timestamp) {
 		if at != nil {
 			var admitted bool
-			if t, admitted = stamping.Call(gate, at, v); !admitted {
+			if t, admitted = stamping.CallEventTimeFunc(gate, at, v); !admitted {
 				return
 			}
 		}
 		if t > model.MinTimestamp {
-			if t = e.observe(t); e.awaitingFirstTime {
+			if t = e.observeEventTime(t); e.awaitingFirstTime {
 				e.flushIfTimeKnown()
 			}
 		} else if e.shouldBuffer() {
@@ -174,7 +174,7 @@ func (s *eventTime[T]) Open(ctx context.Context, split Split) (Reader[T], error)
 
 // An eventTimeReader assigns timestamps to the elements of the wrapped reader.
 type eventTimeReader[T any] struct {
-	estimatorMethods
+	eventTimeReaderBase
 	inner Reader[T]
 	stamp func(*T, model.Timestamp) // receives the elements of inner
 	emit  func(*T, model.Timestamp) // callback of the Read in progress
@@ -208,14 +208,14 @@ func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []mo
 		read := vs[:n]
 		n = 0
 		for i := range read {
-			if t, admitted := stamping.Call(r.gate, r.at, &read[i]); admitted {
+			if t, admitted := stamping.CallEventTimeFunc(r.gate, r.at, &read[i]); admitted {
 				vs[n], times[n] = read[i], t
 				n++
 			}
 		}
 	}
 	r.estimate.ctx = ctx
-	r.estimate.observeAll(times[:n])
+	r.estimate.observeBatch(times[:n])
 	status, err = r.estimate.afterRead(status, err)
 	return n, status, err
 }
@@ -224,35 +224,37 @@ func (r *eventTimeReader[T]) FillWrapped(ctx context.Context, vs []T, times []mo
 type clockedReader[T any] struct{ eventTimeReader[T] }
 
 // AdvanceProcessingTime implements [Clocked].
-func (r *clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) { r.estimate.advance(now) }
+func (r *clockedReader[T]) AdvanceProcessingTime(now model.Timestamp) {
+	r.estimate.advanceProcessingTime(now)
+}
 
 // SetAhead implements [Corrected]. It records how far processing time is ahead of the wall clock.
-func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimate.setAhead(by) }
+func (r *clockedReader[T]) SetAhead(by time.Duration) { r.estimate.setClockSkew(by) }
 
-// An estimatorMethods provides the non-generic methods of an eventTimeReader.
-type estimatorMethods struct{ estimate watermarkEstimator }
+// An eventTimeReaderBase provides the non-generic methods of an eventTimeReader.
+type eventTimeReaderBase struct{ estimate watermarkEstimator }
 
 // Unwrap lets [As] find the optional interfaces of the wrapped reader.
-func (r *estimatorMethods) Unwrap() any { return r.estimate.reader }
+func (r *eventTimeReaderBase) Unwrap() any { return r.estimate.reader }
 
 // Fills reports whether the wrapped reader is a [Filler] and timestamps can be assigned immediately, without its
 // watermark.
-func (r *estimatorMethods) Fills() bool {
+func (r *eventTimeReaderBase) Fills() bool {
 	e := &r.estimate
 	return e.isFiller && !e.awaitingFirstTime && e.basis != readerWatermarks
 }
 
-func (r *estimatorMethods) Watermark() model.Timestamp {
+func (r *eventTimeReaderBase) Watermark() model.Timestamp {
 	if r.estimate.source.watermarks.atEnd {
 		return model.MinTimestamp
 	}
 	return r.estimate.watermark()
 }
 
-func (r *estimatorMethods) Close() error       { return r.estimate.reader.Close() }
-func (r *estimatorMethods) Progress() Progress { return r.estimate.reader.Progress() }
+func (r *eventTimeReaderBase) Close() error       { return r.estimate.reader.Close() }
+func (r *eventTimeReaderBase) Progress() Progress { return r.estimate.reader.Progress() }
 
-func (r *estimatorMethods) Position() Split {
+func (r *eventTimeReaderBase) Position() Split {
 	e := &r.estimate
 	e.watermark() // brings latest up to date
 	if e.bufferedCount > 0 {
@@ -262,7 +264,7 @@ func (r *estimatorMethods) Position() Split {
 }
 
 // TrySplit implements [Splitter]. The residual inherits the watermark of the whole split.
-func (r *estimatorMethods) TrySplit(fraction float64) (Split, bool, error) {
+func (r *eventTimeReaderBase) TrySplit(fraction float64) (Split, bool, error) {
 	e := &r.estimate
 	if e.splitter == nil || e.bufferedCount > 0 {
 		return Split{}, false, nil
@@ -302,21 +304,21 @@ func unwrapPosition(p []byte) (latest model.Timestamp, timed bool, inner []byte,
 	version, number, fields := bytes.Cut(head, []byte{' '})
 	number, timed = bytes.CutSuffix(number, []byte(timedMark))
 	if !ok || !more || !fields {
-		return 0, false, nil, fmt.Errorf("the position %s was not written by source.WithEventTime: was it added since the checkpoint? Use the source that wrote it, or start without the checkpoint", quotePrefix(p))
+		return 0, false, nil, fmt.Errorf("the position %s was not written by source.WithEventTime: was it added since the checkpoint? Use the source that wrote it, or start without the checkpoint", quotePositionPrefix(p))
 	}
 	if string(version) != eventTimeVersion {
-		return 0, false, nil, fmt.Errorf("the position %s has version %q of source.WithEventTime, but this program reads version %s: run the program that wrote it, or a newer one", quotePrefix(p), version, eventTimeVersion)
+		return 0, false, nil, fmt.Errorf("the position %s has version %q of source.WithEventTime, but this program reads version %s: run the program that wrote it, or a newer one", quotePositionPrefix(p), version, eventTimeVersion)
 	}
 	v, err := strconv.ParseInt(string(number), 10, 64)
 	t := model.Timestamp(v)
 	if err != nil || t < model.MinTimestamp || t > model.MaxTimestamp {
-		return 0, false, nil, fmt.Errorf("the position %s is corrupt: invalid event time %q; restore an earlier checkpoint", quotePrefix(p), number)
+		return 0, false, nil, fmt.Errorf("the position %s is corrupt: invalid event time %q; restore an earlier checkpoint", quotePositionPrefix(p), number)
 	}
 	return t, timed, inner, nil
 }
 
-// quotePrefix quotes the beginning of p.
-func quotePrefix(p []byte) string {
+// quotePositionPrefix quotes the beginning of p.
+func quotePositionPrefix(p []byte) string {
 	const limit = 48
 	if len(p) > limit {
 		return strconv.Quote(string(p[:limit])) + "..."

@@ -65,7 +65,7 @@ func (p Periodic) Open(_ context.Context, s Split) (Reader[model.Timestamp], err
 	}
 	r := &periodicReader{Periodic: p, id: s.ID, now: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(s.Position), periodicPosition, &r.first, &r.next); err != nil || r.next < r.first {
-		return nil, fmt.Errorf("split %q: the position %s was not written by source.Periodic: use the source that wrote it, or start without the checkpoint", s.ID, quotePrefix(s.Position))
+		return nil, fmt.Errorf("split %q: the position %s was not written by source.Periodic: use the source that wrote it, or start without the checkpoint", s.ID, quotePositionPrefix(s.Position))
 	}
 	return r, nil
 }
@@ -95,7 +95,7 @@ func (r *periodicReader) AdvanceProcessingTime(now model.Timestamp) {
 	}
 }
 
-func (r *periodicReader) end() model.Timestamp {
+func (r *periodicReader) endTimestamp() model.Timestamp {
 	if r.End.IsZero() {
 		return model.MaxTimestamp
 	}
@@ -104,13 +104,13 @@ func (r *periodicReader) end() model.Timestamp {
 
 func (r *periodicReader) Read(_ context.Context, max int, emit func(*model.Timestamp, model.Timestamp)) (Status, error) {
 	var v model.Timestamp
-	for ; max > 0 && r.next < r.end() && r.next > model.MinTimestamp && r.next <= r.now; max-- {
+	for ; max > 0 && r.next < r.endTimestamp() && r.next > model.MinTimestamp && r.next <= r.now; max-- {
 		v = r.next
 		r.next = r.next.Add(r.Interval)
 		emit(&v, v)
 	}
 	switch {
-	case r.next >= r.end():
+	case r.next >= r.endTimestamp():
 		return Status{Done: true}, nil
 	case r.next == model.MinTimestamp: // processing time is not set yet
 		return Status{ResumeAfter: r.Interval}, nil
@@ -123,7 +123,7 @@ func (r *periodicReader) Read(_ context.Context, max int, emit func(*model.Times
 func (r *periodicReader) Position() Split {
 	s := Split{ID: r.id, Position: fmt.Appendf(nil, periodicPosition, r.first, r.next)}
 	if r.Bounded() {
-		s.Size = r.countTicks(r.next, r.end())
+		s.Size = r.countTicks(r.next, r.endTimestamp())
 	}
 	return s
 }
@@ -141,7 +141,7 @@ func (r *periodicReader) Watermark() model.Timestamp { return r.next }
 func (r *periodicReader) Progress() Progress {
 	p := Progress{Done: r.countTicks(r.first, r.next)}
 	if r.Bounded() {
-		p.Total = r.countTicks(r.first, r.end())
+		p.Total = r.countTicks(r.first, r.endTimestamp())
 	}
 	return p
 }

@@ -72,7 +72,7 @@ func (s Sequence) Describe() string { return s.String() }
 
 func (s Sequence) hasRateLimit() bool { return s.Count > 0 }
 
-func (s Sequence) limit() int64 {
+func (s Sequence) upperBound() int64 {
 	if s.isUnbounded() {
 		return math.MaxInt64
 	}
@@ -87,7 +87,7 @@ func (s Sequence) Splits(_ context.Context, hint int) ([]Split, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
-	left := uint64(s.limit()) - uint64(s.From) // may overflow an int64
+	left := uint64(s.upperBound()) - uint64(s.From) // may overflow an int64
 	n := min(uint64(max(hint, 1)), left)
 	if s.hasRateLimit() {
 		n = min(n, 1)
@@ -98,7 +98,7 @@ func (s Sequence) Splits(_ context.Context, hint int) ([]Split, error) {
 	}
 	splits := make([]Split, n)
 	for i := range n {
-		at := sequenceRange{first: s.From + int64(i), end: s.limit(), step: int64(n), start: start}
+		at := sequenceRange{first: s.From + int64(i), end: s.upperBound(), step: int64(n), start: start}
 		if !s.isUnbounded() {
 			at = sequenceRange{first: s.From + int64(left/n*i+left%n*i/n), end: s.From + int64(left/n*(i+1)+left%n*(i+1)/n), step: 1, start: start}
 		}
@@ -115,13 +115,13 @@ func (s Sequence) Open(_ context.Context, split Split) (Reader[int64], error) {
 	}
 	r := &sequenceReader{Sequence: s, id: split.ID, now: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), sequencePosition, &r.first, &r.next, &r.end, &r.step, &r.start); err != nil {
-		return nil, fmt.Errorf("split %q: the position %s was not written by source.Sequence: use the source that wrote it, or start without the checkpoint", split.ID, quotePrefix(split.Position))
+		return nil, fmt.Errorf("split %q: the position %s was not written by source.Sequence: use the source that wrote it, or start without the checkpoint", split.ID, quotePositionPrefix(split.Position))
 	}
-	if r.step < 1 || uint64(r.step) > uint64(s.limit())-uint64(s.From) || r.first < s.From || r.next < r.first || r.end > s.limit() {
-		return nil, fmt.Errorf("split %q: the position %s was written by a source.Sequence other than %v: use the Sequence that wrote it, or start without the checkpoint", split.ID, quotePrefix(split.Position), s)
+	if r.step < 1 || uint64(r.step) > uint64(s.upperBound())-uint64(s.From) || r.first < s.From || r.next < r.first || r.end > s.upperBound() {
+		return nil, fmt.Errorf("split %q: the position %s was written by a source.Sequence other than %v: use the Sequence that wrote it, or start without the checkpoint", split.ID, quotePositionPrefix(split.Position), s)
 	}
 	if s.hasRateLimit() {
-		return clockedSequence{r}, nil
+		return rateLimitedSequenceReader{r}, nil
 	}
 	return r, nil
 }
@@ -139,7 +139,7 @@ type sequenceRange struct {
 func (n sequenceRange) toSplit(id string) Split {
 	s := Split{ID: id, Position: fmt.Appendf(nil, sequencePosition, n.first, n.next, n.end, n.step, n.start)}
 	if n.end < math.MaxInt64 {
-		s.Size = n.count(n.next, n.end)
+		s.Size = n.countBetween(n.next, n.end)
 	}
 	return s
 }
@@ -152,7 +152,7 @@ func (n sequenceRange) splitID() string {
 	return fmt.Sprintf("each %d. from %d", n.step, n.first)
 }
 
-func (n sequenceRange) count(from, to int64) int64 {
+func (n sequenceRange) countBetween(from, to int64) int64 {
 	if from >= to {
 		return 0
 	}
@@ -168,11 +168,11 @@ type sequenceReader struct {
 	clock resumedClock
 }
 
-// clockedSequence is the reader of a Sequence with a rate.
-type clockedSequence struct{ *sequenceReader }
+// rateLimitedSequenceReader is the reader of a Sequence with a rate.
+type rateLimitedSequenceReader struct{ *sequenceReader }
 
 // AdvanceProcessingTime implements [Clocked].
-func (r clockedSequence) AdvanceProcessingTime(now model.Timestamp) {
+func (r rateLimitedSequenceReader) AdvanceProcessingTime(now model.Timestamp) {
 	last := model.MinTimestamp // the latest time known to have passed
 	if r.Start.IsZero() {
 		last = r.start
@@ -229,9 +229,9 @@ func (r *sequenceReader) Watermark() model.Timestamp {
 }
 
 func (r *sequenceReader) Progress() Progress {
-	p := Progress{Done: r.count(r.first, r.next)}
+	p := Progress{Done: r.countBetween(r.first, r.next)}
 	if !r.isUnbounded() {
-		p.Total = r.count(r.first, r.end)
+		p.Total = r.countBetween(r.first, r.end)
 	}
 	return p
 }
@@ -241,9 +241,9 @@ func (r *sequenceReader) Close() error { return nil }
 // TrySplit implements [Splitter].
 func (r *sequenceReader) TrySplit(fraction float64) (Split, bool, error) {
 	if !(fraction >= 0 && fraction < 1) {
-		return Split{}, false, errFraction(fraction)
+		return Split{}, false, invalidFractionError(fraction)
 	}
-	left := r.count(r.next, r.end)
+	left := r.countBetween(r.next, r.end)
 	keep := int64(float64(left) * fraction)
 	if r.next == r.first {
 		keep = max(keep, 1) // the residual must not begin where the split does
@@ -258,6 +258,6 @@ func (r *sequenceReader) TrySplit(fraction float64) (Split, bool, error) {
 	return residual.toSplit(residual.splitID()), true, nil
 }
 
-func errFraction(fraction float64) error {
+func invalidFractionError(fraction float64) error {
 	return errors.New("source: invalid split fraction " + strconv.FormatFloat(fraction, 'g', -1, 64) + "; it must be at least 0 and less than 1")
 }

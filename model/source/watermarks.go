@@ -38,7 +38,7 @@ func Monotonic() Watermarks { return Watermarks{} }
 // BoundedOutOfOrderness expects the event times in each split to be at most d out of order. The watermark is the
 // latest event time seen minus d, and older elements are late. d is rounded up to microseconds.
 func BoundedOutOfOrderness(d time.Duration) Watermarks {
-	return Watermarks{delay: roundedUp(d)}
+	return Watermarks{delay: roundUpToMicrosecond(d)}
 }
 
 // AtEnd holds the watermark until a bounded split is read to its end, as in batch processing. No element is late, so
@@ -61,7 +61,7 @@ func Manual() Watermarks { return Watermarks{basis: readerWatermarks} }
 // After an outage or during a backlog, elements are late by the lag, so prefer [BoundedOutOfOrderness] if they have
 // event times.
 func WallTime(delay time.Duration) Watermarks {
-	return Watermarks{basis: processingTime, delay: roundedUp(delay)}
+	return Watermarks{basis: processingTime, delay: roundUpToMicrosecond(delay)}
 }
 
 // IdleAfter returns a copy of w that marks a split idle (see [Idling]) after d of processing time without elements.
@@ -149,7 +149,7 @@ func (w Watermarks) String() string {
 	return s
 }
 
-func roundedUp(d time.Duration) time.Duration {
+func roundUpToMicrosecond(d time.Duration) time.Duration {
 	if r := d % time.Microsecond; r > 0 && d < math.MaxInt64-time.Microsecond {
 		d += time.Microsecond - r
 	}

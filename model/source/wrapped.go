@@ -20,9 +20,9 @@ type sourceForwarder struct {
 // Unwrap lets [As] find the interfaces that sourceForwarder does not implement.
 func (w sourceForwarder) Unwrap() any { return w.src }
 
-// DisorderBound implements [timestats.Bounded]. It returns the configured out-of-orderness and the name of the option
+// DisorderBound implements [timestats.OutOfOrdernessReporter]. It returns the configured out-of-orderness and the name of the option
 // that sets it. A connector that calls WithEventTime itself supplies the name of its own option.
-func (w sourceForwarder) DisorderBound() (timestats.Bound, bool) {
+func (w sourceForwarder) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
 	b := w.stats.Bound("source.BoundedOutOfOrderness", w.watermarks.delay)
 	if c, ok := As[interface{ DisorderOption() string }](w.src); ok && c.DisorderOption() != "" {
 		b.Option = c.DisorderOption()

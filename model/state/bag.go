@@ -17,15 +17,15 @@ type Bag[T any] struct{ handle }
 
 // NewBag declares a Bag.
 func NewBag[T any](name string, opts ...Option) Bag[T] {
-	d := declare(name, binding.KindBag, opts)
+	d := declareCell(name, binding.KindBag, opts)
 	d.Slots = &bagCell[T]{d, registerCodec(d, "value", coder.For[T])}
 	return Bag[T]{binding.HandleOf(d)}
 }
 
 // Add adds a value.
 func (b Bag[T]) Add(s Scope, v T) {
-	d := binding.Of(b.handle)
-	if f, slot := binding.Change[bag[T]](d, s); f != nil {
+	d := binding.DeclarationOfHandle(b.handle)
+	if f, slot := binding.SlotForUpdate[bag[T]](d, s); f != nil {
 		slot.add(d, v, d.Deadline(f))
 	}
 }
@@ -33,25 +33,25 @@ func (b Bag[T]) Add(s Scope, v T) {
 // All iterates over the values in insertion order. It omits values added during the iteration.
 func (b Bag[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		d := binding.Of(b.handle)
-		if f, slot := binding.Read[bag[T]](d, s); slot != nil {
-			d.LogForRead(f).Reset()
-			slot.walk(d.Now(f), yield)
+		d := binding.DeclarationOfHandle(b.handle)
+		if f, slot := binding.SlotForRead[bag[T]](d, s); slot != nil {
+			d.ChangeLogForRead(f).Reset()
+			slot.forEachUnexpired(d.Now(f), yield)
 		}
 	}
 }
 
 // Len returns the number of values. With an expiry, it takes linear time.
 func (b Bag[T]) Len(s Scope) int {
-	d := binding.Of(b.handle)
-	if f, slot := binding.Read[bag[T]](d, s); slot != nil {
-		return slot.count(d.Now(f))
+	d := binding.DeclarationOfHandle(b.handle)
+	if f, slot := binding.SlotForRead[bag[T]](d, s); slot != nil {
+		return slot.countUnexpired(d.Now(f))
 	}
 	return 0
 }
 
 // Clear empties the cell.
-func (b Bag[T]) Clear(s Scope) { binding.Of(b.handle).Clear(s) }
+func (b Bag[T]) Clear(s Scope) { binding.DeclarationOfHandle(b.handle).Clear(s) }
 
 // A bag holds values in order. It never overwrites values that an iterator may see.
 type bag[T any] struct {
@@ -69,14 +69,14 @@ func (b *bag[T]) EachExpiry(visit func(*model.Timestamp)) {
 	}
 }
 
-func (b *bag[T]) add(d *decl, v T, expires model.Timestamp) {
+func (b *bag[T]) add(d *cellDeclaration, v T, expires model.Timestamp) {
 	b.values = append(b.values, v)
 	if d.TTL > 0 {
 		b.expires = append(b.expires, expires)
 	}
 }
 
-func (b *bag[T]) walk(now model.Timestamp, yield func(T) bool) bool {
+func (b *bag[T]) forEachUnexpired(now model.Timestamp, yield func(T) bool) bool {
 	values, expires := b.values, b.expires
 	for i, v := range values {
 		if expires != nil && expires[i] <= now {
@@ -89,7 +89,7 @@ func (b *bag[T]) walk(now model.Timestamp, yield func(T) bool) bool {
 	return true
 }
 
-func (b *bag[T]) count(now model.Timestamp) int {
+func (b *bag[T]) countUnexpired(now model.Timestamp) int {
 	n := len(b.values)
 	for _, t := range b.expires {
 		if t <= now {
@@ -99,8 +99,8 @@ func (b *bag[T]) count(now model.Timestamp) int {
 	return n
 }
 
-// expire removes the values that have expired at now, and returns the next expiry time.
-func (b *bag[T]) expire(now model.Timestamp) (next model.Timestamp) {
+// removeExpired removes the values that have expired at now, and returns the next expiry time.
+func (b *bag[T]) removeExpired(now model.Timestamp) (next model.Timestamp) {
 	next = never
 	if b.expires == nil {
 		return next
@@ -124,8 +124,8 @@ func (b *bag[T]) merge(from *bag[T]) {
 	b.expires = append(b.expires, from.expires...)
 }
 
-// append appends the encoding of b, or of the part that p requests, to dst.
-func (b *bag[T]) append(d *decl, c codec[T], dst []byte, p *binding.Piece) (_ []byte, err error) {
+// appendEncoded appends the encoding of b, or of the part that p requests, to dst.
+func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *binding.Piece) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {
 		if p.ReportSizeIfRequested(to, int64(to)) {
@@ -147,7 +147,7 @@ func (b *bag[T]) append(d *decl, c codec[T], dst []byte, p *binding.Piece) (_ []
 }
 
 // decode reads the encoding that append wrote, and adds its values to b.
-func (b *bag[T]) decode(d *decl, c codec[T], src []byte) (rest []byte, err error) {
+func (b *bag[T]) decode(d *cellDeclaration, c codec[T], src []byte) (rest []byte, err error) {
 	n, src, err := decodeLen(src)
 	for ; n > 0 && err == nil; n-- {
 		var t model.Timestamp
@@ -163,7 +163,7 @@ func (b *bag[T]) decode(d *decl, c codec[T], src []byte) (rest []byte, err error
 }
 
 type bagCell[T any] struct {
-	d     *decl
+	d     *cellDeclaration
 	codec codec[T]
 }
 
@@ -171,7 +171,7 @@ func (c *bagCell[T]) NewSlot() binding.Slot         { return &bag[T]{} }
 func (c *bagCell[T]) RecycleSlot(binding.Slot) bool { return false }
 
 func (c *bagCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
-	return s.(*bag[T]).append(c.d, c.codec, dst, p)
+	return s.(*bag[T]).appendEncoded(c.d, c.codec, dst, p)
 }
 
 func (c *bagCell[T]) DecodeSlot(src []byte, s binding.Slot, _ bool) ([]byte, error) {
@@ -181,11 +181,11 @@ func (c *bagCell[T]) DecodeSlot(src []byte, s binding.Slot, _ bool) ([]byte, err
 func (c *bagCell[T]) MergeSlots(into, from binding.Slot) { into.(*bag[T]).merge(from.(*bag[T])) }
 
 func (c *bagCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
-	return s.(*bag[T]).expire(now)
+	return s.(*bag[T]).removeExpired(now)
 }
 
 // Migrated implements [binding.SlotType].
-func (c *bagCell[T]) Migrated(h *binding.History) binding.SlotType {
+func (c *bagCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

@@ -31,13 +31,13 @@ type (
 //
 // In the global window, Expiry is the end of that window until the input ends, and then just after the key's latest
 // element or event-time timer. A looping timer must stop there; other timers may still be set for later.
-func Expiry(s Scope) model.Timestamp { return binding.Expiry(s) }
+func Expiry(s Scope) model.Timestamp { return binding.StateExpiry(s) }
 
 // Now returns the processing time of the call.
-func Now(s Scope) model.Timestamp { return binding.Now(s) }
+func Now(s Scope) model.Timestamp { return binding.CurrentProcessingTime(s) }
 
 // An Option configures a state cell.
-type Option func(*decl)
+type Option func(*cellDeclaration)
 
 // ExpireAfterEventTime sets an event-time TTL: the contents of a cell expire d after the event time of the call that
 // wrote them. Expired contents are invisible to calls at or after that time. Their memory is released when the
@@ -49,20 +49,20 @@ type Option func(*decl)
 // With out-of-order Adds to a Combining cell, or of the same value to a Set, the TTL counts from the latest event
 // time.
 func ExpireAfterEventTime(d time.Duration) Option {
-	return func(cell *decl) { cell.ExpireAfter(binding.EventTime, d) }
+	return func(cell *cellDeclaration) { cell.ExpireAfter(binding.EventTime, d) }
 }
 
 // ExpireAfterProcessingTime is like [ExpireAfterEventTime], but uses processing time. The TTL counts from the write,
 // even in an OrderedList.
 func ExpireAfterProcessingTime(d time.Duration) Option {
-	return func(cell *decl) { cell.ExpireAfter(binding.ProcessingTime, d) }
+	return func(cell *cellDeclaration) { cell.ExpireAfter(binding.ProcessingTime, d) }
 }
 
-// A decl is the declaration that the copies of a cell share.
-type decl = binding.Declaration
+// A cellDeclaration is the declaration that the copies of a cell share.
+type cellDeclaration = binding.Declaration
 
-// declare declares a cell with its options. The caller registers the types that the cell holds.
-func declare(name string, k binding.Kind, opts []Option) *decl {
+// declareCell declares a cell with its options. The caller registers the types that the cell holds.
+func declareCell(name string, k binding.Kind, opts []Option) *cellDeclaration {
 	d := binding.Declare(name, k)
 	for _, o := range opts {
 		o(d)

@@ -19,7 +19,7 @@ type Combining[V, A, O any] struct {
 
 // NewCombining declares a Combining cell.
 func NewCombining[V, A, O any](name string, by model.Combiner[V, A, O], opts ...Option) Combining[V, A, O] {
-	d := declare(name, binding.KindCombining, opts)
+	d := declareCell(name, binding.KindCombining, opts)
 	d.Slots = &combiningCell[V, A, O]{d, registerCodec(d, "accumulator", coder.For[A]), by}
 	if by == nil {
 		d.AddError(errors.New("the combiner is nil"))
@@ -43,8 +43,8 @@ func (c Combining[V, A, O]) Get(s Scope) O {
 
 // Lookup returns the combiner's result, and whether any value was added.
 func (c Combining[V, A, O]) Lookup(s Scope) (o O, ok bool) {
-	d := binding.Of(c.handle)
-	f, slot := binding.Read[combiningSlot[A]](d, s)
+	d := binding.DeclarationOfHandle(c.handle)
+	f, slot := binding.SlotForRead[combiningSlot[A]](d, s)
 	if slot == nil || slot.expires <= d.Now(f) {
 		return o, false
 	}
@@ -53,8 +53,8 @@ func (c Combining[V, A, O]) Lookup(s Scope) (o O, ok bool) {
 
 // Add adds a value.
 func (c Combining[V, A, O]) Add(s Scope, v V) {
-	d := binding.Of(c.handle)
-	f, slot := binding.Change[combiningSlot[A]](d, s)
+	d := binding.DeclarationOfHandle(c.handle)
+	f, slot := binding.SlotForUpdate[combiningSlot[A]](d, s)
 	if f == nil {
 		return
 	}
@@ -66,7 +66,7 @@ func (c Combining[V, A, O]) Add(s Scope, v V) {
 }
 
 // Clear empties the cell.
-func (c Combining[V, A, O]) Clear(s Scope) { binding.Of(c.handle).Clear(s) }
+func (c Combining[V, A, O]) Clear(s Scope) { binding.DeclarationOfHandle(c.handle).Clear(s) }
 
 type combiningSlot[A any] struct {
 	acc     A
@@ -81,7 +81,7 @@ func (c *combiningSlot[A]) Empty() bool { return !c.live }
 func (c *combiningSlot[A]) EachExpiry(visit func(*model.Timestamp)) { visit(&c.expires) }
 
 type combiningCell[V, A, O any] struct {
-	d        *decl
+	d        *cellDeclaration
 	codec    codec[A]
 	combiner model.Combiner[V, A, O]
 }
@@ -136,7 +136,7 @@ func (c *combiningCell[V, A, O]) ExpireSlot(s binding.Slot, now model.Timestamp)
 }
 
 // Migrated implements [binding.SlotType].
-func (c *combiningCell[V, A, O]) Migrated(h *binding.History) binding.SlotType {
+func (c *combiningCell[V, A, O]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "accumulator")
 	return &old

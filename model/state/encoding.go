@@ -20,7 +20,7 @@ type codec[T any] struct {
 // registerCodec returns the codec of T and registers T with d. The what argument is the type's role in the cell.
 //
 //go:noinline
-func registerCodec[T any](d *decl, what string, make func() (*coder.Coder[T], error)) codec[T] {
+func registerCodec[T any](d *cellDeclaration, what string, make func() (*coder.Coder[T], error)) codec[T] {
 	c, err := make()
 	if err != nil {
 		d.AddError(fmt.Errorf("the %s cannot be encoded: %w", what, err))
@@ -46,12 +46,12 @@ func (c codec[T]) decode(src []byte, v *T) (rest []byte, err error) {
 // withMigration returns a codec that reads state that was saved with the types of h.
 //
 //go:noinline
-func (c codec[T]) withMigration(h *binding.History, role string) codec[T] {
+func (c codec[T]) withMigration(h *binding.TypeHistory, role string) codec[T] {
 	c.from, c.recode = binding.Migration(h, c.coder, role), h.Recode
 	return c
 }
 
-func appendExpiry(dst []byte, d *decl, t model.Timestamp) []byte {
+func appendExpiry(dst []byte, d *cellDeclaration, t model.Timestamp) []byte {
 	if d.TTL == 0 {
 		return dst
 	}
@@ -59,7 +59,7 @@ func appendExpiry(dst []byte, d *decl, t model.Timestamp) []byte {
 }
 
 // decodeExpiry reads the expiry that appendExpiry wrote.
-func decodeExpiry(src []byte, d *decl) (t model.Timestamp, rest []byte, err error) {
+func decodeExpiry(src []byte, d *cellDeclaration) (t model.Timestamp, rest []byte, err error) {
 	if d.TTL == 0 {
 		return never, src, nil
 	}

@@ -59,15 +59,15 @@ func (l *Local) Timers() []LocalTimer { return slices.Clone(l.timers) }
 // AdvanceWatermark moves the watermark to t. It removes the timers that are due and returns
 // them in the order in which they would fire. It also removes expired contents from cells.
 func (l *Local) AdvanceWatermark(t model.Timestamp) (due []LocalTimer) {
-	return l.advance(binding.EventTime, t)
+	return l.advanceClock(binding.EventTime, t)
 }
 
 // AdvanceProcessingTime is like [Local.AdvanceWatermark] for processing time.
 func (l *Local) AdvanceProcessingTime(t model.Timestamp) (due []LocalTimer) {
-	return l.advance(binding.ProcessingTime, t)
+	return l.advanceClock(binding.ProcessingTime, t)
 }
 
-func (l *Local) advance(c binding.Clock, t model.Timestamp) (due []LocalTimer) {
+func (l *Local) advanceClock(c binding.Clock, t model.Timestamp) (due []LocalTimer) {
 	l.clocks[c] = max(l.clocks[c], t)
 	l.timers = slices.DeleteFunc(l.timers, func(s LocalTimer) bool {
 		if s.clock != c || s.At > l.clocks[c] {

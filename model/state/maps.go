@@ -17,7 +17,7 @@ type Map[M comparable, V any] struct{ handle }
 
 // NewMap declares a Map.
 func NewMap[M comparable, V any](name string, opts ...Option) Map[M, V] {
-	d := declare(name, binding.KindMap, opts)
+	d := declareCell(name, binding.KindMap, opts)
 	d.Slots = &mapCell[M, V]{d, registerCodec(d, "key", coder.ForKey[M]), registerCodec(d, "value", coder.For[V])}
 	return Map[M, V]{binding.HandleOf(d)}
 }
@@ -30,10 +30,10 @@ func (m Map[M, V]) Get(s Scope, k M) V {
 
 // Lookup returns the value of k, and whether there is one.
 func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
-	d := binding.Of(m.handle)
-	if f, slot := binding.Read[orderedMap[M, V]](d, s); slot != nil {
+	d := binding.DeclarationOfHandle(m.handle)
+	if f, slot := binding.SlotForRead[orderedMap[M, V]](d, s); slot != nil {
 		if e := slot.get(k, d.Now(f)); e != nil {
-			if log := d.LogForRead(f); log != nil {
+			if log := d.ChangeLogForRead(f); log != nil {
 				log.Record(slot.find(k))
 			}
 			return e.value, true
@@ -44,35 +44,35 @@ func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 
 // Put sets the value of k.
 func (m Map[M, V]) Put(s Scope, k M, v V) {
-	d := binding.Of(m.handle)
-	if f, slot := binding.Change[orderedMap[M, V]](d, s); f != nil {
+	d := binding.DeclarationOfHandle(m.handle)
+	if f, slot := binding.SlotForUpdate[orderedMap[M, V]](d, s); f != nil {
 		e, _ := slot.put(k, d.Now(f), d.Log(f))
 		e.value, e.expires = v, d.Deadline(f)
 	}
 }
 
 // Remove removes the entry of k, if there is one.
-func (m Map[M, V]) Remove(s Scope, k M) { removeKey[M, V](binding.Of(m.handle), s, k) }
+func (m Map[M, V]) Remove(s Scope, k M) { removeKey[M, V](binding.DeclarationOfHandle(m.handle), s, k) }
 
 // All iterates over the entries in key insertion order. The cell may be modified during the iteration, which skips
 // removed entries and omits new ones.
 func (m Map[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
-		d := binding.Of(m.handle)
-		if f, slot := binding.Read[orderedMap[M, V]](d, s); slot != nil {
-			slot.walk(d.Now(f), d.LogForRead(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
+		d := binding.DeclarationOfHandle(m.handle)
+		if f, slot := binding.SlotForRead[orderedMap[M, V]](d, s); slot != nil {
+			slot.forEachUnexpired(d.Now(f), d.ChangeLogForRead(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
 		}
 	}
 }
 
 // Len returns the number of entries. With an expiry, it takes linear time.
-func (m Map[M, V]) Len(s Scope) int { return countKeys[M, V](binding.Of(m.handle), s) }
+func (m Map[M, V]) Len(s Scope) int { return countKeys[M, V](binding.DeclarationOfHandle(m.handle), s) }
 
 // Clear empties the cell.
-func (m Map[M, V]) Clear(s Scope) { clearKeys[M, V](binding.Of(m.handle), s) }
+func (m Map[M, V]) Clear(s Scope) { clearKeys[M, V](binding.DeclarationOfHandle(m.handle), s) }
 
-func removeKey[K comparable, V any](d *decl, s Scope, k K) bool {
-	f, slot := binding.Read[orderedMap[K, V]](d, s)
+func removeKey[K comparable, V any](d *cellDeclaration, s Scope, k K) bool {
+	f, slot := binding.SlotForRead[orderedMap[K, V]](d, s)
 	if slot == nil || slot.find(k) < 0 {
 		return false
 	}
@@ -85,22 +85,22 @@ func removeKey[K comparable, V any](d *decl, s Scope, k K) bool {
 	return there
 }
 
-func countKeys[K comparable, V any](d *decl, s Scope) int {
-	if f, slot := binding.Read[orderedMap[K, V]](d, s); slot != nil {
-		return slot.count(d.Now(f))
+func countKeys[K comparable, V any](d *cellDeclaration, s Scope) int {
+	if f, slot := binding.SlotForRead[orderedMap[K, V]](d, s); slot != nil {
+		return slot.countUnexpired(d.Now(f))
 	}
 	return 0
 }
 
-func clearKeys[K comparable, V any](d *decl, s Scope) {
-	if f, slot := binding.Read[orderedMap[K, V]](d, s); slot != nil {
+func clearKeys[K comparable, V any](d *cellDeclaration, s Scope) {
+	if f, slot := binding.SlotForRead[orderedMap[K, V]](d, s); slot != nil {
 		slot.reset()
 		d.Drop(f)
 	}
 }
 
 type mapCell[M comparable, V any] struct {
-	d      *decl
+	d      *cellDeclaration
 	keys   codec[M]
 	values codec[V]
 }
@@ -109,7 +109,7 @@ func (c *mapCell[M, V]) NewSlot() binding.Slot         { return &orderedMap[M, V
 func (c *mapCell[M, V]) RecycleSlot(binding.Slot) bool { return false }
 
 func (c *mapCell[M, V]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
-	return s.(*orderedMap[M, V]).append(c.d, c.keys, dst, p, c.values.append)
+	return s.(*orderedMap[M, V]).appendEncoded(c.d, c.keys, dst, p, c.values.append)
 }
 
 func (c *mapCell[M, V]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]byte, error) {
@@ -119,11 +119,11 @@ func (c *mapCell[M, V]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]by
 func (c *mapCell[M, V]) MergeSlots(_, _ binding.Slot) { panic("state: a Map cannot be merged") }
 
 func (c *mapCell[M, V]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
-	return s.(*orderedMap[M, V]).expire(now)
+	return s.(*orderedMap[M, V]).removeExpired(now)
 }
 
 // Migrated implements [binding.SlotType].
-func (c *mapCell[M, V]) Migrated(h *binding.History) binding.SlotType {
+func (c *mapCell[M, V]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.keys, old.values = c.keys.withMigration(h, "key"), c.values.withMigration(h, "value")
 	return &old
@@ -137,15 +137,15 @@ type Set[T comparable] struct{ handle }
 
 // NewSet declares a Set.
 func NewSet[T comparable](name string, opts ...Option) Set[T] {
-	d := declare(name, binding.KindSet, opts)
+	d := declareCell(name, binding.KindSet, opts)
 	d.Slots = &setCell[T]{d, registerCodec(d, "value", coder.ForKey[T])}
 	return Set[T]{binding.HandleOf(d)}
 }
 
 // Add adds t, and reports whether it is new.
 func (v Set[T]) Add(s Scope, t T) (fresh bool) {
-	d := binding.Of(v.handle)
-	f, slot := binding.Change[orderedMap[T, struct{}]](d, s)
+	d := binding.DeclarationOfHandle(v.handle)
+	f, slot := binding.SlotForUpdate[orderedMap[T, struct{}]](d, s)
 	if f == nil {
 		return false
 	}
@@ -159,33 +159,37 @@ func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 
 // Has reports whether the set contains t.
 func (v Set[T]) Has(s Scope, t T) bool {
-	d := binding.Of(v.handle)
-	f, slot := binding.Read[orderedMap[T, struct{}]](d, s)
+	d := binding.DeclarationOfHandle(v.handle)
+	f, slot := binding.SlotForRead[orderedMap[T, struct{}]](d, s)
 	return slot != nil && slot.get(t, d.Now(f)) != nil
 }
 
 // Remove removes t, and reports whether the set contained it.
-func (v Set[T]) Remove(s Scope, t T) bool { return removeKey[T, struct{}](binding.Of(v.handle), s, t) }
+func (v Set[T]) Remove(s Scope, t T) bool {
+	return removeKey[T, struct{}](binding.DeclarationOfHandle(v.handle), s, t)
+}
 
 // All iterates over the values in insertion order. The cell may be modified during the iteration, which skips
 // removed values and omits new ones.
 func (v Set[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		d := binding.Of(v.handle)
-		if f, slot := binding.Read[orderedMap[T, struct{}]](d, s); slot != nil {
-			slot.walk(d.Now(f), nil, func(e *entry[T, struct{}]) bool { return yield(e.key) })
+		d := binding.DeclarationOfHandle(v.handle)
+		if f, slot := binding.SlotForRead[orderedMap[T, struct{}]](d, s); slot != nil {
+			slot.forEachUnexpired(d.Now(f), nil, func(e *entry[T, struct{}]) bool { return yield(e.key) })
 		}
 	}
 }
 
 // Len returns the number of values. With an expiry, it takes linear time.
-func (v Set[T]) Len(s Scope) int { return countKeys[T, struct{}](binding.Of(v.handle), s) }
+func (v Set[T]) Len(s Scope) int {
+	return countKeys[T, struct{}](binding.DeclarationOfHandle(v.handle), s)
+}
 
 // Clear empties the cell.
-func (v Set[T]) Clear(s Scope) { clearKeys[T, struct{}](binding.Of(v.handle), s) }
+func (v Set[T]) Clear(s Scope) { clearKeys[T, struct{}](binding.DeclarationOfHandle(v.handle), s) }
 
 type setCell[T comparable] struct {
-	d     *decl
+	d     *cellDeclaration
 	codec codec[T]
 }
 
@@ -193,7 +197,7 @@ func (c *setCell[T]) NewSlot() binding.Slot         { return &orderedMap[T, stru
 func (c *setCell[T]) RecycleSlot(binding.Slot) bool { return false }
 
 func (c *setCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
-	return s.(*orderedMap[T, struct{}]).append(c.d, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
+	return s.(*orderedMap[T, struct{}]).appendEncoded(c.d, c.codec, dst, p, func(dst []byte, _ *struct{}) ([]byte, error) { return dst, nil })
 }
 
 func (c *setCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]byte, error) {
@@ -202,7 +206,7 @@ func (c *setCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) ([]byte,
 
 func (c *setCell[T]) MergeSlots(into, from binding.Slot) {
 	a, b := into.(*orderedMap[T, struct{}]), from.(*orderedMap[T, struct{}])
-	b.walk(dead, nil, func(e *entry[T, struct{}]) bool {
+	b.forEachUnexpired(dead, nil, func(e *entry[T, struct{}]) bool {
 		to, fresh := a.put(e.key, dead, nil)
 		if fresh {
 			to.expires = e.expires
@@ -213,11 +217,11 @@ func (c *setCell[T]) MergeSlots(into, from binding.Slot) {
 }
 
 func (c *setCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
-	return s.(*orderedMap[T, struct{}]).expire(now)
+	return s.(*orderedMap[T, struct{}]).removeExpired(now)
 }
 
 // Migrated implements [binding.SlotType].
-func (c *setCell[T]) Migrated(h *binding.History) binding.SlotType {
+func (c *setCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

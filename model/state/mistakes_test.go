@@ -175,7 +175,7 @@ func TestCellsKeepTheirPlacesInAnotherPipeline(t *testing.T) {
 	if got := l.String(); got != "value a, event timer t, bag b" {
 		t.Errorf("the layout reads %q", got)
 	}
-	if got := l.Unmergeable(); len(got) != 2 {
+	if got := l.UnmergeableCells(); len(got) != 2 {
 		t.Errorf("these cannot be merged: %q", got)
 	}
 }

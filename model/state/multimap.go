@@ -16,15 +16,15 @@ type Multimap[M comparable, V any] struct{ handle }
 
 // NewMultimap declares a Multimap.
 func NewMultimap[M comparable, V any](name string, opts ...Option) Multimap[M, V] {
-	d := declare(name, binding.KindMultimap, opts)
+	d := declareCell(name, binding.KindMultimap, opts)
 	d.Slots = &multimapCell[M, V]{d, registerCodec(d, "key", coder.ForKey[M]), registerCodec(d, "value", coder.For[V])}
 	return Multimap[M, V]{binding.HandleOf(d)}
 }
 
 // Add adds v to the values of k.
 func (m Multimap[M, V]) Add(s Scope, k M, v V) {
-	d := binding.Of(m.handle)
-	if f, slot := binding.Change[multimap[M, V]](d, s); f != nil {
+	d := binding.DeclarationOfHandle(m.handle)
+	if f, slot := binding.SlotForUpdate[multimap[M, V]](d, s); f != nil {
 		e, _ := slot.put(k, dead, d.Log(f))
 		e.value.add(d, v, d.Deadline(f))
 	}
@@ -33,13 +33,13 @@ func (m Multimap[M, V]) Add(s Scope, k M, v V) {
 // Values iterates over the values of k in insertion order. It omits values added during the iteration.
 func (m Multimap[M, V]) Values(s Scope, k M) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		d := binding.Of(m.handle)
-		if f, slot := binding.Read[multimap[M, V]](d, s); slot != nil {
+		d := binding.DeclarationOfHandle(m.handle)
+		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
 			if e := slot.get(k, dead); e != nil {
-				if log := d.LogForRead(f); log != nil {
+				if log := d.ChangeLogForRead(f); log != nil {
 					log.Record(slot.find(k))
 				}
-				e.value.walk(d.Now(f), yield)
+				e.value.forEachUnexpired(d.Now(f), yield)
 			}
 		}
 	}
@@ -55,8 +55,8 @@ func (m Multimap[M, V]) Has(s Scope, k M) bool {
 
 // Remove removes k and its values, if there are any.
 func (m Multimap[M, V]) Remove(s Scope, k M) {
-	d := binding.Of(m.handle)
-	f, slot := binding.Read[multimap[M, V]](d, s)
+	d := binding.DeclarationOfHandle(m.handle)
+	f, slot := binding.SlotForRead[multimap[M, V]](d, s)
 	if slot == nil || slot.find(k) < 0 {
 		return
 	}
@@ -71,10 +71,10 @@ func (m Multimap[M, V]) Remove(s Scope, k M) {
 // iteration, which skips removed keys and omits new ones.
 func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 	return func(yield func(M) bool) {
-		d := binding.Of(m.handle)
-		if f, slot := binding.Read[multimap[M, V]](d, s); slot != nil {
+		d := binding.DeclarationOfHandle(m.handle)
+		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
 			now := d.Now(f)
-			slot.walk(dead, nil, func(e *entry[M, bag[V]]) bool { return e.value.count(now) == 0 || yield(e.key) })
+			slot.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool { return e.value.countUnexpired(now) == 0 || yield(e.key) })
 		}
 	}
 }
@@ -83,12 +83,12 @@ func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 // iteration.
 func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
-		d := binding.Of(m.handle)
-		if f, slot := binding.Read[multimap[M, V]](d, s); slot != nil {
+		d := binding.DeclarationOfHandle(m.handle)
+		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
 			now := d.Now(f)
-			slot.walk(dead, d.LogForRead(f), func(e *entry[M, bag[V]]) bool {
+			slot.forEachUnexpired(dead, d.ChangeLogForRead(f), func(e *entry[M, bag[V]]) bool {
 				k := e.key
-				return e.value.walk(now, func(v V) bool { return yield(k, v) })
+				return e.value.forEachUnexpired(now, func(v V) bool { return yield(k, v) })
 			})
 		}
 	}
@@ -96,8 +96,8 @@ func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 
 // Clear empties the cell.
 func (m Multimap[M, V]) Clear(s Scope) {
-	d := binding.Of(m.handle)
-	if f, slot := binding.Read[multimap[M, V]](d, s); slot != nil {
+	d := binding.DeclarationOfHandle(m.handle)
+	if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
 		slot.reset()
 		d.Drop(f)
 	}
@@ -114,7 +114,7 @@ func (m *multimap[M, V]) EachExpiry(visit func(*model.Timestamp)) {
 }
 
 type multimapCell[M comparable, V any] struct {
-	d      *decl
+	d      *cellDeclaration
 	keys   codec[M]
 	values codec[V]
 }
@@ -123,8 +123,8 @@ func (c *multimapCell[M, V]) NewSlot() binding.Slot         { return &multimap[M
 func (c *multimapCell[M, V]) RecycleSlot(binding.Slot) bool { return false }
 
 func (c *multimapCell[M, V]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) ([]byte, error) {
-	return s.(*multimap[M, V]).append(c.d, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
-		return b.append(c.d, c.values, dst, nil)
+	return s.(*multimap[M, V]).appendEncoded(c.d, c.keys, dst, p, func(dst []byte, b *bag[V]) ([]byte, error) {
+		return b.appendEncoded(c.d, c.values, dst, nil)
 	})
 }
 
@@ -136,7 +136,7 @@ func (c *multimapCell[M, V]) DecodeSlot(src []byte, s binding.Slot, piece bool) 
 
 func (c *multimapCell[M, V]) MergeSlots(into, from binding.Slot) {
 	a, b := into.(*multimap[M, V]), from.(*multimap[M, V])
-	b.walk(dead, nil, func(e *entry[M, bag[V]]) bool {
+	b.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool {
 		to, _ := a.put(e.key, dead, nil)
 		to.value.merge(&e.value)
 		return true
@@ -151,7 +151,7 @@ func (c *multimapCell[M, V]) ExpireSlot(s binding.Slot, now model.Timestamp) mod
 		if e.expires == dead {
 			continue
 		}
-		next = min(next, e.value.expire(now))
+		next = min(next, e.value.removeExpired(now))
 		if e.value.Empty() {
 			m.remove(i, nil)
 		}
@@ -163,7 +163,7 @@ func (c *multimapCell[M, V]) ExpireSlot(s binding.Slot, now model.Timestamp) mod
 }
 
 // Migrated implements [binding.SlotType].
-func (c *multimapCell[M, V]) Migrated(h *binding.History) binding.SlotType {
+func (c *multimapCell[M, V]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.keys, old.values = c.keys.withMigration(h, "key"), c.values.withMigration(h, "value")
 	return &old

@@ -18,15 +18,15 @@ type OrderedList[T any] struct{ handle }
 
 // NewOrderedList declares an OrderedList.
 func NewOrderedList[T any](name string, opts ...Option) OrderedList[T] {
-	d := declare(name, binding.KindOrderedList, opts)
+	d := declareCell(name, binding.KindOrderedList, opts)
 	d.Slots = &listCell[T]{d, registerCodec(d, "value", coder.For[T])}
 	return OrderedList[T]{binding.HandleOf(d)}
 }
 
 // Add adds v with the timestamp at.
 func (l OrderedList[T]) Add(s Scope, at model.Timestamp, v T) {
-	d := binding.Of(l.handle)
-	f, slot := binding.Change[sortedList[T]](d, s)
+	d := binding.DeclarationOfHandle(l.handle)
+	f, slot := binding.SlotForUpdate[sortedList[T]](d, s)
 	if f == nil {
 		return
 	}
@@ -51,17 +51,17 @@ func (l OrderedList[T]) All(s Scope) iter.Seq2[model.Timestamp, T] {
 // by changes during the iteration.
 func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model.Timestamp, T] {
 	return func(yield func(model.Timestamp, T) bool) {
-		d := binding.Of(l.handle)
-		if f, slot := binding.Read[sortedList[T]](d, s); slot != nil {
-			slot.walk(from, to, d.Now(f), d.LogForRead(f), yield)
+		d := binding.DeclarationOfHandle(l.handle)
+		if f, slot := binding.SlotForRead[sortedList[T]](d, s); slot != nil {
+			slot.forEachInRange(from, to, d.Now(f), d.ChangeLogForRead(f), yield)
 		}
 	}
 }
 
 // Len returns the number of values. With an expiry, it takes linear time.
 func (l OrderedList[T]) Len(s Scope) int {
-	d := binding.Of(l.handle)
-	f, slot := binding.Read[sortedList[T]](d, s)
+	d := binding.DeclarationOfHandle(l.handle)
+	f, slot := binding.SlotForRead[sortedList[T]](d, s)
 	if slot == nil {
 		return 0
 	}
@@ -83,8 +83,8 @@ func (l OrderedList[T]) Len(s Scope) int {
 
 // ClearRange removes the values with timestamps in [from, to).
 func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
-	d := binding.Of(l.handle)
-	f, slot := binding.Read[sortedList[T]](d, s)
+	d := binding.DeclarationOfHandle(l.handle)
+	f, slot := binding.SlotForRead[sortedList[T]](d, s)
 	if slot == nil {
 		return
 	}
@@ -101,10 +101,10 @@ func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 }
 
 // Clear empties the cell.
-func (l OrderedList[T]) Clear(s Scope) { binding.Of(l.handle).Clear(s) }
+func (l OrderedList[T]) Clear(s Scope) { binding.DeclarationOfHandle(l.handle).Clear(s) }
 
 type listCell[T any] struct {
-	d     *decl
+	d     *cellDeclaration
 	codec codec[T]
 }
 
@@ -132,7 +132,7 @@ func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (
 		for _, r := range l.runs {
 			n, end = n+len(r.items), r.items[len(r.items)-1].at
 		}
-		if p != nil && p.ReportSizeIfRequested(n, positionAfter(end)) {
+		if p != nil && p.ReportSizeIfRequested(n, positionAfterTimestamp(end)) {
 			return dst, nil
 		}
 	} else {
@@ -141,7 +141,7 @@ func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (
 		to, last := l.seek(model.Timestamp(p.To)), dead
 		p.From = p.To
 		for r := first.run; r <= to.run && r < len(l.runs) && p.From == p.To; r++ {
-			for i, hi := runRangeBetween(r, len(l.runs[r].items), first, to); i < hi; i++ {
+			for i, hi := runItemRangeBetween(r, len(l.runs[r].items), first, to); i < hi; i++ {
 				at := l.runs[r].items[i].at
 				if n >= p.MaxValues && at != last && at != never {
 					p.From = int64(at)
@@ -165,19 +165,19 @@ func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (
 	return dst, nil
 }
 
-// positionAfter returns the piece position just after the values with timestamp at.
-func positionAfter(at model.Timestamp) int64 { return int64(min(at, never-1)) + 1 }
+// positionAfterTimestamp returns the piece position just after the values with timestamp at.
+func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, never-1)) + 1 }
 
 // logChangedSpan records a change to the values with timestamps in [from, at].
 func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
 	if at == never { // no half-open span can include it
 		log.Reset()
 	}
-	log.RecordSpan(int64(from), positionAfter(at))
+	log.RecordSpan(int64(from), positionAfterTimestamp(at))
 }
 
-// decodeSpan reads the span of time with which a piece begins.
-func decodeSpan(src []byte) (from, to model.Timestamp, rest []byte, err error) {
+// decodeTimeSpan reads the span of time with which a piece begins.
+func decodeTimeSpan(src []byte) (from, to model.Timestamp, rest []byte, err error) {
 	a, n := binary.Varint(src)
 	b, m := binary.Varint(src[max(n, 0):])
 	if n <= 0 || m <= 0 {
@@ -190,7 +190,7 @@ func (c *listCell[T]) DecodeSlot(src []byte, s binding.Slot, piece bool) (rest [
 	l := s.(*sortedList[T])
 	if piece {
 		var from, to model.Timestamp
-		if from, to, src, err = decodeSpan(src); err != nil {
+		if from, to, src, err = decodeTimeSpan(src); err != nil {
 			return src, err
 		}
 		if lo, hi := l.seek(from), l.seek(to); lo.before(hi) {
@@ -228,10 +228,10 @@ func (c *listCell[T]) MergeSlots(into, from binding.Slot) {
 func (c *listCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Timestamp {
 	l := s.(*sortedList[T])
 	if c.d.Clock != binding.EventTime {
-		return l.expire(now)
+		return l.removeExpired(now)
 	}
 	if l.mixedTTLs {
-		next := l.expire(now)
+		next := l.removeExpired(now)
 		l.mixedTTLs = l.anyItem(func(e *item[T]) bool { return e.expires != e.at.Add(c.d.TTL) })
 		return next
 	}
@@ -247,7 +247,7 @@ func (c *listCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Time
 }
 
 // Migrated implements [binding.SlotType].
-func (c *listCell[T]) Migrated(h *binding.History) binding.SlotType {
+func (c *listCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

@@ -125,9 +125,9 @@ func (t *orderedMap[K, V]) reindex() {
 	}
 }
 
-// walk visits the entries that have not expired at now, and records them in lent. The pointers are valid until the
+// forEachUnexpired visits the entries that have not expired at now, and records them in lent. The pointers are valid until the
 // next put.
-func (t *orderedMap[K, V]) walk(now model.Timestamp, lent *binding.ChangeLog, visit func(*entry[K, V]) bool) {
+func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, lent *binding.ChangeLog, visit func(*entry[K, V]) bool) {
 	t.iterators++
 	n := len(t.entries)
 	for i := t.first; i < n && i < len(t.entries); i++ {
@@ -140,17 +140,17 @@ func (t *orderedMap[K, V]) walk(now model.Timestamp, lent *binding.ChangeLog, vi
 	t.iterators--
 }
 
-func (t *orderedMap[K, V]) count(now model.Timestamp) int {
+func (t *orderedMap[K, V]) countUnexpired(now model.Timestamp) int {
 	if now == dead {
 		return len(t.entries) - t.removed
 	}
 	n := 0
-	t.walk(now, nil, func(*entry[K, V]) bool { n++; return true })
+	t.forEachUnexpired(now, nil, func(*entry[K, V]) bool { n++; return true })
 	return n
 }
 
-// expire removes the entries that have expired at now, and returns the next expiry time.
-func (t *orderedMap[K, V]) expire(now model.Timestamp) (next model.Timestamp) {
+// removeExpired removes the entries that have expired at now, and returns the next expiry time.
+func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timestamp) {
 	next = never
 	for i := range t.entries {
 		switch e := &t.entries[i]; {
@@ -167,11 +167,11 @@ func (t *orderedMap[K, V]) expire(now model.Timestamp) (next model.Timestamp) {
 	return next
 }
 
-// append appends the encoding of t, or of the piece that p requests, to dst. The value function encodes an entry's value.
+// appendEncoded appends the encoding of t, or of the piece that p requests, to dst. The value function encodes an entry's value.
 //
 // A piece begins with its first position and has a presence flag per position. Entries therefore keep their
 // positions when decoded, so later pieces can refer to them.
-func (t *orderedMap[K, V]) append(d *decl, c codec[K], dst []byte, p *binding.Piece, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
+func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []byte, p *binding.Piece, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
 	from, to := 0, len(t.entries)
 	switch {
 	case p == nil:
@@ -185,7 +185,7 @@ func (t *orderedMap[K, V]) append(d *decl, c codec[K], dst []byte, p *binding.Pi
 	for i := from; i < to; i++ {
 		e := &t.entries[i]
 		if p != nil {
-			dst = appendPresence(dst, p, e.expires != dead)
+			dst = appendPresenceFlag(dst, p, e.expires != dead)
 		}
 		if e.expires == dead {
 			continue
@@ -203,7 +203,7 @@ func (t *orderedMap[K, V]) append(d *decl, c codec[K], dst []byte, p *binding.Pi
 	return dst, nil
 }
 
-func appendPresence(dst []byte, p *binding.Piece, present bool) []byte {
+func appendPresenceFlag(dst []byte, p *binding.Piece, present bool) []byte {
 	if !present {
 		return append(dst, 0)
 	}
@@ -212,8 +212,8 @@ func appendPresence(dst []byte, p *binding.Piece, present bool) []byte {
 }
 
 // decode reads the encoding that append wrote. Unless it encodes only a piece of the map, t must be empty.
-func (t *orderedMap[K, V]) decode(d *decl, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
-	i, n, src, err := decodePositions(src, piece, len(t.entries))
+func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
+	i, n, src, err := decodePieceBounds(src, piece, len(t.entries))
 	t.iterators++ // prevent put from compacting
 	for ; n > 0 && err == nil; n, i = n-1, i+1 {
 		present, known := uint64(1), piece && i < len(t.entries)
@@ -256,8 +256,8 @@ func (t *orderedMap[K, V]) decode(d *decl, c codec[K], src []byte, piece bool, v
 	return src, err
 }
 
-// decodePositions reads the first position and the number of positions. length is the map's current size.
-func decodePositions(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
+// decodePieceBounds reads the first position and the number of positions. length is the map's current size.
+func decodePieceBounds(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
 	if piece {
 		if n, src, err = decodeLen(src); err != nil {
 			return 0, 0, src, err
@@ -271,4 +271,4 @@ func decodePositions(src []byte, piece bool, length int) (first int, n uint64, r
 }
 
 // expiresPerValue reports whether the values of d expire individually rather than per entry.
-func expiresPerValue(d *decl) bool { return d.Kind == binding.KindMultimap }
+func expiresPerValue(d *cellDeclaration) bool { return d.Kind == binding.KindMultimap }

@@ -45,8 +45,8 @@ func (p listPosition) before(q listPosition) bool {
 	return p.run < q.run || p.run == q.run && p.i < q.i
 }
 
-// runRangeBetween returns the items of a run between two positions.
-func runRangeBetween(run, length int, from, to listPosition) (lo, hi int) {
+// runItemRangeBetween returns the items of a run between two positions.
+func runItemRangeBetween(run, length int, from, to listPosition) (lo, hi int) {
 	hi = length
 	if run == from.run {
 		lo = from.i
@@ -174,7 +174,7 @@ func (l *sortedList[T]) removeRange(from, to listPosition) {
 	}
 	first, last := from.run, min(to.run, len(l.runs)-1)
 	for r := first; r <= last; r++ {
-		lo, hi := runRangeBetween(r, len(l.runs[r].items), from, to)
+		lo, hi := runItemRangeBetween(r, len(l.runs[r].items), from, to)
 		switch {
 		case lo == hi:
 		case lo == 0 && hi == len(l.runs[r].items):
@@ -212,8 +212,8 @@ func deleteRange[E any](s []E, lo, hi int) []E {
 	return s[hi:]
 }
 
-// expire removes all items that have expired at now, and returns the next expiry time.
-func (l *sortedList[T]) expire(now model.Timestamp) model.Timestamp {
+// removeExpired removes all items that have expired at now, and returns the next expiry time.
+func (l *sortedList[T]) removeExpired(now model.Timestamp) model.Timestamp {
 	next := never
 	l.copyRunsIfShared()
 	kept := l.runs[:0]
@@ -249,14 +249,14 @@ func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
 	return false
 }
 
-// walk visits the unexpired items with timestamps in [from, to), and records them in lent.
-func (l *sortedList[T]) walk(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
+// forEachInRange visits the unexpired items with timestamps in [from, to), and records them in lent.
+func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)
 	runs, version := l.runs, l.version
 	l.iterators++
 walk:
 	for r := lo.run; r <= hi.run && r < len(runs); r++ {
-		a, b := runRangeBetween(r, len(runs[r].items), lo, hi)
+		a, b := runItemRangeBetween(r, len(runs[r].items), lo, hi)
 		for i := a; i < b; i++ {
 			e := &runs[r].items[i]
 			if lent != nil {

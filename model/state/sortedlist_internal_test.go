@@ -36,7 +36,7 @@ func TestIterationSeesASnapshot(t *testing.T) {
 		l.add(item[int]{at: 2 * at, expires: never, v: int(at)})
 	}
 	seen := 0
-	l.walk(model.MinTimestamp, never, model.MinTimestamp, nil, func(at model.Timestamp, v int) bool {
+	l.forEachInRange(model.MinTimestamp, never, model.MinTimestamp, nil, func(at model.Timestamp, v int) bool {
 		if v != seen || at != model.Timestamp(2*v) {
 			t.Fatalf("item %d is %d, at %d", seen, v, at)
 		}
@@ -91,7 +91,7 @@ func TestIterationSurvivesListReuse(t *testing.T) {
 		l.add(item[int]{expires: never, v: v})
 	}
 	var seen []int
-	l.walk(dead, never, dead, nil, func(_ model.Timestamp, v int) bool {
+	l.forEachInRange(dead, never, dead, nil, func(_ model.Timestamp, v int) bool {
 		seen = append(seen, v)
 		l.removeRange(listPosition{}, l.seek(never))
 		cell.RecycleSlot(&l)

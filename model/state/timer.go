@@ -21,7 +21,7 @@ func NewEventTimer(name string) EventTimer {
 // OnTimer emits have the timestamp at, but no later than the last timestamp of the window and no earlier than the
 // timestamp of the current call.
 func (t EventTimer) Set(s Scope, at model.Timestamp) {
-	binding.Of(t.handle).Set(s, "", binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at})
 }
 
 // SetWithOutput is like Set, but the elements that OnTimer emits have the timestamp output.
@@ -29,11 +29,11 @@ func (t EventTimer) Set(s Scope, at model.Timestamp) {
 // of the transform is held at output until the timer has fired or is cleared, so that these
 // elements are not late.
 func (t EventTimer) SetWithOutput(s Scope, at, output model.Timestamp) {
-	binding.Of(t.handle).Set(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer, if it is set.
-func (t EventTimer) Clear(s Scope) { binding.Of(t.handle).Unset(s, "") }
+func (t EventTimer) Clear(s Scope) { binding.DeclarationOfHandle(t.handle).Unset(s, "") }
 
 // A ProcessingTimer calls OnTimer when processing time reaches the time that it is set for. It never fires after its
 // window has expired, so a DoFn with such timers must implement OnWindowExpiration.
@@ -50,22 +50,24 @@ func NewProcessingTimer(name string) ProcessingTimer {
 // firing as their timestamp, but no later than the last timestamp of the window and no earlier than the timestamp of
 // the current call.
 func (t ProcessingTimer) Set(s Scope, at model.Timestamp) {
-	binding.Of(t.handle).Set(s, "", binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at})
 }
 
 // SetAfter schedules or reschedules the timer for [Now] plus d.
-func (t ProcessingTimer) SetAfter(s Scope, d time.Duration) { binding.Of(t.handle).SetAfter(s, "", d) }
+func (t ProcessingTimer) SetAfter(s Scope, d time.Duration) {
+	binding.DeclarationOfHandle(t.handle).SetTimerAfter(s, "", d)
+}
 
 // SetWithOutput is like Set, but the elements that OnTimer emits have the timestamp output.
 // It must lie in the window, and not before the timestamp of the call. The output watermark
 // of the transform is held at output until the timer has fired or is cleared, so that these
 // elements are not late.
 func (t ProcessingTimer) SetWithOutput(s Scope, at, output model.Timestamp) {
-	binding.Of(t.handle).Set(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer, if it is set.
-func (t ProcessingTimer) Clear(s Scope) { binding.Of(t.handle).Unset(s, "") }
+func (t ProcessingTimer) Clear(s Scope) { binding.DeclarationOfHandle(t.handle).Unset(s, "") }
 
 // An EventTimerFamily has any number of [EventTimer]s, each with its own tag.
 //
@@ -79,16 +81,18 @@ func NewEventTimerFamily(name string) EventTimerFamily {
 
 // Set is [EventTimer.Set] for the timer with the tag.
 func (t EventTimerFamily) Set(s Scope, tag string, at model.Timestamp) {
-	binding.Of(t.handle).Set(s, tag, binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at})
 }
 
 // SetWithOutput is [EventTimer.SetWithOutput] for the timer with the tag.
 func (t EventTimerFamily) SetWithOutput(s Scope, tag string, at, output model.Timestamp) {
-	binding.Of(t.handle).Set(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer with the tag, if it is set.
-func (t EventTimerFamily) Clear(s Scope, tag string) { binding.Of(t.handle).Unset(s, tag) }
+func (t EventTimerFamily) Clear(s Scope, tag string) {
+	binding.DeclarationOfHandle(t.handle).Unset(s, tag)
+}
 
 // A ProcessingTimerFamily has any number of [ProcessingTimer]s, each with its own tag.
 //
@@ -102,21 +106,23 @@ func NewProcessingTimerFamily(name string) ProcessingTimerFamily {
 
 // Set is [ProcessingTimer.Set] for the timer with the tag.
 func (t ProcessingTimerFamily) Set(s Scope, tag string, at model.Timestamp) {
-	binding.Of(t.handle).Set(s, tag, binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at})
 }
 
 // SetAfter is [ProcessingTimer.SetAfter] for the timer with the tag.
 func (t ProcessingTimerFamily) SetAfter(s Scope, tag string, d time.Duration) {
-	binding.Of(t.handle).SetAfter(s, tag, d)
+	binding.DeclarationOfHandle(t.handle).SetTimerAfter(s, tag, d)
 }
 
 // SetWithOutput is [ProcessingTimer.SetWithOutput] for the timer with the tag.
 func (t ProcessingTimerFamily) SetWithOutput(s Scope, tag string, at, output model.Timestamp) {
-	binding.Of(t.handle).Set(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer with the tag, if it is set.
-func (t ProcessingTimerFamily) Clear(s Scope, tag string) { binding.Of(t.handle).Unset(s, tag) }
+func (t ProcessingTimerFamily) Clear(s Scope, tag string) {
+	binding.DeclarationOfHandle(t.handle).Unset(s, tag)
+}
 
 func newTimer(name string, k binding.Kind, c binding.Clock) handle {
 	d := binding.Declare(name, k)

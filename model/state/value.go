@@ -14,7 +14,7 @@ type Value[T any] struct{ handle }
 
 // NewValue declares a Value.
 func NewValue[T any](name string, opts ...Option) Value[T] {
-	d := declare(name, binding.KindValue, opts)
+	d := declareCell(name, binding.KindValue, opts)
 	d.Slots = &valueCell[T]{d, registerCodec(d, "value", coder.For[T])}
 	return Value[T]{binding.HandleOf(d)}
 }
@@ -27,8 +27,8 @@ func (v Value[T]) Get(s Scope) T {
 
 // Lookup returns the value, and whether one is set.
 func (v Value[T]) Lookup(s Scope) (t T, ok bool) {
-	d := binding.Of(v.handle)
-	f, slot := binding.Read[valueSlot[T]](d, s)
+	d := binding.DeclarationOfHandle(v.handle)
+	f, slot := binding.SlotForRead[valueSlot[T]](d, s)
 	if slot == nil || slot.expires <= d.Now(f) {
 		return t, false
 	}
@@ -37,14 +37,14 @@ func (v Value[T]) Lookup(s Scope) (t T, ok bool) {
 
 // Set sets the value. It allocates memory if none was set before.
 func (v Value[T]) Set(s Scope, t T) {
-	d := binding.Of(v.handle)
-	if f, slot := binding.Change[valueSlot[T]](d, s); f != nil {
+	d := binding.DeclarationOfHandle(v.handle)
+	if f, slot := binding.SlotForUpdate[valueSlot[T]](d, s); f != nil {
 		slot.v, slot.expires = t, d.Deadline(f)
 	}
 }
 
 // Clear empties the cell.
-func (v Value[T]) Clear(s Scope) { binding.Of(v.handle).Clear(s) }
+func (v Value[T]) Clear(s Scope) { binding.DeclarationOfHandle(v.handle).Clear(s) }
 
 type valueSlot[T any] struct {
 	v       T
@@ -58,7 +58,7 @@ func (v *valueSlot[T]) Empty() bool { return v.expires == dead }
 func (v *valueSlot[T]) EachExpiry(visit func(*model.Timestamp)) { visit(&v.expires) }
 
 type valueCell[T any] struct {
-	d     *decl
+	d     *cellDeclaration
 	codec codec[T]
 }
 
@@ -94,7 +94,7 @@ func (c *valueCell[T]) ExpireSlot(s binding.Slot, now model.Timestamp) model.Tim
 }
 
 // Migrated implements [binding.SlotType].
-func (c *valueCell[T]) Migrated(h *binding.History) binding.SlotType {
+func (c *valueCell[T]) Migrated(h *binding.TypeHistory) binding.SlotType {
 	old := *c
 	old.codec = c.codec.withMigration(h, "value")
 	return &old

@@ -58,7 +58,7 @@ func (driver) Open(ctx context.Context, u *url.URL) (objectstore.Bucket, error) 
 		prefix += "/"
 	}
 	if u.Scheme == memblob.Scheme {
-		return prefixedBucket{Bucket: bucketInMemory(u.Host), prefix: prefix}, nil
+		return prefixedBucket{Bucket: inMemoryBucket(u.Host), prefix: prefix}, nil
 	}
 	if u.Host == "" {
 		return nil, errors.New("the URL has no bucket name")
@@ -72,7 +72,7 @@ func (driver) Open(ctx context.Context, u *url.URL) (objectstore.Bucket, error) 
 	return prefixedBucket{Bucket: b, prefix: prefix, scheme: u.Scheme, owned: true}, nil
 }
 
-func bucketInMemory(name string) *blob.Bucket {
+func inMemoryBucket(name string) *blob.Bucket {
 	inMemory.Lock()
 	defer inMemory.Unlock()
 	if inMemory.buckets == nil {
@@ -143,7 +143,7 @@ func (r *cancelingReader) Read(p []byte) (int, error) {
 }
 
 func (b prefixedBucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	return b.download(ctx, name, 0, -1)
+	return b.startDownload(ctx, name, 0, -1)
 }
 
 // wrapNotExist adds the object name to a read or delete error, and [fs.ErrNotExist] if a listing confirms that the

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// A download reads a range of an object, and survives dropped connections.
+// A resumableDownload reads a range of an object, and survives dropped connections.
 //
 // The drivers cannot request a specific version of an object. After a drop, a download therefore requests the whole
 // range again, and continues only if the new response starts with the bytes already delivered.
-type download struct {
+type resumableDownload struct {
 	ctx     context.Context
-	request func() (*timedBody, error)
-	body    *timedBody
+	request func() (*bodyWithReadTimeout, error)
+	body    *bodyWithReadTimeout
 
 	failures  int
 	delivered int64
@@ -22,8 +22,8 @@ type download struct {
 	err       error        // ends the download
 }
 
-func (b prefixedBucket) download(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	d := &download{ctx: ctx, request: func() (*timedBody, error) { return b.requestRange(ctx, name, offset, length) }}
+func (b prefixedBucket) startDownload(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	d := &resumableDownload{ctx: ctx, request: func() (*bodyWithReadTimeout, error) { return b.requestRange(ctx, name, offset, length) }}
 	var err error
 	if d.body, err = d.request(); err != nil {
 		return nil, b.wrapNotExist(ctx, name, err)
@@ -31,7 +31,7 @@ func (b prefixedBucket) download(ctx context.Context, name string, offset, lengt
 	return d, nil
 }
 
-func (d *download) Read(p []byte) (n int, _ error) {
+func (d *resumableDownload) Read(p []byte) (n int, _ error) {
 	if d.err == nil {
 		n, d.err = d.body.Read(p)
 		d.delivered += int64(n)
@@ -44,7 +44,7 @@ func (d *download) Read(p []byte) (n int, _ error) {
 }
 
 // resume replaces the body after a connection error, and reports whether the download can continue.
-func (d *download) resume(err error) bool {
+func (d *resumableDownload) resume(err error) bool {
 	for isConnectionError(err) {
 		if d.failures++; !backOff(d.ctx, d.failures) {
 			return false
@@ -64,17 +64,17 @@ func (d *download) resume(err error) bool {
 	return false
 }
 
-func (d *download) Close() error { return d.body.Close() }
+func (d *resumableDownload) Close() error { return d.body.Close() }
 
-// A timedBody is a response body whose reads fail after responseTimeout. Time between reads does not count.
-type timedBody struct {
+// A bodyWithReadTimeout is a response body whose reads fail after responseTimeout. Time between reads does not count.
+type bodyWithReadTimeout struct {
 	body   io.ReadCloser
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 }
 
-func (b prefixedBucket) requestRange(ctx context.Context, name string, offset, length int64) (*timedBody, error) {
+func (b prefixedBucket) requestRange(ctx context.Context, name string, offset, length int64) (*bodyWithReadTimeout, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(responseTimeout, func() { cancel(errTimeout) })
 	defer timer.Stop()
@@ -83,10 +83,10 @@ func (b prefixedBucket) requestRange(ctx context.Context, name string, offset, l
 		cancel(nil)
 		return nil, timeoutError(ctx, err)
 	}
-	return &timedBody{body, ctx, cancel, timer}, nil
+	return &bodyWithReadTimeout{body, ctx, cancel, timer}, nil
 }
 
-func (t *timedBody) Read(p []byte) (int, error) {
+func (t *bodyWithReadTimeout) Read(p []byte) (int, error) {
 	t.timer.Reset(responseTimeout)
 	defer t.timer.Stop()
 	n, err := t.body.Read(p)
@@ -96,7 +96,7 @@ func (t *timedBody) Read(p []byte) (int, error) {
 	return n, timeoutError(t.ctx, err)
 }
 
-func (t *timedBody) Close() error {
+func (t *bodyWithReadTimeout) Close() error {
 	defer t.cancel(nil)
 	return t.body.Close()
 }

@@ -35,7 +35,7 @@ func (b prefixedBucket) Stat(ctx context.Context, name string) (objectstore.File
 }
 
 func (b prefixedBucket) OpenRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	return b.download(withoutDecompression(ctx), name, offset, length)
+	return b.startDownload(withoutDecompression(ctx), name, offset, length)
 }
 
 // maxServerCopyBytes is S3's limit for a server-side copy. Larger objects are streamed through this process.

@@ -26,10 +26,10 @@ type attempt struct {
 	start       time.Time
 	sched       *scheduler.Scheduler
 	saver       checkpointer.Saver // nil if the attempt ended before creating it
-	restored    totals.ByName
+	restored    totals.ByTransform
 
 	// Owned by the job's monitor goroutine while the tasks run.
-	warnings     *diagnostics.Warnings
+	warnings     *diagnostics.WarningLogger
 	observations int
 	stateSizes   []int64
 	hotKeys      []scheduler.HotKey // not logged yet
@@ -40,7 +40,7 @@ type attempt struct {
 
 func newAttempt(caller context.Context, j *job) *attempt {
 	home := j.jobState
-	a := &attempt{job: j, caller: caller, start: home.Host.Now(), warnings: diagnostics.NewWarnings(home.Plan.Pipeline, home.Log)}
+	a := &attempt{job: j, caller: caller, start: home.Host.Now(), warnings: diagnostics.NewWarningLogger(home.Plan.Pipeline, home.Log)}
 	a.ctx, a.cancel = context.WithCancelCause(caller)
 	a.sched = scheduler.New(scheduler.Config{
 		Context: a.ctx, Cancel: a.cancel, Plan: home.Plan, Parallelism: j.cfg.Parallelism, SourceBatch: j.cfg.SourceBatch,
@@ -148,19 +148,19 @@ func (a *attempt) runUntilFinished() error {
 
 // report returns the attempt's report and the status of its tasks. It may be called concurrently while the tasks
 // run.
-func (a *attempt) report() (runners.Report, [][]diagnostics.Task) {
+func (a *attempt) report() (runners.Report, [][]diagnostics.TaskSnapshot) {
 	view, home := a.sched.Stats(), a.job.jobState
 	rep := runners.Report{
 		State: runners.Running, Elapsed: home.Host.Now().Sub(a.start), Stages: view.Stages, Edges: view.Edges,
-		Checkpoints: view.Checkpoints, Restart: a.job.failures.report(), Guarantees: a.job.guarantees,
-		Failures: a.job.failures.list(), LastDropped: view.Dropped,
+		Checkpoints: view.Checkpoints, Restart: a.job.failures.restartReport(), Guarantees: a.job.guarantees,
+		Failures: a.job.failures.recentFailures(), LastDropped: view.Dropped,
 	}
 	if a.saver != nil {
 		a.saver.Report(&rep.Checkpoints)
 	}
 	diagnostics.AddCounts(&rep, home.Plan.Pipeline, func(n *model.Node) engine.Counts {
 		c := view.Counts[n]
-		c.Add(a.restored[n.Name].Restored())
+		c.Add(a.restored[n.Name].AsRestoredCounts())
 		return c
 	})
 	watermarks := map[string]model.Timestamp{}
@@ -178,10 +178,10 @@ func (a *attempt) report() (runners.Report, [][]diagnostics.Task) {
 	}
 	tables := rep.Tables
 	for _, s := range home.Plan.Stages {
-		if engine.PublicationOf(s.Head) != nil {
+		if engine.QueryableTableInfoOf(s.Head) != nil {
 			tables[0].Watermark, tables = view.Stages[s.ID].Watermark, tables[1:]
 		}
-		rep.CatchingUp = rep.CatchingUp || slices.ContainsFunc(view.Tasks[s.ID], func(t diagnostics.Task) bool { return !t.Loaded })
+		rep.CatchingUp = rep.CatchingUp || slices.ContainsFunc(view.Tasks[s.ID], func(t diagnostics.TaskSnapshot) bool { return !t.Loaded })
 	}
 	return rep, view.Tasks
 }

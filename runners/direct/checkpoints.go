@@ -72,8 +72,8 @@ type Checkpoints struct {
 // the default is at most half of what remains of the limit after 256 MiB.
 const DefaultMemory = 1 << 30
 
-// defaultMemoryWithin leaves memory for the program, for garbage, and for state that is never spilled.
-func defaultMemoryWithin(limit int64) int64 {
+// defaultStateMemoryForLimit leaves memory for the program, for garbage, and for state that is never spilled.
+func defaultStateMemoryForLimit(limit int64) int64 {
 	return min(DefaultMemory, max((limit-256<<20)/2, limit/8))
 }
 
@@ -89,7 +89,7 @@ func (r Runner) checkpointerConfig(pl *plan.Plan, host env.Host) checkpointer.Co
 	}
 	if c.Memory <= 0 {
 		if c.Memory = DefaultMemory; host.Driver == nil { // a simulation must not depend on the machine
-			c.Memory = defaultMemoryWithin(cgroup.MemoryLimit(os.DirFS("/")))
+			c.Memory = defaultStateMemoryForLimit(cgroup.MemoryLimit(os.DirFS("/")))
 		}
 	}
 	log := r.logger()

@@ -104,7 +104,7 @@ func (r Runner) withDefaults() (Runner, error) {
 	if r.Restart == nil {
 		r.Restart = restart.None{}
 	}
-	if err := r.checkRestart(); err != nil {
+	if err := r.checkRestartStrategy(); err != nil {
 		return r, err
 	}
 	return r, r.checkQuarantine()

@@ -31,12 +31,12 @@ func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
 func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) {
 	switch {
 	case r.Checkpoints.Dir != "" && o.Sink == nil:
-		return diagnostics.RestoredGuarantee(o, "user code repeats its side effects since the last checkpoint", "")
+		return diagnostics.GuaranteeWithRestore(o, "user code repeats its side effects since the last checkpoint", "")
 	case r.Checkpoints.Dir != "":
-		return diagnostics.RestoredGuarantee(o, o.Repeats(), "checkpoints store the source positions together with the sink's prepared output")
+		return diagnostics.GuaranteeWithRestore(o, o.Repeats(), "checkpoints store the source positions together with the sink's prepared output")
 	case o.Sink == nil:
 		return runners.AtMostOnce, "without a state directory, a failed job cannot resume"
-	case writesImmediately(o.Sink) && slices.ContainsFunc(o.Sources, func(n *model.Node) bool { return msglog.Of(n) != nil }):
+	case writesImmediately(o.Sink) && slices.ContainsFunc(o.Sources, func(n *model.Node) bool { return msglog.SourceOf(n) != nil }):
 		return runners.AtMostOnce, "without a state directory, the inbox is in memory"
 	case writesImmediately(o.Sink):
 		return runners.AtLeastOnce, reasonDuplicated

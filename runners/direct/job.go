@@ -45,7 +45,7 @@ type job struct {
 	guarantees []runners.Guarantee
 	failures   failureHistory
 	server     *control.Server // nil if the control socket is not open
-	poison     poisonState
+	poison     poisonElementTracker
 
 	// observeMu is held while the monitor observes an attempt, and keeps the attempt from ending.
 	observeMu sync.Mutex
@@ -95,11 +95,11 @@ func (j *job) mergeStopSignals() {
 
 // run runs p to completion.
 func (j *job) run(ctx context.Context, p *model.Pipeline) {
-	ctx = ctxlog.With(ctx, j.cfg.Logger)
+	ctx = ctxlog.WithLogger(ctx, j.cfg.Logger)
 	report := runners.Report{State: runners.Failed}
 	err := errGoexit
 	defer func() { j.setResult(report, err) }()
-	if err = j.open(ctx, p); err != nil {
+	if err = j.openSharedState(ctx, p); err != nil {
 		close(j.attemptsDone)
 		return
 	}
@@ -151,14 +151,14 @@ func (j *job) configure(p *model.Pipeline) (pl *plan.Plan, err error) {
 	return pl, err
 }
 
-// open creates the state that all attempts share.
-func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
+// openSharedState creates the state that all attempts share.
+func (j *job) openSharedState(ctx context.Context, p *model.Pipeline) (err error) {
 	pl, err := j.configure(p)
 	if err != nil {
 		return err
 	}
 	j.setCurrentAttempt(nil, runners.Report{State: runners.Starting, Endless: diagnostics.HasUnboundedSource(p)})
-	host := env.HostOf(ctx, scheduler.DefaultStepLimits())
+	host := env.HostFromContext(ctx, scheduler.DefaultStepLimits())
 	if j.jobState, err = checkpointer.Open(ctx, j.cfg.checkpointerConfig(pl, host)); err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (j *job) open(ctx context.Context, p *model.Pipeline) (err error) {
 	j.guarantees = diagnostics.Guarantees(pl.Pipeline, j.cfg.deliveryGuarantee)
 	j.cfg.logGuarantees(pl.Pipeline, j.guarantees)
 	if j.cfg.Checkpoints.Dir != "" {
-		diagnostics.WarnUnnamed(p, j.cfg.Logger)
+		diagnostics.WarnUnnamedTransforms(p, j.cfg.Logger)
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -185,19 +185,19 @@ func (j *job) runAttempts(ctx context.Context) (runners.Report, error) {
 		if err == nil || a.stopped || !began || ctx.Err() != nil || j.jobState.StopRequested() || host.Dead() {
 			if err != nil && !a.stopped && ctx.Err() == nil {
 				j.failures.recent = diagnostics.RecordFailure(j.failures.recent, err, host.Now())
-				report.Failures = j.failures.list()
+				report.Failures = j.failures.recentFailures()
 			}
 			return report, err
 		}
 		delay, why, err := j.decideRestart(a, err)
-		if report.Failures = j.failures.list(); why != "" {
+		if report.Failures = j.failures.recentFailures(); why != "" {
 			return report, j.failures.errorWithHistory(err, why)
 		}
 		j.failures.restarts++
 		j.failures.last = err.Error()
 		j.cfg.Logger.Error("the job failed; restarting from the last checkpoint", "failure", err, "restart", j.failures.restarts,
 			"in", delay, "at", host.Now().Add(delay), "strategy", j.cfg.Restart.String())
-		report.State, report.Restart = runners.Restarting, j.failures.report()
+		report.State, report.Restart = runners.Restarting, j.failures.restartReport()
 		report.Restart.Next = host.Now().Add(delay)
 		j.setCurrentAttempt(nil, report)
 		if waited := j.waitBeforeRestart(ctx, delay); waited != nil {

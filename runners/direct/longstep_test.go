@@ -184,7 +184,7 @@ func TestATriggerIsNotChangedInALongStep(t *testing.T) {
 		_, err := savedIn(fs).Run(ctx, p)
 		return err
 	}
-	err := run(env.With(t.Context(), driver), 2, func(context.Context, int) { driver.begins = !driver.committed })
+	err := run(env.WithDriver(t.Context(), driver), 2, func(context.Context, int) { driver.begins = !driver.committed })
 	if !errors.Is(err, errQuit) || !isMidway(t, fs) {
 		t.Fatalf("no checkpoint has passed the step: %v", err)
 	}

@@ -35,17 +35,17 @@ func (j *job) startMonitoring() (stop func()) {
 			return
 		}
 		// Monitoring must never fail a job.
-		if fault = engine.CallWithRecover(func() error { j.observe(analyzer); return nil }); fault != nil {
+		if fault = engine.CallWithRecover(func() error { j.updateDiagnostics(analyzer); return nil }); fault != nil {
 			home.Log.Error("job monitoring failed, so diagnostics are disabled; this is a bug in Millrace", "error", fault)
 			j.setAnalysis(nil)
 		}
 	})
 }
 
-func (j *job) observe(analyzer *diagnostics.Analyzer) {
+func (j *job) updateDiagnostics(analyzer *diagnostics.Analyzer) {
 	j.observeMu.Lock()
 	defer j.observeMu.Unlock()
-	obs, a := j.observation()
+	obs, a := j.snapshotForDiagnostics()
 	if a != nil && a.sched.HasScriptedTime() {
 		return
 	}
@@ -61,8 +61,8 @@ func (j *job) setAnalysis(v *diagnostics.Analysis) {
 	j.analysis = v
 }
 
-// observation returns a snapshot of the job without diagnostics, and the current attempt.
-func (j *job) observation() (s diagnostics.Observation, a *attempt) {
+// snapshotForDiagnostics returns a snapshot of the job without diagnostics, and the current attempt.
+func (j *job) snapshotForDiagnostics() (s diagnostics.Observation, a *attempt) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if s.Report = j.last; j.ended || j.publishedState == nil {
@@ -85,7 +85,7 @@ func (j *job) addCrossAttemptStats(r *runners.Report) {
 }
 
 func (j *job) Report() runners.Report {
-	s, a := j.observation()
+	s, a := j.snapshotForDiagnostics()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.ended {
@@ -98,7 +98,7 @@ func (j *job) Report() runners.Report {
 // logWarnings logs hot keys and, for an unbounded job, the report's warnings. It adds the attempt's state sizes and
 // watermark holders to s.
 func (a *attempt) logWarnings(s *diagnostics.Observation) {
-	a.hotKeys = append(a.hotKeys, a.sched.HotKeys()...)
+	a.hotKeys = append(a.hotKeys, a.sched.DetectHotKeys()...)
 	if s.Report.Endless || a.observations >= hotKeyDelay {
 		for _, hot := range a.hotKeys {
 			a.warnings.WarnHotKey(hot.Transform, hot.Key, hot.Part)
@@ -119,6 +119,6 @@ func (a *attempt) logWarnings(s *diagnostics.Observation) {
 	s.Holder = func(stage, task int) engine.HoldCause {
 		ctx, cancel := context.WithTimeout(a.ctx, visitTimeout)
 		defer cancel()
-		return a.sched.WatermarkHolder(ctx, stage, task)
+		return a.sched.WatermarkHoldCause(ctx, stage, task)
 	}
 }

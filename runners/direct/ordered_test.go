@@ -128,7 +128,7 @@ func TestABoundedSourceIsReadInTheOrderOfEventTime(t *testing.T) {
 				ahead = max(ahead, count-lowest)
 				return nil
 			})
-			ctx := env.With(t.Context(), inTurn{})
+			ctx := env.WithDriver(t.Context(), inTurn{})
 			if _, err := (direct.Runner{Parallelism: c.tasks, SourceBatch: batch}).Run(ctx, &p); err != nil {
 				t.Fatal(err)
 			}

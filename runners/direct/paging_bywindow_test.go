@@ -135,7 +135,7 @@ func TestAWindowOnTheDiskFiresAsFastAsItsResultsAreTaken(t *testing.T) {
 	})
 	driver := &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0)}
 	r := direct.Runner{Parallelism: 1, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 15}}
-	if _, err := r.Run(env.With(t.Context(), driver), &p); err != nil {
+	if _, err := r.Run(env.WithDriver(t.Context(), driver), &p); err != nil {
 		t.Fatal(err)
 	}
 	if limits := driver.Limits(); taken != d.n || waiting.Load() > int64(3*limits.Mailbox*limits.Batch) {
@@ -151,7 +151,7 @@ func TestLogReportsThatAHugeGroupWaitsForACheckpoint(t *testing.T) {
 	got := sums(groupBy(model.WindowingStrategy{Windows: windowing.Fixed{Size: time.Hour}})(large))
 	log, driver := newLogged(), &dawdler{fs: &failingFS{FS: vfs.NewMem()}, now: time.Unix(1e9, 0), begins: true}
 	r := direct.Runner{Parallelism: 1, Logger: log.Logger, Checkpoints: direct.Checkpoints{Dir: "state", Memory: 1 << 30}}
-	if _, err := r.Run(env.With(t.Context(), driver), &p); err != nil || got[0] != d.n*value {
+	if _, err := r.Run(env.WithDriver(t.Context(), driver), &p); err != nil || got[0] != d.n*value {
 		t.Fatalf("the sums are %v: %v", got, err)
 	}
 	const line = `"a large group must be spilled to disk; the task waits until a checkpoint is durable" transform=GroupByKey task=0 times=1`

@@ -113,7 +113,7 @@ func TestKeysThatAreDueDuringACheckpointStayWithinTheMemory(t *testing.T) {
 				})
 				got := sums(build(transforms.KeyBy(in, func(k int64) int64 { return k })))
 				r := direct.Runner{Parallelism: 2, SourceBatch: batch, Logger: quietly, Checkpoints: direct.Checkpoints{Dir: "state", Memory: memory, Tolerate: 1}}
-				report, err := r.Run(env.With(t.Context(), driver), &p)
+				report, err := r.Run(env.WithDriver(t.Context(), driver), &p)
 				if err != nil || report.Checkpoints.Failed != int64(failures) {
 					t.Fatalf("%d checkpoints failed, want %d: %v", report.Checkpoints.Failed, failures, err)
 				}

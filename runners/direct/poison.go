@@ -59,8 +59,8 @@ func (j *job) lastQuarantined() (transform string, at time.Time) {
 	return transform, at
 }
 
-// poisonState tracks the elements on which a job has failed. Except for Tally, it is owned by the job's goroutine.
-type poisonState struct {
+// poisonElementTracker tracks the elements on which a job has failed. Except for Tally, it is owned by the job's goroutine.
+type poisonElementTracker struct {
 	poison.Tracker
 	countedFailures []countedFailure   // the failures that count against the strategy
 	delay           time.Duration      // the strategy's last delay
@@ -75,7 +75,7 @@ type countedFailure struct {
 	element         poison.Identity // zero if the failure has no element that can be quarantined
 }
 
-// maxCountedFailures bounds poisonState.countedFailures.
+// maxCountedFailures bounds poisonElementTracker.countedFailures.
 const maxCountedFailures = 10_000
 
 // decideRestart returns the delay before the next attempt after a has failed with err, or the reason for not
@@ -99,7 +99,7 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why str
 	switch {
 	case failed.Armed:
 		j.failures.recordFailure(err)
-		j.uncountFailures(id)
+		j.discountQuarantinedFailures(id)
 		return 0, "", fmt.Errorf("%w\nthe next attempt quarantines this element", err)
 	case failed.Tied:
 		j.failures.recordFailure(err)
@@ -113,8 +113,8 @@ func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why str
 	return p.delay, why, err
 }
 
-// uncountFailures rebuilds the strategy's state without the failures of a quarantined element.
-func (j *job) uncountFailures(id poison.Identity) {
+// discountQuarantinedFailures rebuilds the strategy's state without the failures of a quarantined element.
+func (j *job) discountQuarantinedFailures(id poison.Identity) {
 	p := &j.poison
 	p.countedFailures = slices.DeleteFunc(p.countedFailures, func(c countedFailure) bool { return c.element == id })
 	j.failures.decide = j.cfg.newRestartDecider()
@@ -124,7 +124,7 @@ func (j *job) uncountFailures(id poison.Identity) {
 }
 
 // recordExemptionOnce reports whether the reason exempt is new for c's transform, and records it. The element c may be nil.
-func (p *poisonState) recordExemptionOnce(c *engine.FailedElement, exempt string) bool {
+func (p *poisonElementTracker) recordExemptionOnce(c *engine.FailedElement, exempt string) bool {
 	if c != nil {
 		exempt += c.Node.Name
 	}
@@ -138,7 +138,7 @@ func (p *poisonState) recordExemptionOnce(c *engine.FailedElement, exempt string
 
 // hasFailedBefore reports whether the job has failed on e's element before. It compares the element's text or, because that
 // may contain addresses, its timestamp.
-func (p *poisonState) hasFailedBefore(e *model.UserError) bool {
+func (p *poisonElementTracker) hasFailedBefore(e *model.UserError) bool {
 	again := slices.ContainsFunc(p.recent, func(b *model.UserError) bool {
 		return b.Transform == e.Transform && b.Key == e.Key &&
 			(b.Element == e.Element || b.Timestamp == e.Timestamp && e.Timestamp != model.MinTimestamp)

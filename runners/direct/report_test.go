@@ -274,7 +274,7 @@ func TestTheRowsOfARestoredTableAreReportedBeforeItsFirstStep(t *testing.T) {
 	if _, err := run(t.Context(), first); !errors.Is(err, runners.ErrStopped) {
 		t.Fatal(err)
 	}
-	report, err := run(env.With(t.Context(), &refuser{dawdler{fs: &failingFS{FS: fs}, now: time.Now()}}), savedIn(fs))
+	report, err := run(env.WithDriver(t.Context(), &refuser{dawdler{fs: &failingFS{FS: fs}, now: time.Now()}}), savedIn(fs))
 	if !errors.Is(err, errQuit) || len(report.Tables) != 1 || report.Tables[0].Rows != rows {
 		t.Errorf("%+v, %v", report.Tables, err)
 	}

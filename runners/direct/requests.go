@@ -116,7 +116,7 @@ func (j *job) awaitQueryableAttempt(ctx context.Context) (*attempt, error) {
 		select {
 		case <-changed:
 		case <-j.attemptsDone:
-			return j.retainedAttempt()
+			return j.attemptRetainedForQueries()
 		case <-ctx.Done():
 			return nil, fmt.Errorf("the job is %s: %w", j.Report().State, context.Cause(ctx))
 		}
@@ -125,14 +125,14 @@ func (j *job) awaitQueryableAttempt(ctx context.Context) (*attempt, error) {
 
 // retainTablesForQueries retains the tasks of the last attempt, so that tables can be queried after the job ends.
 func (j *job) retainTablesForQueries(a *attempt) {
-	if slices.ContainsFunc(j.jobState.Plan.Stages, func(s *plan.Stage) bool { return engine.PublicationOf(s.Head) != nil }) {
+	if slices.ContainsFunc(j.jobState.Plan.Stages, func(s *plan.Stage) bool { return engine.QueryableTableInfoOf(s.Head) != nil }) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.retained = a
 	}
 }
 
-func (j *job) retainedAttempt() (*attempt, error) {
+func (j *job) attemptRetainedForQueries() (*attempt, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.retained == nil {

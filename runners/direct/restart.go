@@ -40,9 +40,9 @@ type FailureCount struct {
 
 func (e *RestartsError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "the job failed %s in %v and will not be restarted: %s; its failures:", plural.Of(e.Restarts+1, "time"), e.Elapsed.Round(time.Millisecond), e.Why)
+	fmt.Fprintf(&b, "the job failed %s in %v and will not be restarted: %s; its failures:", plural.Format(e.Restarts+1, "time"), e.Elapsed.Round(time.Millisecond), e.Why)
 	for _, f := range e.Failures {
-		fmt.Fprintf(&b, "\n  %s: %s", plural.Of(f.Count, "time"), f.Text)
+		fmt.Fprintf(&b, "\n  %s: %s", plural.Format(f.Count, "time"), f.Text)
 	}
 	fmt.Fprintf(&b, "\nthe last one:\n%v", e.Err)
 	return b.String()
@@ -108,14 +108,14 @@ func (f *failureHistory) errorWithHistory(err error, why string) error {
 	return e
 }
 
-func (f *failureHistory) list() []runners.Failure { return slices.Clone(f.recent) }
+func (f *failureHistory) recentFailures() []runners.Failure { return slices.Clone(f.recent) }
 
-func (f *failureHistory) report() runners.RestartReport {
+func (f *failureHistory) restartReport() runners.RestartReport {
 	return runners.RestartReport{Restarts: f.restarts, LastFailure: f.last}
 }
 
-// checkRestart validates r.Restart.
-func (r Runner) checkRestart() error {
+// checkRestartStrategy validates r.Restart.
+func (r Runner) checkRestartStrategy() error {
 	if _, none := r.Restart.(restart.None); none {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (a *attempt) runUnderSimulation() error {
 	for {
 		ready, over := a.sched.SimulationStatus()
 		if over {
-			return cmp.Or(a.sched.Outcome(), failed, saver.Finish())
+			return cmp.Or(a.sched.StopTimersAndGetError(), failed, saver.Finish())
 		}
 		m := env.SchedulingChoices{Ready: ready, Phase: saver.Phase()}
 		next := env.Action{Do: env.BeginCheckpoint} // if all tasks wait for a checkpoint, a real job would eventually start one

@@ -2,9 +2,9 @@ package distributed
 
 import "github.com/millrace/millrace/internal/runner/fnapi"
 
-// reduceBacklog commits restored entries in the job's first bundle if they exceed the size limit. If that fails, the
+// commitOversizedBacklog commits restored entries in the job's first bundle if they exceed the size limit. If that fails, the
 // bundle fails, so that no more entries are added.
-func (b *committerBundle) reduceBacklog(bag fnapi.Bag) error {
+func (b *committerBundle) commitOversizedBacklog(bag fnapi.Bag) error {
 	token, _ := b.bundle.CacheToken()
 	b.mu.Lock()
 	known := string(token) == b.token
@@ -12,7 +12,7 @@ func (b *committerBundle) reduceBacklog(bag fnapi.Bag) error {
 	if known || !b.flink || !b.w.unbounded {
 		return nil
 	}
-	entries, list, err := b.readEntries(bag)
+	entries, list, err := b.readCommittables(bag)
 	if err != nil {
 		return err
 	}
@@ -20,15 +20,15 @@ func (b *committerBundle) reduceBacklog(bag fnapi.Bag) error {
 		b.finalizeMu.Lock() // a worker may outlive a job and still be committing for it
 		defer b.finalizeMu.Unlock()
 		for totalBytes(entries) > b.w.maxPendingBytes/2 {
-			n := nextBatchLen(entries, b.w.maxPendingBytes/32)
-			if err := b.commit(list[:n:n], isMarkedMissing(entries[0])); err != nil {
+			n := nextCommitBatchLen(entries, b.w.maxPendingBytes/32)
+			if err := b.commit(list[:n:n], hasMissingOutputPrefix(entries[0])); err != nil {
 				b.bundle.Logger(b.id).Error("commit failed; the job cannot continue until it succeeds, because too much output is pending", "error", err)
 				return err
 			}
 			entries, list = entries[n:], list[n:]
 		}
 		b.bundle.Clear(bag)
-		b.appendEntries(bag, entries)
+		b.appendCommittables(bag, entries)
 	}
 	b.bundle.OnEnd(func(failed error) {
 		if failed == nil {
@@ -40,10 +40,10 @@ func (b *committerBundle) reduceBacklog(bag fnapi.Bag) error {
 	return nil
 }
 
-// nextBatchLen returns how many leading entries fit in the given number of bytes and are either all marked or all
+// nextCommitBatchLen returns how many leading entries fit in the given number of bytes and are either all marked or all
 // unmarked. It returns at least 1.
-func nextBatchLen(entries [][]byte, bytes int) (n int) {
-	for n = 1; n < len(entries) && isMarkedMissing(entries[n]) == isMarkedMissing(entries[0]); n++ {
+func nextCommitBatchLen(entries [][]byte, bytes int) (n int) {
+	for n = 1; n < len(entries) && hasMissingOutputPrefix(entries[n]) == hasMissingOutputPrefix(entries[0]); n++ {
 		if bytes -= len(entries[n]); bytes < 0 {
 			break
 		}

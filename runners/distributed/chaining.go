@@ -19,8 +19,8 @@ const optionChaining = "operator_chaining"
 // unmappedStateMessage appears in Flink's error when a savepoint has state for an unknown operator ID.
 const unmappedStateMessage = "Cannot map checkpoint/savepoint state"
 
-// needsChaining reports whether Flink rejected the savepoint but may accept it with chaining. The caller holds j.mu.
-func (j *job) needsChaining() bool {
+// needsOperatorChaining reports whether Flink rejected the savepoint but may accept it with chaining. The caller holds j.mu.
+func (j *job) needsOperatorChaining() bool {
 	return j.state == jobpb.JobState_FAILED && strings.Contains(j.lastErrorMessage, unmappedStateMessage) && j.canResubmitWithChaining()
 }
 
@@ -33,7 +33,7 @@ func (j *job) canResubmitWithChaining() bool {
 func (j *job) prepareResubmit() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if !j.needsChaining() || j.stopped || j.ctx.Err() != nil {
+	if !j.needsOperatorChaining() || j.stopped || j.ctx.Err() != nil {
 		return false
 	}
 	j.runner.Logger.Info("the savepoint does not match a job without operator chaining; resubmitting the job with chaining", "savepoint", j.runner.Savepoint)

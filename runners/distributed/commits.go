@@ -78,7 +78,7 @@ type committerBundle struct {
 }
 
 func (b *committerBundle) processElement(_ int64, value []byte) error {
-	_, data, err := cutBlock(value)
+	_, data, err := decodeKeyedBlock(value)
 	if err != nil {
 		return err
 	}
@@ -115,12 +115,12 @@ const (
 )
 
 func (b *committerBundle) finish() error {
-	if err := b.recordArrivals(); err != nil {
+	if err := b.recordNewCommittables(); err != nil {
 		return err
 	}
 	key := b.bundle.encodedKey(0)
 	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
-	if err := b.reduceBacklog(bag); err != nil {
+	if err := b.commitOversizedBacklog(bag); err != nil {
 		return err
 	}
 	if len(b.added) > 0 {
@@ -136,16 +136,16 @@ func (b *committerBundle) finish() error {
 	case b.inputEnded:
 		return b.commitAll(bag)
 	case b.clockFired:
-		return b.commitDurable(bag)
+		return b.scheduleCommitWhenDurable(bag)
 	}
 	return nil
 }
 
-// appendEntries appends entries to the state.
-func (b *committerBundle) appendEntries(bag fnapi.Bag, entries [][]byte) {
+// appendCommittables appends entries to the state.
+func (b *committerBundle) appendCommittables(bag fnapi.Bag, entries [][]byte) {
 	var data []byte
 	for _, e := range entries {
-		data = fnapi.AppendBytes(data, b.encodeEntry(e))
+		data = fnapi.AppendBytes(data, b.encodeCommittableEntry(e))
 	}
 	if len(data) > 0 {
 		b.bundle.Append(bag, data)
@@ -160,8 +160,8 @@ func selectByIndex[T any](list []T, numbers []int) (some []T) {
 	return some
 }
 
-// recordArrivals records the bundle's new entries. It returns the error of an earlier commit if the job must fail.
-func (b *committerBundle) recordArrivals() error {
+// recordNewCommittables records the bundle's new entries. It returns the error of an earlier commit if the job must fail.
+func (b *committerBundle) recordNewCommittables() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, e := range b.entries {
@@ -178,24 +178,24 @@ func (b *committerBundle) recordArrivals() error {
 // other entry starts with it.
 var missingOutputPrefix = bytes.Repeat([]byte{0xff}, 10)
 
-func isMarkedMissing(entry []byte) bool { return bytes.HasPrefix(entry, missingOutputPrefix) }
+func hasMissingOutputPrefix(entry []byte) bool { return bytes.HasPrefix(entry, missingOutputPrefix) }
 
-// readEntries returns the entries in the state, both encoded and decoded.
-func (b *committerBundle) readEntries(bag fnapi.Bag) (entries [][]byte, list []sink.Committable, err error) {
+// readCommittables returns the entries in the state, both encoded and decoded.
+func (b *committerBundle) readCommittables(bag fnapi.Bag) (entries [][]byte, list []sink.Committable, err error) {
 	data, err := b.bundle.Get(bag).Bytes()
 	for err == nil && len(data) > 0 {
 		var entry []byte
 		if entry, data, err = fnapi.CutBytes(data); err != nil {
 			break
 		}
-		c, _, e := cutCommittable(bytes.TrimPrefix(entry, missingOutputPrefix))
+		c, _, e := decodeCommittable(bytes.TrimPrefix(entry, missingOutputPrefix))
 		entries, list, err = append(entries, entry), append(list, c), e
 	}
 	return entries, list, err
 }
 
 func (b *committerBundle) commitAll(bag fnapi.Bag) error {
-	_, list, err := b.readEntries(bag)
+	_, list, err := b.readCommittables(bag)
 	if err != nil {
 		return err
 	}
@@ -235,16 +235,16 @@ type lostOutputError struct{ error }
 
 func (e lostOutputError) Unwrap() error { return e.error }
 
-// commitDurable removes committed entries from the state, and schedules the others to be committed once the state is
+// scheduleCommitWhenDurable removes committed entries from the state, and schedules the others to be committed once the state is
 // durable.
-func (b *committerBundle) commitDurable(bag fnapi.Bag) error {
-	entries, list, err := b.readEntries(bag)
+func (b *committerBundle) scheduleCommitWhenDurable(bag fnapi.Bag) error {
+	entries, list, err := b.readCommittables(bag)
 	if err != nil {
 		return err
 	}
-	if b.forgetEntries(entries) {
+	if b.forgetRemovedEntries(entries) {
 		b.bundle.Clear(bag)
-		b.appendEntries(bag, selectByIndex(entries, b.uncommittedIndexes(entries)))
+		b.appendCommittables(bag, selectByIndex(entries, b.uncommittedIndexes(entries)))
 		return nil
 	}
 	if len(list) == 0 {
@@ -255,14 +255,14 @@ func (b *committerBundle) commitDurable(bag fnapi.Bag) error {
 		return nil
 	}
 	b.bundle.OnFinalize(time.Now().Add(finalizeExpiry), func() error {
-		b.commitEntries(question, entries, list)
+		b.commitFinalizedEntries(question, entries, list)
 		return nil // some runners ignore an error here, and others fail the job
 	})
 	return nil
 }
 
-// encodeEntry returns the stored form of an entry, with missingOutputPrefix if its output was missing.
-func (s *sinkCommitter) encodeEntry(entry []byte) []byte {
+// encodeCommittableEntry returns the stored form of an entry, with missingOutputPrefix if its output was missing.
+func (s *sinkCommitter) encodeCommittableEntry(entry []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.outputMissing[string(entry)] {
@@ -271,9 +271,9 @@ func (s *sinkCommitter) encodeEntry(entry []byte) []byte {
 	return entry
 }
 
-// forgetEntries drops the bookkeeping for entries that have left the state. It reports whether the state must be rewritten
+// forgetRemovedEntries drops the bookkeeping for entries that have left the state. It reports whether the state must be rewritten
 // to remove committed entries or mark those with missing output.
-func (s *sinkCommitter) forgetEntries(entries [][]byte) bool {
+func (s *sinkCommitter) forgetRemovedEntries(entries [][]byte) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kept := func(of map[string]bool) map[string]bool {
@@ -314,13 +314,13 @@ func (s *sinkCommitter) shouldRequestFinalization() (question int, ok bool) {
 	return s.finalizations, true
 }
 
-// commitEntries commits the uncommitted entries that have been finalized twice. The finalization counts even if the
+// commitFinalizedEntries commits the uncommitted entries that have been finalized twice. The finalization counts even if the
 // commit fails, so that later entries are not delayed.
-func (b *committerBundle) commitEntries(question int, entries [][]byte, list []sink.Committable) {
+func (b *committerBundle) commitFinalizedEntries(question int, entries [][]byte, list []sink.Committable) {
 	b.finalizeMu.Lock()
 	defer b.finalizeMu.Unlock()
 	began := b.w.now()
-	due, ok := b.dueIndexes(question, entries)
+	due, ok := b.committableIndexes(question, entries)
 	if !ok {
 		return
 	}
@@ -332,7 +332,7 @@ func (b *committerBundle) commitEntries(question int, entries [][]byte, list []s
 		}
 		return err
 	}
-	fresh, missed, others := b.classifyDueEntries(entries, due)
+	fresh, missed, others := b.classifyByCommitAttempt(entries, due)
 	errs := []error{try(others, false), try(missed, true)} // these are older than the unattempted entries
 	if errors.Join(errs...) != nil {
 		// A shard's newer entries must not be committed before its older ones.
@@ -343,20 +343,20 @@ func (b *committerBundle) commitEntries(question int, entries [][]byte, list []s
 		fresh = slices.DeleteFunc(fresh, func(i int) bool { return waits[list[i].Shard.Index] })
 	}
 	err := try(fresh, true)
-	b.recordFirstAttempt(entries, fresh, err)
+	b.recordFirstCommitAttempt(entries, fresh, err)
 	b.recordFinalization(entries, committed)
 	tried := selectByIndex(entries, slices.DeleteFunc(due, func(i int) bool { return slices.Contains(committed, i) }))
-	b.recordResult(began, totalBytes(tried), errors.Join(append(errs, err)...))
+	b.recordCommitResult(began, totalBytes(tried), errors.Join(append(errs, err)...))
 }
 
-// classifyDueEntries divides the due entries into those never attempted, those whose output was missing on the first attempt,
+// classifyByCommitAttempt divides the due entries into those never attempted, those whose output was missing on the first attempt,
 // and the rest.
-func (s *sinkCommitter) classifyDueEntries(entries [][]byte, due []int) (fresh, missed, others []int) {
+func (s *sinkCommitter) classifyByCommitAttempt(entries [][]byte, due []int) (fresh, missed, others []int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, i := range due {
 		switch e := entries[i]; {
-		case isMarkedMissing(e):
+		case hasMissingOutputPrefix(e):
 			missed = append(missed, i)
 		case s.unattempted[string(e)]:
 			fresh = append(fresh, i)
@@ -367,8 +367,8 @@ func (s *sinkCommitter) classifyDueEntries(entries [][]byte, due []int) (fresh, 
 	return fresh, missed, others
 }
 
-// recordFirstAttempt records the result of the first commit attempt for previously unattempted entries.
-func (s *sinkCommitter) recordFirstAttempt(entries [][]byte, fresh []int, err error) {
+// recordFirstCommitAttempt records the result of the first commit attempt for previously unattempted entries.
+func (s *sinkCommitter) recordFirstCommitAttempt(entries [][]byte, fresh []int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var gone lostOutputError
@@ -380,9 +380,9 @@ func (s *sinkCommitter) recordFirstAttempt(entries [][]byte, fresh []int, err er
 	}
 }
 
-// recordResult records the result of commits that started at began. If output is lost, commits have failed for too
+// recordCommitResult records the result of commits that started at began. If output is lost, commits have failed for too
 // long, or too many bytes are pending, a later bundle returns the error, which is the only way to fail the job.
-func (b *committerBundle) recordResult(began model.Timestamp, waiting int, err error) {
+func (b *committerBundle) recordCommitResult(began model.Timestamp, waiting int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err == nil {
@@ -399,10 +399,10 @@ func (b *committerBundle) recordResult(began model.Timestamp, waiting int, err e
 	}
 }
 
-// dueIndexes returns the indexes of the entries for which this is the second finalization. It returns false if another
+// committableIndexes returns the indexes of the entries for which this is the second finalization. It returns false if another
 // callback has run since the request, because both may belong to the same checkpoint. The caller holds finalizeMu,
 // as for recordFinalization.
-func (s *sinkCommitter) dueIndexes(question int, entries [][]byte) (numbers []int, ok bool) {
+func (s *sinkCommitter) committableIndexes(question int, entries [][]byte) (numbers []int, ok bool) {
 	if question != s.finalizations {
 		return nil, false
 	}

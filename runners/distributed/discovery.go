@@ -38,8 +38,8 @@ func (s *unboundedReadStep) watermarkHoldOf(g int) *watermarkHold {
 	return s.holds[g]
 }
 
-// recordIfConfirmation reports whether split is a confirmation, and records it.
-func (s *unboundedReadStep) recordIfConfirmation(g int, split source.Split) bool {
+// recordIfListingConfirmation reports whether split is a confirmation, and records it.
+func (s *unboundedReadStep) recordIfListingConfirmation(g int, split source.Split) bool {
 	if split.ID != confirmationID {
 		return false
 	}

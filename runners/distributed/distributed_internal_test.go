@@ -67,11 +67,11 @@ func TestRunnerStateRoundTrip(t *testing.T) {
 		t.Errorf("splits: %v, %s", err, diff)
 	}
 	c := sink.Committable{Shard: sink.Shard{Index: 2, Of: 3, Resumed: true, FirstPrepare: 99, Owner: "0123"}, Data: []byte("part")}
-	read, rest, err := cutCommittable(appendCommittable(nil, c))
+	read, rest, err := decodeCommittable(appendCommittable(nil, c))
 	if diff := cmp.Diff(c, read); err != nil || diff != "" || len(rest) > 0 {
 		t.Errorf("committable: %v, %s", err, diff)
 	}
-	port, watermark, err := cutWatermark(appendWatermark(nil, 2, model.MaxTimestamp))
+	port, watermark, err := decodeWatermark(appendWatermark(nil, 2, model.MaxTimestamp))
 	if port != 2 || watermark != model.MaxTimestamp || err != nil {
 		t.Errorf("watermark: %d, %v, %v", port, watermark, err)
 	}
@@ -92,7 +92,7 @@ func TestStateOfAnotherSourceIsRejected(t *testing.T) {
 		{sourceIdentity{head, "topic b"}, "read topic a, but it now reads topic b"},
 		{sourceIdentity{&model.Node{Name: "Other", Spec: head.Spec}, "topic a"}, "has splits of the source Read, and the program has Other in its place"},
 	} {
-		if _, err := c.now.cutPrefix(was); err == nil && c.want != "" || err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
+		if _, err := c.now.checkAndStripPrefix(was); err == nil && c.want != "" || err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("now it is %s, %q: got %v", c.now.head.Name, c.now.input, err)
 		}
 	}
@@ -103,15 +103,15 @@ func FuzzFromTheEngine(f *testing.F) {
 	f.Add(appendSplit(nil, source.Split{ID: "a", Position: []byte("b")}))
 	f.Add(appendCommittable(nil, sink.Committable{Shard: sink.Shard{Of: 1}, Data: []byte("x")}))
 	f.Add(appendWatermark(nil, 1, 5))
-	f.Add(planPart{Stage: 1}.encode())
+	f.Add(transformPayload{Stage: 1}.encode())
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		_, _ = decodeSplits(b)
-		_, _, _ = sourceIdentity{head: &model.Node{}}.cutReadState(b)
-		_, _, _ = cutCommittable(b)
-		_, _, _ = cutWatermark(b)
-		_, _, _ = cutBlock(b)
-		_, _, _ = cutRestriction(b)
-		_, _ = decodePlanPart(b)
+		_, _, _ = sourceIdentity{head: &model.Node{}}.decodeReadState(b)
+		_, _, _ = decodeCommittable(b)
+		_, _, _ = decodeWatermark(b)
+		_, _, _ = decodeKeyedBlock(b)
+		_, _, _ = decodeRestriction(b)
+		_, _ = decodeTransformPayload(b)
 	})
 }
 
@@ -122,7 +122,7 @@ func TestEntriesAreCommittedAfterTwoAnswers(t *testing.T) {
 	first, second := []byte("first"), []byte("second")
 	answer := func(question int, entries [][]byte, want ...int) {
 		t.Helper()
-		due, ok := s.dueIndexes(question, entries)
+		due, ok := s.committableIndexes(question, entries)
 		if !slices.Equal(due, want) {
 			t.Errorf("entries %d are due, want %d", due, want)
 		}

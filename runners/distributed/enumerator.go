@@ -50,7 +50,7 @@ func newKeepAliveStep(w *worker, id string, t *pipepb.PTransform) step {
 type initialRestrictionStep struct{ outs outputCollections }
 
 func (s initialRestrictionStep) processElement(r *bundleContext, at int64, value []byte) error {
-	element, _, err := cutRestriction(value)
+	element, _, err := decodeRestriction(value)
 	if err != nil {
 		return err
 	}
@@ -58,14 +58,14 @@ func (s initialRestrictionStep) processElement(r *bundleContext, at int64, value
 }
 
 func (s *keepAliveStep) processElement(r *bundleContext, at int64, value []byte) error {
-	element, restriction, err := cutRestriction(value)
+	element, restriction, err := decodeRestriction(value)
 	r.unsaltedKeys = len(element) == 0
 	if err == nil && string(restriction) == "first" {
 		err = r.send(s.outs.soleCollection(), 0, nil)
 	}
-	r.Resume(&fnapi.Application{
+	r.Resume(&fnapi.BundleApplication{
 		Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, []byte("second")),
-		After: 365 * 24 * time.Hour, Watermarks: s.outs.withWatermark(timestampFromMillis(keepAliveHold)),
+		After: 365 * 24 * time.Hour, Watermarks: s.outs.outputWatermarks(timestampFromMillis(keepAliveHold)),
 	})
 	return err
 }
@@ -150,7 +150,7 @@ func (b *splitEnumeratorBundle) finish() error {
 	case growing != nil:
 		list, complete = b.discoverSplits(growing, state.known)
 	}
-	whole := engine.IdleTimeout(spec) > 0 || engine.MaxDrift(spec) > 0
+	whole := engine.IdleTimeout(spec) > 0 || engine.MaxWatermarkDrift(spec) > 0
 	if whole && state.groups > 1 && !b.warned.Swap(true) {
 		b.bundle.Logger(b.id).Warn("IdleAfter or MaxDrift was added to a source whose splits are already assigned to several tasks. Each task considers only its own splits, so windows may wait for idle splits; start a new job to fix this", "source", b.identity.head.Name, "tasks", state.groups)
 	}
@@ -214,7 +214,7 @@ func (b *splitEnumeratorBundle) readState(bag fnapi.Bag) (splitEnumeratorState, 
 		}
 		switch i {
 		case 0:
-			_, err = b.identity.cutPrefix(entry)
+			_, err = b.identity.checkAndStripPrefix(entry)
 		case 1:
 			groups, _ := binary.Uvarint(entry)
 			state.groups = max(1, int(groups))

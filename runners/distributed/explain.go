@@ -19,7 +19,7 @@ func (r Runner) Guarantees(p *model.Pipeline) ([]runners.Guarantee, error) {
 		return nil, err
 	}
 	for _, n := range p.Nodes() {
-		if msglog.Of(n) != nil {
+		if msglog.SourceOf(n) != nil {
 			return nil, fmt.Errorf("%v: %s: a portable runner has no durable storage for an inbox; use the direct runner or the Kafka runner, or send the messages to Kafka first", n.Site, n.Name)
 		}
 	}
@@ -35,7 +35,7 @@ func (r Runner) deliveryGuarantee(o diagnostics.Output) (runners.Level, string) 
 	case again == "" && !o.Unbounded() && !slices.Contains([]string{"<nil>", "0", "-1"}, retries):
 		again = "bounded input has no checkpoints, so a job that fails after this sink has committed restarts from scratch (" + optionRetries + ") and writes everything again"
 	}
-	return diagnostics.RestoredGuarantee(o, again, "prepared output is kept in the portable runner's state until it is committed")
+	return diagnostics.GuaranteeWithRestore(o, again, "prepared output is kept in the portable runner's state until it is committed")
 }
 
 // Explain describes the stages of p on r, and its guarantees.

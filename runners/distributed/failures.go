@@ -23,8 +23,8 @@ func (f *bundleFailures) add(err error) {
 	f.list = append(f.list, err)
 }
 
-// findReported returns the bundle error that the runner reported as problem, or nil if there is none.
-func (f *bundleFailures) findReported(problem string) error {
+// findReportedFailure returns the bundle error that the runner reported as problem, or nil if there is none.
+func (f *bundleFailures) findReportedFailure(problem string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := len(f.list) - 1; i >= 0; i-- {

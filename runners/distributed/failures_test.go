@@ -9,16 +9,16 @@ import (
 // A bundle fails, and the engine ends another one because of that.
 func TestErrorComesFromThePortableRunner(t *testing.T) {
 	var f bundleFailures
-	if err := f.findReported("out of memory"); err != nil {
+	if err := f.findReportedFailure("out of memory"); err != nil {
 		t.Errorf("before any failure: %v", err)
 	}
 	cause, ended := errors.New("orders.go:7: Parse: no number\n  element: one"), errors.New("the engine has ended the bundle")
 	f.add(cause)
 	f.add(ended)
-	if err := f.findReported("bundle 6 failed: " + cause.Error()); err != cause {
+	if err := f.findReportedFailure("bundle 6 failed: " + cause.Error()); err != cause {
 		t.Errorf("got %v, want %v", err, cause)
 	}
-	if err := f.findReported("out of memory"); err != nil {
+	if err := f.findReportedFailure("out of memory"); err != nil {
 		t.Errorf("of a problem that no bundle had: got %v", err)
 	}
 	for i := range 2 * maxKeptFailures {

@@ -98,7 +98,7 @@ func (f *flinkClient) request(ctx context.Context, method, path string, body, an
 	if err == nil && resp.StatusCode >= 300 {
 		var said struct{ Errors []string }
 		_ = json.Unmarshal(text, &said) // a proxy's error may not be JSON
-		err = &statusError{resp.StatusCode, cmp.Or(strings.Join(said.Errors[:min(1, len(said.Errors))], ""), resp.Status)}
+		err = &httpStatusError{resp.StatusCode, cmp.Or(strings.Join(said.Errors[:min(1, len(said.Errors))], ""), resp.Status)}
 	}
 	if err == nil && answer != nil {
 		err = json.Unmarshal(text, answer)
@@ -109,13 +109,13 @@ func (f *flinkClient) request(ctx context.Context, method, path string, body, an
 	return nil
 }
 
-// A statusError is an HTTP error response from Flink.
-type statusError struct {
+// A httpStatusError is an HTTP error response from Flink.
+type httpStatusError struct {
 	status int
 	text   string
 }
 
-func (e *statusError) Error() string { return e.text }
+func (e *httpStatusError) Error() string { return e.text }
 
 // findJob returns the job's REST path and whether the job has ended. It searches by name, because Beam's job service
 // does not expose Flink's job ID. A new job may not be listed yet, so it polls until ctx is done.
@@ -170,7 +170,7 @@ func (f *flinkClient) savepoint(ctx context.Context, folder string) (path string
 	return f.triggerSavepoint(ctx, "/savepoints", body)
 }
 
-// stop stops the job with a savepoint. After a [stillRunningError] the job keeps running; after other errors it may
+// stop stops the job with a savepoint. After a [savepointFailedJobRunningError] the job keeps running; after other errors it may
 // have stopped.
 func (f *flinkClient) stop(ctx context.Context, folder string) (path string, err error) {
 	body := map[string]any{"drain": false}
@@ -180,22 +180,22 @@ func (f *flinkClient) stop(ctx context.Context, folder string) (path string, err
 	return f.triggerSavepoint(ctx, "/stop", body)
 }
 
-// A stillRunningError is a savepoint failure after which the job keeps running.
-type stillRunningError struct{ error }
+// A savepointFailedJobRunningError is a savepoint failure after which the job keeps running.
+type savepointFailedJobRunningError struct{ error }
 
-func (e stillRunningError) Unwrap() error { return e.error }
+func (e savepointFailedJobRunningError) Unwrap() error { return e.error }
 
 // triggerSavepoint requests a savepoint and waits for it to complete.
 func (f *flinkClient) triggerSavepoint(ctx context.Context, by string, body any) (path string, err error) {
 	job, _, err := f.findJob(ctx)
 	if err != nil {
-		return "", stillRunningError{err}
+		return "", savepointFailedJobRunningError{err}
 	}
 	var asked struct {
 		ID string `json:"request-id"`
 	}
 	if err := f.request(ctx, http.MethodPost, job+by, body, &asked); err != nil {
-		return "", stillRunningError{err}
+		return "", savepointFailedJobRunningError{err}
 	}
 	for {
 		var now struct {
@@ -209,15 +209,15 @@ func (f *flinkClient) triggerSavepoint(ctx context.Context, by string, body any)
 		}
 		// Flink has started the savepoint, so other errors do not imply that it failed.
 		err := f.request(ctx, http.MethodGet, job+"/savepoints/"+asked.ID, nil, &now)
-		var refused *statusError
+		var refused *httpStatusError
 		switch {
 		case errors.As(err, &refused) && refused.status == http.StatusNotFound:
-			return "", stillRunningError{fmt.Errorf("distributed: Flink has lost the savepoint request, which happens when its JobManager restarts: %w", err)}
+			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink has lost the savepoint request, which happens when its JobManager restarts: %w", err)}
 		case now.Status.ID == "COMPLETED" && now.Operation.Location != "":
 			return now.Operation.Location, nil
 		case now.Status.ID == "COMPLETED":
 			why, _, _ := strings.Cut(now.Operation.Failure.Trace, "\n")
-			return "", stillRunningError{fmt.Errorf("distributed: Flink failed to take a savepoint: %s", why)}
+			return "", savepointFailedJobRunningError{fmt.Errorf("distributed: Flink failed to take a savepoint: %s", why)}
 		case !sleep(ctx, pollInterval):
 			return "", errors.Join(context.Cause(ctx), err)
 		}

@@ -109,7 +109,7 @@ func TestFlinkRejectionsAreReported(t *testing.T) {
 	} {
 		answers[overview] = []string{known("a sums-1 RUNNING")}
 		f, _ := flinkWith(t, answers)
-		if _, err := f.stop(t.Context(), ""); !errors.As(err, new(stillRunningError)) || !strings.Contains(err.Error(), want) {
+		if _, err := f.stop(t.Context(), ""); !errors.As(err, new(savepointFailedJobRunningError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got the error %v, want one after which the job goes on, and that says %q", err, want)
 		}
 	}

@@ -28,7 +28,7 @@ const unknownTime = math.MinInt64
 
 func newKeyGroupTask(task *blocks.Task, token string, size int) *keyGroupTask {
 	t := &keyGroupTask{Task: task, token: token, size: size, compactedSize: task.Live, reportedCounts: map[*model.Node]engine.Counts{}, watermark: fnapi.MinTime, next: unknownTime, clock: unknownTime, hold: unknownTime}
-	task.Counts(func(n *model.Node, c engine.Counts) { t.reportedCounts[n] = c })
+	task.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportedCounts[n] = c })
 	return t
 }
 
@@ -40,7 +40,7 @@ func (t *keyGroupTask) reportCounts(r *bundleContext, transform string, n *model
 
 // setTimers updates the timers that have changed. The end-of-input timer also holds the watermark for the task's
 // pending output.
-func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.Result) {
+func (t *keyGroupTask) setTimers(b *keyedBundle, g int, result *blocks.BundleResult) {
 	key := b.bundle.encodedKey(g)
 	setClock := func(at int64) { // the end-of-input timer holds the watermark
 		b.bundle.Set(b.id, processingTimeFamily, &fnapi.Timer{Key: key, Tag: []byte("clock"), Fire: at, Hold: fnapi.EndOfGlobalWindow})

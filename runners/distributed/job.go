@@ -67,7 +67,7 @@ func (j *job) start() error {
 	if j.binary, err = j.runner.workerBinary(runtime.GOOS + "/" + runtime.GOARCH); err != nil {
 		return err
 	}
-	env, err := j.environment()
+	env, err := j.workerEnvironment()
 	if err != nil {
 		return err
 	}
@@ -89,9 +89,9 @@ func (j *job) start() error {
 		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set state.checkpoints.dir in Flink's configuration", "flink", j.runner.Flink)
 	}
 	if j.flink && j.isRestorable() {
-		diagnostics.WarnUnnamed(j.plan.Plan.Pipeline, j.runner.Logger)
+		diagnostics.WarnUnnamedTransforms(j.plan.Plan.Pipeline, j.runner.Logger)
 	}
-	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, planPart{Flink: j.flink, Unsaved: j.flink && !j.isRestorable()})
+	j.pipeline = translate(j.plan, env, j.runner.CheckpointEvery, steps, transformPayload{Flink: j.flink, Unsaved: j.flink && !j.isRestorable()})
 	return j.submit()
 }
 
@@ -137,12 +137,12 @@ func (j *job) monitor() {
 		}
 	}
 	stop() // do not cancel a job that outlives its job service
-	j.awaitStop()
+	j.awaitStopWithSavepoint()
 	if cause := context.Cause(j.ctx); cause != nil {
 		err = cause
 	}
 	rep := j.report(err)
-	diagnostics.NewWarnings(j.plan.Plan.Pipeline, j.runner.Logger).End(rep)
+	diagnostics.NewWarningLogger(j.plan.Plan.Pipeline, j.runner.Logger).End(rep)
 	j.cancel(nil)
 	if closing := j.close(); closing != nil {
 		err = errors.Join(err, closing)
@@ -157,8 +157,8 @@ func (j *job) monitor() {
 	}
 }
 
-// awaitStop waits until Stop has logged the savepoint path, because the process may exit afterwards.
-func (j *job) awaitStop() {
+// awaitStopWithSavepoint waits until Stop has logged the savepoint path, because the process may exit afterwards.
+func (j *job) awaitStopWithSavepoint() {
 	j.mu.Lock()
 	left, leaving := j.stopDone, j.cancelStop
 	j.mu.Unlock()
@@ -270,7 +270,7 @@ func (j *job) finalError() error {
 	defer j.mu.Unlock()
 	var failure error
 	if j.workers != nil {
-		failure = j.workers.failures.findReported(j.lastErrorMessage)
+		failure = j.workers.failures.findReportedFailure(j.lastErrorMessage)
 	}
 	asked := j.stopped || j.stoppedWithSavepoint
 	switch {
@@ -391,7 +391,7 @@ func (j *job) StopWithSavepoint(ctx context.Context, folder string, drain bool) 
 	}
 	j.setStoppedWithSavepoint(true) // before Flink stops the job
 	path, err = j.rest.stop(ctx, folder)
-	if errors.As(err, new(stillRunningError)) {
+	if errors.As(err, new(savepointFailedJobRunningError)) {
 		j.setStoppedWithSavepoint(false)
 	}
 	return path, err
@@ -409,7 +409,7 @@ func (j *job) setStoppedWithSavepoint(halted bool) {
 func (j *job) Stop() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.stopped || isTerminal(j.state) && !j.needsChaining() {
+	if j.stopped || isTerminal(j.state) && !j.needsOperatorChaining() {
 		return
 	}
 	ctx, cancel := context.WithCancel(j.ctx)

@@ -18,7 +18,7 @@ import (
 // that no other worker has modified the state. A failed bundle discards the task.
 type keyedStep struct {
 	w *worker
-	planPart
+	transformPayload
 	id   string // transform ID
 	outs outputCollections
 
@@ -29,8 +29,8 @@ type keyedStep struct {
 	hasClockTimer atomic.Bool
 }
 
-func newKeyedStep(w *worker, p planPart, id string, outs outputCollections) *keyedStep {
-	return &keyedStep{w: w, planPart: p, id: id, outs: outs, cached: map[int]*keyGroupTask{}}
+func newKeyedStep(w *worker, p transformPayload, id string, outs outputCollections) *keyedStep {
+	return &keyedStep{w: w, transformPayload: p, id: id, outs: outs, cached: map[int]*keyGroupTask{}}
 }
 
 func (k *keyedStep) processElement(r *bundleContext, at int64, value []byte) error {
@@ -103,7 +103,7 @@ func (b *keyedBundle) openKeyGroup(g int, log []byte, kept bool) (*blocks.Task, 
 }
 
 func (b *keyedBundle) processElement(_ int64, value []byte) error {
-	g, data, err := cutBlock(value)
+	g, data, err := decodeKeyedBlock(value)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 		t.isFirstBundle = true
 		return nil
 	case data[0] == watermarkMarker:
-		port, watermark, err := cutWatermark(data)
+		port, watermark, err := decodeWatermark(data)
 		if err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (b *keyedBundle) onTimer(timer *fnapi.Timer, family string) error {
 		return t.AdvanceProcessingTime(timestampFromMillis(timer.Fire))
 	}
 	t.firedTags = append(t.firedTags, string(timer.Tag))
-	t.watermark = max(t.watermark, b.planPart.watermarkImpliedBy(timer))
+	t.watermark = max(t.watermark, b.transformPayload.watermarkImpliedBy(timer))
 	return nil
 }
 
@@ -202,7 +202,7 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		return err
 	}
 	t.setTimers(b, g, &result)
-	t.Counts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.id, n, c) })
+	t.VisitCounts(func(n *model.Node, c engine.Counts) { t.reportCounts(b.bundle, b.id, n, c) })
 	return nil
 }
 

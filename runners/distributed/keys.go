@@ -28,7 +28,7 @@ func unsaltedKey(group int) []byte { return binary.BigEndian.AppendUint16(nil, u
 func evenlySpreadKeys(groups int) [][]byte {
 	keys := make([][]byte, groups)
 	for g := range keys {
-		keys[g] = fnapi.AppendBytes(nil, appendSalt(unsaltedKey(g), targetHash(g)))
+		keys[g] = fnapi.AppendBytes(nil, appendSalt(unsaltedKey(g), targetFlinkKeyHash(g)))
 	}
 	return keys
 }
@@ -44,14 +44,14 @@ func keyGroupOf(key []byte) (group int, err error) {
 // hasUnsaltedKey reports whether data starts with a length-prefixed plain key.
 func hasUnsaltedKey(data []byte) bool { return len(data) > 0 && data[0] == unsaltedKeySize }
 
-// targetHash returns the desired hash for the key of group i. Flink takes the hash modulo its number of key groups,
+// targetFlinkKeyHash returns the desired hash for the key of group i. Flink takes the hash modulo its number of key groups,
 // a power of two from 128 to 32768 unless max_parallelism overrides it, and gives each task a range of the results.
 // For each such power, any prefix of the keys is evenly spread.
 //
 // Modulo 128, the results are the reversed bits of i (the van der Corput sequence). Each further bit extends this to
 // a digital sequence of the next size: it is the XOR of the bits of i selected by a row of Pascal's triangle modulo
 // 2.
-func targetHash(i int) uint32 {
+func targetFlinkKeyHash(i int) uint32 {
 	at := uint32(bits.Reverse8(uint8(i)) >> 1)
 	for row := range 8 {
 		sum := 0

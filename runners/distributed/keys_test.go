@@ -119,7 +119,7 @@ func TestSplitsAreSpreadOverFlinksTasks(t *testing.T) {
 	var elements [][]byte
 	for i := range 32 {
 		name := fnapi.AppendBytes(sourceIdentity{&model.Node{Name: "Read"}, "files"}.appendPrefix(nil), fmt.Append(nil, "part-", i))
-		elements = append(elements, fnapi.AppendBytes(nil, appendSalt(append(name, saltSize), targetHash(i))))
+		elements = append(elements, fnapi.AppendBytes(nil, appendSalt(append(name, saltSize), targetFlinkKeyHash(i))))
 	}
 	for tasks := 1; tasks <= 32; tasks++ {
 		if most := busiest(elements, tasks, 128); most > up(32, tasks) {

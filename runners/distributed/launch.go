@@ -45,9 +45,9 @@ func (r *Runner) checkWorkers() error {
 	return nil
 }
 
-// environment returns the Beam environment for the workers and their binary. It starts in-process workers if no
+// workerEnvironment returns the Beam environment for the workers and their binary. It starts in-process workers if no
 // others are configured.
-func (j *job) environment() (env *pipepb.Environment, err error) {
+func (j *job) workerEnvironment() (env *pipepb.Environment, err error) {
 	var payload proto.Message
 	env = &pipepb.Environment{}
 	if j.binary != "" {

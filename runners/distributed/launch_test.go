@@ -64,7 +64,7 @@ func (l *launcher) boot(t *testing.T, options string) {
 	}
 	t.Setenv("PIPELINE_OPTIONS_FILE", file)
 	t.Setenv("STATUS_ENDPOINT", fnengine.Address)
-	env, err := l.job.environment()
+	env, err := l.job.workerEnvironment()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func countLaunched(t *testing.T, workers string, prepare func(*launcher)) {
 	l := launches(t, r, build(r.Arguments))
 	prepare(l)
 	run := &fnengine.Job{Engine: l.Engine, Luck: rand.New(rand.NewPCG(1, 2)), Workers: 2,
-		Pipeline: translate(l.job.plan, &pipepb.Environment{}, l.job.runner.CheckpointEvery, 0, planPart{})}
+		Pipeline: translate(l.job.plan, &pipepb.Environment{}, l.job.runner.CheckpointEvery, 0, transformPayload{})}
 	run.Start = func(id string) {
 		l.launch(t, id, func(ctx context.Context, launch *Launch) error {
 			return Runner{KeyGroups: 3, Launch: launch}.Work(ctx, build(launch.Arguments))
@@ -170,7 +170,7 @@ func TestWorkerEnvironmentInTheJob(t *testing.T) {
 		} else if err != nil {
 			t.Error(err)
 		}
-		env, err := (&job{runner: r}).environment()
+		env, err := (&job{runner: r}).workerEnvironment()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ type splitReaderCache struct {
 	readerCount int
 }
 
-func newSplitReaderCache(w *worker, p planPart, id string, outs outputCollections) *splitReaderCache {
+func newSplitReaderCache(w *worker, p transformPayload, id string, outs outputCollections) *splitReaderCache {
 	return &splitReaderCache{w: w, stage: p.Stage, identity: w.sourceIdentityOf(p), id: id, outs: outs, cached: map[string]*multiSplitReader{}}
 }
 
@@ -54,15 +54,15 @@ type residual struct {
 	watermark model.Timestamp // lower bound for the remaining elements
 }
 
-// readSome reads from the encoded splits and the newly assigned ones in fresh. It stops after the time budget in share,
+// readWithinBudget reads from the encoded splits and the newly assigned ones in fresh. It stops after the time budget in share,
 // or when the bundle's output exceeds the byte limit in sent.
-func (s *splitReaderCache) readSome(r *bundleContext, splits []byte, fresh []source.Split, share time.Duration, sent int64) (residual, error) {
+func (s *splitReaderCache) readWithinBudget(r *bundleContext, splits []byte, fresh []source.Split, share time.Duration, sent int64) (residual, error) {
 	t, err := s.readerFor(splits, fresh)
 	if err != nil {
 		return residual{}, err
 	}
-	status, err := s.read(r, t, share, sent)
-	var result blocks.Result
+	status, err := s.pollWithinBudget(r, t, share, sent)
+	var result blocks.BundleResult
 	if err == nil {
 		result, err = t.Finish()
 	}
@@ -72,7 +72,7 @@ func (s *splitReaderCache) readSome(r *bundleContext, splits []byte, fresh []sou
 	if err != nil {
 		return residual{}, errors.Join(err, t.Close())
 	}
-	t.Counts(func(n *model.Node, c engine.Counts) {
+	t.VisitCounts(func(n *model.Node, c engine.Counts) {
 		addCountMetrics(r, s.id, n, t.reportedCounts[n], c)
 		t.reportedCounts[n] = c
 	})
@@ -91,7 +91,7 @@ func (s *splitReaderCache) readSome(r *bundleContext, splits []byte, fresh []sou
 	return left, nil
 }
 
-func (s *splitReaderCache) read(r *bundleContext, t *multiSplitReader, share time.Duration, sent int64) (status source.Status, err error) {
+func (s *splitReaderCache) pollWithinBudget(r *bundleContext, t *multiSplitReader, share time.Duration, sent int64) (status source.Status, err error) {
 	for began := time.Now(); ; {
 		if err := t.AdvanceProcessingTime(s.w.now()); err != nil {
 			return status, err

@@ -43,7 +43,7 @@ type splitRestrictionStep struct {
 }
 
 func (s *splitRestrictionStep) processElement(r *bundleContext, at int64, value []byte) error {
-	element, restriction, err := cutRestriction(value)
+	element, restriction, err := decodeRestriction(value)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (s *splitRestrictionStep) processElement(r *bundleContext, at int64, value 
 	for i, split := range splits {
 		of := fnapi.AppendBytes(element[:len(element):len(element)], []byte(split.ID))
 		if !r.unsaltedKeys {
-			of = appendSalt(append(of, saltSize), targetHash(i))
+			of = appendSalt(append(of, saltSize), targetFlinkKeyHash(i))
 		}
 		if err := r.emit(s.outs.soleCollection(), at, encodeSizedRestriction(of, appendSplit(nil, split))); err != nil {
 			return err
@@ -66,8 +66,8 @@ func (s *splitRestrictionStep) processElement(r *bundleContext, at int64, value 
 	return nil
 }
 
-// hasSalt reports whether there is a salt after the ID of a split. Jobs with plain keys have none.
-func hasSalt(id []byte) bool {
+// hasSaltAfterSplitID reports whether there is a salt after the ID of a split. Jobs with plain keys have none.
+func hasSaltAfterSplitID(id []byte) bool {
 	_, salt, err := fnapi.CutBytes(id)
 	return err == nil && len(salt) > 0
 }
@@ -79,8 +79,8 @@ func encodeSizedRestriction(element, restriction []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, math.Float64bits(1))
 }
 
-func cutRestriction(value []byte) (element, restriction []byte, err error) {
-	element, restriction, err = cutPair(value)
+func decodeRestriction(value []byte) (element, restriction []byte, err error) {
+	element, restriction, err = decodeBytesPair(value)
 	if err != nil {
 		return nil, nil, fmt.Errorf("distributed: corrupt restriction from the portable runner: %w", err)
 	}
@@ -94,7 +94,7 @@ type readStep struct {
 	splits atomic.Int64 // number of splits in the last bundle
 }
 
-func newReadStep(w *worker, p planPart, id string, t *pipepb.PTransform) (step, error) {
+func newReadStep(w *worker, p transformPayload, id string, t *pipepb.PTransform) (step, error) {
 	outs := outputCollections(t.GetOutputs())
 	switch urn := t.GetSpec().GetUrn(); urn {
 	case sdfPair:
@@ -113,22 +113,22 @@ func newReadStep(w *worker, p planPart, id string, t *pipepb.PTransform) (step, 
 const boundedReadTime = time.Second
 
 func (s *readStep) processElement(r *bundleContext, at int64, value []byte) error {
-	element, restriction, err := cutRestriction(value)
+	element, restriction, err := decodeRestriction(value)
 	if err != nil {
 		return err
 	}
-	id, err := s.identity.cutPrefix(element)
+	id, err := s.identity.checkAndStripPrefix(element)
 	if err != nil {
 		return err
 	}
-	r.unsaltedKeys = !hasSalt(id)
+	r.unsaltedKeys = !hasSaltAfterSplitID(id)
 	r.splits++
 	r.OnEnd(func(error) { s.splits.Store(int64(r.splits)) })
-	left, err := s.readSome(r, restriction, nil, boundedReadTime/time.Duration(max(1, s.splits.Load())), maxBundleBytes)
+	left, err := s.readWithinBudget(r, restriction, nil, boundedReadTime/time.Duration(max(1, s.splits.Load())), maxBundleBytes)
 	if err == nil && len(left.splits) > 0 {
-		r.Resume(&fnapi.Application{
+		r.Resume(&fnapi.BundleApplication{
 			Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, left.splits), Bounded: true,
-			After: left.after, Watermarks: s.outs.withWatermark(left.watermark),
+			After: left.after, Watermarks: s.outs.outputWatermarks(left.watermark),
 		})
 	}
 	return err

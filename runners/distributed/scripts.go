@@ -19,8 +19,8 @@ import (
 // Scripted sources, from package streamtest, are read only while the rest of the pipeline is idle. That requires a
 // runner with TestStream support, such as Prism, which emits the next event only when the pipeline is quiescent.
 //
-// The TestStream's elements are ticks. On each tick, a scriptDriver polls the sources once and sends the result to
-// the source's scriptPlayer, which holds the watermark at the scripted time. The TestStream's own watermark is later than
+// The TestStream's elements are ticks. On each tick, a scriptedSourceDriver polls the sources once and sends the result to
+// the source's scriptedSourceEmitter, which holds the watermark at the scripted time. The TestStream's own watermark is later than
 // all of those holds.
 
 const (
@@ -94,25 +94,25 @@ func (t *translator) addScriptedSources(stages []int) {
 	outs := map[string]string{}
 	for _, s := range t.job.Plan.Stages {
 		if s.Head.Class == model.Exchange {
-			name := outletName(t.job, s.ID, 0)
+			name := stageOutputName(t.job, s.ID, 0)
 			outs[name] = t.addCollection("clock."+name, "block", true)
 			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	for _, s := range stages {
-		name := scriptPlayerName(s)
+		name := scriptedSourceEmitterName(s)
 		outs[name] = t.addCollection(name, "block", true)
-		t.addParDo(name, urnScriptPlayer, planPart{Stage: s}, outs[name], t.addOutputCollections(s), makeStateful)
+		t.addParDo(name, urnScriptPlayer, transformPayload{Stage: s}, outs[name], t.addOutputCollections(s), makeStateful)
 	}
-	t.addParDo("conduct", urnScriptDriver, planPart{}, sent, outs, nil)
-	t.addParDo("stir", urnPrismWorkaround, planPart{}, t.addImpulse("stir"), nil, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
+	t.addParDo("conduct", urnScriptDriver, transformPayload{}, sent, outs, nil)
+	t.addParDo("stir", urnPrismWorkaround, transformPayload{}, t.addImpulse("stir"), nil, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
 }
 
-// A prismWorkaround is a splittable DoFn that resumes once. Without such a DoFn in the pipeline, Prism delays
+// A prismFlushWorkaroundStep is a splittable DoFn that resumes once. Without such a DoFn in the pipeline, Prism delays
 // elements until the watermark advances.
-type prismWorkaround struct{ id, in string }
+type prismFlushWorkaroundStep struct{ id, in string }
 
-func newPrismWorkaround(id string, t *pipepb.PTransform) step {
+func newPrismFlushWorkaroundStep(id string, t *pipepb.PTransform) step {
 	outs := outputCollections(t.GetOutputs())
 	switch t.GetSpec().GetUrn() {
 	case sdfPair:
@@ -120,24 +120,24 @@ func newPrismWorkaround(id string, t *pipepb.PTransform) step {
 	case sdfSplit:
 		return initialRestrictionStep{outs}
 	}
-	return prismWorkaround{id, soleInputName(t)}
+	return prismFlushWorkaroundStep{id, soleInputName(t)}
 }
 
-func (s prismWorkaround) processElement(r *bundleContext, at int64, value []byte) error {
-	element, restriction, err := cutRestriction(value)
+func (s prismFlushWorkaroundStep) processElement(r *bundleContext, at int64, value []byte) error {
+	element, restriction, err := decodeRestriction(value)
 	if err == nil && string(restriction) == "first" {
-		r.Resume(&fnapi.Application{Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, []byte("second"))})
+		r.Resume(&fnapi.BundleApplication{Transform: s.id, Input: s.in, Time: at, Value: encodeSizedRestriction(element, []byte("second"))})
 	}
 	return err
 }
 
-func scriptPlayerName(stage int) string { return fmt.Sprint("script", stage) }
+func scriptedSourceEmitterName(stage int) string { return fmt.Sprint("script", stage) }
 
 // processingTimeMarker starts a block that carries the current processing time.
 const processingTimeMarker = 0xfe
 
-// A scriptDriver reads the scripted sources, one step at a time.
-type scriptDriver struct {
+// A scriptedSourceDriver reads the scripted sources, one step at a time.
+type scriptedSourceDriver struct {
 	w     *worker
 	id    string // transform ID
 	outs  outputCollections
@@ -147,7 +147,7 @@ type scriptDriver struct {
 	next  func(*bundleContext) error // work deferred to the next tick
 }
 
-// A scriptedSource is a source that the scriptDriver reads.
+// A scriptedSource is a source that the scriptedSourceDriver reads.
 type scriptedSource struct {
 	*blocks.Task
 	stage          int
@@ -156,7 +156,7 @@ type scriptedSource struct {
 	done           bool
 }
 
-func (c *scriptDriver) processElement(r *bundleContext, _ int64, _ []byte) error {
+func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byte) error {
 	if next := c.next; next != nil {
 		c.next = nil
 		return next(r)
@@ -181,7 +181,7 @@ func (c *scriptDriver) processElement(r *bundleContext, _ int64, _ []byte) error
 			continue // another source has the next step
 		}
 		s.played = p.Done
-		send := func(r *bundleContext) error { return c.sendToPlayer(r, s) }
+		send := func(r *bundleContext) error { return c.sendToEmitter(r, s) }
 		if now, ok := s.Now(); ok && now > c.now {
 			c.now, c.next = now, send
 			return c.broadcastTime(r, now)
@@ -192,7 +192,7 @@ func (c *scriptDriver) processElement(r *bundleContext, _ int64, _ []byte) error
 }
 
 // open opens the sources, with watermarks at the minimum timestamp.
-func (c *scriptDriver) open(r *bundleContext) error {
+func (c *scriptedSourceDriver) open(r *bundleContext) error {
 	c.began, c.now = true, model.MinTimestamp
 	for _, stage := range scriptedStages(c.w.job) {
 		t, err := c.w.job.Read(c.w.ctx, stage, 0)
@@ -210,7 +210,7 @@ func (c *scriptDriver) open(r *bundleContext) error {
 				return err
 			}
 		}
-		if err := c.play(r, stage, nil, model.MinTimestamp); err != nil {
+		if err := c.sendBlocksAndWatermark(r, stage, nil, model.MinTimestamp); err != nil {
 			return err
 		}
 	}
@@ -218,14 +218,14 @@ func (c *scriptDriver) open(r *bundleContext) error {
 }
 
 // broadcastTime sends the processing time to all key groups.
-func (c *scriptDriver) broadcastTime(r *bundleContext, now model.Timestamp) error {
+func (c *scriptedSourceDriver) broadcastTime(r *bundleContext, now model.Timestamp) error {
 	data := binary.AppendVarint([]byte{processingTimeMarker}, int64(now))
 	for _, s := range c.w.job.Plan.Stages {
 		if s.Head.Class != model.Exchange {
 			continue
 		}
 		for g := range c.w.job.Groups {
-			if err := r.send(c.outs[outletName(c.w.job, s.ID, 0)], g, data); err != nil {
+			if err := r.send(c.outs[stageOutputName(c.w.job, s.ID, 0)], g, data); err != nil {
 				return err
 			}
 		}
@@ -241,30 +241,30 @@ func decodeProcessingTime(b []byte) (model.Timestamp, error) {
 	return model.Timestamp(v), nil
 }
 
-// sendToPlayer forwards a source's output to its player.
-func (c *scriptDriver) sendToPlayer(r *bundleContext, s *scriptedSource) error {
+// sendToEmitter forwards a source's output to its player.
+func (c *scriptedSourceDriver) sendToEmitter(r *bundleContext, s *scriptedSource) error {
 	result, err := s.Finish()
 	if err != nil {
 		return err
 	}
-	s.Counts(func(n *model.Node, now engine.Counts) {
+	s.VisitCounts(func(n *model.Node, now engine.Counts) {
 		addCountMetrics(r, c.id, n, s.reportedCounts[n], now)
 		s.reportedCounts[n] = now
 	})
-	return c.play(r, s.stage, result.Blocks, result.Watermark)
+	return c.sendBlocksAndWatermark(r, s.stage, result.Blocks, result.Watermark)
 }
 
-func (c *scriptDriver) play(r *bundleContext, stage int, list []blocks.Block, watermark model.Timestamp) error {
+func (c *scriptedSourceDriver) sendBlocksAndWatermark(r *bundleContext, stage int, list []blocks.Block, watermark model.Timestamp) error {
 	data := binary.AppendVarint(nil, int64(watermark))
 	for _, b := range list {
 		data = binary.AppendUvarint(binary.AppendUvarint(data, uint64(b.Stage)), uint64(b.Group))
 		data = fnapi.AppendBytes(binary.AppendVarint(data, int64(b.At)), b.Data)
 	}
-	return r.send(c.outs[scriptPlayerName(stage)], 0, data)
+	return r.send(c.outs[scriptedSourceEmitterName(stage)], 0, data)
 }
 
 // Close closes the sources. It returns an error if a script has not finished.
-func (c *scriptDriver) Close() error {
+func (c *scriptedSourceDriver) Close() error {
 	var errs []error
 	for _, s := range c.parts {
 		errs = append(errs, s.Close())
@@ -272,26 +272,28 @@ func (c *scriptDriver) Close() error {
 	return errors.Join(errs...)
 }
 
-// A scriptPlayer sends the blocks of a scripted source, and holds their watermark.
-type scriptPlayer struct {
+// A scriptedSourceEmitter sends the blocks of a scripted source, and holds their watermark.
+type scriptedSourceEmitter struct {
 	w    *worker
 	id   string // transform ID
 	outs outputCollections
 }
 
-func (p *scriptPlayer) processElement(r *bundleContext, at int64, value []byte) error {
+func (p *scriptedSourceEmitter) processElement(r *bundleContext, at int64, value []byte) error {
 	return r.stepBundles[p.id].processElement(at, value)
 }
 
-func (p *scriptPlayer) begin(r *bundleContext) stepBundle { return scriptPlayerBundle{p, r} }
+func (p *scriptedSourceEmitter) begin(r *bundleContext) stepBundle {
+	return scriptedSourceEmitterBundle{p, r}
+}
 
-type scriptPlayerBundle struct {
-	*scriptPlayer
+type scriptedSourceEmitterBundle struct {
+	*scriptedSourceEmitter
 	bundle *bundleContext
 }
 
-func (p scriptPlayerBundle) processElement(_ int64, value []byte) error {
-	_, data, err := cutBlock(value)
+func (p scriptedSourceEmitterBundle) processElement(_ int64, value []byte) error {
+	_, data, err := decodeKeyedBlock(value)
 	if err != nil {
 		return err
 	}
@@ -316,6 +318,6 @@ func (p scriptPlayerBundle) processElement(_ int64, value []byte) error {
 	return p.bundle.sendBlocks(p.w.job, p.outs, list)
 }
 
-func (p scriptPlayerBundle) onTimer(*fnapi.Timer, string) error { return nil }
+func (p scriptedSourceEmitterBundle) onTimer(*fnapi.Timer, string) error { return nil }
 
-func (p scriptPlayerBundle) finish() error { return nil }
+func (p scriptedSourceEmitterBundle) finish() error { return nil }

@@ -16,7 +16,7 @@ func appendWatermark(b []byte, port int, watermark model.Timestamp) []byte {
 	return binary.AppendVarint(append(b, watermarkMarker, byte(port)), int64(watermark))
 }
 
-func cutWatermark(b []byte) (port int, watermark model.Timestamp, err error) {
+func decodeWatermark(b []byte) (port int, watermark model.Timestamp, err error) {
 	if len(b) > 2 {
 		if v, n := binary.Varint(b[2:]); n > 0 {
 			return int(b[1]), model.Timestamp(v), nil
@@ -32,7 +32,7 @@ func cutWatermark(b []byte) (port int, watermark model.Timestamp, err error) {
 // Blocks and watermarks share one path, so a watermark never overtakes a block.
 type sideInputStep struct {
 	w    *worker
-	part planPart
+	part transformPayload
 	id   string // transform ID
 	outs outputCollections
 }
@@ -60,7 +60,7 @@ type firedSideInputTimers struct {
 }
 
 func (b *sideInputBundle) processElement(_ int64, value []byte) error {
-	g, data, err := cutBlock(value)
+	g, data, err := decodeKeyedBlock(value)
 	if err != nil {
 		return err
 	}

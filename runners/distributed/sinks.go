@@ -45,7 +45,7 @@ func isSinkStage(s *plan.Stage) bool {
 // A sinkWriterStep buffers blocks (batches of encoded elements) and periodically writes their elements to a sink.
 type sinkWriterStep struct {
 	w    *worker
-	part planPart
+	part transformPayload
 	id   string // transform ID
 	outs outputCollections
 }
@@ -55,39 +55,39 @@ func (s *sinkWriterStep) processElement(r *bundleContext, at int64, value []byte
 }
 
 func (s *sinkWriterStep) begin(r *bundleContext) stepBundle {
-	return &sinkWriterBundle{sinkWriterStep: s, bundle: r, used: map[int]*groupInput{}}
+	return &sinkWriterBundle{sinkWriterStep: s, bundle: r, used: map[int]*keyGroupSinkInput{}}
 }
 
 // A sinkWriterBundle is the per-bundle state of a sinkWriterStep.
 type sinkWriterBundle struct {
 	*sinkWriterStep
 	bundle *bundleContext
-	used   map[int]*groupInput
+	used   map[int]*keyGroupSinkInput
 }
 
-// A groupInput holds a bundle's input for one key group.
-type groupInput struct {
+// A keyGroupSinkInput holds a bundle's input for one key group.
+type keyGroupSinkInput struct {
 	blocks        []byte
 	isFirstBundle bool
 	clockFired    bool // the processing-time timer has fired
 	inputEnded    bool // the input has ended
 }
 
-func (b *sinkWriterBundle) group(g int) *groupInput {
+func (b *sinkWriterBundle) inputOfKeyGroup(g int) *keyGroupSinkInput {
 	w := b.used[g]
 	if w == nil {
-		w = &groupInput{}
+		w = &keyGroupSinkInput{}
 		b.used[g] = w
 	}
 	return w
 }
 
 func (b *sinkWriterBundle) processElement(_ int64, value []byte) error {
-	g, data, err := cutBlock(value)
+	g, data, err := decodeKeyedBlock(value)
 	if err != nil {
 		return err
 	}
-	w := b.group(g)
+	w := b.inputOfKeyGroup(g)
 	switch {
 	case len(data) == 0:
 		w.isFirstBundle = true
@@ -102,7 +102,7 @@ func (b *sinkWriterBundle) onTimer(timer *fnapi.Timer, family string) error {
 	if err != nil {
 		return err
 	}
-	w := b.group(g)
+	w := b.inputOfKeyGroup(g)
 	w.clockFired = w.clockFired || family == processingTimeFamily
 	w.inputEnded = w.inputEnded || family == eventTimeFamily
 	return nil
@@ -119,7 +119,7 @@ func (b *sinkWriterBundle) finish() error {
 
 // finishGroup buffers the new blocks, or writes the whole buffer. In an unbounded pipeline, every key group opens
 // its writer at startup, so that opening precedes any commit.
-func (b *sinkWriterBundle) finishGroup(g int, w *groupInput) error {
+func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	key := b.bundle.encodedKey(g)
 	bag := fnapi.Bag{Transform: b.id, Cell: logStateID, Key: key}
 	if w.isFirstBundle || len(w.blocks) > 0 && !w.inputEnded {
@@ -206,7 +206,7 @@ func appendCommittable(b []byte, c sink.Committable) []byte {
 	return fnapi.AppendBytes(fnapi.AppendBytes(b, []byte(c.Shard.Owner)), c.Data)
 }
 
-func cutCommittable(b []byte) (c sink.Committable, rest []byte, err error) {
+func decodeCommittable(b []byte) (c sink.Committable, rest []byte, err error) {
 	var numbers [3]uint64
 	for i := range numbers {
 		v, n := binary.Uvarint(b)

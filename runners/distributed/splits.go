@@ -55,7 +55,7 @@ type sourceIdentity struct {
 	input string
 }
 
-func (w *worker) sourceIdentityOf(p planPart) sourceIdentity {
+func (w *worker) sourceIdentityOf(p transformPayload) sourceIdentity {
 	return sourceIdentity{w.job.Plan.Stages[p.Stage].Head, p.Input}
 }
 
@@ -63,8 +63,8 @@ func (o sourceIdentity) appendPrefix(b []byte) []byte {
 	return fnapi.AppendBytes(fnapi.AppendBytes(b, []byte(o.head.Name)), []byte(o.input))
 }
 
-// cutPrefix removes the prefix written by appendPrefix. It returns an error if the prefix identifies another source or input.
-func (o sourceIdentity) cutPrefix(b []byte) (rest []byte, err error) {
+// checkAndStripPrefix removes the prefix written by appendPrefix. It returns an error if the prefix identifies another source or input.
+func (o sourceIdentity) checkAndStripPrefix(b []byte) (rest []byte, err error) {
 	name, rest, err := fnapi.CutBytes(b)
 	var input []byte
 	if err == nil {
@@ -75,19 +75,19 @@ func (o sourceIdentity) cutPrefix(b []byte) (rest []byte, err error) {
 		return nil, fmt.Errorf("distributed: corrupt source state from the portable runner: %w", err)
 	case string(name) != o.head.Name:
 		return nil, fmt.Errorf("%v: the savepoint has splits of the source %s, and the program has %s in its place; transforms must keep their names and their order", o.head.Site, name, o.head.Name)
-	case len(input) > 0 && o.input != "" && o.input != string(input) && !isMovableSource(o.head):
+	case len(input) > 0 && o.input != "" && o.input != string(input) && !isRelocatableSource(o.head):
 		return nil, fmt.Errorf("%v: the savepoint was taken while %s read %s, but it now reads %s: use the same input again, or start a new job", o.head.Site, o.head.Name, input, o.input)
 	}
 	return rest, nil
 }
 
-// isMovableSource reports whether a source's input may be relocated between restarts.
-func isMovableSource(head *model.Node) bool {
+// isRelocatableSource reports whether a source's input may be relocated between restarts.
+func isRelocatableSource(head *model.Node) bool {
 	m, ok := source.As[source.Movable](head.Spec.(engine.SourceSpec).Reads())
 	return ok && m.Moves()
 }
 
 // reportTotalCounts reports a task's total counts.
 func (w *worker) reportTotalCounts(r *bundleContext, transform string, t *blocks.Task) {
-	t.Counts(func(n *model.Node, c engine.Counts) { addCountMetrics(r, transform, n, engine.Counts{}, c) })
+	t.VisitCounts(func(n *model.Node, c engine.Counts) { addCountMetrics(r, transform, n, engine.Counts{}, c) })
 }

@@ -63,21 +63,21 @@ func (w *worker) processingTimeTimer(key []byte, after time.Duration) *fnapi.Tim
 }
 
 // watermarkTimer returns a timer that fires when the input watermark reaches watermark.
-func (p planPart) watermarkTimer(key []byte, tag string, watermark int64) *fnapi.Timer {
-	fire := watermark - p.firingLag()
+func (p transformPayload) watermarkTimer(key []byte, tag string, watermark int64) *fnapi.Timer {
+	fire := watermark - p.timerFiringLagMillis()
 	return &fnapi.Timer{Key: key, Tag: []byte(tag), Fire: fire, Hold: fire}
 }
 
 // watermarkImpliedBy returns the lower bound on the watermark implied by the firing of t.
-func (p planPart) watermarkImpliedBy(t *fnapi.Timer) int64 {
+func (p transformPayload) watermarkImpliedBy(t *fnapi.Timer) int64 {
 	if string(t.Tag) == endOfInputTag {
 		return fnapi.EndOfGlobalWindow
 	}
-	return t.Fire + p.firingLag()
+	return t.Fire + p.timerFiringLagMillis()
 }
 
-// firingLag returns how many milliseconds the watermark must be past a timer for the timer to fire.
-func (p planPart) firingLag() int64 {
+// timerFiringLagMillis returns how many milliseconds the watermark must be past a timer for the timer to fire.
+func (p transformPayload) timerFiringLagMillis() int64 {
 	if p.Flink {
 		return 1
 	}
@@ -164,7 +164,7 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	if err := proto.Unmarshal(t.GetSpec().GetPayload(), &f); err != nil {
 		return nil, fmt.Errorf("distributed: corrupt payload for transform %s from the portable runner: %w", id, err)
 	}
-	p, err := decodePlanPart(f.GetDoFn().GetPayload())
+	p, err := decodeTransformPayload(f.GetDoFn().GetPayload())
 	if err != nil {
 		return nil, err
 	}
@@ -186,11 +186,11 @@ func (w *worker) newStep(d *fnapi.Descriptor, id string, t *pipepb.PTransform) (
 	case urnStage:
 		return newKeyedStep(w, p, id, outs), nil
 	case urnScriptDriver:
-		return &scriptDriver{w: w, id: id, outs: outs}, nil
+		return &scriptedSourceDriver{w: w, id: id, outs: outs}, nil
 	case urnPrismWorkaround:
-		return newPrismWorkaround(id, t), nil
+		return newPrismFlushWorkaroundStep(id, t), nil
 	case urnScriptPlayer:
-		return &scriptPlayer{w, id, outs}, nil
+		return &scriptedSourceEmitter{w, id, outs}, nil
 	case urnWrite:
 		return &sinkWriterStep{w, p, id, outs}, nil
 	case urnCommit:
@@ -213,8 +213,8 @@ func (o outputCollections) soleCollection() string {
 	return ""
 }
 
-// withWatermark maps every output to the same watermark.
-func (o outputCollections) withWatermark(watermark model.Timestamp) map[string]int64 {
+// outputWatermarks maps every output to the same watermark.
+func (o outputCollections) outputWatermarks(watermark model.Timestamp) map[string]int64 {
 	m := map[string]int64{}
 	for name := range o {
 		m[name] = floorMillis(watermark)
@@ -316,7 +316,7 @@ func (r *bundleContext) send(collection string, group int, data []byte) error {
 // sendBlocks sends blocks to their stages.
 func (r *bundleContext) sendBlocks(job *blocks.Job, outs outputCollections, list []blocks.Block) error {
 	for _, b := range list {
-		collection, ok := outs[outletName(job, b.Stage, int(b.Data[0]))]
+		collection, ok := outs[stageOutputName(job, b.Stage, int(b.Data[0]))]
 		if !ok {
 			return fmt.Errorf("distributed: no output leads to stage %d", b.Stage)
 		}
@@ -336,9 +336,9 @@ func (r *bundleContext) encodedKey(group int) []byte {
 	return r.w.keys[group]
 }
 
-// cutBlock splits an element into its key group and its data.
-func cutBlock(value []byte) (group int, data []byte, err error) {
-	key, data, err := cutPair(value)
+// decodeKeyedBlock splits an element into its key group and its data.
+func decodeKeyedBlock(value []byte) (group int, data []byte, err error) {
+	key, data, err := decodeBytesPair(value)
 	if err != nil {
 		return 0, nil, fmt.Errorf("distributed: corrupt block from the portable runner: %w", err)
 	}
@@ -346,8 +346,8 @@ func cutBlock(value []byte) (group int, data []byte, err error) {
 	return group, data, err
 }
 
-// cutPair splits a pair of byte strings.
-func cutPair(b []byte) (first, second []byte, err error) {
+// decodeBytesPair splits a pair of byte strings.
+func decodeBytesPair(b []byte) (first, second []byte, err error) {
 	first, rest, err := fnapi.CutBytes(b)
 	if err == nil {
 		second, _, err = fnapi.CutBytes(rest)

@@ -63,7 +63,7 @@ func (j *job) stageBinary(prepared *jobpb.PrepareJobResponse) error {
 	if j.binary == "" {
 		return nil
 	}
-	at := withHostOf(prepared.GetArtifactStagingEndpoint().GetUrl(), j.runner.Endpoint)
+	at := replaceLocalHost(prepared.GetArtifactStagingEndpoint().GetUrl(), j.runner.Endpoint)
 	if at == "" {
 		return fmt.Errorf("distributed: the job service at %s does not support artifact staging; put the program on the cluster's machines or into the image, and use -worker-binary=%s", j.runner.Endpoint, noBinary)
 	}
@@ -78,9 +78,9 @@ func (j *job) stageBinary(prepared *jobpb.PrepareJobResponse) error {
 	return nil
 }
 
-// withHostOf replaces an unspecified or loopback host in the first address with the host of the second. Beam's job service advertises
+// replaceLocalHost replaces an unspecified or loopback host in the first address with the host of the second. Beam's job service advertises
 // its own --job-host, 0.0.0.0 or localhost, which remote clients cannot use.
-func withHostOf(at, other string) string {
+func replaceLocalHost(at, other string) string {
 	host, port, err := net.SplitHostPort(at)
 	known, _, unknown := net.SplitHostPort(other)
 	if err != nil || unknown != nil || host != "localhost" && !net.ParseIP(host).IsUnspecified() && !net.ParseIP(host).IsLoopback() {

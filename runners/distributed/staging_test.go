@@ -223,7 +223,7 @@ func TestArtifactStagingEndpoint(t *testing.T) {
 		{"files:8098", "job-service:8099", "files:8098"},
 		{"", "job-service:8099", ""},
 	} {
-		if got := withHostOf(tt.told, tt.endpoint); got != tt.want {
+		if got := replaceLocalHost(tt.told, tt.endpoint); got != tt.want {
 			t.Errorf("the engine at %s says %q: got %q, want %q", tt.endpoint, tt.told, got, tt.want)
 		}
 	}

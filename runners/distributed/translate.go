@@ -30,8 +30,8 @@ const (
 	urnCommit          = "millrace:commit:v1" // commits what a sink has prepared
 )
 
-// A planPart identifies the part of the plan that a transform executes. It is the transform's payload.
-type planPart struct {
+// A transformPayload identifies the part of the plan that a transform executes. It is the transform's payload.
+type transformPayload struct {
 	Stage int `json:"stage"`
 	Port  int `json:"port,omitempty"`
 	// Plan is the fingerprint of the plan.
@@ -50,7 +50,7 @@ type planPart struct {
 	Every time.Duration `json:"every,omitempty"`
 }
 
-func (p planPart) encode() []byte {
+func (p transformPayload) encode() []byte {
 	b, err := json.Marshal(p)
 	if err != nil {
 		panic(err) // unreachable: all fields are encodable
@@ -58,16 +58,16 @@ func (p planPart) encode() []byte {
 	return b
 }
 
-func decodePlanPart(b []byte) (p planPart, err error) {
+func decodeTransformPayload(b []byte) (p transformPayload, err error) {
 	if err := json.Unmarshal(b, &p); err != nil {
 		return p, fmt.Errorf("distributed: the portable runner sent a transform with an invalid plan payload: %w", err)
 	}
 	return p, nil
 }
 
-// outletName names the transform output that carries blocks to a stage input. Inputs that share a watermark share an
+// stageOutputName names the transform output that carries blocks to a stage input. Inputs that share a watermark share an
 // outlet.
-func outletName(job *blocks.Job, stage, port int) string {
+func stageOutputName(job *blocks.Job, stage, port int) string {
 	if job.InputWatermarkCount(stage) < 2 {
 		port = 0
 	}
@@ -78,9 +78,9 @@ func outletName(job *blocks.Job, stage, port int) string {
 type translator struct {
 	job       *blocks.Job
 	unbounded bool
-	every     time.Duration // how often sinks write
-	ticks     int           // number of TestStream ticks for scripted sources
-	common    planPart      // fields shared by all parts
+	every     time.Duration    // how often sinks write
+	ticks     int              // number of TestStream ticks for scripted sources
+	common    transformPayload // fields shared by all parts
 	out       *pipepb.Pipeline
 	// collectionsByOutlet maps an outlet to the collections that feed it.
 	collectionsByOutlet map[string][]string
@@ -91,7 +91,7 @@ const environment = "go"
 // translate builds the Beam pipeline for job, with transforms that run in env. The every argument is the sinks'
 // write interval, ticks is the number of ticks for scripted sources, and common holds the fields shared by all
 // parts.
-func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common planPart) *pipepb.Pipeline {
+func translate(job *blocks.Job, env *pipepb.Environment, every time.Duration, ticks int, common transformPayload) *pipepb.Pipeline {
 	common.Plan = planFingerprint(job)
 	t := &translator{job: job, unbounded: hasUnboundedSource(job), every: every, ticks: ticks, common: common, collectionsByOutlet: map[string][]string{}, out: &pipepb.Pipeline{
 		Components:   commonComponents(env),
@@ -178,7 +178,7 @@ func (t *translator) addCollection(id, coder string, bounded bool) string {
 	return id
 }
 
-func (t *translator) addParDo(id, urn string, p planPart, in string, outs map[string]string, change func(*pipepb.ParDoPayload)) {
+func (t *translator) addParDo(id, urn string, p transformPayload, in string, outs map[string]string, change func(*pipepb.ParDoPayload)) {
 	p.Plan, p.Flink, p.Unsaved = t.common.Plan, t.common.Flink, t.common.Unsaved
 	payload := &pipepb.ParDoPayload{DoFn: &pipepb.FunctionSpec{Urn: urn, Payload: p.encode()}}
 	if change != nil {
@@ -206,7 +206,7 @@ func (t *translator) addImpulse(of string) string {
 func (t *translator) addOutputCollections(stage int) map[string]string {
 	outs := map[string]string{}
 	for _, tail := range t.job.Plan.Stages[stage].Tails {
-		name := outletName(t.job, tail.To.ID, tail.Port)
+		name := stageOutputName(t.job, tail.To.ID, tail.Port)
 		if outs[name] == "" {
 			outs[name] = t.addCollection(fmt.Sprintf("stage%d.%s", stage, name), "block", !t.unbounded)
 			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
@@ -221,37 +221,37 @@ func (t *translator) addKeyGroupInit() {
 	outs := map[string]string{}
 	for _, s := range t.job.Plan.Stages {
 		for port := range t.job.InputWatermarkCount(s.ID) {
-			name := outletName(t.job, s.ID, port)
+			name := stageOutputName(t.job, s.ID, port)
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
 			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	for _, s := range t.job.Plan.Stages {
 		if isSinkStage(s) {
-			name := commitOutlet(s.ID)
+			name := committerOutputName(s.ID)
 			outs[name] = t.addCollection("begin."+name, "block", !t.unbounded)
 			t.collectionsByOutlet[name] = append(t.collectionsByOutlet[name], outs[name])
 		}
 	}
 	if len(outs) > 0 {
-		t.addParDo("begin", urnKeyGroupInit, planPart{}, t.addImpulse("begin"), outs, nil)
+		t.addParDo("begin", urnKeyGroupInit, transformPayload{}, t.addImpulse("begin"), outs, nil)
 	}
 }
 
 // addBoundedSource adds a bounded source. A worker reads part of a split per bundle and returns the residual, because Flink
 // holds a bundle's output in memory.
 func (t *translator) addBoundedSource(stage int) {
-	t.addSplittableDoFn(fmt.Sprint("source", stage), urnSource, t.readPart(stage), t.addOutputCollections(stage))
+	t.addSplittableDoFn(fmt.Sprint("source", stage), urnSource, t.sourcePayload(stage), t.addOutputCollections(stage))
 }
 
-func (t *translator) readPart(stage int) planPart {
-	return planPart{Stage: stage, Input: engine.Describe(t.job.Plan.Stages[stage].Head)}
+func (t *translator) sourcePayload(stage int) transformPayload {
+	return transformPayload{Stage: stage, Input: engine.Describe(t.job.Plan.Stages[stage].Head)}
 }
 
 // addUnboundedSource adds an unbounded source. Each has its own keepAliveStep, because Flink names a stage after its input and
 // could confuse two stages with the same input after a restart.
 func (t *translator) addUnboundedSource(stage int) {
-	p := t.readPart(stage)
+	p := t.sourcePayload(stage)
 	add := func(name string) (id string, outs map[string]string) {
 		id = fmt.Sprint(name, stage)
 		return id, map[string]string{"out": t.addCollection(id, "block", false)}
@@ -264,7 +264,7 @@ func (t *translator) addUnboundedSource(stage int) {
 }
 
 // addSplittableDoFn adds a splittable DoFn with a single input element.
-func (t *translator) addSplittableDoFn(id, urn string, p planPart, outs map[string]string) {
+func (t *translator) addSplittableDoFn(id, urn string, p transformPayload, outs map[string]string) {
 	t.addParDo(id, urn, p, t.addImpulse(id), outs, func(f *pipepb.ParDoPayload) { f.RestrictionCoderId = "bytes" })
 	if !slices.Contains(t.out.Requirements, splittableRequirement) {
 		t.out.Requirements = append(t.out.Requirements, splittableRequirement)
@@ -273,28 +273,28 @@ func (t *translator) addSplittableDoFn(id, urn string, p planPart, outs map[stri
 
 // addStage adds a stage that consumes blocks from other stages.
 func (t *translator) addStage(stage int) {
-	main := outletName(t.job, stage, 0)
+	main := stageOutputName(t.job, stage, 0)
 	for port := 1; port < t.job.InputWatermarkCount(stage); port++ {
-		name := outletName(t.job, stage, port)
+		name := stageOutputName(t.job, stage, port)
 		id := fmt.Sprintf("side%d.%d", stage, port)
 		side := t.addCollection(id, "block", !t.unbounded)
-		t.addParDo(id, urnSideInput, planPart{Stage: stage, Port: port}, t.flattenInputs(name), map[string]string{"out": side}, makeStateful)
+		t.addParDo(id, urnSideInput, transformPayload{Stage: stage, Port: port}, t.flattenInputs(name), map[string]string{"out": side}, makeStateful)
 		t.collectionsByOutlet[main] = append(t.collectionsByOutlet[main], side)
 	}
-	t.addParDo(fmt.Sprint("stage", stage), urnStage, planPart{Stage: stage}, t.flattenInputs(main), t.addOutputCollections(stage), makeStateful)
+	t.addParDo(fmt.Sprint("stage", stage), urnStage, transformPayload{Stage: stage}, t.flattenInputs(main), t.addOutputCollections(stage), makeStateful)
 }
 
-// commitOutlet returns the name of the outlet that feeds a stage's committer.
-func commitOutlet(stage int) string { return fmt.Sprint("commit", stage) }
+// committerOutputName returns the name of the outlet that feeds a stage's committer.
+func committerOutputName(stage int) string { return fmt.Sprint("commit", stage) }
 
 func (t *translator) addSink(stage int) {
 	var owner [8]byte
 	rand.Read(owner[:])
-	p := planPart{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.every}
+	p := transformPayload{Stage: stage, Owner: hex.EncodeToString(owner[:]), Every: t.every}
 	prepared := t.addCollection(fmt.Sprint("prepared", stage), "block", !t.unbounded)
-	t.collectionsByOutlet[commitOutlet(stage)] = append(t.collectionsByOutlet[commitOutlet(stage)], prepared)
-	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(outletName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)
-	t.addParDo(commitOutlet(stage), urnCommit, p, t.flattenInputs(commitOutlet(stage)), nil, func(f *pipepb.ParDoPayload) {
+	t.collectionsByOutlet[committerOutputName(stage)] = append(t.collectionsByOutlet[committerOutputName(stage)], prepared)
+	t.addParDo(fmt.Sprint("write", stage), urnWrite, p, t.flattenInputs(stageOutputName(t.job, stage, 0)), map[string]string{"out": prepared}, makeStateful)
+	t.addParDo(committerOutputName(stage), urnCommit, p, t.flattenInputs(committerOutputName(stage)), nil, func(f *pipepb.ParDoPayload) {
 		makeStateful(f)
 		f.RequestsFinalization = t.unbounded
 	})

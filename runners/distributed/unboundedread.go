@@ -26,7 +26,7 @@ type unboundedReadStep struct {
 	lateBundles int                    // consecutive bundles that started at least a second late
 }
 
-func newUnboundedReadStep(w *worker, p planPart, id string, outs outputCollections) *unboundedReadStep {
+func newUnboundedReadStep(w *worker, p transformPayload, id string, outs outputCollections) *unboundedReadStep {
 	return &unboundedReadStep{splitReaderCache: newSplitReaderCache(w, p, id, outs), busy: map[int]bool{}, holds: map[int]*watermarkHold{}}
 }
 
@@ -38,14 +38,14 @@ func (s *unboundedReadStep) begin(r *bundleContext) stepBundle {
 	return &unboundedReadBundle{s, r, map[int][]source.Split{}, 0}
 }
 
-func (s *unboundedReadStep) wasBusy(g int) (busy, known bool) {
+func (s *unboundedReadStep) hadBacklog(g int) (busy, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	busy, known = s.busy[g]
 	return busy, known
 }
 
-func (s *unboundedReadStep) setBusy(g int, busy bool) {
+func (s *unboundedReadStep) setHasBacklog(g int, busy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.busy[g] = busy
@@ -72,12 +72,12 @@ type unboundedReadBundle struct {
 }
 
 func (b *unboundedReadBundle) processElement(_ int64, value []byte) error {
-	g, data, err := cutBlock(value)
+	g, data, err := decodeKeyedBlock(value)
 	if err != nil {
 		return err
 	}
 	splits, err := decodeSplits(bytes.Clone(data))
-	if len(splits) == 1 && b.recordIfConfirmation(g, splits[0]) {
+	if len(splits) == 1 && b.recordIfListingConfirmation(g, splits[0]) {
 		return err
 	}
 	b.due[g] = append(b.due[g], splits...)
@@ -118,7 +118,7 @@ func (b *unboundedReadBundle) finish() error {
 	var order, busy []int
 	late := b.maxTimerDelay
 	for _, g := range sortedKeys(b.due) {
-		was, known := b.wasBusy(g)
+		was, known := b.hadBacklog(g)
 		if !known { // the job has just started or restarted
 			late = 0
 		}
@@ -135,7 +135,7 @@ func (b *unboundedReadBundle) finish() error {
 		left := len(order) - i
 		share := max(0, bundleReadTime-time.Since(began)) / time.Duration(left)
 		sent := b.bundle.SentBytes() + max(0, maxBundleBytes-b.bundle.SentBytes())/int64(left)
-		next, ends, err := b.readKeyGroup(g, share, sent)
+		next, ends, err := b.readSplitGroup(g, share, sent)
 		if err != nil {
 			return err
 		}
@@ -157,11 +157,11 @@ func (b *unboundedReadBundle) finish() error {
 	return nil
 }
 
-// readKeyGroup reads from one group. It returns the delay before the next read, or reports that the group's splits have ended.
-func (b *unboundedReadBundle) readKeyGroup(g int, share time.Duration, sent int64) (after time.Duration, ends bool, err error) {
+// readSplitGroup reads from one group. It returns the delay before the next read, or reports that the group's splits have ended.
+func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent int64) (after time.Duration, ends bool, err error) {
 	fresh, growing := b.due[g], engine.GrowingSourceOf(b.identity.head.Spec.(engine.SourceSpec))
-	if _, known := b.wasBusy(g); !known {
-		b.setBusy(g, false)
+	if _, known := b.hadBacklog(g); !known {
+		b.setHasBacklog(g, false)
 		if growing != nil && b.maxTimerDelay > growing.RefreshEvery() && len(fresh) == 0 {
 			return discoveryWait, false, nil
 		}
@@ -172,18 +172,18 @@ func (b *unboundedReadBundle) readKeyGroup(g int, share time.Duration, sent int6
 	if err != nil {
 		return 0, false, err
 	}
-	reached, splits, err := b.identity.cutReadState(saved)
+	reached, splits, err := b.identity.decodeReadState(saved)
 	if err != nil {
 		return 0, false, err
 	}
 	if len(splits)+len(fresh) == 0 {
 		return 0, true, nil
 	}
-	left, err := b.readSome(b.bundle, splits, fresh, share, sent)
+	left, err := b.readWithinBudget(b.bundle, splits, fresh, share, sent)
 	if err != nil {
 		return 0, false, err
 	}
-	b.setBusy(g, left.after == 0)
+	b.setHasBacklog(g, left.after == 0)
 	ends = len(left.splits) == 0
 	if ends && growing != nil {
 		left.watermark = reached // more splits may be added
@@ -207,7 +207,7 @@ func (o sourceIdentity) appendReadState(b []byte, reached model.Timestamp, split
 	return fnapi.AppendBytes(b, append(binary.AppendVarint(o.appendPrefix(nil), int64(reached)), splits...))
 }
 
-func (o sourceIdentity) cutReadState(b []byte) (reached model.Timestamp, splits []byte, err error) {
+func (o sourceIdentity) decodeReadState(b []byte) (reached model.Timestamp, splits []byte, err error) {
 	if len(b) == 0 {
 		return model.MinTimestamp, nil, nil
 	}
@@ -215,7 +215,7 @@ func (o sourceIdentity) cutReadState(b []byte) (reached model.Timestamp, splits 
 	if err != nil {
 		return 0, nil, fmt.Errorf("distributed: corrupt source state from the portable runner: %w", err)
 	}
-	if b, err = o.cutPrefix(b); err != nil {
+	if b, err = o.checkAndStripPrefix(b); err != nil {
 		return 0, nil, err
 	}
 	at, n := binary.Varint(b)

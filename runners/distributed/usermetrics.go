@@ -23,7 +23,7 @@ func bucketNamespace(i int) string { return userNamespace + "." + strconv.Itoa(i
 // so a bundle may report another's updates; only the sum over all bundles is meaningful.
 func addUserMetrics(r *bundleContext, transform string) {
 	for _, m := range r.w.job.Plan.Pipeline.Metrics() {
-		change, changed := m.TakeChange()
+		change, changed := m.TakeDelta()
 		switch {
 		case !changed:
 		case m.Kind == usermetric.Gauge:

@@ -40,7 +40,7 @@ func (r Runner) Applications(ctx context.Context) ([]ApplicationSummary, error) 
 	defer cancel()
 	topics, err := a.admin.ListTopics(limited)
 	if err != nil {
-		return nil, r.withRemedy(err)
+		return nil, r.addRemedyToError(err)
 	}
 	var list []ApplicationSummary
 	for _, topic := range topics.Names() {
@@ -49,15 +49,15 @@ func (r Runner) Applications(ctx context.Context) ([]ApplicationSummary, error) 
 			continue
 		}
 		s := ApplicationSummary{App: r.App, KeyGroups: len(topics[r.stateTopic()].Partitions)}
-		s.Err = r.summarize(ctx, &s)
+		s.Err = r.summarizeApplication(ctx, &s)
 		list = append(list, s)
 	}
 	slices.SortFunc(list, func(a, b ApplicationSummary) int { return strings.Compare(a.App, b.App) })
 	return list, ctx.Err()
 }
 
-func (r Runner) summarize(ctx context.Context, s *ApplicationSummary) error {
-	a, err := r.openExisting(ctx)
+func (r Runner) summarizeApplication(ctx context.Context, s *ApplicationSummary) error {
+	a, err := r.openExistingApplication(ctx)
 	if err != nil {
 		return err
 	}
@@ -67,9 +67,9 @@ func (r Runner) summarize(ctx context.Context, s *ApplicationSummary) error {
 		return err
 	}
 	s.Workers = len(group.Members)
-	all, err := a.readPlans(ctx)
+	all, err := a.readPipelineVersions(ctx)
 	s.Drained = isDrained(all)
-	return a.withRemedy(err)
+	return a.addRemedyToError(err)
 }
 
 func isDrained(all []*versions.Version) bool { return len(all) > 0 && all[len(all)-1].Drained }
@@ -86,13 +86,13 @@ func (r Runner) connect(ctx context.Context) (a *application, err error) {
 	a.admin = kadm.NewClient(a.client)
 	if _, err := a.checkCluster(ctx); err != nil {
 		a.close()
-		return nil, r.withRemedy(err)
+		return nil, r.addRemedyToError(err)
 	}
 	return a, nil
 }
 
-// openExisting opens the application with an empty pipeline. It creates nothing.
-func (r Runner) openExisting(ctx context.Context) (*application, error) {
+// openExistingApplication opens the application with an empty pipeline. It creates nothing.
+func (r Runner) openExistingApplication(ctx context.Context) (*application, error) {
 	a, err := r.withDefaults().inspectApplication(ctx, new(model.Pipeline), false)
 	if err == nil && a.id == "" {
 		a.close()
@@ -113,11 +113,11 @@ func (a *application) describeGroup(ctx context.Context) (group kadm.DescribedGr
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return kadm.DescribedGroup{}, nil
 	}
-	return group, a.withRemedy(err)
+	return group, a.addRemedyToError(err)
 }
 
-// checkStopped returns an error if the application has workers.
-func (a *application) checkStopped(ctx context.Context) error {
+// checkNoWorkersRunning returns an error if the application has workers.
+func (a *application) checkNoWorkersRunning(ctx context.Context) error {
 	group, err := a.describeGroup(ctx)
 	if err != nil || len(group.Members) == 0 {
 		return err
@@ -127,7 +127,7 @@ func (a *application) checkStopped(ctx context.Context) error {
 		hosts = append(hosts, memberHost(m))
 	}
 	return fmt.Errorf("%s has %s, on %s; stop all workers first. A killed worker counts until its session timeout has passed",
-		a.App, plural.Of(len(group.Members), "running worker"), strings.Join(slices.Compact(slices.Sorted(slices.Values(hosts))), ", "))
+		a.App, plural.Format(len(group.Members), "running worker"), strings.Join(slices.Compact(slices.Sorted(slices.Values(hosts))), ", "))
 }
 
 func memberHost(m kadm.DescribedGroupMember) string { return strings.TrimPrefix(m.ClientHost, "/") }

@@ -52,9 +52,9 @@ type application struct {
 // defaultDatabaseMemory is the memory of the local database if no task reads from it.
 const defaultDatabaseMemory = 32 << 20
 
-// bufferShare returns the size of a per-key-group buffer: the given default size, or less if the memory budget is too
+// bufferSizePerKeyGroup returns the size of a per-key-group buffer: the given default size, or less if the memory budget is too
 // small.
-func (a *application) bufferShare(usual int) int {
+func (a *application) bufferSizePerKeyGroup(usual int) int {
 	if a.memory == nil {
 		return usual
 	}
@@ -125,12 +125,12 @@ func (r Runner) inspectApplication(ctx context.Context, p *model.Pipeline, creat
 		a.KeyGroups = r.KeyGroups
 		cluster, err := a.checkCluster(ctx)
 		if err != nil {
-			return r.withRemedy(err)
+			return r.addRemedyToError(err)
 		}
 		if err := a.buildPlan(ctx, p, cluster); err != nil { // validate before creating any topic
 			return err
 		}
-		return r.withRemedy(a.openTopics(ctx, create))
+		return r.addRemedyToError(a.openTopics(ctx, create))
 	})
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func (a *application) checkCluster(ctx context.Context) (string, error) {
 	return m.Cluster, err
 }
 
-func topicSink(n *model.Node) (s kafkautil.Sink, ok bool) {
+func asKafkaSink(n *model.Node) (s kafkautil.Sink, ok bool) {
 	if spec, writes := n.Spec.(interface{ Writes() any }); writes {
 		s, ok = spec.Writes().(kafkautil.Sink)
 	}
@@ -173,13 +173,13 @@ func topicSink(n *model.Node) (s kafkautil.Sink, ok bool) {
 }
 
 func (a *application) writesInTransaction(n *model.Node) bool {
-	s, ok := topicSink(n)
+	s, ok := asKafkaSink(n)
 	return ok && a.inTransaction[s]
 }
 
 func (a *application) buildPlan(ctx context.Context, p *model.Pipeline, cluster string) (err error) {
 	for _, n := range p.Nodes() {
-		if s, ok := topicSink(n); ok {
+		if s, ok := asKafkaSink(n); ok {
 			id, err := s.ClusterID(ctx)
 			if err != nil {
 				return fmt.Errorf("%v: %s: %w", n.Site, n.Name, err)
@@ -243,10 +243,10 @@ func (a *application) openTopics(ctx context.Context, create bool) error {
 	if err := kafkautil.Retry(ctx, func() error { return a.checkTopicSettings(ctx, names) }); err != nil || !create {
 		return err
 	}
-	if err := a.awaitLeaders(ctx, names); err != nil {
+	if err := a.awaitPartitionLeaders(ctx, names); err != nil {
 		return err
 	}
-	return a.checkDeletion(ctx)
+	return a.checkDeleteRecordsAllowed(ctx)
 }
 
 // listTopics describes the named topics. The only per-topic error in the result is that the topic does not exist.
@@ -267,7 +267,7 @@ func (a *application) createTopic(ctx context.Context, name string, late bool) e
 	if late {
 		switch ends, err := a.admin.ListEndOffsets(ctx, a.plansTopic()); {
 		case err != nil:
-			return retryUnknownTopic(err)
+			return markUnknownTopicRetriable(err)
 		case ends[a.plansTopic()][0].Offset > 0:
 			return fmt.Errorf("topic %s is missing, so the application's state is lost; to start from scratch, %s", name, a.resetAdvice())
 		}
@@ -278,7 +278,7 @@ func (a *application) createTopic(ctx context.Context, name string, late bool) e
 	} else {
 		config[segmentBytesSetting] = strconv.Itoa(segmentBytes)
 	}
-	if err := a.createWithSettings(ctx, name, partitions, config); err != nil {
+	if err := a.createTopicWithSettings(ctx, name, partitions, config); err != nil {
 		return fmt.Errorf("creating topic %s: %w", name, err)
 	}
 	return nil
@@ -294,7 +294,7 @@ func (a *application) ensureTopic(ctx context.Context, topic string, settings ma
 			return err
 		}
 		if found.Error() != nil {
-			if err := a.createWithSettings(ctx, topic, 1, settings); err != nil {
+			if err := a.createTopicWithSettings(ctx, topic, 1, settings); err != nil {
 				return err
 			}
 		}
@@ -303,7 +303,7 @@ func (a *application) ensureTopic(ctx context.Context, topic string, settings ma
 		if end = at.Offset; err == nil && (!known || at.Err != nil) { // the metadata has not reached all brokers yet
 			return kerr.LeaderNotAvailable
 		}
-		return retryUnknownTopic(err)
+		return markUnknownTopicRetriable(err)
 	}); err != nil {
 		return 0, fmt.Errorf("topic %s: %w", topic, err)
 	}
@@ -317,11 +317,11 @@ func (r Runner) resetAdvice() string {
 func (a *application) checkTopicSettings(ctx context.Context, names []string) error {
 	configs, err := a.admin.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return fmt.Errorf("reading the topics' settings: %w", a.withTopicPermission(err, "DESCRIBE_CONFIGS"))
+		return fmt.Errorf("reading the topics' settings: %w", a.addRequiredACLToError(err, "DESCRIBE_CONFIGS"))
 	}
 	for _, topic := range configs {
 		if topic.Err != nil {
-			return fmt.Errorf("the settings of topic %s: %w", topic.Name, retryUnknownTopic(topic.Err))
+			return fmt.Errorf("the settings of topic %s: %w", topic.Name, markUnknownTopicRetriable(topic.Err))
 		}
 		for _, c := range topic.Configs {
 			want, has := requiredTopicSettings[c.Key], c.MaybeValue()

@@ -16,7 +16,7 @@ func (j *job) readBacklog(ctx context.Context, a *application) error {
 	defer func() { a.Drain = true }()
 	all, _, err := a.checkVersionCompatible(ctx)
 	if err != nil {
-		return j.withRemedy(err)
+		return j.addRemedyToError(err)
 	}
 	own := all[len(all)-1]
 	if own.Drained {
@@ -42,7 +42,9 @@ func (s *session) awaitBacklog() error {
 		for _, u := range units {
 			var b keygroup.Backlog
 			var err error
-			u.runOnGroupGoroutine(s.ctx, func() { err = engine.CallWithRecover(func() (err error) { b, err = u.group.Backlog(); return err }) })
+			u.runOnGroupGoroutine(s.ctx, func() {
+				err = engine.CallWithRecover(func() (err error) { b, err = u.group.BacklogProgress(); return err })
+			})
 			if err != nil {
 				return pipelineError{error: err}
 			}

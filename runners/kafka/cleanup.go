@@ -27,15 +27,15 @@ func (s *session) runCleanupLoop() error {
 			err = s.abortOrphanTransactions()
 		case <-tick.C:
 			// A worker may wake from a pause, begin a transaction, and die, so another worker checks periodically.
-			if s.shouldAbortOrphans() {
+			if s.shouldAbortOrphanTransactions() {
 				err = s.abortOrphanTransactions()
 			}
 			if err == nil {
 				err = errors.Join(s.deleteObsoleteRecords(purged), s.deleteObsoleteSnapshots(collected))
 			}
-			s.local.Expire(time.Now(), localCopyRetention, s.needsLocalCopy)
+			s.local.RemoveExpiredCopies(time.Now(), localCopyRetention, s.needsLocalCopy)
 		}
-		if err = s.withRemedy(err); restart.IsPermanent(err) {
+		if err = s.addRemedyToError(err); restart.IsPermanent(err) {
 			return err
 		} else if err != nil && s.ctx.Err() == nil {
 			s.Logger.Warn("cleanup failed; retrying", "error", err)
@@ -53,9 +53,9 @@ func (s *session) needsLocalCopy(group int) bool {
 	return s.workers[group] != nil || s.standbys[group] != nil
 }
 
-// shouldAbortOrphans reports whether the worker owns key group 0, or a key group whose restore may be blocked by an
+// shouldAbortOrphanTransactions reports whether the worker owns key group 0, or a key group whose restore may be blocked by an
 // open transaction.
-func (s *session) shouldAbortOrphans() bool {
+func (s *session) shouldAbortOrphanTransactions() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.workers {
@@ -89,7 +89,7 @@ func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 		err = answers.Error()
 	}
 	if err != nil {
-		return fmt.Errorf("deleting old records: %w", s.withTopicPermission(err, "DELETE"))
+		return fmt.Errorf("deleting old records: %w", s.addRequiredACLToError(err, "DELETE"))
 	}
 	old.Each(purged.Add)
 	return nil

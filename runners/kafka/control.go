@@ -21,14 +21,14 @@ type controlOp string
 const (
 	opReport controlOp = "report" // the response is a workerReport
 	opPause  controlOp = "pause"  // it has no response
-	opSaver  controlOp = "saver"  // a saverAnnouncement, addressed to no worker
+	opSaver  controlOp = "saver"  // a savepointWorkerAnnouncement, addressed to no worker
 )
 
 // controlTimeout is how long a request waits for workers. It covers the time in which they discover a new topic.
 const controlTimeout = 4 * queryTopicPollInterval
 
 // handleControlRequest handles a request that is addressed to this session.
-func (s *session) handleControlRequest(k slip) {
+func (s *session) handleControlRequest(k queryRecordKey) {
 	switch k.Op {
 	case opReport:
 		ctx, cancel := context.WithTimeout(s.ctx, kafkautil.RequestTimeout)
@@ -49,11 +49,11 @@ type controlClient struct {
 	requestID uint64
 }
 
-// openControl creates the queries topic if necessary.
-func (a *application) openControl(ctx context.Context) (*controlClient, error) {
+// openControlClient creates the queries topic if necessary.
+func (a *application) openControlClient(ctx context.Context) (*controlClient, error) {
 	c, err := a.consumeQueryTopic(ctx)
 	if err != nil {
-		return nil, a.withRemedy(err)
+		return nil, a.addRemedyToError(err)
 	}
 	return &controlClient{consumer: c, app: a, name: randomHex(8)}, nil
 }
@@ -61,40 +61,40 @@ func (a *application) openControl(ctx context.Context) (*controlClient, error) {
 func (c *controlClient) send(ctx context.Context, op controlOp, workers []string) error {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
-	if err := c.client.ProduceSync(ctx, c.app.queryRecord(slip{Op: op, Asker: c.name, Question: c.requestID, To: workers}, nil)).FirstErr(); err != nil {
-		return c.app.withRemedy(fmt.Errorf("writing to topic %s: %w", c.topic, c.app.withTopicPermission(err, "WRITE")))
+	if err := c.client.ProduceSync(ctx, c.app.queryRecord(queryRecordKey{Op: op, Asker: c.name, Question: c.requestID, To: workers}, nil)).FirstErr(); err != nil {
+		return c.app.addRemedyToError(fmt.Errorf("writing to topic %s: %w", c.topic, c.app.addRequiredACLToError(err, "WRITE")))
 	}
 	return nil
 }
 
 // receive passes records to the take callback until the callback returns true or ctx is done.
-func (c *controlClient) receive(ctx context.Context, take func(slip, []byte) (done bool)) error {
+func (c *controlClient) receive(ctx context.Context, take func(queryRecordKey, []byte) (done bool)) error {
 	for ctx.Err() == nil {
 		fetches := c.client.PollFetches(ctx)
 		for r := range fetches.RecordsAll() {
-			if k := (slip{}); json.Unmarshal(r.Key, &k) == nil && take(k, r.Value) {
+			if k := (queryRecordKey{}); json.Unmarshal(r.Key, &k) == nil && take(k, r.Value) {
 				return nil
 			}
 		}
-		if err := fetches.Err(); err != nil && ctx.Err() == nil && !kafkautil.IsTransient(retryUnknownTopic(err)) {
-			return c.app.withRemedy(fmt.Errorf("reading topic %s: %w", c.topic, c.app.withTopicPermission(err, "READ")))
+		if err := fetches.Err(); err != nil && ctx.Err() == nil && !kafkautil.IsTransient(markUnknownTopicRetriable(err)) {
+			return c.app.addRemedyToError(fmt.Errorf("reading topic %s: %w", c.topic, c.app.addRequiredACLToError(err, "READ")))
 		}
 	}
 	return nil
 }
 
-// requestAll repeats a request until all workers have responded or controlTimeout has passed. It returns the responses by
+// requestFromAllWorkers repeats a request until all workers have responded or controlTimeout has passed. It returns the responses by
 // worker.
-func (c *controlClient) requestAll(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
+func (c *controlClient) requestFromAllWorkers(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
 	c.requestID++
 	responses, parts := map[string]queryResponse{}, map[string][]byte{}
 	for began := time.Now(); len(responses) < len(workers) && time.Since(began) < controlTimeout; {
 		answered := slices.Collect(maps.Keys(responses))
-		if err := c.send(ctx, op, removeAll(workers, answered)); err != nil {
+		if err := c.send(ctx, op, withoutElements(workers, answered)); err != nil {
 			return nil, err
 		}
 		round, cancel := context.WithTimeout(ctx, queryRetryInterval)
-		err := c.receive(round, func(k slip, value []byte) bool {
+		err := c.receive(round, func(k queryRecordKey, value []byte) bool {
 			if k.Asker != c.name || k.Question != c.requestID || !slices.Contains(workers, k.From) || len(parts[k.Answer]) != k.Part*changelog.MaxRecordBytes {
 				return false
 			}
@@ -110,7 +110,7 @@ func (c *controlClient) requestAll(ctx context.Context, op controlOp, workers []
 	return responses, ctx.Err()
 }
 
-// noResponse explains a missing response to a control request.
-func (r Runner) noResponse() string {
+// noResponseAdvice explains a missing response to a control request.
+func (r Runner) noResponseAdvice() string {
 	return fmt.Sprintf("no response within %v: the worker has died, runs an older version of Millrace, or cannot read and write the topic %s", controlTimeout, r.queriesTopic())
 }

@@ -68,7 +68,7 @@ func (w *world) keepRecords() {
 
 // The test runs at the default settings and in real time, because the result is a rate.
 func TestANearlyIdleApplicationWritesLittle(t *testing.T) {
-	thorough.Only(t, "it measures a whole window of one minute")
+	thorough.SkipUnlessEnabled(t, "it measures a whole window of one minute")
 	w := newWorld(t, kfake.SeedTopics(3, "in"))
 	w.keepRecords()
 	w.build = func(p *model.Pipeline) {

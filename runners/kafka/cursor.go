@@ -10,9 +10,9 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// An inputCursor is the stored position of a kafkaio source in one partition. Operations run without the pipeline, and
+// A kafkaSourcePosition is the stored position of a kafkaio source in one partition. Operations run without the pipeline, and
 // so must decode the position themselves. They treat any other encoding as that of another kind of source.
-type inputCursor struct {
+type kafkaSourcePosition struct {
 	topic, topicID   string
 	partition        int32
 	first, next, end int64 // end is negative if the source is unbounded
@@ -26,7 +26,7 @@ const (
 	estimatorPrefix = "eventtime 1 "
 )
 
-func parseInputCursor(s source.Split) (c inputCursor, ok bool) {
+func parseKafkaSourcePosition(s source.Split) (c kafkaSourcePosition, ok bool) {
 	inner := s.Position
 	for bytes.HasPrefix(inner, []byte(estimatorPrefix)) {
 		_, inner, _ = bytes.Cut(inner, []byte("\n"))
@@ -41,19 +41,19 @@ func parseInputCursor(s source.Split) (c inputCursor, ok bool) {
 }
 
 // moveTo moves c to an offset, but not past its end.
-func (c *inputCursor) moveTo(offset int64) {
+func (c *kafkaSourcePosition) moveTo(offset int64) {
 	if c.end >= 0 {
 		offset = min(offset, c.end)
 	}
 	c.first, c.next, c.epoch = min(c.first, offset), offset, -1
 }
 
-// resetEstimators discards the event times seen so far, which would make rewound records late.
-func (c *inputCursor) resetEstimators() {
+// resetWatermarkEstimators discards the event times seen so far, which would make rewound records late.
+func (c *kafkaSourcePosition) resetWatermarkEstimators() {
 	c.estimators = bytes.Repeat(fmt.Appendf(nil, "%s%d\n", estimatorPrefix, int64(model.MinTimestamp)), bytes.Count(c.estimators, []byte("\n")))
 }
 
-func (c inputCursor) split() source.Split {
+func (c kafkaSourcePosition) toSplit() source.Split {
 	return source.Split{
 		ID:       fmt.Sprintf("%s/%d", c.topic, c.partition),
 		Position: fmt.Appendf(bytes.Clone(c.estimators), cursorFormat, c.topicID, c.first, c.next, c.end, c.epoch),

@@ -42,27 +42,27 @@ func isAnyError(err error, of ...error) bool {
 	return false
 }
 
-// retryUnknownTopic makes an "unknown topic" error retriable. It is for topics that are known to exist: just after their
+// markUnknownTopicRetriable makes an "unknown topic" error retriable. It is for topics that are known to exist: just after their
 // creation, some brokers do not have them in their metadata yet.
-func retryUnknownTopic(err error) error {
+func markUnknownTopicRetriable(err error) error {
 	if isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID) {
 		return fmt.Errorf("%v: %w", err, kerr.LeaderNotAvailable)
 	}
 	return err
 }
 
-// withTopicPermission names the ACL operation that a request needed, if access to a topic of the application was denied.
-func (r Runner) withTopicPermission(err error, operation string) error {
+// addRequiredACLToError names the ACL operation that a request needed, if access to a topic of the application was denied.
+func (r Runner) addRequiredACLToError(err error, operation string) error {
 	return kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, operation, "the topics that begin with "+r.App+"-")
 }
 
-// withRemedy adds a remedy to a cluster error. The result is permanent if it needs operator action.
-func (r Runner) withRemedy(err error) error {
+// addRemedyToError adds a remedy to a cluster error. The result is permanent if it needs operator action.
+func (r Runner) addRemedyToError(err error) error {
 	if err == nil || restart.IsPermanent(err) || errors.As(err, new(pipelineError)) {
 		return err
 	}
-	if kafkautil.NamesPermission(err) {
-		return keygroup.Permanent(fmt.Errorf("kafka: %w", err))
+	if kafkautil.IsPermissionError(err) {
+		return keygroup.MarkPermanent(fmt.Errorf("kafka: %w", err))
 	}
 	for _, e := range []struct {
 		errs []error
@@ -78,12 +78,12 @@ func (r Runner) withRemedy(err error) error {
 		{[]error{kerr.OffsetOutOfRange}, "unprocessed records were deleted, so elements are lost; to start from scratch, " + r.resetAdvice()},
 	} {
 		if isAnyError(err, e.errs...) {
-			return keygroup.Permanent(fmt.Errorf("kafka: %w: %s", err, e.do))
+			return keygroup.MarkPermanent(fmt.Errorf("kafka: %w: %s", err, e.do))
 		}
 	}
 	switch {
 	case errors.As(err, new(*kgo.ErrDataLoss)):
-		return keygroup.Permanent(fmt.Errorf("kafka: %w: the cluster has lost records, as after an unclean leader election, so elements may be lost; to start from scratch, %s", err, r.resetAdvice()))
+		return keygroup.MarkPermanent(fmt.Errorf("kafka: %w: the cluster has lost records, as after an unclean leader election, so elements may be lost; to start from scratch, %s", err, r.resetAdvice()))
 	case kafkautil.IsTLSAlert(err): // not permanent, because the certificate may be rotated
 		return fmt.Errorf("kafka: the broker rejected the TLS connection: %w: %s (-tls-cert)", err, kafkautil.TLSAlertRemedy)
 	case errors.Is(err, io.EOF):

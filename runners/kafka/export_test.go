@@ -16,8 +16,8 @@ func ReportAfter(of runners.Job, d time.Duration) runners.Report {
 	j.mu.Lock()
 	judge := diagnostics.NewAnalyzer(j.session.blocks.Plan, slog.New(slog.DiscardHandler))
 	j.mu.Unlock()
-	judge.Analyze(j.observation(now))
-	sight := j.observation(now.Add(d))
+	judge.Analyze(j.statusSnapshot(now))
+	sight := j.statusSnapshot(now.Add(d))
 	judge.Analyze(sight).Add(&sight.Report, true)
 	return sight.Report
 }

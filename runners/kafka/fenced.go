@@ -22,12 +22,12 @@ type missingBlocks struct {
 	committed int64
 }
 
-type gapError struct {
+type missingBlocksError struct {
 	error
 	missingBlocks
 }
 
-func (e gapError) Unwrap() error { return e.error }
+func (e missingBlocksError) Unwrap() error { return e.error }
 
 // annotateMissingBlocks annotates an out-of-range fetch error with u's position.
 func (s *session) annotateMissingBlocks(u *groupWorker, err error) error {
@@ -36,28 +36,28 @@ func (s *session) annotateMissingBlocks(u *groupWorker, err error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return gapError{err, missingBlocks{int32(u.index), u.committed.next}}
+	return missingBlocksError{err, missingBlocks{int32(u.index), u.committed.next}}
 }
 
 // retryIfFenced replaces a potentially fatal error with one that makes the worker rejoin, unless the error is
 // certain not to result from being fenced.
 func (s *session) retryIfFenced(err error) error {
-	id, final := s.firstMemberID.Load(), restart.IsPermanent(s.withRemedy(err))
+	id, final := s.firstMemberID.Load(), restart.IsPermanent(s.addRemedyToError(err))
 	if id == nil || !final && !errors.As(err, new(pipelineError)) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), kafkautil.RequestTimeout)
 	defer cancel()
 	answer := s.sendHeartbeat(ctx, *id)
-	plain := answer == nil || isAnyError(answer, kerr.RebalanceInProgress, kerr.IllegalGeneration) || restart.IsPermanent(s.withRemedy(answer))
-	var missing gapError
+	plain := answer == nil || isAnyError(answer, kerr.RebalanceInProgress, kerr.IllegalGeneration) || restart.IsPermanent(s.addRemedyToError(answer))
+	var missing missingBlocksError
 	switch {
 	case errors.Is(answer, kerr.UnknownMemberID):
 		return fmt.Errorf("%w; before noticing, the worker failed with: %v", errFenced, err)
 	case errors.As(err, &missing):
 		// Only the key group's changelog shows whether another owner has processed those blocks, and the next
 		// session reads it.
-		if !s.job.gaps[missing.missingBlocks] && s.mayBeTransient(ctx, missing.missingBlocks) {
+		if !s.job.gaps[missing.missingBlocks] && s.mayOutOfRangeBeTransient(ctx, missing.missingBlocks) {
 			s.job.gaps[missing.missingBlocks] = true
 			return fmt.Errorf("another worker may have processed the blocks that this one is missing (consumer group response: %v): %v", cmp.Or(answer, errMemberKnown), err)
 		}
@@ -83,10 +83,10 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 	})
 }
 
-// mayBeTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted the first
+// mayOutOfRangeBeTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted the first
 // records, or a former leader may have rejected a valid offset. It returns false if the partition was truncated below
 // the committed offset, because new records would hide that loss from the next session.
-func (s *session) mayBeTransient(ctx context.Context, g missingBlocks) bool {
+func (s *session) mayOutOfRangeBeTransient(ctx context.Context, g missingBlocks) bool {
 	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
 	end, ok := ends.Lookup(s.blocksTopic(), g.partition)
 	return err != nil || !ok || end.Err != nil || end.Offset >= g.committed

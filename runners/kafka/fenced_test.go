@@ -109,7 +109,7 @@ type forgetful struct {
 
 func (f *forgetful) Open(ctx context.Context, s sink.Shard) (sink.Writer[string], error) {
 	if f.forgets.Swap(false) {
-		return nil, keygroup.Permanent(errors.New("the file is gone"))
+		return nil, keygroup.MarkPermanent(errors.New("the file is gone"))
 	}
 	return f.ledger.Open(ctx, s)
 }

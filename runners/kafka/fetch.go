@@ -26,7 +26,7 @@ func (s *session) runFetchLoop() error {
 				return
 			}
 			delete(starts, p.Partition)
-			if err := kafkautil.CheckStart(p.FetchPartition, start); err != nil {
+			if err := kafkautil.CheckStartOffset(p.FetchPartition, start); err != nil {
 				errs = append(errs, kgo.FetchError{Partition: p.Partition, Err: err})
 			}
 		})
@@ -36,7 +36,7 @@ func (s *session) runFetchLoop() error {
 				continue
 			}
 			if !errors.Is(e.Err, context.Canceled) {
-				return s.annotateMissingBlocks(u, fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), s.withTopicPermission(e.Err, "READ")))
+				return s.annotateMissingBlocks(u, fmt.Errorf("reading partition %d of topic %s: %w", e.Partition, s.blocksTopic(), s.addRequiredACLToError(e.Err, "READ")))
 			}
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {

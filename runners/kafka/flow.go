@@ -51,7 +51,7 @@ const minWindow, maxWindow = 64 << 10, 32 << 20
 // brokers' disks.
 const creditWindows, maxCredit = 32, 256 << 20
 
-func (f *flowController) begin(groups int, step time.Duration, windowLimit int) {
+func (f *flowController) initWindows(groups int, step time.Duration, windowLimit int) {
 	f.windowLimit = windowLimit
 	f.promptAckLimit, f.inFlight = 2*time.Second+2*step, make([]inFlightBlocks, groups)
 	for i := range f.inFlight {

@@ -9,7 +9,7 @@ import (
 
 func TestSourcesPauseUntilAWindowOfBlocksIsTaken(t *testing.T) {
 	var f flowController
-	f.begin(1, time.Second, maxWindow)
+	f.initWindows(1, time.Second, maxWindow)
 	var at time.Time
 	want := func(when string, open bool, share int) {
 		t.Helper()
@@ -38,7 +38,7 @@ func TestSourcesPauseUntilAWindowOfBlocksIsTaken(t *testing.T) {
 
 func TestAKeyGroupThatMovesGetsCreditUntilItHasCaughtUp(t *testing.T) {
 	var f flowController
-	f.begin(2, time.Second, maxWindow)
+	f.initWindows(2, time.Second, maxWindow)
 	at, next, taken := time.Unix(0, 0), int64(0), int64(0)
 	fill := func() (windows int) { // of key group 0
 		for ; f.canRead(); windows, next = windows+1, next+1 {

@@ -30,7 +30,7 @@ type groupWorker struct {
 	// Communication with other goroutines.
 	log          chan *changelog.Reader
 	copy         *localstate.Copy // may be nil; set before log is sent
-	minPosition  position         // set before log is sent; the changelog must reach this position
+	minPosition  keyGroupPosition // set before log is sent; the changelog must reach this position
 	inbox        fetchedRecordQueue
 	wake         wakeSignal
 	pendingCalls chan func()
@@ -46,9 +46,9 @@ type groupWorker struct {
 	// Guarded by the session's lock.
 	open         bool
 	announced    bool             // a transaction has announced its arrival to the other key groups
-	part         *transactionPart // for the next transaction
+	part         *keyGroupWrites  // for the next transaction
 	snapshot     *pendingSnapshot // in progress, or nil
-	committed    position
+	committed    keyGroupPosition
 	unapplied    []*kgo.Record // committed changelog records that the local copy lacks
 	logBegin     int64         // offset of the first changelog record still needed
 	snapshotStep uint64        // transaction number of the last committed snapshot
@@ -59,9 +59,9 @@ type groupWorker struct {
 	assignedAt, replayedAt time.Time // when it was assigned, and when its changelog was replayed
 	group                  *keygroup.Group
 	workedAt               model.Timestamp // set only if it spills
-	outlet                 kafkautil.Outlet
+	outlet                 kafkautil.RecordCollector
 	commitPending          bool         // its last part is not committed yet
-	claim                  *atomic.Bool // the claim of the uncommitted part; see transactionPart
+	claim                  *atomic.Bool // the claim of the uncommitted part; see keyGroupWrites
 	commitRequested        bool
 	firstBlockAt           time.Time // when it produced the first block of its next part, or zero
 	releasing              bool      // it is about to be released, so it starts no snapshot
@@ -69,8 +69,8 @@ type groupWorker struct {
 	partsSinceLeave        int       // parts cut since it was told to leave
 }
 
-// A transactionPart is a key group's contribution to a transaction, including its records for user topics.
-type transactionPart struct {
+// A keyGroupWrites is a key group's contribution to a transaction, including its records for user topics.
+type keyGroupWrites struct {
 	*keygroup.Part
 	worker       *groupWorker
 	records      []*kgo.Record
@@ -83,11 +83,11 @@ type transactionPart struct {
 func newGroupWorker(s *session, index int) *groupWorker {
 	u := &groupWorker{
 		s: s, index: index, assignedAt: time.Now(), done: make(chan struct{}), log: make(chan *changelog.Reader, 1), wake: newWakeSignal(), pendingCalls: make(chan func()),
-		leaving: make(chan struct{}), outlet: kafkautil.Outlet{Sinks: s.inTransaction},
+		leaving: make(chan struct{}), outlet: kafkautil.RecordCollector{Sinks: s.inTransaction},
 	}
 	u.ctx, u.cancel = context.WithCancel(s.ctx)
-	u.inbox.limit = s.bufferShare(maxInboxBytes)
-	u.meter.begin(s.blocks.Plan.Stages)
+	u.inbox.limit = s.bufferSizePerKeyGroup(maxInboxBytes)
+	u.meter.initStages(s.blocks.Plan.Stages)
 	var once sync.Once
 	u.leave = func(last bool) {
 		once.Do(func() { u.workerStopping.Store(last); close(u.leaving); u.wake.send() })
@@ -116,7 +116,7 @@ func (u *groupWorker) run() {
 		return
 	}
 	var element *engine.FailedElement
-	err = u.openGroup(saved)
+	err = u.openKeyGroup(saved)
 	readsCopy := u.copy != nil && (err != nil || u.s.memory != nil)
 	if saved = (changelog.RecoveredState{}); err == nil { // release the changelog's memory
 		defer u.discardPreparedOutput() // runs after its own error has ended the session
@@ -146,9 +146,9 @@ func (u *groupWorker) discardPreparedOutput() {
 	}
 }
 
-func (u *groupWorker) openGroup(saved changelog.RecoveredState) (err error) {
+func (u *groupWorker) openKeyGroup(saved changelog.RecoveredState) (err error) {
 	s := u.s
-	host := keygroup.Host{Context: kafkautil.WithOutlet(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.meter.enter, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
+	host := keygroup.Host{Context: kafkautil.WithRecordCollector(u.ctx, &u.outlet), Owner: randomHex(8), Taken: s.onAcknowledged, Enter: u.meter.enterStage, Shares: s.shares, Wake: func() { u.woken.Store(true); u.wake.send() }}
 	if u.copy != nil {
 		host.Table, host.Memory = u.copy.Table, s.memory
 	}
@@ -162,12 +162,12 @@ func (u *groupWorker) openGroup(saved changelog.RecoveredState) (err error) {
 	u.updateStats()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	u.open, u.committed, u.logBegin, u.snapshotStep = true, position{next: u.group.Next(), step: saved.Step, logEnd: u.minPosition.logEnd}, saved.Begin, saved.SnapshotStep
+	u.open, u.committed, u.logBegin, u.snapshotStep = true, keyGroupPosition{next: u.group.Next(), step: saved.Step, logEnd: u.minPosition.logEnd}, saved.Begin, saved.SnapshotStep
 	s.fetchesChanged.send()
 	return nil
 }
 
-func (u *groupWorker) isLeaving() bool {
+func (u *groupWorker) isBeingReleased() bool {
 	select {
 	case <-u.leaving:
 		return true
@@ -191,22 +191,22 @@ func (u *groupWorker) runLoop() error {
 		if u.partsSinceLeave >= finalPartCount && !u.commitPending {
 			return nil
 		}
-		due, err := u.workOnce()
+		due, err := u.doBoundedWork()
 		if err != nil {
 			return err
 		}
 		if u.firstBlockAt.IsZero() && u.group.PendingBytes() > 0 {
 			u.firstBlockAt = time.Now()
 		}
-		dirty, urgent := u.group.Dirty()
-		if !u.commitPending && !u.commitRequested && (urgent || u.isLeaving() || u.isFull(u.s.flow.bytesPerKeyGroup()) || dirty && u.s.script != nil) {
+		dirty, urgent := u.group.HasUncommittedChanges()
+		if !u.commitPending && !u.commitRequested && (urgent || u.isBeingReleased() || u.isPartFull(u.s.flow.bytesPerKeyGroup()) || dirty && u.s.script != nil) {
 			u.commitRequested = true
 			u.s.commitNow.send()
 		}
-		if u.group.HasEnded() && !u.s.isFrozen() {
+		if u.group.HasEnded() && !u.s.isFinishingInFlightOnly() {
 			u.s.ended.send()
 		}
-		u.meter.enter(noStage)
+		u.meter.enterStage(noStage)
 		u.waitForWork(timer, due)
 	}
 	return nil
@@ -215,7 +215,7 @@ func (u *groupWorker) runLoop() error {
 // maxPartBytes limits the bytes that a key group sends per transaction, unless a single record produces more.
 const maxPartBytes = 4 << 20
 
-func (u *groupWorker) isFull(most int) bool {
+func (u *groupWorker) isPartFull(most int) bool {
 	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes || u.group.NeedsCommit()
 }
 
@@ -223,14 +223,14 @@ func (u *groupWorker) isFull(most int) bool {
 // user code.
 const maxCongestionWait = 5 * time.Second
 
-// workOnce does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means immediately.
-func (u *groupWorker) workOnce() (due model.Timestamp, err error) {
+// doBoundedWork does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means immediately.
+func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	g, now := u.group, u.s.now()
-	if u.isLeaving() || u.isFull(maxPartBytes) {
+	if u.isBeingReleased() || u.isPartFull(maxPartBytes) {
 		return model.MaxTimestamp, nil
 	}
 	if m := u.s.memory; m != nil && u.s.script == nil {
-		if until := u.workedAt.Add(maxCongestionWait); now < until && m.IsCongested() {
+		if until := u.workedAt.Add(maxCongestionWait); now < until && m.MustWaitForCommit() {
 			return until, nil
 		}
 		u.workedAt = now
@@ -252,7 +252,7 @@ func (u *groupWorker) workOnce() (due model.Timestamp, err error) {
 	if err == nil {
 		err = g.FireTimers(now)
 	}
-	reads := !u.isFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFrozen() && (r == nil || !g.ShouldProcessBlocksFirst(now))
+	reads := !u.isPartFull(u.s.flow.bytesPerKeyGroup()) && u.s.flow.canRead() && !u.s.isFinishingInFlightOnly() && (r == nil || !g.ShouldProcessBlocksFirst(now))
 	if err == nil && reads {
 		began := time.Now()
 		if err = g.Read(now); u.s.script == nil { // scripted jobs must be deterministic
@@ -317,19 +317,19 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 	if err != nil || !asked {
 		return err
 	}
-	p := &transactionPart{worker: u}
+	p := &keyGroupWrites{worker: u}
 	if !u.commitPending {
 		s.mu.Lock()
-		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFrozen(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isLeaving() && !s.isFrozen()}
+		cut := keygroup.CutOptions{Now: s.now(), Last: u.workerStopping.Load() || s.isFinishingInFlightOnly(), MaySnapshot: u.snapshot == nil && u.unapplied == nil && !u.releasing && !u.isBeingReleased() && !s.isFinishingInFlightOnly()}
 		s.mu.Unlock()
 		cut.MaySnapshot = cut.MaySnapshot && u.snapshotWouldShrinkLog()
-		if !u.commitRequested && !u.releasing && !u.isLeaving() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
+		if !u.commitRequested && !u.releasing && !u.isBeingReleased() && u.outlet.Bytes == 0 && s.script == nil && s.maintenance == nil {
 			cut.DeferFor = min(s.CommitEvery, maxDeferredTransactions*s.TransactionEvery)
 		}
-		if p.urgent, u.commitRequested = u.commitRequested, false; u.isLeaving() {
+		if p.urgent, u.commitRequested = u.commitRequested, false; u.isBeingReleased() {
 			u.partsSinceLeave++
 		}
-		if p.Part, err = u.group.CutPart(cut); err != nil {
+		if p.Part, err = u.group.TakeTransactionPart(cut); err != nil {
 			return err
 		}
 		if u.commitPending = p.Part != nil; u.commitPending {
@@ -352,9 +352,9 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 	return nil
 }
 
-// takeCommitted returns the records that were committed since the last call, and whether they include the last part. It
+// takeCommittedRecords returns the records that were committed since the last call, and whether they include the last part. It
 // also returns a snapshot whose first record is among them, if its remaining records are still to be produced.
-func (u *groupWorker) takeCommitted() (records []*kgo.Record, part bool, started *pendingSnapshot) {
+func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, started *pendingSnapshot) {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
 	records, u.unapplied, part = u.unapplied, nil, u.partCommitted.Swap(false)
@@ -368,13 +368,13 @@ func (u *groupWorker) takeCommitted() (records []*kgo.Record, part bool, started
 // handleCommit updates the local copy and notifies the key group. A task that spills therefore never sees the copy
 // change while it reads.
 func (u *groupWorker) handleCommit() error {
-	records, part, snapshot := u.takeCommitted()
+	records, part, snapshot := u.takeCommittedRecords()
 	if err := u.updateLocalCopy(records); u.s.memory != nil { // otherwise the key group does not need the copy
 		if err != nil {
 			return err
 		}
 		at, _ := u.copy.Progress()
-		u.group.SetLogSize(at.SnapshotBytes, at.Since)
+		u.group.SetChangelogSize(at.SnapshotBytes, at.Since)
 	}
 	if snapshot != nil {
 		if err := u.startSnapshotWriter(snapshot); err != nil {
@@ -386,9 +386,9 @@ func (u *groupWorker) handleCommit() error {
 	}
 	u.commitPending = false
 	m := u.s.memory
-	congested := m != nil && m.IsCongested()
+	congested := m != nil && m.MustWaitForCommit()
 	err := u.group.NotifyCommitted(u.workerStopping.Load())
-	if congested && !m.IsCongested() {
+	if congested && !m.MustWaitForCommit() {
 		for _, other := range u.s.ownedGroupWorkers() {
 			other.wake.send()
 		}
@@ -417,6 +417,6 @@ func (u *groupWorker) updateStats() {
 	}
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
-	u.stats, u.logBytes = looks, u.group.LogBytes()
-	u.s.stats.recordDropped(u.s.blocks.Plan, looks)
+	u.stats, u.logBytes = looks, u.group.ChangelogBytes()
+	u.s.stats.recordDroppedElements(u.s.blocks.Plan, looks)
 }

@@ -34,19 +34,19 @@ func (j *job) attachInboxes(ctx context.Context, a *application) (detach func(),
 			f()
 		}
 	}
-	nodes, err := msglog.Nodes(j.pipeline)
+	nodes, err := msglog.InboxNodes(j.pipeline)
 	for _, n := range nodes {
-		src := msglog.Of(n)
+		src := msglog.SourceOf(n)
 		name, _ := src.Log()
 		log := &topicLog{application: a, topic: a.App + "-inbox-" + name}
 		var stop func()
 		if err = log.open(ctx); err == nil {
 			cleanups = append(cleanups, log.producer.Close)
-			stop, err = src.Attach(ctxlog.With(ctx, j.Logger), log, j.SaveTo == "" && !j.Drain)
+			stop, err = src.Attach(ctxlog.WithLogger(ctx, j.Logger), log, j.SaveTo == "" && !j.Drain)
 		}
 		if err != nil {
 			detach()
-			return nil, fmt.Errorf("%v: %s: opening the inbox: %w", n.Site, n.Name, j.withRemedy(err))
+			return nil, fmt.Errorf("%v: %s: opening the inbox: %w", n.Site, n.Name, j.addRemedyToError(err))
 		}
 		cleanups = append(cleanups, stop)
 	}
@@ -111,7 +111,7 @@ func (l *topicLog) Bounds(ctx context.Context) (first, end int64, err error) {
 	offset := func(list func(context.Context, ...string) (kadm.ListedOffsets, error)) (int64, error) {
 		offsets, err := list(ctx, l.topic)
 		if at, known := offsets.Lookup(l.topic, 0); err != nil || known {
-			return at.Offset, retryUnknownTopic(cmp.Or(err, at.Err))
+			return at.Offset, markUnknownTopicRetriable(cmp.Or(err, at.Err))
 		}
 		return 0, kerr.LeaderNotAvailable
 	}

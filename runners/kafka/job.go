@@ -29,8 +29,8 @@ type job struct {
 	processedElement atomic.Bool // it has processed an element, so the pipeline is not simply misconfigured
 
 	gaps     map[missingBlocks]bool // gaps seen by earlier sessions; used only by run
-	poison   poisonState
-	warnings *diagnostics.Warnings
+	poison   quarantineState
+	warnings *diagnostics.WarningLogger
 
 	mu            sync.Mutex
 	session       *session       // the current session, or nil
@@ -51,7 +51,7 @@ func newJob(r Runner, p *model.Pipeline) *job {
 
 func (j *job) run(ctx context.Context) {
 	defer close(j.done)
-	err := j.openAndRun(ctxlog.With(ctx, j.Logger))
+	err := j.openAndRun(ctxlog.WithLogger(ctx, j.Logger))
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx)
 	}
@@ -85,10 +85,10 @@ func (j *job) openAndRun(ctx context.Context) error {
 	}
 	defer a.close()
 	if err := j.prepareToJoin(ctx, a); err != nil {
-		return j.withRemedy(err)
+		return j.addRemedyToError(err)
 	}
-	j.warnings = diagnostics.NewWarnings(j.pipeline, j.Logger)
-	diagnostics.WarnUnnamed(j.pipeline, j.Logger)
+	j.warnings = diagnostics.NewWarningLogger(j.pipeline, j.Logger)
+	diagnostics.WarnUnnamedTransforms(j.pipeline, j.Logger)
 	defer j.startMonitoring(a)()
 	detach, err := j.attachInboxes(ctx, a)
 	if err != nil {
@@ -105,18 +105,18 @@ func (j *job) openAndRun(ctx context.Context) error {
 	}
 	all, _, err := a.checkVersionCompatible(ctx)
 	if err != nil {
-		return j.withRemedy(err)
+		return j.addRemedyToError(err)
 	}
 	e := j.requestedMaintenance()
 	err = j.runSessions(ctx, a, pipelineVersion{all[len(all)-1].Fingerprint, versions.CompatibilityKey(all)}, e)
 	if e == nil && !j.processedElement.Load() {
-		j.logIdleExit(err, len(all) == 1)
+		j.logExitWithoutElements(err, len(all) == 1)
 	}
 	return err
 }
 
-// logIdleExit logs advice when a worker exits without having processed an element.
-func (j *job) logIdleExit(err error, isNew bool) {
+// logExitWithoutElements logs advice when a worker exits without having processed an element.
+func (j *job) logExitWithoutElements(err error, isNew bool) {
 	switch {
 	case isNew && errors.As(err, new(pipelineError)):
 		j.Logger.Warn("the application has recorded the inputs and outputs of this first start", "to do", "if you correct an input or output, start once with -allow-changed-io, or choose another -app")
@@ -130,12 +130,12 @@ func (j *job) prepareToJoin(ctx context.Context, a *application) error {
 	if a.replicas == 1 && a.brokers > 1 {
 		j.Logger.Warn("the application's state is on one broker only, and would be lost with its disk", "topic", a.stateTopic(), "to do", "give the application's topics three replicas")
 	}
-	for _, f := range []func(context.Context) error{a.checkMaintenance, a.openStorage} {
+	for _, f := range []func(context.Context) error{a.checkMaintenanceAllowed, a.openStorage} {
 		if err := f(ctx); err != nil {
-			return keygroup.Permanent(err)
+			return keygroup.MarkPermanent(err)
 		}
 	}
-	return j.poison.begin(ctx, a)
+	return j.poison.initQuarantine(ctx, a)
 }
 
 // runSessions runs sessions until one succeeds or fails permanently.
@@ -148,8 +148,8 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 		if err == nil || err == runners.ErrStopped || ctx.Err() != nil {
 			return err
 		}
-		if paused, ok := errors.AsType[pausedError](err); ok {
-			j.awaitSaver(ctx, a, paused)
+		if paused, ok := errors.AsType[pausedForSavepointError](err); ok {
+			j.awaitSavepointWorker(ctx, a, paused)
 			continue
 		}
 		spared, err := j.poison.recordElementFailure(a, err)
@@ -165,7 +165,7 @@ func (j *job) runSessions(ctx context.Context, a *application, v pipelineVersion
 			return nil
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			delay = 2 * j.heartbeatInterval()
-			j.setWaitReason(j.waitReason(e))
+			j.setJoinBlockedReason(j.joinBlockedReason(e))
 		case spared:
 			delay = 0
 			j.recordRestart(err, delay)
@@ -198,7 +198,7 @@ func (j *job) runSession(s *session) error {
 	j.restart.Next = time.Time{}
 	j.mu.Unlock()
 	err := s.run()
-	last := s.observation(time.Now()).Report
+	last := s.statusSnapshot(time.Now()).Report
 	last.Member.KeyGroups, last.Member.Standbys = nil, nil
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -207,7 +207,7 @@ func (j *job) runSession(s *session) error {
 	if err == nil || err == runners.ErrStopped {
 		return err
 	}
-	return j.withRemedy(err)
+	return j.addRemedyToError(err)
 }
 
 // setSession replaces the current session. The caller holds j.mu.
@@ -216,8 +216,8 @@ func (j *job) setSession(s *session) {
 	j.session, j.changed = s, make(chan struct{})
 }
 
-// waitReason returns the reason why a worker cannot join, and the remedy.
-func (j *job) waitReason(e *maintenanceOp) (why, do string) {
+// joinBlockedReason returns the reason why a worker cannot join, and the remedy.
+func (j *job) joinBlockedReason(e *maintenanceOp) (why, do string) {
 	if e != nil {
 		do = "stop them, unless they do the same"
 		if j.SaveTo != "" {
@@ -229,8 +229,8 @@ func (j *job) waitReason(e *maintenanceOp) (why, do string) {
 		"stop them if this is an upgrade; nothing, if one of them restores, saves or drains the application; if it is another program, give it another -app"
 }
 
-// setWaitReason records why the worker cannot join; "" means that it has joined.
-func (j *job) setWaitReason(why, do string) {
+// setJoinBlockedReason records why the worker cannot join; "" means that it has joined.
+func (j *job) setJoinBlockedReason(why, do string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if why != j.waitingReason && why != "" {

@@ -55,21 +55,21 @@ func (j *job) requestedMaintenance() *maintenanceOp {
 	return nil
 }
 
-// checkMaintenance returns an error if the requested operation is impossible.
-func (a *application) checkMaintenance(ctx context.Context) error {
+// checkMaintenanceAllowed returns an error if the requested operation is impossible.
+func (a *application) checkMaintenanceAllowed(ctx context.Context) error {
 	if a.SaveTo == "" && !a.Drain {
 		return nil
 	}
-	switch all, err := a.readPlans(ctx); {
+	switch all, err := a.readPipelineVersions(ctx); {
 	case err != nil:
-		return a.withRemedy(err)
+		return a.addRemedyToError(err)
 	case all == nil:
 		return fmt.Errorf("%s has not run on this cluster, so there is nothing to save or to drain; check -app and -brokers", a.App)
 	case a.SaveTo != "":
 		if err := savepoints.CheckWritable(a.SaveTo, a.KeyGroups); err != nil {
 			return err
 		}
-		return a.announceSaver(ctx)
+		return a.announceSavepointWorker(ctx)
 	}
 	return nil
 }
@@ -111,18 +111,18 @@ func (s *session) writeSavepoint() error {
 		return context.Cause(s.ctx) // while this is nil, no key group has been revoked
 	})
 	if err != nil {
-		return keygroup.Permanent(fmt.Errorf("saving %s to %s: %w", s.App, s.SaveTo, err))
+		return keygroup.MarkPermanent(fmt.Errorf("saving %s to %s: %w", s.App, s.SaveTo, err))
 	}
 	saved := *s.plan.Versions[len(s.plan.Versions)-1]
 	saved.Saved, saved.Renamed = s.SaveTo, nil
-	var first position
+	var first keyGroupPosition
 	s.mu.Lock()
 	if u := s.workers[0]; u != nil {
 		first = u.committed
 	}
 	s.mu.Unlock()
 	if _, err := s.commitRecords(first, &kgo.Record{Topic: s.plansTopic(), Value: saved.Encode()}); err != nil {
-		return keygroup.Permanent(fmt.Errorf("%s is saved to %s, but recording the savepoint in the application failed: %w", s.App, s.SaveTo, err))
+		return keygroup.MarkPermanent(fmt.Errorf("%s is saved to %s, but recording the savepoint in the application failed: %w", s.App, s.SaveTo, err))
 	}
 	s.Logger.Info("the application is saved", "to", s.SaveTo, "to do", "resume from there with -state-dir or -restore; if this application also runs again, all later results are duplicated")
 	return nil
@@ -133,11 +133,11 @@ func (a *application) pendingRestoreCheckpoint(ctx context.Context, p *model.Pip
 	if a.Restore == "" {
 		return nil, nil
 	}
-	all, err := a.readPlans(ctx)
+	all, err := a.readPipelineVersions(ctx)
 	if err != nil {
-		return nil, a.withRemedy(err)
+		return nil, a.addRemedyToError(err)
 	}
-	from, err := savepoints.Find(ctx, a.Restore, p, compat.Options{AllowChangedIO: a.AllowChangedIO}, a.Logger)
+	from, err := savepoints.LocateCheckpoint(ctx, a.Restore, p, compat.Options{AllowChangedIO: a.AllowChangedIO}, a.Logger)
 	switch {
 	case err != nil && all == nil:
 		return nil, fmt.Errorf("restoring %s: %w", a.Restore, err)
@@ -157,7 +157,7 @@ func (a *application) checkRestoredFrom(all []*versions.Version, from *savepoint
 	if len(all) > 0 && all[0].From == from.Name() {
 		return nil
 	}
-	return keygroup.Permanent(fmt.Errorf("restoring %s: %s has state already, and was not restored from %s; omit -restore to resume from that state, or %s", a.Restore, a.App, from.Name(), a.resetAdvice()))
+	return keygroup.MarkPermanent(fmt.Errorf("restoring %s: %s has state already, and was not restored from %s; omit -restore to resume from that state, or %s", a.Restore, a.App, from.Name(), a.resetAdvice()))
 }
 
 // compatibleRestoreCheckpoint returns the checkpoint that the application has yet to restore, after checking its compatibility. It
@@ -188,13 +188,13 @@ func (j *job) restore(ctx context.Context, a *application, from *savepoints.Loca
 	}
 	if err := j.runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
 		activity: "restores the application", pastParticiple: "restored", beforeKeyGroups: true, run: func(s *session) error { return s.importCheckpoint(from) },
-		alreadyDone: func() bool { all, _ := a.readPlans(ctx); return all != nil },
+		alreadyDone: func() bool { all, _ := a.readPipelineVersions(ctx); return all != nil },
 	}); err != nil {
 		return err
 	}
-	all, err := a.readPlans(ctx)
+	all, err := a.readPipelineVersions(ctx)
 	if err != nil {
-		return a.withRemedy(err)
+		return a.addRemedyToError(err)
 	}
 	return a.checkRestoredFrom(all, from) // another worker may have restored first
 }
@@ -202,32 +202,32 @@ func (j *job) restore(ctx context.Context, a *application, from *savepoints.Loca
 // importCheckpoint writes the changelogs, and then the version record. Workers ignore the changelogs until that
 // record exists.
 func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
-	if all, err := s.readPlans(s.ctx); err != nil || all != nil {
+	if all, err := s.readPipelineVersions(s.ctx); err != nil || all != nil {
 		return err
 	}
-	first, _, err := versions.Next(s.blocks, nil, false)
+	first, _, err := versions.NewSuccessor(s.blocks, nil, false)
 	if err != nil {
-		return keygroup.Permanent(err)
+		return keygroup.MarkPermanent(err)
 	}
 	first.Topics, first.From = s.id, from.Name()
 	s.membersLost.send()
 	s.Logger.Info("writing the application's initial state", "from", s.Restore)
 	scratch := filepath.Join(cmp.Or(s.LocalDir, os.TempDir()), s.namePrefix()+"restore") // a retry removes the leftovers of a killed process
-	imported := make([]position, s.KeyGroups)
+	imported := make([]keyGroupPosition, s.KeyGroups)
 	err = from.Import(s.ctx, s.blocks, scratch, func(group int, of *keygroup.Snapshot) (err error) {
 		for part := range slices.Chunk(changelog.SnapshotRecords(of.Step, of.Values), maxSnapshotRecordsPerTransaction) {
 			var records []*kgo.Record
 			for _, r := range part {
 				records = append(records, &kgo.Record{Topic: s.stateTopic(), Partition: int32(group), Key: r.Key, Value: r.Value})
 			}
-			if imported[group], err = s.commitRecords(position{}, records...); err != nil {
+			if imported[group], err = s.commitRecords(keyGroupPosition{}, records...); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	if err != nil { // a transaction error has already ended the session
-		return keygroup.Permanent(fmt.Errorf("restoring %s: %w", s.Restore, err))
+		return keygroup.MarkPermanent(fmt.Errorf("restoring %s: %w", s.Restore, err))
 	}
 	if _, err = s.commitRecords(imported[0], &kgo.Record{Topic: s.plansTopic(), Value: first.Encode()}); err == nil {
 		s.Logger.Info("the application was restored from a checkpoint", "from", s.Restore, "which", first.From)
@@ -237,7 +237,7 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 
 // commitRecords commits a transaction that has no parts, with records for one partition. Rule 2 needs an offset, so it
 // also commits the given position for the key group with that partition's number, and returns the new position.
-func (s *session) commitRecords(at position, records ...*kgo.Record) (position, error) {
+func (s *session) commitRecords(at keyGroupPosition, records ...*kgo.Record) (keyGroupPosition, error) {
 	s.transaction.Lock()
 	defer s.transaction.Unlock()
 	t, group := s.newTransaction(), records[0].Partition

@@ -77,7 +77,7 @@ func (s *session) onPartitionsAssigned(_ context.Context, cl *kgo.Client, added 
 	if *s.memberID.Load() != id {
 		s.end(errFenced)
 	}
-	s.job.setWaitReason("", "")
+	s.job.setJoinBlockedReason("", "")
 	if groups := slices.Sorted(slices.Values(added[s.blocksTopic()])); len(groups) > 0 && s.ctx.Err() == nil {
 		if int(groups[len(groups)-1]) >= s.KeyGroups {
 			groups = slices.DeleteFunc(groups, func(g int32) bool { return int(g) >= s.KeyGroups })

@@ -30,15 +30,15 @@ func (j *job) startMonitoring(a *application) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		if err := engine.CallWithRecover(func() error { j.observeUntil(ctx, a); return nil }); err != nil { // monitoring must never fail a job
+		if err := engine.CallWithRecover(func() error { j.monitorUntil(ctx, a); return nil }); err != nil { // monitoring must never fail a job
 			j.Logger.Error("worker monitoring failed, so diagnostics are disabled; this is a bug in Millrace", "error", err)
-			j.setAnalysis(nil)
+			j.setDiagnostics(nil)
 		}
 	})
 	return func() { cancel(); watching.Wait() }
 }
 
-func (j *job) observeUntil(ctx context.Context, a *application) {
+func (j *job) monitorUntil(ctx context.Context, a *application) {
 	tick, analyzer := time.NewTicker(observeEvery), diagnostics.NewAnalyzer(a.blocks.Plan, j.Logger)
 	defer tick.Stop()
 	for looks := 1; ; looks++ {
@@ -47,30 +47,30 @@ func (j *job) observeUntil(ctx context.Context, a *application) {
 			return
 		case <-tick.C:
 		}
-		obs := j.observation(time.Now())
+		obs := j.statusSnapshot(time.Now())
 		if looks%warnInterval == 0 && obs.Report.Endless && obs.Tasks != nil {
 			j.warnings.Drops(obs.Report)
 		}
 		if looks%ruleAgingInterval == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
 			j.poison.rules.RecordDurableCheckpoint()
 		}
-		j.setAnalysis(analyzer.Analyze(obs))
+		j.setDiagnostics(analyzer.Analyze(obs))
 	}
 }
 
-func (j *job) setAnalysis(v *diagnostics.Analysis) {
+func (j *job) setDiagnostics(v *diagnostics.Analysis) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.analysis = v
 }
 
-// observation returns a snapshot of the job without diagnostics.
-func (j *job) observation(now time.Time) diagnostics.Observation {
+// statusSnapshot returns a snapshot of the job without diagnostics.
+func (j *job) statusSnapshot(now time.Time) diagnostics.Observation {
 	j.mu.Lock()
 	s, obs, restart, waits, failures := j.session, diagnostics.Observation{Report: j.last}, j.restart, j.waitingReason, slices.Clone(j.failures)
 	j.mu.Unlock()
 	if s != nil {
-		obs = s.observation(now)
+		obs = s.statusSnapshot(now)
 	}
 	r := &obs.Report
 	if r.Restart, r.Failures, obs.Quarantines = restart, failures, j.QuarantineAfter > 0; r.Member != nil {
@@ -82,7 +82,7 @@ func (j *job) observation(now time.Time) diagnostics.Observation {
 }
 
 func (j *job) Report() runners.Report {
-	obs := j.observation(time.Now())
+	obs := j.statusSnapshot(time.Now())
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.analysis.Add(&obs.Report, obs.Tasks != nil)
@@ -91,15 +91,15 @@ func (j *job) Report() runners.Report {
 
 // taskStatuses returns the status of each stage in all key groups, and adds the groupWorkers' measurements to r. It returns
 // nil if no key group is open. The caller holds s.mu.
-func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][]diagnostics.Task) {
+func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][]diagnostics.TaskSnapshot) {
 	units = slices.DeleteFunc(slices.Clone(units), func(u *groupWorker) bool { return !u.open })
 	if len(units) == 0 || s.script != nil { // scripted jobs have no real time
 		return nil
 	}
 	for id := range s.blocks.Plan.Stages {
-		tasks, stage := make([]diagnostics.Task, s.KeyGroups), &r.Stages[id]
+		tasks, stage := make([]diagnostics.TaskSnapshot, s.KeyGroups), &r.Stages[id]
 		for g := range tasks {
-			t := diagnostics.Task{TaskStatus: engine.TaskStatus{In: model.MaxTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp}, Out: model.MaxTimestamp, Remote: true}
+			t := diagnostics.TaskSnapshot{TaskStatus: engine.TaskStatus{In: model.MaxTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp}, Out: model.MaxTimestamp, Remote: true}
 			if others := units[0].stats[id].Others; others != nil {
 				t.Out, t.Idle = others[g].Watermark, others[g].Idle
 			}
@@ -107,7 +107,7 @@ func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][
 		}
 		for _, u := range units {
 			l := u.stats[id]
-			t := diagnostics.Task{TaskStatus: l.TaskStatus, Out: l.Watermark, Ended: l.Watermark == model.MaxTimestamp}
+			t := diagnostics.TaskSnapshot{TaskStatus: l.TaskStatus, Out: l.Watermark, Ended: l.Watermark == model.MaxTimestamp}
 			var wait time.Duration
 			t.Busy, t.InStep, wait = u.meter.stageTimes(id, r.Now)
 			tasks[u.index] = t
@@ -121,8 +121,8 @@ func (s *session) taskStatuses(r *runners.Report, units []*groupWorker) (all [][
 	return all
 }
 
-// watermarkHolder returns what holds back a task's watermark. It is the Holder of a [diagnostics.Observation].
-func (s *session) watermarkHolder(stage, group int) (h engine.HoldCause) {
+// watermarkHoldCause returns what holds back a task's watermark. It is the Holder of a [diagnostics.Observation].
+func (s *session) watermarkHoldCause(stage, group int) (h engine.HoldCause) {
 	ctx, cancel := context.WithTimeout(s.ctx, visitTimeout)
 	defer cancel()
 	for _, u := range s.openGroupWorkers([]int{group}) {
@@ -149,15 +149,15 @@ type stageTimeMeter struct {
 
 const noStage = -1
 
-func (m *stageTimeMeter) begin(stages []*plan.Stage) {
+func (m *stageTimeMeter) initStages(stages []*plan.Stage) {
 	m.stage, m.busy, m.wait, m.labels = noStage, make([]time.Duration, len(stages)), make([]time.Duration, len(stages)), nil
 	for _, s := range stages {
 		m.labels = append(m.labels, diagnostics.ProfileLabels(s))
 	}
 }
 
-// enter is the [keygroup.Host] callback that attributes the following work to a stage.
-func (m *stageTimeMeter) enter(stage int) {
+// enterStage is the [keygroup.Host] callback that attributes the following work to a stage.
+func (m *stageTimeMeter) enterStage(stage int) {
 	labels := context.Background()
 	if stage != noStage {
 		labels = m.labels[stage]

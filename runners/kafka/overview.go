@@ -46,7 +46,7 @@ func (s *session) workerReport() workerReport {
 // ReportApplication asks all workers of the application for their reports, and combines them. If the application has
 // workers, it creates the topic APP-queries. A worker that does not respond delays the result by a few seconds.
 func (r Runner) ReportApplication(ctx context.Context) (runners.ApplicationReport, error) {
-	a, err := r.openExisting(ctx)
+	a, err := r.openExistingApplication(ctx)
 	if err != nil {
 		return runners.ApplicationReport{}, err
 	}
@@ -57,12 +57,12 @@ func (r Runner) ReportApplication(ctx context.Context) (runners.ApplicationRepor
 	}
 	var responses map[string]queryResponse
 	if len(group.Members) > 0 && !a.isInMaintenance(group) {
-		c, err := a.openControl(ctx)
+		c, err := a.openControlClient(ctx)
 		if err != nil {
 			return runners.ApplicationReport{}, err
 		}
 		defer c.close()
-		if responses, err = c.requestAll(ctx, opReport, memberNames(group)); err != nil {
+		if responses, err = c.requestFromAllWorkers(ctx, opReport, memberNames(group)); err != nil {
 			return runners.ApplicationReport{}, err
 		}
 	}
@@ -76,7 +76,7 @@ func (r Runner) ReportApplication(ctx context.Context) (runners.ApplicationRepor
 		case a.isInMaintenance(group):
 			w.Error = "it saves, restores, drains or repositions the application"
 		case !ok:
-			w.Error = a.noResponse()
+			w.Error = a.noResponseAdvice()
 		case response.Failed:
 			w.Error = string(response.value)
 		case json.Unmarshal(response.value, &report) != nil || report.Member == nil:
@@ -138,7 +138,7 @@ func combineReports(all *runners.ApplicationReport, reports []workerReport) {
 			stage.Dropped += r.Grouping(stage.Name).Dropped
 		}
 		if i := slices.IndexFunc(reports[0].Sources, func(s runners.SourceReport) bool { return s.Name == stage.Name }); i >= 0 {
-			src := combineSource(reports, i)
+			src := combineSourceReports(reports, i)
 			all.Sources, stage.Watermark = append(all.Sources, src), src.Watermark
 		}
 		all.Stages = append(all.Stages, stage)
@@ -155,15 +155,15 @@ func combineReports(all *runners.ApplicationReport, reports []workerReport) {
 	for _, r := range reports {
 		for _, h := range r.Holds {
 			if !slices.ContainsFunc(all.Holds, func(known runners.ApplicationHold) bool { return known.Name == h.Name }) {
-				all.Holds = append(all.Holds, traceHold(h.Name, all.Workers, reports))
+				all.Holds = append(all.Holds, traceWatermarkHold(h.Name, all.Workers, reports))
 			}
 		}
 	}
 	slices.SortStableFunc(all.Holds, func(a, b runners.ApplicationHold) int { return a.Links[0].Stage - b.Links[0].Stage })
 }
 
-// combineSource combines the ith source of the reports. Workers without active splits count only if no worker has any.
-func combineSource(reports []workerReport, i int) runners.ApplicationSource {
+// combineSourceReports combines the ith source of the reports. Workers without active splits count only if no worker has any.
+func combineSourceReports(reports []workerReport, i int) runners.ApplicationSource {
 	all := runners.ApplicationSource{Name: reports[0].Sources[i].Name, Watermark: model.MaxTimestamp}
 	var idle []model.Timestamp
 	for _, r := range reports {
@@ -181,9 +181,9 @@ func combineSource(reports []workerReport, i int) runners.ApplicationSource {
 	return all
 }
 
-// traceHold traces the causes of a held watermark across workers. It starts at a worker where the hold has stalled, or else has
+// traceWatermarkHold traces the causes of a held watermark across workers. It starts at a worker where the hold has stalled, or else has
 // the lowest watermark. Where a chain ends at another worker's key group, it continues with that worker's chain.
-func traceHold(name string, workers []runners.ApplicationWorker, reports []workerReport) runners.ApplicationHold {
+func traceWatermarkHold(name string, workers []runners.ApplicationWorker, reports []workerReport) runners.ApplicationHold {
 	chains, worker := map[string]runners.Hold{}, ""
 	for _, r := range reports {
 		i := slices.IndexFunc(r.Holds, func(h runners.Hold) bool { return h.Name == name })
@@ -215,13 +215,13 @@ func traceHold(name string, workers []runners.ApplicationWorker, reports []worke
 		links = chains[worker].Links
 		links = slices.DeleteFunc(slices.Clone(links[min(1, len(links)):]), func(l runners.Link) bool { return l.Stage > last.Stage })
 	}
-	hold.Links = withSlowestSplit(hold.Links, reports)
+	hold.Links = endHoldAtSlowestSplit(hold.Links, reports)
 	return hold
 }
 
-// withSlowestSplit makes a chain that ends at a source end at its slowest split in any worker. A worker compares only its
+// endHoldAtSlowestSplit makes a chain that ends at a source end at its slowest split in any worker. A worker compares only its
 // own splits, and key group 0 holds the source's watermark on behalf of all others, so its worker reports a local split as the cause.
-func withSlowestSplit(links []runners.ApplicationLink, reports []workerReport) []runners.ApplicationLink {
+func endHoldAtSlowestSplit(links []runners.ApplicationLink, reports []workerReport) []runners.ApplicationLink {
 	cause := links[len(links)-1]
 	if cause.Kind != runners.SourceLink && cause.Kind != runners.SplitLink {
 		return links

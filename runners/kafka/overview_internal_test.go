@@ -28,7 +28,7 @@ func TestHoldChainContinuesAtTheOwnerOfAKeyGroup(t *testing.T) {
 		"cycle":        {[]workerReport{report("a", remote(1)), report("b", remote(0))}, []string{"a window", "a member", "b member"}},
 	} {
 		var got []string
-		for _, l := range traceHold("totals", workers, c.reports).Links {
+		for _, l := range traceWatermarkHold("totals", workers, c.reports).Links {
 			got = append(got, fmt.Sprint(l.Worker, " ", l.Kind))
 		}
 		if !slices.Equal(got, c.want) {
@@ -43,10 +43,10 @@ func TestSourceLagIsSummedAndIdleWorkersDoNotHoldTheWatermark(t *testing.T) {
 	}
 	active, idle := runners.SplitReport{}, runners.SplitReport{Idle: true}
 	reports := []workerReport{report(0, model.MinTimestamp), report(0, 5, idle), report(0, model.MaxTimestamp), report(3, 20, active), report(4, 30, active)}
-	if got := combineSource(reports, 0); got.Lag != 7 || got.Watermark != 20 {
+	if got := combineSourceReports(reports, 0); got.Lag != 7 || got.Watermark != 20 {
 		t.Errorf("got %+v, want the lag 7 and the watermark 20", got)
 	}
-	if got := combineSource(reports[:3], 0); got.Watermark != 5 {
+	if got := combineSourceReports(reports[:3], 0); got.Watermark != 5 {
 		t.Errorf("without active splits, got %+v, want the watermark 5", got)
 	}
 }

@@ -25,8 +25,8 @@ const (
 	pausePollInterval = 100 * time.Millisecond
 )
 
-// A saverAnnouncement reports that a saver has passed its checks, and is about to join.
-type saverAnnouncement struct {
+// A savepointWorkerAnnouncement reports that a saver has passed its checks, and is about to join.
+type savepointWorkerAnnouncement struct {
 	To string `json:"to"`
 	// Protocol is the consumer group protocol of workers with the saver's pipeline.
 	Protocol string `json:"protocol"`
@@ -37,12 +37,12 @@ type saverAnnouncement struct {
 // Save must run a worker of the application whose SaveTo is dir, in this process or another, and stop it when its
 // context is done. The workers pause only if all of them respond, and if that worker has started and has their pipeline.
 func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(context.Context) error) error {
-	a, err := r.openExisting(ctx)
+	a, err := r.openExistingApplication(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.close()
-	c, err := a.openControl(ctx)
+	c, err := a.openControlClient(ctx)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(cont
 	defer cancel()
 	paused := make(chan error, 1)
 	go func() {
-		err := c.pauseWorkersForSaver(ctx, dir)
+		err := c.pauseWorkersForSavepoint(ctx, dir)
 		if ctx.Err() != nil { // the saver's result explains it
 			err = nil
 		} else if err != nil {
@@ -70,18 +70,18 @@ func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(cont
 	return saved
 }
 
-// pauseWorkersForSaver pauses the workers once the saver for dir has started. It runs until ctx is done, or the saver
+// pauseWorkersForSavepoint pauses the workers once the saver for dir has started. It runs until ctx is done, or the saver
 // cannot succeed.
-func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) error {
-	var saver saverAnnouncement
-	if err := c.receive(ctx, func(k slip, value []byte) bool {
+func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string) error {
+	var saver savepointWorkerAnnouncement
+	if err := c.receive(ctx, func(k queryRecordKey, value []byte) bool {
 		return k.Op == opSaver && json.Unmarshal(value, &saver) == nil && saver.To == dir
 	}); err != nil {
 		return err
 	}
-	plansEnd, err := c.app.plansEndOffset(ctx)
+	plansEnd, err := c.app.versionsTopicEndOffset(ctx)
 	if err != nil {
-		return c.app.withRemedy(err)
+		return c.app.addRemedyToError(err)
 	}
 	var since time.Time // when the first pause was requested, or when the saver was last seen
 	for joined := false; ctx.Err() == nil; {
@@ -89,7 +89,7 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 		if err != nil {
 			return err
 		}
-		if end, _ := c.app.plansEndOffset(ctx); since.IsZero() {
+		if end, _ := c.app.versionsTopicEndOffset(ctx); since.IsZero() {
 			plansEnd = max(plansEnd, end)
 		} else if end > plansEnd { // a fast saver may join and leave between two polls
 			joined = true
@@ -104,7 +104,7 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 			return errors.New("the program's pipeline differs from that of the running workers; use the same program and flags")
 		default:
 			if since.IsZero() {
-				if err := c.checkAllRespond(ctx, memberNames(group)); err != nil {
+				if err := c.checkAllWorkersRespond(ctx, memberNames(group)); err != nil {
 					return err
 				}
 				since = time.Now()
@@ -121,13 +121,13 @@ func (c *controlClient) pauseWorkersForSaver(ctx context.Context, dir string) er
 	return nil
 }
 
-// checkAllRespond checks that all workers respond before they are paused, because a worker that does not pause would take
+// checkAllWorkersRespond checks that all workers respond before they are paused, because a worker that does not pause would take
 // over all key groups.
-func (c *controlClient) checkAllRespond(ctx context.Context, workers []string) error {
-	responses, err := c.requestAll(ctx, opReport, workers)
+func (c *controlClient) checkAllWorkersRespond(ctx context.Context, workers []string) error {
+	responses, err := c.requestFromAllWorkers(ctx, opReport, workers)
 	for _, name := range workers {
 		if _, ok := responses[name]; !ok && err == nil {
-			err = fmt.Errorf("worker %s: %s; try again, or stop all workers first", name, c.app.noResponse())
+			err = fmt.Errorf("worker %s: %s; try again, or stop all workers first", name, c.app.noResponseAdvice())
 		}
 	}
 	return err
@@ -145,36 +145,36 @@ func (a *application) isInMaintenance(group kadm.DescribedGroup) bool {
 	return len(group.Members) > 0 && strings.HasPrefix(group.Protocol, a.namePrefix())
 }
 
-// announceSaver notifies a waiting SaveWhileRunning, which has created the queries topic. The saver does not depend on
+// announceSavepointWorker notifies a waiting SaveWhileRunning, which has created the queries topic. The saver does not depend on
 // that topic, so a failure is only logged.
-func (a *application) announceSaver(ctx context.Context) error {
+func (a *application) announceSavepointWorker(ctx context.Context) error {
 	all, _, err := a.checkVersionCompatible(ctx)
 	if err != nil {
-		return a.withRemedy(err)
+		return a.addRemedyToError(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	exists, err := a.hasQueryTopic(ctx)
 	if exists {
-		value, _ := json.Marshal(saverAnnouncement{a.SaveTo, "millrace-" + versions.CompatibilityKey(all)}) // cannot fail
-		err = a.client.ProduceSync(ctx, a.queryRecord(slip{Op: opSaver}, value)).FirstErr()
+		value, _ := json.Marshal(savepointWorkerAnnouncement{a.SaveTo, "millrace-" + versions.CompatibilityKey(all)}) // cannot fail
+		err = a.client.ProduceSync(ctx, a.queryRecord(queryRecordKey{Op: opSaver}, value)).FirstErr()
 	}
 	if err != nil {
-		a.Logger.Warn("running workers cannot be paused for the savepoint", "error", a.withRemedy(err), "to do", "stop them")
+		a.Logger.Warn("running workers cannot be paused for the savepoint", "error", a.addRemedyToError(err), "to do", "stop them")
 	}
 	return nil
 }
 
-// A pausedError ends the session of a worker that leaves the consumer group so that a savepoint can be taken.
-type pausedError struct {
+// A pausedForSavepointError ends the session of a worker that leaves the consumer group so that a savepoint can be taken.
+type pausedForSavepointError struct {
 	plansEnd int64 // end offset of the plans topic before the worker left
 }
 
-func (pausedError) Error() string { return "the worker is paused for a savepoint" }
+func (pausedForSavepointError) Error() string { return "the worker is paused for a savepoint" }
 
 // pause commits the key groups' pending work and output, and ends the session.
 func (s *session) pause() {
-	end, err := s.plansEndOffset(s.ctx)
+	end, err := s.versionsTopicEndOffset(s.ctx)
 	if err != nil { // the request is repeated
 		return
 	}
@@ -184,19 +184,19 @@ func (s *session) pause() {
 	s.mu.Unlock()
 	if !already {
 		s.releaseKeyGroups(s.ownedGroupWorkers(), true)
-		s.end(pausedError{end})
+		s.end(pausedForSavepointError{end})
 	}
 }
 
-func (a *application) plansEndOffset(ctx context.Context) (int64, error) {
+func (a *application) versionsTopicEndOffset(ctx context.Context) (int64, error) {
 	spans, err := a.listOffsetRanges(ctx, a.plansTopic(), []int32{0})
 	return spans[0].end, err
 }
 
-// awaitSaver keeps a paused worker out of the group until the saver has joined or finished, the worker is stopped, or
+// awaitSavepointWorker keeps a paused worker out of the group until the saver has joined or finished, the worker is stopped, or
 // pauseTimeout has passed.
-func (j *job) awaitSaver(ctx context.Context, a *application, paused pausedError) {
-	j.setWaitReason("it is paused for a savepoint", "nothing; it resumes by itself")
+func (j *job) awaitSavepointWorker(ctx context.Context, a *application, paused pausedForSavepointError) {
+	j.setJoinBlockedReason("it is paused for a savepoint", "nothing; it resumes by itself")
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
 	for {
@@ -208,7 +208,7 @@ func (j *job) awaitSaver(ctx context.Context, a *application, paused pausedError
 		case <-time.After(pausePollInterval):
 		}
 		group, _ := a.describeGroup(ctx) // after an error, the timeout applies
-		if end, _ := a.plansEndOffset(ctx); a.isInMaintenance(group) || end > paused.plansEnd {
+		if end, _ := a.versionsTopicEndOffset(ctx); a.isInMaintenance(group) || end > paused.plansEnd {
 			return
 		}
 	}

@@ -25,24 +25,24 @@ func (a *application) compareVersions(ctx context.Context) (all []*versions.Vers
 			return nil, nil, err
 		}
 	}
-	if all, err = a.readPlans(ctx); err != nil {
+	if all, err = a.readPipelineVersions(ctx); err != nil {
 		return nil, nil, err
 	} else if all != nil {
 		last = all[len(all)-1]
 	}
 	if last == nil && logs[0].end > 0 {
-		return nil, nil, keygroup.Permanent(fmt.Errorf("topic %s has records, but %s has no pipeline version for them; if a worker with -restore is running or has failed, let that finish first; to start from scratch, %s", a.stateTopic(), a.plansTopic(), a.resetAdvice()))
+		return nil, nil, keygroup.MarkPermanent(fmt.Errorf("topic %s has records, but %s has no pipeline version for them; if a worker with -restore is running or has failed, let that finish first; to start from scratch, %s", a.stateTopic(), a.plansTopic(), a.resetAdvice()))
 	}
 	if last != nil && last.Topics != a.id {
-		return nil, nil, keygroup.Permanent(fmt.Errorf("topic %s or %s was deleted and recreated, so the application's state is lost; to start from scratch, %s", a.blocksTopic(), a.stateTopic(), a.resetAdvice()))
+		return nil, nil, keygroup.MarkPermanent(fmt.Errorf("topic %s or %s was deleted and recreated, so the application's state is lost; to start from scratch, %s", a.blocksTopic(), a.stateTopic(), a.resetAdvice()))
 	}
 	diff = &runners.PlanDiff{App: a.App, Checkpoint: uint64(len(all))}
 	var next *versions.Version
 	if err := engine.CallWithRecover(func() (err error) {
-		next, diff.Changes, err = versions.Next(a.blocks, last, a.AllowChangedIO)
+		next, diff.Changes, err = versions.NewSuccessor(a.blocks, last, a.AllowChangedIO)
 		return err
 	}); err != nil {
-		return nil, nil, keygroup.Permanent(err)
+		return nil, nil, keygroup.MarkPermanent(err)
 	}
 	next.Topics, next.Drained = a.id, next.Drained || a.Drain
 	return append(all, next), diff, nil
@@ -55,12 +55,12 @@ func (a *application) checkVersionCompatible(ctx context.Context) ([]*versions.V
 		return nil, nil, err
 	}
 	if err := diff.Err(a.AllowDropped); err != nil {
-		return nil, nil, keygroup.Permanent(fmt.Errorf("%w\nif this is a different program from the one that ran as %s, give it another -app", err, a.App))
+		return nil, nil, keygroup.MarkPermanent(fmt.Errorf("%w\nif this is a different program from the one that ran as %s, give it another -app", err, a.App))
 	}
 	return all, diff, nil
 }
 
-func (a *application) readPlans(ctx context.Context) (all []*versions.Version, err error) {
+func (a *application) readPipelineVersions(ctx context.Context) (all []*versions.Version, err error) {
 	if a.id == "" {
 		return nil, nil
 	}
@@ -73,10 +73,10 @@ func (a *application) readPlans(ctx context.Context) (all []*versions.Version, e
 	err = a.readCommitted(ctx, a.plansTopic(), spans, func(r *kgo.Record) error {
 		v, err := versions.Decode(r.Value)
 		if err != nil {
-			return keygroup.Permanent(fmt.Errorf("topic %s has a record that cannot be read: %w", a.plansTopic(), err))
+			return keygroup.MarkPermanent(fmt.Errorf("topic %s has a record that cannot be read: %w", a.plansTopic(), err))
 		}
 		all = append(all, v)
-		a.advancePlansEnd(r.Offset + 1)
+		a.advanceVersionsTopicEnd(r.Offset + 1)
 		return nil
 	}, func(int32) {})
 	return all, err
@@ -100,9 +100,9 @@ func (a *application) recordCurrentVersion(ctx context.Context) (*keygroup.Plan,
 		defer cancel()
 		written, err := a.client.ProduceSync(ctx, &kgo.Record{Topic: a.plansTopic(), Value: own.Encode()}).First()
 		if err != nil {
-			return nil, fmt.Errorf("writing to topic %s: %w", a.plansTopic(), a.withTopicPermission(err, "WRITE"))
+			return nil, fmt.Errorf("writing to topic %s: %w", a.plansTopic(), a.addRequiredACLToError(err, "WRITE"))
 		}
-		a.advancePlansEnd(written.Offset + 1)
+		a.advanceVersionsTopicEnd(written.Offset + 1)
 		for _, c := range diff.Changes {
 			if c.Verdict != runners.Kept {
 				a.Logger.Info("the pipeline has changed", "change", c.String())

@@ -11,12 +11,12 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// A position records how far a key group has committed. Each transaction stores it as the key group's offset in the
+// A keyGroupPosition records how far a key group has committed. Each transaction stores it as the key group's offset in the
 // consumer group, so it becomes visible atomically with the records that it describes.
 //
 // A new owner checks the topics against it (rule 11), because a former partition leader can report an old end offset.
 // The zero position checks nothing. It stands in for offsets that have expired, were reset, or have no metadata.
-type position struct {
+type keyGroupPosition struct {
 	next     int64  // offset of the next record in the blocks topic
 	step     uint64 // number of the last entry in the state log
 	logEnd   int64  // offset after the last record in the state log
@@ -26,27 +26,27 @@ type position struct {
 // positionFormat is the offset's metadata. The application ID excludes offsets that outlived deleted topics.
 const positionFormat = "app=%s step=%d state=%d plans=%d"
 
-func (a *application) encodePosition(p position) string {
+func (a *application) encodePosition(p keyGroupPosition) string {
 	return fmt.Sprintf(positionFormat, a.id, p.step, p.logEnd, p.plansEnd)
 }
 
-func (a *application) parsePosition(offset int64, metadata *string) position {
-	p, id := position{next: offset}, ""
+func (a *application) parsePosition(offset int64, metadata *string) keyGroupPosition {
+	p, id := keyGroupPosition{next: offset}, ""
 	if metadata == nil {
-		return position{}
+		return keyGroupPosition{}
 	}
 	if _, err := fmt.Sscanf(*metadata, positionFormat, &id, &p.step, &p.logEnd, &p.plansEnd); err != nil || id != a.id {
-		return position{}
+		return keyGroupPosition{}
 	}
 	return p
 }
 
 // committedPositions returns the committed positions of some key groups. If stable is set, it first waits for the outcome of
 // transactions that contain their offsets.
-func (s *session) committedPositions(ctx context.Context, groups []int32, stable bool) (map[int32]position, error) {
+func (s *session) committedPositions(ctx context.Context, groups []int32, stable bool) (map[int32]keyGroupPosition, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*transactionTimeout) // by then the cluster has aborted an abandoned transaction
 	defer cancel()
-	found := map[int32]position{}
+	found := map[int32]keyGroupPosition{}
 	err := kafkautil.Retry(ctx, func() error {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Group, req.RequireStable = s.App, stable
@@ -54,7 +54,7 @@ func (s *session) committedPositions(ctx context.Context, groups []int32, stable
 		// The group's client has just been assigned these key groups, so it has the current coordinator.
 		resp, err := req.RequestWith(ctx, s.group)
 		if err != nil {
-			return retryUnknownTopic(err)
+			return markUnknownTopicRetriable(err)
 		}
 		err = kerr.ErrorForCode(resp.ErrorCode)
 		for _, t := range resp.Topics {
@@ -63,7 +63,7 @@ func (s *session) committedPositions(ctx context.Context, groups []int32, stable
 				found[p.Partition] = s.parsePosition(p.Offset, p.Metadata)
 			}
 		}
-		return retryUnknownTopic(err)
+		return markUnknownTopicRetriable(err)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the offsets of consumer group %s: %w", s.App, err)
@@ -78,17 +78,17 @@ func (a *application) allKeyGroups() (all []int32) {
 	return all
 }
 
-// refreshPlansEndOffset makes later reads of the plans topic include every version under which a key group has committed.
-func (s *session) refreshPlansEndOffset() error {
+// refreshVersionsTopicEnd makes later reads of the plans topic include every version under which a key group has committed.
+func (s *session) refreshVersionsTopicEnd() error {
 	positions, err := s.committedPositions(s.ctx, s.allKeyGroups(), false)
 	for _, p := range positions {
-		s.advancePlansEnd(p.plansEnd)
+		s.advanceVersionsTopicEnd(p.plansEnd)
 	}
 	return err
 }
 
-// advancePlansEnd records that the plans topic has committed records up to end.
-func (a *application) advancePlansEnd(end int64) {
+// advanceVersionsTopicEnd records that the plans topic has committed records up to end.
+func (a *application) advanceVersionsTopicEnd(end int64) {
 	for was := a.plansEnd.Load(); end > was && !a.plansEnd.CompareAndSwap(was, end); was = a.plansEnd.Load() {
 	}
 }

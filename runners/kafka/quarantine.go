@@ -22,15 +22,15 @@ import (
 
 func (r Runner) quarantineTopic() string { return r.App + "-set-aside" }
 
-// poisonState tracks the elements on which a job has failed.
-type poisonState struct {
+// quarantineState tracks the elements on which a job has failed.
+type quarantineState struct {
 	rules *poison.Rules // nil if quarantine is disabled
 	poison.Tracker
 	exemptedFailures int // failures since the last quarantined element
 	count            int64
 }
 
-func (p *poisonState) begin(ctx context.Context, a *application) error {
+func (p *quarantineState) initQuarantine(ctx context.Context, a *application) error {
 	if a.QuarantineAfter == 0 {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (p *poisonState) begin(ctx context.Context, a *application) error {
 
 // recordElementFailure counts a failure on an element, and annotates err with quarantine advice. If spared is true, the failure
 // does not count against the restart strategy, because the element will be quarantined.
-func (p *poisonState) recordElementFailure(a *application, err error) (spared bool, _ error) {
+func (p *quarantineState) recordElementFailure(a *application, err error) (spared bool, _ error) {
 	f, failed := errors.AsType[pipelineError](err)
 	if p.rules == nil || !failed {
 		return false, err

@@ -25,8 +25,8 @@ import (
 
 func (r Runner) queriesTopic() string { return r.App + "-queries" }
 
-// A slip is the record key of a query request, or of one part of a response.
-type slip struct {
+// A queryRecordKey is the record key of a query request, or of one part of a response.
+type queryRecordKey struct {
 	// Version is the pipeline fingerprint. Workers with a different fingerprint may have different types.
 	Version uint64 `json:"version,string"`
 	// Asker is the requesting worker, and Question is a request ID that is unique within that worker.
@@ -64,7 +64,7 @@ type pendingQuery struct {
 }
 
 type queryResponse struct {
-	slip
+	queryRecordKey
 	value []byte
 }
 
@@ -78,17 +78,19 @@ const (
 	queryTopicPollInterval = 2 * time.Second
 )
 
-func (d *pendingQueries) begin() { d.opened, d.open = make(chan struct{}), map[uint64]*pendingQuery{} }
+func (d *pendingQueries) initialize() {
+	d.opened, d.open = make(chan struct{}), map[uint64]*pendingQuery{}
+}
 
-func hasTables(pl *plan.Plan) bool {
-	return slices.ContainsFunc(pl.Stages, func(s *plan.Stage) bool { return engine.PublicationOf(s.Head) != nil })
+func hasQueryableTables(pl *plan.Plan) bool {
+	return slices.ContainsFunc(pl.Stages, func(s *plan.Stage) bool { return engine.QueryableTableInfoOf(s.Head) != nil })
 }
 
 // openQueryTopic consumes the topic from its end. Only a pipeline with tables creates it; other workers wait until a
 // control client has created it. The worker can run without the topic, so errors do not end the session.
 func (s *session) openQueryTopic() (opened bool) {
 	for pause := queryTopicPollInterval / 16; ; {
-		ready, longest := hasTables(s.blocks.Plan), queryTopicPollInterval
+		ready, longest := hasQueryableTables(s.blocks.Plan), queryTopicPollInterval
 		var err error
 		if !ready && s.memberID.Load() != nil { // control requests go only to members
 			ready, err = s.hasQueryTopic(s.ctx)
@@ -134,7 +136,7 @@ func (a *application) consumeQueryTopic(ctx context.Context) (*consumer, error) 
 
 // recordQueryError records why requests may go unanswered. If the pipeline has tables, it logs that once per session.
 func (s *session) recordQueryError(err error) {
-	if err = s.withRemedy(err); err != nil && s.ctx.Err() == nil && s.queries.lastErr.Swap(&err) == nil && hasTables(s.blocks.Plan) {
+	if err = s.addRemedyToError(err); err != nil && s.ctx.Err() == nil && s.queries.lastErr.Swap(&err) == nil && hasQueryableTables(s.blocks.Plan) {
 		s.Logger.Warn("queries may not reach other workers", "error", err)
 	}
 }
@@ -150,7 +152,7 @@ func (s *session) serveQueries() error {
 		fetches := s.queries.client.PollFetches(s.ctx)
 		s.recordQueryError(fetches.Err())
 		for r := range fetches.RecordsAll() {
-			var k slip
+			var k queryRecordKey
 			switch {
 			case json.Unmarshal(r.Key, &k) != nil:
 			case slices.Contains(k.To, s.name) && len(room) < cap(room):
@@ -170,7 +172,7 @@ func (s *session) serveQueries() error {
 
 // receiveResponsePart receives a part of a response. A response whose parts arrive out of order is dropped, and the request is
 // retried.
-func (d *pendingQueries) receiveResponsePart(k slip, value []byte) {
+func (d *pendingQueries) receiveResponsePart(k queryRecordKey, value []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	q := d.open[k.Question]
@@ -185,7 +187,7 @@ func (d *pendingQueries) receiveResponsePart(k slip, value []byte) {
 }
 
 // answerQuery responds for the requested key groups that this worker owns.
-func (s *session) answerQuery(k slip, asked []byte) {
+func (s *session) answerQuery(k queryRecordKey, asked []byte) {
 	ctx, cancel := context.WithTimeout(s.ctx, kafkautil.RequestTimeout)
 	defer cancel()
 	units := s.openGroupWorkers(k.Groups)
@@ -205,7 +207,7 @@ func (s *session) answerQuery(k slip, asked []byte) {
 }
 
 // respond sends value, or else err, as the response to a request.
-func (s *session) respond(ctx context.Context, k slip, value []byte, err error) {
+func (s *session) respond(ctx context.Context, k queryRecordKey, value []byte, err error) {
 	if k.Failed = err != nil; k.Failed {
 		value = []byte(err.Error())
 	}
@@ -218,7 +220,7 @@ func (s *session) respond(ctx context.Context, k slip, value []byte, err error) 
 	s.queries.client.ProduceSync(ctx, records...) // after an error, the request is retried
 }
 
-func (r Runner) queryRecord(k slip, value []byte) *kgo.Record {
+func (r Runner) queryRecord(k queryRecordKey, value []byte) *kgo.Record {
 	key, _ := json.Marshal(k) // cannot fail
 	return &kgo.Record{Topic: r.queriesTopic(), Key: key, Value: value}
 }
@@ -264,8 +266,8 @@ func (s *session) query(ctx context.Context, q runners.Query) (runners.Answer, e
 	found, missing := query.EmptyResult(), l.Tasks(s.KeyGroups, s.KeyGroups)
 	for {
 		read, err := readRows(ctx, l, s.openGroupWorkers(missing), &found)
-		if missing = removeAll(missing, read); err == nil && len(missing) > 0 {
-			missing, err = s.sendQueryRequest(ctx, l, slip{Version: s.fingerprint, Asker: s.name, Question: number, Groups: missing}, waiting, &found)
+		if missing = withoutElements(missing, read); err == nil && len(missing) > 0 {
+			missing, err = s.sendQueryRequest(ctx, l, queryRecordKey{Version: s.fingerprint, Asker: s.name, Question: number, Groups: missing}, waiting, &found)
 		}
 		switch {
 		case err != nil:
@@ -286,7 +288,7 @@ func (s *session) query(ctx context.Context, q runners.Query) (runners.Answer, e
 
 // sendQueryRequest sends one request, and merges the timely responses into found. It returns the key groups that are still
 // missing.
-func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k slip, q *pendingQuery, found *query.PartialResult) (missing []int, err error) {
+func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k queryRecordKey, q *pendingQuery, found *query.PartialResult) (missing []int, err error) {
 	asked, err := l.Encode()
 	if err != nil {
 		return nil, err
@@ -308,7 +310,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k slip,
 			if a.Failed {
 				return nil, fmt.Errorf("in another worker: %s", a.value)
 			}
-			if len(removeAll(a.Groups, missing)) > 0 { // it overlaps an earlier response, and its rows cannot be separated
+			if len(withoutElements(a.Groups, missing)) > 0 { // it overlaps an earlier response, and its rows cannot be separated
 				continue
 			}
 			more, err := l.DecodePartialResult(a.value)
@@ -316,13 +318,13 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k slip,
 				return nil, err
 			}
 			l.Merge(found, more)
-			missing = removeAll(missing, a.Groups)
+			missing = withoutElements(missing, a.Groups)
 		}
 	}
 	return nil, nil
 }
 
-func removeAll[T comparable](list, others []T) []T {
+func withoutElements[T comparable](list, others []T) []T {
 	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return slices.Contains(others, x) })
 }
 

@@ -54,7 +54,7 @@ func (a *application) readCommitted(ctx context.Context, topic string, spans map
 	for len(from) > 0 {
 		fetches := cl.client.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("reading topic %s: %w", topic, a.withTopicPermission(err, "READ"))
+			return fmt.Errorf("reading topic %s: %w", topic, a.addRequiredACLToError(err, "READ"))
 		}
 		for r := range fetches.RecordsAll() {
 			if _, reads := from[r.Partition]; !reads {
@@ -106,9 +106,9 @@ func (a *application) checkOffsetRanges(topic string, spans map[int32]offsetRang
 	for _, p := range slices.Sorted(maps.Keys(spans)) {
 		switch s := spans[p]; {
 		case s.end < least[p]:
-			return keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but records up to offset %d were committed; %s; to start from scratch, %s", p, topic, s.end, least[p], a.lostRecordsAdvice(), a.resetAdvice()))
+			return keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but records up to offset %d were committed; %s; to start from scratch, %s", p, topic, s.end, least[p], a.lostRecordsAdvice(), a.resetAdvice()))
 		case s.end > 0 && s.begin >= s.end && topic != a.blocksTopic():
-			return keygroup.Permanent(fmt.Errorf("all records of partition %d of topic %s were deleted, so the application's state is lost; to start from scratch, %s", p, topic, a.resetAdvice()))
+			return keygroup.MarkPermanent(fmt.Errorf("all records of partition %d of topic %s were deleted, so the application's state is lost; to start from scratch, %s", p, topic, a.resetAdvice()))
 		}
 	}
 	return nil
@@ -127,20 +127,20 @@ func (a *application) listOffsetRanges(ctx context.Context, topic string, partit
 	return spans, kafkautil.Retry(ctx, func() error {
 		first, err := a.admin.ListStartOffsets(ctx, topic) // list starts first, so that a concurrent purge cannot move them past the ends
 		if err != nil {
-			return retryUnknownTopic(err)
+			return markUnknownTopicRetriable(err)
 		}
 		last, err := a.admin.ListEndOffsets(ctx, topic)
 		if err != nil {
-			return retryUnknownTopic(err)
+			return markUnknownTopicRetriable(err)
 		}
 		for _, p := range partitions {
 			begin, ok := first.Lookup(topic, p)
 			end, also := last.Lookup(topic, p)
 			if !ok || !also {
-				return retryUnknownTopic(fmt.Errorf("topic %s has no partition %d: %w", topic, p, kerr.UnknownTopicOrPartition))
+				return markUnknownTopicRetriable(fmt.Errorf("topic %s has no partition %d: %w", topic, p, kerr.UnknownTopicOrPartition))
 			}
 			if err := cmp.Or(begin.Err, end.Err); err != nil {
-				return retryUnknownTopic(fmt.Errorf("topic %s: %w", topic, err))
+				return markUnknownTopicRetriable(fmt.Errorf("topic %s: %w", topic, err))
 			}
 			spans[p] = offsetRange{begin.Offset, end.Offset}
 		}

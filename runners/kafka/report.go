@@ -24,7 +24,7 @@ type sessionStats struct {
 	lastTransactionAt time.Time
 }
 
-func (f *sessionStats) addClosedGroup(u *groupWorker, last bool) {
+func (f *sessionStats) addReleasedKeyGroup(u *groupWorker, last bool) {
 	looks := u.stats
 	if last {
 		f.last = append(f.last, looks)
@@ -46,7 +46,7 @@ func (f *sessionStats) addClosedGroup(u *groupWorker, last bool) {
 	}
 }
 
-func (f *sessionStats) recordDropped(pl *plan.Plan, looks []keygroup.StageStatus) {
+func (f *sessionStats) recordDroppedElements(pl *plan.Plan, looks []keygroup.StageStatus) {
 	for id, l := range looks {
 		if l.Dropped == nil {
 			continue
@@ -54,12 +54,12 @@ func (f *sessionStats) recordDropped(pl *plan.Plan, looks []keygroup.StageStatus
 		if f.dropped == nil {
 			f.dropped = map[int][]runners.DroppedElement{}
 		}
-		f.dropped[id] = diagnostics.RecordDropped(f.dropped[id], pl.Stages[id].Head, l.Dropped)
+		f.dropped[id] = diagnostics.RecordDroppedElements(f.dropped[id], pl.Stages[id].Head, l.Dropped)
 	}
 }
 
-// observation returns a snapshot of the session.
-func (s *session) observation(now time.Time) diagnostics.Observation {
+// statusSnapshot returns a snapshot of the session.
+func (s *session) statusSnapshot(now time.Time) diagnostics.Observation {
 	pl := s.blocks.Plan
 	m := &runners.MemberReport{App: s.App, Name: s.name, Of: s.KeyGroups, Steps: s.transactionCount.Load(), Paused: !s.flow.canRead()}
 	r := runners.Report{State: runners.Starting, Now: now, Elapsed: now.Sub(s.began), Endless: diagnostics.HasUnboundedSource(pl.Pipeline), Member: m, Guarantees: deliveryGuarantees(s.job.pipeline)}
@@ -95,7 +95,7 @@ func (s *session) observation(now time.Time) diagnostics.Observation {
 		p.Budget, p.Most = s.memory.Bytes, s.stats.mostResident
 	}
 	tasks := s.taskStatuses(&r, units)
-	return diagnostics.Observation{Report: r, Tasks: tasks, Holder: s.watermarkHolder}
+	return diagnostics.Observation{Report: r, Tasks: tasks, Holder: s.watermarkHoldCause}
 }
 
 // receivedWatermark returns the lowest watermark received from a stage's active key groups, or MinTimestamp.
@@ -149,7 +149,7 @@ func addStageReport(r *runners.Report, st *plan.Stage, groups [][]keygroup.Stage
 	slices.SortFunc(src.Splits, func(a, b runners.SplitReport) int { return cmp.Or(len(a.ID)-len(b.ID), cmp.Compare(a.ID, b.ID)) })
 	r.Stages, src.Watermark = append(r.Stages, stage), stage.Watermark
 	for i := range r.Tables {
-		if table := engine.PublicationOf(st.Head); table != nil && table.Table == r.Tables[i].Name {
+		if table := engine.QueryableTableInfoOf(st.Head); table != nil && table.Table == r.Tables[i].Name {
 			r.Tables[i].Watermark = stage.Watermark
 		}
 	}

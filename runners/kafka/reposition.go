@@ -33,7 +33,7 @@ func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) 
 	if t.UnixMilli() < 0 || t.After(time.Now()) {
 		return nil, fmt.Errorf("cannot rewind to %s; the time must be between 1970 and now", t.Format(time.RFC3339))
 	}
-	return r.planRepositioning(ctx, "rewound", func(p *repositioning) (err error) {
+	return r.planOffsetReset(ctx, "rewound", func(p *offsetResetPlan) (err error) {
 		if sources, err = p.selectSources(sources); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (r Runner) PlanRewind(ctx context.Context, t time.Time, sources ...string) 
 // PlanSkipGap plans to move the application's Kafka sources past unread records that were deleted, as by retention. It
 // keeps the state.
 func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
-	return r.planRepositioning(ctx, "moved past its gaps", func(p *repositioning) error {
+	return r.planOffsetReset(ctx, "moved past its gaps", func(p *offsetResetPlan) error {
 		sources, err := p.selectSources(nil)
 		if err != nil {
 			return err
@@ -67,7 +67,7 @@ func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
 				if x.source.IsFinished(x.index) {
 					continue
 				}
-				c := x.cursor()
+				c := x.sourcePosition()
 				available, err := p.availableOffsets(ctx, c)
 				if err != nil {
 					return err
@@ -77,8 +77,8 @@ func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
 					return fmt.Errorf("source %s is at offset %d of partition %d of topic %s, which ends at %d, so the log was truncated; rewind the application, or set OnGap", name, was, c.partition, c.topic, available.end)
 				}
 				if c.moveTo(available.begin); c.next > was {
-					p.addEffect("source %s, topic %s, partition %d: move from offset %d to %d, and lose up to %s", name, c.topic, c.partition, was, c.next, plural.Of(c.next-was, "deleted record"))
-					x.source.Splits[x.index] = c.split()
+					p.addEffect("source %s, topic %s, partition %d: move from offset %d to %d, and lose up to %s", name, c.topic, c.partition, was, c.next, plural.Format(c.next-was, "deleted record"))
+					x.source.Splits[x.index] = c.toSplit()
 					x.source.WritePositions(&x.group.entry)
 				}
 			}
@@ -87,16 +87,16 @@ func (r Runner) PlanSkipGap(ctx context.Context) (*Operation, error) {
 	})
 }
 
-// A repositioning is an operation on the source positions, while it is being planned.
-type repositioning struct {
+// An offsetResetPlan is an operation on the source positions, while it is being planned.
+type offsetResetPlan struct {
 	Operation
 	app    *application
-	groups []savedGroup
+	groups []savedKeyGroup
 	topics map[string]inputTopic
 }
 
-// A savedGroup is a key group as of the end of its changelog, and the entry to append.
-type savedGroup struct {
+// A savedKeyGroup is a key group as of the end of its changelog, and the entry to append.
+type savedKeyGroup struct {
 	*keygroup.SavedValues
 	step              uint64
 	logEnd, blocksEnd int64
@@ -108,30 +108,30 @@ type inputTopic struct {
 	offsets map[int32]offsetRange
 }
 
-// A savedSplit locates a split in a savedGroup.
+// A savedSplit locates a split in a savedKeyGroup.
 type savedSplit struct {
-	group  *savedGroup
+	group  *savedKeyGroup
 	source *keygroup.SavedSource
 	index  int
 }
 
-func (x savedSplit) cursor() inputCursor {
-	c, _ := parseInputCursor(x.source.Splits[x.index]) // selectSources has checked it
+func (x savedSplit) sourcePosition() kafkaSourcePosition {
+	c, _ := parseKafkaSourcePosition(x.source.Splits[x.index]) // selectSources has checked it
 	return c
 }
 
-func (r Runner) planRepositioning(ctx context.Context, done string, plan func(*repositioning) error) (*Operation, error) {
-	a, err := r.openExisting(ctx)
+func (r Runner) planOffsetReset(ctx context.Context, done string, plan func(*offsetResetPlan) error) (*Operation, error) {
+	a, err := r.openExistingApplication(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer a.close()
-	if err := a.checkStopped(ctx); err != nil {
+	if err := a.checkNoWorkersRunning(ctx); err != nil {
 		return nil, err
 	}
-	switch all, err := a.readPlans(ctx); {
+	switch all, err := a.readPipelineVersions(ctx); {
 	case err != nil:
-		return nil, a.withRemedy(err)
+		return nil, a.addRemedyToError(err)
 	case all == nil:
 		return nil, fmt.Errorf("%s has not run yet, so it has no source positions", a.App)
 	case isDrained(all):
@@ -140,19 +140,19 @@ func (r Runner) planRepositioning(ctx context.Context, done string, plan func(*r
 	if err := a.openBucket(ctx); err != nil {
 		return nil, err
 	}
-	p := &repositioning{app: a, topics: map[string]inputTopic{}}
-	if p.groups, err = a.readSavedGroups(ctx); err != nil {
-		return nil, a.withRemedy(err)
+	p := &offsetResetPlan{app: a, topics: map[string]inputTopic{}}
+	if p.groups, err = a.readSavedKeyGroups(ctx); err != nil {
+		return nil, a.addRemedyToError(err)
 	}
 	if err := plan(p); err != nil {
 		return nil, err
 	}
-	p.apply = func(ctx context.Context) error { return r.appendEntries(ctx, a.id, done, p.groups) }
+	p.apply = func(ctx context.Context) error { return r.appendChangelogEntries(ctx, a.id, done, p.groups) }
 	return &p.Operation, nil
 }
 
-// readSavedGroups replays the changelogs one at a time, so it needs memory for only one key group.
-func (a *application) readSavedGroups(ctx context.Context) (groups []savedGroup, err error) {
+// readSavedKeyGroups replays the changelogs one at a time, so it needs memory for only one key group.
+func (a *application) readSavedKeyGroups(ctx context.Context) (groups []savedKeyGroup, err error) {
 	logs, err := a.listOffsetRanges(ctx, a.stateTopic(), a.allKeyGroups())
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (a *application) readSavedGroups(ctx context.Context) (groups []savedGroup,
 	for _, g := range a.allKeyGroups() {
 		var reader changelog.Reader
 		var state changelog.RecoveredState
-		saved := savedGroup{logEnd: logs[g].end, blocksEnd: blocks[g].end}
+		saved := savedKeyGroup{logEnd: logs[g].end, blocksEnd: blocks[g].end}
 		err := a.readCommitted(ctx, a.stateTopic(), map[int32]offsetRange{g: logs[g]}, func(r *kgo.Record) error {
 			return reader.Take(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}, func(int32) {})
@@ -174,7 +174,7 @@ func (a *application) readSavedGroups(ctx context.Context) (groups []savedGroup,
 			})
 		}
 		if saved.step = state.Step; err == nil {
-			saved.SavedValues, err = keygroup.ReadSaved(state)
+			saved.SavedValues, err = keygroup.ExtractSavedValues(state)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("key group %d: %w", g, err)
@@ -184,7 +184,7 @@ func (a *application) readSavedGroups(ctx context.Context) (groups []savedGroup,
 	return groups, nil
 }
 
-func (p *repositioning) sourceNames() []string {
+func (p *offsetResetPlan) sourceNames() []string {
 	names := map[string]bool{}
 	for _, g := range p.groups {
 		for _, s := range g.Sources {
@@ -194,7 +194,7 @@ func (p *repositioning) sourceNames() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-func (p *repositioning) splitsOf(name string) (list []savedSplit) {
+func (p *offsetResetPlan) splitsOf(name string) (list []savedSplit) {
 	for g := range p.groups {
 		for _, s := range p.groups[g].Sources {
 			for i := range s.Splits {
@@ -215,15 +215,15 @@ func (p *repositioning) splitsOf(name string) (list []savedSplit) {
 }
 
 // selectSources checks that the named sources read Kafka. Without names, it returns all sources that do.
-func (p *repositioning) selectSources(names []string) ([]string, error) {
+func (p *offsetResetPlan) selectSources(names []string) ([]string, error) {
 	kafka := slices.DeleteFunc(p.sourceNames(), func(name string) bool {
 		splits := p.splitsOf(name)
-		return splits == nil || slices.ContainsFunc(splits, func(x savedSplit) bool { _, ok := parseInputCursor(x.source.Splits[x.index]); return !ok })
+		return splits == nil || slices.ContainsFunc(splits, func(x savedSplit) bool { _, ok := parseKafkaSourcePosition(x.source.Splits[x.index]); return !ok })
 	})
 	if len(kafka) == 0 {
 		return nil, fmt.Errorf("%s has no positions of a Kafka source; only Kafka sources can be moved", p.app.App)
 	}
-	if unknown := removeAll(names, kafka); len(unknown) > 0 {
+	if unknown := withoutElements(names, kafka); len(unknown) > 0 {
 		return nil, fmt.Errorf("%s has no Kafka source %q; it has %q", p.app.App, unknown[0], kafka)
 	}
 	if len(names) == 0 {
@@ -233,7 +233,7 @@ func (p *repositioning) selectSources(names []string) ([]string, error) {
 }
 
 // availableOffsets returns the offset range of a cursor's partition, after checking that its topic is in this cluster.
-func (p *repositioning) availableOffsets(ctx context.Context, c inputCursor) (offsetRange, error) {
+func (p *offsetResetPlan) availableOffsets(ctx context.Context, c kafkaSourcePosition) (offsetRange, error) {
 	t, known := p.topics[c.topic]
 	if !known {
 		ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
@@ -256,7 +256,7 @@ func (p *repositioning) availableOffsets(ctx context.Context, c inputCursor) (of
 }
 
 // rewindSource moves all splits of a source to a record timestamp, in milliseconds.
-func (p *repositioning) rewindSource(ctx context.Context, name string, since int64) error {
+func (p *offsetResetPlan) rewindSource(ctx context.Context, name string, since int64) error {
 	splits, listed := p.splitsOf(name), 0
 	for _, s := range p.groups[0].Sources {
 		if s.Name == name {
@@ -264,11 +264,11 @@ func (p *repositioning) rewindSource(ctx context.Context, name string, since int
 		}
 	}
 	if len(splits) != listed { // the missing splits are in transit, in blocks that a rewind discards
-		return fmt.Errorf("source %s has %s, but only %d have reached their key groups; run a worker for a few seconds, stop it, and try again", name, plural.Of(listed, "partition"), len(splits))
+		return fmt.Errorf("source %s has %s, but only %d have reached their key groups; run a worker for a few seconds, stop it, and try again", name, plural.Format(listed, "partition"), len(splits))
 	}
 	starts := map[string]kadm.ListedOffsets{}
 	for _, x := range splits {
-		c := x.cursor()
+		c := x.sourcePosition()
 		available, err := p.availableOffsets(ctx, c)
 		if err == nil && starts[c.topic] == nil {
 			starts[c.topic], err = p.app.offsetsAtTime(ctx, c.topic, since)
@@ -288,8 +288,8 @@ func (p *repositioning) rewindSource(ctx context.Context, name string, since int
 			note = " (the oldest offset; records after that time may have been deleted)"
 		}
 		c.moveTo(start.Offset)
-		c.resetEstimators()
-		x.source.Splits[x.index] = c.split()
+		c.resetWatermarkEstimators()
+		x.source.Splits[x.index] = c.toSplit()
 		p.addEffect("source %s, topic %s, partition %d: move from %s to %d%s", name, c.topic, c.partition, was, c.next, note)
 	}
 	return nil
@@ -309,9 +309,9 @@ func (a *application) offsetsAtTime(ctx context.Context, topic string, millis in
 	return offsets, nil
 }
 
-// appendEntries commits the planned entries to the application with the given ID.
-func (r Runner) appendEntries(ctx context.Context, id, done string, groups []savedGroup) error {
-	a, err := r.openExisting(ctx)
+// appendChangelogEntries commits the planned entries to the application with the given ID.
+func (r Runner) appendChangelogEntries(ctx context.Context, id, done string, groups []savedKeyGroup) error {
+	a, err := r.openExistingApplication(ctx)
 	if err != nil {
 		return err
 	}
@@ -319,12 +319,12 @@ func (r Runner) appendEntries(ctx context.Context, id, done string, groups []sav
 	if a.id != id {
 		return errChangedSincePlanned
 	}
-	if err := a.checkStopped(ctx); err != nil {
+	if err := a.checkNoWorkersRunning(ctx); err != nil {
 		return err
 	}
 	excluded := false
 	err = newJob(a.Runner, new(model.Pipeline)).runSessions(ctx, a, pipelineVersion{}, &maintenanceOp{
-		activity: "moves its sources", pastParticiple: done, beforeKeyGroups: true, run: func(s *session) error { return s.commitEntries(groups) },
+		activity: "moves its sources", pastParticiple: done, beforeKeyGroups: true, run: func(s *session) error { return s.commitChangelogEntries(groups) },
 		alreadyDone: func() bool { excluded = true; return true }, // do not wait for workers to leave
 	})
 	if excluded {
@@ -333,11 +333,11 @@ func (r Runner) appendEntries(ctx context.Context, id, done string, groups []sav
 	return err
 }
 
-var errChangedSincePlanned = keygroup.Permanent(errors.New("the application has changed since the operation was planned; stop all workers, and try again"))
+var errChangedSincePlanned = keygroup.MarkPermanent(errors.New("the application has changed since the operation was planned; stop all workers, and try again"))
 
-// commitEntries commits the entries, unless a changelog has grown since they were planned. The session owns all key
+// commitChangelogEntries commits the entries, unless a changelog has grown since they were planned. The session owns all key
 // groups, so none can grow afterwards.
-func (s *session) commitEntries(groups []savedGroup) error {
+func (s *session) commitChangelogEntries(groups []savedKeyGroup) error {
 	s.membersLost.send()
 	positions, err := s.committedPositions(s.ctx, s.allKeyGroups(), true)
 	if err != nil {
@@ -364,8 +364,8 @@ func (s *session) commitEntries(groups []savedGroup) error {
 		if len(saved.entry) == 0 {
 			continue
 		}
-		t.offsets[int32(g)] = position{next: positions[int32(g)].next, step: saved.step + 1}
-		for _, r := range changelog.StepRecords(saved.step+1, saved.entry) {
+		t.offsets[int32(g)] = keyGroupPosition{next: positions[int32(g)].next, step: saved.step + 1}
+		for _, r := range changelog.TransactionRecords(saved.step+1, saved.entry) {
 			t.otherRecords = append(t.otherRecords, &kgo.Record{Topic: s.stateTopic(), Partition: int32(g), Key: r.Key, Value: r.Value})
 		}
 	}

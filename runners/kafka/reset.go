@@ -32,7 +32,7 @@ func (r Runner) PlanReset(ctx context.Context) (*Operation, error) {
 	o := &Operation{apply: func(ctx context.Context) error { return r.deleteTopics(ctx, planned) }}
 	o.addEffect("discard all state, source positions and uncommitted output of %s", r.App)
 	for _, t := range planned {
-		o.addEffect("delete the topic %s (%s)", t.Topic, plural.Of(len(t.Partitions), "partition"))
+		o.addEffect("delete the topic %s (%s)", t.Topic, plural.Format(len(t.Partitions), "partition"))
 	}
 	o.addEffect("keep the input, the committed output, quarantined elements, and any files in -local-dir and -checkpoint-storage")
 	return o, nil
@@ -41,7 +41,7 @@ func (r Runner) PlanReset(ctx context.Context) (*Operation, error) {
 // topicsToReset returns the existing topics of a stopped application, in deletion order. The plans topic is last, so
 // that workers reject an application whose reset was interrupted.
 func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetail, err error) {
-	if err := a.checkStopped(ctx); err != nil {
+	if err := a.checkNoWorkersRunning(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
@@ -49,7 +49,7 @@ func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetai
 	names := []string{a.queriesTopic(), a.blocksTopic(), a.stateTopic(), a.plansTopic()}
 	found, err := a.listTopics(ctx, names)
 	if err != nil {
-		return nil, a.withRemedy(err)
+		return nil, a.addRemedyToError(err)
 	}
 	for _, name := range names {
 		if found.Has(name) {
@@ -60,7 +60,7 @@ func (a *application) topicsToReset(ctx context.Context) (list []kadm.TopicDetai
 		return nil, fmt.Errorf("the cluster has no topics of %s, so there is nothing to reset; check -app and -brokers", a.App)
 	}
 	if ours, err := a.ownsTopics(ctx, found); err != nil {
-		return nil, a.withRemedy(err)
+		return nil, a.addRemedyToError(err)
 	} else if !ours {
 		return nil, fmt.Errorf("%s is not recognized as a Millrace application, so nothing is deleted; check -app, or use Kafka's tools to delete whichever of the topics %s belong to the application", a.App, strings.Join(names, ", "))
 	}
@@ -111,15 +111,15 @@ func (r Runner) deleteTopics(ctx context.Context, planned []kadm.TopicDetail) er
 		limited, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 		_, err := a.admin.DeleteTopic(limited, t.Topic)
 		if cancel(); err != nil {
-			return fmt.Errorf("the reset is incomplete, and must be repeated: deleting topic %s: %w", t.Topic, a.withRemedy(a.withTopicPermission(err, "DELETE")))
+			return fmt.Errorf("the reset is incomplete, and must be repeated: deleting topic %s: %w", t.Topic, a.addRemedyToError(a.addRequiredACLToError(err, "DELETE")))
 		}
 	}
-	return a.awaitDeletion(ctx, planned)
+	return a.awaitTopicDeletion(ctx, planned)
 }
 
-// awaitDeletion waits until the topics have left the cluster's metadata. The controller confirms a deletion before the
+// awaitTopicDeletion waits until the topics have left the cluster's metadata. The controller confirms a deletion before the
 // brokers have applied it, so a worker or command that starts immediately would find some of the topics.
-func (a *application) awaitDeletion(ctx context.Context, deleted []kadm.TopicDetail) error {
+func (a *application) awaitTopicDeletion(ctx context.Context, deleted []kadm.TopicDetail) error {
 	ctx, cancel := context.WithTimeout(ctx, a.StartupTimeout)
 	defer cancel()
 	last := deleted[len(deleted)-1] // brokers apply deletions in order
@@ -130,7 +130,7 @@ func (a *application) awaitDeletion(ctx context.Context, deleted []kadm.TopicDet
 		}
 		return err
 	}); err != nil {
-		return fmt.Errorf("the topics are deleted, but the brokers have not confirmed it; start workers once millrace apps no longer lists %s: %w", a.App, a.withRemedy(err))
+		return fmt.Errorf("the topics are deleted, but the brokers have not confirmed it; start workers once millrace apps no longer lists %s: %w", a.App, a.addRemedyToError(err))
 	}
 	return nil
 }

@@ -15,8 +15,8 @@ import (
 // This file restores newly assigned key groups. It applies the rest of each changelog to the local copy, or replays the
 // whole changelog in memory if the worker has none.
 
-// A restoringGroup is a groupWorker whose changelog is being replayed.
-type restoringGroup struct {
+// A restoringKeyGroup is a groupWorker whose changelog is being replayed.
+type restoringKeyGroup struct {
 	*groupWorker
 	reader *changelog.Reader // unused if it has a local copy
 }
@@ -26,9 +26,9 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	if len(units) == 0 {
 		return nil
 	}
-	all := map[int32]restoringGroup{}
+	all := map[int32]restoringKeyGroup{}
 	for _, u := range units {
-		all[int32(u.index)] = restoringGroup{u, new(changelog.Reader)}
+		all[int32(u.index)] = restoringKeyGroup{u, new(changelog.Reader)}
 	}
 	positions, err := s.committedPositions(s.ctx, slices.Collect(maps.Keys(all)), true) // rules 3 and 11
 	if err != nil {
@@ -56,7 +56,7 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 
 // readRemainingChangelogs reads changelogs from the cluster. A changelog that turns out to be large moves to its own goroutine, so that it
 // does not delay the others.
-func (s *session) readRemainingChangelogs(all map[int32]restoringGroup, spans map[int32]offsetRange) error {
+func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans map[int32]offsetRange) error {
 	return s.readCommitted(s.ctx, s.stateTopic(), spans, func(r *kgo.Record) error {
 		u, record := all[r.Partition], changelog.Record{Key: r.Key, Value: r.Value}
 		if u.ctx.Err() != nil { // the key group was revoked
@@ -102,7 +102,7 @@ func (u *groupWorker) acquireLocalCopy(log offsetRange) (left offsetRange, err e
 	at, _ := u.copy.Progress()
 	u.localBytes.Store(int64(at.SnapshotBytes + at.Since))
 	if next := u.copy.Next(); next > log.end {
-		return left, keygroup.Permanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
+		return left, keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s ends at offset %d, but this worker has seen committed records up to %d; the cluster has lost records, as after an unclean leader election, "+
 			"and results may be lost or duplicated. To continue anyway, remove the directory %s; to start from scratch, %s", u.index, s.stateTopic(), log.end, next, s.local.Path, s.resetAdvice()))
 	}
 	return offsetRange{max(u.copy.Next(), log.begin), log.end}, nil
@@ -111,7 +111,7 @@ func (u *groupWorker) acquireLocalCopy(log offsetRange) (left offsetRange, err e
 // recoverState returns the values of the restored changelog.
 func (u *groupWorker) recoverState(log *changelog.Reader) (changelog.RecoveredState, error) {
 	if u.copy != nil {
-		return u.copy.Recover()
+		return u.copy.RecoverValues()
 	}
 	return log.TakeRecoveredState(func(stored changelog.SnapshotRef) (changelog.Entry, error) {
 		return u.s.readStoredSnapshot(u.ctx, stored, &u.restoredBytes)
@@ -128,5 +128,5 @@ func (u *groupWorker) corruptionError(err error) error {
 		u.copy.Clear()
 		return fmt.Errorf("the local copy of key group %d does not match its changelog, and is removed: %v", u.index, err)
 	}
-	return keygroup.Permanent(fmt.Errorf("partition %d of topic %s: %w; to start from scratch, %s", u.index, u.s.stateTopic(), err, u.s.resetAdvice()))
+	return keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s: %w; to start from scratch, %s", u.index, u.s.stateTopic(), err, u.s.resetAdvice()))
 }

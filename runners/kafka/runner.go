@@ -186,8 +186,8 @@ func (r Runner) Explain(p *model.Pipeline) (string, error) {
 func deliveryGuarantees(p *model.Pipeline) []runners.Guarantee {
 	return diagnostics.Guarantees(p, func(o diagnostics.Output) (runners.Level, string) {
 		if o.Sink == nil {
-			return diagnostics.RestoredGuarantee(o, "user code repeats its side effects since the last transaction", "")
+			return diagnostics.GuaranteeWithRestore(o, "user code repeats its side effects since the last transaction", "")
 		}
-		return diagnostics.RestoredGuarantee(o, o.Repeats(), "one transaction commits the source positions together with the sink's records or prepared output")
+		return diagnostics.GuaranteeWithRestore(o, o.Repeats(), "one transaction commits the source positions together with the sink's records or prepared output")
 	})
 }

@@ -20,17 +20,17 @@ type scriptedInput struct {
 	sent map[int]int64
 }
 
-// frozenScript returns a script that neither advances time nor reads sources.
-func frozenScript() *scriptedInput {
+// emptyScriptedInput returns a script that neither advances time nor reads sources.
+func emptyScriptedInput() *scriptedInput {
 	sc := &scriptedInput{idle: newWakeSignal(), sent: map[int]int64{}}
 	sc.now.Store(int64(model.TimestampOf(time.Now())))
 	return sc
 }
 
-// isFrozen reports whether the session only finishes in-flight work.
-func (s *session) isFrozen() bool { return s.script != nil && s.script.stages == nil }
+// isFinishingInFlightOnly reports whether the session only finishes in-flight work.
+func (s *session) isFinishingInFlightOnly() bool { return s.script != nil && s.script.stages == nil }
 
-func scriptOf(pl *plan.Plan) *scriptedInput {
+func newScriptedInput(pl *plan.Plan) *scriptedInput {
 	sc := &scriptedInput{idle: newWakeSignal(), sent: map[int]int64{}}
 	sc.now.Store(int64(model.MinTimestamp))
 	for _, s := range pl.Stages {
@@ -52,8 +52,8 @@ func (s *session) now() model.Timestamp {
 	return model.TimestampOf(time.Now())
 }
 
-func (s *session) runScript() (err error) {
-	if s.script == nil || s.isFrozen() {
+func (s *session) runScriptedSources() (err error) {
+	if s.script == nil || s.isFinishingInFlightOnly() {
 		return nil
 	}
 	until, turn, over := model.MinTimestamp, 0, map[int]bool{}
@@ -69,7 +69,7 @@ func (s *session) runScript() (err error) {
 			if units := s.ownedGroupWorkers(); len(units) > 0 {
 				u := units[0]
 				u.runOnGroupGoroutine(s.ctx, func() {
-					reached, done, err = u.group.ReadScriptStep(stage, s.now())
+					reached, done, err = u.group.ReadScriptedTestSource(stage, s.now())
 					s.script.now.CompareAndSwap(int64(model.MinTimestamp), int64(reached)) // the script's first step sets its start time
 				})
 			}
@@ -102,7 +102,7 @@ func (s *session) awaitIdle() (due model.Timestamp, ok bool) {
 				break
 			}
 			visited := u.runOnGroupGoroutine(s.ctx, func() {
-				due = min(due, u.group.NextWorkTime(!s.isFrozen()))
+				due = min(due, u.group.NextWorkTime(!s.isFinishingInFlightOnly()))
 				quiet = u.isIdle() && due > s.now()
 			})
 			quiet = quiet && visited
@@ -124,6 +124,6 @@ func (u *groupWorker) isIdle() bool {
 	s := u.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	dirty, _ := u.group.Dirty()
-	return !dirty && !u.commitPending && u.group.Next() >= s.script.sent[u.index] && (!s.isFrozen() || u.announced && u.group.AreSinksCommitted())
+	dirty, _ := u.group.HasUncommittedChanges()
+	return !dirty && !u.commitPending && u.group.Next() >= s.script.sent[u.index] && (!s.isFinishingInFlightOnly() || u.announced && u.group.AreSinksCommitted())
 }

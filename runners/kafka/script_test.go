@@ -35,7 +35,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 	}
 	job, err := keygroup.NewJob(&p, 2, func(*model.Node) bool { return false })
 	must(err)
-	s := &session{script: frozenScript(), plan: &keygroup.Plan{Job: job, Versions: []*versions.Version{{}}, Log: slog.New(slog.DiscardHandler)}}
+	s := &session{script: emptyScriptedInput(), plan: &keygroup.Plan{Job: job, Versions: []*versions.Version{{}}, Log: slog.New(slog.DiscardHandler)}}
 	var units [2]*groupWorker
 	for g := range units {
 		group, err := keygroup.Open(s.plan, keygroup.Host{Context: t.Context(), Owner: "test", Enter: func(int) {}, Taken: func(int, int64) {}, Wake: func() {}}, g, changelog.RecoveredState{})
@@ -53,7 +53,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 		for range 5 {
 			for _, u := range units {
 				must(u.group.Read(s.now()))
-				part, err := u.group.CutPart(keygroup.CutOptions{Now: s.now(), Last: true})
+				part, err := u.group.TakeTransactionPart(keygroup.CutOptions{Now: s.now(), Last: true})
 				if must(err); part == nil {
 					continue
 				}
@@ -66,7 +66,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 		}
 	}
 	steps()
-	if dirty, _ := units[1].group.Dirty(); dirty || delivered == len(keyed) || !units[0].isIdle() {
+	if dirty, _ := units[1].group.HasUncommittedChanges(); dirty || delivered == len(keyed) || !units[0].isIdle() {
 		t.Fatalf("key group 1 does not wait for news: it is dirty (%v), %d elements are delivered, or key group 0 still works", dirty, delivered)
 	}
 	if units[1].isIdle() {

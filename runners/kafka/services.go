@@ -76,14 +76,14 @@ func isUnavailable(err error) bool {
 	return errors.As(err, &network) && network.Timeout()
 }
 
-// awaitLeaders waits until all partitions of the topics answer requests.
-func (a *application) awaitLeaders(ctx context.Context, topics []string) error {
+// awaitPartitionLeaders waits until all partitions of the topics answer requests.
+func (a *application) awaitPartitionLeaders(ctx context.Context, topics []string) error {
 	return kafkautil.Retry(ctx, func() error {
 		ends, err := a.admin.ListEndOffsets(ctx, topics...)
 		if err == nil {
 			err = ends.Error()
 		}
-		return retryUnknownTopic(err)
+		return markUnknownTopicRetriable(err)
 	})
 }
 
@@ -98,9 +98,9 @@ const (
 	commonSegmentBytes = 64 << 20
 )
 
-// createWithSettings creates a topic, unless it exists. Segment settings only affect how soon deleted records leave the
+// createTopicWithSettings creates a topic, unless it exists. Segment settings only affect how soon deleted records leave the
 // disk, so they are relaxed and then omitted if the cluster refuses them.
-func (a *application) createWithSettings(ctx context.Context, topic string, partitions int, wanted map[string]string) (err error) {
+func (a *application) createTopicWithSettings(ctx context.Context, topic string, partitions int, wanted map[string]string) (err error) {
 	required := maps.Clone(wanted)
 	delete(required, "segment.ms")
 	delete(required, segmentBytesSetting)
@@ -123,24 +123,24 @@ func (a *application) createWithSettings(ctx context.Context, topic string, part
 		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
 		} else if !isPolicyRejection(err) {
-			return a.withTopicPermission(err, "CREATE")
+			return a.addRequiredACLToError(err, "CREATE")
 		}
 	}
-	return keygroup.Permanent(fmt.Errorf("%w (%s): the cluster refuses a topic with %d partitions and the settings %v, which the runner needs; see docs/runners/kafka-services.md", err, resp.ErrMessage, partitions, required))
+	return keygroup.MarkPermanent(fmt.Errorf("%w (%s): the cluster refuses a topic with %d partitions and the settings %v, which the runner needs; see docs/runners/kafka-services.md", err, resp.ErrMessage, partitions, required))
 }
 
 var errNoDeletion = errors.New("the cluster does not support DeleteRecords, so the application's topics and the time to restore its state would grow without limit; use another cluster, or the direct runner")
 
-// checkDeletion detects a cluster that announces DeleteRecords but refuses or denies it. The request deletes nothing.
+// checkDeleteRecordsAllowed detects a cluster that announces DeleteRecords but refuses or denies it. The request deletes nothing.
 // Other errors are left to the cleanup loop.
-func (a *application) checkDeletion(ctx context.Context) error {
+func (a *application) checkDeleteRecordsAllowed(ctx context.Context) error {
 	var nothing kadm.Offsets
 	nothing.AddOffset(a.stateTopic(), 0, 0, -1)
 	answers, err := a.admin.DeleteRecords(ctx, nothing)
 	if err = errors.Join(err, answers.Error()); isPolicyRejection(err) {
-		return keygroup.Permanent(fmt.Errorf("%v: %w", err, errNoDeletion))
+		return keygroup.MarkPermanent(fmt.Errorf("%v: %w", err, errNoDeletion))
 	} else if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return fmt.Errorf("checking that old records can be deleted: %w", a.withTopicPermission(err, "DELETE"))
+		return fmt.Errorf("checking that old records can be deleted: %w", a.addRequiredACLToError(err, "DELETE"))
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func TestAWorkerWaitsForAClusterThatIsStarting(t *testing.T) {
 }
 
 func TestAWorkerWaitsForABrokerThatIsSilentForTenSeconds(t *testing.T) {
-	thorough.Only(t, "it waits for a request to time out")
+	thorough.SkipUnlessEnabled(t, "it waits for a request to time out")
 	w := newWorld(t)
 	answering, answer := context.WithCancel(t.Context())
 	defer answer()

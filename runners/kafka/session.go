@@ -100,11 +100,11 @@ func newSession(ctx context.Context, j *job, a *application, v pipelineVersion, 
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
 	s.snapshotSlots = make(chan struct{}, 2)
-	s.queries.begin()
-	s.shares = keygroup.NewShares(len(a.blocks.Plan.Stages), a.KeyGroups)
-	s.flow.begin(a.KeyGroups, a.TransactionEvery, a.bufferShare(maxWindow))
-	if s.script = scriptOf(a.blocks.Plan); e != nil && e.frozen {
-		s.script = frozenScript()
+	s.queries.initialize()
+	s.shares = keygroup.NewRateLimitShares(len(a.blocks.Plan.Stages), a.KeyGroups)
+	s.flow.initWindows(a.KeyGroups, a.TransactionEvery, a.bufferSizePerKeyGroup(maxWindow))
+	if s.script = newScriptedInput(a.blocks.Plan); e != nil && e.frozen {
+		s.script = emptyScriptedInput()
 	}
 	return s
 }
@@ -115,7 +115,7 @@ func (s *session) run() error {
 	if err := s.open(); err != nil {
 		return err
 	}
-	for _, f := range []func() error{s.commitLoop, s.runFetchLoop, s.runCleanupLoop, s.pollGroupErrors, s.runScript, s.serveQueries, s.replicateStandbys} {
+	for _, f := range []func() error{s.commitLoop, s.runFetchLoop, s.runCleanupLoop, s.pollGroupErrors, s.runScriptedSources, s.serveQueries, s.replicateStandbys} {
 		s.runInBackground(f)
 	}
 	result := runners.ErrStopped
@@ -149,7 +149,7 @@ func (s *session) open() (err error) {
 	if err := s.openProducer(); err != nil {
 		return err
 	}
-	partitionBytes := s.bufferShare(1 << 20)
+	partitionBytes := s.bufferSizePerKeyGroup(1 << 20)
 	if s.fetcher, err = s.newConsumer(s.blocksTopic(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond),
 		kgo.FetchMaxBytes(int32(min(16<<20, s.KeyGroups*partitionBytes))), kgo.FetchMaxPartitionBytes(int32(partitionBytes)), kgo.ConsumeResetOffset(kgo.NoResetOffset())); err != nil {
 		return err
@@ -196,7 +196,7 @@ func (s *session) openKeyGroups(groups []int32) error {
 		s.transaction.Lock()
 		err := s.initProducerEpoch(s.ctx)
 		s.transaction.Unlock()
-		if err = cmp.Or(err, s.refreshPlansEndOffset()); err != nil {
+		if err = cmp.Or(err, s.refreshVersionsTopicEnd()); err != nil {
 			return err
 		}
 		if s.maintenance != nil && s.maintenance.beforeKeyGroups {
@@ -287,7 +287,7 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	for _, u := range ready {
 		select {
 		case <-u.done: // it may have missed the last records of a snapshot
-			records, _, _ := u.takeCommitted()
+			records, _, _ := u.takeCommittedRecords()
 			_ = u.updateLocalCopy(records) // otherwise the next restore fetches them
 		default:
 		}
@@ -297,7 +297,7 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	for _, u := range units {
 		if u.cancel(); s.workers[u.index] == u {
 			delete(s.workers, u.index)
-			s.stats.addClosedGroup(u, last)
+			s.stats.addReleasedKeyGroup(u, last)
 		}
 	}
 	s.flow.reset()

@@ -64,10 +64,10 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 	if u.s.memory == nil {
 		return true
 	}
-	if u.group.LogBytes() > u.minLogForSnapshot {
+	if u.group.ChangelogBytes() > u.minLogForSnapshot {
 		u.minLogForSnapshot = 2 * u.copy.DiskBytes()
 	}
-	return u.group.LogBytes() > u.minLogForSnapshot
+	return u.group.ChangelogBytes() > u.minLogForSnapshot
 }
 
 // startSnapshotWriter starts the goroutine that supplies the records of x. The local copy must be at x's transaction.
@@ -107,8 +107,8 @@ func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 
 var errSnapshotAbandoned = errors.New("the snapshot is abandoned")
 
-// supply hands records to the next transactions. It waits until they are committed.
-func (u *groupWorker) supply(x *pendingSnapshot, records []changelog.Record, last bool) error {
+// queueSnapshotRecords hands records to the next transactions. It waits until they are committed.
+func (u *groupWorker) queueSnapshotRecords(x *pendingSnapshot, records []changelog.Record, last bool) error {
 	s := u.s
 	s.mu.Lock()
 	x.records, x.hasMore = records, !last
@@ -136,7 +136,7 @@ func (u *groupWorker) produceSnapshot(x *pendingSnapshot, write func(io.Writer) 
 	for w.part < x.maxRecords() {
 		w.endRecord()
 	}
-	return u.supply(x, w.records, true)
+	return u.queueSnapshotRecords(x, w.records, true)
 }
 
 // A snapshotProducer divides a snapshot into records.
@@ -156,7 +156,7 @@ func (w *snapshotProducer) Write(p []byte) (int, error) {
 			}
 		}
 		if len(w.records) == maxSnapshotRecordsPerTransaction/2 {
-			if err := w.worker.supply(w.snapshot, w.records, false); err != nil {
+			if err := w.worker.queueSnapshotRecords(w.snapshot, w.records, false); err != nil {
 				return 0, err
 			}
 			w.records = nil

@@ -77,7 +77,7 @@ func (s *session) replicateStandbys() error {
 	for s.ctx.Err() == nil {
 		err := errors.Join(s.updateStandbyFetches(cl, followed), s.catchUpStandbys(cl, followed))
 		if err != nil && s.ctx.Err() == nil {
-			s.Logger.Warn("a standby replica is behind; retrying", "error", s.withRemedy(err))
+			s.Logger.Warn("a standby replica is behind; retrying", "error", s.addRemedyToError(err))
 			select {
 			case <-s.ctx.Done():
 			case <-time.After(s.SessionTimeout / 2):
@@ -169,7 +169,7 @@ func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyRepli
 		}
 		cl.remove(g)
 		delete(followed, g)
-		if !s.owns(int(g)) { // otherwise its worker has taken the copy
+		if !s.ownsKeyGroup(int(g)) { // otherwise its worker has taken the copy
 			all = errors.Join(all, fmt.Errorf("key group %d: %w", g, b.err))
 		}
 	}
@@ -192,7 +192,7 @@ func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyRepli
 	return all
 }
 
-func (s *session) owns(group int) bool {
+func (s *session) ownsKeyGroup(group int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.workers[group] != nil

@@ -40,15 +40,15 @@ func (s *session) commitLoop() error {
 		case <-s.commitNow:
 		}
 		timer.Reset(s.TransactionEvery)
-		s.requestParts()
+		s.requestKeyGroupParts()
 		if err := s.commit(); err != nil {
 			return err
 		}
 	}
 }
 
-// requestParts asks the key groups for their parts.
-func (s *session) requestParts() {
+// requestKeyGroupParts asks the key groups for their parts.
+func (s *session) requestKeyGroupParts() {
 	var units []*groupWorker
 	s.mu.Lock()
 	s.collectingParts = true
@@ -75,13 +75,13 @@ func (s *session) requestParts() {
 // A transaction holds the writes of one Kafka transaction.
 type transaction struct {
 	*session
-	parts           []*transactionPart
+	parts           []*keyGroupWrites
 	arrivals        []int // newly opened key groups that have not been announced yet
 	snapshots       map[*groupWorker][]changelog.Record
-	offsets         map[int32]position // by key group
-	lastBlock       []*kgo.Record      // the last block for each key group
-	bytes           []int              // block bytes, by key group
-	lastRecord      []*kgo.Record      // the last record of any kind, by key group
+	offsets         map[int32]keyGroupPosition // by key group
+	lastBlock       []*kgo.Record              // the last block for each key group
+	bytes           []int                      // block bytes, by key group
+	lastRecord      []*kgo.Record              // the last record of any kind, by key group
 	changelogWrites []changelogWrite
 	otherRecords    []*kgo.Record // for any topic
 
@@ -147,7 +147,7 @@ func (s *session) commit() error {
 
 func (s *session) newTransaction() *transaction {
 	return &transaction{
-		session: s, snapshots: map[*groupWorker][]changelog.Record{}, offsets: map[int32]position{},
+		session: s, snapshots: map[*groupWorker][]changelog.Record{}, offsets: map[int32]keyGroupPosition{},
 		lastBlock: make([]*kgo.Record, s.KeyGroups), bytes: make([]int, s.KeyGroups), lastRecord: make([]*kgo.Record, s.KeyGroups),
 	}
 }
@@ -172,7 +172,7 @@ func (s *session) buildTransaction() *transaction {
 	s.collectingParts = false
 	for g := range s.KeyGroups {
 		u := s.workers[g]
-		if u != nil && u.isLeaving() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.stored) {
+		if u != nil && u.isBeingReleased() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.stored) {
 			u.snapshot = nil // it would only delay the final transactions of the handover
 		}
 		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
@@ -180,7 +180,7 @@ func (s *session) buildTransaction() *transaction {
 		}
 		t.offsets[int32(g)] = u.committed
 		if p := u.part; p != nil {
-			t.parts, t.offsets[int32(g)], u.part = append(t.parts, p), position{next: p.Next, step: p.Step}, nil
+			t.parts, t.offsets[int32(g)], u.part = append(t.parts, p), keyGroupPosition{next: p.Next, step: p.Step}, nil
 			if p.Snapshot != nil {
 				u.snapshot = s.newSnapshot(p.Snapshot)
 			}
@@ -216,7 +216,7 @@ func (t *transaction) commit(ctx context.Context) error {
 	}
 	t.recordChangelogEnds()
 	if err := t.commitOffsets(ctx); err != nil {
-		return fmt.Errorf("committing the offsets of a transaction: %w", t.withTopicPermission(err, "READ"))
+		return fmt.Errorf("committing the offsets of a transaction: %w", t.addRequiredACLToError(err, "READ"))
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("committing a transaction: %w", err)
@@ -326,7 +326,7 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	err = fmt.Errorf("writing to topic %s: %w", r.Topic, err)
 	switch route, isOutput := r.Context.(*kafkautil.Route); {
 	case !isOutput:
-		err = t.withTopicPermission(err, "WRITE")
+		err = t.addRequiredACLToError(err, "WRITE")
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "WRITE and DESCRIBE", "the topic "+r.Topic+", because the runner writes it with its own credentials")
 	case isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException):
@@ -387,7 +387,7 @@ func (t *transaction) commitOffsets(ctx context.Context) error {
 		case isAnyError(err, kerr.IllegalGeneration, kerr.RebalanceInProgress): // rule 5
 			return fmt.Errorf("%v: %w", err, kerr.CoordinatorLoadInProgress)
 		}
-		return retryUnknownTopic(err)
+		return markUnknownTopicRetriable(err)
 	})
 }
 

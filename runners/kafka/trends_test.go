@@ -29,7 +29,7 @@ func TestInheritedCountsAreNotATrend(t *testing.T) {
 			}
 		}
 		r := report()
-		judge.Analyze(diagnostics.Observation{Report: report(), Tasks: [][]diagnostics.Task{{{}, {Remote: !hasBoth}}}}).Add(&r, true)
+		judge.Analyze(diagnostics.Observation{Report: report(), Tasks: [][]diagnostics.TaskSnapshot{{{}, {Remote: !hasBoth}}}}).Add(&r, true)
 		return r.Stages[0].PerSecond
 	}
 	rate(0, 0, false)

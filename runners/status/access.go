@@ -35,7 +35,7 @@ func (a Access) checkAddress(address string) error {
 	if err := a.checkToken(); err != nil {
 		return err
 	}
-	if !httpauth.CanServe(a.TLS) {
+	if !httpauth.HasServerCertOrIsNil(a.TLS) {
 		return errors.New("status: HTTPS and client certificates require a server certificate; set it with -status-cert FILE (Access.TLS.Certificates)")
 	}
 	host, port, err := net.SplitHostPort(address)

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// serveApplication serves the combined report of all workers of the job's application.
-func (h *Handler) serveApplication(w http.ResponseWriter, r *http.Request) {
+// serveApplicationReport serves the combined report of all workers of the job's application.
+func (h *Handler) serveApplicationReport(w http.ResponseWriter, r *http.Request) {
 	job := h.poller.job.Load()
 	if job == nil {
 		writeError(w, http.StatusServiceUnavailable, "the job is starting; try again")

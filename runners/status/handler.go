@@ -61,7 +61,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	route = strings.TrimPrefix(route, "/")
 	switch {
-	case r.Method != http.MethodGet && !selectsKey(r, route):
+	case r.Method != http.MethodGet && !isKeySelectionRequest(r, route):
 		w.Header().Set("Allow", http.MethodGet)
 		writeError(w, http.StatusMethodNotAllowed, "this server is read-only; use GET")
 	case route == "healthz":
@@ -71,11 +71,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case route == "metrics":
 		h.metrics.ServeHTTP(w, r)
 	case h.access.authorize(w, r):
-		h.serveProtected(w, r, route)
+		h.serveAuthorizedRoutes(w, r, route)
 	}
 }
 
-func (h *Handler) serveProtected(w http.ResponseWriter, r *http.Request, route string) {
+func (h *Handler) serveAuthorizedRoutes(w http.ResponseWriter, r *http.Request, route string) {
 	switch folder, rest, nested := strings.Cut(route, "/"); {
 	case route == "":
 		serveEmbeddedFile(w, "status.html", "")
@@ -84,9 +84,9 @@ func (h *Handler) serveProtected(w http.ResponseWriter, r *http.Request, route s
 	case route == "report":
 		writeJSON(w, http.StatusOK, h.poller.report())
 	case route == "application":
-		h.serveApplication(w, r)
+		h.serveApplicationReport(w, r)
 	case route == "inspect", route == "samples", route == "trace":
-		h.serveInspection(w, r, route)
+		h.serveSamplesAndTraces(w, r, route)
 	case route == "tables":
 		h.serveTableList(w, r)
 	case folder == "tables" && rest != "":

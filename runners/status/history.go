@@ -11,12 +11,12 @@ import (
 
 // A sampleHistory holds one sample per report for the last hour. It is frozen when the job ends.
 type sampleHistory struct {
-	samples []sample
+	samples []historySample
 	// last is the report of the newest sample.
 	last runners.Report
 }
 
-type sample struct {
+type historySample struct {
 	at time.Time
 	// seconds is the time since the previous sample. The counts cover that interval.
 	seconds, read, dropped, restarts float64
@@ -36,7 +36,7 @@ func (h *sampleHistory) add(now time.Time, r runners.Report) {
 	if hasEnded(h.last.State) {
 		return
 	}
-	s := sample{
+	s := historySample{
 		at: now, committedLag: watermarkLag(now, committedWatermark(r)), computedLag: watermarkLag(now, outputWatermark(r)),
 		commitAge: unknown, checkpoint: unknown, progress: inputProgress(r), keyGroups: len(ownedKeyGroups(r)),
 	}
@@ -55,7 +55,7 @@ func (h *sampleHistory) add(now time.Time, r runners.Report) {
 		before = r // the interval covered by its counts is unknown
 	}
 	s.restarts = float64(max(0, r.Restart.Restarts-before.Restart.Restarts))
-	if isNewAttempt(before, r) {
+	if isJobRestart(before, r) {
 		before = runners.Report{}
 	}
 	s.read = float64(max(0, elementsRead(r)-elementsRead(before)))
@@ -66,9 +66,9 @@ func (h *sampleHistory) add(now time.Time, r runners.Report) {
 	}
 }
 
-// isNewAttempt reports whether the counters were reset between two reports. A job that is waiting to restart still
+// isJobRestart reports whether the counters were reset between two reports. A job that is waiting to restart still
 // reports the counters of the failed attempt.
-func isNewAttempt(before, r runners.Report) bool {
+func isJobRestart(before, r runners.Report) bool {
 	underWay := r.State == runners.Starting || r.State == runners.Running
 	restarted := before.State == runners.Restarting || r.Restart.Restarts > before.Restart.Restarts
 	return underWay && restarted || r.Restart.Restarts > 0 && r.Elapsed < before.Elapsed
@@ -140,7 +140,7 @@ func pointInterval(age time.Duration) time.Duration {
 	return time.Minute
 }
 
-func (out *historySummary) addPoint(samples []sample) {
+func (out *historySummary) addPoint(samples []historySample) {
 	last := samples[len(samples)-1]
 	mostBehind, commitAge, checkpoint := unknown, unknown, unknown
 	var dropped, restarts float64
@@ -171,7 +171,7 @@ func maxIgnoringNaN(a, b float64) float64 {
 	return a
 }
 
-func averageRate(samples []sample) roundedFloat {
+func averageRate(samples []historySample) roundedFloat {
 	var read, seconds float64
 	for _, s := range samples {
 		read += s.read

@@ -8,17 +8,17 @@ import (
 
 // This file serves samples and key traces. They are user data, so all its routes are behind the access rules.
 
-// selectsKey reports whether r chooses the key to sample or to trace, which is the only change that a client can make.
-func selectsKey(r *http.Request, route string) bool {
+// isKeySelectionRequest reports whether r chooses the key to sample or to trace, which is the only change that a client can make.
+func isKeySelectionRequest(r *http.Request, route string) bool {
 	return r.Method == http.MethodPost && (route == "samples" || route == "trace")
 }
 
 // sameOrigin keeps other sites from choosing a key through a browser that has access.
 var sameOrigin http.CrossOriginProtection
 
-func (h *Handler) serveInspection(w http.ResponseWriter, r *http.Request, route string) {
+func (h *Handler) serveSamplesAndTraces(w http.ResponseWriter, r *http.Request, route string) {
 	params := r.URL.Query()
-	q := trace.Request{Trace: route == "trace", Key: params.Get("key"), Select: selectsKey(r, route)}
+	q := trace.Request{Trace: route == "trace", Key: params.Get("key"), Select: isKeySelectionRequest(r, route)}
 	if route == "samples" {
 		if q.Samples = params.Get("transform"); q.Samples == "" {
 			writeError(w, http.StatusBadRequest, "name a transform, as in /samples?transform=NAME; /inspect lists them")

@@ -211,7 +211,7 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 }
 
 // routeOutput routes a bundle's output blocks to their key groups and commits prepared sink output.
-func (r *execution) routeOutput(result blocks.Result) error {
+func (r *execution) routeOutput(result blocks.BundleResult) error {
 	for _, b := range result.Blocks {
 		g := r.stages[b.Stage].groups[b.Group]
 		g.waiting = append(g.waiting, b.Data)

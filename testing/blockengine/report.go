@@ -10,7 +10,7 @@ import (
 // addTaskCounts accumulates a task's counters. If ended is set, the task is being discarded, and its buffered elements are
 // left for its successor to count.
 func (r *execution) addTaskCounts(t *blocks.Task, ended bool) {
-	t.Counts(func(n *model.Node, c engine.Counts) {
+	t.VisitCounts(func(n *model.Node, c engine.Counts) {
 		if ended {
 			c.Waiting = 0
 		}

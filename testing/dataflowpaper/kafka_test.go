@@ -10,6 +10,6 @@ import (
 func init() { onkafka.UseKafkaRunnerIfChild() }
 
 func TestAllFiguresOnKafka(t *testing.T) {
-	thorough.Only(t, "plays the tests again on Kafka")
+	thorough.SkipUnlessEnabled(t, "plays the tests again on Kafka")
 	onkafka.RerunTestsOnKafka(t)
 }

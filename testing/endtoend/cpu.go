@@ -22,17 +22,17 @@ type shopMinute struct {
 	minute int64
 }
 
-// fill writes the orders, and returns their sums.
-func fill(ctx context.Context, client *kgo.Client, topic string) (map[shopMinute]int64, error) {
+// produceOrders writes the orders, and returns their sums.
+func produceOrders(ctx context.Context, client *kgo.Client, topic string) (map[shopMinute]int64, error) {
 	sums, random, first := map[shopMinute]int64{}, rand.New(rand.NewPCG(1, 2)), time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC)
 	written := kgo.AbortingFirstErrPromise(client)
 	for i := range *events {
 		o := order{first.Add(time.Duration(i+random.IntN(5000)) * time.Millisecond), shopName(random.IntN(shops)), random.Int64N(20_000)}
 		sums[shopMinute{o.Shop, o.At.Unix() / 60}] += o.Cents
-		client.Produce(ctx, recordOf(topic, i, o), written.Promise())
+		client.Produce(ctx, inputRecord(topic, i, o), written.Promise())
 	}
 	for i := range partitions { // close all windows
-		client.Produce(ctx, recordOf(topic, i, order{At: first.AddDate(0, 1, 0)}), written.Promise())
+		client.Produce(ctx, inputRecord(topic, i, order{At: first.AddDate(0, 1, 0)}), written.Promise())
 	}
 	return sums, written.Err()
 }
@@ -42,7 +42,7 @@ func measureCPU(ctx context.Context, client *kgo.Client, systems []string) error
 	if err != nil {
 		return err
 	}
-	want, err := fill(ctx, client, in)
+	want, err := produceOrders(ctx, client, in)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func measureLatency(ctx context.Context, client *kgo.Client, systems []string) e
 	fmt.Println("| system | shuffles | p50 | p99 |\n|---|---|---|---|")
 	for shuffles := 1; shuffles <= 2; shuffles++ {
 		for _, system := range systems {
-			all, err := latencies(ctx, client, job{system: system, shuffles: shuffles, commitEvery: 100 * time.Millisecond})
+			all, err := measureOrderLatencies(ctx, client, job{system: system, shuffles: shuffles, commitEvery: 100 * time.Millisecond})
 			if err != nil {
 				return err
 			}
@@ -31,8 +31,8 @@ func measureLatency(ctx context.Context, client *kgo.Client, systems []string) e
 	return nil
 }
 
-// latencies returns the latency of each order in the measured period. An order's Cents field holds its sequence number.
-func latencies(ctx context.Context, client *kgo.Client, j job) (all []time.Duration, err error) {
+// measureOrderLatencies returns the latency of each order in the measured period. An order's Cents field holds its sequence number.
+func measureOrderLatencies(ctx context.Context, client *kgo.Client, j job) (all []time.Duration, err error) {
 	var inErr, outErr, wrong error
 	j.in, inErr = createTopic(ctx, client)
 	j.out, outErr = createTopic(ctx, client)
@@ -49,7 +49,7 @@ func latencies(ctx context.Context, client *kgo.Client, j job) (all []time.Durat
 		for i := 0; ctx.Err() == nil; i++ {
 			due := began.Add(time.Duration(i) * interval)
 			time.Sleep(time.Until(due))
-			client.Produce(ctx, recordOf(j.in, i, order{due, shopName(i * 7 % shops), int64(i)}), nil) // errors need no check: the run cannot complete if an order is lost
+			client.Produce(ctx, inputRecord(j.in, i, order{due, shopName(i * 7 % shops), int64(i)}), nil) // errors need no check: the run cannot complete if an order is lost
 		}
 	}
 	first, count, seen := int64(-1), int64(*duration/interval), map[int64]bool{}

@@ -57,7 +57,7 @@ func (j job) javaCommand(class string, fetch func() (string, error), dir string)
 		return nil, err
 	}
 	classes, err := jvm.Classes(class, source, jars)
-	return exec.Command("java", append(flink.Options(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx4g", "-cp", classes+":"+jars+"/*",
+	return exec.Command("java", append(flink.JVMOptions(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx4g", "-cp", classes+":"+jars+"/*",
 		class, *brokers, j.in, j.out, fmt.Sprint(j.shuffles), fmt.Sprint(j.commitEvery.Milliseconds()), dir)...), err
 }
 
@@ -87,7 +87,7 @@ func (j job) run(ctx context.Context, started func(), receive func(order) (done 
 	ctx, exited := context.WithCancel(ctx)
 	waited := make(chan error, 1)
 	go func() { waited <- cmd.Wait(); exited() }()
-	err = consume(ctx, consumer, receive)
+	err = consumeOrders(ctx, consumer, receive)
 	_ = cmd.Process.Kill() // fails if it has exited
 	if status := <-waited; err != nil {
 		return 0, fmt.Errorf("%s: %w; it ended with %v:\n%s", j.system, err, status, log.Bytes()[max(0, log.Len()-4000):])
@@ -95,7 +95,7 @@ func (j job) run(ctx context.Context, started func(), receive func(order) (done 
 	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
 }
 
-func consume(ctx context.Context, consumer *kgo.Client, receive func(order) (done bool)) error {
+func consumeOrders(ctx context.Context, consumer *kgo.Client, receive func(order) (done bool)) error {
 	for {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -116,8 +116,8 @@ func createTopic(ctx context.Context, client *kgo.Client) (name string, err erro
 	return name, err
 }
 
-// recordOf returns the i'th record of the input.
-func recordOf(topic string, i int, o order) *kgo.Record {
+// inputRecord returns the i'th record of the input.
+func inputRecord(topic string, i int, o order) *kgo.Record {
 	value := fmt.Appendf(nil, `{"id":%d,"at":%q,"shop":%q,"customer":"customer-%d","cents":%d,"currency":"EUR","gift":%t,"page":"https://example.com/p/%d"}`,
 		i, o.At.UTC().Format(time.RFC3339Nano), o.Shop, i*7919%100_000, o.Cents, i%10 == 0, i*31%5000)
 	return &kgo.Record{Topic: topic, Partition: int32(i % partitions), Value: value}

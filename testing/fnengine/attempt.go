@@ -136,14 +136,14 @@ func (a *Attempt) Commit() {
 }
 
 // Output returns the encoded elements that the attempt has emitted to a sink.
-func (a *Attempt) Output(sink string) []byte { return a.emittedTo(endpoint{transform: sink}) }
+func (a *Attempt) Output(sink string) []byte { return a.outputToEndpoint(endpoint{transform: sink}) }
 
 // Timers returns the encoded timers that the attempt has set.
 func (a *Attempt) Timers(transform, family string) []byte {
-	return a.emittedTo(endpoint{transform, family})
+	return a.outputToEndpoint(endpoint{transform, family})
 }
 
-func (a *Attempt) emittedTo(to endpoint) []byte {
+func (a *Attempt) outputToEndpoint(to endpoint) []byte {
 	a.w.e.mu.Lock()
 	defer a.w.e.mu.Unlock()
 	return a.out[to]

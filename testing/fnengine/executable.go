@@ -75,8 +75,8 @@ func (e *executableStage) keyOf(x *element) string {
 // hasInputEnded reports whether the input is exhausted.
 func (e *executableStage) hasInputEnded() bool { return e.in == maxTime && len(e.pending) == 0 }
 
-// dueTimers returns the timers that may fire, grouped by key and sorted by time.
-func (e *executableStage) dueTimers(now int64, flink bool) map[string][]*pendingTimer {
+// firableTimers returns the timers that may fire, grouped by key and sorted by time.
+func (e *executableStage) firableTimers(now int64, flink bool) map[string][]*pendingTimer {
 	due := map[string][]*pendingTimer{}
 	for _, t := range e.timers {
 		ready := t.firingWatermark(flink) <= e.in

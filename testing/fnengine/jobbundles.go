@@ -52,7 +52,7 @@ func (j *Job) readyBundles(e *executableStage) (list []*bundle) {
 	if len(e.tokens) == 0 {
 		j.renewCacheTokens(e)
 	}
-	lanes, due := j.orderedQueues(e), e.dueTimers(j.Now(), j.Flink)
+	lanes, due := j.orderedQueues(e), e.firableTimers(j.Now(), j.Flink)
 	keys := map[string]bool{}
 	for _, l := range lanes {
 		keys[l.key] = true
@@ -92,23 +92,23 @@ func (j *Job) randomCountUpTo(n int) int {
 	return 1 + j.Luck.IntN(n)
 }
 
-// An orderedQueue is a sequence of elements that must stay in order.
-type orderedQueue struct {
+// An orderedElementQueue is a sequence of elements that must stay in order.
+type orderedElementQueue struct {
 	key  string
 	from *executableStage
 	list []*element
 }
 
-func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedQueue) {
+func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedElementQueue) {
 	for _, x := range e.pending {
 		if x.clock > j.Now() {
 			continue
 		}
 		key := e.keyOf(x)
-		i := slices.IndexFunc(lanes, func(l *orderedQueue) bool { return l.key == key && l.from == x.from })
+		i := slices.IndexFunc(lanes, func(l *orderedElementQueue) bool { return l.key == key && l.from == x.from })
 		if i < 0 || !e.keyed {
 			i = len(lanes)
-			lanes = append(lanes, &orderedQueue{key: key, from: x.from})
+			lanes = append(lanes, &orderedElementQueue{key: key, from: x.from})
 		}
 		lanes[i].list = append(lanes[i].list, x)
 	}
@@ -116,7 +116,7 @@ func (j *Job) orderedQueues(e *executableStage) (lanes []*orderedQueue) {
 }
 
 // interleaveQueues randomly interleaves prefixes of the queues whose keys belong to b's worker.
-func (j *Job) interleaveQueues(b *bundle, lanes []*orderedQueue) (mixed []*element) {
+func (j *Job) interleaveQueues(b *bundle, lanes []*orderedElementQueue) (mixed []*element) {
 	var rest [][]*element
 	for _, l := range lanes {
 		if b.e.owners[l.key] == b.worker {

@@ -59,7 +59,7 @@ func planStages(p *pipepb.Pipeline, rng *rand.Rand) ([]*executableStage, error) 
 	}
 	for _, id := range p.GetRootTransformIds() {
 		if t := pl.Transforms[id]; t.GetSpec().GetUrn() == urnParDo {
-			pl.addFunction(id, t)
+			pl.addParDo(id, t)
 		}
 	}
 	for _, e := range pl.all {
@@ -88,7 +88,7 @@ func (pl *planner) consumersOf(collection string) []*executableStage {
 	return pl.consumers[collection]
 }
 
-func (pl *planner) addFunction(id string, t *pipepb.PTransform) {
+func (pl *planner) addParDo(id string, t *pipepb.PTransform) {
 	payload := parDoPayload(t)
 	in := soleValue(t.GetInputs())
 	if payload.GetRestrictionCoderId() == "" {

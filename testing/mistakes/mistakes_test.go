@@ -106,7 +106,7 @@ func asInMain(text string, build func(*model.Pipeline)) string {
 
 // testdata/mistakes has every error text that building a pipeline can produce.
 func TestAllConstructionErrorsAreCovered(t *testing.T) {
-	texts, err := lint.BuildTexts(os.DirFS("../.."), lint.Building)
+	texts, err := lint.ConstructionErrorTexts(os.DirFS("../.."), lint.ConstructionPackages)
 	if err != nil {
 		t.Fatal(err)
 	}

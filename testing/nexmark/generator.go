@@ -43,7 +43,7 @@ func TimeAt(i int64) int64 { return i / EventsPerMilli }
 // of splitmix64.
 func At(i int64, e *Event) {
 	cycle, offset := i/CycleLength, i%CycleLength
-	r := mix(uint64(i))
+	r := splitMix64(uint64(i))
 	e.Time = TimeAt(i)
 	switch {
 	case offset == 0:
@@ -55,9 +55,9 @@ func At(i int64, e *Event) {
 		e.Kind = Auction
 		e.ID = firstID + cycle*AuctionsPerCycle + offset - 1
 		if r%4 != 0 {
-			e.Ref = hot(cycle)
+			e.Ref = hotID(cycle)
 		} else {
-			e.Ref = recent(cycle, recentPersons, r>>8)
+			e.Ref = recentID(cycle, recentPersons, r>>8)
 		}
 		e.Price = int64((r>>20)%10_000) + 1
 		e.S1, e.S2 = names[(r>>40)&7], extras[(r>>44)&7]
@@ -65,33 +65,33 @@ func At(i int64, e *Event) {
 		e.Kind = Bid
 		lastAuction := cycle*AuctionsPerCycle + AuctionsPerCycle - 1
 		if r%2 != 0 {
-			e.ID = hot(lastAuction)
+			e.ID = hotID(lastAuction)
 		} else {
-			e.ID = recent(lastAuction, recentAuctions, r>>8)
+			e.ID = recentID(lastAuction, recentAuctions, r>>8)
 		}
-		r2 := mix(r)
+		r2 := splitMix64(r)
 		if r2%4 != 0 {
-			e.Ref = hot(cycle)
+			e.Ref = hotID(cycle)
 		} else {
-			e.Ref = recent(cycle, recentPersons, r2>>8)
+			e.Ref = recentID(cycle, recentPersons, r2>>8)
 		}
 		e.Price = int64((r2>>24)%100_000_000) + 1
 		e.S1, e.S2 = channels[(r>>40)&3], extras[(r>>44)&7]
 	}
 }
 
-// hot returns the hot ID when last is the zero-based index of the latest ID.
-func hot(last int64) int64 { return firstID + last/hotSpan*hotSpan }
+// hotID returns the hot ID when last is the zero-based index of the latest ID.
+func hotID(last int64) int64 { return firstID + last/hotSpan*hotSpan }
 
-// recent returns one of the latest span IDs, or of all IDs if there are fewer. The last argument is the zero-based
+// recentID returns one of the latest span IDs, or of all IDs if there are fewer. The last argument is the zero-based
 // index of the latest ID.
-func recent(last, span int64, random uint64) int64 {
+func recentID(last, span int64, random uint64) int64 {
 	n := min(last, span-1) + 1
 	return firstID + last - int64(random%uint64(n))
 }
 
-// mix is splitmix64: one step of the generator seeded with x.
-func mix(x uint64) uint64 {
+// splitMix64 is splitmix64: one step of the generator seeded with x.
+func splitMix64(x uint64) uint64 {
 	x += 0x9E3779B97F4A7C15
 	x = (x ^ (x >> 30)) * 0xBF58476D1CE4E5B9
 	x = (x ^ (x >> 27)) * 0x94D049BB133111EB

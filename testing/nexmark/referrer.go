@@ -14,7 +14,7 @@ const smallChannels = 10_000
 // The result is derived from the bid's price and S1, so queries that need no URL do not pay for one. Only the first
 // call allocates.
 func Referrer(bid *Event) (channel, url string) {
-	r := mix(uint64(bid.Price))
+	r := splitMix64(uint64(bid.Price))
 	n := int(r >> 1 % smallChannels)
 	if large := slices.Index(channels[:], bid.S1); r%2 == 0 && large >= 0 {
 		n = smallChannels + large
@@ -29,7 +29,7 @@ type referrer struct{ channel, url string }
 var referrers = sync.OnceValue(func() []referrer {
 	list := make([]referrer, smallChannels+len(channels))
 	for n := range list {
-		r := mix(uint64(n))
+		r := splitMix64(uint64(n))
 		url := fmt.Sprintf("https://www.example.com/%05x/%05x/%05x/item.htm?query=1", r&0xfffff, r>>20&0xfffff, r>>40&0xfffff)
 		switch {
 		case n >= smallChannels:

@@ -32,5 +32,5 @@ func (r Row) Text(s string) Row {
 // only on its final rows.
 func (r *Result) Add(row Row, times int64) {
 	r.Count += times
-	r.SumRows += int64(mix(uint64(row))) * times
+	r.SumRows += int64(splitMix64(uint64(row))) * times
 }

@@ -54,7 +54,7 @@ func (p place) download() {
 	bucket, err := objectstore.Open(p.Context(), p.shippedURL())
 	p.must(err)
 	defer bucket.Close()
-	found, err := remote.Find(p.Context(), bucket, p.shippedURL(), "", backend.DefaultKeyGroups, map[string]error{}, slog.Default())
+	found, err := remote.FindCheckpoint(p.Context(), bucket, p.shippedURL(), "", backend.DefaultKeyGroups, map[string]error{}, slog.Default())
 	p.must(err)
 	p.must(found.CopyTo(p.Context(), vfs.Default, p.path("state"), nil))
 }

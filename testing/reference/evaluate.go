@@ -75,7 +75,7 @@ func (k *keyState) applyStep(s Step) {
 			break
 		}
 		k.now = at
-		k.evaluateAll(due)
+		k.evaluateWindows(due)
 	}
 	k.now = max(k.now, s.Now)
 	for i, e := range s.Elements {
@@ -92,7 +92,7 @@ func (k *keyState) applyStep(s Step) {
 			break
 		}
 		k.wm = at
-		k.evaluateAll(due)
+		k.evaluateWindows(due)
 	}
 	k.wm = max(k.wm, s.Watermark)
 }
@@ -127,10 +127,10 @@ func (k *keyState) nextDeadline(from, to model.Timestamp, of func(*openWindow) [
 	return at, due
 }
 
-func (k *keyState) evaluateAll(due []*openWindow) {
+func (k *keyState) evaluateWindows(due []*openWindow) {
 	slices.SortFunc(due, func(a, b *openWindow) int { return a.Compare(b.Window) })
 	for _, l := range due {
-		k.evaluate(l)
+		k.evaluateWindow(l)
 	}
 }
 
@@ -158,7 +158,7 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 	drop := Drop{k.step, e.Key, e.Value, e.At, l.Window, k.wm, 0}
 	switch {
 	case k.strategy.Expiry(l.Window) <= k.wm:
-		k.close(l)
+		k.closeWindow(l)
 		drop.Reason = model.WindowExpired
 	case isTriggerFinished(k.strategy.Trigger, l.history):
 		drop.Reason = model.TriggerFinished
@@ -172,7 +172,7 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 			k.out.Late++
 		}
 		if e.Update == 0 {
-			k.evaluate(l)
+			k.evaluateWindow(l)
 		} else if !slices.Contains(k.changed, l) {
 			k.changed = append(k.changed, l)
 		}
@@ -185,7 +185,7 @@ func (k *keyState) addElementToWindow(e Element, w model.Window) {
 // finishUpdate evaluates the windows that the current update changed.
 func (k *keyState) finishUpdate() {
 	for _, l := range k.changed {
-		k.evaluate(l)
+		k.evaluateWindow(l)
 	}
 	k.changed = nil
 }
@@ -219,8 +219,8 @@ func (k *keyState) windowFor(w model.Window, merging bool) *openWindow {
 	return l
 }
 
-// evaluate fires the trigger of window l if it is ready, and closes the window if it has expired.
-func (k *keyState) evaluate(l *openWindow) {
+// evaluateWindow fires the trigger of window l if it is ready, and closes the window if it has expired.
+func (k *keyState) evaluateWindow(l *openWindow) {
 	t := k.strategy.Trigger
 	expired := k.strategy.Expiry(l.Window) <= k.wm
 	if !isTriggerFinished(t, l.history) && isTriggerReady(t, l.history, k.newEvent(eventFired, l)) {
@@ -232,7 +232,7 @@ func (k *keyState) evaluate(l *openWindow) {
 	}
 	if !expired {
 		if k.isDisposable(l) {
-			k.close(l)
+			k.closeWindow(l)
 		}
 		return
 	}
@@ -241,10 +241,10 @@ func (k *keyState) evaluate(l *openWindow) {
 	if k.hasPendingPane(l) || k.strategy.Closing == model.FireAlways && !closed {
 		k.emitPane(l, true)
 	}
-	k.close(l)
+	k.closeWindow(l)
 }
 
-func (k *keyState) close(l *openWindow) {
+func (k *keyState) closeWindow(l *openWindow) {
 	k.open = slices.DeleteFunc(k.open, func(o *openWindow) bool { return o == l })
 }
 
@@ -254,16 +254,16 @@ func (k *keyState) close(l *openWindow) {
 func (k *keyState) isDisposable(l *openWindow) bool {
 	_, renews := k.strategy.Trigger.(triggers.Repeatedly)
 	renews = renews && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
-	return len(l.history.paneContents(k.strategy.Panes)) == 0 && (k.isRow(l) || renews && len(l.history.unretractedPanes()) == 0 && (len(l.history.unemittedElements()) == 0 || !k.awaitsTime(l)))
+	return len(l.history.paneContents(k.strategy.Panes)) == 0 && (k.isTableRow(l) || renews && len(l.history.unretractedPanes()) == 0 && (len(l.history.unemittedElements()) == 0 || !k.awaitsProcessingTime(l)))
 }
 
-// awaitsTime reports whether the trigger of window l waits for a future processing time.
-func (k *keyState) awaitsTime(l *openWindow) bool {
+// awaitsProcessingTime reports whether the trigger of window l waits for a future processing time.
+func (k *keyState) awaitsProcessingTime(l *openWindow) bool {
 	return slices.ContainsFunc(k.processingDeadlines(l), func(at model.Timestamp) bool { return at > k.now })
 }
 
-// isRow reports whether window l represents a table row. A row is not re-emitted if only its timestamp changes.
-func (k *keyState) isRow(l *openWindow) bool {
+// isTableRow reports whether window l represents a table row. A row is not re-emitted if only its timestamp changes.
+func (k *keyState) isTableRow(l *openWindow) bool {
 	_, always := k.strategy.Trigger.(triggers.Always)
 	return always && l.Window == model.GlobalWindow && k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane()
 }
@@ -331,7 +331,7 @@ func (k *keyState) replacesPreviousPane(l *openWindow) bool {
 func (k *keyState) repeatsPreviousPane(l *openWindow, p Pane) bool {
 	before := l.history.unretractedPanes()
 	return k.strategy.Panes == model.Retracting && !k.mustFireUnchangedPane() &&
-		len(before) == 1 && len(p.Values) > 0 && before[0].Window == l.Window && (before[0].At == p.At || k.isRow(l)) &&
+		len(before) == 1 && len(p.Values) > 0 && before[0].Window == l.Window && (before[0].At == p.At || k.isTableRow(l)) &&
 		slices.Equal(k.result(before[0].Values), k.result(p.Values))
 }
 

@@ -145,7 +145,7 @@ func (s history) nonSpeculativePanes() (n int64) {
 // were not earlier than the watermark on arrival. If there are none, it returns the watermark, clamped to the
 // window. This ensures that on-time elements are not late for a downstream aggregation.
 func (s history) paneTimestamp(c model.TimestampCombiner, w model.Window, wm model.Timestamp) model.Timestamp {
-	times := s.timelyTimestamps()
+	times := s.nonLateTimestamps()
 	switch {
 	case c == model.EndOfWindow:
 		return w.End - 1
@@ -173,9 +173,9 @@ func (s history) watermarkHold(strategy model.WindowingStrategy, w model.Window)
 	return at
 }
 
-// timelyTimestamps returns the timestamps of the unemitted elements that were not earlier than the watermark on
+// nonLateTimestamps returns the timestamps of the unemitted elements that were not earlier than the watermark on
 // arrival.
-func (s history) timelyTimestamps() (times []model.Timestamp) {
+func (s history) nonLateTimestamps() (times []model.Timestamp) {
 	for _, h := range s.unemittedElements() {
 		if h.at >= h.wm {
 			times = append(times, h.at)

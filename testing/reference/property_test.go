@@ -42,7 +42,7 @@ func check(t *testing.T, property func(*rapid.T)) {
 	if err := demandCases(); err != nil {
 		t.Fatal(err)
 	}
-	rapid.Check(t, func(t *rapid.T) { mutant.Watch(func() { property(t) }) })
+	rapid.Check(t, func(t *rapid.T) { mutant.CrashIfMutationHangs(func() { property(t) }) })
 }
 
 // demandCases passes the demanded number on to rapid, whose flags the tests share.

@@ -171,7 +171,7 @@ func (r *rig) open(s source.Split) error {
 	if err := r.tasks[0][0].AddSplit(s, false); err != nil {
 		return err
 	}
-	r.tasks[0][0].SetFloor(model.MaxTimestamp)
+	r.tasks[0][0].SetUnassignedSplitsWatermark(model.MaxTimestamp)
 	for _, t := range r.tasks[0][1:] {
 		if err := t.EndSource(false); err != nil {
 			return err

@@ -50,13 +50,13 @@ func isTriggerReady(t model.Trigger, s history, h event) bool {
 
 // isTriggerFinished reports whether t has finished: it never fires again, unless the window grows.
 func isTriggerFinished(t model.Trigger, s history) bool {
-	yes, _ := finishState(t, s)
+	yes, _ := triggerFinishState(t, s)
 	return yes
 }
 
-// finishState reports whether t has finished, and whether it did so because the watermark reached the end of the
+// triggerFinishState reports whether t has finished, and whether it did so because the watermark reached the end of the
 // window. In that case t resumes if the window merges into one that ends after the watermark.
-func finishState(t model.Trigger, s history) (yes, byEnd bool) {
+func triggerFinishState(t model.Trigger, s history) (yes, byEnd bool) {
 	switch t := t.(type) {
 	case triggers.Default, triggers.Never, triggers.Always, triggers.Repeatedly:
 		return false, false
@@ -66,7 +66,7 @@ func finishState(t model.Trigger, s history) (yes, byEnd bool) {
 	case triggers.AfterEach:
 		turn, own := sequenceState(t, s)
 		for i := range turn {
-			_, by := finishState(t[i], own[i])
+			_, by := triggerFinishState(t[i], own[i])
 			byEnd = byEnd || by
 		}
 		return turn == len(t), byEnd
@@ -122,7 +122,7 @@ func isCompositeReady(t model.Trigger, own []history, h event) bool {
 }
 
 // compositeState returns the history of each subtrigger of t, an AfterAll, AfterAny or OrFinally trigger. The other
-// results are as for finishState.
+// results are as for triggerFinishState.
 func compositeState(t model.Trigger, s history) (own []history, yes, byEnd bool) {
 	own = make([]history, len(subtriggers(t)))
 	for _, h := range s {
@@ -183,7 +183,7 @@ func compositeAfterFiring(t model.Trigger, own []history, h event) (left []histo
 		case isTriggerReady(f.Until, own[1], h):
 			return []history{nil, append(slices.Clone(own[1]), h)}, true, !isTriggerReady(f.Until, own[1], before)
 		case wasFinalFiring(f.Main, main):
-			_, byEnd = finishState(f.Main, main)
+			_, byEnd = triggerFinishState(f.Main, main)
 			return []history{main, nil}, true, byEnd
 		}
 		return []history{main, own[1]}, false, false // Until does not observe Main's firings
@@ -199,9 +199,9 @@ func compositeAfterFiring(t model.Trigger, own []history, h event) (left []histo
 	return left, true, !isCompositeReady(t, own, before)
 }
 
-// withoutFinished returns s without the merged windows in which the leaf trigger t had finished.
-func withoutFinished(t model.Trigger, s history) history {
-	return mapMergedHistories(s, func(p history) (history, bool) { return withoutFinished(t, p), !isTriggerFinished(t, p) })
+// withoutFinishedWindows returns s without the merged windows in which the leaf trigger t had finished.
+func withoutFinishedWindows(t model.Trigger, s history) history {
+	return mapMergedHistories(s, func(p history) (history, bool) { return withoutFinishedWindows(t, p), !isTriggerFinished(t, p) })
 }
 
 // mapMergedHistories returns s with f applied to each history merged into it, omitting those for which f returns false.
@@ -223,7 +223,7 @@ func mapMergedHistories(s history, f func(history) (history, bool)) (out history
 
 // countedArrivals returns the arrivals that count toward t, a trigger that fires once.
 func countedArrivals(t model.Trigger, s history) (list []event) {
-	for _, h := range withoutFinished(t, s) {
+	for _, h := range withoutFinishedWindows(t, s) {
 		switch h.kind {
 		case eventMerged:
 			for _, p := range h.parts {
@@ -341,7 +341,7 @@ func sequenceAfterMerge(t triggers.AfterEach, h event) (turn int, own []history)
 				continue
 			}
 			past = append(past, stories[i])
-			if _, by := finishState(t[i], stories[i]); at == i || by && h.isOnTime() {
+			if _, by := triggerFinishState(t[i], stories[i]); at == i || by && h.isOnTime() {
 				back = append(back, stories[i])
 			}
 		}

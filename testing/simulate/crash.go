@@ -41,7 +41,7 @@ func (m *crashMerger) mergeDir(path string) {
 		return
 	}
 	now, left := listDir(m.current.mem, path), listDir(m.surviving, path)
-	for _, name := range union(now, left) {
+	for _, name := range sortedUnion(now, left) {
 		at := m.surviving.PathJoin(path, name)
 		switch {
 		case !slices.Contains(now, name):
@@ -105,7 +105,7 @@ func (m *crashMerger) applyRemovals() {
 	}
 }
 
-func union(a, b []string) []string {
+func sortedUnion(a, b []string) []string {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -24,7 +24,7 @@ var errCrashed = errors.New("simulate: the process has crashed")
 type simulatedDisk struct {
 	vfs.FS
 	persistentStorage
-	trace *trace
+	trace *replayLogger
 
 	mu         sync.Mutex
 	ops        int
@@ -39,7 +39,7 @@ type simulatedDisk struct {
 	surviving  persistentStorage // contents after the crash
 }
 
-func newSimulatedDisk(m persistentStorage, events, names []event, t *trace) *simulatedDisk {
+func newSimulatedDisk(m persistentStorage, events, names []event, t *replayLogger) *simulatedDisk {
 	return &simulatedDisk{FS: m.mem, persistentStorage: m, trace: t, events: events, nameEvents: names}
 }
 
@@ -151,7 +151,7 @@ func (d *simulatedDisk) wrapFile(name string, f vfs.File, err error) (vfs.File, 
 	if err != nil {
 		return nil, err
 	}
-	return &diskFile{f, d, name, &file{}}, nil
+	return &diskFile{f, d, name, &trackedFile{}}, nil
 }
 
 // trackNewFile wraps the new file f and starts tracking its synced length.
@@ -161,7 +161,7 @@ func (d *simulatedDisk) trackNewFile(name string, f vfs.File, err error) (vfs.Fi
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	n := &file{}
+	n := &trackedFile{}
 	d.files[name] = n
 	return &diskFile{f, d, name, n}, nil
 }
@@ -262,7 +262,7 @@ type diskFile struct {
 	vfs.File
 	disk *simulatedDisk
 	name string
-	*file
+	*trackedFile
 }
 
 func (f *diskFile) Write(b []byte) (n int, err error) {

@@ -70,7 +70,7 @@ var publishedMutations = []mutant.Bug{
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.spill.isDeleted(hash, b[head:])", "err != nil || false && t.spill.isDeleted(hash, b[head:])"),
 	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putRank(l.ranks, hash, p.Keys.scratch())\n", ""),
 	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.marks[i]&savedMark == 0 {", "	if false {"),
-	bug("a row that is taken back is still counted", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasRankIndex()", "\tif p.hasRankIndex()"),
+	bug("a row that is taken back is still counted", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasSortIndex()", "\tif p.hasSortIndex()"),
 	bug("a range has a row from memory and from the disk", "internal/engine/queryable.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
 }
 
@@ -86,7 +86,7 @@ var commonMutations = []mutant.Bug{
 	bug("what a sink owes is not committed with the next checkpoint", outputs,
 		"slices.Concat(o.pendingCommit[n], o.notCheckpointed[n])", "slices.Clone(o.notCheckpointed[n])"),
 	bug("what sinks prepared for a checkpoint that failed is not in the next", finishes,
-		"\t\td.markPending()\n\t}\n", "\t\td.markPending()\n\t}\n\tclear(d.notCheckpointed)\n"),
+		"\t\td.markPendingCommit()\n\t}\n", "\t\td.markPendingCommit()\n\t}\n\tclear(d.notCheckpointed)\n"),
 	bug("what finished tasks had prepared is not in the checkpoint", "runners/direct/internal/scheduler/task.go",
 		"	t.pendingSnapshot.Prepared = append(t.prepared, t.pendingSnapshot.Prepared...)\n", "	if t.Store() == nil {\n		t.pendingSnapshot.Prepared = t.prepared\n	}\n"),
 
@@ -135,10 +135,10 @@ var commonMutations = []mutant.Bug{
 	bug("what waits is kept with the first key group of its task", "internal/engine/origin.go", "				return backend.KeyGroup(hash, t.cfg.KeyGroups)\n", "				return t.firstKeyGroup\n"),
 	bug("a later version forgets what waits in another stage", "internal/state/compat/progress.go", "				p.Out = min(p.Out, out)\n", "				_ = out\n"),
 	bug("calls are in all later checkpoints, too", pending, "\td.Freeze()\n\tt.clearInFlight()\n", "	d.Freeze()\n"),
-	bug("timers are not restored", savedKeyed, "g.mutableExtra(w).timers[c].set(set)", "_ = set"),
+	bug("timers are not restored", savedKeyed, "g.mutableTimersAndTTLs(w).timers[c].set(set)", "_ = set"),
 	bug("restored keys wait for no time", savedKeyed, "if at := w.nextWakeup(c); at < never {", "if at := w.nextWakeup(c); at < model.MinTimestamp {"),
 	bug("restored windows of a key wait for no watermark", panedPaged, "if o.eventWakeup < never {", "if o.eventWakeup < model.MinTimestamp {"),
-	bug("restored windows of all keys wait for no watermark", saved, "\tg.unfiredSlices.EachSaved(g.scheduleWindowsOf)\n", ""),
+	bug("restored windows of all keys wait for no watermark", saved, "\tg.unfiredSlices.EachCheckpointed(g.scheduleWindowsOf)\n", ""),
 	bug("how many panes a restored window has had is forgotten", saved, "o.panes, o.nonEarlyPanes = w.Panes, w.Settled", "o.nonEarlyPanes = w.Settled"),
 
 	// Bugs in the order of rows, and of inputs.

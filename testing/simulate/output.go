@@ -140,15 +140,15 @@ func (count resultCounts) lines() (lines []string) {
 // An outputSpec is the spec of an Output node. The simulation uses it to find the sink.
 type outputSpec struct {
 	*engine.WriteSpec
-	sink output
+	sink committedOutput
 }
 
-// An output returns the committed results at the end of a simulation.
-type output interface {
+// A committedOutput returns the committed results at the end of a simulation.
+type committedOutput interface {
 	committedResults(fs vfs.FS) (name string, lines []string, err error)
 }
 
-func (s *outputSpec) output() output { return s.sink }
+func (s *outputSpec) output() committedOutput { return s.sink }
 
 // An outputSink writes each prepared batch to a file and commits it by renaming the file.
 type outputSink[T any] struct {

@@ -26,7 +26,7 @@ type outputFiles struct{ name string }
 func (s *outputFiles) dir() string { return outputsDir + "/" + strings.ReplaceAll(s.name, "/", "_") }
 
 func (s *outputFiles) open(ctx context.Context, shard sink.Shard) (*shardFiles, error) {
-	d := env.From(ctx)
+	d := env.DriverFromContext(ctx)
 	if d == nil {
 		return nil, errors.New("simulate.Output works only in simulate.Run; remove it from other pipelines")
 	}
@@ -40,7 +40,7 @@ func (s *outputFiles) open(ctx context.Context, shard sink.Shard) (*shardFiles, 
 }
 
 func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error {
-	fs := env.From(ctx).FS()
+	fs := env.DriverFromContext(ctx).FS()
 	for _, c := range list {
 		name := s.dir() + "/" + string(c.Data)
 		err := fs.Rename(name+preparedSuffix, name)
@@ -59,7 +59,7 @@ func (s *outputFiles) commit(ctx context.Context, list []sink.Committable) error
 }
 
 func (s *outputFiles) abort(ctx context.Context, list []sink.Committable) error {
-	fs := env.From(ctx).FS()
+	fs := env.DriverFromContext(ctx).FS()
 	for _, c := range list {
 		if err := fs.Remove(s.dir() + "/" + string(c.Data) + preparedSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err

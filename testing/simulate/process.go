@@ -25,7 +25,7 @@ type process struct {
 	number                      int
 	disk                        *simulatedDisk
 	events                      []event // future events that occur at scheduling steps
-	trace                       *trace
+	trace                       *replayLogger
 	tasks                       int
 	limits                      env.Limits
 	batch                       int   // number of elements read per step
@@ -45,7 +45,7 @@ type process struct {
 	rng                         *rand.Rand
 	pausedUntil                 map[int]time.Duration // by split, the time until which it is paused
 	stopped                     bool
-	outputs                     []output // the pipeline's Output sinks
+	outputs                     []committedOutput // the pipeline's Output sinks
 	// commits is the number of committed checkpoints.
 	commits  int
 	spilling runners.PagingReport
@@ -63,7 +63,7 @@ var epoch = time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)
 const maxSteps = 1_000_000
 
 // newProcess returns process n of a schedule.
-func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t *trace) *process {
+func newProcess(n int, s schedule, m persistentStorage, passed time.Duration, t *replayLogger) *process {
 	steps, ops, names := s.eventsOf(n)
 	l := &process{
 		number: n, disk: newSimulatedDisk(m, ops, names, t), events: steps, trace: t, elapsed: passed,
@@ -105,7 +105,7 @@ func (l *process) run(build func(*model.Pipeline), saved bool) (err error) {
 			}
 		}
 		var report runners.Report
-		report, err = r.Run(env.With(context.Background(), l), &p)
+		report, err = r.Run(env.WithDriver(context.Background(), l), &p)
 		l.restarted = report.Restart.Restarts
 		l.spilling = report.Checkpoints.Paging
 	}()
@@ -177,7 +177,7 @@ func (l *process) Next(m env.SchedulingChoices) (env.Action, error) {
 	}
 	if m.Phase == env.Committing {
 		if m.Ready > 0 && l.randomStepsLeft > 0 && l.rng.IntN(4) > 0 {
-			return l.step(m), nil
+			return l.nextStepAction(m), nil
 		}
 		return env.Action{}, nil
 	}
@@ -199,7 +199,7 @@ func (l *process) Next(m env.SchedulingChoices) (env.Action, error) {
 	}
 	switch {
 	case m.Ready > 0:
-		return l.step(m), nil
+		return l.nextStepAction(m), nil
 	case len(l.timers) > 0:
 		l.elapsed = l.timers[0].at
 		l.fireTimers()
@@ -250,7 +250,7 @@ func (l *process) fireTimers() (any bool) {
 	return any
 }
 
-func (l *process) step(m env.SchedulingChoices) env.Action {
+func (l *process) nextStepAction(m env.SchedulingChoices) env.Action {
 	a := env.Action{Do: env.Step}
 	if l.randomStepsLeft > 0 {
 		l.randomStepsLeft--

@@ -35,7 +35,7 @@ func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
 			}
 			if *ReplayFlag != "" {
 				s, err := parseSchedule(*ReplayFlag)
-				if err = cmp.Or(err, v.play(s, &trace{t})); err != nil {
+				if err = cmp.Or(err, v.play(s, &replayLogger{t})); err != nil {
 					t.Fatal(err)
 				}
 				return
@@ -43,7 +43,7 @@ func TestSimulatedPublishedTablesHaveTheRowsOfAMap(t *testing.T) {
 			for n := range uint64(max(4, Schedules()/10)) {
 				seed := uint64(5000+i)*1_000_000 + n
 				s := generateSchedule(seed, calm.steps, false)
-				mutant.Watch(func() {
+				mutant.CrashIfMutationHangs(func() {
 					if err := v.play(s, nil); err != nil {
 						t.Fatalf("seed %d: %v\nto replay it:\n\tsimulate.Replay(%q)", seed, err, s)
 					}
@@ -110,7 +110,7 @@ func (v *visits) before(t model.Timestamp) map[int]int64 {
 }
 
 // play lets processes follow one another until one ends well.
-func (v *visits) play(s schedule, t *trace) error {
+func (v *visits) play(s schedule, t *replayLogger) error {
 	v.sum.seeds++
 	l := newProcess(0, s, newPersistentStorage(), 0, t)
 	for saved := false; ; {
@@ -167,7 +167,7 @@ func (v *visits) live(l *process) (runners.Job, error) {
 		r.Restart = restart.FixedDelay{Attempts: l.maxRestarts, Delay: 5 * time.Millisecond}
 	}
 	a := &asker{process: l, visits: v, started: make(chan struct{})}
-	a.job = r.Start(env.With(context.Background(), a), &p)
+	a.job = r.Start(env.WithDriver(context.Background(), a), &p)
 	close(a.started)
 	report, err := a.job.Wait()
 	l.restarted, l.spilling = report.Restart.Restarts, report.Checkpoints.Paging
@@ -180,7 +180,7 @@ type asker struct {
 	visits  *visits
 	started chan struct{}
 	job     runners.Job
-	phase   env.Phase
+	phase   env.CheckpointPhase
 }
 
 func (a *asker) Next(m env.SchedulingChoices) (env.Action, error) {

@@ -67,7 +67,7 @@ func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 		if err != nil {
 			t.Fatalf("simulate.Replay: %v", err)
 		}
-		if err := c.runSchedule(s, &trace{t}, &simulationStats{}); err != nil {
+		if err := c.runSchedule(s, &replayLogger{t}, &simulationStats{}); err != nil {
 			t.Fatal(err)
 		}
 		return
@@ -78,7 +78,7 @@ func Run(t testing.TB, build func(p *model.Pipeline), opts ...Option) {
 		t.Logf("%v", &sum)
 		return
 	}
-	s := c.shrinkSchedule(c.generate(failed))
+	s := c.shrinkSchedule(c.scheduleForSeed(failed))
 	if again := c.runSchedule(s, nil, &simulationStats{}); again != nil {
 		err = again
 	}
@@ -94,9 +94,9 @@ type simulation struct {
 }
 
 // outputsOf returns the outputs of a pipeline.
-func outputsOf(p *model.Pipeline) (list []output) {
+func outputsOf(p *model.Pipeline) (list []committedOutput) {
 	for _, n := range p.Nodes() {
-		if s, ok := n.Spec.(interface{ output() output }); ok {
+		if s, ok := n.Spec.(interface{ output() committedOutput }); ok {
 			list = append(list, s.output())
 		}
 	}
@@ -137,12 +137,12 @@ func (c *simulation) runBaseline() error {
 	return nil
 }
 
-func (c *simulation) generate(seed uint64) schedule {
+func (c *simulation) scheduleForSeed(seed uint64) schedule {
 	return generateSchedule(seed, c.steps, c.next != nil)
 }
 
 // committedResults returns the committed results of the outputs.
-func committedResults(fs vfs.FS, outputs []output) (map[string][]string, error) {
+func committedResults(fs vfs.FS, outputs []committedOutput) (map[string][]string, error) {
 	got := map[string][]string{}
 	for _, o := range outputs {
 		name, lines, err := o.committedResults(fs)
@@ -168,7 +168,7 @@ func (c *simulation) runSeeds(first uint64, n int, sum *simulationStats) (failed
 				}
 				seed := first + uint64(i)
 				var one simulationStats
-				e := c.runSchedule(c.generate(seed), nil, &one)
+				e := c.runSchedule(c.scheduleForSeed(seed), nil, &one)
 				mu.Lock()
 				sum.add(one)
 				if e != nil && (err == nil || seed < failed) {
@@ -185,7 +185,7 @@ func (c *simulation) runSeeds(first uint64, n int, sum *simulationStats) (failed
 
 // runSchedule runs the processes of a schedule, followed by fault-free processes, until the pipeline has finished
 // twice.
-func (c *simulation) runSchedule(s schedule, t *trace, sum *simulationStats) error {
+func (c *simulation) runSchedule(s schedule, t *replayLogger, sum *simulationStats) error {
 	disk := newPersistentStorage()
 	*sum = simulationStats{seeds: 1}
 	saved := false
@@ -228,7 +228,7 @@ func (c *simulation) runSchedule(s schedule, t *trace, sum *simulationStats) err
 func (c *simulation) compareWithBaseline(got map[string][]string) error {
 	var texts []string
 	for _, name := range slices.Sorted(maps.Keys(c.want)) {
-		lost, extra := difference(c.want[name], got[name])
+		lost, extra := diffSortedLines(c.want[name], got[name])
 		for i, lines := range [][]string{lost, extra} {
 			const most = 5
 			for j, line := range lines {
@@ -246,8 +246,8 @@ func (c *simulation) compareWithBaseline(got map[string][]string) error {
 	return fmt.Errorf("the committed output differs from that of the fault-free job:\n%s", strings.Join(texts, "\n"))
 }
 
-// difference returns the elements that only one of two sorted lists has.
-func difference(a, b []string) (onlyA, onlyB []string) {
+// diffSortedLines returns the elements that only one of two sorted lists has.
+func diffSortedLines(a, b []string) (onlyA, onlyB []string) {
 	for len(a) > 0 || len(b) > 0 {
 		switch {
 		case len(b) == 0 || len(a) > 0 && a[0] < b[0]:

@@ -41,7 +41,7 @@ func simulated(t *testing.T, list []pipeline, first uint64) {
 			if p.later != nil {
 				opts = append(opts, simulate.Upgrade(p.later))
 			}
-			mutant.Watch(func() { simulate.Run(t, p.build, opts...) })
+			mutant.CrashIfMutationHangs(func() { simulate.Run(t, p.build, opts...) })
 		})
 	}
 }

@@ -11,18 +11,18 @@ import (
 // crash.
 type persistentStorage struct {
 	mem   *vfs.MemFS
-	files map[string]*file
+	files map[string]*trackedFile
 	moves map[string]string   // maps old names to new names
 	names map[string][]string // the synced names, by directory
 }
 
-// A file tracks the written and synced lengths of an append-only file. All hard links to the file share it.
-type file struct{ synced, written int }
+// A trackedFile tracks the written and synced lengths of an append-only file. All hard links to the file share it.
+type trackedFile struct{ synced, written int }
 
 func newPersistentStorage() persistentStorage { return persistentStorageOf(vfs.NewCrashableMem()) }
 
 func persistentStorageOf(mem *vfs.MemFS) persistentStorage {
-	return persistentStorage{mem, map[string]*file{}, map[string]string{}, map[string][]string{}}
+	return persistentStorage{mem, map[string]*trackedFile{}, map[string]string{}, map[string][]string{}}
 }
 
 // recordRename records a rename.
@@ -46,7 +46,7 @@ func (m persistentStorage) recordRename(from, to string) {
 
 // recordRemoval records that path no longer exists.
 func (m persistentStorage) recordRemoval(path string) {
-	maps.DeleteFunc(m.files, func(name string, _ *file) bool { return isWithinPath(name, path) })
+	maps.DeleteFunc(m.files, func(name string, _ *trackedFile) bool { return isWithinPath(name, path) })
 	maps.DeleteFunc(m.names, func(name string, _ []string) bool { return isWithinPath(name, path) })
 }
 

@@ -107,7 +107,7 @@ type streamReader[T any] struct {
 
 // Read implements [source.Reader]. The simulation may pause a split temporarily.
 func (r *streamReader[T]) Read(ctx context.Context, limit int, emit func(*T, model.Timestamp)) (source.Status, error) {
-	if l, ok := env.From(ctx).(*process); ok {
+	if l, ok := env.DriverFromContext(ctx).(*process); ok {
 		if d := l.pauseRemaining(r.split); d > 0 {
 			return source.Status{ResumeAfter: d}, nil
 		}

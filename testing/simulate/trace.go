@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-// A trace logs the events of a replay in the test's output. A nil value logs nothing.
-type trace struct{ t testing.TB }
+// A replayLogger logs the events of a replay in the test's output. A nil value logs nothing.
+type replayLogger struct{ t testing.TB }
 
 var discardLogger = slog.New(slog.DiscardHandler)
 
 // logger returns the logger for simulated jobs.
-func (t *trace) logger() *slog.Logger {
+func (t *replayLogger) logger() *slog.Logger {
 	if t == nil {
 		return discardLogger
 	}
@@ -26,31 +26,31 @@ func omitTime(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-func (t *trace) logStart(n int) {
+func (t *replayLogger) logStart(n int) {
 	if t != nil {
 		t.t.Logf("process %d starts", n)
 	}
 }
 
-func (t *trace) logUpgrade() {
+func (t *replayLogger) logUpgrade() {
 	if t != nil {
 		t.t.Log("process runs the later version")
 	}
 }
 
-func (t *trace) logEnd(err error) {
+func (t *replayLogger) logEnd(err error) {
 	if t != nil {
 		t.t.Logf("process ends: %v", err)
 	}
 }
 
-func (t *trace) logStep(n int, what string) {
+func (t *replayLogger) logStep(n int, what string) {
 	if t != nil {
 		t.t.Logf("step %d: %s", n, what)
 	}
 }
 
-func (t *trace) logDiskOperation(n int, what, path string) {
+func (t *replayLogger) logDiskOperation(n int, what, path string) {
 	if t != nil {
 		t.t.Logf("operation %d: %s %s", n, what, path)
 	}

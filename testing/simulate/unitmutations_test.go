@@ -35,7 +35,7 @@ var cellMutations = []mutant.Bug{
 	bug("another key gets the chunks of an evicted one", byWindows, "\tt.clearChunks(i)\n", ""),
 	bug("a checkpoint lacks a compressed list that is looked at meanwhile", byWindows, "		t.saveEntry(i) //", "		_ = i //"),
 	bug("chunks are saved in a format that older versions would misread", "internal/state/backend/chunks.go", "\tt.state.next.requireFormat(listsFormat)\n", ""),
-	bug("a restart reads a key that is compressed", warms, " && !t.hasRecord(hash, k)", ""),
+	bug("a restart reads a key that is compressed", warms, " && !t.hasCompressedRecord(hash, k)", ""),
 	bug("merged segments stay on the disk", compacts, "		for block := range s.blocks {\n", "		for block := range s.blocks * 0 {\n"),
 	bug("a load puts segments behind the values that came later", segmentLoads,
 		"			older.Merge(j, own, i)\n", "			own.Merge(i, older, j)\n			return true\n"),

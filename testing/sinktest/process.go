@@ -24,7 +24,7 @@ type simulatedAttempt struct {
 // runAttempt acts as a runner: it resumes from the last checkpoint, writes elements and takes checkpoints. The ended
 // result is false if the process crashed.
 func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err error) {
-	p, err := c.start(ctx)
+	p, err := c.startAttempt(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -38,7 +38,7 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 	}
 	next, carried, unconfirmed := c.saved.elements, []sink.Committable(nil), []sink.Committable(nil)
 	for id := c.saved.id + 1; ; id++ {
-		c.runZombie(ctx)
+		c.runZombieWriter(ctx)
 		part := c.elements[next:][:c.rng.IntN(len(c.elements)-next+1)]
 		if err := p.write(ctx, part); err != nil || dies("before Prepare") {
 			return false, err
@@ -57,7 +57,7 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 			c.logf("checkpoint %d fails; the job continues", id)
 			continue
 		}
-		c.logf("checkpoint %d is durable, with %s", id, plural.Of(next, "element"))
+		c.logf("checkpoint %d is durable, with %s", id, plural.Format(next, "element"))
 		c.saved, carried, unconfirmed = checkpoint{id, next, slices.Concat(unconfirmed, carried)}, nil, nil
 		if dies("before the commit") {
 			return false, nil
@@ -80,8 +80,8 @@ func (c *checker) runAttempt(ctx context.Context, mayDie bool) (ended bool, err 
 	}
 }
 
-// start commits the last checkpoint's prepared output and opens the writers.
-func (c *checker) start(ctx context.Context) (*simulatedAttempt, error) {
+// startAttempt commits the last checkpoint's prepared output and opens the writers.
+func (c *checker) startAttempt(ctx context.Context) (*simulatedAttempt, error) {
 	p := &simulatedAttempt{checker: c, sink: c.place.sink()}
 	c.logf("process starts")
 	if err := p.commit(ctx, c.saved.prepared); err != nil {
@@ -117,7 +117,7 @@ func (c *checker) start(ctx context.Context) (*simulatedAttempt, error) {
 // write distributes elements randomly among the writers.
 func (p *simulatedAttempt) write(ctx context.Context, elements []any) error {
 	if len(elements) > 0 {
-		p.logf("%s written by %s", plural.Of(len(elements), "element"), plural.Of(len(p.writers), "writer"))
+		p.logf("%s written by %s", plural.Format(len(elements), "element"), plural.Format(len(p.writers), "writer"))
 	}
 	m := &model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}
 	for n := 0; len(elements) > 0; elements = elements[n:] {
@@ -201,8 +201,8 @@ func (p *simulatedAttempt) close() error {
 	return errors.Join(errs...)
 }
 
-// runZombie may make a process that was presumed dead write and prepare an element. That output is never committed.
-func (c *checker) runZombie(ctx context.Context) {
+// runZombieWriter may make a process that was presumed dead write and prepare an element. That output is never committed.
+func (c *checker) runZombieWriter(ctx context.Context) {
 	if !c.zombies || len(c.crashed) == 0 || c.rng.IntN(2) == 0 {
 		return
 	}

@@ -147,7 +147,7 @@ func (c *checker) check(ctx context.Context) error {
 func (c *checker) writeWithoutCheckpoints(ctx context.Context) error {
 	c.owner = ""
 	for _, fails := range []bool{true, false} {
-		p, err := c.start(ctx)
+		p, err := c.startAttempt(ctx)
 		if err != nil {
 			return err
 		}

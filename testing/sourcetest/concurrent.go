@@ -34,7 +34,7 @@ func (c *checker) checkConcurrent(splits []source.Split, want []any) error {
 func (c *checker) readInterleaved(splits []source.Split) (got []any, err error) {
 	var open []*checkedReader
 	for _, s := range splits {
-		r, err := c.open(s)
+		r, err := c.openReader(s)
 		if err != nil {
 			return nil, err
 		}

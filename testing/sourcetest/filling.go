@@ -23,7 +23,7 @@ func (c *checker) checkFill(s source.Split, whole []element) error {
 // readWithFill reads a split with Fill and checks that reading can resume from each position. If inTurns is set, every
 // second call is a Read.
 func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []element) error {
-	r, err := c.open(s)
+	r, err := c.openReader(s)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []e
 	var places []resumePoint
 	for calls := 0; !r.ended && !r.idle; calls++ {
 		if calls > 1000*(len(r.read)+1) {
-			return fmt.Errorf("after %s, Fill returns no elements and sets neither Done nor ResumeAfter", plural.Of(len(r.read), "element"))
+			return fmt.Errorf("after %s, Fill returns no elements and sets neither Done nor ResumeAfter", plural.Format(len(r.read), "element"))
 		}
 		if err := r.readBatchWith(ways[calls%len(ways)], room); err != nil {
 			return err
@@ -51,8 +51,8 @@ func (c *checker) readWithFill(s source.Split, room int, inTurns bool, whole []e
 		return err
 	}
 	for _, p := range places {
-		if err := c.resume(p, whole); err != nil {
-			return fmt.Errorf("resumed after %s: %w", plural.Of(p.read, "element"), err)
+		if err := c.checkResume(p, whole); err != nil {
+			return fmt.Errorf("resumed after %s: %w", plural.Format(p.read, "element"), err)
 		}
 	}
 	return nil

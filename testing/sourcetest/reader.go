@@ -27,7 +27,7 @@ type checkedReader struct {
 	splitWatermark model.Timestamp // the watermark at the last TrySplit
 }
 
-func (c *checker) open(s source.Split) (*checkedReader, error) {
+func (c *checker) openReader(s source.Split) (*checkedReader, error) {
 	r, err := c.opener(s)
 	if err != nil {
 		return nil, fmt.Errorf("opening: %w", err)
@@ -67,13 +67,13 @@ func (r *checkedReader) readBatchWith(read readFunc, n int) error {
 	case err != nil:
 		return err
 	case got > n:
-		return fmt.Errorf("Read was asked for %s and emitted %d", plural.Of(n, "element"), got)
+		return fmt.Errorf("Read was asked for %s and emitted %d", plural.Format(n, "element"), got)
 	case r.ended && got > 0:
 		return fmt.Errorf("Read emitted %+v after it had returned Done", r.read[before].Value)
 	case r.ended && !status.Done:
 		return fmt.Errorf("Read returned Done, but the next Read did not")
 	case len(r.read) > r.maxElements:
-		return fmt.Errorf("the split continues after %s, which is more than expected for the whole source", plural.Of(r.maxElements, "element"))
+		return fmt.Errorf("the split continues after %s, which is more than expected for the whole source", plural.Format(r.maxElements, "element"))
 	}
 	r.ended = status.Done
 	_, clocked := source.As[source.Clocked](r.untypedReader) // a Clocked reader's clock does not advance in this test
@@ -93,7 +93,7 @@ const maxWait = 30 * time.Second
 // waitForResume sleeps for the delay requested by a bounded reader that has not finished.
 func (r *checkedReader) waitForResume(d time.Duration) error {
 	if r.waited += d; r.waited > maxWait {
-		return fmt.Errorf("after %s, Read has requested delays of %v in total; a bounded source must finish quickly in a test", plural.Of(len(r.read), "element"), r.waited)
+		return fmt.Errorf("after %s, Read has requested delays of %v in total; a bounded source must finish quickly in a test", plural.Format(len(r.read), "element"), r.waited)
 	}
 	time.Sleep(d)
 	return nil
@@ -104,17 +104,17 @@ func (r *checkedReader) checkStatus() error {
 	w, p, at := r.Watermark(), r.Progress(), r.Position()
 	switch {
 	case w < r.watermark:
-		return fmt.Errorf("after %s, the watermark went back from %v to %v", plural.Of(len(r.read), "element"), r.watermark, w)
+		return fmt.Errorf("after %s, the watermark went back from %v to %v", plural.Format(len(r.read), "element"), r.watermark, w)
 	case p.Done < r.done:
-		return fmt.Errorf("after %s, Progress went back from %d to %d done", plural.Of(len(r.read), "element"), r.done, p.Done)
+		return fmt.Errorf("after %s, Progress went back from %d to %d done", plural.Format(len(r.read), "element"), r.done, p.Done)
 	case p.Total > 0 && p.Done > p.Total:
-		return fmt.Errorf("after %s, Progress is %d of %d", plural.Of(len(r.read), "element"), p.Done, p.Total)
+		return fmt.Errorf("after %s, Progress is %d of %d", plural.Format(len(r.read), "element"), p.Done, p.Total)
 	case r.ended && p.Total > 0 && p.Done != p.Total:
 		return fmt.Errorf("the split is done, but Progress is %d of %d", p.Done, p.Total)
 	case r.ended && at.Size != 0:
 		return fmt.Errorf("the split is done, but the Size of its Position is %d, want 0", at.Size)
 	case at.ID != r.id:
-		return fmt.Errorf("after %s, Position refers to split %q, but the reader was opened for %q", plural.Of(len(r.read), "element"), at.ID, r.id)
+		return fmt.Errorf("after %s, Position refers to split %q, but the reader was opened for %q", plural.Format(len(r.read), "element"), at.ID, r.id)
 	}
 	r.watermark, r.done = w, p.Done
 	return nil
@@ -131,7 +131,7 @@ func (r *checkedReader) readRemaining() error {
 			idle = 0
 		}
 		if idle > 1000 {
-			return fmt.Errorf("after %s, Read emits nothing and sets neither Done nor ResumeAfter", plural.Of(len(r.read), "element"))
+			return fmt.Errorf("after %s, Read emits nothing and sets neither Done nor ResumeAfter", plural.Format(len(r.read), "element"))
 		}
 	}
 	if r.ended {
@@ -165,7 +165,7 @@ func checkSameOrder(want, got []element) error {
 		}
 	}
 	if len(want) != len(got) {
-		return fmt.Errorf("got %s, but %d in an uninterrupted read", plural.Of(len(got), "element"), len(want))
+		return fmt.Errorf("got %s, but %d in an uninterrupted read", plural.Format(len(got), "element"), len(want))
 	}
 	return nil
 }

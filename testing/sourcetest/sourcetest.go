@@ -55,10 +55,10 @@ func Check[T any](t testing.TB, src source.Source[T], want []T, opts ...Option) 
 
 // verify is like Check, but returns the first contract violation.
 func verify[T any](src source.Source[T], want []T, opts ...Option) error {
-	return check(src, openerOf(src), toAnySlice(want), opts)
+	return check(src, untypedOpenFuncOf(src), toAnySlice(want), opts)
 }
 
-func check(src untypedSource, open opener, want []any, opts []Option) error {
+func check(src untypedSource, open untypedOpenFunc, want []any, opts []Option) error {
 	o := options{now: time.Unix(3600, 0)}
 	for _, opt := range opts {
 		opt(&o)
@@ -75,7 +75,7 @@ func check(src untypedSource, open opener, want []any, opts []Option) error {
 			return fmt.Errorf("listing splits with hint %d: %w", hint, err)
 		}
 		if err := c.checkCoverage(splits, want); err != nil {
-			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Of(len(splits), "split"), err)
+			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Format(len(splits), "split"), err)
 		}
 		for _, s := range splits {
 			if err := c.checkSplit(s); err != nil {
@@ -83,10 +83,10 @@ func check(src untypedSource, open opener, want []any, opts []Option) error {
 			}
 		}
 		if err := c.checkConcurrent(splits, want); err != nil {
-			return fmt.Errorf("with hint %d, %s read concurrently: %w", hint, plural.Of(len(splits), "split"), err)
+			return fmt.Errorf("with hint %d, %s read concurrently: %w", hint, plural.Format(len(splits), "split"), err)
 		}
-		if err := c.checkRandom(splits, want); err != nil {
-			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Of(len(splits), "split"), err)
+		if err := c.checkRandomSplitAndResume(splits, want); err != nil {
+			return fmt.Errorf("with hint %d, in %s: %w", hint, plural.Format(len(splits), "split"), err)
 		}
 		if err := c.checkGrowing(splits); err != nil {
 			return fmt.Errorf("with hint %d: %w", hint, err)
@@ -99,7 +99,7 @@ func check(src untypedSource, open opener, want []any, opts []Option) error {
 type checker struct {
 	options
 	src         untypedSource
-	opener      opener
+	opener      untypedOpenFunc
 	now         model.Timestamp
 	maxElements int // maximum number of elements per reader
 }
@@ -142,7 +142,7 @@ func (c *checker) checkCoverage(splits []source.Split, want []any) error {
 
 // readAll returns all elements of a split.
 func (c *checker) readAll(s source.Split) ([]element, error) {
-	r, err := c.open(s)
+	r, err := c.openReader(s)
 	if err != nil {
 		return nil, err
 	}

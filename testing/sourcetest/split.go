@@ -22,7 +22,7 @@ type resumePoint struct {
 
 // checkSplit checks resuming and dynamic splitting at every position of a split.
 func (c *checker) checkSplit(s source.Split) error {
-	r, err := c.open(s)
+	r, err := c.openReader(s)
 	if err != nil {
 		return err
 	}
@@ -40,8 +40,8 @@ func (c *checker) checkSplit(s source.Split) error {
 		return err
 	}
 	for _, p := range places { // after all positions were taken, to check that later reads do not change them
-		if err := c.resume(p, r.read); err != nil {
-			return fmt.Errorf("resumed after %s: %w", plural.Of(p.read, "element"), err)
+		if err := c.checkResume(p, r.read); err != nil {
+			return fmt.Errorf("resumed after %s: %w", plural.Format(p.read, "element"), err)
 		}
 	}
 	if r.newFillFunc != nil {
@@ -52,7 +52,7 @@ func (c *checker) checkSplit(s source.Split) error {
 	for _, p := range places {
 		for _, f := range fractions {
 			if err := c.checkTrySplit(s, p.read, f, r.read); err != nil {
-				return fmt.Errorf("split at fraction %v after %s: %w", f, plural.Of(p.read, "element"), err)
+				return fmt.Errorf("split at fraction %v after %s: %w", f, plural.Format(p.read, "element"), err)
 			}
 		}
 	}
@@ -61,7 +61,7 @@ func (c *checker) checkSplit(s source.Split) error {
 
 // checkZeroRead checks that a Read with a limit of zero emits no elements.
 func (c *checker) checkZeroRead(s source.Split) error {
-	r, err := c.open(s)
+	r, err := c.openReader(s)
 	if err != nil {
 		return err
 	}
@@ -71,9 +71,9 @@ func (c *checker) checkZeroRead(s source.Split) error {
 	return r.close()
 }
 
-// resume opens a reader at p and compares the reader's elements with those of the whole split.
-func (c *checker) resume(p resumePoint, whole []element) error {
-	r, err := c.open(p.split)
+// checkResume opens a reader at p and compares the reader's elements with those of the whole split.
+func (c *checker) checkResume(p resumePoint, whole []element) error {
+	r, err := c.openReader(p.split)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (c *checker) resume(p resumePoint, whole []element) error {
 
 // checkTrySplit splits s after n elements and checks the primary and the residual against the whole split.
 func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole []element) error {
-	r, err := c.open(s)
+	r, err := c.openReader(s)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole [
 		if err := checkSameOrder(r.read[n:], again); err != nil {
 			return fmt.Errorf("the primary, resumed: %w", err)
 		}
-		rest, err := c.open(residual)
+		rest, err := c.openReader(residual)
 		if err != nil {
 			return fmt.Errorf("the residual: %w", err)
 		}
@@ -134,8 +134,8 @@ func (c *checker) checkTrySplit(s source.Split, n int, fraction float64, whole [
 	return r.close()
 }
 
-// checkRandom reads all splits, and closes, resumes and splits the readers at random positions.
-func (c *checker) checkRandom(splits []source.Split, want []any) error {
+// checkRandomSplitAndResume reads all splits, and closes, resumes and splits the readers at random positions.
+func (c *checker) checkRandomSplitAndResume(splits []source.Split, want []any) error {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, uint64(len(splits))))
 		got, err := c.readRandomly(splits, rng)
@@ -162,7 +162,7 @@ func (c *checker) readRandomly(splits []source.Split, rng *rand.Rand) (got []any
 		i := rng.IntN(len(waiting))
 		s := waiting[i]
 		waiting = slices.Delete(waiting, i, i+1)
-		r, err := c.open(s)
+		r, err := c.openReader(s)
 		if err != nil {
 			return got, err
 		}

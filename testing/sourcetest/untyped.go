@@ -31,10 +31,10 @@ type openedReader struct {
 	newFillFunc func(room int) readFunc // nil unless the reader is a [source.Filler]
 }
 
-// An opener is a source's Open method with untyped elements.
-type opener func(source.Split) (openedReader, error)
+// A untypedOpenFunc is a source's Open method with untyped elements.
+type untypedOpenFunc func(source.Split) (openedReader, error)
 
-func openerOf[T any](src source.Source[T]) opener {
+func untypedOpenFuncOf[T any](src source.Source[T]) untypedOpenFunc {
 	return func(s source.Split) (openedReader, error) {
 		r, err := src.Open(ctx, s)
 		if err != nil {

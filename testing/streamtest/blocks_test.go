@@ -16,6 +16,6 @@ func init() {
 
 // The excepted ones are about the direct runner.
 func TestAllFiguresOnTheBlockEngine(t *testing.T) {
-	thorough.Only(t, "runs all tests again")
+	thorough.SkipUnlessEnabled(t, "runs all tests again")
 	blockengine.Again(t, "nothing")
 }

@@ -22,7 +22,7 @@ type Captured[T any] struct{ recording *recording }
 func Capture[T any](c model.PCollection[T], opts ...gocmp.Option) *Captured[T] {
 	all := newRecording(c, reflect.TypeFor[T](), opts)
 	all.addToPipeline(&captureSpec{all, func(op *engine.Op, _ [][]any) any {
-		return engine.Explode(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) { all.record(m, *v) }))
+		return engine.ExplodeWindows(op, op.Node.Inputs[0].Windowing, engine.Emit[T](func(m *model.Meta, v *T) { all.record(m, *v) }))
 	}})
 	return &Captured[T]{all}
 }
@@ -61,7 +61,7 @@ type captureSpec struct {
 	engine.FuseFunc
 }
 
-func (s *captureSpec) begin(o *jobResult) { s.recording.begin(o) }
+func (s *captureSpec) beginStep(o *jobResult) { s.recording.beginStep(o) }
 
 // Elements returns all emitted elements, sorted by script step and window, for checks that the assertions cannot
 // express. Elements with the same step and window are in arrival order, which varies because tasks emit

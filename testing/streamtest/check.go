@@ -16,7 +16,7 @@ func (k *recording) wantPanes(t testing.TB, want []expectedPane) {
 	}
 }
 
-func (k *recording) want(t testing.TB, want any) {
+func (k *recording) wantValues(t testing.TB, want any) {
 	t.Helper()
 	if k.requireRun(t) {
 		k.checkValues(t, "", k.fired, want)
@@ -39,7 +39,7 @@ func (k *recording) wantTiming(t testing.TB, timing model.Timing, w model.Window
 	}
 }
 
-func (k *recording) wantSame(t testing.TB, other *recording) {
+func (k *recording) wantSameValues(t testing.TB, other *recording) {
 	t.Helper()
 	if !k.requireRun(t) || !other.requireRun(t) {
 		return
@@ -56,7 +56,7 @@ func (k *recording) checkPanes(t testing.TB, where string, fired []Fired[any], w
 	t.Helper()
 	byIndex := slices.ContainsFunc(want, func(p expectedPane) bool { return p.index != nil })
 	got := groupIntoPanes(fired, byIndex)
-	want = resolveSteps(t, k.run.play, want)
+	want = resolveStepNames(t, k.run.play, want)
 	if !slices.EqualFunc(want, got, k.matchesPane) {
 		t.Error(k.explainPanes(where, want, got))
 	}

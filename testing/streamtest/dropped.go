@@ -70,28 +70,28 @@ func (k *CapturedDrops[T]) WantDropped(t testing.TB, want ...Drop[T]) {
 		l := e.Value.(model.LateElement[T])
 		got = append(got, Drop[any]{l.Window, l.Reason, []any{l.Value}})
 	}
-	k.recording.wantDrops(t, reflect.TypeFor[Drop[T]](), wanted, got)
+	k.recording.wantDroppedElements(t, reflect.TypeFor[Drop[T]](), wanted, got)
 }
 
-// wantDrops asserts that got equals want. The argument named of is the caller's Drop type.
-func (k *recording) wantDrops(t testing.TB, of reflect.Type, want, got []Drop[any]) {
+// wantDroppedElements asserts that got equals want. The argument named of is the caller's Drop type.
+func (k *recording) wantDroppedElements(t testing.TB, of reflect.Type, want, got []Drop[any]) {
 	t.Helper()
 	if !k.requireRun(t) {
 		return
 	}
 	want, got = mergeDrops(want), mergeDrops(got)
-	values := valueComparer{valuesOf(of), k.compare, k.defaultsOnly}
+	values := valueComparer{dropValueType(of), k.compare, k.defaultsOnly}
 	same := slices.EqualFunc(want, got, func(a, b Drop[any]) bool {
 		missing, extra, _ := values.matchValues(a.Values, b.Values)
 		return compareDrops(a, b) == 0 && len(missing)+len(extra) == 0
 	})
 	if !same {
-		t.Error(k.explainDrops(of, want, got))
+		t.Error(k.explainDroppedElements(of, want, got))
 	}
 }
 
-// valuesOf returns the type of the values of a [Drop] of type t.
-func valuesOf(t reflect.Type) reflect.Type {
+// dropValueType returns the type of the values of a [Drop] of type t.
+func dropValueType(t reflect.Type) reflect.Type {
 	values, _ := t.FieldByName("Values")
 	return values.Type.Elem()
 }
@@ -115,8 +115,8 @@ func compareDrops(a, b Drop[any]) int {
 	return cmp.Or(a.Window.Compare(b.Window), cmp.Compare(a.Reason, b.Reason))
 }
 
-// explainDrops returns the failure message for unexpected drops.
-func (k *recording) explainDrops(of reflect.Type, want, got []Drop[any]) string {
+// explainDroppedElements returns the failure message for unexpected drops.
+func (k *recording) explainDroppedElements(of reflect.Type, want, got []Drop[any]) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s did not drop the expected elements\n\n", k.name())
 	k.writeTimeline(&b)
@@ -124,8 +124,8 @@ func (k *recording) explainDrops(of reflect.Type, want, got []Drop[any]) string 
 	for i, d := range got {
 		pairs[i] = slices.IndexFunc(want, func(w Drop[any]) bool { return compareDrops(w, d) == 0 })
 	}
-	if !writeTable(&b, "wanted", "dropped", alignBlocks(dropBlocks(want), dropBlocks(got), pairs)) {
-		k.writeDiff(&b, "wanted", "dropped", of, typedDrops(of, want), typedDrops(of, got))
+	if !writeDiffTable(&b, "wanted", "dropped", alignBlocks(dropDiffBlocks(want), dropDiffBlocks(got), pairs)) {
+		k.writeCmpDiff(&b, "wanted", "dropped", of, typedDrops(of, want), typedDrops(of, got))
 	}
 	return b.String()
 }
@@ -136,13 +136,13 @@ func typedDrops(t reflect.Type, drops []Drop[any]) (out []any) {
 		v := reflect.New(t).Elem()
 		v.FieldByName("Window").Set(reflect.ValueOf(d.Window))
 		v.FieldByName("Reason").Set(reflect.ValueOf(d.Reason))
-		v.FieldByName("Values").Set(reflect.ValueOf(toTypedSlice(valuesOf(t), d.Values)))
+		v.FieldByName("Values").Set(reflect.ValueOf(toTypedSlice(dropValueType(t), d.Values)))
 		out = append(out, v.Interface())
 	}
 	return out
 }
 
-func dropBlocks(drops []Drop[any]) (blocks []diffBlock) {
+func dropDiffBlocks(drops []Drop[any]) (blocks []diffBlock) {
 	for _, d := range drops {
 		var values []string
 		for _, v := range d.Values {
@@ -159,10 +159,10 @@ func dropBlocks(drops []Drop[any]) (blocks []diffBlock) {
 // window.
 func (k *Captured[T]) WantDropped(t testing.TB, n int64) {
 	t.Helper()
-	k.recording.wantDropped(t, n)
+	k.recording.wantDropCount(t, n)
 }
 
-func (k *recording) wantDropped(t testing.TB, n int64) {
+func (k *recording) wantDropCount(t testing.TB, n int64) {
 	t.Helper()
 	if !k.requireRun(t) {
 		return
@@ -172,17 +172,17 @@ func (k *recording) wantDropped(t testing.TB, n int64) {
 		got += d.elements
 	}
 	if got != n {
-		t.Error(k.explainDropped(n, got))
+		t.Error(k.explainDropCount(n, got))
 	}
 }
 
-// explainDropped returns the failure message for an unexpected drop count.
-func (k *recording) explainDropped(want, got int64) string {
+// explainDropCount returns the failure message for an unexpected drop count.
+func (k *recording) explainDropCount(want, got int64) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "the transforms upstream of %s dropped %d as too late or without a window, want %d\n", k.name(), got, want)
 	b.WriteString("\n")
 	k.writeTimeline(&b)
-	k.writeDrops(&b)
+	k.writeDropCounts(&b)
 	return b.String()
 }
 
@@ -220,8 +220,8 @@ func (k *recording) upstreamDrops() (drops []transformDrops) {
 	return drops
 }
 
-// writeDrops prints the drop counts, which may explain missing values.
-func (k *recording) writeDrops(b *strings.Builder) {
+// writeDropCounts prints the drop counts, which may explain missing values.
+func (k *recording) writeDropCounts(b *strings.Builder) {
 	title := ""
 	for _, d := range k.upstreamDrops() {
 		why := "dropped as too late"

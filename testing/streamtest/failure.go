@@ -17,12 +17,12 @@ func (k *recording) explainPanes(where string, want []expectedPane, got []emitte
 	fmt.Fprintf(&b, "%s did not emit the expected panes%s\n", k.name(), where)
 	b.WriteString("\n")
 	k.writeTimeline(&b)
-	if same := k.matchingPrefix(want, got); max(len(want), len(got)) > maxDiffRows && same > 1 {
+	if same := k.countMatchingPanes(want, got); max(len(want), len(got)) > maxDiffRows && same > 1 {
 		fmt.Fprintf(&b, "\nthe first %d panes match\n", same)
 		want, got = want[same-1:], got[same-1:]
 	}
 	want, got = want[:min(maxDiffRows, len(want))], got[:min(maxDiffRows, len(got))]
-	if !writeTable(&b, "wanted", "emitted", k.sideBySideDiff(want, got)) {
+	if !writeDiffTable(&b, "wanted", "emitted", k.sideBySideDiff(want, got)) {
 		var wanted, emitted []any // a slice of values for each pane
 		for _, p := range want {
 			wanted = append(wanted, toTypedSlice(k.valueType, p.values))
@@ -30,14 +30,14 @@ func (k *recording) explainPanes(where string, want []expectedPane, got []emitte
 		for _, f := range got {
 			emitted = append(emitted, toTypedSlice(k.valueType, f.values()))
 		}
-		k.writeDiff(&b, "wanted", "emitted", reflect.SliceOf(k.valueType), wanted, emitted)
+		k.writeCmpDiff(&b, "wanted", "emitted", reflect.SliceOf(k.valueType), wanted, emitted)
 	}
-	k.writeDrops(&b)
+	k.writeDropCounts(&b)
 	return b.String()
 }
 
-// matchingPrefix returns the number of panes before the first mismatch.
-func (k *recording) matchingPrefix(want []expectedPane, got []emittedPane) (n int) {
+// countMatchingPanes returns the number of panes before the first mismatch.
+func (k *recording) countMatchingPanes(want []expectedPane, got []emittedPane) (n int) {
 	for n < min(len(want), len(got)) && k.matchesPane(want[n], got[n]) {
 		n++
 	}
@@ -90,8 +90,8 @@ func (k *recording) explainValues(where string, missing, extra, both []any) stri
 	}
 	b.WriteString("\n")
 	k.writeTimeline(&b)
-	k.writeValues(&b, "wanted", "emitted", missing, extra, both)
-	k.writeDrops(&b)
+	k.writeValueDiff(&b, "wanted", "emitted", missing, extra, both)
+	k.writeDropCounts(&b)
 	return b.String()
 }
 
@@ -104,24 +104,24 @@ func (k *recording) explainCollectionDiff(other *recording, missing, extra, both
 		fmt.Fprintf(&b, "\n%s ", c.name())
 		c.writeTimeline(&b)
 	}
-	k.writeValues(&b, k.name(), other.name(), missing, extra, both)
-	k.writeDrops(&b)
+	k.writeValueDiff(&b, k.name(), other.name(), missing, extra, both)
+	k.writeDropCounts(&b)
 	if other.run != k.run || !slices.Equal(k.upstreamDrops(), other.upstreamDrops()) {
-		other.writeDrops(&b)
+		other.writeDropCounts(&b)
 	}
 	return b.String()
 }
 
-// writeValues prints a diff of missing and extra, with the common values as context.
-func (k *recording) writeValues(b *strings.Builder, left, right string, missing, extra, both []any) {
+// writeValueDiff prints a diff of missing and extra, with the common values as context.
+func (k *recording) writeValueDiff(b *strings.Builder, left, right string, missing, extra, both []any) {
 	rows := alignTexts(k.sortedStrings(slices.Concat(missing, both)), k.sortedStrings(slices.Concat(extra, both)))
-	if !writeTable(b, left, right, rows) {
-		k.writeDiff(b, left, right, k.valueType, missing[:min(maxPaneValues, len(missing))], extra[:min(maxPaneValues, len(extra))])
+	if !writeDiffTable(b, left, right, rows) {
+		k.writeCmpDiff(b, left, right, k.valueType, missing[:min(maxPaneValues, len(missing))], extra[:min(maxPaneValues, len(extra))])
 	}
 }
 
-// writeDiff prints a go-cmp diff for values that differ but are formatted identically.
-func (k *recording) writeDiff(b *strings.Builder, left, right string, of reflect.Type, want, got []any) {
+// writeCmpDiff prints a go-cmp diff for values that differ but are formatted identically.
+func (k *recording) writeCmpDiff(b *strings.Builder, left, right string, of reflect.Type, want, got []any) {
 	fmt.Fprintf(b, "\ndifference (-%s +%s) between values that print identically:\n", left, right)
 	writeLines(b, []string{gocmp.Diff(toTypedSlice(of, want), toTypedSlice(of, got), k.compare)})
 }
@@ -159,11 +159,11 @@ func (k *recording) writeTimeline(b *strings.Builder) {
 	for step, i := 0, 0; step <= len(lines); step++ {
 		fires := i < len(panes) && panes[i][0].Step == step
 		if fires || step > 0 && len(lines) <= maxTimeline {
-			fmt.Fprintf(b, "  %s\n", stepText(step, lines))
+			fmt.Fprintf(b, "  %s\n", describeStep(step, lines))
 		}
 		for ; i < len(panes) && panes[i][0].Step == step; i++ {
 			if i == maxTimeline {
-				fmt.Fprintf(b, "      ... and %s, in this step and later ones\n", plural.Of(len(panes)-i, "more pane"))
+				fmt.Fprintf(b, "      ... and %s, in this step and later ones\n", plural.Format(len(panes)-i, "more pane"))
 				return
 			}
 			title := panes[i].title(expectedPane{}) + k.retractionOrigin(panes[i])
@@ -196,8 +196,8 @@ func (k *recording) retractionOrigin(f emittedPane) string {
 	return " of steps " + strings.Trim(strings.ReplaceAll(fmt.Sprint(steps), " ", ", "), "[]")
 }
 
-// stepText describes a step, given the descriptions of all script steps in lines.
-func stepText(step int, lines []string) string {
+// describeStep describes a step, given the descriptions of all script steps in lines.
+func describeStep(step int, lines []string) string {
 	switch {
 	case len(lines) == 0:
 		return "no script"
@@ -217,8 +217,8 @@ func writePane(b *strings.Builder, prefix, title string, values []string) {
 	}
 }
 
-// writeTable prints the diff. If the rows show no difference, it prints nothing and returns false.
-func writeTable(b *strings.Builder, left, right string, rows []diffRow) bool {
+// writeDiffTable prints the diff. If the rows show no difference, it prints nothing and returns false.
+func writeDiffTable(b *strings.Builder, left, right string, rows []diffRow) bool {
 	heading, lines, differ := formatTable(left, right, rows)
 	if differ {
 		b.WriteString("\n" + heading + "\n")

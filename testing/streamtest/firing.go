@@ -23,7 +23,7 @@ func groupIntoPanes(all []Fired[any], byIndex bool) (panes []emittedPane) {
 			cmp.Compare(a.Step, b.Step),
 			a.Window.Compare(b.Window),
 			cmp.Compare(a.Pane.Timing, b.Pane.Timing),
-			retractionsFirst(a.Pane, b.Pane),
+			compareRetractionsFirst(a.Pane, b.Pane),
 			index,
 		)
 	}
@@ -39,7 +39,7 @@ func groupIntoPanes(all []Fired[any], byIndex bool) (panes []emittedPane) {
 	return panes
 }
 
-func retractionsFirst(a, b model.Pane) int {
+func compareRetractionsFirst(a, b model.Pane) int {
 	switch {
 	case a.Retraction == b.Retraction:
 		return 0
@@ -72,12 +72,12 @@ func (k *recording) matchesPane(p expectedPane, f emittedPane) bool {
 
 // satisfiedBy reports whether the pane info and timestamp of e satisfy p's constraints.
 func (p expectedPane) satisfiedBy(e Fired[any]) bool {
-	return satisfies(p.index, e.Pane.Index) && satisfies(p.nonSpeculative, e.Pane.NonSpeculativeIndex) &&
-		satisfies(p.first, e.Pane.First) && satisfies(p.last, e.Pane.Last) && satisfies(p.timestamp, e.Timestamp)
+	return matchesIfSet(p.index, e.Pane.Index) && matchesIfSet(p.nonSpeculative, e.Pane.NonSpeculativeIndex) &&
+		matchesIfSet(p.first, e.Pane.First) && matchesIfSet(p.last, e.Pane.Last) && matchesIfSet(p.timestamp, e.Timestamp)
 }
 
-// satisfies reports whether got equals *want. A nil want matches any value.
-func satisfies[V comparable](want *V, got V) bool { return want == nil || *want == got }
+// matchesIfSet reports whether got equals *want. A nil want matches any value.
+func matchesIfSet[V comparable](want *V, got V) bool { return want == nil || *want == got }
 
 // indentLines adds prefix to every line of each text.
 func indentLines(prefix string, texts []string) (lines []string) {

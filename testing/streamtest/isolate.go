@@ -20,7 +20,7 @@ import (
 // Times, windows and values are text, so a test can run a transform whose types it cannot name.
 type Isolated struct {
 	t      testing.TB
-	run    *engine.Isolated
+	run    *engine.IsolatedTransform
 	output isolatedOutput
 	key    reflect.Value
 	// watermark and now are the current input watermark and processing time.
@@ -65,10 +65,10 @@ func Isolate(t testing.TB, p *model.Pipeline, transform, key string) *Isolated {
 	s := &Isolated{t: t, output: isolatedOutput{Values: inspect.NewValues(node), node: node}, watermark: model.MinTimestamp, now: model.MinTimestamp, step: "Isolate"}
 	var err error
 	s.key, err = s.output.ParseKey(key)
-	s.must(err)
+	s.failOnError(err)
 	s.output.key = engine.SelectKey(node.Inputs[0].Type, s.key)
-	s.run, err = engine.Isolate(t.Context(), node, &s.output)
-	s.must(err)
+	s.run, err = engine.IsolateTransform(t.Context(), node, &s.output)
+	s.failOnError(err)
 	t.Cleanup(func() {
 		t.Helper()
 		s.Want()
@@ -82,7 +82,7 @@ func Isolate(t testing.TB, p *model.Pipeline, transform, key string) *Isolated {
 // Add processes an element.
 func (s *Isolated) Add(e Traced) {
 	s.t.Helper()
-	s.begin("Add(%v)", e)
+	s.beginStep("Add(%v)", e)
 	s.add(e)
 }
 
@@ -90,26 +90,26 @@ func (s *Isolated) Add(e Traced) {
 // atomically. The argument at is the update's event time.
 func (s *Isolated) Update(at string, elements ...Traced) {
 	s.t.Helper()
-	s.begin("Update(%q, %v)", at, elements)
+	s.beginStep("Update(%q, %v)", at, elements)
 	s.run.BeginUpdate(s.parseTime(at))
 	for _, e := range elements {
 		s.add(e)
 	}
-	s.must(s.run.EndUpdate())
+	s.failOnError(s.run.EndUpdate())
 }
 
 // Watermark advances the input watermark. The end of the input is "+inf".
 func (s *Isolated) Watermark(to string) {
 	s.t.Helper()
-	s.begin("Watermark(%q)", to)
-	s.must(s.run.AdvanceWatermark(s.advance(&s.watermark, to)))
+	s.beginStep("Watermark(%q)", to)
+	s.failOnError(s.run.AdvanceWatermark(s.advanceClock(&s.watermark, to)))
 }
 
 // Clock advances processing time.
 func (s *Isolated) Clock(to string) {
 	s.t.Helper()
-	s.begin("Clock(%q)", to)
-	s.must(s.run.AdvanceProcessingTime(s.advance(&s.now, to)))
+	s.beginStep("Clock(%q)", to)
+	s.failOnError(s.run.AdvanceProcessingTime(s.advanceClock(&s.now, to)))
 }
 
 // Want asserts that the last step emitted exactly these panes, in any order. A failure does not stop the test.
@@ -130,8 +130,8 @@ func sortedLines(panes []Traced) string {
 	return cmp.Or(strings.Join(lines, "\n\t"), "none")
 }
 
-// begin starts a step. All panes of the previous step must have been checked with Want.
-func (s *Isolated) begin(format string, args ...any) {
+// beginStep starts a step. All panes of the previous step must have been checked with Want.
+func (s *Isolated) beginStep(format string, args ...any) {
 	s.t.Helper()
 	s.Want()
 	s.step = fmt.Sprintf(format, args...)
@@ -140,20 +140,20 @@ func (s *Isolated) begin(format string, args ...any) {
 func (s *Isolated) add(e Traced) {
 	s.t.Helper()
 	if inputs := len(s.output.node.Inputs); e.Port < 0 || e.Port >= inputs {
-		s.must(fmt.Errorf("invalid Port; the transform's inputs are 0 to %d", inputs-1))
+		s.failOnError(fmt.Errorf("invalid Port; the transform's inputs are 0 to %d", inputs-1))
 	}
 	window, windowErr := trace.ParseWindow(e.Window)
 	pane, paneErr := trace.ParsePane(e.Pane)
 	element, err := s.output.ParseInput(e.Port, s.key, e.Value)
-	s.must(cmp.Or(windowErr, paneErr, err))
-	s.must(s.run.Add(e.Port, model.Meta{Timestamp: s.parseTime(e.At), Window: window, Pane: pane}, element))
+	s.failOnError(cmp.Or(windowErr, paneErr, err))
+	s.failOnError(s.run.Add(e.Port, model.Meta{Timestamp: s.parseTime(e.At), Window: window, Pane: pane}, element))
 }
 
-func (s *Isolated) advance(clock *model.Timestamp, to string) model.Timestamp {
+func (s *Isolated) advanceClock(clock *model.Timestamp, to string) model.Timestamp {
 	s.t.Helper()
 	at := s.parseTime(to)
 	if at < *clock {
-		s.must(fmt.Errorf("time moves backward; it is already at %v", *clock))
+		s.failOnError(fmt.Errorf("time moves backward; it is already at %v", *clock))
 	}
 	*clock = at
 	return at
@@ -163,12 +163,12 @@ func (s *Isolated) parseTime(text string) model.Timestamp {
 	s.t.Helper()
 	at := model.NoTimestamp
 	if text != "" {
-		s.must(at.UnmarshalText([]byte(text)))
+		s.failOnError(at.UnmarshalText([]byte(text)))
 	}
 	return at
 }
 
-func (s *Isolated) must(err error) {
+func (s *Isolated) failOnError(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatalf("%s: %s: %v", s.output.node.Name, s.step, err)
@@ -189,7 +189,7 @@ func (o *isolatedOutput) Record(_ *engine.SelectedKey, from engine.TraceEvent) {
 	if from.Kind != engine.TracePane {
 		return
 	}
-	e := inspect.EventOf(o.node, from)
+	e := inspect.ToTraceEvent(o.node, from)
 	pane := Traced{Port: e.Port, Window: e.Window, Pane: e.Pane, Value: cmp.Or(e.Literal, e.Text)}
 	if e.At != model.NoTimestamp {
 		pane.At = trace.FormatTime(e.At)

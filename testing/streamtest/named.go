@@ -56,8 +56,8 @@ func (p Pane[T]) AtStepNamed(name string) Pane[T] {
 	return p
 }
 
-// resolveSteps returns a copy of want in which step names are resolved to step numbers.
-func resolveSteps(t testing.TB, play *playback, want []expectedPane) []expectedPane {
+// resolveStepNames returns a copy of want in which step names are resolved to step numbers.
+func resolveStepNames(t testing.TB, play *playback, want []expectedPane) []expectedPane {
 	t.Helper()
 	want = slices.Clone(want)
 	for i := range want {

@@ -19,7 +19,7 @@ import (
 // The engine and a simple model play random scripts. The model keeps all elements, and
 // looks at every window at each step.
 func TestPanesWithRandomScripts(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawStrategy(rt)
 		scripts := drawScripts(rt)

@@ -75,8 +75,8 @@ func runPipeline(t testing.TB, p *model.Pipeline, opts []Option) (*jobResult, er
 		t.Fatal("BubbleClock used outside a synctest bubble; wrap the test in synctest.Test")
 	}
 	for _, n := range p.Nodes() {
-		if c, ok := n.Spec.(interface{ begin(*jobResult) }); ok {
-			c.begin(out)
+		if c, ok := n.Spec.(interface{ beginStep(*jobResult) }); ok {
+			c.beginStep(out)
 		}
 	}
 	for _, m := range p.Metrics() {
@@ -159,5 +159,5 @@ func (o *jobResult) describeCurrentStep() string {
 	if o.play == nil {
 		return "while running"
 	}
-	return "at " + stepText(o.play.currentStep(), o.play.describeSteps())
+	return "at " + describeStep(o.play.currentStep(), o.play.describeSteps())
 }

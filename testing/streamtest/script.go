@@ -81,7 +81,7 @@ func Input[T any](s *Script, name string) *Stream[T] {
 	switch {
 	case name == "":
 		s.fail("Input", `Input("") has no name; failure messages need one to identify the input`)
-	case s.hasStepNamed(name):
+	case s.hasInputNamed(name):
 		s.fail(name, "Input(%q) is already declared; input names must be unique", name)
 	case s.ended:
 		s.fail(name, "Input(%q) after End: the script has ended; declare inputs before End", name)
@@ -94,7 +94,7 @@ func Input[T any](s *Script, name string) *Stream[T] {
 	return in
 }
 
-func (s *Script) hasStepNamed(name string) bool {
+func (s *Script) hasInputNamed(name string) bool {
 	for _, t := range s.tracks {
 		if t.name == name {
 			return true

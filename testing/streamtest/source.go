@@ -95,11 +95,11 @@ func rewindTrack(s *Script, t *inputTrack) ([]source.Split, error) {
 func scriptCursorAt(p *playback, t *inputTrack, split source.Split) (*scriptCursor, error) {
 	h := &scriptCursor{play: p, track: t, watermark: model.MinTimestamp}
 	if _, err := fmt.Sscanf(string(split.Position), "%d %d", &h.next, &h.offset); err != nil || !t.isValidPosition(h.next, h.offset) {
-		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Of(len(t.events), "step"))
+		return nil, fmt.Errorf("the position %q is not in this script of %s", split.Position, plural.Format(len(t.events), "step"))
 	}
 	p.seek(t, h.next)
 	for _, e := range t.events[:h.next] {
-		h.advance(e)
+		h.advanceWatermark(e)
 	}
 	return h, nil
 }
@@ -140,14 +140,14 @@ func (h *scriptCursor) read(most int, emit func(e *event, i int)) source.Status 
 			return source.Status{}
 		}
 	}
-	h.advance(*e)
+	h.advanceWatermark(*e)
 	h.next, h.offset = h.next+1, 0
 	h.play.finishEvent(h.track)
 	return source.Status{Done: h.next == len(h.track.events)}
 }
 
-// advance applies e to the watermark.
-func (h *scriptCursor) advance(e event) {
+// advanceWatermark applies e to the watermark.
+func (h *scriptCursor) advanceWatermark(e event) {
 	switch e.kind {
 	case advance:
 		h.watermark = e.at

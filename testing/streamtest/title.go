@@ -37,10 +37,10 @@ func (f emittedPane) title(like expectedPane) string {
 	e := f[0]
 	s := paneHeading(e.Pane.Timing, e.Window, e.Pane.Retraction)
 	if like.index != nil {
-		s += " " + f.joinDistinct(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.Index) })
+		s += " " + f.formatDistinctValues(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.Index) })
 	}
 	if like.nonSpeculative != nil {
-		s += " non-speculative " + f.joinDistinct(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.NonSpeculativeIndex) })
+		s += " non-speculative " + f.formatDistinctValues(func(e Fired[any]) string { return fmt.Sprintf("#%d", e.Pane.NonSpeculativeIndex) })
 	}
 	if like.first != nil {
 		s += describeFlag(f, "first", func(e Fired[any]) bool { return e.Pane.First })
@@ -49,7 +49,7 @@ func (f emittedPane) title(like expectedPane) string {
 		s += describeFlag(f, "last", func(e Fired[any]) bool { return e.Pane.Last })
 	}
 	if like.timestamp != nil {
-		s += " stamped " + f.joinDistinct(func(e Fired[any]) string { return formatTime(e.Timestamp) })
+		s += " stamped " + f.formatDistinctValues(func(e Fired[any]) string { return formatTime(e.Timestamp) })
 	}
 	if like.step != nil {
 		s += fmt.Sprintf(" at step %d", e.Step)
@@ -57,8 +57,8 @@ func (f emittedPane) title(like expectedPane) string {
 	return s
 }
 
-// joinDistinct formats f's elements and joins the first few distinct results.
-func (f emittedPane) joinDistinct(text func(Fired[any]) string) string {
+// formatDistinctValues formats f's elements and joins the first few distinct results.
+func (f emittedPane) formatDistinctValues(text func(Fired[any]) string) string {
 	const most = 3
 	var texts []string
 	for _, e := range f {

@@ -16,7 +16,7 @@ func (k *Captured[T]) WantPanes(t testing.TB, want ...Pane[T]) {
 // excluded.
 func (k *Captured[T]) Want(t testing.TB, want ...T) {
 	t.Helper()
-	k.recording.want(t, want)
+	k.recording.wantValues(t, want)
 }
 
 // WantInWindow asserts that the collection emitted exactly these values for window w, in any order and in any panes.
@@ -50,11 +50,11 @@ func (k *Captured[T]) WantLate(t testing.TB, w model.Window, want ...T) {
 // from different jobs. Retracted values are excluded. Values are compared with the options of k's Capture.
 func (k *Captured[T]) WantSame(t testing.TB, other *Captured[T]) {
 	t.Helper()
-	k.recording.wantSame(t, other.recording)
+	k.recording.wantSameValues(t, other.recording)
 }
 
 // WantEmpty asserts that the collection emitted nothing.
 func (k *Captured[T]) WantEmpty(t testing.TB) {
 	t.Helper()
-	k.recording.want(t, []T(nil))
+	k.recording.wantValues(t, []T(nil))
 }

@@ -53,14 +53,14 @@ func (k *CapturedWatermark) WantWatermarks(t testing.TB, want ...model.Timestamp
 	for i, at := range want {
 		wanted[i+1] = at
 	}
-	k.want(t, wanted)
+	k.wantAtSteps(t, wanted)
 }
 
 // WantWatermark asserts that the collection's watermark equals want after step n of the script, counted from 1.
 func (k *CapturedWatermark) WantWatermark(t testing.TB, n int, want model.Timestamp) {
 	t.Helper()
 	if k.requireSteps(t, n) {
-		k.want(t, map[int]model.Timestamp{n: want})
+		k.wantAtSteps(t, map[int]model.Timestamp{n: want})
 	}
 }
 
@@ -75,7 +75,7 @@ func (k *CapturedWatermark) WantWatermarkAfter(t testing.TB, step string, want m
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.want(t, map[int]model.Timestamp{n: want})
+	k.wantAtSteps(t, map[int]model.Timestamp{n: want})
 }
 
 // requireSteps fails the test if the pipeline has not run, or has fewer than n steps.
@@ -85,26 +85,26 @@ func (k *CapturedWatermark) requireSteps(t testing.TB, n int) bool {
 		t.Fatal("no watermark was captured yet; call streamtest.Run after CaptureWatermark and before the assertions")
 	}
 	if steps := len(k.run.describeSteps()); n < 0 || n > steps {
-		t.Fatalf("the test expects a watermark after step %d, but the script has only %s", n, plural.Of(steps, "step"))
+		t.Fatalf("the test expects a watermark after step %d, but the script has only %s", n, plural.Format(steps, "step"))
 	}
 	return k.run != nil
 }
 
-// want compares the watermark with the expected times, which are keyed by step number.
-func (k *CapturedWatermark) want(t testing.TB, want map[int]model.Timestamp) {
+// wantAtSteps compares the watermark with the expected times, which are keyed by step number.
+func (k *CapturedWatermark) wantAtSteps(t testing.TB, want map[int]model.Timestamp) {
 	t.Helper()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for n, at := range want {
 		if k.watermarkAfterStep(n) != at {
-			t.Error(k.explain(want))
+			t.Error(k.explainMismatch(want))
 			return
 		}
 	}
 }
 
-// explain returns a failure message with the actual and expected watermark after each step.
-func (k *CapturedWatermark) explain(want map[int]model.Timestamp) string {
+// explainMismatch returns a failure message with the actual and expected watermark after each step.
+func (k *CapturedWatermark) explainMismatch(want map[int]model.Timestamp) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "unexpected output watermark of %s\n\nafter each step:\n", k.collection.Collection().Producer.Name)
 	lines, told := k.run.describeSteps(), 0
@@ -149,7 +149,7 @@ type watermarkSpec struct {
 	captured *CapturedWatermark
 }
 
-func (s *watermarkSpec) begin(o *jobResult) {
+func (s *watermarkSpec) beginStep(o *jobResult) {
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()

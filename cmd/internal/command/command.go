@@ -68,16 +68,16 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	}
 	commands := map[string]func([]string, io.Writer, io.Writer) error{
 		"apps":        runApps,
-		"checkpoints": runList,
+		"checkpoints": runListCheckpoints,
 		"copy":        runCopy,
 		"explain":     runExplain,
 		"get":         runGet,
 		"plan":        runPlanDiff,
 		"rehearse":    runRehearse,
-		"report":      byRunner(runReport, runKafkaReport),
+		"report":      dispatchByRunner(runReport, runKafkaReport),
 		"reset":       runReset,
 		"rewind":      runRewind,
-		"savepoint":   byRunner(runSavepoint, runKafkaSavepoint),
+		"savepoint":   dispatchByRunner(runSavepoint, runKafkaSavepoint),
 		"skip-gap":    runSkipGap,
 		"state":       runState,
 		"stop":        runStop,
@@ -96,7 +96,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	err := command(args[1:], stdout, stderr)
 	var wrong usageError
 	var exit *exec.ExitError
-	var code exitCode
+	var code exitCodeError
 	switch {
 	case err == nil || errors.Is(err, flag.ErrHelp):
 		return exitOK
@@ -211,13 +211,13 @@ func requestCheckpoint(dir string, q control.Request, stdout io.Writer) (path st
 	return path, err
 }
 
-func runList(args []string, stdout, stderr io.Writer) error {
+func runListCheckpoints(args []string, stdout, stderr io.Writer) error {
 	dir, err := parseFlags("checkpoints", args, stderr, func(*flag.FlagSet) {})
 	if err != nil {
 		return err
 	}
 	if objectstore.IsURL(dir) {
-		return listRemote(dir, stdout)
+		return listRemoteCheckpoints(dir, stdout)
 	}
 	found, err := checkpoint.List(vfs.Default, dir)
 	if err != nil {

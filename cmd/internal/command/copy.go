@@ -55,7 +55,7 @@ func downloadCheckpoint(from, to string) (err error) {
 	defer func() { err = errors.Join(err, bucket.Close()) }()
 	passed := map[string]error{}
 	for {
-		found, err := remote.Find(ctx, bucket, url, which, backend.DefaultKeyGroups, passed, slog.Default())
+		found, err := remote.FindCheckpoint(ctx, bucket, url, which, backend.DefaultKeyGroups, passed, slog.Default())
 		if err != nil {
 			return err
 		}
@@ -84,8 +84,8 @@ func uploadCheckpoint(from *checkpoint.CopySource, to string) (err error) {
 	})
 }
 
-// listRemote lists the checkpoints in an object store.
-func listRemote(url string, stdout io.Writer) (err error) {
+// listRemoteCheckpoints lists the checkpoints in an object store.
+func listRemoteCheckpoints(url string, stdout io.Writer) (err error) {
 	ctx := context.Background()
 	bucket, err := objectstore.Open(ctx, url)
 	if err != nil {

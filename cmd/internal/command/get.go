@@ -69,7 +69,7 @@ func listTables(dir string, stdout io.Writer) error {
 	}
 	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
 	for _, t := range r.Tables {
-		fmt.Fprintf(w, "%s\t%s -> %s\t%s\twatermark %v\n", t.Name, t.Key, t.Value, plural.Of(t.Rows, "row"), t.Watermark)
+		fmt.Fprintf(w, "%s\t%s -> %s\t%s\twatermark %v\n", t.Name, t.Key, t.Value, plural.Format(t.Rows, "row"), t.Watermark)
 	}
 	return w.Flush()
 }

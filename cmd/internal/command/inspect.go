@@ -48,7 +48,7 @@ func runTap(args []string, stdout, stderr io.Writer) error {
 	case len(words) > 1 || len(words) == 0 && (key != "" || follow != 0) || len(words) == 1 && words[0] == "":
 		return usageError{errors.New("millrace tap takes one transform; put the flags first")}
 	case len(words) == 0:
-		return listSampled(dir, stdout)
+		return listSampledTransforms(dir, stdout)
 	case key != "":
 		follow = cmp.Or(follow, 5*time.Second)
 	}
@@ -80,13 +80,13 @@ func runTap(args []string, stdout, stderr io.Writer) error {
 	return nil
 }
 
-func listSampled(dir string, stdout io.Writer) error {
+func listSampledTransforms(dir string, stdout io.Writer) error {
 	a, err := inspectJob(dir, trace.Request{})
 	if err == nil && a.Sampled == nil {
 		return trace.ErrSamplingOff
 	}
 	for _, name := range a.Sampled {
-		fmt.Fprintln(stdout, oneline.Of(name))
+		fmt.Fprintln(stdout, oneline.Escape(name))
 	}
 	return err
 }
@@ -145,7 +145,7 @@ func runExplain(args []string, stdout, stderr io.Writer) error {
 	for _, note := range x.Caveats() {
 		fmt.Fprintln(stderr, note)
 	}
-	return createFile(test, source)
+	return createNewFile(test, source)
 }
 
 // readTrace returns the trace of the job that runs on dir, or else the one in file. If key is not "", the trace is of that key.
@@ -171,8 +171,8 @@ func readTrace(dir, file, key string) (*trace.Trace, error) {
 	return &t, nil
 }
 
-// createFile refuses to overwrite a file, which may be a test that has been edited.
-func createFile(name string, content []byte) error {
+// createNewFile refuses to overwrite a file, which may be a test that has been edited.
+func createNewFile(name string, content []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return err

@@ -32,8 +32,8 @@ var stdin io.Reader = os.Stdin
 
 type commandFunc = func(args []string, stdout, stderr io.Writer) error
 
-// byRunner returns a command that runs onKafka if the arguments include -brokers or -app, and direct otherwise.
-func byRunner(direct, onKafka commandFunc) commandFunc {
+// dispatchByRunner returns a command that runs onKafka if the arguments include -brokers or -app, and direct otherwise.
+func dispatchByRunner(direct, onKafka commandFunc) commandFunc {
 	return func(args []string, stdout, stderr io.Writer) error {
 		if slices.ContainsFunc(args, func(arg string) bool {
 			name, _, _ := strings.Cut(arg, "=")
@@ -60,18 +60,18 @@ func newKafkaFlags(command string, stderr io.Writer) *kafkaFlags {
 	return f
 }
 
-func (f *kafkaFlags) withApp() *kafkaFlags {
+func (f *kafkaFlags) withAppFlag() *kafkaFlags {
 	f.StringVar(&f.app, "app", "", "the application's `name`")
 	return f
 }
 
-func (f *kafkaFlags) withStorage() *kafkaFlags {
+func (f *kafkaFlags) withStorageFlag() *kafkaFlags {
 	f.StringVar(&f.storage, "checkpoint-storage", "", "the `URL` of the workers' object store, if they have one")
 	return f
 }
 
-// run parses args, and calls do with a context that an interrupt cancels.
-func (f *kafkaFlags) run(args []string, do func(context.Context, kafka.Runner) error) error {
+// parseAndRun parses args, and calls do with a context that an interrupt cancels.
+func (f *kafkaFlags) parseAndRun(args []string, do func(context.Context, kafka.Runner) error) error {
 	if err := f.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return err
 	} else if err != nil {
@@ -91,10 +91,10 @@ func (f *kafkaFlags) run(args []string, do func(context.Context, kafka.Runner) e
 	return do(ctx, r)
 }
 
-// runOperation prints the effects of a destructive operation, and applies it once it is confirmed.
-func (f *kafkaFlags) runOperation(args []string, stdout io.Writer, plan func(kafka.Runner, context.Context) (*kafka.Operation, error)) error {
+// runDestructiveOperation prints the effects of a destructive operation, and applies it once it is confirmed.
+func (f *kafkaFlags) runDestructiveOperation(args []string, stdout io.Writer, plan func(kafka.Runner, context.Context) (*kafka.Operation, error)) error {
 	yes := f.Bool("yes", false, "do not ask for confirmation")
-	return f.run(args, func(ctx context.Context, r kafka.Runner) error {
+	return f.parseAndRun(args, func(ctx context.Context, r kafka.Runner) error {
 		o, err := plan(r, ctx)
 		if err != nil {
 			return err
@@ -105,9 +105,9 @@ func (f *kafkaFlags) runOperation(args []string, stdout io.Writer, plan func(kaf
 		}
 		fmt.Fprintf(stdout, "On %s, this will:\n", strings.Join(r.Brokers, ","))
 		for _, effect := range o.Effects {
-			fmt.Fprintln(stdout, "  -", oneline.Of(effect))
+			fmt.Fprintln(stdout, "  -", oneline.Escape(effect))
 		}
-		if !*yes && !confirm(ctx, r.App, f.Output()) {
+		if !*yes && !confirmByAppName(ctx, r.App, f.Output()) {
 			return errors.New("not confirmed, so nothing has changed; type the application's name, or pass -yes")
 		}
 		if err := o.Apply(ctx); err != nil {
@@ -118,8 +118,8 @@ func (f *kafkaFlags) runOperation(args []string, stdout io.Writer, plan func(kaf
 	})
 }
 
-// confirm asks for the application's name, which guards against confirming out of habit.
-func confirm(ctx context.Context, app string, prompt io.Writer) bool {
+// confirmByAppName asks for the application's name, which guards against confirming out of habit.
+func confirmByAppName(ctx context.Context, app string, prompt io.Writer) bool {
 	fmt.Fprintf(prompt, "This cannot be undone. Type %s to continue: ", app)
 	typed, from := make(chan string, 1), bufio.NewReader(stdin)
 	go func() {
@@ -139,7 +139,7 @@ func confirm(ctx context.Context, app string, prompt io.Writer) bool {
 }
 
 func runApps(args []string, stdout, stderr io.Writer) error {
-	return newKafkaFlags("apps", stderr).run(args, func(ctx context.Context, r kafka.Runner) error {
+	return newKafkaFlags("apps", stderr).parseAndRun(args, func(ctx context.Context, r kafka.Runner) error {
 		list, err := r.Applications(ctx)
 		if err != nil {
 			return err
@@ -150,7 +150,7 @@ func runApps(args []string, stdout, stderr io.Writer) error {
 			state := "stopped"
 			switch {
 			case a.Err != nil:
-				state = "error: " + oneline.Of(a.Err.Error())
+				state = "error: " + oneline.Escape(a.Err.Error())
 			case a.Workers > 0:
 				state = "running"
 			case a.Drained:
@@ -163,15 +163,15 @@ func runApps(args []string, stdout, stderr io.Writer) error {
 }
 
 func runReset(args []string, stdout, stderr io.Writer) error {
-	return newKafkaFlags("reset", stderr).withApp().runOperation(args, stdout, kafka.Runner.PlanReset)
+	return newKafkaFlags("reset", stderr).withAppFlag().runDestructiveOperation(args, stdout, kafka.Runner.PlanReset)
 }
 
 // runKafkaSavepoint runs the program with -save-to, because only the program can decode its state.
 func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
-	f := newKafkaFlags("savepoint", stderr).withApp()
+	f := newKafkaFlags("savepoint", stderr).withAppFlag()
 	to := f.String("to", "", "the new state `directory` to write")
 	f.takesArgs = true
-	return f.run(args, func(ctx context.Context, r kafka.Runner) error {
+	return f.parseAndRun(args, func(ctx context.Context, r kafka.Runner) error {
 		if *to == "" || f.NArg() == 0 {
 			return usageError{errors.New("millrace savepoint needs -to, followed by the executable that the workers run and its flags")}
 		}
@@ -194,7 +194,7 @@ func runKafkaSavepoint(args []string, stdout, stderr io.Writer) error {
 }
 
 func runKafkaReport(args []string, stdout, stderr io.Writer) error {
-	return newKafkaFlags("report", stderr).withApp().run(args, func(ctx context.Context, r kafka.Runner) error {
+	return newKafkaFlags("report", stderr).withAppFlag().parseAndRun(args, func(ctx context.Context, r kafka.Runner) error {
 		report, err := r.ReportApplication(ctx)
 		if err != nil {
 			return err
@@ -208,14 +208,14 @@ func runKafkaReport(args []string, stdout, stderr io.Writer) error {
 }
 
 func runRewind(args []string, stdout, stderr io.Writer) error {
-	f := newKafkaFlags("rewind", stderr).withApp().withStorage()
+	f := newKafkaFlags("rewind", stderr).withAppFlag().withStorageFlag()
 	to := f.String("to", "", "the record `time` from which to read again, such as 2026-03-01T00:00:00Z")
 	var sources []string
 	f.Func("source", "move only the Kafka source with this `name`, and start the others as in a new application; may be repeated", func(name string) error {
 		sources = append(sources, name)
 		return nil
 	})
-	return f.runOperation(args, stdout, func(r kafka.Runner, ctx context.Context) (*kafka.Operation, error) {
+	return f.runDestructiveOperation(args, stdout, func(r kafka.Runner, ctx context.Context) (*kafka.Operation, error) {
 		t, err := time.Parse(time.RFC3339Nano, *to)
 		if err != nil {
 			return nil, usageError{errors.New("millrace rewind needs -to with a time and its zone, such as 2026-03-01T00:00:00Z")}
@@ -225,5 +225,5 @@ func runRewind(args []string, stdout, stderr io.Writer) error {
 }
 
 func runSkipGap(args []string, stdout, stderr io.Writer) error {
-	return newKafkaFlags("skip-gap", stderr).withApp().withStorage().runOperation(args, stdout, kafka.Runner.PlanSkipGap)
+	return newKafkaFlags("skip-gap", stderr).withAppFlag().withStorageFlag().runDestructiveOperation(args, stdout, kafka.Runner.PlanSkipGap)
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/millrace/millrace/cmd/internal/rehearse"
 )
 
-// An exitCode is an error that only sets the exit code, for a command that has already printed its result.
-type exitCode int
+// An exitCodeError is an error that only sets the exit code, for a command that has already printed its result.
+type exitCodeError int
 
-func (c exitCode) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
+func (c exitCodeError) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
 // The exit codes of a rehearsal, in addition to those of all commands.
 const (
-	exitDifferent    exitCode = 3
-	exitInconclusive exitCode = 4
+	exitDifferent    exitCodeError = 3
+	exitInconclusive exitCodeError = 4
 )
 
 func runRehearse(args []string, stdout, stderr io.Writer) error {

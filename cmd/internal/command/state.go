@@ -62,16 +62,16 @@ func runState(args []string, stdout, stderr io.Writer) (err error) {
 	}
 	switch {
 	case len(words) == 2:
-		return printKey(c, states, words[1], keyJSON, stdout)
+		return printKeyState(c, states, words[1], keyJSON, stdout)
 	case export:
 		return exportStates(states, stdout)
 	case largest > 0:
-		return printLargest(states, largest, stdout)
+		return printLargestKeys(states, largest, stdout)
 	}
-	return printSummary(c, states, stdout)
+	return printStateSummary(c, states, stdout)
 }
 
-func printSummary(c *inspect.Checkpoint, states []*inspect.State, stdout io.Writer) error {
+func printStateSummary(c *inspect.Checkpoint, states []*inspect.State, stdout io.Writer) error {
 	var bytes int64
 	for _, f := range c.Manifest.Files {
 		bytes += f.Size
@@ -98,13 +98,13 @@ func printSummary(c *inspect.Checkpoint, states []*inspect.State, stdout io.Writ
 		if stage, ok := c.Stage(s.Transform.Name); ok {
 			watermark = stage.Watermark.String()
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", oneline.Of(s.Transform.Name), oneline.Of(s.Transform.Kind), oneline.Of(s.Name), keys, windows, sum.Bytes, watermark)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", oneline.Escape(s.Transform.Name), oneline.Escape(s.Transform.Kind), oneline.Escape(s.Name), keys, windows, sum.Bytes, watermark)
 	}
 	return w.Flush()
 }
 
-func printLargest(states []*inspect.State, n int, stdout io.Writer) error {
-	keys, err := inspect.Largest(states, n)
+func printLargestKeys(states []*inspect.State, n int, stdout io.Writer) error {
+	keys, err := inspect.LargestKeys(states, n)
 	if err != nil {
 		return err
 	}
@@ -119,12 +119,12 @@ func printLargest(states []*inspect.State, n int, stdout io.Writer) error {
 		if k.State.Layout == backend.ByWindow {
 			window = k.Window.String()
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", k.Bytes, oneline.Of(k.State.Transform.Name), oneline.Of(k.State.Name), window, key)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", k.Bytes, oneline.Escape(k.State.Transform.Name), oneline.Escape(k.State.Name), window, key)
 	}
 	return w.Flush()
 }
 
-func printKey(c *inspect.Checkpoint, states []*inspect.State, key string, isJSON bool, stdout io.Writer) (err error) {
+func printKeyState(c *inspect.Checkpoint, states []*inspect.State, key string, isJSON bool, stdout io.Writer) (err error) {
 	transform := states[0].Transform.Name
 	if states = slices.DeleteFunc(states, func(s *inspect.State) bool { return !s.Keyed() }); len(states) == 0 {
 		return fmt.Errorf("the state of %q is not stored by key; print it with -export", transform)

@@ -1,15 +1,15 @@
 package rehearse
 
-// A groupID identifies the records that are compared as one multiset. The window is "" if it is the global one.
-type groupID struct{ sink, key, window string }
+// A keyWindowID identifies the records that are compared as one multiset. The window is "" if it is the global one.
+type keyWindowID struct{ sink, key, window string }
 
-// A kind classifies a group whose old and new values differ.
-type kind int
+// A diffKind classifies a group whose old and new values differ.
+type diffKind int
 
 const (
-	changed          kind = iota
-	timingDependent       // the group has early or late panes
-	nondeterministic      // the old and control runs differ too
+	changed          diffKind = iota
+	timingDependent           // the group has early or late panes
+	nondeterministic          // the old and control runs differ too
 	numKinds
 )
 
@@ -17,7 +17,7 @@ const (
 type sinkDiff struct {
 	groups   int
 	counts   [numKinds]int
-	examples [numKinds][]group
+	examples [numKinds][]keyWindowDiff
 	// unrepeatable is the number of groups without early or late panes in which the old and control runs differ.
 	unrepeatable int
 }
@@ -25,9 +25,9 @@ type sinkDiff struct {
 // maxValues is the number of values that are kept for each side of a group.
 const maxValues = 5
 
-// A group is the comparison of one key and window.
-type group struct {
-	groupID
+// A keyWindowDiff is the comparison of one key and window.
+type keyWindowDiff struct {
+	keyWindowID
 	// values lists the first values whose counts differ between the old and the new run; omitted counts the rest.
 	values  [2][]countedValue
 	omitted [2]int
@@ -41,24 +41,24 @@ type countedValue struct {
 	count int64
 }
 
-// A comparison consumes entries that are sorted by group and value.
-type comparison struct {
+// An outputComparer consumes entries that are sorted by group and value.
+type outputComparer struct {
 	sinks      map[string]*sinkDiff
 	hasControl bool
 	show       int
 
-	group  *group // nil before the first entry of a group
+	group  *keyWindowDiff // nil before the first entry of a group
 	value  string
 	counts [numRuns]int64
 	// written is set if a value of the group was not cancelled by retractions in the old or new run.
 	written bool
 }
 
-func (c *comparison) add(id groupID, value string, e entry) {
+func (c *outputComparer) addEntry(id keyWindowID, value string, e recordMetadata) {
 	switch {
-	case c.group == nil || c.group.groupID != id:
+	case c.group == nil || c.group.keyWindowID != id:
 		c.endGroup()
-		c.group = &group{groupID: id}
+		c.group = &keyWindowDiff{keyWindowID: id}
 	case c.value != value:
 		c.endValue()
 	}
@@ -71,7 +71,7 @@ func (c *comparison) add(id groupID, value string, e entry) {
 	}
 }
 
-func (c *comparison) endValue() {
+func (c *outputComparer) endValue() {
 	g, counts := c.group, c.counts
 	c.counts = [numRuns]int64{}
 	c.written = c.written || counts[oldRun] != 0 || counts[newRun] != 0
@@ -91,7 +91,7 @@ func (c *comparison) endValue() {
 	}
 }
 
-func (c *comparison) endGroup() {
+func (c *outputComparer) endGroup() {
 	g := c.group
 	if g == nil {
 		return

@@ -66,7 +66,7 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	base, err := r.copyBase(work)
+	base, err := r.copyBaseCheckpoint(work)
 	if err != nil {
 		return 0, err
 	}
@@ -78,7 +78,7 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 
 	rep := report{checkpoint: base.Manifest, request: r.Request}
 	for run, program := range []string{r.Old, r.New, r.Old} {
-		if run == controlRun && (len(rep.inputMismatches()) > 0 || rep.count(changed) == 0) {
+		if run == controlRun && (len(rep.inputMismatches()) > 0 || rep.countDiffs(changed) == 0) {
 			break
 		}
 		dir, q := filepath.Join(work, runNames[run]), r.Request
@@ -87,11 +87,11 @@ func (r Rehearsal) Run(ctx context.Context, stdout, stderr io.Writer) (outcome O
 		if rep.results[run], err = r.runProgram(ctx, program, base, dir, q, stderr); err != nil {
 			return 0, fmt.Errorf("the %s run (%s) failed: %v", runNames[run], program, err) // not %w: its exit code is not ours
 		}
-		if err := errors.Join(records.load(ctx, run, protocol.RecordsFile(dir)), os.RemoveAll(dir)); err != nil {
+		if err := errors.Join(records.loadRecordFile(ctx, run, protocol.RecordsFile(dir)), os.RemoveAll(dir)); err != nil {
 			return 0, err
 		}
 		if run != oldRun {
-			if rep.sinks, err = records.compare(ctx, run == controlRun, r.Show); err != nil {
+			if rep.sinks, err = records.compareRuns(ctx, run == controlRun, r.Show); err != nil {
 				return 0, err
 			}
 		}
@@ -118,8 +118,8 @@ func findProgram(name string) (string, error) {
 	return path, nil
 }
 
-// copyBase copies the checkpoint from which all runs start.
-func (r Rehearsal) copyBase(work string) (*checkpoint.CopySource, error) {
+// copyBaseCheckpoint copies the checkpoint from which all runs start.
+func (r Rehearsal) copyBaseCheckpoint(work string) (*checkpoint.CopySource, error) {
 	dir := filepath.Join(work, "checkpoint")
 	err := r.CopyCheckpoint(dir)
 	// A running job may delete the checkpoint during the copy. In that case, a newer checkpoint exists.

@@ -281,7 +281,7 @@ func TestConclusions(t *testing.T) {
 				}
 				rep.results[run] = &protocol.Result{Sinks: []string{""}, Inputs: map[string]protocol.Input{"in": []protocol.Input{same, c.input}[run]}}
 			}
-			rep.sinks, err = store.compare(t.Context(), false, 10)
+			rep.sinks, err = store.compareRuns(t.Context(), false, 10)
 			if must(t, err); rep.outcome() != c.want || !strings.Contains(rep.String(), c.text) {
 				t.Errorf("outcome %d, want %d and %q:\n%s", rep.outcome(), c.want, c.text, rep.String())
 			}

@@ -22,7 +22,7 @@ type report struct {
 	sinks      map[string]*sinkDiff      // lacks the sinks that received nothing
 }
 
-func (r *report) count(k kind) (n int) {
+func (r *report) countDiffs(k diffKind) (n int) {
 	for _, d := range r.sinks {
 		n += d.counts[k]
 	}
@@ -36,10 +36,10 @@ func (r *report) inputMismatches() (list []string) {
 			was := r.results[oldRun].Inputs[name]
 			switch now, ok := r.results[run].Inputs[name]; {
 			case !ok:
-			case now.Elements() != was.Elements():
-				list = append(list, fmt.Sprintf("source %s: the %s run read %d elements instead of %d", oneline.Of(name), runNames[run], now.Elements(), was.Elements()))
+			case now.ElementCount() != was.ElementCount():
+				list = append(list, fmt.Sprintf("source %s: the %s run read %d elements instead of %d", oneline.Escape(name), runNames[run], now.ElementCount(), was.ElementCount()))
 			case now.Type == was.Type && now.Digest != was.Digest:
-				list = append(list, fmt.Sprintf("source %s: the %s run read different values; the input has changed, or is decoded differently", oneline.Of(name), runNames[run]))
+				list = append(list, fmt.Sprintf("source %s: the %s run read different values; the input has changed, or is decoded differently", oneline.Escape(name), runNames[run]))
 			}
 		}
 	}
@@ -52,23 +52,23 @@ func (r *report) outcome() Outcome {
 }
 
 func (r *report) conclusion() (Outcome, string) {
-	uncertain, results := r.count(timingDependent)+r.count(nondeterministic), 0
+	uncertain, results := r.countDiffs(timingDependent)+r.countDiffs(nondeterministic), 0
 	for _, d := range r.sinks {
 		results += d.groups
 	}
 	switch {
 	case len(r.inputMismatches()) > 0:
 		return Inconclusive, "inconclusive: the runs did not read the same input"
-	case r.count(changed) > 0:
-		return Different, fmt.Sprintf("different: %d of %s", r.count(changed), plural.Of(results, "result"))
+	case r.countDiffs(changed) > 0:
+		return Different, fmt.Sprintf("different: %d of %s", r.countDiffs(changed), plural.Format(results, "result"))
 	case !slices.Equal(slices.Sorted(slices.Values(r.results[oldRun].Sinks)), slices.Sorted(slices.Values(r.results[newRun].Sinks))):
 		return Different, "different: the programs have different sinks"
 	case uncertain > 0:
-		return Inconclusive, fmt.Sprintf("inconclusive: timing may explain all differences, in %d of %s", uncertain, plural.Of(results, "result"))
+		return Inconclusive, fmt.Sprintf("inconclusive: timing may explain all differences, in %d of %s", uncertain, plural.Format(results, "result"))
 	case results == 0:
 		return Inconclusive, "inconclusive: neither program produced output; use an older checkpoint or savepoint"
 	}
-	return Equal, "equal: " + plural.Of(results, "result")
+	return Equal, "equal: " + plural.Format(results, "result")
 }
 
 func (r *report) String() string {
@@ -76,10 +76,10 @@ func (r *report) String() string {
 	fmt.Fprintf(&b, "checkpoint %d of %s\n", r.checkpoint.ID, r.checkpoint.Created.UTC().Format(time.RFC3339))
 	r.writeInputs(&b)
 	before, after := r.results[oldRun].Sinks, r.results[newRun].Sinks
-	for _, name := range union(before, after) {
+	for _, name := range sortedUnion(before, after) {
 		d := cmp.Or(r.sinks[name], new(sinkDiff))
-		fmt.Fprintf(&b, "\nsink %s%s: %s, %d different\n", oneline.Of(name), presence(slices.Contains(before, name), slices.Contains(after, name)),
-			plural.Of(d.groups, "result"), d.counts[changed]+d.counts[timingDependent]+d.counts[nondeterministic])
+		fmt.Fprintf(&b, "\nsink %s%s: %s, %d different\n", oneline.Escape(name), onlyInOneProgramNote(slices.Contains(before, name), slices.Contains(after, name)),
+			plural.Format(d.groups, "result"), d.counts[changed]+d.counts[timingDependent]+d.counts[nondeterministic])
 		d.write(&b)
 	}
 	_, text := r.conclusion()
@@ -89,13 +89,13 @@ func (r *report) String() string {
 
 func (r *report) writeInputs(b *strings.Builder) {
 	before, after := r.results[oldRun].Inputs, r.results[newRun].Inputs
-	for _, name := range union(slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after))) {
+	for _, name := range sortedUnion(slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after))) {
 		in, inOld := before[name]
 		now, inNew := after[name]
 		if !inOld {
 			in = now
 		}
-		fmt.Fprintf(b, "source %s%s: %s", oneline.Of(name), presence(inOld, inNew), plural.Of(int(in.Elements()), "element"))
+		fmt.Fprintf(b, "source %s%s: %s", oneline.Escape(name), onlyInOneProgramNote(inOld, inNew), plural.Format(int(in.ElementCount()), "element"))
 		if in.Limited {
 			fmt.Fprintf(b, "; a split has reached -limit %d", r.request.Limit)
 		}
@@ -114,11 +114,11 @@ func (r *report) writeInputs(b *strings.Builder) {
 	}
 }
 
-func union(a, b []string) []string {
+func sortedUnion(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-func presence(inOld, inNew bool) string {
+func onlyInOneProgramNote(inOld, inNew bool) string {
 	switch {
 	case !inNew:
 		return " (only in the old program)"
@@ -132,7 +132,7 @@ var kindLabels = [numKinds]string{timingDependent: " (timing: has early or late 
 
 func (d *sinkDiff) write(b *strings.Builder) {
 	if d.unrepeatable > 0 && d.counts[changed] > 0 {
-		fmt.Fprintf(b, "  two runs of the old program differ in %s, so unlabelled differences may be nondeterministic too\n", plural.Of(d.unrepeatable, "result"))
+		fmt.Fprintf(b, "  two runs of the old program differ in %s, so unlabelled differences may be nondeterministic too\n", plural.Format(d.unrepeatable, "result"))
 	}
 	for k, examples := range d.examples {
 		for _, g := range examples {
@@ -150,7 +150,7 @@ func (d *sinkDiff) write(b *strings.Builder) {
 	}
 }
 
-func (g *group) writeValues(b *strings.Builder, run int) {
+func (g *keyWindowDiff) writeValues(b *strings.Builder, run int) {
 	for _, v := range g.values[run] {
 		fmt.Fprintf(b, "    %s: ", runNames[run])
 		if v.count < 0 {

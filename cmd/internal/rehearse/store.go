@@ -20,7 +20,7 @@ import (
 // A recordStore sorts the records of all runs on disk, so that they are compared in bounded memory.
 //
 // An entry's key is entryPrefix and then its group (sink, key and window), its value and a sequence number, separated by
-// zero bytes. Its value is an [entry]. A key with panePrefix locates the latest replacing record of a run and group.
+// zero bytes. Its value is an [recordMetadata]. A key with panePrefix locates the latest replacing record of a run and group.
 type recordStore struct {
 	db   *pebble.DB
 	next uint64 // sequence number
@@ -28,13 +28,13 @@ type recordStore struct {
 
 const entryPrefix, panePrefix, separator = "e", "p", "\x00"
 
-// An entry is the stored value of a record: the run that wrote it, and its flags.
-type entry byte
+// A recordMetadata is the stored value of a record: the run that wrote it, and its flags.
+type recordMetadata byte
 
 const (
-	runMask     entry = 3
-	retraction  entry = 4
-	speculative entry = 8
+	runMask     recordMetadata = 3
+	retraction  recordMetadata = 4
+	speculative recordMetadata = 8
 )
 
 type quietLogger struct{ pebble.Logger }
@@ -48,8 +48,8 @@ func openRecordStore(dir string) (*recordStore, error) {
 
 func (s *recordStore) close() error { return s.db.Close() }
 
-// load adds the records in a file.
-func (s *recordStore) load(ctx context.Context, run int, path string) error {
+// loadRecordFile adds the records in a file.
+func (s *recordStore) loadRecordFile(ctx context.Context, run int, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (s *recordStore) add(run int, r protocol.Record) error {
 			return err
 		}
 	}
-	e := entry(run)
+	e := recordMetadata(run)
 	if r.Retraction {
 		e |= retraction
 	}
@@ -113,17 +113,17 @@ func (s *recordStore) replacePane(slot []byte, pane int64, key []byte) (latest b
 	return true, s.db.Set(slot, append(binary.BigEndian.AppendUint64(nil, uint64(pane)), key...), pebble.NoSync)
 }
 
-// compare returns the differences by sink name, with up to show examples of each kind.
-func (s *recordStore) compare(ctx context.Context, hasControl bool, show int) (map[string]*sinkDiff, error) {
+// compareRuns returns the differences by sink name, with up to show examples of each kind.
+func (s *recordStore) compareRuns(ctx context.Context, hasControl bool, show int) (map[string]*sinkDiff, error) {
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: []byte(panePrefix)})
 	if err != nil {
 		return nil, err
 	}
-	c := comparison{sinks: map[string]*sinkDiff{}, hasControl: hasControl, show: show}
+	c := outputComparer{sinks: map[string]*sinkDiff{}, hasControl: hasControl, show: show}
 	for it.First(); it.Valid() && ctx.Err() == nil; it.Next() {
 		parts := strings.Split(string(it.Key()[len(entryPrefix):]), separator)
 		sink, _ := strconv.Unquote(parts[0]) // quoted by add
-		c.add(groupID{sink, parts[1], parts[2]}, parts[3], entry(it.Value()[0]))
+		c.addEntry(keyWindowID{sink, parts[1], parts[2]}, parts[3], recordMetadata(it.Value()[0]))
 	}
 	c.endGroup()
 	return c.sinks, errors.Join(ctx.Err(), it.Close())

@@ -46,18 +46,18 @@ func Open(name string) (io.ReadCloser, error) {
 	}
 	br := bufio.NewReader(f)
 	if magic, _ := br.Peek(2); !bytes.Equal(magic, []byte{0x1f, 0x8b}) {
-		return file{br, f}, nil
+		return readCloser{br, f}, nil
 	}
 	zr, err := gzip.NewReader(br)
 	if err != nil {
 		f.Close()
 		return nil, err
 	}
-	return file{zr, f}, nil
+	return readCloser{zr, f}, nil
 }
 
-// file reads from its Reader, and closes its Closer.
-type file struct {
+// readCloser reads from its Reader, and closes its Closer.
+type readCloser struct {
 	io.Reader
 	io.Closer
 }

@@ -53,7 +53,7 @@ func Read(r io.Reader) (rows []Row, cancelled int, err error) {
 			cancelled++
 			continue
 		}
-		row, err := parse(record)
+		row, err := parseRow(record)
 		if err != nil {
 			return nil, 0, fmt.Errorf("flights: line %d: %w", line, err)
 		}
@@ -61,8 +61,8 @@ func Read(r io.Reader) (rows []Row, cancelled int, err error) {
 	}
 }
 
-// parse builds a Row from a CSV record.
-func parse(record []string) (Row, error) {
+// parseRow builds a Row from a CSV record.
+func parseRow(record []string) (Row, error) {
 	at, err := time.Parse(time.RFC3339, record[0])
 	if err != nil {
 		return Row{}, err
@@ -81,9 +81,9 @@ func parse(record []string) (Row, error) {
 	}, nil
 }
 
-// start returns the start of the window that contains t. Windows are aligned with the
+// windowStart returns the start of the window that contains t. Windows are aligned with the
 // Unix epoch.
-func start(t time.Time, window time.Duration) time.Time {
+func windowStart(t time.Time, window time.Duration) time.Time {
 	ns := t.UnixNano()
 	into := ns % int64(window)
 	if into < 0 {
@@ -101,7 +101,7 @@ func Hours(rows []Row, window time.Duration) []report.Hour {
 	}
 	groups := make(map[key][]int) // the delays
 	for _, r := range rows {
-		k := key{start(r.Scheduled, window), r.Origin}
+		k := key{windowStart(r.Scheduled, window), r.Origin}
 		groups[k] = append(groups[k], r.Delay)
 	}
 	hours := make([]report.Hour, 0, len(groups))
@@ -152,7 +152,7 @@ func Arrivals(rows []Row, window, bound, lateness time.Duration) []Arrival {
 			continue // on time
 		}
 		watermark := latest.Add(-bound)
-		end := start(r.Scheduled, window).Add(window)
+		end := windowStart(r.Scheduled, window).Add(window)
 		switch {
 		case watermark.Before(end):
 			arrivals[i] = OnTime

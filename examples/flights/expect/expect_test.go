@@ -180,7 +180,7 @@ func TestStart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := start(in, time.Hour).Format(time.RFC3339); got != c.want {
+		if got := windowStart(in, time.Hour).Format(time.RFC3339); got != c.want {
 			t.Errorf("start of %s: %s, want %s", c.in, got, c.want)
 		}
 	}

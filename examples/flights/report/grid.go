@@ -72,7 +72,7 @@ func newGrid(hours []Hour) (*grid, error) {
 		if i, found := slices.BinarySearch(g.origins, h.Origin); !found {
 			g.origins = slices.Insert(g.origins, i, h.Origin)
 		}
-		day, hour := local(h.Start, loc)
+		day, hour := localDateAndHour(h.Start, loc)
 		if g.first.IsZero() || day.Before(g.first) {
 			g.first = day
 		}
@@ -82,13 +82,13 @@ func newGrid(hours []Hour) (*grid, error) {
 		earliest, latest = min(earliest, hour), max(latest, hour)
 	}
 	g.from, g.rows = earliest, latest-earliest+1
-	g.days = g.index(last) + 1
-	g.fill(hours, loc)
+	g.days = g.dayIndex(last) + 1
+	g.computeSums(hours, loc)
 	return g, nil
 }
 
-// fill computes all sums that the page shows.
-func (g *grid) fill(hours []Hour, loc *time.Location) {
+// computeSums computes all sums that the page shows.
+func (g *grid) computeSums(hours []Hour, loc *time.Location) {
 	n := len(g.origins)
 	g.cells = make([][]cell, n)
 	g.daily = make([][]cell, n)
@@ -101,8 +101,8 @@ func (g *grid) fill(hours []Hour, loc *time.Location) {
 	g.byDay = make([]cell, g.days)
 	for _, h := range hours {
 		o, _ := slices.BinarySearch(g.origins, h.Origin)
-		date, hour := local(h.Start, loc)
-		day := g.index(date)
+		date, hour := localDateAndHour(h.Start, loc)
+		day := g.dayIndex(date)
 		c := cell{flights: h.Flights, sum: h.Mean * float64(h.Flights), worst: h.Worst}
 		for _, to := range []*cell{
 			&g.cells[o][day*24+hour], &g.year[o], &g.daily[o][day], &g.hourly[o][hour],
@@ -113,26 +113,26 @@ func (g *grid) fill(hours []Hour, loc *time.Location) {
 	}
 }
 
-// local returns the local date of t, as midnight UTC, and the local hour of the day.
-func local(t time.Time, loc *time.Location) (day time.Time, hour int) {
+// localDateAndHour returns the local date of t, as midnight UTC, and the local hour of the day.
+func localDateAndHour(t time.Time, loc *time.Location) (day time.Time, hour int) {
 	t = t.In(loc)
 	y, m, d := t.Date()
 	return time.Date(y, m, d, 0, 0, 0, 0, time.UTC), t.Hour()
 }
 
-// index returns the number of a day, counted from the first.
-func (g *grid) index(day time.Time) int { return int(day.Sub(g.first) / (24 * time.Hour)) }
+// dayIndex returns the number of a day, counted from the first.
+func (g *grid) dayIndex(day time.Time) int { return int(day.Sub(g.first) / (24 * time.Hour)) }
 
 // date returns the day with this number.
 func (g *grid) date(day int) time.Time { return g.first.AddDate(0, 0, day) }
 
-// at returns the cell of an airport, a day and a row. The first row is the earliest hour
+// cellAt returns the cell of an airport, a day and a row. The first row is the earliest hour
 // of the day.
-func (g *grid) at(origin, day, row int) cell { return g.cells[origin][day*24+g.from+row] }
+func (g *grid) cellAt(origin, day, row int) cell { return g.cells[origin][day*24+g.from+row] }
 
-// ranked returns the numbers of the days that have at least minFlights flights, ordered
+// daysByMeanDelay returns the numbers of the days that have at least minFlights flights, ordered
 // by mean delay, largest first.
-func ranked(days []cell, minFlights int) []int {
+func daysByMeanDelay(days []cell, minFlights int) []int {
 	var order []int
 	for i, c := range days {
 		if c.flights >= max(minFlights, 1) {
@@ -166,14 +166,14 @@ func (g *grid) months() []month {
 	return list
 }
 
-// A class is a range of mean delays with the same colour.
-type class struct {
+// A delayClass is a range of mean delays with the same colour.
+type delayClass struct {
 	Below float64 // exclusive upper bound, in minutes
 	Label string
 }
 
 // classes are ordered by delay. The last has no upper bound.
-var classes = []class{
+var classes = []delayClass{
 	{0, "early"},
 	{5, "0–5"},
 	{15, "5–15"},
@@ -184,8 +184,8 @@ var classes = []class{
 	{0, "120 and more"},
 }
 
-// classOf returns the index of the class that contains a mean delay.
-func classOf(mean float64) int {
+// delayClassOf returns the index of the class that contains a mean delay.
+func delayClassOf(mean float64) int {
 	last := len(classes) - 1
 	for i, c := range classes[:last] {
 		if mean < c.Below {

@@ -44,7 +44,7 @@ var page = template.Must(template.New("page").Parse(pageHTML))
 
 // Page writes a self-contained HTML report. The output is deterministic and independent of the order of in.Hours.
 func Page(w io.Writer, in Input) error {
-	hours := sorted(in.Hours)
+	hours := sortedHours(in.Hours)
 	g, err := newGrid(hours)
 	if err != nil {
 		return err
@@ -53,46 +53,46 @@ func Page(w io.Writer, in Input) error {
 	if err != nil {
 		return err
 	}
-	best, worst := g.extremes()
-	title, story := g.story(best, worst)
-	v := &view{
+	best, worst := g.bestAndWorstHours()
+	title, story := g.summarizeDelays(best, worst)
+	v := &templateData{
 		CSS:      template.CSS(pageCSS),
 		JS:       template.JS(pageJS),
-		Span:     g.span(),
-		Figures:  g.figures(in),
+		Span:     g.periodName(),
+		Figures:  g.headlineFigures(in),
 		Title:    title,
 		Story:    story,
-		Missing:  count(max(in.Dropped, 0)),
+		Missing:  formatCount(max(in.Dropped, 0)),
 		Classes:  classes,
-		Airports: g.airports(hours),
+		Airports: g.drawAirports(hours),
 		Hours:    worstHours(hours, loc),
 		Days:     g.worstDays(),
 		Origins:  g.origins,
 		Least:    minFlights,
-		Stream:   newStream(in),
-		Data:     g.data(),
+		Stream:   newLatenessSection(in),
+		Data:     g.scriptData(),
 	}
 	v.Partial = in.Dropped > 0 && g.all.flights == in.OnTime+in.Late
 	if g.days > 0 {
-		v.Sprites = template.HTML(g.sprites())
-		v.Hero = template.HTML(g.hero(best, worst))
-		v.Tall = template.HTML(g.tall())
+		v.Sprites = template.HTML(g.drawCellSprites())
+		v.Hero = template.HTML(g.drawHeaderChart(best, worst))
+		v.Tall = template.HTML(g.drawTallChart())
 	}
 	return page.Execute(w, v)
 }
 
-// view is the template's data.
-type view struct {
+// templateData is the template's data.
+type templateData struct {
 	CSS      template.CSS
 	JS       template.JS
 	Span     string
-	Figures  []figure
+	Figures  []headlineFigure
 	Title    string
 	Story    string
 	Partial  bool   // whether the dropped flights are missing from the hours
 	Missing  string // the number of those flights
-	Classes  []class
-	Airports []airport
+	Classes  []delayClass
+	Airports []airportChart
 	Sprites  template.HTML
 	Hero     template.HTML
 	Tall     template.HTML
@@ -100,37 +100,37 @@ type view struct {
 	Days     []dayRow
 	Origins  []string
 	Least    int
-	Stream   *stream
-	Data     data
+	Stream   *latenessSection
+	Data     scriptData
 }
 
-// figure is a headline number.
-type figure struct{ Number, Unit, Label string }
+// headlineFigure is a headline number.
+type headlineFigure struct{ Number, Unit, Label string }
 
-// figures returns the headline numbers.
-func (g *grid) figures(in Input) []figure {
+// headlineFigures returns the headline numbers.
+func (g *grid) headlineFigures(in Input) []headlineFigure {
 	windows := 0
 	for _, t := range Totals(in.Hours) {
 		windows += t.Hours
 	}
-	list := []figure{
-		{count(g.all.flights), "", "flights departed"},
-		{count(in.Cancelled), "", "never left and are left out"},
-		{minutes(g.all.mean(), 1), "min", "mean departure delay"},
+	list := []headlineFigure{
+		{formatCount(g.all.flights), "", "flights departed"},
+		{formatCount(in.Cancelled), "", "never left and are left out"},
+		{formatMinutes(g.all.mean(), 1), "min", "mean departure delay"},
 	}
 	if in.OnTime+in.Late+in.Dropped > 0 {
 		// Count all departed flights, including those dropped as too late.
-		list[0].Number = count(in.OnTime + in.Late + in.Dropped)
+		list[0].Number = formatCount(in.OnTime + in.Late + in.Dropped)
 	}
 	windowLabel := "windows with a flight in them"
 	if in.Window == time.Hour {
 		windowLabel = "one-hour windows with a flight in them"
 	}
-	return append(list, figure{count(windows), "", windowLabel})
+	return append(list, headlineFigure{formatCount(windows), "", windowLabel})
 }
 
-// span returns the name of the period that the grid covers.
-func (g *grid) span() string {
+// periodName returns the name of the period that the grid covers.
+func (g *grid) periodName() string {
 	if g.days == 0 {
 		return ""
 	}
@@ -144,9 +144,9 @@ func (g *grid) span() string {
 	return first.Format("January 2, 2006") + " to " + last.Format("January 2, 2006")
 }
 
-// extremes returns the best and worst hours of the day, among those with at least 0.5% of the flights. The results
+// bestAndWorstHours returns the best and worst hours of the day, among those with at least 0.5% of the flights. The results
 // are equal if there is nothing to compare.
-func (g *grid) extremes() (best, worst int) {
+func (g *grid) bestAndWorstHours() (best, worst int) {
 	best, worst = -1, -1
 	for hour, c := range g.byHour {
 		if c.flights == 0 || c.flights*200 < g.all.flights {
@@ -162,8 +162,8 @@ func (g *grid) extremes() (best, worst int) {
 	return best, worst
 }
 
-// story returns a headline and summary of how delays vary over the day.
-func (g *grid) story(best, worst int) (title, text string) {
+// summarizeDelays returns a headline and summary of how delays vary over the day.
+func (g *grid) summarizeDelays(best, worst int) (title, text string) {
 	title = "Departure delays by hour"
 	if best == worst {
 		return title, ""
@@ -171,13 +171,13 @@ func (g *grid) story(best, worst int) (title, text string) {
 	if best < worst {
 		title = "Delay builds up over the day"
 	}
-	return title, "Flights scheduled in the hour from " + clock(best) + " left " + behind(g.byHour[best].mean()) +
-		" on average, those in the hour from " + clock(worst) + " " + behind(g.byHour[worst].mean()) + "."
+	return title, "Flights scheduled in the hour from " + formatHour(best) + " left " + describeDelay(g.byHour[best].mean()) +
+		" on average, those in the hour from " + formatHour(worst) + " " + describeDelay(g.byHour[worst].mean()) + "."
 }
 
-// behind describes a mean delay in words.
-func behind(mean float64) string {
-	rounded := decimals(math.Abs(mean), 1)
+// describeDelay describes a mean delay in words.
+func describeDelay(mean float64) string {
+	rounded := formatDecimal(math.Abs(mean), 1)
 	switch {
 	case rounded == "0.0":
 		return "on schedule"
@@ -194,40 +194,40 @@ var names = map[string]string{
 	"LGA": "LaGuardia",
 }
 
-// airport holds an airport's chart and heading.
-type airport struct {
+// airportChart holds an airport's chart and heading.
+type airportChart struct {
 	Code, Name             string
 	Flights, Mean, Longest string
 	Picture                template.HTML
 }
 
-// airports draws all airports.
-func (g *grid) airports(hours []Hour) []airport {
-	var list []airport
+// drawAirports draws all airports.
+func (g *grid) drawAirports(hours []Hour) []airportChart {
+	var list []airportChart
 	for i, t := range Totals(hours) {
-		list = append(list, airport{
+		list = append(list, airportChart{
 			Code:    t.Origin,
 			Name:    names[t.Origin],
-			Flights: count(t.Flights),
-			Mean:    minutes(t.Mean, 1),
-			Longest: long(t.Worst),
-			Picture: template.HTML(g.wide(i)),
+			Flights: formatCount(t.Flights),
+			Mean:    formatMinutes(t.Mean, 1),
+			Longest: formatLongDelay(t.Worst),
+			Picture: template.HTML(g.drawWideChart(i)),
 		})
 	}
 	return list
 }
 
-// long formats a long delay in hours and minutes.
-func long(delay int) string {
+// formatLongDelay formats a long delay in hours and minutes.
+func formatLongDelay(delay int) string {
 	if delay < 120 {
-		return minutes(float64(delay), 0) + " min"
+		return formatMinutes(float64(delay), 0) + " min"
 	}
-	return count(delay/60) + " h " + count(delay%60) + " min"
+	return formatCount(delay/60) + " h " + formatCount(delay%60) + " min"
 }
 
-// data is the input of the page's script. For each airport it lists the cells by day and hour, as "flights mean
+// scriptData is the input of the page's script. For each airport it lists the cells by day and hour, as "flights mean
 // worst". The mean is in tenths of a minute. A cell without flights is empty.
-type data struct {
+type scriptData struct {
 	First   string   `json:"first"`
 	Days    int      `json:"days"`
 	From    int      `json:"from"`
@@ -236,9 +236,9 @@ type data struct {
 	Cells   []string `json:"cells"`
 }
 
-// data converts the grid for the page's script.
-func (g *grid) data() data {
-	d := data{Days: g.days, From: g.from, Rows: g.rows, Origins: []string{}, Cells: []string{}}
+// scriptData converts the grid for the page's script.
+func (g *grid) scriptData() scriptData {
+	d := scriptData{Days: g.days, From: g.from, Rows: g.rows, Origins: []string{}, Cells: []string{}}
 	if g.days > 0 {
 		d.First = g.first.Format(time.DateOnly)
 	}
@@ -248,9 +248,9 @@ func (g *grid) data() data {
 		for day := range g.days {
 			for row := range g.rows {
 				text := ""
-				if c := g.at(o, day, row); c.flights > 0 {
+				if c := g.cellAt(o, day, row); c.flights > 0 {
 					text = strings.Join([]string{
-						decimals(float64(c.flights), 0), decimals(c.mean()*10, 0), decimals(float64(c.worst), 0),
+						formatDecimal(float64(c.flights), 0), formatDecimal(c.mean()*10, 0), formatDecimal(float64(c.worst), 0),
 					}, " ")
 				}
 				cells = append(cells, text)

@@ -190,7 +190,7 @@ func TestEmptyResultsDrawNoChart(t *testing.T) {
 func TestPageData(t *testing.T) {
 	for seed := range uint64(5) {
 		hours := many(rand.New(rand.NewPCG(seed, 5)))
-		var d data
+		var d scriptData
 		if err := json.Unmarshal([]byte(check(t, render(t, Input{Hours: hours}), "data")), &d); err != nil {
 			t.Fatal(err)
 		}

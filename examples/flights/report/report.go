@@ -42,8 +42,8 @@ func byStart(a, b Hour) int {
 	)
 }
 
-// sorted returns a copy of hours in order of start, then airport.
-func sorted(hours []Hour) []Hour {
+// sortedHours returns a copy of hours in order of start, then airport.
+func sortedHours(hours []Hour) []Hour {
 	hours = slices.Clone(hours)
 	slices.SortFunc(hours, byStart)
 	return hours
@@ -54,15 +54,15 @@ func sorted(hours []Hour) []Hour {
 func WriteCSV(w io.Writer, hours []Hour) error {
 	bw := bufio.NewWriter(w)
 	fmt.Fprintln(bw, "start,end,origin,flights,mean,worst")
-	for _, h := range sorted(hours) {
+	for _, h := range sortedHours(hours) {
 		fmt.Fprintf(bw, "%s,%s,%s,%d,%s,%d\n",
 			h.Start.UTC().Format(time.RFC3339), h.End.UTC().Format(time.RFC3339),
-			h.Origin, h.Flights, decimals(h.Mean, 2), h.Worst)
+			h.Origin, h.Flights, formatDecimal(h.Mean, 2), h.Worst)
 	}
 	return bw.Flush()
 }
 
-func decimals(x float64, n int) string {
+func formatDecimal(x float64, n int) string {
 	s := fmt.Sprintf("%.*f", n, x)
 	if zero := fmt.Sprintf("%.*f", n, 0.0); s == "-"+zero {
 		return zero
@@ -75,7 +75,7 @@ func decimals(x float64, n int) string {
 // then by airport.
 func Worst(hours []Hour, minFlights, n int) []Hour {
 	var worst []Hour
-	for _, h := range sorted(hours) {
+	for _, h := range sortedHours(hours) {
 		if h.Flights >= minFlights {
 			worst = append(worst, h)
 		}
@@ -87,7 +87,7 @@ func Worst(hours []Hour, minFlights, n int) []Hour {
 // Totals returns the totals of each airport, sorted by airport.
 func Totals(hours []Hour) []Total {
 	var totals []Total
-	for _, h := range sorted(hours) {
+	for _, h := range sortedHours(hours) {
 		i, found := slices.BinarySearchFunc(totals, h.Origin, func(t Total, origin string) int {
 			return cmp.Compare(t.Origin, origin)
 		})

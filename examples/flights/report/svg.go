@@ -12,16 +12,16 @@ import (
 // canvas collects the text of an SVG picture.
 type canvas struct{ strings.Builder }
 
-// f appends formatted text to the SVG document.
-func (c *canvas) f(format string, args ...any) { fmt.Fprintf(c, format, args...) }
+// printf appends formatted text to the SVG document.
+func (c *canvas) printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
 // text writes a label. It writes the attributes, such as a class, unchanged.
 func (c *canvas) text(x, y float64, attributes, label string) {
-	c.f(`<text x="%s" y="%s" %s>%s</text>`, num(x), num(y), attributes, html.EscapeString(label))
+	c.printf(`<text x="%s" y="%s" %s>%s</text>`, formatCoordinate(x), formatCoordinate(y), attributes, html.EscapeString(label))
 }
 
-// num formats a coordinate with at most two decimals.
-func num(x float64) string {
+// formatCoordinate formats a coordinate with at most two decimals.
+func formatCoordinate(x float64) string {
 	x = math.Round(x*100) / 100
 	if x == 0 {
 		return "0" // not -0
@@ -29,37 +29,37 @@ func num(x float64) string {
 	return strconv.FormatFloat(x, 'f', -1, 64)
 }
 
-// sprites draws each airport's cells once, for reuse by the charts. A cell is one day wide and one hour high. The
+// drawCellSprites draws each airport's cells once, for reuse by the charts. A cell is one day wide and one hour high. The
 // cells of a class form one path of horizontal strokes, and adjacent cells share a stroke.
-func (g *grid) sprites() string {
+func (g *grid) drawCellSprites() string {
 	var c canvas
 	for o := range g.origins {
 		paths := make([]strings.Builder, len(classes))
 		for row := range g.rows {
 			for day := 0; day < g.days; {
-				run := g.run(o, day, row)
-				if at := g.at(o, day, row); at.flights > 0 {
-					fmt.Fprintf(&paths[classOf(at.mean())], "M%d %dh%d", day, row, run)
+				run := g.sameClassRunLength(o, day, row)
+				if at := g.cellAt(o, day, row); at.flights > 0 {
+					fmt.Fprintf(&paths[delayClassOf(at.mean())], "M%d %dh%d", day, row, run)
 				}
 				day += run
 			}
 		}
-		c.f(`<g id="cells-%d" transform="translate(0 .5)">`, o)
+		c.printf(`<g id="cells-%d" transform="translate(0 .5)">`, o)
 		for i := range paths {
 			if paths[i].Len() > 0 {
-				c.f(`<path class="s%d" d="%s"/>`, i, paths[i].String())
+				c.printf(`<path class="s%d" d="%s"/>`, i, paths[i].String())
 			}
 		}
-		c.f("</g>\n")
+		c.printf("</g>\n")
 	}
 	return c.String()
 }
 
-// run returns the number of consecutive days, starting at day, that have the same class in the given row.
-func (g *grid) run(origin, day, row int) int {
+// sameClassRunLength returns the number of consecutive days, starting at day, that have the same class in the given row.
+func (g *grid) sameClassRunLength(origin, day, row int) int {
 	look := func(day int) int {
-		if at := g.at(origin, day, row); at.flights > 0 {
-			return classOf(at.mean())
+		if at := g.cellAt(origin, day, row); at.flights > 0 {
+			return delayClassOf(at.mean())
 		}
 		return -1
 	}
@@ -70,8 +70,8 @@ func (g *grid) run(origin, day, row int) int {
 	return n
 }
 
-// ceiling returns a round axis limit that is at least x, and the tick interval.
-func ceiling(x float64) (end, step float64) {
+// axisLimit returns a round axis limit that is at least x, and the tick interval.
+func axisLimit(x float64) (end, step float64) {
 	for _, step := range []float64{5, 10, 15, 30, 60, 120, 240} {
 		if 4*step >= x {
 			return math.Max(1, math.Ceil(x/step)) * step, step
@@ -81,8 +81,8 @@ func ceiling(x float64) (end, step float64) {
 	return 4 * step, step
 }
 
-// highest returns the largest mean of the cells, but at least zero.
-func highest(cells []cell) float64 {
+// maxMeanDelay returns the largest mean of the cells, but at least zero.
+func maxMeanDelay(cells []cell) float64 {
 	high := 0.0
 	for _, c := range cells {
 		high = math.Max(high, c.mean())
@@ -90,21 +90,21 @@ func highest(cells []cell) float64 {
 	return high
 }
 
-// clock formats an hour of the day.
-func clock(hour int) string {
+// formatHour formats an hour of the day.
+func formatHour(hour int) string {
 	if hour == 12 {
 		return "noon"
 	}
 	return time.Date(2000, 1, 1, hour, 0, 0, 0, time.UTC).Format("3 pm")
 }
 
-// minutes formats a delay with a typographic minus sign.
-func minutes(x float64, n int) string {
-	return strings.Replace(decimals(x, n), "-", "−", 1)
+// formatMinutes formats a delay with a typographic minus sign.
+func formatMinutes(x float64, n int) string {
+	return strings.Replace(formatDecimal(x, n), "-", "−", 1)
 }
 
-// count formats a number with commas between the thousands.
-func count(n int) string {
+// formatCount formats a number with commas between the thousands.
+func formatCount(n int) string {
 	digits := strconv.Itoa(n)
 	sign := ""
 	if n < 0 {

@@ -22,11 +22,11 @@ func worstHours(hours []Hour, loc *time.Location) []hourRow {
 			Day:     at.Format("Mon, Jan 2"),
 			Clock:   clockRange(at, h.End.In(loc)),
 			Origin:  h.Origin,
-			Flights: count(h.Flights),
-			Mean:    minutes(h.Mean, 1),
-			Worst:   count(h.Worst),
-			Share:   share(h.Mean, worst[0].Mean),
-			Class:   classOf(h.Mean),
+			Flights: formatCount(h.Flights),
+			Mean:    formatMinutes(h.Mean, 1),
+			Worst:   formatCount(h.Worst),
+			Share:   formatPercent(h.Mean, worst[0].Mean),
+			Class:   delayClassOf(h.Mean),
 		})
 	}
 	return rows
@@ -44,12 +44,12 @@ func clockRange(start, end time.Time) string {
 	return from + "–" + to
 }
 
-// share formats x as a percentage of whole, limited to 0 to 100.
-func share(x, whole float64) string {
+// formatPercent formats x as a percentage of whole, limited to 0 to 100.
+func formatPercent(x, whole float64) string {
 	if whole <= 0 {
 		return "0"
 	}
-	return num(100 * min(max(x/whole, 0), 1))
+	return formatCoordinate(100 * min(max(x/whole, 0), 1))
 }
 
 // dayRow is a row of the table of the worst days.
@@ -68,19 +68,19 @@ type dayCell struct {
 // worstDays returns the days with the largest mean delays over all airports.
 func (g *grid) worstDays() []dayRow {
 	var rows []dayRow
-	days := ranked(g.byDay, minFlights)
+	days := daysByMeanDelay(g.byDay, minFlights)
 	for _, day := range days[:min(tableRows, len(days))] {
 		mean := g.byDay[day].mean()
 		row := dayRow{
 			Day:     g.date(day).Format("Mon, Jan 2"),
-			Flights: count(g.byDay[day].flights),
-			Mean:    minutes(mean, 1),
-			Share:   share(mean, g.byDay[days[0]].mean()),
-			Class:   classOf(mean),
+			Flights: formatCount(g.byDay[day].flights),
+			Mean:    formatMinutes(mean, 1),
+			Share:   formatPercent(mean, g.byDay[days[0]].mean()),
+			Class:   delayClassOf(mean),
 		}
 		for o := range g.origins {
 			c := g.daily[o][day]
-			cell := dayCell{Mean: minutes(c.mean(), 1), Class: classOf(c.mean())}
+			cell := dayCell{Mean: formatMinutes(c.mean(), 1), Class: delayClassOf(c.mean())}
 			if c.flights == 0 {
 				cell = dayCell{Mean: "–", Class: -1}
 			}
@@ -91,28 +91,28 @@ func (g *grid) worstDays() []dayRow {
 	return rows
 }
 
-// stream is the page section on on-time, late and dropped flights.
-type stream struct {
+// latenessSection is the page section on on-time, late and dropped flights.
+type latenessSection struct {
 	Window, Bound, Lateness string
-	Parts                   []part
+	Parts                   []latenessCategory
 }
 
-// part is one of the stream section's three categories.
-type part struct {
+// latenessCategory is one of the stream section's three categories.
+type latenessCategory struct {
 	Name, Count, Percent, Text string
 	Share                      string // bar width, in percent; "" to omit the segment
 }
 
-// newStream builds the stream section. It returns nil if the counts are unknown.
-func newStream(in Input) *stream {
+// newLatenessSection builds the stream section. It returns nil if the counts are unknown.
+func newLatenessSection(in Input) *latenessSection {
 	all := in.OnTime + in.Late + in.Dropped
 	if all <= 0 {
 		return nil
 	}
-	s := &stream{
-		Window:   duration(in.Window),
-		Bound:    duration(in.Bound),
-		Lateness: duration(in.Lateness),
+	s := &latenessSection{
+		Window:   formatDuration(in.Window),
+		Bound:    formatDuration(in.Bound),
+		Lateness: formatDuration(in.Lateness),
 	}
 	for _, p := range []struct {
 		name, text string
@@ -123,14 +123,14 @@ func newStream(in Input) *stream {
 		{"Dropped", "arrived after their window was given up", in.Dropped},
 	} {
 		percent := 100 * float64(p.n) / float64(all)
-		share := num(percent)
+		share := formatCoordinate(percent)
 		if p.n == 0 { // avoid drawing a minimum-width segment
 			share = ""
 		}
-		s.Parts = append(s.Parts, part{
+		s.Parts = append(s.Parts, latenessCategory{
 			Name:    p.name,
-			Count:   count(p.n),
-			Percent: decimals(percent, 2) + "%",
+			Count:   formatCount(p.n),
+			Percent: formatDecimal(percent, 2) + "%",
 			Text:    p.text,
 			Share:   share,
 		})
@@ -138,8 +138,8 @@ func newStream(in Input) *stream {
 	return s
 }
 
-// duration formats a duration in words.
-func duration(d time.Duration) string {
+// formatDuration formats a duration in words.
+func formatDuration(d time.Duration) string {
 	for _, unit := range []struct {
 		of   time.Duration
 		name string

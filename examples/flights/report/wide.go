@@ -20,61 +20,61 @@ const (
 	wideTop   = wideHead + wideDaily + 8
 )
 
-// wide draws one airport for wide screens. The mean of every day is a line at the top.
+// drawWideChart draws one airport for wide screens. The mean of every day is a line at the top.
 // Below it is a cell for every hour. The bars to the right are the means of every hour of
 // the day.
-func (g *grid) wide(origin int) string {
+func (g *grid) drawWideChart(origin int) string {
 	var c canvas
 	bottom := wideTop + wideRow*float64(g.rows)
-	c.f(`<svg viewBox="0 0 %s %s" role="img" aria-label="%s">`,
-		num(wideWidth), num(bottom+wideFoot), g.describe(origin))
-	g.wideMonths(&c, bottom)
-	g.wideLine(&c, origin)
+	c.printf(`<svg viewBox="0 0 %s %s" role="img" aria-label="%s">`,
+		formatCoordinate(wideWidth), formatCoordinate(bottom+wideFoot), g.describeAirportChart(origin))
+	g.drawMonthLabels(&c, bottom)
+	g.drawDailyMeans(&c, origin)
 	day := wideYear / float64(g.days)
-	c.f(`<g transform="translate(%s %s) scale(%s %s)"><use href="#cells-%d"/>`,
-		num(wideLeft), num(wideTop), num(day), num(wideRow), origin)
-	c.f(`<rect class="cursor" width="1" height="1"/></g>`)
+	c.printf(`<g transform="translate(%s %s) scale(%s %s)"><use href="#cells-%d"/>`,
+		formatCoordinate(wideLeft), formatCoordinate(wideTop), formatCoordinate(day), formatCoordinate(wideRow), origin)
+	c.printf(`<rect class="cursor" width="1" height="1"/></g>`)
 	for _, m := range g.months()[1:] {
-		x := num(wideLeft + day*float64(m.from))
-		c.f(`<path class="cut" d="M%s %sV%s"/>`, x, num(wideTop), num(bottom))
+		x := formatCoordinate(wideLeft + day*float64(m.from))
+		c.printf(`<path class="cut" d="M%s %sV%s"/>`, x, formatCoordinate(wideTop), formatCoordinate(bottom))
 	}
 	for row := range g.rows {
 		if hour := g.from + row; hour%3 == 0 {
-			c.text(wideLeft-8, wideTop+wideRow*(float64(row)+.5)+4, `class="end"`, clock(hour))
+			c.text(wideLeft-8, wideTop+wideRow*(float64(row)+.5)+4, `class="end"`, formatHour(hour))
 		}
 	}
-	g.wideHours(&c, origin, bottom)
-	c.f(`<rect class="hit" data-origin="%d" data-head="%s" x="%s" y="%s" width="%s" height="%s"/>`,
-		origin, num((wideTop-wideHead)/(bottom-wideHead)),
-		num(wideLeft), num(wideHead), num(wideYear), num(bottom-wideHead))
-	c.f("</svg>")
+	g.drawHourlyMeans(&c, origin, bottom)
+	c.printf(`<rect class="hit" data-origin="%d" data-head="%s" x="%s" y="%s" width="%s" height="%s"/>`,
+		origin, formatCoordinate((wideTop-wideHead)/(bottom-wideHead)),
+		formatCoordinate(wideLeft), formatCoordinate(wideHead), formatCoordinate(wideYear), formatCoordinate(bottom-wideHead))
+	c.printf("</svg>")
 	return c.String()
 }
 
-// wideMonths draws the names of the months and the lines between them.
-func (g *grid) wideMonths(c *canvas, bottom float64) {
+// drawMonthLabels draws the names of the months and the lines between them.
+func (g *grid) drawMonthLabels(c *canvas, bottom float64) {
 	day := wideYear / float64(g.days)
 	for _, m := range g.months() {
 		x := wideLeft + day*float64(m.from)
-		c.f(`<path class="rule" d="M%s %sV%s"/>`, num(x), num(wideHead), num(bottom+6))
+		c.printf(`<path class="rule" d="M%s %sV%s"/>`, formatCoordinate(x), formatCoordinate(wideHead), formatCoordinate(bottom+6))
 		if width := day * float64(m.days); width >= 30 {
 			c.text(x+width/2, bottom+16, `class="mid"`, m.name)
 		}
 	}
 }
 
-// wideLine draws the mean of every day.
-func (g *grid) wideLine(c *canvas, origin int) {
+// drawDailyMeans draws the mean of every day.
+func (g *grid) drawDailyMeans(c *canvas, origin int) {
 	high := 0.0
 	for _, days := range g.daily {
-		high = math.Max(high, highest(days))
+		high = math.Max(high, maxMeanDelay(days))
 	}
-	end, step := ceiling(high)
+	end, step := axisLimit(high)
 	base := wideHead + wideDaily
 	y := func(mean float64) float64 { return base - wideDaily*math.Max(mean, -end/20)/end }
 	for mark := 0.0; mark <= end; mark += step {
-		c.f(`<path class="rule" d="M%s %sh%s"/>`, num(wideLeft), num(y(mark)), num(wideYear))
-		c.text(wideLeft-8, y(mark)+4, `class="end"`, minutes(mark, 0))
+		c.printf(`<path class="rule" d="M%s %sh%s"/>`, formatCoordinate(wideLeft), formatCoordinate(y(mark)), formatCoordinate(wideYear))
+		c.text(wideLeft-8, y(mark)+4, `class="end"`, formatMinutes(mark, 0))
 	}
 	c.text(0, 12, `class="note"`, "By day, min")
 	day := wideYear / float64(g.days)
@@ -84,25 +84,25 @@ func (g *grid) wideLine(c *canvas, origin int) {
 			continue
 		}
 		from := wideLeft + day*float64(i)
-		line.f("M%s %s", num(from), num(y(g.daily[origin][i].mean())))
-		area.f("M%s %s", num(from), num(base))
+		line.printf("M%s %s", formatCoordinate(from), formatCoordinate(y(g.daily[origin][i].mean())))
+		area.printf("M%s %s", formatCoordinate(from), formatCoordinate(base))
 		for ; i < g.days && g.daily[origin][i].flights > 0; i++ {
-			x, top := num(wideLeft+day*float64(i+1)), num(y(g.daily[origin][i].mean()))
-			line.f("V%sH%s", top, x)
-			area.f("V%sH%s", top, x)
+			x, top := formatCoordinate(wideLeft+day*float64(i+1)), formatCoordinate(y(g.daily[origin][i].mean()))
+			line.printf("V%sH%s", top, x)
+			area.printf("V%sH%s", top, x)
 		}
-		area.f("V%sz", num(base))
+		area.printf("V%sz", formatCoordinate(base))
 	}
-	c.f(`<path class="area" d="%s"/><path class="line" d="%s"/>`, area.String(), line.String())
-	g.widePeaks(c, origin, y)
+	c.printf(`<path class="area" d="%s"/><path class="line" d="%s"/>`, area.String(), line.String())
+	g.labelWorstDays(c, origin, y)
 }
 
-// widePeaks labels as many of an airport's worst days as fit.
-func (g *grid) widePeaks(c *canvas, origin int, y func(float64) float64) {
+// labelWorstDays labels as many of an airport's worst days as fit.
+func (g *grid) labelWorstDays(c *canvas, origin int, y func(float64) float64) {
 	const among, room = 12, 108.0
 	day := wideYear / float64(g.days)
 	var peaks []int
-	worst := ranked(g.daily[origin], minFlights)
+	worst := daysByMeanDelay(g.daily[origin], minFlights)
 	for _, i := range worst[:min(among, len(worst))] {
 		near := func(other int) bool { return math.Abs(float64(i-other))*day < room }
 		if !slices.ContainsFunc(peaks, near) {
@@ -113,26 +113,26 @@ func (g *grid) widePeaks(c *canvas, origin int, y func(float64) float64) {
 	for _, i := range peaks {
 		mean := g.daily[origin][i].mean()
 		x := wideLeft + day*(float64(i)+.5)
-		c.f(`<circle class="peak" cx="%s" cy="%s" r="2.5"/>`, num(x), num(y(mean)))
+		c.printf(`<circle class="peak" cx="%s" cy="%s" r="2.5"/>`, formatCoordinate(x), formatCoordinate(y(mean)))
 		at := min(max(x, wideLeft+40), wideLeft+wideYear-40)
-		c.text(at, y(mean)-7, `class="mid note"`, g.date(i).Format("Jan 2")+" · "+minutes(mean, 0)+" min")
+		c.text(at, y(mean)-7, `class="mid note"`, g.date(i).Format("Jan 2")+" · "+formatMinutes(mean, 0)+" min")
 	}
 }
 
-// wideHours draws the mean of every hour of the day.
-func (g *grid) wideHours(c *canvas, origin int, bottom float64) {
+// drawHourlyMeans draws the mean of every hour of the day.
+func (g *grid) drawHourlyMeans(c *canvas, origin int, bottom float64) {
 	high := 0.0
 	for i := range g.hourly {
-		high = math.Max(high, highest(g.hourly[i][:]))
+		high = math.Max(high, maxMeanDelay(g.hourly[i][:]))
 	}
-	end, step := ceiling(high)
+	end, step := axisLimit(high)
 	left := wideLeft + wideYear + wideGap
 	x := func(mean float64) float64 { return left + wideBars*math.Max(mean, 0)/end }
 	c.text(left, wideTop-8, `class="note"`, "By hour, min")
 	for mark := 0.0; mark <= end; mark += step {
-		c.f(`<path class="rule" d="M%s %sV%s"/>`, num(x(mark)), num(wideTop), num(bottom+4))
+		c.printf(`<path class="rule" d="M%s %sV%s"/>`, formatCoordinate(x(mark)), formatCoordinate(wideTop), formatCoordinate(bottom+4))
 		if math.Mod(mark, 2*step) == 0 { // label every second tick, for lack of space
-			c.text(x(mark), bottom+16, `class="mid"`, minutes(mark, 0))
+			c.text(x(mark), bottom+16, `class="mid"`, formatMinutes(mark, 0))
 		}
 	}
 	var bars canvas
@@ -142,8 +142,8 @@ func (g *grid) wideHours(c *canvas, origin int, bottom float64) {
 			continue
 		}
 		width := math.Max(x(at.mean())-left, .75)
-		bars.f("M%s %sh%sv%sh-%sz", num(left), num(wideTop+wideRow*float64(row)+1),
-			num(width), num(wideRow-2), num(width))
+		bars.printf("M%s %sh%sv%sh-%sz", formatCoordinate(left), formatCoordinate(wideTop+wideRow*float64(row)+1),
+			formatCoordinate(width), formatCoordinate(wideRow-2), formatCoordinate(width))
 	}
-	c.f(`<path class="bar" d="%s"/>`, bars.String())
+	c.printf(`<path class="bar" d="%s"/>`, bars.String())
 }

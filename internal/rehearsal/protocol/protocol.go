@@ -63,8 +63,8 @@ type Input struct {
 	Limited bool
 }
 
-// Elements returns the number of elements in all splits.
-func (in Input) Elements() (n int64) {
+// ElementCount returns the number of elements in all splits.
+func (in Input) ElementCount() (n int64) {
 	for _, count := range in.Splits {
 		n += count
 	}
@@ -88,12 +88,12 @@ const requestName, resultName = "request.json", "result.json"
 // Write stores the request in dir.
 func (q Request) Write(dir string) error {
 	q.Version = Version
-	return write(dir, requestName, q)
+	return writeJSONFile(dir, requestName, q)
 }
 
 // ReadRequest returns the request in dir.
 func ReadRequest(dir string) (q Request, err error) {
-	if err := read(dir, requestName, &q); err != nil {
+	if err := readJSONFile(dir, requestName, &q); err != nil {
 		return q, fmt.Errorf("-%s is set by the command \"millrace rehearse\", which prepares the directory; use that command: %w", Flag, err)
 	}
 	if q.Version != Version {
@@ -103,15 +103,15 @@ func ReadRequest(dir string) (q Request, err error) {
 }
 
 // Write stores the result in dir.
-func (r *Result) Write(dir string) error { return write(dir, resultName, r) }
+func (r *Result) Write(dir string) error { return writeJSONFile(dir, resultName, r) }
 
 // ReadResult returns the result in dir.
 func ReadResult(dir string) (*Result, error) {
 	r := new(Result)
-	return r, read(dir, resultName, r)
+	return r, readJSONFile(dir, resultName, r)
 }
 
-func write(dir, name string, v any) error {
+func writeJSONFile(dir, name string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func write(dir, name string, v any) error {
 	return os.WriteFile(filepath.Join(dir, name), b, 0o600)
 }
 
-func read(dir, name string, v any) error {
+func readJSONFile(dir, name string, v any) error {
 	b, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
 		return err

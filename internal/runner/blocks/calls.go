@@ -22,8 +22,8 @@ type PendingCalls struct {
 	taken []string // names of the state cells claimed by tasks
 }
 
-// CallsOf returns a key group's pending calls in the imported state, or nil if it has none.
-func (j *Job) CallsOf(from ImportedState, group int) (*PendingCalls, error) {
+// PendingCallsOf returns a key group's pending calls in the imported state, or nil if it has none.
+func (j *Job) PendingCallsOf(from ImportedState, group int) (*PendingCalls, error) {
 	c := &PendingCalls{Groups: from.Groups, Cells: slices.SortedFunc(slices.Values(from.Cells), func(a, b Cell) int { return int(a.ID) - int(b.ID) })}
 	for _, cell := range c.Cells {
 		list := from.Open(binary.BigEndian.AppendUint32(nil, cell.ID), binary.BigEndian.AppendUint32(nil, cell.ID+1))
@@ -70,7 +70,7 @@ func (c *PendingCalls) newTask(config engine.Config) (*engine.Task, error) {
 		return Cell{} // no saved state cell has ID 0
 	}
 	d := backend.NewStore(func(name string) uint32 { c.taken = append(c.taken, name); return find(name).ID }, config.KeyGroups, config.Index, config.Of)
-	d.Upgrade(func(name string) []string { return find(name).Schemas })
+	d.EnableSchemaMigration(func(name string) []string { return find(name).Schemas })
 	d.Convert(c.Groups)
 	config.Resumes = d
 	t, err := engine.NewTask(config)

@@ -25,7 +25,7 @@ func TestPanesFireOnTimeAfterAWorkerWithAFastClock(t *testing.T) {
 	}
 	element := read(t, j)[0]
 	right := model.TimestampOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))
-	bundle := func(log []byte, now model.Timestamp, data ...[]byte) blocks.Result {
+	bundle := func(log []byte, now model.Timestamp, data ...[]byte) blocks.BundleResult {
 		t.Helper()
 		task, err := j.Open(t.Context(), element.Stage, element.Group, log)
 		if err != nil {
@@ -49,7 +49,7 @@ func TestPanesFireOnTimeAfterAWorkerWithAFastClock(t *testing.T) {
 	ahead := bundle(nil, right.Add(365*24*time.Hour), element.Data)
 	after := bundle(ahead.Log, right)
 	again := bundle(append(ahead.Log, after.Log...), right.Add(time.Second))
-	for _, r := range []blocks.Result{after, again} {
+	for _, r := range []blocks.BundleResult{after, again} {
 		if want := right.Add(time.Minute); r.NextNow != want {
 			t.Errorf("the pane is due at %v, want %v", r.NextNow, want)
 		}

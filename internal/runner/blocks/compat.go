@@ -24,7 +24,7 @@ type Compatibility struct {
 
 // CheckCompatibility compares a stage with the Identity returned by an earlier call, which may be nil.
 func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibility, err error) {
-	var was *identity
+	var was *logIdentity
 	if savedIdentity != nil {
 		if was, err = decodeIdentity(savedIdentity); err != nil {
 			return f, err
@@ -41,7 +41,7 @@ func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibili
 		f.Rejected = fmt.Sprintf("it was a %s, and is now a %s", was.Kind, now.Kind)
 	case was.Windows != now.Windows:
 		f.Rejected = fmt.Sprintf("its windows were %s, and are now %s", was.Windows, now.Windows)
-	case was.checkSwapped(now) != nil:
+	case was.checkStateNotSwapped(now) != nil:
 		f.Rejected = "it has no name, and the saved state may be that of another transform of its kind"
 	default:
 		f.Dropped = was.cellsMissingFrom(now)
@@ -49,8 +49,8 @@ func (j *Job) CheckCompatibility(stage int, savedIdentity []byte) (f Compatibili
 	return f, t.Close()
 }
 
-// Coders returns the coder of each input of a stage. A source has none.
-func (j *Job) Coders(stage int) (list []engine.BatchCoder) {
+// InputCoders returns the coder of each input of a stage. A source has none.
+func (j *Job) InputCoders(stage int) (list []engine.BatchCoder) {
 	if n := j.Plan.Stages[stage].Head; n.Class == model.Exchange {
 		for i := range n.Inputs {
 			list = append(list, j.ports[portKey{n, i}].coder)

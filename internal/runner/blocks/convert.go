@@ -28,7 +28,7 @@ type ImportedState struct {
 	Cells  []Cell
 	// Open iterates over the entries with keys in [start, end).
 	Open  func(start, end []byte) backend.Entries
-	Times Times
+	Times TaskTimes
 }
 
 // Import returns a state log with a key group's share of the imported state. The number of key groups in from must be a multiple
@@ -40,14 +40,14 @@ func (j *Job) Import(stage, group int, from ImportedState) (log []byte, err erro
 		return nil, err
 	}
 	c := store.Changes()
-	return appendChanges(nil, from.Times, appendIdentity(nil, j.stateIdentity(s, store, names).encode(), nil), &c), nil
+	return appendLogEntry(nil, from.Times, appendIdentity(nil, j.newStateIdentity(s, store, names).encode(), nil), &c), nil
 }
 
 // ExportedState is the state of a key group, converted for another runner.
 type ExportedState struct {
 	Cells   []Cell
 	Changes backend.Changes
-	Times   Times
+	Times   TaskTimes
 }
 
 // Export returns the task's state for a runner with the given number of key groups, which must be at least the
@@ -77,7 +77,7 @@ func (t *Task) Export(groups int) (e ExportedState, err error) {
 // currentState returns the state as of the last Finish.
 func (t *Task) currentState() (savedState, error) {
 	if s := t.spill; s != nil {
-		header := appendChanges(nil, t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged it yet
+		header := appendLogEntry(nil, t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged it yet
 		if err := errors.Join(ApplyLog(s.finished, s.table), ApplyLog(header, s.table)); err != nil {
 			return savedState{}, err
 		}
@@ -102,7 +102,7 @@ func (j *Job) importIntoStore(s *plan.Stage, from ImportedState, groups, index, 
 		foreign[c.Name] = c
 	}
 	store = backend.NewStore(func(cell string) uint32 { names[cellID(cell)] = cell; return cellID(cell) }, groups, index, n)
-	store.Upgrade(func(cell string) []string { return foreign[cell].Schemas })
+	store.EnableSchemaMigration(func(cell string) []string { return foreign[cell].Schemas })
 	store.Convert(from.Groups)
 	config := j.taskConfig(context.Background(), s, index, store)
 	config.KeyGroups, config.Of = groups, n

@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An identity is the header of a key group's state log. It lets a restored task reject the state of another
+// A logIdentity is the header of a key group's state log. It lets a restored task reject the state of another
 // pipeline, and decode values whose types have changed. Logs from older versions have none and are read unchecked.
-type identity struct {
+type logIdentity struct {
 	Groups  int    `json:"groups"`
 	Stage   string `json:"stage"` // name of the stage's head
 	Kind    string `json:"kind"`  // transform kind
@@ -35,9 +35,9 @@ type identity struct {
 	marks lineage.Signature // signature of the transform; not saved
 }
 
-// stateIdentity returns the identity of a task whose state is in store.
-func (j *Job) stateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *identity {
-	of := &identity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblings[s].featuresByName, marks: j.siblings[s].headSignature}
+// newStateIdentity returns the identity of a task whose state is in store.
+func (j *Job) newStateIdentity(s *plan.Stage, store *backend.Store, names map[uint32]string) *logIdentity {
+	of := &logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Windows: describeWindowing(s.Head), Cells: map[string][]string{}, Alike: j.siblings[s].featuresByName, marks: j.siblings[s].headSignature}
 	store.Schemas(func(id uint32, schemas []string) { of.Cells[names[id]] = schemas })
 	return of
 }
@@ -50,7 +50,7 @@ func describeWindowing(n *model.Node) string {
 	return ""
 }
 
-func (of *identity) encode() []byte {
+func (of *logIdentity) encode() []byte {
 	b, err := json.Marshal(of)
 	if err != nil {
 		panic(err) // unreachable: all fields are encodable
@@ -58,8 +58,8 @@ func (of *identity) encode() []byte {
 	return b
 }
 
-func decodeIdentity(b []byte) (*identity, error) {
-	var of identity
+func decodeIdentity(b []byte) (*logIdentity, error) {
+	var of logIdentity
 	if err := json.Unmarshal(b, &of); err != nil {
 		return nil, errCorruptLog
 	}
@@ -67,10 +67,10 @@ func decodeIdentity(b []byte) (*identity, error) {
 }
 
 // savedSchemas returns the saved schemas of a state cell.
-func (of *identity) savedSchemas(cell string) []string { return of.Cells[cell] }
+func (of *logIdentity) savedSchemas(cell string) []string { return of.Cells[cell] }
 
 // cellsMissingFrom returns the saved state cells that are absent from current.
-func (of *identity) cellsMissingFrom(current *identity) (removedCells []string) {
+func (of *logIdentity) cellsMissingFrom(current *logIdentity) (removedCells []string) {
 	for _, cell := range slices.Sorted(maps.Keys(of.Cells)) {
 		if _, ok := current.Cells[cell]; !ok {
 			removedCells = append(removedCells, cell)
@@ -82,12 +82,12 @@ func (of *identity) cellsMissingFrom(current *identity) (removedCells []string) 
 // checkCompatible returns an error if a task with the current identity cannot restore this state, given the upgrades of
 // its state cells. With allowDropped, state may be discarded. Allowed lateness and trigger must also be unchanged,
 // because the task cannot determine which windows had expired.
-func (of *identity) checkCompatible(current *identity, upgrades []schema.Upgrade, allowDropped bool) error {
+func (of *logIdentity) checkCompatible(current *logIdentity, upgrades []schema.Upgrade, allowDropped bool) error {
 	switch {
 	case of.Unsaved:
 		return errStateNotPersisted
 	case of.Groups != current.Groups:
-		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Of(of.Groups, "key group"), current.Groups, of.Groups)
+		return fmt.Errorf("the savepoint was taken with %s, and the program has %d; the number cannot change for existing state: set it to %d (-key-groups, or distributed.Runner.KeyGroups)", plural.Format(of.Groups, "key group"), current.Groups, of.Groups)
 	case of.Stage != current.Stage:
 		return fmt.Errorf("the savepoint has the state of %s in this place; transforms must keep their names and their order, so put %[1]s back, or start without the savepoint", of.Stage)
 	case of.Kind != current.Kind:
@@ -95,7 +95,7 @@ func (of *identity) checkCompatible(current *identity, upgrades []schema.Upgrade
 	case of.Windows != current.Windows:
 		return fmt.Errorf("the savepoint has its state in windows %s, and they are now %s; use the savepoint's windows again, or start without it", of.Windows, current.Windows)
 	}
-	if err := of.checkSwapped(current); err != nil {
+	if err := of.checkStateNotSwapped(current); err != nil {
 		return err
 	}
 	var dropped []string
@@ -106,7 +106,7 @@ func (of *identity) checkCompatible(current *identity, upgrades []schema.Upgrade
 		dropped = append(dropped, u.Dropped...)
 	}
 	for _, cell := range of.cellsMissingFrom(current) {
-		if _, isIndex := backend.IndexOf(cell, of.Cells[cell]); !isIndex { // only a task that spills has indexes
+		if _, isIndex := backend.IndexedStateName(cell, of.Cells[cell]); !isIndex { // only a task that spills has indexes
 			dropped = append(dropped, cell)
 		}
 	}

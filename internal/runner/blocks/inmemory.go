@@ -13,7 +13,7 @@ import (
 // OpenInMemory creates a task with in-memory state for a key group that has no log.
 func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error) {
 	s := j.Plan.Stages[stage]
-	of := identity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
+	of := logIdentity{Groups: j.Groups, Stage: s.Head.Name, Kind: s.Head.Kind, Unsaved: true}
 	t := &Task{job: j, loggedTimes: noTimes, pendingHeader: appendIdentity(nil, of.encode(), nil)}
 	if err := t.buildEngineTask(j.taskConfig(ctx, s, group, nil)); err != nil {
 		return nil, err
@@ -25,11 +25,11 @@ func (j *Job) OpenInMemory(ctx context.Context, stage, group int) (*Task, error)
 }
 
 // inMemoryLogHeader returns the header entry of an in-memory task on the first call, and nil afterwards.
-func (t *Task) inMemoryLogHeader(now Times) []byte {
+func (t *Task) inMemoryLogHeader(now TaskTimes) []byte {
 	if t.pendingHeader == nil {
 		return nil
 	}
-	log := appendChanges(nil, now, t.pendingHeader, &backend.Changes{})
+	log := appendLogEntry(nil, now, t.pendingHeader, &backend.Changes{})
 	t.pendingHeader = nil
 	return log
 }

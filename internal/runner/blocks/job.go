@@ -31,7 +31,7 @@ type Job struct {
 	// NewPoisonFilter, if set, returns the poison element filter for a new task.
 	NewPoisonFilter func() engine.PoisonFilter
 	// Ledger, if set, is shared by all tasks that the job opens.
-	Ledger engine.Ledger
+	Ledger engine.QuarantineLedger
 
 	calls    *PendingCalls // see [Job.WithPendingCalls]
 	siblings map[*plan.Stage]siblingSignature
@@ -97,7 +97,7 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 		}
 	}
 	if len(errs) == 0 {
-		errs = j.checkState()
+		errs = j.checkStateEncodable()
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -105,8 +105,8 @@ func NewJob(p *model.Pipeline, groups int) (*Job, error) {
 	return j, nil
 }
 
-// checkState opens a task for each stage and returns an error for any state that cannot be saved.
-func (j *Job) checkState() (errs []error) {
+// checkStateEncodable opens a task for each stage and returns an error for any state that cannot be saved.
+func (j *Job) checkStateEncodable() (errs []error) {
 	names := map[uint32]string{}
 	for _, s := range j.Plan.Stages {
 		store := backend.NewStore(func(cell string) uint32 {

@@ -17,31 +17,31 @@ import (
 // appendIdentity appends the state's identity and deletes removedCells. Otherwise a later pipeline
 // version that declares them again would see their old values.
 func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []byte {
-	b = appendBytes(append(b, opIdentity), encodedIdentity)
+	b = appendLengthPrefixed(append(b, opIdentity), encodedIdentity)
 	for _, cell := range removedCells {
 		id := cellID(cell)
-		b = appendBytes(appendBytes(append(b, opDeleteRange), binary.BigEndian.AppendUint32(nil, id)), binary.BigEndian.AppendUint32(nil, id+1))
+		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opDeleteRange), binary.BigEndian.AppendUint32(nil, id)), binary.BigEndian.AppendUint32(nil, id+1))
 	}
 	return b
 }
 
-// appendChanges appends an entry to a log. If encodedIdentity is not nil, it is the output of appendIdentity and
+// appendLogEntry appends an entry to a log. If encodedIdentity is not nil, it is the output of appendIdentity and
 // follows the times.
-func appendChanges(log []byte, at Times, encodedIdentity []byte, c *backend.Changes) []byte {
+func appendLogEntry(log []byte, at TaskTimes, encodedIdentity []byte, c *backend.Changes) []byte {
 	const most = 2 * binary.MaxVarintLen32 // bytes for the length prefixes of one change
 	const room = binary.MaxVarintLen64     // reserved for the entry's length, to avoid copying a large entry
 	b := append(appendTimes(make([]byte, room, 64+len(encodedIdentity)+c.Size()+most*c.Len()), at), encodedIdentity...)
 	for start, end := range c.Drops() {
-		b = appendBytes(appendBytes(append(b, opDeleteRange), start), end)
+		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opDeleteRange), start), end)
 	}
 	for key := range c.Gone() {
-		b = appendBytes(append(b, opDelete), key)
+		b = appendLengthPrefixed(append(b, opDelete), key)
 	}
 	for key, value := range c.Puts() {
-		b = appendBytes(appendBytes(append(b, opPut), key), value)
+		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opPut), key), value)
 	}
 	if log != nil {
-		return appendBytes(log, b[room:])
+		return appendLengthPrefixed(log, b[room:])
 	}
 	length := binary.AppendUvarint(nil, uint64(len(b)-room))
 	b = b[room-len(length):]
@@ -59,8 +59,8 @@ const (
 
 // A logState is the result of replaying a log.
 type logState struct {
-	savedIdentity *identity // nil if the log has no identity
-	times         Times
+	savedIdentity *logIdentity // nil if the log has no identity
+	times         TaskTimes
 	entries       []logKeyValue // sorted by key
 }
 
@@ -82,7 +82,7 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 	var all [][]byte
 	for _, log := range pieces {
 		for len(log) > 0 {
-			b, rest, err := cutBytes(log)
+			b, rest, err := cutLengthPrefixed(log)
 			if err != nil {
 				return nil, err
 			}
@@ -93,7 +93,7 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 	known := map[string]bool{}
 	var dropped keyRanges
 	for i, b := range slices.Backward(all) {
-		times, changes, err := cutEntry(b)
+		times, changes, err := cutLogEntry(b)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +124,7 @@ func replayLog(pieces ...[]byte) (*logState, error) {
 	return s, nil
 }
 
-func appendTimes(b []byte, at Times) []byte {
+func appendTimes(b []byte, at TaskTimes) []byte {
 	for _, t := range []model.Timestamp{at.Watermark, at.Out, at.Now} {
 		b = binary.AppendVarint(b, int64(t))
 	}
@@ -137,16 +137,16 @@ type logMutation struct {
 	key, value []byte
 }
 
-func cutEntry(b []byte) (at Times, changes []logMutation, err error) {
-	at, err = visitEntry(b, func(c logMutation) error {
+func cutLogEntry(b []byte) (at TaskTimes, changes []logMutation, err error) {
+	at, err = visitLogEntry(b, func(c logMutation) error {
 		changes = append(changes, c)
 		return nil
 	})
 	return at, changes, err
 }
 
-// visitEntry passes the mutations of an entry to visit, and returns its times.
-func visitEntry(b []byte, visit func(logMutation) error) (at Times, err error) {
+// visitLogEntry passes the mutations of an entry to visit, and returns its times.
+func visitLogEntry(b []byte, visit func(logMutation) error) (at TaskTimes, err error) {
 	for _, t := range []*model.Timestamp{&at.Watermark, &at.Out, &at.Now} {
 		v, n := binary.Varint(b)
 		if n <= 0 {
@@ -156,13 +156,13 @@ func visitEntry(b []byte, visit func(logMutation) error) (at Times, err error) {
 	}
 	for len(b) > 0 && err == nil {
 		c := logMutation{kind: b[0]}
-		if c.key, b, err = cutBytes(b[1:]); err != nil {
+		if c.key, b, err = cutLengthPrefixed(b[1:]); err != nil {
 			return at, err
 		}
 		switch c.kind {
 		case opDelete, opIdentity:
 		case opDeleteRange, opPut:
-			if c.value, b, err = cutBytes(b); err != nil {
+			if c.value, b, err = cutLengthPrefixed(b); err != nil {
 				return at, err
 			}
 		default:
@@ -173,7 +173,7 @@ func visitEntry(b []byte, visit func(logMutation) error) (at Times, err error) {
 	return at, err
 }
 
-func cutBytes(b []byte) (v, rest []byte, err error) {
+func cutLengthPrefixed(b []byte) (v, rest []byte, err error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
 		return nil, nil, errCorruptLog

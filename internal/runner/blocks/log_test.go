@@ -19,27 +19,27 @@ func TestLogReplayMatchesAMap(t *testing.T) {
 		want := map[string]string{}
 		var log []byte
 		for n := range rapid.IntRange(0, 6).Draw(t, "bundles") {
-			at := Times{model.Timestamp(n), 2, 3}
+			at := TaskTimes{model.Timestamp(n), 2, 3}
 			b := appendTimes(nil, at)
 			for range rapid.IntRange(0, 2).Draw(t, "ranges") {
 				start, end := key.Draw(t, "start"), key.Draw(t, "end")
 				if start >= end {
 					continue
 				}
-				b = appendBytes(appendBytes(append(b, opDeleteRange), []byte(start)), []byte(end))
+				b = appendLengthPrefixed(appendLengthPrefixed(append(b, opDeleteRange), []byte(start)), []byte(end))
 				maps.DeleteFunc(want, func(k, _ string) bool { return start <= k && k < end })
 			}
 			for range rapid.IntRange(0, 3).Draw(t, "removed") {
 				k := key.Draw(t, "key")
-				b = appendBytes(append(b, opDelete), []byte(k))
+				b = appendLengthPrefixed(append(b, opDelete), []byte(k))
 				delete(want, k)
 			}
 			for i := range rapid.IntRange(0, 5).Draw(t, "set") {
 				k, v := key.Draw(t, "key"), string(rune('0'+n))+string(rune('0'+i))
-				b = appendBytes(appendBytes(append(b, opPut), []byte(k)), []byte(v))
+				b = appendLengthPrefixed(appendLengthPrefixed(append(b, opPut), []byte(k)), []byte(v))
 				want[k] = v
 			}
-			log = appendBytes(log, b)
+			log = appendLengthPrefixed(log, b)
 			s, err := replayLog(log)
 			if err != nil {
 				t.Fatal(err)
@@ -61,8 +61,8 @@ func TestLogReplayMatchesAMap(t *testing.T) {
 
 // A corrupt log is an error, and never a panic.
 func FuzzLog(f *testing.F) {
-	b := appendBytes(appendBytes(append(appendTimes(nil, Times{1, 2, 3}), opPut), []byte("key")), []byte("value"))
-	f.Add(appendBytes(nil, b))
+	b := appendLengthPrefixed(appendLengthPrefixed(append(appendTimes(nil, TaskTimes{1, 2, 3}), opPut), []byte("key")), []byte("value"))
+	f.Add(appendLengthPrefixed(nil, b))
 	f.Add([]byte{3, 0, 0})
 	f.Fuzz(func(t *testing.T, log []byte) {
 		if s, err := replayLog(log); err == nil && !slices.IsSortedFunc(s.entries, func(a, b logKeyValue) int { return bytes.Compare(a.key, b.key) }) {
@@ -76,11 +76,11 @@ func TestDroppedStateDoesNotReappear(t *testing.T) {
 	key := func(cell string) []byte { return append(binary.BigEndian.AppendUint32(nil, cellID(cell)), 'k') }
 	first := appendTimes(nil, noTimes)
 	for _, cell := range []string{"kept", "dropped"} {
-		first = appendBytes(appendBytes(append(first, opPut), key(cell)), []byte("v"))
+		first = appendLengthPrefixed(appendLengthPrefixed(append(first, opPut), key(cell)), []byte("v"))
 	}
-	of := identity{Stage: "sums"}
+	of := logIdentity{Stage: "sums"}
 	second := appendIdentity(appendTimes(nil, noTimes), of.encode(), []string{"dropped"})
-	s, err := replayLog(appendBytes(appendBytes(nil, first), second))
+	s, err := replayLog(appendLengthPrefixed(appendLengthPrefixed(nil, first), second))
 	if err != nil || len(s.entries) != 1 || !bytes.Equal(s.entries[0].key, key("kept")) || s.savedIdentity.Stage != "sums" {
 		t.Errorf("got %+v, %v", s, err)
 	}

@@ -46,5 +46,5 @@ func (t *Task) ExpectSplits(more bool) {
 	}
 }
 
-// Engine returns the underlying task, for read-only use.
-func (t *Task) Engine() *engine.Task { return t.task }
+// EngineTask returns the underlying task, for read-only use.
+func (t *Task) EngineTask() *engine.Task { return t.task }

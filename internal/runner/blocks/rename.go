@@ -9,7 +9,7 @@ import (
 // This file renames the state of a stage.
 
 // withName returns the identity under a new name, and a map from old to new state cell IDs.
-func (of identity) withName(name string) (*identity, map[uint32]uint32) {
+func (of logIdentity) withName(name string) (*logIdentity, map[uint32]uint32) {
 	was, ids := of.Cells, map[uint32]uint32{}
 	of.Cells = map[string][]string{}
 	for cell, schemas := range was {
@@ -44,7 +44,7 @@ func RenameLog(log [][]byte, name string) ([]byte, error) {
 			return nil, errCorruptLog
 		}
 		key = append(binary.BigEndian.AppendUint32(key[:0], ids[binary.BigEndian.Uint32(e.key)]), e.key[4:]...)
-		b = appendBytes(appendBytes(append(b, opPut), key), e.value)
+		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opPut), key), e.value)
 	}
-	return appendBytes(nil, b), nil
+	return appendLengthPrefixed(nil, b), nil
 }

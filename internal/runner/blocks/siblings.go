@@ -40,16 +40,16 @@ func siblingsByStage(pl *plan.Plan) map[*plan.Stage]siblingSignature {
 		}
 		a := siblingSignature{headSignature: marks[s.Head]}
 		if len(all) > 0 {
-			a.featuresByName = lineage.Differences(all)
+			a.featuresByName = lineage.DistinguishingMarks(all)
 		}
 		out[s] = a
 	}
 	return out
 }
 
-// checkSwapped returns an error if the state saved under this transform's name probably belongs to another
+// checkStateNotSwapped returns an error if the state saved under this transform's name probably belongs to another
 // transform.
-func (of *identity) checkSwapped(current *identity) error {
+func (of *logIdentity) checkStateNotSwapped(current *logIdentity) error {
 	if of.Alike == nil || current.Alike == nil { // explicitly named, or saved by an older version
 		return nil
 	}
@@ -58,7 +58,7 @@ func (of *identity) checkSwapped(current *identity) error {
 	}
 	was := lineage.SignatureOf(of.Alike[of.Stage])
 	for name, marks := range of.Alike {
-		if name != of.Stage && lineage.MatchesFormer(current.marks, was, lineage.SignatureOf(marks)) {
+		if name != of.Stage && lineage.MatchesOtherTransform(current.marks, was, lineage.SignatureOf(marks)) {
 			return fmt.Errorf("the savepoint probably has the state of another transform without a name: this transform's input used to feed %s; restore the previous order of the transforms, or start without the savepoint and name them with model.Name", name)
 		}
 	}

@@ -30,9 +30,9 @@ type MemoryPool struct {
 	uncommitted     atomic.Int64 // the size of the tasks' evicted and finished logs
 }
 
-// IsCongested reports whether the tasks should wait until their logs are committed. A log is copied several times on
+// MustWaitForCommit reports whether the tasks should wait until their logs are committed. A log is copied several times on
 // its way to durable storage, so it may take only a small part of the budget.
-func (p *MemoryPool) IsCongested() bool { return p.uncommitted.Load() > max(p.Bytes/8, 1<<20) }
+func (p *MemoryPool) MustWaitForCommit() bool { return p.uncommitted.Load() > max(p.Bytes/8, 1<<20) }
 
 // A spiller is the spill store of a task.
 type spiller struct {
@@ -54,7 +54,7 @@ type spiller struct {
 func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTable, pool *MemoryPool) (*Task, error) {
 	saved, err := readTableHeader(table)
 	if err != nil {
-		return nil, unreadableState(j.Plan.Stages[stage], err)
+		return nil, stateReadError(j.Plan.Stages[stage], err)
 	}
 	s := &spiller{table: table, pool: pool}
 	s.config = backend.SpillConfig{Store: s, Bytes: pool.Bytes, MaxRewriteBytes: 2 << 10, Allocate: pool.Allocate}
@@ -75,19 +75,19 @@ func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() err
 
 func (s *spiller) Write(c *backend.Changes) error {
 	before := len(s.evicted)
-	s.evicted = appendChanges(s.evicted, s.task.loggedTimes, nil, c)
-	s.countUncommitted()
+	s.evicted = appendLogEntry(s.evicted, s.task.loggedTimes, nil, c)
+	s.accountUncommittedBytes()
 	return ApplyLog(s.evicted[before:], s.table)
 }
 
-func (s *spiller) countUncommitted() {
+func (s *spiller) accountUncommittedBytes() {
 	n := int64(len(s.evicted) + len(s.finished))
 	s.pool.uncommitted.Add(n - s.uncommitted)
 	s.uncommitted = n
 }
 
-// rebalance updates the task's budget. In this and the following methods, s may be nil.
-func (s *spiller) rebalance() {
+// updateMemoryBudget updates the task's budget. In this and the following methods, s may be nil.
+func (s *spiller) updateMemoryBudget() {
 	if s == nil || !s.task.store.IsSpillable() {
 		return
 	}
@@ -107,25 +107,25 @@ func (s *spiller) leavePool() {
 	}
 	if s != nil {
 		s.evicted, s.finished = nil, nil
-		s.countUncommitted()
+		s.accountUncommittedBytes()
 	}
 }
 
 // EvictExcess evicts the state that exceeds the task's current share of memory, which other tasks may have reduced.
 func (t *Task) EvictExcess() error {
-	if t.spill.rebalance(); t.spill == nil || t.spill.config.Resident <= t.spill.config.Bytes && !t.store.HasOversizedValue() {
+	if t.spill.updateMemoryBudget(); t.spill == nil || t.spill.config.Resident <= t.spill.config.Bytes && !t.store.HasOversizedValue() {
 		return nil
 	}
 	return t.task.EvictExcess()
 }
 
-// HasEvicted reports whether the next Finish has evictions to log.
-func (t *Task) HasEvicted() bool { return t.spill != nil && len(t.spill.evicted) > 0 }
+// HasUnloggedEvictions reports whether the next Finish has evictions to log.
+func (t *Task) HasUnloggedEvictions() bool { return t.spill != nil && len(t.spill.evicted) > 0 }
 
 // NeedsCommit reports whether the task should receive no more input until a bundle is committed, because it cannot release
 // memory before that.
 func (t *Task) NeedsCommit() bool {
-	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict() || t.HasEvicted() && t.spill.pool.IsCongested())
+	return t.spill != nil && (t.store.OverBudget() || t.store.NeedsCheckpointToEvict() || t.HasUnloggedEvictions() && t.spill.pool.MustWaitForCommit())
 }
 
 // NotifyCommitted notifies the task that the log of the last Finish has been applied to its table.
@@ -135,7 +135,7 @@ func (t *Task) NotifyCommitted() error {
 		return nil
 	}
 	s.awaitsCommit, s.finished = false, nil
-	s.countUncommitted()
+	s.accountUncommittedBytes()
 	s.table.DiscardOverlay()
 	if err := ApplyLog(s.evicted, s.table); err != nil {
 		return err

@@ -32,11 +32,11 @@ type TableReader interface {
 // ApplyLog applies whole log entries to a table.
 func ApplyLog(log []byte, to TableWriter) error {
 	for len(log) > 0 {
-		entry, rest, err := cutBytes(log)
+		entry, rest, err := cutLengthPrefixed(log)
 		if err != nil {
 			return err
 		}
-		times, err := visitEntry(entry, func(m logMutation) error {
+		times, err := visitLogEntry(entry, func(m logMutation) error {
 			switch m.kind {
 			case opDeleteRange:
 				if bytes.Compare(m.key, m.value) >= 0 {
@@ -88,7 +88,7 @@ func SnapshotTable(from TableReader, write func(entry []byte) error) (err error)
 		body = appendIdentity(body, encodedIdentity, nil)
 	}
 	flush := func() error {
-		entry, body = appendBytes(entry[:0], body), body[:len(times)]
+		entry, body = appendLengthPrefixed(entry[:0], body), body[:len(times)]
 		return write(entry)
 	}
 	entries := from.Iterate([]byte{0}, timesKey[:1])
@@ -99,15 +99,15 @@ func SnapshotTable(from TableReader, write func(entry []byte) error) (err error)
 				return err
 			}
 		}
-		body = appendBytes(appendBytes(append(body, opPut), entries.Key()), entries.Value())
+		body = appendLengthPrefixed(appendLengthPrefixed(append(body, opPut), entries.Key()), entries.Value())
 	}
 	return flush()
 }
 
 // savedState is the state that a task opens: a replayed log or a table.
 type savedState struct {
-	identity *identity // nil if there is none
-	times    Times
+	identity *logIdentity // nil if there is none
+	times    TaskTimes
 	exists   bool // the task has been opened before
 	iterate  func(start, end []byte) backend.Entries
 }
@@ -118,7 +118,7 @@ func readTableHeader(from TableReader) (s savedState, err error) {
 	if b, s.exists, err = from.Get(timesKey, nil); err != nil || !s.exists {
 		return s, err
 	}
-	if s.times, err = visitEntry(b, func(logMutation) error { return errCorruptLog }); err != nil {
+	if s.times, err = visitLogEntry(b, func(logMutation) error { return errCorruptLog }); err != nil {
 		return s, err
 	}
 	b, found, err := from.Get(identityKey, nil)
@@ -132,7 +132,7 @@ func readTableHeader(from TableReader) (s savedState, err error) {
 func (j *Job) OpenTable(ctx context.Context, stage, group int, from TableReader) (*Task, error) {
 	saved, err := readTableHeader(from)
 	if err != nil {
-		return nil, unreadableState(j.Plan.Stages[stage], err)
+		return nil, stateReadError(j.Plan.Stages[stage], err)
 	}
 	return j.open(ctx, stage, group, saved, nil)
 }

@@ -33,9 +33,9 @@ type Task struct {
 	spill        *spiller       // nil unless the state may spill
 	isSource     bool           // the task reads a source
 	bundles      uint64
-	loggedTimes  Times // the times last written to the log
-	snapshotNext bool  // the next log entry must be a full snapshot
-	clockSet     bool  // processing time has been set
+	loggedTimes  TaskTimes // the times last written to the log
+	snapshotNext bool      // the next log entry must be a full snapshot
+	clockSet     bool      // processing time has been set
 	// Taken is the number of records received.
 	Taken int64
 	// Live is the size of the state in bytes when the task was opened. The log may have been larger.
@@ -48,11 +48,11 @@ type Task struct {
 	firstIdle                     bool            // the sender on channel 0 is idle; see [Task.ReceiveMark]
 }
 
-// Times holds a task's input watermark, output watermark and processing time. A reopened task resumes from them.
-type Times struct{ Watermark, Out, Now model.Timestamp }
+// TaskTimes holds a task's input watermark, output watermark and processing time. A reopened task resumes from them.
+type TaskTimes struct{ Watermark, Out, Now model.Timestamp }
 
-// A Result is the output of a bundle.
-type Result struct {
+// A BundleResult is the output of a bundle.
+type BundleResult struct {
 	// Blocks holds the output for downstream stages.
 	Blocks []Block
 	// Log is to be appended to the task's log. It may be empty.
@@ -78,7 +78,7 @@ type Result struct {
 func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task, error) {
 	saved, err := replayLog(log...)
 	if err != nil {
-		return nil, unreadableState(j.Plan.Stages[stage], err)
+		return nil, stateReadError(j.Plan.Stages[stage], err)
 	}
 	exists := slices.ContainsFunc(log, func(piece []byte) bool { return len(piece) > 0 })
 	t, err := j.open(ctx, stage, group, savedState{saved.savedIdentity, saved.times, exists, saved.iterate}, nil)
@@ -88,7 +88,7 @@ func (j *Job) Open(ctx context.Context, stage, group int, log ...[]byte) (*Task,
 	return t, err
 }
 
-func unreadableState(s *plan.Stage, err error) error {
+func stateReadError(s *plan.Stage, err error) error {
 	return fmt.Errorf("%v: %s: reading its state: %w", s.Head.Site, s.Head.Name, err)
 }
 
@@ -103,7 +103,7 @@ func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spil
 	if saved.identity == nil {
 		t.pendingHeader = t.snapshotHeader
 	} else if err := saved.identity.checkCompatible(now, t.store.Upgrades(), j.AllowDropped); err != nil {
-		return nil, errors.Join(unreadableState(s, err), t.Close())
+		return nil, errors.Join(stateReadError(s, err), t.Close())
 	} else if !bytes.Equal(now.encode(), saved.identity.encode()) {
 		t.pendingHeader = appendIdentity(nil, now.encode(), saved.identity.cellsMissingFrom(now))
 	}
@@ -115,7 +115,7 @@ func (j *Job) open(ctx context.Context, stage, group int, saved savedState, spil
 
 // newRestorableTask creates a task that can read state with savedIdentity. It also returns the new task's identity. The
 // last two arguments may be nil.
-func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *identity, spill *spiller) (*Task, *identity, error) {
+func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, savedIdentity *logIdentity, spill *spiller) (*Task, *logIdentity, error) {
 	names := map[uint32]string{}
 	t := &Task{job: j, spill: spill, loggedTimes: noTimes, store: backend.NewStore(func(cell string) uint32 {
 		id := cellID(cell)
@@ -127,12 +127,12 @@ func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, s
 		t.store.EnableSpilling(&spill.config)
 	}
 	if savedIdentity != nil {
-		t.store.Upgrade(savedIdentity.savedSchemas)
+		t.store.EnableSchemaMigration(savedIdentity.savedSchemas)
 	}
 	if err := t.buildEngineTask(j.taskConfig(ctx, s, group, t.store)); err != nil {
 		return nil, nil, err
 	}
-	return t, j.stateIdentity(s, t.store, names), nil
+	return t, j.newStateIdentity(s, t.store, names), nil
 }
 
 // Write creates a stateless task that writes to the sinks of a stage. The next Finish prepares all of its input.
@@ -150,24 +150,24 @@ func (j *Job) Write(ctx context.Context, stage, group int, a Attempt) (*Task, er
 	return t, nil
 }
 
-var noTimes = Times{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
+var noTimes = TaskTimes{model.MinTimestamp, model.MinTimestamp, model.MinTimestamp}
 
 // Read creates a task that reads splits of a source; index distinguishes the readers of a stage. The task's
 // watermark advances only in Finish, because advancing it in each Poll would flush nearly empty blocks.
 func (j *Job) Read(ctx context.Context, stage, index int) (*Task, error) {
-	return j.ResumeReader(ctx, stage, index, model.MinTimestamp, nil)
+	return j.ResumeSourceTask(ctx, stage, index, model.MinTimestamp, nil)
 }
 
-// ResumeReader is like Read, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
+// ResumeSourceTask is like Read, but resumes at a predecessor's watermark. If wake is not nil, it is called from any goroutine
 // when a split has new elements.
-func (j *Job) ResumeReader(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
+func (j *Job) ResumeSourceTask(ctx context.Context, stage, index int, watermark model.Timestamp, wake func()) (*Task, error) {
 	t := &Task{job: j, isSource: true, watermarkCap: model.MaxTimestamp}
 	c := j.taskConfig(ctx, j.Plan.Stages[stage], index%j.Groups, nil)
 	c.Wake = wake
 	if err := t.buildEngineTask(c); err != nil {
 		return nil, err
 	}
-	t.task.SetFloor(model.MinTimestamp)
+	t.task.SetUnassignedSplitsWatermark(model.MinTimestamp)
 	t.task.Restore(model.MinTimestamp, watermark, model.MinTimestamp)
 	if err := t.task.Begin(); err != nil {
 		return nil, errors.Join(err, t.Close())
@@ -187,10 +187,10 @@ func (t *Task) buildEngineTask(c engine.Config) (err error) {
 
 // loadState loads the saved state and times, and starts the task.
 func (t *Task) loadState(s *plan.Stage, saved savedState) error {
-	if t.spill.rebalance(); saved.exists {
+	if t.spill.updateMemoryBudget(); saved.exists {
 		t.loggedTimes = saved.times
 		if err := t.store.Load(saved.iterate, func() error { return nil }); err != nil {
-			return unreadableState(s, err)
+			return stateReadError(s, err)
 		}
 		t.task.Restore(t.loggedTimes.Watermark, t.loggedTimes.Out, t.loggedTimes.Now)
 		t.task.Outbox() // discard watermarks that the runner already has
@@ -281,8 +281,8 @@ func (t *Task) Idle() bool {
 	return len(splits) > 0 && !slices.ContainsFunc(splits, func(s engine.SplitProgress) bool { return !s.Idle })
 }
 
-// Counts calls visit with the current counters of each transform.
-func (t *Task) Counts(visit func(*model.Node, engine.Counts)) { t.task.Counts(visit) }
+// VisitCounts calls visit with the current counters of each transform.
+func (t *Task) VisitCounts(visit func(*model.Node, engine.Counts)) { t.task.Counts(visit) }
 
 // Now returns the processing time of scripted sources, or false if there are none.
 func (t *Task) Now() (now model.Timestamp, scripted bool) { return t.task.Now() }
@@ -331,17 +331,17 @@ func (t *Task) FullSnapshot() ([]byte, error) {
 }
 
 // Finish ends a bundle and returns its result.
-func (t *Task) Finish() (r Result, err error) {
+func (t *Task) Finish() (r BundleResult, err error) {
 	t.bundles++
 	out := t.task.Watermark()
 	if t.isSource {
-		t.task.SetFloor(t.watermarkCap)
-		defer t.task.SetFloor(model.MinTimestamp)
+		t.task.SetUnassignedSplitsWatermark(t.watermarkCap)
+		defer t.task.SetUnassignedSplitsWatermark(model.MinTimestamp)
 		if err := t.task.SendWatermark(); err != nil {
 			return r, err
 		}
 	}
-	if t.spill != nil && t.store.ScheduleGrownValues() {
+	if t.spill != nil && t.store.ScheduleAppendedDataAsParts() {
 		if err := t.task.EvictExcess(); err != nil {
 			return r, err
 		}
@@ -353,13 +353,13 @@ func (t *Task) Finish() (r Result, err error) {
 		return r, err
 	}
 	s := t.task.Snapshot()
-	r = Result{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Quarantined: s.Quarantined, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
+	r = BundleResult{Blocks: t.out, Splits: s.Splits, Ended: s.Ended, Watermark: s.Out, Prepared: s.Prepared, Quarantined: s.Quarantined, Reached: s.Watermark, Next: model.MaxTimestamp, NextNow: t.task.NextProcessingTime(), Hold: model.MaxTimestamp}
 	t.out = nil
 	if t.isSource {
 		return r, nil
 	}
 	r.Next, r.Hold = t.task.NextWatermark(), t.task.Hold()
-	if now := (Times{s.Watermark, s.Out, s.Now}); t.store == nil {
+	if now := (TaskTimes{s.Watermark, s.Out, s.Now}); t.store == nil {
 		r.Log = t.inMemoryLogHeader(now)
 	} else {
 		r.Log, err = t.unloggedChanges(now)
@@ -368,7 +368,7 @@ func (t *Task) Finish() (r Result, err error) {
 }
 
 // unloggedChanges returns a log entry for the changes that have not been logged, or nil.
-func (t *Task) unloggedChanges(now Times) ([]byte, error) {
+func (t *Task) unloggedChanges(now TaskTimes) ([]byte, error) {
 	for done := false; !done; {
 		var err error
 		if done, err = t.store.Save(1 << 20); err != nil {
@@ -381,7 +381,7 @@ func (t *Task) unloggedChanges(now Times) ([]byte, error) {
 		t.store.NotifyCommitted()
 	} else {
 		log, s.evicted, s.awaitsCommit = s.evicted, nil, true
-		defer func() { s.finished = log; s.countUncommitted() }()
+		defer func() { s.finished = log; s.accountUncommittedBytes() }()
 	}
 	if log == nil && c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
 		return nil, nil
@@ -391,7 +391,7 @@ func (t *Task) unloggedChanges(now Times) ([]byte, error) {
 		of = t.snapshotHeader
 	}
 	t.loggedTimes, t.snapshotNext, t.pendingHeader = now, false, nil
-	log = appendChanges(log, now, of, &c)
+	log = appendLogEntry(log, now, of, &c)
 	return log, nil
 }
 
@@ -401,5 +401,7 @@ func (t *Task) Close() error {
 	return t.task.Close()
 }
 
-// appendBytes appends the length of v, and v.
-func appendBytes(b, v []byte) []byte { return append(binary.AppendUvarint(b, uint64(len(v))), v...) }
+// appendLengthPrefixed appends the length of v, and v.
+func appendLengthPrefixed(b, v []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(v))), v...)
+}

@@ -44,7 +44,7 @@ func Classify(err error, a Attempt) (Outcome, *sink.MissingOutputError) {
 	switch {
 	case err == nil:
 		return Done, nil
-	case !ok, IsMisplaced(err) && !a.AllowLoss && !a.Relocated:
+	case !ok, MayFindOutputLater(err) && !a.AllowLoss && !a.Relocated:
 		return Failed, missing
 	case !missing.Lost && !a.First:
 		return Consumed, missing
@@ -54,5 +54,5 @@ func Classify(err error, a Attempt) (Outcome, *sink.MissingOutputError) {
 	return Lost, missing
 }
 
-// IsMisplaced reports whether the sink may find the missing output later.
-func IsMisplaced(err error) bool { return errors.As(err, new(misplacedOutputError)) }
+// MayFindOutputLater reports whether the sink may find the missing output later.
+func MayFindOutputLater(err error) bool { return errors.As(err, new(misplacedOutputError)) }

@@ -26,8 +26,8 @@ const (
 	stuckThreshold = 5 * time.Minute
 )
 
-// A Task is a snapshot of a task's status.
-type Task struct {
+// A TaskSnapshot is a snapshot of a task's status.
+type TaskSnapshot struct {
 	engine.TaskStatus
 	// Out is the task's output watermark.
 	Out   model.Timestamp
@@ -42,7 +42,7 @@ type Task struct {
 type Observation struct {
 	Report runners.Report
 	// Tasks is indexed by stage ID. It is nil between attempts.
-	Tasks [][]Task
+	Tasks [][]TaskSnapshot
 	// Holder returns the cause of a task's watermark hold.
 	Holder func(stage, task int) engine.HoldCause
 	// Quarantines reports that quarantine is enabled.
@@ -57,7 +57,7 @@ type Observation struct {
 type Analyzer struct {
 	plan             *plan.Plan
 	log              *slog.Logger
-	logged           map[diagnosticKey]*logEntry
+	logged           map[diagnosticKey]*lastLogMessage
 	diagnosticStarts map[diagnosticKey]time.Time // start times of the current diagnostics
 
 	// State of the current attempt.
@@ -68,7 +68,7 @@ type Analyzer struct {
 	calls           map[[2]int]oldestPendingCall
 	splits          map[splitID]*splitThroughput
 	lags            lagHistory
-	bursts          map[[2]int]*burstRate // by edge; a stage is an edge to itself
+	bursts          map[[2]int]*burstRateEstimator // by edge; a stage is an edge to itself
 }
 
 // A counterSample holds the counters of one observation.
@@ -107,7 +107,7 @@ type counterValue struct {
 
 // NewAnalyzer returns an Analyzer for a job that executes pl.
 func NewAnalyzer(pl *plan.Plan, log *slog.Logger) *Analyzer {
-	return &Analyzer{plan: pl, log: log, logged: map[diagnosticKey]*logEntry{}}
+	return &Analyzer{plan: pl, log: log, logged: map[diagnosticKey]*lastLogMessage{}}
 }
 
 // An Analysis is an immutable report that includes an Analyzer's results.
@@ -115,7 +115,7 @@ type Analysis struct{ report runners.Report }
 
 // resetIfTasksMoved discards the samples if tasks have moved to or from this process, because their counters would
 // distort the rates.
-func (j *Analyzer) resetIfTasksMoved(tasks [][]Task) {
+func (j *Analyzer) resetIfTasksMoved(tasks [][]TaskSnapshot) {
 	var here []int
 	for _, stage := range tasks[:min(1, len(tasks))] {
 		for i, t := range stage {
@@ -134,7 +134,7 @@ func (j *Analyzer) resetIfTasksMoved(tasks [][]Task) {
 func (j *Analyzer) Analyze(s Observation) *Analysis {
 	if s.Tasks == nil || s.Report.Restart.Restarts != j.attempt || j.stageWatermarks == nil {
 		j.attempt, j.samples, j.stageWatermarks = s.Report.Restart.Restarts, nil, make([]watermarkObservation, len(j.plan.Stages))
-		j.calls, j.splits, j.lags, j.bursts = map[[2]int]oldestPendingCall{}, nil, lagHistory{}, map[[2]int]*burstRate{}
+		j.calls, j.splits, j.lags, j.bursts = map[[2]int]oldestPendingCall{}, nil, lagHistory{}, map[[2]int]*burstRateEstimator{}
 	}
 	t := &analysisPass{Analyzer: j, Observation: s, now: s.Report.Now, holders: map[[2]int]engine.HoldCause{}}
 	if s.Tasks != nil {
@@ -280,10 +280,10 @@ func (t *analysisPass) followsExchange(stage int) bool {
 	})
 }
 
-func (t *analysisPass) burstRate(from, to int) *burstRate {
+func (t *analysisPass) burstRate(from, to int) *burstRateEstimator {
 	key := [2]int{from, to}
 	if t.bursts[key] == nil {
-		t.bursts[key] = new(burstRate)
+		t.bursts[key] = new(burstRateEstimator)
 	}
 	return t.bursts[key]
 }
@@ -292,7 +292,7 @@ func (t *analysisPass) trackWatermarks() {
 	for id, s := range t.plan.Stages {
 		at := t.outputWatermark(id)
 		if s.Head.Class != model.Source {
-			in := t.Tasks[id][t.lowestInputTask(id)].In
+			in := t.Tasks[id][t.taskWithMinInputWatermark(id)].In
 			if !s.Head.Traits.LooksUp || at > in { // otherwise its elements may wait for a side input
 				at = in
 			}
@@ -328,8 +328,8 @@ func (t *analysisPass) trackSplits() {
 	for _, src := range t.Report.Sources {
 		stage := t.stageOf(src.Name)
 		// A bounded or blocked source is not considered silent.
-		reads := isUnbounded(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hungTaskLink(stage) == nil &&
-			(t.Report.Member == nil || t.lastHungTaskLink() == nil) // all stages of a key group share one goroutine
+		reads := isUnbounded(t.plan.Stages[stage].Head) && t.Report.Stages[stage].Blocked == 0 && t.hungTaskHoldLink(stage) == nil &&
+			(t.Report.Member == nil || t.lastHungTaskHoldLink() == nil) // all stages of a key group share one goroutine
 		for i := range src.Splits {
 			x := &src.Splits[i]
 			w := t.splits[splitID{src.Name, x.ID}]
@@ -369,8 +369,8 @@ func (t *analysisPass) watermarkStalledSince(stage int) time.Time {
 	return m.since
 }
 
-// callLimits returns the limits of the transform with the stage's oldest call.
-func (t *analysisPass) callLimits(stage int) engine.CallLimits {
+// oldestCallLimits returns the limits of the transform with the stage's oldest call.
+func (t *analysisPass) oldestCallLimits(stage int) engine.CallLimits {
 	for _, task := range t.Tasks[stage] {
 		if of := task.Calls.Of; of != nil && of.Name == t.Report.Stages[stage].Calls.Name {
 			return task.Calls.CallLimits
@@ -401,8 +401,8 @@ type diagnosticKey struct {
 	name string
 }
 
-// A logEntry records the last log message about a subject.
-type logEntry struct {
+// A lastLogMessage records the last log message about a subject.
+type lastLogMessage struct {
 	summary    string
 	at         time.Time
 	unresolved bool // its resolution has not been logged yet
@@ -426,7 +426,7 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 		if was := j.logged[s]; was != nil && now.Sub(was.at) < relogAfter || j.isNeverAdvancedWatermark(f) {
 			continue
 		}
-		j.logged[s] = &logEntry{f.What, now, true}
+		j.logged[s] = &lastLogMessage{f.What, now, true}
 		j.log.Warn(f.What, "finding", string(f.Kind), "since", f.Since.UTC().Truncate(time.Second), "why", f.Why, "to do", strings.Join(f.ToDo, " "))
 	}
 	for s, was := range j.logged {
@@ -437,7 +437,7 @@ func (j *Analyzer) logDiagnostics(findings []runners.Diagnostic, now time.Time) 
 	}
 }
 
-// isNeverAdvancedWatermark reports whether f concerns a watermark that never advanced, which [Warnings] logs.
+// isNeverAdvancedWatermark reports whether f concerns a watermark that never advanced, which [WarningLogger] logs.
 func (j *Analyzer) isNeverAdvancedWatermark(f runners.Diagnostic) bool {
 	return f.Kind == runners.WatermarkStalled && j.stageWatermarks[f.Stage].at == model.MinTimestamp && j.plan.Stages[f.Stage].Head.Class == model.Source
 }

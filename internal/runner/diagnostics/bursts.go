@@ -2,9 +2,9 @@ package diagnostics
 
 import "time"
 
-// A burstRate measures a counter that increases only when windows fire. Its rate over the last ten seconds would be 0
+// A burstRateEstimator measures a counter that increases only when windows fire. Its rate over the last ten seconds would be 0
 // most of the time.
-type burstRate struct {
+type burstRateEstimator struct {
 	previousEnd counterValue // the end of the previous burst, or the first observation
 	burstStart  time.Time    // the start of the latest burst
 	last        counterValue // the latest increase
@@ -12,10 +12,10 @@ type burstRate struct {
 
 // update records the counter's value. If the counter increases in bursts, it returns the size of the latest burst
 // divided by the time between bursts, which decays once the next burst is overdue. Otherwise it returns steady.
-func (b *burstRate) update(now time.Time, n int64, steady float64) float64 {
+func (b *burstRateEstimator) update(now time.Time, n int64, steady float64) float64 {
 	switch {
 	case b.last.at.IsZero() || n < b.last.n:
-		*b = burstRate{last: counterValue{now, n}}
+		*b = burstRateEstimator{last: counterValue{now, n}}
 	case n > b.last.n:
 		if now.Sub(b.last.at) > rateWindow {
 			b.previousEnd, b.burstStart = b.last, now

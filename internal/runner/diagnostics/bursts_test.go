@@ -21,7 +21,7 @@ func TestBurstRate(t *testing.T) {
 		{"continuous after a pause", func(s int64) int64 { return max(0, s-60) }, 100, steady},
 		{"stalled after continuous input", func(s int64) int64 { return min(s, 60) }, 100, steady},
 	} {
-		var b burstRate
+		var b burstRateEstimator
 		var got float64
 		for s := range c.second + 1 {
 			got = b.update(time.Unix(1e9+s, 0), c.count(s), steady)

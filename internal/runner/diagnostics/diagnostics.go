@@ -19,15 +19,15 @@ import (
 
 // diagnostics returns the current diagnostics, most severe first. Within a severity, causes precede their effects.
 func (t *analysisPass) diagnostics() []runners.Diagnostic {
-	list := slices.Concat(t.jobFailures(), t.hungCommits(), t.checkpointFailures())
+	list := slices.Concat(t.jobFailureDiagnostics(), t.hungCommitDiagnostics(), t.checkpointFailureDiagnostics())
 	if t.Tasks != nil {
-		list = slices.Concat(list, t.hungStages(), t.stalledWatermarks(), t.lateDropDiagnostics())
-		if t.lastHungTaskLink() == nil {
+		list = slices.Concat(list, t.hungStageDiagnostics(), t.stalledWatermarkDiagnostics(), t.lateDropDiagnostics())
+		if t.lastHungTaskHoldLink() == nil {
 			list = slices.Concat(list, t.hotKeyDiagnostics(), t.laggingSourceDiagnostics())
 		}
 		list = append(list, t.resultLagDiagnostics(list)...)
 	}
-	list = slices.Concat(list, t.uploadFailures(), t.quarantineDiagnostics())
+	list = slices.Concat(list, t.uploadFailureDiagnostics(), t.quarantineDiagnostics())
 	since := map[diagnosticKey]time.Time{}
 	for i := range list {
 		f := &list[i]
@@ -50,7 +50,7 @@ func (t *analysisPass) describeCheckpoint() string {
 	return "the beginning"
 }
 
-func (t *analysisPass) describeNextStart() string {
+func (t *analysisPass) describeNextRestart() string {
 	if next := t.Report.Restart.Next; next.After(t.now) {
 		return "The job restarts at " + t.formatClockTime(next) + "."
 	}
@@ -65,8 +65,8 @@ func diskFullRemedy(failure string) []string {
 	return nil
 }
 
-// jobFailures reports a failure as an error until the job has taken a checkpoint, and as a warning for ten minutes.
-func (t *analysisPass) jobFailures() []runners.Diagnostic {
+// jobFailureDiagnostics reports a failure as an error until the job has taken a checkpoint, and as a warning for ten minutes.
+func (t *analysisPass) jobFailureDiagnostics() []runners.Diagnostic {
 	r := &t.Report
 	if len(r.Failures) == 0 || r.State != runners.Restarting && t.now.Sub(r.Failures[0].At) > 10*time.Minute {
 		return nil
@@ -80,7 +80,7 @@ func (t *analysisPass) jobFailures() []runners.Diagnostic {
 	if last.Transform != "" {
 		in, who = " in "+last.Transform, "`"+last.Line+"`"
 	}
-	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoteFirstLine(last.Error), plural.Of(last.Times, "time"), t.formatClockTime(last.At))
+	f.Why = fmt.Sprintf("%s failed with %s, %s, last at %s.", who, quoteFirstLine(last.Error), plural.Format(last.Times, "time"), t.formatClockTime(last.At))
 	if r.State == runners.Running && (r.Checkpoints.Taken > 0 || r.Member != nil && r.Member.Steps > 0) && t.now.Sub(last.At) >= hangThreshold {
 		f.Severity, f.What = runners.SeverityWarning, "The job has failed"+in+", and has recovered"
 		f.Why += " Nothing is lost."
@@ -91,26 +91,26 @@ func (t *analysisPass) jobFailures() []runners.Diagnostic {
 	}
 	f.Why += " The job rolls back to " + t.describeCheckpoint() + ". Nothing is lost."
 	if f.ToDo = diskFullRemedy(last.Error); r.State == runners.Restarting {
-		f.ToDo = append(f.ToDo, t.describeNextStart()+" It recovers automatically if the cause was transient.")
+		f.ToDo = append(f.ToDo, t.describeNextRestart()+" It recovers automatically if the cause was transient.")
 	}
 	switch {
 	case last.Element == "" || last.Times == 1:
 	case t.Quarantines:
 		f.ToDo = append(f.ToDo, "The element is quarantined once its failures reach `-quarantine-after`. If it cannot be, the log gives the reason.")
 	default:
-		f.ToDo = append(f.ToDo, "If the element causes the failure, fix the code. Or start the program with `-quarantine-after 3`: it then writes the element "+t.quarantineTarget()+", and continues without it.")
+		f.ToDo = append(f.ToDo, "If the element causes the failure, fix the code. Or start the program with `-quarantine-after 3`: it then writes the element "+t.describeQuarantineDestination()+", and continues without it.")
 	}
 	return []runners.Diagnostic{f}
 }
 
-func (t *analysisPass) quarantineTarget() string {
+func (t *analysisPass) describeQuarantineDestination() string {
 	if t.Report.Member != nil {
 		return "to a topic"
 	}
 	return "to a file"
 }
 
-func (t *analysisPass) hungCommits() (list []runners.Diagnostic) {
+func (t *analysisPass) hungCommitDiagnostics() (list []runners.Diagnostic) {
 	for _, c := range t.Report.Commits {
 		if age := t.now.Sub(c.Committing); !c.Committing.IsZero() && age >= hangThreshold {
 			list = append(list, runners.Diagnostic{
@@ -127,7 +127,7 @@ func (t *analysisPass) hungCommits() (list []runners.Diagnostic) {
 	return list
 }
 
-func (t *analysisPass) checkpointFailures() []runners.Diagnostic {
+func (t *analysisPass) checkpointFailureDiagnostics() []runners.Diagnostic {
 	c := t.Report.Checkpoints
 	if c.InARow == 0 || t.Report.State != runners.Running {
 		return nil
@@ -135,19 +135,19 @@ func (t *analysisPass) checkpointFailures() []runners.Diagnostic {
 	return []runners.Diagnostic{{
 		Kind: runners.CheckpointsFail, Severity: runners.SeverityError, Stage: -1,
 		What: "Results are not committed: checkpoints fail",
-		Why:  fmt.Sprintf("%s failed in a row, the last with %s. The next checkpoint includes their data. Nothing is lost.", plural.Of(c.InARow, "checkpoint"), quoteFirstLine(c.LastFailure)),
+		Why:  fmt.Sprintf("%s failed in a row, the last with %s. The next checkpoint includes their data. Nothing is lost.", plural.Format(c.InARow, "checkpoint"), quoteFirstLine(c.LastFailure)),
 		ToDo: append(diskFullRemedy(c.LastFailure), "The job recovers automatically when a checkpoint succeeds. After more failures than `-checkpoint-failures`, it restarts from "+t.describeCheckpoint()+"."),
 	}}
 }
 
-func (t *analysisPass) uploadFailures() []runners.Diagnostic {
+func (t *analysisPass) uploadFailureDiagnostics() []runners.Diagnostic {
 	s := t.Report.Checkpoints.Shipping
 	if s.InARow == 0 {
 		return nil
 	}
 	f := runners.Diagnostic{
 		Kind: runners.UploadFails, Severity: runners.SeverityWarning, Stage: -1, What: "Checkpoints are not uploaded",
-		Why:  fmt.Sprintf("The upload failed %s, last with %s. If this machine is lost, the work since the last uploaded checkpoint is repeated.", plural.Of(s.InARow, "time"), quoteFirstLine(s.LastFailure)),
+		Why:  fmt.Sprintf("The upload failed %s, last with %s. If this machine is lost, the work since the last uploaded checkpoint is repeated.", plural.Format(s.InARow, "time"), quoteFirstLine(s.LastFailure)),
 		ToDo: []string{"Check the object store of `-checkpoint-storage`. Uploads resume automatically once it responds."},
 	}
 	if s.Ended {
@@ -156,9 +156,9 @@ func (t *analysisPass) uploadFailures() []runners.Diagnostic {
 	return []runners.Diagnostic{f}
 }
 
-func (t *analysisPass) hungStages() (list []runners.Diagnostic) {
+func (t *analysisPass) hungStageDiagnostics() (list []runners.Diagnostic) {
 	for _, s := range slices.Backward(t.plan.Stages) {
-		switch l := t.hungTaskLink(s.ID); {
+		switch l := t.hungTaskHoldLink(s.ID); {
 		case l == nil:
 		case l.Kind == runners.CallLink:
 			list = append(list, t.hungCallDiagnostic(l))
@@ -170,7 +170,7 @@ func (t *analysisPass) hungStages() (list []runners.Diagnostic) {
 }
 
 func (t *analysisPass) hungCallDiagnostic(l *runners.Link) runners.Diagnostic {
-	age, limits := t.Report.Stages[l.Stage].Calls.Oldest, t.callLimits(l.Stage)
+	age, limits := t.Report.Stages[l.Stage].Calls.Oldest, t.oldestCallLimits(l.Stage)
 	// The call may still end through its own retries. The backoff between attempts is at most a minute.
 	allowed := float64(limits.Attempts)*limits.Timeout.Seconds() + float64(limits.Attempts-1)*time.Minute.Seconds()
 	f := runners.Diagnostic{
@@ -187,10 +187,10 @@ func (t *analysisPass) hungCallDiagnostic(l *runners.Link) runners.Diagnostic {
 
 func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 	names := t.Report.Stages[stage].Transforms
-	age := slices.MaxFunc(t.Tasks[stage], func(a, b Task) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
+	age := slices.MaxFunc(t.Tasks[stage], func(a, b TaskSnapshot) int { return cmp.Compare(a.InStep, b.InStep) }).InStep
 	harm := "It blocks all checkpoints."
 	if t.Report.Member != nil {
-		harm = "So " + t.describeTask(slices.IndexFunc(t.Tasks[stage], func(x Task) bool { return x.InStep == age })) + " is stalled."
+		harm = "So " + t.describeTask(slices.IndexFunc(t.Tasks[stage], func(x TaskSnapshot) bool { return x.InStep == age })) + " is stalled."
 	}
 	return runners.Diagnostic{
 		Kind: runners.StepHangs, Severity: runners.SeverityError, Subject: names[0], Stage: stage, Since: t.now.Add(-age), Stuck: age >= stuckThreshold,
@@ -203,8 +203,8 @@ func (t *analysisPass) hungTaskDiagnostic(stage int) runners.Diagnostic {
 	}
 }
 
-// stalledWatermarks returns one diagnostic per cause, which names the first aggregation that it holds back.
-func (t *analysisPass) stalledWatermarks() (list []runners.Diagnostic) {
+// stalledWatermarkDiagnostics returns one diagnostic per cause, which names the first aggregation that it holds back.
+func (t *analysisPass) stalledWatermarkDiagnostics() (list []runners.Diagnostic) {
 	for _, c := range t.holdChains() {
 		cause := c.cause()
 		if !c.Stands || slices.ContainsFunc(list, func(f runners.Diagnostic) bool { return f.Stage == cause.Stage }) {
@@ -222,7 +222,7 @@ func (t *analysisPass) stalledWatermarks() (list []runners.Diagnostic) {
 			t.describeStalledSource(&f, c.stage.Head, cause)
 			f.What = stands + f.What
 		case runners.MemberLink:
-			group := ", " + t.describeTask(t.lowestOutputTask(cause.Stage)) + " holds the watermark"
+			group := ", " + t.describeTask(t.taskWithMinOutputWatermark(cause.Stage)) + " holds the watermark"
 			if slices.ContainsFunc(list, func(f runners.Diagnostic) bool { return strings.HasSuffix(f.What, group) }) { // already reported for another stage
 				continue
 			}
@@ -298,7 +298,7 @@ func (t *analysisPass) lateDropDiagnostics() (list []runners.Diagnostic) {
 			What: "Elements are lost: they arrive too late for " + displayName(t.plan.Stages[stage].Head),
 			Why:  fmt.Sprintf("%d of %d arrived behind the watermark in the last minute, and are missing from the results.", n, all),
 			ToDo: []string{
-				"For " + t.nameWithLocation(g.Name) + ", " + lateAdvice(t.plan.Stages[stage].Head) + ".",
+				"For " + t.nameWithLocation(g.Name) + ", " + lateDataAdvice(t.plan.Stages[stage].Head) + ".",
 				"To receive the dropped elements, give it a `model.LateData`.",
 			},
 		}
@@ -396,7 +396,7 @@ func (t *analysisPass) addBottleneck(f *runners.Diagnostic, busiest int) {
 		if x.Calls != nil && s.Busiest < 0.5 {
 			f.Stage, f.What = id, "The job falls behind "+f.Subject+": the calls of "+x.Calls.Name+" limit it"
 			f.ToDo = []string{"Allow more concurrent calls: raise `AtOnce` in " + t.nameWithLocation(x.Calls.Name) + ", if the service can handle them."}
-			if t.callLimits(id).Paced {
+			if t.oldestCallLimits(id).Paced {
 				f.What = "The job falls behind " + f.Subject + ": " + x.Calls.Name + " limits it"
 				f.ToDo = []string{"No action is needed if the input rate will drop again. Otherwise raise the rate of " + t.nameWithLocation(x.Calls.Name) + "."}
 			}

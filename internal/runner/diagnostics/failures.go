@@ -47,8 +47,8 @@ func maskDigits(text string) string {
 	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "#")
 }
 
-// RecordDropped adds an aggregation's dropped elements to the recent ones, newest first. It modifies recent.
-func RecordDropped(recent []runners.DroppedElement, aggregation *model.Node, list []engine.DroppedSample) []runners.DroppedElement {
+// RecordDroppedElements adds an aggregation's dropped elements to the recent ones, newest first. It modifies recent.
+func RecordDroppedElements(recent []runners.DroppedElement, aggregation *model.Node, list []engine.DroppedSample) []runners.DroppedElement {
 	const kept = 3
 	for _, d := range list {
 		recent = slices.Insert(recent[:min(len(recent), kept-1)], 0, runners.DroppedElement{

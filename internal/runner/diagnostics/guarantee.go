@@ -45,7 +45,7 @@ func (o Output) Unbounded() bool { return slices.ContainsFunc(o.Sources, isUnbou
 func Guarantees(p *model.Pipeline, guaranteeOf func(Output) (runners.Level, string)) (list []runners.Guarantee) {
 	for _, n := range p.Nodes() {
 		sink, isSink := n.Spec.(engine.SinkSpec)
-		if !isSink && len(n.Outputs) > 0 || engine.PublicationOf(n) != nil {
+		if !isSink && len(n.Outputs) > 0 || engine.QueryableTableInfoOf(n) != nil {
 			continue
 		}
 		g := runners.Guarantee{Sink: n.Name}
@@ -55,9 +55,9 @@ func Guarantees(p *model.Pipeline, guaranteeOf func(Output) (runners.Level, stri
 	return list
 }
 
-// RestoredGuarantee returns the guarantee of an output in a job that restores its state after a failure. The again argument is
+// GuaranteeWithRestore returns the guarantee of an output in a job that restores its state after a failure. The again argument is
 // the reason why duplicates are possible, or "". The otherwise argument is the explanation for exactly-once.
-func RestoredGuarantee(o Output, again, otherwise string) (runners.Level, string) {
+func GuaranteeWithRestore(o Output, again, otherwise string) (runners.Level, string) {
 	forgets := engine.AnyNotReplayableReason(o.Sources)
 	for _, n := range o.Sources {
 		if d, ok := source.As[source.Duplicating](n.Spec.(engine.SourceSpec).Reads()); ok && d.Duplicates() != "" {

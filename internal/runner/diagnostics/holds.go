@@ -38,7 +38,7 @@ func (t *analysisPass) holdChains() []holdChain {
 		return t.cachedChains
 	}
 	for _, s := range t.plan.Stages {
-		if engine.PublicationOf(s.Head) != nil {
+		if engine.QueryableTableInfoOf(s.Head) != nil {
 			continue // a table exposes the results of another stage immediately
 		}
 		name := s.Head.Name
@@ -58,14 +58,14 @@ func (t *analysisPass) holdChains() []holdChain {
 
 func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	h := runners.Hold{Name: name, Since: t.watermarkStalledSince(s.ID)}
-	if links, since := t.externalHold(s, name); links != nil {
+	if links, since := t.nonWatermarkHoldLinks(s, name); links != nil {
 		h.Links, h.Since, h.Stands = links, since, true
 		return h
 	}
 	if t.Tasks == nil || t.Report.Stages[s.ID].Ended == t.Report.Stages[s.ID].Tasks {
 		return h
 	}
-	first, waits := t.firstLink(s, name)
+	first, waits := t.firstHoldLink(s, name)
 	h.Stands = waits && t.now.Sub(h.Since) >= stallThreshold
 	h.Links = append([]runners.Link{first}, t.traceHoldToCause(s, true, h.Stands)...)
 	cause := h.Links[len(h.Links)-1]
@@ -80,8 +80,8 @@ func (t *analysisPass) watermarkHold(s *plan.Stage, name string) runners.Hold {
 	return h
 }
 
-// externalHold returns the hold chain's links if results wait for a commit, a checkpoint or a restart rather than a watermark.
-func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
+// nonWatermarkHoldLinks returns the hold chain's links if results wait for a commit, a checkpoint or a restart rather than a watermark.
+func (t *analysisPass) nonWatermarkHoldLinks(s *plan.Stage, name string) (links []runners.Link, since time.Time) {
 	r, at := &t.Report, model.MinTimestamp
 	if s.ID < len(r.Stages) {
 		at = r.Stages[s.ID].Watermark
@@ -108,7 +108,7 @@ func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners
 	}
 	f := r.Failures[0]
 	first.Text = "It resumes from " + t.describeCheckpoint() + "."
-	links = []runners.Link{first, {Kind: runners.RunLink, Name: fmt.Sprint("Restart ", r.Restart.Restarts), Stage: -1, Watermark: at, Text: t.describeNextStart()}}
+	links = []runners.Link{first, {Kind: runners.RunLink, Name: fmt.Sprint("Restart ", r.Restart.Restarts), Stage: -1, Watermark: at, Text: t.describeNextRestart()}}
 	if f.Transform == "" {
 		links[1].Text += " It failed with " + quoteFirstLine(f.Error) + "."
 		return links, f.At
@@ -116,10 +116,10 @@ func (t *analysisPass) externalHold(s *plan.Stage, name string) (links []runners
 	return append(links, runners.Link{Kind: runners.TransformLink, Name: f.Transform, Stage: t.stageOf(f.Transform), Watermark: at, Text: fmt.Sprintf("It failed at `%s` with %s.", f.Line, quoteFirstLine(f.Error))}), f.At
 }
 
-// firstLink returns the first link of a hold chain, and whether results depend on a watermark that can stall.
-func (t *analysisPass) firstLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
+// firstHoldLink returns the first link of a hold chain, and whether results depend on a watermark that can stall.
+func (t *analysisPass) firstHoldLink(s *plan.Stage, name string) (l runners.Link, waits bool) {
 	l = runners.Link{Kind: runners.ResultLink, Name: name, Stage: s.ID, Watermark: t.stageWatermarks[s.ID].at}
-	next := slices.MinFunc(t.Tasks[s.ID], func(a, b Task) int { return cmp.Compare(a.Due, b.Due) })
+	next := slices.MinFunc(t.Tasks[s.ID], func(a, b TaskSnapshot) int { return cmp.Compare(a.Due, b.Due) })
 	inputs := watermarkInputs(s.Head)
 	switch {
 	case len(inputs) == 0 && next.Due >= model.EndOfGlobalWindow:
@@ -145,17 +145,17 @@ func (t *analysisPass) firstLink(s *plan.Stage, name string) (l runners.Link, wa
 // traceHoldToCause returns the links from s to the cause. If first is set, it explains the input watermark of s instead
 // of its output watermark.
 func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []runners.Link {
-	if l := t.hungTaskLink(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
+	if l := t.hungTaskHoldLink(s.ID); l != nil && (!first || l.Kind == runners.TaskLink || len(s.Feeds) == 0) {
 		return []runners.Link{*l}
 	}
-	if task := t.Tasks[s.ID][t.lowestOutputTask(s.ID)]; stalled && !first && task.Calls.Hold && t.lastHungTaskLink() == nil {
+	if task := t.Tasks[s.ID][t.taskWithMinOutputWatermark(s.ID)]; stalled && !first && task.Calls.Hold && t.lastHungTaskHoldLink() == nil {
 		l := runners.Link{Kind: runners.TransformLink, Name: task.Calls.Of.Name, Stage: s.ID, Watermark: task.Out, Text: "An element waits for its call, which has not timed out."}
 		if task.Calls.Paced {
 			l.Text = "An element waits for its turn."
 		}
 		return []runners.Link{l}
 	}
-	i := t.lowestOutputTask(s.ID)
+	i := t.taskWithMinOutputWatermark(s.ID)
 	task, feeds := t.Tasks[s.ID][i], s.Feeds
 	if task.Remote && !first && (len(feeds) == 0 || task.Out < t.outputWatermark(t.slowestInputStage(feeds, true).ID)) {
 		return []runners.Link{{
@@ -164,18 +164,18 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 		}}
 	}
 	if s.Head.Class == model.Source {
-		return t.sourceLinks(s, stalled)
+		return t.sourceHoldLinks(s, stalled)
 	}
 	link := runners.Link{Kind: runners.TransformLink, Name: s.Head.Name, Stage: s.ID, Watermark: task.Out}
 	if s.Head.Traits.LooksUp {
 		// While elements are buffered, a side input is the cause. Otherwise only the main input matters.
 		waits := task.Held < model.MaxTimestamp && (first || task.Held < task.In)
-		feeds = slices.DeleteFunc(slices.Clone(feeds), func(f plan.Feed) bool { return (f.Port > 0) != waits })
+		feeds = slices.DeleteFunc(slices.Clone(feeds), func(f plan.StageInput) bool { return (f.Port > 0) != waits })
 		if waits {
 			link.Text = "Elements wait here for a side input. "
 		}
 	} else if !first && task.Held < task.In {
-		return []runners.Link{t.holdingTaskLink(s, i)}
+		return []runners.Link{t.taskHoldLink(s, i)}
 	}
 	from := t.slowestInputStage(feeds, stalled)
 	rest := t.traceHoldToCause(from, false, stalled)
@@ -184,14 +184,14 @@ func (t *analysisPass) traceHoldToCause(s *plan.Stage, first, stalled bool) []ru
 	}
 	link.Text += t.describeInputWatermarks(feeds, from)
 	if queued := t.Report.Stages[s.ID].Queued; queued > 0 && t.Report.Stages[s.ID].Busiest > 0.9 {
-		link.Text += fmt.Sprintf(" It is busy, and %s wait for it.", plural.Of(queued, "element"))
+		link.Text += fmt.Sprintf(" It is busy, and %s wait for it.", plural.Format(queued, "element"))
 	}
 	return append([]runners.Link{link}, rest...)
 }
 
 // slowestInputStage returns the input stage with the lowest watermark. Unless the watermark has stalled, watermarks
 // within a second count as equal, which keeps the chain stable between observations.
-func (t *analysisPass) slowestInputStage(feeds []plan.Feed, stalled bool) *plan.Stage {
+func (t *analysisPass) slowestInputStage(feeds []plan.StageInput, stalled bool) *plan.Stage {
 	level := time.Second
 	if stalled {
 		level = 0
@@ -207,8 +207,8 @@ func (t *analysisPass) slowestInputStage(feeds []plan.Feed, stalled bool) *plan.
 }
 
 // describeInputWatermarks describes the watermarks of a stage's inputs.
-func (t *analysisPass) describeInputWatermarks(feeds []plan.Feed, lowest *plan.Stage) string {
-	ahead := slices.MaxFunc(feeds, func(a, b plan.Feed) int {
+func (t *analysisPass) describeInputWatermarks(feeds []plan.StageInput, lowest *plan.Stage) string {
+	ahead := slices.MaxFunc(feeds, func(a, b plan.StageInput) int {
 		return cmp.Compare(t.outputWatermark(a.From.ID), t.outputWatermark(b.From.ID))
 	}).From
 	if t.outputWatermark(ahead.ID).Sub(t.outputWatermark(lowest.ID)) <= time.Second {
@@ -217,8 +217,8 @@ func (t *analysisPass) describeInputWatermarks(feeds []plan.Feed, lowest *plan.S
 	return fmt.Sprintf("%s has reached %s, but %s only %s.", displayName(ahead.Head), t.formatEventTime(t.outputWatermark(ahead.ID)), displayName(lowest.Head), t.formatEventTime(t.outputWatermark(lowest.ID)))
 }
 
-// holdingTaskLink returns the link of a task whose head holds the watermark.
-func (t *analysisPass) holdingTaskLink(s *plan.Stage, task int) runners.Link {
+// taskHoldLink returns the link of a task whose head holds the watermark.
+func (t *analysisPass) taskHoldLink(s *plan.Stage, task int) runners.Link {
 	at := [2]int{s.ID, task}
 	h, asked := t.holders[at]
 	if !asked {
@@ -248,11 +248,11 @@ func (t *analysisPass) holdingTaskLink(s *plan.Stage, task int) runners.Link {
 	return l
 }
 
-// sourceLinks returns the final links of a hold chain that ends at a source.
-func (t *analysisPass) sourceLinks(s *plan.Stage, stalled bool) (links []runners.Link) {
+// sourceHoldLinks returns the final links of a hold chain that ends at a source.
+func (t *analysisPass) sourceHoldLinks(s *plan.Stage, stalled bool) (links []runners.Link) {
 	src := t.Report.Sources[slices.IndexFunc(t.Report.Sources, func(x runners.SourceReport) bool { return x.Name == s.Head.Name })]
 	l := runners.Link{Kind: runners.SourceLink, Name: src.Name, Stage: s.ID, Watermark: t.outputWatermark(s.ID)}
-	if cause := t.lastHungTaskLink(); cause != nil && (stalled || t.Report.Stages[s.ID].Blocked > 0) {
+	if cause := t.lastHungTaskHoldLink(); cause != nil && (stalled || t.Report.Stages[s.ID].Blocked > 0) {
 		l.Text = "It cannot read while another stage is stalled."
 		return []runners.Link{l, *cause}
 	}
@@ -272,23 +272,23 @@ func (t *analysisPass) sourceLinks(s *plan.Stage, stalled bool) (links []runners
 	last, front := slices.MinFunc(awake, byMark), slices.MaxFunc(awake, byMark)
 	switch {
 	case l.Watermark < last.Watermark && src.Waiting > 0:
-		l.Text = fmt.Sprintf("No task has started %s yet, which may have earlier elements.", plural.Of(src.Waiting, "split"))
+		l.Text = fmt.Sprintf("No task has started %s yet, which may have earlier elements.", plural.Format(src.Waiting, "split"))
 		return []runners.Link{l}
 	case len(awake) == 1:
 		l.Text = "It has one split that is not idle."
 		if len(src.Splits) == 1 {
 			l.Text = "It has one split."
 		}
-		return []runners.Link{l, t.splitLink(s, last)}
+		return []runners.Link{l, t.splitHoldLink(s, last)}
 	case !stalled && !last.Silent && front.Watermark.Sub(last.Watermark) <= 2*time.Second:
 		l.Text = fmt.Sprintf("Its %d splits have similar watermarks.", len(awake))
 		return []runners.Link{l}
 	}
 	l.Text = fmt.Sprintf("The most advanced of its %d splits is at %s.", len(awake), t.formatEventTime(front.Watermark))
-	return []runners.Link{l, t.splitLink(s, last)}
+	return []runners.Link{l, t.splitHoldLink(s, last)}
 }
 
-func (t *analysisPass) splitLink(s *plan.Stage, x runners.SplitReport) runners.Link {
+func (t *analysisPass) splitHoldLink(s *plan.Stage, x runners.SplitReport) runners.Link {
 	l := runners.Link{Kind: runners.SplitLink, Name: x.ID, Stage: s.ID, Watermark: x.Watermark}
 	left := x.Total - x.Done
 	switch {
@@ -308,8 +308,8 @@ func (t *analysisPass) splitLink(s *plan.Stage, x runners.SplitReport) runners.L
 	return l
 }
 
-// hungTaskLink returns the link for a hung task or call of a stage, or nil.
-func (t *analysisPass) hungTaskLink(stage int) *runners.Link {
+// hungTaskHoldLink returns the link for a hung task or call of a stage, or nil.
+func (t *analysisPass) hungTaskHoldLink(stage int) *runners.Link {
 	for i, task := range t.Tasks[stage] {
 		if task.InStep >= hangThreshold {
 			return &runners.Link{
@@ -318,7 +318,7 @@ func (t *analysisPass) hungTaskLink(stage int) *runners.Link {
 			}
 		}
 	}
-	if c := t.Report.Stages[stage].Calls; c != nil && !t.callLimits(stage).Paced && c.Oldest >= max(hangThreshold, t.callLimits(stage).Timeout) {
+	if c := t.Report.Stages[stage].Calls; c != nil && !t.oldestCallLimits(stage).Paced && c.Oldest >= max(hangThreshold, t.oldestCallLimits(stage).Timeout) {
 		return &runners.Link{
 			Kind: runners.CallLink, Name: c.Name, Stage: stage, Watermark: t.outputWatermark(stage),
 			Text: fmt.Sprintf("Its oldest call has had no response since %s.", t.formatClockTime(t.now.Add(-c.Oldest))),
@@ -334,10 +334,10 @@ func (t *analysisPass) describeTask(i int) string {
 	return fmt.Sprint("task ", i)
 }
 
-// lastHungTaskLink returns the most downstream hung task or call. That hang may cause the upstream ones.
-func (t *analysisPass) lastHungTaskLink() *runners.Link {
+// lastHungTaskHoldLink returns the most downstream hung task or call. That hang may cause the upstream ones.
+func (t *analysisPass) lastHungTaskHoldLink() *runners.Link {
 	for stage := len(t.Tasks) - 1; stage >= 0; stage-- {
-		if l := t.hungTaskLink(stage); l != nil {
+		if l := t.hungTaskHoldLink(stage); l != nil {
 			return l
 		}
 	}
@@ -347,13 +347,13 @@ func (t *analysisPass) lastHungTaskLink() *runners.Link {
 // isStageIdle reports whether a stage is unfinished but idle, and so does not hold back downstream watermarks.
 func (t *analysisPass) isStageIdle(stage int) bool {
 	tasks := t.Tasks[stage]
-	return slices.ContainsFunc(tasks, func(x Task) bool { return x.Idle }) &&
-		!slices.ContainsFunc(tasks, func(x Task) bool { return !x.Idle && x.Out < model.MaxTimestamp })
+	return slices.ContainsFunc(tasks, func(x TaskSnapshot) bool { return x.Idle }) &&
+		!slices.ContainsFunc(tasks, func(x TaskSnapshot) bool { return !x.Idle && x.Out < model.MaxTimestamp })
 }
 
-// lowestOutputTask returns the task that determines a stage's output watermark: the lowest active task, or the highest
+// taskWithMinOutputWatermark returns the task that determines a stage's output watermark: the lowest active task, or the highest
 // if all are idle.
-func (t *analysisPass) lowestOutputTask(stage int) int {
+func (t *analysisPass) taskWithMinOutputWatermark(stage int) int {
 	tasks, idle, best := t.Tasks[stage], t.isStageIdle(stage), -1
 	for i, x := range tasks {
 		if x.Idle == idle && (best < 0 || x.Out == tasks[best].Out && tasks[best].Remote || idle && x.Out > tasks[best].Out || !idle && x.Out < tasks[best].Out) {
@@ -364,10 +364,10 @@ func (t *analysisPass) lowestOutputTask(stage int) int {
 }
 
 func (t *analysisPass) outputWatermark(stage int) model.Timestamp {
-	return t.Tasks[stage][t.lowestOutputTask(stage)].Out
+	return t.Tasks[stage][t.taskWithMinOutputWatermark(stage)].Out
 }
 
-func (t *analysisPass) lowestInputTask(stage int) (lowest int) {
+func (t *analysisPass) taskWithMinInputWatermark(stage int) (lowest int) {
 	for i, x := range t.Tasks[stage] {
 		if x.In < t.Tasks[stage][lowest].In {
 			lowest = i

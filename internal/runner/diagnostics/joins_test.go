@@ -24,7 +24,7 @@ func TestDropsOfJoinAsOfNameTheHistoryRetention(t *testing.T) {
 	var p model.Pipeline
 	var log bytes.Buffer
 	join := joinedAsOf(&p)
-	NewWarnings(&p, slog.New(slog.NewTextHandler(&log, nil))).End(runners.Report{Groupings: []runners.GroupingReport{{Name: join.Name, Dropped: 1}}})
+	NewWarningLogger(&p, slog.New(slog.NewTextHandler(&log, nil))).End(runners.Report{Groupings: []runners.GroupingReport{{Name: join.Name, Dropped: 1}}})
 	if !strings.Contains(log.String(), "transforms.HistoryRetention") {
 		t.Errorf("the log is %q", &log)
 	}

@@ -61,7 +61,7 @@ func TestDelayedResultsProduceADiagnostic(t *testing.T) {
 				r.Sources[0].Splits = []runners.SplitReport{{Elements: 100 * second, Watermark: r.Stages[0].Watermark}}
 				for range pl.Stages {
 					at := r.Stages[0].Watermark
-					s.Tasks = append(s.Tasks, []Task{{Out: at, TaskStatus: engine.TaskStatus{In: at, Held: model.MaxTimestamp, Due: model.MaxTimestamp}}})
+					s.Tasks = append(s.Tasks, []TaskSnapshot{{Out: at, TaskStatus: engine.TaskStatus{In: at, Held: model.MaxTimestamp, Due: model.MaxTimestamp}}})
 				}
 				for _, f := range judge.Analyze(s).report.Findings {
 					found = f.What

@@ -12,17 +12,17 @@ import (
 	"github.com/millrace/millrace/runners"
 )
 
-// lateAdvice explains how to keep the elements that n has dropped as late. It names the option of each upstream source
+// lateDataAdvice explains how to keep the elements that n has dropped as late. It names the option of each upstream source
 // whose input was more out of order than the source allows, and the smallest value that would have been enough.
-func lateAdvice(n *model.Node) string {
+func lateDataAdvice(n *model.Node) string {
 	var raise []string
-	for src, b := range disorderBounds(n) {
+	for src, b := range outOfOrdernessBounds(n) {
 		if b.Needed > b.Allowed {
 			raise = append(raise, fmt.Sprintf("set %s to %v in %s (%v), the smallest value at which no element read by this process is late", b.Option, b.Needed, src.Name, src.Site))
 		}
 	}
 	if raise == nil {
-		raise = []string{"let the watermark wait longer, with " + disorderOption(n)}
+		raise = []string{"let the watermark wait longer, with " + outOfOrdernessOption(n)}
 	}
 	wait := strings.Join(raise, ", and ")
 	switch engine.LateRuleOf(n) {
@@ -34,50 +34,50 @@ func lateAdvice(n *model.Node) string {
 	return wait + "; or give the windows more Lateness in transforms.Window"
 }
 
-// disorderOption names the option that delays the watermark upstream of n.
-func disorderOption(n *model.Node) string {
-	for _, b := range disorderBounds(n) {
+// outOfOrdernessOption names the option that delays the watermark upstream of n.
+func outOfOrdernessOption(n *model.Node) string {
+	for _, b := range outOfOrdernessBounds(n) {
 		return b.Option
 	}
 	return "source.BoundedOutOfOrderness"
 }
 
-// disorderBounds yields the sources upstream of n that estimate their watermarks from event times.
-func disorderBounds(n *model.Node) iter.Seq2[*model.Node, timestats.Bound] {
-	return func(yield func(*model.Node, timestats.Bound) bool) {
+// outOfOrdernessBounds yields the sources upstream of n that estimate their watermarks from event times.
+func outOfOrdernessBounds(n *model.Node) iter.Seq2[*model.Node, timestats.OutOfOrdernessBound] {
+	return func(yield func(*model.Node, timestats.OutOfOrdernessBound) bool) {
 		for _, src := range upstreamSources(n.Inputs) {
-			if b, ok := disorderBound(src); ok && !yield(src, b) {
+			if b, ok := outOfOrdernessBound(src); ok && !yield(src, b) {
 				return
 			}
 		}
 	}
 }
 
-func disorderBound(src *model.Node) (timestats.Bound, bool) {
-	if s, ok := source.As[timestats.Bounded](src.Spec.(engine.SourceSpec).Reads()); ok {
+func outOfOrdernessBound(src *model.Node) (timestats.OutOfOrdernessBound, bool) {
+	if s, ok := source.As[timestats.OutOfOrdernessReporter](src.Spec.(engine.SourceSpec).Reads()); ok {
 		return s.DisorderBound()
 	}
-	return timestats.Bound{}, false
+	return timestats.OutOfOrdernessBound{}, false
 }
 
-// disorderReport reports how far out of order the input of src was. It returns nil if that is unknown.
-func disorderReport(src *model.Node) *runners.DisorderReport {
-	b, ok := disorderBound(src)
+// outOfOrdernessReport reports how far out of order the input of src was. It returns nil if that is unknown.
+func outOfOrdernessReport(src *model.Node) *runners.DisorderReport {
+	b, ok := outOfOrdernessBound(src)
 	if !ok || b.Delays.Elements == 0 {
 		return nil
 	}
 	r := &runners.DisorderReport{Option: b.Option, Allowed: b.Allowed, Elements: b.Delays.Elements}
-	for _, c := range b.Costs() {
+	for _, c := range b.LateElementCounts() {
 		r.Settings = append(r.Settings, runners.DisorderSetting(c))
 	}
 	return r
 }
 
-// disorderSummary describes the cost of each out-of-orderness bound for the sources upstream of n that have had late elements.
-func disorderSummary(n *model.Node) string {
+// outOfOrdernessSummary describes the cost of each out-of-orderness bound for the sources upstream of n that have had late elements.
+func outOfOrdernessSummary(n *model.Node) string {
 	var parts []string
-	for src := range disorderBounds(n) {
-		if r := disorderReport(src); r != nil && len(r.Settings) > 1 {
+	for src := range outOfOrdernessBounds(n) {
+		if r := outOfOrdernessReport(src); r != nil && len(r.Settings) > 1 {
 			parts = append(parts, fmt.Sprintf("%s: %v", src.Name, r))
 		}
 	}

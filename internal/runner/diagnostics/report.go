@@ -25,11 +25,11 @@ func AddCounts(rep *runners.Report, p *model.Pipeline, counts func(*model.Node) 
 		}
 		switch n.Spec.(type) {
 		case engine.SourceSpec:
-			rep.Sources = append(rep.Sources, runners.SourceReport{Name: n.Name, Elements: c.Read, Disorder: disorderReport(n)})
+			rep.Sources = append(rep.Sources, runners.SourceReport{Name: n.Name, Elements: c.Read, Disorder: outOfOrdernessReport(n)})
 		case engine.SinkSpec:
 			rep.Sinks = append(rep.Sinks, runners.SinkReport{Name: n.Name, Elements: c.Written})
 		case engine.ExchangeSpec:
-			if table := engine.PublicationOf(n); table != nil {
+			if table := engine.QueryableTableInfoOf(n); table != nil {
 				rep.Tables = append(rep.Tables, runners.TableReport{
 					Name: table.Table, Key: typename.Of(table.Keys.Type()), Value: typename.Of(table.Values.Type()), Rows: c.Rows,
 				})

@@ -11,15 +11,15 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// WarnUnnamed logs each group of unnamed stateful transforms that the upgrade check cannot distinguish by their
+// WarnUnnamedTransforms logs each group of unnamed stateful transforms that the upgrade check cannot distinguish by their
 // upstream transforms. Runners that persist state call it at startup, while adding names is still harmless.
-func WarnUnnamed(p *model.Pipeline, log *slog.Logger) {
+func WarnUnnamedTransforms(p *model.Pipeline, log *slog.Logger) {
 	steps, listed := lineage.StepsOf(p, engine.Describe), map[*model.Node]bool{}
 	marks := func(n *model.Node) lineage.Signature {
 		return lineage.UpstreamSignature(steps, slices.Index(p.Nodes(), n))
 	}
 	for _, n := range p.Nodes() {
-		if listed[n] || !hasUnprotectedState(n) {
+		if listed[n] || !hasSwappableState(n) {
 			continue
 		}
 		var group []string
@@ -37,8 +37,8 @@ func WarnUnnamed(p *model.Pipeline, log *slog.Logger) {
 	}
 }
 
-// hasUnprotectedState reports whether n has state that no other check protects. The description of a source is checked on restore.
-func hasUnprotectedState(n *model.Node) bool {
+// hasSwappableState reports whether n has state that no other check protects. The description of a source is checked on restore.
+func hasSwappableState(n *model.Node) bool {
 	return n.Class == model.Exchange && !engine.IsRedistributionOnly(n) || n.Class == model.Source && engine.Describe(n) == ""
 }
 

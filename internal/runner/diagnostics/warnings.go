@@ -12,9 +12,9 @@ import (
 	"github.com/millrace/millrace/triggers"
 )
 
-// Warnings logs problems found in a job's reports: dropped elements, and results that wait for a watermark that
+// WarningLogger logs problems found in a job's reports: dropped elements, and results that wait for a watermark that
 // never advances. It logs each problem once, and again when it has grown.
-type Warnings struct {
+type WarningLogger struct {
 	log *slog.Logger
 	p   *model.Pipeline
 	// dropped is the number of dropped elements last logged, by transform.
@@ -22,14 +22,14 @@ type Warnings struct {
 	stalls  []*stallDetector
 }
 
-// NewWarnings returns the Warnings for a job that executes p.
-func NewWarnings(p *model.Pipeline, log *slog.Logger) *Warnings {
-	return &Warnings{log: log, p: p, dropped: map[string]int64{}, stalls: newStallDetectors(p)}
+// NewWarningLogger returns the Warnings for a job that executes p.
+func NewWarningLogger(p *model.Pipeline, log *slog.Logger) *WarningLogger {
+	return &WarningLogger{log: log, p: p, dropped: map[string]int64{}, stalls: newStallDetectors(p)}
 }
 
 // Check logs the warnings for a report of an unbounded job. Call it every few seconds, so that a watermark has time
 // to follow the first elements.
-func (w *Warnings) Check(report runners.Report) {
+func (w *WarningLogger) Check(report runners.Report) {
 	w.Drops(report)
 	for _, s := range w.stalls {
 		s.observe(report)
@@ -45,13 +45,13 @@ func (w *Warnings) Check(report runners.Report) {
 
 // Drops logs only the warnings about dropped elements. Unlike Check, it is valid for a report that covers only some
 // key groups.
-func (w *Warnings) Drops(report runners.Report) { w.logDroppedElements(report.ThisAttempt(), 2) }
+func (w *WarningLogger) Drops(report runners.Report) { w.logDroppedElements(report.ThisAttempt(), 2) }
 
 // End logs the warnings from the final report that have not been logged yet.
-func (w *Warnings) End(report runners.Report) {
+func (w *WarningLogger) End(report runners.Report) {
 	w.logDroppedElements(report.ThisAttempt(), 1)
 	for _, n := range w.p.Nodes() {
-		if summary := disorderSummary(n); summary != "" && report.ThisAttempt().Grouping(n.Name).Dropped > 0 && !hasLateDataOutput(n) {
+		if summary := outOfOrdernessSummary(n); summary != "" && report.ThisAttempt().Grouping(n.Name).Dropped > 0 && !hasLateDataOutput(n) {
 			w.log.Info("the cost of each out-of-orderness setting", "transform", n.Name, "sources", summary)
 		}
 		if g := report.Grouping(n.Name); report.State == runners.Finished && g.DroppedRestored > 0 && !hasLateDataOutput(n) {
@@ -63,7 +63,7 @@ func (w *Warnings) End(report runners.Report) {
 
 // logDroppedElements logs how many elements each transform dropped. It logs a transform again only when the count has
 // grown by the given factor. It omits elements sent to a LateData, which the program receives.
-func (w *Warnings) logDroppedElements(report runners.Report, times int64) {
+func (w *WarningLogger) logDroppedElements(report runners.Report, times int64) {
 	news := func(n *model.Node, what string, dropped int64) bool {
 		of := what + " " + n.Name
 		if was := w.dropped[of]; dropped <= was || dropped < times*was {
@@ -76,7 +76,7 @@ func (w *Warnings) logDroppedElements(report runners.Report, times int64) {
 		if g := report.Grouping(n.Name); !hasLateDataOutput(n) && news(n, "late", g.Dropped) {
 			w.log.Warn("elements were dropped as too late", "dropped", g.Dropped, "of", g.Dropped+g.OnTime+g.Late,
 				"transform", n.Name, "at", n.Site.String(),
-				"to do", lateAdvice(n)+"; a model.LateData receives the dropped elements")
+				"to do", lateDataAdvice(n)+"; a model.LateData receives the dropped elements")
 		}
 		for _, x := range report.Windowless {
 			if x.Name == n.Name && news(n, "windowless", x.Elements) {
@@ -89,7 +89,7 @@ func (w *Warnings) logDroppedElements(report runners.Report, times int64) {
 }
 
 // WarnHotKey warns about a key with a large share of the elements of n.
-func (w *Warnings) WarnHotKey(n *model.Node, key string, part float64) {
+func (w *WarningLogger) WarnHotKey(n *model.Node, key string, part float64) {
 	w.log.Warn("one key has a large share of the elements, and a single task processes all of them",
 		"key", key, "part", fmt.Sprintf("%.0f%%", 100*part), "transform", n.Name, "at", n.Site.String(), "to do", hotKeyAdvice(n))
 }

@@ -56,5 +56,5 @@ func (c *Clock) Now() model.Timestamp {
 	return c.last
 }
 
-// Ahead returns how far processing time was ahead of the wall clock when it was last read.
-func (c *Clock) Ahead() time.Duration { return c.ahead }
+// WallClockOffset returns how far processing time was ahead of the wall clock when it was last read.
+func (c *Clock) WallClockOffset() time.Duration { return c.ahead }

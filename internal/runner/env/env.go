@@ -51,15 +51,15 @@ type Limits struct {
 type SchedulingChoices struct {
 	// Ready is the number of runnable tasks. A worker goroutine would pick the first.
 	Ready int
-	Phase Phase
+	Phase CheckpointPhase
 }
 
-// A Phase is the state of the job's current checkpoint.
-type Phase uint8
+// A CheckpointPhase is the state of the job's current checkpoint.
+type CheckpointPhase uint8
 
 const (
 	// NoCheckpoints means that the job has no state directory.
-	NoCheckpoints Phase = iota
+	NoCheckpoints CheckpointPhase = iota
 	// BetweenCheckpoints means that no checkpoint is in progress, and one may begin.
 	BetweenCheckpoints
 	// BarrierInFlight means that the checkpoint barrier is passing through the tasks.
@@ -96,13 +96,13 @@ const (
 
 type driverContextKey struct{}
 
-// With returns ctx with the driver d.
-func With(ctx context.Context, d Driver) context.Context {
+// WithDriver returns ctx with the driver d.
+func WithDriver(ctx context.Context, d Driver) context.Context {
 	return context.WithValue(ctx, driverContextKey{}, d)
 }
 
-// From returns the driver in ctx, or nil.
-func From(ctx context.Context) Driver {
+// DriverFromContext returns the driver in ctx, or nil.
+func DriverFromContext(ctx context.Context) Driver {
 	d, _ := ctx.Value(driverContextKey{}).(Driver)
 	return d
 }

@@ -14,9 +14,9 @@ type Host struct {
 	Limits Limits
 }
 
-// HostOf returns the driver in ctx with its limits, or else the real machine with the given limits.
-func HostOf(ctx context.Context, machine Limits) Host {
-	if d := From(ctx); d != nil {
+// HostFromContext returns the driver in ctx with its limits, or else the real machine with the given limits.
+func HostFromContext(ctx context.Context, machine Limits) Host {
+	if d := DriverFromContext(ctx); d != nil {
 		return Host{d, d.Limits()}
 	}
 	return Host{Limits: machine}

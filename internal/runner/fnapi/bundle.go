@@ -167,7 +167,7 @@ func (b *Bundle) readInput() (bool, error) {
 		if err != nil {
 			return false, &wireError{"a timer of " + b.family.Transform, b.blockOffset, err}
 		}
-		b.skip(n)
+		b.skipInputBytes(n)
 		return !b.input.Timer.Clear, nil
 	}
 	ms, n, err := readElementHeader(b.unread)
@@ -179,7 +179,7 @@ func (b *Bundle) readInput() (bool, error) {
 		return false, &wireError{"an element of " + b.port.Transform, b.blockOffset + n, err}
 	}
 	b.input = Input{Transform: b.port.Transform, Time: ms, Value: b.unread[n : n+k : n+k]}
-	b.skip(n + k)
+	b.skipInputBytes(n + k)
 	if !b.readPos.advance() {
 		return false, nil
 	}
@@ -187,7 +187,7 @@ func (b *Bundle) readInput() (bool, error) {
 	return true, nil
 }
 
-func (b *Bundle) skip(n int) { b.unread, b.blockOffset = b.unread[n:], b.blockOffset+n }
+func (b *Bundle) skipInputBytes(n int) { b.unread, b.blockOffset = b.unread[n:], b.blockOffset+n }
 
 // Closed reports, without blocking, whether the runner has sent all elements of the bundle. Long-running element
 // processing should poll it.
@@ -211,8 +211,8 @@ func (b *Bundle) OnFinalize(deadline time.Time, f func() error) {
 	b.finalizeDeadline, b.finalize = deadline, f
 }
 
-// An Application is residual work on an element, to be done by another bundle.
-type Application struct {
+// A BundleApplication is residual work on an element, to be done by another bundle.
+type BundleApplication struct {
 	// Transform and Input identify the element's destination.
 	Transform, Input string
 	Time             int64
@@ -225,7 +225,7 @@ type Application struct {
 }
 
 // Resume returns unfinished work to the runner as a residual.
-func (b *Bundle) Resume(a *Application) { b.residuals = append(b.residuals, a.toDelayedProto()) }
+func (b *Bundle) Resume(a *BundleApplication) { b.residuals = append(b.residuals, a.toDelayedProto()) }
 
 // finish waits for pending state writes, then flushes and closes the outputs.
 func (b *Bundle) finish() error {

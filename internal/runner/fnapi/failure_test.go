@@ -312,13 +312,13 @@ type half struct{}
 
 func (half) Progress() float64 { return 0.5 }
 
-func (half) Split(float64) (primary, residual []*fnapi.Application, ok bool) {
-	return []*fnapi.Application{{Transform: "t", Input: "i"}}, []*fnapi.Application{{Transform: "t", Input: "i", Watermarks: map[string]int64{"o": 3}}}, true
+func (half) Split(float64) (primary, residual []*fnapi.BundleApplication, ok bool) {
+	return []*fnapi.BundleApplication{{Transform: "t", Input: "i"}}, []*fnapi.BundleApplication{{Transform: "t", Input: "i", Watermarks: map[string]int64{"o": 3}}}, true
 }
 
 func TestElementResidualIsResumed(t *testing.T) {
 	f := start(t, handler{"s": func(b *fnapi.Bundle) error {
-		b.Resume(&fnapi.Application{Transform: "t", Input: "i", Time: 7, Value: fnapi.AppendBytes(fnapi.AppendBytes(nil, []byte("k")), []byte("rest")),
+		b.Resume(&fnapi.BundleApplication{Transform: "t", Input: "i", Time: 7, Value: fnapi.AppendBytes(fnapi.AppendBytes(nil, []byte("k")), []byte("rest")),
 			Watermarks: map[string]int64{"o": 1500}, After: 3e9})
 		return copies(b)
 	}}, nil)

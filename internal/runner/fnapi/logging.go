@@ -78,7 +78,7 @@ func (l *logForwarder) run() {
 const logCloseTimeout = time.Second
 
 func (l *logForwarder) open(ctx context.Context) (fnpb.BeamFnLogging_LoggingClient, error) {
-	conn, err := l.w.lockAndConnect(l.w.opts.Logging)
+	conn, err := l.w.connWithLock(l.w.opts.Logging)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (h *logHandler) WithGroup(name string) slog.Handler {
 // Handle implements [slog.Handler].
 func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	e := &fnpb.LogEntry{
-		Severity: severity(r.Level), Timestamp: timestamppb.New(r.Time), Message: r.Message,
+		Severity: beamLogSeverity(r.Level), Timestamp: timestamppb.New(r.Time), Message: r.Message,
 		InstructionId: h.bundle, TransformId: h.transform,
 	}
 	if r.PC != 0 {
@@ -188,7 +188,7 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func severity(l slog.Level) fnpb.LogEntry_Severity_Enum {
+func beamLogSeverity(l slog.Level) fnpb.LogEntry_Severity_Enum {
 	switch {
 	case l >= slog.LevelError:
 		return fnpb.LogEntry_Severity_ERROR

@@ -81,7 +81,7 @@ func (g *Gauge) payload() []byte {
 // A metricKey identifies a metric by its urn, type and labels.
 type metricKey struct{ urn, kind, labels string }
 
-func (m metricKey) info() *pipepb.MonitoringInfo {
+func (m metricKey) toMonitoringInfo() *pipepb.MonitoringInfo {
 	out := &pipepb.MonitoringInfo{Urn: m.urn, Type: m.kind, Labels: map[string]string{}}
 	for l := range strings.SplitSeq(m.labels, "\x00") {
 		k, v, _ := strings.Cut(l, "=")
@@ -119,7 +119,7 @@ func (m *metricIDs) lookup(ids []string) map[string]*pipepb.MonitoringInfo {
 	out := map[string]*pipepb.MonitoringInfo{}
 	for _, id := range ids {
 		if i, err := strconv.ParseInt(id, 36, 32); err == nil && i >= 0 && int(i) < len(m.list) {
-			out[id] = m.list[i].info()
+			out[id] = m.list[i].toMonitoringInfo()
 		}
 	}
 	return out
@@ -174,24 +174,24 @@ func metricValueOf[M any, P interface {
 	return p
 }
 
-func userMetric(kind, transform, namespace, name string) metricKey {
+func userMetricKey(kind, transform, namespace, name string) metricKey {
 	return metricKey{"beam:metric:user:" + kind + ":v1", "beam:metrics:" + kind + ":v1",
 		"PTRANSFORM=" + transform + "\x00NAMESPACE=" + namespace + "\x00NAME=" + name}
 }
 
 // Counter returns the bundle's counter with this name.
 func (b *Bundle) Counter(transform, namespace, name string) *Counter {
-	return metricValueOf[Counter](&b.metrics, userMetric("sum_int64", transform, namespace, name))
+	return metricValueOf[Counter](&b.metrics, userMetricKey("sum_int64", transform, namespace, name))
 }
 
 // Distribution returns the bundle's distribution with this name.
 func (b *Bundle) Distribution(transform, namespace, name string) *Distribution {
-	return metricValueOf[Distribution](&b.metrics, userMetric("distribution_int64", transform, namespace, name))
+	return metricValueOf[Distribution](&b.metrics, userMetricKey("distribution_int64", transform, namespace, name))
 }
 
 // Gauge returns the bundle's gauge with this name.
 func (b *Bundle) Gauge(transform, namespace, name string) *Gauge {
-	return metricValueOf[Gauge](&b.metrics, userMetric("latest_int64", transform, namespace, name))
+	return metricValueOf[Gauge](&b.metrics, userMetricKey("latest_int64", transform, namespace, name))
 }
 
 // monitoringInfos returns the measured values both as full MonitoringInfos, which every runner supports, and by short ID.
@@ -204,7 +204,7 @@ func (m *bundleMetrics) monitoringInfos() (infos []*pipepb.MonitoringInfo, data 
 		if payload == nil {
 			continue
 		}
-		info := of.info()
+		info := of.toMonitoringInfo()
 		info.Payload = payload
 		infos = append(infos, info)
 		data[m.ids.id(of)] = payload

@@ -112,7 +112,7 @@ func (d *Descriptor) dataURLs() []string {
 	return slices.Compact(urls)
 }
 
-func (a *Application) toDelayedProto() *fnpb.DelayedBundleApplication {
+func (a *BundleApplication) toDelayedProto() *fnpb.DelayedBundleApplication {
 	d := &fnpb.DelayedBundleApplication{Application: a.toProto()}
 	if a.After > 0 {
 		d.RequestedTimeDelay = durationpb.New(a.After)
@@ -120,7 +120,7 @@ func (a *Application) toDelayedProto() *fnpb.DelayedBundleApplication {
 	return d
 }
 
-func (a *Application) toProto() *fnpb.BundleApplication {
+func (a *BundleApplication) toProto() *fnpb.BundleApplication {
 	out := &fnpb.BundleApplication{
 		TransformId: a.Transform, InputId: a.Input,
 		Element:   append(AppendElementHeader(nil, a.Time), a.Value...),

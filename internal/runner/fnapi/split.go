@@ -15,7 +15,7 @@ type Splitter interface {
 	Progress() float64
 	// Split keeps the given fraction of the remaining work as the primary and returns the rest as the residual. It
 	// may decline by returning false.
-	Split(fraction float64) (primary, residual []*Application, ok bool)
+	Split(fraction float64) (primary, residual []*BundleApplication, ok bool)
 }
 
 // readPosition tracks a bundle's current element and the point at which its input was split.
@@ -44,7 +44,7 @@ func (r *readPosition) advance() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.splitter, r.stopped = nil, false
-	if next := r.next(); r.wasSplit && next >= r.limit {
+	if next := r.nextIndex(); r.wasSplit && next >= r.limit {
 		r.stopped = true
 		return false
 	}
@@ -55,7 +55,7 @@ func (r *readPosition) advance() bool {
 	return true
 }
 
-func (r *readPosition) next() int64 {
+func (r *readPosition) nextIndex() int64 {
 	if !r.started {
 		return 0
 	}
@@ -68,11 +68,11 @@ func (r *readPosition) stop() {
 	r.splitter, r.stopped = nil, true
 }
 
-// position returns the number of elements read.
-func (r *readPosition) position() int64 {
+// elementsRead returns the number of elements read.
+func (r *readPosition) elementsRead() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.next()
+	return r.nextIndex()
 }
 
 // handleSplitRequest handles a split request. The response is empty if the input cannot be split.
@@ -103,7 +103,7 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 		return nil
 	}
 	fraction = min(max(fraction, 0), 1)
-	next := r.next()
+	next := r.nextIndex()
 	size := max(d.GetEstimatedInputElements(), next)
 	if r.wasSplit {
 		size = min(size, r.limit)
@@ -135,7 +135,7 @@ func (r *readPosition) split(d *fnpb.ProcessBundleSplitRequest_DesiredSplit) *fn
 	}}}
 }
 
-func (r *readPosition) splitElement(primary, residual []*Application) *fnpb.ProcessBundleSplitResponse {
+func (r *readPosition) splitElement(primary, residual []*BundleApplication) *fnpb.ProcessBundleSplitResponse {
 	r.wasSplit, r.limit = true, r.index+1
 	out := &fnpb.ProcessBundleSplitResponse{ChannelSplits: []*fnpb.ProcessBundleSplitResponse_ChannelSplit{{
 		LastPrimaryElement: r.index - 1, FirstResidualElement: r.index + 1,

@@ -14,7 +14,7 @@ func (w *worker) serveStatus() {
 	if w.opts.Status == "" {
 		return
 	}
-	conn, err := w.lockAndConnect(w.opts.Status)
+	conn, err := w.connWithLock(w.opts.Status)
 	if err != nil {
 		w.logs.logLocally(slog.LevelWarn, "cannot connect to the runner's worker status service", slog.Any("error", err))
 		return
@@ -34,7 +34,7 @@ func (w *worker) status() string {
 	w.mu.Lock()
 	var lines []string
 	for id, b := range w.bundles {
-		lines = append(lines, fmt.Sprintf("bundle %s of stage %s: %d elements taken", id, b.desc.Proto.GetId(), b.readPos.position()))
+		lines = append(lines, fmt.Sprintf("bundle %s of stage %s: %d elements taken", id, b.desc.Proto.GetId(), b.readPos.elementsRead()))
 	}
 	finalizers := len(w.finalizers)
 	w.mu.Unlock()

@@ -106,7 +106,7 @@ func withWorkerID(ctx context.Context, id string) context.Context {
 var errStopped = errors.New("fnapi: the runner has stopped this worker")
 
 func (w *worker) serve() error {
-	conn, err := w.lockAndConnect(w.opts.Control)
+	conn, err := w.connWithLock(w.opts.Control)
 	if err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (w *worker) conn(url string) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
-func (w *worker) lockAndConnect(url string) (*grpc.ClientConn, error) {
+func (w *worker) connWithLock(url string) (*grpc.ClientConn, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.conn(url)

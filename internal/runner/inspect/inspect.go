@@ -140,7 +140,7 @@ func (r *Recorder) selectTraceKey(text string, running bool) error {
 func (r *Recorder) trace() *trace.Trace {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := &trace.Trace{Key: r.key, Transforms: []trace.Transform{}}
+	out := &trace.Trace{Key: r.key, Transforms: []trace.TransformTrace{}}
 	for _, t := range r.tracers {
 		if x, seen := t.read(); seen {
 			out.Transforms = append(out.Transforms, x)

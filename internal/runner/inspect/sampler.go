@@ -49,7 +49,7 @@ func (in *inputSampler) Sample(key *engine.SelectedKey, m *model.Meta, v reflect
 	if engine.KeyTypeOf(v.Type()) != nil {
 		sample.Key, v = keyText(v.Field(0)), v.Field(1)
 	}
-	sample.Value = describe(v)
+	sample.Value = displayText(v)
 	s := in.parent
 	s.mu.Lock()
 	defer s.mu.Unlock()

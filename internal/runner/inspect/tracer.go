@@ -62,12 +62,12 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 		t.partial = true
 		return
 	}
-	e := EventOf(t.node, from)
+	e := ToTraceEvent(t.node, from)
 	if n := len(t.events); e.Kind == trace.Dropped && n > 0 && t.events[n-1].Kind == trace.Dropped {
 		return // another window of the same element
 	}
 	if e.IsCause() { // so the pending advances had no effect
-		t.advances = latestAdvances(t.advances)
+		t.advances = dropSupersededAdvance(t.advances)
 	}
 	if e.Kind == trace.Watermark || e.Kind == trace.Clock {
 		t.advances = append(t.advances, e)
@@ -79,8 +79,8 @@ func (t *tracer) Record(key *engine.SelectedKey, from engine.TraceEvent) {
 	}
 }
 
-// latestAdvances removes the time advance, if any, that the newest advance supersedes.
-func latestAdvances(advances []trace.Event) []trace.Event {
+// dropSupersededAdvance removes the time advance, if any, that the newest advance supersedes.
+func dropSupersededAdvance(advances []trace.Event) []trace.Event {
 	for i := range len(advances) - 1 {
 		if advances[i].Kind == advances[len(advances)-1].Kind {
 			return slices.Delete(advances, i, i+1)
@@ -100,13 +100,13 @@ func (t *tracer) truncate() {
 }
 
 // read returns the trace so far, and whether the transform has seen the key.
-func (t *tracer) read() (x trace.Transform, seen bool) {
+func (t *tracer) read() (x trace.TransformTrace, seen bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.node
-	x = trace.Transform{
+	x = trace.TransformTrace{
 		Name: n.Name, Site: n.Site.String(), Windowing: n.Inputs[0].Windowing.Strategy.String(), Inputs: len(n.Inputs),
-		Partial: t.partial, Truncated: t.truncated, Events: append(append([]trace.Event{}, t.events...), latestAdvances(slices.Clone(t.advances))...),
+		Partial: t.partial, Truncated: t.truncated, Events: append(append([]trace.Event{}, t.events...), dropSupersededAdvance(slices.Clone(t.advances))...),
 	}
 	for _, c := range n.Outputs {
 		if !c.Late {
@@ -121,8 +121,8 @@ var kinds = map[engine.TraceKind]trace.Kind{
 	engine.TraceDropped: trace.Dropped, engine.TraceTimer: trace.Timer, engine.TracePane: trace.Pane,
 }
 
-// EventOf converts an engine event of transform n to a [trace.Event].
-func EventOf(n *model.Node, from engine.TraceEvent) trace.Event {
+// ToTraceEvent converts an engine event of transform n to a [trace.Event].
+func ToTraceEvent(n *model.Node, from engine.TraceEvent) trace.Event {
 	e := trace.Event{
 		Kind: kinds[from.Kind], Now: from.Now, Watermark: from.Watermark, At: from.Meta.Timestamp, Port: from.Port,
 		Text: from.Value.Text, Literal: from.Value.Literal, Update: from.Update, UpdateAt: from.UpdateAt,

@@ -35,7 +35,7 @@ func NewValues(n *model.Node) *Values {
 }
 
 // Input converts an input element to text and a literal, for [engine.Tracer].
-func (c *Values) Input(kv reflect.Value) engine.TracedValue { return c.convert(kv.Field(1)) }
+func (c *Values) Input(kv reflect.Value) engine.TracedValue { return c.toTracedValue(kv.Field(1)) }
 
 // Output converts an output element to text and a literal, for [engine.Tracer].
 func (c *Values) Output(key *engine.SelectedKey, v reflect.Value) engine.TracedValue {
@@ -49,7 +49,7 @@ func (c *Values) Output(key *engine.SelectedKey, v reflect.Value) engine.TracedV
 		}
 		v = list
 	}
-	return c.convert(v)
+	return c.toTracedValue(v)
 }
 
 // ParseKey returns a pointer to the key that text denotes.
@@ -66,8 +66,8 @@ func (c *Values) ParseInput(port int, key reflect.Value, literal string) (reflec
 	return kv, nil
 }
 
-func (c *Values) convert(v reflect.Value) engine.TracedValue {
-	out := engine.TracedValue{Text: describe(v)}
+func (c *Values) toTracedValue(v reflect.Value) engine.TracedValue {
+	out := engine.TracedValue{Text: displayText(v)}
 	_ = engine.CallWithRecover(func() error { // after a panic in a user's marshaler, the value has no literal
 		binary, encoded := c.encode(v)
 		if encoded {
@@ -143,8 +143,8 @@ func marshal(v reflect.Value) (string, error) {
 // maxText is the length in bytes at which the text of a value is cut.
 const maxText = 1000
 
-// describe returns human-readable text for a value. It never reads a sequence, which may be readable only once.
-func describe(v reflect.Value) string {
+// displayText returns human-readable text for a value. It never reads a sequence, which may be readable only once.
+func displayText(v reflect.Value) string {
 	if v.Kind() == reflect.Func {
 		return typename.Of(v.Type())
 	}
@@ -160,7 +160,7 @@ func describe(v reflect.Value) string {
 
 // keyText returns a key in the form in which it can be selected, if it has one.
 func keyText(key reflect.Value) string {
-	text := describe(key)
+	text := displayText(key)
 	if key.Kind() == reflect.String {
 		return text
 	}

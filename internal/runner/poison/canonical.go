@@ -82,14 +82,14 @@ func (s *canonicalTextWriter) writeValue(v reflect.Value) {
 	case k == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
 		s.text = strconv.AppendQuote(s.text, string(v.Bytes()))
 	case k == reflect.Slice: // nil equals empty, because a coder may convert one to the other
-		s.writeTarget(v, v.Len(), s.writeList)
+		s.writePointee(v, v.Len(), s.writeList)
 	case k == reflect.Map:
-		s.writeTarget(v, 0, s.writeMapEntries)
+		s.writePointee(v, 0, s.writeMapEntries)
 	case v.IsNil():
 		s.write("nil")
 	case k == reflect.Pointer:
 		s.write("&")
-		s.writeTarget(v, 0, func(v reflect.Value) { s.writeValue(v.Elem()) })
+		s.writePointee(v, 0, func(v reflect.Value) { s.writeValue(v.Elem()) })
 	case k == reflect.Interface:
 		s.write(v.Elem().Type().String() + "(")
 		s.writeValue(v.Elem())
@@ -99,8 +99,8 @@ func (s *canonicalTextWriter) writeValue(v reflect.Value) {
 	}
 }
 
-// writeTarget formats the target of v, unless it is part of a cycle.
-func (s *canonicalTextWriter) writeTarget(v reflect.Value, n int, spell func(reflect.Value)) {
+// writePointee formats the target of v, unless it is part of a cycle.
+func (s *canonicalTextWriter) writePointee(v reflect.Value, n int, spell func(reflect.Value)) {
 	r := visitedReference{v.Type(), v.UnsafePointer(), n}
 	if s.path[r] {
 		s.write("(cycle)")

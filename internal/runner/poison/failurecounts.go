@@ -72,7 +72,7 @@ func (p *FailureCounts) RecordFailure(c *engine.FailedElement, rules *Rules, tim
 	for _, r := range rules.RulesFor(c.Node) {
 		switch {
 		case r.Digest != c.Digest:
-		case r.Covers(c.Timestamp):
+		case r.CoversTimestamp(c.Timestamp):
 			return nil, false, "the element was not recognised on its way to the transform; either your code changes it before it fails, or it was buffered in the transform's state; do not modify input elements, or handle the case in the code"
 		case !r.Matched(): // it has recurred with another timestamp
 			rules.Disarm(r)
@@ -118,9 +118,9 @@ func (p *FailureCounts) countFailure(c *engine.FailedElement, checkpoints int) *
 	return s
 }
 
-// HasTie reports whether another element has failed as often as s since the same checkpoint. Each task may have a
+// HasOtherWithEqualFailures reports whether another element has failed as often as s since the same checkpoint. Each task may have a
 // poison element, and any may fail first. Together they must not use up more restarts than one does.
-func (p *FailureCounts) HasTie(s *FailureHistory, tasks int) bool {
+func (p *FailureCounts) HasOtherWithEqualFailures(s *FailureHistory, tasks int) bool {
 	others, asOften := 0, false
 	for _, other := range p.byElement {
 		if other != s && other.checkpoints == s.checkpoints {

@@ -12,7 +12,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Ledger records quarantined elements, so that their retractions can be withheld too. It implements [engine.Ledger]
+// A Ledger records quarantined elements, so that their retractions can be withheld too. It implements [engine.QuarantineLedger]
 // for all tasks that are restored from the same totals, and is safe for concurrent use.
 //
 // Invariant: a retraction is withheld only if an equal element, with the same timestamp and window, was quarantined and
@@ -31,7 +31,7 @@ type timestampBucket struct {
 }
 
 // NewLedger returns a ledger with the withheld elements of restored.
-func NewLedger(restored totals.ByName) *Ledger {
+func NewLedger(restored totals.ByTransform) *Ledger {
 	l := &Ledger{entries: map[timestampBucket]map[string]int64{}}
 	for name, t := range restored {
 		for key, n := range t.Withheld {
@@ -59,14 +59,14 @@ func (l *Ledger) adjustCount(s timestampBucket, key string, n int64) {
 	l.size.Add(n)
 }
 
-// Add records a quarantined element. It implements [engine.Ledger].
+// Add records a quarantined element. It implements [engine.QuarantineLedger].
 func (l *Ledger) Add(op *engine.Op, m *model.Meta, digest string) {
 	key := ledgerKey(m, digest)
 	l.adjustCount(timestampBucket{op.Node.Name, m.Timestamp}, key, 1)
-	op.CountWithheld(key, 1)
+	op.CountPendingRetractions(key, 1)
 }
 
-// Filter withholds the retractions of quarantined elements. It implements [engine.Ledger].
+// Filter withholds the retractions of quarantined elements. It implements [engine.QuarantineLedger].
 func (l *Ledger) Filter(op *engine.Op, emit any) any {
 	if !op.QuarantineEnabled() && l.size.Load() == 0 {
 		return emit
@@ -95,6 +95,6 @@ func (l *Ledger) removeMatchingEntry(op *engine.Op, m *model.Meta, element refle
 		delete(l.entries, s)
 	}
 	l.size.Add(-1)
-	op.CountWithheld(key, -1)
+	op.CountPendingRetractions(key, -1)
 	return true
 }

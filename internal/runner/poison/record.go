@@ -37,7 +37,7 @@ type Record struct {
 
 // RecordOf returns the record of an element.
 func RecordOf(a engine.QuarantinedElement, now time.Time) Record {
-	note := a.Note.(Note)
+	note := a.Note.(ElementDescription)
 	e := note.Rule.Err
 	r := Record{
 		Transform: e.Transform, Line: e.Site.String(), Error: fmt.Sprint(e.Err), Panic: e.Panic || errors.As(e.Err, new(interface{ Panicked() })),
@@ -58,8 +58,8 @@ func RecordOf(a engine.QuarantinedElement, now time.Time) Record {
 	return r
 }
 
-// A Tally counts the elements that a job has quarantined. It is safe for concurrent use.
-type Tally struct {
+// A QuarantineCounter counts the elements that a job has quarantined. It is safe for concurrent use.
+type QuarantineCounter struct {
 	mu        sync.Mutex
 	count     int64
 	transform string
@@ -67,7 +67,7 @@ type Tally struct {
 }
 
 // Read returns the count, and the transform and time of the last quarantined element.
-func (t *Tally) Read() (count int64, transform string, at time.Time) {
+func (t *QuarantineCounter) Read() (count int64, transform string, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.count, t.transform, t.lastAt
@@ -75,8 +75,8 @@ func (t *Tally) Read() (count int64, transform string, at time.Time) {
 
 // Record counts and logs an element whose record is committed, and disarms its rule. The where attribute is added to the log
 // message.
-func (t *Tally) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, where slog.Attr) {
-	rule := a.Note.(Note).Rule
+func (t *QuarantineCounter) Record(a engine.QuarantinedElement, rules *Rules, now time.Time, log *slog.Logger, where slog.Attr) {
+	rule := a.Note.(ElementDescription).Rule
 	rules.Disarm(rule)
 	cause, _, _ := strings.Cut(fmt.Sprint(rule.Err.Err), "\n")
 	log.Warn("an element is quarantined, and is missing from the results", "transform", rule.Err.Transform, "line", rule.Err.Site.String(),

@@ -33,8 +33,8 @@ type Rule struct {
 // Matched reports whether an element has matched the rule, in any attempt.
 func (r *Rule) Matched() bool { return r.matched.Load() }
 
-// Covers reports whether the rule applies to timestamp t.
-func (r *Rule) Covers(t model.Timestamp) bool { return r.AnyTime || r.Timestamp == t }
+// CoversTimestamp reports whether the rule applies to timestamp t.
+func (r *Rule) CoversTimestamp(t model.Timestamp) bool { return r.AnyTime || r.Timestamp == t }
 
 // RuleLifetime is the number of checkpoints for which a rule stays armed. An element that has not recurred by then is
 // unlikely to, and matching is slow.
@@ -211,7 +211,7 @@ func (s *taskFilter) Sieve(op *engine.Op) func(*model.Meta, reflect.Value) bool 
 func (s *taskFilter) quarantineIfMatched(op *engine.Op, rules []*Rule, m *model.Meta, element reflect.Value) bool {
 	var sum string
 	for _, r := range rules {
-		if !r.Covers(m.Timestamp) {
+		if !r.CoversTimestamp(m.Timestamp) {
 			continue
 		}
 		if sum == "" {
@@ -219,15 +219,15 @@ func (s *taskFilter) quarantineIfMatched(op *engine.Op, rules []*Rule, m *model.
 		}
 		if sum == r.Digest {
 			s.rules.recordMatch(r)
-			op.Quarantine(m, sum, noteOf(r, element.Elem()))
+			op.Quarantine(m, sum, describeElement(r, element.Elem()))
 			return true
 		}
 	}
 	return false
 }
 
-// A Note is the payload of the Note field of an [engine.QuarantinedElement].
-type Note struct {
+// An ElementDescription is the payload of the Note field of an [engine.QuarantinedElement].
+type ElementDescription struct {
 	Rule *Rule
 	// Element is nil if JSON cannot encode the element. Text is "" if the JSON is lossless.
 	Element json.RawMessage
@@ -235,8 +235,8 @@ type Note struct {
 	Key     json.RawMessage // nil if it has none
 }
 
-func noteOf(r *Rule, v reflect.Value) Note {
-	n := Note{Rule: r}
+func describeElement(r *Rule, v reflect.Value) ElementDescription {
+	n := ElementDescription{Rule: r}
 	if v.Kind() == reflect.Struct && v.Type().PkgPath() == reflect.TypeFor[model.Meta]().PkgPath() && v.Type().Implements(keyedType) {
 		key, text := formatElement(v.Field(0))
 		if n.Key = key; text != "" {

@@ -12,12 +12,12 @@ import (
 // an element once it is quarantined. The Kafka runner exempts a bounded number in advance, because its key groups may
 // move to other workers.
 type Tracker struct {
-	Tally  Tally
+	Tally  QuarantineCounter
 	counts FailureCounts
 }
 
-// An Assessment describes one failure of a job.
-type Assessment struct {
+// A FailureAssessment describes one failure of a job.
+type FailureAssessment struct {
 	// Element is the element that caused the failure, or nil.
 	Element *engine.FailedElement
 	// Exempt is the reason why quarantine does not apply, or "".
@@ -30,12 +30,12 @@ type Assessment struct {
 
 // Record counts the failure err, and arms a rule once its element has failed the given number of times. The function
 // find looks up the failed element, and tasks is the parallelism. If rules is nil, nothing is counted.
-func (t *Tracker) Record(err error, find func(*model.UserError) *engine.FailedElement, rules *Rules, times, tasks int) (a Assessment) {
+func (t *Tracker) Record(err error, find func(*model.UserError) *engine.FailedElement, rules *Rules, times, tasks int) (a FailureAssessment) {
 	if a.Element, a.Exempt = FailedElementOf(err, find); a.Exempt != "" || rules == nil {
 		return a
 	}
 	var s *FailureHistory
 	s, a.Armed, a.Exempt = t.counts.RecordFailure(a.Element, rules, times, tasks)
-	a.Tied = !a.Armed && a.Exempt == "" && t.counts.HasTie(s, tasks)
+	a.Tied = !a.Armed && a.Exempt == "" && t.counts.HasOtherWithEqualFailures(s, tasks)
 	return a
 }

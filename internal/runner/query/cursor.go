@@ -13,8 +13,8 @@ import (
 // the key's encoding in base64.
 const cursorPrefix = "key64:"
 
-// boundText returns a valid UTF-8 text that resolveRangeBound resolves to the same key.
-func (l *Lookup) boundText(key any) (runners.KeyText, error) {
+// formatRangeBound returns a valid UTF-8 text that resolveRangeBound resolves to the same key.
+func (l *Lookup) formatRangeBound(key any) (runners.KeyText, error) {
 	if text, err := formatKey(key); err == nil && utf8.ValidString(string(text)) {
 		if parsed, err := l.resolveRangeBound(text); err == nil && l.table.Compare(key, parsed) == 0 {
 			return text, nil

@@ -26,7 +26,7 @@ type Lookup struct {
 	// Stage is the stage that holds the rows.
 	Stage *plan.Stage
 
-	table         *engine.Publication
+	table         *engine.QueryableTableInfo
 	key, from, to any // pointers, or nil
 	prefix        string
 	leadingString func(key any) string
@@ -37,7 +37,7 @@ type Lookup struct {
 func New(pl *plan.Plan, q runners.Query) (*Lookup, error) {
 	var names []string
 	for _, s := range pl.Stages {
-		table := engine.PublicationOf(s.Head)
+		table := engine.QueryableTableInfoOf(s.Head)
 		if table == nil {
 			continue
 		}
@@ -78,11 +78,11 @@ func (l *Lookup) parseQuery(q runners.Query) (err error) {
 	})
 }
 
-// A Visit calls f with the rows of one task, while that task is paused.
-type Visit func(task int, f func(*engine.QueryableTable)) error
+// A TaskVisitor calls f with the rows of one task, while that task is paused.
+type TaskVisitor func(task int, f func(*engine.QueryableTable)) error
 
 // Answer reads the rows from the tasks of the stage, one after another.
-func (l *Lookup) Answer(tasks int, visit Visit) (runners.Answer, error) {
+func (l *Lookup) Answer(tasks int, visit TaskVisitor) (runners.Answer, error) {
 	found := EmptyResult()
 	for _, task := range l.Tasks(backend.DefaultKeyGroups, tasks) {
 		var more PartialResult
@@ -162,7 +162,7 @@ func (l *Lookup) startSortKey() []byte {
 	if l.from != nil && !l.isBeforeRange(l.from) {
 		return l.table.Rank(nil, l.from)
 	}
-	return appendPrefix(nil, l.prefix)
+	return appendStringPrefix(nil, l.prefix)
 }
 
 func (l *Lookup) isBeforeRange(key any) bool {
@@ -176,7 +176,7 @@ func (l *Lookup) isWithinRange(key any) bool {
 // fillAnswer puts copies of the rows into a. Values are immutable after an exchange, so the tasks may run concurrently.
 func (l *Lookup) fillAnswer(a *runners.Answer, rows []engine.Row) error {
 	if len(rows) > l.limit {
-		next, err := l.boundText(rows[l.limit].Key)
+		next, err := l.formatRangeBound(rows[l.limit].Key)
 		if err != nil {
 			return err
 		}

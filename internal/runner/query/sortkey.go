@@ -49,12 +49,12 @@ func appendNumber(dst []byte, n uint64, flip byte) []byte {
 	return dst
 }
 
-// appendPrefix appends the common sort key prefix of all strings that start with s.
-func appendPrefix(dst []byte, s string) []byte {
+// appendStringPrefix appends the common sort key prefix of all strings that start with s.
+func appendStringPrefix(dst []byte, s string) []byte {
 	return append(dst, strings.ReplaceAll(s, "\x00", "\x00\xFF")...)
 }
 
-func appendString(dst []byte, s string) []byte { return append(appendPrefix(dst, s), 0, 0) }
+func appendString(dst []byte, s string) []byte { return append(appendStringPrefix(dst, s), 0, 0) }
 
 var scalarSortKeyEncoders = map[reflect.Kind]sortKeyEncoder{
 	reflect.String: func(dst []byte, p unsafe.Pointer) []byte { return appendString(dst, *(*string)(p)) },

@@ -20,22 +20,22 @@ type textEncodable interface {
 	encoding.TextUnmarshaler
 }
 
-// CheckKeys returns an error if two keys of type t would have the same text.
-func CheckKeys(t reflect.Type) error {
+// CheckKeyTextUnique returns an error if two keys of type t would have the same text.
+func CheckKeyTextUnique(t reflect.Type) error {
 	p := reflect.PointerTo(t)
 	if p.Implements(reflect.TypeFor[textEncodable]()) || p.Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return nil
 	}
 	switch t.Kind() {
 	case reflect.Array:
-		return CheckKeys(t.Elem())
+		return CheckKeyTextUnique(t.Elem())
 	case reflect.Struct:
 		for f := range t.Fields() {
 			promotes := f.Anonymous && f.Type.Kind() == reflect.Struct
 			if f.Name != "_" && (!f.IsExported() && !promotes || f.Tag.Get("json") == "-") {
 				return fmt.Errorf("JSON omits the field %s of the key %s, so queries could not identify a key; export the field, or give the type MarshalText and UnmarshalText", f.Name, typename.Of(t))
 			}
-			if err := CheckKeys(f.Type); err != nil {
+			if err := CheckKeyTextUnique(f.Type); err != nil {
 				return err
 			}
 		}

@@ -14,20 +14,20 @@ import (
 type Total struct {
 	Dropped    int64 `json:"dropped,omitempty"`
 	Windowless int64 `json:"windowless,omitempty"`
-	// Withheld counts quarantined elements by the key that an [engine.Ledger] gave them.
+	// Withheld counts quarantined elements by the key that an [engine.QuarantineLedger] gave them.
 	Withheld map[string]int64 `json:"withheld,omitempty"`
 }
 
-// Restored returns t as the restored part of a transform's counts.
-func (t Total) Restored() engine.Counts {
+// AsRestoredCounts returns t as the restored part of a transform's counts.
+func (t Total) AsRestoredCounts() engine.Counts {
 	return engine.Counts{DroppedRestored: t.Dropped, WindowlessRestored: t.Windowless}
 }
 
-// ByName maps transform names to their totals. A total of zero has no entry.
-type ByName map[string]Total
+// ByTransform maps transform names to their totals. A total of zero has no entry.
+type ByTransform map[string]Total
 
 // Add adds t to the total of a transform. It does not retain t's map.
-func (all ByName) Add(name string, t Total) {
+func (all ByTransform) Add(name string, t Total) {
 	sum := all[name]
 	sum.Dropped, sum.Windowless = sum.Dropped+t.Dropped, sum.Windowless+t.Windowless
 	for key, n := range t.Withheld {
@@ -45,14 +45,14 @@ func (all ByName) Add(name string, t Total) {
 }
 
 // AddAll adds all the given totals to those of the same transforms.
-func (all ByName) AddAll(more ByName) {
+func (all ByTransform) AddAll(more ByTransform) {
 	for name, t := range more {
 		all.Add(name, t)
 	}
 }
 
 // AddTallies adds the tallies of a task.
-func (all ByName) AddTallies(tallies []engine.Tally) {
+func (all ByTransform) AddTallies(tallies []engine.OperatorCounters) {
 	for _, t := range tallies {
 		withheld := map[string]int64{}
 		for _, w := range t.Withheld {

@@ -20,7 +20,7 @@ type TestFile struct {
 }
 
 // GoTest returns a Go test that replays x with streamtest.Isolate and asserts its panes.
-func (x *Transform) GoTest(key string, f TestFile) ([]byte, error) {
+func (x *TransformTrace) GoTest(key string, f TestFile) ([]byte, error) {
 	if !token.IsIdentifier(f.Package) {
 		return nil, fmt.Errorf("%q is not a Go package name", f.Package)
 	}
@@ -49,13 +49,13 @@ import (
 	}
 	type e = streamtest.Traced
 	s := streamtest.Isolate(t, &p, %q, %q)
-`, identifier(x.Name), identifier(key), f.Build, x.Name, key)
+`, toGoIdentifier(x.Name), toGoIdentifier(key), f.Build, x.Name, key)
 	for rest := x.Events; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && !rest[n].IsCause() {
 			n++
 		}
-		if err := x.writeStep(&b, rest[:n]); err != nil {
+		if err := x.writeTestStep(&b, rest[:n]); err != nil {
 			return nil, err
 		}
 		rest = rest[n:]
@@ -64,8 +64,8 @@ import (
 	return format.Source([]byte(b.String()))
 }
 
-// writeStep writes a cause and its effects.
-func (x *Transform) writeStep(b *strings.Builder, step []Event) error {
+// writeTestStep writes a cause and its effects.
+func (x *TransformTrace) writeTestStep(b *strings.Builder, step []Event) error {
 	var elements, panes []string
 	comment := ""
 	for _, e := range step {
@@ -123,8 +123,8 @@ func (e *Event) goLiteral() string {
 	return s + "Value: " + strconv.Quote(e.Literal) + "}"
 }
 
-// identifier returns the letters and digits of s.
-func identifier(s string) string {
+// toGoIdentifier returns the letters and digits of s.
+func toGoIdentifier(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {
 			return r

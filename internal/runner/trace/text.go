@@ -12,7 +12,7 @@ import (
 )
 
 // Caveats returns warnings about the ways in which the trace is incomplete.
-func (x *Transform) Caveats() (notes []string) {
+func (x *TransformTrace) Caveats() (notes []string) {
 	if x.Partial {
 		notes = append(notes, "The trace is partial: it began after the job's first element, so panes may include earlier elements.")
 	}
@@ -23,7 +23,7 @@ func (x *Transform) Caveats() (notes []string) {
 }
 
 // Text returns the timeline of x, one event per line. Effects are indented below their cause.
-func (x *Transform) Text(key string) string {
+func (x *TransformTrace) Text(key string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s (%s), key %q, windows: %s\n", escapeText(x.Name), escapeText(x.Site), key, escapeText(x.Windowing))
 	for _, note := range x.Caveats() {
@@ -49,7 +49,7 @@ func (x *Transform) Text(key string) string {
 		if e.Now > model.MinTimestamp {
 			now = e.Now.Time().Format("15:04:05.000000")
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", now, kind, at, escapeText(x.details(&e)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", now, kind, at, escapeText(x.describeEvent(&e)))
 	}
 	w.Flush() // a Builder never fails
 	lines := strings.Split(b.String(), "\n")
@@ -59,7 +59,7 @@ func (x *Transform) Text(key string) string {
 	return strings.Join(lines, "\n")
 }
 
-func (x *Transform) details(e *Event) string {
+func (x *TransformTrace) describeEvent(e *Event) string {
 	var parts []string
 	if e.Kind == Element && x.Inputs > 1 {
 		parts = append(parts, fmt.Sprintf("input %d:", e.Port))
@@ -87,5 +87,5 @@ func (s Sample) String() string {
 
 // escapeText escapes text, so that it cannot break the layout or control a terminal.
 func escapeText(s string) string {
-	return strings.ReplaceAll(oneline.Of(strings.ToValidUTF8(s, "\uFFFD")), "\t", `\t`)
+	return strings.ReplaceAll(oneline.Escape(strings.ToValidUTF8(s, "\uFFFD")), "\t", `\t`)
 }

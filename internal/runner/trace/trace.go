@@ -64,12 +64,12 @@ type Sample struct {
 // A Trace is the history of one key in each keyed transform that has seen it.
 type Trace struct {
 	// Key is "" if none has been chosen.
-	Key        string      `json:"key"`
-	Transforms []Transform `json:"transforms"`
+	Key        string           `json:"key"`
+	Transforms []TransformTrace `json:"transforms"`
 }
 
-// A Transform is the history of a key in one transform.
-type Transform struct {
+// A TransformTrace is the history of a key in one transform.
+type TransformTrace struct {
 	Name      string `json:"name"`
 	Site      string `json:"site"`
 	Windowing string `json:"windowing"`
@@ -122,7 +122,7 @@ func (e *Event) IsCause() bool {
 }
 
 // Find returns the named transform. The name may be "" if there is only one.
-func (t *Trace) Find(name string) (*Transform, error) {
+func (t *Trace) Find(name string) (*TransformTrace, error) {
 	var names []string
 	for i, x := range t.Transforms {
 		if x.Name == name || name == "" && len(t.Transforms) == 1 {

@@ -35,8 +35,8 @@ func (r *memoryBudget) bytes() (n int64) {
 	return n + r.pages.bytes + r.filters
 }
 
-// shrinkFilters drops Bloom filters if the task's budget has fallen far below its value when they were created.
-func (d *Store) shrinkFilters() {
+// shrinkBloomFilters drops Bloom filters if the task's budget has fallen far below its value when they were created.
+func (d *Store) shrinkBloomFilters() {
 	r := &d.budget
 	for _, p := range r.all {
 		for t := p.oldest; t != nil && r.filters > d.spillConfig.Bytes/3; t = t.newer {
@@ -46,9 +46,9 @@ func (d *Store) shrinkFilters() {
 	}
 }
 
-// shrinkPages limits the compressed pages to the memory left by filters and active part caches, which are much more
+// shrinkCompressedPages limits the compressed pages to the memory left by filters and active part caches, which are much more
 // expensive to reload than small entries. Resizing rehashes all records, so the limit is raised only occasionally.
-func (d *Store) shrinkPages() {
+func (d *Store) shrinkCompressedPages() {
 	r, paging := &d.budget, d.spillConfig
 	most := compressedBudget(max(0, paging.Bytes-r.filters))
 	if given := paging.Compressed + paging.Evicted; given >= r.noRaiseUntil {
@@ -123,11 +123,11 @@ func (d *Store) EvictExcessWindows() (lost bool) {
 // others shrink proportionally.
 func (d *Store) evictWindows(most int64) {
 	r := &d.budget
-	d.shrinkFilters()
+	d.shrinkBloomFilters()
 	if r.all[0].hasListValues() {
 		r.forEachEvictableTable((*Table).convertLongListsToParts)
 	}
-	d.shrinkPages()
+	d.shrinkCompressedPages()
 	busy := int64(0)
 	r.forEachEvictableTable(func(t *Table) {
 		if t.grewSinceEviction {

@@ -9,7 +9,7 @@ import "bytes"
 // chunkedListCodec is the codec for lists that may consist of several chunks.
 type chunkedListCodec struct {
 	ValueCodec
-	scratch Folds
+	scratch AccumulatorSlab
 }
 
 // Decode decodes and merges all chunks in src.
@@ -20,7 +20,7 @@ func (c *chunkedListCodec) Decode(src []byte, values Values, i Entry) (rest []by
 	c.scratch.New(0)
 	for len(rest) > 0 && err == nil {
 		if rest, err = c.ValueCodec.Decode(rest, c.scratch, 0); err == nil {
-			values.(Folds).Merge(i, c.scratch, 0)
+			values.(AccumulatorSlab).Merge(i, c.scratch, 0)
 		}
 	}
 	c.scratch.Free(0)
@@ -29,7 +29,7 @@ func (c *chunkedListCodec) Decode(src []byte, values Values, i Entry) (rest []by
 
 // minChunkBytes is the size from which a reloaded value stays encoded. It is lower for small budgets, so that
 // simulations exercise this path.
-func (d *Store) minChunkBytes() int { return min(24, d.partBytes()/2) }
+func (d *Store) minChunkBytes() int { return min(24, d.evictedPartBytes()/2) }
 
 // chunksOf returns the encoded chunks that precede an entry's in-memory list.
 func (t *Table) chunksOf(i Entry) []byte {
@@ -39,13 +39,13 @@ func (t *Table) chunksOf(i Entry) []byte {
 	return nil
 }
 
-// keepChunks attaches a stored value to a new entry without decoding it.
-func (t *Table) keepChunks(i Entry, value []byte) {
+// attachEncodedChunks attaches a stored value to a new entry without decoding it.
+func (t *Table) attachEncodedChunks(i Entry, value []byte) {
 	if missing := int(i) + 1 - len(t.chunks); missing > 0 {
 		t.chunks = append(t.chunks, make([][]byte, missing)...)
 	}
 	t.chunks[i] = bytes.Clone(value)
-	t.Values.(Folds).Start(i)
+	t.Values.(AccumulatorSlab).Start(i)
 	t.state.next.requireFormat(listsFormat)
 }
 
@@ -57,7 +57,7 @@ func (t *Table) clearChunks(i Entry) {
 
 // decodeChunks merges an entry's chunks into its in-memory list. This does not make the entry dirty.
 func (t *Table) decodeChunks(i Entry) error {
-	own, all := t.Values.(Folds), t.owner.scratchTable.Values.(Folds)
+	own, all := t.Values.(AccumulatorSlab), t.owner.scratchTable.Values.(AccumulatorSlab)
 	all.New(0)
 	if err := t.wrapReadError(i, checkConsumed(t.state.codec.Decode(t.chunks[i], all, 0))); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 const compactionRate = 8
 
 // compactionStart returns the index of the first segment to compact, or -1. Only a suffix of the list is compacted,
-// to preserve value order. Its total size must be fanIn times that of its largest segment, which limits write
+// to preserve value order. Its total size must be compactionFanIn times that of its largest segment, which limits write
 // amplification.
 func (d *Store) compactionStart(list []segment) int {
 	from, best := -1, 0.0
@@ -26,7 +26,7 @@ func (d *Store) compactionStart(list []segment) int {
 			from, best = i, ratio
 		}
 	}
-	if best < float64(d.fanIn()) && uint64(len(list)) < 4*d.fanIn() {
+	if best < float64(d.compactionFanIn()) && uint64(len(list)) < 4*d.compactionFanIn() {
 		return -1
 	}
 	return from
@@ -36,7 +36,7 @@ func (d *Store) compactionStart(list []segment) int {
 func (t *Table) compact(group int) {
 	p, c, list := t.owner, t.state, t.segments(group)
 	from := c.compactionStart(list)
-	if from < 0 || p.compactionCredit <= 0 && uint64(len(list)) < 8*c.fanIn() {
+	if from < 0 || p.compactionCredit <= 0 && uint64(len(list)) < 8*c.compactionFanIn() {
 		return
 	}
 	if p.BeforeMerge != nil {
@@ -72,7 +72,7 @@ type segmentMerger struct {
 	group   int
 	heap    []*segmentCursor
 	cursors []segmentCursor
-	scratch Folds
+	scratch AccumulatorSlab
 }
 
 type segmentCursor struct {
@@ -83,7 +83,7 @@ type segmentCursor struct {
 	segment
 }
 
-func (a *segmentCursor) before(b *segmentCursor) bool {
+func (a *segmentCursor) sortsBefore(b *segmentCursor) bool {
 	if a.head != b.head {
 		return a.head < b.head
 	}
@@ -118,10 +118,10 @@ func (m *segmentMerger) next() {
 func (m *segmentMerger) siftDown(at int) {
 	h := m.heap
 	for child := 2*at + 1; child < len(h); at, child = child, 2*child+1 {
-		if child+1 < len(h) && h[child+1].before(h[child]) {
+		if child+1 < len(h) && h[child+1].sortsBefore(h[child]) {
 			child++
 		}
-		if h[at].before(h[child]) {
+		if h[at].sortsBefore(h[child]) {
 			return
 		}
 		h[at], h[child] = h[child], h[at]
@@ -144,7 +144,7 @@ func (m *segmentMerger) advanceCursor(at *segmentCursor) bool {
 		at.key, at.value, at.rest, err = cutEntry(at.rest)
 	}
 	if err != nil {
-		t.state.fail(t.state.errSegments(t, err))
+		t.state.fail(t.state.segmentReadError(t, err))
 		return false
 	}
 	at.head = keyPrefixUint64(at.key)
@@ -176,7 +176,7 @@ func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
 		return dst, nil
 	}
 	if m.scratch == nil {
-		m.scratch = m.table.Values.(Folds).Like()
+		m.scratch = m.table.Values.(AccumulatorSlab).Like()
 	}
 	m.scratch.New(0)
 	for err = checkConsumed(form.Decode(dst[start:], m.scratch, 0)); err == nil && m.isAtKey(key); m.next() {

@@ -9,8 +9,8 @@ import "github.com/millrace/millrace/model"
 // Invariant: a key is in the table or in its pages, never both. For the spill store and its index, both count as in
 // memory.
 
-// A Postponer is a [Pager] whose entries may be queued earlier than necessary.
-type Postponer interface {
+// A WakeupPostponer is a [SpillListener] whose entries may be queued earlier than necessary.
+type WakeupPostponer interface {
 	// Postpone moves an entry's wakeup to its actual due time. It is called for dirty entries that are about to be
 	// evicted.
 	Postpone(i Entry)
@@ -108,7 +108,7 @@ func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read 
 		return false
 	}
 	for range p.readAheadLimit() {
-		at, due := p.pages.firstDue(what, now)
+		at, due := p.pages.earliestDueRecord(what, now)
 		if due > now {
 			break
 		}
@@ -116,7 +116,7 @@ func (p *spillableTable) loadDueCompressed(what int, now model.Timestamp) (read 
 		if !ok {
 			return false
 		}
-		p.Touch(i) // a due entry is about to be modified
+		p.MarkDirty(i) // a due entry is about to be modified
 		read = true
 	}
 	return read
@@ -156,7 +156,7 @@ func (p *spillableTable) writeRecord(r compressedRecord, group int, c *Changes) 
 	var due, indexed DueTimes
 	c.bytes, due, indexed = p.pages.appendValue(c.bytes, r)
 	c.puts = append(c.puts, putSpan{byteSpan{start, mid}, byteSpan{mid, len(c.bytes)}})
-	p.moveInIndex(c, group, r.key(), indexed, due)
+	p.updateIndexedDueTimes(c, group, r.key(), indexed, due)
 	r.markWritten()
 }
 

@@ -7,18 +7,18 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A dueIndex finds the spilled keys with the earliest timer or hold, for one of the [DueTimes]. It is kept in the
+// A dueTimeIndex finds the spilled keys with the earliest timer or hold, for one of the [DueTimes]. It is kept in the
 // spill store as keys without values: (state, time kind, key group, time, key). It also contains keys that are in memory; those are
 // skipped, because their times may be stale.
-type dueIndex struct {
-	groups []dueGroup      // one per key group of the task
-	from   model.Timestamp // lower bound on the times in all groups
+type dueTimeIndex struct {
+	groups []dueIndexCursor // one per key group of the task
+	from   model.Timestamp  // lower bound on the times in all groups
 }
 
-// A dueGroup is the read position in one key group of a dueIndex.
-type dueGroup struct {
-	readAheadBuf []dueEntry // read-ahead buffer
-	at           int        // index of the next unused entry in readAheadBuf
+// A dueIndexCursor is the read position in one key group of a dueTimeIndex.
+type dueIndexCursor struct {
+	readAheadBuf []dueIndexEntry // read-ahead buffer
+	at           int             // index of the next unused entry in readAheadBuf
 	// next is a lower bound on the due times after the read-ahead buffer. resumeKey is the key at which to resume
 	// reading, or nil to start at next.
 	next      model.Timestamp
@@ -38,17 +38,17 @@ func (p *spillableTable) rewindIndex() {
 }
 
 // markExhausted records that no keys are spilled.
-func (x *dueIndex) markExhausted() { x.readFrom(Never) }
+func (x *dueTimeIndex) markExhausted() { x.readFrom(Never) }
 
-func (x *dueIndex) readFrom(t model.Timestamp) {
+func (x *dueTimeIndex) readFrom(t model.Timestamp) {
 	x.from = t
 	for g := range x.groups {
-		x.groups[g] = dueGroup{next: t, earliestPendingChange: Never, last: Never}
+		x.groups[g] = dueIndexCursor{next: t, earliestPendingChange: Never, last: Never}
 	}
 }
 
-// A dueEntry is an index entry: a due time and an encoded key.
-type dueEntry struct {
+// A dueIndexEntry is an index entry: a due time and an encoded key.
+type dueIndexEntry struct {
 	at  model.Timestamp
 	key []byte
 }
@@ -86,7 +86,7 @@ const dueReadAhead = 64
 func (p *spillableTable) openIndex(id uint32) {
 	p.prefix = binary.BigEndian.AppendUint32(nil, id)
 	for i := range p.index {
-		p.index[i].groups = make([]dueGroup, max(0, p.state.hi-p.state.lo))
+		p.index[i].groups = make([]dueIndexCursor, max(0, p.state.hi-p.state.lo))
 		p.index[i].markExhausted()
 	}
 }
@@ -122,12 +122,12 @@ func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
 	if p.dueBytes, err = p.state.keys.Append(p.dueBytes[:0], p.Keys.Key(i)); err != nil {
 		p.state.recordSaveError(fmt.Errorf("saving %s of key %s: %w", p.state.name, p.keyText(i), err))
 	}
-	p.moveInIndex(c, KeyGroup(p.hash(i), p.state.groups), p.dueBytes, was, now)
+	p.updateIndexedDueTimes(c, KeyGroup(p.hash(i), p.state.groups), p.dueBytes, was, now)
 	p.indexed.set(i, now)
 }
 
-// moveInIndex changes the due times of an encoded key in the index.
-func (p *spillableTable) moveInIndex(c *Changes, group int, key []byte, was, now DueTimes) {
+// updateIndexedDueTimes changes the due times of an encoded key in the index.
+func (p *spillableTable) updateIndexedDueTimes(c *Changes, group int, key []byte, was, now DueTimes) {
 	for what, at := range now {
 		if was[what] == at {
 			continue
@@ -146,7 +146,7 @@ func (p *spillableTable) moveInIndex(c *Changes, group int, key []byte, was, now
 // recordEvicted records that a key was evicted, so that its due times must now be read from the index.
 func (p *spillableTable) recordEvicted(group int, at DueTimes) {
 	p.state.spillConfig.Evicted++
-	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadSomeSpilled, which may have passed the key
+	p.mayHaveSpilled, p.loadCursor = true, nil // restart LoadNextSpilledBatch, which may have passed the key
 	for what, t := range at {
 		x := &p.index[what]
 		g := &x.groups[group-p.state.lo]
@@ -179,7 +179,7 @@ func (p *spillableTable) invalidateReadAhead(all bool) {
 	}
 }
 
-func (g *dueGroup) discardReadAhead() {
+func (g *dueIndexCursor) discardReadAhead() {
 	if g.at < len(g.readAheadBuf) {
 		g.next, g.resumeKey = g.readAheadBuf[g.at].at, nil
 	}
@@ -188,7 +188,7 @@ func (g *dueGroup) discardReadAhead() {
 
 // earliestTime returns the time of the group's first entry, or an earlier one. It is Never if
 // there is no entry.
-func (g *dueGroup) earliestTime() model.Timestamp {
+func (g *dueIndexCursor) earliestTime() model.Timestamp {
 	if g.at < len(g.readAheadBuf) {
 		return g.readAheadBuf[g.at].at
 	}
@@ -197,7 +197,7 @@ func (g *dueGroup) earliestTime() model.Timestamp {
 
 // earliestSpilledKey returns the earliest spilled key for the given time kind, or nil. The result is valid until the
 // next call. The decoded key is left in the scratch key, and hash is its hash.
-func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueEntry, hash uint64) {
+func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, hash uint64) {
 	if !p.mayHaveSpilled {
 		return nil, 0
 	}
@@ -251,7 +251,7 @@ func (p *spillableTable) readAhead(what, group int) bool {
 		if n < cap(g.readAheadBuf) {
 			buf = g.readAheadBuf[:n+1][n].key
 		}
-		d := dueEntry{at: decodeSortableTime(key[head:]), key: append(buf[:0], key[head+8:]...)}
+		d := dueIndexEntry{at: decodeSortableTime(key[head:]), key: append(buf[:0], key[head+8:]...)}
 		g.readAheadBuf = append(g.readAheadBuf, d)
 		if len(g.readAheadBuf) == dueReadAhead {
 			g.next, g.resumeKey = d.at, append(append(g.resumeKey[:0], key...), 0)
@@ -266,7 +266,7 @@ func (p *spillableTable) readAhead(what, group int) bool {
 }
 
 // failIndexRead fails the store because a key group of the index could not be read.
-func (p *spillableTable) failIndexRead(g *dueGroup, err error) {
+func (p *spillableTable) failIndexRead(g *dueIndexCursor, err error) {
 	p.state.fail(fmt.Errorf("reading the timer index of %s: %w", p.state.name, err))
 	g.next = model.MinTimestamp // keep the watermark from advancing
 }
@@ -277,7 +277,7 @@ func (t *Table) NextDue(what int) model.Timestamp {
 	if p == nil {
 		return model.MaxTimestamp
 	}
-	_, compressed := p.pages.firstDue(what, Never-1)
+	_, compressed := p.pages.earliestDueRecord(what, Never-1)
 	d, _ := p.earliestSpilledKey(what)
 	switch {
 	case p.state.failed != nil:
@@ -316,7 +316,7 @@ func (t *Table) LoadDueKeys(what int, queued, now model.Timestamp) bool {
 		case p.indexed[what].at(i) != at: // otherwise the key would be reloaded forever
 			p.state.fail(fmt.Errorf("reading %s of key %s: the key is due at %v, but the timer index has %v", p.state.name, p.keyText(i), p.indexed[what].at(i), at))
 		default:
-			t.Touch(i) // a due entry is about to be modified
+			t.MarkDirty(i) // a due entry is about to be modified
 		}
 		read = true
 	}

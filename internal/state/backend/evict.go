@@ -40,7 +40,7 @@ func (p *spillableTable) recordEncodedSize(i Entry, n int) {
 func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 	p.recordEncodedSize(i, size)
 	p.reindex(i, c)
-	p.addToRankIndex(i, c)
+	p.addToSortIndex(i, c)
 }
 
 // sampleEntrySize measures one in-memory entry, because entries also grow between saves. The interval to the next
@@ -52,7 +52,7 @@ func (p *spillableTable) sampleEntrySize() {
 	}
 	p.sampled = (p.sampled + 1) % len(p.marks)
 	i := Entry(p.sampled)
-	if !p.Has(i) || p.sampleLarge(i) {
+	if !p.Has(i) || p.sampleLargeEntrySize(i) {
 		return
 	}
 	var err error
@@ -108,7 +108,7 @@ func (t *Table) EvictExcess() {
 // evictColdEntries compresses or evicts cold entries, and writes the pending deletions.
 func (p *spillableTable) evictColdEntries() {
 	d := p.state.Store
-	if err := p.buildRankIndex(); err != nil {
+	if err := p.buildSortIndex(); err != nil {
 		d.fail(err)
 		return
 	}
@@ -116,7 +116,7 @@ func (p *spillableTable) evictColdEntries() {
 		p.pages.initShards(d.spillConfig.Bytes)
 	}
 	p.pages.shrinkTo(compressedBudget(d.spillConfig.Bytes))
-	p.sweepClock(p.evict)
+	p.evictByClockAlgorithm(p.evict)
 	rebuild := p.shouldRebuild()
 	if rebuild {
 		p.Each(p.evict)
@@ -155,7 +155,7 @@ func (p *spillableTable) writePendingChanges() bool {
 // is full stay uncompressed.
 func (p *spillableTable) compressColdEntries() {
 	triesLeft := 16
-	p.sweepClock(func(i Entry) bool {
+	p.evictByClockAlgorithm(func(i Entry) bool {
 		if p.saveEntry(i); p.tryCompress(i) {
 			p.state.spillConfig.Compressed++
 			p.unload(i)
@@ -180,9 +180,9 @@ func (p *spillableTable) notifyEvicted() {
 	}
 }
 
-// sweepClock runs the CLOCK algorithm, passing cold entries to evict until an eighth of the budget is free or evict
+// evictByClockAlgorithm runs the CLOCK algorithm, passing cold entries to evict until an eighth of the budget is free or evict
 // returns false. It skips the most recently used entry, which would be reloaded immediately.
-func (p *spillableTable) sweepClock(evict func(i Entry) bool) {
+func (p *spillableTable) evictByClockAlgorithm(evict func(i Entry) bool) {
 	d := p.state.Store
 	if len(p.marks) > 0 {
 		// Jump the clock hand. With a cyclic access pattern, continuing from its position would evict keys just
@@ -228,7 +228,7 @@ func (p *spillableTable) prefetchAtClockHand() {
 // is dirty.
 func (p *spillableTable) evict(i Entry) (more bool) {
 	d := p.state.Store
-	if later, ok := p.pager.(Postponer); ok && p.marks[i]&^savedMark != 0 {
+	if later, ok := p.pager.(WakeupPostponer); ok && p.marks[i]&^savedMark != 0 {
 		// Postponing costs two index writes, so do it only if the index must be updated anyway.
 		if was := p.indexed[EventTime].at(i); p.journals[i] == nil && (was == Never || was != p.pager.DueAt(i)[EventTime]) {
 			later.Postpone(i)
@@ -280,14 +280,14 @@ func (p *spillableTable) untrack(i Entry) {
 	p.untrackJournal(i)
 }
 
-// LoadSomeSpilled loads some compressed or spilled entries and reports whether there were any.
-func (t *Table) LoadSomeSpilled() bool {
+// LoadNextSpilledBatch loads some compressed or spilled entries and reports whether there were any.
+func (t *Table) LoadNextSpilledBatch() bool {
 	p := t.spill
 	switch {
 	case p == nil || p.state.failed != nil:
 		return false
 	case p.pages.isEmpty():
-		return p.mayHaveSpilled && p.loadSomeSpilled()
+		return p.mayHaveSpilled && p.loadNextSpilledBatch()
 	}
 	for n := p.readAheadLimit(); n > 0 && !p.pages.isEmpty() && p.state.failed == nil; n-- {
 		p.decompressAt(p.pages.anyRecordLocation())
@@ -295,7 +295,7 @@ func (t *Table) LoadSomeSpilled() bool {
 	return true
 }
 
-func (p *spillableTable) loadSomeSpilled() bool {
+func (p *spillableTable) loadNextSpilledBatch() bool {
 	d := p.state.Store
 	start := p.loadCursor
 	if start == nil {

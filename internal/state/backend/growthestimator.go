@@ -47,13 +47,13 @@ func (t *Table) MeasureAfterAdd(i Entry) {
 	if m.sinceSample += m.rows; m.isSampling() {
 		size := t.encodedSize(i)
 		grown += m.recordSample(size)
-		p.recordSampled(t, i, size)
+		p.recordSampledSize(t, i, size)
 	} else {
 		m.untilSample -= m.rows
 	}
 	t.accountBytes(int64(math.Round(grown)))
 	p.state.budget.elementsSinceEviction += m.rows
-	m.rows = min(maxSampleInterval, p.state.spillConfig.Bytes/32/p.size(1, max(0, int64(m.growth))))
+	m.rows = min(maxSampleInterval, p.state.spillConfig.Bytes/32/p.estimateBytes(1, max(0, int64(m.growth))))
 	if !m.fixedSize {
 		m.rows = min(m.rows-m.samples%7, m.untilSample) // vary the interval, in case the input is periodic
 	}

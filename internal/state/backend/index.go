@@ -51,8 +51,8 @@ func (x *Index[K]) Find(hash uint64, k *K) (i Entry, found bool) {
 	return 0, false
 }
 
-// Place returns the entry of a key, creating it if necessary.
-func (x *Index[K]) Place(hash uint64, k *K) (i Entry, fresh bool) {
+// FindOrInsert returns the entry of a key, creating it if necessary.
+func (x *Index[K]) FindOrInsert(hash uint64, k *K) (i Entry, fresh bool) {
 	hash = nonzeroHash(hash)
 	table, keys := x.s.table, x.keys
 	if table == nil {
@@ -112,7 +112,7 @@ func (x *Index[K]) scratch() any {
 }
 
 func (x *Index[K]) findScratch(hash uint64) (Entry, bool)  { return x.Find(hash, x.next) }
-func (x *Index[K]) placeScratch(hash uint64) (Entry, bool) { return x.Place(hash, x.next) }
+func (x *Index[K]) placeScratch(hash uint64) (Entry, bool) { return x.FindOrInsert(hash, x.next) }
 func (x *Index[K]) slots() *hashSlots                      { return &x.s }
 
 func (x *Index[K]) remove(i Entry) {

@@ -60,7 +60,7 @@ func TestIndexIsAMapOfNumbers(t *testing.T) {
 		want := numbered{entries: map[int]Entry{}}
 		place := func(t *rapid.T) {
 			k := key.Draw(t, "key")
-			i, fresh := index.Place(hash.of(k), &k)
+			i, fresh := index.FindOrInsert(hash.of(k), &k)
 			if j, f := want.place(k); i != j || fresh != f {
 				t.Fatalf("Place(%d) is %d, %t; want %d, %t", k, i, fresh, j, f)
 			}
@@ -105,7 +105,7 @@ func checkIndex(t *rapid.T, index *Index[int], want *numbered, hash badHash, key
 	for k := range keys {
 		hashes = append(hashes, hash.of(k))
 	}
-	if GuessEntries(index, hashes, guesses); slices.ContainsFunc(guesses, func(i Entry) bool { return i != 0 && !index.s.has(i) }) {
+	if FindLikelyEntries(index, hashes, guesses); slices.ContainsFunc(guesses, func(i Entry) bool { return i != 0 && !index.s.has(i) }) {
 		t.Fatalf("Guess gives %v, of %v", guesses, want.entries)
 	}
 	table := Table{Keys: index}
@@ -126,10 +126,10 @@ func TestMostIndexGuessesAreCorrect(t *testing.T) {
 	var index Index[int]
 	for k := range keys {
 		hash[k] = random.Uint64()
-		index.Place(hash[k], &k)
+		index.FindOrInsert(hash[k], &k)
 	}
 	guesses, right := make([]Entry, keys), 0
-	GuessEntries(&index, hash, guesses)
+	FindLikelyEntries(&index, hash, guesses)
 	for k, i := range guesses {
 		if *index.At(i) == k {
 			right++
@@ -146,7 +146,7 @@ func TestMostIndexGuessesAreCorrect(t *testing.T) {
 func TestEachStopsEarly(t *testing.T) {
 	var index Index[int]
 	for k := range 20 {
-		index.Place(uint64(k), &k)
+		index.FindOrInsert(uint64(k), &k)
 	}
 	visited := 0
 	table := Table{Keys: &index}
@@ -171,7 +171,7 @@ func TestIndexForgetsWhatItRemovedOrCleared(t *testing.T) {
 	var index Index[*int]
 	for i := range 50 {
 		k := new(int)
-		index.Place(uint64(i), &k)
+		index.FindOrInsert(uint64(i), &k)
 	}
 	index.remove(7)
 	if n := held(&index); n != 49 {
@@ -186,13 +186,13 @@ func TestIndexForgetsWhatItRemovedOrCleared(t *testing.T) {
 func TestIndexReleasesUnusedCapacity(t *testing.T) {
 	var index Index[int]
 	for k := range 10_000 {
-		index.Place(uint64(k), &k)
+		index.FindOrInsert(uint64(k), &k)
 	}
 	if !index.Clear() || cap(index.keys) < 10_000 {
 		t.Errorf("Clear gave up the room of an index that was full: %d keys are left", cap(index.keys))
 	}
 	one := 1
-	index.Place(1, &one)
+	index.FindOrInsert(1, &one)
 	if index.Clear() || cap(index.keys) != 0 || index.s.table != nil {
 		t.Errorf("Clear kept room for %d keys after one was used", cap(index.keys))
 	}
@@ -217,7 +217,7 @@ func TestWindowsAreDroppedAndReused(t *testing.T) {
 				if fresh {
 					want[w] = map[int]int{}
 				}
-				i, fresh := table.Keys.(*Index[int]).Place(uint64(k), &k)
+				i, fresh := table.Keys.(*Index[int]).FindOrInsert(uint64(k), &k)
 				table.Prepare(i, fresh)
 				*table.Values.(*Slab[int]).At(i)++
 				want[w][k]++

@@ -124,8 +124,8 @@ func asJournalCodec(f ValueCodec) JournalCodec {
 	return parted
 }
 
-// addParts adds the journal decoder for the next schema version.
-func (e *versionedCodec) addParts(history []*schema.Schema) error {
+// addJournalDecoder adds the journal decoder for the next schema version.
+func (e *versionedCodec) addJournalDecoder(history []*schema.Schema) error {
 	parted, ok := e.ValueCodec.(JournalCodec)
 	if !ok {
 		return nil
@@ -139,12 +139,12 @@ func (e *versionedCodec) addParts(history []*schema.Schema) error {
 func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 	size, done := 0, false
 	if j := p.journals[i]; j != nil {
-		if size, done, err = p.writeChanges(i, j, to); !done {
+		if size, done, err = p.appendToJournal(i, j, to); !done {
 			p.journalCodec.Unwatch(i)
 		}
 	}
 	if err == nil && !done {
-		size, err = p.writeFull(i, size, to)
+		size, err = p.writeWholeEntry(i, size, to)
 	}
 	if err == nil {
 		p.recordWritten(i, size, to)
@@ -152,8 +152,8 @@ func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 	return err
 }
 
-// writeChanges appends parts to an entry's journal. If the journal must be rewritten instead, done is false.
-func (p *spillableTable) writeChanges(i Entry, j *journal, to *Changes) (size int, done bool, err error) {
+// appendToJournal appends parts to an entry's journal. If the journal must be rewritten instead, done is false.
+func (p *spillableTable) appendToJournal(i Entry, j *journal, to *Changes) (size int, done bool, err error) {
 	if j.outdated {
 		return 0, false, nil
 	}
@@ -168,8 +168,8 @@ func (p *spillableTable) writeChanges(i Entry, j *journal, to *Changes) (size in
 	return size, true, p.putParts(w, j, to)
 }
 
-// writeFull writes an entire entry. The expected argument is its estimated size, or 0.
-func (p *spillableTable) writeFull(i Entry, expected int, to *Changes) (size int, err error) {
+// writeWholeEntry writes an entire entry. The expected argument is its estimated size, or 0.
+func (p *spillableTable) writeWholeEntry(i Entry, expected int, to *Changes) (size int, err error) {
 	count := 0
 	if p.journalCodec != nil {
 		count = p.journalCodec.Count(i)
@@ -280,9 +280,9 @@ func (p *spillableTable) invalidateJournal(i Entry) {
 	}
 }
 
-// sampleLarge is sampleEntrySize for entries that are too large to encode in one buffer. It reports whether entry i is
+// sampleLargeEntrySize is sampleEntrySize for entries that are too large to encode in one buffer. It reports whether entry i is
 // such an entry.
-func (p *spillableTable) sampleLarge(i Entry) bool {
+func (p *spillableTable) sampleLargeEntrySize(i Entry) bool {
 	if p.journalCodec == nil {
 		return false
 	}

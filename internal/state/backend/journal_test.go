@@ -15,7 +15,7 @@ func TestValueTooLargeForTheStoreIsRejected(t *testing.T) {
 	d := backendtest.New().Open(1 << 62)
 	keys, texts, k := new(backend.Index[int]), backend.NewSlab[string](nil), 7
 	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, idle{}, backend.EntrySize{})
-	i, fresh := keys.Place(hashOf(k), &k)
+	i, fresh := keys.FindOrInsert(hashOf(k), &k)
 	c.Prepare(i, fresh)
 	*texts.At(i) = strings.Repeat("x", 1<<22)
 	d.Freeze()

@@ -32,14 +32,14 @@ func (t *Table) openJournal(i Entry, value []byte) (*journalReplay, error) {
 	return &journalReplay{journal: j, i: i, reader: e.parts[version[0]](i)}, nil
 }
 
-func (r *journalReplay) errMissing() error {
+func (r *journalReplay) missingPartError() error {
 	return fmt.Errorf("part %d of %d is missing", r.next+1, r.parts)
 }
 
 // read reads the next part.
 func (r *journalReplay) read(value []byte) error {
 	if !isJournalPart(value) {
-		return r.errMissing()
+		return r.missingPartError()
 	}
 	r.next++
 	r.stored += len(value) - 1
@@ -100,7 +100,7 @@ func (t *Table) beginLoad(hash uint64, key, value []byte) error {
 func (t *Table) loadPart(key, value []byte) error {
 	r, d := t.reading, t.state.Store
 	if !isPartKey(key, r.key, r.next) {
-		return t.wrapReadError(r.i, r.errMissing())
+		return t.wrapReadError(r.i, r.missingPartError())
 	}
 	if d.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
 		start := d.next.beginKey()
@@ -112,7 +112,7 @@ func (t *Table) loadPart(key, value []byte) error {
 		_, err = r.reader.Close()
 		t.reading = nil
 		asJournalCodec(t.state.codec).Unwatch(r.i)
-		t.Touch(r.i)
+		t.MarkDirty(r.i)
 	}
 	return t.wrapReadError(r.i, err)
 }

@@ -96,7 +96,7 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 	p, cell := t.owner, t.state
 	if c.into == nil {
 		c.valueMerger = valueMerger{state: cell, keyTable: t, keyEntry: i}
-		c.begin(&Table{Values: t.Values.(Folds).Like()}, 0)
+		c.begin(&Table{Values: t.Values.(AccumulatorSlab).Like()}, 0)
 		t.filledCaches = append(t.filledCaches, c)
 	}
 	p.key, err = cell.keys.Append(cell.appendGroupPrefix(p.key[:0], t.window, KeyGroup(t.hash(i), cell.groups)), t.Keys.Key(i))
@@ -106,7 +106,7 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 			break
 		}
 		if !found {
-			return c.errMissing(c.parts, parts)
+			return c.missingPartError(c.parts, parts)
 		}
 		if err := c.mergeStoredValue(p.value); err != nil {
 			return err
@@ -151,7 +151,7 @@ func (t *Table) minListPartBytes(i Entry) int {
 	if t.parts[i] == 0 && t.chunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
 		return math.MaxInt
 	}
-	return min(t.state.partBytes(), maxRecordBytes/4*3)
+	return min(t.state.evictedPartBytes(), maxRecordBytes/4*3)
 }
 
 // convertLongListsToParts drops idle caches and converts long lists to parts, which frees memory far more cheaply than
@@ -165,7 +165,7 @@ func (t *Table) convertLongListsToParts() {
 		return c.into == nil
 	})
 	p, d := t.owner, t.state.Store
-	long := max(d.partBytes(), 2*p.elementBytes())
+	long := max(d.evictedPartBytes(), 2*p.elementBytes())
 	for i := range Entry(t.Len()) {
 		if t.marks[i]&^savedMark == 0 || t.listBytes(i) < long || d.failed != nil {
 			continue

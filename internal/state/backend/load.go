@@ -33,7 +33,7 @@ const (
 func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	for i, c := range d.states {
 		if t, ok := c.(*Table); ok && t.spill != nil {
-			if err := t.spill.begin(open, checkCanceled); err != nil {
+			if err := t.spill.beginRestore(open, checkCanceled); err != nil {
 				return err
 			}
 			continue
@@ -49,7 +49,7 @@ func (d *Store) Load(open func(start, end []byte) Entries, checkCanceled func() 
 			err = d.load(c, open(start, end), checkCanceled)
 		}
 		if t, ok := c.(*Table); ok && err == nil && t.reading != nil {
-			err = t.wrapReadError(t.reading.i, t.reading.errMissing())
+			err = t.wrapReadError(t.reading.i, t.reading.missingPartError())
 		}
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 	}
 	err := ws.state.Store.load(ws, &segmentLoader{Entries: entries, ws: ws}, checkCanceled)
 	if j := ws.partsLoad; err == nil && j != nil {
-		return j.errMissing(j.next, j.parts)
+		return j.missingPartError(j.next, j.parts)
 	}
 	return err
 }

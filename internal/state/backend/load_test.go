@@ -40,7 +40,7 @@ func (l loaded) each(visit func(name string, v int)) {
 		visit(fmt.Sprint("keys ", *l.keys.keys.At(i)), *l.keys.slab.At(i))
 		return true
 	})
-	l.windows.EachSaved(func(w model.Window) {
+	l.windows.EachCheckpointed(func(w model.Window) {
 		table := in(l.windows.Lookup(w))
 		table.Each(func(i backend.Entry) bool {
 			visit(fmt.Sprint(w.End, " ", *table.keys.At(i)), *table.slab.At(i))

@@ -76,12 +76,12 @@ func (l *segmentLoader) consumeEntry(group int, key, value []byte) {
 		err = l.loadBlock(value)
 	}
 	if err != nil {
-		l.err = c.errSegments(l.table, err)
+		l.err = c.segmentReadError(l.table, err)
 	}
 }
 
 func (l *segmentLoader) loadBlock(rest []byte) (err error) {
-	if _, merges := l.older.Values.(Folds); !merges {
+	if _, merges := l.older.Values.(AccumulatorSlab); !merges {
 		return fmt.Errorf("found a segment, but the state's values cannot be merged")
 	}
 	for len(rest) > 0 {
@@ -112,10 +112,10 @@ func (l *segmentLoader) finish() {
 		return
 	}
 	if l.blocksExpected != 0 {
-		l.err = t.state.errSegments(t, errCorruptSegment)
+		l.err = t.state.segmentReadError(t, errCorruptSegment)
 		return
 	}
-	own, older := t.Values.(Folds), l.older.Values.(Folds)
+	own, older := t.Values.(AccumulatorSlab), l.older.Values.(AccumulatorSlab)
 	l.older.Each(func(j Entry) bool {
 		setScratch(t.Keys, l.older.Keys.Key(j))
 		i, fresh := t.Keys.placeScratch(l.older.hash(j))

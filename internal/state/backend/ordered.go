@@ -29,8 +29,8 @@ const (
 // A SortKeyEncoder appends an order-preserving, prefix-free encoding of the key that key points to.
 type SortKeyEncoder func(dst []byte, key any) []byte
 
-// A rankIndexState holds the ordering state of a spillable table.
-type rankIndexState struct {
+// A sortIndexState holds the ordering state of a spillable table.
+type sortIndexState struct {
 	rank    SortKeyEncoder
 	counts  []int64 // keys per key group of the task; nil until the sort index is stored
 	changed bool    // counts changed since the last freeze
@@ -38,21 +38,21 @@ type rankIndexState struct {
 
 // OpenOrdered is [OpenSpillable] for tables that have no timers and support [Table.StoredKeys]. The codec must not be
 // a [JournalCodec].
-func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager Pager, entrySize EntrySize, rank SortKeyEncoder) *Table {
+func OpenOrdered(d *Store, decl Declaration, keys Keys, values Values, pager SpillListener, entrySize EntrySize, rank SortKeyEncoder) *Table {
 	entrySize.Memory -= queueBytes
 	t := OpenSpillable(d, decl, keys, values, pager, entrySize)
 	if t.spill != nil {
-		t.spill.order = &rankIndexState{rank: rank}
+		t.spill.order = &sortIndexState{rank: rank}
 	}
 	return t
 }
 
-// hasRankIndex reports whether the spill store holds the table's sort index.
-func (p *spillableTable) hasRankIndex() bool { return p.order != nil && p.order.counts != nil }
+// hasSortIndex reports whether the spill store holds the table's sort index.
+func (p *spillableTable) hasSortIndex() bool { return p.order != nil && p.order.counts != nil }
 
 // Count is the number of entries of an ordered table, in memory or not.
 func (t *Table) Count() (n int64) {
-	if t.spill == nil || !t.spill.hasRankIndex() {
+	if t.spill == nil || !t.spill.hasSortIndex() {
 		return int64(t.Len())
 	}
 	for _, count := range t.spill.order.counts {
@@ -63,14 +63,14 @@ func (t *Table) Count() (n int64) {
 
 // addKeyCount adds n to the key count of the hash's key group.
 func (p *spillableTable) addKeyCount(hash uint64, n int64) {
-	if o := p.order; p.hasRankIndex() {
+	if o := p.order; p.hasSortIndex() {
 		o.counts[KeyGroup(hash, p.state.groups)-p.state.lo] += n
 		o.changed = true
 	}
 }
 
-// rankKey appends the sort index key for a key.
-func (p *spillableTable) rankKey(c *Changes, hash uint64, key any) byteSpan {
+// appendSortIndexKey appends the sort index key for a key.
+func (p *spillableTable) appendSortIndexKey(c *Changes, hash uint64, key any) byteSpan {
 	start := c.beginKey()
 	c.bytes = p.order.rank(p.appendDueIndexPrefix(c.bytes, rankKind, KeyGroup(hash, p.state.groups)), key)
 	mid := len(c.bytes)
@@ -82,48 +82,48 @@ func (p *spillableTable) rankKey(c *Changes, hash uint64, key any) byteSpan {
 	return byteSpan{start, len(c.bytes)}
 }
 
-func (p *spillableTable) putRank(c *Changes, hash uint64, key any) {
-	s := p.rankKey(c, hash, key)
+func (p *spillableTable) putSortIndexEntry(c *Changes, hash uint64, key any) {
+	s := p.appendSortIndexKey(c, hash, key)
 	c.puts = append(c.puts, putSpan{key: s})
 }
 
-// addToRankIndex adds an entry to the sort index when it is first written.
-func (p *spillableTable) addToRankIndex(i Entry, c *Changes) {
-	if p.hasRankIndex() && p.marks[i]&savedMark == 0 {
-		p.putRank(c, p.hash(i), p.Keys.Key(i))
+// addToSortIndex adds an entry to the sort index when it is first written.
+func (p *spillableTable) addToSortIndex(i Entry, c *Changes) {
+	if p.hasSortIndex() && p.marks[i]&savedMark == 0 {
+		p.putSortIndexEntry(c, p.hash(i), p.Keys.Key(i))
 	}
 }
 
-// removeFromRankIndex removes a deleted entry from the sort index.
-func (p *spillableTable) removeFromRankIndex(i Entry, c *Changes) {
-	if p.addKeyCount(p.hash(i), -1); p.hasRankIndex() && p.marks[i]&savedMark != 0 {
-		s := p.rankKey(c, p.hash(i), p.Keys.Key(i))
+// removeFromSortIndex removes a deleted entry from the sort index.
+func (p *spillableTable) removeFromSortIndex(i Entry, c *Changes) {
+	if p.addKeyCount(p.hash(i), -1); p.hasSortIndex() && p.marks[i]&savedMark != 0 {
+		s := p.appendSortIndexKey(c, p.hash(i), p.Keys.Key(i))
 		c.deletes = append(c.deletes, s)
 	}
 }
 
-// buildRankIndex builds the sort index from the in-memory entries, unless it already exists.
-func (p *spillableTable) buildRankIndex() (err error) {
-	if p.order == nil || p.hasRankIndex() {
+// buildSortIndex builds the sort index from the in-memory entries, unless it already exists.
+func (p *spillableTable) buildSortIndex() (err error) {
+	if p.order == nil || p.hasSortIndex() {
 		return nil
 	}
 	p.order.counts, p.order.changed = make([]int64, p.state.hi-p.state.lo), true
 	c := &Changes{}
 	p.Each(func(i Entry) bool {
 		if p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 { // unsaved entries are indexed when they are written
-			p.putRank(c, p.hash(i), p.Keys.Key(i))
+			p.putSortIndexEntry(c, p.hash(i), p.Keys.Key(i))
 		}
-		err = p.writeRanks(c, batchBytes)
+		err = p.flushSortIndex(c, batchBytes)
 		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	return p.writeRanks(c, 1)
+	return p.flushSortIndex(c, 1)
 }
 
-// writeRanks writes c to the spill store if it has reached the given minimum size.
-func (p *spillableTable) writeRanks(c *Changes, minBytes int) error {
+// flushSortIndex writes c to the spill store if it has reached the given minimum size.
+func (p *spillableTable) flushSortIndex(c *Changes, minBytes int) error {
 	if err := p.state.err; err != nil || len(c.full) == 0 && len(c.bytes) < minBytes {
 		return err
 	}
@@ -134,9 +134,9 @@ func (p *spillableTable) writeRanks(c *Changes, minBytes int) error {
 	return nil
 }
 
-// freezeCounts adds the key counts to the checkpoint.
-func (p *spillableTable) freezeCounts() {
-	if !p.hasRankIndex() || !p.order.changed {
+// freezeKeyCounts adds the key counts to the checkpoint.
+func (p *spillableTable) freezeKeyCounts() {
+	if !p.hasSortIndex() || !p.order.changed {
 		return
 	}
 	c := &p.state.saving
@@ -153,7 +153,7 @@ func (p *spillableTable) freezeCounts() {
 // budget and adds the rest to the sort index.
 func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	d := p.state.Store
-	found, err := p.readCounts(open(p.appendDueIndexPrefix(nil, countKind, d.lo), p.appendDueIndexPrefix(nil, countKind, d.hi)))
+	found, err := p.readKeyCounts(open(p.appendDueIndexPrefix(nil, countKind, d.lo), p.appendDueIndexPrefix(nil, countKind, d.hi)))
 	if err != nil {
 		return fmt.Errorf("reading the key counts of %s: %w", p.state.name, err)
 	}
@@ -165,7 +165,7 @@ func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, check
 	if len(found) > 0 { // only some of the previous owners of these key groups had spilled
 		p.dropIndex(c, rankKind)
 		p.dropIndex(c, countKind)
-		if err := p.writeRanks(c, 1); err != nil {
+		if err := p.flushSortIndex(c, 1); err != nil {
 			return err
 		}
 	}
@@ -173,10 +173,10 @@ func (p *spillableTable) loadOrdered(open func(start, end []byte) Entries, check
 		return err
 	}
 	d.spillConfig.Resident = p.bytes()
-	return p.writeRanks(c, 1)
+	return p.flushSortIndex(c, 1)
 }
 
-func (p *spillableTable) readCounts(entries Entries) (found []int64, err error) {
+func (p *spillableTable) readKeyCounts(entries Entries) (found []int64, err error) {
 	for err == nil && entries.Next() {
 		n, size := binary.Varint(entries.Value())
 		if found = append(found, n); size <= 0 || n < 0 {
@@ -196,7 +196,7 @@ func (l orderedLoader) load(key, value []byte) error {
 	p := l.spill
 	if !p.mayHaveSpilled && p.bytes() > p.state.spillConfig.Bytes {
 		p.mayHaveSpilled = true
-		if err := p.buildRankIndex(); err != nil {
+		if err := p.buildSortIndex(); err != nil {
 			return err
 		}
 	}
@@ -206,8 +206,8 @@ func (l orderedLoader) load(key, value []byte) error {
 	}
 	if p.mayHaveSpilled {
 		p.addKeyCount(hash, 1)
-		p.putRank(l.ranks, hash, p.Keys.scratch())
-		return p.writeRanks(l.ranks, batchBytes)
+		p.putSortIndexEntry(l.ranks, hash, p.Keys.scratch())
+		return p.flushSortIndex(l.ranks, batchBytes)
 	}
 	i, err := p.addEmpty(hash)
 	if err != nil {
@@ -245,8 +245,8 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	return found, nil
 }
 
-// A rankedKey is a pointer to a key and its index entry, starting at the sort key.
-type rankedKey struct {
+// A sortIndexEntry is a pointer to a key and its index entry, starting at the sort key.
+type sortIndexEntry struct {
 	rank []byte
 	key  any
 }
@@ -257,7 +257,7 @@ func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys 
 	if t.spill == nil || !t.spill.mayHaveSpilled {
 		return nil, nil
 	}
-	var first []rankedKey
+	var first []sortIndexEntry
 	for g := t.state.lo; g < t.state.hi; g++ {
 		if first, err = t.spill.mergeLowestKeys(first, g, from, within, n); err != nil {
 			return nil, fmt.Errorf("reading the keys of %s: %w", t.state.name, err)
@@ -270,7 +270,7 @@ func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys 
 }
 
 // mergeLowestKeys merges the keys of one key group into first, keeping the n lowest.
-func (p *spillableTable) mergeLowestKeys(first []rankedKey, group int, from []byte, within func(key any) bool, n int) (_ []rankedKey, err error) {
+func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from []byte, within func(key any) bool, n int) (_ []sortIndexEntry, err error) {
 	start := p.appendDueIndexPrefix(nil, rankKind, group)
 	head, end := len(start), p.appendDueIndexPrefix(nil, rankKind, group+1)
 	if len(first) == n {
@@ -279,7 +279,7 @@ func (p *spillableTable) mergeLowestKeys(first []rankedKey, group int, from []by
 	seq, failed := p.state.spillConfig.Store.Scan(append(start, from...), end)
 	most := len(first) + n
 	for entry := range seq {
-		encoded, ok := keyOfRank(entry[head:])
+		encoded, ok := keyOfSortIndexEntry(entry[head:])
 		if !ok {
 			err = errors.New("corrupt key order index entry")
 			break
@@ -291,16 +291,16 @@ func (p *spillableTable) mergeLowestKeys(first []rankedKey, group int, from []by
 		if p.isDeleted(p.state.keys.Hash(key), encoded) {
 			continue
 		}
-		if first = append(first, rankedKey{slices.Clone(entry[head:]), key}); len(first) == most {
+		if first = append(first, sortIndexEntry{slices.Clone(entry[head:]), key}); len(first) == most {
 			break
 		}
 	}
-	slices.SortFunc(first, func(a, b rankedKey) int { return bytes.Compare(a.rank, b.rank) })
+	slices.SortFunc(first, func(a, b sortIndexEntry) int { return bytes.Compare(a.rank, b.rank) })
 	return first[:min(n, len(first))], errors.Join(err, failed())
 }
 
-// keyOfRank extracts the encoded key from an entry written by rankKey.
-func keyOfRank(entry []byte) (key []byte, ok bool) {
+// keyOfSortIndexEntry extracts the encoded key from an entry written by appendSortIndexKey.
+func keyOfSortIndexEntry(entry []byte) (key []byte, ok bool) {
 	end := len(entry) - 4
 	if end < 0 || int64(binary.BigEndian.Uint32(entry[end:])) > int64(end) {
 		return nil, false

@@ -144,7 +144,7 @@ func beginRecord(dst, key []byte, m entryEpoch, due, indexed DueTimes, base mode
 	case NotDue:
 		return appendTimes(dst, byte(m), due, base)
 	}
-	return appendTimes(appendTimes(dst, byte(m)|hasIndexed, due, base), 0, indexed, due.firstOr(base))
+	return appendTimes(appendTimes(dst, byte(m)|hasIndexed, due, base), 0, indexed, due.firstTimeOr(base))
 }
 
 func appendTimes(dst []byte, flags byte, times DueTimes, base model.Timestamp) []byte {
@@ -195,7 +195,7 @@ func (r compressedRecord) dueTime(timeKind int, base model.Timestamp) model.Time
 func (r compressedRecord) decodeFields(base model.Timestamp) (due, indexed DueTimes, difference []byte) {
 	due, difference = cutTimes(r[1+int(r[0]):], base)
 	if indexed = NotDue; *r.flags()&hasIndexed != 0 {
-		indexed, difference = cutTimes(difference, due.firstOr(base))
+		indexed, difference = cutTimes(difference, due.firstTimeOr(base))
 	}
 	if *r.flags()&indexedAsDue != 0 {
 		indexed = due

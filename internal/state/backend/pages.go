@@ -25,7 +25,7 @@ type compressedPages struct {
 	base model.Timestamp
 
 	due      [3]minTree // earliest due time per shard
-	first    [3]firstDue
+	first    [3]earliestDueCache
 	saving   recordLocation // position at which save resumes
 	next     recordLocation // position at which anyRecordLocation resumes
 	draining bool           // anyRecordLocation was called since the last record was added
@@ -171,7 +171,7 @@ func (p *compressedPages) remove(at recordLocation, r compressedRecord) {
 
 // addIfFits adds the record of a key that has none, if it fits in its page.
 func (p *compressedPages) addIfFits(hash uint64, r compressedRecord) bool {
-	p.first, p.draining = [3]firstDue{}, false
+	p.first, p.draining = [3]earliestDueCache{}, false
 	at, tag := p.locate(hash)
 	if page := p.page(at); page == nil || !page.hasSpace(1, len(r)) {
 		return false
@@ -211,7 +211,7 @@ func (p *compressedPages) add(at recordLocation, tag byte, r compressedRecord) {
 	s.marks[at.page] |= r.epoch() &^ savedMark
 	s.usedBytes, s.added = s.usedBytes+len(r)+2, s.added+1
 	p.usedBytes += int64(len(r) + 2)
-	p.recordDue(at, r)
+	p.recordDueTimes(at, r)
 }
 
 // makeSpace frees space for a record in a page. It usually frees an eighth of every page in the shard, because the
@@ -265,7 +265,7 @@ func (p *compressedPages) resize(n, pages int) {
 		s.memory = make([]byte, pages*p.pageSize)
 	}
 	p.bytes, p.usedBytes = p.bytes+int64(len(s.memory)-len(old.memory)), p.usedBytes-int64(old.usedBytes)
-	p.clearDue(n)
+	p.clearDueTimes(n)
 	for rest := old.memory; len(rest) > 0; rest = rest[p.pageSize:] {
 		slottedPage(rest[:p.pageSize]).forEachRecord(func(_ int, r compressedRecord) {
 			if !p.addIfFits(p.owner.hashOf(r.key()), r) {
@@ -357,7 +357,7 @@ func (p *compressedPages) appendRecord(dst, key, value []byte, m entryEpoch, due
 		return nil
 	}
 	if p.isEmpty() {
-		p.pattern, p.base, p.shapes = append(p.pattern[:0], value...), due.firstOr(0), deltaShapeCache{}
+		p.pattern, p.base, p.shapes = append(p.pattern[:0], value...), due.firstTimeOr(0), deltaShapeCache{}
 	}
 	dst = p.pattern.appendDelta(beginRecord(dst, key, m, due, indexed, p.base), value, p.dueTimeOffset(due), &p.shapes)
 	if len(dst) > p.maxRecordLen() {
@@ -375,11 +375,11 @@ func (p *compressedPages) appendValue(dst []byte, r compressedRecord) (value []b
 
 // dueTimeOffset returns the offset of a value's due time from the pattern's, doubled to match the zigzag varint encoding.
 func (p *compressedPages) dueTimeOffset(due DueTimes) uint64 {
-	return 2 * uint64(due.firstOr(p.base)-p.base)
+	return 2 * uint64(due.firstTimeOr(p.base)-p.base)
 }
 
-// firstOr returns the first time that is not Never, or the given default if there is none.
-func (d DueTimes) firstOr(otherwise model.Timestamp) model.Timestamp {
+// firstTimeOr returns the first time that is not Never, or the given default if there is none.
+func (d DueTimes) firstTimeOr(otherwise model.Timestamp) model.Timestamp {
 	for _, t := range d {
 		if t < Never {
 			return t

@@ -48,15 +48,15 @@ func (e minTree) set(i int, t model.Timestamp) {
 	}
 }
 
-// A firstDue caches the location of the earliest due record. second is the next due time in the same page.
-type firstDue struct {
+// An earliestDueCache caches the location of the earliest due record. second is the next due time in the same page.
+type earliestDueCache struct {
 	known bool
 	recordLocation
 	second model.Timestamp
 }
 
-// recordDue updates the due-time trees for a new record.
-func (p *compressedPages) recordDue(at recordLocation, r compressedRecord) {
+// recordDueTimes updates the due-time trees for a new record.
+func (p *compressedPages) recordDueTimes(at recordLocation, r compressedRecord) {
 	s := &p.shards[at.shard]
 	for what := range p.due {
 		if r.hasDueTime(what) {
@@ -72,20 +72,20 @@ func (p *compressedPages) recordRemoved(at recordLocation) {
 	for what := range p.first {
 		if f := &p.first[what]; f.known && f.recordLocation == at {
 			f.known = false
-			p.setDue(what, at, f.second)
+			p.setDueTime(what, at, f.second)
 		}
 	}
 }
 
-func (p *compressedPages) setDue(timeKind int, at recordLocation, t model.Timestamp) {
+func (p *compressedPages) setDueTime(timeKind int, at recordLocation, t model.Timestamp) {
 	of := p.shards[at.shard].due[timeKind]
 	of.set(at.page, t)
 	p.due[timeKind].set(at.shard, of.minTime())
 }
 
-// clearDue resets the due times of an emptied shard.
-func (p *compressedPages) clearDue(shard int) {
-	p.first = [3]firstDue{}
+// clearDueTimes resets the due times of an emptied shard.
+func (p *compressedPages) clearDueTimes(shard int) {
+	p.first = [3]earliestDueCache{}
 	for _, e := range p.due {
 		if e != nil {
 			e.set(shard, Never)
@@ -93,9 +93,9 @@ func (p *compressedPages) clearDue(shard int) {
 	}
 }
 
-// firstDue returns the earliest due record and its time. If that is after limit, it returns only some time after
+// earliestDueRecord returns the earliest due record and its time. If that is after limit, it returns only some time after
 // limit.
-func (p *compressedPages) firstDue(timeKind int, limit model.Timestamp) (recordLocation, model.Timestamp) {
+func (p *compressedPages) earliestDueRecord(timeKind int, limit model.Timestamp) (recordLocation, model.Timestamp) {
 	f := &p.first[timeKind]
 	for {
 		bound := p.due[timeKind].minTime()
@@ -113,7 +113,7 @@ func (p *compressedPages) firstDue(timeKind int, limit model.Timestamp) (recordL
 			}
 		})
 		if f.known, f.second = first == bound, second; !f.known {
-			p.setDue(timeKind, f.recordLocation, first)
+			p.setDueTime(timeKind, f.recordLocation, first)
 		}
 	}
 }

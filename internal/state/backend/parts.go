@@ -19,9 +19,9 @@ const (
 	partNumberBytes = 4
 )
 
-// partBytes is the size from which an evicted value becomes a part. It is lower for small budgets, so that
+// evictedPartBytes is the size from which an evicted value becomes a part. It is lower for small budgets, so that
 // simulations exercise this path.
-func (d *Store) partBytes() int { return int(max(8, min(512, d.spillConfig.Bytes/256))) }
+func (d *Store) evictedPartBytes() int { return int(max(8, min(512, d.spillConfig.Bytes/256))) }
 
 // residentPartBytes is the size from which a value becomes a part even if it fits in memory, because every
 // checkpoint would otherwise rewrite it.
@@ -94,11 +94,11 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 		to.bytes = binary.BigEndian.AppendUint32(append(to.bytes, to.at(put.key)...), n)
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)
 		t.setParts(i, n+1)
-		t.Values.(Folds).Start(i)
+		t.Values.(AccumulatorSlab).Start(i)
 		if to.requireFormat(cellsFormat); t.owner.hasListValues() { // defer writing the entry, because many more parts may follow
 			to.requireFormat(listsFormat)
 			t.clearChunks(i)
-			t.Touch(i)
+			t.MarkDirty(i)
 		} else {
 			t.write(i, to)
 		}
@@ -112,17 +112,17 @@ type largeEntry struct {
 	i     Entry
 }
 
-// recordSaved is called after a checkpoint has written an entry, which is the last put in c. It schedules a large
+// recordSavedEntry is called after a checkpoint has written an entry, which is the last put in c. It schedules a large
 // value for conversion to a part.
-func (p *spillableWindows) recordSaved(t *Table, i Entry, c *Changes) {
+func (p *spillableWindows) recordSavedEntry(t *Table, i Entry, c *Changes) {
 	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= min(p.state.residentPartBytes(), cmp.Or(p.state.spillConfig.MaxRewriteBytes, math.MaxInt)) {
 		p.large = append(p.large, largeEntry{t, i})
 	}
 }
 
-// recordSampled records the sampled size of an entry. It schedules the next sample before values can grow by
+// recordSampledSize records the sampled size of an entry. It schedules the next sample before values can grow by
 // immediatePartBytes at the current rate.
-func (p *spillableWindows) recordSampled(t *Table, i Entry, size int) {
+func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 	if !p.kind.Appends {
 		return
 	}
@@ -133,9 +133,9 @@ func (p *spillableWindows) recordSampled(t *Table, i Entry, size int) {
 	}
 }
 
-// ScheduleGrownValues makes the next eviction save newly appended data as parts, for values that already have parts.
+// ScheduleAppendedDataAsParts makes the next eviction save newly appended data as parts, for values that already have parts.
 // It reports whether there is such data. Called before a checkpoint, it avoids writing that data twice.
-func (d *Store) ScheduleGrownValues() (scheduled bool) {
+func (d *Store) ScheduleAppendedDataAsParts() (scheduled bool) {
 	d.budget.forEachEvictableTable(func(t *Table) {
 		for k := 0; t.parts != nil && k < len(t.changed); k++ {
 			if i := t.changed[k]; t.parts[i] > 0 && t.marks[i]&^savedMark != 0 {
@@ -154,7 +154,7 @@ func (p *spillableWindows) flushLargeEntries() bool {
 	d := p.state.Store
 	for _, e := range p.large {
 		if t := e.table; t.owner != nil && int(e.i) < t.Len() {
-			if size := t.spillEntry(e.i, d.partBytes()); size >= int64(d.partBytes()) {
+			if size := t.spillEntry(e.i, d.evictedPartBytes()); size >= int64(d.evictedPartBytes()) {
 				t.accountBytes(-size)
 			}
 			if len(d.next.full) > 0 {
@@ -173,7 +173,7 @@ type valueMerger struct {
 	into    *Table
 	i       Entry
 	begun   bool
-	scratch Folds
+	scratch AccumulatorSlab
 	// If keyTable is set, its entry keyEntry supplies the key for error messages.
 	keyTable *Table
 	keyEntry Entry
@@ -194,7 +194,7 @@ func (j *valueMerger) begin(into *Table, i Entry) {
 
 // mergeStoredValue merges in a stored value.
 func (j *valueMerger) mergeStoredValue(value []byte) (err error) {
-	into := j.into.Values.(Folds)
+	into := j.into.Values.(AccumulatorSlab)
 	if !j.begun {
 		j.begun, err = true, checkConsumed(j.state.codec.Decode(value, into, j.i))
 	} else {
@@ -215,15 +215,15 @@ func (j *valueMerger) mergeStoredValue(value []byte) (err error) {
 
 // mergeEntry merges in the value of an entry of t.
 func (j *valueMerger) mergeEntry(t *Table, i Entry) {
-	into := j.into.Values.(Folds)
+	into := j.into.Values.(AccumulatorSlab)
 	if !j.begun {
 		into.Start(j.i)
 		j.begun = true
 	}
-	into.Merge(j.i, t.Values.(Folds), i)
+	into.Merge(j.i, t.Values.(AccumulatorSlab), i)
 }
 
-func (j *valueMerger) errMissing(part, total uint32) error {
+func (j *valueMerger) missingPartError(part, total uint32) error {
 	return fmt.Errorf("reading %s of key %s: part %d of %d is missing", j.state.name, j.keyText(), part+1, total)
 }
 
@@ -239,7 +239,7 @@ type partsLoadState struct {
 func (ws *Windows) loadPart(key, value []byte) error {
 	j, d := ws.partsLoad, ws.state.Store
 	if !isPartKey(key, j.key, j.next) {
-		return j.errMissing(j.next, j.parts)
+		return j.missingPartError(j.next, j.parts)
 	}
 	if d.sourceKeyGroups == 0 { // a conversion writes to a new store, so there is nothing to delete
 		start := d.next.beginKey()
@@ -251,7 +251,7 @@ func (ws *Windows) loadPart(key, value []byte) error {
 		return err
 	}
 	ws.partsLoad = nil
-	if j.into.Touch(j.i); len(j.value) == 0 {
+	if j.into.MarkDirty(j.i); len(j.value) == 0 {
 		return nil
 	}
 	return j.mergeStoredValue(j.value)

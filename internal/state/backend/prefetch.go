@@ -9,10 +9,10 @@ import (
 // This file lets operators prefetch entries into the CPU caches. The returned sums are meaningless; they only keep
 // the compiler from eliminating the loads.
 
-// GuessEntries sets entries[i] to the likely entry for hashes[i], or to 0. The caller must compare the keys and call Place
+// FindLikelyEntries sets entries[i] to the likely entry for hashes[i], or to 0. The caller must compare the keys and call Place
 // on a mismatch. The loop does not branch on keys, which avoids mispredictions and lets the CPU overlap the cache
 // misses.
-func GuessEntries(keys Keys, hashes []uint64, entries []Entry) {
+func FindLikelyEntries(keys Keys, hashes []uint64, entries []Entry) {
 	table := keys.slots().table
 	if len(table) == 0 {
 		clear(entries)

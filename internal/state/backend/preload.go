@@ -42,7 +42,7 @@ func (p *spillableWindows) openStoredWindows(entries Entries, checkCanceled func
 			next = lo
 		case group < hi:
 			t, _ := p.Window(decodeWindowPrefix(key[idBytes:]))
-			t.setStored(true)
+			t.setHasSpilledEntries(true)
 			t.evictedFilter.disabled = true
 			next = segmentsBit + lo
 		case group < segmentsBit+lo:
@@ -97,7 +97,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 	key, value := r.peek()
 	if key == nil {
 		if p.state.failed == nil {
-			if t.setStored(false); p.drainingTable == t {
+			if t.setHasSpilledEntries(false); p.drainingTable == t {
 				p.drainingTable = nil
 			}
 			p.preloader = p.nextSpilledReader(t.newer)
@@ -115,7 +115,7 @@ func (p *spillableWindows) preloadNextEntry() (read int) {
 		return 0
 	}
 	hash := p.state.keys.Hash(k)
-	if _, here := t.Keys.findScratch(hash); !here && !t.hasRecord(hash, k) {
+	if _, here := t.Keys.findScratch(hash); !here && !t.hasCompressedRecord(hash, k) {
 		t.insertScratch(hash, value)
 	}
 	return p.state.windowPrefixLen() + len(key) + len(value)

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file rebuilds the dueIndex for state saved by another version of the pipeline or of this module.
+// This file rebuilds the dueTimeIndex for state saved by another version of the pipeline or of this module.
 
 // indexSchema is the schema of all indexes.
 const indexSchema = `{"index":"when keys are due","version":1}`
@@ -18,9 +18,9 @@ const indexSuffix = " by time"
 // indexStateName returns the name of a state's index.
 func indexStateName(cell string) string { return cell + indexSuffix }
 
-// IndexOf reports whether the state with the given name and schemas is an index, and returns the name of the state
+// IndexedStateName reports whether the state with the given name and schemas is an index, and returns the name of the state
 // that it indexes.
-func IndexOf(name string, schemas []string) (cell string, ok bool) {
+func IndexedStateName(name string, schemas []string) (cell string, ok bool) {
 	cell, ok = strings.CutSuffix(name, indexSuffix)
 	return cell, ok && slices.Equal(schemas, []string{indexSchema})
 }
@@ -49,7 +49,7 @@ func (t *Table) UpdateAll(change func(i Entry)) {
 	p := t.spill
 	if p == nil {
 		t.Each(func(i Entry) bool {
-			t.Touch(i)
+			t.MarkDirty(i)
 			change(i)
 			return true
 		})

@@ -33,7 +33,7 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 
 		for _, known := range []bool{false, true} { // whether the state has an index already
 			d = s.Open(1)
-			d.Upgrade(func(cell string) []string { return schemas[cell] })
+			d.EnableSchemaMigration(func(cell string) []string { return schemas[cell] })
 			c := newCountdown(t, d)
 			if err := d.Load(nil, backendtest.NeverCanceled); err != nil {
 				t.Fatal(err)
@@ -62,10 +62,10 @@ func TestStateWithoutAnIndexGetsOne(t *testing.T) {
 				}
 			})
 		}
-		if of, ok := backend.IndexOf(indexed, schemas[indexed]); !ok || of != "cells" {
+		if of, ok := backend.IndexedStateName(indexed, schemas[indexed]); !ok || of != "cells" {
 			t.Fatalf("the index is that of %q, %t", of, ok)
 		}
-		if _, ok := backend.IndexOf(indexed, schemas["cells"]); ok {
+		if _, ok := backend.IndexedStateName(indexed, schemas["cells"]); ok {
 			t.Fatal("cells of such a name are taken for an index")
 		}
 	})

@@ -33,8 +33,8 @@ func (d *Store) blockBytes() int { return int(max(16, min(8<<10, d.spillConfig.B
 // segment list of every key group.
 func (d *Store) minSegmentedEntries() int { return int(min(256, d.spillConfig.Bytes/4096)) }
 
-// fanIn is the number of equally sized segments that are compacted into one.
-func (d *Store) fanIn() uint64 { return uint64(max(3, min(16, d.spillConfig.Bytes/4096))) }
+// compactionFanIn is the number of equally sized segments that are compacted into one.
+func (d *Store) compactionFanIn() uint64 { return uint64(max(3, min(16, d.spillConfig.Bytes/4096))) }
 
 func (t *Table) segmentListKey(dst []byte, group int) []byte {
 	return t.state.appendGroupPrefix(dst, t.window, segmentsBit|group)
@@ -46,7 +46,7 @@ func appendBlockNumbers(dst []byte, number, block uint64) []byte {
 
 var errCorruptSegment = errors.New("truncated or missing segment")
 
-func (c *declaredState) errSegments(t *Table, err error) error {
+func (c *declaredState) segmentReadError(t *Table, err error) error {
 	return fmt.Errorf("reading %s of the window %v: %w", c.name, t.window, err)
 }
 
@@ -66,8 +66,8 @@ func parseSegments(list []segment, src []byte) ([]segment, error) {
 	return list, nil
 }
 
-// cutField decodes the length-prefixed key or value at the start of block.
-func cutField(block []byte) (field, rest []byte, ok bool) {
+// cutLengthPrefixed decodes the length-prefixed key or value at the start of block.
+func cutLengthPrefixed(block []byte) (field, rest []byte, ok bool) {
 	n, size := binary.Uvarint(block)
 	if size <= 0 || n > uint64(len(block)-size) {
 		return nil, nil, false
@@ -77,8 +77,8 @@ func cutField(block []byte) (field, rest []byte, ok bool) {
 
 // cutEntry decodes the key and value at the start of block.
 func cutEntry(block []byte) (key, value, rest []byte, err error) {
-	key, rest, _ = cutField(block)
-	value, rest, ok := cutField(rest)
+	key, rest, _ = cutLengthPrefixed(block)
+	value, rest, ok := cutLengthPrefixed(rest)
 	if !ok {
 		return nil, nil, nil, errCorruptSegment
 	}
@@ -97,7 +97,7 @@ func (t *Table) segments(group int) (list []segment) {
 		list, err = parseSegments(nil, p.value)
 	}
 	if err != nil {
-		c.fail(c.errSegments(t, err))
+		c.fail(c.segmentReadError(t, err))
 	}
 	return list
 }
@@ -189,7 +189,7 @@ func (t *Table) shrinkToSegments(maxBytes int64) {
 func (t *Table) evictToSegments(from Entry) {
 	p, c := t.owner, t.state
 	var toCompact []int
-	for s := newSortedIterator(t, from); c.failed == nil && s.sortNext(); {
+	for s := newSortedIterator(t, from); c.failed == nil && s.sortNextKeyGroup(); {
 		if group := s.group(s.keys[0].i); c.compactionStart(t.writeSegment(group, s)) >= 0 {
 			toCompact = append(toCompact, group)
 		}

@@ -62,7 +62,7 @@ func TestKeysThatMergeAreNeitherReadNorWrittenOneByOne(t *testing.T) {
 func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
 	const keys, rounds = 2000, 200
 	table := func() (backend.Keys, backend.Values) {
-		return new(backend.Index[int]), backend.NewSlab(&backend.Fold[int]{Init: func(into *int) { *into = 0 }, Merge: func(into, from *int) { *into += *from }})
+		return new(backend.Index[int]), backend.NewSlab(&backend.AccumulatorOps[int]{Init: func(into *int) { *into = 0 }, Merge: func(into, from *int) { *into += *from }})
 	}
 	s, typ := backendtest.New(), reflect.TypeFor[int]()
 	d := s.Open(64 << 10)
@@ -70,7 +70,7 @@ func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
 	of, _ := sums.Window(nth(0))
 	for n := range keys * rounds {
 		k := n % keys
-		i, fresh := of.Keys.(*backend.Index[int]).Place(hashOf(k), &k)
+		i, fresh := of.Keys.(*backend.Index[int]).FindOrInsert(hashOf(k), &k)
 		of.Prepare(i, fresh)
 		if *of.Values.(*backend.Slab[int]).At(i)++; sums.ShouldSampleSize() {
 			of.MeasureAfterAdd(i)
@@ -167,7 +167,7 @@ func TestAKeyWithoutBytesGoesIntoSegments(t *testing.T) {
 		of, _ := ws.Window(nth(0))
 		var want []int
 		for n := range elements {
-			i, fresh := of.Keys.(*backend.Index[struct{}]).Place(hash, new(struct{}))
+			i, fresh := of.Keys.(*backend.Index[struct{}]).FindOrInsert(hash, new(struct{}))
 			of.Prepare(i, fresh)
 			list := of.Values.(*backend.Slab[[]int]).At(i)
 			*list, want = append(*list, n), append(want, n)

@@ -51,9 +51,9 @@ func (d *Store) SetPeers(p Peers) {
 	}
 }
 
-// A SharedKind describes how the values of shared state, which implement [Pieces], are divided.
+// A SharedKind describes how the values of shared state, which implement [PiecewiseValue], are divided.
 type SharedKind struct {
-	// Key is the key type of the rows. If it is nil, rows are append-only unless [ReplicaTracker.Rewrite] is called.
+	// Key is the key type of the rows. If it is nil, rows are append-only unless [ReplicaTracker.RequireFullRewrite] is called.
 	Key reflect.Type
 	// Freezes is called just before the state is frozen, as the last chance to drop windows.
 	Freezes func()
@@ -64,11 +64,11 @@ type SharedKind struct {
 	RowBytes int
 }
 
-// Pieces is a value made of separately savable entries: keys with their rows, or single rows.
+// PiecewiseValue is a value made of separately savable entries: keys with their rows, or single rows.
 //
 // The state's codec must also encode the results of Pack, and must decode into a *any by storing such a result
 // there.
-type Pieces interface {
+type PiecewiseValue interface {
 	// Track makes the value report its changes to c.
 	Track(c *ReplicaTracker)
 	// Len is the number of entries.
@@ -98,8 +98,8 @@ type replicatedState struct {
 	packed      any
 }
 
-// OpenShared opens state that is replicated in every task of a stage.
-func OpenShared(d *Store, decl Declaration, kind TaskKind, sharedKind SharedKind) *TaskCells {
+// OpenBroadcastState opens state that is replicated in every task of a stage.
+func OpenBroadcastState(d *Store, decl Declaration, kind TaskKind, sharedKind SharedKind) *TaskCells {
 	t := OpenTaskCells(d, decl, kind)
 	if t.state == nil {
 		return t
@@ -122,7 +122,7 @@ func OpenShared(d *Store, decl Declaration, kind TaskKind, sharedKind SharedKind
 // isSavedByOneTask reports whether one task saves the state on behalf of all tasks.
 func (t *TaskCells) isSavedByOneTask() bool { return t.shared != nil && t.state.peers != nil }
 
-func (d *Store) savesShared() bool { return d.lo == 0 }
+func (d *Store) savesSharedState() bool { return d.lo == 0 }
 
 // Passed records that the task no longer needs windows that end at or before end, and returns the end up to which it
 // may drop them. It must keep later windows up to date, because it saves them for its peers.
@@ -132,7 +132,7 @@ func (t *TaskCells) Passed(end model.Timestamp) model.Timestamp {
 	}
 	d := t.state.Store
 	others := d.peers.Passed(binary.BigEndian.Uint32(t.state.prefix), int(d.currentEpoch()), end)
-	if !d.savesShared() {
+	if !d.savesSharedState() {
 		return model.MaxTimestamp
 	}
 	return others
@@ -147,7 +147,7 @@ func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ savedStamp }
 type ReplicaTracker struct {
 	cells          *TaskCells
 	window         model.Window
-	value          Pieces
+	value          PiecewiseValue
 	hasStalePieces bool // the stored state has pieces that the next save will not overwrite
 	loading        bool // entries being added come from the stored state
 
@@ -235,8 +235,8 @@ func (c *ReplicaTracker) remove(i int) {
 	c.entries = c.entries[:last]
 }
 
-// Rewrite records that unkeyed rows changed other than by appending.
-func (c *ReplicaTracker) Rewrite() {
+// RequireFullRewrite records that unkeyed rows changed other than by appending.
+func (c *ReplicaTracker) RequireFullRewrite() {
 	if c != nil {
 		c.hasStalePieces, c.savedRows, c.pieces = c.hasStalePieces || c.pieces > 1, 0, 0
 	}
@@ -258,7 +258,7 @@ func (c *ReplicaTracker) appendKeyPrefix(dst []byte, tag byte) []byte {
 // save saves the changes of the frozen interval. The value must not have changed since.
 func (c *ReplicaTracker) save() {
 	d := c.cells.state.Store
-	if c.trimTombstones(); d.savesShared() {
+	if c.trimTombstones(); d.savesSharedState() {
 		c.write(&d.saving)
 	}
 	c.hasStalePieces, c.tombstonesSaved, c.tombstonesAt, c.savedKeys = false, len(c.tombstones), d.frozen, len(c.entries)+c.spilledKeys
@@ -278,14 +278,14 @@ func (c *ReplicaTracker) write(to *Changes) {
 	}
 	if c.cells.shared.keys == nil {
 		c.writeRows(to)
-		c.writeHead(to, c.pieces, c.savedRows)
+		c.writeHeader(to, c.pieces, c.savedRows)
 		return
 	}
 	c.writeKeys(to)
-	c.writeHead(to, len(c.entries)+c.spilledKeys, c.rows+c.spilledRows)
+	c.writeHeader(to, len(c.entries)+c.spilledKeys, c.rows+c.spilledRows)
 }
 
-func (c *ReplicaTracker) writeHead(to *Changes, pieces, rows int) {
+func (c *ReplicaTracker) writeHeader(to *Changes, pieces, rows int) {
 	start := to.beginKey()
 	to.bytes = c.appendKeyPrefix(to.bytes, headTag)
 	c.put(to, start, c.value.Pack(0, 0), c.cells.shared.layout, uint64(pieces), uint64(rows))

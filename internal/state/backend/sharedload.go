@@ -65,8 +65,8 @@ func (l *loadingReplica) missingPiecesError() error {
 	return fmt.Errorf("window %v has only %d of its %d pieces", l.state.window, len(l.read), l.pieces)
 }
 
-// loadWhole loads a whole value that a task saved individually. The next checkpoint saves it in pieces.
-func (t *TaskCells) loadWhole(w model.Window, value []byte) error {
+// loadWholeValue loads a whole value that a task saved individually. The next checkpoint saves it in pieces.
+func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
 	c, fresh := t.Window(w)
 	if !fresh {
 		return nil
@@ -82,7 +82,7 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 	case tag == headTag && l != nil:
 		return l.missingPiecesError()
 	case tag == headTag:
-		err = t.loadHead(w, value)
+		err = t.loadHeader(w, value)
 	case l == nil || l.state.window != w:
 		return fmt.Errorf("window %v has more pieces than its header declares", w)
 	default:
@@ -113,10 +113,10 @@ func (t *TaskCells) exceedsBudget(l *loadingReplica) bool {
 		return false
 	}
 	rows := max(int64(l.rows)*int64(s.RowBytes), decodedSizeFactor*int64(len(l.values)))
-	return t.state.sharedBytes()+s.bytesOf(int64(l.pieces), 0)+gcOverheadFactor*rows > t.state.spillConfig.Bytes
+	return t.state.sharedStateBytes()+s.bytesOf(int64(l.pieces), 0)+gcOverheadFactor*rows > t.state.spillConfig.Bytes
 }
 
-func (t *TaskCells) loadHead(w model.Window, value []byte) error {
+func (t *TaskCells) loadHeader(w model.Window, value []byte) error {
 	l := new(loadingReplica)
 	value, err := decodeUvarints(value, &l.layout, &l.pieces, &l.rows)
 	if err != nil {

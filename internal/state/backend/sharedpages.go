@@ -111,8 +111,8 @@ func (t *Table) tryCompress(i Entry) (size int64, stored bool) {
 	return int64(len(value)), true
 }
 
-// findRecord returns the record of *key, or nil. It leaves the decompressed value in the scratch buffer.
-func (t *Table) findRecord(hash uint64, key any) (at recordLocation, found compressedRecord) {
+// findCompressedRecord returns the record of *key, or nil. It leaves the decompressed value in the scratch buffer.
+func (t *Table) findCompressedRecord(hash uint64, key any) (at recordLocation, found compressedRecord) {
 	p, pages := t.owner, &t.state.budget.pages
 	if hash = t.pageRef.hash(hash); !pages.mayContain(hash) {
 		return at, nil
@@ -127,12 +127,12 @@ func (t *Table) findRecord(hash uint64, key any) (at recordLocation, found compr
 	return at, found
 }
 
-// hasRecord reports whether a key is compressed.
-func (t *Table) hasRecord(hash uint64, key any) bool {
+// hasCompressedRecord reports whether a key is compressed.
+func (t *Table) hasCompressedRecord(hash uint64, key any) bool {
 	if !t.hasCompressedEntries() {
 		return false
 	}
-	_, found := t.findRecord(hash, key)
+	_, found := t.findCompressedRecord(hash, key)
 	return found != nil
 }
 
@@ -142,7 +142,7 @@ func (o *pageTableRef) appendValue(dst []byte, r compressedRecord) []byte {
 
 // decompress decompresses a new entry's record, if it has one, and removes the record. See decodeIntoEntry for the grows argument.
 func (t *Table) decompress(i Entry, grows bool) (found bool) {
-	at, rec := t.findRecord(t.hash(i), t.Keys.Key(i))
+	at, rec := t.findCompressedRecord(t.hash(i), t.Keys.Key(i))
 	if rec == nil {
 		return false
 	}
@@ -273,8 +273,8 @@ func (t *Table) recordHashes(hashes []uint64) []uint64 {
 	return r.hashes
 }
 
-// prefetchTailPages prefetches the pages into which the last entries will be compressed.
-func (t *Table) prefetchTailPages() {
+// prefetchPagesForEviction prefetches the pages into which the last entries will be compressed.
+func (t *Table) prefetchPagesForEviction() {
 	r := &t.state.budget.sharedPages
 	r.prefetchSum = r.pages.prefetchForPut(t.recordHashes(t.Keys.slots().hashes[t.Len()-pagePrefetchLen : t.Len()]))
 }

@@ -70,7 +70,7 @@ func (s *replicatedState) bytesOf(entries, rows int64) int64 {
 	return gcOverheadFactor * (entries*(sharedEntryBytes+int64(s.Key.Size())) + int64(float64(rows)*row))
 }
 
-func (d *Store) sharedBytes() (n int64) {
+func (d *Store) sharedStateBytes() (n int64) {
 	for _, t := range d.spillableShared {
 		s := t.shared
 		n += s.bytesOf(s.size.entries, s.size.rows) + s.size.tombstones*tombstoneBytes
@@ -113,11 +113,11 @@ func (d *Store) EvictExcessShared() {
 		r.durable, r.raisedThreshold, r.needsCheckpoint = d.lastCommittedEpoch(), 0, false
 		d.forEachReplica((*ReplicaTracker).dropCommittedTombstones)
 	}
-	n, budget := d.sharedBytes(), d.spillConfig.Bytes
+	n, budget := d.sharedStateBytes(), d.spillConfig.Bytes
 	r.raisedThreshold = min(r.raisedThreshold, n+max(n, budget)/8) // windows may have been dropped
 	if n > max(budget, r.raisedThreshold) {
-		d.evictShared(n, budget-budget/8)
-		n = d.sharedBytes()
+		d.evictSharedState(n, budget-budget/8)
+		n = d.sharedStateBytes()
 		r.raisedThreshold = n + max(n, budget)/8
 	}
 	d.spillConfig.Resident = n
@@ -131,17 +131,17 @@ func (d *Store) forEachReplica(visit func(c *ReplicaTracker)) {
 	}
 }
 
-// evictShared evicts from n bytes down to maxBytes, proportionally from all windows as far as possible.
-func (d *Store) evictShared(n, maxBytes int64) {
+// evictSharedState evicts from n bytes down to maxBytes, proportionally from all windows as far as possible.
+func (d *Store) evictSharedState(n, maxBytes int64) {
 	share := float64(n-maxBytes) / float64(n)
 	d.forEachReplica(func(c *ReplicaTracker) {
 		c.evict(int64(share * float64(c.cells.shared.bytesOf(int64(len(c.entries)), int64(c.rows)))))
 	})
 	d.forEachReplica(func(c *ReplicaTracker) {
-		c.evict(d.sharedBytes() - maxBytes)
+		c.evict(d.sharedStateBytes() - maxBytes)
 		c.resyncKeyCount()
 	})
-	d.sharedBudget.needsCheckpoint = d.sharedBytes() > maxBytes && d.shouldCheckpointToEvict(maxBytes)
+	d.sharedBudget.needsCheckpoint = d.sharedStateBytes() > maxBytes && d.shouldCheckpointToEvict(maxBytes)
 }
 
 // shouldCheckpointToEvict reports whether a checkpoint would make more than the given number of bytes evictable at an
@@ -231,7 +231,7 @@ func (c *ReplicaTracker) isDeleted(key []byte) bool {
 // row may be late for one task but on time for another.
 func (c *ReplicaTracker) resyncKeyCount() {
 	d := c.cells.state.Store
-	if !c.stored || d.savesShared() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
+	if !c.stored || d.savesSharedState() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
 		return
 	}
 	c.lastResyncEpoch = d.currentEpoch()
@@ -256,15 +256,15 @@ func (c *ReplicaTracker) resyncKeyCount() {
 	}
 }
 
-// SharedFailure is like [Store.Failure], but safe while user goroutines read shared state.
-func (d *Store) SharedFailure() error {
+// ConcurrentFailure is like [Store.Failure], but safe while user goroutines read shared state.
+func (d *Store) ConcurrentFailure() error {
 	if !d.sharedBudget.hasEvicted {
 		return nil
 	}
-	return d.lockedFailure()
+	return d.failureWithLock()
 }
 
-func (d *Store) lockedFailure() error {
+func (d *Store) failureWithLock() error {
 	d.peers.Lock()
 	defer d.peers.Unlock()
 	return d.failed

@@ -14,36 +14,36 @@ type Values interface {
 // [Values].
 type Slab[A any] struct {
 	at []A // must be the first field; see PrefetchSlab
-	f  *Fold[A]
+	f  *AccumulatorOps[A]
 }
 
-// A Fold defines how an aggregation initializes and merges accumulators. Its functions may call user code.
-type Fold[A any] struct {
+// An AccumulatorOps defines how an aggregation initializes and merges accumulators. Its functions may call user code.
+type AccumulatorOps[A any] struct {
 	// Init resets *into to an empty accumulator.
 	Init func(into *A)
 	// Merge adds the accumulator *from to *into without modifying *from. A combiner may modify its first argument, so an
 	// accumulator that must be preserved can only be passed as from.
 	Merge func(into, from *A)
 	// Reuses is set if Init may reuse an accumulator's memory, which nothing else may reference once the slab is
-	// cleared. Clear then does not zero the accumulators, so the caller must reset them first ([Table.Reuse]).
+	// cleared. Clear then does not zero the accumulators, so the caller must reset them first ([Table.ClearForReuse]).
 	Reuses bool
 }
 
-// Folds is the type-erased interface of a [Slab] of accumulators.
-type Folds interface {
+// AccumulatorSlab is the type-erased interface of a [Slab] of accumulators.
+type AccumulatorSlab interface {
 	Values
 	// Like returns an empty slab for accumulators of the same type.
-	Like() Folds
+	Like() AccumulatorSlab
 	// Value returns a pointer to accumulator i.
 	Value(i Entry) any
 	// Start resets accumulator i to empty.
 	Start(i Entry)
 	// Merge adds the accumulator at index from in other to this slab's accumulator at index into.
-	Merge(into Entry, other Folds, from Entry)
+	Merge(into Entry, other AccumulatorSlab, from Entry)
 }
 
 // NewSlab returns an empty slab. f may be nil if Start and Merge are never called.
-func NewSlab[A any](f *Fold[A]) *Slab[A] { return &Slab[A]{f: f} }
+func NewSlab[A any](f *AccumulatorOps[A]) *Slab[A] { return &Slab[A]{f: f} }
 
 // At returns a pointer to value i. It is valid until the next New.
 func (s *Slab[A]) At(i Entry) *A { return &s.at[i] }
@@ -68,19 +68,19 @@ func (s *Slab[A]) Free(i Entry) {
 	s.at[i] = zero
 }
 
-// Like returns an empty slab for the same accumulator type. It implements [Folds].
+// Like returns an empty slab for the same accumulator type. It implements [AccumulatorSlab].
 //
 //go:noinline
-func (s *Slab[A]) Like() Folds { return &Slab[A]{f: s.f} }
+func (s *Slab[A]) Like() AccumulatorSlab { return &Slab[A]{f: s.f} }
 
-// Value returns a pointer to an accumulator. It implements [Folds].
+// Value returns a pointer to an accumulator. It implements [AccumulatorSlab].
 func (s *Slab[A]) Value(i Entry) any { return &s.at[i] }
 
-// Start resets an accumulator to empty. It implements [Folds].
+// Start resets an accumulator to empty. It implements [AccumulatorSlab].
 func (s *Slab[A]) Start(i Entry) { s.f.Init(&s.at[i]) }
 
-// Merge merges an accumulator of another slab into one of this slab. It implements [Folds].
-func (s *Slab[A]) Merge(into Entry, other Folds, from Entry) {
+// Merge merges an accumulator of another slab into one of this slab. It implements [AccumulatorSlab].
+func (s *Slab[A]) Merge(into Entry, other AccumulatorSlab, from Entry) {
 	s.f.Merge(&s.at[into], &other.(*Slab[A]).at[from])
 }
 

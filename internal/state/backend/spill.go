@@ -100,9 +100,9 @@ const Never model.Timestamp = math.MaxInt64
 // NotDue is the DueTimes of a key that is never due.
 var NotDue = DueTimes{Never, Never, Never}
 
-// A Pager is the operator that owns a spillable table. Its queues contain only in-memory keys; the table indexes the
+// A SpillListener is the operator that owns a spillable table. Its queues contain only in-memory keys; the table indexes the
 // due times of the others.
-type Pager interface {
+type SpillListener interface {
 	// DueAt returns an entry's due times. The result must be the same after the entry is saved and reloaded.
 	DueAt(i Entry) DueTimes
 	// PageIn queues a reloaded entry. PageOut is called for an entry that is being evicted.
@@ -121,7 +121,7 @@ type Pager interface {
 // tombstone. The stored index holds the exact due times of those entries.
 type spillableTable struct {
 	*Table
-	pager          Pager
+	pager          SpillListener
 	heat           []uint8 // per entry: incremented on use, up to maxHeat
 	indexed        indexedTimes
 	clockHand      int
@@ -130,10 +130,10 @@ type spillableTable struct {
 	// tombstones holds encoded deleted keys: [1] for the current interval, and [0] for earlier intervals whose
 	// checkpoints are not yet committed.
 	tombstones    [2]Index[string]
-	index         [3]dueIndex
+	index         [3]dueTimeIndex
 	prefix        []byte // key prefix of the index
 	indexOutdated bool   // the stored index is missing or stale
-	loadCursor    []byte // key at which LoadSomeSpilled resumes
+	loadCursor    []byte // key at which LoadNextSpilledBatch resumes
 	entrySize     EntrySize
 	keySize       int // shallow in-memory size of a key
 
@@ -146,7 +146,7 @@ type spillableTable struct {
 	// raisedThreshold is the raised eviction threshold in bytes, set when the last eviction could not free enough memory.
 	raisedThreshold int64
 
-	order        *rankIndexState    // nil unless the table is ordered
+	order        *sortIndexState    // nil unless the table is ordered
 	journalCodec JournalCodec       // nil unless the codec supports journals
 	journals     map[Entry]*journal // journals of in-memory entries
 
@@ -160,7 +160,7 @@ type spillableTable struct {
 type EntrySize struct{ Memory, Encoded int }
 
 // OpenSpillable opens keyed state that can spill.
-func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager Pager, entrySize EntrySize) *Table {
+func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager SpillListener, entrySize EntrySize) *Table {
 	t := OpenTable(d, decl, keys, values)
 	if t.state == nil || d.spillConfig == nil {
 		return t
@@ -179,7 +179,7 @@ func OpenSpillable(d *Store, decl Declaration, keys Keys, values Values, pager P
 // IsSpillable reports whether the table is spillable.
 func (t *Table) IsSpillable() bool { return t.spill != nil }
 
-func (p *spillableTable) begin(open func(start, end []byte) Entries, checkCanceled func() error) error {
+func (p *spillableTable) beginRestore(open func(start, end []byte) Entries, checkCanceled func() error) error {
 	if p.order != nil {
 		return p.loadOrdered(open, checkCanceled)
 	}
@@ -195,13 +195,13 @@ func (p *spillableTable) begin(open func(start, end []byte) Entries, checkCancel
 // checkpoint failed.
 func (p *spillableTable) freeze() {
 	p.frozenWriter.freeze(p.state.Store, &p.pages)
-	p.freezeCounts()
+	p.freezeKeyCounts()
 	if p.tombstones[0].s.len() == 0 {
 		p.tombstones[0], p.tombstones[1] = p.tombstones[1], p.tombstones[0]
 		return
 	}
 	for i := range Entry(p.tombstones[1].s.len()) {
-		p.tombstones[0].Place(p.tombstones[1].Hash(i), p.tombstones[1].At(i))
+		p.tombstones[0].FindOrInsert(p.tombstones[1].Hash(i), p.tombstones[1].At(i))
 	}
 	p.tombstones[1].Clear()
 }
@@ -231,7 +231,7 @@ func (p *spillableTable) initEntry(i Entry) {
 func (p *spillableTable) addTombstone(hash uint64, key []byte) {
 	if p.mayHaveSpilled {
 		k := string(key[len(p.state.prefix)+groupBytes:])
-		p.tombstones[1].Place(hash, &k)
+		p.tombstones[1].FindOrInsert(hash, &k)
 	}
 }
 

@@ -105,7 +105,7 @@ func TestSpilledCellsMatchAMap(t *testing.T) {
 				}
 			},
 			"recall any": func(t *rapid.T) {
-				for c.LoadSomeSpilled() {
+				for c.LoadNextSpilledBatch() {
 				}
 				if c.Len() != len(want) {
 					t.Fatalf("%d in memory, want %d", c.Len(), len(want))
@@ -261,7 +261,7 @@ func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 	keys, texts := new(backend.Index[int]), backend.NewSlab[string](nil)
 	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, idle{}, backend.EntrySize{})
 	set := func(k int, v string) {
-		i, fresh := keys.Place(hashOf(k), &k)
+		i, fresh := keys.FindOrInsert(hashOf(k), &k)
 		c.Prepare(i, fresh)
 		*texts.At(i) = v
 		c.EvictExcess()

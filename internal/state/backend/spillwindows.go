@@ -13,7 +13,7 @@ type ValueKind struct {
 	Type reflect.Type
 	// Overhead is the operator's per-entry memory overhead, in addition to the key and value.
 	Overhead int
-	// Merges is set if the values are [Folds] and a partly spilled table is read only by a [WindowMerger]. Such values are
+	// Merges is set if the values are [AccumulatorSlab] and a partly spilled table is read only by a [WindowMerger]. Such values are
 	// evicted into segments (segments.go).
 	Merges bool
 	// Appends is set if the values are Folds that merge by concatenation. Large ones are saved in parts (parts.go).
@@ -93,7 +93,7 @@ func OpenSpillableWindows(d *Store, decl Declaration, make func() (Keys, Values)
 	}
 	keys, values := make()
 	if kind.Len != nil {
-		ws.state.codec = &chunkedListCodec{ws.state.codec, values.(Folds).Like()}
+		ws.state.codec = &chunkedListCodec{ws.state.codec, values.(AccumulatorSlab).Like()}
 	}
 	if d.spillConfig == nil {
 		return ws
@@ -143,7 +143,7 @@ func (t *Table) HasSpilledKeys() bool { return t.stored || t.hasCompressedEntrie
 // FullyInMemory reports whether the table is entirely in memory. If it is not, iterate over it with a [WindowMerger].
 func (t *Table) FullyInMemory() bool { return !t.HasSpilledKeys() && t.parts == nil && !t.segmented }
 
-func (t *Table) setStored(stored bool) {
+func (t *Table) setHasSpilledEntries(stored bool) {
 	switch {
 	case stored == t.stored:
 	case stored:
@@ -159,7 +159,7 @@ func (t *Table) setStored(stored bool) {
 // recordEvicted records that a key now exists only in the spill store.
 func (t *Table) recordEvicted(hash uint64) {
 	d := t.state.Store
-	t.setStored(true)
+	t.setHasSpilledEntries(true)
 	d.spillConfig.Evicted++
 	r, had := &d.budget, t.evictedFilter.bytes()
 	t.evictedFilter.add(hash, t.expectedEvictions(), d.spillConfig.Bytes/4-r.filters)
@@ -184,11 +184,11 @@ func (t *Table) PrefetchStored(hashes []uint64) (seen int) {
 }
 
 // bytes estimates the size of the in-memory entries.
-func (p *spillableWindows) bytes() int64 { return p.size(p.entries, p.values) }
+func (p *spillableWindows) bytes() int64 { return p.estimateBytes(p.entries, p.values) }
 
-func (t *Table) bytes() int64 { return t.owner.size(int64(t.Len()), t.values+t.cacheBytes) }
+func (t *Table) bytes() int64 { return t.owner.estimateBytes(int64(t.Len()), t.values+t.cacheBytes) }
 
-func (p *spillableWindows) size(entries, values int64) int64 {
+func (p *spillableWindows) estimateBytes(entries, values int64) int64 {
 	return entries*p.entryBytes + gcOverheadFactor*decodedSizeFactor*values
 }
 
@@ -221,9 +221,9 @@ func (t *Table) admitEntry(i Entry) (found bool) {
 // Fetch loads the value of a compressed or spilled key for reading. The key is passed as a pointer, and [Table.HasSpilledKeys] must
 // be true. The result is valid until the next use of any table in the store.
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
-	if p := t.owner; t.hasRecord(hash, key) {
+	if p := t.owner; t.hasCompressedRecord(hash, key) {
 		if _, parts := cutPartCount(p.value); parts > 0 { // the parts cache needs a real entry
-			return t.fetchRecord(hash, key)
+			return t.fetchCompressedRecord(hash, key)
 		}
 		p.scratchTable.Values.New(0)
 		if err := checkConsumed(t.state.codec.Decode(p.value, p.scratchTable.Values, 0)); err != nil {
@@ -245,8 +245,8 @@ func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	return t.Values, i, found
 }
 
-// fetchRecord decompresses a key's record into a new entry.
-func (t *Table) fetchRecord(hash uint64, key any) (in Values, i Entry, found bool) {
+// fetchCompressedRecord decompresses a key's record into a new entry.
+func (t *Table) fetchCompressedRecord(hash uint64, key any) (in Values, i Entry, found bool) {
 	setScratch(t.Keys, key)
 	i = t.addEmptyEntry(hash)
 	if found = t.decompress(i, false); found {
@@ -297,9 +297,9 @@ func (t *Table) decodeIntoEntry(i Entry, value []byte, grows bool) bool {
 	own, parts := cutPartCount(value)
 	switch {
 	case t.owner.hasListValues() && parts > 0 && len(own) == 0:
-		t.Values.(Folds).Start(i)
+		t.Values.(AccumulatorSlab).Start(i)
 	case t.owner.hasListValues() && grows && t.state.budget.hasEvicted && len(own) >= t.state.minChunkBytes(): // state that has never spilled keeps the older format
-		t.keepChunks(i, own)
+		t.attachEncodedChunks(i, own)
 	default:
 		if err := t.decodeValue(i, own); err != nil {
 			t.state.fail(err)
@@ -321,7 +321,7 @@ func (t *Table) shrink(bytes int64) {
 	} else {
 		for n := t.Len(); n > 0 && (t.bytes() > most || n < len(t.marks)/2) && d.failed == nil; n-- {
 			if n%pagePrefetchLen == 0 && t.hasCompressedEntries() {
-				t.prefetchTailPages()
+				t.prefetchPagesForEviction()
 			}
 			t.evictLast(Entry(n - 1))
 		}
@@ -361,7 +361,7 @@ func (t *Table) writeIfChanged(i Entry) (size int64) {
 	case t.owner.hasListValues():
 		return t.spillEntry(i, t.minListPartBytes(i))
 	}
-	return t.spillEntry(i, t.state.partBytes())
+	return t.spillEntry(i, t.state.evictedPartBytes())
 }
 
 // releaseEntry removes a compressed or spilled entry and uncharges its value size.
@@ -393,7 +393,7 @@ func (p *spillableWindows) untrack(t *Table) {
 		p.state.budget.untrack(t.pageRef)
 	}
 	p.lastEvictedCount = t.evictedFilter.keys
-	t.setStored(false)
+	t.setHasSpilledEntries(false)
 	if p.preloader != nil && p.preloader.table == t {
 		p.preloader = nil
 	}

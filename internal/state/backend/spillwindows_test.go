@@ -42,7 +42,7 @@ func (l listed) add(w model.Window, k int, values ...int) {
 }
 
 func listTable() (backend.Keys, backend.Values) {
-	return new(backend.Index[int]), backend.NewSlab(&backend.Fold[[]int]{
+	return new(backend.Index[int]), backend.NewSlab(&backend.AccumulatorOps[[]int]{
 		Init:  func(into *[]int) { *into = nil },
 		Merge: func(into, from *[]int) { *into = append(*into, *from...) },
 	})
@@ -68,7 +68,7 @@ func nth(n int) model.Window {
 
 func (l *lists) add(w model.Window, k int, values ...int) {
 	t, _ := l.Window(w)
-	i, fresh := t.Keys.(*backend.Index[int]).Place(hashOf(k), &k)
+	i, fresh := t.Keys.(*backend.Index[int]).FindOrInsert(hashOf(k), &k)
 	known, due := t.Prepare(i, fresh), l.ShouldSampleSize()
 	if due {
 		t.MeasureBeforeAdd(i, known)

@@ -98,9 +98,9 @@ func (d *Store) recordSaveError(err error) {
 	}
 }
 
-// Upgrade enables schema migration for all state opened afterwards. The stored function returns a state's schema
+// EnableSchemaMigration enables schema migration for all state opened afterwards. The stored function returns a state's schema
 // history, oldest first, as reported by Schemas.
-func (d *Store) Upgrade(stored func(cell string) (schemas []string)) { d.stored = stored }
+func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string)) { d.stored = stored }
 
 // Convert makes the store load another runner's state, which has the given number of key groups, and save it as new
 // state with only the current schemas. Each source key group must map to a single task. Convert must be called
@@ -115,7 +115,7 @@ func (d *Store) SetDueTimesChanged(changed func(cell string) bool) { d.dueTimesC
 func (d *Store) Upgrades() []schema.Upgrade { return d.upgrades }
 
 // Schemas calls visit with the ID and schema history (oldest first) of each declared state and each index
-// ([IndexOf]).
+// ([IndexedStateName]).
 func (d *Store) Schemas(visit func(id uint32, schemas []string)) {
 	for i, id := range d.ids {
 		visit(id, d.schemas[i])

@@ -78,13 +78,13 @@ func (s StoredState) Lookup(group int, key []byte, visit func(*StoredEntry) erro
 		if err != nil {
 			return err
 		}
-		e := r.begin(prefix, group, key)
-		if err := r.takeSegmentValues(e, segments); err != nil {
+		e := r.beginEntry(prefix, group, key)
+		if err := r.consumeSegmentValues(e, segments); err != nil {
 			return err
 		}
-		own := append(withGroup(prefix, group), key...)
+		own := append(appendKeyGroup(prefix, group), key...)
 		if r.ok = r.entries.Seek(own); r.ok && bytes.Equal(r.entries.Key(), own) {
-			err = r.takeEntry(e)
+			err = r.consumeEntry(e)
 		}
 		if err != nil || e.Bytes == 0 {
 			return err
@@ -116,7 +116,7 @@ func (r *storedReader) close(err error) error {
 	return err
 }
 
-func withGroup(prefix []byte, group int) []byte {
+func appendKeyGroup(prefix []byte, group int) []byte {
 	return binary.BigEndian.AppendUint16(slices.Clip(prefix), uint16(group))
 }
 
@@ -143,7 +143,7 @@ func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, f
 		if err := visit(prefix, from); err != nil {
 			return err
 		}
-		next = withGroup(prefix, 1<<16-1) // above all key groups and segments
+		next = appendKeyGroup(prefix, 1<<16-1) // above all key groups and segments
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (r *storedReader) eachWindow(from *StoredEntry, visit func(prefix []byte, f
 // scanWindow visits the entries of a window. In key group lo, it may skip the keys before first.
 func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit func(*StoredEntry) error) error {
 	segments, segmented, err := r.openSegments(prefix, lo, hi, first)
-	r.ok = r.entries.Seek(append(withGroup(prefix, lo), first...))
+	r.ok = r.entries.Seek(append(appendKeyGroup(prefix, lo), first...))
 	for err == nil {
 		// The next entry has the lowest key group and key among the window's own entries and its segments.
 		group, key := hi, []byte(nil)
@@ -175,12 +175,12 @@ func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit
 		if group >= hi {
 			return nil
 		}
-		e := r.begin(prefix, group, key)
+		e := r.beginEntry(prefix, group, key)
 		if group == segmented {
-			err = r.takeSegmentValues(e, segments)
+			err = r.consumeSegmentValues(e, segments)
 		}
 		if err == nil && own {
-			err = r.takeEntry(e)
+			err = r.consumeEntry(e)
 		}
 		if err == nil && e.Bytes > 0 {
 			err = visit(e)
@@ -189,7 +189,7 @@ func (r *storedReader) scanWindow(prefix []byte, lo, hi int, first []byte, visit
 	return err
 }
 
-func (r *storedReader) begin(prefix []byte, group int, key []byte) *StoredEntry {
+func (r *storedReader) beginEntry(prefix []byte, group int, key []byte) *StoredEntry {
 	e := &r.entry
 	*e = StoredEntry{Group: group, Key: append(e.Key[:0], key...), Position: -1}
 	if r.Layout != ByKey {
@@ -198,18 +198,18 @@ func (r *storedReader) begin(prefix []byte, group int, key []byte) *StoredEntry 
 	return e
 }
 
-func (r *storedReader) keep(list *[][]byte, value []byte) {
+func (r *storedReader) collectValue(list *[][]byte, value []byte) {
 	if !r.sizesOnly && len(value) > 0 {
 		*list = append(*list, bytes.Clone(value))
 	}
 }
 
-// takeEntry adds the entry at the iterator's position and its parts to e, and moves past them.
-func (r *storedReader) takeEntry(e *StoredEntry) (err error) {
+// consumeEntry adds the entry at the iterator's position and its parts to e, and moves past them.
+func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	r.key = append(r.key[:0], r.entries.Key()...)
 	e.Bytes += int64(len(r.key) + len(r.entries.Value()))
 	if r.Layout == ByTask {
-		return r.takeTaskCell(e)
+		return r.consumeTaskCell(e)
 	}
 	own, parts := cutPartCount(r.entries.Value())
 	journal := parts > 0 && r.Layout == ByKey
@@ -220,24 +220,24 @@ func (r *storedReader) takeEntry(e *StoredEntry) (err error) {
 		e.JournalVersion, own = int(own[0]), nil
 	}
 	var last [][]byte
-	r.keep(&last, own)
+	r.collectValue(&last, own)
 	for n := range parts {
 		if !r.entries.Next() || !isPartKey(r.entries.Key(), r.key, n) || journal != isJournalPart(r.entries.Value()) {
 			return fmt.Errorf("part %d of %d is missing", n+1, parts)
 		}
 		value := r.entries.Value()
 		if e.Bytes += int64(len(r.key) + partNumberBytes + len(value)); journal {
-			r.keep(&e.Journal, value[1:])
+			r.collectValue(&e.Journal, value[1:])
 		} else {
-			r.keep(&e.Values, value)
+			r.collectValue(&e.Values, value)
 		}
 	}
 	e.Values, r.ok = append(e.Values, last...), r.entries.Next()
 	return nil
 }
 
-// takeTaskCell reads a whole value or a piece. It skips the head of a shared state, which has no rows.
-func (r *storedReader) takeTaskCell(e *StoredEntry) (err error) {
+// consumeTaskCell reads a whole value or a piece. It skips the head of a shared state, which has no rows.
+func (r *storedReader) consumeTaskCell(e *StoredEntry) (err error) {
 	value := r.entries.Value()
 	switch {
 	case len(e.Key) == 0:
@@ -248,7 +248,7 @@ func (r *storedReader) takeTaskCell(e *StoredEntry) (err error) {
 		value, err = decodeUvarints(value, &position)
 		e.Position = int64(position)
 	}
-	r.keep(&e.Values, value)
+	r.collectValue(&e.Values, value)
 	e.Key, r.ok = e.Key[:0], r.entries.Next()
 	return err
 }
@@ -265,7 +265,7 @@ type storedSegment struct {
 // openSegments opens the segments of the first key group in [lo, hi) that has any, and returns that group, or hi. In
 // key group lo, the cursors start at the first key that is not before first.
 func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cursors []*storedSegment, group int, err error) {
-	if r.Layout != ByWindow || !r.blocks.Seek(withGroup(prefix, segmentsBit+lo)) || !bytes.HasPrefix(r.blocks.Key(), prefix) {
+	if r.Layout != ByWindow || !r.blocks.Seek(appendKeyGroup(prefix, segmentsBit+lo)) || !bytes.HasPrefix(r.blocks.Key(), prefix) {
 		return nil, hi, nil
 	}
 	if group = keyGroupAt(r.blocks.Key(), len(prefix)) - segmentsBit; group >= hi {
@@ -276,11 +276,11 @@ func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cu
 	}
 	list, err := parseSegments(nil, r.blocks.Value())
 	for i := 0; i < len(list) && err == nil; i++ {
-		c := &storedSegment{segment: list[i], list: withGroup(prefix, segmentsBit+group)}
+		c := &storedSegment{segment: list[i], list: appendKeyGroup(prefix, segmentsBit+group)}
 		if cursors = append(cursors, c); group == lo && len(first) > 0 {
 			err = r.seekSegment(c, first)
 		} else {
-			err = r.advance(c)
+			err = r.advanceSegment(c)
 		}
 	}
 	return cursors, group, err
@@ -289,19 +289,19 @@ func (r *storedReader) openSegments(prefix []byte, lo, hi int, first []byte) (cu
 func (r *storedReader) seekSegment(c *storedSegment, key []byte) (err error) {
 	after := sort.Search(int(c.blocks), func(block int) bool {
 		c.next, c.rest = uint64(block), nil
-		err = errors.Join(err, r.advance(c))
+		err = errors.Join(err, r.advanceSegment(c))
 		return bytes.Compare(c.key, key) >= 0 // the key's values may begin in the previous block
 	})
 	c.next, c.rest = uint64(max(after-1, 0)), nil
 	for err == nil {
-		if err = r.advance(c); c.done || bytes.Compare(c.key, key) >= 0 {
+		if err = r.advanceSegment(c); c.done || bytes.Compare(c.key, key) >= 0 {
 			break
 		}
 	}
 	return err
 }
 
-func (r *storedReader) advance(c *storedSegment) (err error) {
+func (r *storedReader) advanceSegment(c *storedSegment) (err error) {
 	if len(c.rest) == 0 {
 		if c.done = c.next == c.blocks; c.done {
 			return nil
@@ -317,13 +317,13 @@ func (r *storedReader) advance(c *storedSegment) (err error) {
 	return err
 }
 
-// takeSegmentValues adds the values of the cursors that are at e's key, and advances those cursors.
-func (r *storedReader) takeSegmentValues(e *StoredEntry, cursors []*storedSegment) error {
+// consumeSegmentValues adds the values of the cursors that are at e's key, and advances those cursors.
+func (r *storedReader) consumeSegmentValues(e *StoredEntry, cursors []*storedSegment) error {
 	for _, c := range cursors {
 		for !c.done && bytes.Equal(c.key, e.Key) { // a segment may hold several values of a key
 			e.Bytes += int64(len(c.key) + len(c.value))
-			r.keep(&e.Values, c.value)
-			if err := r.advance(c); err != nil {
+			r.collectValue(&e.Values, c.value)
+			if err := r.advanceSegment(c); err != nil {
 				return err
 			}
 		}

@@ -80,7 +80,7 @@ func (t *Table) Prepare(i Entry, fresh bool) (known bool) {
 
 func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 	if !fresh {
-		t.Touch(i)
+		t.MarkDirty(i)
 		return true
 	}
 	t.Values.New(i)
@@ -90,7 +90,7 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 	t.setEntryEpoch(i, t.state.currentMark&^savedMark)
 	p := t.spill
 	if known = p != nil && p.loadValue(i) || t.owner != nil && t.admitEntry(i); known {
-		t.Touch(i)
+		t.MarkDirty(i)
 	} else if t.addDirty(i); p != nil {
 		p.addKeyCount(t.hash(i), 1)
 	}
@@ -122,9 +122,9 @@ func (t *Table) setEntryEpoch(i Entry, m entryEpoch) {
 	}
 }
 
-// Touch marks an entry dirty. It must be called before the modification, so that a checkpoint in progress captures
+// MarkDirty marks an entry dirty. It must be called before the modification, so that a checkpoint in progress captures
 // the old value. Read-only code must not call it. After Place, call [Table.Prepare] instead.
-func (t *Table) Touch(i Entry) {
+func (t *Table) MarkDirty(i Entry) {
 	if t.state == nil {
 		return
 	}
@@ -177,7 +177,7 @@ func (t *Table) deleteStored(i Entry) {
 	if t.spill != nil {
 		t.spill.dropParts(i, 0, next)
 		t.spill.unindex(i, next)
-		t.spill.removeFromRankIndex(i, next)
+		t.spill.removeFromSortIndex(i, next)
 		t.spill.untrack(i)
 	}
 	t.marks[i] = 0
@@ -190,7 +190,7 @@ func (t *Table) saveEntry(i Entry) {
 		return
 	}
 	if t.write(i, &c.saving); t.owner != nil && c.err == nil {
-		t.owner.recordSaved(t, i, &c.saving)
+		t.owner.recordSavedEntry(t, i, &c.saving)
 	}
 	t.marks[i] = savedMark
 	t.saved = true
@@ -246,7 +246,7 @@ func (t *Table) freeze() {
 }
 
 func (t *Table) touch() {
-	t.Each(func(i Entry) bool { t.Touch(i); return true })
+	t.Each(func(i Entry) bool { t.MarkDirty(i); return true })
 }
 
 // save saves frozen entries. The budget is the approximate number to save.

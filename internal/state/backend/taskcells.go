@@ -13,7 +13,7 @@ import (
 // After rescaling, each task loads the values of its key groups. If the state is replicated (TaskKind.Replicated), each
 // task saves only under its first key group but loads the values of all groups, merging those of the same window.
 // Its next checkpoint saves the result under its first group and deletes the values of its other groups. State
-// opened with [OpenShared] may be saved by one task on behalf of all.
+// opened with [OpenBroadcastState] may be saved by one task on behalf of all.
 type TaskCells struct {
 	kind  TaskKind
 	state *declaredState // nil if the state is not checkpointed
@@ -81,10 +81,12 @@ func OpenTaskCells(d *Store, decl Declaration, kind TaskKind) *TaskCells {
 }
 
 // Window returns the value of w in the task's first key group for modification, creating it if necessary.
-func (t *TaskCells) Window(w model.Window) (c *TaskCell, fresh bool) { return t.Of(w, t.kind.First) }
+func (t *TaskCells) Window(w model.Window) (c *TaskCell, fresh bool) {
+	return t.WindowInGroup(w, t.kind.First)
+}
 
-// Of is like Window for any key group that the task owns. Other groups map to the task's first group.
-func (t *TaskCells) Of(w model.Window, group int) (c *TaskCell, fresh bool) {
+// WindowInGroup is like Window for any key group that the task owns. Other groups map to the task's first group.
+func (t *TaskCells) WindowInGroup(w model.Window, group int) (c *TaskCell, fresh bool) {
 	if t.state != nil && (group < t.state.lo || group >= t.state.hi) {
 		group = t.kind.First
 	}
@@ -104,7 +106,7 @@ func (t *TaskCells) newCell(id taskCellID) *TaskCell {
 		t.link(c)
 	}
 	if t.isSavedByOneTask() {
-		c.tracker = &ReplicaTracker{cells: t, window: id.window, value: c.V.(Pieces)}
+		c.tracker = &ReplicaTracker{cells: t, window: id.window, value: c.V.(PiecewiseValue)}
 		c.tracker.value.Track(c.tracker)
 	}
 	return c
@@ -156,8 +158,8 @@ func (t *TaskCells) markDirty(c *TaskCell) {
 // Len is the number of open cells.
 func (t *TaskCells) Len() int { return len(t.open) }
 
-// EachSaved visits the checkpointed values in the order they were opened.
-func (t *TaskCells) EachSaved(visit func(c *TaskCell)) {
+// EachCheckpointed visits the checkpointed values in the order they were opened.
+func (t *TaskCells) EachCheckpointed(visit func(c *TaskCell)) {
 	for c := t.oldest; c != nil; c = c.newer {
 		visit(c)
 	}
@@ -184,8 +186,8 @@ func (t *TaskCells) Remove(c *TaskCell) {
 	switch {
 	case !c.saved:
 	case c.tracker == nil:
-		t.dropGroup(c.window, c.group)
-	case t.state.savesShared():
+		t.deleteStoredCell(c.window, c.group)
+	case t.state.savesSharedState():
 		c.tracker.deleteStoredWindow(&t.state.next)
 	}
 }
@@ -198,7 +200,7 @@ func (t *TaskCells) Clear() {
 	clear(t.open) // values that are not checkpointed
 }
 
-func (t *TaskCells) dropGroup(w model.Window, group int) {
+func (t *TaskCells) deleteStoredCell(w model.Window, group int) {
 	next := &t.state.next
 	start := next.beginKey()
 	next.bytes = t.state.appendGroupPrefix(next.bytes, w, group)
@@ -251,7 +253,7 @@ func (t *TaskCells) load(key, value []byte) error {
 	case t.shared != nil && len(tag) > 0:
 		return t.wrapReadError(t.loadPiece(w, tag[0], value))
 	case t.isSavedByOneTask():
-		return t.wrapReadError(t.loadWhole(w, value))
+		return t.wrapReadError(t.loadWholeValue(w, value))
 	}
 	own := group >= t.state.lo && group < t.state.hi
 	if !own && !t.kind.Replicated {
@@ -262,7 +264,7 @@ func (t *TaskCells) load(key, value []byte) error {
 		return fmt.Errorf("reading %s: %w", t.state.name, err)
 	}
 	if !t.kind.Replicated {
-		if c, fresh := t.Of(w, group); fresh {
+		if c, fresh := t.WindowInGroup(w, group); fresh {
 			c.V, c.saved = read.V, true
 		} else { // a conversion mapped several key groups to this one
 			t.kind.Merge(c.V, read.V)
@@ -277,7 +279,7 @@ func (t *TaskCells) load(key, value []byte) error {
 		t.kind.Merge(c.V, read.V)
 	}
 	if own && group != t.kind.First {
-		t.dropGroup(w, group)
+		t.deleteStoredCell(w, group)
 	}
 	return nil
 }

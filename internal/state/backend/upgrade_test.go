@@ -20,7 +20,7 @@ type savedCells struct {
 // open makes the store of the next version of the pipeline.
 func (s *savedCells) open() *Store {
 	d := NewStore(func(string) uint32 { return 1 }, 4, 0, 1)
-	d.Upgrade(func(string) []string { return s.schemas })
+	d.EnableSchemaMigration(func(string) []string { return s.schemas })
 	return d
 }
 
@@ -83,7 +83,7 @@ func openCounts[S any](d *Store) counts[S] {
 // upsert returns the value of a key, which the caller may change. It adds the key if there is
 // none.
 func (c counts[S]) upsert(k string) *S {
-	i, fresh := c.keys.Place(hashSaved(k), &k)
+	i, fresh := c.keys.FindOrInsert(hashSaved(k), &k)
 	c.Prepare(i, fresh)
 	return c.slab.At(i)
 }

@@ -79,7 +79,7 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 		for _, d := range renamed {
 			u.Note(&u.Changes, "the key: "+d.String())
 		}
-		u.Lost = schema.Losses(history[n-1], current)
+		u.Lost = schema.DiscardedFields(history[n-1], current)
 	}
 	for i := range stored {
 		if i == len(schemas)-1 { // the current schema
@@ -90,13 +90,13 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 			return nil, nil, err
 		}
 		e.decoders = append(e.decoders, read)
-		if err := e.addParts(history[i:]); err != nil {
+		if err := e.addJournalDecoder(history[i:]); err != nil {
 			return nil, nil, err
 		}
 	}
 	e.version = byte(len(e.decoders))
 	e.decoders = append(e.decoders, form.Decode)
-	if err := e.addParts(nil); err != nil {
+	if err := e.addJournalDecoder(nil); err != nil {
 		return nil, nil, err
 	}
 	return e, schemas, nil
@@ -169,11 +169,11 @@ func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.S
 	return m.Decode, nil
 }
 
-// ValuePart returns a schema's Value.
-func ValuePart(s *schema.Schema) *coder.Schema { return s.Value }
+// ValueSchemaOf returns a schema's Value.
+func ValueSchemaOf(s *schema.Schema) *coder.Schema { return s.Value }
 
-// FramePart returns a schema's Frame.
-func FramePart(s *schema.Schema) *coder.Schema { return s.Frame }
+// FrameSchemaOf returns a schema's Frame.
+func FrameSchemaOf(s *schema.Schema) *coder.Schema { return s.Frame }
 
 // A valueAccessor is a Values that returns a pointer to each value.
 type valueAccessor interface{ Value(i Entry) any }
@@ -204,7 +204,7 @@ func (e plainCodec) Decode(src []byte, values Values, i Entry) ([]byte, error) {
 func (e plainCodec) Describe(s *schema.Schema) { s.Value = e.Schema() }
 
 func (e plainCodec) From(history []*schema.Schema, u *schema.Upgrade) (Decoder, error) {
-	read, err := e.Value.From(history, ValuePart, u, "")
+	read, err := e.Value.From(history, ValueSchemaOf, u, "")
 	if err != nil {
 		return nil, err
 	}
@@ -252,7 +252,7 @@ func (e convertingCodec) decode(src []byte, v any, read ValueDecoder) ([]byte, e
 func (e convertingCodec) Describe(s *schema.Schema) { s.Value = e.Schema() }
 
 func (e convertingCodec) From(history []*schema.Schema, u *schema.Upgrade) (Decoder, error) {
-	read, err := e.Value.From(history, ValuePart, u, "")
+	read, err := e.Value.From(history, ValueSchemaOf, u, "")
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A WindowMerger merges the tables of several spillable windows a few keys at a time, without loading them fully. The values
-// must be [Folds]. It proceeds in stored key order, so each table is scanned once.
+// must be [AccumulatorSlab]. It proceeds in stored key order, so each table is scanned once.
 //
 // The tables must not be modified until the merge ends, and they evict nothing in the meantime.
 type WindowMerger struct {
@@ -70,7 +70,7 @@ func (k *WindowMerger) Next(into *Table) bool {
 		if err := k.mergeNextKey(into); err != nil {
 			d.fail(err)
 		}
-		if int64(into.Len()) >= most || k.windows.size(0, int64(k.bytesRead)) >= d.spillConfig.Bytes/16 {
+		if int64(into.Len()) >= most || k.windows.estimateBytes(0, int64(k.bytesRead)) >= d.spillConfig.Bytes/16 {
 			break
 		}
 	}
@@ -161,7 +161,7 @@ func (k *WindowMerger) mergePartsAndValue(in *tableCursor) error {
 	for n := range parts {
 		key, value := in.disk.peek()
 		if !isPartKey(key, k.key, n) {
-			return k.merger.errMissing(n, parts)
+			return k.merger.missingPartError(n, parts)
 		}
 		in.disk.at++
 		k.bytesRead += len(value)
@@ -273,14 +273,14 @@ func (s *sortedIterator) skipTo(group int) {
 
 // peek returns the current entry. The key is nil at the end.
 func (s *sortedIterator) peek() (key []byte, i Entry) {
-	if s.at == len(s.keys) && !s.sortNext() {
+	if s.at == len(s.keys) && !s.sortNextKeyGroup() {
 		return nil, 0
 	}
 	k := &s.keys[s.at]
 	return s.bytes[k.key.start:k.key.end], k.i
 }
 
-func (s *sortedIterator) sortNext() bool {
+func (s *sortedIterator) sortNextKeyGroup() bool {
 	if len(s.rest) == 0 {
 		return false
 	}

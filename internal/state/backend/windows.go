@@ -10,7 +10,7 @@ import (
 // Windows holds a declared state as one Table per window. It is for operators with aligned windows, which all keys
 // share.
 type Windows struct {
-	// Reuses is set if the values are accumulators whose [Fold] has Reuses set.
+	// Reuses is set if the values are accumulators whose [AccumulatorOps] has Reuses set.
 	Reuses bool
 	// BeforeMerge, if set, is called with the window whose values an eviction is about to merge, which may run user
 	// code.
@@ -111,8 +111,8 @@ func (ws *Windows) Lookup(w model.Window) *Table { return ws.tables[w] }
 // Len is the number of open windows.
 func (ws *Windows) Len() int { return len(ws.tables) }
 
-// EachSaved visits the checkpointed windows in the order they were opened.
-func (ws *Windows) EachSaved(visit func(w model.Window)) {
+// EachCheckpointed visits the checkpointed windows in the order they were opened.
+func (ws *Windows) EachCheckpointed(visit func(w model.Window)) {
 	for t := ws.oldest; t != nil; t = t.newer {
 		visit(t.window)
 	}
@@ -131,7 +131,7 @@ func (ws *Windows) Drop(w model.Window) {
 	}
 	if len(ws.free) < maxFreeTables && (t.Len() <= smallTableMaxLen || ws.state == nil && len(ws.free) <= len(ws.tables)) {
 		if ws.Reuses {
-			t.Reuse()
+			t.ClearForReuse()
 		} else {
 			t.Clear()
 		}
@@ -192,10 +192,10 @@ func (t *Table) deleteStoredValue(i Entry) {
 // Clear empties a table that is not checkpointed.
 func (t *Table) Clear() { t.Values.Clear(t.Keys.Clear()) }
 
-// Reuse is Clear for accumulators whose memory is reused ([Fold]). The loop is here, not in Slab, to avoid
+// ClearForReuse is Clear for accumulators whose memory is reused ([AccumulatorOps]). The loop is here, not in Slab, to avoid
 // instantiating it for each type.
-func (t *Table) Reuse() {
-	accs := t.Values.(Folds)
+func (t *Table) ClearForReuse() {
+	accs := t.Values.(AccumulatorSlab)
 	for i := range Entry(t.Len()) {
 		accs.Start(i)
 	}

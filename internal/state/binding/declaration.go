@@ -112,8 +112,8 @@ type Handle struct{ d *Declaration }
 // HandleOf returns a handle to d.
 func HandleOf(d *Declaration) Handle { return Handle{d} }
 
-// Of returns h's declaration, or nil if the cell was not created by a constructor.
-func Of(h Handle) *Declaration { return h.d }
+// DeclarationOfHandle returns h's declaration, or nil if the cell was not created by a constructor.
+func DeclarationOfHandle(h Handle) *Declaration { return h.d }
 
 func (h Handle) declaration() *Declaration { return h.d }
 

@@ -13,8 +13,8 @@ import (
 // This file supports state cells that store user values in encoded form, so that their code is compiled once for all
 // types. The schemas of those types are saved with the cell, and the values are migrated like any others.
 
-// An Embedded describes a type whose values a state cell stores as bytes.
-type Embedded struct {
+// An EmbeddedType describes a type whose values a state cell stores as bytes.
+type EmbeddedType struct {
 	Role  string
 	Coder *coder.Untyped
 	// Key is the field whose encoding is the cell's lookup key, or "".
@@ -29,10 +29,10 @@ type Recoder struct {
 	mayCollide bool
 }
 
-// Embed declares that the cell stores values of the given types as bytes. The recode function is called for data
+// DeclareEmbeddedTypes declares that the cell stores values of the given types as bytes. The recode function is called for data
 // read with an older schema: v points to a key or value of the cell, or to an element destined for it, and by holds
 // one Recoder per type.
-func (d *Declaration) Embed(recode func(v any, by []*Recoder) error, types ...Embedded) {
+func (d *Declaration) DeclareEmbeddedTypes(recode func(v any, by []*Recoder) error, types ...EmbeddedType) {
 	d.embedded, d.recode = types, recode
 	for _, t := range types {
 		d.Types = append(d.Types, TypeSpec{Role: t.Role, Schema: t.Coder.Schema()})
@@ -73,7 +73,7 @@ func dropsAnyField(schemas []*coder.Schema) bool {
 func isFieldRemoval(d coder.Difference) bool { return d.Kind == coder.FieldRemoved }
 
 // checkKey returns an error if the key's encoding has changed since the given schema.
-func (t Embedded) checkKey(last *coder.Schema) error {
+func (t EmbeddedType) checkKey(last *coder.Schema) error {
 	var refused []coder.Difference
 	for _, d := range coder.Compare(last, t.Coder.Schema()) {
 		path, ok := strings.CutPrefix(d.Path, t.Key)
@@ -97,17 +97,17 @@ func preservesEncoding(d coder.Difference) bool {
 	return d.Kind == coder.FieldRenamed || d.Kind == coder.Widened && (both("int") || both("uint"))
 }
 
-// Recoding returns a function that migrates the embedded values of an element created when the cell had the stored
+// EmbeddedValueMigrator returns a function that migrates the embedded values of an element created when the cell had the stored
 // types. It returns nil if no migration is needed.
-func (s *Spec) Recoding(stored []TypeSpec) (recode func(v any) error, err error) {
-	h := &History{stored: stored}
+func (s *Spec) EmbeddedValueMigrator(stored []TypeSpec) (recode func(v any) error, err error) {
+	h := &TypeHistory{stored: stored}
 	h.prepareEmbeddedMigrations(s)
 	return h.Recode, h.err
 }
 
 // checkInputCount returns an error if the previous version had more embedded types, one per input, than s. Older
 // versions are not checked, because their upgrade was already accepted.
-func (h *History) checkInputCount(s *Spec) error {
+func (h *TypeHistory) checkInputCount(s *Spec) error {
 	gone := len(h.stored) - len(s.Types)
 	if len(s.embedded) == 0 || len(h.later) > 0 || gone <= 0 {
 		return nil
@@ -118,7 +118,7 @@ func (h *History) checkInputCount(s *Spec) error {
 
 // prepareEmbeddedMigrations prepares the migrations for s's embedded types. A version saved without a type's schema is
 // assumed to have used the earliest recorded one.
-func (h *History) prepareEmbeddedMigrations(s *Spec) {
+func (h *TypeHistory) prepareEmbeddedMigrations(s *Spec) {
 	if h.err = h.checkInputCount(s); h.err != nil {
 		return
 	}

@@ -18,10 +18,10 @@ func readAs(t *testing.T, versions ...any) (r *Recoder, err error) {
 			t.Fatal(err)
 		}
 		d = new(Declaration)
-		d.Embed(func(_ any, by []*Recoder) error { r = by[0]; return nil }, Embedded{Role: "row", Coder: by, Key: "Key"})
+		d.DeclareEmbeddedTypes(func(_ any, by []*Recoder) error { r = by[0]; return nil }, EmbeddedType{Role: "row", Coder: by, Key: "Key"})
 		types = append(types, d.Types)
 	}
-	h := &History{stored: types[0], later: types[1 : len(types)-1]}
+	h := &TypeHistory{stored: types[0], later: types[1 : len(types)-1]}
 	if h.prepareEmbeddedMigrations(&d.Spec); h.err != nil || h.Recode == nil {
 		return nil, h.err
 	}
@@ -76,15 +76,15 @@ func TestTheKeyInAnEmbeddedValueKeepsItsEncoding(t *testing.T) {
 func TestOnlyReducingInputsIsRejected(t *testing.T) {
 	by, _ := coder.ForType(reflect.TypeFor[int]())
 	var two, three Declaration
-	two.Embed(nil, Embedded{Role: "row0", Coder: by}, Embedded{Role: "row1", Coder: by})
-	three.Embed(nil, append(two.embedded, Embedded{Role: "row2", Coder: by})...)
-	if _, err := two.Recoding(three.Types); err == nil {
+	two.DeclareEmbeddedTypes(nil, EmbeddedType{Role: "row0", Coder: by}, EmbeddedType{Role: "row1", Coder: by})
+	three.DeclareEmbeddedTypes(nil, append(two.embedded, EmbeddedType{Role: "row2", Coder: by})...)
+	if _, err := two.EmbeddedValueMigrator(three.Types); err == nil {
 		t.Error("an input may go")
 	}
-	if _, err := three.Recoding(two.Types); err != nil {
+	if _, err := three.EmbeddedValueMigrator(two.Types); err != nil {
 		t.Errorf("one more input: %v", err)
 	}
-	h := &History{stored: three.Types, later: [][]TypeSpec{two.Types}}
+	h := &TypeHistory{stored: three.Types, later: [][]TypeSpec{two.Types}}
 	if h.prepareEmbeddedMigrations(&two.Spec); h.err != nil {
 		t.Errorf("a checkpoint from after that step: %v", h.err)
 	}

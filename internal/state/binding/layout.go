@@ -23,8 +23,8 @@ type Layout struct {
 	site        model.Site
 }
 
-// Unmergeable lists the cells that cannot be merged when windows merge.
-func (l *Layout) Unmergeable() (cells []string) {
+// UnmergeableCells lists the cells that cannot be merged when windows merge.
+func (l *Layout) UnmergeableCells() (cells []string) {
 	for _, c := range l.cells {
 		if !c.Kind.isMergeable() {
 			cells = append(cells, c.String())
@@ -58,9 +58,9 @@ func Bind[C Cell](owner reflect.Type, cells []C) (*Layout, error) {
 	return (&Layout{cells: declarations(cells), owner: owner}).bind()
 }
 
-// BindPlain is [Bind] for a plain function, which has a list of cells instead of a Cells method. Only the error
+// BindFunc is [Bind] for a plain function, which has a list of cells instead of a Cells method. Only the error
 // messages differ.
-func BindPlain[C Cell](owner reflect.Type, cells []C) (*Layout, error) {
+func BindFunc[C Cell](owner reflect.Type, cells []C) (*Layout, error) {
 	return (&Layout{cells: declarations(cells), owner: owner, ownerIsFunc: true}).bind()
 }
 

@@ -50,8 +50,8 @@ func (p *Piece) Take(n int) (from, to int) {
 	return from, to
 }
 
-// InPieces reports whether the slots of the cell can be saved in pieces.
-func (s *Spec) InPieces() bool { return s.Kind != KindValue && s.Kind != KindCombining }
+// SupportsPieces reports whether the slots of the cell can be saved in pieces.
+func (s *Spec) SupportsPieces() bool { return s.Kind != KindValue && s.Kind != KindCombining }
 
 // AppendPiece appends the encoding of a piece of a slot to dst.
 func (s *Spec) AppendPiece(dst []byte, slot Slot, p *Piece) ([]byte, error) {
@@ -143,9 +143,9 @@ func (d *Declaration) Log(f *Frame) *ChangeLog {
 	return &f.logs[d.index]
 }
 
-// LogForRead is like Log, for values exposed to user code by a read. It also returns nil if that code cannot modify them
+// ChangeLogForRead is like Log, for values exposed to user code by a read. It also returns nil if that code cannot modify them
 // in place.
-func (d *Declaration) LogForRead(f *Frame) *ChangeLog {
+func (d *Declaration) ChangeLogForRead(f *Frame) *ChangeLog {
 	if f.logs == nil || !d.Lends {
 		return nil
 	}

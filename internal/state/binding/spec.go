@@ -37,7 +37,7 @@ type Spec struct {
 	// Slots implements this kind of slot; it is nil for a timer.
 	Slots SlotType
 
-	embedded []Embedded // embedded and recode are set by Embed
+	embedded []EmbeddedType // embedded and recode are set by Embed
 	recode   func(v any, by []*Recoder) error
 }
 
@@ -68,7 +68,7 @@ type SlotType interface {
 	MergeSlots(into, from Slot)
 	ExpireSlot(s Slot, now model.Timestamp) (next model.Timestamp)
 	// Migrated returns a SlotType that reads slots that were saved with other types.
-	Migrated(h *History) SlotType
+	Migrated(h *TypeHistory) SlotType
 }
 
 // New makes an empty slot.
@@ -120,7 +120,7 @@ func (s *Spec) Expires() bool { return s.TTL > 0 }
 // of subsequent versions, oldest first ([coder.Coder.From]). The cell's kind and whether it has a TTL must be
 // unchanged. The changes result lists the differences between the types.
 func (s *Spec) From(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
-	h := &History{stored: stored, later: later}
+	h := &TypeHistory{stored: stored, later: later}
 	h.prepareEmbeddedMigrations(s)
 	slots := s.Slots.Migrated(h)
 	if h.err != nil {
@@ -132,8 +132,8 @@ func (s *Spec) From(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes 
 	return old, h.changes, nil
 }
 
-// A History lists the types that the contents of a cell had in earlier versions.
-type History struct {
+// A TypeHistory lists the types that the contents of a cell had in earlier versions.
+type TypeHistory struct {
 	// Recode migrates the embedded values in a decoded key or value. It is nil if no migration is needed.
 	Recode func(v any) error
 
@@ -147,7 +147,7 @@ type History struct {
 // given role.
 //
 //go:noinline
-func Migration[T any](h *History, c *coder.Coder[T], role string) *coder.Migration[T] {
+func Migration[T any](h *TypeHistory, c *coder.Coder[T], role string) *coder.Migration[T] {
 	stored, later := h.schemas(role)
 	m, err := c.From(stored, later...)
 	if err != nil {
@@ -161,7 +161,7 @@ func Migration[T any](h *History, c *coder.Coder[T], role string) *coder.Migrati
 // schemas returns the schema of the saved values of a role, and those of later versions.
 //
 //go:noinline
-func (h *History) schemas(role string) (stored *coder.Schema, later []*coder.Schema) {
+func (h *TypeHistory) schemas(role string) (stored *coder.Schema, later []*coder.Schema) {
 	for _, types := range h.later {
 		later = append(later, schemaOf(types, role))
 	}
@@ -171,7 +171,7 @@ func (h *History) schemas(role string) (stored *coder.Schema, later []*coder.Sch
 // recordMigration collects the changes of a migration and keeps the first error.
 //
 //go:noinline
-func (h *History) recordMigration(changes []coder.Difference, err error) {
+func (h *TypeHistory) recordMigration(changes []coder.Difference, err error) {
 	if h.err == nil {
 		h.err = err
 	}

@@ -17,9 +17,9 @@ const (
 	Dead model.Timestamp = math.MinInt64
 )
 
-// Read returns the frame of s and the slot of the cell d in that frame. The slot is nil if the cell
+// SlotForRead returns the frame of s and the slot of the cell d in that frame. The slot is nil if the cell
 // is empty.
-func Read[S any](d *Declaration, s Scope) (*Frame, *S) {
+func SlotForRead[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {
 		return nil, nil
@@ -28,9 +28,9 @@ func Read[S any](d *Declaration, s Scope) (*Frame, *S) {
 	return f, slot
 }
 
-// Change is like Read, but for a cell that is about to change: an empty cell gets a new
+// SlotForUpdate is like Read, but for a cell that is about to change: an empty cell gets a new
 // slot. The slot is therefore nil only if the frame is.
-func Change[S any](d *Declaration, s Scope) (*Frame, *S) {
+func SlotForUpdate[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {
 		return nil, nil
@@ -86,8 +86,8 @@ func (d *Declaration) Set(s Scope, tag string, to TimerSetting) {
 	}
 }
 
-// SetAfter sets the timer d to the processing time of the call plus after.
-func (d *Declaration) SetAfter(s Scope, tag string, after time.Duration) {
+// SetTimerAfter sets the timer d to the processing time of the call plus after.
+func (d *Declaration) SetTimerAfter(s Scope, tag string, after time.Duration) {
 	if f := d.frameOf(s); f != nil {
 		d.Set(s, tag, TimerSetting{At: f.access.Time(ProcessingTime).Add(after)})
 	}
@@ -100,8 +100,8 @@ func (d *Declaration) Unset(s Scope, tag string) {
 	}
 }
 
-// Expiry returns when the state of the key and window of s is removed.
-func Expiry(s Scope) model.Timestamp {
+// StateExpiry returns when the state of the key and window of s is removed.
+func StateExpiry(s Scope) model.Timestamp {
 	if f := s.frame().requireActiveCall("Expiry"); f != nil {
 		return f.access.Expiry()
 	}
@@ -116,8 +116,8 @@ func CurrentEventTime(s Scope) model.Timestamp {
 	return model.MinTimestamp
 }
 
-// Now returns the processing time of the call.
-func Now(s Scope) model.Timestamp {
+// CurrentProcessingTime returns the processing time of the call.
+func CurrentProcessingTime(s Scope) model.Timestamp {
 	if f := s.frame().requireActiveCall("Now"); f != nil {
 		return f.access.Time(ProcessingTime)
 	}

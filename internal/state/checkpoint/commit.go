@@ -21,7 +21,7 @@ func (s *Store) Commit(m *Manifest) error {
 	}
 	made, err := s.commit(m)
 	if made != nil {
-		s.adoptCheckpoint(made)
+		s.setBaseCheckpoint(made)
 	}
 	return s.wrapError(fmt.Sprintf("checkpoint %d", m.ID), err)
 }
@@ -39,7 +39,7 @@ func (s *Store) commit(m *Manifest) (*storedCheckpoint, error) {
 	if s.mayCompact = true; s.live != nil && !s.live.failed.Load() {
 		s.live.compactions.resume()
 	}
-	if err := s.flush(); err != nil {
+	if err := s.flushSpillBuffer(); err != nil {
 		return nil, err
 	}
 	if err := s.ingestPending(); err != nil {
@@ -86,7 +86,7 @@ func (s *Store) writeTempCheckpoint(m *Manifest, dir string) (*Manifest, string,
 		return nil, "", err
 	}
 	c := *m
-	c.Format, c.KeyGroups = s.formatOf(m), s.o.KeyGroups
+	c.Format, c.KeyGroups = s.requiredFormat(m), s.o.KeyGroups
 	var err error
 	if c.Files, err = s.listFiles(dir); err != nil {
 		return nil, "", err
@@ -116,12 +116,12 @@ func (s *Store) snapshot(dir string) error {
 	if s.live.failed.Load() {
 		return errors.New("the state database failed")
 	}
-	return s.removeLogs(path)
+	return s.removeWriteAheadLogs(path)
 }
 
-// removeLogs removes the write-ahead logs, which are empty. Otherwise opening the database would first write an
+// removeWriteAheadLogs removes the write-ahead logs, which are empty. Otherwise opening the database would first write an
 // empty table.
-func (s *Store) removeLogs(path string) error {
+func (s *Store) removeWriteAheadLogs(path string) error {
 	names, err := s.fs.List(path)
 	for _, n := range names {
 		if err == nil && strings.HasSuffix(n, ".log") {
@@ -131,8 +131,8 @@ func (s *Store) removeLogs(path string) error {
 	return err
 }
 
-// adoptCheckpoint makes c the store's base checkpoint and removes the staged tables, which it now contains.
-func (s *Store) adoptCheckpoint(c *storedCheckpoint) {
+// setBaseCheckpoint makes c the store's base checkpoint and removes the staged tables, which it now contains.
+func (s *Store) setBaseCheckpoint(c *storedCheckpoint) {
 	s.base = c
 	s.bytes.Store(c.size())
 	for _, path := range s.staged {

@@ -58,9 +58,9 @@ func (s *Store) markCommitted(notes []commitRecord) {
 	}
 }
 
-// RecordLost records that a sink's prepared output for checkpoint id went missing before the commit, so that a job
+// RecordLostSinkOutput records that a sink's prepared output for checkpoint id went missing before the commit, so that a job
 // restored from the checkpoint does not assume it was committed.
-func (s *Store) RecordLost(id uint64, sink string) error {
+func (s *Store) RecordLostSinkOutput(id uint64, sink string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	note, err := s.retainedCommitRecords(func(commitRecord) bool { return true })
@@ -98,9 +98,9 @@ func (d directory) writeCommitRecords(list []commitRecord) error {
 // SinksCommitted reports whether the sink output of the [Store.Recovered] checkpoint is recorded as committed.
 func (s *Store) SinksCommitted() bool { return s.recovered != nil && s.recoveredCommitted }
 
-// SinksLost returns the names of the sinks whose prepared output for the [Store.Recovered] checkpoint is recorded as
+// SinksWithLostOutput returns the names of the sinks whose prepared output for the [Store.Recovered] checkpoint is recorded as
 // lost.
-func (s *Store) SinksLost() []string { return s.recoveredLost }
+func (s *Store) SinksWithLostOutput() []string { return s.recoveredLost }
 
 // A commitRecord is a line of the COMMITTED file: a checkpoint whose output was committed or partly lost. Older
 // versions wrote no checksum.

@@ -100,7 +100,7 @@ func TestCommitRecordSurvivesACrash(t *testing.T) {
 		l := &life{T: t, fs: disk}
 		l.open()
 		if id := l.commit(!lost); lost {
-			if err := l.RecordLost(id, "a sink"); err != nil {
+			if err := l.RecordLostSinkOutput(id, "a sink"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -110,8 +110,8 @@ func TestCommitRecordSurvivesACrash(t *testing.T) {
 		}
 		l.open()
 		l.wantCommitted(!lost)
-		if (len(l.SinksLost()) > 0) != lost {
-			t.Errorf("lost is the output of %q", l.SinksLost())
+		if (len(l.SinksWithLostOutput()) > 0) != lost {
+			t.Errorf("lost is the output of %q", l.SinksWithLostOutput())
 		}
 		// A copy knows it, too.
 		if err := l.Close(); err != nil {
@@ -128,8 +128,8 @@ func TestCommitRecordSurvivesACrash(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if (len(copied.SinksLost()) > 0) != lost || copied.SinksCommitted() == lost {
-			t.Errorf("of the copy it is noted: lost %q, committed %t", copied.SinksLost(), copied.SinksCommitted())
+		if (len(copied.SinksWithLostOutput()) > 0) != lost || copied.SinksCommitted() == lost {
+			t.Errorf("of the copy it is noted: lost %q, committed %t", copied.SinksWithLostOutput(), copied.SinksCommitted())
 		}
 		if err := copied.Close(); err != nil {
 			t.Fatal(err)
@@ -143,19 +143,19 @@ func TestLostUploadIsNotCommitted(t *testing.T) {
 	owed := l.commit(false)
 	newest := l.commit(false)
 	for _, sink := range []string{"A \"quoted\" lost name", "B"} {
-		if err := l.RecordLost(newest, sink); err != nil {
+		if err := l.RecordLostSinkOutput(newest, sink); err != nil {
 			t.Fatal(err)
 		}
 	}
 	l.reopen()
 	l.wantCommitted(false)
-	if got := l.SinksLost(); !slices.Equal(got, []string{"A \"quoted\" lost name", "B"}) {
+	if got := l.SinksWithLostOutput(); !slices.Equal(got, []string{"A \"quoted\" lost name", "B"}) {
 		t.Errorf("lost is the output of %q", got)
 	}
 	l.remove(newest)
 	l.reopen()
-	if l.wantCommitted(false); l.Recovered().ID != owed || len(l.SinksLost()) > 0 {
-		t.Errorf("recovered %d, with %q lost", l.Recovered().ID, l.SinksLost())
+	if l.wantCommitted(false); l.Recovered().ID != owed || len(l.SinksWithLostOutput()) > 0 {
+		t.Errorf("recovered %d, with %q lost", l.Recovered().ID, l.SinksWithLostOutput())
 	}
 }
 

@@ -25,14 +25,14 @@ func (s *Store) Last() (*LastCheckpointReader, error) {
 	if s.base == nil {
 		return nil, s.wrapError("reading", errors.New("no checkpoint found"))
 	}
-	l, err := s.openBase()
+	l, err := s.openBaseCheckpoint()
 	if err != nil {
 		return nil, s.wrapError(fmt.Sprint("reading checkpoint ", s.base.id), err)
 	}
 	return &LastCheckpointReader{&Store{directory: s.directory, o: s.o, log: s.log, live: l}}, nil
 }
 
-func (s *Store) openBase() (*workingDB, error) {
+func (s *Store) openBaseCheckpoint() (*workingDB, error) {
 	b, err := readFile(s.fs, s.join(checkpointsName, s.base.dir, manifestName))
 	if errors.Is(err, os.ErrNotExist) || err == nil && storedChecksum(b) != s.base.sum { // a recreated directory restarts its IDs at 1
 		return nil, ErrRemoved

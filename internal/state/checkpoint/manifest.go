@@ -33,8 +33,8 @@ const (
 	listsFormat = 6
 )
 
-// formatOf returns the minimum format version that the next checkpoint requires.
-func (s *Store) formatOf(m *Manifest) int {
+// requiredFormat returns the minimum format version that the next checkpoint requires.
+func (s *Store) requiredFormat(m *Manifest) int {
 	format := max(Format, s.format)
 	if s.base != nil && s.base.manifest.Format >= listsFormat {
 		format = max(format, listsFormat)

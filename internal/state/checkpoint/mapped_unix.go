@@ -13,7 +13,7 @@ func Allocate(n int) (b []byte, free func()) {
 	if n >= 64<<10 {
 		if b, err := syscall.Mmap(-1, 0, n, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE); err == nil {
 			adviseHugePages(b)
-			m := &mapping{bytes: b}
+			m := &memoryMapping{bytes: b}
 			m.cleanup = runtime.AddCleanup(m, unmap, b)
 			return b, m.free
 		}
@@ -21,12 +21,12 @@ func Allocate(n int) (b []byte, free func()) {
 	return make([]byte, n), func() {}
 }
 
-type mapping struct {
+type memoryMapping struct {
 	bytes   []byte
 	cleanup runtime.Cleanup
 }
 
-func (m *mapping) free() {
+func (m *memoryMapping) free() {
 	m.cleanup.Stop()
 	unmap(m.bytes)
 	runtime.KeepAlive(m) // otherwise the cleanup could be queued before Stop

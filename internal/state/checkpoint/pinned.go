@@ -20,7 +20,7 @@ type PinnedCheckpoint struct {
 	Manifest *Manifest
 	// Files lists all of the checkpoint's files, starting with the manifest.
 	Files []PinnedFile
-	// SinksLost is the value of [Store.SinksLost] for this checkpoint when it was pinned.
+	// SinksWithLostOutput is the value of [Store.SinksWithLostOutput] for this checkpoint when it was pinned.
 	SinksLost []string
 
 	files   directory // the checkpoint's directory

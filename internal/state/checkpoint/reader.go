@@ -19,7 +19,7 @@ type Reader struct {
 	Path string
 
 	sinksLost []string
-	files     heldFS
+	files     pinnedFilesFS
 	db        database
 }
 
@@ -47,10 +47,10 @@ func OpenReader(fs vfs.FS, path string, keyGroups int) (r *Reader, err error) {
 func (c *CopySource) openReader() (r *Reader, err error) {
 	r = &Reader{
 		Inspection: Inspection{c.Manifest, c.Skipped, c.SinksCommitted}, Path: c.join(checkpointsName, c.from.dir),
-		sinksLost: c.sinksLost, files: heldFS{vfs.NewMem(), map[string]vfs.File{}},
+		sinksLost: c.sinksLost, files: pinnedFilesFS{vfs.NewMem(), map[string]vfs.File{}},
 	}
 	for _, f := range append([]File{{Name: manifestName}}, c.Manifest.Files...) {
-		if err := r.files.hold(c.fs, c.fs.PathJoin(r.Path, f.Name), f.Name); err != nil {
+		if err := r.files.pinFile(c.fs, c.fs.PathJoin(r.Path, f.Name), f.Name); err != nil {
 			return nil, errors.Join(err, r.files.close())
 		}
 	}
@@ -103,13 +103,13 @@ func (e *ReaderEntries) Close() error {
 	return nil
 }
 
-// A heldFS presents open files as its root directory. Anything that Pebble creates, such as its lock, is in memory.
-type heldFS struct {
+// A pinnedFilesFS presents open files as its root directory. Anything that Pebble creates, such as its lock, is in memory.
+type pinnedFilesFS struct {
 	*vfs.MemFS // has an empty placeholder for each held file, so that List finds it
 	held       map[string]vfs.File
 }
 
-func (h heldFS) hold(fs vfs.FS, path, name string) error {
+func (h pinnedFilesFS) pinFile(fs vfs.FS, path, name string) error {
 	f, err := fs.Open(path)
 	if err != nil {
 		return err
@@ -122,32 +122,32 @@ func (h heldFS) hold(fs vfs.FS, path, name string) error {
 	return placeholder.Close()
 }
 
-func (h heldFS) close() (err error) {
+func (h pinnedFilesFS) close() (err error) {
 	for _, f := range h.held {
 		err = errors.Join(err, f.Close())
 	}
 	return err
 }
 
-func (h heldFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
+func (h pinnedFilesFS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	if f := h.held[h.PathBase(name)]; f != nil {
-		return heldFile{f, io.NewSectionReader(f, 0, math.MaxInt64)}, nil
+		return pinnedFileHandle{f, io.NewSectionReader(f, 0, math.MaxInt64)}, nil
 	}
 	return h.MemFS.Open(name, o...)
 }
 
-func (h heldFS) Stat(name string) (vfs.FileInfo, error) {
+func (h pinnedFilesFS) Stat(name string) (vfs.FileInfo, error) {
 	if f := h.held[h.PathBase(name)]; f != nil {
 		return f.Stat()
 	}
 	return h.MemFS.Stat(name)
 }
 
-// A heldFile shares an open file, but has its own read position.
-type heldFile struct {
+// A pinnedFileHandle shares an open file, but has its own read position.
+type pinnedFileHandle struct {
 	vfs.File
 	sequential io.Reader
 }
 
-func (f heldFile) Read(p []byte) (int, error) { return f.sequential.Read(p) }
-func (heldFile) Close() error                 { return nil }
+func (f pinnedFileHandle) Read(p []byte) (int, error) { return f.sequential.Read(p) }
+func (pinnedFileHandle) Close() error                 { return nil }

@@ -77,7 +77,7 @@ type CopySource struct {
 	// Skipped and SinksCommitted have the same meaning as in [Inspection].
 	Skipped        []SkippedCheckpoint
 	SinksCommitted bool
-	sinksLost      []string // as in [Store.SinksLost]
+	sinksLost      []string // as in [Store.SinksWithLostOutput]
 }
 
 // Find locates the checkpoint at path, which is either a checkpoint's directory or a state directory. For a state
@@ -131,8 +131,8 @@ func findCheckpoint(fs vfs.FS, path string, keyGroups int) (*CopySource, error) 
 	return c, err
 }
 
-// InUse returns an error if a process has the checkpoint's state directory open.
-func (c *CopySource) InUse() error {
+// CheckNotInUse returns an error if a process has the checkpoint's state directory open.
+func (c *CopySource) CheckNotInUse() error {
 	if _, err := c.fs.Stat(c.join(lockName)); err != nil {
 		return nil
 	}
@@ -151,8 +151,8 @@ func (c *CopySource) CopyTo(dir string) error {
 	return Transfer{Manifest: c.Manifest, SinksCommitted: c.SinksCommitted, SinksLost: c.sinksLost, Open: open}.CopyTo(c.fs, dir)
 }
 
-// checkVacant returns an error if d cannot receive a copied checkpoint.
-func (d directory) checkVacant() error {
+// checkCopyDestination returns an error if d cannot receive a copied checkpoint.
+func (d directory) checkCopyDestination() error {
 	used, err := d.inspect()
 	if err != nil || !used {
 		return err

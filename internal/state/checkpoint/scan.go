@@ -120,8 +120,8 @@ func (e *Entries) open(start, end []byte, whole bool) sortedRuns {
 		e.err = s.errClosed()
 		return nil
 	}
-	if e.err = s.ingestPending(); e.err == nil && (whole || mayOverlapRange(s.spill.dirty, prefixOf, start, end)) {
-		e.err = s.flush()
+	if e.err = s.ingestPending(); e.err == nil && (whole || mayOverlapRange(s.spill.dirty, stateAndGroupPrefix, start, end)) {
+		e.err = s.flushSpillBuffer()
 	}
 	if e.err != nil {
 		return nil

@@ -20,7 +20,7 @@ func sortEntries(entries []pendingEntry) []pendingEntry {
 	for i := range keys {
 		keys[i].i = uint32(i)
 	}
-	sortFrom(entries, keys, make([]sortKey, len(keys)), 0)
+	sortKeysFromDepth(entries, keys, make([]sortKey, len(keys)), 0)
 	out := make([]pendingEntry, len(entries))
 	for i, k := range keys {
 		out[i] = entries[k.i]
@@ -31,8 +31,8 @@ func sortEntries(entries []pendingEntry) []pendingEntry {
 // maxComparisonSortKeys is the largest group that is sorted by comparing whole keys.
 const maxComparisonSortKeys = 16
 
-// sortFrom sorts keys whose first depth bytes are equal. spare is scratch space of at least the same length.
-func sortFrom(entries []pendingEntry, keys, spare []sortKey, depth int) {
+// sortKeysFromDepth sorts keys whose first depth bytes are equal. spare is scratch space of at least the same length.
+func sortKeysFromDepth(entries []pendingEntry, keys, spare []sortKey, depth int) {
 	whole := func(a, b sortKey) int {
 		x, y := &entries[a.i], &entries[b.i]
 		if c := bytes.Compare(x.key, y.key); c != 0 {
@@ -50,14 +50,14 @@ func sortFrom(entries []pendingEntry, keys, spare []sortKey, depth int) {
 		slices.SortFunc(keys, whole)
 		return
 	}
-	sortWords(keys, spare[:len(keys)])
+	radixSortByWord(keys, spare[:len(keys)])
 	for start := 0; start < len(keys); {
 		end := start + 1
 		for end < len(keys) && keys[end].word == keys[start].word {
 			end++
 		}
 		if end-start > 1 {
-			sortFrom(entries, keys[start:end], spare, depth+8)
+			sortKeysFromDepth(entries, keys[start:end], spare, depth+8)
 		}
 		start = end
 	}
@@ -66,8 +66,8 @@ func sortFrom(entries []pendingEntry, keys, spare []sortKey, depth int) {
 // maxComparisonSortWords is the largest group for which a comparison sort beats the radix sort.
 const maxComparisonSortWords = 96
 
-// sortWords radix-sorts keys by word, skipping the byte positions at which all words are equal.
-func sortWords(keys, spare []sortKey) {
+// radixSortByWord radix-sorts keys by word, skipping the byte positions at which all words are equal.
+func radixSortByWord(keys, spare []sortKey) {
 	if len(keys) <= maxComparisonSortWords {
 		slices.SortFunc(keys, func(a, b sortKey) int { return cmp.Compare(a.word, b.word) })
 		return

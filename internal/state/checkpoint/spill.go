@@ -52,8 +52,8 @@ func (p *spillBuffer) setLimits(cacheBytes int64) {
 
 // A spillable key's prefix is a 4-byte state ID and a 2-byte key group. Keys with another layout still work, but
 // more slowly.
-func stateIDOf(key []byte) uint64 { return keyWordAt(key, 0) >> 32 }
-func prefixOf(key []byte) uint64  { return keyWordAt(key, 0) >> 16 }
+func stateIDOf(key []byte) uint64           { return keyWordAt(key, 0) >> 32 }
+func stateAndGroupPrefix(key []byte) uint64 { return keyWordAt(key, 0) >> 16 }
 
 // insertSorted adds n to a sorted set.
 func insertSorted(set []uint64, n uint64) []uint64 {
@@ -82,8 +82,8 @@ func (s *Store) DeclareWindowedStates(cells ...uint32) {
 // windowKeyEnd is the offset just past the window in a per-window key.
 const windowKeyEnd = 20
 
-func (s *Store) logOf(key []byte) *keyLog {
-	group := int(uint16(prefixOf(key)))
+func (s *Store) spillLogForKey(key []byte) *keyLog {
+	group := int(uint16(stateAndGroupPrefix(key)))
 	if slices.Contains(s.spill.byWindow, stateIDOf(key)) {
 		group = int(keyWordAt(key, windowKeyEnd) >> 48)
 	}
@@ -97,8 +97,8 @@ func (p *spillBuffer) loadRuns() sortedRuns {
 	return nil
 }
 
-// slotBytes returns the share of the cache budget that the logs' hash index uses once allocated.
-func (s *Store) slotBytes() int {
+// hashIndexBytes returns the share of the cache budget that the logs' hash index uses once allocated.
+func (s *Store) hashIndexBytes() int {
 	const unit = logCount * bucketBytes
 	return max(1, int(min(s.o.CacheBytes/8*7, 1<<31-1))/unit) * unit
 }
@@ -107,9 +107,9 @@ func (s *Store) slotBytes() int {
 // a key without a slot rereads them, which is ten times slower.
 const minBlockCacheBytes = 16 << 20
 
-// openLogs allocates the logs' hash index. It is never called in a job that does not spill.
-func (s *Store) openLogs() {
-	all, free := Allocate(s.slotBytes())
+// openSpillLogs allocates the logs' hash index. It is never called in a job that does not spill.
+func (s *Store) openSpillLogs() {
+	all, free := Allocate(s.hashIndexBytes())
 	s.spill.free = free
 	s.live.db.reserve(len(all))
 	for i := range s.spill.logs {
@@ -126,7 +126,7 @@ func (s *Store) openLogs() {
 func (s *Store) enableLogsForState(cell uint64) error {
 	p := &s.spill
 	if p.free == nil {
-		s.openLogs()
+		s.openSpillLogs()
 	}
 	if err := s.flushRuns(); err != nil {
 		return err
@@ -135,11 +135,11 @@ func (s *Store) enableLogsForState(cell uint64) error {
 	if err != nil {
 		return s.live.wrapCorruptionError(err)
 	}
-	few := s.slotBytes() / bucketBytes * bucketSlots / 2 // more would saturate the filters
+	few := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // more would saturate the filters
 	// Keys shorter than four bytes sort before the state's other keys.
 	start := bytes.TrimRight(binary.BigEndian.AppendUint32(nil, uint32(cell)), "\x00")
 	for it.SeekGE(start); it.Valid() && stateIDOf(it.Key()) == cell && few >= 0; it.Next() {
-		s.logOf(it.Key()).markInDatabase(it.Key())
+		s.spillLogForKey(it.Key()).markInDatabase(it.Key())
 		few--
 	}
 	if err := it.Close(); err != nil {
@@ -183,10 +183,10 @@ func (s *Store) spillChanges(c Changes) error {
 		case len(key) == 0:
 			failed = errEmptyKey
 		case slices.Contains(p.loggedStates, stateIDOf(key)):
-			taken, failed = s.logOf(key).appendChange(key, value, gone, &p.buf)
+			taken, failed = s.spillLogForKey(key).appendChange(key, value, gone, &p.buf)
 		}
 		if taken {
-			p.dirty = insertSorted(p.dirty, prefixOf(key))
+			p.dirty = insertSorted(p.dirty, stateAndGroupPrefix(key))
 		} else if failed == nil {
 			p.batch.addChange(key, value, gone)
 		}
@@ -213,7 +213,7 @@ func (s *Store) spillChanges(c Changes) error {
 func (s *Store) prefetch(c Changes) {
 	var ahead prefetcher
 	add := func(key []byte) {
-		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && ahead.add(s.logOf(key).slots, key) {
+		if slices.Contains(s.spill.loggedStates, stateIDOf(key)) && ahead.add(s.spillLogForKey(key).slots, key) {
 			ahead.prefetch()
 		}
 	}
@@ -225,8 +225,8 @@ func (s *Store) prefetch(c Changes) {
 	}
 }
 
-// trimSpill keeps the spill buffer's memory and files within their limits.
-func (s *Store) trimSpill() error {
+// enforceSpillLimits keeps the spill buffer's memory and files within their limits.
+func (s *Store) enforceSpillLimits() error {
 	p := &s.spill
 	for i := range p.logs {
 		l := &p.logs[i]
@@ -234,7 +234,7 @@ func (s *Store) trimSpill() error {
 		switch {
 		case err != nil:
 		case l.size() >= p.maxLogBytes:
-			if err = s.flush(); err == nil {
+			if err = s.flushSpillBuffer(); err == nil {
 				l.reset()
 			}
 		case l.size() > 4*l.compactedSize+p.minCompactBytes:
@@ -250,8 +250,8 @@ func (s *Store) trimSpill() error {
 	return nil
 }
 
-// flush writes the logs and runs to the database. It may omit keys covered by a pending range deletion.
-func (s *Store) flush() error {
+// flushSpillBuffer writes the logs and runs to the database. It may omit keys covered by a pending range deletion.
+func (s *Store) flushSpillBuffer() error {
 	p := &s.spill
 	if err := s.flushRuns(); err != nil || len(p.dirty) == 0 {
 		return err
@@ -266,7 +266,7 @@ func (s *Store) flush() error {
 		w.byWindow = slices.Contains(p.byWindow, cell)
 		for i := 0; i < logCount && err == nil; i++ {
 			// The logs' key ranges are consecutive, but only within one window.
-			if err = w.addLog(&p.logs[i], cell, &dropping, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
+			if err = w.addSpillLogEntries(&p.logs[i], cell, &dropping, &sorted); err == nil && (!w.byWindow || i == logCount-1) {
 				err = w.addAll(&sorted)
 			}
 		}
@@ -301,9 +301,9 @@ func (s *Store) flushRuns() error {
 	return err
 }
 
-// refreshLogs applies newer, staged changes to the logs. It follows a flush, so the logs are only a cache and can be
+// refreshSpillLogs applies newer, staged changes to the logs. It follows a flush, so the logs are only a cache and can be
 // emptied on failure.
-func (s *Store) refreshLogs(staged *pendingChanges) {
+func (s *Store) refreshSpillLogs(staged *pendingChanges) {
 	p := &s.spill
 	if len(p.loggedStates) == 0 {
 		return
@@ -316,13 +316,13 @@ func (s *Store) refreshLogs(staged *pendingChanges) {
 	}
 	for i := 0; i < len(staged.entries) && !forget; i++ {
 		if e := &staged.entries[i]; slices.Contains(p.loggedStates, stateIDOf(e.key)) {
-			_, err := s.logOf(e.key).appendChange(e.key, e.value, e.deleted, &p.buf)
+			_, err := s.spillLogForKey(e.key).appendChange(e.key, e.value, e.deleted, &p.buf)
 			forget = err != nil
 		}
 	}
 	p.markClean()
 	// Trim here too, or the logs would grow with every checkpoint after spilling stops.
-	if forget || s.trimSpill() != nil {
+	if forget || s.enforceSpillLimits() != nil {
 		for i := range p.logs {
 			p.logs[i].reset()
 		}

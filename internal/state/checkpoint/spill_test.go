@@ -336,7 +336,7 @@ func TestADroppedWindowLeavesTheLogsAlone(t *testing.T) {
 	if after := s.live.db.(*pebbleDB).cache.Metrics(); after.Hits+after.Misses > before.Hits+before.Misses+50 {
 		t.Errorf("%d blocks were read", after.Hits+after.Misses-before.Hits-before.Misses)
 	}
-	if s.logOf([]byte(key(2, 0))) == s.logOf([]byte(key(2, 7))) {
+	if s.spillLogForKey([]byte(key(2, 0))) == s.spillLogForKey([]byte(key(2, 7))) {
 		t.Error("the key groups of a window share a log")
 	}
 }

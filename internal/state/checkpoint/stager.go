@@ -25,7 +25,7 @@ type tableStager struct {
 const maxTableKeys = 64 << 10
 
 func (w *tableStager) add(key, value []byte, deleted bool) error {
-	if w.table != nil && (w.n == maxTableKeys || bytes.Compare(key, w.last) <= 0 || w.endsWindow(key)) {
+	if w.table != nil && (w.n == maxTableKeys || bytes.Compare(key, w.last) <= 0 || w.shouldSplitAtWindow(key)) {
 		if err := w.finish(nil); err != nil {
 			return err
 		}
@@ -44,13 +44,13 @@ func (w *tableStager) add(key, value []byte, deleted bool) error {
 	return w.table.Set(key, value)
 }
 
-func (w *tableStager) endsWindow(next []byte) bool {
+func (w *tableStager) shouldSplitAtWindow(next []byte) bool {
 	return w.byWindow && w.n >= maxTableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowKeyEnd, len(w.last))])
 }
 
-// addLog adds a state's entries that exist only in l and are not about to be deleted. The last of them remain
+// addSpillLogEntries adds a state's entries that exist only in l and are not about to be deleted. The last of them remain
 // buffered in sortBuffer.
-func (w *tableStager) addLog(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
+func (w *tableStager) addSpillLogEntries(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
 	wanted := func(key []byte) bool { return stateIDOf(key) == cell && !pendingDeletes.isRangeDeleted(key) }
 	err := l.writeTail()
 	for at := l.flushedOffset; at < l.written && err == nil; {

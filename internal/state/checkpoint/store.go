@@ -294,7 +294,7 @@ func (s *Store) stagePendingChanges() error {
 	if s.pending.isEmpty() {
 		return nil
 	}
-	if err := s.flush(); err != nil { // spilled changes are older, so they go first
+	if err := s.flushSpillBuffer(); err != nil { // spilled changes are older, so they go first
 		return err
 	}
 	path := s.nextTablePath()
@@ -304,7 +304,7 @@ func (s *Store) stagePendingChanges() error {
 	}
 	s.tables++
 	s.staged = append(s.staged, path)
-	s.refreshLogs(&s.pending)
+	s.refreshSpillLogs(&s.pending)
 	s.pending = pendingChanges{}
 	return nil
 }
@@ -328,7 +328,7 @@ func (s *Store) rebuildWorkingDB() error {
 	if s.live != nil {
 		return nil
 	}
-	l, err := s.openWorkingDB(s.base, max(s.o.CacheBytes, int64(s.slotBytes())+minBlockCacheBytes), s.log)
+	l, err := s.openWorkingDB(s.base, max(s.o.CacheBytes, int64(s.hashIndexBytes())+minBlockCacheBytes), s.log)
 	if err != nil {
 		return err
 	}
@@ -337,7 +337,7 @@ func (s *Store) rebuildWorkingDB() error {
 		l.tables = s.base.tables
 	}
 	if s.spill.free != nil {
-		l.db.reserve(s.slotBytes())
+		l.db.reserve(s.hashIndexBytes())
 	}
 	s.live, s.applied = l, 0
 	if s.mayCompact {

@@ -38,7 +38,7 @@ func mustOpen(t testing.TB, fs vfs.FS) *Store {
 // Changes of any shape read as they would from a map, however they are split over calls,
 // tables and checkpoints.
 func TestStateMatchesAppliedChanges(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		s, err := openOn(fs)

@@ -14,7 +14,7 @@ type Transfer struct {
 	Manifest *Manifest
 	// SinksCommitted is set if the checkpoint's sink output is recorded as committed.
 	SinksCommitted bool
-	// SinksLost names the sinks whose prepared output was lost; see [Store.SinksLost].
+	// SinksWithLostOutput names the sinks whose prepared output was lost; see [Store.SinksWithLostOutput].
 	SinksLost []string
 	// Notes are metadata files ([Store.SetNote]) that are written to the state directory before the checkpoint.
 	Notes map[string][]byte
@@ -22,9 +22,9 @@ type Transfer struct {
 	Open func(name string) (io.ReadCloser, error)
 }
 
-// CheckVacant returns an error if the state directory dir cannot receive a copied checkpoint. It is read-only.
-func CheckVacant(fs vfs.FS, dir string) error {
-	if err := (directory{fs, dir}).checkVacant(); err != nil {
+// CheckCopyDestination returns an error if the state directory dir cannot receive a copied checkpoint. It is read-only.
+func CheckCopyDestination(fs vfs.FS, dir string) error {
+	if err := (directory{fs, dir}).checkCopyDestination(); err != nil {
 		return fmt.Errorf("state directory %s: %w", dir, err)
 	}
 	return nil
@@ -40,7 +40,7 @@ func (t Transfer) CopyTo(fs vfs.FS, dir string) (err error) {
 			err = fmt.Errorf("state directory %s: %w", dir, err)
 		}
 	}()
-	if err := to.checkVacant(); err != nil {
+	if err := to.checkCopyDestination(); err != nil {
 		return err
 	}
 	if err := mkdirAllSynced(to.fs, to.path); err != nil {
@@ -51,7 +51,7 @@ func (t Transfer) CopyTo(fs vfs.FS, dir string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	if err := to.checkVacant(); err != nil {
+	if err := to.checkCopyDestination(); err != nil {
 		return err
 	}
 	if err := to.initialize(); err != nil {

@@ -63,7 +63,7 @@ func New(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now m
 	f := NewFreshPlan(pl)
 	f.From = applyRenames(from, pl.Pipeline).Manifest
 	f.stageProgress = progressByStage(pl, f.From, now)
-	f.recordExpired(pl)
+	f.recordExpiredWindows(pl)
 	for _, cell := range f.From.Cells {
 		if isRestored(cell, diff) {
 			f.Cells = append(f.Cells, cell)
@@ -75,7 +75,7 @@ func New(pl *plan.Plan, from *checkpoint.Manifest, diff *runners.PlanDiff, now m
 // isRestored reports whether the pipeline restores the given state.
 func isRestored(cell checkpoint.Cell, diff *runners.PlanDiff) bool {
 	name := cell.Name
-	if of, ok := backend.IndexOf(cell.Name, cell.Schemas); ok { // an index follows the state that it indexes
+	if of, ok := backend.IndexedStateName(cell.Name, cell.Schemas); ok { // an index follows the state that it indexes
 		name = of
 	}
 	return slices.ContainsFunc(diff.Changes, func(x runners.PlanChange) bool {
@@ -134,9 +134,9 @@ func transformsOf(p *model.Pipeline) (list []checkpoint.Transform) {
 	for i, n := range p.Nodes() {
 		t := checkpoint.Transform{
 			Name: n.Name, Kind: n.Kind, Windows: describeWindows(n), Gone: model.MinTimestamp, Site: n.Site.String(),
-			Description: engine.Describe(n), Target: targetOf(n), Marks: steps[i].Marks, Inputs: steps[i].Inputs,
+			Description: engine.Describe(n), Target: exclusiveDestinationOf(n), Marks: steps[i].Marks, Inputs: steps[i].Inputs,
 		}
-		if s := strategyOf(n); s != nil {
+		if s := windowingStrategyOf(n); s != nil {
 			t.Trigger, t.Lateness = describeTrigger(s), s.Lateness
 		}
 		list = append(list, t)

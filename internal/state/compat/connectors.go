@@ -21,23 +21,23 @@ func (m *planComparison) addExistingConnector(what string, n *model.Node, detail
 	was, now := m.savedTransforms[n.Name].Description, engine.Describe(n)
 	if !descriptionsDiffer(was, now) {
 		if why := m.ambiguityReason(n); why != "" && (was == "" || now == "") {
-			m.addVerdict(runners.Refused, what, n, n.Name, why)
+			m.addPlanChange(runners.Refused, what, n, n.Name, why)
 			return
 		}
-		m.addVerdict(runners.Kept, what, n, n.Name, details...)
+		m.addPlanChange(runners.Kept, what, n, n.Name, details...)
 		return
 	}
 	detail := fmt.Sprintf("the checkpoint was taken with %s, but this job has %s", was, now)
 	resumable, why := canResumeSource(n, was)
 	switch {
 	case why != nil:
-		m.addVerdict(runners.Refused, what, n, n.Name, detail, why.Error())
+		m.addPlanChange(runners.Refused, what, n, n.Name, detail, why.Error())
 	case m.diff.Finished || what == "source" && !resumable && engine.MovableSourceOf(n) == nil:
-		m.addVerdict(runners.Refused, what, n, n.Name, detail)
+		m.addPlanChange(runners.Refused, what, n, n.Name, detail)
 	case m.options.AllowChangedIO:
-		m.addVerdict(runners.Migrated, what, n, n.Name, append([]string{detail}, details...)...)
+		m.addPlanChange(runners.Migrated, what, n, n.Name, append([]string{detail}, details...)...)
 	default:
-		m.addVerdict(runners.Refused, what, n, n.Name, detail, "if this is intended, for example because files were moved, allow it (-allow-changed-io, or millrace.Options.AllowChangedIO)")
+		m.addPlanChange(runners.Refused, what, n, n.Name, detail, "if this is intended, for example because files were moved, allow it (-allow-changed-io, or millrace.Options.AllowChangedIO)")
 	}
 }
 

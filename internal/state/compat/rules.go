@@ -53,7 +53,7 @@ func (m *planComparison) compare() (*runners.PlanDiff, error) {
 	return m.diff, nil
 }
 
-func (m *planComparison) addVerdict(v runners.Verdict, what string, n *model.Node, name string, details ...string) {
+func (m *planComparison) addPlanChange(v runners.Verdict, what string, n *model.Node, name string, details ...string) {
 	c := runners.PlanChange{Verdict: v, What: what, Name: name, Details: details}
 	if n != nil {
 		c.Site = n.Site.String()
@@ -77,11 +77,11 @@ func transformOf(cell string) string {
 func (m *planComparison) compareSource(n *model.Node) {
 	for _, s := range m.in.Manifest.Sources {
 		if s.Name == n.Name {
-			m.addExistingConnector("source", n, plural.Of(len(s.Splits), "split")+" to resume")
+			m.addExistingConnector("source", n, plural.Format(len(s.Splits), "split")+" to resume")
 			return
 		}
 	}
-	m.addVerdict(runners.New, "source", n, n.Name, "read from its beginning")
+	m.addPlanChange(runners.New, "source", n, n.Name, "read from its beginning")
 }
 
 func (m *planComparison) compareSink(n *model.Node) {
@@ -89,13 +89,13 @@ func (m *planComparison) compareSink(n *model.Node) {
 		m.addExistingConnector("sink", n)
 		return
 	}
-	m.addVerdict(runners.New, "sink", n, n.Name)
+	m.addPlanChange(runners.New, "sink", n, n.Name)
 }
 
 // replacedSinkName returns the name of a checkpointed sink whose destination n now writes to, if one of n's sources
 // resumes from a saved position. n would treat that sink's output as conflicting.
 func (m *planComparison) replacedSinkName(n *model.Node) string {
-	to := targetOf(n)
+	to := exclusiveDestinationOf(n)
 	if !isSink(n) || to == "" || m.savedTransforms[n.Name].Kind == n.Kind {
 		return ""
 	}
@@ -113,8 +113,8 @@ func (m *planComparison) replacedSinkName(n *model.Node) string {
 	return ""
 }
 
-// targetOf returns a sink's exclusive destination, or "" if it has none.
-func targetOf(n *model.Node) string {
+// exclusiveDestinationOf returns a sink's exclusive destination, or "" if it has none.
+func exclusiveDestinationOf(n *model.Node) string {
 	if w, ok := n.Spec.(interface{ Target() string }); ok {
 		return w.Target()
 	}
@@ -137,33 +137,33 @@ func (m *planComparison) compareStateCells(s *plan.Stage, claimed map[string]boo
 			if known && was.Windows != "" && !hasCompatibleWindows(was, n) {
 				continue // addUnclaimedState reports the state of the old windows
 			}
-			m.addVerdict(runners.New, "state", n, u.Cell)
+			m.addPlanChange(runners.New, "state", n, u.Cell)
 			continue
 		}
 		claimed[u.Cell] = true
 		switch {
 		case was.Kind != n.Kind && n.Class != model.Fused: // any asynchronous transform can restore another's in-flight elements
-			m.addVerdict(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", was.Kind, n.Kind))
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", was.Kind, n.Kind))
 		case !hasCompatibleWindows(was, n):
-			m.addVerdict(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", was.Windows, describeWindows(n)))
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, fmt.Sprintf("it was saved in windows %s, and they are now %s", was.Windows, describeWindows(n)))
 		case m.ambiguityReason(n) != "": // check before the types, which may differ only because the state is another transform's
-			m.addVerdict(runners.Refused, "state", n, u.Cell, m.ambiguityReason(n))
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, m.ambiguityReason(n))
 		case changedDuringPartialAdvance(m.in.Manifest, was, n):
-			m.addVerdict(runners.Refused, "state", n, u.Cell, "the lateness or trigger has changed, but the checkpoint was taken while windows or timers were firing; resume with the old version, and stop it with a named savepoint")
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, "the lateness or trigger has changed, but the checkpoint was taken while windows or timers were firing; resume with the old version, and stop it with a named savepoint")
 		case u.Incompatible != nil:
-			m.addVerdict(runners.Refused, "state", n, u.Cell, strings.Split(u.Incompatible.Error(), "\n")...)
+			m.addPlanChange(runners.Refused, "state", n, u.Cell, strings.Split(u.Incompatible.Error(), "\n")...)
 		case len(u.Changes)+len(u.Added)+len(windowingChanges(was, n)) > 0:
 			details := append(slices.Clone(u.Changes), windowingChanges(was, n)...)
 			for _, a := range u.Added {
 				details = append(details, a+" is new")
 			}
-			m.addVerdict(runners.Migrated, "state", n, u.Cell, details...)
+			m.addPlanChange(runners.Migrated, "state", n, u.Cell, details...)
 			m.diff.Changes[len(m.diff.Changes)-1].Lost = lostFields(u)
 		case len(u.Dropped) == 0:
-			m.addVerdict(runners.Kept, "state", n, u.Cell)
+			m.addPlanChange(runners.Kept, "state", n, u.Cell)
 		}
 		if len(u.Dropped) > 0 {
-			m.addVerdict(runners.Dropped, "state", n, u.Cell, u.Dropped...)
+			m.addPlanChange(runners.Dropped, "state", n, u.Cell, u.Dropped...)
 		}
 	}
 	return nil
@@ -182,20 +182,20 @@ func lostFields(u schema.Upgrade) (list []runners.Loss) {
 // schemaUpgrades builds a dummy task for a stage to determine how its state schemas would migrate.
 func (m *planComparison) schemaUpgrades(s *plan.Stage) ([]schema.Upgrade, error) {
 	d := backend.NewStore(func(string) uint32 { return 0 }, backend.DefaultKeyGroups, 0, 1)
-	d.Upgrade(m.storedSchemas)
+	d.EnableSchemaMigration(m.storedSchemas)
 	_, err := engine.NewTask(engine.Config{
 		Context: context.Background(), Stage: s, Of: 1, KeyGroups: backend.DefaultKeyGroups, BatchSize: 1, Store: d,
-		Pool:  func(*model.Node, int) engine.Pool { return noPool{} },
+		Pool:  func(*model.Node, int) engine.Pool { return noopBatchPool{} },
 		Ready: func() {}, // otherwise asynchronous calls would declare no state
 	})
 	return d.Upgrades(), err
 }
 
-// A noPool is a batch pool for tasks that never run.
-type noPool struct{}
+// A noopBatchPool is a batch pool for tasks that never run.
+type noopBatchPool struct{}
 
-func (noPool) Get() any { return nil }
-func (noPool) Put(any)  {}
+func (noopBatchPool) Get() any { return nil }
+func (noopBatchPool) Put(any)  {}
 
 // storedSchemas returns the checkpointed schema history of a state.
 func (m *planComparison) storedSchemas(cell string) []string {
@@ -214,32 +214,32 @@ func (m *planComparison) addUnclaimedState(claimed map[string]bool) {
 	}
 	for _, s := range m.in.Manifest.Sources {
 		if !has(s.Name, isSource) {
-			m.addVerdict(runners.Dropped, "source", nil, s.Name, "its read position")
+			m.addPlanChange(runners.Dropped, "source", nil, s.Name, "its read position")
 		}
 	}
 	for _, c := range m.in.Manifest.Cells {
-		if _, index := backend.IndexOf(c.Name, c.Schemas); claimed[c.Name] || index { // an index follows the state that it indexes
+		if _, index := backend.IndexedStateName(c.Name, c.Schemas); claimed[c.Name] || index { // an index follows the state that it indexes
 			continue
 		}
 		name := transformOf(c.Name)
 		for _, n := range m.plan.Pipeline.Nodes() {
 			if was := m.savedTransforms[name]; n.Name == name && (was.Kind != n.Kind || !hasCompatibleWindows(was, n)) {
-				m.addVerdict(runners.Refused, "state", n, c.Name, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", describeTransform(was.Kind, was.Windows), describeTransform(n.Kind, describeWindows(n))))
+				m.addPlanChange(runners.Refused, "state", n, c.Name, fmt.Sprintf("it was saved by a %s, and the transform is now a %s", describeTransform(was.Kind, was.Windows), describeTransform(n.Kind, describeWindows(n))))
 				claimed[c.Name] = true
 			}
 		}
 		if !claimed[c.Name] {
-			m.addVerdict(runners.Dropped, "state", nil, c.Name)
+			m.addPlanChange(runners.Dropped, "state", nil, c.Name)
 		}
 	}
 	for _, s := range m.in.Manifest.Sinks {
 		if !m.in.SinksCommitted && !has(s.Name, isSink) {
-			m.addVerdict(runners.Dropped, "sink", nil, s.Name, "its prepared but uncommitted output")
+			m.addPlanChange(runners.Dropped, "sink", nil, s.Name, "its prepared but uncommitted output")
 		}
 	}
 	for _, n := range m.plan.Pipeline.Nodes() {
 		if was := m.replacedSinkName(n); was != "" {
-			m.addVerdict(runners.Dropped, "sink", nil, was, "its existing output, at the destination where "+n.Name+" writes now")
+			m.addPlanChange(runners.Dropped, "sink", nil, was, "its existing output, at the destination where "+n.Name+" writes now")
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 )
 
 // Totals returns the checkpoint's totals for the transforms that the program still has.
-func (f *RestorePlan) Totals() totals.ByName {
-	all := totals.ByName{}
+func (f *RestorePlan) Totals() totals.ByTransform {
+	all := totals.ByTransform{}
 	for _, now := range f.Transforms {
 		if was := f.transform(now.Name); was != nil && was.Kind == now.Kind {
 			all.Add(now.Name, totals.Total(was.Totals))
@@ -18,8 +18,8 @@ func (f *RestorePlan) Totals() totals.ByName {
 	return all
 }
 
-// TransformsWith returns a copy of f.Transforms with these totals, for a new checkpoint.
-func (f *RestorePlan) TransformsWith(all totals.ByName) []checkpoint.Transform {
+// TransformsWithTotals returns a copy of f.Transforms with these totals, for a new checkpoint.
+func (f *RestorePlan) TransformsWithTotals(all totals.ByTransform) []checkpoint.Transform {
 	list := slices.Clone(f.Transforms)
 	for i := range list {
 		list[i].Totals = checkpoint.Totals(all[list[i].Name])

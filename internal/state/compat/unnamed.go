@@ -26,7 +26,7 @@ func (m *planComparison) ambiguityReason(n *model.Node) string {
 		if !ok {
 			continue
 		}
-		now, before := m.currentCandidates(n, u, part), m.previousCandidates(n, u, part)
+		now, before := m.swapCandidatesInNewPlan(n, u, part), m.swapCandidatesInCheckpoint(n, u, part)
 		if len(now) == len(before) {
 			if was, ok := m.matchByUpstream(n, u, part); ok {
 				return fmt.Sprintf("the state probably belongs to another unnamed transform of this kind: this one's inputs used to feed the one at %s, which was called %s; name each with model.Name, and give this one model.FormerName(%q)",
@@ -45,9 +45,9 @@ func (m *planComparison) ambiguityReason(n *model.Node) string {
 	return ""
 }
 
-// currentCandidates returns the source locations of the transforms that are numbered with u and whose subtransform
+// swapCandidatesInNewPlan returns the source locations of the transforms that are numbered with u and whose subtransform
 // part could have saved the state under n's name.
-func (m *planComparison) currentCandidates(n *model.Node, u model.Numbered, part string) (sites []string) {
+func (m *planComparison) swapCandidatesInNewPlan(n *model.Node, u model.Numbered, part string) (sites []string) {
 	for _, other := range m.plan.Pipeline.Numbered() {
 		if other.Base != u.Base {
 			continue
@@ -61,18 +61,18 @@ func (m *planComparison) currentCandidates(n *model.Node, u model.Numbered, part
 	return sites
 }
 
-// previousCandidates is currentCandidates for the pipeline that took the checkpoint.
-func (m *planComparison) previousCandidates(n *model.Node, u model.Numbered, part string) (sites []string) {
+// swapCandidatesInCheckpoint is swapCandidatesInNewPlan for the pipeline that took the checkpoint.
+func (m *planComparison) swapCandidatesInCheckpoint(n *model.Node, u model.Numbered, part string) (sites []string) {
 	for _, t := range m.in.Manifest.Transforms {
-		if couldHaveSaved(t, n, u, part) {
+		if couldHaveSavedState(t, n, u, part) {
 			sites = append(sites, t.Site)
 		}
 	}
 	return sites
 }
 
-// couldHaveSaved reports whether the checkpointed transform t was numbered with u and could have saved n's state.
-func couldHaveSaved(t checkpoint.Transform, n *model.Node, u model.Numbered, part string) bool {
+// couldHaveSavedState reports whether the checkpointed transform t was numbered with u and could have saved n's state.
+func couldHaveSavedState(t checkpoint.Transform, n *model.Node, u model.Numbered, part string) bool {
 	name, is := strings.CutSuffix(t.Name, part)
 	rest, numbered := strings.CutPrefix(name, u.Base)
 	return is && numbered && numberSuffixPattern.MatchString(rest) && t.Kind == n.Kind && hasCompatibleWindows(t, n)
@@ -82,10 +82,10 @@ func couldHaveSaved(t checkpoint.Transform, n *model.Node, u model.Numbered, par
 // had n's name.
 func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
 	all := m.in.Manifest.Transforms
-	steps := make([]lineage.Step, len(all))
+	steps := make([]lineage.TransformNode, len(all))
 	same := -1
 	for i, t := range all {
-		steps[i] = lineage.Step{Marks: t.Marks, Inputs: t.Inputs}
+		steps[i] = lineage.TransformNode{Marks: t.Marks, Inputs: t.Inputs}
 		if t.Name == n.Name {
 			same = i
 		}
@@ -96,7 +96,7 @@ func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part s
 	p := m.plan.Pipeline
 	now, before := lineage.UpstreamSignature(lineage.StepsOf(p, engine.Describe), slices.Index(p.Nodes(), n)), lineage.UpstreamSignature(steps, same)
 	for i, t := range all {
-		if i != same && couldHaveSaved(t, n, u, part) && lineage.MatchesFormer(now, before, lineage.UpstreamSignature(steps, i)) {
+		if i != same && couldHaveSavedState(t, n, u, part) && lineage.MatchesOtherTransform(now, before, lineage.UpstreamSignature(steps, i)) {
 			return t, true
 		}
 	}
@@ -113,11 +113,11 @@ func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part
 	}
 	before := stepsWithSinks(all)
 	for i, t := range all {
-		if i == same || !couldHaveSaved(t, n, u, part) || !lineage.UpstreamSignature(before, i).Equal(lineage.UpstreamSignature(before, same)) {
+		if i == same || !couldHaveSavedState(t, n, u, part) || !lineage.UpstreamSignature(before, i).Equal(lineage.UpstreamSignature(before, same)) {
 			continue
 		}
 		now := lineage.DownstreamSignature(stepsWithSinks(transformsOf(p)), slices.Index(p.Nodes(), n))
-		if lineage.MatchesFormer(now, lineage.DownstreamSignature(before, same), lineage.DownstreamSignature(before, i)) {
+		if lineage.MatchesOtherTransform(now, lineage.DownstreamSignature(before, same), lineage.DownstreamSignature(before, i)) {
 			return t, true
 		}
 	}
@@ -125,10 +125,10 @@ func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part
 }
 
 // stepsWithSinks returns the steps of a checkpoint's transforms, with the destination of each sink as an additional mark.
-func stepsWithSinks(all []checkpoint.Transform) []lineage.Step {
-	steps := make([]lineage.Step, len(all))
+func stepsWithSinks(all []checkpoint.Transform) []lineage.TransformNode {
+	steps := make([]lineage.TransformNode, len(all))
 	for i, t := range all {
-		steps[i] = lineage.Step{Marks: append(slices.Clip(t.Marks), "at "+t.Description), Inputs: t.Inputs}
+		steps[i] = lineage.TransformNode{Marks: append(slices.Clip(t.Marks), "at "+t.Description), Inputs: t.Inputs}
 	}
 	return steps
 }

@@ -15,8 +15,8 @@ import (
 // A new pipeline version may change the allowed lateness or the trigger. This file determines which state remains
 // compatible and which windows stay expired.
 
-// strategyOf returns the windowing strategy of an aggregation, or nil for other transforms.
-func strategyOf(n *model.Node) *model.WindowingStrategy {
+// windowingStrategyOf returns the windowing strategy of an aggregation, or nil for other transforms.
+func windowingStrategyOf(n *model.Node) *model.WindowingStrategy {
 	if _, ok := n.Spec.(engine.ExchangeSpec); !ok || len(n.Inputs) == 0 {
 		return nil
 	}
@@ -25,7 +25,7 @@ func strategyOf(n *model.Node) *model.WindowingStrategy {
 
 // describeWindows describes the windowing strategy of an aggregation. It returns "" for other transforms.
 func describeWindows(n *model.Node) string {
-	if s := strategyOf(n); s != nil {
+	if s := windowingStrategyOf(n); s != nil {
 		return s.String()
 	}
 	return ""
@@ -53,7 +53,7 @@ func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 	if was.Windows == describeWindows(n) {
 		return true
 	}
-	now := strategyOf(n)
+	now := windowingStrategyOf(n)
 	if now == nil {
 		return false
 	}
@@ -84,7 +84,7 @@ func hasCompatibleWindows(was checkpoint.Transform, n *model.Node) bool {
 
 // windowingChanges describes the changes to the allowed lateness and the trigger.
 func windowingChanges(was checkpoint.Transform, n *model.Node) (changes []string) {
-	now := strategyOf(n)
+	now := windowingStrategyOf(n)
 	if now == nil || was.Windows == "" {
 		return nil
 	}
@@ -101,13 +101,13 @@ func windowingChanges(was checkpoint.Transform, n *model.Node) (changes []string
 // watermark advance. Its keys were then at different watermarks, so no single watermark determines which windows had
 // expired or where the trigger restarts.
 func changedDuringPartialAdvance(from *checkpoint.Manifest, was checkpoint.Transform, n *model.Node) bool {
-	now := strategyOf(n)
+	now := windowingStrategyOf(n)
 	return now != nil && (now.Lateness != was.Lateness || describeTrigger(now) != was.Trigger) &&
 		slices.ContainsFunc(from.Stages, func(s checkpoint.Stage) bool { return s.Name == n.Name && len(s.Midway) > 0 })
 }
 
-// recordExpired records the windows that expired before the allowed lateness was increased.
-func (f *RestorePlan) recordExpired(pl *plan.Plan) {
+// recordExpiredWindows records the windows that expired before the allowed lateness was increased.
+func (f *RestorePlan) recordExpiredWindows(pl *plan.Plan) {
 	for i := range f.Transforms {
 		now := &f.Transforms[i]
 		was := f.transform(now.Name)

@@ -49,30 +49,30 @@ func (c Cell) toJSON() (json.RawMessage, error) {
 	if r.err != nil {
 		return nil, fmt.Errorf("the %s %q: %w", c.Kind, c.Name, r.err)
 	}
-	if c.is(binding.KindValue) || c.is(binding.KindCombining) {
+	if c.hasKind(binding.KindValue) || c.hasKind(binding.KindCombining) {
 		return marshal(d.items[0])
 	}
 	return marshal(append([]*item{}, slices.DeleteFunc(d.items, func(i *item) bool { return i == nil })...))
 }
 
-func (c Cell) is(k binding.Kind) bool { return c.Kind == k.String() }
+func (c Cell) hasKind(k binding.Kind) bool { return c.Kind == k.String() }
 
-// hasEncodedRows reports whether the cell stores user values as bytes; see [binding.Embedded].
+// hasEncodedRows reports whether the cell stores user values as bytes; see [binding.EmbeddedType].
 func (c Cell) hasEncodedRows() bool {
 	return slices.ContainsFunc(c.Types, func(t binding.TypeSpec) bool { return t.Role == "row0" })
 }
 
 func (d *cellDecoder) decode(r *reader, piece bool) {
 	switch {
-	case d.is(binding.KindValue):
+	case d.hasKind(binding.KindValue):
 		d.items = []*item{d.readValue(r, "value")}
-	case d.is(binding.KindCombining):
+	case d.hasKind(binding.KindCombining):
 		d.items = []*item{d.readValue(r, "accumulator")}
-	case d.is(binding.KindBag):
+	case d.hasKind(binding.KindBag):
 		d.items = append(d.items, d.readBag(r)...)
-	case d.is(binding.KindOrderedList):
+	case d.hasKind(binding.KindOrderedList):
 		d.readOrderedList(r, piece)
-	case d.is(binding.KindMap), d.is(binding.KindSet), d.is(binding.KindMultimap):
+	case d.hasKind(binding.KindMap), d.hasKind(binding.KindSet), d.hasKind(binding.KindMultimap):
 		d.readEntries(r, piece)
 	default:
 		r.fail(errors.New("unknown kind of state cell"))
@@ -84,7 +84,7 @@ func (d *cellDecoder) read(r *reader, role string) json.RawMessage {
 	if i := slices.IndexFunc(d.Types, func(t binding.TypeSpec) bool { return t.Role == role }); i >= 0 {
 		s = d.Types[i].Schema
 	}
-	return r.encoded(s, d.Version).JSON
+	return r.readEncodedValue(s, d.Version).JSON
 }
 
 func (d *cellDecoder) readExpiry(r *reader) *model.Timestamp {
@@ -136,9 +136,9 @@ func (d *cellDecoder) readEntries(r *reader, piece bool) {
 		var i *item
 		switch {
 		case piece && r.uint() == 0: // removed
-		case d.is(binding.KindSet):
+		case d.hasKind(binding.KindSet):
 			i = d.readValue(r, "value")
-		case d.is(binding.KindMap):
+		case d.hasKind(binding.KindMap):
 			i = &item{Expires: d.readExpiry(r), Key: d.read(r, "key"), Value: d.read(r, "value")}
 		default:
 			i = &item{Key: d.read(r, "key"), Values: d.readBag(r)}

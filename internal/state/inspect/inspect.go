@@ -57,7 +57,7 @@ func Open(path string) (*Checkpoint, error) {
 	}
 	c := &Checkpoint{Reader: r}
 	for _, cell := range r.Manifest.Cells {
-		if _, index := backend.IndexOf(cell.Name, cell.Schemas); index {
+		if _, index := backend.IndexedStateName(cell.Name, cell.Schemas); index {
 			continue
 		}
 		s, err := c.newState(cell)
@@ -66,11 +66,11 @@ func Open(path string) (*Checkpoint, error) {
 		}
 		c.States = append(c.States, s)
 	}
-	slices.SortStableFunc(c.States, func(a, b *State) int { return c.indexOf(a.Transform.Name) - c.indexOf(b.Transform.Name) })
+	slices.SortStableFunc(c.States, func(a, b *State) int { return c.transformIndex(a.Transform.Name) - c.transformIndex(b.Transform.Name) })
 	return c, nil
 }
 
-func (c *Checkpoint) indexOf(transform string) int {
+func (c *Checkpoint) transformIndex(transform string) int {
 	return slices.IndexFunc(c.Manifest.Transforms, func(t checkpoint.Transform) bool { return t.Name == transform })
 }
 
@@ -83,7 +83,7 @@ func SplitName(cell string) (transform, state string) {
 func (c *Checkpoint) newState(cell checkpoint.Cell) (s *State, err error) {
 	s = &State{StoredState: backend.StoredState{ID: cell.ID, Open: func(start, end []byte) backend.Entries { return c.Entries(start, end) }}}
 	s.Transform.Name, s.Name = SplitName(cell.Name)
-	if i := c.indexOf(s.Transform.Name); i >= 0 {
+	if i := c.transformIndex(s.Transform.Name); i >= 0 {
 		s.Transform = c.Manifest.Transforms[i]
 	}
 	if s.Layout, err = layoutOf(s.Name); err != nil {
@@ -145,14 +145,14 @@ func (c *Checkpoint) Stage(transform string) (_ checkpoint.Stage, ok bool) {
 	return checkpoint.Stage{}, false
 }
 
-// Latest returns the newest schema.
-func (s *State) Latest() *schema.Schema { return s.Schemas[len(s.Schemas)-1] }
+// LatestSchema returns the newest schema.
+func (s *State) LatestSchema() *schema.Schema { return s.Schemas[len(s.Schemas)-1] }
 
 // Keyed reports whether the state is stored by key.
 func (s *State) Keyed() bool { return s.Layout != backend.ByTask }
 
 // HasStringKeys reports whether the keys are strings.
-func (s *State) HasStringKeys() bool { return s.Latest().Key.Equal(stringCoder.Schema()) }
+func (s *State) HasStringKeys() bool { return s.LatestSchema().Key.Equal(stringCoder.Schema()) }
 
 var stringCoder, _ = coder.For[string]()
 

@@ -37,7 +37,7 @@ type journalReplay struct {
 	last     *journalWindow // the big window whose frame was read last, or nil
 }
 
-func (s *State) replay(version int, parts [][]byte) (windows []Window, err error) {
+func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, err error) {
 	if err := s.checkVersion(version); err != nil {
 		return nil, err
 	}
@@ -87,8 +87,8 @@ func (j *journalReplay) readRecord(r *reader) {
 		} else if record == recordClear {
 			delete(j.last.pieces, int(column))
 		} else {
-			r.raw(4) // the number of values
-			j.last.pieces[int(column)] = append(j.last.pieces[int(column)], r.raw(max(r.uint(), 1)-1))
+			r.readBytes(4) // the number of values
+			j.last.pieces[int(column)] = append(j.last.pieces[int(column)], r.readBytes(max(r.uint(), 1)-1))
 		}
 	default:
 		r.fail(fmt.Errorf("unknown journal record type %d", record))

@@ -50,7 +50,7 @@ func (r *reader) readNested(src []byte, read func(*reader)) {
 	r.fail(nested.end())
 }
 
-func (r *reader) raw(n uint64) (b []byte) {
+func (r *reader) readBytes(n uint64) (b []byte) {
 	if n > uint64(len(r.src)) {
 		r.fail(errTruncated)
 		return nil
@@ -60,7 +60,7 @@ func (r *reader) raw(n uint64) (b []byte) {
 }
 
 func (r *reader) byte() byte {
-	if b := r.raw(1); b != nil {
+	if b := r.readBytes(1); b != nil {
 		return b[0]
 	}
 	return 0
@@ -81,7 +81,7 @@ func (r *reader) time() model.Timestamp {
 	return model.Timestamp(int64(u>>1) ^ -int64(u&1))
 }
 
-func (r *reader) encoded(s *coder.Schema, version int) Encoded {
+func (r *reader) readEncodedValue(s *coder.Schema, version int) Encoded {
 	src := r.src
 	text, rest, err := s.AppendJSON(nil, src)
 	r.advance(rest, err)

@@ -69,7 +69,7 @@ const (
 	noteRows    = "the rows in base64 are opaque: the transform stores them in encoded form"
 )
 
-func (r *Record) note(text string) {
+func (r *Record) addNote(text string) {
 	if !slices.Contains(r.Notes, text) {
 		r.Notes = append(r.Notes, text)
 	}
@@ -82,7 +82,7 @@ func (s *State) Export(visit func(*Record) error) error {
 
 // Get visits the records of one key, which is given as JSON.
 func (s *State) Get(keyJSON []byte, visit func(*Record) error) error {
-	key, hash, err := s.Latest().Key.KeyFromJSON(keyJSON)
+	key, hash, err := s.LatestSchema().Key.KeyFromJSON(keyJSON)
 	if err == nil {
 		err = s.Lookup(backend.KeyGroup(hash, backend.DefaultKeyGroups), key, s.eachRecord(visit))
 	}
@@ -95,7 +95,7 @@ func (s *State) KeyJSON(key []byte) (json.RawMessage, error) {
 		return nil, nil
 	}
 	r := reader{src: key}
-	text := r.encoded(s.Latest().Key, 0).JSON
+	text := r.readEncodedValue(s.LatestSchema().Key, 0).JSON
 	if err := r.end(); err != nil {
 		return nil, fmt.Errorf("reading the key %.100x: %w", key, err)
 	}
@@ -131,7 +131,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 	}
 	noteVersion := func(version int) {
 		if version < len(s.Schemas)-1 {
-			r.note(noteOlder)
+			r.addNote(noteOlder)
 		}
 	}
 	r.Panes = w.Panes
@@ -154,7 +154,7 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 			return err
 		}
 		if noteVersion(c.Version); c.hasEncodedRows() {
-			r.note(noteRows)
+			r.addNote(noteRows)
 		}
 	}
 	var values []json.RawMessage
@@ -169,18 +169,18 @@ func (s *State) fillRecord(r *Record, w *Window) (err error) {
 	case len(values) == 1:
 		r.Value = values[0]
 	case s.Transform.Kind == "GroupByKey":
-		r.Value = concatenate(values)
-	case strings.Contains(s.Latest().Value.String(), "\nroot engine.Both["):
-		r.Value, err = concatenateSides(values)
+		r.Value = concatJSONArrays(values)
+	case strings.Contains(s.LatestSchema().Value.String(), "\nroot engine.Both["):
+		r.Value, err = concatCoGroupSides(values)
 	default:
 		r.PartialValues = values
-		r.note(notePartial)
+		r.addNote(notePartial)
 	}
 	return err
 }
 
-// concatenate joins JSON arrays that contain no white space. Any of them may be null.
-func concatenate(lists []json.RawMessage) json.RawMessage {
+// concatJSONArrays joins JSON arrays that contain no white space. Any of them may be null.
+func concatJSONArrays(lists []json.RawMessage) json.RawMessage {
 	var elements [][]byte
 	for _, list := range lists {
 		if len(list) > len("[]") && list[0] == '[' {
@@ -190,8 +190,8 @@ func concatenate(lists []json.RawMessage) json.RawMessage {
 	return slices.Concat([]byte("["), bytes.Join(elements, []byte(",")), []byte("]"))
 }
 
-// concatenateSides merges the accumulators of a CoGroup.
-func concatenateSides(values []json.RawMessage) (json.RawMessage, error) {
+// concatCoGroupSides merges the accumulators of a CoGroup.
+func concatCoGroupSides(values []json.RawMessage) (json.RawMessage, error) {
 	var a, b []json.RawMessage
 	for _, v := range values {
 		var both struct{ A, B json.RawMessage }
@@ -200,7 +200,7 @@ func concatenateSides(values []json.RawMessage) (json.RawMessage, error) {
 		}
 		a, b = append(a, both.A), append(b, both.B)
 	}
-	return fmt.Appendf(nil, `{"A":%s,"B":%s}`, concatenate(a), concatenate(b)), nil
+	return fmt.Appendf(nil, `{"A":%s,"B":%s}`, concatJSONArrays(a), concatJSONArrays(b)), nil
 }
 
 // mergeTimestamped merges the lists of one side of a JoinWithin into one list in timestamp order.

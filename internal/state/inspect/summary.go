@@ -39,9 +39,9 @@ type LargeKey struct {
 	Bytes  int64
 }
 
-// Largest returns the n largest entries of the keyed states, largest first. It holds no more than n in memory.
-func Largest(states []*State, n int) ([]LargeKey, error) {
-	var h smallestFirst
+// LargestKeys returns the n largest entries of the keyed states, largest first. It holds no more than n in memory.
+func LargestKeys(states []*State, n int) ([]LargeKey, error) {
+	var h largeKeyMinHeap
 	for _, s := range states {
 		if !s.Keyed() || n <= 0 {
 			continue
@@ -66,14 +66,14 @@ func Largest(states []*State, n int) ([]LargeKey, error) {
 	return keys, nil
 }
 
-type smallestFirst []LargeKey
+type largeKeyMinHeap []LargeKey
 
-func (h smallestFirst) Len() int           { return len(h) }
-func (h smallestFirst) Less(i, j int) bool { return h[i].Bytes < h[j].Bytes }
-func (h smallestFirst) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *smallestFirst) Push(k any)        { *h = append(*h, k.(LargeKey)) }
+func (h largeKeyMinHeap) Len() int           { return len(h) }
+func (h largeKeyMinHeap) Less(i, j int) bool { return h[i].Bytes < h[j].Bytes }
+func (h largeKeyMinHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *largeKeyMinHeap) Push(k any)        { *h = append(*h, k.(LargeKey)) }
 
-func (h *smallestFirst) Pop() any {
+func (h *largeKeyMinHeap) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return last

@@ -25,7 +25,7 @@ type Window struct {
 	// Emitted holds the panes that are retained for retraction.
 	Emitted []Encoded
 	// Parts holds the accumulators from which a session is rebuilt after a retraction.
-	Parts []Part
+	Parts []SessionPart
 	// Cells and Timers belong to a DoFn. They omit those that an upgrade has dropped, and empty cells.
 	Cells  []Cell
 	Timers []Timer
@@ -39,15 +39,15 @@ type Encoded struct {
 	Bytes, JSON []byte
 }
 
-// A Part is the accumulator of a part of a session.
-type Part struct {
+// A SessionPart is the accumulator of a part of a session.
+type SessionPart struct {
 	Bounds model.Window
 	Value  Encoded
 }
 
 // A Cell holds the contents of a state cell, either whole or as pieces to apply in order.
 type Cell struct {
-	schema.CellPart
+	schema.StateCellSchema
 	Version int
 	Whole   []byte
 	Pieces  [][]byte
@@ -55,7 +55,7 @@ type Cell struct {
 
 // A Timer is a pending timer.
 type Timer struct {
-	schema.TimerPart
+	schema.TimerSchema
 	Tag        string
 	At, Output model.Timestamp
 	// Holds is set if the timer holds the output watermark at Output.
@@ -104,7 +104,7 @@ func migrationFrom[T any](stored *coder.Schema) (*coder.Migration[T], error) {
 
 func (s *State) newDecoder(version int) (windowDecoder, error) {
 	stored := s.Schemas[version]
-	value := func(r *reader, w *Window) { w.Values = append(w.Values, r.encoded(stored.Value, version)) }
+	value := func(r *reader, w *Window) { w.Values = append(w.Values, r.readEncodedValue(stored.Value, version)) }
 	switch s.Name {
 	case CellsState:
 		return s.newCellsDecoder(version)
@@ -126,10 +126,10 @@ func (s *State) newDecoder(version int) (windowDecoder, error) {
 				value(r, w)
 			}
 			for _, p := range f.Parts {
-				w.Parts = append(w.Parts, Part{p.Window, r.encoded(stored.Value, version)})
+				w.Parts = append(w.Parts, SessionPart{p.Window, r.readEncodedValue(stored.Value, version)})
 			}
 			for _, p := range f.Said {
-				r.readNested(p.What, func(r *reader) { w.Emitted = append(w.Emitted, r.encoded(stored.EmittedPanes, version)) })
+				r.readNested(p.What, func(r *reader) { w.Emitted = append(w.Emitted, r.readEncodedValue(stored.EmittedPanes, version)) })
 			}
 		}, err
 	}
@@ -156,8 +156,8 @@ func (s *State) newCellsDecoder(version int) (windowDecoder, error) {
 				return
 			}
 			timer := stored.Timers[t.Cell]
-			if s.keptSince(version, func(later *schema.Schema) bool {
-				return slices.ContainsFunc(later.Timers, func(p schema.TimerPart) bool { return p.Name == timer.Name })
+			if s.allLaterSchemasSatisfy(version, func(later *schema.Schema) bool {
+				return slices.ContainsFunc(later.Timers, func(p schema.TimerSchema) bool { return p.Name == timer.Name })
 			}) {
 				w.Timers = append(w.Timers, Timer{timer, t.Tag, t.At, t.Output, t.Holds})
 			}
@@ -165,8 +165,8 @@ func (s *State) newCellsDecoder(version int) (windowDecoder, error) {
 	}, err
 }
 
-// keptSince reports whether all schemas after the given version satisfy the predicate.
-func (s *State) keptSince(version int, has func(*schema.Schema) bool) bool {
+// allLaterSchemasSatisfy reports whether all schemas after the given version satisfy the predicate.
+func (s *State) allLaterSchemasSatisfy(version int, has func(*schema.Schema) bool) bool {
 	return !slices.ContainsFunc(s.Schemas[version+1:], func(later *schema.Schema) bool { return !has(later) })
 }
 
@@ -174,7 +174,7 @@ func (s *State) keptSince(version int, has func(*schema.Schema) bool) bool {
 func (s *State) Windows(e *backend.StoredEntry) (windows []Window, err error) {
 	switch {
 	case e.Journal != nil:
-		windows, err = s.replay(e.JournalVersion, e.Journal)
+		windows, err = s.replayJournal(e.JournalVersion, e.Journal)
 	case s.Name == CellsState || s.Name == WindowsState:
 		windows, err = s.decodeWindowList(e.Values)
 	default:
@@ -241,18 +241,18 @@ func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) erro
 		var r reader
 		for column := range maxAccumulatorColumns {
 			for _, piece := range pieces[column] {
-				r.readNested(piece, func(r *reader) { w.Values = append(w.Values, r.encoded(stored.Value, version)) })
+				r.readNested(piece, func(r *reader) { w.Values = append(w.Values, r.readEncodedValue(stored.Value, version)) })
 			}
 		}
 		return r.err
 	}
 	for i, part := range stored.Cells {
-		c := Cell{CellPart: part, Version: version, Pieces: pieces[i]}
+		c := Cell{StateCellSchema: part, Version: version, Pieces: pieces[i]}
 		if i < len(w.slots) {
 			c.Whole = w.slots[i]
 		}
-		if (c.Whole != nil || c.Pieces != nil) && s.keptSince(version, func(later *schema.Schema) bool {
-			return slices.ContainsFunc(later.Cells, func(p schema.CellPart) bool { return p.Name == part.Name })
+		if (c.Whole != nil || c.Pieces != nil) && s.allLaterSchemasSatisfy(version, func(later *schema.Schema) bool {
+			return slices.ContainsFunc(later.Cells, func(p schema.StateCellSchema) bool { return p.Name == part.Name })
 		}) {
 			w.Cells = append(w.Cells, c)
 		}

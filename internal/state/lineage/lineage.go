@@ -22,15 +22,15 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Step is a transform and its own marks. Inputs holds the indexes of the steps that feed it.
-type Step struct {
+// A TransformNode is a transform and its own marks. Inputs holds the indexes of the steps that feed it.
+type TransformNode struct {
 	Marks  []string
 	Inputs []int
 }
 
 // StepsOf returns the steps of p in node order. The describe function returns the description of a source's input.
-func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []Step {
-	steps := make([]Step, len(p.Nodes()))
+func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []TransformNode {
+	steps := make([]TransformNode, len(p.Nodes()))
 	index := map[*model.Node]int{}
 	for i, n := range p.Nodes() {
 		index[n] = i
@@ -47,7 +47,7 @@ func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []Step {
 			}
 		}
 		for _, fn := range n.Functions {
-			s.Marks = append(s.Marks, marksOf(fn)...)
+			s.Marks = append(s.Marks, identifyingMarksOf(fn)...)
 		}
 	}
 	return steps
@@ -64,8 +64,8 @@ var funcLiteralPattern = regexp.MustCompile(`\.(func|gowrap)?[0-9]+\b`)
 // codeMark begins a mark that may differ from build to build.
 const codeMark = "code "
 
-// marksOf returns the marks of a function, or of an object with methods.
-func marksOf(fn any) []string {
+// identifyingMarksOf returns the marks of a function, or of an object with methods.
+func identifyingMarksOf(fn any) []string {
 	v := reflect.ValueOf(fn)
 	switch {
 	case !v.IsValid():
@@ -97,7 +97,7 @@ type Signature map[string]bool
 func (m Signature) Equal(other Signature) bool { return maps.Equal(m, other) }
 
 // UpstreamSignature returns the marks of step i and of all steps upstream of it.
-func UpstreamSignature(steps []Step, i int) Signature {
+func UpstreamSignature(steps []TransformNode, i int) Signature {
 	all, seen := Signature{}, map[int]bool{}
 	var visit func(int)
 	visit = func(i int) {
@@ -117,7 +117,7 @@ func UpstreamSignature(steps []Step, i int) Signature {
 }
 
 // DownstreamSignature returns the marks of all steps downstream of step i. The steps are in construction order.
-func DownstreamSignature(steps []Step, i int) Signature {
+func DownstreamSignature(steps []TransformNode, i int) Signature {
 	all, reached := Signature{}, map[int]bool{i: true}
 	for next := i + 1; next < len(steps); next++ {
 		if reached[next] = slices.ContainsFunc(steps[next].Inputs, func(in int) bool { return reached[in] }); reached[next] {
@@ -129,10 +129,10 @@ func DownstreamSignature(steps []Step, i int) Signature {
 	return all
 }
 
-// MatchesFormer reports whether a transform appears to have swapped names with another. The now argument is its
+// MatchesOtherTransform reports whether a transform appears to have swapped names with another. The now argument is its
 // signature; was is the signature of the transform that previously had its name, and other that of another former
 // transform. The result is true if some marks distinguish was from other, and all of those marks favor other.
-func MatchesFormer(now, was, other Signature) bool {
+func MatchesOtherTransform(now, was, other Signature) bool {
 	found := false
 	for m := range other {
 		switch {

@@ -76,9 +76,9 @@ func TestBecame(t *testing.T) {
 		"something else is new":          {"read,product,trim", "read,city", "read,product", true},
 	} {
 		marks := func(list string) lineage.Signature {
-			return lineage.UpstreamSignature([]lineage.Step{{Marks: strings.Split(list, ",")}}, 0)
+			return lineage.UpstreamSignature([]lineage.TransformNode{{Marks: strings.Split(list, ",")}}, 0)
 		}
-		if got := lineage.MatchesFormer(marks(c.now), marks(c.was), marks(c.other)); got != c.want {
+		if got := lineage.MatchesOtherTransform(marks(c.now), marks(c.was), marks(c.other)); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

@@ -28,9 +28,9 @@ func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node)
 	return alike
 }
 
-// Differences returns, for each transform in all, the sorted marks that at least one other transform lacks. These
-// are sufficient for MatchesFormer.
-func Differences(all map[string]Signature) map[string][]string {
+// DistinguishingMarks returns, for each transform in all, the sorted marks that at least one other transform lacks. These
+// are sufficient for MatchesOtherTransform.
+func DistinguishingMarks(all map[string]Signature) map[string][]string {
 	out := map[string][]string{}
 	for name, marks := range all {
 		out[name] = []string{}

@@ -97,8 +97,8 @@ type Source interface {
 	Attach(ctx context.Context, log Log, receive bool) (detach func(), err error)
 }
 
-// Of returns the source of n if it needs a log, and nil otherwise.
-func Of(n *model.Node) Source {
+// SourceOf returns the source of n if it needs a log, and nil otherwise.
+func SourceOf(n *model.Node) Source {
 	spec, ok := n.Spec.(interface{ Reads() any })
 	if !ok {
 		return nil
@@ -107,11 +107,11 @@ func Of(n *model.Node) Source {
 	return s
 }
 
-// Nodes returns the sources of p that need a log. It returns an error if two of them have the same log.
-func Nodes(p *model.Pipeline) (list []*model.Node, err error) {
+// InboxNodes returns the sources of p that need a log. It returns an error if two of them have the same log.
+func InboxNodes(p *model.Pipeline) (list []*model.Node, err error) {
 	named := map[string]*model.Node{}
 	for _, n := range p.Nodes() {
-		if s := Of(n); s != nil {
+		if s := SourceOf(n); s != nil {
 			name, _ := s.Log()
 			if other := named[name]; other != nil {
 				return nil, fmt.Errorf("%v: %s: the inbox %q is already read by %s (%v); give each inbox its own name, or use one collection twice", n.Site, n.Name, name, other.Name, other.Site)

@@ -74,7 +74,7 @@ func (b repeatingBucket) Create(ctx context.Context, name string, content []byte
 // arbitrary point before the first continues. The second has every checkpoint that was reported as uploaded, and the
 // first cannot corrupt its checkpoints.
 func TestReplacedOwnerIsFenced(t *testing.T) {
-	thorough.Cases(t, 20)
+	thorough.LimitCases(t, 20)
 	fenced := 0
 	rapid.Check(t, func(t *rapid.T) {
 		b, first := newBucket(), newMachine(t)
@@ -153,7 +153,7 @@ func TestReplacedOwnerIsFenced(t *testing.T) {
 
 // Checkpoints, uploads, restarts and machine losses occur in random order, with an object store that sometimes fails.
 func TestUploadMatchesTheLocalCheckpoint(t *testing.T) {
-	thorough.Cases(t, 10)
+	thorough.LimitCases(t, 10)
 	rapid.Check(t, func(t *rapid.T) {
 		b, m := newBucket(), newMachine(t)
 		faults := rapid.IntRange(0, 8).Draw(t, "faults")

@@ -230,7 +230,7 @@ func restored(t fatal, b objectstore.Bucket, which string, over *remote.Uploader
 	}
 	passed := map[string]error{}
 	for {
-		s, err := remote.Find(ctx, b, "mem://b", which, keyGroups, passed, quiet)
+		s, err := remote.FindCheckpoint(ctx, b, "mem://b", which, keyGroups, passed, quiet)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -158,7 +158,7 @@ func (p bucketPrefix) readVerified(ctx context.Context, name string, v any) erro
 	return decodeWithChecksum(name, b, v)
 }
 
-func (p bucketPrefix) put(ctx context.Context, name string, v any) error {
+func (p bucketPrefix) putWithChecksum(ctx context.Context, name string, v any) error {
 	b, err := encodeWithChecksum(v)
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func (p bucketPrefix) put(ctx context.Context, name string, v any) error {
 	return p.Put(ctx, name, bytes.NewReader(b))
 }
 
-func (p bucketPrefix) create(ctx context.Context, name string, v any) error {
+func (p bucketPrefix) createWithChecksum(ctx context.Context, name string, v any) error {
 	b, err := encodeWithChecksum(v)
 	if err != nil {
 		return err

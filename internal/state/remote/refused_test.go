@@ -88,7 +88,7 @@ func TestAPrefixWhoseOwnerCannotBeReadIsNotTaken(t *testing.T) {
 	if err == nil || remote.IsPermanent(err) || !strings.Contains(err.Error(), "exists but cannot be read") {
 		t.Errorf("shipping there: %v", err)
 	}
-	if _, err := remote.Identity(t.Context(), b, "mem://b"); err == nil {
+	if _, err := remote.SequenceID(t.Context(), b, "mem://b"); err == nil {
 		t.Error("it seems to be nobody's")
 	}
 }

@@ -382,7 +382,7 @@ func TestRejectedCheckpointStorage(t *testing.T) {
 		t.Errorf("from an empty bucket: %v", err)
 	}
 	b, _ = full()
-	_, err := remote.Find(context.Background(), b, "mem://b", "", keyGroups/2, nil, quiet)
+	_, err := remote.FindCheckpoint(context.Background(), b, "mem://b", "", keyGroups/2, nil, quiet)
 	if !errors.Is(err, checkpoint.ErrKeyGroups) {
 		t.Errorf("other key groups: %v", err)
 	}
@@ -393,12 +393,12 @@ func TestLostOutputRecordIsUploaded(t *testing.T) {
 	b, m := newBucket(), newMachine(t)
 	defer m.close()
 	id := m.checkpoint("", some(1, 1))
-	must(t, m.store.RecordLost(id, "out"))
+	must(t, m.store.RecordLostSinkOutput(id, "out"))
 	must(t, m.ship(m.shipper(b, 2), id))
 	r, _, err := restored(t, b, "", nil)
 	must(t, err)
 	defer r.close()
-	if lost := r.store.SinksLost(); !slices.Equal(lost, []string{"out"}) {
+	if lost := r.store.SinksWithLostOutput(); !slices.Equal(lost, []string{"out"}) {
 		t.Errorf("lost is the output of %q", lost)
 	}
 }

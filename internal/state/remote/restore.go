@@ -35,20 +35,20 @@ func ParseURL(url string) (bucket, selector string) {
 	return bucket, selector
 }
 
-// Find returns the newest intact checkpoint or, if selector is not "", the one with that ID or savepoint name. The
+// FindCheckpoint returns the newest intact checkpoint or, if selector is not "", the one with that ID or savepoint name. The
 // skipped map, which may be nil, lists checkpoints to skip because they proved corrupt after an earlier Find.
-func Find(ctx context.Context, b objectstore.Bucket, url, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {
-	s, err := findCheckpoint(ctx, bucketPrefix{b, url}, selector, keyGroups, skipped, log)
+func FindCheckpoint(ctx context.Context, b objectstore.Bucket, url, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {
+	s, err := findCheckpointWithRetries(ctx, bucketPrefix{b, url}, selector, keyGroups, skipped, log)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
 	}
 	return s, nil
 }
 
-// maxFindAttempts is the number of attempts that findCheckpoint makes if the listed checkpoints are deleted concurrently.
+// maxFindAttempts is the number of attempts that findCheckpointWithRetries makes if the listed checkpoints are deleted concurrently.
 const maxFindAttempts = 10
 
-func findCheckpoint(ctx context.Context, p bucketPrefix, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {
+func findCheckpointWithRetries(ctx context.Context, p bucketPrefix, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {
 	id, err := p.readSequenceID(ctx)
 	if err != nil {
 		return nil, err
@@ -258,8 +258,8 @@ func List(ctx context.Context, b objectstore.Bucket, url string) (all []ListedCh
 	return all, nil
 }
 
-// Identity returns the ID of the checkpoint sequence at url, or "" if there is none yet.
-func Identity(ctx context.Context, b objectstore.Bucket, url string) (string, error) {
+// SequenceID returns the ID of the checkpoint sequence at url, or "" if there is none yet.
+func SequenceID(ctx context.Context, b objectstore.Bucket, url string) (string, error) {
 	id, err := bucketPrefix{b, url}.readSequenceID(ctx)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", url, err)
@@ -270,9 +270,9 @@ func Identity(ctx context.Context, b objectstore.Bucket, url string) (string, er
 // Copy uploads a checkpoint to an empty prefix.
 func Copy(ctx context.Context, b objectstore.Bucket, url string, k *checkpoint.PinnedCheckpoint, committed bool, o Options) error {
 	s := NewUploader(b, url, o)
-	err := s.checkVacant(ctx)
+	err := s.checkUnused(ctx)
 	if err == nil {
-		err = s.claimFor(ctx, &memoryNotes{})
+		err = s.claimForStateDirectory(ctx, &memoryNotes{})
 	}
 	if err != nil {
 		return s.wrapError("copying the checkpoint", err)
@@ -281,8 +281,8 @@ func Copy(ctx context.Context, b objectstore.Bucket, url string, k *checkpoint.P
 	return err
 }
 
-// checkVacant returns an error if the prefix is in use, including by an unfinished copy that left no checkpoint.
-func (p bucketPrefix) checkVacant(ctx context.Context) error {
+// checkUnused returns an error if the prefix is in use, including by an unfinished copy that left no checkpoint.
+func (p bucketPrefix) checkUnused(ctx context.Context) error {
 	id, err := p.readSequenceID(ctx)
 	if err != nil || id == "" {
 		return err

@@ -51,7 +51,7 @@ func (s *Uploader) deleteUnretained(ctx context.Context, uploaded *fileList) (cl
 			gone = append(gone, name)
 		}
 	}
-	return errors.Join(s.remove(ctx, old), s.remove(ctx, gone), s.remove(ctx, claims)), nil
+	return errors.Join(s.deleteObjects(ctx, old), s.deleteObjects(ctx, gone), s.deleteObjects(ctx, claims)), nil
 }
 
 // partitionByRetention reads the checkpoints' file lists. It returns those to keep and the names of those to delete.
@@ -100,8 +100,8 @@ func (s *Uploader) supersededClaims(ctx context.Context) (names []string, err er
 	return names, nil
 }
 
-// remove deletes objects in order, stopping at the first error.
-func (s *Uploader) remove(ctx context.Context, names []string) error {
+// deleteObjects deletes objects in order, stopping at the first error.
+func (s *Uploader) deleteObjects(ctx context.Context, names []string) error {
 	for _, name := range names {
 		if err := s.Delete(ctx, name); err != nil {
 			return err

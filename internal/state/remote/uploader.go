@@ -92,17 +92,17 @@ func NewUploader(b objectstore.Bucket, url string, o Options) *Uploader {
 // claim is recorded in notes, the directory's metadata files. Call Claim before the first Upload, and again after an
 // error that is not [IsPermanent].
 func (s *Uploader) Claim(ctx context.Context, notes Notes) error {
-	return s.wrapError("claiming the prefix", s.claimFor(ctx, notes))
+	return s.wrapError("claiming the prefix", s.claimForStateDirectory(ctx, notes))
 }
 
-func (s *Uploader) claimFor(ctx context.Context, notes Notes) error {
+func (s *Uploader) claimForStateDirectory(ctx context.Context, notes Notes) error {
 	if s.fenced != nil {
 		return s.fenced
 	}
 	if s.claim > 0 {
 		return nil
 	}
-	own, err := readNote(notes)
+	own, err := readClaimRecord(notes)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (s *Uploader) claimFor(ctx context.Context, notes Notes) error {
 		if err := own.write(notes, s.token); err != nil {
 			return err
 		}
-		if err := s.create(ctx, identityName, sequenceIdentity{format, own.ID}); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := s.createWithChecksum(ctx, identityName, sequenceIdentity{format, own.ID}); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		if id, err = s.readSequenceID(ctx); err != nil {
@@ -195,7 +195,7 @@ func (s *Uploader) createClaim(ctx context.Context, highest uint64) (n uint64, e
 		highest = max(highest, parseNumber(checkpointPattern.FindStringSubmatch(names[0])[1]))
 	}
 	n = highest + 1
-	err = s.create(ctx, claimName(n), ownershipClaim{format, s.token, s.o.By, s.o.Now()})
+	err = s.createWithChecksum(ctx, claimName(n), ownershipClaim{format, s.token, s.o.By, s.o.Now()})
 	if !errors.Is(err, fs.ErrExist) {
 		return n, err
 	}
@@ -275,7 +275,7 @@ func (s *Uploader) uploadCheckpoint(ctx context.Context, k *checkpoint.PinnedChe
 		}
 		l.Files = append(l.Files, listedFile{f.Name, f.Size, sum, s.objects[sum]})
 	}
-	if err := s.put(ctx, l.name(), l); err != nil {
+	if err := s.putWithChecksum(ctx, l.name(), l); err != nil {
 		return nil, err
 	}
 	if err := s.checkOwnership(ctx); err != nil {
@@ -364,7 +364,7 @@ func (s *Uploader) wrapError(doing string, err error) error {
 	return fmt.Errorf("%s: %s: %w", s.url, doing, err)
 }
 
-func readNote(notes Notes) (n claimRecord, err error) {
+func readClaimRecord(notes Notes) (n claimRecord, err error) {
 	b, err := notes.Note(NoteName)
 	if err != nil || b == nil {
 		return n, err

@@ -8,19 +8,19 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A Loss is a field of stored values that an upgrade discards.
-type Loss struct {
+// A DiscardedField is a field of stored values that an upgrade discards.
+type DiscardedField struct {
 	// In names the part of the state that contains the field. It is empty for the value itself.
 	In string
 	coder.Loss
 }
 
-// Losses lists the fields lost between the last stored schema and the current one. It excludes losses from earlier
+// DiscardedFields lists the fields lost between the last stored schema and the current one. It excludes losses from earlier
 // upgrades and fields of the engine's own structs.
-func Losses(last, current *Schema) (lost []Loss) {
+func DiscardedFields(last, current *Schema) (lost []DiscardedField) {
 	add := func(in string, stored, now *coder.Schema) {
 		for _, l := range coder.Losses(stored, now) {
-			lost = append(lost, Loss{in, l})
+			lost = append(lost, DiscardedField{in, l})
 		}
 	}
 	if len(current.Cells)+len(current.Timers) == 0 { // a DoFn's value schema belongs to the engine
@@ -28,7 +28,7 @@ func Losses(last, current *Schema) (lost []Loss) {
 	}
 	add("the values emitted last", last.EmittedPanes, current.EmittedPanes)
 	for _, c := range current.Cells {
-		i := slices.IndexFunc(last.Cells, func(was CellPart) bool { return was.Name == c.Name })
+		i := slices.IndexFunc(last.Cells, func(was StateCellSchema) bool { return was.Name == c.Name })
 		if i < 0 {
 			continue
 		}

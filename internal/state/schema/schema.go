@@ -19,12 +19,12 @@ type Schema struct {
 	// EmittedPanes is the schema of the panes that an aggregation retains for retraction, or nil.
 	EmittedPanes *coder.Schema
 	// Cells and Timers describe a DoFn's state cells and timers, in stored order.
-	Cells  []CellPart
-	Timers []TimerPart
+	Cells  []StateCellSchema
+	Timers []TimerSchema
 }
 
-// A CellPart describes a state cell of a DoFn.
-type CellPart struct {
+// A StateCellSchema describes a state cell of a DoFn.
+type StateCellSchema struct {
 	Name, Kind string
 	Expires    bool
 	// Clock is the time domain of the TTL. It is "" if there is no TTL or an older version saved the state.
@@ -32,8 +32,8 @@ type CellPart struct {
 	Types []binding.TypeSpec
 }
 
-// A TimerPart describes a timer of a DoFn.
-type TimerPart struct {
+// A TimerSchema describes a timer of a DoFn.
+type TimerSchema struct {
 	Name, Clock string
 	Family      bool
 }
@@ -47,7 +47,7 @@ type Upgrade struct {
 	// Changes lists the fields that are converted when read.
 	Changes []string
 	// Lost lists the fields whose values this upgrade discards.
-	Lost []Loss
+	Lost []DiscardedField
 	// Added and Dropped list a DoFn's new and removed state cells and timers. The contents of removed ones are lost.
 	Added, Dropped []string
 	// Incompatible is the reason why the state is incompatible, or nil.

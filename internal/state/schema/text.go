@@ -112,7 +112,7 @@ func (s *Schema) parsePart(line, body string) error {
 	case emittedPanesLine:
 		s.EmittedPanes, err = schema()
 	case "cell":
-		var c CellPart
+		var c StateCellSchema
 		_, err = fmt.Sscanf(line, cellLine, &c.Name, &c.Kind, &c.Expires)
 		_, _ = fmt.Sscanf(line, cellLine+clockPart, &c.Name, &c.Kind, &c.Expires, &c.Clock) // older versions have no clock
 		s.Cells = append(s.Cells, c)
@@ -128,7 +128,7 @@ func (s *Schema) parsePart(line, body string) error {
 		c := &s.Cells[len(s.Cells)-1]
 		c.Types = append(c.Types, t)
 	case "timer":
-		var t TimerPart
+		var t TimerSchema
 		_, err = fmt.Sscanf(line, timerLine, &t.Name, &t.Clock, &t.Family)
 		s.Timers = append(s.Timers, t)
 	default:

@@ -21,11 +21,11 @@ func TestSchemasOfCellsAreReadBack(t *testing.T) {
 	ints, selves := schema(coder.For[int]()), schema(coder.For[self]())
 	s := &Schema{
 		Key: ints, Value: selves, Frame: ints, EmittedPanes: ints,
-		Cells: []CellPart{
+		Cells: []StateCellSchema{
 			{"a \"quoted\"\n name", "map", true, "event time", []binding.TypeSpec{{Role: "key", Schema: ints}, {Role: "value", Schema: selves}}},
 			{"", "value", false, "", []binding.TypeSpec{{Role: "value", Schema: ints}}},
 		},
-		Timers: []TimerPart{{"t x", "event time", true}, {"u", "processing time", false}},
+		Timers: []TimerSchema{{"t x", "event time", true}, {"u", "processing time", false}},
 	}
 	for _, s := range []*Schema{s, {Key: ints, Value: ints}} {
 		got, err := Parse(s.Text())

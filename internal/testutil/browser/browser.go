@@ -194,16 +194,16 @@ func (b *Browser) Wait(condition string) {
 		const check = () => (%s) ? resolve() : requestAnimationFrame(check);
 		setTimeout(() => reject(new Error("timed out waiting for " + %s + " in:\n" + document.body.innerText)), %d);
 		check();
-	})`, condition, quote(condition), (timeout/2).Milliseconds()), nil)
+	})`, condition, quoteJSString(condition), (timeout/2).Milliseconds()), nil)
 }
 
 // WaitForText waits until the page shows text.
 func (b *Browser) WaitForText(text string) {
 	b.t.Helper()
-	b.Wait("document.body.innerText.includes(" + quote(text) + ")")
+	b.Wait("document.body.innerText.includes(" + quoteJSString(text) + ")")
 }
 
-func quote(s string) string {
+func quoteJSString(s string) string {
 	quoted, _ := json.Marshal(s) // cannot fail for a string
 	return string(quoted)
 }

@@ -15,7 +15,7 @@ import (
 
 // Authority returns a self-signed certificate authority that is valid for a year.
 func Authority() ([]byte, error) {
-	return create(&x509.Certificate{
+	return createCertificate(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "test authority"}, NotAfter: time.Now().AddDate(1, 0, 0),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}, nil)
@@ -27,10 +27,10 @@ func Issue(authority []byte, name string, expires time.Time, addresses ...net.IP
 	if err != nil {
 		return nil, err
 	}
-	return create(&x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: expires, IPAddresses: addresses}, &issuer)
+	return createCertificate(&x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: expires, IPAddresses: addresses}, &issuer)
 }
 
-func create(template *x509.Certificate, issuer *tls.Certificate) ([]byte, error) {
+func createCertificate(template *x509.Certificate, issuer *tls.Certificate) ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err

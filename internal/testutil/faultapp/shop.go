@@ -24,20 +24,20 @@ func (w *World) Build(p *model.Pipeline, idleAfter time.Duration) {
 	at := func(o Order) model.Timestamp { return model.TimestampOf(o.At) }
 	orders := transforms.Read(p, source.WithEventTime[Order](topic{w}, at, marks), model.Name("Orders"))
 	checked := transforms.Map(orders, func(o Order) model.KV[string, Order] {
-		_ = w.blockWhile(context.Background(), HangingCode)
+		_ = w.blockWhileFaultActive(context.Background(), HangingCode)
 		_ = 1_000_000 / o.Cents
 		return model.KVOf(o.Customer, o)
 	}, model.Name("Check"))
 
 	spent := state.NewValue[int64]("spent")
 	known := transforms.DoKeyed(checked, []state.Cell{spent}, func(_ context.Context, e *transforms.Keyed[string, Order], out transforms.Output[Order]) error {
-		w.delay(HotKey, w.every/Partitions*8/10)
+		w.sleepIfFaultActive(HotKey, w.every/Partitions*8/10)
 		spent.Set(e, spent.Get(e)+e.Value.Cents)
 		out.Emit(e.Value)
 		return nil
 	}, model.Name("Customers"))
 	scored := transforms.Async(known, transforms.Calls{AtOnce: 16}, func(ctx context.Context, o Order) (Order, error) {
-		return o, w.blockWhile(ctx, HangingService)
+		return o, w.blockWhileFaultActive(ctx, HangingService)
 	}, model.Name("RiskScore"))
 	transforms.Write(transforms.Reshuffle(scored, model.Name("Spread")), ledger{w}, model.Name("Ledger"))
 
@@ -71,7 +71,7 @@ type partition struct {
 
 func (r *partition) Read(_ context.Context, limit int, emit func(*Order, model.Timestamp)) (source.Status, error) {
 	r.mu.Lock()
-	r.produce()
+	r.produceDueOrders()
 	log := r.log[r.number]
 	r.mu.Unlock()
 	for r.end = len(log); r.next < r.end && limit > 0; limit-- {
@@ -109,7 +109,7 @@ func (l ledger) Open(context.Context, sink.Shard) (sink.Writer[Order], error) {
 }
 
 func (l ledger) Commit(ctx context.Context, prepared []sink.Committable) error {
-	if err := l.blockWhile(ctx, HangingSink); err != nil {
+	if err := l.blockWhileFaultActive(ctx, HangingSink); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -137,7 +137,7 @@ type ledgerWriter struct {
 }
 
 func (w *ledgerWriter) Write(_ context.Context, o *Order, _ *model.Meta) error {
-	w.delay(SlowSink, 2*w.every)
+	w.sleepIfFaultActive(SlowSink, 2*w.every)
 	w.written = append(w.written, o.ID)
 	return nil
 }

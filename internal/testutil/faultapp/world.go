@@ -66,7 +66,7 @@ func NewWorld(perSecond int) *World {
 func (w *World) Set(t Fault) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.produce()
+	w.produceDueOrders()
 	w.fault, w.poisoned = t, false
 	close(w.changed)
 	w.changed = make(chan struct{})
@@ -79,8 +79,8 @@ func (w *World) isActive(t Fault) (bool, <-chan struct{}) {
 	return w.fault == t, w.changed
 }
 
-// blockWhile blocks while t is the active fault.
-func (w *World) blockWhile(ctx context.Context, t Fault) error {
+// blockWhileFaultActive blocks while t is the active fault.
+func (w *World) blockWhileFaultActive(ctx context.Context, t Fault) error {
 	for {
 		is, changed := w.isActive(t)
 		if !is {
@@ -94,8 +94,8 @@ func (w *World) blockWhile(ctx context.Context, t Fault) error {
 	}
 }
 
-// delay sleeps for d if t is the active fault.
-func (w *World) delay(t Fault, d time.Duration) {
+// sleepIfFaultActive sleeps for d if t is the active fault.
+func (w *World) sleepIfFaultActive(t Fault, d time.Duration) {
 	if is, _ := w.isActive(t); is {
 		time.Sleep(d)
 	}
@@ -103,8 +103,8 @@ func (w *World) delay(t Fault, d time.Duration) {
 
 var shops = []string{"berlin", "lisbon", "oslo", "paris", "rome"}
 
-// produce adds the orders that are due.
-func (w *World) produce() {
+// produceDueOrders adds the orders that are due.
+func (w *World) produceDueOrders() {
 	for now := time.Now(); !w.producedUntil.Add(w.every).After(now); {
 		w.producedUntil = w.producedUntil.Add(w.every)
 		for p := range w.log {

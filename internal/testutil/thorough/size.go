@@ -15,9 +15,9 @@ func Size[N int | int64 | uint64](quick, n N) N {
 	return quick
 }
 
-// Cases limits t's property tests to quick cases, unless thorough mode or RAPID_CHECKS is set. It changes a global
+// LimitCases limits t's property tests to quick cases, unless thorough mode or RAPID_CHECKS is set. It changes a global
 // rapid flag, so t must not be parallel.
-func Cases(t *testing.T, quick int) {
+func LimitCases(t *testing.T, quick int) {
 	if Enabled() || os.Getenv("RAPID_CHECKS") != "" {
 		return
 	}

@@ -31,8 +31,8 @@ var asked = sync.OnceValue(func() bool {
 	return is
 })
 
-// Only skips t unless thorough mode is enabled. The why argument explains why the test is slow.
-func Only(t *testing.T, why string) {
+// SkipUnlessEnabled skips t unless thorough mode is enabled. The why argument explains why the test is slow.
+func SkipUnlessEnabled(t *testing.T, why string) {
 	t.Helper()
 	if !Enabled() {
 		t.Skipf("%s; enable with -run %s, or MILLRACE_THOROUGH=1", why, t.Name())

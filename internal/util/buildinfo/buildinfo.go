@@ -13,10 +13,10 @@ const module = "github.com/millrace/millrace"
 // Version returns the module version, such as v0.1.0, or "(devel)" if the build does not record one.
 func Version() string {
 	info, _ := debug.ReadBuildInfo()
-	return versionIn(info)
+	return moduleVersion(info)
 }
 
-func versionIn(info *debug.BuildInfo) string {
+func moduleVersion(info *debug.BuildInfo) string {
 	const unknown = "(devel)"
 	if info == nil {
 		return unknown

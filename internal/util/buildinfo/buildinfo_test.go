@@ -12,7 +12,7 @@ func TestTheVersionIsThatOfMillraceAndNotOfTheProgram(t *testing.T) {
 		"v0.2.0":  {Main: debug.Module{Path: module, Version: "v0.2.0"}},
 		"(devel)": {Main: program, Deps: []*debug.Module{{Path: module, Version: "v0.1.0", Replace: &debug.Module{Path: "../millrace"}}}},
 	} {
-		if got := versionIn(info); got != want {
+		if got := moduleVersion(info); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -9,13 +9,13 @@ import (
 
 type loggerContextKey struct{}
 
-// With returns ctx with a logger.
-func With(ctx context.Context, log *slog.Logger) context.Context {
+// WithLogger returns ctx with a logger.
+func WithLogger(ctx context.Context, log *slog.Logger) context.Context {
 	return context.WithValue(ctx, loggerContextKey{}, log)
 }
 
-// Of returns the logger of ctx, or the default one.
-func Of(ctx context.Context) *slog.Logger {
+// FromContext returns the logger of ctx, or the default one.
+func FromContext(ctx context.Context) *slog.Logger {
 	if log, _ := ctx.Value(loggerContextKey{}).(*slog.Logger); log != nil {
 		return log
 	}

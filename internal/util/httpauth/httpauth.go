@@ -23,8 +23,8 @@ func IsValidToken(token string) bool {
 	return token == strings.TrimSpace(token) && !strings.ContainsFunc(token, unicode.IsControl)
 }
 
-// CanServe reports whether c is nil or has a server certificate.
-func CanServe(c *tls.Config) bool {
+// HasServerCertOrIsNil reports whether c is nil or has a server certificate.
+func HasServerCertOrIsNil(c *tls.Config) bool {
 	return c == nil || len(c.Certificates) > 0 || c.GetCertificate != nil || c.GetConfigForClient != nil
 }
 

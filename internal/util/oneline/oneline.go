@@ -7,8 +7,8 @@ import (
 	"unicode"
 )
 
-// Of returns s with control characters and line separators replaced by escapes such as \n. Tabs are unchanged.
-func Of(s string) string {
+// Escape returns s with control characters and line separators replaced by escapes such as \n. Tabs are unchanged.
+func Escape(s string) string {
 	if strings.IndexFunc(s, needsEscape) < 0 {
 		return s
 	}

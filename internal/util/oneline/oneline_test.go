@@ -13,7 +13,7 @@ func TestOf(t *testing.T) {
 		"tea\nlevel=ERROR\r\n":   `tea\nlevel=ERROR\r\n`,
 		"\x1b[2Ktea\u0085\u2028": `\x1b[2Ktea\u0085\u2028`,
 	} {
-		if got := oneline.Of(in); got != want {
+		if got := oneline.Escape(in); got != want {
 			t.Errorf("%q became %q, want %q", in, got, want)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Of returns n and the noun, which is given in the singular: "1 entry", "2 entries".
-func Of[N ~int | ~int64 | ~uint64](n N, noun string) string { return formatCount(int64(n), noun) }
+// Format returns n and the noun, which is given in the singular: "1 entry", "2 entries".
+func Format[N ~int | ~int64 | ~uint64](n N, noun string) string { return formatCount(int64(n), noun) }
 
 func formatCount(n int64, noun string) string {
 	number := strconv.FormatInt(n, 10) + " "

@@ -27,13 +27,13 @@ func NewShare(tasks int) *Share {
 
 type contextKey struct{}
 
-// With returns a context that carries s.
-func With(ctx context.Context, s *Share) context.Context {
+// WithShare returns a context that carries s.
+func WithShare(ctx context.Context, s *Share) context.Context {
 	return context.WithValue(ctx, contextKey{}, s)
 }
 
-// From returns the share in ctx, or nil.
-func From(ctx context.Context) *Share {
+// ShareFromContext returns the share in ctx, or nil.
+func ShareFromContext(ctx context.Context) *Share {
 	s, _ := ctx.Value(contextKey{}).(*Share)
 	return s
 }
@@ -60,12 +60,12 @@ func (s *Share) Fraction() float64 {
 	return s.fraction
 }
 
-// Demand returns how many elements a task should take at once to keep the pools busy, or 0 if there are no pools.
-func (s *Share) Demand() (elements int) {
+// DesiredBatchSize returns how many elements a task should take at once to keep the pools busy, or 0 if there are no pools.
+func (s *Share) DesiredBatchSize() (elements int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.pools {
-		elements = max(elements, max(1, 2*p.slots()/(p.busyTasks+1))*p.batch)
+		elements = max(elements, max(1, 2*p.localLimit()/(p.busyTasks+1))*p.batch)
 	}
 	return elements
 }
@@ -89,13 +89,13 @@ func (s *Share) Pool(name string, limit, batch int) *Pool {
 	return s.pools[name]
 }
 
-func (p *Pool) slots() int {
+func (p *Pool) localLimit() int {
 	const roundingError = 1e-6 // of the sum of the weights
 	return max(1, int(float64(p.limit)*p.share.fraction+roundingError))
 }
 
 func (p *Pool) admitWaiting() {
-	for ; len(p.waiting) > 0 && p.used < p.slots(); p.waiting = p.waiting[1:] {
+	for ; len(p.waiting) > 0 && p.used < p.localLimit(); p.waiting = p.waiting[1:] {
 		p.used++
 		close(p.waiting[0])
 	}

@@ -21,19 +21,19 @@ type Gate interface {
 
 type gateContextKey struct{}
 
-// With returns a context that carries g.
-func With(ctx context.Context, g Gate) context.Context {
+// WithGate returns a context that carries g.
+func WithGate(ctx context.Context, g Gate) context.Context {
 	return context.WithValue(ctx, gateContextKey{}, g)
 }
 
-// From returns the Gate in ctx, or nil.
-func From(ctx context.Context) Gate {
+// GateFromContext returns the Gate in ctx, or nil.
+func GateFromContext(ctx context.Context) Gate {
 	g, _ := ctx.Value(gateContextKey{}).(Gate)
 	return g
 }
 
-// Call returns at(*v). If admitted is false, the reader must skip the element. The gate may be nil.
-func Call[T any](gate Gate, at func(T) model.Timestamp, v *T) (t model.Timestamp, admitted bool) {
+// CallEventTimeFunc returns at(*v). If admitted is false, the reader must skip the element. The gate may be nil.
+func CallEventTimeFunc[T any](gate Gate, at func(T) model.Timestamp, v *T) (t model.Timestamp, admitted bool) {
 	if gate == nil {
 		return at(*v), true
 	}
@@ -45,9 +45,9 @@ func Call[T any](gate Gate, at func(T) model.Timestamp, v *T) (t model.Timestamp
 	return t, true
 }
 
-// Peek returns at(*v), or NoTimestamp if at panics. It is for readers that look ahead: the panic recurs when the
+// PeekEventTime returns at(*v), or NoTimestamp if at panics. It is for readers that look ahead: the panic recurs when the
 // element is read, where it can be attributed to the element.
-func Peek[T any](at func(T) model.Timestamp, v *T) (t model.Timestamp) {
+func PeekEventTime[T any](at func(T) model.Timestamp, v *T) (t model.Timestamp) {
 	t = model.NoTimestamp
 	defer func() { _ = recover() }()
 	return at(*v)

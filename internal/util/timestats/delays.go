@@ -19,8 +19,8 @@ var candidates = [...]model.Timestamp{
 	hour, 2 * hour, 3 * hour, 6 * hour, 12 * hour, 24 * hour, 72 * hour, 168 * hour,
 }
 
-// Delays counts elements by how far they are behind the latest event time before them.
-type Delays struct {
+// DelayHistogram counts elements by how far they are behind the latest event time before them.
+type DelayHistogram struct {
 	// Allowed is the configured out-of-orderness. Smaller delays are not classified, which keeps the common case cheap.
 	Allowed model.Timestamp
 	// Elements counts all elements.
@@ -32,13 +32,13 @@ type Delays struct {
 }
 
 // Add counts an element.
-func (d *Delays) Add(delay model.Timestamp) {
+func (d *DelayHistogram) Add(delay model.Timestamp) {
 	if d.Elements++; delay > d.Allowed {
 		d.addLate(delay)
 	}
 }
 
-func (d *Delays) addLate(delay model.Timestamp) {
+func (d *DelayHistogram) addLate(delay model.Timestamp) {
 	i := 0
 	for i < len(candidates) && candidates[i] < delay {
 		i++
@@ -47,8 +47,8 @@ func (d *Delays) addLate(delay model.Timestamp) {
 	d.buckets[i]++
 }
 
-// moveTo adds the counts of d to total, and clears them.
-func (d *Delays) moveTo(total *Delays) {
+// drainInto adds the counts of d to total, and clears them.
+func (d *DelayHistogram) drainInto(total *DelayHistogram) {
 	total.Elements += d.Elements
 	if d.Elements = 0; d.late == 0 {
 		return
@@ -57,28 +57,28 @@ func (d *Delays) moveTo(total *Delays) {
 	for i, n := range d.buckets {
 		total.buckets[i] += n
 	}
-	*d = Delays{Allowed: d.Allowed}
+	*d = DelayHistogram{Allowed: d.Allowed}
 }
 
-// A Cost is the number of elements that would be late under a given out-of-orderness setting.
-type Cost struct {
+// A LateElementCount is the number of elements that would be late under a given out-of-orderness setting.
+type LateElementCount struct {
 	Allowed time.Duration
 	Late    int64
 }
 
-// Costs returns the cost of the configured setting, of each larger one that at least halves the previous cost, and
+// LateElementCounts returns the cost of the configured setting, of each larger one that at least halves the previous cost, and
 // of the setting under which no element is late.
-func (b Bound) Costs() []Cost {
+func (b OutOfOrdernessBound) LateElementCounts() []LateElementCount {
 	late := b.Delays.late
-	costs := []Cost{{b.Allowed, late}}
+	costs := []LateElementCount{{b.Allowed, late}}
 	if late == 0 {
 		return costs
 	}
 	for i, candidate := range candidates {
 		late -= b.Delays.buckets[i]
 		if late > 0 && 2*late <= costs[len(costs)-1].Late {
-			costs = append(costs, Cost{candidate.Sub(0), late})
+			costs = append(costs, LateElementCount{candidate.Sub(0), late})
 		}
 	}
-	return append(costs, Cost{b.Needed, 0})
+	return append(costs, LateElementCount{b.Needed, 0})
 }

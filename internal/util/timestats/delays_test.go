@@ -14,17 +14,17 @@ func TestCostsEqualANaiveCount(t *testing.T) {
 		allowed := time.Duration(random.IntN(20)) * time.Second
 		var source Source
 		var all []model.Timestamp
-		seen, delays := Empty(), Delays{Allowed: model.Timestamp(allowed.Microseconds())}
+		seen, delays := EmptyRange(), DelayHistogram{Allowed: model.Timestamp(allowed.Microseconds())}
 		for i := range model.Timestamp(500) {
 			at := (i - model.Timestamp(random.ExpFloat64()*float64(seed))) * second
 			seen.Add(at)
 			delays.Add(seen.Latest - at)
 			all = append(all, seen.Latest-at)
 			if i%7 == 2 {
-				source.Report(Part{}, seen, &delays)
+				source.Report(InputPart{}, seen, &delays)
 			}
 		}
-		costs := source.Bound("", allowed).Costs()
+		costs := source.Bound("", allowed).LateElementCounts()
 		for _, c := range costs {
 			var want int64
 			for _, delay := range all {

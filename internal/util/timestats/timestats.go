@@ -23,8 +23,8 @@ type Range struct {
 	Disorder model.Timestamp
 }
 
-// Empty returns the Range of no elements.
-func Empty() Range { return Range{Earliest: model.MaxTimestamp, Latest: model.MinTimestamp} }
+// EmptyRange returns the Range of no elements.
+func EmptyRange() Range { return Range{Earliest: model.MaxTimestamp, Latest: model.MinTimestamp} }
 
 // Add adds the event time of the next element.
 func (r *Range) Add(t model.Timestamp) {
@@ -41,9 +41,9 @@ func (r Range) followedBy(next Range) Range {
 	return Range{min(r.Earliest, next.Earliest), max(r.Latest, next.Latest), disorder}
 }
 
-// A Part identifies a piece of an ordered input that several readers share, such as a byte range of a file. The zero
+// An InputPart identifies a piece of an ordered input that several readers share, such as a byte range of a file. The zero
 // Part stands for an input that one reader has to itself.
-type Part struct {
+type InputPart struct {
 	Input  string
 	Offset int64
 }
@@ -54,40 +54,42 @@ type Source struct {
 
 	mu       sync.Mutex
 	disorder model.Timestamp
-	parts    map[Part]Range
-	delays   Delays
+	parts    map[InputPart]Range
+	delays   DelayHistogram
 }
 
 // maxParts bounds the memory of a Source. Further parts are treated as separate inputs.
 const maxParts = 100_000
 
 // Report records the range that a reader has seen so far, and moves the counts of the reader's Delays into the Source.
-func (s *Source) Report(p Part, r Range, delays *Delays) {
+func (s *Source) Report(p InputPart, r Range, delays *DelayHistogram) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delays.moveTo(&s.delays)
+	delays.drainInto(&s.delays)
 	s.disorder = max(s.disorder, r.Disorder)
-	if _, known := s.parts[p]; known || p != (Part{}) && len(s.parts) < maxParts {
+	if _, known := s.parts[p]; known || p != (InputPart{}) && len(s.parts) < maxParts {
 		if s.parts == nil {
-			s.parts = map[Part]Range{}
+			s.parts = map[InputPart]Range{}
 		}
 		s.parts[p] = r
 	}
 }
 
-// Disorder returns the smallest out-of-orderness under which no element so far is late, however the inputs are split.
-func (s *Source) Disorder() time.Duration {
+// MaxOutOfOrderness returns the smallest out-of-orderness under which no element so far is late, however the inputs are split.
+func (s *Source) MaxOutOfOrderness() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	parts := make([]Part, 0, len(s.parts))
+	parts := make([]InputPart, 0, len(s.parts))
 	for p := range s.parts {
 		parts = append(parts, p)
 	}
-	slices.SortFunc(parts, func(a, b Part) int { return cmp.Or(cmp.Compare(a.Input, b.Input), cmp.Compare(a.Offset, b.Offset)) })
-	disorder, input := s.disorder, Empty()
+	slices.SortFunc(parts, func(a, b InputPart) int {
+		return cmp.Or(cmp.Compare(a.Input, b.Input), cmp.Compare(a.Offset, b.Offset))
+	})
+	disorder, input := s.disorder, EmptyRange()
 	for i, p := range parts {
 		if i > 0 && parts[i-1].Input != p.Input {
-			input = Empty()
+			input = EmptyRange()
 		}
 		input = input.followedBy(s.parts[p])
 		disorder = max(disorder, input.Disorder)
@@ -95,27 +97,27 @@ func (s *Source) Disorder() time.Duration {
 	return disorder.Sub(0)
 }
 
-// A Bound describes the out-of-orderness that a source allows.
-type Bound struct {
+// An OutOfOrdernessBound describes the out-of-orderness that a source allows.
+type OutOfOrdernessBound struct {
 	// Option is the name of the option that sets the out-of-orderness.
 	Option string
-	// Allowed is the option's value, and Needed is the result of [Source.Disorder].
+	// Allowed is the option's value, and Needed is the result of [Source.MaxOutOfOrderness].
 	Allowed, Needed time.Duration
-	Delays          Delays
+	Delays          DelayHistogram
 }
 
 // Bound returns the Bound of a source that sets the option to allowed.
-func (s *Source) Bound(option string, allowed time.Duration) Bound {
+func (s *Source) Bound(option string, allowed time.Duration) OutOfOrdernessBound {
 	s.mu.Lock()
 	delays := s.delays // before Disorder, so that Needed covers them
 	s.mu.Unlock()
-	return Bound{option, allowed, s.Disorder(), delays}
+	return OutOfOrdernessBound{option, allowed, s.MaxOutOfOrderness(), delays}
 }
 
-// A Bounded source estimates its watermark from the event times that it has seen.
-type Bounded interface {
+// An OutOfOrdernessReporter source estimates its watermark from the event times that it has seen.
+type OutOfOrdernessReporter interface {
 	// DisorderBound returns false if the source's watermark is of another kind.
-	DisorderBound() (Bound, bool)
+	DisorderBound() (OutOfOrdernessBound, bool)
 }
 
 // UnitChecker warns once about event times that look like Unix times in the wrong unit. The zero value is ready to use.
@@ -137,7 +139,7 @@ func (u *UnitChecker) Check(ctx context.Context, r Range, key, name string) {
 		return
 	}
 	if t, cause := findImplausibleTime(r); cause != "" && !u.warned.Swap(true) {
-		ctxlog.Of(ctx).Warn("event times are implausible; they may be Unix times in the wrong unit", key, name, "time", t.String(), "likely cause", cause,
+		ctxlog.FromContext(ctx).Warn("event times are implausible; they may be Unix times in the wrong unit", key, name, "time", t.String(), "likely cause", cause,
 			"to do", "check the conversion: time.Unix takes seconds, time.UnixMilli milliseconds, and model.Timestamp counts microseconds")
 	}
 }

@@ -24,13 +24,13 @@ type Metric struct {
 	Bounds []int64
 	// Value is a counter's total, a gauge's last value, or the sum of a histogram's observations.
 	Value atomic.Int64
-	// Updated is set while a gauge has a value that TakeChange has not returned.
+	// Updated is set while a gauge has a value that TakeDelta has not returned.
 	Updated atomic.Bool
 	// Counts has the buckets of a histogram.
 	Counts []atomic.Int64
 
 	mu        sync.Mutex
-	lastTaken Snapshot // the totals as of the last TakeChange
+	lastTaken Snapshot // the totals as of the last TakeDelta
 }
 
 // New returns a metric with the value 0.
@@ -58,9 +58,9 @@ func (m *Metric) Snapshot() Snapshot {
 	return s
 }
 
-// TakeChange returns the increase since the previous call or, for a gauge, the value. It reports whether anything has
+// TakeDelta returns the increase since the previous call or, for a gauge, the value. It reports whether anything has
 // changed.
-func (m *Metric) TakeChange() (change Snapshot, changed bool) {
+func (m *Metric) TakeDelta() (change Snapshot, changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.Kind == Gauge {

@@ -41,7 +41,7 @@ func Reconnect(ctx context.Context, name string, session func(ctx context.Contex
 			delay = 0
 		}
 		delay = min(max(2*delay, 50*time.Millisecond), 2*time.Second)
-		ctxlog.Of(ctx).Warn("connection to the broker failed; reconnecting", "source", name, "error", err)
+		ctxlog.FromContext(ctx).Warn("connection to the broker failed; reconnecting", "source", name, "error", err)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -70,9 +70,9 @@ func Redact(err error) error {
 // BatchSize is the maximum number of received messages that share a sync of the inbox.
 const BatchSize = 1024
 
-// Batches passes the available messages to store, repeatedly, until ctx is done or store fails. Messages that arrive
+// StoreInBatches passes the available messages to store, repeatedly, until ctx is done or store fails. Messages that arrive
 // during one call form the next batch, so batching adds no latency.
-func Batches[M any](ctx context.Context, messages <-chan M, store func([]M) error) error {
+func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]M) error) error {
 	var batch []M
 	for {
 		select {
@@ -94,5 +94,5 @@ func Batches[M any](ctx context.Context, messages <-chan M, store func([]M) erro
 
 // WarnNoID logs that a user's ID function returned no ID, which weakens the reported guarantee.
 func WarnNoID(ctx context.Context, name string) {
-	ctxlog.Of(ctx).Warn("the ID function returned an empty ID; such messages are duplicated if the broker redelivers them", "source", name)
+	ctxlog.FromContext(ctx).Warn("the ID function returned an empty ID; such messages are duplicated if the broker redelivers them", "source", name)
 }

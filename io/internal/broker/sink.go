@@ -18,8 +18,8 @@ type record struct {
 	Data  []byte
 }
 
-// An Outgoing is a message to publish.
-type Outgoing struct {
+// An OutgoingMessage is a message to publish.
+type OutgoingMessage struct {
 	// ID is globally unique, and the same each time the message is published.
 	ID string
 	// Route is the subject, topic or key.
@@ -30,7 +30,7 @@ type Outgoing struct {
 // A Publisher is a connection to a broker.
 type Publisher interface {
 	// Publish returns once the broker has acknowledged all messages.
-	Publish(ctx context.Context, messages []Outgoing) error
+	Publish(ctx context.Context, messages []OutgoingMessage) error
 	Close()
 }
 
@@ -112,7 +112,7 @@ func (s *Sink[T]) Commit(ctx context.Context, prepared []sink.Committable) error
 	if len(prepared) == 0 {
 		return nil
 	}
-	return s.wrapError(commitbuffer.Call("publishing", func() error { return s.commit(ctx, prepared) }))
+	return s.wrapError(commitbuffer.CallWithRecover("publishing", func() error { return s.commit(ctx, prepared) }))
 }
 
 func (s *Sink[T]) commit(ctx context.Context, prepared []sink.Committable) error {
@@ -145,13 +145,13 @@ func (s *Sink[T]) commit(ctx context.Context, prepared []sink.Committable) error
 func (s *Sink[T]) publish(ctx context.Context, p Publisher, codec commitbuffer.Codec[record], b commitbuffer.Batch) error {
 	stored, _ := s.published.LoadOrStore(b.Token, 0)
 	for done := stored.(int); done < len(b.Elements); {
-		messages := make([]Outgoing, min(maxUnacknowledged, len(b.Elements)-done))
+		messages := make([]OutgoingMessage, min(maxUnacknowledged, len(b.Elements)-done))
 		for i := range messages {
 			var r record
 			if err := codec.Decode(b.Elements[done+i], &r); err != nil {
 				return err
 			}
-			messages[i] = Outgoing{b.Token + "-" + strconv.Itoa(done+i), r.Route, r.Data}
+			messages[i] = OutgoingMessage{b.Token + "-" + strconv.Itoa(done+i), r.Route, r.Data}
 		}
 		limited, cancel := context.WithTimeout(ctx, acknowledgeTimeout)
 		err := p.Publish(limited, messages)

@@ -8,9 +8,9 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-type recorder struct{ published []Outgoing }
+type recorder struct{ published []OutgoingMessage }
 
-func (r *recorder) Publish(_ context.Context, messages []Outgoing) error {
+func (r *recorder) Publish(_ context.Context, messages []OutgoingMessage) error {
 	r.published = append(r.published, messages...)
 	return nil
 }

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// Call calls a user function and converts a panic or runtime.Goexit to an error, because no task recovers them while a
+// CallWithRecover calls a user function and converts a panic or runtime.Goexit to an error, because no task recovers them while a
 // sink commits.
-func Call(what string, f func() error) (err error) {
+func CallWithRecover(what string, f func() error) (err error) {
 	err = fmt.Errorf("%s exited its goroutine; return an error instead", what)
 	var one sync.WaitGroup
 	one.Go(func() {

@@ -17,14 +17,14 @@ const (
 	maxBufferedBytes = 16 << 20
 )
 
-// A keyWriter is a [sink.Writer] that writes to one directory per key.
-type keyWriter[T any] struct {
+// A keyPartitionedWriter is a [sink.Writer] that writes to one directory per key.
+type keyPartitionedWriter[T any] struct {
 	partitioner *keyPartitioner
 	keys        []func(T) string
 	encoder     Encoder[T]
 }
 
-func (w *keyWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
+func (w *keyPartitionedWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) (err error) {
 	k := w.partitioner
 	if k.err != nil {
 		return k.err
@@ -43,10 +43,10 @@ func (w *keyWriter[T]) Write(ctx context.Context, v *T, m *model.Meta) (err erro
 	return k.fail(k.addRow(ctx))
 }
 
-func (w *keyWriter[T]) Prepare(ctx context.Context) ([]byte, error) {
+func (w *keyPartitionedWriter[T]) Prepare(ctx context.Context) ([]byte, error) {
 	return w.partitioner.prepare(ctx)
 }
-func (w *keyWriter[T]) Close() error { return w.partitioner.close() }
+func (w *keyPartitionedWriter[T]) Close() error { return w.partitioner.close() }
 
 // A keyPartitioner holds, by directory, the rows written since the last Prepare.
 //
@@ -110,7 +110,7 @@ func (k *keyPartitioner) addRow(ctx context.Context) error {
 	f.rows = append(binary.AppendUvarint(f.rows, uint64(len(k.row))), k.row...)
 	if len(f.rows) >= bufferBytes && k.open < k.maxOpen {
 		k.open++
-		return k.openAndDrain(ctx, string(k.currentDir), f)
+		return k.openFileAndFlushRows(ctx, string(k.currentDir), f)
 	}
 	if k.buffered += cap(f.rows); k.buffered > k.maxBuffered {
 		return k.spillAll()
@@ -130,8 +130,8 @@ func (f *shardWriter) writeRow(ctx context.Context, row []byte) error {
 	return nil
 }
 
-// openAndDrain opens a file for the directory and writes its spilled and buffered rows.
-func (k *keyPartitioner) openAndDrain(ctx context.Context, in string, f *keyDir) error {
+// openFileAndFlushRows opens a file for the directory and writes its spilled and buffered rows.
+func (k *keyPartitioner) openFileAndFlushRows(ctx context.Context, in string, f *keyDir) error {
 	f.file = k.writerForDir(in)
 	add := func(rows []byte) error {
 		for len(rows) > 0 {
@@ -196,7 +196,7 @@ func (k *keyPartitioner) finishDir(ctx context.Context, in string) error {
 	var err error
 	f := k.dirs[in]
 	if f.file == nil {
-		err = k.openAndDrain(ctx, in, f)
+		err = k.openFileAndFlushRows(ctx, in, f)
 	}
 	if err == nil {
 		err = f.file.finishFile(ctx)

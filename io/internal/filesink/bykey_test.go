@@ -115,7 +115,7 @@ func TestAlternatingKeysGetOneFileEach(t *testing.T) {
 		return &counted{plainBody{to: file}, &open}, err
 	}
 	w := opened(t, s)
-	k := w.(*keyWriter[string]).partitioner
+	k := w.(*keyPartitionedWriter[string]).partitioner
 	k.maxBuffered = 1 << 20
 	byTurns(t, w, keys, rounds)
 	held := 0

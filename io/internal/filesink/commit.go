@@ -56,27 +56,27 @@ func (s *Files) commit(ctx context.Context, prepared []sink.Committable) error {
 	switch err := b.names.dest.sync(files); {
 	case len(gone.Things) > 0 && errors.Is(err, fs.ErrNotExist):
 		gone.Lost = true
-		return misplacedError{gone, missingDirMessage(gone, b.names.path(""))}
+		return filesElsewhereError{gone, missingDirMessage(gone, b.names.path(""))}
 	case len(b.all) > 0 && err != nil:
 		return err
 	}
 	if len(b.foreign) > 0 {
 		gone.Things, gone.Lost = append(gone.Things, b.foreign...), true
-		return misplacedError{gone, otherNamesMessage(b.foreign)}
+		return filesElsewhereError{gone, namingMismatchMessage(b.foreign)}
 	}
 	if other {
 		gone.Lost = true
-		return misplacedError{gone, otherDirMessage(gone, b.names.path(""))}
+		return filesElsewhereError{gone, wrongDirectoryMessage(gone, b.names.path(""))}
 	}
 	if len(gone.Things) > 0 {
 		return gone // keep the lists until a sweep, so that a repeated Commit returns the same error
 	}
-	return b.removeLists(ctx)
+	return b.removeListFiles(ctx)
 }
 
 // removeReplacedFiles removes an earlier job's output, except the files that the new ones overwrite.
 func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedFile) error {
-	var old []replaced
+	var old []replacedFile
 	for _, c := range b.all {
 		old = append(old, c.Replaced...)
 	}
@@ -87,7 +87,7 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 	for _, f := range files {
 		final[f.Final] = true
 	}
-	old = slices.DeleteFunc(old, func(r replaced) bool { return final[r.Name] })
+	old = slices.DeleteFunc(old, func(r replacedFile) bool { return final[r.Name] })
 	return forEachParallel(len(old), ioConcurrency, func(i int) error { return old[i].remove(ctx, b.names) })
 }
 
@@ -96,7 +96,7 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.MissingOutputError, other bool, err error) {
 	gone = &sink.MissingOutputError{Lost: len(b.unlisted) > 0}
 	for _, c := range b.unlisted {
-		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %s)", b.names.path(string(c.List.Name)), plural.Of(c.List.Files, "file")))
+		gone.Things = append(gone.Things, fmt.Sprintf("%s (the list of %s)", b.names.path(string(c.List.Name)), plural.Format(c.List.Files, "file")))
 	}
 	for _, c := range b.all {
 		there := make([]bool, len(c.Files))
@@ -117,13 +117,13 @@ func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.M
 	return gone, other, nil
 }
 
-func (b *commitBatch) removeLists(ctx context.Context) error {
+func (b *commitBatch) removeListFiles(ctx context.Context) error {
 	return forEachParallel(len(b.lists), ioConcurrency, func(i int) error { return b.names.dest.remove(ctx, b.lists[i]) })
 }
 
 // Sweep implements [sink.Sweeper]. It removes the owner's temporary files.
 func (s *Files) Sweep(ctx context.Context, owner string) (removed int, err error) {
-	names := s.naming()
+	names := s.newFileNaming()
 	var left committable
 	err = names.list(ctx, true, func(o parsedFileName) {
 		if o.owner == owner && owner != "" {
@@ -145,9 +145,9 @@ func (s *Files) Abort(ctx context.Context, prepared []sink.Committable) error {
 	for _, c := range slices.Concat(b.all, b.unlisted) {
 		err = errors.Join(err, c.removeTemporary(ctx, b.names))
 	}
-	err = errors.Join(err, b.removeLists(ctx))
+	err = errors.Join(err, b.removeListFiles(ctx))
 	if len(b.foreign) > 0 {
-		err = errors.Join(err, errors.New(otherNamesMessage(b.foreign)))
+		err = errors.Join(err, errors.New(namingMismatchMessage(b.foreign)))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: removing prepared files for %s: %w", s.Name, s, err)
@@ -160,7 +160,7 @@ func (s *Files) decodeCommittables(ctx context.Context, prepared []sink.Committa
 	if err := s.Validate(); err != nil {
 		return commitBatch{}, err
 	}
-	b.names = s.naming()
+	b.names = s.newFileNaming()
 	for _, p := range prepared {
 		if p.Data == nil {
 			continue
@@ -217,7 +217,7 @@ func (b *commitBatch) addWithListFile(ctx context.Context, c committable) error 
 	return nil
 }
 
-func (r replaced) remove(ctx context.Context, n *fileNaming) error {
+func (r replacedFile) remove(ctx context.Context, n *fileNaming) error {
 	size, modified, err := n.dest.stat(ctx, string(r.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

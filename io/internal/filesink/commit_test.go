@@ -61,7 +61,7 @@ func TestMissingDirectory(t *testing.T) {
 func wantElsewhere(t *testing.T, err error, text string) {
 	t.Helper()
 	var gone *sink.MissingOutputError
-	if !errors.As(err, new(misplacedError)) || !errors.As(err, &gone) || !gone.Lost || len(gone.Things) != 1 || !strings.Contains(err.Error(), text) {
+	if !errors.As(err, new(filesElsewhereError)) || !errors.As(err, &gone) || !gone.Lost || len(gone.Things) != 1 || !strings.Contains(err.Error(), text) {
 		t.Errorf("Commit returned %v, want %s", err, text)
 	}
 }

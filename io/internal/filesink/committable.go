@@ -21,11 +21,11 @@ type committable struct {
 	Version int            `json:"v"`
 	Files   []preparedFile `json:"files,omitempty"`
 	// Replaced lists an earlier job's output files, which Commit removes.
-	Replaced []replaced `json:"replaced,omitempty"`
+	Replaced []replacedFile `json:"replaced,omitempty"`
 	// Folder is the dirID of the directory that the files were written to.
 	Folder uint64 `json:"folder,omitempty"`
 	// List, if not nil, refers to a file with further Files and Replaced.
-	List *list `json:"list,omitempty"`
+	List *listFileRef `json:"list,omitempty"`
 }
 
 // A preparedFile is a temporary file and the final name that Commit gives it.
@@ -37,8 +37,8 @@ type preparedFile struct {
 	Checksum uint32 `json:"crc32c"`
 }
 
-// A replaced file is earlier output to delete, but only if it is unchanged since it was listed.
-type replaced struct {
+// A replacedFile file is earlier output to delete, but only if it is unchanged since it was listed.
+type replacedFile struct {
 	Name     stored.Path `json:"name"`
 	Size     int64       `json:"size"`
 	Modified int64       `json:"modified"` // nanoseconds since the epoch
@@ -77,9 +77,9 @@ func (c committable) matchesNaming(n *fileNaming) bool {
 // number of keys.
 const maxInlineFiles = 64
 
-// A list refers to a hidden file that holds the rest of a large committable. Commit removes that file last. If it is
+// A listFileRef refers to a hidden file that holds the rest of a large committable. Commit removes that file last. If it is
 // missing, the one prepared file named in the committable itself shows whether the commit completed.
-type list struct {
+type listFileRef struct {
 	Name     stored.Path `json:"name"`
 	Files    int         `json:"files"`
 	Checksum uint32      `json:"crc32c"`
@@ -107,11 +107,11 @@ func (c committable) syncAndEncode(ctx context.Context, n *fileNaming, name stri
 		file.discard()
 		return nil, errors.Join(err, n.dest.remove(ctx, name))
 	}
-	return committable{Files: c.Files[last:], Folder: c.Folder, List: &list{stored.Path(name), last, crc32.Checksum(content, castagnoli)}}.encode(), nil
+	return committable{Files: c.Files[last:], Folder: c.Folder, List: &listFileRef{stored.Path(name), last, crc32.Checksum(content, castagnoli)}}.encode(), nil
 }
 
 // read returns the list's contents, or false if the list file is missing.
-func (l *list) read(ctx context.Context, n *fileNaming) (c committable, there bool, err error) {
+func (l *listFileRef) read(ctx context.Context, n *fileNaming) (c committable, there bool, err error) {
 	file, err := n.dest.open(ctx, string(l.Name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, false, nil
@@ -125,7 +125,7 @@ func (l *list) read(ctx context.Context, n *fileNaming) (c committable, there bo
 		return c, false, err
 	}
 	if crc32.Checksum(content, castagnoli) != l.Checksum {
-		return c, false, fmt.Errorf("%s lists %s, but it was modified externally, or the disk lost data; restore an earlier checkpoint", n.path(string(l.Name)), plural.Of(l.Files, "prepared file"))
+		return c, false, fmt.Errorf("%s lists %s, but it was modified externally, or the disk lost data; restore an earlier checkpoint", n.path(string(l.Name)), plural.Format(l.Files, "prepared file"))
 	}
 	return c, true, stored.Decode("list of files", content, committableVersion, &c)
 }

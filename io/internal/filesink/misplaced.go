@@ -6,25 +6,25 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A misplacedError reports prepared files that are missing from the sink's location but may exist elsewhere, so they
+// A filesElsewhereError reports prepared files that are missing from the sink's location but may exist elsewhere, so they
 // do not count as committed.
-type misplacedError struct {
+type filesElsewhereError struct {
 	missing *sink.MissingOutputError
 	text    string
 }
 
-func (e misplacedError) Error() string { return e.text }
+func (e filesElsewhereError) Error() string { return e.text }
 
-func (e misplacedError) Unwrap() error { return e.missing }
+func (e filesElsewhereError) Unwrap() error { return e.missing }
 
 // Misplaced signals to the runner that a later Commit may find the files.
-func (misplacedError) Misplaced() {}
+func (filesElsewhereError) Misplaced() {}
 
 const allowLossAdvice = "allow the output to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)"
 
-// otherDirMessage reports that dir is not the directory that the files were written to, perhaps because its disk is
+// wrongDirectoryMessage reports that dir is not the directory that the files were written to, perhaps because its disk is
 // not mounted.
-func otherDirMessage(gone *sink.MissingOutputError, dir string) string {
+func wrongDirectoryMessage(gone *sink.MissingOutputError, dir string) string {
 	return fmt.Sprintf("%v; and %s is not the directory that they were written to: is its disk mounted? On some file systems, a directory's inode changes with each mount. If that is the case and consumers removed the files, or if the directory was permanently replaced, %s", gone, dir, allowLossAdvice)
 }
 
@@ -33,8 +33,8 @@ func missingDirMessage(gone *sink.MissingOutputError, dir string) string {
 	return fmt.Sprintf("%v; and the directory %s does not exist: is its disk mounted? If it was permanently removed, %s", gone, dir, allowLossAdvice)
 }
 
-// otherNamesMessage reports files that were prepared with another path, suffix or shard count.
-func otherNamesMessage(files []string) string {
+// namingMismatchMessage reports files that were prepared with another path, suffix or shard count.
+func namingMismatchMessage(files []string) string {
 	more := ""
 	if len(files) > 1 {
 		more = fmt.Sprintf(" (and %d more)", len(files)-1)

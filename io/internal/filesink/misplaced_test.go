@@ -36,7 +36,7 @@ func TestDirectoryThatIsNotMounted(t *testing.T) {
 
 	must(os.Rename(dir, filepath.Join(disk, "away")))
 	must(os.Mkdir(dir, 0o777))
-	if err := commit(); !errors.As(err, new(misplacedError)) || !strings.Contains(err.Error(), "is its disk mounted?") {
+	if err := commit(); !errors.As(err, new(filesElsewhereError)) || !strings.Contains(err.Error(), "is its disk mounted?") {
 		t.Errorf("without its disk, Commit returned %v", err)
 	}
 	must(os.Remove(dir))

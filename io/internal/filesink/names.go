@@ -29,9 +29,9 @@ type fileNaming struct {
 	pattern      *regexp.Regexp
 }
 
-func (s *Files) naming() *fileNaming { return s.namingFor(s.Options.Shards == 1) }
+func (s *Files) newFileNaming() *fileNaming { return s.newFileNamingFor(s.Options.Shards == 1) }
 
-func (s *Files) namingFor(single bool) *fileNaming {
+func (s *Files) newFileNamingFor(single bool) *fileNaming {
 	n := &fileNaming{suffix: s.Options.Suffix, single: single}
 	n.dest, n.base = s.destinationAndBase()
 	for _, l := range s.levels {

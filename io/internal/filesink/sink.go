@@ -170,7 +170,7 @@ func (s *Files) Replaces() []string {
 	if !s.Options.Overwrite {
 		return nil
 	}
-	n, shards, in := s.naming(), max(s.Options.Shards, 1), ""
+	n, shards, in := s.newFileNaming(), max(s.Options.Shards, 1), ""
 	for _, label := range n.labels {
 		in += label + "0/"
 	}
@@ -225,7 +225,7 @@ func (s *Sink[T]) Open(ctx context.Context, shard sink.Shard) (sink.Writer[T], e
 		return nil, err
 	}
 	if len(s.Files.levels) > 0 {
-		return &keyWriter[T]{partitioner: newKeyPartitioner(files), keys: s.keys, encoder: s.encoder()}, nil
+		return &keyPartitionedWriter[T]{partitioner: newKeyPartitioner(files), keys: s.keys, encoder: s.encoder()}, nil
 	}
 	w := &writer[T]{shardSet: files}
 	for range files.list {
@@ -253,7 +253,7 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 	if shard.Index < 0 || shard.Index >= shard.Of || shard.Of > of {
 		return w, fmt.Errorf("the runner opened writer %d of %d for the %d shards of %s; it must open no more than sink.Sharded specifies", shard.Index, shard.Of, of, s)
 	}
-	names := s.naming()
+	names := s.newFileNaming()
 	if err := names.dest.ensureWritable(ctx, temporaryName(names.finalName(shard.Index, of, 0, 0), shard.Owner)); err != nil {
 		return w, err
 	}
@@ -279,8 +279,8 @@ func (s *Files) openShards(ctx context.Context, shard sink.Shard) (w shardSet, e
 }
 
 // existingOutput lists an earlier job's output, which is to be replaced. Without Overwrite, such output is an error.
-func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []replaced, err error) {
-	if err := names.list(ctx, false, func(o parsedFileName) { list = append(list, replaced{Name: stored.Path(o.name)}) }); err != nil {
+func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []replacedFile, err error) {
+	if err := names.list(ctx, false, func(o parsedFileName) { list = append(list, replacedFile{Name: stored.Path(o.name)}) }); err != nil {
 		return nil, err
 	}
 	if names.single {
@@ -300,7 +300,7 @@ func (s *Files) existingOutput(ctx context.Context, names *fileNaming) (list []r
 // checkNoShardedOutput returns an error if an earlier job wrote sharded files where this job writes a single file. A
 // consumer reading by prefix would get both results.
 func (s *Files) checkNoShardedOutput(ctx context.Context) error {
-	names, first := s.namingFor(false), ""
+	names, first := s.newFileNamingFor(false), ""
 	if err := names.list(ctx, false, func(o parsedFileName) { first = cmp.Or(first, o.name) }); err != nil || first == "" {
 		return err
 	}

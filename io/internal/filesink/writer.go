@@ -37,7 +37,7 @@ type shardSet struct {
 	list  []*shardWriter
 	next  int // shard for the next row
 	// replaced are the files to remove at the first Commit.
-	replaced []replaced
+	replaced []replacedFile
 	err      error // sticky error
 }
 

@@ -29,7 +29,7 @@ func (b *bucketStore) isRemote() bool { return true }
 // requestTimeout limits each request to the object store. The job's next attempt retries the request.
 const requestTimeout = 2 * time.Minute
 
-func (b *bucketStore) infoOf(f objectstore.File) Info {
+func (b *bucketStore) fileInfoOf(f objectstore.File) Info {
 	at, modified := b.root+f.Name, f.Modified.UnixNano()
 	return Info{Path: at, ID: at, Size: f.Size, Modified: modified, Placed: modified}
 }
@@ -50,7 +50,7 @@ func (b *bucketStore) list(ctx context.Context, pattern string, _ bool) (found [
 			return nil, err
 		case strings.HasSuffix(f.Name, "/"): // directory marker created by a web console
 		case matchNames(segments, strings.Split(f.Name, "/")):
-			found = append(found, b.infoOf(f))
+			found = append(found, b.fileInfoOf(f))
 		case literal == names && (names == "" || strings.HasPrefix(f.Name, strings.TrimSuffix(names, "/")+"/")):
 			folder = true
 		}
@@ -113,7 +113,7 @@ func isEscapedOnAzure(r rune) bool { return r < ' ' || strings.ContainsRune("\"#
 
 func (b *bucketStore) stat(at string) (Info, error) {
 	f, err := b.statObject(at)
-	return b.infoOf(f), err
+	return b.fileInfoOf(f), err
 }
 
 func (b *bucketStore) open(at string) (Handle, error) {
@@ -152,7 +152,7 @@ const (
 )
 
 func (o *objectHandle) Name() string        { return o.in.root + o.file.Name }
-func (o *objectHandle) Info() (Info, error) { return o.in.infoOf(o.file), nil }
+func (o *objectHandle) Info() (Info, error) { return o.in.fileInfoOf(o.file), nil }
 func (o *objectHandle) Close() error        { return nil }
 
 func (o *objectHandle) ReadAt(p []byte, at int64) (n int, err error) {
@@ -210,7 +210,7 @@ func (o *objectHandle) fetchBlock(at, size int64) (cachedBlock, error) {
 	now, err := o.in.bucket.Stat(ctx, o.file.Name)
 	switch {
 	case isNotExist(err), err == nil && (now.Version != o.file.Version || now.Size != o.file.Size || !now.Modified.Equal(o.file.Modified)):
-		return cachedBlock{}, replacedError{changedErrorf("%s was replaced or removed while it was being read; %s", o.Name(), changedFileAdvice)}
+		return cachedBlock{}, objectReplacedError{changedErrorf("%s was replaced or removed while it was being read; %s", o.Name(), changedFileAdvice)}
 	case failed == io.EOF || failed == io.ErrUnexpectedEOF: // readers would mistake these errors for the end of the file
 		return cachedBlock{}, fmt.Errorf("reading %s: the response ended before byte %d of the %d that the store lists; check the network, and that no proxy transforms the object", o.Name(), b.end(), o.file.Size)
 	case failed != nil:
@@ -247,7 +247,7 @@ func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 	}
 }
 
-// A replacedError reports an object replaced during a read. A bounded job fails; a source that follows its files rescans.
-type replacedError struct{ error }
+// An objectReplacedError reports an object replaced during a read. A bounded job fails; a source that follows its files rescans.
+type objectReplacedError struct{ error }
 
-func (r replacedError) Unwrap() []error { return []error{r.error, errStale} }
+func (r objectReplacedError) Unwrap() []error { return []error{r.error, errStale} }

@@ -113,7 +113,7 @@ func TestAContentEncodingIsUndoneOrRejected(t *testing.T) {
 func TestATableInABucketIsRejected(t *testing.T) {
 	b, path := bucketWith(t, "lake/sales/day=1/a.parquet", "", []byte("PAR1"))
 	files := &filesource.Files{Pattern: path, Options: filesource.Options{Compression: compression.None}}
-	filesource.RejectTables(files)
+	filesource.RejectLakehouseTables(files)
 	if _, err := files.Splits(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}

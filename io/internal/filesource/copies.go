@@ -19,8 +19,8 @@ const (
 	maxComparedBytes = 1 << 20
 )
 
-// An originalIndex indexes the files that a new file may be a copy of, oldest first.
-type originalIndex struct {
+// A copySourceIndex indexes the files that a new file may be a copy of, oldest first.
+type copySourceIndex struct {
 	byHead        map[uint32][]*scannedFile // by head checksum
 	byName        map[string][]*scannedFile // by base name
 	byStem        map[string][]*scannedFile
@@ -29,12 +29,12 @@ type originalIndex struct {
 	stale         []*entry                  // entries whose files moved or vanished between the listing and the opening
 }
 
-func (l *directoryScan) indexOriginals() {
+func (l *directoryScan) indexCopySources() {
 	isNew := func(s *scannedFile) bool { return s.entry == nil && s.Size > 0 && l.shouldRead(s) }
 	if l.store.isRemote() || !slices.ContainsFunc(l.all, isNew) {
 		return
 	}
-	o := originalIndex{
+	o := copySourceIndex{
 		byHead: map[uint32][]*scannedFile{}, byName: map[string][]*scannedFile{}, byStem: map[string][]*scannedFile{},
 		newByHead: map[uint32][]*scannedFile{}, missingByHead: map[uint32][]*entry{},
 	}
@@ -60,9 +60,9 @@ func (l *directoryScan) indexOriginals() {
 	l.originals = o
 }
 
-// candidateOriginals returns the files that s may be a copy of. Small files can be equal by chance, so their names must also
+// candidateCopySources returns the files that s may be a copy of. Small files can be equal by chance, so their names must also
 // be related by rotation.
-func (l *directoryScan) candidateOriginals(s *scannedFile) (found []*scannedFile) {
+func (l *directoryScan) candidateCopySources(s *scannedFile) (found []*scannedFile) {
 	for _, path := range possibleOriginalPaths(s.Path) {
 		if o := l.byPath[path]; o != nil && o != s && (o.entry != nil || o.matches) {
 			found = append(found, o)
@@ -77,7 +77,7 @@ func (l *directoryScan) candidateOriginals(s *scannedFile) (found []*scannedFile
 	if s.format != compression.None {
 		others = append(others, newest(index.newByHead[sum])...)
 	}
-	begins := prefixSumsOf(s.writtenHead())
+	begins := prefixChecksumsOf(s.writtenHead())
 	for _, o := range others {
 		e := o.entry
 		if e == nil {
@@ -96,14 +96,14 @@ func (l *directoryScan) mayBeUnfinishedArchive(s *scannedFile) bool {
 	return s.partial && slices.ContainsFunc(l.Files, func(e *entry) bool { return !e.isCompressed() && e.Start.mayMatch(s.head) })
 }
 
-// originalOf returns the file of which s seems to be a copy, or nil. The copy may be shorter because it is
+// findCopySource returns the file of which s seems to be a copy, or nil. The copy may be shorter because it is
 // unfinished, or longer because the original is an outdated mirror.
-func (l *directoryScan) originalOf(s *scannedFile) (original *scannedFile, sure bool) {
+func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, sure bool) {
 	if slices.ContainsFunc(l.originals.stale, func(e *entry) bool { return e.Start.mayMatch(s.writtenHead()) }) {
 		return nil, false
 	}
-	for _, o := range l.candidateOriginals(s) {
-		if !l.ensureExamined(o) && !l.hasUndecided() { // no permission to open it
+	for _, o := range l.candidateCopySources(s) {
+		if !l.ensureExamined(o) && !l.hasUnclassifiedFiles() { // no permission to open it
 			continue
 		}
 		n := min(len(o.writtenHead()), len(s.writtenHead()))

@@ -91,10 +91,10 @@ func (c *Cursor) Line() ([]byte, error) {
 	return c.Raw(), nil
 }
 
-// More extends the current record, which Raw returns, by one line. It invalidates earlier results of Line and Raw,
+// ExtendRecord extends the current record, which Raw returns, by one line. It invalidates earlier results of Line and Raw,
 // even on error. It returns io.EOF at the end of the content and a *TooLongError beyond the limit; after either, call
 // Rewind to continue.
-func (c *Cursor) More() error { return c.advanceLine() }
+func (c *Cursor) ExtendRecord() error { return c.advanceLine() }
 
 // Rewind goes back to the end of the first line of the current record, so that Line returns
 // the line after it.

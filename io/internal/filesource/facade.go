@@ -26,8 +26,10 @@ func (f *facade) Bounded() bool                      { return f.Files.Bounded() 
 func (f *facade) Repeats() bool                      { return f.Files.Repeats() }
 func (f *facade) Newer(than time.Time) []string      { return f.Files.Newer(than) }
 
-func (f *facade) DisorderOption() string                 { return f.Files.DisorderOption() }
-func (f *facade) DisorderBound() (timestats.Bound, bool) { return f.Files.DisorderBound() }
+func (f *facade) DisorderOption() string { return f.Files.DisorderOption() }
+func (f *facade) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
+	return f.Files.DisorderBound()
+}
 
 func (f *facade) Moved(split source.Split) (source.Split, error) { return f.Files.Moved(split) }
 func (f *facade) Fold(splits []source.Split) []source.Split      { return f.Files.Fold(splits) }

@@ -93,11 +93,11 @@ func examineHandle(f Handle, as compression.Format) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	return sampleFile(f, info, as)
+	return examineHandleWithInfo(f, info, as)
 }
 
-// sampleFile is like examineHandle for a caller that already has the Info of f.
-func sampleFile(f Handle, info Info, as compression.Format) (_ File, err error) {
+// examineHandleWithInfo is like examineHandle for a caller that already has the Info of f.
+func examineHandleWithInfo(f Handle, info Info, as compression.Format) (_ File, err error) {
 	file := File{Path: f.Name(), Size: info.Size, Modified: info.Modified, Format: as}
 	head := make([]byte, min(file.Size, sampleBytes))
 	if err := readAt(f, head, 0); err != nil {
@@ -153,7 +153,7 @@ func checkSupported(path string, head []byte, stored compression.Format) error {
 	if name == "" || stored != compression.None && name != "tar" {
 		return nil
 	}
-	return fmt.Errorf("%s is named like %s data; %s: unpack or recompress it; if it is actually %v, set compression.%s", path, name, readable, formatDescription(stored), constantName(stored))
+	return fmt.Errorf("%s is named like %s data; %s: unpack or recompress it; if it is actually %v, set compression.%s", path, name, readable, formatDescription(stored), compressionConstantName(stored))
 }
 
 func formatDescription(f compression.Format) string {
@@ -163,8 +163,8 @@ func formatDescription(f compression.Format) string {
 	return f.String() + "-compressed text"
 }
 
-// constantName returns the Go identifier of f.
-func constantName(f compression.Format) string {
+// compressionConstantName returns the Go identifier of f.
+func compressionConstantName(f compression.Format) string {
 	s := f.String()
 	return strings.ToUpper(s[:1]) + s[1:]
 }
@@ -201,8 +201,8 @@ func (f File) reopen() (Handle, int64, error) {
 	info, err := file.Info()
 	if err == nil {
 		var now File
-		if now, err = sampleFile(file, info, f.Format); err == nil {
-			err = f.checkSame(now)
+		if now, err = examineHandleWithInfo(file, info, f.Format); err == nil {
+			err = f.checkSameIdentity(now)
 		}
 	}
 	if err != nil {
@@ -223,12 +223,12 @@ func (f File) checkUnchanged(file Handle, written int64) error {
 		return err
 	}
 	if info.Size != f.Size {
-		return f.checkSame(File{Size: info.Size})
+		return f.checkSameIdentity(File{Size: info.Size})
 	}
-	now, err := sampleFile(file, info, compression.None)
+	now, err := examineHandleWithInfo(file, info, compression.None)
 	if err == nil {
 		now.Modified = f.Modified // a change since opening is reported below
-		err = f.checkSame(now)
+		err = f.checkSameIdentity(now)
 	}
 	if err == nil && info.Modified != written {
 		err = changedErrorf("%s was modified while it was being read, according to its modification time; %s", f.Path, changedFileAdvice)
@@ -238,7 +238,7 @@ func (f File) checkUnchanged(file Handle, written int64) error {
 
 const changedFileAdvice = "files must not change while a job runs; restore the old file, or start without the checkpoint"
 
-func (f File) checkSame(now File) error {
+func (f File) checkSameIdentity(now File) error {
 	switch {
 	case f.Size != now.Size:
 		return changedErrorf("%s has changed: it had %d bytes when splits were planned and has %d now; %s", f.Path, f.Size, now.Size, changedFileAdvice)

@@ -29,11 +29,11 @@ func (m fingerprint) matchesHead(head []byte) bool {
 	return len(head) >= m.headLength() && checksum(head[:m.headLength()]) == m.Head
 }
 
-// A prefixSums holds one checksum byte for each prefix of 1, 2, 4, ... bytes of some content, below sampleBytes. A
+// A prefixChecksums holds one checksum byte for each prefix of 1, 2, 4, ... bytes of some content, below sampleBytes. A
 // collision only delays the reading of a new file.
-type prefixSums []byte
+type prefixChecksums []byte
 
-func prefixSumsOf(head []byte) (s prefixSums) {
+func prefixChecksumsOf(head []byte) (s prefixChecksums) {
 	for n := 1; n <= len(head) && n < sampleBytes; n *= 2 {
 		s = append(s, byte(checksum(head[:n])))
 	}
@@ -41,8 +41,8 @@ func prefixSumsOf(head []byte) (s prefixSums) {
 }
 
 // mayMatch reports whether head may be the beginning of the content.
-func (s prefixSums) mayMatch(head []byte) bool {
-	other := prefixSumsOf(head)
+func (s prefixChecksums) mayMatch(head []byte) bool {
+	other := prefixChecksumsOf(head)
 	n := min(len(s), len(other))
 	return bytes.Equal(s[:n], other[:n])
 }
@@ -196,10 +196,10 @@ func (l *liveFile) Close() error { return nil }
 // errUnfinished reports that the rest of a record has not been written yet.
 var errUnfinished = errors.New("incomplete record")
 
-// More is like [Cursor.More], but in a file that is still being written, the end of the content does not end the
+// ExtendRecord is like [Cursor.ExtendRecord], but in a file that is still being written, the end of the content does not end the
 // record.
-func (in *Input) More() error {
-	err := in.Cursor.More()
+func (in *Input) ExtendRecord() error {
+	err := in.Cursor.ExtendRecord()
 	if err == io.EOF && in.File.live != nil && in.File.live.unfinished {
 		return errUnfinished
 	}

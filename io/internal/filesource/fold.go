@@ -22,9 +22,9 @@ const (
 
 var foldPrefix = []byte(`{"folded":`)
 
-// A fold is the position of a split that represents all files in a range of names, none of which has been started.
+// A foldedFileRange is the position of a split that represents all files in a range of names, none of which has been started.
 // It keeps the file list out of the checkpoint; the pattern finds the files again on restore.
-type fold struct {
+type foldedFileRange struct {
 	Files   int         `json:"folded"`
 	Version int         `json:"v"`
 	Pattern stored.Path `json:"pattern"`
@@ -55,7 +55,7 @@ func summarizeListing(found []Info) *listingSummary {
 	return l
 }
 
-// fileDigest hashes the file name and the attributes that File.checkSame compares.
+// fileDigest hashes the file name and the attributes that File.checkSameIdentity compares.
 func fileDigest(name string, f File) uint64 {
 	if f.Size <= 2*sampleBytes {
 		f.Modified = 0
@@ -71,7 +71,7 @@ func splitPattern(pattern string) (folder, rest, prefix string) {
 	root, segments := segmentsOf(pattern)
 	folder, prefix = root, root
 	separator := separatorOf(pattern)
-	for len(segments) > 1 && !hasMeta(segments[0]) {
+	for len(segments) > 1 && !hasGlobMetacharacters(segments[0]) {
 		if segments[0] != "" {
 			folder, prefix = folder+segments[0]+separator, prefix+unescape(segments[0])+separator
 		}
@@ -90,7 +90,7 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	}
 	_, _, prefix := splitPattern(s.pattern())
 	for len(splits) > 0 {
-		f := fold{Version: foldVersion, Pattern: stored.Path(s.pattern()), Placed: listed.placed}
+		f := foldedFileRange{Version: foldVersion, Pattern: stored.Path(s.pattern()), Placed: listed.placed}
 		var size int64
 		at, _ := slices.BinarySearch(listed.paths, splits[0].ID)
 		for i, split := range splits {
@@ -124,10 +124,10 @@ func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.S
 		if !bytes.HasPrefix(split.Position, foldPrefix) {
 			continue
 		}
-		var f fold
+		var f foldedFileRange
 		err := stored.Decode("position", split.Position, foldVersion, &f)
 		if err == nil {
-			unfolded[i], err = s.unfold(ctx, f, listings)
+			unfolded[i], err = s.expandFileRange(ctx, f, listings)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
@@ -136,8 +136,8 @@ func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.S
 	return unfolded, nil
 }
 
-// unfold returns the splits that f represents. listings caches the files of each pattern listed so far.
-func (s *Files) unfold(ctx context.Context, f fold, listings map[string][]Info) (splits []source.Split, err error) {
+// expandFileRange returns the splits that f represents. listings caches the files of each pattern listed so far.
+func (s *Files) expandFileRange(ctx context.Context, f foldedFileRange, listings map[string][]Info) (splits []source.Split, err error) {
 	folder, rest, prefix := splitPattern(string(f.Pattern))
 	if !matchesPattern(s.pattern(), prefix+string(f.First)) { // the files have moved
 		folder, _, prefix = splitPattern(s.pattern())

@@ -26,7 +26,7 @@ const (
 	scanIntervalPerFile = 100 * time.Microsecond
 )
 
-func followDefaults(f files.Follow) files.Follow {
+func followWithDefaults(f files.Follow) files.Follow {
 	f.Every, f.Settle, f.Delay = cmp.Or(f.Every, time.Second), cmp.Or(f.Settle, time.Minute), cmp.Or(f.Delay, time.Minute)
 	return f
 }
@@ -38,8 +38,8 @@ func validateFollow(f *files.Follow) error {
 		return errors.New("a duration in Follow is negative; 0 means the default")
 	case f.IgnoreClock && f.Delay != 0:
 		return errors.New("both Follow.Delay and Follow.IgnoreClock are set; set only one")
-	case f.Forget != 0 && f.Forget <= followDefaults(*f).Settle:
-		return fmt.Errorf("Follow.Forget is %v, but a file is complete only after %v; make it longer than the longest pause between writes to a file", f.Forget, followDefaults(*f).Settle)
+	case f.Forget != 0 && f.Forget <= followWithDefaults(*f).Settle:
+		return fmt.Errorf("Follow.Forget is %v, but a file is complete only after %v; make it longer than the longest pause between writes to a file", f.Forget, followWithDefaults(*f).Settle)
 	}
 	return nil
 }
@@ -76,8 +76,8 @@ func (s *Files) DisorderOption() string {
 	return ""
 }
 
-// DisorderBound implements [timestats.Bounded]. It returns the allowed and observed out-of-orderness of followed files.
-func (s *Files) DisorderBound() (timestats.Bound, bool) {
+// DisorderBound implements [timestats.OutOfOrdernessReporter]. It returns the allowed and observed out-of-orderness of followed files.
+func (s *Files) DisorderBound() (timestats.OutOfOrdernessBound, bool) {
 	return s.stats.Bound(s.DisorderOption(), s.outOfOrderness), s.hasEventTimes
 }
 
@@ -112,7 +112,7 @@ type fileFollower struct {
 
 	backlog        backlogState
 	eventTimeStats timestats.Range // Disorder is measured per file
-	delays         timestats.Delays
+	delays         timestats.DelayHistogram
 }
 
 func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollower, error) {
@@ -136,9 +136,9 @@ func (s *Files) newFollower(ctx context.Context, split source.Split) (*fileFollo
 		rules.Every = cmp.Or(rules.Every, 10*time.Second)
 	}
 	return &fileFollower{
-		ledger: l, files: s, store: s.store(), options: followDefaults(rules),
-		log: ctxlog.Of(ctx).With("pattern", s.pattern()), warned: map[string]bool{},
-		eventTimeStats: timestats.Empty(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastProgress: noScanProgress, decidedUpTo: noScanProgress,
+		ledger: l, files: s, store: s.store(), options: followWithDefaults(rules),
+		log: ctxlog.FromContext(ctx).With("pattern", s.pattern()), warned: map[string]bool{},
+		eventTimeStats: timestats.EmptyRange(), now: model.MinTimestamp, nextScan: model.MinTimestamp, lastProgress: noScanProgress, decidedUpTo: noScanProgress,
 	}, nil
 }
 
@@ -169,21 +169,21 @@ func (f *fileFollower) openWithID(path, id string) (Handle, error) {
 	return h, nil
 }
 
-// A quietPeriod records since when a file has been observed unchanged.
-type quietPeriod struct {
+// A unchangedPeriod records since when a file has been observed unchanged.
+type unchangedPeriod struct {
 	started   bool
 	sawChange bool // a change was observed, so the modification time is not relied on
 	since     model.Timestamp
 }
 
-func (s *quietPeriod) startIfUnset(now model.Timestamp) {
+func (s *unchangedPeriod) startIfUnset(now model.Timestamp) {
 	if !s.started {
-		*s = quietPeriod{started: true, since: now}
+		*s = unchangedPeriod{started: true, since: now}
 	}
 }
 
 // hasSettled reports whether a file counts as complete: it is in a bucket, or was unchanged for Follow.Settle.
-func (f *fileFollower) hasSettled(s *quietPeriod, modified int64) bool {
+func (f *fileFollower) hasSettled(s *unchangedPeriod, modified int64) bool {
 	s.startIfUnset(f.lastScan)
 	return f.store.isRemote() || f.lastScan.Sub(s.since) >= f.options.Settle || !s.sawChange && f.lastScanWall.Sub(model.Timestamp(modified/1e3)) >= f.options.Settle
 }

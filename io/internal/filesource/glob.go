@@ -26,11 +26,11 @@ func separatorOf(path string) string {
 	return separator
 }
 
-// Expand returns the regular files that match pattern, sorted by path. It differs from filepath.Glob as follows.
+// ExpandGlob returns the regular files that match pattern, sorted by path. It differs from filepath.Glob as follows.
 // "**" matches zero or more directories. As in a shell, a wildcard does not match a leading dot, which hides files
 // that are being written. An unreadable directory is an error. Directories that match a wildcard are omitted, as are
 // symbolic links to files that also match directly.
-func Expand(pattern string) (paths []string, err error) {
+func ExpandGlob(pattern string) (paths []string, err error) {
 	found, err := expandPattern(pattern, false)
 	for _, file := range found {
 		paths = append(paths, file.Path)
@@ -51,7 +51,7 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as \\[", pattern, err)
 	}
 	g.linked, g.targets, g.literalPrefixLen = map[string]bool{}, map[string]string{}, math.MaxInt
-	if _, rest, prefix := splitPattern(pattern); hasMeta(rest) {
+	if _, rest, prefix := splitPattern(pattern); hasGlobMetacharacters(rest) {
 		g.literalPrefixLen = len(prefix)
 	}
 	root, segments := segmentsOf(pattern)
@@ -149,7 +149,7 @@ func matchNames(segments, names []string) bool {
 		return false
 	case segment == "**":
 		return matchName("*", names[0]) && matchNames(segments, names[1:])
-	case hasMeta(segment):
+	case hasGlobMetacharacters(segment):
 		return matchName(segment, names[0]) && matchNames(rest, names[1:])
 	}
 	return unescape(segment) == names[0] && matchNames(rest, names[1:])
@@ -211,7 +211,7 @@ func (g *globber) walk(dir string, segments []string, linked bool) error {
 			}
 			return g.walk(path, segments, linked)
 		})
-	case hasMeta(segment):
+	case hasGlobMetacharacters(segment):
 		return g.forEachMatch(dir, segment, func(path string, entry fs.DirEntry) error {
 			linked := linked || entry.Type()&fs.ModeSymlink != 0
 			if len(rest) == 0 {
@@ -296,7 +296,7 @@ func (g *globber) addMatch(path string, wildcard, linked bool) error {
 	return nil
 }
 
-func hasMeta(segment string) bool { return strings.ContainsAny(segment, `*?[`) }
+func hasGlobMetacharacters(segment string) bool { return strings.ContainsAny(segment, `*?[`) }
 
 func unescape(segment string) string {
 	if os.PathSeparator == '\\' || !strings.Contains(segment, `\`) {

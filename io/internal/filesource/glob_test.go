@@ -27,15 +27,15 @@ func TestALinkedFileIsFoundOnce(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "away"), nil, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	got, err := Expand(filepath.Join(dir, "*/*.log"))
+	got, err := ExpandGlob(filepath.Join(dir, "*/*.log"))
 	want := []string{dir + "/monday/a.log", dir + "/monday/c.log", dir + "/monday/d.log", dir + "/tuesday/a.log"}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}
-	if got, err := Expand(filepath.Join(dir, "latest/*.log")); err != nil || len(got) != 1 {
+	if got, err := ExpandGlob(filepath.Join(dir, "latest/*.log")); err != nil || len(got) != 1 {
 		t.Errorf("through the link alone: %q, %v", got, err)
 	}
-	if got, err := Expand(filepath.Join(dir, "*/today")); err != nil || len(got) != 1 {
+	if got, err := ExpandGlob(filepath.Join(dir, "*/today")); err != nil || len(got) != 1 {
 		t.Errorf("a link that the pattern names: %q, %v", got, err)
 	}
 }

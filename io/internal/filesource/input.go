@@ -23,8 +23,8 @@ type Input struct {
 	onClose     func() // may be nil
 }
 
-// Peek opens f to inspect its first lines.
-func Peek(ctx context.Context, f File, text Text, maxLine int) (*Input, error) {
+// OpenFirstLines opens f to inspect its first lines.
+func OpenFirstLines(ctx context.Context, f File, text Text, maxLine int) (*Input, error) {
 	const buffer = 4 << 10 // a full-size read buffer would be wasted
 	return openInput(ctx, f.wholeFilePosition(), text, maxLine, buffer)
 }

@@ -49,7 +49,7 @@ type entry struct {
 	Format   compression.Format `json:"compression,omitempty"`
 	Mark     fingerprint        `json:"mark"`
 	// Start, if not empty, holds checksums of short prefixes, to recognize a copy too short to match Mark.
-	Start prefixSums `json:"start,omitempty"`
+	Start prefixChecksums `json:"start,omitempty"`
 	// NULs is the number of trailing bytes of an uncompressed file that may not be written yet. Mark excludes them.
 	NULs int64 `json:"nuls,omitempty"`
 	// Offset is the content offset after the last emitted element, and Line the number of line endings before it.
@@ -69,7 +69,7 @@ type entry struct {
 	hole           int64         // the number of leading NULs, once the file was opened
 	before         *scanProgress // scan progress before the file appeared; nil if an earlier reader discovered it
 	backlogEnd     int64         // file size at the time of MarkBacklog
-	quiet          quietPeriod
+	quiet          unchangedPeriod
 	waiting        bool // awaiting the rest of a line, a record or compressed data
 	sampled        bool // the first event time has been sampled
 	drained        bool // all available compressed data has been read

@@ -30,7 +30,7 @@ func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, 
 	if c.known == nil {
 		c.known = map[File][]lineOffset{}
 	}
-	if i, found := slices.BinarySearchFunc(c.known[f], offset, byOffset); !found {
+	if i, found := slices.BinarySearchFunc(c.known[f], offset, compareLineOffset); !found {
 		c.known[f] = slices.Insert(c.known[f], i, at)
 	}
 	return at.lines, nil
@@ -41,7 +41,7 @@ func (c *lineCounts) nearestCached(f File, offset int64) lineOffset {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	places := c.known[f]
-	i, found := slices.BinarySearchFunc(places, offset, byOffset)
+	i, found := slices.BinarySearchFunc(places, offset, compareLineOffset)
 	switch {
 	case found:
 		return places[i]
@@ -51,7 +51,7 @@ func (c *lineCounts) nearestCached(f File, offset int64) lineOffset {
 	return lineOffset{}
 }
 
-func byOffset(p lineOffset, offset int64) int {
+func compareLineOffset(p lineOffset, offset int64) int {
 	switch {
 	case p.offset < offset:
 		return -1

@@ -44,7 +44,7 @@ func relocateSplit(in store, pattern string, split source.Split) (source.Split, 
 	if matchesPattern(pattern, was) {
 		return split, nil
 	}
-	path, ok := findMoved(in, pattern, was)
+	path, ok := findMovedFile(in, pattern, was)
 	if !ok {
 		return source.Split{}, fmt.Errorf("%s has not been fully read, and %q matches neither it nor a moved copy; restore the file, or use the pattern that the checkpoint was taken with", was, pattern)
 	}
@@ -56,13 +56,13 @@ func relocateSplit(in store, pattern string, split source.Split) (source.Split, 
 	return split, nil
 }
 
-// findMoved finds the file that matches pattern and shares the longest path suffix with the old path, was. A pattern without
+// findMovedFile finds the file that matches pattern and shares the longest path suffix with the old path, was. A pattern without
 // wildcards matches its one file, whatever the name.
-func findMoved(in store, pattern, was string) (string, bool) {
+func findMovedFile(in store, pattern, was string) (string, bool) {
 	root, segments := segmentsOf(pattern)
 	folder := root
 	for i, s := range segments {
-		if s == "**" || hasMeta(s) {
+		if s == "**" || hasGlobMetacharacters(s) {
 			break
 		}
 		folder = joinPath(folder, unescape(s))

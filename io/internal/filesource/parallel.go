@@ -41,11 +41,11 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 	readers := new(atomic.Int32)
 	return &Source[T]{facade: facade{files}, decoders: func(ctx context.Context, in *Input) (Decoder[T], BatchDecoder[T], error) {
 		decode, err := decoder(ctx, in)
-		if err != nil || !parallel || !files.suitsSpeculation(in) {
+		if err != nil || !parallel || !files.canDecodeInParallel(in) {
 			return decode, nil, err
 		}
 		var records [maxChunks][]T
-		s := newSpeculation(ctx, files, in, readers, func(slot int, c *chunk) (func(), error) {
+		s := newSpeculativeDecoder(ctx, files, in, readers, func(slot int, c *chunk) (func(), error) {
 			decode, err := decoder(ctx, c.in)
 			return func() {
 				clear(records[slot])
@@ -60,27 +60,27 @@ func NewParallel[T any](files *Files, parallel bool, decoder func(context.Contex
 		sequential := batchDecoderOf(in, decode)
 		return nil, func(vs []T) (n int, err error) {
 			for n == 0 && err == nil && len(vs) > 0 {
-				first, count, limit := s.take(len(vs))
+				first, count, limit := s.takeDecodedRecords(len(vs))
 				if count > 0 {
 					return copy(vs, records[s.head][first:first+count]), nil
 				}
 				in.stop = limit
 				n, err = sequential(vs)
-				err = s.endSequential(err)
+				err = s.endSequentialRead(err)
 			}
 			return n, err
 		}, nil
 	}}
 }
 
-// suitsSpeculation reports whether in is a large file that cannot be split but allows cheap random access.
-func (s *Files) suitsSpeculation(in *Input) bool {
+// canDecodeInParallel reports whether in is a large file that cannot be split but allows cheap random access.
+func (s *Files) canDecodeInParallel(in *Input) bool {
 	return s.Bounded() && s.Options.Unsplittable && in.File.Format == compression.None && !in.File.store().isRemote() &&
 		!in.customFormat && in.stop-in.Offset() > 2*SequentialBytes
 }
 
-// A speculation is the non-generic state of a reader that decodes chunks ahead of its position.
-type speculation struct {
+// A speculativeDecoder is the non-generic state of a reader that decodes chunks ahead of its position.
+type speculativeDecoder struct {
 	ctx     context.Context
 	files   *Files
 	in      *Input
@@ -107,8 +107,8 @@ type chunk struct {
 }
 
 //go:noinline
-func newSpeculation(ctx context.Context, files *Files, in *Input, readers *atomic.Int32, newDecode func(int, *chunk) (func(), error)) *speculation {
-	s := &speculation{ctx: ctx, files: files, in: in, end: in.stop, readers: readers, newDecode: newDecode, startAt: in.Offset() + SequentialBytes}
+func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers *atomic.Int32, newDecode func(int, *chunk) (func(), error)) *speculativeDecoder {
+	s := &speculativeDecoder{ctx: ctx, files: files, in: in, end: in.stop, readers: readers, newDecode: newDecode, startAt: in.Offset() + SequentialBytes}
 	readers.Add(1)
 	in.onClose = func() {
 		for _, c := range s.chunks {
@@ -122,7 +122,7 @@ func newSpeculation(ctx context.Context, files *Files, in *Input, readers *atomi
 
 // start starts the chunks, unless other readers already keep all cores busy. Without chunks the reader is sequential,
 // so a failure to open one is not an error.
-func (s *speculation) start() {
+func (s *speculativeDecoder) start() {
 	s.startAt, s.next = s.in.Offset()+SequentialBytes, s.in.Offset()
 	cores := runtime.GOMAXPROCS(0)
 	if int(s.readers.Load()) >= cores {
@@ -141,12 +141,12 @@ func (s *speculation) start() {
 			return
 		}
 		s.chunks = append(s.chunks, c)
-		s.assign(c)
+		s.startNextRange(c)
 	}
 }
 
-// assign starts decoding the next range in c.
-func (s *speculation) assign(c *chunk) {
+// startNextRange starts decoding the next range in c.
+func (s *speculativeDecoder) startNextRange(c *chunk) {
 	c.from, c.boundaries = max(s.next, s.in.Offset()), c.boundaries[:0]
 	if s.next = c.from + ChunkBytes; c.from < s.end {
 		c.in.stop = min(s.next, s.end)
@@ -173,9 +173,9 @@ func (c *chunk) markBoundary() {
 	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lines})
 }
 
-// take consumes up to most records of the head chunk, starting at index first. If count is 0, the reader must decode
+// takeDecodedRecords consumes up to most records of the head chunk, starting at index first. If count is 0, the reader must decode
 // sequentially, up to offset limit.
-func (s *speculation) take(most int) (first, count int, limit int64) {
+func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, limit int64) {
 	in := s.in
 	if len(s.chunks) == 0 && in.Offset() >= s.startAt {
 		s.start()
@@ -183,7 +183,7 @@ func (s *speculation) take(most int) (first, count int, limit int64) {
 	for len(s.chunks) > 0 && s.chunks[s.head].from < s.end {
 		c := s.chunks[s.head]
 		c.running.Wait()
-		first, found := slices.BinarySearchFunc(c.boundaries, in.Offset(), byOffset)
+		first, found := slices.BinarySearchFunc(c.boundaries, in.Offset(), compareLineOffset)
 		switch last := len(c.boundaries) - 1; {
 		case first < last && found:
 			count = min(most, last-first)
@@ -194,14 +194,14 @@ func (s *speculation) take(most int) (first, count int, limit int64) {
 		case !found && first <= last:
 			return 0, 0, c.boundaries[first].offset
 		}
-		s.assign(c)
+		s.startNextRange(c)
 		s.head = (s.head + 1) % len(s.chunks)
 	}
 	return 0, 0, s.end
 }
 
-// endSequential lifts the limit of a sequential read that returned err, and returns the reader's error.
-func (s *speculation) endSequential(err error) error {
+// endSequentialRead lifts the limit of a sequential read that returned err, and returns the reader's error.
+func (s *speculativeDecoder) endSequentialRead(err error) error {
 	limit := s.in.stop
 	if s.in.stop = s.end; err == io.EOF && limit < s.end && s.in.Offset() >= limit {
 		return nil

@@ -15,8 +15,8 @@ import (
 // with the same content: a compressed
 // archive, or the copy made before truncation. Reading resumes in the successor at the same offset.
 
-// findSuccessors finds the files that now hold the lost entries' content. It returns the other entries, by stem.
-func (l *directoryScan) findSuccessors(lost []*entry) map[string][]*entry {
+// findRotatedCopies finds the files that now hold the lost entries' content. It returns the other entries, by stem.
+func (l *directoryScan) findRotatedCopies(lost []*entry) map[string][]*entry {
 	byHead := map[int]map[uint32][]*entry{} // by head length, then checksum
 	stems := map[string][]*entry{}
 	for _, e := range lost {
@@ -39,7 +39,7 @@ func (l *directoryScan) findSuccessors(lost []*entry) map[string][]*entry {
 				continue
 			}
 			for _, e := range entriesWithHead(s.head, lengths, byHead) {
-				if !found[e] && samePath == (s.Path == string(e.Path)) && l.canBeSuccessor(e, s) && l.resumeInSuccessor(e, s) {
+				if !found[e] && samePath == (s.Path == string(e.Path)) && l.canBeRotatedCopy(e, s) && l.resumeInRotatedCopy(e, s) {
 					found[e] = true
 					break
 				}
@@ -66,9 +66,9 @@ func entriesWithHead(head []byte, lengths []int, byHead map[int]map[uint32][]*en
 	return entries
 }
 
-// canBeSuccessor reports whether s, judging by its name and modification time, can be a rotated copy of e's file. Small
+// canBeRotatedCopy reports whether s, judging by its name and modification time, can be a rotated copy of e's file. Small
 // files can be equal by chance, so their names must be related.
-func (l *directoryScan) canBeSuccessor(e *entry, s *scannedFile) bool {
+func (l *directoryScan) canBeRotatedCopy(e *entry, s *scannedFile) bool {
 	if s.Path == string(e.Path) {
 		return true
 	}
@@ -79,7 +79,7 @@ func (l *directoryScan) canBeSuccessor(e *entry, s *scannedFile) bool {
 	if made/1e9 < e.Modified/1e9 { // some compressors keep whole seconds only
 		return false
 	}
-	return e.Mark.Bytes >= sampleBytes || l.haveRelatedNames(e, s) && (s.format != compression.None || l.wasRotated(e, s) || !l.appearedAfterLoss(e, s))
+	return e.Mark.Bytes >= sampleBytes || l.haveRelatedNames(e, s) && (s.format != compression.None || l.wasRotated(e, s) || !l.appearedAfterFileWentMissing(e, s))
 }
 
 // wasRotated reports whether file names indicate that e's file was rotated rather than deleted: a new file exists at
@@ -88,9 +88,9 @@ func (l *directoryScan) wasRotated(e *entry, s *scannedFile) bool {
 	return l.byPath[string(e.Path)] != nil || slices.Contains(rotationBasePaths(s.Path), e.originalPath())
 }
 
-// appearedAfterLoss reports whether s appeared after e was confirmed missing. Rotation creates the copy first, but the scan
+// appearedAfterFileWentMissing reports whether s appeared after e was confirmed missing. Rotation creates the copy first, but the scan
 // that first misses a file may have listed the directory just before that.
-func (l *directoryScan) appearedAfterLoss(e *entry, s *scannedFile) bool {
+func (l *directoryScan) appearedAfterFileWentMissing(e *entry, s *scannedFile) bool {
 	was, known := l.untracked[s.ID]
 	return e.missedScans >= 2 && (!known || was.firstSeen > e.secondMissedAt)
 }
@@ -120,7 +120,7 @@ func (l *directoryScan) haveRelatedNames(e *entry, s *scannedFile) bool {
 	return len(a) > 0 && len(b) > 0 && a[0] == b[0] && (l.activeLogs[a[0]] || s.format != e.Format)
 }
 
-func (l *directoryScan) resumeInSuccessor(e *entry, s *scannedFile) bool {
+func (l *directoryScan) resumeInRotatedCopy(e *entry, s *scannedFile) bool {
 	was, level := string(e.Path), slog.LevelInfo
 	// Rotation does not make an identical copy of a file and then delete the original.
 	odd := e.Mark.Bytes < sampleBytes && !l.wasRotated(e, s) && (e.missedScans >= 2 || s.format == compression.None && l.byPath[was] == nil)
@@ -168,9 +168,9 @@ func (l *directoryScan) entryBeingRewritten(s *scannedFile, lost []*entry) *entr
 	return nil
 }
 
-// deferDecision postpones classifying s until a later scan. If s is at e's path, e is kept until the copy ends.
-func (l *directoryScan) deferDecision(e *entry, s *scannedFile) {
-	if l.markUndecided(s.ID); s.Path == string(e.Path) {
+// deferClassification postpones classifying s until a later scan. If s is at e's path, e is kept until the copy ends.
+func (l *directoryScan) deferClassification(e *entry, s *scannedFile) {
+	if l.markUnclassified(s.ID); s.Path == string(e.Path) {
 		e.awaited = l.now
 	}
 }

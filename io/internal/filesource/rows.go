@@ -28,8 +28,8 @@ func (in *Input) RawFile() Handle { return in.stream.stored.file }
 // CheckUnchanged returns an error if the file has changed since splits were planned.
 func (in *Input) CheckUnchanged() error { return in.stream.stored.check() }
 
-// Row returns the 0-based index of the next row. It is unknown in a partial-file split that has not been started.
-func (in *Input) Row() (row int64, known bool) {
+// NextRowIndex returns the 0-based index of the next row. It is unknown in a partial-file split that has not been started.
+func (in *Input) NextRowIndex() (row int64, known bool) {
 	return in.position.Line, in.position.Line != unknownLine
 }
 
@@ -39,5 +39,5 @@ func (in *Input) Stop() int64 { return in.stop }
 // ClaimUpTo records that the split has claimed all offsets before the offset place.
 func (in *Input) ClaimUpTo(place int64) { in.base = max(in.base, place) }
 
-// SetRow sets the index of the next row. A decoder calls it before emitting the preceding row.
-func (in *Input) SetRow(row int64) { in.position.Line = row }
+// SetNextRowIndex sets the index of the next row. A decoder calls it before emitting the preceding row.
+func (in *Input) SetNextRowIndex(row int64) { in.position.Line = row }

@@ -35,7 +35,7 @@ type directoryScan struct {
 	links        map[string]string       // the symbolic links that match the pattern, by their targets
 	denied       map[*entry]bool         // entries whose files cannot be accessed, and so are not known to be missing
 	schemes      map[rotationScheme]bool // rotation naming schemes observed so far
-	originals    originalIndex
+	originals    copySourceIndex
 	newUndecided map[string]scanProgress // files left undecided by this scan
 	err          error                   // store error
 }
@@ -58,7 +58,7 @@ type scannedFile struct {
 // An untrackedFile is a file without a ledger entry, as of the last scan.
 type untrackedFile struct {
 	Info
-	quiet     quietPeriod
+	quiet     unchangedPeriod
 	firstSeen model.Timestamp // time of the scan that first saw it
 }
 
@@ -78,7 +78,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 			lost = append(lost, e)
 		}
 	}
-	l.addNewFiles(l.findSuccessors(lost))
+	l.addNewFiles(l.findRotatedCopies(lost))
 	if err := cmp.Or(l.err, ctx.Err()); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (l *directoryScan) listFiles() error {
 	for _, e := range l.Files {
 		folder, _ := filepath.Split(string(e.Path))
 		s := l.byID[string(e.ID)]
-		l.learnScheme(e)
+		l.recordRotationScheme(e)
 		names[e.originalPath()], paths[string(e.Path)] = true, true
 		folders[folder] = folders[folder] || s == nil || !e.isUnchanged(s.Info)
 	}
@@ -127,7 +127,7 @@ func (l *directoryScan) listFiles() error {
 			l.addFile(file, false)
 		}
 	}
-	l.markDenied(unlisted)
+	l.markAccessDenied(unlisted)
 	slices.SortStableFunc(l.all, func(a, b *scannedFile) int { return cmp.Compare(a.Modified, b.Modified) })
 	return nil
 }
@@ -142,15 +142,15 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 	for _, err := range g.skipped {
 		l.warnOnce(err.Error(), "skipping an inaccessible path; its files are read when it becomes accessible", "error", err)
 	}
-	if guard, ok := l.store.(*tableGuard); ok && err == nil {
+	if guard, ok := l.store.(*tableRejectingStore); ok && err == nil {
 		found, err = guard.rejectTableFiles(l.ctx, found, true)
 	}
 	return l.resolveLinks(found, g.targets), err
 }
 
-// markDenied finds the entries whose files are hidden by permissions. Dropping such an entry would
+// markAccessDenied finds the entries whose files are hidden by permissions. Dropping such an entry would
 // duplicate its lines when access returns.
-func (l *directoryScan) markDenied(unlisted map[string]bool) {
+func (l *directoryScan) markAccessDenied(unlisted map[string]bool) {
 	for _, e := range l.Files {
 		if l.store.isRemote() || l.byID[string(e.ID)] != nil {
 			continue
@@ -189,7 +189,7 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	switch s.failed = err != nil; {
 	case err == nil:
 	case errors.Is(err, errStale):
-		l.markUndecided(s.ID)
+		l.markUnclassified(s.ID)
 	case errors.Is(err, fs.ErrPermission):
 		l.warnOnce(s.ID, "cannot open a file; it will be read when it becomes accessible", "file", s.Path, "error", err)
 	default:
@@ -277,9 +277,9 @@ func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) erro
 			m = fingerprint{n, checksum(s.head), checksum(s.head)}
 		}
 		if e.quiet.started {
-			e.quiet = quietPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
+			e.quiet = unchangedPeriod{started: true, sawChange: s.ID == string(e.ID), since: l.now}
 		}
-		e.Start, e.NULs = prefixSumsOf(s.writtenHead()), nuls
+		e.Start, e.NULs = prefixChecksumsOf(s.writtenHead()), nuls
 		e.Mark, e.Format, e.Done, e.sampled = m, s.format, false, false
 		// Compressed data is always read from the start, so wait until the file stops changing.
 		e.waiting = e.waiting && s.format != compression.None
@@ -293,7 +293,7 @@ func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) erro
 		e.Link = stored.Path(s.link)
 	}
 	s.entry, e.missedScans = e, 0
-	l.learnScheme(e)
+	l.recordRotationScheme(e)
 	return nil
 }
 
@@ -302,7 +302,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 	before := l.untracked
 	l.untracked = map[string]untrackedFile{}
 	l.followRetargetedLinks()
-	l.indexOriginals()
+	l.indexCopySources()
 	for _, s := range l.all {
 		if s.entry != nil || s.Size == 0 || !l.shouldRead(s) {
 			continue
@@ -312,7 +312,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 			was.firstSeen = l.now
 		}
 		if !known || was.Size != s.Size || was.Modified != s.Modified {
-			was = untrackedFile{s.Info, quietPeriod{started: true, sawChange: known, since: l.now}, was.firstSeen}
+			was = untrackedFile{s.Info, unchangedPeriod{started: true, sawChange: known, since: l.now}, was.firstSeen}
 		}
 		if !l.ensureExamined(s) {
 			continue
@@ -321,7 +321,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 			l.untracked[s.ID] = was
 			continue
 		}
-		came := l.progressBeforeUndecided(s.ID)
+		came := l.progressBeforeUnclassified(s.ID)
 		e := &entry{Latest: model.MinTimestamp, before: &came}
 		if !s.matches {
 			log := l.activeLogOf(s.Path)
@@ -352,14 +352,14 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 }
 
 // isNewFile reports whether s should now be read from the beginning.
-func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry, still quietPeriod) bool {
+func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry, still unchangedPeriod) bool {
 	settled, lost := l.hasSettled(&still, s.Modified), lostByStem[pathStem(s.Path)]
 	// Fast rotation deletes archives within Settle, so read one with a known naming scheme after one unchanged scan.
-	expected := s.matches || still.since < l.now && l.hasKnownScheme(s.Path)
+	expected := s.matches || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
 	if !settled && (len(s.writtenHead()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
 		// A changing file outside the pattern may be an unrelated log, which must not hold the watermark.
 		if s.matches || !still.sawChange {
-			l.markUndecided(s.ID)
+			l.markUnclassified(s.ID)
 		}
 		return false
 	}
@@ -371,19 +371,19 @@ func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry
 		lost = slices.Concat(lost, l.originals.missingByHead[checksum(s.head)])
 	}
 	if e := l.truncatedCopyOf(s, lost); e != nil {
-		if l.deferDecision(e, s); watched {
+		if l.deferClassification(e, s); watched {
 			l.resumeInTruncatedCopy(e, s)
 		}
 		return false
 	}
 	if e := l.entryBeingRewritten(s, lost); e != nil && !watched && !l.store.isRemote() {
-		l.deferDecision(e, s)
+		l.deferClassification(e, s)
 		return false
 	}
-	original, sure := l.originalOf(s)
+	original, sure := l.findCopySource(s)
 	switch {
 	case !sure, original != nil && !watched:
-		l.markUndecided(s.ID)
+		l.markUnclassified(s.ID)
 		return false
 	case original != nil && s.matches:
 		l.log.Warn("a file begins like another existing file; reading both; if it is a copy, exclude it from the pattern", "file", s.Path, "like", original.Path)
@@ -410,7 +410,7 @@ func (l *directoryScan) dropMissingEntries(lost []*entry) {
 		case 1:
 			e.firstMissedAt = l.now
 			if !e.Done || !l.hasSettled(&e.quiet, e.Modified) {
-				l.markUndecided(string(e.ID)) // it may have grown before it disappeared
+				l.markUnclassified(string(e.ID)) // it may have grown before it disappeared
 			}
 		}
 	}

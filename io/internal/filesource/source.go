@@ -336,7 +336,7 @@ func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCor
 	if p.Offset == 0 {
 		in.warnAboutHeuristics(s.Options.Text, func(message string, args ...any) {
 			if _, warned := s.warned.LoadOrStore(in.File.Path+message, true); !warned {
-				ctxlog.Of(ctx).Warn(message, args...)
+				ctxlog.FromContext(ctx).Warn(message, args...)
 			}
 		})
 	}

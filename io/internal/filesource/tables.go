@@ -31,12 +31,12 @@ var tableFormats = []tableFormat{
 	{"an Apache Hudi", ".hoodie", regexp.MustCompile(`^hoodie\.properties$`), "Spark"},
 }
 
-// RejectTables makes it an error to list a file of a Delta Lake, Iceberg or Hudi table. A connector calls it before it
+// RejectLakehouseTables makes it an error to list a file of a Delta Lake, Iceberg or Hudi table. A connector calls it before it
 // hands out the source.
-func RejectTables(s *Files) { s.cachedStore = &tableGuard{store: s.store()} }
+func RejectLakehouseTables(s *Files) { s.cachedStore = &tableRejectingStore{store: s.store()} }
 
-// tableGuard is a store whose list method fails if a file belongs to a Delta Lake, Iceberg or Hudi table.
-type tableGuard struct {
+// tableRejectingStore is a store whose list method fails if a file belongs to a Delta Lake, Iceberg or Hudi table.
+type tableRejectingStore struct {
 	store
 	mu sync.Mutex
 	// checked holds the files of the last listing, so that a poll without new files makes no further requests.
@@ -44,7 +44,7 @@ type tableGuard struct {
 	warning sync.Once
 }
 
-func (g *tableGuard) list(ctx context.Context, pattern string, changing bool) ([]Info, error) {
+func (g *tableRejectingStore) list(ctx context.Context, pattern string, changing bool) ([]Info, error) {
 	found, err := g.store.list(ctx, pattern, changing)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (g *tableGuard) list(ctx context.Context, pattern string, changing bool) ([
 }
 
 // rejectTableFiles returns found, or an error if one of its files belongs to a table.
-func (g *tableGuard) rejectTableFiles(ctx context.Context, found []Info, changing bool) ([]Info, error) {
+func (g *tableRejectingStore) rejectTableFiles(ctx context.Context, found []Info, changing bool) ([]Info, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var roots []string
@@ -72,7 +72,7 @@ func (g *tableGuard) rejectTableFiles(ctx context.Context, found []Info, changin
 	var probes errgroup.Group
 	probes.SetLimit(32)
 	for i, root := range roots {
-		probes.Go(func() error { errs[i] = g.checkRoot(ctx, root); return nil })
+		probes.Go(func() error { errs[i] = g.checkNotTableRoot(ctx, root); return nil })
 	}
 	_ = probes.Wait() // the first error in order is reported, so that each start names the same table
 	if err := cmp.Or(ctx.Err(), cmp.Or(errs...)); err != nil {
@@ -86,7 +86,7 @@ func (g *tableGuard) rejectTableFiles(ctx context.Context, found []Info, changin
 
 // ancestors returns the directories above a file, each with a trailing separator. A pattern may begin below the
 // table root, or reach the table through a symbolic link.
-func (g *tableGuard) ancestors(path string) (dirs []string) {
+func (g *tableRejectingStore) ancestors(path string) (dirs []string) {
 	if !g.isRemote() {
 		path = resolvePath(path)
 	}
@@ -98,8 +98,8 @@ func (g *tableGuard) ancestors(path string) (dirs []string) {
 	return dirs
 }
 
-// checkRoot returns an error if dir is the root of a table.
-func (g *tableGuard) checkRoot(ctx context.Context, dir string) error {
+// checkNotTableRoot returns an error if dir is the root of a table.
+func (g *tableRejectingStore) checkNotTableRoot(ctx context.Context, dir string) error {
 	for _, format := range tableFormats {
 		marker, err := g.findFirst(ctx, dir+format.directory+separatorOf(dir), func(path string) bool { return format.marker.MatchString(filepath.Base(path)) })
 		if marker != "" {
@@ -109,7 +109,7 @@ func (g *tableGuard) checkRoot(ctx context.Context, dir string) error {
 		}
 		if err != nil && ctx.Err() == nil { // the credentials may be limited to the directory of the pattern
 			g.warning.Do(func() {
-				ctxlog.Of(ctx).Warn("cannot check whether the files belong to a Delta Lake, Iceberg or Hudi table; if they do, deleted rows are read too", "directory", dir, "error", err)
+				ctxlog.FromContext(ctx).Warn("cannot check whether the files belong to a Delta Lake, Iceberg or Hudi table; if they do, deleted rows are read too", "directory", dir, "error", err)
 			})
 		}
 	}
@@ -117,7 +117,7 @@ func (g *tableGuard) checkRoot(ctx context.Context, dir string) error {
 }
 
 // findFirst returns the path of one wanted file in dir, or "".
-func (g *tableGuard) findFirst(ctx context.Context, dir string, wanted func(path string) bool) (path string, err error) {
+func (g *tableRejectingStore) findFirst(ctx context.Context, dir string, wanted func(path string) bool) (path string, err error) {
 	if b, ok := g.store.(*bucketStore); ok {
 		return b.findFirst(ctx, dir, wanted)
 	}

@@ -227,8 +227,8 @@ func (c *Cursor) validateUTF8() {
 	c.maybeInvalid, c.validatedUpTo = !utf8.Valid(b[:n]), c.base+int64(c.end-len(b)+n)
 }
 
-// Lines returns the number of line endings in text, a prefix of a record, and the offset of its last line.
-func (c *Cursor) Lines(text []byte) (ends, last int) {
+// CountLineEndings returns the number of line endings in text, a prefix of a record, and the offset of its last line.
+func (c *Cursor) CountLineEndings(text []byte) (ends, last int) {
 	for f := (lineFormat{cr: c.format.cr}); ; ends++ {
 		_, next := f.lineEnd(text[last:], true)
 		if next < 0 {

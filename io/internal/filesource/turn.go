@@ -60,13 +60,13 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 	if err != nil {
 		return nil, err
 	}
-	at, gate := s.eventTime, stamping.From(ctx)
+	at, gate := s.eventTime, stamping.GateFromContext(ctx)
 	f.hasEventTimes, f.outOfOrderness = at != nil, s.Files.outOfOrderness
 	r := &followReader[T]{followerFacade: followerFacade{f}}
 	stamp := func(v *T, t model.Timestamp) {
 		f.recordEmittedElement()
 		if at != nil {
-			own, admitted := stamping.Call(gate, at, v)
+			own, admitted := stamping.CallEventTimeFunc(gate, at, v)
 			if !admitted {
 				return
 			}
@@ -74,7 +74,7 @@ func openFollowReader[T any](ctx context.Context, s *Source[T], split source.Spl
 		}
 		r.emit(v, t)
 	}
-	sample := func(v *T, _ model.Timestamp) { f.recordSampledTime(stamping.Peek(at, v)) }
+	sample := func(v *T, _ model.Timestamp) { f.recordSampledTime(stamping.PeekEventTime(at, v)) }
 	var decode Decoder[T]
 	f.decoding = decoderFuncs{
 		begin: func(ctx context.Context, in *Input) (err error) {
@@ -105,7 +105,7 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 	}
 	defer func() {
 		f.advanceWatermark()
-		f.files.stats.Report(timestats.Part{}, f.eventTimeStats, &f.delays)
+		f.files.stats.Report(timestats.InputPart{}, f.eventTimeStats, &f.delays)
 		f.files.stats.Check(ctx, f.eventTimeStats, "pattern", f.files.Pattern)
 	}()
 	for steps := 0; limit > 0 && steps < stepsPerRead; steps++ {
@@ -114,15 +114,15 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 			before := f.currentTurn.elements
 			err = f.decoding.emit(min(limit, turnElements-before%turnElements))
 			limit -= f.currentTurn.elements - before
-			if err != nil || f.shouldEndTurn() {
-				err = f.endTurn(ctx, err)
+			if err != nil || f.shouldSwitchFile() {
+				err = f.endReadTurn(ctx, err)
 			}
 		} else if e, elements, lookErr := f.nextFile(ctx); lookErr != nil {
 			err = lookErr
 		} else if e == nil {
 			return source.Status{ResumeAfter: max(f.nextScan.Sub(f.now), time.Microsecond)}, nil
 		} else {
-			err = f.startTurn(ctx, e, elements)
+			err = f.startReadTurn(ctx, e, elements)
 		}
 		if err != nil {
 			return source.Status{}, fmt.Errorf("%s: %w", f.files.Name, err)
@@ -157,15 +157,15 @@ func (f *fileFollower) nextFile(ctx context.Context) (*entry, int, error) {
 	return heap.Pop(&f.queue).(*entry), 0, nil
 }
 
-// startTurn begins a turn for e. If e's first event time is unknown, the turn only samples it.
-func (f *fileFollower) startTurn(ctx context.Context, e *entry, elements int) error {
+// startReadTurn begins a turn for e. If e's first event time is unknown, the turn only samples it.
+func (f *fileFollower) startReadTurn(ctx context.Context, e *entry, elements int) error {
 	f.currentTurn = readTurn{entry: e, elements: elements}
-	err := f.openTurnFile(ctx)
+	err := f.openFileToRead(ctx)
 	if err == nil {
 		err = f.decoding.begin(ctx, f.currentTurn.in)
 	}
 	if err != nil {
-		return f.endTurn(ctx, err)
+		return f.endReadTurn(ctx, err)
 	}
 	if !f.hasEventTimes || e.sampled || e.Latest > model.MinTimestamp {
 		return nil
@@ -174,7 +174,7 @@ func (f *fileFollower) startTurn(ctx context.Context, e *entry, elements int) er
 	// Any error recurs when the file is read.
 	for i := 0; i < sampledElements && e.Latest == model.MinTimestamp && f.decoding.sample() == nil; i++ {
 	}
-	return f.endTurn(ctx, nil)
+	return f.endReadTurn(ctx, nil)
 }
 
 // recordSampledTime records the event time of an element that is not yet emitted.
@@ -220,15 +220,15 @@ func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
 	return t
 }
 
-// openTurnFile opens the file to be read next. If it is uncompressed and may grow, only complete lines are visible.
-func (f *fileFollower) openTurnFile(ctx context.Context) error {
+// openFileToRead opens the file to be read next. If it is uncompressed and may grow, only complete lines are visible.
+func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	t, e := &f.currentTurn, f.currentTurn.entry
 	h, err := f.openWithID(string(e.Path), string(e.ID))
 	if err != nil {
 		return err
 	}
 	t.file = &liveFile{fileContent: fileContent{h, e.Size, e.Format}, known: e.Mark, unfinished: !f.hasSettled(&e.quiet, e.Modified)}
-	end, err := f.visibleEnd()
+	end, err := f.readableEndOffset()
 	if err != nil {
 		t.file.failure = err
 		return err
@@ -249,8 +249,8 @@ func (f *fileFollower) openTurnFile(ctx context.Context) error {
 	return nil
 }
 
-// visibleEnd verifies that the open file matches the entry and returns the offset up to which it may be read.
-func (f *fileFollower) visibleEnd() (end int64, err error) {
+// readableEndOffset verifies that the open file matches the entry and returns the offset up to which it may be read.
+func (f *fileFollower) readableEndOffset() (end int64, err error) {
 	t, e := &f.currentTurn, f.currentTurn.entry
 	c := t.file.fileContent
 	head, err := c.readHead()
@@ -295,9 +295,9 @@ func (f *fileFollower) resumeAfterPartialLine(e *entry, c fileContent) error {
 	return nil
 }
 
-// shouldEndTurn reports whether to close the open file so that another can be read. A file that cannot be reopened
+// shouldSwitchFile reports whether to close the open file so that another can be read. A file that cannot be reopened
 // cheaply, or at all, is read to its end.
-func (f *fileFollower) shouldEndTurn() bool {
+func (f *fileFollower) shouldSwitchFile() bool {
 	e := f.currentTurn.entry
 	if f.currentTurn.elements%turnElements != 0 || e.isCompressed() || f.files.Options.Rows {
 		return false
@@ -306,9 +306,9 @@ func (f *fileFollower) shouldEndTurn() bool {
 	return err == nil && now.ID == string(e.ID)
 }
 
-// endTurn ends the turn. cause is why reading stopped, or nil if the file has more data. A returned error fails the job;
+// endReadTurn ends the turn. cause is why reading stopped, or nil if the file has more data. A returned error fails the job;
 // problems confined to one file are not returned.
-func (f *fileFollower) endTurn(ctx context.Context, cause error) (err error) {
+func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error) {
 	t, e := &f.currentTurn, f.currentTurn.entry
 	defer t.close()
 	failure := cause

@@ -19,18 +19,20 @@ var (
 	maxScanProgress = scanProgress{model.MaxTimestamp, model.MaxTimestamp}
 )
 
-// progressBeforeUndecided returns the progress of the last scan before the file with the given ID became undecided.
-func (l *directoryScan) progressBeforeUndecided(id string) scanProgress {
+// progressBeforeUnclassified returns the progress of the last scan before the file with the given ID became undecided.
+func (l *directoryScan) progressBeforeUnclassified(id string) scanProgress {
 	if h, ok := l.undecided[id]; ok {
 		return h
 	}
 	return l.lastProgress
 }
 
-// markUndecided postpones classifying the file with the given ID until a later scan.
-func (l *directoryScan) markUndecided(id string) { l.newUndecided[id] = l.progressBeforeUndecided(id) }
+// markUnclassified postpones classifying the file with the given ID until a later scan.
+func (l *directoryScan) markUnclassified(id string) {
+	l.newUndecided[id] = l.progressBeforeUnclassified(id)
+}
 
-func (l *directoryScan) hasUndecided() bool { return len(l.newUndecided) > 0 }
+func (l *directoryScan) hasUnclassifiedFiles() bool { return len(l.newUndecided) > 0 }
 
 // minScanProgress returns the minimum wall-clock time and watermark over the undecided files.
 func minScanProgress(doubts map[string]scanProgress) scanProgress {

@@ -28,8 +28,8 @@ type Partition struct {
 // Partitions lists the partition directories above a file, the innermost first.
 type Partitions []Partition
 
-// Of returns the partition directories in the path or URL of a file.
-func Of(path string) (partitions Partitions) {
+// PartitionsOf returns the partition directories in the path or URL of a file.
+func PartitionsOf(path string) (partitions Partitions) {
 	directories := strings.Split(filepath.ToSlash(path), "/")
 	for _, directory := range slices.Backward(directories[:len(directories)-1]) {
 		if name, _, ok := strings.Cut(directory, "="); ok && name != "" {

@@ -160,6 +160,6 @@ func (d *Decoder) Decode(b []byte, pointer any) error {
 	if err := exact.Decode(pointer); err != nil {
 		return err
 	}
-	narrowNumbers(d.shape, v)
+	convertExactNumbersToFloat(d.shape, v)
 	return nil
 }

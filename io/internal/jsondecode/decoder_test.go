@@ -93,7 +93,7 @@ func TestAMisspelledFieldIsReportedAtTheFirstRecord(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		m := New(reflect.TypeFor[row](), Options{}).NewFieldMonitor("", false)
-		ctx := ctxlog.With(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
+		ctx := ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil)))
 		m.Observe(ctx, []byte(record))
 		m.Observe(ctx, []byte(`{"id":1,"user_id":1}`))
 		if strings.Count(log.String(), "WARN") != want {
@@ -155,7 +155,7 @@ func TestAbsentFieldsOfAnUnboundedInput(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log bytes.Buffer
-			ctx, cancel := context.WithCancel(ctxlog.With(t.Context(), slog.New(slog.NewTextHandler(&log, nil))))
+			ctx, cancel := context.WithCancel(ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&log, nil))))
 			defer cancel()
 			m := New(reflect.TypeFor[row](), Options{}).NewFieldMonitor("", false)
 			m.Observe(ctx, []byte(`{}`))

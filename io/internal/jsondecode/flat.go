@@ -119,7 +119,7 @@ func structDecoderOf(s *Shape, outer []reflect.Type) valueDecoder {
 			offset += field.Offset
 		}
 		decode := flatDecoderOf(field.Type, f.Shape, outer)
-		if decode == nil || !field.IsExported() || strings.Contains(field.Tag.Get("json"), ",string") || strings.ContainsFunc(f.Name, isUnusualInName) {
+		if decode == nil || !field.IsExported() || strings.Contains(field.Tag.Get("json"), ",string") || strings.ContainsFunc(f.Name, isUnsupportedNameRune) {
 			return nil
 		}
 		d.fields = append(d.fields, flatField{f.Name, offset, decode})
@@ -128,7 +128,7 @@ func structDecoderOf(s *Shape, outer []reflect.Type) valueDecoder {
 	return d.decode
 }
 
-func isUnusualInName(r rune) bool {
+func isUnsupportedNameRune(r rune) bool {
 	return r < ' ' || r > '~' || strings.ContainsRune("\"'`\\", r)
 }
 
@@ -161,7 +161,7 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 			if known == nil && len(learned) < maxExpectedMembers {
 				learned = append(learned, newExpectedMember(b[start:i], n))
 			}
-			next = resynchronize(expected, next, n)
+			next = nextExpectedMember(expected, next, n)
 		}
 		if i == len(b) {
 			return -1
@@ -179,7 +179,7 @@ func (d *structDecoder) decode(b []byte, i int, p unsafe.Pointer) int {
 			ok = i >= 0
 		} else if b[i] != '"' {
 			i, ok = skipValue(b, i, d.depth)
-		} else if end := plainEnd(b, i+1); hasByteAt(b, end, '"') {
+		} else if end := plainStringEnd(b, i+1); hasByteAt(b, end, '"') {
 			i, ok = end+1, true
 		} else {
 			i, ok = skipString(b, i)
@@ -199,7 +199,7 @@ func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int
 		}
 		i = SkipSpace(b, i+1)
 	}
-	end := plainEnd(b, i+1)
+	end := plainStringEnd(b, i+1)
 	colon := SkipSpace(b, end+1)
 	if !hasByteAt(b, i, '"') || !hasByteAt(b, end, '"') || !hasByteAt(b, colon, ':') {
 		return -1, -1
@@ -207,9 +207,9 @@ func (d *structDecoder) decodeKey(b []byte, i int, first bool) (value, field int
 	return SkipSpace(b, colon+1), d.find(b[i+1 : end])
 }
 
-// resynchronize returns the index of the member to expect after an unexpected member of the given field. The next
+// nextExpectedMember returns the index of the member to expect after an unexpected member of the given field. The next
 // argument is the index that was expected.
-func resynchronize(expected []expectedMember, next, field int) int {
+func nextExpectedMember(expected []expectedMember, next, field int) int {
 	for i := next; field >= 0 && i < min(len(expected), next+4); i++ {
 		if expected[i].field == field {
 			return i + 1
@@ -238,7 +238,7 @@ func decodeString(b []byte, i int, p unsafe.Pointer) int {
 	if b[i] != '"' {
 		return -1
 	}
-	if end := plainEnd(b, i+1); hasByteAt(b, end, '"') {
+	if end := plainStringEnd(b, i+1); hasByteAt(b, end, '"') {
 		*(*string)(p) = string(b[i+1 : end])
 		return end + 1
 	}
@@ -255,9 +255,9 @@ func decodeString(b []byte, i int, p unsafe.Pointer) int {
 }
 
 func decodeBool(b []byte, i int, p unsafe.Pointer) int {
-	end, ok := skipWord(b, i, "true")
+	end, ok := skipLiteral(b, i, "true")
 	if *(*bool)(p) = ok; !ok {
-		if end, ok = skipWord(b, i, "false"); !ok {
+		if end, ok = skipLiteral(b, i, "false"); !ok {
 			return -1
 		}
 	}
@@ -302,7 +302,7 @@ func decodeFloat[F float32 | float64](b []byte, i int, p unsafe.Pointer) int {
 }
 
 func decodeTime(b []byte, i int, p unsafe.Pointer) int {
-	end := plainEnd(b, i+1)
+	end := plainStringEnd(b, i+1)
 	if b[i] != '"' || !hasByteAt(b, end, '"') {
 		return -1
 	}

@@ -246,7 +246,7 @@ func (in *recordInspector) matchKey(s *Shape, i, guess int) (field, end int, exa
 	if end == len(b) || b[end] != '"' {
 		end = in.skipValue(i, 0)
 		key := unquoteKey(b[i:end])
-		field = s.Find(key)
+		field = s.FindField(key)
 		return field, end, field >= 0 && s.Fields[field].Name == string(key)
 	}
 	field, key := -1, b[i+1:end] // ASCII, so only names of the same length can match

@@ -16,7 +16,7 @@ func (s *Shape) Match(b []byte) iter.Seq2[int, Member] {
 	return func(yield func(int, Member) bool) {
 		var exact []bool // by field; built at the first key that differs in case
 		for key, value := range Members(b) {
-			i := s.Find(key)
+			i := s.FindField(key)
 			if i >= 0 && s.Fields[i].Name != string(key) {
 				if exact == nil {
 					exact = s.exactKeys(b)
@@ -35,7 +35,7 @@ func (s *Shape) Match(b []byte) iter.Seq2[int, Member] {
 func (s *Shape) exactKeys(b []byte) []bool {
 	exact := make([]bool, len(s.Fields))
 	for key := range Members(b) {
-		if i := s.Find(key); i >= 0 && s.Fields[i].Name == string(key) {
+		if i := s.FindField(key); i >= 0 && s.Fields[i].Name == string(key) {
 			exact[i] = true
 		}
 	}

@@ -193,7 +193,7 @@ func (m *FieldMonitor) warnAbsentFields(ctx context.Context) {
 // if no key is used at all. A short job could end before any later report.
 func (m *FieldMonitor) warnAboutLikelyTypos(ctx context.Context, structs []*structStats) {
 	for _, s := range structs {
-		unused := slices.DeleteFunc(slices.Clone(s.keys), func(key string) bool { return s.Find([]byte(key)) >= 0 })
+		unused := slices.DeleteFunc(slices.Clone(s.keys), func(key string) bool { return s.FindField([]byte(key)) >= 0 })
 		noneUsed := len(unused) > 0 && len(unused) == len(s.keys) && len(s.keys) < maxKeys
 		for i, absent := range s.absent {
 			if absent && (noneUsed || slices.ContainsFunc(unused, func(key string) bool { return areSimilarNames(key, s.Fields[i].Name) })) {
@@ -224,7 +224,7 @@ func areSimilarNames(a, b string) bool {
 func (m *FieldMonitor) warnAbsentField(ctx context.Context, s *structStats, field int) {
 	s.absent[field] = false
 	m.absent--
-	log, f := ctxlog.Of(ctx), s.Fields[field]
+	log, f := ctxlog.FromContext(ctx), s.Fields[field]
 	if m.input != "" {
 		log = log.With("input", m.input)
 	}

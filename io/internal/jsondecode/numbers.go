@@ -38,36 +38,36 @@ func significantDigits(number string) string {
 	return strings.Trim(strings.Replace(number, ".", "", 1), "-0")
 }
 
-// narrowNumbers replaces each json.Number in an interface value within v by a float64, if that preserves it.
-func narrowNumbers(s *Shape, v reflect.Value) {
+// convertExactNumbersToFloat replaces each json.Number in an interface value within v by a float64, if that preserves it.
+func convertExactNumbersToFloat(s *Shape, v reflect.Value) {
 	for v.Kind() == reflect.Pointer {
 		v = v.Elem()
 	}
 	switch {
 	case !v.IsValid():
 	case s.dynamic && !v.IsNil():
-		v.Set(reflect.ValueOf(narrowNumber(v.Interface())))
+		v.Set(reflect.ValueOf(toFloatIfExact(v.Interface())))
 	case s.Kind == Struct:
 		for _, f := range s.Fields {
 			if field, err := v.FieldByIndexErr(f.Index); err == nil {
-				narrowNumbers(f.Shape, field)
+				convertExactNumbersToFloat(f.Shape, field)
 			}
 		}
 	case s.Kind == List:
 		for i := range v.Len() {
-			narrowNumbers(s.Elem, v.Index(i))
+			convertExactNumbersToFloat(s.Elem, v.Index(i))
 		}
 	case s.Kind == Map:
 		elem := reflect.New(v.Type().Elem()).Elem() // map values are not addressable
 		for key, value := range v.Seq2() {
 			elem.Set(value)
-			narrowNumbers(s.Elem, elem)
+			convertExactNumbersToFloat(s.Elem, elem)
 			v.SetMapIndex(key, elem)
 		}
 	}
 }
 
-func narrowNumber(v any) any {
+func toFloatIfExact(v any) any {
 	switch v := v.(type) {
 	case json.Number:
 		if x, _ := v.Float64(); fitsFloat([]byte(v)) {
@@ -75,11 +75,11 @@ func narrowNumber(v any) any {
 		}
 	case []any:
 		for i := range v {
-			v[i] = narrowNumber(v[i])
+			v[i] = toFloatIfExact(v[i])
 		}
 	case map[string]any:
 		for key := range v {
-			v[key] = narrowNumber(v[key])
+			v[key] = toFloatIfExact(v[key])
 		}
 	}
 	return v

@@ -138,8 +138,8 @@ func omitShadowedFields(all []Field) []Field {
 	})
 }
 
-// Find returns the index of the field that matches key, exactly or else ignoring case, or -1.
-func (s *Shape) Find(key []byte) int {
+// FindField returns the index of the field that matches key, exactly or else ignoring case, or -1.
+func (s *Shape) FindField(key []byte) int {
 	for i := range s.Fields {
 		if s.Fields[i].Name == string(key) {
 			return i
@@ -153,8 +153,8 @@ func (s *Shape) Find(key []byte) int {
 	return -1
 }
 
-// Names lists the JSON names of the fields.
-func (s *Shape) Names() string {
+// FieldNames lists the JSON names of the fields.
+func (s *Shape) FieldNames() string {
 	names := make([]string, len(s.Fields))
 	for i, f := range s.Fields {
 		names[i] = f.Name

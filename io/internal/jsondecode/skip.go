@@ -27,11 +27,11 @@ func skipValue(b []byte, i, depth int) (int, bool) {
 	case '{', '[':
 		return skipComposite(b, i, depth+1)
 	case 't':
-		return skipWord(b, i, "true")
+		return skipLiteral(b, i, "true")
 	case 'f':
-		return skipWord(b, i, "false")
+		return skipLiteral(b, i, "false")
 	case 'n':
-		return skipWord(b, i, "null")
+		return skipLiteral(b, i, "null")
 	}
 	return skipNumber(b, i)
 }
@@ -79,8 +79,8 @@ var endsPlainString = func() (table [256]bool) {
 	return table
 }()
 
-// plainEnd returns the index of the first special or non-ASCII byte at or after b[i], or len(b).
-func plainEnd(b []byte, i int) int {
+// plainStringEnd returns the index of the first special or non-ASCII byte at or after b[i], or len(b).
+func plainStringEnd(b []byte, i int) int {
 	for ; i+8 <= len(b); i += 8 {
 		// Each subtraction sets the high bit of the first byte that matches. A borrow affects only later bytes.
 		w := binary.LittleEndian.Uint64(b[i:])
@@ -95,7 +95,7 @@ func plainEnd(b []byte, i int) int {
 }
 
 func skipString(b []byte, i int) (int, bool) {
-	for i = plainEnd(b, i+1); i < len(b); i++ {
+	for i = plainStringEnd(b, i+1); i < len(b); i++ {
 		if !endsPlainString[b[i]] {
 			continue
 		}
@@ -117,7 +117,7 @@ func skipString(b []byte, i int) (int, bool) {
 	return i, false
 }
 
-func skipWord(b []byte, i int, word string) (int, bool) {
+func skipLiteral(b []byte, i int, word string) (int, bool) {
 	if end := i + len(word); end <= len(b) && string(b[i:end]) == word {
 		return end, true
 	}

@@ -58,9 +58,9 @@ func TryReadAll[T any](src source.Source[T], hint int) (all []T, err error) {
 	return all, nil
 }
 
-// SlowCheck is rapid.Check for disk-bound properties. It runs a fifth of the default cases, unless -rapid.checks is
+// CheckWithFewerCases is rapid.Check for disk-bound properties. It runs a fifth of the default cases, unless -rapid.checks is
 // set.
-func SlowCheck(t *testing.T, property func(*rapid.T)) {
+func CheckWithFewerCases(t *testing.T, property func(*rapid.T)) {
 	t.Helper()
 	checks := flag.Lookup("rapid.checks")
 	if checks != nil && checks.Value.String() == checks.DefValue {

@@ -15,8 +15,8 @@ var monthNameLayouts = []string{
 	"Jan 2, 2006 15:04:05", "Jan 2, 2006 3:04:05 PM", "Jan 2, 2006, 3:04:05 PM",
 }
 
-// parseCommon returns the wall clock time of s as a time in UTC, and the text of its zone.
-func parseCommon(s string) (wall time.Time, zone string, err error) {
+// parseCommonLayouts returns the wall clock time of s as a time in UTC, and the text of its zone.
+func parseCommonLayouts(s string) (wall time.Time, zone string, err error) {
 	if digits := prefixLen(s, "0123456789"); digits == 4 || digits == 8 && len(s) > 9 && s[8] == 'T' {
 		return parseYearFirst(s)
 	}

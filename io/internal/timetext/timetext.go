@@ -57,7 +57,7 @@ func (p Parser) Parse(s string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	wall, zone, err := parseCommon(s)
+	wall, zone, err := parseCommonLayouts(s)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("parsing time %.60q: %w", s, err)
 	}

@@ -102,10 +102,10 @@ func DebeziumPartialRow[T any](f Format[Envelope[T]]) func(context.Context, kafk
 // If the table has no row for the key, as without an initial snapshot or after a change of the primary key, the
 // value is unknown. The row then keeps the placeholder, and a warning is logged once.
 func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness time.Duration, opts ...model.Option) model.PCollection[model.KV[string, T]] {
-	columns := columnsOf(reflect.TypeFor[T]())
+	columns := placeholderColumnsOf(reflect.TypeFor[T]())
 	var warn sync.Once
 	return transforms.MergeTable(rows, lateness, func(stored, update *T) {
-		if column := columns.fill(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
+		if column := columns.fillFromStored(reflect.ValueOf(update), reflect.ValueOf(stored)); column != "" {
 			warn.Do(func() {
 				slog.Warn("Debezium omitted an unchanged column of a row that the table does not have, so the column holds the placeholder; set REPLICA IDENTITY FULL on the source table and take a new snapshot",
 					"row_type", reflect.TypeFor[T]().String(), "column", column, "placeholder", placeholder)
@@ -115,7 +115,7 @@ func DebeziumTable[T any](rows model.PCollection[model.KV[string, *T]], lateness
 }
 
 func debeziumRow[T any](f Format[Envelope[T]], partial bool) func(context.Context, kafkaio.Record) (model.KV[string, *T], error) {
-	columns := columnsOf(reflect.TypeFor[T]())
+	columns := placeholderColumnsOf(reflect.TypeFor[T]())
 	var keys keySchemaMonitor
 	return func(ctx context.Context, r kafkaio.Record) (model.KV[string, *T], error) {
 		change, err := f.Row(ctx, r)

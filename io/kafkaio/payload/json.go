@@ -53,7 +53,7 @@ func JSONWith[T any](opts JSONOptions) Format[T] {
 		},
 	}
 	return Format[T]{
-		kind: sr.TypeJSON, plain: l, keys: new(tableKeys), fieldMonitor: d.NewFieldMonitor("", false),
+		kind: sr.TypeJSON, plain: l, keys: new(keyCanonicalizer), fieldMonitor: d.NewFieldMonitor("", false),
 		bind: func([]string) (layout[T], error) { return l, d.Err() },
 	}
 }

@@ -24,7 +24,7 @@ import (
 
 func logged(t *testing.T) (context.Context, *bytes.Buffer) {
 	log := new(bytes.Buffer)
-	return ctxlog.With(t.Context(), slog.New(slog.NewTextHandler(log, nil))), log
+	return ctxlog.WithLogger(t.Context(), slog.New(slog.NewTextHandler(log, nil))), log
 }
 
 func TestJSONKeysNumbersAndTimestamps(t *testing.T) {

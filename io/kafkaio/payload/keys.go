@@ -30,7 +30,7 @@ type KeyOptions struct {
 
 // WithKeys returns f with options for the keys of [Format.Row]. They apply only if f is [Format.Registered].
 func (f Format[T]) WithKeys(opts KeyOptions) Format[T] {
-	keys := &tableKeys{valueSubject: f.keys.valueSubject, options: opts}
+	keys := &keyCanonicalizer{valueSubject: f.keys.valueSubject, options: opts}
 	if f.registry != nil {
 		keys.server = &registryClient{client: f.registry.server.client}
 	}
@@ -38,11 +38,11 @@ func (f Format[T]) WithKeys(opts KeyOptions) Format[T] {
 	return f
 }
 
-// tableKeys maps all encodings of a primary key to one table key.
+// keyCanonicalizer maps all encodings of a primary key to one table key.
 //
 // A key keeps its framing and is converted to the oldest schema that can represent it. Stripping the ID would
 // be simpler, but would orphan the rows of existing checkpoints, and programs could no longer decode the keys.
-type tableKeys struct {
+type keyCanonicalizer struct {
 	server       *registryClient // nil without a registry
 	valueSubject string
 	options      KeyOptions
@@ -65,7 +65,7 @@ type keyConverter struct {
 }
 
 // canonicalKey returns the table key for the key of a record.
-func (k *tableKeys) canonicalKey(ctx context.Context, topic string, key []byte) (string, error) {
+func (k *keyCanonicalizer) canonicalKey(ctx context.Context, topic string, key []byte) (string, error) {
 	if k == nil || k.server == nil || len(key) < headerBytes || key[0] != 0 {
 		return string(key), nil
 	}
@@ -80,7 +80,7 @@ func (k *tableKeys) canonicalKey(ctx context.Context, topic string, key []byte) 
 	return string(key), err
 }
 
-func (k *tableKeys) convertersFor(ctx context.Context, topic string, id int) ([]keyConverter, error) {
+func (k *keyCanonicalizer) convertersFor(ctx context.Context, topic string, id int) ([]keyConverter, error) {
 	cached := func() (*topicKeys, []keyConverter, bool) {
 		entry, ok := k.topics.Load(topic)
 		if !ok {
@@ -116,7 +116,7 @@ func (k *tableKeys) convertersFor(ctx context.Context, topic string, id int) ([]
 		return nil, err
 	}
 	if len(converters) > 0 && k.options.SchemaID == 0 {
-		ctxlog.Of(ctx).Warn("record keys have a newer schema and are converted to an older one where it can represent them, so that each row keeps one key; if the table's checkpoint already holds keys with the newer ID, set payload.KeyOptions.SchemaID to it",
+		ctxlog.FromContext(ctx).Warn("record keys have a newer schema and are converted to an older one where it can represent them, so that each row keeps one key; if the table's checkpoint already holds keys with the newer ID, set payload.KeyOptions.SchemaID to it",
 			"topic", topic, "subject", subject, "schema_id", id, "converted_to", converters[0].id)
 	}
 	t.converters.Store(id, converters)
@@ -124,7 +124,7 @@ func (k *tableKeys) convertersFor(ctx context.Context, topic string, id int) ([]
 }
 
 // keySubjectVersions returns the key subject of a topic and its versions, oldest first, or "" if there is no such subject.
-func (k *tableKeys) keySubjectVersions(ctx context.Context, topic string, id int) (string, []sr.SubjectSchema, error) {
+func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string, id int) (string, []sr.SubjectSchema, error) {
 	subjects := []string{topic + "-key"}
 	if base, ok := strings.CutSuffix(k.valueSubject, "-value"); ok && base != topic {
 		subjects = append(subjects, base+"-key")
@@ -144,14 +144,14 @@ func (k *tableKeys) keySubjectVersions(ctx context.Context, topic string, id int
 		case answer == nil, k.options.Subject != "", answer.StatusCode != http.StatusNotFound && answer.StatusCode != http.StatusForbidden:
 			return "", nil, fmt.Errorf("subject %q: %w", subject, withRegistryRemedy(err))
 		case answer.StatusCode == http.StatusForbidden:
-			ctxlog.Of(ctx).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
+			ctxlog.FromContext(ctx).Warn("the schema registry denies access to the key subject, so a new key schema would duplicate rows; grant read access", "subject", subject)
 		}
 	}
 	return "", nil, nil
 }
 
 // buildConverters returns the converters from the schema id to the versions that precede it.
-func (k *tableKeys) buildConverters(ctx context.Context, versions []sr.SubjectSchema, id int) (converters []keyConverter, err error) {
+func (k *keyCanonicalizer) buildConverters(ctx context.Context, versions []sr.SubjectSchema, id int) (converters []keyConverter, err error) {
 	if pinned := k.options.SchemaID; pinned != 0 {
 		i := slices.IndexFunc(versions, func(v sr.SubjectSchema) bool { return v.ID == pinned })
 		if i < 0 {
@@ -186,7 +186,7 @@ func (k *tableKeys) buildConverters(ctx context.Context, versions []sr.SubjectSc
 }
 
 func (r *registryClient) parseAvroSchema(ctx context.Context, s sr.Schema) (*avro.Schema, error) {
-	schemas, err := r.withReferences(ctx, s, nil)
+	schemas, err := r.appendWithReferences(ctx, s, nil)
 	if err != nil {
 		return nil, withRegistryRemedy(err)
 	}
@@ -234,7 +234,7 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 	return slices.EqualFunc(a.Branches, b.Branches, func(x, y avro.SchemaNode) bool { return sameEncoding(&x, &y) })
 }
 
-// A keySchemaMonitor warns once per topic when Debezium's keys change their schema in a way that tableKeys did not undo.
+// A keySchemaMonitor warns once per topic when Debezium's keys change their schema in a way that keyCanonicalizer did not undo.
 type keySchemaMonitor struct {
 	first  sync.Map // topic -> the schema part of its first key
 	warned sync.Map
@@ -258,7 +258,7 @@ func (m *keySchemaMonitor) observe(ctx context.Context, topic, key string) {
 		return
 	}
 	if _, warned := m.warned.LoadOrStore(topic, true); !warned {
-		ctxlog.Of(ctx).Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
+		ctxlog.FromContext(ctx).Warn("the schema of the record keys changed, so a row may now be in the table under two keys; with a schema registry, use Format.Registered and check payload.KeyOptions.Subject; "+
 			"with plain JSON, set key.converter.schemas.enable=false; if the primary key itself changed, rebuild the table from a new snapshot", "topic", topic)
 	}
 }

@@ -33,7 +33,7 @@ type Format[T any] struct {
 	bind         func(schemas []string) (layout[T], error)
 	registry     *registry[T]             // nil without a schema registry
 	fieldMonitor *jsondecode.FieldMonitor // for JSON
-	keys         *tableKeys
+	keys         *keyCanonicalizer
 }
 
 type layout[T any] struct {
@@ -62,16 +62,16 @@ func Avro[T any](schema *avro.Schema) Format[T] {
 			return layout[T]{}, invalid
 		}
 		resolved, err := avro.Resolve(written, reader)
-		return avroLayout[T](resolved, written), err
+		return avroSchemaCodec[T](resolved, written), err
 	}
-	plain := avroLayout[T](schema, schema)
+	plain := avroSchemaCodec[T](schema, schema)
 	if reader != schema {
 		resolved, err := resolve(schema)
 		if plain.decode = resolved.decode; err != nil {
 			plain.decode = func([]byte) (v T, _ error) { return v, err }
 		}
 	}
-	return Format[T]{kind: sr.TypeAvro, plain: plain, keys: new(tableKeys), bind: func(schemas []string) (layout[T], error) {
+	return Format[T]{kind: sr.TypeAvro, plain: plain, keys: new(keyCanonicalizer), bind: func(schemas []string) (layout[T], error) {
 		written, err := parseAvro(schemas)
 		if err != nil {
 			return layout[T]{}, err
@@ -91,11 +91,11 @@ func parseAvro(schemas []string) (last *avro.Schema, err error) {
 	return last, nil
 }
 
-func avroLayout[T any](read, write *avro.Schema) layout[T] {
-	return layoutOf(avrocodec.New[T](read), avrocodec.New[T](write))
+func avroSchemaCodec[T any](read, write *avro.Schema) layout[T] {
+	return schemaCodecOf(avrocodec.New[T](read), avrocodec.New[T](write))
 }
 
-func layoutOf[T any](read, write message.Codec[T]) layout[T] {
+func schemaCodecOf[T any](read, write message.Codec[T]) layout[T] {
 	return layout[T]{
 		func(b []byte) (v T, err error) {
 			err = read.Unmarshal(context.Background(), b, &v)
@@ -123,12 +123,12 @@ func Protobuf[M any, P interface {
 	*M
 	proto.Message
 }]() Format[P] {
-	l := layoutOf(protocodec.New[M, P](), protocodec.New[M, P]())
+	l := schemaCodecOf(protocodec.New[M, P](), protocodec.New[M, P]())
 	l.decode = func(b []byte) (P, error) { // the codec's pointer argument would cost an allocation
 		m := P(new(M))
 		return m, proto.Unmarshal(b, m)
 	}
-	return Format[P]{kind: sr.TypeProtobuf, plain: l, keys: new(tableKeys), bind: func(schemas []string) (layout[P], error) {
+	return Format[P]{kind: sr.TypeProtobuf, plain: l, keys: new(keyCanonicalizer), bind: func(schemas []string) (layout[P], error) {
 		return l.forProtoMessage(schemas[len(schemas)-1], P(nil).ProtoReflect().Descriptor().FullName())
 	}}
 }
@@ -173,12 +173,12 @@ func (f Format[T]) Marshal(v T) ([]byte, error) { return f.Encode(v) }
 // tombstone is an error: filter tombstones out first, or use [Format.Row]. JSON null is also an error, unless T is a
 // pointer or another nullable type.
 func (f Format[T]) Value(ctx context.Context, r kafkaio.Record) (T, error) {
-	return f.decodePart(ctx, &r, "value", r.Value)
+	return f.decodeKeyOrValue(ctx, &r, "value", r.Value)
 }
 
 // Key is like [Format.Value] for the key of r.
 func (f Format[T]) Key(ctx context.Context, r kafkaio.Record) (T, error) {
-	return f.decodePart(ctx, &r, "key", r.Key)
+	return f.decodeKeyOrValue(ctx, &r, "key", r.Key)
 }
 
 var (
@@ -187,7 +187,7 @@ var (
 	errNull      = errors.New("unexpected JSON null; decode into a pointer, or use Row, which treats null as a tombstone")
 )
 
-func (f Format[T]) decodePart(ctx context.Context, r *kafkaio.Record, name string, b []byte) (v T, err error) {
+func (f Format[T]) decodeKeyOrValue(ctx context.Context, r *kafkaio.Record, name string, b []byte) (v T, err error) {
 	if err = errMissing; b != nil {
 		v, err = f.decode(ctx, b)
 	}

@@ -30,10 +30,10 @@ var (
 	}
 )
 
-// columns lists the fields of a row type that can hold a placeholder. It is empty for a row type that is a map.
-type columns []reflect.StructField
+// placeholderColumns lists the fields of a row type that can hold a placeholder. It is empty for a row type that is a map.
+type placeholderColumns []reflect.StructField
 
-func columnsOf(row reflect.Type) (c columns) {
+func placeholderColumnsOf(row reflect.Type) (c placeholderColumns) {
 	for row.Kind() == reflect.Pointer {
 		row = row.Elem()
 	}
@@ -54,17 +54,19 @@ func columnsOf(row reflect.Type) (c columns) {
 	return c
 }
 
-// fill replaces the placeholders in row with the columns of stored, which may be a nil pointer.
+// fillFromStored replaces the placeholders in row with the columns of stored, which may be a nil pointer.
 // It returns the name of a column that still has a placeholder, or "".
-func (c columns) fill(row, stored reflect.Value) string { return c.replace(row, stored, true) }
+func (c placeholderColumns) fillFromStored(row, stored reflect.Value) string {
+	return c.replacePlaceholders(row, stored, true)
+}
 
 // fillFromBefore is like fill for the row before a change. That row may have only the key columns,
 // and an empty value is never TOASTed, so an empty column counts as unknown.
-func (c columns) fillFromBefore(row, before reflect.Value) string {
-	return c.replace(row, before, false)
+func (c placeholderColumns) fillFromBefore(row, before reflect.Value) string {
+	return c.replacePlaceholders(row, before, false)
 }
 
-func (c columns) replace(row, old reflect.Value, complete bool) (unresolved string) {
+func (c placeholderColumns) replacePlaceholders(row, old reflect.Value, complete bool) (unresolved string) {
 	holder := row.Elem()
 	for holder.Kind() == reflect.Pointer {
 		holder = holder.Elem()
@@ -143,13 +145,13 @@ func isPlaceholder(v reflect.Value) bool {
 	case reflect.String:
 		return slices.Contains(placeholderTexts, v.String())
 	case reflect.Array:
-		return v.Len() == len(placeholderUUID) && hasBytes(v, string(placeholderUUID[:]))
+		return v.Len() == len(placeholderUUID) && elementsEqualBytes(v, string(placeholderUUID[:]))
 	case reflect.Slice:
 		if isBytes(v) {
 			return isPlaceholderBytes(v.Bytes())
 		}
 		// An integer array has one element for each byte. Other arrays have a single element.
-		return v.Len() == 1 && isPlaceholder(v.Index(0)) || v.Len() == len(placeholder) && hasBytes(v, placeholder)
+		return v.Len() == 1 && isPlaceholder(v.Index(0)) || v.Len() == len(placeholder) && elementsEqualBytes(v, placeholder)
 	case reflect.Map: // hstore
 		if v.Len() == 1 {
 			for key := range v.Seq() {
@@ -181,8 +183,8 @@ func isPlaceholderBytes(b []byte) bool {
 	return json.Unmarshal(b, &v) == nil && isPlaceholder(reflect.ValueOf(v))
 }
 
-// hasBytes reports whether the elements of list are numbers that equal the bytes of want.
-func hasBytes(list reflect.Value, want string) bool {
+// elementsEqualBytes reports whether the elements of list are numbers that equal the bytes of want.
+func elementsEqualBytes(list reflect.Value, want string) bool {
 	for i := range len(want) {
 		switch n, c := indirect(list.Index(i)), want[i]; {
 		case n.CanInt() && n.Int() == int64(c), n.CanUint() && n.Uint() == uint64(c), n.CanFloat() && n.Float() == float64(c):

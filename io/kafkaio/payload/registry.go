@@ -30,7 +30,7 @@ import (
 func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject string) (Format[T], error) {
 	r := &registry[T]{server: &registryClient{client: client, kind: f.kind}, bind: f.bind}
 	var err error
-	r.id, err = r.server.bindLatest(ctx, subject, func(schemas []string) (err error) {
+	r.id, err = r.server.bindLatestSchema(ctx, subject, func(schemas []string) (err error) {
 		r.latest, err = r.bind(schemas)
 		return err
 	})
@@ -39,7 +39,7 @@ func (f Format[T]) Registered(ctx context.Context, client *sr.Client, subject st
 	}
 	r.known.Store(&map[int]layout[T]{r.id: r.latest})
 	f.registry = r
-	f.keys = &tableKeys{server: &registryClient{client: client}, valueSubject: subject, options: f.keys.options}
+	f.keys = &keyCanonicalizer{server: &registryClient{client: client}, valueSubject: subject, options: f.keys.options}
 	return f, nil
 }
 
@@ -85,8 +85,8 @@ type registryClient struct {
 	since      time.Time
 }
 
-// A layoutBinder builds the codec for the last of schemas. The earlier ones are its references.
-type layoutBinder func(schemas []string) error
+// A codecBinder builds the codec for the last of schemas. The earlier ones are its references.
+type codecBinder func(schemas []string) error
 
 const (
 	// maxRegistryLag is how long a new schema may take to replicate between registry nodes.
@@ -119,15 +119,15 @@ func (r *registry[T]) decode(ctx context.Context, b []byte) (v T, err error) {
 	}
 	l, ok := (*r.known.Load())[id]
 	if !ok {
-		if l, err = r.fetchLayout(ctx, id); err != nil {
+		if l, err = r.fetchSchemaCodec(ctx, id); err != nil {
 			return v, err
 		}
 	}
 	return l.decode(rest)
 }
 
-// fetchLayout fetches the schema with the given ID, unless another task has just cached it.
-func (r *registry[T]) fetchLayout(ctx context.Context, id int) (layout[T], error) {
+// fetchSchemaCodec fetches the schema with the given ID, unless another task has just cached it.
+func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (layout[T], error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	known := *r.known.Load()
@@ -135,7 +135,7 @@ func (r *registry[T]) fetchLayout(ctx context.Context, id int) (layout[T], error
 		return l, nil
 	}
 	var l layout[T]
-	misfit, err := r.server.bindByID(ctx, id, func(schemas []string) (err error) {
+	misfit, err := r.server.bindSchemaByID(ctx, id, func(schemas []string) (err error) {
 		l, err = r.bind(schemas)
 		return err
 	})
@@ -151,8 +151,8 @@ func (r *registry[T]) fetchLayout(ctx context.Context, id int) (layout[T], error
 	return l, nil
 }
 
-// bindLatest binds the latest schema of a subject, and returns its ID.
-func (r *registryClient) bindLatest(ctx context.Context, subject string, bind layoutBinder) (id int, err error) {
+// bindLatestSchema binds the latest schema of a subject, and returns its ID.
+func (r *registryClient) bindLatestSchema(ctx context.Context, subject string, bind codecBinder) (id int, err error) {
 	latest, err := r.client.SchemaByVersion(ctx, subject, -1)
 	if code := registryErrorCode(err); code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code {
 		return 0, fmt.Errorf("payload: subject %q not found in the schema registry: check its name, which is usually the topic name followed by -value or -key, and that the schema was registered: %w", subject, err)
@@ -166,9 +166,9 @@ func (r *registryClient) bindLatest(ctx context.Context, subject string, bind la
 	return latest.ID, nil
 }
 
-// bindByID binds the schema with the given ID. The first result is set if the schema is incompatible with the Go type, which
+// bindSchemaByID binds the schema with the given ID. The first result is set if the schema is incompatible with the Go type, which
 // is permanent.
-func (r *registryClient) bindByID(ctx context.Context, id int, bind layoutBinder) (misfit, err error) {
+func (r *registryClient) bindSchemaByID(ctx context.Context, id int, bind codecBinder) (misfit, err error) {
 	schema, err := r.schemaByID(ctx, id)
 	if registryErrorCode(err) == sr.ErrSchemaNotFound.Code {
 		return nil, fmt.Errorf("the schema registry has no schema with the ID %d", id)
@@ -212,11 +212,11 @@ func (r *registryClient) schemaByID(ctx context.Context, id int) (sr.Schema, err
 }
 
 // bindSchema passes a writer schema and its references to bind.
-func (r *registryClient) bindSchema(ctx context.Context, s sr.Schema, bind layoutBinder) error {
+func (r *registryClient) bindSchema(ctx context.Context, s sr.Schema, bind codecBinder) error {
 	if s.Type != r.kind {
 		return schemaMismatchError{fmt.Errorf("the schema type is %v, not %v", s.Type, r.kind)}
 	}
-	schemas, err := r.withReferences(ctx, s, nil)
+	schemas, err := r.appendWithReferences(ctx, s, nil)
 	if err != nil {
 		return err
 	}
@@ -226,15 +226,15 @@ func (r *registryClient) bindSchema(ctx context.Context, s sr.Schema, bind layou
 	return nil
 }
 
-// withReferences appends the text of s to schemas, after the schemas that it references. Only Avro needs references.
-func (r *registryClient) withReferences(ctx context.Context, s sr.Schema, schemas []string) ([]string, error) {
+// appendWithReferences appends the text of s to schemas, after the schemas that it references. Only Avro needs references.
+func (r *registryClient) appendWithReferences(ctx context.Context, s sr.Schema, schemas []string) ([]string, error) {
 	if s.Type == sr.TypeAvro {
 		for _, to := range s.References {
 			referred, err := r.client.SchemaByVersion(ctx, to.Subject, to.Version)
 			if err != nil {
 				return nil, fmt.Errorf("fetching version %d of referenced subject %s: %w", to.Version, to.Subject, err)
 			}
-			if schemas, err = r.withReferences(ctx, referred.Schema, schemas); err != nil {
+			if schemas, err = r.appendWithReferences(ctx, referred.Schema, schemas); err != nil {
 				return nil, err
 			}
 		}

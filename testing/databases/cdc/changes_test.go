@@ -194,7 +194,7 @@ func TestLagIsReportedWithoutThePassword(t *testing.T) {
 	d.WarnRetainedBytes = 100_000
 	c := consume[item](d)
 	var log lockedLog
-	_, err := c.Read(ctxlog.With(ctx, slog.New(slog.NewTextHandler(&log, nil))), 0, nil)
+	_, err := c.Read(ctxlog.WithLogger(ctx, slog.New(slog.NewTextHandler(&log, nil))), 0, nil)
 	must(t, err)
 	d.exec("INSERT INTO items SELECT generate_series(3, 5000)")
 	eventually(t, "the lag is reported", func() bool {

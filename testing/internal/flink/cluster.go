@@ -52,7 +52,7 @@ func (c Cluster) component(name string) jvm.Service {
 
 // Up starts the components that are not running.
 func (c Cluster) Up() error {
-	jars, err := fetch(c.Version)
+	jars, err := fetchJars(c.Version)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (c Cluster) start(name string, args ...string) error {
 			return err
 		}
 	}
-	return s.Up(slices.Concat(Options(), []string{s.Mark, "-Djava.io.tmpdir=" + temporary}, args)...)
+	return s.Up(slices.Concat(JVMOptions(), []string{s.Mark, "-Djava.io.tmpdir=" + temporary}, args)...)
 }
 
 // classPathWithoutBeam returns a class path with Flink and its dependencies. As on a real cluster, task managers receive Beam

@@ -24,8 +24,8 @@ const DefaultVersion = "2.1.3"
 // beamVersion is the version of the job service.
 const beamVersion = "2.77.0"
 
-// fetch returns the directory with the jars of a Flink version and of Beam's runner for it.
-func fetch(version string) (string, error) {
+// fetchJars returns the directory with the jars of a Flink version and of Beam's runner for it.
+func fetchJars(version string) (string, error) {
 	version = cmp.Or(version, DefaultVersion)
 	parts := strings.Split(version, ".")
 	if len(parts) != 3 {
@@ -46,9 +46,9 @@ func (l Local) service() jvm.Service {
 	return jvm.Service{Name: "Flink", Dir: l.Dir, Mark: "--artifacts-dir=" + l.Dir, Ready: "JobService started", Limit: time.Minute}
 }
 
-// Fetch downloads the jars that Up needs, unless they are cached.
-func Fetch() error {
-	_, err := fetch(DefaultVersion)
+// FetchDefaultJars downloads the jars that Up needs, unless they are cached.
+func FetchDefaultJars() error {
+	_, err := fetchJars(DefaultVersion)
 	return err
 }
 
@@ -57,12 +57,12 @@ func (l Local) Up() error {
 	if err := os.MkdirAll(l.Dir, 0o755); err != nil {
 		return err
 	}
-	jars, err := fetch(l.Version)
+	jars, err := fetchJars(l.Version)
 	if err != nil {
 		return err
 	}
 	s := l.service()
-	args := append(Options(), "-Xmx2g", "-cp", jars+"/*")
+	args := append(JVMOptions(), "-Xmx2g", "-cp", jars+"/*")
 	return s.Up(append(append(args, jobServerArgs(l.Port, "[local]")...), s.Mark)...)
 }
 
@@ -75,8 +75,8 @@ func jobServerArgs(port int, flink string) []string {
 		"--artifact-port=0", "--expansion-port=0", "--flink-master=" + flink}
 }
 
-// Options returns the JVM options that every Flink process needs.
-func Options() []string {
+// JVMOptions returns the JVM options that every Flink process needs.
+func JVMOptions() []string {
 	args := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"}
 	for open := range strings.FieldsSeq(opens) { // Flink uses reflection on these packages
 		args = append(args, "--add-opens=java.base/"+open+"=ALL-UNNAMED")

@@ -30,7 +30,7 @@ func (c Cluster) address(name string) string {
 // createSecondHost creates the second host unless it exists.
 func createSecondHost() error {
 	if runIPCommand("link", "show", vethName) == nil {
-		return Heal()
+		return HealNetwork()
 	}
 	for _, command := range []string{
 		"netns add " + Host,
@@ -48,11 +48,11 @@ func createSecondHost() error {
 	return nil
 }
 
-// Partition creates a network partition between the two hosts.
-func Partition() error { return runIPCommand("link", "set", vethName, "down") }
+// PartitionNetwork creates a network partition between the two hosts.
+func PartitionNetwork() error { return runIPCommand("link", "set", vethName, "down") }
 
-// Heal heals the partition created by [Partition].
-func Heal() error { return runIPCommand("link", "set", vethName, "up") }
+// HealNetwork heals the partition created by [PartitionNetwork].
+func HealNetwork() error { return runIPCommand("link", "set", vethName, "up") }
 
 // removeSecondHost removes the second host if it exists.
 func removeSecondHost() error {

@@ -132,7 +132,7 @@ func (s Service) Running() (pid int, ok bool) {
 func Jars(name string, pom []byte) (string, error) {
 	return cacheDir(name, func(dir string) error {
 		fmt.Fprintln(os.Stderr, "fetching", name)
-		return build(dir, "pom.xml", pom, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=.")
+		return writeAndRun(dir, "pom.xml", pom, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=.")
 	})
 }
 
@@ -141,12 +141,12 @@ func Jars(name string, pom []byte) (string, error) {
 func Classes(class string, source []byte, jars string) (string, error) {
 	sum := sha256.Sum256(append([]byte(jars), source...))
 	return cacheDir(fmt.Sprintf("%s-%x", class, sum[:8]), func(dir string) error {
-		return build(dir, class+".java", source, "javac", "-nowarn", "-d", ".", "-cp", filepath.Join(jars, "*"), class+".java")
+		return writeAndRun(dir, class+".java", source, "javac", "-nowarn", "-d", ".", "-cp", filepath.Join(jars, "*"), class+".java")
 	})
 }
 
-// build writes a file into the directory and runs a command there.
-func build(dir, file string, text []byte, command ...string) error {
+// writeAndRun writes a file into the directory and runs a command there.
+func writeAndRun(dir, file string, text []byte, command ...string) error {
 	if err := os.WriteFile(filepath.Join(dir, file), text, 0o644); err != nil {
 		return err
 	}

@@ -205,7 +205,7 @@ func (s *tally) OnTimer(_ context.Context, f *transforms.Firing[string], out tra
 // sinks. They are started again until one finishes. Together they commit what one
 // undisturbed run in memory writes.
 func TestKilledProcessesAreExactlyOnce(t *testing.T) {
-	thorough.Only(t, "kills processes at random")
+	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short)")
 	}

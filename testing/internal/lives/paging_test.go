@@ -104,7 +104,7 @@ func watchPaging(job runners.Job) {
 // Processes are killed while most of their state is on the disk. Together they commit what one
 // undisturbed run in memory writes.
 func TestKilledSpillingProcessesAreExactlyOnce(t *testing.T) {
-	thorough.Only(t, "kills processes at random")
+	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short)")
 	}

@@ -39,7 +39,7 @@ func init() {
 // files and the remaining ones together have what one undisturbed run writes. No name
 // comes twice, and no hidden file stays.
 func TestKilledWhileFilesAreRemoved(t *testing.T) {
-	thorough.Only(t, "kills processes at random")
+	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	if testing.Short() {
 		t.Skip("enable with: go test -run Killed . (it starts and kills processes, and is left out by -short)")
 	}

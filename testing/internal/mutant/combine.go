@@ -42,16 +42,16 @@ type mutatedFile struct {
 // addMutation adds a mutation to s, given the mutated files by path relative to root. If the mutation changes
 // anything other than function bodies, it does nothing and returns false.
 func (s mutatedSources) addMutation(root string, files map[string]string, name string, number int) (bool, error) {
-	changed := map[string][]*function{}
+	changed := map[string][]*parsedFunction{}
 	for file, text := range files {
 		if s[file] == nil {
 			was, err := os.ReadFile(filepath.Join(root, file))
 			if err != nil {
 				return false, err
 			}
-			s[file] = &mutatedFile{parsedFile: parse(string(was)), calls: map[string]string{}}
+			s[file] = &mutatedFile{parsedFile: parseFunctions(string(was)), calls: map[string]string{}}
 		}
-		fs, ok := s[file].changedFunctions(parse(text))
+		fs, ok := s[file].changedFunctions(parseFunctions(text))
 		if !ok {
 			return false, nil
 		}
@@ -59,14 +59,14 @@ func (s mutatedSources) addMutation(root string, files map[string]string, name s
 	}
 	for file, fs := range changed {
 		for _, f := range fs {
-			s[file].add(f, name, number)
+			s[file].addFunction(f, name, number)
 		}
 	}
 	return true, nil
 }
 
-// add adds a mutated copy of a function. A line directive attributes its compiler errors to the mutation's name.
-func (s *mutatedFile) add(f *function, bug string, number int) {
+// addFunction adds a mutated copy of a function. A line directive attributes its compiler errors to the mutation's name.
+func (s *mutatedFile) addFunction(f *parsedFunction, bug string, number int) {
 	name := fmt.Sprintf("%s_bug%d", f.name, number)
 	s.calls[f.id] += fmt.Sprintf(" if plantedBug == %d { %s };", number, fmt.Sprintf(f.call, name))
 	fmt.Fprintf(&s.copies, "\n//line %s:1\n%s%s%s\n", strings.ReplaceAll(bug, ":", ""), f.text[:f.nameAt], name, f.text[f.nameAt+len(f.name):])
@@ -100,12 +100,12 @@ func (s *mutatedFile) String() string {
 // A parsedFile is a file's text and its functions, in order.
 type parsedFile struct {
 	text, pkg string
-	functions []*function
+	functions []*parsedFunction
 	rest      string // the text outside of functions
 }
 
-// A function is a function declaration with a body.
-type function struct {
+// A parsedFunction is a function declaration with a body.
+type parsedFunction struct {
 	id     string // name, qualified by the receiver type
 	name   string
 	text   string
@@ -114,8 +114,8 @@ type function struct {
 	call   string // format of a call that forwards the parameters to the function named by %s; "" if impossible
 }
 
-// parse parses a file that is known to be valid Go.
-func parse(text string) *parsedFile {
+// parseFunctions parses a file that is known to be valid Go.
+func parseFunctions(text string) *parsedFile {
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, "", text, parser.SkipObjectResolution)
 	if err != nil {
@@ -135,7 +135,7 @@ func parse(text string) *parsedFile {
 			of := f.Recv.List[0].Type
 			id = text[at(of.Pos()):at(of.End())] + "." + id
 		}
-		p.functions = append(p.functions, &function{
+		p.functions = append(p.functions, &parsedFunction{
 			id: id, name: f.Name.Name, text: text[begin:end], nameAt: at(f.Name.Pos()) - begin, bodyAt: at(f.Body.Lbrace) + 1, call: forwardingCall(f),
 		})
 		p.rest += text[from:begin]
@@ -147,7 +147,7 @@ func parse(text string) *parsedFile {
 
 // changedFunctions returns the functions that differ in q. It returns false if anything else differs, or if a changed
 // function cannot forward its parameters.
-func (p *parsedFile) changedFunctions(q *parsedFile) (changed []*function, ok bool) {
+func (p *parsedFile) changedFunctions(q *parsedFile) (changed []*parsedFunction, ok bool) {
 	if p.rest != q.rest || len(p.functions) != len(q.functions) {
 		return nil, false
 	}

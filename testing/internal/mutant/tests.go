@@ -39,16 +39,16 @@ func Compile(root, dir string, bugs []Bug) (*Tests, error) {
 			continue
 		}
 		alone := filepath.Join(dir, strconv.Itoa(i+1))
-		if err := compile(root, alone, files); err != nil {
+		if err := compileTestBinary(root, alone, files); err != nil {
 			return nil, fmt.Errorf("%s: %w", b.Name, err)
 		}
 		t.of[b.Name] = testBinary{alone, 0}
 	}
-	return t, compile(root, all, shared.files())
+	return t, compileTestBinary(root, all, shared.files())
 }
 
-// compile compiles the tests to bin, overlaying files, whose paths are relative to root.
-func compile(root, bin string, files map[string]string) error {
+// compileTestBinary compiles the tests to bin, overlaying files, whose paths are relative to root.
+func compileTestBinary(root, bin string, files map[string]string) error {
 	replace := map[string]string{}
 	for file, text := range files {
 		to := bin + "_" + strings.ReplaceAll(file, "/", "_")
@@ -89,8 +89,8 @@ func (t *Tests) Run(bug string, args ...string) (out []byte, err error) {
 	return cmd.CombinedOutput()
 }
 
-// Watch calls f. If a mutation is enabled, which may cause a hang, Watch crashes the process after a minute.
-func Watch(f func()) {
+// CrashIfMutationHangs calls f. If a mutation is enabled, which may cause a hang, Watch crashes the process after a minute.
+func CrashIfMutationHangs(f func()) {
 	if os.Getenv(mutationEnv) != "" {
 		defer time.AfterFunc(time.Minute, func() { panic(timeoutMessage) }).Stop()
 	}

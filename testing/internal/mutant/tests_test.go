@@ -60,7 +60,7 @@ func bug(name, old, replaced string) mutant.Bug {
 
 // Each run has one of the bugs, wherever that is.
 func TestMutantsContainTheirBug(t *testing.T) {
-	thorough.Only(t, "builds a program")
+	thorough.SkipUnlessEnabled(t, "builds a program")
 	enterModule(t)
 	tests, err := mutant.Compile(".", t.TempDir(), []mutant.Bug{
 		bug("it subtracts", "c.n += b", "c.n -= b"),

@@ -52,40 +52,40 @@ var Shapes = []string{"sum", "group", "chain", "join", "interval-join", "outer-i
 func (c *Case) Build(p *model.Pipeline) error {
 	c.Rand = rand.New(rand.NewPCG(c.Seed, 0))
 	c.Shape = Shapes[c.Seed%uint64(len(Shapes))]
-	a, b := c.inputs(p)
-	name, s := model.Name(fmt.Sprint("Seed", c.Seed)), c.strategy()
+	a, b := c.randomInputs(p)
+	name, s := model.Name(fmt.Sprint("Seed", c.Seed)), c.randomWindowing()
 	within := transforms.Within{Before: seconds(c.IntN(6)), After: seconds(c.IntN(6))}
 	outer := func(k, a, b int, _ bool) kv { return model.KVOf(k, 1000*a+b) }
 	inner := func(k, a, b int) kv { return outer(k, a, b, true) }
 	switch c.Shape {
 	case "sum":
-		observe(c, transforms.CombinePerKey(transforms.Window(transforms.Flatten(a, b), s), transforms.Sum[int], name), fmt.Sprint)
+		observeResults(c, transforms.CombinePerKey(transforms.Window(transforms.Flatten(a, b), s), transforms.Sum[int], name), fmt.Sprint)
 	case "group":
-		observe(c, transforms.GroupByKey(transforms.Window(a, s), name), func(values ...any) string {
+		observeResults(c, transforms.GroupByKey(transforms.Window(a, s), name), func(values ...any) string {
 			return fmt.Sprint(slices.Collect(values[0].(iter.Seq[int])))
 		})
 	case "chain":
 		s.Panes, c.Deterministic = model.Retracting, false
 		sums := transforms.CombinePerKey(transforms.Window(a, s), transforms.Sum[int], model.Name(fmt.Sprint("First", c.Seed)))
 		byParity := transforms.Map(sums, func(e kv) kv { return model.KVOf(e.Value%2, e.Value) })
-		observe(c, transforms.CombinePerKey(byParity, transforms.Sum[int], name), fmt.Sprint)
+		observeResults(c, transforms.CombinePerKey(byParity, transforms.Sum[int], name), fmt.Sprint)
 	case "join":
-		observe(c, transforms.Join(transforms.Window(a, s), transforms.Window(b, s), inner, name), fmt.Sprint)
+		observeResults(c, transforms.Join(transforms.Window(a, s), transforms.Window(b, s), inner, name), fmt.Sprint)
 	case "interval-join":
-		observe(c, transforms.JoinWithin(a, b, within, inner, name), fmt.Sprint)
+		observeResults(c, transforms.JoinWithin(a, b, within, inner, name), fmt.Sprint)
 	case "outer-interval-join":
-		observe(c, transforms.LeftJoinWithin(a, b, within, outer, name), fmt.Sprint)
+		observeResults(c, transforms.LeftJoinWithin(a, b, within, outer, name), fmt.Sprint)
 	case "as-of-join":
-		observe(c, transforms.JoinAsOf(a, b, outer, name), fmt.Sprint)
+		observeResults(c, transforms.JoinAsOf(a, b, outer, name), fmt.Sprint)
 	case "timers":
 		fn := timers{state.NewValue[int]("sum"), state.NewEventTimer("event"), state.NewProcessingTimer("clock")}
-		observe(c, transforms.ParDoKeyed(transforms.Window(a, model.WindowingStrategy{Windows: s.Windows, Lateness: s.Lateness, Panes: model.Discarding}), fn, name), fmt.Sprint)
+		observeResults(c, transforms.ParDoKeyed(transforms.Window(a, model.WindowingStrategy{Windows: s.Windows, Lateness: s.Lateness, Panes: model.Discarding}), fn, name), fmt.Sprint)
 	case "batches":
-		observe(c, transforms.GroupIntoBatches(a, transforms.Batches{Values: 2 + c.IntN(3), Wait: seconds(c.IntN(4))}, name), fmt.Sprint)
+		observeResults(c, transforms.GroupIntoBatches(a, transforms.Batches{Values: 2 + c.IntN(3), Wait: seconds(c.IntN(4))}, name), fmt.Sprint)
 	case "opaque-values":
 		values := transforms.Map(a, func(e kv) model.KV[int, opaque] { return model.KVOf(e.Key, opaque{"`\"\n\xff", e.Value}) })
 		sum := func(x, y opaque) opaque { return opaque{x.text, x.n + y.n} }
-		observe(c, transforms.Reduce(transforms.Window(values, s), sum, name), func(v ...any) string { return fmt.Sprintf("%+v", v[0]) })
+		observeResults(c, transforms.Reduce(transforms.Window(values, s), sum, name), func(v ...any) string { return fmt.Sprintf("%+v", v[0]) })
 	}
 	return p.Err()
 }
@@ -96,7 +96,7 @@ type opaque struct {
 	n    int
 }
 
-func observe[V any](c *Case, results model.PCollection[model.KV[int, V]], format func(...any) string) {
+func observeResults[V any](c *Case, results model.PCollection[model.KV[int, V]], format func(...any) string) {
 	if c.Last = ""; results.Pipeline().Err() != nil {
 		return
 	}
@@ -109,9 +109,9 @@ func observe[V any](c *Case, results model.PCollection[model.KV[int, V]], format
 	}, model.WithRetractions())
 }
 
-// inputs returns two streams with late elements. They are scripted, or else read in batches from concurrent splits,
+// randomInputs returns two streams with late elements. They are scripted, or else read in batches from concurrent splits,
 // with enough keys for windows to fire in batches.
-func (c *Case) inputs(p *model.Pipeline) (a, b stream) {
+func (c *Case) randomInputs(p *model.Pipeline) (a, b stream) {
 	if c.Deterministic = c.IntN(4) > 0; !c.Deterministic {
 		read := func() stream {
 			at := func(i int64) model.Timestamp { return streamtest.At(seconds(int(i/40 - i*i%7))) }
@@ -131,36 +131,36 @@ func (c *Case) inputs(p *model.Pipeline) (a, b stream) {
 		case 2:
 			script.Elapse(seconds(1 + c.IntN(3)))
 		default:
-			in[c.IntN(3)/2].Add(streamtest.At(seconds(watermark+c.IntN(14)-7)), model.KVOf(pick(c, Key, Key, 0, 2), i))
+			in[c.IntN(3)/2].Add(streamtest.At(seconds(watermark+c.IntN(14)-7)), model.KVOf(pickRandom(c, Key, Key, 0, 2), i))
 		}
 	}
 	script.End()
 	return in[0].Collection(), in[1].Collection()
 }
 
-func (c *Case) strategy() model.WindowingStrategy {
+func (c *Case) randomWindowing() model.WindowingStrategy {
 	size := seconds(2 + c.IntN(8))
 	s := model.WindowingStrategy{
-		Windows:  pick[model.WindowFn](c, windowing.Fixed{Size: size}, windowing.Sliding{Size: size, Every: seconds(2)}, windowing.Sessions{Gap: size / 2}, windowing.Global{}),
-		Lateness: seconds(pick(c, 0, 0, 3, 20)),
-		Panes:    pick(c, model.Discarding, model.Accumulating),
+		Windows:  pickRandom[model.WindowFn](c, windowing.Fixed{Size: size}, windowing.Sliding{Size: size, Every: seconds(2)}, windowing.Sessions{Gap: size / 2}, windowing.Global{}),
+		Lateness: seconds(pickRandom(c, 0, 0, 3, 20)),
+		Panes:    pickRandom(c, model.Discarding, model.Accumulating),
 	}
 	if c.IntN(3) == 0 { // the default trigger, which has its own operator and combiner lifting
 		return s
 	}
 	once := func() model.Trigger {
-		return pick[model.Trigger](c, triggers.AfterCount{N: 1 + c.Int64N(3)}, triggers.AfterProcessingTime{Delay: seconds(c.IntN(4))})
+		return pickRandom[model.Trigger](c, triggers.AfterCount{N: 1 + c.Int64N(3)}, triggers.AfterProcessingTime{Delay: seconds(c.IntN(4))})
 	}
-	s.Trigger = pick[model.Trigger](c, triggers.AfterWatermark{Early: once(), Late: once()}, triggers.Repeatedly{Trigger: once()}, triggers.Always{}, triggers.AfterAny{once(), once()})
+	s.Trigger = pickRandom[model.Trigger](c, triggers.AfterWatermark{Early: once(), Late: once()}, triggers.Repeatedly{Trigger: once()}, triggers.Always{}, triggers.AfterAny{once(), once()})
 	s.MayFinish = s.Trigger.Finishes(s.Lateness)
-	s.Panes = pick(c, model.Discarding, model.Accumulating, model.Retracting)
-	s.OnTime = pick(c, model.IfNotEmpty, model.FireAlways)
-	s.Closing = pick(c, model.IfNotEmpty, model.FireAlways)
-	s.Timestamps = pick(c, model.EndOfWindow, model.Earliest, model.Latest)
+	s.Panes = pickRandom(c, model.Discarding, model.Accumulating, model.Retracting)
+	s.OnTime = pickRandom(c, model.IfNotEmpty, model.FireAlways)
+	s.Closing = pickRandom(c, model.IfNotEmpty, model.FireAlways)
+	s.Timestamps = pickRandom(c, model.EndOfWindow, model.Earliest, model.Latest)
 	return s
 }
 
-func pick[T any](c *Case, list ...T) T { return list[c.IntN(len(list))] }
+func pickRandom[T any](c *Case, list ...T) T { return list[c.IntN(len(list))] }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 

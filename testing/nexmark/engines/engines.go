@@ -52,15 +52,15 @@ func Queries(engine string) []nexmark.Query {
 // All returns the engines by name.
 func All() map[string]Engine {
 	return map[string]Engine{
-		"flink":            {func(context.Context) error { return flink.Fetch() }, onFlink},
-		"flink-datastream": {func(context.Context) error { _, _, err := dataStreams(); return err }, onDataStreams},
-		"flink-sql":        {func(context.Context) error { _, _, err := flinkSQL(); return err }, onFlinkSQL},
-		"prism":            {func(context.Context) error { _, err := prism(); return err }, onPrism},
+		"flink":            {func(context.Context) error { return flink.FetchDefaultJars() }, runOnFlink},
+		"flink-datastream": {func(context.Context) error { _, _, err := prepareDataStream(); return err }, runOnDataStream},
+		"flink-sql":        {func(context.Context) error { _, _, err := prepareFlinkSQL(); return err }, runOnFlinkSQL},
+		"prism":            {func(context.Context) error { _, err := prism(); return err }, runOnPrism},
 	}
 }
 
-// onFlink runs Millrace's pipeline on Flink. The input is bounded, so there are no checkpoints.
-func onFlink(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
+// runOnFlink runs Millrace's pipeline on Flink. The input is bounded, so there are no checkpoints.
+func runOnFlink(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
 	dir, remove, err := makeTempDir()
 	if err != nil {
 		return result, err
@@ -85,9 +85,9 @@ var sources embed.FS
 const dataStreamVersion = "flink-2.3.0"
 
 // DataStreamJars returns the directory of the jars of Flink and its Kafka connector.
-func DataStreamJars() (string, error) { return jarsOf(dataStreamVersion+"-kafka", "flink/pom.xml") }
+func DataStreamJars() (string, error) { return jarsForPOM(dataStreamVersion+"-kafka", "flink/pom.xml") }
 
-func jarsOf(name, pomFile string) (string, error) {
+func jarsForPOM(name, pomFile string) (string, error) {
 	pom, err := sources.ReadFile(pomFile)
 	if err != nil {
 		return "", err
@@ -95,8 +95,8 @@ func jarsOf(name, pomFile string) (string, error) {
 	return jvm.Jars(name, pom)
 }
 
-// dataStreams returns the directories of Flink's jars and of the compiled queries.
-func dataStreams() (jars, classes string, err error) {
+// prepareDataStream returns the directories of Flink's jars and of the compiled queries.
+func prepareDataStream() (jars, classes string, err error) {
 	source, err := sources.ReadFile("flink/Queries.java")
 	if err != nil {
 		return "", "", err
@@ -108,9 +108,9 @@ func dataStreams() (jars, classes string, err error) {
 	return jars, classes, err
 }
 
-// onDataStreams runs the query's native Flink DataStream implementation.
-func onDataStreams(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
-	jars, classes, err := dataStreams()
+// runOnDataStream runs the query's native Flink DataStream implementation.
+func runOnDataStream(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
+	jars, classes, err := prepareDataStream()
 	if err != nil {
 		return result, err
 	}
@@ -120,7 +120,7 @@ func onDataStreams(ctx context.Context, q nexmark.Query, c nexmark.Config) (resu
 // DataStreamsFrom returns a Run function for flink-datastream that reads the events from Kafka.
 func DataStreamsFrom(at topic.Place) func(context.Context, nexmark.Query, nexmark.Config) (nexmark.Result, error) {
 	return func(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
-		jars, classes, err := dataStreams()
+		jars, classes, err := prepareDataStream()
 		if err != nil {
 			return result, err
 		}
@@ -135,7 +135,7 @@ func runJava(ctx context.Context, classPath, class string, q nexmark.Query, c ne
 		return result, err
 	}
 	defer remove()
-	args := append(flink.Options(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx6g", "-cp", classPath,
+	args := append(flink.JVMOptions(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Xms1g", "-Xmx6g", "-cp", classPath,
 		class, string(q), fmt.Sprint(c.Events), fmt.Sprint(c.Parallelism), fmt.Sprint(c.CheckpointEvery.Milliseconds()), dir)
 	cmd := exec.CommandContext(ctx, "java", append(args, more...)...)
 	var stderr bytes.Buffer
@@ -170,7 +170,7 @@ var prism = sync.OnceValues(func() (string, error) {
 	return program, nil
 })
 
-func onPrism(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
+func runOnPrism(ctx context.Context, q nexmark.Query, c nexmark.Config) (result nexmark.Result, err error) {
 	program, err := prism()
 	if err != nil {
 		return result, err

@@ -15,8 +15,8 @@ import (
 // Nexmark query.
 var notInSQL = []nexmark.Query{nexmark.Q6, nexmark.Q10, nexmark.Q12, nexmark.Q13, nexmark.Within}
 
-// flinkSQL returns the directory of the Flink and planner jars, and the class path of the compiled queries.
-func flinkSQL() (jars, classes string, err error) {
+// prepareFlinkSQL returns the directory of the Flink and planner jars, and the class path of the compiled queries.
+func prepareFlinkSQL() (jars, classes string, err error) {
 	pom, pomErr := sources.ReadFile("flinksql/pom.xml")
 	stream, streamErr := sources.ReadFile("flink/Queries.java")
 	source, sourceErr := sources.ReadFile("flinksql/Sql.java")
@@ -34,9 +34,9 @@ func flinkSQL() (jars, classes string, err error) {
 	return jars, classes + ":" + shared, err
 }
 
-// onFlinkSQL runs the query's Flink SQL implementation.
-func onFlinkSQL(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	jars, classes, err := flinkSQL()
+// runOnFlinkSQL runs the query's Flink SQL implementation.
+func runOnFlinkSQL(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+	jars, classes, err := prepareFlinkSQL()
 	if err != nil {
 		return nexmark.Result{}, err
 	}

@@ -13,10 +13,12 @@ import (
 )
 
 // KafkaStreamsJars returns the directory of the jars of Kafka Streams.
-func KafkaStreamsJars() (string, error) { return jarsOf("kafka-streams-4.3.1", "kafkastreams/pom.xml") }
+func KafkaStreamsJars() (string, error) {
+	return jarsForPOM("kafka-streams-4.3.1", "kafkastreams/pom.xml")
+}
 
-// kafkaStreams returns the class path of Kafka Streams and of the compiled queries.
-func kafkaStreams() (string, error) {
+// kafkaStreamsClassPath returns the class path of Kafka Streams and of the compiled queries.
+func kafkaStreamsClassPath() (string, error) {
 	jars, jarsErr := KafkaStreamsJars()
 	source, sourceErr := sources.ReadFile("kafkastreams/Streams.java")
 	if err := errors.Join(jarsErr, sourceErr); err != nil {
@@ -30,9 +32,9 @@ func kafkaStreams() (string, error) {
 // internal topics.
 func KafkaStreamsFrom(at topic.Place) Engine {
 	return Engine{
-		Prepare: func(context.Context) error { _, err := kafkaStreams(); return err },
+		Prepare: func(context.Context) error { _, err := kafkaStreamsClassPath(); return err },
 		Run: func(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-			classPath, err := kafkaStreams()
+			classPath, err := kafkaStreamsClassPath()
 			if err != nil {
 				return nexmark.Result{}, err
 			}

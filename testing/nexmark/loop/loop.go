@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-var queries = map[nexmark.Query]query{
+var queries = map[nexmark.Query]queryFunc{
 	nexmark.Q1: q1, nexmark.Q5: q5, nexmark.Q6: q6, nexmark.Q8: q8, nexmark.Q9: q9,
-	nexmark.Q11: q11, nexmark.Q20: q20, nexmark.Within: within,
+	nexmark.Q11: q11, nexmark.Q20: q20, nexmark.Within: intervalJoin,
 }
 
 // Queries returns the queries that have a loop, in the order of [nexmark.AllQueries].
@@ -32,7 +32,7 @@ func Queries() []nexmark.Query {
 // pre-aggregating loop.
 func Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
 	if f := queries[q]; f != nil {
-		return run(ctx, c, f)
+		return runQuery(ctx, c, f)
 	}
 	return nexmark.Result{}, fmt.Errorf("loop: unsupported query %q", string(q))
 }
@@ -40,14 +40,14 @@ func Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result
 // Q5Shuffle computes Q5 without pre-aggregation or window slicing. It sends each bid to the goroutine that owns its
 // auction, which adds it to each of its five windows.
 func Q5Shuffle(ctx context.Context, c nexmark.Config) (nexmark.Result, error) {
-	return run(ctx, c, q5Shuffle)
+	return runQuery(ctx, c, q5Shuffle)
 }
 
-// query computes a query over n events with p workers. When the context is done, the
+// queryFunc computes a query over n events with p workers. When the context is done, the
 // workers stop early, and the result is meaningless.
-type query func(ctx context.Context, n int64, p int) nexmark.Result
+type queryFunc func(ctx context.Context, n int64, p int) nexmark.Result
 
-func run(ctx context.Context, c nexmark.Config, f query) (nexmark.Result, error) {
+func runQuery(ctx context.Context, c nexmark.Config, f queryFunc) (nexmark.Result, error) {
 	if err := c.Validate(); err != nil {
 		return nexmark.Result{}, fmt.Errorf("loop: %w", err)
 	}

@@ -102,7 +102,7 @@ func TestAPauseOfTheWholeGapEndsASession(t *testing.T) {
 	open := map[int64]session{1: {2, 0, 500}, 2: {2, 0, 500}}
 	slice := map[int64]session{1: {1, 10_499, 10_499}, 2: {1, 10_500, 10_500}}
 	ended := map[int64]session{}
-	q11Continue(open, slice, func(bidder int64, s session) { ended[bidder] = s })
+	q11ContinueSessions(open, slice, func(bidder int64, s session) { ended[bidder] = s })
 	if !maps.Equal(ended, map[int64]session{2: {2, 0, 500}}) || !maps.Equal(slice, map[int64]session{1: {3, 0, 10_499}, 2: {1, 10_500, 10_500}}) {
 		t.Errorf("ended: %v, open: %v", ended, slice)
 	}

@@ -10,7 +10,7 @@ import (
 // few enough to stay in cache.
 const q1Ring = 1024
 
-type q1Part struct {
+type q1WorkerResult struct {
 	count, sum int64
 	// ring holds the latest results. They are never read, but force each result to be materialized as a whole event,
 	// as in an engine.
@@ -18,7 +18,7 @@ type q1Part struct {
 }
 
 func q1(ctx context.Context, n int64, p int) nexmark.Result {
-	parts := make([]q1Part, p)
+	parts := make([]q1WorkerResult, p)
 	runParallel(p, func(k int) {
 		parts[k] = q1Worker(ctx, n, int64(p), int64(k))
 	})
@@ -30,7 +30,7 @@ func q1(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-func q1Worker(ctx context.Context, n, p, k int64) q1Part {
+func q1Worker(ctx context.Context, n, p, k int64) q1WorkerResult {
 	const chunk = 1 << 16 // events between checks for context cancellation
 	var (
 		e          nexmark.Event
@@ -50,5 +50,5 @@ func q1Worker(ctx context.Context, n, p, k int64) q1Part {
 			sum += out.Price
 		}
 	}
-	return q1Part{count, sum, ring}
+	return q1WorkerResult{count, sum, ring}
 }

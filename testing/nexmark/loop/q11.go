@@ -27,14 +27,14 @@ func q11(ctx context.Context, n int64, p int) nexmark.Result {
 		result.Add(nexmark.Row(0).Int(bidder).Int(s.bids).Int(s.first).Int(s.last+q11Gap), 1)
 	}
 	var open map[int64]session // by bidder
-	forEachTimeSlice(ctx, n, p, q11Gap, q11Collect, func(parts []map[int64]session, _ int64) {
+	forEachTimeSlice(ctx, n, p, q11Gap, q11CollectSessions, func(parts []map[int64]session, _ int64) {
 		slice := parts[0]
 		for _, part := range parts[1:] {
 			for bidder, s := range part {
 				slice[bidder] = slice[bidder].mergedWith(s)
 			}
 		}
-		q11Continue(open, slice, emit)
+		q11ContinueSessions(open, slice, emit)
 		open = slice
 	})
 	for bidder, s := range open {
@@ -43,8 +43,8 @@ func q11(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-// q11Continue merges continuing sessions into the next slice and emits the others.
-func q11Continue(open, slice map[int64]session, emit func(bidder int64, s session)) {
+// q11ContinueSessions merges continuing sessions into the next slice and emits the others.
+func q11ContinueSessions(open, slice map[int64]session, emit func(bidder int64, s session)) {
 	for bidder, s := range open {
 		if next, ok := slice[bidder]; ok && next.first < s.last+q11Gap {
 			slice[bidder] = s.mergedWith(next)
@@ -54,7 +54,7 @@ func q11Continue(open, slice map[int64]session, emit func(bidder int64, s sessio
 	}
 }
 
-func q11Collect(from, to, step int64) map[int64]session {
+func q11CollectSessions(from, to, step int64) map[int64]session {
 	sessions := map[int64]session{}
 	var e nexmark.Event
 	for i := from; i < to; i += step {

@@ -12,8 +12,8 @@ const q20Slice = 1_000
 // A bid holds the bid fields that the joins need.
 type bid struct{ auction, bidder, price, time int64 }
 
-// A slicePart holds one worker's auctions and bids for one slice.
-type slicePart struct {
+// A sliceEvents holds one worker's auctions and bids for one slice.
+type sliceEvents struct {
 	auctions []nexmark.Event
 	bids     []bid
 }
@@ -22,7 +22,7 @@ type slicePart struct {
 func q20(ctx context.Context, n int64, p int) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q20}
 	items := map[int64]string{} // by auction
-	forEachTimeSlice(ctx, n, p, q20Slice, q20Collect, func(parts []slicePart, _ int64) {
+	forEachTimeSlice(ctx, n, p, q20Slice, q20CollectEvents, func(parts []sliceEvents, _ int64) {
 		for _, part := range parts {
 			for _, a := range part.auctions {
 				items[a.ID] = a.S1
@@ -37,8 +37,8 @@ func q20(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-func q20Collect(from, to, step int64) slicePart {
-	m := slicePart{bids: make([]bid, 0, (to-from+step)/step)}
+func q20CollectEvents(from, to, step int64) sliceEvents {
+	m := sliceEvents{bids: make([]bid, 0, (to-from+step)/step)}
 	var e nexmark.Event
 	for i := from; i < to; i += step {
 		switch nexmark.At(i, &e); {

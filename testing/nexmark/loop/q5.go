@@ -9,7 +9,7 @@ import (
 // slicesPerWindow is the number of slices in a window of Q5. A slice is one period long.
 const slicesPerWindow = nexmark.Q5Window / nexmark.Q5Period
 
-type q5Part struct {
+type q5SliceCounts struct {
 	slice int64
 	bids  map[int64]int64 // by auction
 }
@@ -17,7 +17,7 @@ type q5Part struct {
 // q5 counts bids per auction and slice in each worker. It sums the counts of a slice over
 // the workers, and the counts of a window over its slices.
 func q5(ctx context.Context, n int64, p int) nexmark.Result {
-	parts := make(chan q5Part, 64)
+	parts := make(chan q5SliceCounts, 64)
 	go func() {
 		runParallel(p, func(k int) { q5Worker(ctx, n, int64(p), int64(k), parts) })
 		close(parts)
@@ -46,11 +46,11 @@ func q5(ctx context.Context, n int64, p int) nexmark.Result {
 }
 
 // q5Worker reports the bids of its share of the events, slice by slice.
-func q5Worker(ctx context.Context, n, p, k int64, parts chan<- q5Part) {
+func q5Worker(ctx context.Context, n, p, k int64, parts chan<- q5SliceCounts) {
 	var e nexmark.Event
 	slice, bids := int64(0), make(map[int64]int64, 1024)
 	report := func() {
-		parts <- q5Part{slice, bids}
+		parts <- q5SliceCounts{slice, bids}
 		slice, bids = slice+1, make(map[int64]int64, 1024)
 	}
 	for i := k; i < n; i += p {

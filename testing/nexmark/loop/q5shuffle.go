@@ -18,8 +18,8 @@ const shuffleEnd = math.MaxInt64
 // timedKey holds the bid fields that Q5 uses.
 type timedKey struct{ time, auction int64 }
 
-// batch carries bids from one producer to one key owner.
-type batch struct {
+// bidBatch carries bids from one producer to one key owner.
+type bidBatch struct {
 	from      int
 	watermark int64 // the producer has sent all its bids up to this time
 	bids      []timedKey
@@ -41,14 +41,14 @@ func (p *batchPool) put(b []timedKey) { p.pool.Put((*[shuffleBatch]timedKey)(b[:
 // results are merged at the end.
 func q5Shuffle(ctx context.Context, n int64, p int) nexmark.Result {
 	var pool batchPool
-	inboxes := make([]chan batch, p)
+	inboxes := make([]chan bidBatch, p)
 	for j := range inboxes {
-		inboxes[j] = make(chan batch, 16)
+		inboxes[j] = make(chan bidBatch, 16)
 	}
-	go runParallel(p, func(k int) { shuffleProduce(ctx, n, k, inboxes, &pool) })
+	go runParallel(p, func(k int) { sendBidsToOwners(ctx, n, k, inboxes, &pool) })
 
 	found := make([]map[int64]hotItem, p)
-	runParallel(p, func(j int) { found[j] = shuffleCount(inboxes[j], p, &pool) })
+	runParallel(p, func(j int) { found[j] = countShuffledBids(inboxes[j], p, &pool) })
 
 	best := map[int64]hotItem{} // by the window's last slice
 	for _, windows := range found {
@@ -66,9 +66,9 @@ func q5Shuffle(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-// shuffleProduce sends worker k's share of the bids to their owners. It always sends a final batch to each owner, so
+// sendBidsToOwners sends worker k's share of the bids to their owners. It always sends a final batch to each owner, so
 // that the owners terminate.
-func shuffleProduce(ctx context.Context, n int64, k int, inboxes []chan batch, pool *batchPool) {
+func sendBidsToOwners(ctx context.Context, n int64, k int, inboxes []chan bidBatch, pool *batchPool) {
 	p := len(inboxes)
 	buffers := make([][]timedKey, p)
 	for j := range buffers {
@@ -87,12 +87,12 @@ func shuffleProduce(ctx context.Context, n int64, k int, inboxes []chan batch, p
 				break
 			}
 			// More events of the same millisecond may follow.
-			inboxes[j] <- batch{k, e.Time - 1, buffers[j]}
+			inboxes[j] <- bidBatch{k, e.Time - 1, buffers[j]}
 			buffers[j] = pool.get()
 		}
 	}
 	for j := range buffers {
-		inboxes[j] <- batch{k, shuffleEnd, buffers[j]}
+		inboxes[j] <- bidBatch{k, shuffleEnd, buffers[j]}
 	}
 }
 
@@ -101,9 +101,9 @@ func ownerOfAuction(auction int64, p int) int {
 	return int((uint64(auction) * 0x9E3779B97F4A7C15 >> 32) % uint64(p))
 }
 
-// shuffleCount counts the received bids per window and auction. It returns the best
+// countShuffledBids counts the received bids per window and auction. It returns the best
 // auction of each window, by the window's last slice.
-func shuffleCount(inbox <-chan batch, p int, pool *batchPool) map[int64]hotItem {
+func countShuffledBids(inbox <-chan bidBatch, p int, pool *batchPool) map[int64]hotItem {
 	windows := map[int64]map[int64]int64{} // window -> auction -> bids
 	best := map[int64]hotItem{}
 	watermarks := make([]int64, p)

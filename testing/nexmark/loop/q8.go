@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// q8Part holds one q8 worker's events for one window.
-type q8Part struct {
+// q8WindowEvents holds one q8 worker's events for one window.
+type q8WindowEvents struct {
 	window  int64
 	persons map[int64]string // id -> name
 	sellers []int64          // the seller of each auction
@@ -16,14 +16,14 @@ type q8Part struct {
 // q8 collects persons and sellers per window in each worker, and joins a window
 // when all workers have reported it.
 func q8(ctx context.Context, n int64, p int) nexmark.Result {
-	parts := make(chan q8Part, 16)
+	parts := make(chan q8WindowEvents, 16)
 	go func() {
 		runParallel(p, func(k int) { q8Worker(ctx, n, int64(p), int64(k), parts) })
 		close(parts)
 	}()
 
 	result := nexmark.Result{Query: nexmark.Q8}
-	windows := map[int64][]q8Part{}
+	windows := map[int64][]q8WindowEvents{}
 	for part := range parts {
 		reported := append(windows[part.window], part)
 		windows[part.window] = reported
@@ -38,7 +38,7 @@ func q8(ctx context.Context, n int64, p int) nexmark.Result {
 }
 
 // q8Join looks up the sellers of each part of a window among the persons of all parts.
-func q8Join(parts []q8Part) (count, sum int64) {
+func q8Join(parts []q8WindowEvents) (count, sum int64) {
 	for _, auctions := range parts {
 		for _, seller := range auctions.sellers {
 			for _, registered := range parts {
@@ -53,12 +53,12 @@ func q8Join(parts []q8Part) (count, sum int64) {
 }
 
 // q8Worker reports the persons and sellers of its share of the events, window by window.
-func q8Worker(ctx context.Context, n, p, k int64, parts chan<- q8Part) {
+func q8Worker(ctx context.Context, n, p, k int64, parts chan<- q8WindowEvents) {
 	var e nexmark.Event
-	part := q8Part{persons: map[int64]string{}}
+	part := q8WindowEvents{persons: map[int64]string{}}
 	report := func() {
 		parts <- part
-		part = q8Part{window: part.window + 1, persons: map[int64]string{}}
+		part = q8WindowEvents{window: part.window + 1, persons: map[int64]string{}}
 	}
 	for i := k; i < n; i += p {
 		nexmark.At(i, &e)

@@ -20,7 +20,7 @@ type sale struct{ auction, seller, bidder, price, opened int64 }
 
 func q9(ctx context.Context, n int64, p int) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q9}
-	sales(ctx, n, p, func(s *sale) {
+	forEachSale(ctx, n, p, func(s *sale) {
 		result.Add(nexmark.Row(0).Int(s.auction).Int(s.seller).Int(s.bidder).Int(s.price).Int(s.opened), 1)
 	})
 	return result
@@ -30,7 +30,7 @@ func q9(ctx context.Context, n int64, p int) nexmark.Result {
 func q6(ctx context.Context, n int64, p int) nexmark.Result {
 	result := nexmark.Result{Query: nexmark.Q6}
 	lastTen := map[int64][]int64{} // prices, by seller
-	sales(ctx, n, p, func(s *sale) {
+	forEachSale(ctx, n, p, func(s *sale) {
 		prices := append(lastTen[s.seller], s.price)
 		prices = prices[max(0, len(prices)-10):]
 		lastTen[s.seller] = prices
@@ -43,8 +43,8 @@ func q6(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-// sales emits the sales in order of auction start.
-func sales(ctx context.Context, n int64, p int, emit func(*sale)) {
+// forEachSale emits the sales in order of auction start.
+func forEachSale(ctx context.Context, n int64, p int, emit func(*sale)) {
 	var inOrder []*sale
 	open := map[int64]*sale{} // inOrder, indexed by auction
 	closeBefore := func(end int64) {
@@ -55,7 +55,7 @@ func sales(ctx context.Context, n int64, p int, emit func(*sale)) {
 			}
 		}
 	}
-	forEachTimeSlice(ctx, n, p, salesSlice, salesCollect, func(parts []slicePart, end int64) {
+	forEachTimeSlice(ctx, n, p, salesSlice, collectSaleEvents, func(parts []sliceEvents, end int64) {
 		old := len(inOrder)
 		for _, part := range parts {
 			for _, a := range part.auctions {
@@ -77,8 +77,8 @@ func sales(ctx context.Context, n int64, p int, emit func(*sale)) {
 	closeBefore(math.MaxInt64)
 }
 
-func salesCollect(from, to, step int64) slicePart {
-	m := slicePart{bids: make([]bid, 0, (to-from+step)/step)}
+func collectSaleEvents(from, to, step int64) sliceEvents {
+	m := sliceEvents{bids: make([]bid, 0, (to-from+step)/step)}
 	var e nexmark.Event
 	for i := from; i < to; i += step {
 		switch nexmark.At(i, &e); e.Kind {

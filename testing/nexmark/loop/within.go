@@ -9,11 +9,11 @@ import (
 // A timedPrice holds the bid fields that within needs.
 type timedPrice struct{ time, price int64 }
 
-// within joins bids by key. Worker k owns the keys with key%p == k and generates all events to find them, which is
+// intervalJoin joins bids by key. Worker k owns the keys with key%p == k and generates all events to find them, which is
 // cheaper than shuffling.
-func within(ctx context.Context, n int64, p int) nexmark.Result {
+func intervalJoin(ctx context.Context, n int64, p int) nexmark.Result {
 	parts := make([]nexmark.Result, p)
-	runParallel(p, func(k int) { parts[k] = withinWorker(ctx, n, int64(p), int64(k)) })
+	runParallel(p, func(k int) { parts[k] = intervalJoinWorker(ctx, n, int64(p), int64(k)) })
 	result := nexmark.Result{Query: nexmark.Within}
 	for _, r := range parts {
 		result.Count += r.Count
@@ -22,7 +22,7 @@ func within(ctx context.Context, n int64, p int) nexmark.Result {
 	return result
 }
 
-func withinWorker(ctx context.Context, n, p, k int64) (result nexmark.Result) {
+func intervalJoinWorker(ctx context.Context, n, p, k int64) (result nexmark.Result) {
 	recent := make([][2][]timedPrice, nexmark.WithinKeys/p+1) // by key and join side, in time order
 	var e nexmark.Event
 	for i := range n {

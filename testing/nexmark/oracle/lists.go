@@ -24,7 +24,7 @@ func (s eventStream) eventsOfKind(kind nexmark.Kind) iter.Seq[nexmark.Event] {
 	}
 }
 
-func (s eventStream) byID(kind nexmark.Kind) map[int64]nexmark.Event {
+func (s eventStream) eventsByID(kind nexmark.Kind) map[int64]nexmark.Event {
 	all := map[int64]nexmark.Event{}
 	for e := range s.eventsOfKind(kind) {
 		all[e.ID] = e
@@ -44,11 +44,11 @@ func bidsBy[K comparable](s eventStream, key func(nexmark.Event) K) map[K][]bid 
 	return lists
 }
 
-func highestFirst(a, b bid) int {
+func compareBidsHighestFirst(a, b bid) int {
 	return cmp.Or(cmp.Compare(b.price, a.price), cmp.Compare(a.auction, b.auction), cmp.Compare(a.bidder, b.bidder))
 }
 
-func column(bids []bid, of func(bid) int64) []int64 {
+func bidColumn(bids []bid, of func(bid) int64) []int64 {
 	list := make([]int64, len(bids))
 	for i, b := range bids {
 		list[i] = of(b)

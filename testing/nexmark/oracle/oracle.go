@@ -40,7 +40,7 @@ func compute(q nexmark.Query, s eventStream) (nexmark.Result, error) {
 	case nexmark.Q8:
 		return q8(s.events, s.event), nil
 	case nexmark.Within:
-		return within(s.events, s.event), nil
+		return intervalJoin(s.events, s.event), nil
 	}
 	return nexmark.Result{}, fmt.Errorf("oracle: unknown query %q", string(q))
 }
@@ -132,7 +132,7 @@ func q8(events int64, event func(int64) nexmark.Event) nexmark.Result {
 	return result
 }
 
-func within(events int64, event func(int64) nexmark.Event) nexmark.Result {
+func intervalJoin(events int64, event func(int64) nexmark.Event) nexmark.Result {
 	type bid struct{ ending, time, price int64 }
 	var bids []bid
 	for i := range events {

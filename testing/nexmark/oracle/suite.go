@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// An emit function receives the columns of a row, each an int64 or a string.
-type emit func(columns ...any)
+// An emitRowFunc function receives the columns of a row, each an int64 or a string.
+type emitRowFunc func(columns ...any)
 
 // suite holds the queries whose results are rows.
-var suite = map[nexmark.Query]func(eventStream, emit){
+var suite = map[nexmark.Query]func(eventStream, emitRowFunc){
 	nexmark.Q0: q0, nexmark.Q2: q2, nexmark.Q3: q3, nexmark.Q4: q4, nexmark.Q6: q6,
 	nexmark.Q7: q7, nexmark.Q9: q9, nexmark.Q10: q10, nexmark.Q11: q11, nexmark.Q12: q12,
 	nexmark.Q13: q13, nexmark.Q14: q14, nexmark.Q15: q15, nexmark.Q16: q16, nexmark.Q17: q17,
@@ -40,13 +40,13 @@ func sumRows(q nexmark.Query, s eventStream) nexmark.Result {
 
 const second, minute, hour, day = 1000, 60 * 1000, 60 * 60 * 1000, 24 * 60 * 60 * 1000
 
-func q0(s eventStream, emit emit) {
+func q0(s eventStream, emit emitRowFunc) {
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		emit(b.ID, b.Ref, b.Price, b.Time, b.S2)
 	}
 }
 
-func q2(s eventStream, emit emit) {
+func q2(s eventStream, emit emitRowFunc) {
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		if b.ID%123 == 0 {
 			emit(b.ID, b.Price)
@@ -54,8 +54,8 @@ func q2(s eventStream, emit emit) {
 	}
 }
 
-func q3(s eventStream, emit emit) {
-	persons := s.byID(nexmark.Person)
+func q3(s eventStream, emit emitRowFunc) {
+	persons := s.eventsByID(nexmark.Person)
 	for a := range s.eventsOfKind(nexmark.Auction) {
 		if p := persons[a.Ref]; a.ID%5 == 0 && slices.Contains([]string{"OR", "ID", "CA"}, p.S2) {
 			emit(a.ID, p.S1, p.S2)
@@ -65,22 +65,22 @@ func q3(s eventStream, emit emit) {
 
 type sale struct{ auction, seller, bidder, price, opened int64 }
 
-// sales returns the sales in auction order.
-func sales(s eventStream) (list []sale) {
+// computeSales returns the sales in auction order.
+func computeSales(s eventStream) (list []sale) {
 	bids := bidsBy(s, func(b nexmark.Event) int64 { return b.ID })
 	for a := range s.eventsOfKind(nexmark.Auction) {
 		valid := slices.DeleteFunc(bids[a.ID], func(b bid) bool { return b.time < a.Time || b.time > a.Time+100 })
 		if len(valid) > 0 {
-			best := slices.MinFunc(valid, highestFirst)
+			best := slices.MinFunc(valid, compareBidsHighestFirst)
 			list = append(list, sale{a.ID, a.Ref, best.bidder, best.price, a.Time})
 		}
 	}
 	return list
 }
 
-func q4(s eventStream, emit emit) {
+func q4(s eventStream, emit emitRowFunc) {
 	prices := map[int64][]int64{}
-	for _, sale := range sales(s) {
+	for _, sale := range computeSales(s) {
 		prices[sale.auction%5] = append(prices[sale.auction%5], sale.price)
 	}
 	for category, all := range prices {
@@ -88,9 +88,9 @@ func q4(s eventStream, emit emit) {
 	}
 }
 
-func q6(s eventStream, emit emit) {
+func q6(s eventStream, emit emitRowFunc) {
 	prices := map[int64][]int64{}
-	for _, sale := range sales(s) {
+	for _, sale := range computeSales(s) {
 		all := append(prices[sale.seller], sale.price)
 		prices[sale.seller] = all
 		last := all[max(0, len(all)-10):]
@@ -98,26 +98,26 @@ func q6(s eventStream, emit emit) {
 	}
 }
 
-func q7(s eventStream, emit emit) {
+func q7(s eventStream, emit emitRowFunc) {
 	for _, bids := range bidsBy(s, func(b nexmark.Event) int64 { return b.Time / (10 * second) }) {
-		b := slices.MinFunc(bids, highestFirst)
+		b := slices.MinFunc(bids, compareBidsHighestFirst)
 		emit(b.auction, b.bidder, b.price)
 	}
 }
 
-func q9(s eventStream, emit emit) {
-	for _, sale := range sales(s) {
+func q9(s eventStream, emit emitRowFunc) {
+	for _, sale := range computeSales(s) {
 		emit(sale.auction, sale.seller, sale.bidder, sale.price, sale.opened)
 	}
 }
 
-func q10(s eventStream, emit emit) {
+func q10(s eventStream, emit emitRowFunc) {
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		emit(time.UnixMilli(b.Time).UTC().Format("day=2006-01-02/minute=15-04"), fmt.Sprintf("%d,%d,%d,%d,%s", b.ID, b.Ref, b.Price, b.Time, b.S2))
 	}
 }
 
-func q11(s eventStream, emit emit) {
+func q11(s eventStream, emit emitRowFunc) {
 	for bidder, bids := range bidsBy(s, func(b nexmark.Event) int64 { return b.Ref }) {
 		first := 0
 		for i, b := range bids {
@@ -129,19 +129,19 @@ func q11(s eventStream, emit emit) {
 	}
 }
 
-func q12(s eventStream, emit emit) {
+func q12(s eventStream, emit emitRowFunc) {
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		emit(b.Ref)
 	}
 }
 
-func q13(s eventStream, emit emit) {
+func q13(s eventStream, emit emitRowFunc) {
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		emit(fmt.Sprintf("thing %d", b.ID%10_000), b.Price)
 	}
 }
 
-func q14(s eventStream, emit emit) {
+func q14(s eventStream, emit emitRowFunc) {
 	const hours = "nnnnnnnodddddddddddonnnn"
 	names := map[byte]string{'n': "night", 'd': "day", 'o': "other"}
 	for b := range s.eventsOfKind(nexmark.Bid) {
@@ -162,18 +162,18 @@ func countByRank(bids []bid, count func([]bid) int64) []any {
 
 // dailyBidStats returns the columns of Q15 for the bids of one day.
 func dailyBidStats(bids []bid) []any {
-	bidders := func(bids []bid) int64 { return countDistinct(column(bids, func(b bid) int64 { return b.bidder })) }
-	auctions := func(bids []bid) int64 { return countDistinct(column(bids, func(b bid) int64 { return b.auction })) }
+	bidders := func(bids []bid) int64 { return countDistinct(bidColumn(bids, func(b bid) int64 { return b.bidder })) }
+	auctions := func(bids []bid) int64 { return countDistinct(bidColumn(bids, func(b bid) int64 { return b.auction })) }
 	return slices.Concat([]any{bids[0].time / day * day}, countByRank(bids, length), countByRank(bids, bidders), countByRank(bids, auctions))
 }
 
-func q15(s eventStream, emit emit) {
+func q15(s eventStream, emit emitRowFunc) {
 	for _, bids := range bidsBy(s, func(b nexmark.Event) int64 { return b.Time / day }) {
 		emit(dailyBidStats(bids)...)
 	}
 }
 
-func q16(s eventStream, emit emit) {
+func q16(s eventStream, emit emitRowFunc) {
 	type key struct {
 		channel string
 		day     int64
@@ -186,32 +186,32 @@ func q16(s eventStream, emit emit) {
 	}
 }
 
-func q17(s eventStream, emit emit) {
+func q17(s eventStream, emit emitRowFunc) {
 	for k, bids := range bidsBy(s, func(b nexmark.Event) [2]int64 { return [2]int64{b.ID, b.Time / day * day} }) {
-		prices := column(bids, func(b bid) int64 { return b.price })
+		prices := bidColumn(bids, func(b bid) int64 { return b.price })
 		emit(slices.Concat([]any{k[0], k[1]}, countByRank(bids, length),
 			[]any{slices.Min(prices), slices.Max(prices), sum(prices) / length(prices), sum(prices)})...)
 	}
 }
 
-func q18(s eventStream, emit emit) {
+func q18(s eventStream, emit emitRowFunc) {
 	for _, bids := range bidsBy(s, func(b nexmark.Event) [2]int64 { return [2]int64{b.ID, b.Ref} }) {
 		b := slices.MaxFunc(bids, func(a, b bid) int { return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.price, b.price)) })
 		emit(b.auction, b.bidder, b.price, b.time)
 	}
 }
 
-func q19(s eventStream, emit emit) {
+func q19(s eventStream, emit emitRowFunc) {
 	for _, bids := range bidsBy(s, func(b nexmark.Event) int64 { return b.ID }) {
-		slices.SortFunc(bids, highestFirst)
+		slices.SortFunc(bids, compareBidsHighestFirst)
 		for i, b := range bids[:min(10, len(bids))] {
 			emit(b.auction, b.bidder, b.price, int64(i+1))
 		}
 	}
 }
 
-func q20(s eventStream, emit emit) {
-	auctions := s.byID(nexmark.Auction)
+func q20(s eventStream, emit emitRowFunc) {
+	auctions := s.eventsByID(nexmark.Auction)
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		if b.ID%5 == 0 {
 			emit(b.ID, b.Ref, b.Price, auctions[b.ID].S1)
@@ -219,7 +219,7 @@ func q20(s eventStream, emit emit) {
 	}
 }
 
-func q21(s eventStream, emit emit) {
+func q21(s eventStream, emit emitRowFunc) {
 	known := map[string]string{"apple": "0", "google": "1", "facebook": "2", "baidu": "3"}
 	parameter := regexp.MustCompile(`&channel_id=([^&]*)`)
 	for b := range s.eventsOfKind(nexmark.Bid) {
@@ -232,7 +232,7 @@ func q21(s eventStream, emit emit) {
 	}
 }
 
-func q22(s eventStream, emit emit) {
+func q22(s eventStream, emit emitRowFunc) {
 	for b := range s.eventsOfKind(nexmark.Bid) {
 		channel, url := nexmark.Referrer(&b)
 		parts := strings.Split(url, "/")

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/testing/nexmark"
 )
 
-// A runner computes a query, which may write files to the given directory.
-type runner func(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error)
+// A queryRunner computes a query, which may write files to the given directory.
+type queryRunner func(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error)
 
-// withFiles runs q. For Q10, it provides a temporary directory and reads the result from the files in it.
-func (run runner) withFiles(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
+// runWithOutputDir runs q. For Q10, it provides a temporary directory and reads the result from the files in it.
+func (run queryRunner) runWithOutputDir(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
 	if q != nexmark.Q10 {
 		return run(ctx, q, c, "")
 	}
@@ -31,7 +31,7 @@ func (run runner) withFiles(ctx context.Context, q nexmark.Query, c nexmark.Conf
 	files := os.DirFS(folder)
 	names, err := fs.Glob(files, "*/*/bids*")
 	for i := 0; err == nil && i < len(names); i++ {
-		err = addLines(&result, files, names[i])
+		err = addFileRowsToResult(&result, files, names[i])
 	}
 	if err != nil {
 		return nexmark.Result{}, fmt.Errorf("reading the bids in %s: %w", folder, err)
@@ -39,7 +39,7 @@ func (run runner) withFiles(ctx context.Context, q nexmark.Query, c nexmark.Conf
 	return result, nil
 }
 
-func addLines(result *nexmark.Result, files fs.FS, name string) error {
+func addFileRowsToResult(result *nexmark.Result, files fs.FS, name string) error {
 	f, err := files.Open(name)
 	if err != nil {
 		return err

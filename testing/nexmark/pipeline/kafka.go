@@ -15,7 +15,7 @@ import (
 // RunOnKafka computes q on the Kafka runner, using the broker at c.Endpoint. The application's topics are not
 // deleted. If c.App has other workers, their results must be summed.
 func (in Input) RunOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	return runner(in.runOnKafka).withFiles(ctx, q, c)
+	return queryRunner(in.runOnKafka).runWithOutputDir(ctx, q, c)
 }
 
 func (in Input) runOnKafka(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {

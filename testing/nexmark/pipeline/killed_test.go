@@ -34,7 +34,7 @@ var q5Files = killtest.Program{
 func TestMain(m *testing.M) { os.Exit(killtest.Main(m, q5Files)) }
 
 func TestQ5KilledIsExactlyOnce(t *testing.T) {
-	thorough.Only(t, "kills processes at random")
+	thorough.SkipUnlessEnabled(t, "kills processes at random")
 	q5Files.Test(t, *kills)
 }
 
@@ -70,7 +70,7 @@ func runQ5Files(folder string) error {
 		return model.Timestamp(ms * 1000)
 	}, source.Monotonic())
 	events := transforms.TryMap(transforms.Read(&p, lines), func(_ context.Context, line string) (nexmark.Event, error) { return eventOf(line) })
-	windows := transforms.Do(hottest(events), func(_ context.Context, e model.Element[[]bidCount], out transforms.Output[string]) error {
+	windows := transforms.Do(mostBidAuctions(events), func(_ context.Context, e model.Element[[]bidCount], out transforms.Output[string]) error {
 		out.Emit(fmt.Sprint(e.Window, " ", e.Value))
 		return nil
 	})

@@ -51,7 +51,7 @@ func (p Pace) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexma
 // run is like Run, but its source emits events on the schedule s.
 func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *schedule, from source.Source[nexmark.Event]) (nexmark.Result, Latency, error) {
 	var pipeline model.Pipeline
-	w := &stopwatch{schedule: s, warmup: p.Warmup, totals: &totals{sum: nexmark.Result{Query: q}}}
+	w := &latencyRecorder{schedule: s, warmup: p.Warmup, totals: &totals{sum: nexmark.Result{Query: q}}}
 	switch events := transforms.Read(&pipeline, from, model.Name("Events")); q {
 	case nexmark.Q1:
 		timedQ1(events, w)
@@ -74,37 +74,37 @@ func (p Pace) run(ctx context.Context, q nexmark.Query, c nexmark.Config, s *sch
 	if saved := report.Checkpoints; c.Saved != nil {
 		*c.Saved = nexmark.Saved{Checkpoints: saved.Taken, LongestPause: saved.LongestPause, StateBytes: saved.Bytes}
 	}
-	latency, err := w.latency()
+	latency, err := w.percentiles()
 	return w.totals.result(), latency, err
 }
 
-func timedQ1(events model.PCollection[nexmark.Event], w *stopwatch) {
-	transforms.Write(converted(events), timing[nexmark.Event]{w, func(r *nexmark.Result, e *nexmark.Event, _ *model.Meta) int64 {
+func timedQ1(events model.PCollection[nexmark.Event], w *latencyRecorder) {
+	transforms.Write(bidsInEuros(events), timing[nexmark.Event]{w, func(r *nexmark.Result, e *nexmark.Event, _ *model.Meta) int64 {
 		r.Count++
 		r.SumPrice += e.Price
 		return e.Time
 	}})
 }
 
-func timedQ5(events model.PCollection[nexmark.Event], w *stopwatch) {
-	transforms.Write(hottest(events), timing[[]bidCount]{w, func(r *nexmark.Result, top *[]bidCount, m *model.Meta) int64 {
+func timedQ5(events model.PCollection[nexmark.Event], w *latencyRecorder) {
+	transforms.Write(mostBidAuctions(events), timing[[]bidCount]{w, func(r *nexmark.Result, top *[]bidCount, m *model.Meta) int64 {
 		r.Count++
 		r.SumCount += (*top)[0].Value
 		r.SumAuction += (*top)[0].Key
-		return millis(m.Window.End)
+		return timestampMillis(m.Window.End)
 	}})
 }
 
-func timedQ8(events model.PCollection[nexmark.Event], w *stopwatch) {
+func timedQ8(events model.PCollection[nexmark.Event], w *latencyRecorder) {
 	transforms.Write(newSellers(events), timing[int64]{w, func(r *nexmark.Result, id *int64, m *model.Meta) int64 {
 		r.Count++
 		r.SumID += *id
-		return millis(m.Window.End)
+		return timestampMillis(m.Window.End)
 	}})
 }
 
-// A stopwatch collects a job's results and their latencies.
-type stopwatch struct {
+// A latencyRecorder collects a job's results and their latencies.
+type latencyRecorder struct {
 	schedule *schedule
 	warmup   time.Duration
 	totals   *totals
@@ -113,15 +113,15 @@ type stopwatch struct {
 	histograms []*histogram // one per writer, which owns it until the job ends
 }
 
-// latency returns the percentiles. Call it after the job has ended.
-func (w *stopwatch) latency() (Latency, error) {
+// percentiles returns the percentiles. Call it after the job has ended.
+func (w *latencyRecorder) percentiles() (Latency, error) {
 	var all histogram
 	for _, h := range w.histograms {
 		all.merge(h)
 	}
 	if all.count == 0 {
 		return Latency{}, fmt.Errorf("no result was due between the end of the warm-up, at %v, and the last event, at %v; use more events or a shorter warm-up",
-			w.warmup, w.schedule.dueAt(w.schedule.last()))
+			w.warmup, w.schedule.dueAt(w.schedule.lastEventTime()))
 	}
 	return Latency{Results: all.count, P50: all.quantile(500), P99: all.quantile(990), P999: all.quantile(999), Max: all.longest}, nil
 }
@@ -129,12 +129,12 @@ func (w *stopwatch) latency() (Latency, error) {
 // timing is a sink that sums its elements and records each one's latency. The add function returns the event time,
 // in milliseconds, at which the element is due.
 type timing[T any] struct {
-	stopwatch *stopwatch
+	stopwatch *latencyRecorder
 	add       func(*nexmark.Result, *T, *model.Meta) (due int64)
 }
 
 func (s timing[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
-	w := &timingWriter[T]{sink: s}
+	w := &latencyWriter[T]{sink: s}
 	s.stopwatch.mu.Lock()
 	defer s.stopwatch.mu.Unlock()
 	s.stopwatch.histograms = append(s.stopwatch.histograms, &w.latencies)
@@ -144,17 +144,17 @@ func (s timing[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
 func (timing[T]) Commit(context.Context, []sink.Committable) error { return nil }
 func (timing[T]) Abort(context.Context, []sink.Committable) error  { return nil }
 
-type timingWriter[T any] struct {
+type latencyWriter[T any] struct {
 	sink      timing[T]
 	sum       nexmark.Result
 	latencies histogram
 }
 
-func (w *timingWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
+func (w *latencyWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
 	watch := w.sink.stopwatch
 	millis := w.sink.add(&w.sum, v, m)
 	due := watch.schedule.dueAt(millis)
-	if due < watch.warmup || millis > watch.schedule.last() {
+	if due < watch.warmup || millis > watch.schedule.lastEventTime() {
 		return nil
 	}
 	latency := watch.schedule.elapsed() - due
@@ -165,10 +165,10 @@ func (w *timingWriter[T]) Write(_ context.Context, v *T, m *model.Meta) error {
 	return nil
 }
 
-func (w *timingWriter[T]) Prepare(context.Context) ([]byte, error) {
+func (w *latencyWriter[T]) Prepare(context.Context) ([]byte, error) {
 	w.sink.stopwatch.totals.add(w.sum)
 	w.sum = nexmark.Result{}
 	return nil, nil
 }
 
-func (w *timingWriter[T]) Close() error { return nil }
+func (w *latencyWriter[T]) Close() error { return nil }

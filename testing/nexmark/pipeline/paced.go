@@ -29,18 +29,18 @@ func (s *schedule) elapsed() time.Duration {
 	return time.Since(s.start)
 }
 
-// last returns the event time of the last event, in milliseconds.
-func (s *schedule) last() int64 { return nexmark.TimeAt(s.events - 1) }
+// lastEventTime returns the event time of the last event, in milliseconds.
+func (s *schedule) lastEventTime() int64 { return nexmark.TimeAt(s.events - 1) }
 
 // dueAt returns how long after the start an event time, in milliseconds, is due.
 func (s *schedule) dueAt(millis int64) time.Duration {
 	return time.Duration(float64(millis) * nexmark.EventsPerMilli * float64(time.Second) / float64(s.rate))
 }
 
-// reached returns the latest event time that is due, in milliseconds.
-func (s *schedule) reached() int64 {
+// latestDueEventTime returns the latest event time that is due, in milliseconds.
+func (s *schedule) latestDueEventTime() int64 {
 	elapsed := s.elapsed()
-	millis := int64(min(float64(s.last()), float64(elapsed)*float64(s.rate)/(nexmark.EventsPerMilli*float64(time.Second))))
+	millis := int64(min(float64(s.lastEventTime()), float64(elapsed)*float64(s.rate)/(nexmark.EventsPerMilli*float64(time.Second))))
 	for s.dueAt(millis) > elapsed { // correct for rounding
 		millis--
 	}
@@ -83,7 +83,7 @@ type pacedReader struct {
 }
 
 func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Event, model.Timestamp)) (source.Status, error) {
-	due := r.due()
+	due := r.dueEventCount()
 	n := min(due, limit)
 	status, err := r.Reader.Read(ctx, n, emit)
 	return r.advance(n, due, status), err
@@ -91,14 +91,14 @@ func (r *pacedReader) Read(ctx context.Context, limit int, emit func(*nexmark.Ev
 
 // Fill reads the due events into a buffer. It implements [source.Filler], as the reader of [Events] does.
 func (r *pacedReader) Fill(ctx context.Context, vs []nexmark.Event, times []model.Timestamp) (int, source.Status, error) {
-	due := r.due()
+	due := r.dueEventCount()
 	room := min(due, len(vs))
 	n, status, err := r.Reader.(source.Filler[nexmark.Event]).Fill(ctx, vs[:room], times[:room])
 	return n, r.advance(n, due, status), err
 }
 
-func (r *pacedReader) due() int {
-	r.reached = r.schedule.reached()
+func (r *pacedReader) dueEventCount() int {
+	r.reached = r.schedule.latestDueEventTime()
 	end := min(r.schedule.events, (r.reached+1)*nexmark.EventsPerMilli)
 	return int(max(0, (end-r.next+r.step-1)/r.step))
 }

@@ -35,7 +35,7 @@ func (in Input) RunInMemory(ctx context.Context, q nexmark.Query, c nexmark.Conf
 
 // Run computes q on the direct runner.
 func (in Input) Run(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	return runner(in.runDirect).withFiles(ctx, q, c)
+	return queryRunner(in.runDirect).runWithOutputDir(ctx, q, c)
 }
 
 func (in Input) runDirect(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
@@ -45,9 +45,9 @@ func (in Input) runDirect(ctx context.Context, q nexmark.Query, c nexmark.Config
 // RunDebug is Run with sampling on and one auction or person traced, to measure their cost. The query must have a
 // transform with integer keys.
 func (in Input) RunDebug(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	return runner(func(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
+	return queryRunner(func(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
 		return in.runWithDebug(ctx, q, c, folder, direct.Debug{Sample: true, TraceKey: "1100"})
-	}).withFiles(ctx, q, c)
+	}).runWithOutputDir(ctx, q, c)
 }
 
 func (in Input) runWithDebug(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string, debug direct.Debug) (nexmark.Result, error) {
@@ -74,7 +74,7 @@ func (in Input) runWithDebug(ctx context.Context, q nexmark.Query, c nexmark.Con
 
 // RunDistributed computes q on the portable runner at c.Endpoint, with the workers in this process.
 func (in Input) RunDistributed(ctx context.Context, q nexmark.Query, c nexmark.Config) (nexmark.Result, error) {
-	return runner(in.runDistributed).withFiles(ctx, q, c)
+	return queryRunner(in.runDistributed).runWithOutputDir(ctx, q, c)
 }
 
 func (in Input) runDistributed(ctx context.Context, q nexmark.Query, c nexmark.Config, folder string) (nexmark.Result, error) {
@@ -105,7 +105,7 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, fold
 	case nexmark.Q8:
 		q8(events, t)
 	case nexmark.Within:
-		within(events, t)
+		intervalJoin(events, t)
 	default:
 		add := suite[q]
 		if add == nil {
@@ -116,8 +116,8 @@ func (in Input) build(p *model.Pipeline, q nexmark.Query, c nexmark.Config, fold
 	return t, nil
 }
 
-// converted returns the bids with their prices in euros.
-func converted(events model.PCollection[nexmark.Event]) model.PCollection[nexmark.Event] {
+// bidsInEuros returns the bids with their prices in euros.
+func bidsInEuros(events model.PCollection[nexmark.Event]) model.PCollection[nexmark.Event] {
 	return transforms.FilterMap(events, func(e, out *nexmark.Event) bool {
 		if e.Kind != nexmark.Bid {
 			return false
@@ -129,7 +129,7 @@ func converted(events model.PCollection[nexmark.Event]) model.PCollection[nexmar
 }
 
 func q1(events model.PCollection[nexmark.Event], t *totals) {
-	transforms.Write(converted(events), totalling[nexmark.Event]{t, func(r *nexmark.Result, e *nexmark.Event) {
+	transforms.Write(bidsInEuros(events), totalling[nexmark.Event]{t, func(r *nexmark.Result, e *nexmark.Event) {
 		r.Count++
 		r.SumPrice += e.Price
 	}})
@@ -137,16 +137,16 @@ func q1(events model.PCollection[nexmark.Event], t *totals) {
 
 type bidCount = model.KV[int64, int64]
 
-// hotter orders counts by bids. Among equal counts, the smaller auction is hotter.
-func hotter(a, b bidCount) int {
+// compareBidCounts orders counts by bids. Among equal counts, the smaller auction is hotter.
+func compareBidCounts(a, b bidCount) int {
 	if c := cmp.Compare(a.Value, b.Value); c != 0 {
 		return c
 	}
 	return cmp.Compare(b.Key, a.Key)
 }
 
-// hottest returns the auction with the most bids in each window.
-func hottest(events model.PCollection[nexmark.Event]) model.PCollection[[]bidCount] {
+// mostBidAuctions returns the auction with the most bids in each window.
+func mostBidAuctions(events model.PCollection[nexmark.Event]) model.PCollection[[]bidCount] {
 	sliding := model.WindowingStrategy{Windows: windowing.Sliding{
 		Size:  nexmark.Q5Window * time.Millisecond,
 		Every: nexmark.Q5Period * time.Millisecond,
@@ -156,11 +156,11 @@ func hottest(events model.PCollection[nexmark.Event]) model.PCollection[[]bidCou
 		return e.Kind == nexmark.Bid
 	})
 	counts := transforms.Count(transforms.Window(auctions, sliding))
-	return transforms.CombineGlobally(counts, transforms.Top(1, hotter))
+	return transforms.CombineGlobally(counts, transforms.Top(1, compareBidCounts))
 }
 
 func q5(events model.PCollection[nexmark.Event], t *totals) {
-	transforms.Write(hottest(events), totalling[[]bidCount]{t, func(r *nexmark.Result, top *[]bidCount) {
+	transforms.Write(mostBidAuctions(events), totalling[[]bidCount]{t, func(r *nexmark.Result, top *[]bidCount) {
 		r.Count++
 		r.SumCount += (*top)[0].Value
 		r.SumAuction += (*top)[0].Key
@@ -194,7 +194,7 @@ func q8(events model.PCollection[nexmark.Event], t *totals) {
 	}})
 }
 
-func within(events model.PCollection[nexmark.Event], t *totals) {
+func intervalJoin(events model.PCollection[nexmark.Event], t *totals) {
 	side := func(odd int64) model.PCollection[model.KV[int64, int64]] {
 		bids := transforms.Filter(events, func(e nexmark.Event) bool { return e.Kind == nexmark.Bid && e.Price/nexmark.WithinKeys%2 == odd })
 		return transforms.Map(bids, func(e nexmark.Event) model.KV[int64, int64] { return model.KVOf(e.Price%nexmark.WithinKeys, e.Price) })

@@ -15,20 +15,20 @@ type totalling[T any] struct {
 }
 
 func (s totalling[T]) Open(context.Context, sink.Shard) (sink.Writer[T], error) {
-	return &totaller[T]{sink: s}, nil
+	return &totalsWriter[T]{sink: s}, nil
 }
 
 func (totalling[T]) Commit(context.Context, []sink.Committable) error { return nil }
 func (totalling[T]) Abort(context.Context, []sink.Committable) error  { return nil }
 
-type totaller[T any] struct {
+type totalsWriter[T any] struct {
 	sink totalling[T]
 	sum  nexmark.Result
 	ring [1024]T // every result is written to memory, as in package loop
 	at   int
 }
 
-func (w *totaller[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
+func (w *totalsWriter[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 	w.ring[w.at&1023] = *v
 	w.at++
 	w.sink.add(&w.sum, v)
@@ -36,7 +36,7 @@ func (w *totaller[T]) Write(_ context.Context, v *T, _ *model.Meta) error {
 }
 
 // WriteAll adds a batch of elements to the sums. It implements [sink.AllWriter].
-func (w *totaller[T]) WriteAll(_ context.Context, vs []T, m *sink.Metas) error {
+func (w *totalsWriter[T]) WriteAll(_ context.Context, vs []T, m *sink.Metas) error {
 	for m.At = range vs {
 		v := &vs[m.At]
 		w.ring[w.at&1023] = *v
@@ -46,10 +46,10 @@ func (w *totaller[T]) WriteAll(_ context.Context, vs []T, m *sink.Metas) error {
 	return nil
 }
 
-func (w *totaller[T]) Prepare(context.Context) ([]byte, error) {
+func (w *totalsWriter[T]) Prepare(context.Context) ([]byte, error) {
 	w.sink.totals.add(w.sum)
 	w.sum = nexmark.Result{}
 	return nil, nil
 }
 
-func (w *totaller[T]) Close() error { return nil }
+func (w *totalsWriter[T]) Close() error { return nil }

@@ -130,7 +130,7 @@ func BenchmarkClients(b *testing.B) {
 func BenchmarkQ5Watched(b *testing.B) {
 	run := func(watched bool) float64 {
 		var p model.Pipeline
-		top := hottest(Generated(&p, 30_000_000))
+		top := mostBidAuctions(Generated(&p, 30_000_000))
 		transforms.ForEach(top, func([]bidCount) {})
 		if watched {
 			queries.Publish(transforms.KeyBy(top, func([]bidCount) int { return 0 }), "rows")

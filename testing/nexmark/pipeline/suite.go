@@ -21,30 +21,40 @@ var (
 // suite holds the queries that package auctions implements. Each entry adds a query and the function that maps its
 // results to rows.
 var suite = map[nexmark.Query]func(auctions.Events, *totals){
-	nexmark.Q0:  func(e auctions.Events, t *totals) { sum(t, auctions.Bids(e), wholeBid) },
-	nexmark.Q2:  func(e auctions.Events, t *totals) { sum(t, auctions.Watched(e), auctionAndPrice) },
-	nexmark.Q3:  func(e auctions.Events, t *totals) { sum(t, auctions.Suggestions(e), suggestion) },
-	nexmark.Q4:  func(e auctions.Events, t *totals) { sum(t, auctions.AveragePrices(auctions.Sales(e)), average) },
-	nexmark.Q6:  func(e auctions.Events, t *totals) { sum(t, auctions.SellerPrices(e), sellerPrice) },
-	nexmark.Q7:  func(e auctions.Events, t *totals) { sum(t, auctions.HighestBids(e), highestBid) },
-	nexmark.Q9:  func(e auctions.Events, t *totals) { sum(t, auctions.Sales(e), sale) },
+	nexmark.Q0: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Bids(e), wholeBidRows) },
+	nexmark.Q2: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Watched(e), auctionPriceRows) },
+	nexmark.Q3: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Suggestions(e), suggestionRows) },
+	nexmark.Q4: func(e auctions.Events, t *totals) {
+		addRowsToTotals(t, auctions.AveragePrices(auctions.Sales(e)), averagePriceRows)
+	},
+	nexmark.Q6:  func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.SellerPrices(e), sellerPriceRows) },
+	nexmark.Q7:  func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.HighestBids(e), highestBidRows) },
+	nexmark.Q9:  func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Sales(e), saleRows) },
 	nexmark.Q10: func(e auctions.Events, t *totals) { auctions.Archive(e, t.folder) },
-	nexmark.Q11: func(e auctions.Events, t *totals) { sum(t, auctions.BidsPerSession(e), session) },
-	nexmark.Q12: func(e auctions.Events, t *totals) { sum(t, auctions.BidsSince(e, q12Windows), eachBid) },
-	nexmark.Q13: func(e auctions.Events, t *totals) { sum(t, named(e), nameAndPrice) },
-	nexmark.Q14: func(e auctions.Events, t *totals) { sum(t, auctions.LargeBids(e), largeBid) },
-	nexmark.Q15: func(e auctions.Events, t *totals) { sum(t, auctions.DailyTraffic(e, refresh), dailyTraffic) },
-	nexmark.Q16: func(e auctions.Events, t *totals) { sum(t, auctions.ChannelTraffic(e, refresh), channelTraffic) },
-	nexmark.Q17: func(e auctions.Events, t *totals) { sum(t, auctions.DailyPrices(e, refresh), dailyPrices) },
-	nexmark.Q18: func(e auctions.Events, t *totals) { sum(t, auctions.LastBids(e, refresh), lastBid) },
-	nexmark.Q19: func(e auctions.Events, t *totals) { sum(t, auctions.TopBids(e, refresh), topBids) },
-	nexmark.Q20: func(e auctions.Events, t *totals) { sum(t, auctions.Offers(e), offer) },
-	nexmark.Q21: func(e auctions.Events, t *totals) { sum(t, auctions.Referrals(e), referral) },
-	nexmark.Q22: func(e auctions.Events, t *totals) { sum(t, auctions.Visits(e), visit) },
+	nexmark.Q11: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.BidsPerSession(e), sessionRows) },
+	nexmark.Q12: func(e auctions.Events, t *totals) {
+		addRowsToTotals(t, auctions.BidsSince(e, q12Windows), rowPerCountedBid)
+	},
+	nexmark.Q13: func(e auctions.Events, t *totals) { addRowsToTotals(t, lookUpAuctionNames(e), namePriceRows) },
+	nexmark.Q14: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.LargeBids(e), largeBidRows) },
+	nexmark.Q15: func(e auctions.Events, t *totals) {
+		addRowsToTotals(t, auctions.DailyTraffic(e, refresh), dailyTrafficRows)
+	},
+	nexmark.Q16: func(e auctions.Events, t *totals) {
+		addRowsToTotals(t, auctions.ChannelTraffic(e, refresh), channelTrafficRows)
+	},
+	nexmark.Q17: func(e auctions.Events, t *totals) {
+		addRowsToTotals(t, auctions.DailyPrices(e, refresh), dailyPriceRows)
+	},
+	nexmark.Q18: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.LastBids(e, refresh), lastBidRows) },
+	nexmark.Q19: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.TopBids(e, refresh), topBidRows) },
+	nexmark.Q20: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Offers(e), offerRows) },
+	nexmark.Q21: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Referrals(e), referralRows) },
+	nexmark.Q22: func(e auctions.Events, t *totals) { addRowsToTotals(t, auctions.Visits(e), visitRows) },
 }
 
-// named implements Q13. Auction IDs grow without bound, so they are reduced modulo the side input's size.
-func named(events auctions.Events) model.PCollection[model.KV[string, int64]] {
+// lookUpAuctionNames implements Q13. Auction IDs grow without bound, so they are reduced modulo the side input's size.
+func lookUpAuctionNames(events auctions.Events) model.PCollection[model.KV[string, int64]] {
 	names := make([]model.KV[int64, string], nexmark.Q13Names)
 	for n := range names {
 		names[n] = model.KVOf(int64(n), fmt.Sprint("thing ", n))

@@ -168,21 +168,21 @@ const headerSize = 1 + 4*8
 // record.
 func decode(r *kafkaio.Record, e *nexmark.Event) bool {
 	b := r.Value
-	first := textEnd(b, headerSize)
-	if textEnd(b, first) != len(b) {
+	first := stringEndOffset(b, headerSize)
+	if stringEndOffset(b, first) != len(b) {
 		panic(fmt.Errorf("offset %d of partition %d of topic %s is not a valid event: %q", r.Offset, r.Partition, r.Topic, r.Value))
 	}
 	texts := string(b[headerSize+1:]) // one allocation for both
-	e.Kind, e.Time, e.ID, e.Ref, e.Price = nexmark.Kind(b[0]), number(b[1:]), number(b[9:]), number(b[17:]), number(b[25:])
+	e.Kind, e.Time, e.ID, e.Ref, e.Price = nexmark.Kind(b[0]), decodeInt64(b[1:]), decodeInt64(b[9:]), decodeInt64(b[17:]), decodeInt64(b[25:])
 	e.S1, e.S2 = texts[:first-headerSize-1], texts[first-headerSize:]
 	return true
 }
 
-func number(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
+func decodeInt64(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
 
-// textEnd returns the end offset of the string whose length prefix is b[at]. The result exceeds len(b) if the string
+// stringEndOffset returns the end offset of the string whose length prefix is b[at]. The result exceeds len(b) if the string
 // is truncated.
-func textEnd(b []byte, at int) int {
+func stringEndOffset(b []byte, at int) int {
 	if at >= len(b) {
 		return len(b) + 1
 	}

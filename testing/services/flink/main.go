@@ -91,9 +91,9 @@ func run(args []string) error {
 		}
 		return nil
 	case "part":
-		return flink.Partition()
+		return flink.PartitionNetwork()
 	case "join":
-		return flink.Heal()
+		return flink.HealNetwork()
 	case "kill":
 		for _, name := range flags.Args() {
 			if err := c.Kill(name); err != nil {

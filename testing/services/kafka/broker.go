@@ -36,8 +36,8 @@ type broker struct {
 	secure     bool
 }
 
-// cluster returns the first n nodes of the cluster in dir.
-func cluster(dir string, host netip.Addr, port, n, replicas int) []broker {
+// clusterBrokers returns the first n nodes of the cluster in dir.
+func clusterBrokers(dir string, host netip.Addr, port, n, replicas int) []broker {
 	nodes := []broker{{dir: dir, node: 1, host: host, port: port, controller: port + 1, replicas: replicas}}
 	for i := 2; i <= n; i++ {
 		nodes = append(nodes, broker{dir: filepath.Join(dir, fmt.Sprint("node-", i)), node: i, host: host, port: port + i, controller: port + 1, replicas: replicas})
@@ -45,11 +45,11 @@ func cluster(dir string, host netip.Addr, port, n, replicas int) []broker {
 	return nodes
 }
 
-func (b broker) address() string         { return fmt.Sprintf("%s:%d", b.host, b.port) }
-func (b broker) file(name string) string { return filepath.Join(b.dir, name) }
+func (b broker) address() string             { return fmt.Sprintf("%s:%d", b.host, b.port) }
+func (b broker) filePath(name string) string { return filepath.Join(b.dir, name) }
 
 func (b broker) service() jvm.Service {
-	return jvm.Service{Name: "the broker", Dir: b.dir, Mark: b.file("server.properties"), Ready: "Kafka Server started", Limit: time.Minute}
+	return jvm.Service{Name: "the broker", Dir: b.dir, Mark: b.filePath("server.properties"), Ready: "Kafka Server started", Limit: time.Minute}
 }
 
 // up starts the broker and waits until it is ready.
@@ -65,17 +65,17 @@ func (b broker) up() error {
 	if err != nil {
 		return err
 	}
-	if err := b.format(jars); err != nil {
+	if err := b.formatStorage(jars); err != nil {
 		return err
 	}
-	return s.Up("-Xms256m", "-Xmx768m", "-XX:+UseG1GC", "-cp", jars+"/*", "kafka.Kafka", b.file("server.properties"))
+	return s.Up("-Xms256m", "-Xmx768m", "-XX:+UseG1GC", "-cp", jars+"/*", "kafka.Kafka", b.filePath("server.properties"))
 }
 
 // down stops the broker and waits for it to exit.
 func (b broker) down() error { return b.service().Down() }
 
-// format writes the broker's configuration and formats its storage, unless it is already formatted.
-func (b broker) format(jars string) error {
+// formatStorage writes the broker's configuration and formats its storage, unless it is already formatted.
+func (b broker) formatStorage(jars string) error {
 	if err := os.MkdirAll(b.dir, 0o755); err != nil {
 		return err
 	}
@@ -84,24 +84,24 @@ func (b broker) format(jars string) error {
 			return err
 		}
 	}
-	f, err := os.Create(b.file("server.properties"))
+	f, err := os.Create(b.filePath("server.properties"))
 	if err != nil {
 		return err
 	}
 	err = template.Must(template.New("").Parse(properties)).Execute(f, map[string]any{
-		"Node": b.node, "Host": b.host, "Port": b.port, "Controller": b.controller, "Data": b.file("data"), "Replicas": b.replicas,
-		"Secure": b.secure, "SecurePort": b.securePort(), "Authority": b.file("ca.pem"), "Certificate": b.file("broker.pem"),
+		"Node": b.node, "Host": b.host, "Port": b.port, "Controller": b.controller, "Data": b.filePath("data"), "Replicas": b.replicas,
+		"Secure": b.secure, "SecurePort": b.securePort(), "Authority": b.filePath("ca.pem"), "Certificate": b.filePath("broker.pem"),
 	})
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if _, err := os.Stat(b.file("data/meta.properties")); err == nil {
+	if _, err := os.Stat(b.filePath("data/meta.properties")); err == nil {
 		return nil
 	}
 	const cluster = "bWlsbHJhY2Utb2YtdGVzdA" // cluster ID, shared by all nodes
-	out, err := exec.Command("java", "-cp", jars+"/*", "kafka.tools.StorageTool", "format", "-t", cluster, "-c", b.file("server.properties")).CombinedOutput()
+	out, err := exec.Command("java", "-cp", jars+"/*", "kafka.tools.StorageTool", "format", "-t", cluster, "-c", b.filePath("server.properties")).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("formatting %s: %w\n%s", b.file("data"), err, out)
+		return fmt.Errorf("formatting %s: %w\n%s", b.filePath("data"), err, out)
 	}
 	return nil
 }

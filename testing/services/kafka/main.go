@@ -74,7 +74,7 @@ func run(args []string) error {
 	if *node = cmp.Or(*node, *nodes); *node < 1 || *node > *nodes {
 		return fmt.Errorf("-node is %d, but must be between 1 and -nodes (%d)", *node, *nodes)
 	}
-	brokers := cluster(folder, host, *port, *nodes, *replicas)
+	brokers := clusterBrokers(folder, host, *port, *nodes, *replicas)
 	for i := range brokers {
 		brokers[i].version, brokers[i].secure = *version, *secure
 	}
@@ -99,7 +99,7 @@ func run(args []string) error {
 		return brokers[*node-1].up()
 	case "down":
 		const most = 10 // nodes that are not running are skipped
-		for _, b := range slices.Backward(cluster(folder, host, *port, most, *replicas)) {
+		for _, b := range slices.Backward(clusterBrokers(folder, host, *port, most, *replicas)) {
 			if err := b.down(); err != nil {
 				return err
 			}

@@ -13,7 +13,7 @@ func (b broker) securePort() int { return b.port + 2 }
 
 // writeCertificates creates the certificate authority and the broker's certificate, unless they exist.
 func (b broker) writeCertificates() error {
-	if _, err := os.Stat(b.file("broker.pem")); err == nil {
+	if _, err := os.Stat(b.filePath("broker.pem")); err == nil {
 		return nil
 	}
 	authority, err := certs.Authority()
@@ -24,12 +24,12 @@ func (b broker) writeCertificates() error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(b.file("ca.pem"), authority, 0o600); err != nil {
+	if err := os.WriteFile(b.filePath("ca.pem"), authority, 0o600); err != nil {
 		return err
 	}
-	return os.WriteFile(b.file("broker.pem"), own, 0o600)
+	return os.WriteFile(b.filePath("broker.pem"), own, 0o600)
 }
 
 func (b broker) printSecureVariables() {
-	fmt.Printf("export MILLRACE_KAFKA_SECURE=%s:%d\nexport MILLRACE_KAFKA_CA=%q\n", b.host, b.securePort(), b.file("ca.pem"))
+	fmt.Printf("export MILLRACE_KAFKA_SECURE=%s:%d\nexport MILLRACE_KAFKA_CA=%q\n", b.host, b.securePort(), b.filePath("ca.pem"))
 }

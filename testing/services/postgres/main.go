@@ -48,7 +48,7 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
-	s, err := serverIn(folder)
+	s, err := serverInDir(folder)
 	if err != nil {
 		return err
 	}

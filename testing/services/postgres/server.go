@@ -24,7 +24,7 @@ type server struct {
 	user   *syscall.Credential // user to run as, or nil for the current user
 }
 
-func serverIn(dir string) (server, error) {
+func serverInDir(dir string) (server, error) {
 	programs, err := findBinDir()
 	if err != nil || os.Getuid() != 0 {
 		return server{dir: dir, binDir: programs}, err
@@ -51,11 +51,11 @@ func findBinDir() (string, error) {
 	return filepath.Dir(found[len(found)-1]), nil
 }
 
-func (s server) file(name string) string { return filepath.Join(s.dir, name) }
+func (s server) filePath(name string) string { return filepath.Join(s.dir, name) }
 
 // markerFile returns the path of the file that holds the server's URL. The file is created first, and marks the
 // directory as safe for down to remove.
-func (s server) markerFile() string { return s.file("millrace-postgres-url") }
+func (s server) markerFile() string { return s.filePath("millrace-postgres-url") }
 
 // up starts the server, waits until it is ready, and returns its URL.
 func (s server) up(port int) (url string, err error) {
@@ -90,22 +90,22 @@ func (s server) createDir(url, password string) error {
 	if len(files) > 0 {
 		return fmt.Errorf("%s is not empty; choose another -dir", s.dir)
 	}
-	err = errors.Join(os.WriteFile(s.markerFile(), []byte(url), 0o600), os.WriteFile(s.file("password"), []byte(password), 0o600))
+	err = errors.Join(os.WriteFile(s.markerFile(), []byte(url), 0o600), os.WriteFile(s.filePath("password"), []byte(password), 0o600))
 	if err != nil || s.user == nil {
 		return err
 	}
-	return errors.Join(os.Chown(s.dir, int(s.user.Uid), int(s.user.Gid)), os.Chown(s.file("password"), int(s.user.Uid), int(s.user.Gid)))
+	return errors.Join(os.Chown(s.dir, int(s.user.Uid), int(s.user.Gid)), os.Chown(s.filePath("password"), int(s.user.Uid), int(s.user.Gid)))
 }
 
 // start initializes the data directory and starts the server.
 func (s server) start(port int) error {
-	if err := runCommand(s.command("initdb", "-D", s.file("data"), "--no-sync", "--no-locale", "--encoding=UTF8",
-		"--username=postgres", "--auth=scram-sha-256", "--pwfile="+s.file("password"))); err != nil {
+	if err := runCommand(s.command("initdb", "-D", s.filePath("data"), "--no-sync", "--no-locale", "--encoding=UTF8",
+		"--username=postgres", "--auth=scram-sha-256", "--pwfile="+s.filePath("password"))); err != nil {
 		return err
 	}
 	options := fmt.Sprintf("-p %d -c listen_addresses=127.0.0.1 -c unix_socket_directories='' -c wal_level=logical", port)
-	if err := s.runPgCtl("start", "-l", s.file("log"), "-o", options); err != nil { // waits until the server is ready
-		log, _ := os.ReadFile(s.file("log"))
+	if err := s.runPgCtl("start", "-l", s.filePath("log"), "-o", options); err != nil { // waits until the server is ready
+		log, _ := os.ReadFile(s.filePath("log"))
 		return fmt.Errorf("%w\n%s", err, log)
 	}
 	return nil
@@ -129,7 +129,7 @@ func (s server) kill() error {
 	if _, err := os.Stat(s.markerFile()); err != nil || !s.isRunning() {
 		return fmt.Errorf("no server is running in %s; start one with the \"up\" subcommand", s.dir)
 	}
-	lock, err := os.ReadFile(s.file("data/postmaster.pid"))
+	lock, err := os.ReadFile(s.filePath("data/postmaster.pid"))
 	if err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (s server) kill() error {
 	// The server cannot start until the old processes have been reaped. Restart reuses the previous options.
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		if syscall.Kill(pid, 0) != nil {
-			if err = s.runPgCtl("restart", "-l", s.file("log")); err == nil {
+			if err = s.runPgCtl("restart", "-l", s.filePath("log")); err == nil {
 				return nil
 			}
 		}
@@ -165,7 +165,7 @@ func (s server) isRunning() bool { return s.runPgCtl("status") == nil }
 
 // runPgCtl runs pg_ctl.
 func (s server) runPgCtl(args ...string) error {
-	return runCommand(s.command("pg_ctl", append(args, "-D", s.file("data"))...))
+	return runCommand(s.command("pg_ctl", append(args, "-D", s.filePath("data"))...))
 }
 
 // command returns a PostgreSQL command that runs as the server's user.

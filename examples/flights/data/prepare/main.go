@@ -62,11 +62,11 @@ func run(name, source, out string, anySource bool, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	text, err := unpack(raw, name+".csv")
+	text, err := extractTable(raw, name+".csv")
 	if err != nil {
 		return fmt.Errorf("%s: %w", source, err)
 	}
-	if sum := hexSum(text); sum != t.sum && !anySource {
+	if sum := sha256Hex(text); sum != t.sum && !anySource {
 		return fmt.Errorf("%s: the table has SHA-256 %s, want %s", source, sum, t.sum)
 	}
 	var plain bytes.Buffer
@@ -74,18 +74,18 @@ func run(name, source, out string, anySource bool, log io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", source, err)
 	}
-	packed, err := pack(plain.Bytes())
+	packed, err := gzipReproducibly(plain.Bytes())
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(log, "%d rows\n", rows)
-	fmt.Fprintf(log, "%s.csv    %8d bytes  sha256 %s\n", name, plain.Len(), hexSum(plain.Bytes()))
-	fmt.Fprintf(log, "%s.csv.gz %8d bytes  sha256 %s\n", name, len(packed), hexSum(packed))
+	fmt.Fprintf(log, "%s.csv    %8d bytes  sha256 %s\n", name, plain.Len(), sha256Hex(plain.Bytes()))
+	fmt.Fprintf(log, "%s.csv.gz %8d bytes  sha256 %s\n", name, len(packed), sha256Hex(packed))
 	return os.WriteFile(out, packed, 0o644)
 }
 
-// pack compresses plain with an empty gzip header, so that the result is reproducible.
-func pack(plain []byte) ([]byte, error) {
+// gzipReproducibly compresses plain with an empty gzip header, so that the result is reproducible.
+func gzipReproducibly(plain []byte) ([]byte, error) {
 	var b bytes.Buffer
 	zw, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
 	if err != nil {
@@ -100,7 +100,7 @@ func pack(plain []byte) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-func hexSum(b []byte) string {
+func sha256Hex(b []byte) string {
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])
 }

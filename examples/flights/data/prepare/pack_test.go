@@ -35,7 +35,7 @@ func TestPack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		packed, err := pack(plain)
+		packed, err := gzipReproducibly(plain)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,24 +22,24 @@ type flight struct {
 	delay                         int  // in minutes; valid only if left is set
 }
 
-// departed returns the time at which the flight left.
-func (f flight) departed() time.Time {
+// departureTime returns the time at which the flight left.
+func (f flight) departureTime() time.Time {
 	return f.scheduled.Add(time.Duration(f.delay) * time.Minute)
 }
 
 // prepareFlights writes the flights in order of actual departure.
 func prepareFlights(w io.Writer, source io.Reader) (rows int, err error) {
-	flights, err := read(source)
+	flights, err := readFlights(source)
 	if err != nil {
 		return 0, err
 	}
-	arrange(flights)
-	return len(flights), write(w, flights)
+	sortByDeparture(flights)
+	return len(flights), writeFlights(w, flights)
 }
 
-// columns reads a table's header, which must contain the wanted columns. It returns a row reader and the index of
+// readHeader reads a table's header, which must contain the wanted columns. It returns a row reader and the index of
 // each column.
-func columns(r io.Reader, wanted ...string) (rows *csv.Reader, column map[string]int, err error) {
+func readHeader(r io.Reader, wanted ...string) (rows *csv.Reader, column map[string]int, err error) {
 	rows = csv.NewReader(r)
 	rows.ReuseRecord = true
 	names, err := rows.Read()
@@ -58,9 +58,9 @@ func columns(r io.Reader, wanted ...string) (rows *csv.Reader, column map[string
 	return rows, column, nil
 }
 
-// read parses the source table, preserving its order.
-func read(r io.Reader) ([]flight, error) {
-	cr, column, err := columns(r, "dep_time", "dep_delay", "carrier", "flight", "origin", "dest", "minute", "time_hour")
+// readFlights parses the source table, preserving its order.
+func readFlights(r io.Reader) ([]flight, error) {
+	cr, column, err := readHeader(r, "dep_time", "dep_delay", "carrier", "flight", "origin", "dest", "minute", "time_hour")
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func read(r io.Reader) ([]flight, error) {
 		if err != nil {
 			return nil, err
 		}
-		f, err := parse(func(name string) string { return record[column[name]] })
+		f, err := parseFlight(func(name string) string { return record[column[name]] })
 		if err != nil {
 			line, _ := cr.FieldPos(0)
 			return nil, fmt.Errorf("line %d: %w", line, err)
@@ -82,14 +82,14 @@ func read(r io.Reader) ([]flight, error) {
 	}
 }
 
-// parse builds a flight from a row. The get function returns a column's value.
-func parse(get func(string) string) (flight, error) {
+// parseFlight builds a flight from a row. The get function returns a column's value.
+func parseFlight(get func(string) string) (flight, error) {
 	f := flight{
 		origin:  get("origin"),
 		dest:    get("dest"),
 		carrier: get("carrier"),
 		number:  get("flight"),
-		left:    !missing(get("dep_time")),
+		left:    !isMissing(get("dep_time")),
 	}
 	hour, err := time.Parse(time.RFC3339, get("time_hour"))
 	if err != nil {
@@ -107,15 +107,15 @@ func parse(get func(string) string) (flight, error) {
 	return f, err
 }
 
-// missing reports whether a CSV field has no value.
-func missing(cell string) bool { return cell == "" || cell == "NA" }
+// isMissing reports whether a CSV field has no value.
+func isMissing(cell string) bool { return cell == "" || cell == "NA" }
 
-// arrange stably sorts flights by actual departure, with cancelled flights last.
-func arrange(flights []flight) {
+// sortByDeparture stably sorts flights by actual departure, with cancelled flights last.
+func sortByDeparture(flights []flight) {
 	slices.SortStableFunc(flights, func(a, b flight) int {
 		switch {
 		case a.left && b.left:
-			return a.departed().Compare(b.departed())
+			return a.departureTime().Compare(b.departureTime())
 		case a.left:
 			return -1
 		case b.left:
@@ -125,8 +125,8 @@ func arrange(flights []flight) {
 	})
 }
 
-// write writes the flights in the output format.
-func write(w io.Writer, flights []flight) error {
+// writeFlights writes the flights in the output format.
+func writeFlights(w io.Writer, flights []flight) error {
 	bw := bufio.NewWriter(w)
 	fmt.Fprintln(bw, header)
 	for _, f := range flights {

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A reading is a row of the weather table: an airport's precipitation in one hour.
-type reading struct {
+// A weatherReading is a row of the weather table: an airport's precipitation in one hour.
+type weatherReading struct {
 	hour           time.Time
 	origin, precip string
 }
@@ -23,7 +23,7 @@ func prepareWeather(w io.Writer, source io.Reader) (rows int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	slices.SortFunc(readings, func(a, b reading) int {
+	slices.SortFunc(readings, func(a, b weatherReading) int {
 		return cmp.Or(a.hour.Compare(b.hour), cmp.Compare(a.origin, b.origin))
 	})
 	bw := bufio.NewWriter(w)
@@ -36,8 +36,8 @@ func prepareWeather(w io.Writer, source io.Reader) (rows int, err error) {
 
 // readWeather parses the source table. It uses the UTC column time_hour, and ignores year, month, day and hour,
 // which are in New York time.
-func readWeather(r io.Reader) (readings []reading, err error) {
-	cr, column, err := columns(r, "time_hour", "origin", "precip")
+func readWeather(r io.Reader) (readings []weatherReading, err error) {
+	cr, column, err := readHeader(r, "time_hour", "origin", "precip")
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +57,6 @@ func readWeather(r io.Reader) (readings []reading, err error) {
 			line, _ := cr.FieldPos(0)
 			return nil, fmt.Errorf("line %d: %w", line, err)
 		}
-		readings = append(readings, reading{hour.UTC(), record[column["origin"]], record[column["precip"]]})
+		readings = append(readings, weatherReading{hour.UTC(), record[column["origin"]], record[column["precip"]]})
 	}
 }

@@ -91,12 +91,12 @@ func (s *State) Write(c *backend.Changes) error {
 	case s.Fails != nil || s.Full:
 		return cmp.Or(s.Fails, errors.New("the disk is full"))
 	}
-	s.applyFailed()
+	s.applyFailedCheckpoints()
 	s.apply(c)
 	return nil
 }
 
-func (s *State) applyFailed() {
+func (s *State) applyFailedCheckpoints() {
 	for i := range s.failed {
 		s.apply(&s.failed[i])
 	}
@@ -142,7 +142,7 @@ func (s *State) Save(t fatalReporter, budget int, fails bool) (committed bool) {
 	if fails {
 		return false
 	}
-	s.applyFailed()
+	s.applyFailedCheckpoints()
 	s.Durable, s.uncommitted = maps.Clone(s.Now), false
 	s.store.NotifyCommitted()
 	return true

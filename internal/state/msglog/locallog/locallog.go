@@ -59,7 +59,7 @@ type Log struct {
 	released       int64
 	history        []msglog.Position // the most recently released positions, oldest first
 	wake           func()
-	snapshots
+	snapshotState
 }
 
 const (
@@ -68,7 +68,7 @@ const (
 	endKey    = "m"
 )
 
-func key(kind byte, offset int64) []byte {
+func encodeKey(kind byte, offset int64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(offset))
 }
 
@@ -81,14 +81,14 @@ func Open(o Options) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{o: o, db: db}
-	if err := l.recover(); err != nil {
+	if err := l.recoverBounds(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return l, nil
 }
 
 func openDatabase(o Options, dir string) (*pebble.DB, error) {
-	opts := &pebble.Options{FS: o.FS, Logger: logger{o.Logger}, MemTableSize: 8 << 20, CacheSize: 24 << 20, FormatMajorVersion: pebble.FormatTableFormatV6}
+	opts := &pebble.Options{FS: o.FS, Logger: pebbleLogger{o.Logger}, MemTableSize: 8 << 20, CacheSize: 24 << 20, FormatMajorVersion: pebble.FormatTableFormatV6}
 	if o.FS == nil {
 		opts.FS, opts.DisableWAL = vfs.NewMem(), true
 	}
@@ -98,8 +98,8 @@ func openDatabase(o Options, dir string) (*pebble.DB, error) {
 	return pebble.Open(dir, opts)
 }
 
-// recover determines the bounds of the log.
-func (l *Log) recover() error {
+// recoverBounds determines the bounds of the log.
+func (l *Log) recoverBounds() error {
 	it, err := l.db.NewIter(nil)
 	if err != nil {
 		return err
@@ -170,16 +170,16 @@ func (l *Log) write(batch *pebble.Batch, entries []msglog.Entry) (end int64, err
 		data := e.Data
 		e.Data = nil
 		head := e.Encode(nil)
-		op := batch.SetDeferred(len(key(entryKind, end)), len(head)+len(data))
-		copy(op.Key, key(entryKind, end))
+		op := batch.SetDeferred(len(encodeKey(entryKind, end)), len(head)+len(data))
+		copy(op.Key, encodeKey(entryKind, end))
 		copy(op.Value[copy(op.Value, head):], data)
 		err = errors.Join(err, op.Finish())
 		if e.ID != "" {
-			err = errors.Join(err, batch.Set(key(idKind, end), head, nil))
+			err = errors.Join(err, batch.Set(encodeKey(idKind, end), head, nil))
 		}
 		end += int64(len(head) + len(data))
 	}
-	if err = errors.Join(err, batch.Set([]byte(endKey), key(0, end), nil)); err != nil {
+	if err = errors.Join(err, batch.Set([]byte(endKey), encodeKey(0, end), nil)); err != nil {
 		return 0, err
 	}
 	if l.o.FS == nil {
@@ -210,16 +210,16 @@ func (l *Log) Release(_ context.Context, p msglog.Position) error {
 	}
 	oldest := l.history[0]
 	l.history = slices.Delete(l.history, 0, 1)
-	return errors.Join(l.trim(entryKind, &l.first, oldest.Next), l.trim(idKind, &l.firstID, oldest.IDs))
+	return errors.Join(l.deleteBefore(entryKind, &l.first, oldest.Next), l.deleteBefore(idKind, &l.firstID, oldest.IDs))
 }
 
-func (l *Log) trim(kind byte, first *int64, to int64) error {
+func (l *Log) deleteBefore(kind byte, first *int64, to int64) error {
 	if to <= *first {
 		return nil
 	}
 	from := *first
 	*first = to
-	return l.db.DeleteRange(key(kind, from), key(kind, to), pebble.NoSync)
+	return l.db.DeleteRange(encodeKey(kind, from), encodeKey(kind, to), pebble.NoSync)
 }
 
 // Open implements [msglog.Log].
@@ -260,7 +260,7 @@ func (c *cursor) Poll() (entries []msglog.Entry, end int64, err error) {
 			return entries, end, err
 		}
 	}
-	if l.o.FS == nil && c.at.Next-c.released() >= min(pollBytes, l.o.MaxBytes) {
+	if l.o.FS == nil && c.at.Next-c.releasedOffset() >= min(pollBytes, l.o.MaxBytes) {
 		err = l.Release(context.Background(), msglog.Position{IDs: c.at.Next, Next: c.at.Next})
 	}
 	if c.at.IDs = c.at.Next; c.at.Next == end || err != nil {
@@ -281,7 +281,7 @@ func (c *cursor) Poll() (entries []msglog.Entry, end int64, err error) {
 	return entries, end, nil
 }
 
-func (c *cursor) released() int64 {
+func (c *cursor) releasedOffset() int64 {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	return c.log.released
@@ -289,7 +289,7 @@ func (c *cursor) released() int64 {
 
 // scan returns the first records of a kind in [from, to).
 func (l *Log) scan(kind byte, from, to int64) (entries []msglog.Entry, err error) {
-	it, err := l.db.NewIter(&pebble.IterOptions{LowerBound: key(kind, from), UpperBound: key(kind, to)})
+	it, err := l.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, to)})
 	if err != nil {
 		return nil, err
 	}
@@ -315,17 +315,17 @@ func (c *cursor) WakeBy(wake func()) bool {
 func (c *cursor) Reported(p msglog.Position) { c.log.recordReportedPosition(p) }
 func (c *cursor) Close() error               { return nil }
 
-// A logger passes Pebble's errors on to the job's logger.
-type logger struct{ *slog.Logger }
+// A pebbleLogger passes Pebble's errors on to the job's logger.
+type pebbleLogger struct{ *slog.Logger }
 
-func (logger) Infof(string, ...any) {}
+func (pebbleLogger) Infof(string, ...any) {}
 
-func (l logger) Errorf(format string, args ...any) {
+func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.Error("inbox storage error", "error", fmt.Sprintf(format, args...))
 }
 
 // Fatalf must not return. Pebble calls it when it cannot write its log, and then cannot continue.
-func (l logger) Fatalf(format string, args ...any) {
+func (l pebbleLogger) Fatalf(format string, args ...any) {
 	l.Error("the inbox cannot be written, so the process exits; acknowledged messages are safe", "error", fmt.Sprintf(format, args...), "to do", "check the disk of the state directory")
 	os.Exit(1)
 }

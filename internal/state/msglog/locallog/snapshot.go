@@ -15,8 +15,8 @@ import (
 // This file copies a log into checkpoints, and back. The copy has the log's keys under a prefix that no state uses.
 // It is incremental, and omits entries that were read before the checkpoint, which is nearly all of them.
 
-// snapshots is the state of a log's copy in the checkpoint store. It is guarded by Log.mu.
-type snapshots struct {
+// snapshotState is the state of a log's copy in the checkpoint store. It is guarded by Log.mu.
+type snapshotState struct {
 	// neededFrom is at or before the reader's position in the checkpoint in progress.
 	neededFrom msglog.Position
 	// awaitingPosition is set from the start of a checkpoint until the reader next reports its position.
@@ -26,7 +26,7 @@ type snapshots struct {
 	copiedBefore  int64
 }
 
-func prefixOf(name string) []byte {
+func snapshotKeyPrefix(name string) []byte {
 	return slices.Concat([]byte("\xff\xff\xff\xffinbox/"), []byte(name), []byte("/"))
 }
 
@@ -50,12 +50,12 @@ func (l *Log) recordReportedPosition(p msglog.Position) {
 // Snapshot updates the log's copy in store, for the checkpoint in progress. It must not be called concurrently.
 func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
 	l.mu.Lock()
-	s, end := l.snapshots, l.durable
+	s, end := l.snapshotState, l.durable
 	l.mu.Unlock()
 	if s.neededFrom == s.droppedBefore && end == s.copiedBefore {
 		return nil
 	}
-	c := &changes{db: l.db, prefix: prefixOf(name), end: end, drop: s.neededFrom, from: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
+	c := &snapshotChanges{db: l.db, prefix: snapshotKeyPrefix(name), end: end, drop: s.neededFrom, from: msglog.Position{IDs: max(s.copiedBefore, s.neededFrom.IDs), Next: max(s.copiedBefore, s.neededFrom.Next)}}
 	if err := errors.Join(store.Apply(c), c.err); err != nil {
 		return err
 	}
@@ -65,8 +65,8 @@ func (l *Log) Snapshot(store *checkpoint.Store, name string) error {
 	return nil
 }
 
-// changes is an incremental update of the log's copy in the checkpoint store. It implements [checkpoint.Changes].
-type changes struct {
+// snapshotChanges is an incremental update of the log's copy in the checkpoint store. It implements [checkpoint.Changes].
+type snapshotChanges struct {
 	db         *pebble.DB
 	prefix     []byte
 	drop, from msglog.Position
@@ -74,30 +74,30 @@ type changes struct {
 	err        error
 }
 
-func (c *changes) key(k []byte) []byte { return slices.Concat(c.prefix, k) }
+func (c *snapshotChanges) prefixedKey(k []byte) []byte { return slices.Concat(c.prefix, k) }
 
-func (c *changes) Drops() iter.Seq2[[]byte, []byte] {
+func (c *snapshotChanges) Drops() iter.Seq2[[]byte, []byte] {
 	return func(yield func(start, end []byte) bool) {
-		_ = yield(c.key(key(entryKind, 0)), c.key(key(entryKind, c.drop.Next))) && yield(c.key(key(idKind, 0)), c.key(key(idKind, c.drop.IDs)))
+		_ = yield(c.prefixedKey(encodeKey(entryKind, 0)), c.prefixedKey(encodeKey(entryKind, c.drop.Next))) && yield(c.prefixedKey(encodeKey(idKind, 0)), c.prefixedKey(encodeKey(idKind, c.drop.IDs)))
 	}
 }
 
 // Gone yields the individually deleted keys. There are none, because Drops deletes whole key ranges.
-func (*changes) Gone() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
+func (*snapshotChanges) Gone() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
-func (c *changes) Puts() iter.Seq2[[]byte, []byte] {
+func (c *snapshotChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		_ = c.copy(entryKind, c.from.Next, yield) && c.copy(idKind, c.from.IDs, yield) && yield(c.key([]byte(endKey)), key(0, c.end))
+		_ = c.yieldRecords(entryKind, c.from.Next, yield) && c.yieldRecords(idKind, c.from.IDs, yield) && yield(c.prefixedKey([]byte(endKey)), encodeKey(0, c.end))
 	}
 }
 
-func (c *changes) copy(kind byte, from int64, yield func(key, value []byte) bool) (more bool) {
-	it, err := c.db.NewIter(&pebble.IterOptions{LowerBound: key(kind, from), UpperBound: key(kind, c.end)})
+func (c *snapshotChanges) yieldRecords(kind byte, from int64, yield func(key, value []byte) bool) (more bool) {
+	it, err := c.db.NewIter(&pebble.IterOptions{LowerBound: encodeKey(kind, from), UpperBound: encodeKey(kind, c.end)})
 	if c.err = err; err != nil {
 		return false
 	}
 	valid := it.First()
-	for valid && yield(c.key(it.Key()), it.Value()) {
+	for valid && yield(c.prefixedKey(it.Key()), it.Value()) {
 		valid = it.Next()
 	}
 	c.err = it.Close()
@@ -107,13 +107,13 @@ func (c *changes) copy(kind byte, from int64, yield func(key, value []byte) bool
 // Resume opens the log that continues the checkpoint in store. If the log does not exist, because the checkpoint was
 // restored into a new directory, it is rebuilt from the checkpoint's copy, and rebuilt is set.
 func Resume(o Options, store *checkpoint.Store, name string) (l *Log, rebuilt bool, err error) {
-	prefix := prefixOf(name)
+	prefix := snapshotKeyPrefix(name)
 	end, saved, err := store.Get(slices.Concat(prefix, []byte(endKey)), nil)
 	if err != nil {
 		return nil, false, err
 	}
 	if _, err := o.FS.Stat(o.Dir); errors.Is(err, fs.ErrNotExist) && saved {
-		if err := rebuild(o, store, prefix); err != nil {
+		if err := rebuildFromCheckpoint(o, store, prefix); err != nil {
 			return nil, false, err
 		}
 		rebuilt = true
@@ -124,8 +124,8 @@ func Resume(o Options, store *checkpoint.Store, name string) (l *Log, rebuilt bo
 	return l, rebuilt, err
 }
 
-// rebuild creates the log under a temporary name, so that a crash leaves no partial log.
-func rebuild(o Options, store *checkpoint.Store, prefix []byte) error {
+// rebuildFromCheckpoint creates the log under a temporary name, so that a crash leaves no partial log.
+func rebuildFromCheckpoint(o Options, store *checkpoint.Store, prefix []byte) error {
 	temporary := o.Dir + ".tmp"
 	if err := o.FS.RemoveAll(temporary); err != nil {
 		return err

@@ -54,7 +54,7 @@ func (d *directorySaver) acknowledgeSources(ctx context.Context, m *checkpoint.M
 		d.unacknowledged = d.unacknowledged[:n-1]
 	}
 	d.unacknowledged = append(d.unacknowledged, next)
-	d.acknowledgeUploaded(ctx)
+	d.acknowledgeUploadedCheckpoint(ctx)
 }
 
 // mergeEndedSplits adds the ended splits of an earlier checkpoint.
@@ -64,8 +64,8 @@ func (u pendingAcknowledgement) mergeEndedSplits(earlier pendingAcknowledgement)
 	}
 }
 
-// acknowledgeUploaded acknowledges the newest queued checkpoint that needs no further upload.
-func (d *directorySaver) acknowledgeUploaded(ctx context.Context) {
+// acknowledgeUploadedCheckpoint acknowledges the newest queued checkpoint that needs no further upload.
+func (d *directorySaver) acknowledgeUploadedCheckpoint(ctx context.Context) {
 	ready := len(d.unacknowledged)
 	if uploads := d.jobState.uploads; uploads != nil {
 		uploaded := uploads.status().Checkpoint

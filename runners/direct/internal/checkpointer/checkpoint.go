@@ -45,7 +45,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	}
 	err = d.store.Commit(m)
 	if err == nil || errors.Is(err, checkpoint.ErrInDoubt) {
-		d.markPending()
+		d.markPendingCommit()
 	}
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (d *directorySaver) persistAndCommit(x *scheduler.PendingCheckpoint, why ch
 	// On a stop, tasks do not resume evicting, so their memory and the checkpoint contain all rows that later
 	// queries need.
 	if d.spill.dirty.Store(false); !why.stop {
-		d.Steps.NotifyDurable(m.ID)
+		d.Steps.NotifyCheckpointDurable(m.ID)
 	}
 	d.newest = m
 	d.stats.recordDurable()
@@ -94,7 +94,7 @@ func (d *directorySaver) End(err error) error {
 			return err
 		}
 	}
-	if d.pending, err = d.Steps.FinalCheckpoint(d.nextID()); err != nil {
+	if d.pending, err = d.Steps.FinalCheckpoint(d.nextCheckpointID()); err != nil {
 		return err
 	}
 	why := checkpointPurpose{final: true}
@@ -114,15 +114,17 @@ func (d *directorySaver) End(err error) error {
 	return nil
 }
 
-// nextID allocates the next checkpoint number. Numbers of abandoned checkpoints are not reused, because sinks need a
+// nextCheckpointID allocates the next checkpoint number. Numbers of abandoned checkpoints are not reused, because sinks need a
 // new one for each prepare.
-func (d *directorySaver) nextID() uint64 {
-	d.jobState.lastID = d.peekID()
+func (d *directorySaver) nextCheckpointID() uint64 {
+	d.jobState.lastID = d.peekNextCheckpointID()
 	return d.jobState.lastID
 }
 
-// peekID returns a number above that of every checkpoint so far, including failed ones.
-func (d *directorySaver) peekID() uint64 { return max(d.jobState.lastID+1, d.store.NextID()) }
+// peekNextCheckpointID returns a number above that of every checkpoint so far, including failed ones.
+func (d *directorySaver) peekNextCheckpointID() uint64 {
+	return max(d.jobState.lastID+1, d.store.NextID())
+}
 
 // applyTaskSnapshots applies the snapshots of all tasks to the store. It continues after an error, so that none is lost.
 func (d *directorySaver) applyTaskSnapshots(x *scheduler.PendingCheckpoint) (err error) {
@@ -148,7 +150,7 @@ func (d *directorySaver) buildManifest(x *scheduler.PendingCheckpoint, why check
 		}
 	}
 	m := &checkpoint.Manifest{
-		ID: x.ID, Created: d.Host.Now(), Cells: d.stateCellsOf(x), Transforms: d.restorePlan.TransformsWith(totals), KeyGroups: backend.DefaultKeyGroups,
+		ID: x.ID, Created: d.Host.Now(), Cells: d.stateCellsOf(x), Transforms: d.restorePlan.TransformsWithTotals(totals), KeyGroups: backend.DefaultKeyGroups,
 		Savepoint: why.savepoint, Finished: why.final, Draining: d.draining && !why.final,
 	}
 	for id, parts := range x.Stages {

@@ -52,7 +52,7 @@ type Config struct {
 
 	Rules           *poison.Rules // nil if quarantine is disabled
 	QuarantineDir   string
-	QuarantineTally *poison.Tally
+	QuarantineTally *poison.QuarantineCounter
 }
 
 // A JobState is the state that the attempts of a job share. One attempt uses it at a time.
@@ -63,7 +63,7 @@ type JobState struct {
 	lastID uint64
 	lease  checkpoint.Lease
 	// Restored has the totals of the checkpoint that the current attempt resumed from. It is set before the tasks are built.
-	Restored totals.ByName
+	Restored totals.ByTransform
 	// Commits tracks the commit progress of the sinks.
 	Commits               CommitTracker
 	unpublishedQuarantine map[uint64][]engine.QuarantinedElement // the elements of unpublished files, by file number (quarantine.go)
@@ -72,7 +72,7 @@ type JobState struct {
 // Open opens the object store, and copies the checkpoint to restore, if any, into the state directory.
 func Open(ctx context.Context, cfg Config) (h *JobState, err error) {
 	h = &JobState{Config: cfg, unpublishedQuarantine: map[uint64][]engine.QuarantinedElement{}}
-	h.Commits.begin(cfg)
+	h.Commits.initSinkReports(cfg)
 	if h.uploads, err = openUploader(ctx, cfg); err != nil {
 		return nil, err
 	}
@@ -147,7 +147,7 @@ type Saver interface {
 
 // SimulatedSaver is a saver under the control of a simulation driver.
 type SimulatedSaver interface {
-	Phase() env.Phase
+	Phase() env.CheckpointPhase
 	// Do performs the action v if the current checkpoint phase allows it. An error ends the job.
 	Do(v env.ActionKind) error
 	// Finish commits the pending checkpoint if all tasks have completed it. The tasks must have ended.

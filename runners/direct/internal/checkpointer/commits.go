@@ -41,7 +41,7 @@ var latencyBounds = []time.Duration{
 	time.Minute, 2 * time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour,
 }
 
-func (c *CommitTracker) begin(cfg Config) {
+func (c *CommitTracker) initSinkReports(cfg Config) {
 	if cfg.Dir == "" {
 		return
 	}

@@ -33,7 +33,7 @@ type directorySaver struct {
 
 	cellIDs       map[string]uint32 // cell numbers, by cell name
 	cells         []checkpoint.Cell
-	unloadedTasks []pendingTask // the tasks, until they are loaded
+	unloadedTasks []unloadedTask // the tasks, until they are loaded
 
 	pending  *scheduler.PendingCheckpoint // in progress or timed out; nil once its task snapshots are applied
 	newest   *checkpoint.Manifest         // the last checkpoint taken
@@ -65,7 +65,7 @@ func openDirectorySaver(o pendingOutputs) (Saver, error) {
 	var err error
 	d.store, err = checkpoint.Open(d.FS, d.Dir, checkpoint.Options{
 		KeyGroups: backend.DefaultKeyGroups, Retain: d.Retain, Logger: d.Log, Synchronous: d.Host.Driver != nil,
-		CacheBytes: d.cacheBytes(), Wait: 3 * time.Second,
+		CacheBytes: d.databaseCacheBytes(), Wait: 3 * time.Second,
 		Accept: d.checkAndPrepareRestore, Lease: lease,
 	})
 	if err != nil {
@@ -232,7 +232,7 @@ func (d *directorySaver) Shutdown(why error) {
 		// Finish the queued uploads if the job ended cleanly, or because output was lost.
 		d.jobState.uploads.stopUploads(d.Caller, why == nil || errors.Is(why, runners.ErrStopped) || IsPermanent(why))
 		ctx, cancel := context.WithTimeout(d.Caller, commitGrace)
-		d.acknowledgeUploaded(ctx)
+		d.acknowledgeUploadedCheckpoint(ctx)
 		cancel()
 	}
 	d.spill.endedCleanly = why == nil || why == runners.ErrStopped

@@ -11,9 +11,9 @@ import (
 )
 
 // inboxLogs holds the message logs of an attempt's inbox sources.
-type inboxLogs []inbox
+type inboxLogs []attachedInboxLog
 
-type inbox struct {
+type attachedInboxLog struct {
 	*locallog.Log
 	name   string
 	detach func()
@@ -21,12 +21,12 @@ type inbox struct {
 
 // openInboxes opens the logs and attaches them to their sources. Without a store, they are in memory.
 func (o *pendingOutputs) openInboxes(store *checkpoint.Store, receive bool) error {
-	nodes, err := msglog.Nodes(o.Plan.Pipeline)
+	nodes, err := msglog.InboxNodes(o.Plan.Pipeline)
 	if err != nil {
 		return permanentError{err}
 	}
 	for _, n := range nodes {
-		if err := o.openInbox(msglog.Of(n), store, receive); err != nil {
+		if err := o.openInbox(msglog.SourceOf(n), store, receive); err != nil {
 			return fmt.Errorf("%v: %s: opening the inbox: %w", n.Site, n.Name, err)
 		}
 	}
@@ -37,7 +37,7 @@ func (o *pendingOutputs) openInbox(src msglog.Source, store *checkpoint.Store, r
 	if o.Host.Driver != nil {
 		return permanentError{errors.New("a simulation cannot receive messages; read a replayable source instead")}
 	}
-	var in inbox
+	var in attachedInboxLog
 	opts := locallog.Options{Logger: o.Log}
 	in.name, opts.MaxBytes = src.Log()
 	rebuilt := false
@@ -55,7 +55,7 @@ func (o *pendingOutputs) openInbox(src msglog.Source, store *checkpoint.Store, r
 		o.Log.Warn("the inbox was restored from the checkpoint, and lacks any messages that were acknowledged after it", "inbox", in.name,
 			"to do", "nothing if the job stopped with this checkpoint; otherwise have the senders repeat their messages since then")
 	}
-	if in.detach, err = src.Attach(ctxlog.With(o.Context, o.Log), in.Log, receive); err != nil {
+	if in.detach, err = src.Attach(ctxlog.WithLogger(o.Context, o.Log), in.Log, receive); err != nil {
 		return errors.Join(err, in.Close())
 	}
 	o.inboxes = append(o.inboxes, in)

@@ -22,8 +22,8 @@ import (
 
 // This file restores the tasks' splits, state and watermarks from a checkpoint, before any worker runs.
 
-// A pendingTask is a task whose state is not loaded yet.
-type pendingTask struct {
+// A unloadedTask is a task whose state is not loaded yet.
+type unloadedTask struct {
 	*engine.Task
 	index       int
 	spillConfig *backend.SpillConfig
@@ -33,26 +33,26 @@ func (d *directorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 	n := s.Head
 	src, resumed := d.restorePlan.Source(s)
 	if !resumed {
-		assigner, err := splits.List(d.Context, n, d.Parallelism, d.Host.Now())
+		assigner, err := splits.NewAssignerFromListing(d.Context, n, d.Parallelism, d.Host.Now())
 		if err != nil {
 			return nil, err
 		}
 		return assigner, assigner.Fold()
 	}
-	left, folds, err := splits.Unfold(d.Context, n, src.Splits)
+	left, folds, err := splits.ExpandCompactSplits(d.Context, n, src.Splits)
 	if err == nil {
 		left, err = relocateSplits(n, left)
 	}
 	if err != nil {
 		return nil, permanentError{err}
 	}
-	assigner := splits.Resume(n, d.Parallelism, splits.CheckpointedSplits{Splits: left, Folds: folds, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
+	assigner := splits.NewAssignerFromCheckpoint(n, d.Parallelism, splits.CheckpointedSplits{Splits: left, Folds: folds, Tasks: src.Tasks, Of: src.Of, Ended: src.Ended, Listed: src.Listed})
 	d.logIgnoredInput(n, src.Listed)
 	if assigner.GrowingSource() == nil || d.restorePlan.From.Draining {
 		return assigner, nil
 	}
 	// Splits added since the checkpoint are read together with the restored ones.
-	added, err := assigner.Refresh(d.Context)
+	added, err := assigner.AssignNewSplits(d.Context)
 	if len(added) > 0 {
 		d.Log.Info("a source has new splits since the checkpoint", "source", n.Name, "splits", added)
 	}
@@ -94,12 +94,12 @@ func (d *directorySaver) logIgnoredInput(n *model.Node, listed time.Time) {
 
 func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
 	store := backend.NewStore(d.cellID, cfg.KeyGroups, cfg.Index, cfg.Of)
-	store.Upgrade(d.restorePlan.Schemas)
+	store.EnableSchemaMigration(d.restorePlan.Schemas)
 	store.SetDueTimesChanged(d.restorePlan.DueTimesChanged)
 	paging := &backend.SpillConfig{Store: &d.spill, Bytes: d.Memory, Allocate: checkpoint.Allocate}
 	store.EnableSpilling(paging)
 	cfg.Store, cfg.Resumed, cfg.ExpiredUntil = store, d.restorePlan.HasTransform, d.restorePlan.ExpiredUntil
-	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekID(), d.store.ID(), d.ledger
+	cfg.FirstPrepare, cfg.Owner, cfg.Ledger = d.peekNextCheckpointID(), d.store.ID(), d.ledger
 	t, err := engine.NewTask(cfg)
 	if err != nil {
 		return nil, nil, err
@@ -112,7 +112,7 @@ func (d *directorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.Spil
 		d.cells[slices.IndexFunc(d.cells, func(cell checkpoint.Cell) bool { return cell.ID == id })].Schemas = schemas
 	})
 	d.store.DeclareWindowedStates(store.SpillableWindows()...)
-	d.unloadedTasks = append(d.unloadedTasks, pendingTask{t, cfg.Index, paging})
+	d.unloadedTasks = append(d.unloadedTasks, unloadedTask{t, cfg.Index, paging})
 	return t, paging, nil
 }
 
@@ -131,7 +131,7 @@ func (d *directorySaver) Load(open func() error) error {
 }
 
 // loadAllTasks loads the tasks with up to Parallelism goroutines.
-func (d *directorySaver) loadAllTasks(tasks []pendingTask) error {
+func (d *directorySaver) loadAllTasks(tasks []unloadedTask) error {
 	if d.restorePlan.From == nil {
 		return nil
 	}
@@ -163,7 +163,7 @@ func (d *directorySaver) loadAllTasks(tasks []pendingTask) error {
 }
 
 // loadTaskState loads the state of a task's key groups, and restores its processing time and watermarks.
-func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
+func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 	ctx, stage := d.Context, t.Stage()
 	place := func(err error) error {
 		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.restorePlan.From.ID, err)
@@ -206,7 +206,7 @@ func (d *directorySaver) loadTaskState(t pendingTask) (err error) {
 // alignRestoredWatermarks advances each task whose key groups had different watermarks to the highest of them, so that elements
 // dropped as late stay dropped. Windows may fire, so the sinks must be open. A paused task does this in its next
 // step.
-func (d *directorySaver) alignRestoredWatermarks(tasks []pendingTask) error {
+func (d *directorySaver) alignRestoredWatermarks(tasks []unloadedTask) error {
 	if d.restorePlan.From == nil {
 		return nil
 	}
@@ -221,14 +221,14 @@ func (d *directorySaver) alignRestoredWatermarks(tasks []pendingTask) error {
 	return nil
 }
 
-// cacheBytes returns the part of the memory budget for the database cache.
-func (c Config) cacheBytes() int64 { return max(c.Memory/4, 1) }
+// databaseCacheBytes returns the part of the memory budget for the database cache.
+func (c Config) databaseCacheBytes() int64 { return max(c.Memory/4, 1) }
 
 // divideMemoryBudget divides the remaining budget equally among the tasks that can spill. The scheduler lends unused shares
 // to other tasks.
-func (d *directorySaver) divideMemoryBudget(tasks []pendingTask) {
-	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t pendingTask) bool { return !t.Store().IsSpillable() })
+func (d *directorySaver) divideMemoryBudget(tasks []unloadedTask) {
+	pagers := slices.DeleteFunc(slices.Clone(tasks), func(t unloadedTask) bool { return !t.Store().IsSpillable() })
 	for _, t := range pagers {
-		t.spillConfig.Bytes = (d.Memory - d.cacheBytes()) / int64(len(pagers))
+		t.spillConfig.Bytes = (d.Memory - d.databaseCacheBytes()) / int64(len(pagers))
 	}
 }

@@ -121,7 +121,7 @@ func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurp
 // earlier versions can restore it.
 func (d *directorySaver) beginCheckpointFor(why checkpointPurpose) {
 	d.inboxes.beginCheckpoint()
-	d.pending = d.Steps.StartCheckpoint(d.nextID(), why.savepoint != "")
+	d.pending = d.Steps.StartCheckpoint(d.nextCheckpointID(), why.savepoint != "")
 }
 
 // completeCheckpoint finishes the checkpoint in progress, if any.
@@ -157,10 +157,10 @@ func (d *directorySaver) awaitTaskSnapshots(x *scheduler.PendingCheckpoint, done
 		case <-done:
 			return isClosed(x.Done), nil // if x is done, the job ended cleanly and the checkpoint is complete
 		case <-timeout.C:
-			return false, fmt.Errorf("checkpoint %d: it took too long, more than %v; it waits for %s", x.ID, d.Timeout, d.Steps.DescribeOutstanding(x))
+			return false, fmt.Errorf("checkpoint %d: it took too long, more than %v; it waits for %s", x.ID, d.Timeout, d.Steps.DescribeUnacknowledgedStages(x))
 		case <-long.C:
 			d.Log.Warn("a checkpoint is slow", "checkpoint", x.ID, "age", time.Since(x.Begun).Round(time.Millisecond),
-				"time-out", d.Timeout, "waits for", d.Steps.DescribeOutstanding(x))
+				"time-out", d.Timeout, "waits for", d.Steps.DescribeUnacknowledgedStages(x))
 			pause *= 2
 			long.Reset(pause)
 		}
@@ -349,7 +349,7 @@ func (d *directorySaver) Driven() SimulatedSaver {
 	return &simulatedSaver{directorySaver: d}
 }
 
-func (d *simulatedSaver) Phase() env.Phase {
+func (d *simulatedSaver) Phase() env.CheckpointPhase {
 	switch {
 	case d.pending == nil:
 		return env.BetweenCheckpoints

@@ -29,7 +29,7 @@ type memorySaver struct {
 var ErrNoDirectory = errors.New("the job takes no checkpoints, because it has no state directory; set one in its options")
 
 func (u *memorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
-	return splits.List(u.Context, s.Head, u.Parallelism, u.Host.Now())
+	return splits.NewAssignerFromListing(u.Context, s.Head, u.Parallelism, u.Host.Now())
 }
 
 func (u *memorySaver) NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error) {
@@ -121,7 +121,7 @@ func (u *memorySaver) Resume() (resumed, ended bool, err error) {
 
 func (*memorySaver) Load(open func() error) error     { return open() }
 func (u *memorySaver) Driven() SimulatedSaver         { return u }
-func (*memorySaver) Phase() env.Phase                 { return env.NoCheckpoints }
+func (*memorySaver) Phase() env.CheckpointPhase       { return env.NoCheckpoints }
 func (*memorySaver) Finish() error                    { return nil }
 func (*memorySaver) Sizes() []int64                   { return nil }
 func (*memorySaver) Query(read func() error) error    { return read() }

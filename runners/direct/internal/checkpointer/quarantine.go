@@ -34,11 +34,11 @@ func (d *directorySaver) quarantineDir() string {
 	return cmp.Or(d.QuarantineDir, d.FS.PathJoin(d.Dir, "set-aside"))
 }
 
-// hiddenSuffix includes the state directory's ID, because several jobs may share a quarantine directory.
-func (d *directorySaver) hiddenSuffix() string { return "." + d.store.ID() + ".pending" }
+// hiddenQuarantineSuffix includes the state directory's ID, because several jobs may share a quarantine directory.
+func (d *directorySaver) hiddenQuarantineSuffix() string { return "." + d.store.ID() + ".pending" }
 
-func (d *directorySaver) hiddenPath(id uint64) string {
-	return d.FS.PathJoin(d.quarantineDir(), fmt.Sprintf(".%012d%s", id, d.hiddenSuffix()))
+func (d *directorySaver) hiddenQuarantinePath(id uint64) string {
+	return d.FS.PathJoin(d.quarantineDir(), fmt.Sprintf(".%012d%s", id, d.hiddenQuarantineSuffix()))
 }
 
 func (d *directorySaver) quarantineError(err error) error {
@@ -66,7 +66,7 @@ func (d *directorySaver) writeQuarantined(id uint64) error {
 	if err := d.makeQuarantineDir(); err != nil { // it may have been deleted
 		return d.quarantineError(err)
 	}
-	f, err := d.FS.Create(d.hiddenPath(u.file), vfs.WriteCategoryUnspecified)
+	f, err := d.FS.Create(d.hiddenQuarantinePath(u.file), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return d.quarantineError(err)
 	}
@@ -105,7 +105,7 @@ func (d *directorySaver) publishQuarantined(id uint64) error {
 	if len(d.jobState.unpublishedQuarantine) == 0 {
 		return nil
 	}
-	return d.quarantineError(d.resolveQuarantined(id))
+	return d.quarantineError(d.publishOrRemoveQuarantineFiles(id))
 }
 
 // recoverQuarantined resolves the hidden files of earlier attempts, even if quarantine is now disabled.
@@ -121,26 +121,26 @@ func (d *directorySaver) recoverQuarantined() error {
 	} else if _, err := d.FS.Stat(d.quarantineDir()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return d.quarantineError(d.resolveQuarantined(id))
+	return d.quarantineError(d.publishOrRemoveQuarantineFiles(id))
 }
 
-// resolveQuarantined publishes the hidden files up to checkpoint id, and removes the later ones.
-func (d *directorySaver) resolveQuarantined(id uint64) error {
+// publishOrRemoveQuarantineFiles publishes the hidden files up to checkpoint id, and removes the later ones.
+func (d *directorySaver) publishOrRemoveQuarantineFiles(id uint64) error {
 	names, err := d.FS.List(d.quarantineDir())
 	if err != nil {
 		return err
 	}
 	slices.Sort(names)
 	for _, name := range names {
-		number, ours := strings.CutSuffix(name, d.hiddenSuffix())
+		number, ours := strings.CutSuffix(name, d.hiddenQuarantineSuffix())
 		file, err := strconv.ParseUint(strings.TrimPrefix(number, "."), 10, 64)
 		switch {
 		case !ours || err != nil:
 			continue
 		case file > id:
-			err = d.FS.Remove(d.hiddenPath(file))
+			err = d.FS.Remove(d.hiddenQuarantinePath(file))
 		default:
-			err = d.publishFile(file)
+			err = d.publishQuarantineFile(file)
 		}
 		if err != nil {
 			return err
@@ -153,10 +153,10 @@ func (d *directorySaver) resolveQuarantined(id uint64) error {
 	return nil
 }
 
-// publishFile gives a hidden file its visible name. It never overwrites a file, because another state directory may
+// publishQuarantineFile gives a hidden file its visible name. It never overwrites a file, because another state directory may
 // have used the same number.
-func (d *directorySaver) publishFile(file uint64) error {
-	hidden := d.hiddenPath(file)
+func (d *directorySaver) publishQuarantineFile(file uint64) error {
+	hidden := d.hiddenQuarantinePath(file)
 	ours, err := d.readFile(hidden)
 	if err != nil {
 		return err

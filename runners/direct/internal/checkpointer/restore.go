@@ -21,7 +21,7 @@ func Diff(ctx context.Context, cfg Config) (*runners.PlanDiff, error) {
 	case objectstore.IsURL(cfg.Restore):
 		return h.diffRemote(ctx)
 	case cfg.Restore != "":
-		_, diff, err := h.findLocal()
+		_, diff, err := h.findLocalCheckpoint()
 		return diff, err
 	case cfg.Dir == "":
 		return nil, errors.New("direct: there is no state directory to compare with; set one (-state-dir, or millrace.Options.StateDir)")
@@ -54,7 +54,7 @@ func (h *JobState) restore(ctx context.Context) (err error) {
 }
 
 func (h *JobState) restoreLocal() error {
-	from, diff, err := h.findLocal()
+	from, diff, err := h.findLocalCheckpoint()
 	if err != nil {
 		return err
 	}
@@ -64,8 +64,8 @@ func (h *JobState) restoreLocal() error {
 	return from.CopyTo(h.Dir)
 }
 
-// findLocal returns the local checkpoint to restore, and its diff against the plan.
-func (h *JobState) findLocal() (*checkpoint.CopySource, *runners.PlanDiff, error) {
+// findLocalCheckpoint returns the local checkpoint to restore, and its diff against the plan.
+func (h *JobState) findLocalCheckpoint() (*checkpoint.CopySource, *runners.PlanDiff, error) {
 	from, err := checkpoint.Find(h.FS, h.Restore, backend.DefaultKeyGroups)
 	if err != nil {
 		return nil, nil, err
@@ -74,16 +74,16 @@ func (h *JobState) findLocal() (*checkpoint.CopySource, *runners.PlanDiff, error
 	return from, diff, err
 }
 
-// A remoteSource is the object store that holds the checkpoint to restore.
-type remoteSource struct {
+// A remoteRestoreLocation is the object store that holds the checkpoint to restore.
+type remoteRestoreLocation struct {
 	*JobState
 	bucket        objectstore.Bucket
 	url, selector string
 	skipped       map[string]error // checkpoints skipped as corrupt, with their errors
 }
 
-func (h *JobState) openRemoteSource(ctx context.Context) (*remoteSource, error) {
-	s := &remoteSource{JobState: h, skipped: map[string]error{}}
+func (h *JobState) openRemoteRestoreLocation(ctx context.Context) (*remoteRestoreLocation, error) {
+	s := &remoteRestoreLocation{JobState: h, skipped: map[string]error{}}
 	s.url, s.selector = remote.ParseURL(h.Restore)
 	var err error
 	s.bucket, err = objectstore.Open(ctx, s.url)
@@ -91,8 +91,8 @@ func (h *JobState) openRemoteSource(ctx context.Context) (*remoteSource, error) 
 }
 
 // findCheckpoint returns the checkpoint to restore, and its diff against the plan.
-func (s *remoteSource) findCheckpoint(ctx context.Context) (*remote.Checkpoint, *runners.PlanDiff, error) {
-	from, err := remote.Find(ctx, s.bucket, s.url, s.selector, backend.DefaultKeyGroups, s.skipped, s.Log)
+func (s *remoteRestoreLocation) findCheckpoint(ctx context.Context) (*remote.Checkpoint, *runners.PlanDiff, error) {
+	from, err := remote.FindCheckpoint(ctx, s.bucket, s.url, s.selector, backend.DefaultKeyGroups, s.skipped, s.Log)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -101,7 +101,7 @@ func (s *remoteSource) findCheckpoint(ctx context.Context) (*remote.Checkpoint, 
 }
 
 // findCompatibleCheckpoint returns the checkpoint to restore, if the pipeline is compatible with it.
-func (s *remoteSource) findCompatibleCheckpoint(ctx context.Context) (*remote.Checkpoint, error) {
+func (s *remoteRestoreLocation) findCompatibleCheckpoint(ctx context.Context) (*remote.Checkpoint, error) {
 	from, diff, err := s.findCheckpoint(ctx)
 	if err == nil {
 		err = diff.Err(s.AllowDropped)
@@ -111,13 +111,13 @@ func (s *remoteSource) findCompatibleCheckpoint(ctx context.Context) (*remote.Ch
 
 // restoreRemote initializes Dir with an uploaded checkpoint.
 func (h *JobState) restoreRemote(ctx context.Context) (err error) {
-	s, err := h.openRemoteSource(ctx)
+	s, err := h.openRemoteRestoreLocation(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.bucket.Close()) }()
 	// Check Dir first, to avoid taking over the storage location needlessly.
-	if err := checkpoint.CheckVacant(h.FS, h.Dir); err != nil {
+	if err := checkpoint.CheckCopyDestination(h.FS, h.Dir); err != nil {
 		return err
 	}
 	from, err := s.findCompatibleCheckpoint(ctx)
@@ -152,16 +152,16 @@ func (h *JobState) restoreRemote(ctx context.Context) (err error) {
 
 // claimUploadLocation claims the job's upload location if the job also restores from it. It returns the ownership files to
 // write to the state directory.
-func (s *remoteSource) claimUploadLocation(ctx context.Context) (map[string][]byte, error) {
+func (s *remoteRestoreLocation) claimUploadLocation(ctx context.Context) (map[string][]byte, error) {
 	to := s.uploads
 	if to == nil {
 		return nil, nil
 	}
-	theirs, err := remote.Identity(ctx, s.bucket, s.url)
+	theirs, err := remote.SequenceID(ctx, s.bucket, s.url)
 	if err != nil {
 		return nil, err
 	}
-	ours, err := remote.Identity(ctx, to.bucket, to.url)
+	ours, err := remote.SequenceID(ctx, to.bucket, to.url)
 	if err != nil || ours != theirs {
 		return nil, err
 	}
@@ -174,7 +174,7 @@ func (s *remoteSource) claimUploadLocation(ctx context.Context) (map[string][]by
 
 // diffRemote is Diff for an uploaded checkpoint.
 func (h *JobState) diffRemote(ctx context.Context) (diff *runners.PlanDiff, err error) {
-	s, err := h.openRemoteSource(ctx)
+	s, err := h.openRemoteRestoreLocation(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -66,8 +66,8 @@ func (o *pendingOutputs) addPreparedOutput(list []engine.PreparedOutput) {
 	}
 }
 
-// markPending moves notCheckpointed to pendingCommit.
-func (o *pendingOutputs) markPending() {
+// markPendingCommit moves notCheckpointed to pendingCommit.
+func (o *pendingOutputs) markPendingCommit() {
 	for n, prepared := range o.notCheckpointed {
 		o.pendingCommit[n] = append(o.pendingCommit[n], prepared...)
 	}
@@ -136,7 +136,7 @@ func (d *directorySaver) commitSinks(ctx context.Context, m *checkpoint.Manifest
 			continue
 		}
 		if d.commitFailed[n] = true; IsPermanent(err) {
-			err = errors.Join(err, d.store.RecordLost(m.ID, s.Name))
+			err = errors.Join(err, d.store.RecordLostSinkOutput(m.ID, s.Name))
 		}
 		errs = append(errs, fmt.Errorf("%v: %s: committing: %w", n.Site, n.Name, err))
 	}
@@ -154,7 +154,7 @@ func (d *directorySaver) commitSink(ctx context.Context, m *checkpoint.Manifest,
 	d.jobState.Commits.recordCommitResult(n.Name, err)
 	switch outcome, missing := commit.Classify(err, commit.Attempt{First: lost != nil, AllowLoss: d.AllowDropped, Relocated: elsewhere}); outcome {
 	case commit.Lost:
-		if commit.IsMisplaced(err) {
+		if commit.MayFindOutputLater(err) {
 			err = missing // without the advice to look for it at this location
 		}
 		if lost == nil {
@@ -206,7 +206,7 @@ func (d *directorySaver) recommitSinks() error {
 			lost = func() string {
 				return fmt.Sprintf("it was prepared for %s, and may not be committed there: start once with that output; or allow it to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)", was)
 			}
-		case slices.Contains(d.store.SinksLost(), n.Name):
+		case slices.Contains(d.store.SinksWithLostOutput(), n.Name):
 			lost = func() string { return d.deletedOutputMessage(from) }
 		}
 		if err := d.commitSink(d.Context, from, n, s.Prepared, elsewhere, lost); err != nil {

@@ -184,7 +184,7 @@ func (s *uploader) awaitCondition(ctx context.Context, timeout <-chan time.Time,
 			return context.Cause(ctx)
 		case <-timeout:
 			if inARow > 0 {
-				return fmt.Errorf("it took too long and failed %s, the last time with: %w", plural.Of(inARow, "time"), last)
+				return fmt.Errorf("it took too long and failed %s, the last time with: %w", plural.Format(inARow, "time"), last)
 			}
 			return errors.New("it took too long")
 		}

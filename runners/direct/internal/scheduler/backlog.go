@@ -13,7 +13,7 @@ const backlogPollEvery = 10 * time.Millisecond
 func (s *Scheduler) ReadBacklog() (<-chan struct{}, error) {
 	for _, st := range s.stages {
 		if st.splits != nil && st.splits.GrowingSource() != nil {
-			if _, err := st.splits.Refresh(s.cfg.Context); err != nil {
+			if _, err := st.splits.AssignNewSplits(s.cfg.Context); err != nil {
 				return nil, err
 			}
 		}
@@ -25,15 +25,15 @@ func (s *Scheduler) ReadBacklog() (<-chan struct{}, error) {
 	for _, t := range s.tasks {
 		if t.backlogged = t.stage.splits != nil && !t.stage.lockstep && !t.finished; t.backlogged {
 			t.woken = true
-			s.unpark(t)
+			s.unparkSourceTask(t)
 		}
 	}
-	s.checkBacklog()
+	s.signalIfBacklogRead()
 	return read, nil
 }
 
-// checkBacklog closes the channel of ReadBacklog if no task has a backlog.
-func (s *Scheduler) checkBacklog() {
+// signalIfBacklogRead closes the channel of ReadBacklog if no task has a backlog.
+func (s *Scheduler) signalIfBacklogRead() {
 	if s.backlogRead != nil && !slices.ContainsFunc(s.tasks, func(t *taskState) bool { return t.backlogged && !t.finished }) {
 		close(s.backlogRead)
 		s.backlogRead = nil

@@ -12,7 +12,7 @@ import (
 //   - Mailboxes. While one is full, the tasks upstream of its stage are blocked.
 //   - Messages buffered during barrier alignment. They block only tasks that have sent their barrier, so the others
 //     can always send theirs.
-//   - Asynchronous calls ([engine.Task.Capacity]). A task at its call capacity is saturated: it takes no messages and
+//   - Asynchronous calls ([engine.Task.AsyncCapacity]). A task at its call capacity is saturated: it takes no messages and
 //     reads nothing. Its processing time is frozen too, because timers would emit elements. Checkpoints do not wait
 //     for calls, so a saturated task still consumes its input up to the barrier and buffers it as state. It is then
 //     overloaded. Until it has capacity again, upstream tasks send only barriers, so state does not grow with each
@@ -68,7 +68,7 @@ func (s *Scheduler) takeMessages(t *taskState) []engine.Message {
 	t.messageBuffer = t.mailbox.take(t.messageBuffer[:0], n)
 	if wasFull && t.mailbox.len() < limit {
 		if t.stage.fullMailboxes--; t.stage.fullMailboxes == 0 {
-			s.enqueueAll(t.stage.upstream...)
+			s.enqueueRunnableTasks(t.stage.upstream...)
 		}
 	}
 	return t.messageBuffer
@@ -115,7 +115,7 @@ func (s *Scheduler) updateAlignmentBufferCount(t *taskState, held int) {
 	if t.load.alignmentFull = full; full {
 		t.stage.fullAlignmentBuffers++
 	} else if t.stage.fullAlignmentBuffers--; t.stage.fullAlignmentBuffers == 0 {
-		s.enqueueAll(t.stage.upstream...)
+		s.enqueueRunnableTasks(t.stage.upstream...)
 	}
 }
 
@@ -130,9 +130,9 @@ func (s *Scheduler) hasOverloadedDownstream(t *taskState) bool {
 		slices.ContainsFunc(t.stage.descendants, func(st *stage) bool { return st.overloaded > 0 })
 }
 
-// updateSaturated records whether t is saturated. Saturated time counts toward the cost of its rows, which keeps the
+// updateCallSaturation records whether t is saturated. Saturated time counts toward the cost of its rows, which keeps the
 // queues upstream of slow calls short.
-func (s *Scheduler) updateSaturated(t *taskState, saturated bool) {
+func (s *Scheduler) updateCallSaturation(t *taskState, saturated bool) {
 	r := &t.load
 	if saturated || r.saturated {
 		now := time.Now()
@@ -147,12 +147,12 @@ func (s *Scheduler) updateSaturated(t *taskState, saturated bool) {
 	r.overloaded = false
 	t.stage.overloaded--
 	if s.overloaded--; t.stage.overloaded == 0 {
-		s.enqueueAll(s.stages...)
+		s.enqueueRunnableTasks(s.stages...)
 	}
 }
 
-// updateMemory records t's memory usage, and warns if it exceeds the budget.
-func (s *Scheduler) updateMemory(t *taskState, r *stepResult) {
+// updateMemoryUsage records t's memory usage, and warns if it exceeds the budget.
+func (s *Scheduler) updateMemoryUsage(t *taskState, r *stepResult) {
 	m := r.stats.memory
 	s.memory.recordUsage(&t.load, m.resident)
 	tooBig := m.resident > m.budget+m.budget/2
@@ -171,12 +171,12 @@ func (s *Scheduler) updateMemory(t *taskState, r *stepResult) {
 		}
 	}
 	t.load.overBudget, t.load.paused, t.load.farOverBudget = r.overBudget, r.paused, tooBig
-	s.requestCheckpoint(t, r.needsCheckpoint)
+	s.requestCheckpointIfNeeded(t, r.needsCheckpoint)
 }
 
-// requestCheckpoint requests a checkpoint if t needs one. A pending checkpoint satisfies all earlier requests: an
+// requestCheckpointIfNeeded requests a checkpoint if t needs one. A pending checkpoint satisfies all earlier requests: an
 // immediate second one would be useless, and after a failure would use up a tolerated failure.
-func (s *Scheduler) requestCheckpoint(t *taskState, overdue bool) {
+func (s *Scheduler) requestCheckpointIfNeeded(t *taskState, overdue bool) {
 	if t.load.needsCheckpoint = overdue; s.isBarrierPending(t) {
 		select {
 		case <-s.checkpointNeeded:
@@ -207,8 +207,8 @@ func (s *Scheduler) consumeDurableNotification(t *taskState) bool {
 	return true
 }
 
-// NotifyDurable notifies the scheduler that checkpoint id is durable.
-func (s *Scheduler) NotifyDurable(id uint64) {
+// NotifyCheckpointDurable notifies the scheduler that checkpoint id is durable.
+func (s *Scheduler) NotifyCheckpointDurable(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastDurableID = id

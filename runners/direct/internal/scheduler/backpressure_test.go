@@ -13,7 +13,7 @@ func TestBackpressuredTasksAreFoundDownstreamOfManyJoins(t *testing.T) {
 	add := func(feeds ...*stage) *stage {
 		st := &stage{Stage: &plan.Stage{ID: len(s.stages), Head: new(model.Node)}}
 		for _, f := range feeds {
-			f.Tails = append(f.Tails, plan.Tail{To: st.Stage})
+			f.Tails = append(f.Tails, plan.StageOutput{To: st.Stage})
 		}
 		s.stages = append(s.stages, st)
 		return st

@@ -109,8 +109,8 @@ func (s *Scheduler) injectBarrier(t *taskState) {
 	}
 }
 
-// updateBarrier updates the checkpoint's progress after a step of t.
-func (s *Scheduler) updateBarrier(t *taskState, r *stepResult) {
+// updateCheckpointProgress updates the checkpoint's progress after a step of t.
+func (s *Scheduler) updateCheckpointProgress(t *taskState, r *stepResult) {
 	c, p := s.pending, &t.barrier
 	p.inputEnded = r.inputEnded || r.done
 	if r.barrierProcessed {
@@ -136,7 +136,7 @@ func (s *Scheduler) completeCheckpointIfDone() {
 			t.barrier.processed = false
 		}
 		s.recomputePriorities()
-		s.enqueueAll(s.stages...)
+		s.enqueueRunnableTasks(s.stages...)
 		close(c.Done)
 	}
 }
@@ -146,18 +146,18 @@ func (s *Scheduler) completeCheckpointIfDone() {
 func (s *Scheduler) recordSourceBarrier(st *stage) {
 	if st.tasksBeforeBarrier--; st.tasksBeforeBarrier == 0 {
 		s.pending.Stages[st.ID].Unread = st.splits.UnreadSplits()
-		s.enqueueAll(st)
+		s.enqueueRunnableTasks(st)
 	}
 }
 
-// DescribeOutstanding describes the stages that c is waiting for, with their numbers of outstanding tasks.
-func (s *Scheduler) DescribeOutstanding(c *PendingCheckpoint) string {
+// DescribeUnacknowledgedStages describes the stages that c is waiting for, with their numbers of outstanding tasks.
+func (s *Scheduler) DescribeUnacknowledgedStages(c *PendingCheckpoint) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.describeOutstandingStages(c)
+	return s.describeUnacknowledgedStagesLocked(c)
 }
 
-func (s *Scheduler) describeOutstandingStages(c *PendingCheckpoint) string {
+func (s *Scheduler) describeUnacknowledgedStagesLocked(c *PendingCheckpoint) string {
 	var list []string
 	for _, st := range s.stages {
 		left, inStep, saving := 0, 0, 0
@@ -175,7 +175,7 @@ func (s *Scheduler) describeOutstandingStages(c *PendingCheckpoint) string {
 		if left == 0 {
 			continue
 		}
-		text := fmt.Sprintf("%s: %d of %s", strings.Join(st.transformNames(), " > "), left, plural.Of(len(st.tasks), "task"))
+		text := fmt.Sprintf("%s: %d of %s", strings.Join(st.transformNames(), " > "), left, plural.Format(len(st.tasks), "task"))
 		if inStep > 0 {
 			text += fmt.Sprintf(", %d in a step", inStep)
 		}

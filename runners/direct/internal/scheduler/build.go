@@ -58,7 +58,7 @@ func New(cfg Config) *Scheduler {
 			st.priority = sourcePriority
 			st.bounded, st.lockstep = spec.Bounded(), spec.Lockstep()
 		}
-		st.rowCost.begin()
+		st.rowCost.initEstimate()
 		s.scripted = s.scripted || st.lockstep
 		s.stages = append(s.stages, st)
 	}
@@ -75,9 +75,9 @@ func (s *Scheduler) Build(from InitialStateProvider) (err error) {
 				return err
 			}
 		}
-		board := newPeerProgress(s.cfg.Parallelism)
+		board := newSideInputPeerProgress(s.cfg.Parallelism)
 		for i := range s.cfg.Parallelism {
-			s.allocatePadding(st)
+			s.allocateCacheLinePadding(st)
 			t := &task{lock: newTaskLock(), index: i, timeBounded: s.timeBounded, splits: st.splits, bounded: st.bounded, batch: s.cfg.SourceBatch, padded: s.cfg.Parallelism > 1}
 			ts := &taskState{stage: st, index: i, task: t, wakeAt: model.MaxTimestamp}
 			cfg := s.taskConfig(ts)
@@ -119,13 +119,13 @@ func (s *Scheduler) taskConfig(t *taskState) engine.Config {
 		cfg.StepTooLong = func() bool { return time.Since(t.task.began) >= longStep }
 	}
 	if !s.scripted {
-		cfg.Ready = func() { s.wakeForResults(t) }
+		cfg.Ready = func() { s.wakeForAsyncResults(t) }
 	}
 	return cfg
 }
 
-// allocatePadding allocates padding to prevent false sharing between the tasks of st.
-func (s *Scheduler) allocatePadding(st *stage) {
+// allocateCacheLinePadding allocates padding to prevent false sharing between the tasks of st.
+func (s *Scheduler) allocateCacheLinePadding(st *stage) {
 	if s.cfg.Parallelism > 1 {
 		st.paddings = append(st.paddings, newCacheLinePadding())
 	}
@@ -134,7 +134,7 @@ func (s *Scheduler) allocatePadding(st *stage) {
 // Open opens the tasks' sinks.
 func (s *Scheduler) Open() error {
 	for _, t := range s.tasks {
-		s.allocatePadding(t.stage)
+		s.allocateCacheLinePadding(t.stage)
 		if err := t.task.Begin(); err != nil {
 			return err
 		}

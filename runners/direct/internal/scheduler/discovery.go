@@ -71,7 +71,7 @@ func (x *splitDiscoverer) discoverSplits() {
 		return
 	}
 	x.sinceListing = 0
-	added, err := x.stage.splits.Refresh(x.ctx)
+	added, err := x.stage.splits.AssignNewSplits(x.ctx)
 	switch {
 	case x.ctx.Err() != nil:
 	case err != nil && x.logSuppressedFor <= 0:
@@ -80,7 +80,7 @@ func (x *splitDiscoverer) discoverSplits() {
 			"to do", "nothing if this passes: the source is asked again", "in", x.tick)
 	case len(added) > 0:
 		s.cfg.Log.Info("a source has new splits", "source", x.stage.Head.Name, "splits", added)
-		s.wakeForSplits(x.stage)
+		s.wakeTasksWithNewSplits(x.stage)
 	case err == nil:
 		s.confirmWatermarks(x.stage, waiting)
 	}
@@ -107,18 +107,18 @@ func (s *Scheduler) confirmWatermarks(st *stage, watermarks []model.Timestamp) {
 	for i, w := range watermarks {
 		if t := st.tasks[i]; w > t.discovery.confirmed {
 			t.discovery.confirmed, t.woken = w, true
-			s.unpark(t)
+			s.unparkSourceTask(t)
 		}
 	}
 }
 
-// wakeForSplits wakes the tasks of st that have newly assigned splits.
-func (s *Scheduler) wakeForSplits(st *stage) {
+// wakeTasksWithNewSplits wakes the tasks of st that have newly assigned splits.
+func (s *Scheduler) wakeTasksWithNewSplits(st *stage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range st.tasks {
 		if st.splits.HasNewSplits(t.index) {
-			s.unpark(t)
+			s.unparkSourceTask(t)
 		}
 	}
 }

@@ -36,9 +36,9 @@ const (
 	hotDecay = 0.8
 )
 
-// HotKeys updates the hot keys that Stats reports, and returns each stage's first hot key when it is detected. It asks each
+// DetectHotKeys updates the hot keys that Stats reports, and returns each stage's first hot key when it is detected. It asks each
 // overloaded task to sample its keys for the next call. Call it every second.
-func (s *Scheduler) HotKeys() (first []HotKey) {
+func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, st := range s.stages {

@@ -64,7 +64,7 @@ type rowCostEstimator struct {
 	batchLimit atomic.Int64
 }
 
-func (p *rowCostEstimator) begin() {
+func (p *rowCostEstimator) initEstimate() {
 	p.cost = float64(targetStepTime) / stepBatches / initialBatchLimit
 	p.batchLimit.Store(initialBatchLimit)
 }

@@ -9,8 +9,8 @@ import (
 // This file lets the tasks of a stage share which side-input windows they still need, because only one task saves
 // those windows. Workers access the shared progress during steps, so it has its own lock.
 
-// A peerProgress holds the progress that each task of a stage has published, by state cell and task.
-type peerProgress struct {
+// A sideInputPeerProgress holds the progress that each task of a stage has published, by state cell and task.
+type sideInputPeerProgress struct {
 	mu     sync.Mutex
 	tasks  int
 	bounds map[uint32][]windowExpiryBound
@@ -23,14 +23,14 @@ type windowExpiryBound struct {
 	end, before model.Timestamp
 }
 
-func newPeerProgress(tasks int) *peerProgress {
-	return &peerProgress{tasks: tasks, bounds: map[uint32][]windowExpiryBound{}}
+func newSideInputPeerProgress(tasks int) *sideInputPeerProgress {
+	return &sideInputPeerProgress{tasks: tasks, bounds: map[uint32][]windowExpiryBound{}}
 }
 
 // taskPeers implements [backend.Peers]: it exchanges a task's progress with the other tasks of its stage.
 type taskPeers struct {
 	sync.Mutex // for the task's own goroutines
-	shared     *peerProgress
+	shared     *sideInputPeerProgress
 	index      int
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 func TestStateReleasedByAPeerAfterABarrierStaysInThatCheckpoint(t *testing.T) {
-	b := newPeerProgress(2)
+	b := newSideInputPeerProgress(2)
 	saver, other := &taskPeers{shared: b}, &taskPeers{shared: b, index: 1}
 	want := func(when string, interval int, end model.Timestamp) {
 		t.Helper()
@@ -29,7 +29,7 @@ func TestStateReleasedByAPeerAfterABarrierStaysInThatCheckpoint(t *testing.T) {
 func TestOneCheckpointServesAllOverdueTasks(t *testing.T) {
 	s, first, second := &Scheduler{checkpointNeeded: make(chan struct{}, 1)}, new(taskState), new(taskState)
 	asks := func(by *taskState, overdue bool) bool {
-		s.updateMemory(by, &stepResult{needsCheckpoint: overdue, stats: new(stepStats)})
+		s.updateMemoryUsage(by, &stepResult{needsCheckpoint: overdue, stats: new(stepStats)})
 		return len(s.CheckpointNeeded()) > 0
 	}
 	if !asks(first, true) {

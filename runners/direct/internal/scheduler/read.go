@@ -20,7 +20,7 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 	}
 	d := t.splits
 	if t.IsAlignmentEnabled() {
-		t.SetSlowestWatermark(d.MinOtherWatermark(t.index))
+		t.SetSlowestWatermark(d.MinWatermarkOfOtherTasks(t.index))
 		defer func() { d.RecordTaskWatermark(t.index, t.SlowestWatermark()) }()
 	}
 	switch {
@@ -28,11 +28,11 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 		t.stoppedEarly = t.OpenSplitCount() > 0 || d.HasMoreSplits(t.index) || d.GrowingSource() != nil
 		return 0, t.EndSource(t.stoppedEarly)
 	case t.OpenSplitCount() == 0 || d.HasNewSplits(t.index):
-		if taken, err := t.takeSplits(); !taken || err != nil {
+		if taken, err := t.requestSplits(); !taken || err != nil {
 			return 0, err
 		}
 	default:
-		t.SetFloor(d.MinPendingWatermark(t.index))
+		t.SetUnassignedSplitsWatermark(d.MinPendingWatermark(t.index))
 	}
 	limit := o.elements
 	if t.probing {
@@ -48,7 +48,7 @@ func (t *task) readSplits(o stepInput) (resumeAfter time.Duration, err error) {
 // reportSplitProgress reports the task's progress to the assigner, and returns splits or residuals for other tasks to read.
 func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Duration, err error) {
 	if status.Done {
-		t.splits.MarkExhausted(t.index)
+		t.splits.MarkSplitFinished(t.index)
 		return status.ResumeAfter, nil
 	}
 	if t.probing {
@@ -64,13 +64,13 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 	return status.ResumeAfter, t.splits.RebalanceSplit(t.Task, t.index, t.batch)
 }
 
-// takeSplits assigns the task more splits. If there are none, the task waits or ends.
-func (t *task) takeSplits() (taken bool, err error) {
+// requestSplits assigns the task more splits. If there are none, the task waits or ends.
+func (t *task) requestSplits() (taken bool, err error) {
 	hand := t.splits.Take(t.index)
 	t.starved, t.probing = hand.Wait, hand.Probe
 	switch {
 	case hand.Wait && t.splits.GrowingSource() != nil:
-		t.SetFloor(hand.Floor)
+		t.SetUnassignedSplitsWatermark(hand.Floor)
 		return false, t.SendWatermark() // marks the task as idle
 	case hand.Wait:
 		return false, nil
@@ -91,7 +91,7 @@ func (t *task) takeSplits() (taken bool, err error) {
 	if apart {
 		t.readerPadding[1] = newCacheLinePadding()
 	}
-	t.SetFloor(hand.Floor)
+	t.SetUnassignedSplitsWatermark(hand.Floor)
 	return true, nil
 }
 
@@ -103,7 +103,7 @@ func (t *task) pollSource(limit int) (source.Status, error) {
 	if !t.bounded { // keep the watermark as fresh as possible
 		batch = limit
 	}
-	status, err := t.pollWithinCapacity(limit, batch)
+	status, err := t.pollWithinAsyncCapacity(limit, batch)
 	if n := t.ReadCount() - before; n > 0 {
 		t.measured.rows += n
 		t.measured.time += time.Since(t.measured.firstEmitAt)
@@ -118,10 +118,10 @@ func (t *task) pollSource(limit int) (source.Status, error) {
 	return status, err
 }
 
-// pollWithinCapacity reads up to limit elements, but no more than the task's asynchronous capacity.
-func (t *task) pollWithinCapacity(limit, batch int) (status source.Status, err error) {
+// pollWithinAsyncCapacity reads up to limit elements, but no more than the task's asynchronous capacity.
+func (t *task) pollWithinAsyncCapacity(limit, batch int) (status source.Status, err error) {
 	for {
-		n := min(limit, max(t.Capacity(), 1))
+		n := min(limit, max(t.AsyncCapacity(), 1))
 		before := t.ReadCount()
 		if status, err = t.Poll(n, batch); err != nil || n == limit || status.Done || status.ResumeAfter > 0 {
 			return status, err
@@ -130,7 +130,7 @@ func (t *task) pollWithinCapacity(limit, batch int) (status source.Status, err e
 		switch limit -= read; {
 		case read == 0 || limit <= 0:
 			return status, nil
-		case t.Capacity() == 0:
+		case t.AsyncCapacity() == 0:
 			return status, t.SendWatermark()
 		}
 	}

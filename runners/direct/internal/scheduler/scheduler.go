@@ -157,10 +157,10 @@ func (s *Scheduler) markAllRunnable() {
 }
 
 // RunTasks runs the tasks until one fails, or until all have finished and completed the pending checkpoint. It returns
-// [Scheduler.Outcome].
+// [Scheduler.StopTimersAndGetError].
 func (s *Scheduler) RunTasks() error {
 	s.runWorkers()
-	return s.Outcome()
+	return s.StopTimersAndGetError()
 }
 
 // runWorkers runs the workers until no task remains to be run.
@@ -176,9 +176,9 @@ func (s *Scheduler) runWorkers() {
 	workers.Wait()
 }
 
-// Outcome stops the tasks' timers and returns the job's error. It returns [runners.ErrStopped] if a source was stopped
+// StopTimersAndGetError stops the tasks' timers and returns the job's error. It returns [runners.ErrStopped] if a source was stopped
 // before its end.
-func (s *Scheduler) Outcome() error {
+func (s *Scheduler) StopTimersAndGetError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopTimers()
@@ -255,19 +255,19 @@ func (s *Scheduler) runStep(t *taskState) {
 	s.runningSteps++
 	o := s.stepInput(t)
 	var r stepResult
-	s.callUnlocked(t, func() { r = t.task.step(o) })
+	s.callWithoutSchedulerLock(t, func() { r = t.task.step(o) })
 	s.requeueMessages(t, o.messages[len(o.messages)-r.measured.unprocessed:])
 	caused := s.deliverOutbox(t, r.outbox)
 	// Flush partial batches only if no more messages have arrived, which is known only now that the lock is held.
 	if waits := t.mailbox.len() == 0 && (r.outOfWork || t.stage.lockstep); r.err == nil && !r.done && (waits || r.saturated) {
-		s.callUnlocked(t, func() { r.outbox = t.task.flush() })
+		s.callWithoutSchedulerLock(t, func() { r.outbox = t.task.flush() })
 		caused += s.deliverOutbox(t, r.outbox)
 	}
 	s.runningSteps--
 	t.state = idle
 	s.updateRowCost(t, r.measured, caused)
 	t.stats.recordStep(&r)
-	t.stage.dropped = diagnostics.RecordDropped(t.stage.dropped, t.stage.Head, r.measured.dropped)
+	t.stage.dropped = diagnostics.RecordDroppedElements(t.stage.dropped, t.stage.Head, r.measured.dropped)
 	s.recordArrival(t, &r)
 	if r.err != nil {
 		s.fail(r.err)
@@ -278,29 +278,29 @@ func (s *Scheduler) runStep(t *taskState) {
 	} else if t.backlogged {
 		t.woken = true // it has not checked its backlog yet
 	}
-	s.applyResult(t, &r)
-	s.checkBacklog()
+	s.applyStepResult(t, &r)
+	s.signalIfBacklogRead()
 }
 
 // stepInput returns the input for t's next step.
 func (s *Scheduler) stepInput(t *taskState) stepInput {
 	if t.finished {
-		return stepInput{barrier: t.barrier.injected, saveEntries: s.cfg.Host.Limits.Cells, stats: t.stats.nextBuffer()}
+		return stepInput{barrier: t.barrier.injected, saveEntries: s.cfg.Host.Limits.Cells, stats: t.stats.nextStepStats()}
 	}
 	o := stepInput{messages: s.takeMessages(t), now: s.processingTime(), saveOnly: s.canOnlySaveState(t), barrier: t.barrier.injected}
 	o.read = o.barrier == 0 && !o.saveOnly && (s.canReadSource(t) || t.stage.splits != nil && t.wakeAt <= o.now && !s.mustWaitToRead(t))
 	t.progress.throttled = o.read && s.isAheadOfJoinedSource(t)
-	o.elements, o.saveEntries, o.clockOffset = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.Ahead()
+	o.elements, o.saveEntries, o.clockOffset = s.maxElementsPerStep(t), s.cfg.Host.Limits.Cells, s.cfg.Clock.WallClockOffset()
 	o.stopping, o.draining, o.resumeEviction, o.barrierPending = s.stopping, s.draining, s.consumeDurableNotification(t), s.isBarrierPending(t)
 	o.backlog = s.backlogRead != nil && t.stage.splits != nil && !t.stage.lockstep
 	o.yieldToBarrier, o.watermarkCap = s.shouldYieldToBarrier(t), t.discovery.confirmed
-	o.stats, o.sample, o.memory = t.stats.nextBuffer(), t.stats.sample, s.memory.limitFor(&t.load)
+	o.stats, o.sample, o.memory = t.stats.nextStepStats(), t.stats.sample, s.memory.limitFor(&t.load)
 	return o
 }
 
-// callUnlocked calls f, which operates on t's task, without the lock. It fails the job if user code exits the worker
+// callWithoutSchedulerLock calls f, which operates on t's task, without the lock. It fails the job if user code exits the worker
 // goroutine.
-func (s *Scheduler) callUnlocked(t *taskState, f func()) {
+func (s *Scheduler) callWithoutSchedulerLock(t *taskState, f func()) {
 	returned, begun := false, time.Now()
 	t.stats.began = begun
 	s.mu.Unlock()
@@ -325,8 +325,8 @@ func (s *Scheduler) callUnlocked(t *taskState, f func()) {
 	returned = true
 }
 
-// applyResult applies the result of a successful step, and wakes the tasks that it unblocks.
-func (s *Scheduler) applyResult(t *taskState, r *stepResult) {
+// applyStepResult applies the result of a successful step, and wakes the tasks that it unblocks.
+func (s *Scheduler) applyStepResult(t *taskState, r *stepResult) {
 	if r.done && !t.finished {
 		t.finished = true
 		s.unfinishedTasks--
@@ -339,13 +339,13 @@ func (s *Scheduler) applyResult(t *taskState, r *stepResult) {
 	} else {
 		t.progress.recordStep(r.stats.watermark)
 	}
-	s.scheduleWake(t, r)
+	s.scheduleTaskWakeup(t, r)
 	s.throttleSourceIfAhead(t)
-	s.updateMemory(t, r)
-	s.updateBarrier(t, r)
+	s.updateMemoryUsage(t, r)
+	s.updateCheckpointProgress(t, r)
 	s.injectBarrier(t)
 	s.updateAlignmentBufferCount(t, r.alignmentBuffered)
-	s.updateSaturated(t, r.saturated)
+	s.updateCallSaturation(t, r.saturated)
 	s.updateWaitingElementCount(t)
 	s.enqueueIfRunnable(t)
 	s.wakeSplitWaiters(t)
@@ -402,8 +402,8 @@ func (s *Scheduler) recomputePriorities() {
 	heap.Init(&s.ready)
 }
 
-// enqueueAll calls enqueueIfRunnable for each task of the stages.
-func (s *Scheduler) enqueueAll(stages ...*stage) {
+// enqueueRunnableTasks calls enqueueIfRunnable for each task of the stages.
+func (s *Scheduler) enqueueRunnableTasks(stages ...*stage) {
 	for _, st := range stages {
 		for _, t := range st.tasks {
 			s.enqueueIfRunnable(t)
@@ -429,12 +429,12 @@ func (s *Scheduler) canReadSource(t *taskState) bool {
 
 // wakeSplitWaiters wakes the tasks of t's source that wait for splits, if t's step has unblocked them.
 func (s *Scheduler) wakeSplitWaiters(t *taskState) {
-	if d := t.stage.splits; d == nil || !d.CanShareSplits() || !d.CanProceed(t.index) {
+	if d := t.stage.splits; d == nil || !d.CanShareSplits() || !d.CanWaitingTaskProceed(t.index) {
 		return
 	}
 	for _, u := range t.stage.tasks {
 		if u.needsSplits {
-			s.unpark(u)
+			s.unparkSourceTask(u)
 		}
 	}
 }
@@ -461,7 +461,7 @@ func (s *Scheduler) Stop(drain bool) {
 	s.stopping, s.draining = true, s.draining || drain
 	for _, st := range s.stages {
 		if st.splits != nil {
-			s.enqueueAll(st)
+			s.enqueueRunnableTasks(st)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func (s *Scheduler) linkSideInputs() {
 	}
 	lookups := slices.DeleteFunc(slices.Clone(s.stages), func(st *stage) bool { return !engine.IsSideInputLookupOnly(st.Head) })
 	for _, st := range s.stages {
-		feeds := func(f plan.Feed) bool {
+		feeds := func(f plan.StageInput) bool {
 			return f.Port > 0 && (f.From == st.Stage || slices.Contains(st.descendants, s.stages[f.From.ID]))
 		}
 		for _, to := range lookups {
@@ -67,7 +67,7 @@ func (s *Scheduler) isPausedForSideInputs(t *taskState) bool {
 			continue
 		}
 		for _, st := range to.sideInputs.feeders {
-			if slices.ContainsFunc(st.tasks, hasInput) {
+			if slices.ContainsFunc(st.tasks, hasPendingInput) {
 				return true
 			}
 		}
@@ -75,8 +75,8 @@ func (s *Scheduler) isPausedForSideInputs(t *taskState) bool {
 	return false
 }
 
-// hasInput reports whether t has more to read or process. Only a step of t can make it false.
-func hasInput(t *taskState) bool {
+// hasPendingInput reports whether t has more to read or process. Only a step of t can make it false.
+func hasPendingInput(t *taskState) bool {
 	if t.stage.splits != nil {
 		return !t.finished && !t.parked
 	}
@@ -97,5 +97,5 @@ func (s *Scheduler) updateWaitingElementCount(t *taskState) {
 			st.sideInputs.waiting += u.stats.waitingElements(st.Head)
 		}
 	}
-	s.enqueueAll(st.sideInputs.sourcesToWake...)
+	s.enqueueRunnableTasks(st.sideInputs.sourcesToWake...)
 }

@@ -57,8 +57,8 @@ type taskStats struct {
 	topKey      *mostFrequentKey
 }
 
-// nextBuffer returns a stepStats for the next step to fill. Two buffers alternate, so steps do not allocate.
-func (b *taskStats) nextBuffer() *stepStats {
+// nextStepStats returns a stepStats for the next step to fill. Two buffers alternate, so steps do not allocate.
+func (b *taskStats) nextStepStats() *stepStats {
 	if b.spare == nil {
 		return &stepStats{}
 	}
@@ -100,7 +100,7 @@ type StatsSnapshot struct {
 	// Checkpoints has the tasks' checkpoint overhead: spilling, pauses and alignment.
 	Checkpoints runners.CheckpointReport
 	Dropped     []runners.DroppedElement
-	Tasks       [][]diagnostics.Task // by stage ID
+	Tasks       [][]diagnostics.TaskSnapshot // by stage ID
 }
 
 // Stats aggregates the latest statistics of the tasks.
@@ -113,7 +113,7 @@ func (s *Scheduler) Stats() StatsSnapshot {
 		v.addTaskStats(&t.stats)
 	}
 	if c := s.pending; c != nil {
-		v.Checkpoints.UnderWay, v.Checkpoints.WaitsFor = c.Begun, s.describeOutstandingStages(c)
+		v.Checkpoints.UnderWay, v.Checkpoints.WaitsFor = c.Begun, s.describeUnacknowledgedStagesLocked(c)
 	}
 	now := time.Now()
 	for _, st := range s.stages {
@@ -212,10 +212,10 @@ func (st *stage) sourceReport() (rep runners.SourceReport) {
 }
 
 // taskStatuses returns the status of each task of st.
-func (s *Scheduler) taskStatuses(st *stage, now time.Time) []diagnostics.Task {
-	tasks := make([]diagnostics.Task, len(st.tasks))
+func (s *Scheduler) taskStatuses(st *stage, now time.Time) []diagnostics.TaskSnapshot {
+	tasks := make([]diagnostics.TaskSnapshot, len(st.tasks))
 	for i, t := range st.tasks {
-		x := diagnostics.Task{Busy: t.stats.busy, Ended: t.finished, Out: model.MinTimestamp}
+		x := diagnostics.TaskSnapshot{Busy: t.stats.busy, Ended: t.finished, Out: model.MinTimestamp}
 		x.TaskStatus = engine.TaskStatus{In: model.MinTimestamp, Held: model.MaxTimestamp, Due: model.MaxTimestamp}
 		if a := t.stats.last; a != nil {
 			x.TaskStatus, x.Out = a.status, a.watermark

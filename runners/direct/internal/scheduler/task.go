@@ -21,7 +21,7 @@ type task struct {
 	spillConfig     *backend.SpillConfig    // nil if its state never spills
 	began           time.Time               // start of the current step, if its state can spill
 	measured        stepMeasurements        // measurements of the current step, including engine events
-	keys            engine.KeyTally         // the current key sample
+	keys            engine.HotKeySampler    // the current key sample
 	alignmentStart  time.Time               // when the pending barrier arrived on the first channel
 	pendingSnapshot *TaskSnapshot           // held until its state is saved
 	prepared        []engine.PreparedOutput // final sink output, held until it is added to a snapshot
@@ -109,8 +109,8 @@ type TaskSnapshot struct {
 	Idle bool
 }
 
-// An initialStatus is a task's status before its first step.
-type initialStatus struct {
+// An initialTaskStatus is a task's status before its first step.
+type initialTaskStatus struct {
 	outbox            []engine.Envelope // messages sent during the restore
 	wakeAt, watermark model.Timestamp
 	hasResults        bool         // asynchronous calls were pending at the checkpoint
@@ -119,8 +119,8 @@ type initialStatus struct {
 	counts            []nodeCounts // such as the rows of a table
 }
 
-func (t *task) statusAfterRestore() initialStatus {
-	b := initialStatus{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0, t.appendCounts(nil)}
+func (t *task) statusAfterRestore() initialTaskStatus {
+	b := initialTaskStatus{t.Outbox(), t.NextProcessingTime(), t.Watermark(), t.Waits(), t.Paused(), 0, t.appendTransformCounts(nil)}
 	if t.canSpill() {
 		b.share = t.spillConfig.Bytes
 	}
@@ -131,7 +131,7 @@ func (t *task) statusAfterRestore() initialStatus {
 func (t *task) step(o stepInput) (r stepResult) {
 	t.measured = stepMeasurements{}
 	saved, err := t.execute(o, &r)
-	t.measured.dropped = t.TakeDropped()
+	t.measured.dropped = t.TakeDroppedSamples()
 	r.err, r.outbox, r.measured, r.stats = err, t.Outbox(), t.measured, o.stats
 	t.fillStats(o.stats, err == nil)
 	if err != nil {
@@ -146,7 +146,7 @@ func (t *task) step(o stepInput) (r stepResult) {
 	r.scriptAt, _ = t.Now()
 	r.skippedRead = t.splits != nil && !o.read && o.barrier == 0
 	r.outOfWork = t.splits == nil || r.resumeAfter > 0 || r.starved || r.skippedRead
-	r.saturated, r.alignmentBuffered, r.overBudget = t.Capacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
+	r.saturated, r.alignmentBuffered, r.overBudget = t.AsyncCapacity() == 0, t.AlignmentBufferLen(), t.canSpill() && t.Store().OverBudget()
 	r.paused, r.needsCheckpoint = t.Paused(), t.canSpill() && t.Store().NeedsCheckpointToEvict() && !r.done
 	return r
 }
@@ -165,7 +165,7 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 		t.Store().NotifyCommitted()
 	}
 	t.SetAhead(o.clockOffset)
-	t.SetCeiling(o.watermarkCap)
+	t.SetWatermarkCap(o.watermarkCap)
 	if err := t.processMessages(o); err != nil {
 		return false, err
 	}
@@ -249,14 +249,14 @@ func (t *task) receiveMessages(messages []engine.Message, sample bool) error {
 	for i, m := range messages {
 		if sample && m.Batch != nil && t.keys.Add(m.Batch) {
 			key, part := t.keys.MostFrequent()
-			t.measured.topKey, t.keys, sample = &mostFrequentKey{key, part}, engine.KeyTally{}, false
+			t.measured.topKey, t.keys, sample = &mostFrequentKey{key, part}, engine.HotKeySampler{}, false
 		}
 		if err := t.Receive(m); err != nil {
 			return err
 		}
 		t.measured.rows += int64(m.Rows)
 		t.measured.time = time.Since(begun) - t.measured.pause
-		if t.timeBounded && t.measured.time >= targetStepTime || t.Capacity() == 0 || t.Paused() {
+		if t.timeBounded && t.measured.time >= targetStepTime || t.AsyncCapacity() == 0 || t.Paused() {
 			t.measured.unprocessed = len(messages) - 1 - i
 			break
 		}
@@ -352,7 +352,7 @@ func (t *task) recordEngineEvent(e engine.Event) {
 
 // fillStats writes the task's status to a. After a failed step, it does not query the readers.
 func (t *task) fillStats(a *stepStats, sound bool) {
-	a.counts = t.appendCounts(a.counts[:0])
+	a.counts = t.appendTransformCounts(a.counts[:0])
 	a.watermark = t.Watermark()
 	a.awaitsSplits = t.starved && t.splits.GrowingSource() != nil
 	if sound {
@@ -366,7 +366,7 @@ func (t *task) fillStats(a *stepStats, sound bool) {
 	}
 }
 
-func (t *task) appendCounts(to []nodeCounts) []nodeCounts {
+func (t *task) appendTransformCounts(to []nodeCounts) []nodeCounts {
 	t.Counts(func(n *model.Node, c engine.Counts) { to = append(to, nodeCounts{n, c}) })
 	return to
 }

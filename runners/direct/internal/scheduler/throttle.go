@@ -68,13 +68,13 @@ func (s *Scheduler) throttleSourceIfAhead(t *taskState) {
 	}
 	if t.progress.throttled {
 		t.parked = true
-		s.parkFor(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.rowCost.cost))
+		s.parkSourceTask(t, time.Duration(float64(s.maxElementsPerStep(t)*throttleFactor)*t.stage.rowCost.cost))
 	}
 	for _, st := range t.stage.joinedSources {
 		for _, other := range st.tasks {
 			if other.progress.throttled && other.state == idle && !s.isAheadOfJoinedSource(other) {
 				other.progress.throttled = false
-				s.unpark(other)
+				s.unparkSourceTask(other)
 			}
 		}
 	}

@@ -22,13 +22,13 @@ func (s *Scheduler) processingTime() model.Timestamp {
 // HasScriptedTime reports whether a scripted source sets the time.
 func (s *Scheduler) HasScriptedTime() bool { return s.scripted }
 
-// scheduleWake records, after a step of t, when t must be woken and how far a script advances time.
-func (s *Scheduler) scheduleWake(t *taskState, r *stepResult) {
+// scheduleTaskWakeup records, after a step of t, when t must be woken and how far a script advances time.
+func (s *Scheduler) scheduleTaskWakeup(t *taskState, r *stepResult) {
 	s.scriptTarget = max(s.scriptTarget, r.scriptAt)
 	t.wakeAt = r.wakeAt
 	if !r.skippedRead {
 		t.needsSplits = r.starved
-		t.parked = t.needsSplits && !t.stage.splits.CanProceed(t.index) && !t.woken
+		t.parked = t.needsSplits && !t.stage.splits.CanWaitingTaskProceed(t.index) && !t.woken
 	}
 	if t.finished {
 		return
@@ -36,11 +36,11 @@ func (s *Scheduler) scheduleWake(t *taskState, r *stepResult) {
 	if r.resumeAfter > 0 {
 		t.parked = !t.stage.splits.HasNewSplits(t.index) && !t.woken
 		if s.scripted || t.wakeAt > s.now.Add(r.resumeAfter) { // otherwise the processing-time timer wakes it
-			s.parkFor(t, r.resumeAfter)
+			s.parkSourceTask(t, r.resumeAfter)
 		}
 	}
 	if t.wakeAt < s.timerAt && !s.scripted {
-		s.setTimer(t.wakeAt)
+		s.setProcessingTimeTimer(t.wakeAt)
 	}
 }
 
@@ -92,19 +92,19 @@ func (s *Scheduler) isStopRequested() bool {
 	}
 }
 
-// parkFor unparks a source task after d of real time.
-func (s *Scheduler) parkFor(t *taskState, d time.Duration) {
+// parkSourceTask unparks a source task after d of real time.
+func (s *Scheduler) parkSourceTask(t *taskState, d time.Duration) {
 	if t.timer != nil {
 		t.timer.Stop()
 	}
 	t.timer = s.cfg.Host.AfterFunc(d, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unpark(t)
+		s.unparkSourceTask(t)
 	})
 }
 
-func (s *Scheduler) unpark(t *taskState) {
+func (s *Scheduler) unparkSourceTask(t *taskState) {
 	t.parked = false
 	s.enqueueIfRunnable(t)
 }
@@ -115,12 +115,12 @@ func (s *Scheduler) wakeSourceTask(t *taskState) {
 	defer s.mu.Unlock()
 	t.woken = true
 	if !t.needsSplits {
-		s.unpark(t)
+		s.unparkSourceTask(t)
 	}
 }
 
-// wakeForResults wakes a task whose asynchronous calls have produced results.
-func (s *Scheduler) wakeForResults(t *taskState) {
+// wakeForAsyncResults wakes a task whose asynchronous calls have produced results.
+func (s *Scheduler) wakeForAsyncResults(t *taskState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t.hasResults = true
@@ -139,9 +139,9 @@ func (s *Scheduler) stopTimers() {
 	}
 }
 
-// setTimer arranges to wake the tasks that are due at processing time at. Timers do not notice clock jumps or system
+// setProcessingTimeTimer arranges to wake the tasks that are due at processing time at. Timers do not notice clock jumps or system
 // suspend, so the scheduler also polls the clock.
-func (s *Scheduler) setTimer(at model.Timestamp) {
+func (s *Scheduler) setProcessingTimeTimer(at model.Timestamp) {
 	s.timerAt = at
 	d := min(max(0, at.Sub(s.cfg.Clock.Now())), s.cfg.Host.PollInterval())
 	if s.timer != nil {
@@ -170,6 +170,6 @@ func (s *Scheduler) wakeDueTasks() {
 		}
 	}
 	if !s.scripted && next < s.timerAt {
-		s.setTimer(next)
+		s.setProcessingTimeTimer(next)
 	}
 }

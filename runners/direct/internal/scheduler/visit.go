@@ -41,9 +41,9 @@ func (s *Scheduler) FailedElement(err *model.UserError) *engine.FailedElement {
 	return nil
 }
 
-// WatermarkHolder returns what holds back a task's watermark. It returns the zero HoldCause if the task has failed, or if ctx
+// WatermarkHoldCause returns what holds back a task's watermark. It returns the zero HoldCause if the task has failed, or if ctx
 // ends before its current step does.
-func (s *Scheduler) WatermarkHolder(ctx context.Context, stage, index int) (h engine.HoldCause) {
+func (s *Scheduler) WatermarkHoldCause(ctx context.Context, stage, index int) (h engine.HoldCause) {
 	_ = s.VisitTask(ctx, stage, index, func(t *engine.Task) { h = t.HoldCause() })
 	return h
 }

@@ -13,8 +13,8 @@ import (
 // This file keeps checkpoints small when a [source.Folding] source has many splits. Tasks take unread splits from
 // the front, so a checkpoint lists the first few individually and the rest in a precomputed compact (folded) form.
 
-// minFolded is the minimum number of splits that are folded. Shorter lists stay human-readable.
-const minFolded = 1000
+// minSplitsToCompact is the minimum number of splits that are folded. Shorter lists stay human-readable.
+const minSplitsToCompact = 1000
 
 // A Fold is the compact checkpoint form of a range of unread splits.
 type Fold struct {
@@ -29,11 +29,11 @@ func foldingSource(n *model.Node) (source.Folding, bool) {
 	return f, ok && !engine.ReadsSplitsConcurrently(spec)
 }
 
-// Fold precomputes the compact checkpoint form of the splits that [List] has found. It must be called before any task reads.
+// Fold precomputes the compact checkpoint form of the splits that [NewAssignerFromListing] has found. It must be called before any task reads.
 func (d *Assigner) Fold() error {
 	f, ok := foldingSource(d.source)
 	left := len(d.unstarted)
-	if !ok || left < minFolded {
+	if !ok || left < minSplitsToCompact {
 		return nil
 	}
 	err := engine.CallWithRecover(func() error {
@@ -49,8 +49,8 @@ func (d *Assigner) Fold() error {
 	return nil
 }
 
-// Unfold expands the splits of a checkpoint, and also returns their folds for [CheckpointedSplits].
-func Unfold(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []Fold, err error) {
+// ExpandCompactSplits expands the splits of a checkpoint, and also returns their folds for [CheckpointedSplits].
+func ExpandCompactSplits(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []Fold, err error) {
 	f, ok := foldingSource(n)
 	if !ok {
 		return saved, nil, nil
@@ -76,8 +76,8 @@ func Unfold(ctx context.Context, n *model.Node, saved []source.Split) (all []sou
 	return all, folds, nil
 }
 
-// foldedUnreadSplits returns the unread splits in checkpoint form.
-func (d *Assigner) foldedUnreadSplits() (list []source.Split) {
+// compactedUnreadSplits returns the unread splits in checkpoint form.
+func (d *Assigner) compactedUnreadSplits() (list []source.Split) {
 	left := d.unstarted
 	for _, f := range d.folds {
 		if before := len(left) - f.remainingAtStart; before >= 0 {

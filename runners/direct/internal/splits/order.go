@@ -52,8 +52,8 @@ func (b *startedSplitHeap) Pop() any {
 	return last
 }
 
-// requeue queues a split for the next free task. If again is set, part of it was already read.
-func (d *Assigner) requeue(x source.Split, watermark model.Timestamp, again bool) {
+// requeueSplit queues a split for the next free task. If again is set, part of it was already read.
+func (d *Assigner) requeueSplit(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
 	d.size += x.Size
 	heap.Push(&d.started, startedSplit{x, watermark, d.seq, again})
@@ -111,6 +111,6 @@ func (d *Assigner) EvaluateProbe(t *engine.Task, task int) (ProbeResult, error) 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.readers[task] = readerState{}
-	d.requeue(x, watermark, true)
+	d.requeueSplit(x, watermark, true)
 	return ProbeSplitReturned, nil
 }

@@ -46,8 +46,8 @@ func (d *Assigner) starvedTaskCount() int {
 	return max(0, n)
 }
 
-// MarkExhausted records that a task has read its split to the end.
-func (d *Assigner) MarkExhausted(task int) {
+// MarkSplitFinished records that a task has read its split to the end.
+func (d *Assigner) MarkSplitFinished(task int) {
 	if !d.oneAtATime {
 		return
 	}
@@ -63,7 +63,7 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 		return nil
 	}
 	read := t.ReadCount()
-	pieces, turnOver := d.requestSplitPieces(task, read, t.ReadersWatermark())
+	pieces, turnOver := d.recordProgressAndRequestResiduals(task, read, t.ReadersWatermark())
 	turn := 0 // how many elements the task may keep; 0 means all
 	if turnOver {
 		turn = turnBatches * batch
@@ -71,13 +71,13 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	if pieces == 0 && turn == 0 {
 		return nil
 	}
-	given, err := t.SplitOff(pieces, turn)
+	given, err := t.SplitOffResiduals(pieces, turn)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.requestedPieces -= pieces
 	r := &d.readers[task]
 	for _, x := range slices.Backward(given.Residuals) { // queue the first residual last
-		d.requeue(x, max(r.initialWatermark, given.Watermark), false)
+		d.requeueSplit(x, max(r.initialWatermark, given.Watermark), false)
 	}
 	r.mayShare = given.More
 	if given.Short {
@@ -86,9 +86,9 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	return err
 }
 
-// requestSplitPieces records a task's progress. It returns how many pieces the task should give away, and whether its
+// recordProgressAndRequestResiduals records a task's progress. It returns how many pieces the task should give away, and whether its
 // turn is over.
-func (d *Assigner) requestSplitPieces(task int, read int64, watermark model.Timestamp) (pieces int, turnOver bool) {
+func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, watermark model.Timestamp) (pieces int, turnOver bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := &d.readers[task]
@@ -105,8 +105,8 @@ func (d *Assigner) requestSplitPieces(task int, read int64, watermark model.Time
 // CanShareSplits reports whether tasks may get work from each other.
 func (d *Assigner) CanShareSplits() bool { return d.oneAtATime }
 
-// CanProceed reports whether a waiting task can proceed, either with new work or by ending.
-func (d *Assigner) CanProceed(task int) bool {
+// CanWaitingTaskProceed reports whether a waiting task can proceed, either with new work or by ending.
+func (d *Assigner) CanWaitingTaskProceed(task int) bool {
 	if d.growing != nil {
 		return d.HasMoreSplits(task)
 	}

@@ -53,8 +53,8 @@ type Assigner struct {
 	taskWatermarks []model.Timestamp
 }
 
-// List lists the splits of the source n, and assigns them to its tasks.
-func List(ctx context.Context, n *model.Node, tasks int, now time.Time) (*Assigner, error) {
+// NewAssignerFromListing lists the splits of the source n, and assigns them to its tasks.
+func NewAssignerFromListing(ctx context.Context, n *model.Node, tasks int, now time.Time) (*Assigner, error) {
 	d := newAssigner(n, tasks, now)
 	hint := tasks
 	if d.oneAtATime {
@@ -76,7 +76,7 @@ func List(ctx context.Context, n *model.Node, tasks int, now time.Time) (*Assign
 // CheckpointedSplits is the checkpointed state of a source's splits.
 type CheckpointedSplits struct {
 	Splits []source.Split
-	// Folds are the folds that [Unfold] returned with Splits.
+	// Folds are the folds that [ExpandCompactSplits] returned with Splits.
 	Folds []Fold
 	// Tasks holds the task index of each split, and Of is the number of tasks. Tasks is empty if splits do not stay
 	// with their tasks.
@@ -88,8 +88,8 @@ type CheckpointedSplits struct {
 	Listed time.Time
 }
 
-// Resume assigns the checkpointed splits of the source n.
-func Resume(n *model.Node, tasks int, from CheckpointedSplits) *Assigner {
+// NewAssignerFromCheckpoint assigns the checkpointed splits of the source n.
+func NewAssignerFromCheckpoint(n *model.Node, tasks int, from CheckpointedSplits) *Assigner {
 	d := newAssigner(n, tasks, from.Listed)
 	d.folds = from.Folds
 	if !d.restoreAssignments(from) {
@@ -128,12 +128,12 @@ func (d *Assigner) assignAll(list []source.Split) {
 		return
 	}
 	for _, x := range list {
-		d.assign(x)
+		d.assignRoundRobin(x)
 	}
 }
 
-// assign assigns a split of a concurrent source, round-robin.
-func (d *Assigner) assign(x source.Split) {
+// assignRoundRobin assigns a split of a concurrent source, round-robin.
+func (d *Assigner) assignRoundRobin(x source.Split) {
 	if d.known != nil {
 		d.known[x.ID] = true
 	}
@@ -157,7 +157,7 @@ func (d *Assigner) restoreAssignments(from CheckpointedSplits) bool {
 	}
 	for i, x := range from.Splits {
 		d.next = from.Tasks[i]
-		d.assign(x)
+		d.assignRoundRobin(x)
 	}
 	d.next = len(from.Splits) % len(d.assigned)
 	return true
@@ -166,11 +166,11 @@ func (d *Assigner) restoreAssignments(from CheckpointedSplits) bool {
 // GrowingSource returns the source if it discovers splits while being read, or nil.
 func (d *Assigner) GrowingSource() source.Growing { return d.growing }
 
-// Refresh assigns the new splits of a growing source, and returns their IDs.
-func (d *Assigner) Refresh(ctx context.Context) (added []string, err error) {
+// AssignNewSplits assigns the new splits of a growing source, and returns their IDs.
+func (d *Assigner) AssignNewSplits(ctx context.Context) (added []string, err error) {
 	var list []source.Split
 	err = engine.CallWithRecover(func() (err error) {
-		list, err = d.growing.NewSplits(ctx, d.isKnown)
+		list, err = d.growing.NewSplits(ctx, d.isSplitKnown)
 		return err
 	})
 	if err != nil {
@@ -180,14 +180,14 @@ func (d *Assigner) Refresh(ctx context.Context) (added []string, err error) {
 	defer d.mu.Unlock()
 	for _, x := range list {
 		if !d.known[x.ID] {
-			d.assign(x)
+			d.assignRoundRobin(x)
 			added = append(added, x.ID)
 		}
 	}
 	return added, nil
 }
 
-func (d *Assigner) isKnown(id string) bool {
+func (d *Assigner) isSplitKnown(id string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.known[id]
@@ -286,7 +286,7 @@ type UnreadSplits struct {
 func (d *Assigner) UnreadSplits() UnreadSplits {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	u := UnreadSplits{Splits: d.foldedUnreadSplits(), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listedAt}
+	u := UnreadSplits{Splits: d.compactedUnreadSplits(), Known: slices.Sorted(maps.Keys(d.known)), Listed: d.listedAt}
 	for _, x := range d.started {
 		u.Splits = append(u.Splits, x.Split)
 	}
@@ -303,8 +303,8 @@ func (d *Assigner) RecordTaskWatermark(task int, watermark model.Timestamp) {
 	d.taskWatermarks[task] = watermark
 }
 
-// MinOtherWatermark returns the lowest watermark of the other tasks' splits.
-func (d *Assigner) MinOtherWatermark(task int) model.Timestamp {
+// MinWatermarkOfOtherTasks returns the lowest watermark of the other tasks' splits.
+func (d *Assigner) MinWatermarkOfOtherTasks(task int) model.Timestamp {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w := model.MaxTimestamp

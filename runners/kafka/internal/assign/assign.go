@@ -91,14 +91,14 @@ func (t assignmentTable) targetOwners() []int {
 	to, total := slices.Clone(t.owner), make([]int, len(t.members))
 	for first, end := 0, 2; first < len(to); first, end = end, 2*end {
 		band := to[first:min(end, len(to))]
-		t.rebalance(band, first, t.quotas(band, first, total))
+		t.rebalance(band, first, t.keyGroupDeltas(band, first, total))
 	}
 	return to
 }
 
-// quotas returns how many key groups of a band (a range of key groups) each member should gain, or lose if negative. It
+// keyGroupDeltas returns how many key groups of a band (a range of key groups) each member should gain, or lose if negative. It
 // adds each member's share to total.
-func (t assignmentTable) quotas(band []int, first int, total []int) []int {
+func (t assignmentTable) keyGroupDeltas(band []int, first int, total []int) []int {
 	room, warm := make([]int, len(t.members)), make([]int, len(t.members))
 	for n, owner := range band {
 		for i := range room {

@@ -54,7 +54,7 @@ func (e *Entry) Append(name string, more ...[]byte) {
 }
 
 func (e *Entry) add(op byte, name string, value [][]byte) {
-	*e = AppendBytes(AppendBytes(append(*e, op), []byte(name)), value...)
+	*e = AppendLengthPrefixed(AppendLengthPrefixed(append(*e, op), []byte(name)), value...)
 }
 
 func totalBytes(pieces [][]byte) (n int) {
@@ -64,8 +64,8 @@ func totalBytes(pieces [][]byte) (n int) {
 	return n
 }
 
-// AppendBytes appends v with a length prefix. The value may be given in pieces.
-func AppendBytes(b []byte, v ...[]byte) []byte {
+// AppendLengthPrefixed appends v with a length prefix. The value may be given in pieces.
+func AppendLengthPrefixed(b []byte, v ...[]byte) []byte {
 	n := totalBytes(v)
 	if b = binary.AppendUvarint(b, uint64(n)); n <= MaxRecordBytes {
 		for _, piece := range v {
@@ -85,8 +85,8 @@ func AppendBytes(b []byte, v ...[]byte) []byte {
 	return large
 }
 
-// CutBytes decodes a value written by AppendBytes. It reports false if b is truncated.
-func CutBytes(b []byte) (v, rest []byte, ok bool) {
+// DecodeLengthPrefixed decodes a value written by AppendLengthPrefixed. It reports false if b is truncated.
+func DecodeLengthPrefixed(b []byte) (v, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
 		return nil, nil, false
@@ -94,14 +94,14 @@ func CutBytes(b []byte) (v, rest []byte, ok bool) {
 	return slices.Clip(b[n : n+int(size)]), b[n+int(size):], true
 }
 
-// IsTable reports whether the named value is the state log of a task, which a local copy keeps as a table.
-func IsTable(name string) bool { return strings.HasPrefix(name, "state ") }
+// IsTaskStateLog reports whether the named value is the state log of a task, which a local copy keeps as a table.
+func IsTaskStateLog(name string) bool { return strings.HasPrefix(name, "state ") }
 
 // Visit passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which Visit returns.
 func (e Entry) Visit(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
-		name, rest, ok := CutBytes(e[1:])
-		value, rest, also := CutBytes(rest)
+		name, rest, ok := DecodeLengthPrefixed(e[1:])
+		value, rest, also := DecodeLengthPrefixed(rest)
 		if e[0] > opAppend || whole && !(ok && also) {
 			return e, fmt.Errorf("%w: a changelog entry cannot be decoded", ErrCorrupt)
 		} else if !ok || !also {
@@ -137,13 +137,13 @@ var (
 	ErrNewer   = errors.New("a newer version of Millrace has written the changelog")
 )
 
-// MissingStepError returns the error for a changelog that lacks a step.
-func MissingStepError(step uint64) error {
+// MissingTransactionError returns the error for a changelog that lacks a step.
+func MissingTransactionError(step uint64) error {
 	return fmt.Errorf("%w: transaction %d is missing, so records were deleted", ErrCorrupt, step)
 }
 
-// DuplicateStepError returns the error for a changelog that repeats a step.
-func DuplicateStepError(step uint64) error {
+// DuplicateTransactionError returns the error for a changelog that repeats a step.
+func DuplicateTransactionError(step uint64) error {
 	return fmt.Errorf("%w: it has transaction %d twice, so two workers have processed the key group at once", ErrCorrupt, step)
 }
 
@@ -157,8 +157,8 @@ const (
 	kindStored
 )
 
-// StepRecords returns the records of the entry of a step.
-func StepRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindStep, step, e) }
+// TransactionRecords returns the records of the entry of a step.
+func TransactionRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindStep, step, e) }
 
 // SnapshotRecords returns the records of a snapshot, where e builds all values from empty. The first record must directly
 // follow those of its step.
@@ -166,13 +166,13 @@ func SnapshotRecords(step uint64, e Entry) []Record { return splitIntoRecords(ki
 
 // SnapshotRecord returns one record of a snapshot that is written incrementally. Any record may be short or empty.
 func SnapshotRecord(step uint64, part, of int, value []byte) Record {
-	return Record{key{kindSnapshot, step, uint64(part), uint64(of)}.encode(), value}
+	return Record{recordKey{kindSnapshot, step, uint64(part), uint64(of)}.encode(), value}
 }
 
 func splitIntoRecords(kind byte, step uint64, e Entry) []Record {
 	list := make([]Record, max(1, (len(e)+MaxRecordBytes-1)/MaxRecordBytes))
 	for i := range list {
-		list[i] = Record{key{kind, step, uint64(i), uint64(len(list))}.encode(), e[i*MaxRecordBytes : min(len(e), (i+1)*MaxRecordBytes)]}
+		list[i] = Record{recordKey{kind, step, uint64(i), uint64(len(list))}.encode(), e[i*MaxRecordBytes : min(len(e), (i+1)*MaxRecordBytes)]}
 	}
 	return list
 }

@@ -32,7 +32,7 @@ func randomHistory(rng *rand.Rand) (h history) {
 			e.Append(name, value)
 			h.values[name] = slices.Concat(h.values[name], value)
 		}
-		h.records = append(h.records, StepRecords(step, e)...)
+		h.records = append(h.records, TransactionRecords(step, e)...)
 		if rng.IntN(4) == 0 {
 			var whole Entry
 			for _, name := range slices.Sorted(maps.Keys(h.values)) {
@@ -85,9 +85,9 @@ func TestInvalidChangelogIsRejected(t *testing.T) {
 		records []Record
 		want    error
 	}{
-		"a step twice":   {slices.Concat(StepRecords(1, nil), StepRecords(2, nil), StepRecords(2, nil)), ErrCorrupt},
-		"a missing step": {slices.Concat(StepRecords(1, nil), StepRecords(3, nil)), ErrCorrupt},
-		"half an entry":  {StepRecords(1, Entry{opSet, 5}), ErrCorrupt},
+		"a step twice":   {slices.Concat(TransactionRecords(1, nil), TransactionRecords(2, nil), TransactionRecords(2, nil)), ErrCorrupt},
+		"a missing step": {slices.Concat(TransactionRecords(1, nil), TransactionRecords(3, nil)), ErrCorrupt},
+		"half an entry":  {TransactionRecords(1, Entry{opSet, 5}), ErrCorrupt},
 		"a text":         {[]Record{{Key: []byte("hello")}}, ErrCorrupt},
 		"a later format": {[]Record{{Key: []byte{storedFormat + 1}}}, ErrNewer},
 	} {

@@ -28,8 +28,8 @@ type Reader struct {
 	entries []Entry
 	// firstMissingStep is the first missing step, or 0. A later snapshot may still cover it.
 	firstMissingStep     uint64
-	step                 Assembler
-	snapshot             Assembler
+	step                 EntryAssembler
+	snapshot             EntryAssembler
 	snapshotOffset       int64   // first offset of that snapshot
 	entriesAfterSnapshot []Entry // entries of the steps after it
 }
@@ -43,24 +43,24 @@ type Header struct {
 
 // Header parses the record's key.
 func (r Record) Header() (Header, error) {
-	k, err := parseKey(r.Key)
+	k, err := parseRecordKey(r.Key)
 	return k.header(), err
 }
 
-func (k key) header() Header { return Header{k.kind != kindStep, k.step, k.part, k.of} }
+func (k recordKey) header() Header { return Header{k.kind != kindStep, k.step, k.part, k.of} }
 
-// An Assembler reassembles an entry from its records.
-type Assembler struct {
+// An EntryAssembler reassembles an entry from its records.
+type EntryAssembler struct {
 	step, next uint64 // step is 0 if none are expected
 	entry      Entry
 }
 
-type key struct {
+type recordKey struct {
 	kind           byte
 	step, part, of uint64
 }
 
-func (k key) encode() []byte {
+func (k recordKey) encode() []byte {
 	b := []byte{k.format(), k.kind}
 	for _, n := range []uint64{k.step, k.part, k.of} {
 		b = binary.AppendUvarint(b, n)
@@ -68,18 +68,18 @@ func (k key) encode() []byte {
 	return b
 }
 
-func (k key) format() byte {
+func (k recordKey) format() byte {
 	if k.kind == kindStored {
 		return storedFormat
 	}
 	return Format
 }
 
-func parseKey(b []byte) (k key, err error) {
+func parseRecordKey(b []byte) (k recordKey, err error) {
 	switch {
 	case len(b) > 0 && b[0] > storedFormat && b[0] < ' ': // a printable byte indicates a foreign record
 		return k, ErrNewer
-	case len(b) < 2 || b[1] > kindStored || b[0] != key{kind: b[1]}.format():
+	case len(b) < 2 || b[1] > kindStored || b[0] != recordKey{kind: b[1]}.format():
 		return k, fmt.Errorf("%w: another producer has written to it", ErrCorrupt)
 	}
 	k.kind, b = b[1], b[2:]
@@ -95,9 +95,9 @@ func parseKey(b []byte) (k key, err error) {
 
 // Add adds a record, and returns the entry if it is now complete. It skips the records of an entry whose beginning
 // was deleted.
-func (p *Assembler) Add(h Header, value []byte) (e Entry, whole bool) {
+func (p *EntryAssembler) Add(h Header, value []byte) (e Entry, whole bool) {
 	if h.Part == 0 {
-		*p = Assembler{step: h.Step}
+		*p = EntryAssembler{step: h.Step}
 	}
 	if p.step != h.Step || p.next != h.Part {
 		return nil, false
@@ -109,13 +109,13 @@ func (p *Assembler) Add(h Header, value []byte) (e Entry, whole bool) {
 	if p.next++; p.next < h.Of {
 		return nil, false
 	}
-	e, *p = p.entry, Assembler{}
+	e, *p = p.entry, EntryAssembler{}
 	return e, true
 }
 
 // Take processes the record at offset. It does not retain the record's memory.
 func (r *Reader) Take(offset int64, rec Record) error {
-	k, err := parseKey(rec.Key)
+	k, err := parseRecordKey(rec.Key)
 	if err != nil {
 		return fmt.Errorf("at offset %d: %w", offset, err)
 	}
@@ -131,14 +131,14 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	}
 	if r.snapshot.step != 0 {
 		if k.step != r.snapshot.step+uint64(len(r.entriesAfterSnapshot))+1 {
-			r.snapshot, r.entriesAfterSnapshot = Assembler{}, nil // the snapshot cannot cover this gap
+			r.snapshot, r.entriesAfterSnapshot = EntryAssembler{}, nil // the snapshot cannot cover this gap
 		} else {
 			r.entriesAfterSnapshot = append(r.entriesAfterSnapshot, e)
 		}
 	}
 	switch {
 	case k.step <= r.saved.Step:
-		return fmt.Errorf("at offset %d: %w", offset, DuplicateStepError(k.step))
+		return fmt.Errorf("at offset %d: %w", offset, DuplicateTransactionError(k.step))
 	case r.firstMissingStep == 0 && k.step > r.saved.Step+1:
 		r.firstMissingStep = r.saved.Step + 1
 	}
@@ -146,7 +146,7 @@ func (r *Reader) Take(offset int64, rec Record) error {
 	return nil
 }
 
-func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
+func (r *Reader) readSnapshotRecord(offset int64, k recordKey, value []byte) error {
 	if k.part == 0 { // an earlier snapshot may have been abandoned
 		r.snapshotOffset, r.entriesAfterSnapshot = offset, nil
 	}
@@ -163,7 +163,7 @@ func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
 		r.entries = append([]Entry{e}, r.entries...)
 		return nil
 	}
-	if r.stored, whole = decodeStored(e); !whole {
+	if r.stored, whole = decodeSnapshotRef(e); !whole {
 		return fmt.Errorf("at offset %d: %w: the location of a snapshot cannot be read", offset, ErrCorrupt)
 	}
 	return nil
@@ -173,7 +173,7 @@ func (r *Reader) readSnapshotRecord(offset int64, k key, value []byte) error {
 func (r *Reader) TakeRecoveredState(load func(SnapshotRef) (Entry, error)) (RecoveredState, error) {
 	s, stored, entries, lacks := r.saved, r.stored, r.entries, r.firstMissingStep
 	if *r = (Reader{}); lacks != 0 {
-		return RecoveredState{}, MissingStepError(lacks)
+		return RecoveredState{}, MissingTransactionError(lacks)
 	}
 	if stored != nil {
 		e, err := load(*stored)

@@ -4,15 +4,15 @@ import "github.com/millrace/millrace/model"
 
 // A Backlog reports how far a key group has read before a drain.
 type Backlog struct {
-	// Read reports whether its splits are read up to where they ended at the first call of [Group.Backlog].
+	// Read reports whether its splits are read up to where they ended at the first call of [Group.BacklogProgress].
 	Read bool
 	// Assigned and Received count the splits that it has sent to key groups and those that it has received. The sums over all key groups
 	// differ while a split is in transit.
 	Assigned, Received int
 }
 
-// Backlog returns the key group's progress through its backlog.
-func (g *Group) Backlog() (Backlog, error) {
+// BacklogProgress returns the key group's progress through its backlog.
+func (g *Group) BacklogProgress() (Backlog, error) {
 	b := Backlog{Read: true}
 	for _, s := range g.stages {
 		r := s.reader
@@ -20,12 +20,12 @@ func (g *Group) Backlog() (Backlog, error) {
 			continue
 		}
 		g.host.Enter(s.ID)
-		read, err := s.task.Engine().BacklogRead()
+		read, err := s.task.EngineTask().BacklogRead()
 		if err != nil {
 			return Backlog{}, err
 		}
 		listed := r.growing == nil || r.listedAt > model.MinTimestamp
-		b = Backlog{b.Read && read && listed && !r.hasSplitsOfUnknownTime(), b.Assigned + r.saved.Count, b.Received + len(r.splits)}
+		b = Backlog{b.Read && read && listed && !r.hasUnopenedSplitsWithoutWatermark(), b.Assigned + r.saved.Count, b.Received + len(r.splits)}
 	}
 	return b, nil
 }

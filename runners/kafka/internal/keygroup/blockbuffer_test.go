@@ -43,7 +43,7 @@ func blocksIn(pieces [][]byte) (list [][]byte) {
 	for _, rest := range pieces {
 		for len(rest) > 0 {
 			var b []byte
-			b, rest, _ = changelog.CutBytes(rest)
+			b, rest, _ = changelog.DecodeLengthPrefixed(rest)
 			list = append(list, b)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A Part is a key group's work between two calls of [Group.CutPart]. It must be committed in a single transaction, except for the
+// A Part is a key group's work between two calls of [Group.TakeTransactionPart]. It must be committed in a single transaction, except for the
 // snapshot. [Group.NotifyCommitted] must be called before the next cut.
 type Part struct {
 	// Next is the offset of the next record to process.
@@ -57,21 +57,21 @@ type CutOptions struct {
 // minLogGrowth is the minimum growth of a changelog between snapshots.
 const minLogGrowth = 1 << 20
 
-// CutPart returns the key group's work since the last cut, or nil if there is none or it is deferred.
-func (g *Group) CutPart(c CutOptions) (p *Part, err error) {
+// TakeTransactionPart returns the key group's work since the last cut, or nil if there is none or it is deferred.
+func (g *Group) TakeTransactionPart(c CutOptions) (p *Part, err error) {
 	g.now = max(g.now, c.Now)
-	if err := g.evictExcess(); err != nil {
+	if err := g.evictOverBudgetState(); err != nil {
 		return nil, err
 	}
 	deferred := false
-	if err := engine.CallWithRecover(func() (err error) { deferred, err = g.deferCut(c); return err }); deferred || err != nil {
+	if err := engine.CallWithRecover(func() (err error) { deferred, err = g.canSkipTransaction(c); return err }); deferred || err != nil {
 		return nil, err
 	}
 	p = &Part{Next: g.next}
 	if err := engine.CallWithRecover(func() error { return g.finishBundles(p, c.Last) }); err != nil {
 		return nil, err
 	}
-	g.recordCut()
+	g.restartDeferral()
 	if g.needsAck {
 		p.broadcasts = append(p.broadcasts, frame{kind: ackFrame, number: g.index, body: binary.BigEndian.AppendUint64(nil, uint64(g.next))})
 	}
@@ -85,7 +85,7 @@ func (g *Group) CutPart(c CutOptions) (p *Part, err error) {
 		return nil, engine.CallWithRecover(func() error { g.acknowledgeSources(c.Last); return g.notifyTasksCommitted() })
 	}
 	p.Sent, g.sent = g.sent, make([][][]byte, len(g.sent))
-	p.Log, p.Quarantined, g.quarantined = g.log.endStep(), g.quarantined, nil
+	p.Log, p.Quarantined, g.quarantined = g.log.finishEntry(), g.quarantined, nil
 	p.Step = g.log.step
 	if c.MaySnapshot && g.log.bytesSinceSnapshot > g.log.snapshotBytes+minLogGrowth {
 		err = engine.CallWithRecover(func() (err error) {
@@ -113,7 +113,7 @@ func (g *Group) finishBundles(p *Part, last bool) (err error) {
 		}
 		// The receiver of a block marks its sender as active, so idleness must be announced again.
 		changed := s.out != s.announced || s.reader != nil && s.reader.opened != s.reader.announcedOpened
-		reweighs := s.out.Idle != s.announced.Idle && g.demand(s) > 0 // see limits.go
+		reweighs := s.out.Idle != s.announced.Idle && g.elementsToReachLimits(s) > 0 // see limits.go
 		if changed && (s.out.hasEnded() || s.out.begun || reweighs || g.hasRemoteConsumers(s)) || s.sent && s.out.Idle {
 			body := appendMarks(nil, s.out)
 			if s.reader != nil {
@@ -128,7 +128,7 @@ func (g *Group) finishBundles(p *Part, last bool) (err error) {
 
 // hasRemoteConsumers reports whether other key groups depend on the watermark of a stage.
 func (g *Group) hasRemoteConsumers(s *stage) bool {
-	return slices.ContainsFunc(s.Tails, func(t plan.Tail) bool {
+	return slices.ContainsFunc(s.Tails, func(t plan.StageOutput) bool {
 		to := g.stages[t.To.ID].sinkBuf
 		return to == nil || !to.local
 	})
@@ -136,7 +136,7 @@ func (g *Group) hasRemoteConsumers(s *stage) bool {
 
 func (g *Group) finishTaskBundle(s *stage) error {
 	if s.reader != nil {
-		s.task.ExpectSplits(s.reader.hasSplitsOfUnknownTime())
+		s.task.ExpectSplits(s.reader.hasUnopenedSplitsWithoutWatermark())
 	}
 	result, err := s.task.Finish()
 	if err != nil {
@@ -147,7 +147,7 @@ func (g *Group) finishTaskBundle(s *stage) error {
 	if s.reader == nil {
 		s.out = s.out.merge(mark{Mark: s.task.Mark()})
 	} else {
-		s.out = s.out.merge(mark{Mark: g.heldMark(s, s.task.Mark())})
+		s.out = s.out.merge(mark{Mark: g.sourceMarkWithHold(s, s.task.Mark())})
 		g.saveReader(s, result)
 	}
 	g.log.entry.Append(s.valueName("state"), result.Log)
@@ -180,7 +180,7 @@ func (g *Group) snapshot() (*Snapshot, error) {
 		}
 	}
 	if tables != nil { // the changelog has every live key, and the rest is room for headers
-		return &Snapshot{g.log.step, e, tables, int(g.LogBytes() + g.LogBytes()/64)}, nil
+		return &Snapshot{g.log.step, e, tables, int(g.ChangelogBytes() + g.ChangelogBytes()/64)}, nil
 	}
 	g.log.snapshotBytes, g.log.bytesSinceSnapshot = len(e), 0
 	return &Snapshot{Step: g.log.step, Values: e}, nil
@@ -216,8 +216,8 @@ func (g *Group) NotifyCommitted(last bool) error {
 	})
 }
 
-// LogBytes returns the size of the changelog from its last snapshot on.
-func (g *Group) LogBytes() int64 { return int64(g.log.snapshotBytes + g.log.bytesSinceSnapshot) }
+// ChangelogBytes returns the size of the changelog from its last snapshot on.
+func (g *Group) ChangelogBytes() int64 { return int64(g.log.snapshotBytes + g.log.bytesSinceSnapshot) }
 
 // A changelogState tracks a key group's changelog.
 type changelogState struct {
@@ -233,8 +233,8 @@ func newChangelogState(s changelog.RecoveredState) changelogState {
 	return changelogState{saved: s.Values, logged: map[string][]byte{}, step: s.Step, snapshotBytes: s.SnapshotBytes, bytesSinceSnapshot: s.Since}
 }
 
-// takeRestored removes a restored value and returns a copy, so that a small value does not pin a whole snapshot in memory.
-func (b *changelogState) takeRestored(name string) []byte {
+// takeRestoredValue removes a restored value and returns a copy, so that a small value does not pin a whole snapshot in memory.
+func (b *changelogState) takeRestoredValue(name string) []byte {
 	return slices.Concat(b.takeRestoredPieces(name)...)
 }
 
@@ -254,20 +254,20 @@ func (b *changelogState) dropRemovedStages() {
 
 // readValue decodes a value saved by writeValue, if it exists.
 func (b *changelogState) readValue(name string, into any) error {
-	v := b.takeRestored(name)
+	v := b.takeRestoredValue(name)
 	if v == nil {
 		return nil
 	}
 	b.logged[name] = v
 	if err := json.Unmarshal(v, into); err != nil {
-		return Permanent(fmt.Errorf("%w: %s: %w", changelog.ErrCorrupt, name, err))
+		return MarkPermanent(fmt.Errorf("%w: %s: %w", changelog.ErrCorrupt, name, err))
 	}
 	return nil
 }
 
 // writeValue saves a small value, unless it is unchanged.
 func (b *changelogState) writeValue(name string, value any) (changed bool) {
-	v := encode(value)
+	v := mustEncodeJSON(value)
 	if changed = !bytes.Equal(v, b.logged[name]); changed {
 		b.logged[name] = v
 		b.entry.Set(name, v)
@@ -275,7 +275,7 @@ func (b *changelogState) writeValue(name string, value any) (changed bool) {
 	return changed
 }
 
-func encode(value any) []byte {
+func mustEncodeJSON(value any) []byte {
 	b, err := json.Marshal(value)
 	if err != nil {
 		panic(err) // all saved types are JSON-encodable
@@ -283,9 +283,9 @@ func encode(value any) []byte {
 	return b
 }
 
-// endStep returns the records of the current entry, and starts the next.
-func (b *changelogState) endStep() []changelog.Record {
+// finishEntry returns the records of the current entry, and starts the next.
+func (b *changelogState) finishEntry() []changelog.Record {
 	e := b.entry
 	b.step, b.bytesSinceSnapshot, b.entry = b.step+1, b.bytesSinceSnapshot+len(e), nil
-	return changelog.StepRecords(b.step, e)
+	return changelog.TransactionRecords(b.step, e)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file lets a key group with little input skip transactions, by deferring [Group.CutPart].
+// This file lets a key group with little input skip transactions, by deferring [Group.TakeTransactionPart].
 //
 // A watermark goes to every key group, and each then logs it, so a transaction costs kilobytes even for one element.
 // If a pipeline emits results only at the ends of windows, its key groups can accumulate their work until a watermark
@@ -18,21 +18,21 @@ import (
 // the smallest flow control window, so that deferred acknowledgements do not pause sources.
 const maxDeferredElements, maxDeferredBytes = 1000, 16 << 10
 
-// A deferral tracks a key group's work since its last cut.
-type deferral struct {
+// A transactionDeferral tracks a key group's work since its last cut.
+type transactionDeferral struct {
 	windows         []model.WindowFn // nil if the pipeline cannot defer
 	cutAt           model.Timestamp
 	elements, bytes int // read from sources, and received from key groups
 }
 
-// resultWindows returns the windows of all aggregations, or nil if pl can emit results at other times than their ends.
-func resultWindows(pl *plan.Plan) (windows []model.WindowFn) {
+// aggregationWindows returns the windows of all aggregations, or nil if pl can emit results at other times than their ends.
+func aggregationWindows(pl *plan.Plan) (windows []model.WindowFn) {
 	for _, s := range pl.Stages {
-		if sink, _ := sinkOf(s); sink != nil {
+		if sink, _ := bufferedSinkOf(s); sink != nil {
 			continue
 		}
 		if s.Head.Class == model.Source {
-			if slices.ContainsFunc(s.Body, isSink) || slices.ContainsFunc(s.Tails, func(t plan.Tail) bool { return !t.Node.Traits.AwaitsWindows }) {
+			if slices.ContainsFunc(s.Body, isSink) || slices.ContainsFunc(s.Tails, func(t plan.StageOutput) bool { return !t.Node.Traits.AwaitsWindows }) {
 				return nil
 			}
 			continue
@@ -59,7 +59,7 @@ func isSink(n *model.Node) bool {
 }
 
 // reachesWindowEnd reports whether a watermark that advances from one time to another may fire a window.
-func (d *deferral) reachesWindowEnd(from, to model.Timestamp) bool {
+func (d *transactionDeferral) reachesWindowEnd(from, to model.Timestamp) bool {
 	if from == to || from == model.MinTimestamp || to == model.MaxTimestamp {
 		return from != to
 	}
@@ -68,8 +68,8 @@ func (d *deferral) reachesWindowEnd(from, to model.Timestamp) bool {
 	})
 }
 
-// deferCut reports whether the key group's work can wait for a later transaction.
-func (g *Group) deferCut(c CutOptions) (bool, error) {
+// canSkipTransaction reports whether the key group's work can wait for a later transaction.
+func (g *Group) canSkipTransaction(c CutOptions) (bool, error) {
 	d, period := &g.deferral, model.Timestamp(0).Add(c.DeferFor)
 	if d.windows == nil || period <= 0 || c.Last || g.urgent || !g.ownershipConfirmed || g.quarantined != nil ||
 		d.elements >= maxDeferredElements || d.bytes+g.bytes >= maxDeferredBytes ||
@@ -86,7 +86,7 @@ func (g *Group) deferCut(c CutOptions) (bool, error) {
 		now := s.out.Mark
 		if s.reader == nil {
 			now = s.task.Mark()
-			if d.reachesWindowEnd(s.inputAtCut, s.task.Engine().Status().In) {
+			if d.reachesWindowEnd(s.inputAtCut, s.task.EngineTask().Status().In) {
 				return false, nil
 			}
 		} else if s.ranSinceCut { // the watermark of a source advances only at the end of a bundle
@@ -111,14 +111,14 @@ func (g *Group) sinkHasWork(s *stage) bool {
 		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.out.hasEnded()
 }
 
-// recordCut starts a new deferral.
-func (g *Group) recordCut() {
-	if g.deferral = (deferral{windows: g.deferral.windows, cutAt: g.now}); g.deferral.windows == nil {
+// restartDeferral starts a new deferral.
+func (g *Group) restartDeferral() {
+	if g.deferral = (transactionDeferral{windows: g.deferral.windows, cutAt: g.now}); g.deferral.windows == nil {
 		return
 	}
 	for _, s := range g.stages {
 		if s.outAtCut = s.out.Mark; s.reader == nil && s.task != nil {
-			s.inputAtCut = s.task.Engine().Status().In
+			s.inputAtCut = s.task.EngineTask().Status().In
 		}
 	}
 }

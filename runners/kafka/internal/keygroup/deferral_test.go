@@ -30,7 +30,7 @@ func TestOnlyPipelinesWhoseResultsWaitForWindowEndsDefer(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		if got := resultWindows(job.Plan) != nil; got != c.want {
+		if got := aggregationWindows(job.Plan) != nil; got != c.want {
 			t.Errorf("%s: defers is %v", name, got)
 		}
 	}
@@ -38,7 +38,7 @@ func TestOnlyPipelinesWhoseResultsWaitForWindowEndsDefer(t *testing.T) {
 
 func TestAWatermarkAtTheEndOfAWindowIsNotDeferred(t *testing.T) {
 	const end = model.Timestamp(60_000_000)
-	d := deferral{windows: []model.WindowFn{windowing.Fixed{Size: time.Minute}}}
+	d := transactionDeferral{windows: []model.WindowFn{windowing.Fixed{Size: time.Minute}}}
 	for _, c := range []struct {
 		from, to model.Timestamp
 		want     bool

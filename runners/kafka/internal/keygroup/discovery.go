@@ -59,11 +59,11 @@ func (g *Group) confirmWatermark(s *stage) {
 	}
 }
 
-// heldMark returns the mark that a key group reports for a source, given the mark of the source's task.
-func (g *Group) heldMark(s *stage, own blocks.Mark) blocks.Mark {
+// sourceMarkWithHold returns the mark that a key group reports for a source, given the mark of the source's task.
+func (g *Group) sourceMarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	r := s.reader
 	// A mark never decreases, so it covers a new split only after that split has caught up with it.
-	if s.task.Engine().ReadersWatermark() >= own.Watermark {
+	if s.task.EngineTask().ReadersWatermark() >= own.Watermark {
 		r.opened = r.saved.Begun
 	}
 	if r.ownMark = own; !g.holdsSourceWatermark(s) {

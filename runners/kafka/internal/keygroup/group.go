@@ -32,7 +32,7 @@ type Host struct {
 	Taken func(group int, offset int64)
 	// Enter attributes the following work to a stage.
 	Enter func(stage int)
-	// Shares holds the worker's share of the limits of each stage; see [NewShares]. If it is nil, the key group shares
+	// Shares holds the worker's share of the limits of each stage; see [NewRateLimitShares]. If it is nil, the key group shares
 	// with no other.
 	Shares []*quota.Share
 	// Table returns a table of the local copy. It is needed if the restored values come from there.
@@ -53,7 +53,7 @@ type Group struct {
 	log      changelogState
 	readSize readSizeController
 
-	deferral deferral
+	deferral transactionDeferral
 
 	next               int64          // the offset of the next record
 	partialFrames      map[int][]byte // incomplete frames, by sender
@@ -62,7 +62,7 @@ type Group struct {
 	ownershipConfirmed bool                  // a part is committed, which proves exclusive ownership
 	failedElement      *engine.FailedElement // the element on which a sink failed
 
-	restored, copied totals.ByName // see totals.go
+	restored, copied totals.ByTransform // see totals.go
 
 	// Contents of the next part.
 	sent        [][][]byte // records by key group
@@ -94,11 +94,11 @@ type stage struct {
 // Open restores a key group from saved, and takes ownership of its values.
 func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group, error) {
 	if host.Shares == nil {
-		host.Shares = NewShares(len(p.Plan.Stages), p.Groups)
+		host.Shares = NewRateLimitShares(len(p.Plan.Stages), p.Groups)
 	}
 	g := &Group{
 		plan: p, host: host, index: index, now: model.MinTimestamp, log: newChangelogState(saved), readSize: readSizeController{limit: pollElements, blocksFirstUntil: model.MinTimestamp},
-		deferral:      deferral{windows: resultWindows(p.Plan)},
+		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
 		partialFrames: map[int][]byte{}, versions: map[uint64]stageTranslation{}, sent: make([][][]byte, p.Groups),
 		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and marks, which this version may not have seen
 	}
@@ -122,21 +122,21 @@ func (g *Group) open() error {
 	for _, s := range g.plan.Plan.Stages {
 		st := &stage{Stage: s, marks: slices.Repeat([]mark{noMark}, g.plan.Groups), out: noMark, announced: noMark, propagated: noMark.Mark, ranSinceCut: true}
 		g.stages = append(g.stages, st)
-		if b := g.log.takeRestored(st.valueName("marks")); b != nil {
+		if b := g.log.takeRestoredValue(st.valueName("marks")); b != nil {
 			if err := readMarks(b, st.marks); err != nil {
 				return err
 			}
 		}
-		g.updateWeight(st)
+		g.updateRateLimitWeight(st)
 		if err := g.openStage(job, st); err != nil {
 			return err
 		}
-		if st.reader != nil && g.demand(st) > 0 {
+		if st.reader != nil && g.elementsToReachLimits(st) > 0 {
 			g.readSize.startSlowly()
 		}
 	}
 	if err := calls.Err(); err != nil {
-		return Permanent(err)
+		return MarkPermanent(err)
 	}
 	for _, from := range g.stages {
 		for group, m := range from.marks {
@@ -156,7 +156,7 @@ func (g *Group) openStage(job *blocks.Job, s *stage) (err error) {
 	if spec, reads := s.Head.Spec.(engine.SourceSpec); reads {
 		return g.openReader(job, s, spec)
 	}
-	if sink, local := sinkOf(s.Stage); sink != nil {
+	if sink, local := bufferedSinkOf(s.Stage); sink != nil {
 		return g.openSinkBuffer(s, sink, local)
 	}
 	s.task, err = g.openTask(job, s)
@@ -168,7 +168,7 @@ func (s *stage) valueName(what string) string { return what + " " + s.Head.Name 
 // renameSavedStages migrates the saved values to the current names of their stages. The changelog records the last version
 // applied.
 func (g *Group) renameSavedStages() error {
-	followed, last := 0, versions.LastRenaming(g.plan.Versions)
+	followed, last := 0, versions.LastVersionWithRenames(g.plan.Versions)
 	if err := g.log.readValue("renamed", &followed); err != nil || followed >= last {
 		return err
 	}
@@ -179,8 +179,8 @@ func (g *Group) renameSavedStages() error {
 		if now == was {
 			continue
 		}
-		if g.log.entry.Set(name, nil); !changelog.IsTable(name) {
-			moved[what+" "+now] = g.log.takeRestored(name)
+		if g.log.entry.Set(name, nil); !changelog.IsTaskStateLog(name) {
+			moved[what+" "+now] = g.log.takeRestoredValue(name)
 			continue
 		}
 		log, err := g.takeStateLog(name)
@@ -220,7 +220,7 @@ func (g *Group) processRecord(record []byte) error {
 		return errUnreadableRecord
 	}
 	fingerprint, sender, frames := binary.BigEndian.Uint64(record[1:]), int(binary.BigEndian.Uint16(record[9:])), record[headerSize:]
-	version, err := g.translationFor(fingerprint)
+	version, err := g.stageTranslationFor(fingerprint)
 	if err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (g *Group) processRecord(record []byte) error {
 	return err
 }
 
-func (g *Group) translationFor(fingerprint uint64) (t stageTranslation, err error) {
+func (g *Group) stageTranslationFor(fingerprint uint64) (t stageTranslation, err error) {
 	if t = g.versions[fingerprint]; t == nil {
 		t, err = g.plan.translationFrom(fingerprint)
 		g.versions[fingerprint] = t
@@ -307,7 +307,7 @@ func (g *Group) receiveMark(from *stage, group int, m mark) error {
 	}
 	from.marks[group], from.marksChanged = m, true
 	if m.isActive() != was.isActive() {
-		g.updateWeight(from)
+		g.updateRateLimitWeight(from)
 	}
 	g.urgent = g.urgent || m.hasEnded() != was.hasEnded() || m.begun != was.begun // do not delay the end of the job by the transaction interval
 	return g.propagateMark(from, group)
@@ -417,8 +417,8 @@ func (g *Group) NextWorkTime(reads bool) model.Timestamp {
 // PendingBytes returns the size of the blocks sent since the last cut.
 func (g *Group) PendingBytes() int { return g.bytes }
 
-// Dirty reports whether anything has changed since the last cut, and whether other key groups are waiting for it.
-func (g *Group) Dirty() (dirty, urgent bool) { return g.dirty, g.dirty && g.urgent }
+// HasUncommittedChanges reports whether anything has changed since the last cut, and whether other key groups are waiting for it.
+func (g *Group) HasUncommittedChanges() (dirty, urgent bool) { return g.dirty, g.dirty && g.urgent }
 
 // HasEnded reports whether all stages have finished in all key groups, and all sinks have committed.
 func (g *Group) HasEnded() bool {

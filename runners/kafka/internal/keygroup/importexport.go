@@ -31,16 +31,16 @@ type ImportSource interface {
 	Reading(s *plan.Stage) (SourceProgress, bool)
 	// Written returns the number of the sink's last Prepare.
 	Written(sink *model.Node) (uint64, bool)
-	Totals() totals.ByName
+	Totals() totals.ByTransform
 }
 
 // Import returns the initial snapshot of a key group that resumes from another runner's state.
 func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 	var e changelog.Entry
-	if calls, err := job.CallsOf(past.Calls(), index); err != nil {
+	if calls, err := job.PendingCallsOf(past.Calls(), index); err != nil {
 		return nil, err
 	} else if calls != nil {
-		e.Set("calls", encode(calls))
+		e.Set("calls", mustEncodeJSON(calls))
 	}
 	for _, planned := range job.Plan.Stages {
 		s := &stage{Stage: planned}
@@ -48,9 +48,9 @@ func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 			if r, ok := past.Reading(planned); ok {
 				importSourceProgress(&e, s, spec, r, index, job.Groups)
 			}
-		} else if sink, _ := sinkOf(planned); sink != nil {
+		} else if sink, _ := bufferedSinkOf(planned); sink != nil {
 			if number, ok := past.Written(sink); ok {
-				e.Set(s.valueName("sink"), encode(writing{Written: true, Number: number}))
+				e.Set(s.valueName("sink"), mustEncodeJSON(savedSinkState{Written: true, Number: number}))
 			}
 		} else if from, ok := past.State(planned, index); ok {
 			log, err := job.Import(s.ID, index, from)
@@ -65,7 +65,7 @@ func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 }
 
 func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, r SourceProgress, index, groups int) {
-	saved := reading{Dealt: true, Watermark: int64(r.Watermark)}
+	saved := savedReaderState{Dealt: true, Watermark: int64(r.Watermark)}
 	var hand []source.Split
 	for n, x := range r.Left {
 		if ownerOfSplit(spec, n, groups) == index {
@@ -78,8 +78,8 @@ func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, 
 			saved.Known = append(saved.Known, []byte(id))
 		}
 	}
-	e.Set(s.valueName("splits"), append(encode(toStoredSplits(hand)), '\n'))
-	e.Set(s.valueName("reader"), encode(saved))
+	e.Set(s.valueName("splits"), append(mustEncodeJSON(toStoredSplits(hand)), '\n'))
+	e.Set(s.valueName("reader"), mustEncodeJSON(saved))
 }
 
 // takeImportedCalls returns the pending calls saved by Import, or nil. The first part replaces them with their results.
@@ -105,7 +105,7 @@ type ExportTarget interface {
 	State(s *plan.Stage, of blocks.ExportedState) error
 	Reading(s *plan.Stage, r SourceProgress)
 	Written(number uint64)
-	AddTotals(totals.ByName)
+	AddTotals(totals.ByTransform)
 }
 
 // Export passes the key group's state to f. The key group must have no in-flight records, and be unchanged since its last cut.

@@ -10,8 +10,8 @@ import (
 // have equal weights, and a worker's share is the sum over its key groups. The marks already report which key groups
 // are idle or have ended, so a source with a single split gets the whole limit.
 
-// NewShares returns the value of [Host.Shares] for all key groups of a worker.
-func NewShares(stages, groups int) []*quota.Share {
+// NewRateLimitShares returns the value of [Host.Shares] for all key groups of a worker.
+func NewRateLimitShares(stages, groups int) []*quota.Share {
 	shares := make([]*quota.Share, stages)
 	for i := range shares {
 		shares[i] = quota.NewShare(groups)
@@ -21,16 +21,16 @@ func NewShares(stages, groups int) []*quota.Share {
 
 // stageContext returns the context for the task of a stage.
 func (g *Group) stageContext(s *stage) context.Context {
-	return quota.With(g.host.Context, g.host.Shares[s.ID])
+	return quota.WithShare(g.host.Context, g.host.Shares[s.ID])
 }
 
-// demand returns how many elements a stage needs at once to reach its limits, or 0 if it has none.
-func (g *Group) demand(s *stage) int { return g.host.Shares[s.ID].Demand() }
+// elementsToReachLimits returns how many elements a stage needs at once to reach its limits, or 0 if it has none.
+func (g *Group) elementsToReachLimits(s *stage) int { return g.host.Shares[s.ID].DesiredBatchSize() }
 
 func (m mark) isActive() bool { return !m.Idle && !m.hasEnded() }
 
-// updateWeight recomputes the key group's share of a stage's limits after the stage's marks have changed.
-func (g *Group) updateWeight(s *stage) {
+// updateRateLimitWeight recomputes the key group's share of a stage's limits after the stage's marks have changed.
+func (g *Group) updateRateLimitWeight(s *stage) {
 	active, weight := 0, 0.0
 	for _, m := range s.marks {
 		if m.isActive() {

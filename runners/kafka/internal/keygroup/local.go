@@ -46,8 +46,8 @@ func (g *Group) NeedsCommit() bool {
 	return g.host.Memory != nil && slices.ContainsFunc(g.stages, func(s *stage) bool { return s.task != nil && s.task.NeedsCommit() })
 }
 
-// evictExcess lets idle tasks return memory that they have borrowed.
-func (g *Group) evictExcess() error {
+// evictOverBudgetState lets idle tasks return memory that they have borrowed.
+func (g *Group) evictOverBudgetState() error {
 	for _, s := range g.stages {
 		if s.task == nil {
 			continue
@@ -56,7 +56,7 @@ func (g *Group) evictExcess() error {
 		if err := s.task.EvictExcess(); err != nil {
 			return err
 		}
-		s.ranSinceCut = s.ranSinceCut || s.task.HasEvicted() || s.task.NeedsCommit()
+		s.ranSinceCut = s.ranSinceCut || s.task.HasUnloggedEvictions() || s.task.NeedsCommit()
 	}
 	return nil
 }
@@ -72,8 +72,8 @@ func (g *Group) notifyTasksCommitted() error {
 	return nil
 }
 
-// SetLogSize sets the size of the last snapshot and of the entries after it. A key group that spills does not know the
+// SetChangelogSize sets the size of the last snapshot and of the entries after it. A key group that spills does not know the
 // size of its snapshots.
-func (g *Group) SetLogSize(snapshot, since int) {
+func (g *Group) SetChangelogSize(snapshot, since int) {
 	g.log.snapshotBytes, g.log.bytesSinceSnapshot = snapshot, since
 }

@@ -76,9 +76,9 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 
 type shardableSink interface{ Spread(tasks int) any }
 
-// sinkOf returns the sink for which a stage buffers elements, or nil. Local means that the elements stay in the key
+// bufferedSinkOf returns the sink for which a stage buffers elements, or nil. Local means that the elements stay in the key
 // group that produced them, because the sink lets the runner choose the number of shards.
-func sinkOf(s *plan.Stage) (n *model.Node, local bool) {
+func bufferedSinkOf(s *plan.Stage) (n *model.Node, local bool) {
 	if !engine.IsRedistributionOnly(s.Head) || len(s.Body) != 1 {
 		return nil, false
 	}
@@ -115,14 +115,14 @@ func (p *Plan) translationFrom(fingerprint uint64) (t stageTranslation, err erro
 		i--
 	}
 	if i < 0 {
-		return nil, Permanent(errors.New("a record comes from a pipeline version that is not in the plans topic"))
+		return nil, MarkPermanent(errors.New("a record comes from a pipeline version that is not in the plans topic"))
 	}
 	for _, was := range p.Versions[i].Stages {
 		name := versions.LatestStageName(p.Versions, i, was.Name)
 		x := translatedStage{stage: slices.IndexFunc(p.Plan.Stages, func(s *plan.Stage) bool { return s.Head.Name == name })}
 		if x.stage >= 0 {
-			if x.coders, err = versions.Coders(p.Job, x.stage, was); err != nil {
-				x.err = Permanent(fmt.Errorf("%s: in-flight elements of an earlier version cannot be read: %w; run that version until they have been processed", was.Name, err))
+			if x.coders, err = versions.CodersForEarlierVersion(p.Job, x.stage, was); err != nil {
+				x.err = MarkPermanent(fmt.Errorf("%s: in-flight elements of an earlier version cannot be read: %w; run that version until they have been processed", was.Name, err))
 			}
 		}
 		t = append(t, x)
@@ -133,8 +133,8 @@ func (p *Plan) translationFrom(fingerprint uint64) (t stageTranslation, err erro
 // isDrained reports whether the input is treated as ended.
 func (p *Plan) isDrained() bool { return p.Versions[len(p.Versions)-1].Drained }
 
-// Permanent marks an error that a restart cannot fix.
-func Permanent(err error) error { return permanentError{err} }
+// MarkPermanent marks an error that a restart cannot fix.
+func MarkPermanent(err error) error { return permanentError{err} }
 
 type permanentError struct{ error }
 

@@ -22,7 +22,7 @@ type sourceReader struct {
 	spec          engine.SourceSpec
 	growing       source.Growing // nil unless this key group polls for new splits
 	assigns       bool
-	saved         reading
+	saved         savedReaderState
 	splits        []source.Split // all assigned splits
 	encodedSplits []byte         // the assigned splits, in changelog encoding
 	open          int            // number of splits being read
@@ -42,12 +42,12 @@ type sourceReader struct {
 	acknowledgedAt model.Timestamp
 }
 
-// A reading is a reader's state in the changelog.
-type reading struct {
+// A savedReaderState is a reader's state in the changelog.
+type savedReaderState struct {
 	Dealt bool `json:"dealt,omitempty"`
 	// Begun is the number of splits opened. Left holds their unread remainders.
-	Begun int     `json:"begun,omitempty"`
-	Left  []split `json:"left,omitempty"`
+	Begun int           `json:"begun,omitempty"`
+	Left  []storedSplit `json:"left,omitempty"`
 	// Watermark is numeric, because the text form of a timestamp does not cover all years.
 	Watermark int64 `json:"watermark"`
 	// Elements makes every read change the state, even if no position changes.
@@ -61,21 +61,21 @@ type reading struct {
 	Unopened map[int]int `json:"unopened,omitempty"`
 }
 
-// A split is the stored form of a source.Split. Its ID is bytes, because it may be invalid UTF-8.
-type split struct {
+// A storedSplit is the stored form of a source.Split. Its ID is bytes, because it may be invalid UTF-8.
+type storedSplit struct {
 	ID       []byte `json:"id"`
 	Position []byte `json:"position"`
 	Size     int64  `json:"size,omitempty"`
 }
 
-func toStoredSplits(list []source.Split) (out []split) {
+func toStoredSplits(list []source.Split) (out []storedSplit) {
 	for _, s := range list {
-		out = append(out, split{[]byte(s.ID), s.Position, s.Size})
+		out = append(out, storedSplit{[]byte(s.ID), s.Position, s.Size})
 	}
 	return out
 }
 
-func fromStoredSplits(list []split) (out []source.Split) {
+func fromStoredSplits(list []storedSplit) (out []source.Split) {
 	for _, s := range list {
 		out = append(out, source.Split{ID: string(s.ID), Position: s.Position, Size: s.Size})
 	}
@@ -88,19 +88,19 @@ func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (e
 	if s.reader = r; r.assigns {
 		r.growing, r.listEvery = engine.GrowingSourceOf(spec), engine.DiscoveryInterval(spec)
 	}
-	if err := errors.Join(g.log.readValue(s.valueName("reader"), &r.saved), r.addSplits(g.log.takeRestored(s.valueName("splits")))); err != nil {
+	if err := errors.Join(g.log.readValue(s.valueName("reader"), &r.saved), r.addSplits(g.log.takeRestoredValue(s.valueName("splits")))); err != nil {
 		return err
 	}
 	if r.saved.Begun > len(r.splits) {
-		return Permanent(fmt.Errorf("%w: splits of %s are missing", changelog.ErrCorrupt, s.Head.Name))
+		return MarkPermanent(fmt.Errorf("%w: splits of %s are missing", changelog.ErrCorrupt, s.Head.Name))
 	}
 	s.out.Watermark = model.Timestamp(r.saved.Watermark)
 	r.ownMark.Watermark, r.confirmed.Watermark = s.out.Watermark, s.out.Watermark
-	s.task, err = job.ResumeReader(g.stageContext(s), s.ID, g.index, s.out.Watermark, g.host.Wake)
+	s.task, err = job.ResumeSourceTask(g.stageContext(s), s.ID, g.index, s.out.Watermark, g.host.Wake)
 	if err == nil && g.plan.isDrained() {
 		r.growing, r.saved.Left, r.saved.Begun, r.saved.Dealt, r.saved.Listed = nil, nil, len(r.splits), true, true
 		r.listEvery = 0
-		s.task.Engine().StopExpectingSplits()
+		s.task.EngineTask().StopExpectingSplits()
 	}
 	for _, x := range fromStoredSplits(r.saved.Left) {
 		if err == nil {
@@ -114,9 +114,9 @@ func (g *Group) openReader(job *blocks.Job, s *stage, spec engine.SourceSpec) (e
 func (r *sourceReader) addSplits(lists []byte) error {
 	r.encodedSplits = append(r.encodedSplits, lists...)
 	for d := json.NewDecoder(bytes.NewReader(lists)); d.More(); {
-		var list []split
+		var list []storedSplit
 		if err := d.Decode(&list); err != nil {
-			return Permanent(fmt.Errorf("%w: splits: %w", changelog.ErrCorrupt, err))
+			return MarkPermanent(fmt.Errorf("%w: splits: %w", changelog.ErrCorrupt, err))
 		}
 		r.splits = append(r.splits, fromStoredSplits(list)...)
 	}
@@ -149,8 +149,8 @@ func (g *Group) receiveSplits(s *stage, list []byte) error {
 
 func (r *sourceReader) unopenedSplits() []source.Split { return r.splits[r.saved.Begun:] }
 
-// hasSplitsOfUnknownTime reports whether splits with unknown event times are still to be opened.
-func (r *sourceReader) hasSplitsOfUnknownTime() bool {
+// hasUnopenedSplitsWithoutWatermark reports whether splits with unknown event times are still to be opened.
+func (r *sourceReader) hasUnopenedSplitsWithoutWatermark() bool {
 	return !r.saved.Dealt || len(r.unopenedSplits()) > 0
 }
 
@@ -179,7 +179,7 @@ func (g *Group) WakeReaders() {
 	}
 }
 
-// Read reads some elements from each due source, except the lockstep sources that [Group.ReadScriptStep] reads.
+// Read reads some elements from each due source, except the lockstep sources that [Group.ReadScriptedTestSource] reads.
 func (g *Group) Read(now model.Timestamp) error {
 	g.now, g.readSize.polled = max(g.now, now), 0
 	for _, s := range g.stages {
@@ -201,9 +201,9 @@ func (g *Group) Read(now model.Timestamp) error {
 	return nil
 }
 
-// ReadScriptStep reads the next event of a scripted test source. The until result is the processing time that the script
+// ReadScriptedTestSource reads the next event of a scripted test source. The until result is the processing time that the script
 // has reached.
-func (g *Group) ReadScriptStep(stage int, now model.Timestamp) (until model.Timestamp, done bool, err error) {
+func (g *Group) ReadScriptedTestSource(stage int, now model.Timestamp) (until model.Timestamp, done bool, err error) {
 	s := g.stages[stage]
 	if g.now = max(g.now, now); !s.reader.isDone() {
 		err = engine.CallWithRecover(func() error { return g.pollSource(s) })
@@ -221,12 +221,12 @@ func (g *Group) pollSource(s *stage) error {
 			}
 			r.saved.Begun++
 		}
-		before := t.Engine().ReadCount()
-		status, err := t.Poll(g.readSize.size(g.demand(s)))
-		polled := t.Engine().ReadCount() - before
+		before := t.EngineTask().ReadCount()
+		status, err := t.Poll(g.readSize.elementsToRead(g.elementsToReachLimits(s)))
+		polled := t.EngineTask().ReadCount() - before
 		r.saved.Elements, g.readSize.polled = r.saved.Elements+polled, max(g.readSize.polled, int(polled))
 		g.deferral.elements += int(polled)
-		if r.open, r.resumeAt = t.Engine().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
+		if r.open, r.resumeAt = t.EngineTask().OpenSplitCount(), model.MinTimestamp; status.ResumeAfter > 0 {
 			r.resumeAt = max(g.now.Add(time.Microsecond), min(g.now.Add(status.ResumeAfter), t.NextProcessingTime()))
 		}
 		g.urgent = g.urgent || r.isDone()
@@ -266,7 +266,7 @@ func (g *Group) assignSplits(s *stage) error {
 	}
 	for to, hand := range hands {
 		if first || hand != nil {
-			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(encode(toStoredSplits(hand)), '\n')})
+			g.sendFrame(to, frame{kind: splitsFrame, stage: s.ID, body: append(mustEncodeJSON(toStoredSplits(hand)), '\n')})
 			r.saved.Listed, s.ranSinceCut, g.dirty, g.urgent = true, true, true, true
 		}
 	}
@@ -275,7 +275,7 @@ func (g *Group) assignSplits(s *stage) error {
 
 // ownerOfSplit returns the key group for the nth split of a source.
 func ownerOfSplit(spec engine.SourceSpec, n, groups int) int {
-	if spec.Lockstep() || engine.MaxDrift(spec) > 0 { // such splits are aligned element by element
+	if spec.Lockstep() || engine.MaxWatermarkDrift(spec) > 0 { // such splits are aligned element by element
 		return 0
 	}
 	return n % groups
@@ -312,7 +312,7 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 	return list, nil
 }
 
-func (g *Group) saveReader(s *stage, result blocks.Result) {
+func (g *Group) saveReader(s *stage, result blocks.BundleResult) {
 	r := s.reader
 	r.saved.Left, r.saved.Watermark, r.ended = toStoredSplits(result.Splits), int64(s.out.Watermark), append(r.ended, result.Ended...)
 	r.needsAck = g.log.writeValue(s.valueName("reader"), r.saved) || r.needsAck

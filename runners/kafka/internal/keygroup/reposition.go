@@ -22,7 +22,7 @@ type SavedSource struct {
 	// Listed is the number of splits that the key group has assigned to all key groups.
 	Listed int
 
-	saved reading
+	saved savedReaderState
 }
 
 // SavedValues are the values of a key group that operations need, without its keyed state.
@@ -31,8 +31,8 @@ type SavedValues struct {
 	names   []string
 }
 
-// ReadSaved extracts the SavedValues from a recovered changelog.
-func ReadSaved(state changelog.RecoveredState) (*SavedValues, error) {
+// ExtractSavedValues extracts the SavedValues from a recovered changelog.
+func ExtractSavedValues(state changelog.RecoveredState) (*SavedValues, error) {
 	log, v := newChangelogState(state), &SavedValues{names: slices.Sorted(maps.Keys(state.Values))}
 	for _, value := range v.names {
 		name, ok := strings.CutPrefix(value, "reader ")
@@ -43,7 +43,7 @@ func ReadSaved(state changelog.RecoveredState) (*SavedValues, error) {
 		if err := log.readValue(value, &r.saved); err != nil {
 			return nil, err
 		}
-		if err := r.addSplits(log.takeRestored("splits " + name)); err != nil {
+		if err := r.addSplits(log.takeRestoredValue("splits " + name)); err != nil {
 			return nil, err
 		}
 		if r.saved.Begun > len(r.splits) {
@@ -63,7 +63,7 @@ func ReadSaved(state changelog.RecoveredState) (*SavedValues, error) {
 func (s *SavedSource) IsFinished(i int) bool { return i < s.saved.Begun && s.openIndex(i) < 0 }
 
 func (s *SavedSource) openIndex(i int) int {
-	return slices.IndexFunc(s.saved.Left, func(x split) bool { return string(x.ID) == s.Splits[i].ID })
+	return slices.IndexFunc(s.saved.Left, func(x storedSplit) bool { return string(x.ID) == s.Splits[i].ID })
 }
 
 // WritePositions adds a change to e that makes the unfinished splits resume at their positions in Splits.
@@ -74,8 +74,8 @@ func (s *SavedSource) WritePositions(e *changelog.Entry) {
 			s.saved.Left[open] = x
 		}
 	}
-	e.Set("splits "+s.Name, append(encode(stored), '\n'))
-	e.Set("reader "+s.Name, encode(s.saved))
+	e.Set("splits "+s.Name, append(mustEncodeJSON(stored), '\n'))
+	e.Set("reader "+s.Name, mustEncodeJSON(s.saved))
 }
 
 // Rewind returns an entry that discards the key group's state and watermarks, and the blocks before the offset next. The
@@ -87,10 +87,10 @@ func (v *SavedValues) Rewind(next int64, sources []string) (e changelog.Entry) {
 			e.Set(name, nil)
 		}
 	}
-	e.Set("next", encode(next))
+	e.Set("next", mustEncodeJSON(next))
 	for _, s := range v.Sources {
 		if slices.Contains(sources, s.Name) {
-			s.saved = reading{Dealt: s.saved.Dealt, Listed: s.saved.Listed, Count: s.saved.Count, Known: s.saved.Known, Watermark: int64(model.MinTimestamp)}
+			s.saved = savedReaderState{Dealt: s.saved.Dealt, Listed: s.saved.Listed, Count: s.saved.Count, Known: s.saved.Known, Watermark: int64(model.MinTimestamp)}
 			s.WritePositions(&e)
 		}
 	}

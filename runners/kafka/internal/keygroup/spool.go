@@ -26,25 +26,25 @@ type sinkBuffer struct {
 	sink                 *model.Node
 	local                bool
 	blocks               blockBuffer
-	saved                writing
+	saved                savedSinkState
 	due                  model.Timestamp // MaxTimestamp until the next cut sets it
 	lossErr              error           // fails the key group once the changelog records the loss
 	hasUncommittedWrites bool            // it has written since the last committed part
 	counts               map[*model.Node]engine.Counts
 }
 
-// A writing is a sink's state in the changelog, apart from its blocks.
-type writing struct {
+// A savedSinkState is a sink's state in the changelog, apart from its blocks.
+type savedSinkState struct {
 	Written bool `json:"written,omitempty"`
 	// Number is FirstPrepare of the last writer.
-	Number   uint64     `json:"number,omitempty"`
-	Prepared []prepared `json:"prepared,omitempty"`
+	Number   uint64             `json:"number,omitempty"`
+	Prepared []savedCommittable `json:"prepared,omitempty"`
 	// Lost records that some prepared output was missing at its first commit. At a later commit, readers may have
 	// consumed it.
 	Lost bool `json:"lost,omitempty"`
 }
 
-type prepared struct {
+type savedCommittable struct {
 	Index        int    `json:"index"`
 	Of           int    `json:"of"`
 	Resumed      bool   `json:"resumed,omitempty"`
@@ -57,7 +57,7 @@ type prepared struct {
 const sinkBufferFlushBytes, maxSinkBufferBytes = 16 << 20, 32 << 20
 
 func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
-	sp := &sinkBuffer{sink: n, local: local, blocks: restoreBlockBuffer(g.log.takeRestored(s.valueName("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
+	sp := &sinkBuffer{sink: n, local: local, blocks: restoreBlockBuffer(g.log.takeRestoredValue(s.valueName("spool"))), due: model.MaxTimestamp, counts: map[*model.Node]engine.Counts{}}
 	if s.sinkBuf = sp; sp.blocks.size > 0 { // flush now, or a key group that moves often would never write
 		sp.due = model.MinTimestamp
 	}
@@ -126,29 +126,29 @@ func (g *Group) writeToSink(s *stage) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { g.failedElement, err = t.Engine().FailedElement(), errors.Join(err, t.Close()) }()
+	defer func() { g.failedElement, err = t.EngineTask().FailedElement(), errors.Join(err, t.Close()) }()
 	for _, piece := range sp.blocks.pieces {
-		if err := g.writePiece(sp, t, piece); err != nil {
+		if err := g.writeBufferPieceToSink(sp, t, piece); err != nil {
 			return err
 		}
 	}
 	result, err := t.Finish()
 	for _, p := range result.Prepared {
-		sp.saved.Prepared = append(sp.saved.Prepared, prepared{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
+		sp.saved.Prepared = append(sp.saved.Prepared, savedCommittable{p.Shard.Index, p.Shard.Of, p.Shard.Resumed, p.Shard.FirstPrepare, p.Shard.Owner, p.Data})
 	}
 	sp.saved.Written, g.quarantined = true, append(g.quarantined, result.Quarantined...)
 	addTaskCounts(sp.counts, t)
 	return err
 }
 
-// writePiece passes the blocks in a piece to a writer.
-func (g *Group) writePiece(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
+// writeBufferPieceToSink passes the blocks in a piece to a writer.
+func (g *Group) writeBufferPieceToSink(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
 	for len(piece) > 0 {
 		var b []byte
-		if b, piece, _ = changelog.CutBytes(piece); len(b) < 8+2 {
-			return Permanent(fmt.Errorf("%w: elements for %s cannot be read", changelog.ErrCorrupt, sp.sink.Name))
+		if b, piece, _ = changelog.DecodeLengthPrefixed(piece); len(b) < 8+2 {
+			return MarkPermanent(fmt.Errorf("%w: elements for %s cannot be read", changelog.ErrCorrupt, sp.sink.Name))
 		}
-		version, err := g.translationFor(binary.BigEndian.Uint64(b))
+		version, err := g.stageTranslationFor(binary.BigEndian.Uint64(b))
 		if err != nil {
 			return err
 		}
@@ -228,7 +228,7 @@ func (g *Group) handleCommitError(sp *sinkBuffer, err error) error {
 	case commit.Discarded:
 		g.plan.Log.Warn("prepared output is missing, and is discarded as allowed", "sink", sp.sink.Name, "what", gone)
 	case commit.Lost:
-		sp.lossErr = Permanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
+		sp.lossErr = MarkPermanent(fmt.Errorf("%w; it was removed before it was committed, and is lost: allow the loss (-allow-dropped-state), or start from scratch under another -app", err))
 		if sp.saved.Lost {
 			return sp.lossErr
 		}

@@ -49,13 +49,13 @@ func (g *Group) Status() []StageStatus {
 			l.TaskStatus = engine.TaskStatus{In: l.Watermark, Held: model.MaxTimestamp, Due: model.MaxTimestamp, Loaded: true}
 			continue
 		}
-		l.TaskStatus, l.Dropped = s.task.Engine().Status(), s.task.Engine().TakeDropped()
+		l.TaskStatus, l.Dropped = s.task.EngineTask().Status(), s.task.EngineTask().TakeDroppedSamples()
 		addTaskCounts(l.Counts, s.task)
 		l.Spill = s.task.SpillStats()
 		l.Elements = s.task.Taken + l.Counts[s.Head].Read
 		if r := s.reader; r != nil {
 			p, _ := s.task.Progress() // the next Read returns its error
-			l.Splits, l.Waiting, l.Done, l.Total = s.task.Engine().AppendSplits(nil), len(r.unopenedSplits()), p.Done, p.Total
+			l.Splits, l.Waiting, l.Done, l.Total = s.task.EngineTask().AppendSplits(nil), len(r.unopenedSplits()), p.Done, p.Total
 			for _, x := range r.unopenedSplits() {
 				l.Total += x.Size
 			}
@@ -64,7 +64,7 @@ func (g *Group) Status() []StageStatus {
 	for _, n := range g.plan.Plan.Pipeline.Nodes() {
 		if t, ok := g.restored[n.Name]; ok { // reports add up the counts of all stages
 			c := list[0].Counts[n]
-			c.Add(t.Restored())
+			c.Add(t.AsRestoredCounts())
 			list[0].Counts[n] = c
 		}
 	}
@@ -72,7 +72,7 @@ func (g *Group) Status() []StageStatus {
 }
 
 func addTaskCounts(into map[*model.Node]engine.Counts, t *blocks.Task) {
-	t.Counts(func(n *model.Node, c engine.Counts) {
+	t.VisitCounts(func(n *model.Node, c engine.Counts) {
 		c.Add(into[n])
 		into[n] = c
 	})
@@ -81,7 +81,7 @@ func addTaskCounts(into map[*model.Node]engine.Counts, t *blocks.Task) {
 // EngineTask returns a stage's engine task, for read-only use. It is nil for a sink's buffer.
 func (g *Group) EngineTask(stage int) *engine.Task {
 	if t := g.stages[stage].task; t != nil {
-		return t.Engine()
+		return t.EngineTask()
 	}
 	return nil
 }
@@ -89,8 +89,8 @@ func (g *Group) EngineTask(stage int) *engine.Task {
 // FailedElement returns the element on which a task has failed, or nil.
 func (g *Group) FailedElement() *engine.FailedElement {
 	for _, s := range g.stages {
-		if s.task != nil && s.task.Engine().FailedElement() != nil {
-			return s.task.Engine().FailedElement()
+		if s.task != nil && s.task.EngineTask().FailedElement() != nil {
+			return s.task.EngineTask().FailedElement()
 		}
 	}
 	return g.failedElement

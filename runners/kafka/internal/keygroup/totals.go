@@ -18,12 +18,12 @@ const (
 )
 
 // readTotals reads a saved value, and keeps the entries of the transforms that the pipeline still has.
-func (g *Group) readTotals(name string) (totals.ByName, error) {
-	var saved totals.ByName
+func (g *Group) readTotals(name string) (totals.ByTransform, error) {
+	var saved totals.ByTransform
 	if err := g.log.readValue(name, &saved); err != nil {
 		return nil, err
 	}
-	p, renamed, kept := g.plan.Plan.Pipeline, totals.ByName{}, totals.ByName{}
+	p, renamed, kept := g.plan.Plan.Pipeline, totals.ByTransform{}, totals.ByTransform{}
 	for was, now := range lineage.CurrentNames(slices.Sorted(maps.Keys(saved)), p) {
 		renamed[now] = saved[was]
 	}
@@ -34,7 +34,7 @@ func (g *Group) readTotals(name string) (totals.ByName, error) {
 	return kept, nil
 }
 
-func (g *Group) writeTotals(name string, all totals.ByName) {
+func (g *Group) writeTotals(name string, all totals.ByTransform) {
 	if len(all) > 0 || g.log.logged[name] != nil {
 		g.log.writeValue(name, all)
 	}
@@ -48,12 +48,12 @@ func (g *Group) restoreTotals() (err error) {
 }
 
 // totals returns the totals since the first start of the application.
-func (g *Group) totals() totals.ByName {
-	all := totals.ByName{}
+func (g *Group) totals() totals.ByTransform {
+	all := totals.ByTransform{}
 	all.AddAll(g.restored)
 	for _, s := range g.stages {
 		if s.task != nil {
-			all.AddTallies(s.task.Engine().Tallies())
+			all.AddTallies(s.task.EngineTask().CheckpointedCounters())
 		}
 		if s.sinkBuf != nil { // its tasks last for one commit only
 			for n, c := range s.sinkBuf.counts {
@@ -66,23 +66,23 @@ func (g *Group) totals() totals.ByName {
 
 // importTotals adds the totals of a checkpoint to the first snapshot of a key group. Key group 0 gets the counts. Every
 // key group gets the withheld elements, because a checkpoint does not record where their retractions will arrive.
-func importTotals(e *changelog.Entry, all totals.ByName, index int) {
+func importTotals(e *changelog.Entry, all totals.ByTransform, index int) {
 	if index > 0 {
-		withheld := totals.ByName{}
+		withheld := totals.ByTransform{}
 		for name, t := range all {
 			withheld.Add(name, totals.Total{Withheld: t.Withheld})
 		}
 		if all = withheld; len(all) > 0 {
-			e.Set(copiedName, encode(all))
+			e.Set(copiedName, mustEncodeJSON(all))
 		}
 	}
 	if len(all) > 0 {
-		e.Set(totalsName, encode(all))
+		e.Set(totalsName, mustEncodeJSON(all))
 	}
 }
 
 // exportTotals returns the key group's share of the totals of a checkpoint.
-func (g *Group) exportTotals() totals.ByName {
+func (g *Group) exportTotals() totals.ByTransform {
 	all := g.totals()
 	for name, t := range g.copied {
 		for key, n := range t.Withheld {

@@ -51,12 +51,12 @@ func (f frame) append(b []byte) []byte {
 	return append(b, f.body...)
 }
 
-var errUnreadableRecord = Permanent(errors.New("it cannot be read; something other than Millrace, or a newer version of it, has written to the topic"))
+var errUnreadableRecord = MarkPermanent(errors.New("it cannot be read; something other than Millrace, or a newer version of it, has written to the topic"))
 
 // forEachFrame calls take for each complete frame in b, and returns the remaining bytes.
 func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
 	for {
-		f, rest, ok := changelog.CutBytes(b)
+		f, rest, ok := changelog.DecodeLengthPrefixed(b)
 		switch {
 		case !ok:
 			return b, nil
@@ -162,7 +162,7 @@ func readMarks(b []byte, into []mark) error {
 	for i := range into {
 		by, n := binary.Varint(b[min(1, len(b)):])
 		if n <= 0 {
-			return Permanent(fmt.Errorf("%w: it has %d of %d watermarks", changelog.ErrCorrupt, i, len(into)))
+			return MarkPermanent(fmt.Errorf("%w: it has %d of %d watermarks", changelog.ErrCorrupt, i, len(into)))
 		}
 		last += model.Timestamp(by)
 		into[i], b = mark{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]

@@ -15,8 +15,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A position records how far a copy has applied its changelog. The zero value is the beginning.
-type position struct {
+// A changelogPosition records how far a copy has applied its changelog. The zero value is the beginning.
+type changelogPosition struct {
 	// Next is the offset after the last record.
 	Next int64
 	changelog.Progress
@@ -26,49 +26,49 @@ type position struct {
 	Pieces map[string]uint64
 }
 
-func (p position) bytes() int64 { return int64(p.SnapshotBytes + p.Since) }
+func (p changelogPosition) changelogBytes() int64 { return int64(p.SnapshotBytes + p.Since) }
 
-// An Opener opens a snapshot in the object store, and passes its contents to the read callback.
-type Opener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
+// A SnapshotOpener opens a snapshot in the object store, and passes its contents to the read callback.
+type SnapshotOpener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
 
 // A Copy is an exclusive lease on the local copy of a key group. The lease ends when another caller acquires it or the
 // database fails; its methods then return [ErrLost]. One goroutine at a time may use it.
 type Copy struct {
 	db      *database
-	slot    *groupSlot
+	slot    *keyGroupLease
 	group   int
-	open    Opener
+	open    SnapshotOpener
 	revoked atomic.Bool
 
-	position position
-	step     changelog.Assembler
+	position changelogPosition
+	step     changelog.EntryAssembler
 	err      error // the error with which Append failed
 	// gap is the reason why the copy lacks values, or nil. It then has no stored position, and waits for a snapshot.
 	gap     error
-	loading *snapshotLoad // nil unless the copy has a gap and is reading a snapshot
+	loading *snapshotLoadProgress // nil unless the copy has a gap and is reading a snapshot
 }
 
-// A snapshotLoad is the progress in a snapshot that fills a gap.
-type snapshotLoad struct {
+// A snapshotLoadProgress is the progress in a snapshot that fills a gap.
+type snapshotLoadProgress struct {
 	nextPart uint64
 	partial  changelog.Entry // an incomplete change
 	lastStep uint64          // later steps wait in the database, because they are interleaved with its records
 }
 
 // Acquire acquires the lease on a key group's copy, and revokes any previous one.
-func (d *Dir) Acquire(group int, open Opener) (*Copy, error) {
+func (d *Dir) Acquire(group int, open SnapshotOpener) (*Copy, error) {
 	slot := &d.groups[group]
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	return d.acquireLocked(group, open)
 }
 
-func (d *Dir) acquireLocked(group int, open Opener) (*Copy, error) {
+func (d *Dir) acquireLocked(group int, open SnapshotOpener) (*Copy, error) {
 	slot := &d.groups[group]
 	if slot.holder != nil {
 		slot.holder.revoked.Store(true)
 	}
-	db, err := d.enter()
+	db, err := d.acquireDatabase()
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func (d *Dir) acquireLocked(group int, open Opener) (*Copy, error) {
 }
 
 func (c *Copy) hasKeys() bool {
-	all := c.db.iterate(c.db.DB, keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), 0)
+	all := c.db.iterate(c.db.DB, databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), 0)
 	defer all.Close()
 	return all.Next()
 }
@@ -115,7 +115,7 @@ func (c *Copy) write(f func(b *pebble.Batch) error) error {
 		if c.revoked.Load() {
 			return ErrLost
 		}
-		return c.db.check(b.Commit(pebble.NoSync))
+		return c.db.failOnError(b.Commit(pebble.NoSync))
 	})
 }
 
@@ -127,12 +127,12 @@ func (c *Copy) Clear() {
 
 // clear removes all values. The caller holds the slot's lock.
 func (c *Copy) clear() error {
-	return c.db.check(c.db.DeleteRange(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), pebble.NoSync))
+	return c.db.failOnError(c.db.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), pebble.NoSync))
 }
 
 func (c *Copy) deleteAll(b *pebble.Batch) error {
 	c.position.Pieces = nil
-	return b.DeleteRange(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""), nil)
+	return b.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), nil)
 }
 
 // DiskBytes estimates the disk space of the copy, which is compressed and includes some overwritten values. It returns 0
@@ -140,7 +140,7 @@ func (c *Copy) deleteAll(b *pebble.Batch) error {
 func (c *Copy) DiskBytes() int64 {
 	var n uint64
 	_ = c.withDatabase(func() (err error) {
-		n, err = c.db.EstimateDiskUsage(keyOf(c.group, positionKind, ""), keyOf(c.group, endKind, ""))
+		n, err = c.db.EstimateDiskUsage(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""))
 		return err
 	})
 	return int64(n)
@@ -165,7 +165,7 @@ func (c *Copy) Append(offset int64, r changelog.Record) error {
 	case h.Snapshot:
 		err = c.appendSnapshotRecord(offset, h, r)
 	default:
-		err = c.appendStepRecord(offset, h, r.Value)
+		err = c.appendTransactionRecord(offset, h, r.Value)
 	}
 	if err != nil {
 		c.err = fmt.Errorf("at offset %d: %w", offset, err)
@@ -173,7 +173,7 @@ func (c *Copy) Append(offset int64, r changelog.Record) error {
 	return c.err
 }
 
-func (c *Copy) appendStepRecord(offset int64, h changelog.Header, value []byte) error {
+func (c *Copy) appendTransactionRecord(offset int64, h changelog.Header, value []byte) error {
 	e, whole := c.step.Add(h, value)
 	if !whole {
 		return nil // if its beginning was deleted, the next step or the caller finds it missing
@@ -182,7 +182,7 @@ func (c *Copy) appendStepRecord(offset int64, h changelog.Header, value []byte) 
 	p.Next, p.Pending.Since = offset+1, p.Pending.Since+len(e)
 	switch l := c.loading; {
 	case h.Step <= p.Step:
-		return changelog.DuplicateStepError(h.Step)
+		return changelog.DuplicateTransactionError(h.Step)
 	case c.gap == nil && h.Step == p.Step+1:
 		p.Step, p.Since = h.Step, p.Since+len(e)
 		return c.write(func(b *pebble.Batch) error {
@@ -193,7 +193,7 @@ func (c *Copy) appendStepRecord(offset int64, h changelog.Header, value []byte) 
 		})
 	case l != nil && h.Step == l.lastStep+1:
 		l.lastStep = h.Step
-		return c.write(func(b *pebble.Batch) error { return b.Set(c.stepKey(h.Step), e, nil) })
+		return c.write(func(b *pebble.Batch) error { return b.Set(c.pendingTransactionKey(h.Step), e, nil) })
 	}
 	c.recordGap()
 	return nil
@@ -201,17 +201,17 @@ func (c *Copy) appendStepRecord(offset int64, h changelog.Header, value []byte) 
 
 func (c *Copy) recordGap() {
 	if c.loading = nil; c.gap == nil {
-		c.gap = changelog.MissingStepError(c.position.Step + 1)
+		c.gap = changelog.MissingTransactionError(c.position.Step + 1)
 	}
 }
 
-func (c *Copy) stepKey(step uint64) []byte {
-	return binary.BigEndian.AppendUint64(keyOf(c.group, stepKind, ""), step)
+func (c *Copy) pendingTransactionKey(step uint64) []byte {
+	return binary.BigEndian.AppendUint64(databaseKey(c.group, stepKind, ""), step)
 }
 
 func (c *Copy) savePosition(b *pebble.Batch) error {
 	encoded, _ := json.Marshal(c.position) // cannot fail
-	return b.Set(keyOf(c.group, positionKind, ""), encoded, nil)
+	return b.Set(databaseKey(c.group, positionKind, ""), encoded, nil)
 }
 
 // appendSnapshotRecord reads the contents of a snapshot only if the copy has a gap.
@@ -221,7 +221,7 @@ func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelo
 		p.Pending = changelog.Progress{SnapshotStep: h.Step, Begin: offset}
 		if h.Step > p.Step || h.Step == p.SnapshotStep || c.gap != nil { // an interrupted import repeats its snapshots
 			c.recordGap()
-			c.loading = &snapshotLoad{lastStep: h.Step}
+			c.loading = &snapshotLoadProgress{lastStep: h.Step}
 			if err := c.write(c.deleteAll); err != nil {
 				return err
 			}
@@ -245,7 +245,7 @@ func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelo
 		return err
 	}
 	// Earlier records will be deleted, so a crash must not take the copy back before this one.
-	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.check(err) })
+	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.failOnError(err) })
 }
 
 // loadSnapshotPart applies a record of the snapshot that is being loaded. After the last one, it closes the gap.
@@ -270,12 +270,12 @@ func (c *Copy) loadSnapshotPart(h changelog.Header, value []byte, ref *changelog
 	}
 	for step := h.Step + 1; step <= l.lastStep; step++ {
 		if err := c.write(func(b *pebble.Batch) error {
-			e, _, err := c.db.get(c.db.DB, c.stepKey(step), nil)
+			e, _, err := c.db.get(c.db.DB, c.pendingTransactionKey(step), nil)
 			if err == nil {
 				_, err = c.apply(b, e, true)
 			}
 			if err == nil {
-				err = b.Delete(c.stepKey(step), nil)
+				err = b.Delete(c.pendingTransactionKey(step), nil)
 			}
 			return err
 		}); err != nil {
@@ -304,9 +304,9 @@ func (w snapshotWriter) Write(p []byte) (int, error) {
 // apply adds the changes in e to b. Unless whole is set, e may end with an incomplete change, which is returned.
 func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
 	return e.Visit(whole, func(name string, value []byte, appends bool) error {
-		key, pieces := keyOf(c.group, valueKind, name), c.position.Pieces[name]
-		if changelog.IsTable(name) {
-			start, end := rangeOf(c.group, tableKind, name)
+		key, pieces := databaseKey(c.group, valueKind, name), c.position.Pieces[name]
+		if changelog.IsTaskStateLog(name) {
+			start, end := keyRangeOfName(c.group, tableKind, name)
 			if !appends {
 				_ = b.DeleteRange(start, end, nil) // a batch without an index returns no errors
 			}
@@ -322,12 +322,12 @@ func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest chang
 			if c.position.Pieces == nil {
 				c.position.Pieces = map[string]uint64{}
 			}
-			start, _ := rangeOf(c.group, pieceKind, name)
+			start, _ := keyRangeOfName(c.group, pieceKind, name)
 			c.position.Pieces[name]++
 			return b.Set(binary.BigEndian.AppendUint64(start, pieces), value, nil)
 		}
 		if delete(c.position.Pieces, name); pieces > 0 {
-			start, end := rangeOf(c.group, pieceKind, name)
+			start, end := keyRangeOfName(c.group, pieceKind, name)
 			_ = b.DeleteRange(start, end, nil)
 		}
 		if len(value) == 0 {
@@ -337,17 +337,17 @@ func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest chang
 	})
 }
 
-// Recover returns the copy's values. The value of a table is present but empty; see [Copy.Table].
-func (c *Copy) Recover() (changelog.RecoveredState, error) {
+// RecoverValues returns the copy's values. The value of a table is present but empty; see [Copy.Table].
+func (c *Copy) RecoverValues() (changelog.RecoveredState, error) {
 	s := changelog.RecoveredState{Progress: c.position.Progress, Values: changelog.Values{}}
 	if c.gap != nil {
 		return s, c.gap
 	}
 	return s, c.withDatabase(func() error {
-		prefix := keyOf(c.group, valueKind, "")
-		values := c.db.iterate(c.db.DB, prefix, keyOf(c.group, valueKind+1, ""), len(prefix))
+		prefix := databaseKey(c.group, valueKind, "")
+		values := c.db.iterate(c.db.DB, prefix, databaseKey(c.group, valueKind+1, ""), len(prefix))
 		for values.Next() {
-			if name := string(values.Key()); changelog.IsTable(name) {
+			if name := string(values.Key()); changelog.IsTaskStateLog(name) {
 				s.Values[name] = nil
 			} else {
 				s.Values[name] = [][]byte{slices.Clone(values.Value())}
@@ -357,7 +357,7 @@ func (c *Copy) Recover() (changelog.RecoveredState, error) {
 			return err
 		}
 		for name := range c.position.Pieces {
-			start, end := rangeOf(c.group, pieceKind, name)
+			start, end := keyRangeOfName(c.group, pieceKind, name)
 			pieces := c.db.iterate(c.db.DB, start, end, 0)
 			for pieces.Next() {
 				s.Values[name] = append(s.Values[name], slices.Clone(pieces.Value()))

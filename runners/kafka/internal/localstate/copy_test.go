@@ -25,12 +25,12 @@ const tableName = "state t"
 
 // putEntry returns a state log entry that sets a key, or deletes it if value is empty.
 func putEntry(key, value string) []byte {
-	entry := changelog.AppendBytes([]byte{0, 0, 0, 1}, []byte(key))
+	entry := changelog.AppendLengthPrefixed([]byte{0, 0, 0, 1}, []byte(key))
 	if value != "" {
 		entry[3] = 2
-		entry = changelog.AppendBytes(entry, []byte(value))
+		entry = changelog.AppendLengthPrefixed(entry, []byte(value))
 	}
-	return changelog.AppendBytes(nil, entry)
+	return changelog.AppendLengthPrefixed(nil, entry)
 }
 
 // A history is a random changelog with its final values. The keys of the table are values that start with "key".
@@ -72,7 +72,7 @@ func drawHistory(t *rapid.T) *history {
 				delete(h.values, name)
 			}
 		}
-		h.records = append(h.records, changelog.StepRecords(step, e)...)
+		h.records = append(h.records, changelog.TransactionRecords(step, e)...)
 		switch kind := rapid.IntRange(0, 7).Draw(t, "snapshot"); kind { // a new snapshot abandons the pending one
 		case 0:
 			ref := changelog.SnapshotRef{Name: fmt.Sprint(step)}
@@ -113,7 +113,7 @@ func must(t testingT, err error) {
 
 // contents returns a copy's values and the keys of its table.
 func contents(t testingT, c *Copy) map[string]string {
-	saved, err := c.Recover()
+	saved, err := c.RecoverValues()
 	must(t, err)
 	got := map[string]string{}
 	for name, pieces := range saved.Values {
@@ -180,16 +180,16 @@ func openCopy(t *testing.T, o Options) (*Dir, *Copy) {
 func put(c *Copy, step uint64, key, value string) error {
 	var e changelog.Entry
 	e.Append(tableName, putEntry(key, value))
-	return c.Append(int64(step), changelog.StepRecords(step, e)[0])
+	return c.Append(int64(step), changelog.TransactionRecords(step, e)[0])
 }
 
 func TestMissingAndRepeatedStepsAreErrors(t *testing.T) {
 	_, c := openCopy(t, Options{})
 	must(t, errors.Join(put(c, 1, "key", "1"), put(c, 3, "key", "3")))
-	if _, err := c.Recover(); !errors.Is(err, changelog.ErrCorrupt) || !strings.Contains(err.Error(), "transaction 2 is missing") {
+	if _, err := c.RecoverValues(); !errors.Is(err, changelog.ErrCorrupt) || !strings.Contains(err.Error(), "transaction 2 is missing") {
 		t.Error(err)
 	}
-	if err := c.Append(4, changelog.StepRecords(1, nil)[0]); err == nil || !strings.Contains(err.Error(), "transaction 1 twice") {
+	if err := c.Append(4, changelog.TransactionRecords(1, nil)[0]); err == nil || !strings.Contains(err.Error(), "transaction 1 twice") {
 		t.Error(err)
 	}
 }
@@ -218,10 +218,10 @@ func TestUnneededCopyExpires(t *testing.T) {
 	d, c := openCopy(t, Options{})
 	must(t, put(c, 1, "key", "1"))
 	later := time.Now().Add(time.Hour)
-	if d.Expire(later, time.Minute, func(int) bool { return true }); d.Bytes(0) == 0 {
+	if d.RemoveExpiredCopies(later, time.Minute, func(int) bool { return true }); d.Bytes(0) == 0 {
 		t.Error("a needed copy has expired")
 	}
-	if d.Expire(later.Add(time.Hour), time.Minute, func(int) bool { return false }); d.Bytes(0) > 0 || c.IsHeld() {
+	if d.RemoveExpiredCopies(later.Add(time.Hour), time.Minute, func(int) bool { return false }); d.Bytes(0) > 0 || c.IsHeld() {
 		t.Error("an unneeded copy remains")
 	}
 }

@@ -29,16 +29,16 @@ const (
 	endKind
 )
 
-func keyOf(group int, kind byte, name string) []byte {
+func databaseKey(group int, kind byte, name string) []byte {
 	return append(append(binary.BigEndian.AppendUint16(make([]byte, 0, 64), uint16(group)), kind), name...)
 }
 
-// rangeOf returns the range of the keys that belong to a name. Hashes keep the keys short.
-func rangeOf(group int, kind byte, name string) (start, end []byte) {
+// keyRangeOfName returns the range of the keys that belong to a name. Hashes keep the keys short.
+func keyRangeOfName(group int, kind byte, name string) (start, end []byte) {
 	h := fnv.New64a()
 	h.Write([]byte(name))
 	sum := h.Sum64() >> 1 // so that sum+1 does not overflow
-	return binary.BigEndian.AppendUint64(keyOf(group, kind, ""), sum), binary.BigEndian.AppendUint64(keyOf(group, kind, ""), sum+1)
+	return binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum), binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum+1)
 }
 
 // A database counts its users, because a key group that is stuck in user code may outlive its worker, and Pebble must
@@ -128,8 +128,8 @@ func (db *database) fail(err error) {
 	}
 }
 
-// check discards the database if err is not nil.
-func (db *database) check(err error) error {
+// failOnError discards the database if err is not nil.
+func (db *database) failOnError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (db *database) close(done func()) {
 		return
 	}
 	defer db.release()
-	if flushed, err := db.AsyncFlush(); db.check(err) == nil {
+	if flushed, err := db.AsyncFlush(); db.failOnError(err) == nil {
 		select {
 		case <-flushed:
 		case <-db.failure: // Pebble would retry forever
@@ -170,14 +170,14 @@ func (db *database) get(from reader, key, dst []byte) (value []byte, found bool,
 	if err == pebble.ErrNotFound {
 		return dst, false, nil
 	} else if err != nil {
-		return dst, false, db.check(err)
+		return dst, false, db.failOnError(err)
 	}
 	defer closer.Close()
 	return append(dst, v...), true, nil
 }
 
-// entries implements backend.Entries for the keys that start with a prefix. It strips the prefix.
-type entries struct {
+// prefixIterator implements backend.Entries for the keys that start with a prefix. It strips the prefix.
+type prefixIterator struct {
 	db      *database // nil if it holds no reference
 	it      *pebble.Iterator
 	prefix  []byte
@@ -187,47 +187,47 @@ type entries struct {
 }
 
 // iterate returns the keys in [start, end), without their first skip bytes.
-func (db *database) iterate(from reader, start, end []byte, skip int) *entries {
+func (db *database) iterate(from reader, start, end []byte, skip int) *prefixIterator {
 	if !db.acquire() {
-		return &entries{err: ErrLost}
+		return &prefixIterator{err: ErrLost}
 	}
-	e := &entries{db: db, prefix: start[:skip:skip]}
+	e := &prefixIterator{db: db, prefix: start[:skip:skip]}
 	if bytes.Compare(start, end) < 0 {
 		e.it, e.err = from.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	}
 	return e
 }
 
-func (e *entries) Next() bool {
+func (e *prefixIterator) Next() bool {
 	if e.it != nil && !e.started {
 		return e.load(e.it.First())
 	}
 	return e.it != nil && e.it.Valid() && e.load(e.it.Next())
 }
 
-func (e *entries) Seek(key []byte) bool {
+func (e *prefixIterator) Seek(key []byte) bool {
 	if e.it == nil || e.started && (!e.it.Valid() || bytes.Compare(e.Key(), key) >= 0) {
 		return e.it != nil && e.it.Valid() && e.err == nil
 	}
 	return e.load(e.it.SeekGE(append(e.prefix, key...)))
 }
 
-func (e *entries) load(valid bool) bool {
+func (e *prefixIterator) load(valid bool) bool {
 	if e.started = true; valid && e.err == nil {
 		e.value, e.err = e.it.ValueAndErr()
 	}
 	return valid && e.err == nil
 }
 
-func (e *entries) Key() []byte   { return e.it.Key()[len(e.prefix):] }
-func (e *entries) Value() []byte { return e.value }
+func (e *prefixIterator) Key() []byte   { return e.it.Key()[len(e.prefix):] }
+func (e *prefixIterator) Value() []byte { return e.value }
 
-func (e *entries) Close() error {
+func (e *prefixIterator) Close() error {
 	if e.it != nil {
 		e.err, e.it = cmp.Or(e.err, e.it.Close()), nil
 	}
 	if db := e.db; db != nil {
-		e.err, e.db = db.check(e.err), nil
+		e.err, e.db = db.failOnError(e.err), nil
 		db.release()
 	}
 	return e.err

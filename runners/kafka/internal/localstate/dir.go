@@ -41,7 +41,7 @@ type Dir struct {
 
 	options Options
 	unlock  func() error
-	groups  []groupSlot
+	groups  []keyGroupLease
 
 	mu         sync.Mutex
 	db         *database
@@ -49,8 +49,8 @@ type Dir struct {
 	closed     bool
 }
 
-// A groupSlot holds the lease on a key group's copy. Its lock is held during each write.
-type groupSlot struct {
+// A keyGroupLease holds the lease on a key group's copy. Its lock is held during each write.
+type keyGroupLease struct {
 	mu       sync.Mutex
 	holder   *Copy
 	lastUsed time.Time
@@ -68,7 +68,7 @@ const (
 // Open locks the first subdirectory of path that no other worker holds.
 func Open(path string, o Options) (*Dir, error) {
 	for i := range maxWorkers {
-		d := &Dir{Path: filepath.Join(path, strconv.Itoa(i)), options: o, groups: make([]groupSlot, o.Groups)}
+		d := &Dir{Path: filepath.Join(path, strconv.Itoa(i)), options: o, groups: make([]keyGroupLease, o.Groups)}
 		if err := os.MkdirAll(d.Path, 0o700); err != nil {
 			return nil, err
 		}
@@ -99,8 +99,8 @@ func (d *Dir) open() (err error) {
 	return err
 }
 
-// enter returns the database with a reference that the caller must release. It replaces one that has failed.
-func (d *Dir) enter() (*database, error) {
+// acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.
+func (d *Dir) acquireDatabase() (*database, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.db.acquire() {
@@ -138,25 +138,25 @@ func (d *Dir) Bytes(group int) int64 {
 	if d == nil {
 		return 0
 	}
-	db, err := d.enter()
+	db, err := d.acquireDatabase()
 	if err != nil {
 		return 0
 	}
 	defer db.release()
 	p, _ := readPosition(db, group)
-	return p.bytes()
+	return p.changelogBytes()
 }
 
-func readPosition(db *database, group int) (p position, err error) {
-	b, found, err := db.get(db.DB, keyOf(group, positionKind, ""), nil)
+func readPosition(db *database, group int) (p changelogPosition, err error) {
+	b, found, err := db.get(db.DB, databaseKey(group, positionKind, ""), nil)
 	if found {
-		err = db.check(json.Unmarshal(b, &p))
+		err = db.failOnError(json.Unmarshal(b, &p))
 	}
 	return p, err
 }
 
-// Expire removes the copies that have not been needed for longer than the given duration.
-func (d *Dir) Expire(now time.Time, after time.Duration, needed func(group int) bool) {
+// RemoveExpiredCopies removes the copies that have not been needed for longer than the given duration.
+func (d *Dir) RemoveExpiredCopies(now time.Time, after time.Duration, needed func(group int) bool) {
 	if d == nil {
 		return
 	}

@@ -19,16 +19,18 @@ type batchWriter struct {
 	prefix int    // length of the table's prefix
 }
 
-func (w *batchWriter) prefixed(key []byte) []byte {
+func (w *batchWriter) prefixedKey(key []byte) []byte {
 	w.key = append(w.key[:w.prefix], key...)
 	return w.key
 }
 
-func (w *batchWriter) Set(key, value []byte) error { return w.batch.Set(w.prefixed(key), value, nil) }
-func (w *batchWriter) Delete(key []byte) error     { return w.batch.Delete(w.prefixed(key), nil) }
+func (w *batchWriter) Set(key, value []byte) error {
+	return w.batch.Set(w.prefixedKey(key), value, nil)
+}
+func (w *batchWriter) Delete(key []byte) error { return w.batch.Delete(w.prefixedKey(key), nil) }
 
 func (w *batchWriter) DeleteRange(start, end []byte) error {
-	return w.batch.DeleteRange(slices.Clone(w.prefixed(start)), w.prefixed(end), nil)
+	return w.batch.DeleteRange(slices.Clone(w.prefixedKey(start)), w.prefixedKey(end), nil)
 }
 
 // A table implements [blocks.SpillTable]. Its overlay is an indexed batch that is never committed.
@@ -39,10 +41,10 @@ type table struct {
 }
 
 // Table returns the table with the given name, which is empty if the copy has none.
-func (c *Copy) Table(name string) blocks.SpillTable { return c.tableIn(c.db.DB, name) }
+func (c *Copy) Table(name string) blocks.SpillTable { return c.tableOverReader(c.db.DB, name) }
 
-func (c *Copy) tableIn(base reader, name string) *table {
-	prefix, _ := rangeOf(c.group, tableKind, name)
+func (c *Copy) tableOverReader(base reader, name string) *table {
+	prefix, _ := keyRangeOfName(c.group, tableKind, name)
 	return &table{c, base, batchWriter{key: prefix, prefix: len(prefix)}}
 }
 
@@ -59,15 +61,15 @@ func (t *table) Get(key, dst []byte) (value []byte, found bool, err error) {
 		return dst, false, ErrLost
 	}
 	defer db.release()
-	return db.get(t.reader(), t.overlay.prefixed(key), dst)
+	return db.get(t.reader(), t.overlay.prefixedKey(key), dst)
 }
 
 func (t *table) Iterate(start, end []byte) backend.Entries {
 	if t.copy.revoked.Load() {
-		return &entries{err: ErrLost}
+		return &prefixIterator{err: ErrLost}
 	}
 	w := &t.overlay
-	return t.copy.db.iterate(t.reader(), slices.Clone(w.prefixed(start)), slices.Clone(w.prefixed(end)), w.prefix)
+	return t.copy.db.iterate(t.reader(), slices.Clone(w.prefixedKey(start)), slices.Clone(w.prefixedKey(end)), w.prefix)
 }
 
 func (t *table) writer() *batchWriter {
@@ -101,7 +103,7 @@ func (c *Copy) Snapshot() (*Snapshot, error) {
 func (s *Snapshot) WriteTables(w io.Writer, names []string) (err error) {
 	var e changelog.Entry
 	for _, name := range names {
-		err = errors.Join(err, blocks.SnapshotTable(s.copy.tableIn(s.snapshot, name), func(log []byte) error {
+		err = errors.Join(err, blocks.SnapshotTable(s.copy.tableOverReader(s.snapshot, name), func(log []byte) error {
 			e = e[:0]
 			e.Append(name, log)
 			_, err := w.Write(e)

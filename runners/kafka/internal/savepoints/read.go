@@ -44,9 +44,9 @@ type LocatedCheckpoint struct {
 	bucket    objectstore.Bucket // nil if it is on a disk
 }
 
-// Find locates the checkpoint at place, which is interpreted like -restore of the direct runner. It has no side
+// LocateCheckpoint locates the checkpoint at place, which is interpreted like -restore of the direct runner. It has no side
 // effects.
-func Find(ctx context.Context, place string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
+func LocateCheckpoint(ctx context.Context, place string, p *model.Pipeline, o compat.Options, log *slog.Logger) (_ *LocatedCheckpoint, err error) {
 	f := new(LocatedCheckpoint)
 	if f.plan, err = plan.New(p); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, 
 			return errors.New("it is neither a state directory of the direct runner, nor a checkpoint in one")
 		} else if err == nil {
 			f.manifest, f.committed, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
-			f.inUse = c.InUse
+			f.inUse = c.CheckNotInUse
 		}
 		return err
 	}
@@ -75,7 +75,7 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, 
 	if f.bucket, err = objectstore.Open(ctx, url); err != nil {
 		return err
 	}
-	s, err := remote.Find(ctx, f.bucket, url, which, backend.DefaultKeyGroups, map[string]error{}, log)
+	s, err := remote.FindCheckpoint(ctx, f.bucket, url, which, backend.DefaultKeyGroups, map[string]error{}, log)
 	if err == nil {
 		f.manifest, f.committed = s.Manifest, s.SinksCommitted
 		f.copyTo = func(dir string) error { return s.CopyTo(ctx, vfs.Default, dir, nil) }
@@ -224,7 +224,7 @@ func (p *importSource) Written(sink *model.Node) (uint64, bool) {
 	return p.restore.From.ID, p.restore.HasTransform(sink)
 }
 
-func (p *importSource) Totals() totals.ByName { return p.restore.Totals() }
+func (p *importSource) Totals() totals.ByTransform { return p.restore.Totals() }
 
 func (p *importSource) State(s *plan.Stage, group int) (from blocks.ImportedState, ok bool) {
 	own := stageNamed(p.plan, s.Head.Name)
@@ -234,7 +234,7 @@ func (p *importSource) State(s *plan.Stage, group int) (from blocks.ImportedStat
 	at := p.restore.Progress(own)
 	watermark, _ := at.WatermarkRange(group, p.groups)
 	from = p.importedState(func(string) bool { return true })
-	from.Times = blocks.Times{Watermark: watermark, Out: at.Out, Now: at.Now}
+	from.Times = blocks.TaskTimes{Watermark: watermark, Out: at.Out, Now: at.Now}
 	return from, true
 }
 

@@ -101,8 +101,8 @@ func isSegment(key, _ []byte) bool { return len(key) == 30 && key[20] >= 0x80 }
 // stateIn returns the log of the one stage that has state in a snapshot.
 func stateIn(s *keygroup.Snapshot) []byte {
 	for e := []byte(s.Values); len(e) > 0; {
-		name, rest, _ := changelog.CutBytes(e[1:])
-		value, rest, _ := changelog.CutBytes(rest)
+		name, rest, _ := changelog.DecodeLengthPrefixed(e[1:])
+		value, rest, _ := changelog.DecodeLengthPrefixed(rest)
 		if e = rest; strings.HasPrefix(string(name), "state ") {
 			return value
 		}
@@ -116,7 +116,7 @@ func importAndEnd(t *testing.T, dir string, p *model.Pipeline, groups, port int)
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := savepoints.Find(t.Context(), dir, p, compat.Options{}, quiet)
+	found, err := savepoints.LocateCheckpoint(t.Context(), dir, p, compat.Options{}, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,12 +24,12 @@ func CheckWritable(dir string, groups int) error {
 	if groups > backend.DefaultKeyGroups {
 		return fmt.Errorf("a checkpoint has %d key groups, and cannot hold the %d key groups of this application", backend.DefaultKeyGroups, groups)
 	}
-	return checkpoint.CheckVacant(vfs.Default, dir)
+	return checkpoint.CheckCopyDestination(vfs.Default, dir)
 }
 
 // Write creates a state directory with one checkpoint in dir. The export callback must export all key groups, in order.
 func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.ExportTarget) error) (err error) {
-	f := &exportTarget{totals: totals.ByName{}, times: map[string][]blocks.Times{}, readings: map[string][]keygroup.SourceProgress{}}
+	f := &exportTarget{totals: totals.ByTransform{}, times: map[string][]blocks.TaskTimes{}, readings: map[string][]keygroup.SourceProgress{}}
 	if f.plan, err = plan.New(p); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func Write(dir string, p *model.Pipeline, now time.Time, export func(keygroup.Ex
 		return err
 	}
 	// Sinks receive checkpoint numbers, which must increase.
-	m := &checkpoint.Manifest{ID: max(f.lastPrepareNumber+1, f.store.NextID()), Created: now, Transforms: compat.NewFreshPlan(f.plan).TransformsWith(f.totals), Cells: f.cells, Finished: true}
+	m := &checkpoint.Manifest{ID: max(f.lastPrepareNumber+1, f.store.NextID()), Created: now, Transforms: compat.NewFreshPlan(f.plan).TransformsWithTotals(f.totals), Cells: f.cells, Finished: true}
 	for _, s := range f.plan.Stages {
 		if err := f.addStage(m, s); err != nil {
 			return err
@@ -62,9 +62,9 @@ type exportTarget struct {
 	store             *checkpoint.Store
 	cells             []checkpoint.Cell
 	lastPrepareNumber uint64
-	totals            totals.ByName
+	totals            totals.ByTransform
 	// One entry per key group, by stage name.
-	times    map[string][]blocks.Times
+	times    map[string][]blocks.TaskTimes
 	readings map[string][]keygroup.SourceProgress
 }
 
@@ -72,7 +72,7 @@ func (*exportTarget) Groups() int { return backend.DefaultKeyGroups }
 
 func (f *exportTarget) Written(number uint64) { f.lastPrepareNumber = max(f.lastPrepareNumber, number) }
 
-func (f *exportTarget) AddTotals(t totals.ByName) { f.totals.AddAll(t) }
+func (f *exportTarget) AddTotals(t totals.ByTransform) { f.totals.AddAll(t) }
 
 func (f *exportTarget) Reading(s *plan.Stage, r keygroup.SourceProgress) {
 	f.readings[s.Head.Name] = append(f.readings[s.Head.Name], r)

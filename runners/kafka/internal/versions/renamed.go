@@ -60,8 +60,8 @@ func LatestStageName(all []*Version, i int, name string) string {
 	return name
 }
 
-// LastRenaming returns the last version that has renamed stages, or 0.
-func LastRenaming(all []*Version) int {
+// LastVersionWithRenames returns the last version that has renamed stages, or 0.
+func LastVersionWithRenames(all []*Version) int {
 	for i, v := range slices.Backward(all) {
 		if i > 0 && v.Renamed != nil && v.Fingerprint != all[i-1].Fingerprint {
 			return i

@@ -88,7 +88,7 @@ func Of(job *blocks.Job) (*Version, error) {
 			return nil, err
 		}
 		stage := Stage{Name: s.Head.Name, Identity: fit.Identity, Folded: engine.SendsAccumulators(s.Head)}
-		for _, c := range job.Coders(s.ID) {
+		for _, c := range job.InputCoders(s.ID) {
 			stage.Inputs = append(stage.Inputs, c.Schema())
 		}
 		for _, f := range s.Feeds {
@@ -132,9 +132,9 @@ func (v *Version) StageIndex(name string) int {
 	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
 }
 
-// Coders returns the coders that decode blocks sent to a stage by an earlier version. The last argument is that version's stage.
-func Coders(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
-	list := job.Coders(stage)
+// CodersForEarlierVersion returns the coders that decode blocks sent to a stage by an earlier version. The last argument is that version's stage.
+func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
+	list := job.InputCoders(stage)
 	if len(list) != len(was.Inputs) {
 		return nil, fmt.Errorf("it had %d inputs, and now has %d", len(was.Inputs), len(list))
 	}
@@ -153,8 +153,8 @@ func Coders(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) 
 	return list, nil
 }
 
-// Next returns the Version of job as the successor of last, which may be nil, and the effect on the state.
-func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runners.PlanChange, error) {
+// NewSuccessor returns the Version of job as the successor of last, which may be nil, and the effect on the state.
+func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runners.PlanChange, error) {
 	v, err := Of(job)
 	if err != nil || last == nil {
 		return v, nil, err
@@ -172,8 +172,8 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 				return nil, nil, err
 			}
 			v.Stages[s.ID].Identity = fit.Identity
-			_, unreadable := Coders(job, s.ID, last.Stages[i])
-			setVerdict(&c, fit, unreadable)
+			_, unreadable := CodersForEarlierVersion(job, s.ID, last.Stages[i])
+			setStateCompatibility(&c, fit, unreadable)
 		}
 		if s.Head.Class == model.Source {
 			c.What = "source"
@@ -201,8 +201,8 @@ func Next(job *blocks.Job, last *Version, allowChangedIO bool) (*Version, []runn
 	return v, changes, nil
 }
 
-// setVerdict sets the verdict for a stage's state in c. The unreadable argument is the error from decoding its blocks, if any.
-func setVerdict(c *runners.PlanChange, fit blocks.Compatibility, unreadable error) {
+// setStateCompatibility sets the verdict for a stage's state in c. The unreadable argument is the error from decoding its blocks, if any.
+func setStateCompatibility(c *runners.PlanChange, fit blocks.Compatibility, unreadable error) {
 	var refused, changed []string
 	dropped := fit.Dropped
 	for _, u := range fit.Upgrades {

@@ -92,7 +92,7 @@ func (d directory) openWorkingDB(from *storedCheckpoint, cacheBytes int64, log *
 		return nil, err
 	}
 	l := &workingDB{log: log, compactions: newCompactionScheduler(), unchangedSinceOpen: from != nil}
-	scratch := newScratchFS(d.fs, path)
+	scratch := newTablesOnlyFS(d.fs, path)
 	o := pebbleOptions(scratch, l)
 	if from != nil {
 		o.ErrorIfNotExists = true
@@ -174,7 +174,7 @@ func (p pebbleLog) Errorf(format string, args ...any) {
 	p.l.log.Warn("pebble: " + fmt.Sprintf(format, args...))
 }
 
-// Fatalf is called when Pebble loses track of its own writes. scratchFS should prevent this.
+// Fatalf is called when Pebble loses track of its own writes. tablesOnlyFS should prevent this.
 func (p pebbleLog) Fatalf(format string, args ...any) {
 	p.l.failed.Store(true)
 	p.l.compactions.pause()

@@ -6,19 +6,19 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Gate quarantines elements that reach user code by another path than an operator's input: elements inside a
+// A QuarantineGate quarantines elements that reach user code by another path than an operator's input: elements inside a
 // source's reader, and elements that an operator has buffered in its state. No input filter sees those.
-type Gate struct {
+type QuarantineGate struct {
 	op            *Op
 	meta          model.Meta
 	element       any
 	matchesPoison func(*model.Meta, reflect.Value) bool // nil if no quarantine rule was active when the task was built
 }
 
-// Gate returns the operator's quarantine gate.
-func (o *Op) Gate() *Gate {
+// QuarantineGate returns the operator's quarantine gate.
+func (o *Op) QuarantineGate() *QuarantineGate {
 	if o.gate == nil {
-		o.gate = &Gate{op: o, meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}}
+		o.gate = &QuarantineGate{op: o, meta: model.Meta{Window: model.GlobalWindow, Pane: model.NoPane}}
 		if o.QuarantineEnabled() {
 			o.gate.matchesPoison = o.task.cfg.PoisonFilter.Sieve(o)
 		}
@@ -27,24 +27,24 @@ func (o *Op) Gate() *Gate {
 }
 
 // Armed reports whether any quarantine rule is active, so that Rejects can return true.
-func (g *Gate) Armed() bool { return g.matchesPoison != nil }
+func (g *QuarantineGate) Armed() bool { return g.matchesPoison != nil }
 
 // Rejects quarantines the element that v points to, if a rule matches it. The caller must then discard the element.
-func (g *Gate) Rejects(at model.Timestamp, v any) bool {
+func (g *QuarantineGate) Rejects(at model.Timestamp, v any) bool {
 	g.meta.Timestamp = at
 	return g.matchesPoison != nil && g.matchesPoison(&g.meta, reflect.ValueOf(v))
 }
 
 // Enter is [Op.Enter] for user code whose failure makes *v a candidate for quarantine.
-func (g *Gate) Enter(at model.Timestamp, v any) {
+func (g *QuarantineGate) Enter(at model.Timestamp, v any) {
 	g.meta.Timestamp, g.element = at, v
 	g.op.Enter(&g.meta, v)
 }
 
-// A readerGate is the Gate of a source. It implements stamping.Gate.
-type readerGate struct{ *Gate }
+// A readerQuarantineGate is the Gate of a source. It implements stamping.Gate.
+type readerQuarantineGate struct{ *QuarantineGate }
 
-func (g readerGate) Admit(v any) bool {
+func (g readerQuarantineGate) Admit(v any) bool {
 	if g.Rejects(model.NoTimestamp, v) {
 		g.op.Counts.Read++
 		return false
@@ -53,4 +53,4 @@ func (g readerGate) Admit(v any) bool {
 	return true
 }
 
-func (g readerGate) Leave() { g.op.task.cursor.op = nil }
+func (g readerQuarantineGate) Leave() { g.op.task.cursor.op = nil }

@@ -12,19 +12,19 @@ import (
 	"strings"
 )
 
-// Building lists the packages whose exported functions are called during pipeline construction.
-var Building = []string{"model", "model/source", "model/sink", "model/state", "transforms", "windowing", "triggers", "io/..."}
+// ConstructionPackages lists the packages whose exported functions are called during pipeline construction.
+var ConstructionPackages = []string{"model", "model/source", "model/sink", "model/state", "transforms", "windowing", "triggers", "io/..."}
 
-// A Text is the first argument of a call to errors.New or fmt.Errorf.
-type Text struct {
+// An ErrorText is the first argument of a call to errors.New or fmt.Errorf.
+type ErrorText struct {
 	Func   string // the function that creates the error, such as "transforms.requireFunction" or "windowing.Fixed.Validate"
 	Format string
 }
 
-// BuildTexts lists the texts of all possible construction errors. It searches the exported functions and Validate
+// ConstructionErrorTexts lists the texts of all possible construction errors. It searches the exported functions and Validate
 // methods of the given packages, and the functions reachable from them. Function literals count only if they run
 // during construction.
-func BuildTexts(module fs.FS, dirs []string) ([]Text, error) {
+func ConstructionErrorTexts(module fs.FS, dirs []string) ([]ErrorText, error) {
 	fset := token.NewFileSet()
 	all, err := parseModuleFiles(fset, module, parser.SkipObjectResolution)
 	if err != nil {
@@ -54,7 +54,7 @@ func BuildTexts(module fs.FS, dirs []string) ([]Text, error) {
 	for _, name := range roots {
 		r.markReachable(name)
 	}
-	slices.SortFunc(r.texts, func(a, b Text) int { return strings.Compare(a.Func+a.Format, b.Func+b.Format) })
+	slices.SortFunc(r.texts, func(a, b ErrorText) int { return strings.Compare(a.Func+a.Format, b.Func+b.Format) })
 	return slices.Compact(r.texts), nil
 }
 
@@ -64,7 +64,7 @@ type reachability struct {
 	vars  map[token.Pos]string // texts of error variables, by declaration position
 	info  *types.Info
 	seen  map[string]bool
-	texts []Text
+	texts []ErrorText
 }
 
 func (r *reachability) markReachable(name string) {
@@ -79,15 +79,15 @@ func (r *reachability) markReachable(name string) {
 			return runsAtConstruction(n)
 		case *ast.CallExpr:
 			if t, ok := errorTextOf(n); ok {
-				r.texts = append(r.texts, Text{name, t})
+				r.texts = append(r.texts, ErrorText{name, t})
 			}
 		case *ast.Ident:
 			switch of := r.info.Uses[n].(type) {
 			case *types.Func:
-				r.markReachable(nameOf(of.Origin()))
+				r.markReachable(qualifiedFuncName(of.Origin()))
 			case *types.Var:
 				if t, ok := r.vars[of.Pos()]; ok {
-					r.texts = append(r.texts, Text{name, t})
+					r.texts = append(r.texts, ErrorText{name, t})
 				}
 			}
 		}
@@ -183,12 +183,12 @@ func declaredFuncName(fn *ast.FuncDecl) string {
 	}
 }
 
-// nameOf returns the name of f in the form of Text.Func.
-func nameOf(f *types.Func) string {
+// qualifiedFuncName returns the name of f in the form of Text.Func.
+func qualifiedFuncName(f *types.Func) string {
 	if f.Pkg() == nil {
 		return ""
 	}
-	dir, _ := dirOf(f.Pkg().Path())
+	dir, _ := packageDir(f.Pkg().Path())
 	name := f.Name()
 	if recv := f.Signature().Recv(); recv != nil {
 		t := recv.Type()

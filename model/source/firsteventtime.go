@@ -16,8 +16,8 @@ import (
 // If the source can be opened twice, the reader looks ahead to find that time. Otherwise it buffers the elements,
 // and its position stays at the start because nothing has been emitted.
 
-// A repeatableSource can open a split that another reader is still reading.
-type repeatableSource interface{ Repeats() bool }
+// A reopenableSource can open a split that another reader is still reading.
+type reopenableSource interface{ Repeats() bool }
 
 const (
 	// maxLookAhead limits the number of elements scanned for an event time. If none has one, the timestamp function
@@ -35,12 +35,12 @@ type firstTimeSearch struct {
 	source            *eventTimeConfig
 	initialSplit      Split            // the wrapped source's split when the reader was opened
 	ctx               context.Context  // context of the Read in progress
-	scanner           searchableSource // nil if the source cannot be read again
+	scanner           firstTimeScanner // nil if the source cannot be read again
 	err               error            // error from scanForFirstTime
 }
 
-// A searchableSource can scan a split for its first event time.
-type searchableSource interface {
+// A firstTimeScanner can scan a split for its first event time.
+type firstTimeScanner interface {
 	firstEventTimeIn(ctx context.Context, split Split, most model.Timestamp, left *int) (model.Timestamp, error)
 }
 
@@ -49,7 +49,7 @@ type searchableSource interface {
 // timestamp.
 //
 //go:noinline
-func (r *estimatorMethods) NeedTimes() {
+func (r *eventTimeReaderBase) NeedTimes() {
 	e := &r.estimate
 	e.awaitingFirstTime = e.basis == eventTimes && e.latest == model.MinTimestamp
 }
@@ -129,7 +129,7 @@ func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTim
 			return
 		}
 		if s.at != nil {
-			t = stamping.Peek(s.at, v)
+			t = stamping.PeekEventTime(s.at, v)
 		}
 		if t = min(t, model.MaxTimestamp); t > model.MinTimestamp && t <= maxTime {
 			first = t

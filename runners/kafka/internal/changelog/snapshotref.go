@@ -22,30 +22,30 @@ func (s *SnapshotRef) Write(p []byte) (int, error) {
 
 // SnapshotStartRecord returns the first record of a stored snapshot. It must directly follow the records of its step.
 func SnapshotStartRecord(step uint64) Record {
-	return Record{Key: key{kindStored, step, 0, 2}.encode()}
+	return Record{Key: recordKey{kindStored, step, 0, 2}.encode()}
 }
 
 // Record returns the last record of the snapshot. The snapshot must already be durable.
 func (s SnapshotRef) Record(step uint64) Record {
 	value, _ := json.Marshal(s) // cannot fail
-	return Record{key{kindStored, step, 1, 2}.encode(), value}
+	return Record{recordKey{kindStored, step, 1, 2}.encode(), value}
 }
 
-func decodeStored(b []byte) (s *SnapshotRef, ok bool) {
+func decodeSnapshotRef(b []byte) (s *SnapshotRef, ok bool) {
 	err := json.Unmarshal(b, &s)
 	return s, err == nil && s != nil && s.Size >= 0
 }
 
 // MaxEntrySize returns an upper bound for the size of the entry or snapshot that r belongs to.
 func (r Record) MaxEntrySize() int64 {
-	k, _ := parseKey(r.Key) // a Reader reports the error
+	k, _ := parseRecordKey(r.Key) // a Reader reports the error
 	return int64(min(k.of, 1<<32)) * MaxRecordBytes
 }
 
 // SnapshotRef returns the snapshot reference in r, if there is one.
 func (r Record) SnapshotRef() (*SnapshotRef, bool) {
-	if k, err := parseKey(r.Key); err != nil || k.kind != kindStored {
+	if k, err := parseRecordKey(r.Key); err != nil || k.kind != kindStored {
 		return nil, false
 	}
-	return decodeStored(r.Value)
+	return decodeSnapshotRef(r.Value)
 }

@@ -47,8 +47,8 @@ func maskNumbers(s string) string {
 	return string(shape)
 }
 
-// learnScheme records the scheme by which the file of e was rotated, if it was.
-func (l *directoryScan) learnScheme(e *entry) {
+// recordRotationScheme records the scheme by which the file of e was rotated, if it was.
+func (l *directoryScan) recordRotationScheme(e *entry) {
 	if e.Origin == "" {
 		return
 	}
@@ -59,8 +59,8 @@ func (l *directoryScan) learnScheme(e *entry) {
 	}
 }
 
-// hasKnownScheme reports whether path is named like an archive that was seen to come from a followed log.
-func (l *directoryScan) hasKnownScheme(path string) bool {
+// matchesKnownRotationScheme reports whether path is named like an archive that was seen to come from a followed log.
+func (l *directoryScan) matchesKnownRotationScheme(path string) bool {
 	for _, s := range rotationSchemesOf(path) {
 		if l.schemes[s] {
 			return true

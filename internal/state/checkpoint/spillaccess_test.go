@@ -16,7 +16,7 @@ import (
 // TestGetSeesWhatWasWritten writes at random, takes checkpoints, reopens, and reads
 // every key after each.
 func TestGetSeesWhatWasWritten(t *testing.T) {
-	thorough.Cases(t, 25)
+	thorough.LimitCases(t, 25)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		s, err := openOn(fs)

@@ -71,7 +71,7 @@ func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) e
 		if readErr := <-written; errors.Is(readErr, localstate.ErrLost) {
 			return readErr
 		} else if err = cmp.Or(err, readErr); err == nil {
-			return u.supply(x, []changelog.Record{stored.Record(x.Step)}, true)
+			return u.queueSnapshotRecords(x, []changelog.Record{stored.Record(x.Step)}, true)
 		}
 		if u.ctx.Err() == nil {
 			s.Logger.Warn("a snapshot could not be stored, so the changelog of its key group grows; retrying", "group", u.index, "error", err, "in", pause)
@@ -88,7 +88,7 @@ func (u *groupWorker) uploadSnapshot(x *pendingSnapshot, write func(io.Writer) e
 // It then verifies the snapshot.
 func (a *application) openStoredSnapshot(ctx context.Context, stored changelog.SnapshotRef, read func(io.Reader) error) error {
 	if a.bucket == nil {
-		return keygroup.Permanent(fmt.Errorf("the application has snapshots in an object store; configure the same store as the other workers (%s)", storageOption))
+		return keygroup.MarkPermanent(fmt.Errorf("the application has snapshots in an object store; configure the same store as the other workers (%s)", storageOption))
 	}
 	found := changelog.SnapshotRef{Name: stored.Name}
 	r, err := a.bucket.Open(ctx, stored.Name)
@@ -97,9 +97,9 @@ func (a *application) openStoredSnapshot(ctx context.Context, stored changelog.S
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return keygroup.Permanent(fmt.Errorf("the object store has no snapshot %s; all workers must use the same store (%s). If it was deleted, put it back, or start from scratch: %s", stored.Name, storageOption, a.resetAdvice()))
+		return keygroup.MarkPermanent(fmt.Errorf("the object store has no snapshot %s; all workers must use the same store (%s). If it was deleted, put it back, or start from scratch: %s", stored.Name, storageOption, a.resetAdvice()))
 	case errors.Is(err, changelog.ErrCorrupt) || err == nil && found != stored:
-		return keygroup.Permanent(fmt.Errorf("the snapshot %s in the object store is corrupt; restore the original object, or start from scratch: %s", stored.Name, a.resetAdvice()))
+		return keygroup.MarkPermanent(fmt.Errorf("the snapshot %s in the object store is corrupt; restore the original object, or start from scratch: %s", stored.Name, a.resetAdvice()))
 	case err != nil:
 		return fmt.Errorf("reading the snapshot %s from the object store: %w", stored.Name, err)
 	}
@@ -117,7 +117,7 @@ func (a *application) readStoredSnapshot(ctx context.Context, stored changelog.S
 }
 
 // snapshotOpener returns the Opener of a local copy, which adds the bytes that it reads to count.
-func (a *application) snapshotOpener(ctx context.Context, count *atomic.Int64) localstate.Opener {
+func (a *application) snapshotOpener(ctx context.Context, count *atomic.Int64) localstate.SnapshotOpener {
 	return func(stored changelog.SnapshotRef, read func(io.Reader) error) error {
 		return a.openStoredSnapshot(ctx, stored, func(r io.Reader) error { return read(countingReader{r, count}) })
 	}

@@ -20,10 +20,10 @@ func (s *Store) Write(c Changes) error {
 		return s.errClosed()
 	}
 	s.requireFormat(c)
-	return s.wrapError("writing spilled state", s.writeCells(c))
+	return s.wrapError("writing spilled state", s.writeSpilledChanges(c))
 }
 
-func (s *Store) writeCells(c Changes) error {
+func (s *Store) writeSpilledChanges(c Changes) error {
 	if !fitsSpillLogs(c) {
 		if err := s.apply(c); err != nil {
 			return err
@@ -38,7 +38,7 @@ func (s *Store) writeCells(c Changes) error {
 		_ = s.apply(c) // keep all of c; Commit retries whatever fails
 		return err
 	}
-	return s.trimSpill()
+	return s.enforceSpillLimits()
 }
 
 // fitsSpillLogs reports whether c can go to the spill logs: it has no range deletions and fits in memory.
@@ -85,7 +85,7 @@ func (s *Store) get(key, dst []byte, take bool) (value []byte, found bool, err e
 	if s.rebuildErr != nil {
 		return dst, false, s.wrapError("reading", fmt.Errorf("the state database failed and could not be rebuilt: %w", s.rebuildErr))
 	}
-	dst, found, sure, err := s.logOf(key).get(key, dst, take)
+	dst, found, sure, err := s.spillLogForKey(key).get(key, dst, take)
 	if sure || err != nil {
 		return dst, found, s.wrapError("reading", err)
 	}

@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Sink writes to topics. If they are in the runner's cluster, it hands its records to an [Outlet].
+// A Sink writes to topics. If they are in the runner's cluster, it hands its records to an [RecordCollector].
 type Sink interface {
 	// ClusterID returns the ID of the sink's cluster. It returns an error if the sink's topic does not exist.
 	ClusterID(ctx context.Context) (string, error)
 }
 
-// An Outlet collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.
-type Outlet struct {
+// A RecordCollector collects the sink records of a key group for one transaction. It is owned by that key group's goroutine.
+type RecordCollector struct {
 	// Sinks are the sinks that write to this outlet.
 	Sinks   map[Sink]bool
 	Records []*kgo.Record
@@ -22,29 +22,29 @@ type Outlet struct {
 }
 
 // Add adds a record. Its Context must come from [WithRoute].
-func (o *Outlet) Add(r *kgo.Record) {
+func (o *RecordCollector) Add(r *kgo.Record) {
 	const overhead = 200
 	o.Records = append(o.Records, r)
 	o.Bytes += overhead + len(r.Key) + len(r.Value)
 }
 
 // Take returns the records, and empties o.
-func (o *Outlet) Take() []*kgo.Record {
+func (o *RecordCollector) Take() []*kgo.Record {
 	records := o.Records
 	o.Records, o.Bytes = nil, 0
 	return records
 }
 
-type outletKey struct{}
+type recordCollectorKey struct{}
 
-// WithOutlet returns the context in which the sinks of a key group are opened.
-func WithOutlet(ctx context.Context, o *Outlet) context.Context {
-	return context.WithValue(ctx, outletKey{}, o)
+// WithRecordCollector returns the context in which the sinks of a key group are opened.
+func WithRecordCollector(ctx context.Context, o *RecordCollector) context.Context {
+	return context.WithValue(ctx, recordCollectorKey{}, o)
 }
 
-// OutletOf returns the outlet for s, or nil if s must use its own producer.
-func OutletOf(ctx context.Context, s Sink) *Outlet {
-	if o, ok := ctx.Value(outletKey{}).(*Outlet); ok && o.Sinks[s] {
+// RecordCollectorFor returns the outlet for s, or nil if s must use its own producer.
+func RecordCollectorFor(ctx context.Context, s Sink) *RecordCollector {
+	if o, ok := ctx.Value(recordCollectorKey{}).(*RecordCollector); ok && o.Sinks[s] {
 		return o
 	}
 	return nil

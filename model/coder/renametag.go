@@ -25,7 +25,7 @@ func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, pa
 	if b.probe {
 		return nil
 	}
-	names, ok := parseTag(f.Tag)
+	names, ok := parseRenameTag(f.Tag)
 	if !ok {
 		b.rejectType(path, unsupportedReason{
 			fmt.Sprintf("has a malformed tag (%s)", f.Tag),
@@ -46,9 +46,9 @@ func (b *codecBuilder) formerNames(f reflect.StructField, before []nodeField, pa
 	return names
 }
 
-// parseTag returns the former names in a tag, or false if it looks like a malformed rename tag. It ignores other
+// parseRenameTag returns the former names in a tag, or false if it looks like a malformed rename tag. It ignores other
 // values, because programs may use the key for their own tags.
-func parseTag(tag reflect.StructTag) (names []string, ok bool) {
+func parseRenameTag(tag reflect.StructTag) (names []string, ok bool) {
 	value, found := tag.Lookup(tagKey)
 	if !found { // the quotes may be missing
 		_, rest, _ := strings.Cut(" "+string(tag), " "+tagKey+":")
@@ -58,11 +58,11 @@ func parseTag(tag reflect.StructTag) (names []string, ok bool) {
 	if !found {
 		return nil, !resemblesRenameTag(value)
 	}
-	return parseNames(list)
+	return parseFieldNames(list)
 }
 
-// parseNames parses a comma-separated list of field names.
-func parseNames(list string) (names []string, ok bool) {
+// parseFieldNames parses a comma-separated list of field names.
+func parseFieldNames(list string) (names []string, ok bool) {
 	for name := range strings.SplitSeq(list, ",") {
 		name = strings.TrimSpace(name)
 		if !isFieldName(name) {

@@ -45,7 +45,7 @@ func (b *fileWriter) Write(cells []byte) (int, error) {
 		rep, def := rest[n], rest[n+1]
 		var v parquet.Value
 		if rest = rest[n+2:]; def == b.leaves[column].def {
-			v, rest = decodeCellValue(b.leaves[column].kind, rest)
+			v, rest = decodeColumnValue(b.leaves[column].kind, rest)
 		}
 		b.values[column] = append(b.values[column], v.Level(int(rep), int(def), int(column)))
 	}
@@ -65,7 +65,7 @@ func (b *fileWriter) Write(cells []byte) (int, error) {
 	return len(cells), nil
 }
 
-func decodeCellValue(kind parquet.Kind, b []byte) (v parquet.Value, rest []byte) {
+func decodeColumnValue(kind parquet.Kind, b []byte) (v parquet.Value, rest []byte) {
 	if kind == parquet.ByteArray || kind == parquet.FixedLenByteArray {
 		length, n := binary.Uvarint(b)
 		if b = b[n:]; kind == parquet.ByteArray {

@@ -2,12 +2,12 @@ package engine
 
 import "reflect"
 
-// sampledRows is the approximate number of rows that a KeyTally samples.
+// sampledRows is the approximate number of rows that a HotKeySampler samples.
 const sampledRows = 256
 
-// A KeyTally finds the most frequent key in a sample of rows. It formats keys, which costs as much as processing
+// A HotKeySampler finds the most frequent key in a sample of rows. It formats keys, which costs as much as processing
 // thousands of elements, so use it only occasionally. The zero value is empty.
-type KeyTally struct {
+type HotKeySampler struct {
 	counts       map[string]int
 	samples      int
 	mostFrequent string
@@ -15,7 +15,7 @@ type KeyTally struct {
 
 // Add samples rows from a batch. It reports whether the sample is large enough or the rows have no keys. Slow
 // operators receive batches of one or two rows, so many calls may be needed.
-func (t *KeyTally) Add(batch any) (enough bool) {
+func (t *HotKeySampler) Add(batch any) (enough bool) {
 	if t.counts == nil {
 		t.counts = map[string]int{}
 	}
@@ -36,6 +36,6 @@ func (t *KeyTally) Add(batch any) (enough bool) {
 }
 
 // MostFrequent returns the most frequent key and its fraction of the sampled rows, which is 0 if the rows have no keys.
-func (t *KeyTally) MostFrequent() (key string, part float64) {
+func (t *HotKeySampler) MostFrequent() (key string, part float64) {
 	return t.mostFrequent, float64(t.counts[t.mostFrequent]) / float64(max(1, t.samples))
 }

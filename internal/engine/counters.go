@@ -1,0 +1,32 @@
+package engine
+
+import "slices"
+
+// An OperatorCounters holds the counters of one operator that runners checkpoint; see package totals.
+type OperatorCounters struct {
+	Transform string
+	// Dropped and Windowless are as in [Counts].
+	Dropped, Windowless int64
+	Withheld            []WithheldDelta
+}
+
+// WithheldDelta is a change in the number of quarantined elements that await their retraction. Key comes from the [QuarantineLedger].
+type WithheldDelta struct {
+	Key string
+	By  int64
+}
+
+// CheckpointedCounters returns the counts since the task was built. It leaves out operators that have none.
+func (t *Task) CheckpointedCounters() (all []OperatorCounters) {
+	for _, op := range t.ops {
+		if op.Counts.Dropped > 0 || op.Counts.Windowless > 0 || len(op.withheld) > 0 {
+			all = append(all, OperatorCounters{op.Node.Name, op.Counts.Dropped, op.Counts.Windowless, slices.Clip(op.withheld)})
+		}
+	}
+	return all
+}
+
+// CountPendingRetractions adds a change to the operator's [OperatorCounters].
+func (o *Op) CountPendingRetractions(key string, delta int64) {
+	o.withheld = append(o.withheld, WithheldDelta{key, delta})
+}

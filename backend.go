@@ -145,7 +145,7 @@ func (b backend) start(ctx context.Context, p *model.Pipeline, finalReport bool)
 	case b.isDirect():
 		return b.commonOptions().Start(ctx, p)
 	}
-	return b.commonOptions().Serve(func() (runners.Job, error) {
+	return b.commonOptions().StartWithStatusServer(func() (runners.Job, error) {
 		var job runners.Job
 		var err error
 		if b.Runner == cli.Kafka {

@@ -146,8 +146,8 @@ type stateChanges struct {
 	format  int
 }
 
-func (c stateChanges) Format() int          { return c.format }
-func (stateChanges) Gone() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
+func (c stateChanges) Format() int                 { return c.format }
+func (stateChanges) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
 func (c stateChanges) Drops() iter.Seq2[[]byte, []byte] {
 	return func(yield func(start, end []byte) bool) { yield(stateKeyPrefix(c.id), stateKeyPrefix(c.id+1)) }

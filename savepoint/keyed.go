@@ -118,7 +118,7 @@ func specsBySchemaVersion(spec *binding.Spec, history []*schema.Schema) (version
 		case saved.Expires != spec.Expires() || saved.Clock != "" && saved.Clock != spec.Clock.String():
 			return nil, errors.New("it was saved with a different expiry setting; declare it with the options that the job uses")
 		}
-		if versions[version], _, err = spec.From(stored.Cells[i].Types, later...); err != nil {
+		if versions[version], _, err = spec.ForStoredTypes(stored.Cells[i].Types, later...); err != nil {
 			return nil, err
 		}
 		later = slices.Insert(later, 0, stored.Cells[i].Types)

@@ -109,7 +109,7 @@ func newAsync[T, U any](op *engine.Op, calls Calls, n int, impl asyncFunction[T,
 }
 
 func newAsyncCalls(op *engine.Op, calls Calls, n int, hasDeadLetters bool, saved reflect.Type) *asyncCalls {
-	_, of := op.Instance()
+	_, of := op.TaskIndexAndCount()
 	if calls.Pause == 0 {
 		calls.Pause = 100 * time.Millisecond
 	}

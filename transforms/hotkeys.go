@@ -70,7 +70,7 @@ type hotKeyFinder struct {
 }
 
 func newHotKeyFinder(op *engine.Op) *hotKeyFinder {
-	_, tasks := op.Instance()
+	_, tasks := op.TaskIndexAndCount()
 	return &hotKeyFinder{op: op, parts: uint32(min(tasks, maxParts))}
 }
 
@@ -97,7 +97,7 @@ func (f *hotKeyFinder) halveCounts() {
 // chooseKeyParts returns the numbers of a key's parts. The first is 0. The others are chosen so that each part belongs to a
 // different task. The hash argument hashes a part.
 func (f *hotKeyFinder) chooseKeyParts(hash func(part uint32) uint64) []uint32 {
-	_, tasks := f.op.Instance()
+	_, tasks := f.op.TaskIndexAndCount()
 	parts := []uint32{0}
 	taken := make([]bool, tasks)
 	taken[f.op.OwnerTaskOf(hash(0))] = true

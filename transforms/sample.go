@@ -96,7 +96,7 @@ func withRanks[K comparable, V any](c model.PCollection[model.KV[K, V]], encode 
 	w := windowingOf(c)
 	return addElementwise(c, "Rank", model.Traits{KeepsAll: true, KeepsKeys: true}, false, func(op *engine.Op, next engine.Emit[model.KV[K, ranked[V]]]) engine.Emit[model.KV[K, V]] {
 		hash := newElementHasher(encode)
-		index, _ := op.Instance()
+		index, _ := op.TaskIndexAndCount()
 		last := mix64(uint64(index))
 		var out model.KV[K, ranked[V]]
 		return func(m *model.Meta, kv *model.KV[K, V]) {

@@ -114,7 +114,7 @@ func (o Options) Start(ctx context.Context, p *model.Pipeline) (runners.Job, err
 	if err := Validate(p); err != nil {
 		return nil, err
 	}
-	return o.Serve(func() (runners.Job, error) {
+	return o.StartWithStatusServer(func() (runners.Job, error) {
 		o.warnOfUnusedOptions()
 		return o.Runner().Start(ctx, p), nil
 	})

@@ -13,8 +13,8 @@ type StatusAddressError struct{ Err error }
 func (e StatusAddressError) Error() string { return e.Err.Error() }
 func (e StatusAddressError) Unwrap() error { return e.Err }
 
-// Serve calls start. If Status is set, it binds that address first, and serves the job there until it ends.
-func (o Options) Serve(start func() (runners.Job, error)) (runners.Job, error) {
+// StartWithStatusServer calls start. If Status is set, it binds that address first, and serves the job there until it ends.
+func (o Options) StartWithStatusServer(start func() (runners.Job, error)) (runners.Job, error) {
 	if *o.Status == "" {
 		return start()
 	}

@@ -14,9 +14,9 @@ type drainBacklog struct {
 	ranOutOfData bool              // the reader has run out of data since the mark
 }
 
-// BacklogRead reports whether the task has read all data that its splits held when this method first saw them.
+// HasReadBacklog reports whether the task has read all data that its splits held when this method first saw them.
 // Bounded splits must be read completely, unless their reader asks the task to wait.
-func (t *Task) BacklogRead() (all bool, err error) {
+func (t *Task) HasReadBacklog() (all bool, err error) {
 	bounded := t.cfg.Stage.Head.Spec.(SourceSpec).Bounded()
 	all = true
 	for _, r := range t.readers {

@@ -379,7 +379,7 @@ func (l *life) apply(ch backend.Changes) {
 			}
 		}
 	}
-	for k := range ch.Gone() {
+	for k := range ch.DeletedKeys() {
 		if _, ok := l.saved[string(k)]; !ok {
 			panic("a key that is not there goes")
 		}

@@ -226,7 +226,7 @@ func intervalJoinRowHandler[K comparable, T, U any](j *intervalJoin, side int, d
 			}
 			if t := own.sliceFor(r.At, j.watermark); t != nil {
 				k, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
-				known, due := t.Prepare(k, fresh), own.slices.ShouldSampleSize()
+				known, due := t.PrepareForUpdate(k, fresh), own.slices.ShouldSampleSize()
 				if due {
 					t.MeasureBeforeAdd(k, known)
 				}

@@ -133,7 +133,7 @@ func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m
 		g.op.Enter(&g.call.meta, r)
 		k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
 		g.call.k = k
-		g.keys.Prepare(k, fresh)
+		g.keys.PrepareForUpdate(k, fresh)
 		w := g.beginElement(&r.Meta)
 		if g.op.Failed() { // the WindowFn returned an invalid merge
 			return

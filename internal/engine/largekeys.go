@@ -313,7 +313,7 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 		return nil
 	}
 	limit := values // reduced after an oversized piece
-	for _, span := range log.Take(end) {
+	for _, span := range log.DrainSpans(end) {
 		for span.From < span.To {
 			// Aim for pieces an eighth the size of a journal part, based on the average value size so far. Grow gradually while that
 			// estimate has few samples.

@@ -75,7 +75,7 @@ func TestNonSpillingStoreReplacesJournals(t *testing.T) {
 		t.Fatal(err, done, failed)
 	}
 	changes := d.Changes()
-	for k := range changes.Gone() {
+	for k := range changes.DeletedKeys() {
 		delete(saved, string(k))
 	}
 	for k, v := range changes.Puts() {
@@ -95,7 +95,7 @@ func TestJournalsAreConvertedToOtherKeyGroups(t *testing.T) {
 			converted, got := map[string][]byte{}, map[string][]byte{}
 			for index := range 2 {
 				d := backend.NewStore(func(string) uint32 { return 1 }, 2, index, 2)
-				d.Convert(4)
+				d.EnableKeyGroupConversion(4)
 				kind.open(t, d)
 				err := d.Load(backendtest.SortedEntries(saved, nil), backendtest.NeverCanceled)
 				d.MarkAllDirty()
@@ -104,7 +104,7 @@ func TestJournalsAreConvertedToOtherKeyGroups(t *testing.T) {
 					t.Fatal(err, done, failed)
 				}
 				changes := d.Changes()
-				for k := range changes.Gone() {
+				for k := range changes.DeletedKeys() {
 					t.Errorf("new state removes the key %x", k)
 				}
 				for k, v := range changes.Puts() {

@@ -29,7 +29,7 @@ func TestWindowsThatHaveFiredDoNotFireAgain(t *testing.T) {
 		key := fmt.Sprint("of ", hash/high)
 		slice := g.tableForSlice(model.Window{Start: 90, End: 95}, 1)
 		k, fresh := slice.Keys.(*backend.Index[string]).FindOrInsert(hash, &key)
-		initOpenAccumulator(slice, k, slice.Prepare(k, fresh))
+		initOpenAccumulator(slice, k, slice.PrepareForUpdate(k, fresh))
 		*slice.Values.(*backend.Slab[string]).At(k) = key
 	}
 	g.groupWatermarks = []model.Timestamp{97, 90}

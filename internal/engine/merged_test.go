@@ -77,7 +77,7 @@ func (m *merging) add(what string, n int64, at model.Timestamp) {
 	w := m.strategy.Windows.AssignWindows(nil, at)[0]
 	key := 0
 	k, fresh := m.keys.Keys.(*backend.Index[int]).FindOrInsert(0, &key)
-	o, _ := m.admitElement(w, k, m.keys.Prepare(k, fresh), n, at)
+	o, _ := m.admitElement(w, k, m.keys.PrepareForUpdate(k, fresh), n, at)
 	if o == nil {
 		return
 	}

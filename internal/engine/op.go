@@ -88,8 +88,8 @@ func (c *Counts) Add(o Counts) {
 // Context is the context that user code is called with.
 func (o *Op) Context() context.Context { return o.task.cfg.Context }
 
-// Instance returns the task's index and the parallelism of its stage.
-func (o *Op) Instance() (index, count int) { return o.task.cfg.Index, o.task.cfg.Of }
+// TaskIndexAndCount returns the task's index and the parallelism of its stage.
+func (o *Op) TaskIndexAndCount() (index, count int) { return o.task.cfg.Index, o.task.cfg.Of }
 
 // OwnerTaskOf returns the index of the task that owns keys with the given hash.
 func (o *Op) OwnerTaskOf(hash uint64) int {

@@ -75,7 +75,7 @@ func publishReceiver[K comparable, V any](op *Op, s *QueryableTableInfo, hash fu
 			e := &elements[j]
 			op.Enter(&e.Meta, e)
 			i, fresh := keys.FindOrInsert(e.Hash, &e.Key)
-			known, result := table.table.Prepare(i, fresh), publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
+			known, result := table.table.PrepareForUpdate(i, fresh), publishedResult[V]{e.Value, e.Meta.Timestamp, e.Meta.Window}
 			switch retraction := e.Meta.Pane.Retraction; {
 			case retraction && known:
 				if values.setTarget(&e.Value); !rows.At(i).retract(&e.Meta, &values) {

@@ -71,7 +71,7 @@ type shuffled[T any] struct {
 
 // Sender implements [ExchangeSpec]. It returns the Emit that distributes elements to the downstream tasks.
 func (s *ReshuffleSpec) Sender(op *Op, port int) any {
-	first, of := op.Instance()
+	first, of := op.TaskIndexAndCount()
 	if s.Tasks > 0 {
 		of = min(of, s.Tasks)
 	}

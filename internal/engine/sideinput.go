@@ -249,7 +249,7 @@ func (t *sideTable) applyElement(m *model.Meta, v any) {
 func (t *sideTable) openWindowState(m *model.Meta) *sideWindowState {
 	w := m.Window
 	if t.windowing.Strategy.Expiry(w) <= t.watermark {
-		if i, _ := t.op.Instance(); i == 0 {
+		if i, _ := t.op.TaskIndexAndCount(); i == 0 {
 			t.op.Counts.Dropped++
 		}
 		return nil

@@ -66,7 +66,7 @@ func (t *sideTable) publishProgress() {
 	if t.earliestAwaitedEnd < model.MaxTimestamp {
 		end = min(end, t.earliestAwaitedEnd-1)
 	}
-	t.peerProgress = t.cells.Passed(end)
+	t.peerProgress = t.cells.AdvanceExpiredUntil(end)
 	for w, ok := t.retainedForPeers.popDue(t.peerProgress); ok; w, ok = t.retainedForPeers.popDue(t.peerProgress) {
 		t.cells.Drop(w)
 	}

@@ -156,7 +156,7 @@ func (s *sideStage) apply() {
 		for start, end := range c.Drops() {
 			maps.DeleteFunc(s.disk.Now, func(k string, _ []byte) bool { return k >= string(start) && k < string(end) })
 		}
-		for k := range c.Gone() {
+		for k := range c.DeletedKeys() {
 			delete(s.disk.Now, string(k))
 		}
 		for k, v := range c.Puts() {

@@ -103,7 +103,7 @@ func NewSideInputExchange[T, S any](s *SideSpec[T, S]) *Exchange {
 //go:noinline
 func mainSender[T any](op *Op, port int) any {
 	out := newExchangeOutput[shuffled[T]](op, port)
-	task, _ := op.Instance()
+	task, _ := op.TaskIndexAndCount()
 	return Emit[T](func(m *model.Meta, v *T) {
 		r := appendRowForTask(out, task)
 		r.meta, r.v = *m, *v

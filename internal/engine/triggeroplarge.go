@@ -68,7 +68,7 @@ func (g *triggerOpColumns) appendPiece(dst []byte, n backend.Entry, c int, p *bi
 	if p.ReportSizeIfRequested(values.Len(), int64(values.Len())) {
 		return dst, nil
 	}
-	from, to := p.Take(values.Len())
+	from, to := p.NextIndexRange(values.Len())
 	piece := reflect.New(g.acc.value).Interface()
 	accumulatorColumn(piece, c).Set(values.Slice(from, to))
 	p.Count = to - from

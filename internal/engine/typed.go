@@ -148,7 +148,7 @@ func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps 
 			fromKeys, fromAccs := from.Keys.(*backend.Index[K]), from.Values.(*backend.Slab[A])
 			for i := range backend.Entry(from.Len()) { // entries are never removed individually from these tables
 				j, fresh := keys.FindOrInsert(fromKeys.Hash(i), fromKeys.At(i))
-				if !into.Prepare(j, fresh) {
+				if !into.PrepareForUpdate(j, fresh) {
 					fold.Init(accs.At(j))
 				}
 				fold.Merge(accs.At(j), fromAccs.At(i))
@@ -160,7 +160,7 @@ func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps 
 		copyAccumulator: func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry {
 			keys := from.Keys.(*backend.Index[K])
 			j, fresh := to.Keys.(*backend.Index[K]).FindOrInsert(keys.Hash(i), keys.At(i))
-			to.Prepare(j, fresh)
+			to.PrepareForUpdate(j, fresh)
 			*accs.(*backend.Slab[A]).At(j) = *from.Values.(*backend.Slab[A]).At(i)
 			return j
 		},
@@ -183,7 +183,7 @@ func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop 
 	late := &slowPathRow{drop: drop, add: func(t *backend.Table, row any, start accumulatorInit) backend.Entry {
 		r := row.(*Record[K, P])
 		i, fresh := t.Keys.(*backend.Index[K]).FindOrInsert(r.Hash, &r.Key)
-		add(start(t, i, t.Prepare(i, fresh)).(*backend.Slab[A]).At(i), &r.Part)
+		add(start(t, i, t.PrepareForUpdate(i, fresh)).(*backend.Slab[A]).At(i), &r.Part)
 		return i
 	}}
 	return func(g *alignedWindowOp, batch any) {
@@ -210,7 +210,7 @@ func alignedRowHandler[K comparable, A, P any](add func(into *A, part *P), drop 
 				last, keys, accs = t, t.Keys.(*backend.Index[K]), t.Values.(*backend.Slab[A])
 			}
 			j, fresh := keys.FindOrInsert(r.Hash, &r.Key)
-			if !t.Prepare(j, fresh) {
+			if !t.PrepareForUpdate(j, fresh) {
 				accs.Start(j)
 			}
 			add(accs.At(j), &r.Part)
@@ -244,7 +244,7 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 			r := &b.Rows[i]
 			g.op.enterRow(r.Window, r)
 			k, fresh := keys.FindOrInsert(r.Hash, &r.Key)
-			known := g.keys.Prepare(k, fresh)
+			known := g.keys.PrepareForUpdate(k, fresh)
 			o, reason := g.admitElement(r.Window, k, known, r.N, r.At)
 			g.op.enterRow(r.Window, r) // repeated because admitElement may have fired a merged window
 			switch {

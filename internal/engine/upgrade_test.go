@@ -48,7 +48,7 @@ func (s *savedCells) save(t *testing.T, d *engcells.Store) int {
 		t.Fatal(err)
 	}
 	c := d.Changes()
-	for k := range c.Gone() {
+	for k := range c.DeletedKeys() {
 		delete(s.entries, string(k))
 	}
 	n := 0
@@ -100,7 +100,7 @@ func TestCellsOfADoFnAreMatchedByName(t *testing.T) {
 	first.mutableTimersAndTTLs(w).timers[binding.EventTime].set(timer{cell: 1, at: 20})
 	key := "k"
 	k, fresh := first.keys.Keys.(*engcells.Index[string]).FindOrInsert(hashSaved(key), &key)
-	first.keys.Prepare(k, fresh)
+	first.keys.PrepareForUpdate(k, fresh)
 	first.windows.insert(k, 0, w.number, w.window)
 	saved.save(t, d)
 

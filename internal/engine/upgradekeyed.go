@@ -134,7 +134,7 @@ func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.
 	}
 	i := slices.IndexFunc(e.g.layout.Specs, func(s *binding.Spec) bool { return s.Name == part.Name })
 	if i < 0 {
-		u.Note(&u.Dropped, fmt.Sprintf("the %s %q", part.Kind, part.Name))
+		u.AppendUnique(&u.Dropped, fmt.Sprintf("the %s %q", part.Kind, part.Name))
 		return mappedCell{}, nil
 	}
 	spec := e.g.layout.Specs[i]
@@ -147,12 +147,12 @@ func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.
 	if part.Clock != "" && part.Clock != spec.Clock.String() {
 		return mappedCell{}, fmt.Errorf("its contents expired by %s when it was saved, and by %v now", part.Clock, spec.Clock)
 	}
-	old, changes, err := spec.From(part.Types, later...)
+	old, changes, err := spec.ForStoredTypes(part.Types, later...)
 	if err != nil {
 		return mappedCell{}, err
 	}
 	for _, c := range changes {
-		u.Note(&u.Changes, fmt.Sprintf("the %s %q: %s", part.Kind, part.Name, c))
+		u.AppendUnique(&u.Changes, fmt.Sprintf("the %s %q: %s", part.Kind, part.Name, c))
 	}
 	return mappedCell{old, i}, nil
 }
@@ -165,7 +165,7 @@ func (e keyedCodec) mapSavedTimer(part schema.TimerSchema, history []*schema.Sch
 	}
 	i := slices.IndexFunc(e.g.layout.Timers, func(t binding.TimerSpec) bool { return t.Name == part.Name })
 	if i < 0 {
-		u.Note(&u.Dropped, fmt.Sprintf("the timer %q", part.Name))
+		u.AppendUnique(&u.Dropped, fmt.Sprintf("the timer %q", part.Name))
 		return -1, nil
 	}
 	t := e.g.layout.Timers[i]
@@ -182,12 +182,12 @@ func (e keyedCodec) mapSavedTimer(part schema.TimerSchema, history []*schema.Sch
 func (e keyedCodec) recordAddedStateAndTimers(last *schema.Schema, u *schema.Upgrade) {
 	for _, s := range e.g.layout.Specs {
 		if !slices.ContainsFunc(last.Cells, func(c schema.StateCellSchema) bool { return c.Name == s.Name }) {
-			u.Note(&u.Added, fmt.Sprintf("the %v %q", s.Kind, s.Name))
+			u.AppendUnique(&u.Added, fmt.Sprintf("the %v %q", s.Kind, s.Name))
 		}
 	}
 	for _, t := range e.g.layout.Timers {
 		if !slices.ContainsFunc(last.Timers, func(p schema.TimerSchema) bool { return p.Name == t.Name }) {
-			u.Note(&u.Added, fmt.Sprintf("the timer %q", t.Name))
+			u.AppendUnique(&u.Added, fmt.Sprintf("the timer %q", t.Name))
 		}
 	}
 }

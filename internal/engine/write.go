@@ -160,7 +160,7 @@ type untypedWriter interface {
 
 // sinkShard returns the op's shard. Shards are numbered across all tasks of all stages that run the node.
 func (o *Op) sinkShard() sink.Shard {
-	index, of := o.Instance()
+	index, of := o.TaskIndexAndCount()
 	c := o.task.cfg.Stage.Copies[o.Node]
 	cfg := &o.task.cfg
 	shard := sink.Shard{Index: c.Index*of + index, Of: c.Of * of, Owner: cfg.Owner}

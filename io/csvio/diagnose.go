@@ -169,7 +169,7 @@ func (d dialect) firstLines(ctx context.Context, f filesource.File) (lines []str
 	}
 	defer in.Close()
 	for len(lines) < some {
-		line, err := in.Line()
+		line, err := in.NextLine()
 		if err != nil {
 			break
 		}

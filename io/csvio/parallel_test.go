@@ -97,7 +97,7 @@ func TestLargeFileIsParsedAheadByOtherDecoders(t *testing.T) {
 		}
 		return func(most int, emit func(*int, model.Timestamp)) error {
 			for i := range most {
-				if _, err := in.Line(); err != nil {
+				if _, err := in.NextLine(); err != nil {
 					return err
 				}
 				mu.Lock()

@@ -48,7 +48,7 @@ type fieldSpan struct {
 // for a malformed record, in which case the next call continues with the following record.
 func (p *parser) next() error {
 	for {
-		line, err := p.in.Line()
+		line, err := p.in.NextLine()
 		if err != nil {
 			return p.inputError(err)
 		}
@@ -96,7 +96,7 @@ func (p *parser) skipTo(offset int64) error {
 
 // skipLine skips a line of any length.
 func (p *parser) skipLine() error {
-	_, err := p.in.Line()
+	_, err := p.in.NextLine()
 	var long *filesource.TooLongError
 	if errors.As(err, &long) {
 		return p.in.Discard()

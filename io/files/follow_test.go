@@ -383,7 +383,7 @@ func TestAFormatThatIsReadWholeWaitsUntilTheFileHasSettled(t *testing.T) {
 		whole := &filesource.Files{Pattern: w.path("*"), Options: filesource.Options{AllowNoFiles: true, Follow: &files.Follow{}, OnlyComplete: true}}
 		follow(w, filesource.New(whole, func(_ context.Context, in *filesource.Input) (filesource.Decoder[string], error) {
 			return func(_ int, emit func(*string, model.Timestamp)) error {
-				line, err := in.Line()
+				line, err := in.NextLine()
 				if text := fmt.Sprintf("%s of %d bytes", line, in.File.Size); err == nil {
 					emit(&text, model.NoTimestamp)
 				}

@@ -66,7 +66,7 @@ func (d *decoder) read() error {
 		return err
 	}
 	for {
-		line, err := d.in.Line()
+		line, err := d.in.NextLine()
 		if err != nil {
 			return d.inputError(err)
 		}

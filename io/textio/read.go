@@ -121,7 +121,7 @@ func Source(pattern string, opts Options) source.Source[string] {
 		var text string // reused, because emit takes its address
 		return func(max int, emit func(*string, model.Timestamp)) error {
 			for range max {
-				line, err := in.Line()
+				line, err := in.NextLine()
 				if err != nil {
 					return err
 				}
@@ -139,7 +139,7 @@ func LineSource(pattern string, opts Options) source.Source[Line] {
 		var l Line
 		return func(max int, emit func(*Line, model.Timestamp)) error {
 			for range max {
-				line, err := in.Line()
+				line, err := in.NextLine()
 				if err != nil {
 					return err
 				}

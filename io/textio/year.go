@@ -41,7 +41,7 @@ func (o Options) firstEventTime(ctx context.Context, f filesource.File) (t model
 	defer in.Close()
 	defer func() { _ = recover() }()
 	for i := 0; i < someLines && t == model.NoTimestamp; i++ {
-		line, err := in.Line()
+		line, err := in.NextLine()
 		if err != nil {
 			break
 		}

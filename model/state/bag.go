@@ -26,7 +26,7 @@ func NewBag[T any](name string, opts ...Option) Bag[T] {
 func (b Bag[T]) Add(s Scope, v T) {
 	d := binding.DeclarationOfHandle(b.handle)
 	if f, slot := binding.SlotForUpdate[bag[T]](d, s); f != nil {
-		slot.add(d, v, d.Deadline(f))
+		slot.add(d, v, d.ExpiryForWrite(f))
 	}
 }
 
@@ -36,7 +36,7 @@ func (b Bag[T]) All(s Scope) iter.Seq[T] {
 		d := binding.DeclarationOfHandle(b.handle)
 		if f, slot := binding.SlotForRead[bag[T]](d, s); slot != nil {
 			d.ChangeLogForRead(f).Reset()
-			slot.forEachUnexpired(d.Now(f), yield)
+			slot.forEachUnexpired(d.TTLTime(f), yield)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func (b Bag[T]) All(s Scope) iter.Seq[T] {
 func (b Bag[T]) Len(s Scope) int {
 	d := binding.DeclarationOfHandle(b.handle)
 	if f, slot := binding.SlotForRead[bag[T]](d, s); slot != nil {
-		return slot.countUnexpired(d.Now(f))
+		return slot.countUnexpired(d.TTLTime(f))
 	}
 	return 0
 }
@@ -131,7 +131,7 @@ func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *bi
 		if p.ReportSizeIfRequested(to, int64(to)) {
 			return dst, nil
 		}
-		from, to = p.Take(to)
+		from, to = p.NextIndexRange(to)
 		p.Count = to - from
 	}
 	dst = binary.AppendUvarint(dst, uint64(to-from))

@@ -45,7 +45,7 @@ func (c Combining[V, A, O]) Get(s Scope) O {
 func (c Combining[V, A, O]) Lookup(s Scope) (o O, ok bool) {
 	d := binding.DeclarationOfHandle(c.handle)
 	f, slot := binding.SlotForRead[combiningSlot[A]](d, s)
-	if slot == nil || slot.expires <= d.Now(f) {
+	if slot == nil || slot.expires <= d.TTLTime(f) {
 		return o, false
 	}
 	return c.combiner.Result(slot.acc), true
@@ -58,11 +58,11 @@ func (c Combining[V, A, O]) Add(s Scope, v V) {
 	if f == nil {
 		return
 	}
-	if !slot.live || slot.expires <= d.Now(f) {
+	if !slot.live || slot.expires <= d.TTLTime(f) {
 		slot.acc, slot.live, slot.expires = c.combiner.New(), true, dead
 	}
 	slot.acc = c.combiner.Add(slot.acc, v)
-	slot.expires = max(slot.expires, d.Deadline(f)) // elements may come out of order
+	slot.expires = max(slot.expires, d.ExpiryForWrite(f)) // elements may come out of order
 }
 
 // Clear empties the cell.

@@ -32,7 +32,7 @@ func (m Map[M, V]) Get(s Scope, k M) V {
 func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 	d := binding.DeclarationOfHandle(m.handle)
 	if f, slot := binding.SlotForRead[orderedMap[M, V]](d, s); slot != nil {
-		if e := slot.get(k, d.Now(f)); e != nil {
+		if e := slot.get(k, d.TTLTime(f)); e != nil {
 			if log := d.ChangeLogForRead(f); log != nil {
 				log.Record(slot.find(k))
 			}
@@ -46,8 +46,8 @@ func (m Map[M, V]) Lookup(s Scope, k M) (v V, ok bool) {
 func (m Map[M, V]) Put(s Scope, k M, v V) {
 	d := binding.DeclarationOfHandle(m.handle)
 	if f, slot := binding.SlotForUpdate[orderedMap[M, V]](d, s); f != nil {
-		e, _ := slot.put(k, d.Now(f), d.Log(f))
-		e.value, e.expires = v, d.Deadline(f)
+		e, _ := slot.put(k, d.TTLTime(f), d.CurrentChangeLog(f))
+		e.value, e.expires = v, d.ExpiryForWrite(f)
 	}
 }
 
@@ -60,7 +60,7 @@ func (m Map[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
 		if f, slot := binding.SlotForRead[orderedMap[M, V]](d, s); slot != nil {
-			slot.forEachUnexpired(d.Now(f), d.ChangeLogForRead(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
+			slot.forEachUnexpired(d.TTLTime(f), d.ChangeLogForRead(f), func(e *entry[M, V]) bool { return yield(e.key, e.value) })
 		}
 	}
 }
@@ -77,8 +77,8 @@ func removeKey[K comparable, V any](d *cellDeclaration, s Scope, k K) bool {
 		return false
 	}
 	d.MarkModified(f)
-	there := slot.get(k, d.Now(f)) != nil
-	slot.remove(slot.find(k), d.Log(f))
+	there := slot.get(k, d.TTLTime(f)) != nil
+	slot.remove(slot.find(k), d.CurrentChangeLog(f))
 	if slot.Empty() {
 		d.Drop(f)
 	}
@@ -87,7 +87,7 @@ func removeKey[K comparable, V any](d *cellDeclaration, s Scope, k K) bool {
 
 func countKeys[K comparable, V any](d *cellDeclaration, s Scope) int {
 	if f, slot := binding.SlotForRead[orderedMap[K, V]](d, s); slot != nil {
-		return slot.countUnexpired(d.Now(f))
+		return slot.countUnexpired(d.TTLTime(f))
 	}
 	return 0
 }
@@ -149,11 +149,11 @@ func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 	if f == nil {
 		return false
 	}
-	e, fresh := slot.put(t, d.Now(f), d.Log(f))
+	e, fresh := slot.put(t, d.TTLTime(f), d.CurrentChangeLog(f))
 	if fresh {
 		e.expires = dead
 	}
-	e.expires = max(e.expires, d.Deadline(f)) // elements may come out of order
+	e.expires = max(e.expires, d.ExpiryForWrite(f)) // elements may come out of order
 	return fresh
 }
 
@@ -161,7 +161,7 @@ func (v Set[T]) Add(s Scope, t T) (fresh bool) {
 func (v Set[T]) Has(s Scope, t T) bool {
 	d := binding.DeclarationOfHandle(v.handle)
 	f, slot := binding.SlotForRead[orderedMap[T, struct{}]](d, s)
-	return slot != nil && slot.get(t, d.Now(f)) != nil
+	return slot != nil && slot.get(t, d.TTLTime(f)) != nil
 }
 
 // Remove removes t, and reports whether the set contained it.
@@ -175,7 +175,7 @@ func (v Set[T]) All(s Scope) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		d := binding.DeclarationOfHandle(v.handle)
 		if f, slot := binding.SlotForRead[orderedMap[T, struct{}]](d, s); slot != nil {
-			slot.forEachUnexpired(d.Now(f), nil, func(e *entry[T, struct{}]) bool { return yield(e.key) })
+			slot.forEachUnexpired(d.TTLTime(f), nil, func(e *entry[T, struct{}]) bool { return yield(e.key) })
 		}
 	}
 }

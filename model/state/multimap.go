@@ -25,8 +25,8 @@ func NewMultimap[M comparable, V any](name string, opts ...Option) Multimap[M, V
 func (m Multimap[M, V]) Add(s Scope, k M, v V) {
 	d := binding.DeclarationOfHandle(m.handle)
 	if f, slot := binding.SlotForUpdate[multimap[M, V]](d, s); f != nil {
-		e, _ := slot.put(k, dead, d.Log(f))
-		e.value.add(d, v, d.Deadline(f))
+		e, _ := slot.put(k, dead, d.CurrentChangeLog(f))
+		e.value.add(d, v, d.ExpiryForWrite(f))
 	}
 }
 
@@ -39,7 +39,7 @@ func (m Multimap[M, V]) Values(s Scope, k M) iter.Seq[V] {
 				if log := d.ChangeLogForRead(f); log != nil {
 					log.Record(slot.find(k))
 				}
-				e.value.forEachUnexpired(d.Now(f), yield)
+				e.value.forEachUnexpired(d.TTLTime(f), yield)
 			}
 		}
 	}
@@ -61,7 +61,7 @@ func (m Multimap[M, V]) Remove(s Scope, k M) {
 		return
 	}
 	d.MarkModified(f)
-	slot.remove(slot.find(k), d.Log(f))
+	slot.remove(slot.find(k), d.CurrentChangeLog(f))
 	if slot.Empty() {
 		d.Drop(f)
 	}
@@ -73,7 +73,7 @@ func (m Multimap[M, V]) Keys(s Scope) iter.Seq[M] {
 	return func(yield func(M) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
 		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
-			now := d.Now(f)
+			now := d.TTLTime(f)
 			slot.forEachUnexpired(dead, nil, func(e *entry[M, bag[V]]) bool { return e.value.countUnexpired(now) == 0 || yield(e.key) })
 		}
 	}
@@ -85,7 +85,7 @@ func (m Multimap[M, V]) All(s Scope) iter.Seq2[M, V] {
 	return func(yield func(M, V) bool) {
 		d := binding.DeclarationOfHandle(m.handle)
 		if f, slot := binding.SlotForRead[multimap[M, V]](d, s); slot != nil {
-			now := d.Now(f)
+			now := d.TTLTime(f)
 			slot.forEachUnexpired(dead, d.ChangeLogForRead(f), func(e *entry[M, bag[V]]) bool {
 				k := e.key
 				return e.value.forEachUnexpired(now, func(v V) bool { return yield(k, v) })

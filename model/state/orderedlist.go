@@ -32,11 +32,11 @@ func (l OrderedList[T]) Add(s Scope, at model.Timestamp, v T) {
 	}
 	i := item[T]{at: at, v: v}
 	if d.TTL > 0 && d.Clock == binding.EventTime {
-		i.expires = d.Wake(f, at.Add(d.TTL))
+		i.expires = d.ScheduleExpiry(f, at.Add(d.TTL))
 	} else {
-		i.expires = d.Deadline(f)
+		i.expires = d.ExpiryForWrite(f)
 	}
-	if log := d.Log(f); log != nil {
+	if log := d.CurrentChangeLog(f); log != nil {
 		logChangedSpan(log, at, at)
 	}
 	slot.add(i)
@@ -53,7 +53,7 @@ func (l OrderedList[T]) Range(s Scope, from, to model.Timestamp) iter.Seq2[model
 	return func(yield func(model.Timestamp, T) bool) {
 		d := binding.DeclarationOfHandle(l.handle)
 		if f, slot := binding.SlotForRead[sortedList[T]](d, s); slot != nil {
-			slot.forEachInRange(from, to, d.Now(f), d.ChangeLogForRead(f), yield)
+			slot.forEachInRange(from, to, d.TTLTime(f), d.ChangeLogForRead(f), yield)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (l OrderedList[T]) Len(s Scope) int {
 	if slot == nil {
 		return 0
 	}
-	now := d.Now(f)
+	now := d.TTLTime(f)
 	n := 0
 	for _, r := range slot.runs {
 		if now == dead {
@@ -93,7 +93,7 @@ func (l OrderedList[T]) ClearRange(s Scope, from, to model.Timestamp) {
 		return
 	}
 	d.MarkModified(f)
-	d.Log(f).RecordSpan(int64(from), int64(to))
+	d.CurrentChangeLog(f).RecordSpan(int64(from), int64(to))
 	slot.removeRange(lo, hi)
 	if slot.Empty() {
 		d.Drop(f)

@@ -179,7 +179,7 @@ func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []b
 	case p.ReportSizeIfRequested(to-t.removed, int64(to)):
 		return dst, nil
 	default:
-		from, to = p.Take(to)
+		from, to = p.NextIndexRange(to)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(from)), uint64(to-from))
 	}
 	for i := from; i < to; i++ {

@@ -21,7 +21,7 @@ func NewEventTimer(name string) EventTimer {
 // OnTimer emits have the timestamp at, but no later than the last timestamp of the window and no earlier than the
 // timestamp of the current call.
 func (t EventTimer) Set(s Scope, at model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at})
 }
 
 // SetWithOutput is like Set, but the elements that OnTimer emits have the timestamp output.
@@ -29,7 +29,7 @@ func (t EventTimer) Set(s Scope, at model.Timestamp) {
 // of the transform is held at output until the timer has fired or is cleared, so that these
 // elements are not late.
 func (t EventTimer) SetWithOutput(s Scope, at, output model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer, if it is set.
@@ -50,7 +50,7 @@ func NewProcessingTimer(name string) ProcessingTimer {
 // firing as their timestamp, but no later than the last timestamp of the window and no earlier than the timestamp of
 // the current call.
 func (t ProcessingTimer) Set(s Scope, at model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at})
 }
 
 // SetAfter schedules or reschedules the timer for [Now] plus d.
@@ -63,7 +63,7 @@ func (t ProcessingTimer) SetAfter(s Scope, d time.Duration) {
 // of the transform is held at output until the timer has fired or is cleared, so that these
 // elements are not late.
 func (t ProcessingTimer) SetWithOutput(s Scope, at, output model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, "", binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer, if it is set.
@@ -81,12 +81,12 @@ func NewEventTimerFamily(name string) EventTimerFamily {
 
 // Set is [EventTimer.Set] for the timer with the tag.
 func (t EventTimerFamily) Set(s Scope, tag string, at model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, tag, binding.TimerSetting{At: at})
 }
 
 // SetWithOutput is [EventTimer.SetWithOutput] for the timer with the tag.
 func (t EventTimerFamily) SetWithOutput(s Scope, tag string, at, output model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer with the tag, if it is set.
@@ -106,7 +106,7 @@ func NewProcessingTimerFamily(name string) ProcessingTimerFamily {
 
 // Set is [ProcessingTimer.Set] for the timer with the tag.
 func (t ProcessingTimerFamily) Set(s Scope, tag string, at model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, tag, binding.TimerSetting{At: at})
 }
 
 // SetAfter is [ProcessingTimer.SetAfter] for the timer with the tag.
@@ -116,7 +116,7 @@ func (t ProcessingTimerFamily) SetAfter(s Scope, tag string, d time.Duration) {
 
 // SetWithOutput is [ProcessingTimer.SetWithOutput] for the timer with the tag.
 func (t ProcessingTimerFamily) SetWithOutput(s Scope, tag string, at, output model.Timestamp) {
-	binding.DeclarationOfHandle(t.handle).Set(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
+	binding.DeclarationOfHandle(t.handle).SetTimer(s, tag, binding.TimerSetting{At: at, Output: output, HasOutput: true})
 }
 
 // Clear clears the timer with the tag, if it is set.

@@ -29,7 +29,7 @@ func (v Value[T]) Get(s Scope) T {
 func (v Value[T]) Lookup(s Scope) (t T, ok bool) {
 	d := binding.DeclarationOfHandle(v.handle)
 	f, slot := binding.SlotForRead[valueSlot[T]](d, s)
-	if slot == nil || slot.expires <= d.Now(f) {
+	if slot == nil || slot.expires <= d.TTLTime(f) {
 		return t, false
 	}
 	return slot.v, true
@@ -39,7 +39,7 @@ func (v Value[T]) Lookup(s Scope) (t T, ok bool) {
 func (v Value[T]) Set(s Scope, t T) {
 	d := binding.DeclarationOfHandle(v.handle)
 	if f, slot := binding.SlotForUpdate[valueSlot[T]](d, s); f != nil {
-		slot.v, slot.expires = t, d.Deadline(f)
+		slot.v, slot.expires = t, d.ExpiryForWrite(f)
 	}
 }
 

@@ -37,7 +37,7 @@ type shop struct {
 func openShop(t *testing.T, r direct.Runner, idleAfter time.Duration) *shop {
 	s := &shop{World: faultapp.NewWorld(30), t: t, log: newLogged(), disk: &failingFS{FS: vfs.NewMem()}}
 	var p model.Pipeline
-	s.Build(&p, idleAfter)
+	s.BuildPipeline(&p, idleAfter)
 	r.Parallelism, r.Logger, r.Checkpoints.Dir = 2, s.log.Logger, "/state"
 	r.Checkpoints = r.Checkpoints.On(s.disk)
 	s.Job = r.Start(t.Context(), &p)
@@ -218,7 +218,7 @@ func TestASilentPartitionIsNamedWithoutAStateDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shop{World: faultapp.NewWorld(30), t: t, log: newLogged()}
 		var p model.Pipeline
-		s.Build(&p, 0)
+		s.BuildPipeline(&p, 0)
 		s.Job = direct.Runner{Parallelism: 2, Logger: silent}.Start(t.Context(), &p)
 		time.Sleep(15*time.Second + 500*time.Millisecond)
 		s.Set(faultapp.SilentPartition)
@@ -374,7 +374,7 @@ func TestAStopEndsInTime(t *testing.T) {
 			r.Checkpoints = direct.Checkpoints{Dir: "/state"}.On(vfs.NewMem())
 			start := func() *shop {
 				var p model.Pipeline
-				world.Build(&p, 0)
+				world.BuildPipeline(&p, 0)
 				return &shop{World: world, Job: r.Start(t.Context(), &p), t: t, log: newLogged()}
 			}
 			s := start()

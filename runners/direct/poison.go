@@ -83,7 +83,7 @@ const maxCountedFailures = 10_000
 func (j *job) decideRestart(a *attempt, err error) (delay time.Duration, why string, _ error) {
 	p, now := &j.poison, j.jobState.Host.Now()
 	ran := now.Sub(a.start)
-	failed := p.Record(err, a.sched.FailedElement, j.jobState.Rules, j.cfg.QuarantineAfter, j.cfg.Parallelism)
+	failed := p.RecordFailure(err, a.sched.FailedElement, j.jobState.Rules, j.cfg.QuarantineAfter, j.cfg.Parallelism)
 	c, exempt := failed.Element, failed.Exempt
 	if j.jobState.Rules == nil {
 		if exempt == "" && p.hasFailedBefore(c.Err) {

@@ -124,7 +124,7 @@ func (b *committerBundle) finish() error {
 		return err
 	}
 	if len(b.added) > 0 {
-		b.bundle.Append(bag, b.added)
+		b.bundle.AppendToBag(bag, b.added)
 	}
 	if b.isFirstBundle || len(b.added) > 0 && !b.inputEnded {
 		b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, beforeEndOfInput))
@@ -148,7 +148,7 @@ func (b *committerBundle) appendCommittables(bag fnapi.Bag, entries [][]byte) {
 		data = fnapi.AppendBytes(data, b.encodeCommittableEntry(e))
 	}
 	if len(data) > 0 {
-		b.bundle.Append(bag, data)
+		b.bundle.AppendToBag(bag, data)
 	}
 }
 

@@ -146,7 +146,7 @@ func (b *splitEnumeratorBundle) finish() error {
 		if list, err = b.w.listSplits(b.bundle, b.stage); err != nil {
 			return err
 		}
-		b.bundle.Append(bag, fnapi.AppendBytes(nil, b.identity.appendPrefix(nil)))
+		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, b.identity.appendPrefix(nil)))
 	case growing != nil:
 		list, complete = b.discoverSplits(growing, state.known)
 	}
@@ -158,7 +158,7 @@ func (b *splitEnumeratorBundle) finish() error {
 		if state.groups = min(len(list), b.w.job.Groups); whole {
 			state.groups = 1
 		}
-		b.bundle.Append(bag, fnapi.AppendBytes(nil, binary.AppendUvarint(nil, uint64(state.groups))))
+		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, binary.AppendUvarint(nil, uint64(state.groups))))
 	}
 	if err := b.assignSplits(bag, list, state); err != nil {
 		return err
@@ -193,7 +193,7 @@ func (b *splitEnumeratorBundle) assignSplits(bag fnapi.Bag, list []source.Split,
 	for i, split := range list {
 		g := (len(state.known) + i) % state.groups
 		groups[g] = appendSplit(groups[g], split)
-		b.bundle.Append(bag, fnapi.AppendBytes(nil, []byte(split.ID)))
+		b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, []byte(split.ID)))
 	}
 	for _, g := range sortedKeys(groups) {
 		if err := b.bundle.send(b.outs.soleCollection(), g, groups[g]); err != nil {

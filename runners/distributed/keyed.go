@@ -119,7 +119,7 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 		if err != nil {
 			return err
 		}
-		return t.Advance(port, watermark)
+		return t.AdvanceWatermark(port, watermark)
 	case data[0] == processingTimeMarker:
 		now, err := decodeProcessingTime(data)
 		if err != nil {
@@ -132,7 +132,7 @@ func (b *keyedBundle) processElement(_ int64, value []byte) error {
 		}
 		return t.AdvanceProcessingTime(now)
 	}
-	if err := t.Take(data); err != nil {
+	if err := t.ProcessBlock(data); err != nil {
 		return err
 	}
 	return b.bundle.sendBlocks(b.w.job, b.outs, t.TakeOutputBlocks())
@@ -183,7 +183,7 @@ func (b *keyedBundle) finishGroup(g int, t *keyGroupTask) error {
 		if t.watermark >= fnapi.EndOfGlobalWindow {
 			to = model.MaxTimestamp
 		}
-		if err := t.Advance(0, to); err != nil {
+		if err := t.AdvanceWatermark(0, to); err != nil {
 			return err
 		}
 	}
@@ -234,7 +234,7 @@ func (b *keyedBundle) saveState(g int, t *keyGroupTask, changes []byte, whole bo
 		head := b.w.job.Plan.Stages[b.Stage].Head
 		return fmt.Errorf("%v: %s: the state of key group %d would exceed %d bytes and could not be read back: start a new job with more key groups (-key-groups, or distributed.Runner.KeyGroups), or store less state per key", head.Site, head.Name, g, maxStateBytes)
 	}
-	b.bundle.Append(bag, fnapi.AppendBytes(nil, changes))
+	b.bundle.AppendToBag(bag, fnapi.AppendBytes(nil, changes))
 	return nil
 }
 

@@ -182,7 +182,7 @@ func (c *scriptedSourceDriver) processElement(r *bundleContext, _ int64, _ []byt
 		}
 		s.played = p.Done
 		send := func(r *bundleContext) error { return c.sendToEmitter(r, s) }
-		if now, ok := s.Now(); ok && now > c.now {
+		if now, ok := s.ScriptedProcessingTime(); ok && now > c.now {
 			c.now, c.next = now, send
 			return c.broadcastTime(r, now)
 		}

@@ -131,7 +131,7 @@ func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 	}
 	if !follows && !w.inputEnded {
 		if len(w.blocks) > 0 {
-			b.bundle.Append(bag, append(fnapi.AppendBytes(nil, b.encodedIdentity()), w.blocks...))
+			b.bundle.AppendToBag(bag, append(fnapi.AppendBytes(nil, b.encodedIdentity()), w.blocks...))
 		}
 		return nil
 	}
@@ -151,7 +151,7 @@ func (b *sinkWriterBundle) finishGroup(g int, w *keyGroupSinkInput) error {
 
 // write writes blocks to the sink and sends the committables to the committer.
 func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
-	t, err := b.w.job.Write(b.w.ctx, b.part.Stage, g, blocks.Attempt{
+	t, err := b.w.job.NewSinkTask(b.w.ctx, b.part.Stage, g, blocks.Attempt{
 		Resumed: resumed, FirstPrepare: uint64(b.w.now()) / 1000, Owner: b.part.Owner,
 	})
 	if err != nil {
@@ -169,7 +169,7 @@ func (b *sinkWriterBundle) write(g int, list []byte, resumed bool) (err error) {
 			}
 			continue
 		}
-		if err := t.Take(data); err != nil {
+		if err := t.ProcessBlock(data); err != nil {
 			return err
 		}
 	}

@@ -196,7 +196,7 @@ func (b *unboundedReadBundle) readSplitGroup(g int, share time.Duration, sent in
 		if len(saved) > 0 {
 			b.bundle.Clear(bag)
 		}
-		b.bundle.Append(bag, now)
+		b.bundle.AppendToBag(bag, now)
 	}
 	b.bundle.Set(b.id, eventTimeFamily, b.w.endOfInputTimer(key, floorMillis(reached)))
 	return left.after, ends, nil

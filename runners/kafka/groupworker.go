@@ -246,7 +246,7 @@ func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 		if !keygroup.IsBroadcast(r.Value) {
 			u.meter.recordSentAt = r.Timestamp
 		}
-		err = g.Take(r.Offset, r.Value, now)
+		err = g.ProcessRecordAt(r.Offset, r.Value, now)
 		u.meter.recordSentAt = time.Time{}
 	}
 	if err == nil {

@@ -49,7 +49,7 @@ func (j *job) monitorUntil(ctx context.Context, a *application) {
 		}
 		obs := j.statusSnapshot(time.Now())
 		if looks%warnInterval == 0 && obs.Report.Endless && obs.Tasks != nil {
-			j.warnings.Drops(obs.Report)
+			j.warnings.CheckDroppedElements(obs.Report)
 		}
 		if looks%ruleAgingInterval == 0 && obs.Tasks != nil && !slices.ContainsFunc(obs.Report.Member.KeyGroups, func(g runners.KeyGroupReport) bool { return g.Restoring }) {
 			j.poison.rules.RecordDurableCheckpoint()

@@ -39,7 +39,7 @@ func TestSlowCodeGetsSmallerBatches(t *testing.T) {
 	must(err)
 	must(g.NotifyCommitted(false))
 	for _, r := range part.Sent[0] {
-		must(g.Take(g.Next(), r, 0))
+		must(g.ProcessRecordAt(g.Next(), r, 0))
 	}
 	for _, c := range []struct {
 		want int

@@ -47,7 +47,7 @@ func (p *quarantineState) recordElementFailure(a *application, err error) (spare
 	if p.rules == nil || !failed {
 		return false, err
 	}
-	failure := p.Record(err, func(*model.UserError) *engine.FailedElement { return f.element }, p.rules, a.QuarantineAfter, a.KeyGroups)
+	failure := p.RecordFailure(err, func(*model.UserError) *engine.FailedElement { return f.element }, p.rules, a.QuarantineAfter, a.KeyGroups)
 	if count, _, _ := p.Tally.Read(); count != p.count {
 		p.count, p.exemptedFailures = count, 0
 	}

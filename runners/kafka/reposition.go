@@ -166,7 +166,7 @@ func (a *application) readSavedKeyGroups(ctx context.Context) (groups []savedKey
 		var state changelog.RecoveredState
 		saved := savedKeyGroup{logEnd: logs[g].end, blocksEnd: blocks[g].end}
 		err := a.readCommitted(ctx, a.stateTopic(), map[int32]offsetRange{g: logs[g]}, func(r *kgo.Record) error {
-			return reader.Take(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
+			return reader.ReplayRecord(r.Offset, changelog.Record{Key: r.Key, Value: r.Value})
 		}, func(int32) {})
 		if err == nil {
 			state, err = reader.TakeRecoveredState(func(ref changelog.SnapshotRef) (changelog.Entry, error) {

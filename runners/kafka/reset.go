@@ -87,7 +87,7 @@ func (a *application) ownsTopics(ctx context.Context, found kadm.TopicDetails) (
 			_, err := versions.Decode(first.Value)
 			return err == nil, nil
 		default:
-			return new(changelog.Reader).Take(first.Offset, changelog.Record{Key: first.Key, Value: first.Value}) == nil, nil
+			return new(changelog.Reader).ReplayRecord(first.Offset, changelog.Record{Key: first.Key, Value: first.Value}) == nil, nil
 		}
 	}
 	// A worker may have created the topics, and stopped before it wrote to them.

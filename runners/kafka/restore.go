@@ -69,7 +69,7 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 			return errStopPartition
 		}
 		u.restoredBytes.Add(int64(len(r.Value)))
-		take := u.reader.Take
+		take := u.reader.ReplayRecord
 		if u.copy != nil {
 			take = u.copy.Append
 		}

@@ -45,7 +45,7 @@ func TestAKeyGroupWhoseSinkWaitsIsNotReadyForASave(t *testing.T) {
 	}
 	send := func(to int, records [][]byte) {
 		for _, r := range records {
-			must(units[to].group.Take(units[to].group.Next(), r, s.now()))
+			must(units[to].group.ProcessRecordAt(units[to].group.Next(), r, s.now()))
 		}
 	}
 	var news [][]byte

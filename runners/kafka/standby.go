@@ -47,7 +47,7 @@ func (s *session) setStandbys(share assign.Assignment) {
 func (s *session) describeLocalCopies() assign.Member {
 	m := assign.Member{Standbys: s.Standbys}
 	for g := range s.KeyGroups {
-		if s.local.Bytes(g) > 0 {
+		if s.local.ChangelogBytes(g) > 0 {
 			m.Copies = append(m.Copies, g)
 		}
 	}

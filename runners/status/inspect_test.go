@@ -171,7 +171,7 @@ func TestChromiumShowsSamplesAsText(t *testing.T) {
 	release(3)
 	r.tick(runners.Report{}) // polls the real job
 	b.Navigate(r.URL())
-	b.Wait(`document.querySelector("path.tap")`)
+	b.WaitUntil(`document.querySelector("path.tap")`)
 	b.Eval(`document.querySelector("path.tap").dispatchEvent(new MouseEvent("click", {bubbles: true}))`, nil)
 	b.WaitForText("3 samples of the input of " + markupName)
 	b.WaitForText("2026-03-14T02:01:10Z")
@@ -183,7 +183,7 @@ func TestChromiumShowsSamplesAsText(t *testing.T) {
 	// Samples of one key begin when it is chosen, and then appear without another click.
 	b.Eval(`document.querySelector("[name=transform]").value = "Out"; document.querySelector("[name=sampleKey]").focus()`, nil)
 	b.Call("Input.insertText", map[string]any{"text": markupKey}, nil)
-	b.Key("Enter")
+	b.PressKey("Enter")
 	b.WaitForText("0 samples of the input of Out")
 	release(5)
 	b.WaitForText("1 sample of the input of Out")
@@ -198,7 +198,7 @@ func TestChromiumDrawsTheTimelineOfAKey(t *testing.T) {
 	release(5)
 	r.tick(runners.Report{}) // polls the real job
 	b.Navigate(strings.Replace(r.URL(), "//", "//user:secret@", 1))
-	b.Wait(`document.querySelector("[data-action=read]")`)
+	b.WaitUntil(`document.querySelector("[data-action=read]")`)
 	b.Eval(`document.querySelector("[data-action=read]").click()`, nil)
 	b.WaitForText("Tracing " + markupKey)
 	b.WaitForText("0" + markupValue + "1" + markupValue)
@@ -219,8 +219,8 @@ func TestChromiumDrawsTheTimelineOfAKey(t *testing.T) {
 	wantSound(t, b, "trace")
 
 	b.Eval(`document.querySelector("[name=traceKey]").focus()`, nil)
-	b.Key("x")
-	b.Key("Enter")
+	b.PressKey("x")
+	b.PressKey("Enter")
 	b.WaitForText("Tracing x. It has not reached a keyed transform yet.")
 }
 
@@ -230,7 +230,7 @@ func TestChromiumHasNoSamplesByDefault(t *testing.T) {
 	release(3)
 	r.tick(runners.Report{}) // polls the real job
 	b.Navigate(r.URL())
-	b.Wait(`document.querySelector(".graph") && performance.getEntriesByName(location.href + "inspect").length`)
+	b.WaitUntil(`document.querySelector(".graph") && performance.getEntriesByName(location.href + "inspect").length`)
 	var found bool
 	if b.Eval(`document.querySelector(".inspect, [data-tap]") !== null`, &found); found {
 		t.Errorf("the page offers samples:\n%s", b.Text())

@@ -163,7 +163,7 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 		r := serving(t, Access{})
 		r.play(c.seconds, c.story)
 		b.Navigate(r.URL())
-		b.Wait(`document.querySelector("h1")`)
+		b.WaitUntil(`document.querySelector("h1")`)
 		text := b.Text()
 		for want := range strings.SplitSeq(c.says, "|") {
 			if !strings.Contains(text, want) {
@@ -180,7 +180,7 @@ func TestChromiumShowsEachKindOfRun(t *testing.T) {
 			b.Eval(`performance.getEntries().reduce((n, e) => n + (e.decodedBodySize ?? 0), 0)`, &weight)
 			b.Eval(`performance.getEntriesByName("shown")[0].startTime`, &shown)
 			t.Logf("the page weighs %.0f kB, and shows after %.0f ms", weight/1000, shown)
-			b.Wait(`[...document.querySelectorAll(".stage.cause")].map(s => s.id).join() === "stage1"`)
+			b.WaitUntil(`[...document.querySelectorAll(".stage.cause")].map(s => s.id).join() === "stage1"`)
 		}
 		wantSound(t, b, c.name)
 	}
@@ -193,7 +193,7 @@ func TestChromiumFollowsTheJobAndTheKeyboard(t *testing.T) {
 	b.WaitForText("40 keys wait")
 	tabTo := func(selector string) {
 		for range 30 {
-			b.Key("Tab")
+			b.PressKey("Tab")
 			var there bool
 			if b.Eval(fmt.Sprintf("document.activeElement.matches(%q)", selector), &there); there {
 				return
@@ -202,15 +202,15 @@ func TestChromiumFollowsTheJobAndTheKeyboard(t *testing.T) {
 		t.Fatalf("the keyboard does not reach %s", selector)
 	}
 	tabTo(`.pick [data-pick="Paid"]`)
-	b.Key("Enter")
+	b.PressKey("Enter")
 	b.WaitForText("Orders wait here")
 
 	r.play(1, busy)
 	b.WaitForText("02:13:05 UTC")
-	b.Wait(`document.activeElement.matches('[data-pick="Paid"][aria-pressed=true]')`)
+	b.WaitUntil(`document.activeElement.matches('[data-pick="Paid"][aria-pressed=true]')`)
 
 	tabTo("#stage3 button")
-	b.Key(" ")
+	b.PressKey(" ")
 	b.WaitForText("40 keys wait")
 	b.Eval(`document.querySelector("#stage0 .meter").click()`, nil) // a source has no results: the nearest are shown
 	b.WaitForText("Orders wait here")
@@ -326,7 +326,7 @@ func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {
 	has(runners.Row{Key: "berlin", Value: 9007199254740993, Window: window}, runners.Row{Key: "oslo", Value: 7, Window: window})
 	follow := func(selector string) {
 		var link string
-		b.Wait(fmt.Sprintf("document.querySelector(%q)", selector))
+		b.WaitUntil(fmt.Sprintf("document.querySelector(%q)", selector))
 		b.Eval(fmt.Sprintf("document.querySelector(%q).href", selector), &link)
 		b.Navigate(link)
 	}
@@ -338,11 +338,11 @@ func TestChromiumShowsTablesUnderAPrefix(t *testing.T) {
 	wantSound(t, b, "table")
 
 	for range 3 {
-		b.Key("Tab")
+		b.PressKey("Tab")
 	}
-	b.Key("o")
+	b.PressKey("o")
 	b.WaitForText("1 row,")
-	b.Wait(`!document.body.innerText.includes("berlin") && location.search === "?prefix=o"`)
+	b.WaitUntil(`!document.body.innerText.includes("berlin") && location.search === "?prefix=o"`)
 
 	has(runners.Row{Key: "of all", Value: []entry{{"berlin", 912_000}, {"oslo", 4100}}, Window: window})
 	b.WaitForText("2\toslo\t4100")

@@ -138,7 +138,7 @@ func (r *execution) advanceWatermarks(s *stage) (rose bool, err error) {
 			if len(s.in) == 1 && s.groups[g].next > in {
 				continue
 			}
-			if err := r.runBundle(s, g, func(t *blocks.Task) error { return t.Advance(port, in) }); err != nil {
+			if err := r.runBundle(s, g, func(t *blocks.Task) error { return t.AdvanceWatermark(port, in) }); err != nil {
 				return rose, err
 			}
 		}
@@ -169,7 +169,7 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 		if in == model.MinTimestamp || f != nil {
 			continue
 		}
-		if err := t.Advance(port, in); err != nil {
+		if err := t.AdvanceWatermark(port, in); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (r *execution) runBundle(s *stage, index int, f func(*blocks.Task) error) (
 		}
 	}
 	for _, data := range g.waiting {
-		if err := t.Take(data); err != nil {
+		if err := t.ProcessBlock(data); err != nil {
 			return err
 		}
 	}

@@ -77,7 +77,7 @@ func (r *execution) pollSource(s *stage) error {
 		return err
 	}
 	s.reader.done, s.reader.idle = status.Done, status.ResumeAfter > 0
-	if now, scripted := s.reader.task.Now(); scripted {
+	if now, scripted := s.reader.task.ScriptedProcessingTime(); scripted {
 		if err := r.advanceProcessingTime(now); err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func (r *rig) apply(c *backend.Changes) {
 	for start, end := range c.Drops() {
 		maps.DeleteFunc(r.saved, func(k string, _ []byte) bool { return k >= string(start) && k < string(end) })
 	}
-	for k := range c.Gone() {
+	for k := range c.DeletedKeys() {
 		delete(r.saved, string(k))
 	}
 	for k, v := range c.Puts() {

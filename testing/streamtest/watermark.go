@@ -158,7 +158,7 @@ func (s *watermarkSpec) beginStep(o *jobResult) {
 
 // Receiver returns the operator that records a task's watermark advances. It implements engine.ExchangeSpec.
 func (s *watermarkSpec) Receiver(op *engine.Op, outs [][]any) engine.Receiver {
-	index, of := op.Instance()
+	index, of := op.TaskIndexAndCount()
 	k := s.captured
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -32,7 +32,7 @@ const largeWindows, largeValueBytes = 8, 250
 type syntheticState struct{ keys int }
 
 func (syntheticState) Drops() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }
-func (syntheticState) Gone() iter.Seq[[]byte]           { return func(func([]byte) bool) {} }
+func (syntheticState) DeletedKeys() iter.Seq[[]byte]    { return func(func([]byte) bool) {} }
 
 func (s syntheticState) Puts() iter.Seq2[[]byte, []byte] {
 	keys, _ := coder.ForKey[uint64]()

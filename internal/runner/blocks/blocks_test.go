@@ -128,7 +128,7 @@ func FuzzBlock(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer task.Close()
-		if task.Take(data) == nil {
+		if task.ProcessBlock(data) == nil {
 			_, _ = task.Finish()
 		}
 	})

@@ -71,7 +71,7 @@ func (c *PendingCalls) newTask(config engine.Config) (*engine.Task, error) {
 	}
 	d := backend.NewStore(func(name string) uint32 { c.taken = append(c.taken, name); return find(name).ID }, config.KeyGroups, config.Index, config.Of)
 	d.EnableSchemaMigration(func(name string) []string { return find(name).Schemas })
-	d.Convert(c.Groups)
+	d.EnableKeyGroupConversion(c.Groups)
 	config.Resumes = d
 	t, err := engine.NewTask(config)
 	if err != nil {

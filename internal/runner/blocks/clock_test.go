@@ -36,7 +36,7 @@ func TestPanesFireOnTimeAfterAWorkerWithAFastClock(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, d := range data {
-			if err := task.Take(d); err != nil {
+			if err := task.ProcessBlock(d); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -80,7 +80,7 @@ func TestWorkerWithoutProcessingTimeChangesNoTimers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if log == nil {
-			if err := task.Take(element.Data); err != nil {
+			if err := task.ProcessBlock(element.Data); err != nil {
 				t.Fatal(err)
 			}
 		}

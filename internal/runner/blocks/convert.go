@@ -31,9 +31,9 @@ type ImportedState struct {
 	Times TaskTimes
 }
 
-// Import returns a state log with a key group's share of the imported state. The number of key groups in from must be a multiple
+// ImportState returns a state log with a key group's share of the imported state. The number of key groups in from must be a multiple
 // of the job's.
-func (j *Job) Import(stage, group int, from ImportedState) (log []byte, err error) {
+func (j *Job) ImportState(stage, group int, from ImportedState) (log []byte, err error) {
 	s := j.Plan.Stages[stage]
 	store, names, err := j.importIntoStore(s, from, j.Groups, group, j.Groups)
 	if err != nil {
@@ -50,9 +50,9 @@ type ExportedState struct {
 	Times   TaskTimes
 }
 
-// Export returns the task's state for a runner with the given number of key groups, which must be at least the
+// ExportState returns the task's state for a runner with the given number of key groups, which must be at least the
 // job's. It must be called directly after Finish.
-func (t *Task) Export(groups int) (e ExportedState, err error) {
+func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 	saved, err := t.currentState()
 	if err != nil {
 		return e, err
@@ -103,7 +103,7 @@ func (j *Job) importIntoStore(s *plan.Stage, from ImportedState, groups, index, 
 	}
 	store = backend.NewStore(func(cell string) uint32 { names[cellID(cell)] = cell; return cellID(cell) }, groups, index, n)
 	store.EnableSchemaMigration(func(cell string) []string { return foreign[cell].Schemas })
-	store.Convert(from.Groups)
+	store.EnableKeyGroupConversion(from.Groups)
 	config := j.taskConfig(context.Background(), s, index, store)
 	config.KeyGroups, config.Of = groups, n
 	task, err := engine.NewTask(config)

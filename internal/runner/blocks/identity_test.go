@@ -58,7 +58,7 @@ func TestStateOfAMovedTransformIsRejected(t *testing.T) {
 	}
 	for _, b := range read(t, was) {
 		if b.Stage == 1 {
-			if err := task.Take(b.Data); err != nil {
+			if err := task.ProcessBlock(b.Data); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -98,7 +98,7 @@ func TestStateOfAnotherPipelineIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, b := range read(t, was) {
-		if err := task.Take(b.Data); err != nil {
+		if err := task.ProcessBlock(b.Data); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -149,7 +149,7 @@ func TestLostInMemoryStateIsNotTreatedAsEmpty(t *testing.T) {
 	var logs [][]byte
 	for range 3 {
 		for _, b := range read(t, j) {
-			if err := task.Take(b.Data); err != nil {
+			if err := task.ProcessBlock(b.Data); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -34,7 +34,7 @@ func appendLogEntry(log []byte, at TaskTimes, encodedIdentity []byte, c *backend
 	for start, end := range c.Drops() {
 		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opDeleteRange), start), end)
 	}
-	for key := range c.Gone() {
+	for key := range c.DeletedKeys() {
 		b = appendLengthPrefixed(append(b, opDelete), key)
 	}
 	for key, value := range c.Puts() {

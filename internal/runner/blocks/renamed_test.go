@@ -32,7 +32,7 @@ func visit[S any](t *testing.T, log []byte, change func(*S)) []byte {
 		t.Fatal(err)
 	}
 	for _, b := range read(t, j) {
-		if err := task.Take(b.Data); err != nil {
+		if err := task.ProcessBlock(b.Data); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -135,8 +135,8 @@ func (j *Job) newRestorableTask(ctx context.Context, s *plan.Stage, group int, s
 	return t, j.newStateIdentity(s, t.store, names), nil
 }
 
-// Write creates a stateless task that writes to the sinks of a stage. The next Finish prepares all of its input.
-func (j *Job) Write(ctx context.Context, stage, group int, a Attempt) (*Task, error) {
+// NewSinkTask creates a stateless task that writes to the sinks of a stage. The next Finish prepares all of its input.
+func (j *Job) NewSinkTask(ctx context.Context, stage, group int, a Attempt) (*Task, error) {
 	s := j.Plan.Stages[stage]
 	t := &Task{job: j, store: backend.NewStore(cellID, j.Groups, group, j.Groups), loggedTimes: noTimes}
 	c := j.taskConfig(ctx, s, group, t.store)
@@ -198,8 +198,8 @@ func (t *Task) loadState(s *plan.Stage, saved savedState) error {
 	return t.task.Begin()
 }
 
-// Take processes the data of a block.
-func (t *Task) Take(data []byte) error { return t.ProcessBlockWithCoders(data, nil) }
+// ProcessBlock processes the data of a block.
+func (t *Task) ProcessBlock(data []byte) error { return t.ProcessBlockWithCoders(data, nil) }
 
 // ProcessBlockWithCoders processes a block that may come from another pipeline version. If so, coders has a coder for
 // each port.
@@ -234,8 +234,8 @@ func (t *Task) headNode() *model.Node { return t.task.Stage().Head }
 // InputWatermarkCount returns the number of input watermarks: one per input if the task has side inputs, and otherwise 1.
 func (t *Task) InputWatermarkCount() int { return t.task.InputWatermarkCount() }
 
-// Advance advances the watermark of an input. The port is 0 if all inputs share a watermark.
-func (t *Task) Advance(port int, watermark model.Timestamp) error {
+// AdvanceWatermark advances the watermark of an input. The port is 0 if all inputs share a watermark.
+func (t *Task) AdvanceWatermark(port int, watermark model.Timestamp) error {
 	out := t.task.Watermark()
 	if err := t.task.Advance(port, watermark); err != nil {
 		return err
@@ -284,8 +284,8 @@ func (t *Task) Idle() bool {
 // VisitCounts calls visit with the current counters of each transform.
 func (t *Task) VisitCounts(visit func(*model.Node, engine.Counts)) { t.task.Counts(visit) }
 
-// Now returns the processing time of scripted sources, or false if there are none.
-func (t *Task) Now() (now model.Timestamp, scripted bool) { return t.task.Now() }
+// ScriptedProcessingTime returns the processing time of scripted sources, or false if there are none.
+func (t *Task) ScriptedProcessingTime() (now model.Timestamp, scripted bool) { return t.task.Now() }
 
 // encodeOutputBlocks encodes the task's output batches as blocks. Their event-time lower bound is at.
 func (t *Task) encodeOutputBlocks(at model.Timestamp) error {

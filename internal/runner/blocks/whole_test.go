@@ -26,7 +26,7 @@ func TestLaterBundlesFollowTheWholeStateAsWellAsTheLog(t *testing.T) {
 			return task
 		}
 		bundle := func(task *blocks.Task) []byte {
-			must(task.Take(b.Data))
+			must(task.ProcessBlock(b.Data))
 			r, err := task.Finish()
 			must(err)
 			return r.Log

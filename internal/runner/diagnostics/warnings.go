@@ -30,7 +30,7 @@ func NewWarningLogger(p *model.Pipeline, log *slog.Logger) *WarningLogger {
 // Check logs the warnings for a report of an unbounded job. Call it every few seconds, so that a watermark has time
 // to follow the first elements.
 func (w *WarningLogger) Check(report runners.Report) {
-	w.Drops(report)
+	w.CheckDroppedElements(report)
 	for _, s := range w.stalls {
 		s.observe(report)
 		if s.stalledCount == 2 && !s.logged {
@@ -43,9 +43,11 @@ func (w *WarningLogger) Check(report runners.Report) {
 	}
 }
 
-// Drops logs only the warnings about dropped elements. Unlike Check, it is valid for a report that covers only some
+// CheckDroppedElements logs only the warnings about dropped elements. Unlike Check, it is valid for a report that covers only some
 // key groups.
-func (w *WarningLogger) Drops(report runners.Report) { w.logDroppedElements(report.ThisAttempt(), 2) }
+func (w *WarningLogger) CheckDroppedElements(report runners.Report) {
+	w.logDroppedElements(report.ThisAttempt(), 2)
+}
 
 // End logs the warnings from the final report that have not been logged yet.
 func (w *WarningLogger) End(report runners.Report) {

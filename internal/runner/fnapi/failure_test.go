@@ -62,7 +62,7 @@ func TestRejectedWriteFailsTheBundle(t *testing.T) {
 	f := start(t, handler{
 		"write": func(b *fnapi.Bundle) error {
 			b.OnEnd(func(err error) { told <- err })
-			b.Append(bag, []byte("x"))
+			b.AppendToBag(bag, []byte("x"))
 			return copies(b)
 		},
 		"read": func(b *fnapi.Bundle) error {

@@ -230,7 +230,7 @@ func TestStateIsReadInPagesAndWrittenInOrder(t *testing.T) {
 		before = string(got)
 		b.Clear(bag)
 		for i := range 100 {
-			b.Append(bag, []byte{byte('a' + i%26)})
+			b.AppendToBag(bag, []byte{byte('a' + i%26)})
 		}
 		got, err = b.Get(bag).Bytes()
 		after = string(got)

@@ -63,7 +63,7 @@ func (s *summing) Process(b *fnapi.Bundle) error {
 			return err
 		}
 		sums[key] = sum + added[key]
-		b.Append(bag, fmt.Appendf(nil, "%d\n", added[key]))
+		b.AppendToBag(bag, fmt.Appendf(nil, "%d\n", added[key]))
 		v := fnapi.AppendBytes(fnapi.AppendBytes(nil, []byte(key)), strconv.AppendInt(nil, int64(sums[key]), 10))
 		if err := b.Output(fnengine.Out).Write(0, v); err != nil {
 			return err

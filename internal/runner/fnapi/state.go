@@ -76,9 +76,9 @@ func (r *BagRead) Bytes() ([]byte, error) {
 	}
 }
 
-// Append adds encoded values to a bag. It does not wait. If it fails, the bundle fails.
+// AppendToBag adds encoded values to a bag. It does not wait. If it fails, the bundle fails.
 // The caller must not change data afterwards.
-func (b *Bundle) Append(bag Bag, data []byte) {
+func (b *Bundle) AppendToBag(bag Bag, data []byte) {
 	b.writeState("appending to", bag, &fnpb.StateRequest{Request: &fnpb.StateRequest_Append{Append: &fnpb.StateAppendRequest{Data: data}}})
 }
 

@@ -28,9 +28,9 @@ type FailureAssessment struct {
 	Tied bool
 }
 
-// Record counts the failure err, and arms a rule once its element has failed the given number of times. The function
+// RecordFailure counts the failure err, and arms a rule once its element has failed the given number of times. The function
 // find looks up the failed element, and tasks is the parallelism. If rules is nil, nothing is counted.
-func (t *Tracker) Record(err error, find func(*model.UserError) *engine.FailedElement, rules *Rules, times, tasks int) (a FailureAssessment) {
+func (t *Tracker) RecordFailure(err error, find func(*model.UserError) *engine.FailedElement, rules *Rules, times, tasks int) (a FailureAssessment) {
 	if a.Element, a.Exempt = FailedElementOf(err, find); a.Exempt != "" || rules == nil {
 		return a
 	}

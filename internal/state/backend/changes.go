@@ -80,8 +80,8 @@ func (c *Changes) Drops() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Gone returns the individually deleted keys.
-func (c *Changes) Gone() iter.Seq[[]byte] {
+// DeletedKeys returns the individually deleted keys.
+func (c *Changes) DeletedKeys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for b := range c.batches() {
 			for _, s := range b.deletes {

@@ -218,7 +218,7 @@ func TestWindowsAreDroppedAndReused(t *testing.T) {
 					want[w] = map[int]int{}
 				}
 				i, fresh := table.Keys.(*Index[int]).FindOrInsert(uint64(k), &k)
-				table.Prepare(i, fresh)
+				table.PrepareForUpdate(i, fresh)
 				*table.Values.(*Slab[int]).At(i)++
 				want[w][k]++
 			},

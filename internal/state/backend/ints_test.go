@@ -38,14 +38,14 @@ func in(t *backend.Table) *ints {
 // none.
 func (c *ints) Upsert(k int) (v *int, fresh bool) {
 	i, fresh := c.keys.FindOrInsert(hashOf(k), &k)
-	known := c.Prepare(i, fresh)
+	known := c.PrepareForUpdate(i, fresh)
 	return c.slab.At(i), !known
 }
 
 // Get returns the value of a key, which the caller may change, or nil if there is no such key.
 func (c *ints) Get(k int) *int {
 	i, fresh := c.keys.FindOrInsert(hashOf(k), &k)
-	if !c.Prepare(i, fresh) {
+	if !c.PrepareForUpdate(i, fresh) {
 		c.Remove(i)
 		return nil
 	}
@@ -54,7 +54,7 @@ func (c *ints) Get(k int) *int {
 
 func (c *ints) Delete(k int) bool {
 	i, fresh := c.keys.FindOrInsert(hashOf(k), &k)
-	known := c.Prepare(i, fresh)
+	known := c.PrepareForUpdate(i, fresh)
 	c.Remove(i)
 	return known
 }

@@ -16,7 +16,7 @@ func TestValueTooLargeForTheStoreIsRejected(t *testing.T) {
 	keys, texts, k := new(backend.Index[int]), backend.NewSlab[string](nil), 7
 	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, idle{}, backend.EntrySize{})
 	i, fresh := keys.FindOrInsert(hashOf(k), &k)
-	c.Prepare(i, fresh)
+	c.PrepareForUpdate(i, fresh)
 	*texts.At(i) = strings.Repeat("x", 1<<22)
 	d.Freeze()
 	if _, err := d.Save(10); err == nil || !strings.Contains(err.Error(), "saving texts of key 7: a single value of 4194309 bytes exceeds the limit of 4194304") {

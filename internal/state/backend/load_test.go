@@ -56,7 +56,7 @@ func (l loaded) save(t *testing.T, into map[string][]byte) {
 		t.Fatal(err)
 	}
 	changes := l.d.Changes()
-	for k := range changes.Gone() {
+	for k := range changes.DeletedKeys() {
 		delete(into, string(k))
 	}
 	for k, v := range changes.Puts() {

@@ -119,7 +119,7 @@ func (l *segmentLoader) finish() {
 	l.older.Each(func(j Entry) bool {
 		setScratch(t.Keys, l.older.Keys.Key(j))
 		i, fresh := t.Keys.placeScratch(l.older.hash(j))
-		if t.Prepare(i, fresh) {
+		if t.PrepareForUpdate(i, fresh) {
 			older.Merge(j, own, i)
 		}
 		own.Start(i)

@@ -71,7 +71,7 @@ func TestASumThatIsEvictedAgainAndAgainDoesNotFillTheDisk(t *testing.T) {
 	for n := range keys * rounds {
 		k := n % keys
 		i, fresh := of.Keys.(*backend.Index[int]).FindOrInsert(hashOf(k), &k)
-		of.Prepare(i, fresh)
+		of.PrepareForUpdate(i, fresh)
 		if *of.Values.(*backend.Slab[int]).At(i)++; sums.ShouldSampleSize() {
 			of.MeasureAfterAdd(i)
 			d.EvictExcessWindows()
@@ -168,7 +168,7 @@ func TestAKeyWithoutBytesGoesIntoSegments(t *testing.T) {
 		var want []int
 		for n := range elements {
 			i, fresh := of.Keys.(*backend.Index[struct{}]).FindOrInsert(hash, new(struct{}))
-			of.Prepare(i, fresh)
+			of.PrepareForUpdate(i, fresh)
 			list := of.Values.(*backend.Slab[[]int]).At(i)
 			*list, want = append(*list, n), append(want, n)
 			d.EvictExcessWindows()
@@ -231,7 +231,7 @@ func TestSegmentsAreConvertedToOtherKeyGroups(t *testing.T) {
 	got := map[int][]int{}
 	for index := range 2 {
 		d := backend.NewStore(func(string) uint32 { return 1 }, 2, index, 2)
-		d.Convert(4)
+		d.EnableKeyGroupConversion(4)
 		l := openLists(d, appended)
 		if err := l.load(saved); err != nil {
 			t.Fatal(err)

@@ -124,9 +124,9 @@ func (t *TaskCells) isSavedByOneTask() bool { return t.shared != nil && t.state.
 
 func (d *Store) savesSharedState() bool { return d.lo == 0 }
 
-// Passed records that the task no longer needs windows that end at or before end, and returns the end up to which it
+// AdvanceExpiredUntil records that the task no longer needs windows that end at or before end, and returns the end up to which it
 // may drop them. It must keep later windows up to date, because it saves them for its peers.
-func (t *TaskCells) Passed(end model.Timestamp) model.Timestamp {
+func (t *TaskCells) AdvanceExpiredUntil(end model.Timestamp) model.Timestamp {
 	if !t.isSavedByOneTask() {
 		return model.MaxTimestamp
 	}

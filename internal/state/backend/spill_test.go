@@ -262,7 +262,7 @@ func TestALargeValueStaysWhileItIsUsed(t *testing.T) {
 	c := backend.OpenSpillable(d, backend.Declaration{Name: "texts", Codec: backend.PlainCodec(reflect.TypeFor[string]())}, keys, texts, idle{}, backend.EntrySize{})
 	set := func(k int, v string) {
 		i, fresh := keys.FindOrInsert(hashOf(k), &k)
-		c.Prepare(i, fresh)
+		c.PrepareForUpdate(i, fresh)
 		*texts.At(i) = v
 		c.EvictExcess()
 	}

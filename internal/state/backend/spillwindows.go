@@ -137,7 +137,7 @@ func (d *Store) SpillableWindows() (ids []uint32) {
 	return ids
 }
 
-// HasSpilledKeys reports whether any keys may be compressed or spilled. [Table.Prepare] and [Table.Fetch] load such keys.
+// HasSpilledKeys reports whether any keys may be compressed or spilled. [Table.PrepareForUpdate] and [Table.Fetch] load such keys.
 func (t *Table) HasSpilledKeys() bool { return t.stored || t.hasCompressedEntries() }
 
 // FullyInMemory reports whether the table is entirely in memory. If it is not, iterate over it with a [WindowMerger].

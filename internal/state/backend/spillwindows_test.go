@@ -69,7 +69,7 @@ func nth(n int) model.Window {
 func (l *lists) add(w model.Window, k int, values ...int) {
 	t, _ := l.Window(w)
 	i, fresh := t.Keys.(*backend.Index[int]).FindOrInsert(hashOf(k), &k)
-	known, due := t.Prepare(i, fresh), l.ShouldSampleSize()
+	known, due := t.PrepareForUpdate(i, fresh), l.ShouldSampleSize()
 	if due {
 		t.MeasureBeforeAdd(i, known)
 	}

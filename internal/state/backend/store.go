@@ -102,10 +102,10 @@ func (d *Store) recordSaveError(err error) {
 // history, oldest first, as reported by Schemas.
 func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string)) { d.stored = stored }
 
-// Convert makes the store load another runner's state, which has the given number of key groups, and save it as new
+// EnableKeyGroupConversion makes the store load another runner's state, which has the given number of key groups, and save it as new
 // state with only the current schemas. Each source key group must map to a single task. Convert must be called
 // before any state is opened.
-func (d *Store) Convert(groups int) { d.sourceKeyGroups = groups }
+func (d *Store) EnableKeyGroupConversion(groups int) { d.sourceKeyGroups = groups }
 
 // SetDueTimesChanged sets a predicate for the states whose due times may have changed since they were saved. Their indexes are
 // rebuilt.

@@ -101,7 +101,7 @@ func (m *savedModel) save(t *rapid.T, budget int) {
 		dropped++
 		maps.DeleteFunc(m.saved, func(k string, _ int) bool { return k >= string(start) && k < string(end) })
 	}
-	for k := range changes.Gone() {
+	for k := range changes.DeletedKeys() {
 		if _, ok := m.saved[string(k)]; !ok && dropped == 0 {
 			t.Fatalf("%x goes, which is not there", k)
 		}

@@ -69,9 +69,9 @@ func (t *Table) EachFrom(first Entry, visit func(i Entry) bool) {
 	}
 }
 
-// Prepare prepares an entry for modification, given the results of Place. It reports whether the entry has a value,
+// PrepareForUpdate prepares an entry for modification, given the results of Place. It reports whether the entry has a value,
 // either already in memory or loaded from the spill store.
-func (t *Table) Prepare(i Entry, fresh bool) (known bool) {
+func (t *Table) PrepareForUpdate(i Entry, fresh bool) (known bool) {
 	if t.state == nil && !fresh {
 		return true
 	}
@@ -105,7 +105,7 @@ func (t *Table) prepareEntry(i Entry, fresh bool) (known bool) {
 func (t *Table) Open(hash uint64, key reflect.Value) (i Entry, known bool) {
 	reflect.ValueOf(t.Keys.scratch()).Elem().Set(key)
 	i, fresh := t.Keys.placeScratch(hash)
-	if known = t.Prepare(i, fresh); !known {
+	if known = t.PrepareForUpdate(i, fresh); !known {
 		t.Remove(i)
 	}
 	return i, known
@@ -123,7 +123,7 @@ func (t *Table) setEntryEpoch(i Entry, m entryEpoch) {
 }
 
 // MarkDirty marks an entry dirty. It must be called before the modification, so that a checkpoint in progress captures
-// the old value. Read-only code must not call it. After Place, call [Table.Prepare] instead.
+// the old value. Read-only code must not call it. After Place, call [Table.PrepareForUpdate] instead.
 func (t *Table) MarkDirty(i Entry) {
 	if t.state == nil {
 		return

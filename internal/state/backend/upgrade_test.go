@@ -55,7 +55,7 @@ func (s *savedCells) save(t *testing.T, d *Store) int {
 		t.Fatal(err)
 	}
 	c := d.Changes()
-	for k := range c.Gone() {
+	for k := range c.DeletedKeys() {
 		delete(s.entries, string(k))
 	}
 	n := 0
@@ -84,7 +84,7 @@ func openCounts[S any](d *Store) counts[S] {
 // none.
 func (c counts[S]) upsert(k string) *S {
 	i, fresh := c.keys.FindOrInsert(hashSaved(k), &k)
-	c.Prepare(i, fresh)
+	c.PrepareForUpdate(i, fresh)
 	return c.slab.At(i)
 }
 

@@ -77,7 +77,7 @@ func newVersionedCodec(form ValueCodec, current *schema.Schema, stored []string,
 			return nil, nil, err
 		}
 		for _, d := range renamed {
-			u.Note(&u.Changes, "the key: "+d.String())
+			u.AppendUnique(&u.Changes, "the key: "+d.String())
 		}
 		u.Lost = schema.DiscardedFields(history[n-1], current)
 	}
@@ -164,7 +164,7 @@ func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.S
 		return nil, err
 	}
 	for _, d := range m.Changes() {
-		u.Note(&u.Changes, what+d.String())
+		u.AppendUnique(&u.Changes, what+d.String())
 	}
 	return m.Decode, nil
 }

@@ -13,7 +13,7 @@ import (
 //
 // Each value in a slot has a position: its timestamp in an OrderedList, and its index in other slots.
 
-// A Span is the range of positions [From, To).
+// A Span is the range of positions [ForStoredTypes, To).
 type Span struct{ From, To int64 }
 
 // AllPositions is the span of all positions.
@@ -39,8 +39,8 @@ func (p *Piece) ReportSizeIfRequested(values int, end int64) bool {
 	return p.MaxValues == 0
 }
 
-// Take returns the piece's index range in a slot with n positions, and advances From.
-func (p *Piece) Take(n int) (from, to int) {
+// NextIndexRange returns the piece's index range in a slot with n positions, and advances From.
+func (p *Piece) NextIndexRange(n int) (from, to int) {
 	end := int(max(0, min(p.To, int64(n))))
 	from = int(max(0, min(p.From, int64(end))))
 	to = min(end, from+p.MaxValues)
@@ -116,9 +116,9 @@ func (l *ChangeLog) coalesce() {
 	l.spans, l.coalescedLen = kept, len(kept)
 }
 
-// Take returns the spans to save, in order, and restarts the log. The argument is the position after the slot's
+// DrainSpans returns the spans to save, in order, and restarts the log. The argument is the position after the slot's
 // current values.
-func (l *ChangeLog) Take(end int64) []Span {
+func (l *ChangeLog) DrainSpans(end int64) []Span {
 	switch {
 	case !l.Kept:
 		l.spans = []Span{AllPositions}
@@ -135,8 +135,8 @@ func (l *ChangeLog) Take(end int64) []Span {
 // this.
 func (f *Frame) Watch(logs []ChangeLog) { f.logs = logs }
 
-// Log returns the change log of the cell d in the current call, or nil.
-func (d *Declaration) Log(f *Frame) *ChangeLog {
+// CurrentChangeLog returns the change log of the cell d in the current call, or nil.
+func (d *Declaration) CurrentChangeLog(f *Frame) *ChangeLog {
 	if f.logs == nil {
 		return nil
 	}

@@ -116,10 +116,10 @@ func (s *Spec) Expire(slot Slot, now model.Timestamp) (next model.Timestamp) {
 // Expires reports whether contents are saved with their expiry.
 func (s *Spec) Expires() bool { return s.TTL > 0 }
 
-// From returns a copy of s whose Decode reads slots saved with the stored types. The later argument lists the types
+// ForStoredTypes returns a copy of s whose Decode reads slots saved with the stored types. The later argument lists the types
 // of subsequent versions, oldest first ([coder.Coder.From]). The cell's kind and whether it has a TTL must be
 // unchanged. The changes result lists the differences between the types.
-func (s *Spec) From(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
+func (s *Spec) ForStoredTypes(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
 	h := &TypeHistory{stored: stored, later: later}
 	h.prepareEmbeddedMigrations(s)
 	slots := s.Slots.Migrated(h)

@@ -51,32 +51,32 @@ func (d *Declaration) MarkModified(f *Frame) { f.access.Change(d.index) }
 // Drop empties the cell after a Read.
 func (d *Declaration) Drop(f *Frame) { f.access.Drop(d.index) }
 
-// Deadline returns the expiry of contents written now, or Never if the cell has no TTL. It also schedules the expiry
+// ExpiryForWrite returns the expiry of contents written now, or Never if the cell has no TTL. It also schedules the expiry
 // with the host.
-func (d *Declaration) Deadline(f *Frame) model.Timestamp {
+func (d *Declaration) ExpiryForWrite(f *Frame) model.Timestamp {
 	if d.TTL == 0 {
 		return Never
 	}
-	return d.Wake(f, f.access.Time(d.Clock).Add(d.TTL))
+	return d.ScheduleExpiry(f, f.access.Time(d.Clock).Add(d.TTL))
 }
 
-// Wake notifies the host that some of the cell's contents expire at t. It returns t.
-func (d *Declaration) Wake(f *Frame, t model.Timestamp) model.Timestamp {
+// ScheduleExpiry notifies the host that some of the cell's contents expire at t. It returns t.
+func (d *Declaration) ScheduleExpiry(f *Frame, t model.Timestamp) model.Timestamp {
 	f.access.Wake(d.Clock, t)
 	return t
 }
 
-// Now returns the current time for TTL checks: contents that expire at or before it are invisible. It returns Dead
+// TTLTime returns the current time for TTL checks: contents that expire at or before it are invisible. It returns Dead
 // if the cell has no TTL.
-func (d *Declaration) Now(f *Frame) model.Timestamp {
+func (d *Declaration) TTLTime(f *Frame) model.Timestamp {
 	if d.TTL == 0 {
 		return Dead
 	}
 	return f.access.Time(d.Clock)
 }
 
-// Set sets or reschedules the timer d.
-func (d *Declaration) Set(s Scope, tag string, to TimerSetting) {
+// SetTimer sets or reschedules the timer d.
+func (d *Declaration) SetTimer(s Scope, tag string, to TimerSetting) {
 	f := d.frameOf(s)
 	if f == nil {
 		return
@@ -89,7 +89,7 @@ func (d *Declaration) Set(s Scope, tag string, to TimerSetting) {
 // SetTimerAfter sets the timer d to the processing time of the call plus after.
 func (d *Declaration) SetTimerAfter(s Scope, tag string, after time.Duration) {
 	if f := d.frameOf(s); f != nil {
-		d.Set(s, tag, TimerSetting{At: f.access.Time(ProcessingTime).Add(after)})
+		d.SetTimer(s, tag, TimerSetting{At: f.access.Time(ProcessingTime).Add(after)})
 	}
 }
 

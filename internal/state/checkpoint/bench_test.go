@@ -18,7 +18,7 @@ import (
 type puts []uint64
 
 func (puts) Drops() iter.Seq2[[]byte, []byte] { return func(func(a, b []byte) bool) {} }
-func (puts) Gone() iter.Seq[[]byte]           { return func(func([]byte) bool) {} }
+func (puts) DeletedKeys() iter.Seq[[]byte]    { return func(func([]byte) bool) {} }
 func (p puts) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(k, v []byte) bool) {
 		var key [14]byte

@@ -23,7 +23,7 @@ type changes struct {
 
 func (c changes) Drops() iter.Seq2[[]byte, []byte] { return pairs(c.drops) }
 func (c changes) Puts() iter.Seq2[[]byte, []byte]  { return pairs(c.puts) }
-func (c changes) Gone() iter.Seq[[]byte] {
+func (c changes) DeletedKeys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for _, k := range c.deleted {
 			if !yield([]byte(k)) {

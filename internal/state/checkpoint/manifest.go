@@ -81,9 +81,9 @@ type Transform struct {
 	Windows  string
 	Trigger  string
 	Lateness time.Duration
-	// Gone is the end of the last window that had expired when the allowed lateness was increased, or
+	// ExpiredUntil is the end of the last window that had expired when the allowed lateness was increased, or
 	// model.MinTimestamp if it never was.
-	Gone model.Timestamp
+	ExpiredUntil model.Timestamp
 	// Site is the source location that created the transform.
 	Site string
 	// Description identifies a source's input or a sink's output, or is "" if unknown.
@@ -195,9 +195,9 @@ type encodedTransform struct {
 	Description binaryString `json:"description,omitempty"`
 	Target      binaryString `json:"target,omitempty"`
 
-	Trigger  binaryString     `json:"trigger,omitempty"`
-	Lateness int64            `json:"lateness,omitempty"` // in nanoseconds
-	Gone     *timestampMicros `json:"gone,omitempty"`
+	Trigger      binaryString     `json:"trigger,omitempty"`
+	Lateness     int64            `json:"lateness,omitempty"` // in nanoseconds
+	ExpiredUntil *timestampMicros `json:"gone,omitempty"`
 
 	Marks  []binaryString `json:"marks,omitempty"`
 	Inputs []int          `json:"inputs,omitempty"`
@@ -307,8 +307,8 @@ func (m *Manifest) encode() ([]byte, error) {
 		Format: m.Format, ID: m.ID, Savepoint: m.Savepoint, Created: m.Created, KeyGroups: m.KeyGroups, Finished: m.Finished, Draining: m.Draining,
 		Transforms: mapSlice(m.Transforms, func(t Transform) encodedTransform {
 			e := encodedTransform{binaryString(t.Name), binaryString(t.Kind), binaryString(t.Windows), binaryString(t.Site), binaryString(t.Description), binaryString(t.Target), binaryString(t.Trigger), int64(t.Lateness), nil, mapSlice(t.Marks, func(m string) binaryString { return binaryString(m) }), t.Inputs, t.Totals}
-			if gone := timestampMicros(t.Gone); t.Gone > model.MinTimestamp {
-				e.Gone = &gone
+			if gone := timestampMicros(t.ExpiredUntil); t.ExpiredUntil > model.MinTimestamp {
+				e.ExpiredUntil = &gone
 			}
 			return e
 		}),
@@ -389,11 +389,11 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		Transforms: mapSlice(e.Transforms, func(t encodedTransform) Transform {
 			out := Transform{
 				Name: string(t.Name), Kind: string(t.Kind), Site: string(t.Site), Description: string(t.Description), Target: string(t.Target),
-				Windows: string(t.Windows), Trigger: string(t.Trigger), Lateness: time.Duration(t.Lateness), Gone: model.MinTimestamp,
+				Windows: string(t.Windows), Trigger: string(t.Trigger), Lateness: time.Duration(t.Lateness), ExpiredUntil: model.MinTimestamp,
 				Marks: mapSlice(t.Marks, func(m binaryString) string { return string(m) }), Inputs: t.Inputs, Totals: t.Totals,
 			}
-			if t.Gone != nil {
-				out.Gone = model.Timestamp(*t.Gone)
+			if t.ExpiredUntil != nil {
+				out.ExpiredUntil = model.Timestamp(*t.ExpiredUntil)
 			}
 			return out
 		}),

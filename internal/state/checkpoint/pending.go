@@ -12,12 +12,12 @@ import (
 )
 
 // Changes is a task's state delta since the last checkpoint. The range deletions in Drops, each [start, end), apply
-// first, then the deletions in Gone, then Puts. The slices are valid only during iteration.
+// first, then the deletions in DeletedKeys, then Puts. The slices are valid only during iteration.
 //
 // If the value has a Format method, the next and all later checkpoints use at least that format version.
 type Changes interface {
 	Drops() iter.Seq2[[]byte, []byte]
-	Gone() iter.Seq[[]byte]
+	DeletedKeys() iter.Seq[[]byte]
 	Puts() iter.Seq2[[]byte, []byte]
 }
 

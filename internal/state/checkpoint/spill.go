@@ -192,7 +192,7 @@ func (s *Store) spillChanges(c Changes) error {
 		}
 		return failed == nil
 	}
-	for key := range c.Gone() {
+	for key := range c.DeletedKeys() {
 		if !change(key, nil, true) {
 			break
 		}
@@ -217,7 +217,7 @@ func (s *Store) prefetch(c Changes) {
 			ahead.prefetch()
 		}
 	}
-	for key := range c.Gone() {
+	for key := range c.DeletedKeys() {
 		add(key)
 	}
 	for key := range c.Puts() {

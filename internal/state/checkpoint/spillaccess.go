@@ -47,7 +47,7 @@ func fitsSpillLogs(c Changes) bool {
 		return false
 	}
 	size, large := 0, 0
-	for key := range c.Gone() {
+	for key := range c.DeletedKeys() {
 		size += len(key)
 	}
 	for key, value := range c.Puts() {

@@ -280,7 +280,7 @@ func (s *Store) apply(c Changes) error {
 	for start, end := range c.Drops() {
 		s.pending.deleteRange(start, end)
 	}
-	for key := range c.Gone() {
+	for key := range c.DeletedKeys() {
 		change(key, nil, true)
 	}
 	for key, value := range c.Puts() {

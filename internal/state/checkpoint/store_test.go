@@ -111,8 +111,8 @@ func fullManifest() *Manifest {
 	return &Manifest{
 		Format: Format, ID: 42, Savepoint: "before-2.0", Created: time.Date(2024, 2, 29, 12, 0, 0, 5, time.UTC),
 		Transforms: []Transform{
-			{Name: "read", Kind: "Read", Site: "main.go:7", Gone: model.MinTimestamp},
-			{Name: "count", Kind: "Count", Windows: "fixed(1m0s)", Site: "main.go:9", Gone: model.MinTimestamp},
+			{Name: "read", Kind: "Read", Site: "main.go:7", ExpiredUntil: model.MinTimestamp},
+			{Name: "count", Kind: "Count", Windows: "fixed(1m0s)", Site: "main.go:9", ExpiredUntil: model.MinTimestamp},
 		},
 		KeyGroups: 128,
 		Cells:     []Cell{{1, "count/sums", []string{"record{a int32}", "record{a int64}"}}, {2, "count/closed", nil}},
@@ -168,7 +168,7 @@ func TestManifestKeepsFieldsAddedAfterItsFormat(t *testing.T) {
 	want.Transforms[0].Description = "/in\xff/*.log"
 	want.Transforms[1].Marks, want.Transforms[1].Inputs = []string{"transform count", "function main.cityOf"}, []int{0}
 	want.Sources[0].Listed = time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)
-	want.Transforms[1].Trigger, want.Transforms[1].Lateness, want.Transforms[1].Gone = "count(2)", time.Hour, 1709208000000000
+	want.Transforms[1].Trigger, want.Transforms[1].Lateness, want.Transforms[1].ExpiredUntil = "count(2)", time.Hour, 1709208000000000
 	want.Sources[0].Ended = []string{"c.log", "d\xff.log"}
 	want.Sources[0].Tasks, want.Sources[0].Of = []int{1, 0}, 2
 	want.Stages[0].Tasks, want.Stages[0].Waiting = []model.Timestamp{1709208000000000, model.MaxTimestamp}, []string{"ask/waiting"}

@@ -133,7 +133,7 @@ func transformsOf(p *model.Pipeline) (list []checkpoint.Transform) {
 	steps := lineage.StepsOf(p, engine.Describe)
 	for i, n := range p.Nodes() {
 		t := checkpoint.Transform{
-			Name: n.Name, Kind: n.Kind, Windows: describeWindows(n), Gone: model.MinTimestamp, Site: n.Site.String(),
+			Name: n.Name, Kind: n.Kind, Windows: describeWindows(n), ExpiredUntil: model.MinTimestamp, Site: n.Site.String(),
 			Description: engine.Describe(n), Target: exclusiveDestinationOf(n), Marks: steps[i].Marks, Inputs: steps[i].Inputs,
 		}
 		if s := windowingStrategyOf(n); s != nil {

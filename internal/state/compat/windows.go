@@ -114,10 +114,10 @@ func (f *RestorePlan) recordExpiredWindows(pl *plan.Plan) {
 		if was == nil || was.Windows == "" {
 			continue
 		}
-		now.Gone = was.Gone
+		now.ExpiredUntil = was.ExpiredUntil
 		s := slices.IndexFunc(pl.Stages, func(s *plan.Stage) bool { return s.Head.Name == now.Name })
 		if s >= 0 && now.Lateness > was.Lateness {
-			now.Gone = max(now.Gone, f.stageProgress[pl.Stages[s]].HighestWatermark().Add(-was.Lateness))
+			now.ExpiredUntil = max(now.ExpiredUntil, f.stageProgress[pl.Stages[s]].HighestWatermark().Add(-was.Lateness))
 		}
 	}
 }
@@ -127,7 +127,7 @@ func (f *RestorePlan) ExpiredUntil(n *model.Node) model.Timestamp {
 	if f == nil {
 		return model.MinTimestamp
 	}
-	return findTransform(f.Transforms, n.Name).Gone
+	return findTransform(f.Transforms, n.Name).ExpiredUntil
 }
 
 // DueTimesChanged reports whether the trigger or lateness of the state's transform has changed, which changes the due times

@@ -166,7 +166,7 @@ var epoch = time.Date(2024, 2, 29, 12, 0, 0, 0, time.UTC)
 type puts map[string]string
 
 func (puts) Drops() iter.Seq2[[]byte, []byte] { return func(func([]byte, []byte) bool) {} }
-func (puts) Gone() iter.Seq[[]byte]           { return func(func([]byte) bool) {} }
+func (puts) DeletedKeys() iter.Seq[[]byte]    { return func(func([]byte) bool) {} }
 func (p puts) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		for _, k := range slices.Sorted(maps.Keys(p)) {

@@ -54,8 +54,8 @@ type Upgrade struct {
 	Incompatible error
 }
 
-// Note appends line to list unless it is already present.
-func (u *Upgrade) Note(list *[]string, line string) {
+// AppendUnique appends line to list unless it is already present.
+func (u *Upgrade) AppendUnique(list *[]string, line string) {
 	if !slices.Contains(*list, line) {
 		*list = append(*list, line)
 	}

@@ -187,8 +187,8 @@ func (b *Browser) Text() (text string) {
 	return text
 }
 
-// Wait blocks until the JavaScript expression condition is true.
-func (b *Browser) Wait(condition string) {
+// WaitUntil blocks until the JavaScript expression condition is true.
+func (b *Browser) WaitUntil(condition string) {
 	b.t.Helper()
 	b.Eval(fmt.Sprintf(`new Promise((resolve, reject) => {
 		const check = () => (%s) ? resolve() : requestAnimationFrame(check);
@@ -200,7 +200,7 @@ func (b *Browser) Wait(condition string) {
 // WaitForText waits until the page shows text.
 func (b *Browser) WaitForText(text string) {
 	b.t.Helper()
-	b.Wait("document.body.innerText.includes(" + quoteJSString(text) + ")")
+	b.WaitUntil("document.body.innerText.includes(" + quoteJSString(text) + ")")
 }
 
 func quoteJSString(s string) string {
@@ -208,8 +208,8 @@ func quoteJSString(s string) string {
 	return string(quoted)
 }
 
-// Key presses "Tab", "Enter" or a single-character key.
-func (b *Browser) Key(key string) {
+// PressKey presses "Tab", "Enter" or a single-character key.
+func (b *Browser) PressKey(key string) {
 	b.t.Helper()
 	down := jsonObject{"type": "keyDown", "key": key, "text": key}
 	switch key {

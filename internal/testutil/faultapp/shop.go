@@ -17,9 +17,9 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// Build constructs the shop's pipeline. A partition stops holding back the watermark after it has been idle for
+// BuildPipeline constructs the shop's pipeline. A partition stops holding back the watermark after it has been idle for
 // idleAfter; zero disables this.
-func (w *World) Build(p *model.Pipeline, idleAfter time.Duration) {
+func (w *World) BuildPipeline(p *model.Pipeline, idleAfter time.Duration) {
 	marks := source.BoundedOutOfOrderness(2 * time.Second).IdleAfter(idleAfter)
 	at := func(o Order) model.Timestamp { return model.TimestampOf(o.At) }
 	orders := transforms.Read(p, source.WithEventTime[Order](topic{w}, at, marks), model.Name("Orders"))

@@ -67,10 +67,10 @@ func newCursor(in io.Reader, offset, stop, buffer int64, limit int) *Cursor {
 	return &Cursor{in: in, buf: make([]byte, room), base: offset, stop: stop, limit: limit}
 }
 
-// Line advances to the next line and returns it without its line ending. The result is valid until the next call. It
+// NextLine advances to the next line and returns it without its line ending. The result is valid until the next call. It
 // returns io.EOF at the end of the split. After a *TooLongError, Raw returns a prefix of the line, and Discard skips the
 // rest.
-func (c *Cursor) Line() ([]byte, error) {
+func (c *Cursor) NextLine() ([]byte, error) {
 	c.start = c.pos
 	if c.base+int64(c.start) >= c.stop {
 		return nil, io.EOF

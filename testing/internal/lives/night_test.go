@@ -58,7 +58,7 @@ func (s *service) logged(pattern string) string {
 func (s *service) start(idleAfter time.Duration, args ...string) {
 	before := s.logged(`http://[0-9.:]+/`)
 	program := millrace.Program{Flags: flag.NewFlagSet("shop", flag.ContinueOnError), Build: func(p *model.Pipeline) error {
-		s.Build(p, idleAfter)
+		s.BuildPipeline(p, idleAfter)
 		return nil
 	}}
 	args = append([]string{"-state-dir", s.dir, "-status", "127.0.0.1:0", "-parallelism", "2", "-stop-timeout", "20s"}, args...)

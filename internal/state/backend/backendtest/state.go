@@ -105,7 +105,7 @@ func (s *State) applyFailedCheckpoints() {
 
 func (s *State) apply(c *backend.Changes) {
 	s.Format = max(s.Format, c.Format())
-	for k := range c.Gone() {
+	for k := range c.DeletedKeys() {
 		if _, ok := s.Now[string(k)]; !ok {
 			panic(fmt.Sprintf("deletion of nonexistent key %x", k))
 		}

@@ -117,12 +117,12 @@ func (l *Log) recoverBounds() error {
 
 // Close closes the log, after waiting for appends in progress. Cursors must be closed.
 func (l *Log) Close() error {
-	l.Seal(true)
+	l.SetRejectAppends(true)
 	return l.db.Close()
 }
 
-// Seal makes the log reject or accept appends. It waits for appends in progress.
-func (l *Log) Seal(sealed bool) {
+// SetRejectAppends makes the log reject or accept appends. It waits for appends in progress.
+func (l *Log) SetRejectAppends(sealed bool) {
 	l.appending.Lock()
 	defer l.appending.Unlock()
 	l.sealed = sealed

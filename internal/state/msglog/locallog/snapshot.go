@@ -82,8 +82,8 @@ func (c *snapshotChanges) Drops() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// Gone yields the individually deleted keys. There are none, because Drops deletes whole key ranges.
-func (*snapshotChanges) Gone() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
+// DeletedKeys yields the individually deleted keys. There are none, because Drops deletes whole key ranges.
+func (*snapshotChanges) DeletedKeys() iter.Seq[[]byte] { return func(func([]byte) bool) {} }
 
 func (c *snapshotChanges) Puts() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {

@@ -154,7 +154,7 @@ func (d droppedCellChanges) Drops() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-func (droppedCellChanges) Gone() iter.Seq[[]byte]          { return func(func([]byte) bool) {} }
+func (droppedCellChanges) DeletedKeys() iter.Seq[[]byte]   { return func(func([]byte) bool) {} }
 func (droppedCellChanges) Puts() iter.Seq2[[]byte, []byte] { return func(func(_, _ []byte) bool) {} }
 
 // cellID returns the ID of a state cell, allocating one if necessary.

@@ -72,7 +72,7 @@ func (list inboxLogs) beginCheckpoint() {
 // contains every acknowledged message.
 func (list inboxLogs) setSealed(sealed bool) {
 	for _, in := range list {
-		in.Seal(sealed)
+		in.SetRejectAppends(sealed)
 	}
 }
 

@@ -37,7 +37,7 @@ func (d *directorySaver) Splits(s *plan.Stage) (*splits.Assigner, error) {
 		if err != nil {
 			return nil, err
 		}
-		return assigner, assigner.Fold()
+		return assigner, assigner.CompactUnreadSplits()
 	}
 	left, folds, err := splits.ExpandCompactSplits(d.Context, n, src.Splits)
 	if err == nil {

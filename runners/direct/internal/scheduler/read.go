@@ -66,7 +66,7 @@ func (t *task) reportSplitProgress(status source.Status) (resumeAfter time.Durat
 
 // requestSplits assigns the task more splits. If there are none, the task waits or ends.
 func (t *task) requestSplits() (taken bool, err error) {
-	hand := t.splits.Take(t.index)
+	hand := t.splits.NextAssignment(t.index)
 	t.starved, t.probing = hand.Wait, hand.Probe
 	switch {
 	case hand.Wait && t.splits.GrowingSource() != nil:

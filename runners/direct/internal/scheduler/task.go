@@ -183,7 +183,7 @@ func (t *task) execute(o stepInput, r *stepResult) (saved bool, err error) {
 			return false, err
 		}
 		if o.backlog {
-			if r.backlogRead, err = t.BacklogRead(); err != nil {
+			if r.backlogRead, err = t.HasReadBacklog(); err != nil {
 				return false, err
 			}
 			// A bounded reader that waits is paced by the clock, so later splits have no backlog yet either.

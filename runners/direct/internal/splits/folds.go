@@ -29,8 +29,8 @@ func foldingSource(n *model.Node) (source.Folding, bool) {
 	return f, ok && !engine.ReadsSplitsConcurrently(spec)
 }
 
-// Fold precomputes the compact checkpoint form of the splits that [NewAssignerFromListing] has found. It must be called before any task reads.
-func (d *Assigner) Fold() error {
+// CompactUnreadSplits precomputes the compact checkpoint form of the splits that [NewAssignerFromListing] has found. It must be called before any task reads.
+func (d *Assigner) CompactUnreadSplits() error {
 	f, ok := foldingSource(d.source)
 	left := len(d.unstarted)
 	if !ok || left < minSplitsToCompact {

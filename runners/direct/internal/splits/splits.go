@@ -205,8 +205,8 @@ type Assignment struct {
 	Again  bool            // the elements read so far have been counted
 }
 
-// Take returns the next assignment of a task.
-func (d *Assigner) Take(task int) Assignment {
+// NextAssignment returns the next assignment of a task.
+func (d *Assigner) NextAssignment(task int) Assignment {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.oneAtATime {

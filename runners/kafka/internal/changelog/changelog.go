@@ -97,8 +97,8 @@ func DecodeLengthPrefixed(b []byte) (v, rest []byte, ok bool) {
 // IsTaskStateLog reports whether the named value is the state log of a task, which a local copy keeps as a table.
 func IsTaskStateLog(name string) bool { return strings.HasPrefix(name, "state ") }
 
-// Visit passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which Visit returns.
-func (e Entry) Visit(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
+// VisitChanges passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which Visit returns.
+func (e Entry) VisitChanges(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
 		name, rest, ok := DecodeLengthPrefixed(e[1:])
 		value, rest, also := DecodeLengthPrefixed(rest)
@@ -117,7 +117,7 @@ func (e Entry) Visit(whole bool, visit func(name string, value []byte, appends b
 
 // apply applies the changes in e. The values may alias e.
 func (v Values) apply(e Entry) error {
-	_, err := e.Visit(true, func(name string, value []byte, appends bool) error {
+	_, err := e.VisitChanges(true, func(name string, value []byte, appends bool) error {
 		switch {
 		case appends:
 			v[name] = append(v[name], value)

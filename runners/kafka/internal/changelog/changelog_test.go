@@ -57,7 +57,7 @@ func randomHistory(rng *rand.Rand) (h history) {
 func read(records []Record, from int, objects map[string]Entry) (RecoveredState, error) {
 	var r Reader
 	for i := from; i < len(records); i++ {
-		if err := r.Take(int64(i), records[i]); err != nil {
+		if err := r.ReplayRecord(int64(i), records[i]); err != nil {
 			return RecoveredState{}, err
 		}
 	}

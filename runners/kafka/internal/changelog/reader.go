@@ -113,8 +113,8 @@ func (p *EntryAssembler) Add(h Header, value []byte) (e Entry, whole bool) {
 	return e, true
 }
 
-// Take processes the record at offset. It does not retain the record's memory.
-func (r *Reader) Take(offset int64, rec Record) error {
+// ReplayRecord processes the record at offset. It does not retain the record's memory.
+func (r *Reader) ReplayRecord(offset int64, rec Record) error {
 	k, err := parseRecordKey(rec.Key)
 	if err != nil {
 		return fmt.Errorf("at offset %d: %w", offset, err)

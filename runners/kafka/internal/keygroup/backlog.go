@@ -20,7 +20,7 @@ func (g *Group) BacklogProgress() (Backlog, error) {
 			continue
 		}
 		g.host.Enter(s.ID)
-		read, err := s.task.EngineTask().BacklogRead()
+		read, err := s.task.EngineTask().HasReadBacklog()
 		if err != nil {
 			return Backlog{}, err
 		}

@@ -202,8 +202,8 @@ func (g *Group) renameSavedStages() error {
 // Next returns the offset of the next record to process.
 func (g *Group) Next() int64 { return g.next }
 
-// Take processes the record at an offset of the key group's partition.
-func (g *Group) Take(offset int64, record []byte, now model.Timestamp) error {
+// ProcessRecordAt processes the record at an offset of the key group's partition.
+func (g *Group) ProcessRecordAt(offset int64, record []byte, now model.Timestamp) error {
 	if offset < g.next {
 		return nil
 	}

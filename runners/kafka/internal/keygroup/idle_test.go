@@ -40,7 +40,7 @@ func TestTheFirstKeyGroupThatWakesDoesNotOvertakeTheOthers(t *testing.T) {
 		{1, blocks.Mark{Watermark: 40}, 40},
 	} {
 		news := plan.packFrame(nil, broadcastSender, frame{markFrame, first, c.group, appendMarks(nil, mark{Mark: c.says})})
-		if err := g.Take(int64(i), news[0], 0); err != nil {
+		if err := g.ProcessRecordAt(int64(i), news[0], 0); err != nil {
 			t.Fatal(err)
 		}
 		if got := g.Status()[second].TaskStatus.In; got != c.want {

@@ -53,7 +53,7 @@ func Import(job *blocks.Job, index int, past ImportSource) (*Snapshot, error) {
 				e.Set(s.valueName("sink"), mustEncodeJSON(savedSinkState{Written: true, Number: number}))
 			}
 		} else if from, ok := past.State(planned, index); ok {
-			log, err := job.Import(s.ID, index, from)
+			log, err := job.ImportState(s.ID, index, from)
 			if err != nil {
 				return nil, err
 			}
@@ -117,7 +117,7 @@ func (g *Group) Export(f ExportTarget) error {
 		case s.sinkBuf != nil:
 			f.Written(s.sinkBuf.saved.Number)
 		case r == nil:
-			exported, err := s.task.Export(f.Groups())
+			exported, err := s.task.ExportState(f.Groups())
 			if err == nil {
 				err = f.State(s.Stage, exported)
 			}

@@ -208,7 +208,7 @@ func (g *Group) ReadScriptedTestSource(stage int, now model.Timestamp) (until mo
 	if g.now = max(g.now, now); !s.reader.isDone() {
 		err = engine.CallWithRecover(func() error { return g.pollSource(s) })
 	}
-	until, _ = s.task.Now()
+	until, _ = s.task.ScriptedProcessingTime()
 	return until, s.reader.isDone(), err
 }
 

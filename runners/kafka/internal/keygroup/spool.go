@@ -64,7 +64,7 @@ func (g *Group) openSinkBuffer(s *stage, n *model.Node, local bool) error {
 	if err := g.log.readValue(s.valueName("sink"), &sp.saved); err != nil || sp.saved.Written || g.index > 0 {
 		return err
 	}
-	t, err := g.plan.Write(g.host.Context, s.ID, 0, blocks.Attempt{Owner: g.host.Owner}) // detect an invalid output location early
+	t, err := g.plan.NewSinkTask(g.host.Context, s.ID, 0, blocks.Attempt{Owner: g.host.Owner}) // detect an invalid output location early
 	if err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (g *Group) writeToSink(s *stage) (err error) {
 	if sp.saved.Written { // derive it from the clock, so that it also exceeds the numbers of uncommitted writers
 		sp.saved.Number = max(sp.saved.Number+1, uint64(max(0, g.now))/1000)
 	}
-	t, err := g.plan.Write(g.host.Context, s.ID, g.index, blocks.Attempt{Resumed: sp.saved.Written || g.index > 0, FirstPrepare: sp.saved.Number, Owner: g.host.Owner})
+	t, err := g.plan.NewSinkTask(g.host.Context, s.ID, g.index, blocks.Attempt{Resumed: sp.saved.Written || g.index > 0, FirstPrepare: sp.saved.Number, Owner: g.host.Owner})
 	if err != nil {
 		return err
 	}

@@ -303,7 +303,7 @@ func (w snapshotWriter) Write(p []byte) (int, error) {
 
 // apply adds the changes in e to b. Unless whole is set, e may end with an incomplete change, which is returned.
 func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest changelog.Entry, err error) {
-	return e.Visit(whole, func(name string, value []byte, appends bool) error {
+	return e.VisitChanges(whole, func(name string, value []byte, appends bool) error {
 		key, pieces := databaseKey(c.group, valueKind, name), c.position.Pieces[name]
 		if changelog.IsTaskStateLog(name) {
 			start, end := keyRangeOfName(c.group, tableKind, name)

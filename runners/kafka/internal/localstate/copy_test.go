@@ -155,7 +155,7 @@ func TestCopyHasTheValuesOfItsChangelog(t *testing.T) {
 		}
 		var reader changelog.Reader
 		for offset, r := range h.records {
-			must(t, reader.Take(int64(offset), r))
+			must(t, reader.ReplayRecord(int64(offset), r))
 		}
 		want, err := reader.TakeRecoveredState(func(ref changelog.SnapshotRef) (changelog.Entry, error) { return h.objects[ref.Name], nil })
 		if got, _ := c.Progress(); err != nil || got != want.Progress {
@@ -218,10 +218,10 @@ func TestUnneededCopyExpires(t *testing.T) {
 	d, c := openCopy(t, Options{})
 	must(t, put(c, 1, "key", "1"))
 	later := time.Now().Add(time.Hour)
-	if d.RemoveExpiredCopies(later, time.Minute, func(int) bool { return true }); d.Bytes(0) == 0 {
+	if d.RemoveExpiredCopies(later, time.Minute, func(int) bool { return true }); d.ChangelogBytes(0) == 0 {
 		t.Error("a needed copy has expired")
 	}
-	if d.RemoveExpiredCopies(later.Add(time.Hour), time.Minute, func(int) bool { return false }); d.Bytes(0) > 0 || c.IsHeld() {
+	if d.RemoveExpiredCopies(later.Add(time.Hour), time.Minute, func(int) bool { return false }); d.ChangelogBytes(0) > 0 || c.IsHeld() {
 		t.Error("an unneeded copy remains")
 	}
 }

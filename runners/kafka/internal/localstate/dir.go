@@ -133,8 +133,8 @@ func (d *Dir) Close() {
 	}
 }
 
-// Bytes returns the size of the changelog that a key group's copy replaces, or 0 if there is no copy.
-func (d *Dir) Bytes(group int) int64 {
+// ChangelogBytes returns the size of the changelog that a key group's copy replaces, or 0 if there is no copy.
+func (d *Dir) ChangelogBytes(group int) int64 {
 	if d == nil {
 		return 0
 	}

@@ -127,7 +127,7 @@ func (f *LocatedCheckpoint) Check(groups int) error {
 	to := f.restorePlan()
 	for _, s := range f.plan.Stages {
 		at, transform := to.Progress(s), to.Transforms[s.Head.ID]
-		if gone := transform.Gone; gone > model.MinTimestamp && gone.Add(transform.Lateness) > at.Watermark {
+		if gone := transform.ExpiredUntil; gone > model.MinTimestamp && gone.Add(transform.Lateness) > at.Watermark {
 			return fmt.Errorf("the lateness of %s was raised, and expired windows would reopen; let the direct runner continue until its watermark is past %v", s.Head.Name, gone.Add(transform.Lateness))
 		}
 		for g := range groups {

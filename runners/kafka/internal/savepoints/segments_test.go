@@ -125,7 +125,7 @@ func importAndEnd(t *testing.T, dir string, p *model.Pipeline, groups, port int)
 		if err != nil {
 			return err
 		}
-		return errors.Join(task.Advance(port, model.MaxTimestamp), task.Close())
+		return errors.Join(task.AdvanceWatermark(port, model.MaxTimestamp), task.Close())
 	})
 	if err := errors.Join(err, found.Check(groups), found.Close()); err != nil {
 		t.Fatal(err)

@@ -25,7 +25,9 @@ func machineCodeHash(entry uintptr) string {
 	}
 	code := unsafe.Slice(*(**byte)(unsafe.Pointer(&entry)), size)
 	if runtime.GOARCH == "amd64" {
-		code = stripRelocations(code, entry)
+		code = stripAMD64Relocations(code, entry)
+	} else {
+		code = stripARM64Relocations(code, entry)
 	}
 	sum := sha256.Sum256(code)
 	return hex.EncodeToString(sum[:8])
@@ -36,9 +38,9 @@ func isInFunction(pc, entry uintptr) bool {
 	return f != nil && f.Entry() == entry
 }
 
-// stripRelocations returns amd64 code without the relative addresses of other functions and data, which vary between
+// stripAMD64Relocations returns amd64 code without the relative addresses of other functions and data, which vary between
 // builds. A call's displacement is replaced by the callee's name.
-func stripRelocations(code []byte, entry uintptr) (out []byte) {
+func stripAMD64Relocations(code []byte, entry uintptr) (out []byte) {
 	const distance = 4 // bytes
 	for i := 0; i < len(code); i++ {
 		out = append(out, code[i])
@@ -49,8 +51,8 @@ func stripRelocations(code []byte, entry uintptr) (out []byte) {
 				continue
 			}
 			to := entry + uintptr(i+1+distance) + uintptr(int32(binary.LittleEndian.Uint32(rest)))
-			if f := runtime.FuncForPC(to); to != entry && f != nil && f.Entry() == to {
-				out = append(out, funcLiteralPattern.ReplaceAllString(f.Name(), "")...)
+			if callee := calleeName(to, entry); callee != "" {
+				out = append(out, callee...)
 				i += distance
 			}
 		case 0x8D, 0x8B, 0x89, 0x83, 0x80, 0x10, 0x11, 0x28, 0x39, 0x3B: // LEA, MOV, CMP and MOVUPS may refer to data
@@ -62,4 +64,34 @@ func stripRelocations(code []byte, entry uintptr) (out []byte) {
 		}
 	}
 	return out
+}
+
+// stripARM64Relocations is stripAMD64Relocations for arm64, where ADRP and the instruction after it form an address.
+func stripARM64Relocations(code []byte, entry uintptr) (out []byte) {
+	const pageBits, pageOffsetBits = 0x60FFFFE0, 0x003FFC00
+	afterADRP := false
+	for i := 0; i+4 <= len(code); i += 4 {
+		instruction := binary.LittleEndian.Uint32(code[i:])
+		isADRP := instruction&0x9F000000 == 0x90000000
+		switch {
+		case isADRP:
+			instruction &^= pageBits
+		case afterADRP:
+			instruction &^= pageOffsetBits
+		case instruction&0x7C000000 == 0x14000000: // B, BL
+			if callee := calleeName(entry+uintptr(i)+uintptr(int32(instruction<<6)>>4), entry); callee != "" {
+				out, instruction = append(out, callee...), instruction>>26
+			}
+		}
+		out, afterADRP = binary.LittleEndian.AppendUint32(out, instruction), isADRP
+	}
+	return out
+}
+
+// calleeName returns the name of the function that begins at target, or "" if there is none or it is the caller.
+func calleeName(target, caller uintptr) string {
+	if f := runtime.FuncForPC(target); target != caller && f != nil && f.Entry() == target {
+		return funcLiteralPattern.ReplaceAllString(f.Name(), "")
+	}
+	return ""
 }

@@ -67,7 +67,7 @@ func (p *compressedPages) recordDueTimes(at recordLocation, r compressedRecord) 
 	}
 }
 
-// recordRemoved updates the cached earliest record after a removal, which saves firstDue a second page search.
+// recordRemoved updates the cached earliest record after a removal, which saves earliestDueRecord a second page search.
 func (p *compressedPages) recordRemoved(at recordLocation) {
 	for what := range p.first {
 		if f := &p.first[what]; f.known && f.recordLocation == at {

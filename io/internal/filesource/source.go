@@ -214,12 +214,25 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	for _, f := range files {
 		total += f.Size
 	}
-	share := max(s.minSplitBytes(), total/int64(max(hint, 1)))
+	share := s.targetSplitBytes(total, hint)
 	var splits []source.Split
 	for _, f := range files {
 		splits = append(splits, s.splitFile(f, share)...)
 	}
 	return splits, nil
+}
+
+// Windows stay open from the earliest split that is being read to the latest, so large splits of ordered files would make
+// memory grow with the input. The count is limited because each split has a fixed cost.
+const maxOrderedSplitBytes, maxOrderedSplits = 32 << 20, 1024
+
+// targetSplitBytes returns the split size for files of the given total size.
+func (s *Files) targetSplitBytes(total int64, hint int) int64 {
+	size := total / int64(max(hint, 1))
+	if s.outOfOrderness > 0 {
+		size = min(size, max(maxOrderedSplitBytes, total/maxOrderedSplits))
+	}
+	return max(size, s.minSplitBytes())
 }
 
 // Newer returns the matching files modified after the given time. The direct runner uses it to warn that they will not be

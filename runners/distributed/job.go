@@ -86,7 +86,7 @@ func (j *job) start() error {
 		return err
 	}
 	if j.rest != nil && hasUnboundedSource(j.plan) && j.runner.Options["state_backend_storage_path"] == nil && j.rest.storesCheckpointsInMemory(j.ctx) {
-		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set state.checkpoints.dir in Flink's configuration", "flink", j.runner.Flink)
+		j.runner.Logger.Warn("Flink has no checkpoint directory, so the state of a task is limited to 5 MB. Above that, checkpoints fail and Flink restarts the job repeatedly. Set execution.checkpointing.dir (state.checkpoints.dir before Flink 1.20) in Flink's configuration", "flink", j.runner.Flink)
 	}
 	if j.flink && j.isRestorable() {
 		diagnostics.WarnUnnamedTransforms(j.plan.Plan.Pipeline, j.runner.Logger)

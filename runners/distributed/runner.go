@@ -41,7 +41,7 @@ type Runner struct {
 	AllowDropped bool
 	// Flink is the REST address of the JobManager of a Flink cluster, such as "localhost:8081". If it is set, ending
 	// the job also ends it on Flink, and the [runners.Job] can take savepoints. Otherwise use Flink's own tools,
-	// because Beam's job service can do neither. Savepoints require state.savepoints.dir in Flink's configuration.
+	// because Beam's job service can do neither. Savepoints require a savepoint directory in Flink's configuration.
 	// The job name gets a random suffix.
 	Flink string
 	// Listen is the address of this process's worker pool. The portable runner must be able to reach it; "" means a

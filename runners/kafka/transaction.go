@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,8 +86,9 @@ type transaction struct {
 	changelogWrites []changelogWrite
 	otherRecords    []*kgo.Record // for any topic
 
-	failureMu sync.Mutex
-	failed    error
+	failureMu     sync.Mutex
+	failed        error
+	deniedOutputs []string // topics
 }
 
 // A changelogWrite is a changelog record with its groupWorker.
@@ -328,7 +330,8 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	case !isOutput:
 		err = t.addRequiredACLToError(err, "WRITE")
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		err = kafkautil.WithPermission(err, kerr.TopicAuthorizationFailed, "WRITE and DESCRIBE", "the topic "+r.Topic+", because the runner writes it with its own credentials")
+		t.recordDeniedOutput(r.Topic)
+		return
 	case isAnyError(err, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.MessageTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidTopicException):
 		err = pipelineError{error: route.Explain(fmt.Errorf("writing the record with the key %.40q, with the runner's credentials: %w", r.Key, err))}
 	}
@@ -337,6 +340,20 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	if t.failed == nil {
 		t.failed = err
 	}
+}
+
+// recordDeniedOutput replaces any earlier error. Without transaction.version 2, one denied topic fails the records of all
+// topics, and the runner has already written to its own at startup.
+func (t *transaction) recordDeniedOutput(topic string) {
+	t.failureMu.Lock()
+	defer t.failureMu.Unlock()
+	if slices.Contains(t.deniedOutputs, topic) {
+		return
+	}
+	t.deniedOutputs = append(t.deniedOutputs, topic)
+	topics := "topic " + strings.Join(t.deniedOutputs, " and the topic ")
+	t.failed = kafkautil.WithPermission(fmt.Errorf("writing to %s: %w", topics, kerr.TopicAuthorizationFailed), kerr.TopicAuthorizationFailed,
+		"WRITE and DESCRIBE", "the "+topics+", because the runner writes it with its own credentials")
 }
 
 // commitOffsets fences a worker that has lost its key groups without noticing (rule 2).

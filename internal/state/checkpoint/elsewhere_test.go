@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,6 +25,12 @@ func withoutLinks(err error) *disk {
 		return nil
 	}
 	return d
+}
+
+func requireUnixErrors(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the test injects Unix error numbers; run it on Linux or macOS")
+	}
 }
 
 // threeCheckpoints takes checkpoints 1 to 3 on d, each with a key more, and returns the state at the last one.
@@ -46,6 +53,7 @@ func threeCheckpoints(d *disk) (state, error) {
 // The errors are those of FAT, of SMB, of file systems in user space, of a mount in the directory, of a file with too many
 // links, and of NFS in front of any of them.
 func TestWithoutHardLinksCheckpointsAreCopies(t *testing.T) {
+	requireUnixErrors(t)
 	for _, err := range []syscall.Errno{syscall.EPERM, syscall.EOPNOTSUPP, syscall.ENOSYS, syscall.EXDEV, syscall.EMLINK, 524} {
 		t.Run(err.Error(), func(t *testing.T) {
 			d := withoutLinks(err)
@@ -82,6 +90,7 @@ func TestWindowsLinkErrorsMeanNoHardLinks(t *testing.T) {
 
 // A file system without locks must not be reported as a directory in use, because there is no process to stop.
 func TestOnlyALockThatIsTakenIsInUse(t *testing.T) {
+	requireUnixErrors(t)
 	for errno, used := range map[syscall.Errno]bool{
 		syscall.EAGAIN: true, syscall.EACCES: true,
 		syscall.ENOLCK: false, syscall.EOPNOTSUPP: false, syscall.ENOSYS: false, syscall.EINVAL: false, syscall.EIO: false,

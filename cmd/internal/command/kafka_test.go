@@ -97,7 +97,7 @@ func TestKafkaCommands(t *testing.T) {
 
 	t.Setenv(copyProgramEnv, "1")
 	dir := filepath.Join(t.TempDir(), "saved")
-	expect(exitUsage, "", "the workers' program", "savepoint", "-to", dir)
+	expect(exitUsage, "", "the executable that the workers run", "savepoint", "-to", dir)
 	expect(exitOK, "", dir, "savepoint", "-to", dir, os.Args[0], "-input-broker", broker)
 	if got := millraceSays(t, exitOK, "checkpoints", "-state-dir", dir); !strings.Contains(got, "bytes") {
 		t.Errorf("the savepoint directory has: %s", got)

@@ -99,7 +99,7 @@ func TestGarbageFailsItsBundleOnly(t *testing.T) {
 		why  string
 	}{
 		{"half an element", element(func(b []byte) []byte { return b[:len(b)-1] }), "unexpected end of data"},
-		{"in two windows", element(func(b []byte) []byte { b[11] = 2; return b }), "it is in 2 windows"},
+		{"in two windows", element(func(b []byte) []byte { b[11] = 2; return b }), "found 2 windows"},
 		{"an unknown pane", element(func(b []byte) []byte { b[12] = 0x30; return b }), "unknown encoding 3"},
 		{"an endless length", element(func(b []byte) []byte {
 			return append(b[:13], "\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"...)

@@ -22,8 +22,8 @@ func init() {
 	}
 	topics["queues"] = queueMistakes()
 	elsewhere["io/internal/broker"] = "connection errors"
-	elsewhere["io/mqttio.Options.consume"] = "connection errors"
-	elsewhere["io/pubsubio.subscription.consume"] = "connection errors"
+	elsewhere["io/mqttio.Options.consumeIntoInbox"] = "connection errors"
+	elsewhere["io/pubsubio.subscription.consumeIntoInbox"] = "connection errors"
 }
 
 func fromQueue(src source.Source[message.Message]) func(*model.Pipeline) {

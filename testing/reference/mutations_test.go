@@ -36,8 +36,8 @@ var totalMutations = []mutation{
 	{"total: late panes share its accumulators", []change{{totals, "if t.copies == nil {", "if true {"}}},
 	{"total: a key fires once for each slice", []change{{totals, "			seen[j/64] |= bit\n", ""}}},
 	{"total: it is kept when its slices have evicted", []change{
-		{winPaged, "\tif g.op.evictWindows() {\n\t\tg.resetTotal()\n\t}\n", "\tg.op.evictWindows()\n"},
-		{byWindow, "\t\tg.resetTotal()\n", ""}}},
+		{winPaged, "\tif g.op.evictWindows() {\n\t\tg.resetRunningTotal()\n\t}\n", "\tg.op.evictWindows()\n"},
+		{byWindow, "\t\tg.resetRunningTotal()\n", ""}}},
 	{"total: a count adds what it is to take out", []change{{combiners, "Unmerge(a, b int64) int64 { return a - b }", "Unmerge(a, b int64) int64 { return a + b }"}}},
 	{"total: a sum takes out the wrong way round", []change{{combiners, "Unmerge(a, b N) N { return a - b }", "Unmerge(a, b N) N { return b - a }"}}},
 }
@@ -107,7 +107,7 @@ var mutations = []mutation{
 	{"by window: an on-time pane is never the last", []change{{byWindow, "Last: keep == nil", "Last: false"}}},
 	{"by window: discarding panes accumulate", []change{{byWindow, "		values.accs.Free(i)\n		values.panes[i].Live = false\n", ""}}},
 	{"by window: windows that end together fire one", []change{{byWindow,
-		"g.enqueue(w)\n		}", "g.enqueue(w)\n			break\n		}"}}},
+		"g.enqueueWindow(w)\n		}", "g.enqueueWindow(w)\n			break\n		}"}}},
 
 	// Bugs in the windows of a key.
 	{"what comes right at the expiry is taken", []change{{paned,

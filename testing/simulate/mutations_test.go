@@ -68,7 +68,7 @@ var publishedMutations = []mutant.Bug{
 	bug("a restored table forgets its rows on the disk", ordered, "p.order.counts, p.mayHaveSpilled = found, true", "p.order.counts, p.mayHaveSpilled = found, false"),
 	bug("rows that were saved before the first one left get no rank", ordered, "p.addKeyCount(p.hash(i), 1); p.marks[i]&savedMark != 0 {", "p.addKeyCount(p.hash(i), 1); false {"),
 	bug("a query finds a deleted row on the disk", ordered, "err != nil || t.spill.isDeleted(hash, b[head:])", "err != nil || false && t.spill.isDeleted(hash, b[head:])"),
-	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putRank(l.ranks, hash, p.Keys.scratch())\n", ""),
+	bug("rows that a restart leaves on the disk get no rank", ordered, "		p.putSortIndexEntry(l.ranks, hash, p.Keys.scratch())\n", ""),
 	bug("a row is compressed without its rank", compresses, "	if p.order != nil && p.marks[i]&savedMark == 0 {", "	if false {"),
 	bug("a row that is taken back is still counted", ordered, "\tif p.addKeyCount(p.hash(i), -1); p.hasSortIndex()", "\tif p.hasSortIndex()"),
 	bug("a range has a row from memory and from the disk", "internal/engine/queryable.go", "if _, here := s.find(key); !here {", "if _, here := s.find(key); !here || true {"),
@@ -155,7 +155,7 @@ var commonMutations = []mutant.Bug{
 	bug("a cell is taken from the disk while a checkpoint needs it there", "internal/state/backend/spill.go",
 		"d.takingStore != nil && changes && !d.commitPending {", "d.takingStore != nil && changes {"),
 	bug("a checkpoint lacks the cells that only the logs have", commits,
-		"	if err := s.flush(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
+		"	if err := s.flushSpillBuffer(); err != nil {\n		return nil, err\n	}\n", "	s.spill.markClean()\n"),
 	bug("what has changed leaves memory unwritten", evicts, "	if p.marks[i]&^savedMark != 0 {\n", "	if p.marks[i] == 0 {\n"),
 	bug("keys that are not in memory are due at the times of before", evicts, "	p.reindex(i, c)\n", ""),
 	bug("a compressed entry that has changed leaves memory unwritten", compresses, "\tif r.epoch()&^savedMark != 0 {\n", "\tif r.epoch() == 0 {\n"),
@@ -164,7 +164,7 @@ var commonMutations = []mutant.Bug{
 
 // Bugs in side inputs that one task saves for all.
 var sideMutations = []mutant.Bug{
-	bug("side inputs are read by the task alone that saved them", "internal/state/backend/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.state.savesShared() {\n			return nil\n		}\n"),
+	bug("side inputs are read by the task alone that saved them", "internal/state/backend/taskcells.go", "	case t.shared != nil && len(tag) > 0:\n", "	case t.shared != nil && len(tag) > 0:\n		if !t.state.savesSharedState() {\n			return nil\n		}\n"),
 	bug("a side input is not kept for other tasks", "internal/state/backend/shared.go", "	return others\n", "	return max(others, model.MaxTimestamp)\n"),
 	bug("a task does not tell for which side window it waits", "internal/engine/sideshared.go", "		end = min(end, t.earliestAwaitedEnd-1)\n", ""),
 	bug("a deleted key of a side input stays in the checkpoint", "internal/state/backend/shared.go", "\t\tto.deletes = append(to.deletes, byteSpan{start, len(to.bytes)})\n", "		_ = start\n"),
@@ -183,11 +183,11 @@ var journalMutations = []mutant.Bug{
 // Bugs in windows that leave memory.
 var windowMutations = []mutant.Bug{
 	bug("a part is not counted", parts, "		t.setParts(i, n+1)\n", "		t.setParts(i, n)\n"),
-	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(Folds).Start(i)\n", ""),
+	bug("a value that has become a part stays in its entry, too", parts, "		t.Values.(AccumulatorSlab).Start(i)\n", ""),
 	bug("an entry that comes back forgets its parts", byWindows, "	t.setParts(i, parts)\n", "	_ = parts\n"),
 	bug("a walk prefers the value on the disk to that in memory", walks,
 		"		if in.disk.at++; !here {\n", "		if in.disk.at++; here {\n			in.memory.at++\n			here = false\n		}\n		{\n"),
-	bug("a table that has evicted is taken for whole", byWindows, "	t.setStored(true)\n", ""),
+	bug("a table that has evicted is taken for whole", byWindows, "	t.setHasSpilledEntries(true)\n", ""),
 	bug("a restored table has an empty filter", warms, "\t\t\tt.evictedFilter.disabled = true\n", ""),
 	bug("a checkpoint lacks the compressed entries of slices", "internal/state/backend/store.go", "d.budget.frozenWriter.freeze(d, &d.budget.pages)", "_ = d"),
 	bug("a compressed entry of a slice leaves memory unwritten", tenants, "\tif rec.epoch()&^savedMark != 0 {", "	if false {"),
@@ -199,7 +199,7 @@ var windowMutations = []mutant.Bug{
 	bug("JoinWithin looks only at keys in memory", "internal/engine/intervaljoin.go", "if !found && t.HasSpilledKeys() {", "if false {"),
 	bug("JoinWithin does not look at parts", "internal/engine/intervaljoin.go", "earlier != nil {", "earlier != nil && false {"),
 	bug("a look at a list passes over its chunks", lists, "\tif t.chunksOf(i) != nil {\n\t\tt.state.fail", "\tif false {\n\t\tt.state.fail"),
-	bug("a list that has become a part is not saved again", parts, "			t.Touch(i)\n", ""),
+	bug("a list that has become a part is not saved again", parts, "			t.MarkDirty(i)\n", ""),
 	bug("chunks that have become a part stay in their entry, too", parts, "\t\t\tt.clearChunks(i)\n", ""),
 	bug("another key gets the copy of an evicted one", byWindows, "\t\tt.removePartsCache(i)\n", ""),
 	bug("a key that goes into a segment keeps its own value, too", segments, "\t\tt.deleteStoredValue(n - 1)\n", ""),

@@ -2,5 +2,5 @@ package objectstore
 
 import "golang.org/x/sys/unix"
 
-// renameNew renames a file. If the new name is taken, it fails with [io/fs.ErrExist].
-func renameNew(from, to string) error { return unix.RenamexNp(from, to, unix.RENAME_EXCL) }
+// renameNoReplace renames a file. If the new name is taken, it fails with [io/fs.ErrExist].
+func renameNoReplace(from, to string) error { return unix.RenamexNp(from, to, unix.RENAME_EXCL) }

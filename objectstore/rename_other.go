@@ -4,5 +4,5 @@ package objectstore
 
 import "errors"
 
-// renameNew fails, because this system has no exclusive rename.
-func renameNew(_, _ string) error { return errors.ErrUnsupported }
+// renameNoReplace fails, because this system has no exclusive rename.
+func renameNoReplace(_, _ string) error { return errors.ErrUnsupported }

@@ -2,8 +2,8 @@ package objectstore
 
 import "golang.org/x/sys/windows"
 
-// renameNew renames a file. If the new name is taken, it fails with [io/fs.ErrExist].
-func renameNew(from, to string) error {
+// renameNoReplace renames a file. If the new name is taken, it fails with [io/fs.ErrExist].
+func renameNoReplace(from, to string) error {
 	old, err := windows.UTF16PtrFromString(from)
 	if err != nil {
 		return err

@@ -12,4 +12,4 @@ func processUsage() (resourceUsage, error) {
 	return resourceUsage{}, fmt.Errorf("%s: %w", runtime.GOOS, errors.ErrUnsupported)
 }
 
-func engineUsage() (resourceUsage, error) { return processUsage() }
+func childProcessUsage() (resourceUsage, error) { return processUsage() }

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/testutil/thorough"
 )
 
-// TestPack checks that pack makes the committed files from their text. The output of a
+// TestPack checks that gzipReproducibly makes the committed files from their text. The output of a
 // compressor may change with a release of Go, so the test runs only with the release that
 // made the files. It does not run with the race detector, which would make it last a
 // minute and has nothing to find.

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"github.com/millrace/millrace/io/internal/sharedfile"
 )
 
 // diskStore is the store for the local file system.
@@ -39,7 +41,7 @@ func (diskStore) stat(path string) (Info, error) {
 }
 
 func (diskStore) open(path string) (Handle, error) {
-	f, err := os.Open(path)
+	f, err := sharedfile.Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+
+	"github.com/millrace/millrace/io/internal/sharedfile"
 )
 
 // A localDir is a [destination] in a local file system.
@@ -67,18 +69,14 @@ func (d localDir) walk(ctx context.Context, in string, labels []string, found fu
 	return ctx.Err()
 }
 
-func (d localDir) createNew(name string, flag int) (*os.File, error) {
-	return os.OpenFile(d.path(name), flag|os.O_CREATE|os.O_EXCL, 0o666)
-}
-
 func (d localDir) create(name string) (pendingFile, error) {
-	f, err := d.createNew(name, os.O_WRONLY)
+	f, err := sharedfile.CreateNew(d.path(name), os.O_WRONLY)
 	return pendingLocalFile{f}, err
 }
 
 // createScratch creates the file on the output's disk, because the system's temporary directory may be in memory.
 func (d localDir) createScratch(name string) (*scratchFile, error) {
-	return newScratchFile(d.createNew(name, os.O_RDWR))
+	return newScratchFile(sharedfile.CreateNew(d.path(name), os.O_RDWR))
 }
 
 type pendingLocalFile struct{ *os.File }
@@ -101,7 +99,7 @@ func (d localDir) stat(_ context.Context, name string) (size, modified int64, er
 }
 
 func (d localDir) open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(d.path(name))
+	return sharedfile.Open(d.path(name))
 }
 
 // remove also removes key directories that become empty.
@@ -170,10 +168,11 @@ func makeDir(dir string) error {
 	return nil
 }
 
-// syncDir makes the entries of dir durable, if the platform supports it.
+// syncDir makes the entries of dir durable, if the platform supports it. It fails if dir is missing.
 func syncDir(dir string) error {
 	if runtime.GOOS == "windows" {
-		return nil
+		_, err := os.Stat(dir)
+		return err
 	}
 	d, err := os.Open(dir)
 	if err != nil {

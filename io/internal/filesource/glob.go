@@ -18,6 +18,9 @@ import (
 
 const separator = string(os.PathSeparator)
 
+// backslashEscapes is false on Windows, where a backslash in a pattern is a separator.
+const backslashEscapes = separator != `\`
+
 // separatorOf returns the separator used in path. Bucket URLs use "/" on all systems.
 func separatorOf(path string) string {
 	if objectstore.IsURL(path) {
@@ -48,7 +51,11 @@ func (g *globber) expand(pattern string) ([]Info, error) {
 		return nil, errors.New("the input file pattern is empty")
 	}
 	if _, err := filepath.Match(pattern, ""); err != nil {
-		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as \\[", pattern, err)
+		bracket := `\[`
+		if !backslashEscapes {
+			bracket = "[[]"
+		}
+		return nil, fmt.Errorf("the pattern %q is malformed: %w; escape a literal [ as %s", pattern, err, bracket)
 	}
 	g.linked, g.targets, g.literalPrefixLen = map[string]bool{}, map[string]string{}, math.MaxInt
 	if _, rest, prefix := splitPattern(pattern); hasGlobMetacharacters(rest) {
@@ -110,13 +117,14 @@ func resolvePath(path string) string {
 	return at
 }
 
-// segmentsOf splits a pattern or path into its root and its elements.
+// segmentsOf splits a pattern or path into its root and its elements. On Windows, it accepts both separators.
 func segmentsOf(pattern string) (root string, segments []string) {
 	if objectstore.IsURL(pattern) {
 		scheme, rest, _ := strings.Cut(pattern, "://")
 		bucket, names, _ := strings.Cut(rest, "/")
 		return scheme + "://" + bucket + "/", strings.Split(names, "/")
 	}
+	pattern = filepath.FromSlash(pattern)
 	volume := filepath.VolumeName(pattern)
 	root, rest := volume, pattern[len(volume):]
 	if strings.HasPrefix(rest, separator) {
@@ -124,6 +132,15 @@ func segmentsOf(pattern string) (root string, segments []string) {
 		rest = strings.TrimLeft(rest, separator)
 	}
 	return root, strings.Split(rest, separator)
+}
+
+// listedPath returns path with the separators that a listing would give it.
+func listedPath(path string) string {
+	listed, names := segmentsOf(path)
+	for _, name := range names {
+		listed = joinPath(listed, name)
+	}
+	return listed
 }
 
 // matchesPattern reports whether pattern matches path, without accessing the file system.
@@ -299,7 +316,7 @@ func (g *globber) addMatch(path string, wildcard, linked bool) error {
 func hasGlobMetacharacters(segment string) bool { return strings.ContainsAny(segment, `*?[`) }
 
 func unescape(segment string) string {
-	if os.PathSeparator == '\\' || !strings.Contains(segment, `\`) {
+	if !backslashEscapes || !strings.Contains(segment, `\`) {
 		return segment
 	}
 	var b strings.Builder

@@ -260,7 +260,11 @@ func (s *Files) listFiles(ctx context.Context) ([]File, error) {
 	}
 	if len(found) == 0 && !s.Options.AllowNoFiles {
 		if _, err := os.Lstat(s.Pattern); err == nil {
-			return nil, fmt.Errorf("no file matches %q, but a file has this literal name; escape its special characters with a backslash", s.Pattern)
+			advice := "escape its special characters with a backslash"
+			if !backslashEscapes {
+				advice = "escape a literal [ as [[]"
+			}
+			return nil, fmt.Errorf("no file matches %q, but a file has this literal name; %s", s.Pattern, advice)
 		}
 		return nil, fmt.Errorf("no file matches %q; correct the pattern, or set AllowNoFiles if this is expected", s.pattern())
 	}

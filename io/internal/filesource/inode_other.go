@@ -4,5 +4,5 @@ package filesource
 
 import "io/fs"
 
-// inodeOf returns "" on this platform, so renamed files are identified by content alone.
+// inodeOf returns "", because a FileInfo has no inode on this platform.
 func inodeOf(fs.FileInfo) string { return "" }

@@ -108,6 +108,7 @@ func (l *directoryScan) listFiles() error {
 		names[file.Path], folders[folder] = true, false
 	}
 	for _, e := range l.Files {
+		l.upgradePathID(e)
 		folder, _ := filepath.Split(string(e.Path))
 		s := l.byID[string(e.ID)]
 		l.recordRotationScheme(e)
@@ -130,6 +131,20 @@ func (l *directoryScan) listFiles() error {
 	l.markAccessDenied(unlisted)
 	slices.SortStableFunc(l.all, func(a, b *scannedFile) int { return cmp.Compare(a.Modified, b.Modified) })
 	return nil
+}
+
+// upgradePathID updates an entry from an older Windows checkpoint, which has the path as the ID and may have forward
+// slashes. An unchanged file is identified here; any other is matched by content, like a rotated copy.
+func (l *directoryScan) upgradePathID(e *entry) {
+	if e.ID != e.Path || l.store.isRemote() || l.byID[string(e.ID)] != nil {
+		return
+	}
+	for _, path := range []*stored.Path{&e.Path, &e.Origin, &e.Link} {
+		*path = stored.Path(listedPath(string(*path)))
+	}
+	if file, err := l.store.stat(string(e.Path)); err == nil && file.Size == e.Size && file.Modified == e.Modified {
+		e.ID = stored.Path(file.ID)
+	}
 }
 
 // listMatchingFiles returns the files that match the pattern, with symbolic links replaced by their targets.

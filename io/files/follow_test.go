@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"os"
+	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -293,6 +295,9 @@ func TestRemovedFiles(t *testing.T) {
 	w.step()
 	w.remove("a")
 	w.remove("b")
+	if _, err := os.Stat(w.path("a")); err == nil && runtime.GOOS == "windows" {
+		t.Skip("Wine reports a removed file as existing until it is closed")
+	}
 	w.reads(lines...)
 	w.settles()
 	w.warned("before it was read to its end", w.path("b"))
@@ -309,7 +314,7 @@ func TestIdleFilesAreClosed(t *testing.T) {
 	}
 	w.after(time.Second)
 	open, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
+	if err != nil || runtime.GOOS == "windows" { // Wine lists the files of its server
 		t.Skip("enable with: Linux, which lists the open files in /proc")
 	}
 	if len(w.got) != 100 || len(open) > 50 {
@@ -372,10 +377,32 @@ func TestStoredPositionResumes(t *testing.T) {
 	w.add("app.log", "one\ntwo\nthree\n")
 	w.add("old.gz", gz("first\nsecond\n"))
 	w.text("*", textio.Options{})
-	sample, err := os.ReadFile("testdata/followed-1.json")
-	w.must(err)
-	w.reader, w.step = w.open(source.Split{ID: "files", Position: []byte(strings.ReplaceAll(string(sample), "/logs", w.dir))})
+	w.reader, w.step = w.open(source.Split{ID: "files", Position: w.sample("followed-1.json", "/logs")})
 	w.reads("second", "three")
+}
+
+// Older Windows checkpoints have the path as the ID, with the separators of the pattern.
+func TestPositionWithPathsAsIDsResumes(t *testing.T) {
+	w := newWorld(t)
+	w.text("*.log", textio.Options{})
+	for _, name := range []string{"grown", "rotated", "unchanged"} {
+		w.add(name+".log", name+"\n")
+	}
+	w.reads("grown", "rotated", "unchanged")
+	at := w.reader.Position()
+	w.must(w.reader.Close())
+	at.Position = regexp.MustCompile(`"file":"([^"]*)(?:/|\\\\)(\w+\.log)","id":"[^"]*"`).ReplaceAll(at.Position, []byte(`"file":"$1/$2","id":"$1/$2"`))
+	if strings.Count(string(at.Position), `.log"`) != 6 {
+		t.Fatalf("the position is %s", at.Position)
+	}
+	w.add("grown.log", "1\n")
+	w.add("rotated.log", "2\n")
+	w.move("rotated.log", "rotated.log.1")
+	w.add("rotated.log", "3\n")
+	w.reader, w.step = w.open(at)
+	w.reads("1", "2", "3")
+	w.settles()
+	w.warned()
 }
 
 func TestAFormatThatIsReadWholeWaitsUntilTheFileHasSettled(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -109,13 +110,14 @@ func TestFoldedSplits(t *testing.T) {
 	if gapped := f.Fold(append(splits[:10:10], splits[11:]...)); len(folded) != 1 || len(gapped) != 2 {
 		t.Errorf("%d folds, and %d with a file left out", len(folded), len(gapped))
 	}
-	sample, err := os.ReadFile("testdata/folded-1.json")
-	w.must(err)
-	stored := []source.Split{{Position: []byte(strings.ReplaceAll(string(sample), "/data", w.dir))}}
+	folds := [][]source.Split{folded}
+	if runtime.GOOS != "windows" { // the sample's checksum covers paths with forward slashes
+		folds = append(folds, []source.Split{{Position: w.sample("folded-1.json", "/data")}})
+	}
 
 	w.move("in", "moved")
 	f, splits = folding("moved")
-	for _, folded := range [][]source.Split{folded, stored} {
+	for _, folded := range folds {
 		if got, err := f.Unfold(w.ctx, folded); err != nil || !reflect.DeepEqual(got, [][]source.Split{splits}) {
 			t.Errorf("%s became %d lists: %v", folded[0].Position, len(got), err)
 		}

@@ -3,13 +3,14 @@ package files_test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/millrace/millrace/io/files"
+	"github.com/millrace/millrace/io/internal/readtest"
 	"github.com/millrace/millrace/io/jsonio"
 	"github.com/millrace/millrace/io/textio"
 )
@@ -199,7 +200,8 @@ func TestRotationSchemesDeliverEachLineOnce(t *testing.T) {
 					t.Run(fmt.Sprint(scheme.name, " ", pattern, " ", pace, " ", size), func(t *testing.T) {
 						w := newWorld(t)
 						w.mkdir("old", "pods", "containers")
-						if strings.HasPrefix(scheme.log, "pods/") {
+						// Windows may lack symbolic links, and the patterns below pods do not need one.
+						if strings.HasPrefix(scheme.log, "pods/") && (runtime.GOOS != "windows" || !strings.HasPrefix(pattern, "pods/")) {
 							w.link("containers/web.log", "../"+scheme.log)
 						}
 						w.text(pattern, textio.Options{})
@@ -234,9 +236,7 @@ func (w *world) mkdir(names ...string) {
 
 func (w *world) link(name, target string) {
 	os.Remove(w.path(name))
-	if err := os.Symlink(filepath.FromSlash(target), w.path(name)); err != nil {
-		w.Skip("enable with: a system that has symbolic links: ", err)
-	}
+	readtest.Symlink(w.T, target, w.path(name))
 }
 
 func TestLinesBehindALinkKeepTheNameOfTheLink(t *testing.T) {

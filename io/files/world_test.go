@@ -73,6 +73,13 @@ func (w *world) must(err error) {
 
 func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
 
+// sample returns a stored position from testdata, with the directory dir replaced by the world's.
+func (w *world) sample(name, dir string) []byte {
+	b, err := os.ReadFile(filepath.Join("testdata", name))
+	w.must(err)
+	return bytes.ReplaceAll(b, []byte(dir+"/"), []byte(strings.ReplaceAll(w.dir+string(filepath.Separator), `\`, `\\`)))
+}
+
 // text follows the lines of the files.
 func (w *world) text(pattern string, opts textio.Options) {
 	if opts.AllowNoFiles = true; opts.Follow == nil {

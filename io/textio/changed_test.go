@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -144,6 +145,11 @@ func TestRowsOfAFileThatIsAppendedToWhileItIsRead(t *testing.T) {
 func TestAFileThatIsReplacedWhileItIsReadIsReadAsItWas(t *testing.T) {
 	d := dir(t, map[string]string{"f": strings.Repeat("old\n", 100_000), "new": "new\n"})
 	lines, err := readWhile(t, textio.Source(d+"/f", textio.Options{}), d+"/f", 10, func() {
+		if runtime.GOOS == "windows" { // an open file can be renamed, but cannot be the target of os.Rename
+			if err := os.Rename(d+"/f", d+"/old"); err != nil {
+				t.Fatal(err)
+			}
+		}
 		if err := os.Rename(d+"/new", d+"/f"); err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,9 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -21,12 +23,24 @@ import (
 	"github.com/millrace/millrace/transforms"
 )
 
+// onWindows returns windows on Windows, and other elsewhere.
+func onWindows[T any](windows, other T) T {
+	if runtime.GOOS == "windows" {
+		return windows
+	}
+	return other
+}
+
+// literalBracket is the pattern that matches "[".
+var literalBracket = onWindows("[[]", `\[`)
+
 // wantError checks the text of err, without the directory d.
 func wantError(t *testing.T, d string, err error, want string) {
 	t.Helper()
 	got := "no error"
 	if err != nil {
-		got = strings.ReplaceAll(err.Error(), d+"/", "")
+		quoted := strings.ReplaceAll(d, `\`, `\\`)
+		got = strings.NewReplacer(d+"/", "", d+string(filepath.Separator), "", quoted+"/", "").Replace(err.Error())
 	}
 	if got != want {
 		t.Errorf("\n got %s\nwant %s", got, want)
@@ -44,10 +58,10 @@ func TestInvalidReadOptions(t *testing.T) {
 	}{
 		{"none*.txt", textio.Options{}, `textio: no file matches "none*.txt"; correct the pattern, or set AllowNoFiles if this is expected`},
 		{"none", textio.Options{AllowNoFiles: true}, "no error"},
-		{"[1].txt", textio.Options{}, `textio: no file matches "[1].txt", but a file has this literal name; escape its special characters with a backslash`},
-		{`\[1].txt`, textio.Options{}, "no error"},
-		{"sub", textio.Options{}, "textio: sub is a directory; to read the files in it, use sub/*"},
-		{"[a", textio.Options{}, `textio: the pattern "[a" is malformed: syntax error in pattern; escape a literal [ as \[`},
+		{"[1].txt", textio.Options{}, `textio: no file matches "[1].txt", but a file has this literal name; ` + onWindows("escape a literal [ as [[]", "escape its special characters with a backslash")},
+		{literalBracket + "1].txt", textio.Options{}, "no error"},
+		{"sub", textio.Options{}, "textio: sub is a directory; to read the files in it, use " + filepath.Join("sub", "*")},
+		{"[a", textio.Options{}, `textio: the pattern "[a" is malformed: syntax error in pattern; escape a literal [ as ` + literalBracket},
 		{"fake.gz", textio.Options{}, "textio: fake.gz is named like gzip data but does not begin like it; if it is plain text, set compression.None"},
 		{"fake.gz", textio.Options{Compression: compression.None}, "no error"},
 		{"plain.txt", textio.Options{Compression: compression.Zstd}, "textio: plain.txt does not begin like zstd data; use compression.Auto, or specify the actual format"},
@@ -67,9 +81,7 @@ func TestInvalidReadOptions(t *testing.T) {
 
 func TestUnreadableInputIsNotEmptyInput(t *testing.T) {
 	d := dir(t, map[string]string{"a.txt": "x"})
-	if err := os.Symlink("nowhere", filepath.Join(d, "b.txt")); err != nil {
-		t.Fatal(err)
-	}
+	readtest.Symlink(t, "nowhere", filepath.Join(d, "b.txt"))
 	_, err := readtest.TryReadAll(textio.Source(d+"/*.txt", textio.Options{}), 1)
 	if !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a link to nothing: %v", err)
@@ -182,7 +194,7 @@ func TestResumingInAFileThatChanged(t *testing.T) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("resuming in a file that is gone: %v", err)
 	}
-	wantError(t, d, err, "textio: open f: no such file or directory: the file existed when splits were planned and has not been fully read; restore it, or start without the checkpoint")
+	wantError(t, d, err, "textio: open f: "+syscall.ENOENT.Error()+": the file existed when splits were planned and has not been fully read; restore it, or start without the checkpoint")
 }
 
 // Only decompressing shows that a position is beyond the content.

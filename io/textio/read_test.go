@@ -185,7 +185,8 @@ func TestLongLines(t *testing.T) {
 
 // Names that are not UTF-8, or look like something else, survive in a position.
 func TestOddNames(t *testing.T) {
-	for _, name := range []string{"latin-\xe9", "base64:eA==", "a\nb", "[x]", "*", `b\c`, " "} {
+	// Windows forbids most of these names.
+	for _, name := range onWindows([]string{"é", "[x]", " a"}, []string{"latin-\xe9", "base64:eA==", "a\nb", "[x]", "*", `b\c`, " "}) {
 		d := dir(t, map[string]string{name: "1\n2\n3"})
 		src := textio.Source(d+"/?*", textio.Options{})
 		r, err := src.Open(t.Context(), halfway(t, src))
@@ -199,7 +200,7 @@ func TestOddNames(t *testing.T) {
 			}
 		})
 		r.Close()
-		escaped := strings.NewReplacer(`*`, `\*`, `[`, `\[`, `\`, `\\`).Replace(name)
+		escaped := strings.NewReplacer(`*`, `\*`, `[`, literalBracket, `\`, `\\`).Replace(name)
 		if got := readtest.ReadAll(t, textio.Source(d+"/"+escaped, textio.Options{}), 1); len(got) != 3 {
 			t.Errorf("%q: %q", escaped, got)
 		}

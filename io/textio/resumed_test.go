@@ -2,6 +2,7 @@ package textio_test
 
 import (
 	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -121,7 +122,7 @@ func TestSplitsOfFilesThatWereMoved(t *testing.T) {
 	if err := os.CopyFS(elsewhere+"/new", os.DirFS(d)); err != nil {
 		t.Fatal(err)
 	}
-	for _, pattern := range []string{"/x.txt", "/*.txt", "/p/*.txt", "/**/x.txt", "/**", "//p//**/*", "/p/./q/[xy].txt", "/*/q/?.txt", "/p/.h/*", "/p/.*/x.txt", `/p/a\[b].txt`} {
+	for _, pattern := range []string{"/x.txt", "/*.txt", "/p/*.txt", "/**/x.txt", "/**", "//p//**/*", "/p/./q/[xy].txt", "/*/q/?.txt", "/p/.h/*", "/p/.*/x.txt", "/p/a" + literalBracket + "b].txt"} {
 		src := textio.Source(d+pattern, textio.Options{})
 		splits, err := src.Splits(t.Context(), 1)
 		if err != nil || len(splits) == 0 {
@@ -133,7 +134,7 @@ func TestSplitsOfFilesThatWereMoved(t *testing.T) {
 				t.Errorf("%s: the split %v became %v, %v", pattern, s, same, err)
 			}
 			there, err := moved.(source.Movable).Moved(s)
-			if want := strings.Replace(s.ID, d, elsewhere+"/new", 1); err != nil || there.ID != want {
+			if want := strings.Replace(s.ID, d, filepath.Join(elsewhere, "new"), 1); err != nil || there.ID != want {
 				t.Errorf("%s: the split %s became %s, want %s, %v", pattern, s.ID, there.ID, want, err)
 			}
 		}

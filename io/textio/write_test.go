@@ -318,7 +318,7 @@ func TestFilesMayBeRemovedBetweenTwoCommits(t *testing.T) {
 	}
 	err := s.Commit(context.Background(), []sink.Committable{a, b})
 	var gone *sink.MissingOutputError
-	if !errors.As(err, &gone) || len(gone.Things) != 1 || gone.Things[0] != d+"/out-00000-of-00002" {
+	if !errors.As(err, &gone) || len(gone.Things) != 1 || gone.Things[0] != filepath.Join(d, "out-00000-of-00002") {
 		t.Errorf("got %v", err)
 	}
 	wantFiles(t, d, `out-00001-of-00002: "2\n"`)
@@ -364,6 +364,7 @@ func TestLeftoversOfEarlierProcessesAreRemoved(t *testing.T) {
 		`.out-00000-of-00001.TOKEN-TOKEN.tmp: "another's"`,
 		`out-00000-of-00001: "committed"`)
 	w := openWriter(t, s, sink.Shard{Index: 0, Of: 1, Resumed: true, Owner: own})
+	defer w.Close()
 	w.write("lost")
 	if n, err := s.(sink.Sweeper).Sweep(context.Background(), own); err != nil || n != 1 {
 		t.Errorf("of the writer's own, removed %d files, %v", n, err)

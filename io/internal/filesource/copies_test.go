@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -37,7 +38,7 @@ func TestTheOriginalOfAnArchiveIsDeletedDuringAScan(t *testing.T) {
 	must(err)
 	f, err := src.newFollower(t.Context(), splits[0])
 	must(err)
-	f.store, f.now = racingDisk{victim: dir + "/app.log.1.tmp"}, model.TimestampOf(time.Now())
+	f.store, f.now = racingDisk{victim: filepath.Join(dir, "app.log.1.tmp")}, model.TimestampOf(time.Now())
 	must(os.WriteFile(dir+"/app.log", []byte("line\n"), 0o666))
 	must(f.scanFiles(t.Context()))
 
@@ -49,7 +50,7 @@ func TestTheOriginalOfAnArchiveIsDeletedDuringAScan(t *testing.T) {
 	must(os.WriteFile(dir+"/app.1.log.gz", archive.Bytes(), 0o666))
 	must(f.scanFiles(t.Context()))
 	must(f.scanFiles(t.Context()))
-	if len(f.Files) != 1 || string(f.Files[0].Path) != dir+"/app.1.log.gz" {
+	if len(f.Files) != 1 || string(f.Files[0].Path) != filepath.Join(dir, "app.1.log.gz") {
 		t.Errorf("the archive did not replace the log: %s", f.Position().Position)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/millrace/millrace/io/internal/readtest"
 )
 
 // A link beside its file, or a directory that is linked, does not double what is read. Links to a file elsewhere are
@@ -20,15 +22,16 @@ func TestALinkedFileIsFoundOnce(t *testing.T) {
 		}
 	}
 	for link, to := range map[string]string{"latest": "tuesday", "tuesday/today": "a.log", "monday/b.log": "a.log", "monday/c.log": "../away", "monday/d.log": "../away"} {
-		if err := os.Symlink(to, filepath.Join(dir, link)); err != nil {
-			t.Skip("this system has no links: ", err)
-		}
+		readtest.Symlink(t, to, filepath.Join(dir, link))
 	}
 	if err := os.WriteFile(filepath.Join(dir, "away"), nil, 0o666); err != nil {
 		t.Fatal(err)
 	}
 	got, err := ExpandGlob(filepath.Join(dir, "*/*.log"))
 	want := []string{dir + "/monday/a.log", dir + "/monday/c.log", dir + "/monday/d.log", dir + "/tuesday/a.log"}
+	for i := range want {
+		want[i] = filepath.FromSlash(want[i])
+	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}

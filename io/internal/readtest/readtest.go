@@ -5,6 +5,9 @@ package readtest
 import (
 	"context"
 	"flag"
+	"os"
+	"path/filepath"
+	"runtime"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -56,6 +59,20 @@ func TryReadAll[T any](src source.Source[T], hint int) (all []T, err error) {
 		}
 	}
 	return all, nil
+}
+
+// Symlink creates a symbolic link. It skips the test if Windows cannot create one.
+func Symlink(t testing.TB, target, link string) {
+	t.Helper()
+	err := os.Symlink(filepath.FromSlash(target), link)
+	if err == nil {
+		_, err = os.Lstat(link) // Wine reports success without creating the link
+	}
+	if err != nil && runtime.GOOS == "windows" {
+		t.Skip("enable with: a system that has symbolic links: ", err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // CheckWithFewerCases is rapid.Check for disk-bound properties. It runs a fifth of the default cases, unless -rapid.checks is

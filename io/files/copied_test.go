@@ -2,6 +2,8 @@ package files_test
 
 import (
 	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -108,6 +110,9 @@ func TestASmallFileThatBeginsLikeARemovedOne(t *testing.T) {
 		w.csv("*")
 		w.add("sales.csv", "city,temp\nUlm,1\n")
 		w.reads("{Ulm 1}")
+		if runtime.GOOS == "windows" { // unlike NTFS, Wine would give the next file the same ID
+			w.must(os.Link(w.path("sales.csv"), filepath.Join(w.TempDir(), "kept")))
+		}
 		w.remove("sales.csv")
 		w.reads()
 		w.add("sales-2.csv", "city,temp\nUlm,1\nEms,2\n")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -60,6 +61,9 @@ func openWriter(t readtest.TB, s sink.Sink[string], shard sink.Shard) shardWrite
 	w, err := s.Open(context.Background(), shard)
 	if err != nil {
 		t.Fatalf("opening shard %+v: %v", shard, err)
+	}
+	if t, ok := t.(testing.TB); ok {
+		t.Cleanup(func() { w.Close() }) // Windows cannot remove a directory that has open files
 	}
 	return shardWriter{t, shard, w}
 }
@@ -191,6 +195,9 @@ func TestACrashBetweenPrepareAndCommit(t *testing.T) {
 		t.Fatalf("%q, %v", left, err)
 	}
 	os.Remove(left[0])
+	if runtime.GOOS == "windows" {
+		w.Close() // a removed file may be listed until it is closed
+	}
 	wantFiles(t, d,
 		`out-00000-of-00002: "a\n"`,
 		`out-00000-of-00002-part-00002: "after the checkpoint\n"`,
@@ -364,7 +371,6 @@ func TestLeftoversOfEarlierProcessesAreRemoved(t *testing.T) {
 		`.out-00000-of-00001.TOKEN-TOKEN.tmp: "another's"`,
 		`out-00000-of-00001: "committed"`)
 	w := openWriter(t, s, sink.Shard{Index: 0, Of: 1, Resumed: true, Owner: own})
-	defer w.Close()
 	w.write("lost")
 	if n, err := s.(sink.Sweeper).Sweep(context.Background(), own); err != nil || n != 1 {
 		t.Errorf("of the writer's own, removed %d files, %v", n, err)

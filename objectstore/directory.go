@@ -26,15 +26,19 @@ type fileDriver struct{}
 func (fileDriver) Schemes() []string { return []string{"file"} }
 
 func (fileDriver) Open(_ context.Context, u *url.URL) (Bucket, error) {
+	path := filepath.FromSlash(u.Path)
+	if rest, ok := strings.CutPrefix(path, `\`); ok && filepath.IsAbs(rest) { // file:///C:/backup on Windows
+		path = rest
+	}
 	switch {
 	case u.Host != "" && u.Host != "localhost":
 		return nil, fmt.Errorf("the URL has the host %s; a path needs a third slash: file:///%s", u.Host, u.Host+u.Path)
 	case u.RawQuery != "":
 		return nil, fmt.Errorf("file URLs take no parameters, such as %q", u.RawQuery)
-	case !filepath.IsAbs(filepath.FromSlash(u.Path)):
+	case !filepath.IsAbs(path):
 		return nil, errors.New("the URL has no path")
 	}
-	return Folder(filepath.FromSlash(u.Path)), nil
+	return Folder(path), nil
 }
 
 // Folder returns a bucket that stores objects as files in a local or mounted directory. The directory is created

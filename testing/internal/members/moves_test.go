@@ -99,24 +99,26 @@ func keysOf(group int) func() []byte {
 
 // BenchmarkAHeavyKeyGroupMoves stops the worker that has it. It prints the longest time for which that key group takes
 // no element, the same for the others, and for how long backpressure has paused the sources. A step takes 100 ms, so no
-// pause is shorter.
+// pause is shorter. The case "crash" kills the worker instead, and also prints the takeover time: from the moment at which
+// the consumer group reassigns the key group until it takes an element.
 func BenchmarkAHeavyKeyGroupMoves(b *testing.B) {
 	if os.Getenv("MILLRACE_KAFKA") == "" {
 		b.Skip("enable with MILLRACE_KAFKA, as go run ./testing/services/kafka up says")
 	}
-	for _, name := range []string{"cluster", "store", "standby", "spilling"} {
+	for _, name := range []string{"cluster", "store", "standby", "spilling", "crash"} {
 		b.Run(name, func(b *testing.B) {
 			folder := b.TempDir()
-			move(b, folder, map[string][]string{
-				"store":    {"-checkpoint-storage", "file://" + filepath.Join(folder, "store")},
-				"standby":  {"-local-dir", filepath.Join(folder, "local"), "-standby", "1"},
-				"spilling": {"-local-dir", filepath.Join(folder, "local"), "-standby", "1", "-state-memory", "128MB"},
+			standby := []string{"-local-dir", filepath.Join(folder, "local"), "-standby", "1"}
+			spilling := slices.Concat(standby, []string{"-state-memory", "128MB"})
+			move(b, folder, name == "crash", map[string][]string{
+				"store":   {"-checkpoint-storage", "file://" + filepath.Join(folder, "store")},
+				"standby": standby, "spilling": spilling, "crash": spilling,
 			}[name])
 		})
 	}
 }
 
-func move(b *testing.B, folder string, options []string) {
+func move(b *testing.B, folder string, crash bool, options []string) {
 	app := fmt.Sprint("moves-", rand.Uint32())
 	input := app + "-keys"
 	createTopics(b, app, input)
@@ -145,8 +147,12 @@ func move(b *testing.B, folder string, options []string) {
 		slices.Reverse(members)
 	}
 	stopped := time.Now()
-	members[0].signal(syscall.SIGTERM)
-	members[0].mustEndWell(b)
+	if crash {
+		members[0].kill()
+	} else {
+		members[0].signal(syscall.SIGTERM)
+		members[0].mustEndWell(b)
+	}
 	await(b, members[1:], func() bool { return last(b, members[1], saysProbe, heavyOne).After(stopped) })
 	time.Sleep(5 * time.Second) // in which it catches up
 	ended := time.Now()
@@ -157,6 +163,10 @@ func move(b *testing.B, folder string, options []string) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(others.Seconds(), "s-others")
 	b.ReportMetric(longestPause(b, members, heavyOne, stopped, ended).Seconds(), "s-itself")
+	if crash {
+		probes := slices.DeleteFunc(said(b, members[1], saysProbe, heavyOne), stopped.After)
+		b.ReportMetric(probes[0].Sub(firstAssignmentAfter(b, members[1], stopped)).Seconds(), "s-takeover")
+	}
 	paused := slices.DeleteFunc(said(b, members[1], saysPaused, -1), stopped.After)
 	b.ReportMetric(float64(len(paused))*reportEvery.Seconds(), "s-paused")
 }
@@ -190,7 +200,7 @@ func await(b *testing.B, members []*process, holds func() bool) {
 	for began := time.Now(); !holds(); time.Sleep(200 * time.Millisecond) {
 		for _, p := range members {
 			if p.mustRun(b); time.Since(began) > 3*patience {
-				p.fatal(b, "the members do not get on")
+				p.fatal(b, "the workers make no progress")
 			}
 		}
 	}
@@ -208,6 +218,18 @@ func said(b *testing.B, p *process, what string, group int) (times []time.Time) 
 		}
 	}
 	return times
+}
+
+// firstAssignmentAfter returns when a worker first logged new key groups after the given time.
+func firstAssignmentAfter(b *testing.B, p *process, since time.Time) time.Time {
+	for line := range strings.Lines(p.output(b)) {
+		stamp, message, _ := strings.Cut(strings.TrimPrefix(line, "time="), " ")
+		if at, err := time.Parse(time.RFC3339, stamp); err == nil && at.After(since) && strings.Contains(message, "is assigned key groups") {
+			return at
+		}
+	}
+	p.fatal(b, "the worker has logged no assignment")
+	return time.Time{}
 }
 
 func last(b *testing.B, p *process, what string, group int) time.Time {

@@ -58,18 +58,14 @@ func (a *application) bufferSizePerKeyGroup(usual int) int {
 	if a.memory == nil {
 		return usual
 	}
-	return int(min(max(a.StateMemory/32/int64(a.KeyGroups), minWindow), int64(usual)))
+	return int(min(max(a.StateMemory/64/int64(a.KeyGroups), minWindow), int64(usual)))
 }
 
 // openStorage opens the worker's storage outside the cluster.
 func (a *application) openStorage(ctx context.Context) (err error) {
-	if a.StateMemory > 0 { // a quarter is for the database, and a quarter for changes on their way to the cluster
-		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 2, Allocate: checkpoint.Allocate}
-		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>10, 32), int64(a.blocks.BatchSize))) // each pair of key groups has a batch
-	}
 	if a.LocalDir != "" {
 		a.local, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
-			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/4, defaultDatabaseMemory),
+			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/6, defaultDatabaseMemory),
 			OnFailure: func(err error) {
 				a.Logger.Warn("discarding the local copies of the state; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
 			},
@@ -77,6 +73,11 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 	}
 	if err != nil {
 		return fmt.Errorf("the directory for local changelog copies (-local-dir, or kafka.Runner.LocalDir): %w", err)
+	}
+	// The rest of the budget is for the database, the indexes of the caches, and changes on their way to the cluster.
+	if a.StateMemory > 0 {
+		a.memory = &blocks.MemoryPool{Bytes: a.StateMemory / 8 * 3, Allocate: checkpoint.Allocate, NewCache: a.local.NewCache}
+		a.blocks.BatchSize = int(min(max(a.StateMemory/int64(a.KeyGroups*a.KeyGroups)>>12, 32), int64(a.blocks.BatchSize))) // each pair of key groups has a batch
 	}
 	return a.openBucket(ctx)
 }

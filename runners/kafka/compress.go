@@ -13,10 +13,16 @@ import (
 // copy.
 type lz4BatchCompressor struct{}
 
-var lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
+var (
+	lz4Writers  = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
+	lz4Samplers = sync.Pool{New: func() any { return new(lz4.Compressor) }}
+)
 
 // Compress implements [kgo.Compressor]. After an error, the client sends the batch uncompressed.
 func (lz4BatchCompressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+	if isIncompressible(src) {
+		return src, kgo.CodecNone
+	}
 	w := lz4Writers.Get().(*lz4.Writer)
 	defer lz4Writers.Put(w)
 	w.Reset(dst)
@@ -27,4 +33,18 @@ func (lz4BatchCompressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.Compr
 		return nil, kgo.CodecError
 	}
 	return dst.Bytes(), kgo.CodecLz4
+}
+
+// isIncompressible reports whether a batch would shrink by less than an eighth, judging by a sample from its middle.
+// That is not worth the time of the worker and the broker.
+func isIncompressible(batch []byte) bool {
+	const sampleBytes = 4 << 10
+	if len(batch) < 2*sampleBytes {
+		return false
+	}
+	c := lz4Samplers.Get().(*lz4.Compressor)
+	defer lz4Samplers.Put(c)
+	var compressed [sampleBytes - sampleBytes/8]byte
+	n, err := c.CompressBlock(batch[(len(batch)-sampleBytes)/2:][:sampleBytes], compressed[:])
+	return n == 0 || err != nil
 }

@@ -3,6 +3,7 @@ package kafka
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,5 +23,13 @@ func TestBatchesAreCompressedAsByJava(t *testing.T) {
 		if got, err := kgo.DefaultDecompressor().Decompress(frame, codec); err != nil || !bytes.Equal(got, batch) {
 			t.Errorf("%d bytes come back as %d others, with %v", len(batch), len(got), err)
 		}
+	}
+}
+
+func TestIncompressibleBatchesAreSentAsTheyAre(t *testing.T) {
+	batch := make([]byte, 100_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(batch)
+	if sent, codec := (lz4BatchCompressor{}).Compress(new(bytes.Buffer), batch); codec != kgo.CodecNone || !bytes.Equal(sent, batch) {
+		t.Errorf("got %d bytes with codec %d, want the batch itself", len(sent), codec)
 	}
 }

@@ -256,10 +256,15 @@ func (t *transaction) requestCommit() error {
 func (t *transaction) produceRecords(ctx context.Context) {
 	written, blocks, state := t.onProduced, t.blocksTopic(), t.stateTopic()
 	var since time.Time // the client treats zero as now
+	var buffered int64
 	put := func(topic string, group int, key, value []byte) *kgo.Record {
 		r := &kgo.Record{Topic: topic, Partition: int32(group), Key: key, Value: value, Timestamp: since}
 		if t.producer.Produce(ctx, r, written); topic == blocks {
 			t.lastRecord[group] = r
+		}
+		// The client copies all buffered records into one request, and keeps several such buffers.
+		if buffered += int64(len(value)); t.memory != nil && buffered > max(t.StateMemory/64, 1<<20) {
+			_, buffered = t.producer.Flush(ctx), 0 // fails only if ctx has ended, which the last Flush reports
 		}
 		return r
 	}

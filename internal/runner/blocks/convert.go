@@ -40,7 +40,7 @@ func (j *Job) ImportState(stage, group int, from ImportedState) (log []byte, err
 		return nil, err
 	}
 	c := store.Changes()
-	return appendLogEntry(nil, from.Times, appendIdentity(nil, j.newStateIdentity(s, store, names).encode(), nil), &c), nil
+	return newLogEntry(from.Times, appendIdentity(nil, j.newStateIdentity(s, store, names).encode(), nil), &c), nil
 }
 
 // ExportedState is the state of a key group, converted for another runner.
@@ -77,7 +77,7 @@ func (t *Task) ExportState(groups int) (e ExportedState, err error) {
 // currentState returns the state as of the last Finish.
 func (t *Task) currentState() (savedState, error) {
 	if s := t.spill; s != nil {
-		header := appendLogEntry(nil, t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged it yet
+		header := newLogEntry(t.loggedTimes, t.pendingHeader, &backend.Changes{}) // the task may not have logged it yet
 		if err := errors.Join(ApplyLog(s.finished, s.table), ApplyLog(header, s.table)); err != nil {
 			return savedState{}, err
 		}

@@ -29,7 +29,7 @@ func (t *Task) inMemoryLogHeader(now TaskTimes) []byte {
 	if t.pendingHeader == nil {
 		return nil
 	}
-	log := appendLogEntry(nil, now, t.pendingHeader, &backend.Changes{})
+	log := newLogEntry(now, t.pendingHeader, &backend.Changes{})
 	t.pendingHeader = nil
 	return log
 }

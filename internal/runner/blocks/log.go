@@ -25,9 +25,9 @@ func appendIdentity(b []byte, encodedIdentity []byte, removedCells []string) []b
 	return b
 }
 
-// appendLogEntry appends an entry to a log. If encodedIdentity is not nil, it is the output of appendIdentity and
+// newLogEntry returns a log entry. If encodedIdentity is not nil, it is the output of appendIdentity and
 // follows the times.
-func appendLogEntry(log []byte, at TaskTimes, encodedIdentity []byte, c *backend.Changes) []byte {
+func newLogEntry(at TaskTimes, encodedIdentity []byte, c *backend.Changes) []byte {
 	const most = 2 * binary.MaxVarintLen32 // bytes for the length prefixes of one change
 	const room = binary.MaxVarintLen64     // reserved for the entry's length, to avoid copying a large entry
 	b := append(appendTimes(make([]byte, room, 64+len(encodedIdentity)+c.Size()+most*c.Len()), at), encodedIdentity...)
@@ -39,9 +39,6 @@ func appendLogEntry(log []byte, at TaskTimes, encodedIdentity []byte, c *backend
 	}
 	for key, value := range c.Puts() {
 		b = appendLengthPrefixed(appendLengthPrefixed(append(b, opPut), key), value)
-	}
-	if log != nil {
-		return appendLengthPrefixed(log, b[room:])
 	}
 	length := binary.AppendUvarint(nil, uint64(len(b)-room))
 	b = b[room-len(length):]

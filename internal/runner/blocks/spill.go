@@ -1,8 +1,10 @@
 package blocks
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"slices"
 	"sync/atomic"
 
 	"github.com/millrace/millrace/internal/state/backend"
@@ -10,13 +12,24 @@ import (
 
 // This file lets a task spill state to its table. An eviction is a log entry like any other, so the log stays complete,
 // and the table is still only a cache. The runner applies entries to the table once they are durable. Until then, the
-// task reads its evictions from an overlay.
+// task reads its evictions from an overlay. A cache in front of the table answers most point lookups of keyed state.
 
 // A SpillTable is a table with an overlay. Writes go to the overlay, and reads see both.
 type SpillTable interface {
 	TableReader
 	TableWriter
+	// IterateKeys is Iterate without reading the values.
+	IterateKeys(start, end []byte) backend.Entries
 	DiscardOverlay()
+}
+
+// A KeyCache is a write-through cache of a [SpillTable]; see checkpoint.KeyCache.
+type KeyCache interface {
+	TableWriter
+	IsNewState(key []byte) bool
+	Enable(key []byte, keys func(start, end []byte) backend.Entries) error
+	Get(key, dst []byte, take bool) (value []byte, found, definitive bool)
+	Close()
 }
 
 // A MemoryPool is the memory budget that the spilling tasks of a process share. Each task gets an equal share, and
@@ -25,6 +38,8 @@ type MemoryPool struct {
 	Bytes int64
 	// Allocate allocates memory for compressed entries; see [backend.SpillConfig].
 	Allocate func(n int) (b []byte, free func())
+	// NewCache returns a cache with an index of the given size. The indexes take a quarter of Bytes in addition.
+	NewCache func(indexBytes int) KeyCache
 
 	tasks, resident atomic.Int64
 	uncommitted     atomic.Int64 // the size of the tasks' evicted and finished logs
@@ -40,17 +55,20 @@ type spiller struct {
 	table  SpillTable
 	pool   *MemoryPool
 	config backend.SpillConfig
-	joined bool  // the task is counted as a member of the pool
-	share  int64 // the task's share of the pool's resident bytes
-	// evicted is the log of the evictions since the last Finish. finished is the log that Finish returned, until it is
-	// committed.
-	evicted, finished []byte
-	awaitsCommit      bool
-	uncommitted       int64 // the task's share of the pool's uncommitted bytes
+	joined bool     // the task is counted as a member of the pool
+	share  int64    // the task's share of the pool's resident bytes
+	cache  KeyCache // nil until the first Take
+	// evicted holds a log entry for each eviction since the last Finish. unapplied holds the uncommitted ones that the
+	// overlay lacks; they are added when a read reaches the table.
+	evicted, unapplied [][]byte
+	// finished is the entry that the last Finish has added to the evictions, until it is committed.
+	finished     []byte
+	awaitsCommit bool
+	uncommitted  int // the size of the entries that are not committed
 }
 
 // OpenSpilling is [Job.OpenTable] for a task that keeps only part of its state in memory. After each Finish, the caller
-// must apply the result's log to the table, and call [Task.NotifyCommitted] before the next Finish.
+// must apply the result's evictions and log to the table, and call [Task.NotifyCommitted] before the next Finish.
 func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTable, pool *MemoryPool) (*Task, error) {
 	saved, err := readTableHeader(table)
 	if err != nil {
@@ -61,11 +79,39 @@ func (j *Job) OpenSpilling(ctx context.Context, stage, group int, table SpillTab
 	return j.open(ctx, stage, group, saved, s)
 }
 
-func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.table.Get(key, dst) }
+func (s *spiller) Get(key, dst []byte) ([]byte, bool, error) { return s.get(key, dst, false) }
+
+// Take implements [backend.TakingSpillStore]. Only states that are read in this way are worth caching.
+func (s *spiller) Take(key, dst []byte) ([]byte, bool, error) {
+	if s.cache == nil {
+		s.cache = s.pool.NewCache(int(s.pool.Bytes / 4 / max(1, s.pool.tasks.Load())))
+	}
+	if s.cache.IsNewState(key) {
+		if err := cmp.Or(s.updateOverlay(), s.cache.Enable(key, s.table.IterateKeys)); err != nil {
+			return dst, false, err
+		}
+	}
+	return s.get(key, dst, true)
+}
+
+func (s *spiller) get(key, dst []byte, take bool) (value []byte, found bool, err error) {
+	if s.cache != nil {
+		if value, found, definitive := s.cache.Get(key, dst, take); definitive {
+			return value, found, nil
+		}
+	}
+	if err := s.updateOverlay(); err != nil {
+		return dst, false, err
+	}
+	return s.table.Get(key, dst)
+}
 
 func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() error) {
 	var err error
 	return func(yield func(key, value []byte) bool) {
+		if err = s.updateOverlay(); err != nil {
+			return
+		}
 		entries := s.table.Iterate(start, end)
 		defer func() { err = entries.Close() }()
 		for entries.Next() && yield(entries.Key(), entries.Value()) {
@@ -74,16 +120,38 @@ func (s *spiller) Scan(start, end []byte) (iter.Seq2[[]byte, []byte], func() err
 }
 
 func (s *spiller) Write(c *backend.Changes) error {
-	before := len(s.evicted)
-	s.evicted = appendLogEntry(s.evicted, s.task.loggedTimes, nil, c)
-	s.accountUncommittedBytes()
-	return ApplyLog(s.evicted[before:], s.table)
+	entry := newLogEntry(s.task.loggedTimes, nil, c)
+	s.unapplied = append(s.unapplied, entry)
+	s.evicted = append(s.evicted, entry)
+	s.addUncommittedBytes(len(entry))
+	return s.updateCache(entry)
 }
 
-func (s *spiller) accountUncommittedBytes() {
-	n := int64(len(s.evicted) + len(s.finished))
-	s.pool.uncommitted.Add(n - s.uncommitted)
-	s.uncommitted = n
+func (s *spiller) updateOverlay() (err error) {
+	for _, entry := range s.unapplied {
+		err = cmp.Or(err, ApplyLog(entry, s.table))
+	}
+	s.unapplied = nil
+	return err
+}
+
+func (s *spiller) updateCache(entry []byte) error {
+	if s.cache == nil {
+		return nil
+	}
+	return ApplyLog(entry, s.cache)
+}
+
+func (s *spiller) addUncommittedBytes(n int) {
+	s.pool.uncommitted.Add(int64(n))
+	s.uncommitted += n
+}
+
+// finishBundle returns the evictions since its last call. The entry, which may be nil, follows them in the log.
+func (s *spiller) finishBundle(entry []byte) (evicted [][]byte) {
+	evicted, s.evicted, s.finished, s.awaitsCommit = s.evicted, nil, entry, true
+	s.addUncommittedBytes(len(entry))
+	return evicted
 }
 
 // updateMemoryBudget updates the task's budget. In this and the following methods, s may be nil.
@@ -106,8 +174,10 @@ func (s *spiller) leavePool() {
 		s.pool.resident.Add(-s.share)
 	}
 	if s != nil {
-		s.evicted, s.finished = nil, nil
-		s.accountUncommittedBytes()
+		s.addUncommittedBytes(-s.uncommitted)
+	}
+	if s != nil && s.cache != nil {
+		s.cache.Close()
 	}
 }
 
@@ -134,10 +204,16 @@ func (t *Task) NotifyCommitted() error {
 	if s == nil || !s.awaitsCommit {
 		return nil
 	}
+	err := s.updateCache(s.finished)
 	s.awaitsCommit, s.finished = false, nil
-	s.accountUncommittedBytes()
+	s.addUncommittedBytes(-s.uncommitted)
 	s.table.DiscardOverlay()
-	if err := ApplyLog(s.evicted, s.table); err != nil {
+	s.unapplied = slices.Clone(s.evicted)
+	for _, entry := range s.evicted { // they are newer than the committed entry
+		s.addUncommittedBytes(len(entry))
+		err = cmp.Or(err, s.updateCache(entry))
+	}
+	if err != nil {
 		return err
 	}
 	t.store.NotifyCommitted()

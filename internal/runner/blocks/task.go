@@ -55,8 +55,9 @@ type TaskTimes struct{ Watermark, Out, Now model.Timestamp }
 type BundleResult struct {
 	// Blocks holds the output for downstream stages.
 	Blocks []Block
-	// Log is to be appended to the task's log. It may be empty.
-	Log []byte
+	// Log is to be appended to the task's log. It may be empty. If the task spills, the entries in Evictions precede it.
+	Log       []byte
+	Evictions [][]byte
 	// Next and NextNow are the earliest watermark and processing time at which the task has work if no more blocks
 	// arrive. Hold is a lower bound on the event times of that output. MaxTimestamp means never.
 	Next, NextNow, Hold model.Timestamp
@@ -364,6 +365,9 @@ func (t *Task) Finish() (r BundleResult, err error) {
 	} else {
 		r.Log, err = t.unloggedChanges(now)
 	}
+	if t.spill != nil {
+		r.Evictions = t.spill.finishBundle(r.Log)
+	}
 	return r, err
 }
 
@@ -376,14 +380,10 @@ func (t *Task) unloggedChanges(now TaskTimes) ([]byte, error) {
 		}
 	}
 	c := t.store.Changes()
-	var log []byte
-	if s := t.spill; s == nil {
+	if t.spill == nil {
 		t.store.NotifyCommitted()
-	} else {
-		log, s.evicted, s.awaitsCommit = s.evicted, nil, true
-		defer func() { s.finished = log; s.accountUncommittedBytes() }()
 	}
-	if log == nil && c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
+	if !t.HasUnloggedEvictions() && c.Len() == 0 && now == t.loggedTimes && !t.snapshotNext {
 		return nil, nil
 	}
 	of := t.pendingHeader
@@ -391,8 +391,7 @@ func (t *Task) unloggedChanges(now TaskTimes) ([]byte, error) {
 		of = t.snapshotHeader
 	}
 	t.loggedTimes, t.snapshotNext, t.pendingHeader = now, false, nil
-	log = appendLogEntry(log, now, of, &c)
-	return log, nil
+	return newLogEntry(now, of, &c), nil
 }
 
 // Close releases the resources of user code. It must be called exactly once, even after an error.

@@ -46,7 +46,9 @@ func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 // sampleEntrySize measures one in-memory entry, because entries also grow between saves. The interval to the next
 // sample is proportional to the encoded size.
 func (p *spillableTable) sampleEntrySize() {
-	p.untilSample = sampleEvery
+	if p.untilSample = sampleEvery; p.samples < initialSamples {
+		p.untilSample = 1
+	}
 	if len(p.marks) == 0 {
 		return
 	}
@@ -59,14 +61,18 @@ func (p *spillableTable) sampleEntrySize() {
 	if p.value, err = p.state.codec.Append(p.value[:0], p.Values, i); err == nil {
 		p.recordEncodedSize(i, len(p.value))
 		p.untilSample = max(sampleEvery, len(p.value)/8)
+		if p.samples < initialSamples { // the initial estimate may be a thousand times too low
+			p.samples++
+			p.medianSize, p.untilSample = (p.medianSize+int64(p.sizes[i]))/2, p.samples
+		}
 	}
 	if cap(p.value) > batchBytes {
 		p.value = nil
 	}
 }
 
-// sampleEvery is the minimum number of EvictExcess calls between samples.
-const sampleEvery = 512
+// sampleEvery is the minimum number of EvictExcess calls between samples, after the first initialSamples.
+const sampleEvery, initialSamples = 512, 8
 
 // entryBytes estimates the in-memory size of an entry, excluding user values.
 func (p *spillableTable) entryBytes() int64 {

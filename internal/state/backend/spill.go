@@ -139,10 +139,10 @@ type spillableTable struct {
 
 	// sizes holds the last encoded size of each entry's user values, and values is their sum. Entries not yet
 	// encoded count as medianSize, an estimate.
-	sizes                []uint32
-	values, medianSize   int64
-	sampled, untilSample int
-	last                 Entry // most recently used entry
+	sizes                         []uint32
+	values, medianSize            int64
+	sampled, samples, untilSample int
+	last                          Entry // most recently used entry
 	// raisedThreshold is the raised eviction threshold in bytes, set when the last eviction could not free enough memory.
 	raisedThreshold int64
 

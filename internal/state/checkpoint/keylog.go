@@ -39,6 +39,9 @@ type keyLog struct {
 	file         vfs.File // nil until something is written
 	written      int64    // size of the file
 	tail         []byte   // buffered records that follow the file
+	// lastReadBytes is the size of the record that was read last. The next one is probably similar, and can then be read
+	// with one call.
+	lastReadBytes int
 }
 
 // A readCache holds the part of the file around a recently replaced record. Checkpoints save compressed keys in
@@ -56,7 +59,7 @@ const (
 	recordHeaderBytes = 8
 	// maxRecordBytes is the size of the largest record. Larger entries are not worth writing twice.
 	maxRecordBytes = 16 << 10
-	// typicalRecordBytes is the size of the first read, before a record's size is known.
+	// typicalRecordBytes is the minimum size of the first read, before a record's size is known.
 	typicalRecordBytes = 256
 	// readCacheBytes is the size of a readCache.
 	readCacheBytes = 2 << 10
@@ -112,13 +115,17 @@ func (l *keyLog) readAt(buf []byte, at int64, n int) ([]byte, error) {
 	return buf[:got], err
 }
 
+func (l *keyLog) firstReadBytes() int {
+	return max(typicalRecordBytes, l.lastReadBytes+l.lastReadBytes/8)
+}
+
 // read returns the record at an offset, reusing buf if it is large enough.
 func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 	if at >= l.written {
 		r := logRecord(l.tail[at-l.written:])
 		return append(buf[:0], r[:r.size()]...), nil
 	}
-	buf, err := l.readAt(buf, at, typicalRecordBytes)
+	buf, err := l.readAt(buf, at, l.firstReadBytes())
 	if err == nil && len(buf) >= recordHeaderBytes && logRecord(buf).size() > len(buf) {
 		buf, err = l.readAt(buf, at, logRecord(buf).size())
 	}
@@ -126,6 +133,7 @@ func (l *keyLog) read(buf []byte, at int64) (logRecord, error) {
 		return nil, err
 	}
 	if r := parseRecord(buf); r != nil {
+		l.lastReadBytes = len(r)
 		return r, nil
 	}
 	return nil, l.errCorrupt(at)
@@ -176,7 +184,7 @@ func (l *keyLog) get(key, dst []byte, take bool) (value []byte, found, definitiv
 		return dst, false, false, nil
 	}
 	b, tag := l.slots.bucketFor(key)
-	dst = slices.Grow(dst, typicalRecordBytes)
+	dst = slices.Grow(dst, l.firstReadBytes())
 	buf := dst[len(dst):]
 	i, err := l.find(b, tag, key, &buf, (*keyLog).read)
 	if i < 0 {

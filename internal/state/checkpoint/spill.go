@@ -55,6 +55,11 @@ func (p *spillBuffer) setLimits(cacheBytes int64) {
 func stateIDOf(key []byte) uint64           { return keyWordAt(key, 0) >> 32 }
 func stateAndGroupPrefix(key []byte) uint64 { return keyWordAt(key, 0) >> 16 }
 
+// firstKeyOfState returns the lowest key with a state ID. Keys shorter than four bytes sort before the state's other keys.
+func firstKeyOfState(id uint64) []byte {
+	return bytes.TrimRight(binary.BigEndian.AppendUint32(nil, uint32(id)), "\x00")
+}
+
 // insertSorted adds n to a sorted set.
 func insertSorted(set []uint64, n uint64) []uint64 {
 	i, there := slices.BinarySearch(set, n)
@@ -136,9 +141,7 @@ func (s *Store) enableLogsForState(cell uint64) error {
 		return s.live.wrapCorruptionError(err)
 	}
 	few := s.hashIndexBytes() / bucketBytes * bucketSlots / 2 // more would saturate the filters
-	// Keys shorter than four bytes sort before the state's other keys.
-	start := bytes.TrimRight(binary.BigEndian.AppendUint32(nil, uint32(cell)), "\x00")
-	for it.SeekGE(start); it.Valid() && stateIDOf(it.Key()) == cell && few >= 0; it.Next() {
+	for it.SeekGE(firstKeyOfState(cell)); it.Valid() && stateIDOf(it.Key()) == cell && few >= 0; it.Next() {
 		s.spillLogForKey(it.Key()).markInDatabase(it.Key())
 		few--
 	}

@@ -68,6 +68,7 @@ func totalBytes(pieces [][]byte) (n int) {
 func AppendLengthPrefixed(b []byte, v ...[]byte) []byte {
 	n := totalBytes(v)
 	if b = binary.AppendUvarint(b, uint64(n)); n <= MaxRecordBytes {
+		b = slices.Grow(b, n+n/16) // with room for the small values that usually follow
 		for _, piece := range v {
 			b = append(b, piece...)
 		}

@@ -150,7 +150,7 @@ func (g *Group) finishTaskBundle(s *stage) error {
 		s.out = s.out.merge(mark{Mark: g.sourceMarkWithHold(s, s.task.Mark())})
 		g.saveReader(s, result)
 	}
-	g.log.entry.Append(s.valueName("state"), result.Log)
+	g.log.entry.Append(s.valueName("state"), append(result.Evictions, result.Log)...)
 	return nil
 }
 

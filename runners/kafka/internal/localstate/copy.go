@@ -105,6 +105,8 @@ func (c *Copy) IsHeld() bool { return c.withDatabase(func() error { return nil }
 // write applies the changes that f makes, atomically.
 func (c *Copy) write(f func(b *pebble.Batch) error) error {
 	return c.withDatabase(func() error {
+		c.db.writeSlots <- struct{}{}
+		defer func() { <-c.db.writeSlots }()
 		b := c.db.NewBatch()
 		defer b.Close()
 		if err := f(b); err != nil {
@@ -174,7 +176,10 @@ func (c *Copy) Append(offset int64, r changelog.Record) error {
 }
 
 func (c *Copy) appendTransactionRecord(offset int64, h changelog.Header, value []byte) error {
-	e, whole := c.step.Add(h, value)
+	e, whole := changelog.Entry(value), true
+	if h.Of > 1 { // the assembler copies the value
+		e, whole = c.step.Add(h, value)
+	}
 	if !whole {
 		return nil // if its beginning was deleted, the next step or the caller finds it missing
 	}

@@ -48,6 +48,8 @@ type database struct {
 	path    string
 	options Options
 	failure chan struct{} // closed by the first failure
+	// writeSlots limits the number of batches. Otherwise all key groups would hold one during a write stall.
+	writeSlots chan struct{}
 
 	mu                      sync.Mutex
 	users                   int
@@ -58,18 +60,19 @@ type database struct {
 // openDatabase opens or creates the database at path. If that fails, it removes the directory.
 func openDatabase(path string, o Options) (*database, error) {
 	o.FS = cmp.Or(o.FS, vfs.Default)
-	db := &database{path: path, options: o, failure: make(chan struct{}), users: 1}
+	db := &database{path: path, options: o, failure: make(chan struct{}), writeSlots: make(chan struct{}, 4), users: 1}
 	const minMemTable, maxMemTable = 1 << 20, 64 << 20
-	memTable := min(max(o.MemoryBytes/6, minMemTable), maxMemTable)
+	memTable := min(max(o.MemoryBytes/4, minMemTable), maxMemTable)
 	p := &pebble.Options{
 		FS: o.FS, DisableWAL: true, FormatMajorVersion: pebble.FormatNewest, Logger: pebbleLog{db},
 		MemTableSize: uint64(memTable), CacheSize: max(o.MemoryBytes, 4*memTable), // the cache's size includes the write buffers
+		L0CompactionThreshold: 12, // each flush spans all keys, so each compaction rewrites a whole level
 		L0StopWritesThreshold: 64, // a stall would stop all key groups
 		EventListener:         &pebble.EventListener{BackgroundError: db.fail, DataCorruption: func(i pebble.DataCorruptionInfo) { db.fail(i.Details) }},
 	}
 	// Large values are stored apart. Compactions then seldom rewrite them, and the keys and filters fit in the cache.
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
-		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: 256, MaxBlobReferenceDepth: 100, RewriteMinimumAge: time.Minute, TargetGarbageRatio: 0.5}
+		return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: 256, MaxBlobReferenceDepth: 1000, RewriteMinimumAge: time.Minute, TargetGarbageRatio: 0.5}
 	}
 	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
 	var err error
@@ -178,12 +181,13 @@ func (db *database) get(from reader, key, dst []byte) (value []byte, found bool,
 
 // prefixIterator implements backend.Entries for the keys that start with a prefix. It strips the prefix.
 type prefixIterator struct {
-	db      *database // nil if it holds no reference
-	it      *pebble.Iterator
-	prefix  []byte
-	started bool
-	value   []byte
-	err     error
+	db       *database // nil if it holds no reference
+	it       *pebble.Iterator
+	prefix   []byte
+	started  bool
+	keysOnly bool
+	value    []byte
+	err      error
 }
 
 // iterate returns the keys in [start, end), without their first skip bytes.
@@ -213,7 +217,7 @@ func (e *prefixIterator) Seek(key []byte) bool {
 }
 
 func (e *prefixIterator) load(valid bool) bool {
-	if e.started = true; valid && e.err == nil {
+	if e.started = true; valid && e.err == nil && !e.keysOnly {
 		e.value, e.err = e.it.ValueAndErr()
 	}
 	return valid && e.err == nil

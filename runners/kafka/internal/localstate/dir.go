@@ -10,6 +10,7 @@
 package localstate
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +22,9 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/runner/blocks"
+	"github.com/millrace/millrace/internal/state/checkpoint"
 )
 
 // Options configure a Dir.
@@ -62,7 +66,7 @@ const (
 	// reopenEvery limits how often a failing disk is tried again.
 	reopenEvery = 10 * time.Second
 
-	lockName, databaseName = "LOCK", "state1"
+	lockName, databaseName, cachesName = "LOCK", "state1", "caches"
 )
 
 // Open locks the first subdirectory of path that no other worker holds.
@@ -92,11 +96,22 @@ func (d *Dir) open() (err error) {
 		d.groups[g].lastUsed = time.Now()
 		_ = os.RemoveAll(filepath.Join(d.Path, strconv.Itoa(g))) // the cache of earlier versions
 	}
+	caches := filepath.Join(d.Path, cachesName)
+	_ = os.RemoveAll(caches) // leftovers only take space
+	if err := os.MkdirAll(caches, 0o700); err != nil {
+		return err
+	}
 	if d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options); err != nil {
 		d.options.OnFailure(err)
 		d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options) // the failure has removed it
 	}
 	return err
+}
+
+// NewCache returns a cache for the table of a spilling task. Its file name is random, because a task that is stuck in user
+// code may outlive the lock.
+func (d *Dir) NewCache(indexBytes int) blocks.KeyCache {
+	return checkpoint.NewKeyCache(filepath.Join(d.Path, cachesName, rand.Text()), indexBytes)
 }
 
 // acquireDatabase returns the database with a reference that the caller must release. It replaces one that has failed.

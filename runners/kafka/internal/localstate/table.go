@@ -64,7 +64,15 @@ func (t *table) Get(key, dst []byte) (value []byte, found bool, err error) {
 	return db.get(t.reader(), t.overlay.prefixedKey(key), dst)
 }
 
-func (t *table) Iterate(start, end []byte) backend.Entries {
+func (t *table) Iterate(start, end []byte) backend.Entries { return t.iterate(start, end) }
+
+func (t *table) IterateKeys(start, end []byte) backend.Entries {
+	keys := t.iterate(start, end)
+	keys.keysOnly = true
+	return keys
+}
+
+func (t *table) iterate(start, end []byte) *prefixIterator {
 	if t.copy.revoked.Load() {
 		return &prefixIterator{err: ErrLost}
 	}

@@ -1,0 +1,111 @@
+package checkpoint
+
+import (
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/millrace/millrace/internal/state/backend"
+)
+
+// A KeyCache is a write-through cache of a database on the local disk, for runners that spill without a [Store]. It uses
+// the same kind of log, so it finds a key with one read, and detects most missing keys with none.
+//
+// It caches only the states that [KeyCache.Enable] has selected, and must see every later change to them. After an
+// error it answers no more lookups, because the database has all values. It is not safe for concurrent use.
+type KeyCache struct {
+	log  keyLog
+	free func()
+	// cached lists the IDs of the cached states, and known those that have ever been cached. Both are sorted.
+	cached, known []uint64
+	buf           []byte
+}
+
+// maxScannedKeys limits the pause when caching of a large state begins.
+const maxScannedKeys = 1 << 16
+
+// NewKeyCache returns an empty cache whose index takes about indexBytes. The names of its files begin with path.
+func NewKeyCache(path string, indexBytes int) *KeyCache {
+	c := &KeyCache{log: keyLog{fs: vfs.Default, name: path}}
+	c.log.slots, c.free = Allocate(max(1, indexBytes/bucketBytes) * bucketBytes)
+	return c
+}
+
+// IsNewState reports whether key belongs to a state that can be enabled, because it has never been cached.
+func (c *KeyCache) IsNewState(key []byte) bool {
+	return c.free != nil && !slices.Contains(c.known, stateIDOf(key))
+}
+
+// Enable starts to cache the state that key belongs to, which must be new. The keys function iterates over a
+// range of the database. If the state has few keys so far, later lookups of missing keys are definitive.
+func (c *KeyCache) Enable(key []byte, keys func(start, end []byte) backend.Entries) error {
+	state := stateIDOf(key)
+	c.known, c.cached = insertSorted(c.known, state), insertSorted(c.cached, state)
+	few := min(len(c.log.slots)/bucketBytes*bucketSlots/2, maxScannedKeys) // more would saturate the filters
+	existing := keys(firstKeyOfState(state), firstKeyOfState(state+1))
+	for ; few >= 0 && existing.Next(); few-- {
+		c.log.markInDatabase(existing.Key())
+	}
+	err := existing.Close()
+	if err == nil && few >= 0 {
+		c.log.markFullyIndexed(state)
+	}
+	return err
+}
+
+func (c *KeyCache) isCached(key []byte) bool { return slices.Contains(c.cached, stateIDOf(key)) }
+
+// Get appends the value of key to dst if the cache has it. Unless definitive is set, the caller must ask the database.
+// The take argument has the meaning of [Store.Take].
+func (c *KeyCache) Get(key, dst []byte, take bool) (value []byte, found, definitive bool) {
+	if !c.isCached(key) {
+		return dst, false, false
+	}
+	value, found, definitive, err := c.log.get(key, dst, take)
+	if err != nil {
+		c.Close()
+		return dst, false, false
+	}
+	return value, found, definitive
+}
+
+// Set records the new value of a key. Like Delete and DeleteRange, it returns nil.
+func (c *KeyCache) Set(key, value []byte) error { return c.change(key, value, false) }
+
+// Delete records the deletion of a key.
+func (c *KeyCache) Delete(key []byte) error { return c.change(key, nil, true) }
+
+// DeleteRange stops caching the states that the range overlaps, because finding its keys would take a scan of the log.
+func (c *KeyCache) DeleteRange(start, end []byte) error {
+	c.cached = slices.DeleteFunc(c.cached, func(state uint64) bool { return stateIDOf(start) <= state && state <= stateIDOf(end) })
+	return nil
+}
+
+func (c *KeyCache) change(key, value []byte, deleted bool) error {
+	if !c.isCached(key) {
+		return nil
+	}
+	l := &c.log
+	l.flushedOffset = l.size() // any record may lose its slot
+	_, err := l.appendChange(key, value, deleted, &c.buf)
+	if err == nil && l.size() > 4*l.compactedSize+minCompactBytes {
+		if err = l.writeTail(); err == nil {
+			err = l.compact(new([]byte))
+		}
+	}
+	if err != nil {
+		c.Close()
+	} else if l.size() >= maxLogBytes {
+		l.reset()
+	}
+	return nil
+}
+
+// Close removes the cache's file and frees its index. It may be called more than once.
+func (c *KeyCache) Close() {
+	if c.free != nil {
+		c.log.removeFile()
+		c.free()
+		c.log.slots, c.free, c.cached = nil, nil, nil
+	}
+}

@@ -25,7 +25,7 @@ type attempt struct {
 	cancel      context.CancelCauseFunc
 	start       time.Time
 	sched       *scheduler.Scheduler
-	saver       checkpointer.Saver // nil if the attempt ended before creating it
+	saver       checkpointer.Saver // nil if the attempt ended before the saver was created
 	restored    totals.ByTransform
 
 	// Owned by the job's monitor goroutine while the tasks run.
@@ -62,7 +62,7 @@ func (a *attempt) run() (runners.Report, error) {
 	return report, err
 }
 
-// execute opens a saver, runs the tasks unless the pipeline has already finished, and closes the saver.
+// execute opens a [checkpointer.Saver], runs the tasks unless the pipeline has already finished, and closes the saver.
 func (a *attempt) execute() (err error) {
 	if err := cancellationCause(a.caller); err != nil {
 		return err

@@ -25,7 +25,7 @@ type job struct {
 	stopTimeout time.Duration // Runner.StopTimeout
 	// skipBacklog is Runner.SkipBacklog. Callers may not read cfg, because the job's goroutine replaces it.
 	skipBacklog bool
-	// Both are nil in Run, where the caller has no handle to the job.
+	// stop and cancel are nil in Run, where the caller has no handle to the job.
 	stop   func()
 	cancel context.CancelCauseFunc
 	// attemptsDone is closed after the last attempt, and done when Wait has its result. If a stop times out, done is closed
@@ -39,7 +39,7 @@ type job struct {
 	configured chan struct{}
 	recorder   *inspect.Recorder
 
-	// Owned by the job's goroutine, which changes them only between attempts.
+	// These fields are owned by the job's goroutine, which changes them only between attempts.
 	cfg        Runner
 	jobState   *checkpointer.JobState
 	guarantees []runners.Guarantee

@@ -43,7 +43,7 @@ type application struct {
 	brokers, replicas int
 	// inTransaction marks the sinks that write to this cluster, and so join the runner's transactions.
 	inTransaction map[kafkautil.Sink]bool
-	// The local copies, the memory budget of spilling tasks, and the snapshot store. Each is nil unless configured.
+	// The local stores, the memory budget of spilling tasks, and the snapshot store. Each is nil unless configured.
 	local  *localstate.Dir
 	memory *blocks.MemoryPool
 	bucket objectstore.Bucket
@@ -67,7 +67,7 @@ func (a *application) openStorage(ctx context.Context) (err error) {
 		a.local, err = localstate.Open(filepath.Join(a.LocalDir, a.App+"-"+a.id), localstate.Options{
 			Groups: a.KeyGroups, MemoryBytes: cmp.Or(a.StateMemory/6, defaultDatabaseMemory),
 			OnFailure: func(err error) {
-				a.Logger.Warn("discarding the local copies of the state; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
+				a.Logger.Warn("discarding the local state stores; the next restores read whole changelogs", "error", err, "to do", "check the disk of -local-dir")
 			},
 		})
 	}
@@ -107,7 +107,8 @@ func (r Runner) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(own, opts...)...)
 }
 
-// inspectApplication inspects the cluster and builds the plan for p. If create is set, it creates the topics of a new application.
+// inspectApplication inspects the cluster and builds the plan for p. If create is set, it creates the topics of a new
+// application.
 func (r Runner) inspectApplication(ctx context.Context, p *model.Pipeline, create bool) (_ *application, err error) {
 	if err := cmp.Or(r.Check(), p.Err()); err != nil {
 		return nil, err
@@ -263,7 +264,7 @@ func (a *application) listTopics(ctx context.Context, names []string) (kadm.Topi
 	return found, err
 }
 
-// createTopic creates a topic. If late is set, the plans topic, which is created last, already exists.
+// createTopic creates a topic. The late argument reports that the plans topic, which is created last, already exists.
 func (a *application) createTopic(ctx context.Context, name string, late bool) error {
 	if late {
 		switch ends, err := a.admin.ListEndOffsets(ctx, a.plansTopic()); {

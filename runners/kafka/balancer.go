@@ -54,7 +54,7 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 	for i := range members {
 		_, meta := all.MemberAt(i)
 		if _, own, ok := bytes.Cut(meta.UserData, userDataSeparator); ok {
-			_ = json.Unmarshal(own, &members[i]) // on error, assume no local copies
+			_ = json.Unmarshal(own, &members[i]) // on error, assume no local stores
 		}
 		for _, owned := range meta.OwnedPartitions {
 			for _, g := range owned.Partitions {
@@ -78,7 +78,7 @@ func (b keyGroupBalancer) Balance(all *kgo.ConsumerBalancer, _ map[string]int32)
 		m, _ := all.MemberAt(i)
 		for _, g := range share.Owns {
 			d.plan.AddPartition(m, topic, int32(g))
-			if c, ok := claims[g]; ok && c.member != i && members[i].Standbys > 0 { // it receives the key group in the next rebalance
+			if c, ok := claims[g]; ok && c.member != i && members[i].Standbys > 0 { // the member receives the key group in the next rebalance
 				share.Follows = append(share.Follows, g)
 			}
 		}

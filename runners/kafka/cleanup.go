@@ -43,7 +43,7 @@ func (s *session) runCleanupLoop() error {
 	}
 }
 
-// localCopyRetention is how long a local copy is kept after its key group has left. The key group may return when a worker
+// localCopyRetention is how long a local store is kept after its key group has left. The key group may return when a worker
 // restarts.
 const localCopyRetention = 10 * time.Minute
 
@@ -66,8 +66,8 @@ func (s *session) shouldAbortOrphanTransactions() bool {
 	return false
 }
 
-// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). The purged argument holds
-// the offsets up to which earlier calls deleted.
+// deleteObsoleteRecords deletes processed blocks, and changelog records before the last snapshot (rule 7). The purged
+// argument holds the offsets up to which earlier calls deleted.
 func (s *session) deleteObsoleteRecords(purged kadm.Offsets) error {
 	old := kadm.Offsets{}
 	s.mu.Lock()

@@ -36,7 +36,7 @@ func (lz4BatchCompressor) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.Compr
 }
 
 // isIncompressible reports whether a batch would shrink by less than an eighth, judging by a sample from its middle.
-// That is not worth the time of the worker and the broker.
+// Such a small saving is not worth the CPU time of the worker and the broker.
 func isIncompressible(batch []byte) bool {
 	const sampleBytes = 4 << 10
 	if len(batch) < 2*sampleBytes {

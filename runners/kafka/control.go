@@ -20,7 +20,7 @@ type controlOp string
 
 const (
 	opReport controlOp = "report" // the response is a workerReport
-	opPause  controlOp = "pause"  // it has no response
+	opPause  controlOp = "pause"  // has no response
 	opSaver  controlOp = "saver"  // a savepointWorkerAnnouncement, addressed to no worker
 )
 
@@ -83,8 +83,8 @@ func (c *controlClient) receive(ctx context.Context, take func(queryRecordKey, [
 	return nil
 }
 
-// requestFromAllWorkers repeats a request until all workers have responded or controlTimeout has passed. It returns the responses by
-// worker.
+// requestFromAllWorkers repeats a request until all workers have responded or controlTimeout has passed. It returns the
+// responses by worker.
 func (c *controlClient) requestFromAllWorkers(ctx context.Context, op controlOp, workers []string) (map[string]queryResponse, error) {
 	c.requestID++
 	responses, parts := map[string]queryResponse{}, map[string][]byte{}

@@ -4,13 +4,13 @@
 //
 // A key group has a task for each stage, and a partition in each of two topics. APP-blocks delivers its elements and
 // watermarks. APP-state is its changelog: state, split positions, the consumed offset in APP-blocks, and prepared
-// sink output. A third topic, APP-plans, lists the versions of the pipeline. Local copies of the state
+// sink output. A third topic, APP-plans, lists the versions of the pipeline. Local stores of the state
 // (internal/localstate) are only a cache, even if tasks spill to them; no rule depends on them.
 //
-// A worker commits periodic transactions. Each contains a part from every key group that is ready: the blocks that
-// it has sent, its changelog records, and its records for topics of the same cluster.
+// A worker commits periodic transactions. Each contains a commit batch from every key group that is ready: the blocks that
+// the key group has sent (encoded batches of elements), its changelog records, and its records for topics of the same cluster.
 //
-// Invariant: only the owner of a key group can commit a part of it. The following rules ensure that. Each has a test
+// Invariant: only the owner of a key group can commit that key group's writes. The following rules ensure that. Each has a test
 // in rules_test.go, and package testing/internal/members checks that breaking the rule fails that test:
 //
 //  1. A watermark is written after all blocks that it could overtake, in the same transaction.
@@ -22,11 +22,11 @@
 //  6. Workers abort the transactions of departed members, because open transactions block readers.
 //  7. Records are deleted only before a committed snapshot, which contains all of a key group's state.
 //  8. After any error, a worker discards all uncommitted state and rejoins under a new name.
-//  9. Sink commits may be repeated. An earlier owner's leftovers are removed only after the new one has committed a part.
+//  9. Sink commits may be repeated. An earlier owner's leftovers are removed only after the new one has committed a batch.
 //  10. A transaction never shares a producer epoch with a request that got no response.
 //  11. A new owner restores at least up to the committed position, whatever end offset a broker reports.
 //
 // To read the code, start with internal/keygroup, which has no goroutines or clients. A job (job.go) runs a sequence
 // of sessions (session.go). In a session, each key group has a goroutine (groupworker.go), which replays its
-// changelog (restore.go), receives records from fetch.go, and passes parts to transaction.go.
+// changelog (restore.go), receives records from fetch.go, and passes commit batches to transaction.go.
 package kafka

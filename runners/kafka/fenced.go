@@ -13,10 +13,11 @@ import (
 	"github.com/millrace/millrace/runners/restart"
 )
 
-// This file keeps a fenced worker from failing the job. The next owner of its key groups may have deleted records
-// and files meanwhile. If a fault is real, the next session of the key group's owner encounters it too.
+// This file keeps a fenced worker from failing the job with errors that result from fencing: the next owner of its key
+// groups may have deleted records and files meanwhile. If a fault is real, the next session of the key group's owner
+// encounters it too.
 
-// missingBlocks identifies missing blocks of a key group: its partition and committed offset.
+// missingBlocks identifies records missing from the blocks topic, by the key group's partition and committed offset.
 type missingBlocks struct {
 	partition int32
 	committed int64
@@ -83,9 +84,9 @@ func (s *session) sendHeartbeat(ctx context.Context, member string) error {
 	})
 }
 
-// mayOutOfRangeBeTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted the first
-// records, or a former leader may have rejected a valid offset. It returns false if the partition was truncated below
-// the committed offset, because new records would hide that loss from the next session.
+// mayOutOfRangeBeTransient reports whether an out-of-range error for g may be transient: the next owner may have deleted
+// the first records, or a former leader may have rejected a valid offset. It returns false if the partition was truncated
+// below the committed offset, because new records would hide that loss from the next session.
 func (s *session) mayOutOfRangeBeTransient(ctx context.Context, g missingBlocks) bool {
 	ends, err := s.admin.ListEndOffsets(ctx, s.blocksTopic())
 	end, ok := ends.Lookup(s.blocksTopic(), g.partition)

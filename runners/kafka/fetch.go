@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// runFetchLoop delivers records to the groupWorkers. Only this loop changes the fetched partitions, and only between polls, so
-// a record fetched for an earlier groupWorker never reaches a later one.
+// runFetchLoop delivers fetched records to the groupWorkers. Only this loop changes the fetched partitions, and only
+// between polls, so a record fetched for an earlier groupWorker never reaches a later one.
 func (s *session) runFetchLoop() error {
 	fetched, paused, starts := map[int32]*groupWorker{}, map[int32]bool{}, map[int32]int64{}
 	for s.ctx.Err() == nil {

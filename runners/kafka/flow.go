@@ -20,7 +20,7 @@ type flowController struct {
 	promptAckLimit time.Duration
 	windowLimit    int
 	paused         atomic.Bool
-	largestWindow  atomic.Int64 // the largest window
+	largestWindow  atomic.Int64 // the largest flow control window of any key group, in bytes
 
 	mu       sync.Mutex
 	inFlight []inFlightBlocks // by key group
@@ -40,15 +40,15 @@ func (l *inFlightBlocks) isFull(more int) bool { return l.bytes+more >= l.window
 
 // A sentBatch is the blocks sent to a key group in one transaction.
 type sentBatch struct {
-	last  int64 // offset of its last block
+	last  int64 // offset of the batch's last block
 	bytes int
 	at    time.Time
 }
 
 const minWindow, maxWindow = 64 << 10, 32 << 20
 
-// The credit is creditWindows windows, which a slow key group processes in about a minute. maxCredit protects the
-// brokers' disks.
+// A moving key group gets extra credit of creditWindows flow control windows, which a slow key group processes in about a
+// minute. maxCredit protects the brokers' disks.
 const creditWindows, maxCredit = 32, 256 << 20
 
 func (f *flowController) initWindows(groups int, step time.Duration, windowLimit int) {
@@ -105,7 +105,7 @@ func (f *flowController) acknowledge(group int, offset int64, now time.Time) (op
 		s := l.sent[0]
 		if l.bytes -= s.bytes; now.Sub(s.at) < f.promptAckLimit {
 			l.window = min(l.window+3*s.bytes, f.windowLimit)
-		} else if l.credit == 0 { // otherwise the move caused the delay
+		} else if l.credit == 0 { // otherwise the key group's move to another worker caused the delay
 			l.window = max(l.window/2, minWindow)
 		}
 		// The previous owner may have acknowledged an earlier batch. Sources get only half of the capacity that the

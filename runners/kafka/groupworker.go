@@ -19,7 +19,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
-// A groupWorker is the goroutine of a key group. It keeps processing while its last part is being committed.
+// A groupWorker is the goroutine of a key group. It keeps processing while its last commit batch is being committed.
 type groupWorker struct {
 	s      *session
 	index  int
@@ -36,8 +36,8 @@ type groupWorker struct {
 	pendingCalls chan func()
 	leaving      chan struct{}
 	leave        func(last bool)
-	// In order: a transaction is waiting for its part; the part is committed; a reader has new input; the worker is
-	// stopping.
+	// The flags mean, in order: a transaction is waiting for the key group's commit batch; that batch is committed; a
+	// reader has new input; the worker is stopping.
 	partRequested, partCommitted, woken, workerStopping atomic.Bool
 	hasUnapplied                                        atomic.Bool
 	restoredBytes, localBytes                           atomic.Int64 // bytes
@@ -45,38 +45,39 @@ type groupWorker struct {
 
 	// Guarded by the session's lock.
 	open         bool
-	announced    bool             // a transaction has announced its arrival to the other key groups
+	announced    bool             // a transaction has announced the new owner to the other key groups
 	part         *keyGroupWrites  // for the next transaction
 	snapshot     *pendingSnapshot // in progress, or nil
 	committed    keyGroupPosition
-	unapplied    []*kgo.Record // committed changelog records that the local copy lacks
+	unapplied    []*kgo.Record // committed changelog records that the local store lacks
 	logBegin     int64         // offset of the first changelog record still needed
 	snapshotStep uint64        // transaction number of the last committed snapshot
 	stats        []keygroup.StageStatus
 	logBytes     int64
 
-	// Owned by its goroutine.
-	assignedAt, replayedAt time.Time // when it was assigned, and when its changelog was replayed
+	// Owned by the key group's goroutine.
+	assignedAt, replayedAt time.Time // when the key group was assigned, and when its changelog was replayed
 	group                  *keygroup.Group
-	workedAt               model.Timestamp // set only if it spills
+	workedAt               model.Timestamp // when the key group last did work; set only if state spills
 	outlet                 kafkautil.RecordCollector
-	commitPending          bool         // its last part is not committed yet
-	claim                  *atomic.Bool // the claim of the uncommitted part; see keyGroupWrites
+	commitPending          bool         // the key group's last commit batch is not committed yet
+	claim                  *atomic.Bool // keyGroupWrites.claim of the uncommitted batch
 	commitRequested        bool
-	firstBlockAt           time.Time // when it produced the first block of its next part, or zero
-	releasing              bool      // it is about to be released, so it starts no snapshot
+	firstBlockAt           time.Time // when the first block of the next commit batch was produced, or zero
+	releasing              bool      // the key group is about to be released, so no snapshot is started
 	minLogForSnapshot      int64     // see snapshotWouldShrinkLog
-	partsSinceLeave        int       // parts cut since it was told to leave
+	partsSinceLeave        int       // commit batches taken since the key group's release began
 }
 
-// A keyGroupWrites is a key group's contribution to a transaction, including its records for user topics.
+// A keyGroupWrites is a key group's commit batch (its writes for one transaction), together with its records for user topics.
 type keyGroupWrites struct {
 	*keygroup.Part
 	worker       *groupWorker
 	records      []*kgo.Record
 	urgent       bool
-	firstBlockAt time.Time // when its first block was produced
-	// claim is won by either the transaction that tries to commit the part, or the groupWorker that abandons it.
+	firstBlockAt time.Time // when the first block of the commit batch was produced
+	// claim is set by whichever comes first: the transaction that tries to commit these writes, or the groupWorker that
+	// abandons them.
 	claim *atomic.Bool
 }
 
@@ -119,7 +120,7 @@ func (u *groupWorker) run() {
 	err = u.openKeyGroup(saved)
 	readsCopy := u.copy != nil && (err != nil || u.s.memory != nil)
 	if saved = (changelog.RecoveredState{}); err == nil { // release the changelog's memory
-		defer u.discardPreparedOutput() // runs after its own error has ended the session
+		defer u.discardPreparedOutput() // runs after the key group's error has ended the session
 		err = u.runLoop()
 		u.updateStats()
 		element, err = u.group.FailedElement(), errors.Join(err, u.group.Close())
@@ -127,14 +128,14 @@ func (u *groupWorker) run() {
 	switch {
 	case err == nil || u.ctx.Err() != nil:
 	case readsCopy && !u.copy.IsHeld(): // the pipeline is not at fault
-		u.s.end(fmt.Errorf("key group %d has lost its local copy: %v", u.index, err))
+		u.s.end(fmt.Errorf("key group %d has lost its local store: %v", u.index, err))
 	default:
 		u.s.end(pipelineError{err, element})
 	}
 }
 
-// discardPreparedOutput removes prepared sink output that will never be committed. If a transaction has tried to commit it, the
-// next owner decides.
+// discardPreparedOutput removes prepared sink output that will never be committed. If a transaction has tried to commit
+// the output, the next owner commits or removes it.
 func (u *groupWorker) discardPreparedOutput() {
 	if u.commitPending && u.claim.Swap(true) {
 		return
@@ -176,8 +177,8 @@ func (u *groupWorker) isBeingReleased() bool {
 	}
 }
 
-// finalPartCount is the number of parts that a leaving key group commits: enough for a sink to write after the first, and
-// for the changelog to record its commit.
+// finalPartCount is the number of commit batches that a leaving key group commits: enough for a sink to write after the
+// first, and for the changelog to record its commit.
 const finalPartCount = 3
 
 // runLoop is the key group's main loop. It returns nil when the key group has been released.
@@ -212,18 +213,19 @@ func (u *groupWorker) runLoop() error {
 	return nil
 }
 
-// maxPartBytes limits the bytes that a key group sends per transaction, unless a single record produces more.
+// maxPartBytes limits the bytes that a key group sends in one transaction, unless a single record produces more.
 const maxPartBytes = 4 << 20
 
 func (u *groupWorker) isPartFull(most int) bool {
 	return u.group.PendingBytes() >= most || u.outlet.Bytes >= maxPartBytes || u.group.NeedsCommit()
 }
 
-// maxCongestionWait limits how long a key group waits for other key groups to commit their evicted state. One of them may be stuck in
-// user code.
+// maxCongestionWait limits how long a key group waits for other key groups to commit their evicted state. One of them may
+// be stuck in user code.
 const maxCongestionWait = 5 * time.Second
 
-// doBoundedWork does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means immediately.
+// doBoundedWork does a bounded amount of each kind of work. It returns the time at which more is due; MinTimestamp means
+// immediately.
 func (u *groupWorker) doBoundedWork() (due model.Timestamp, err error) {
 	g, now := u.group, u.s.now()
 	if u.isBeingReleased() || u.isPartFull(maxPartBytes) {
@@ -308,7 +310,7 @@ func (u *groupWorker) runOnGroupGoroutine(ctx context.Context, f func()) bool {
 // maxDeferredTransactions is how many transactions a nearly idle key group may skip.
 const maxDeferredTransactions = 20
 
-// syncWithTransaction handles the commit of the last part, and cuts the next one if a transaction has requested it.
+// syncWithTransaction handles the commit of the last commit batch, and takes the next one if a transaction has requested it.
 func (u *groupWorker) syncWithTransaction() (err error) {
 	s, asked := u.s, u.partRequested.Load() // load before partCommitted, which the previous transaction set earlier
 	if u.partCommitted.Load() || u.hasUnapplied.Load() {
@@ -336,7 +338,7 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 			u.claim, p.firstBlockAt, u.firstBlockAt = new(atomic.Bool), u.firstBlockAt, time.Time{}
 			p.records, p.claim = append(u.outlet.Take(), s.quarantineRecords(p.Quarantined)...), u.claim
 		} else {
-			u.firstBlockAt = time.Time{} // deferral is not lag
+			u.firstBlockAt = time.Time{} // time spent deferring a commit does not count as lag
 		}
 		u.updateStats()
 	}
@@ -352,8 +354,9 @@ func (u *groupWorker) syncWithTransaction() (err error) {
 	return nil
 }
 
-// takeCommittedRecords returns the records that were committed since the last call, and whether they include the last part. It
-// also returns a snapshot whose first record is among them, if its remaining records are still to be produced.
+// takeCommittedRecords returns the records that were committed since the last call, and whether they include the last
+// commit batch. It also returns a snapshot whose first record is among them, if its remaining records are still to be
+// produced.
 func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, started *pendingSnapshot) {
 	u.s.mu.Lock()
 	defer u.s.mu.Unlock()
@@ -365,11 +368,11 @@ func (u *groupWorker) takeCommittedRecords() (records []*kgo.Record, part bool, 
 	return records, part, started
 }
 
-// handleCommit updates the local copy and notifies the key group. A task that spills therefore never sees the copy
+// handleCommit updates the local store and notifies the key group. A task that spills therefore never sees the local store
 // change while it reads.
 func (u *groupWorker) handleCommit() error {
 	records, part, snapshot := u.takeCommittedRecords()
-	if err := u.updateLocalCopy(records); u.s.memory != nil { // otherwise the key group does not need the copy
+	if err := u.updateLocalCopy(records); u.s.memory != nil { // otherwise the key group does not need the local store
 		if err != nil {
 			return err
 		}

@@ -26,9 +26,9 @@ type job struct {
 	stop             func()
 	stopping         chan struct{}
 	done             chan struct{}
-	processedElement atomic.Bool // it has processed an element, so the pipeline is not simply misconfigured
+	processedElement atomic.Bool // the worker has processed an element, so the pipeline is not simply misconfigured
 
-	gaps     map[missingBlocks]bool // gaps seen by earlier sessions; used only by run
+	gaps     map[missingBlocks]bool // missing blocks that earlier sessions encountered; used only by run
 	poison   quarantineState
 	warnings *diagnostics.WarningLogger
 

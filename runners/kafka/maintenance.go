@@ -28,8 +28,8 @@ import (
 // so it gets all key groups or none, and its transactions are fenced like any worker's.
 type maintenanceOp struct {
 	activity, pastParticiple string
-	// If beforeKeyGroups is set, it runs before any key group is opened. If frozen is set, time does not advance and no source
-	// is read.
+	// If beforeKeyGroups is set, the operation runs before any key group is opened. If frozen is set, time does not
+	// advance and no source is read.
 	beforeKeyGroups, frozen bool
 	run                     func(*session) error // nil if the key groups finish by themselves
 	// alreadyDone, if set, reports whether another worker has completed the operation.
@@ -160,8 +160,8 @@ func (a *application) checkRestoredFrom(all []*versions.Version, from *savepoint
 	return keygroup.MarkPermanent(fmt.Errorf("restoring %s: %s has state already, and was not restored from %s; omit -restore to resume from that state, or %s", a.Restore, a.App, from.Name(), a.resetAdvice()))
 }
 
-// compatibleRestoreCheckpoint returns the checkpoint that the application has yet to restore, after checking its compatibility. It
-// creates no topics, because they would fix the number of key groups.
+// compatibleRestoreCheckpoint returns the checkpoint that the application has yet to restore, after checking its
+// compatibility. It creates no topics, because they would fix the number of key groups.
 func (j *job) compatibleRestoreCheckpoint(ctx context.Context) (*savepoints.LocatedCheckpoint, error) {
 	if j.Restore == "" {
 		return nil, nil
@@ -235,7 +235,7 @@ func (s *session) importCheckpoint(from *savepoints.LocatedCheckpoint) error {
 	return err
 }
 
-// commitRecords commits a transaction that has no parts, with records for one partition. Rule 2 needs an offset, so it
+// commitRecords commits a transaction that has no commit batches, with records for one partition. Rule 2 needs an offset, so it
 // also commits the given position for the key group with that partition's number, and returns the new position.
 func (s *session) commitRecords(at keyGroupPosition, records ...*kgo.Record) (keyGroupPosition, error) {
 	s.transaction.Lock()

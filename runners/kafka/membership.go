@@ -22,8 +22,8 @@ import (
 
 type membership struct {
 	group         *kgo.Client
-	memberID      atomic.Pointer[string] // the member ID of its first assignment
-	firstMemberID atomic.Pointer[string] // the same, but not cleared when the key groups are lost
+	memberID      atomic.Pointer[string] // the worker's member ID at its first assignment
+	firstMemberID atomic.Pointer[string] // like memberID, but not cleared when the key groups are lost
 }
 
 // groupErrorHook is a hook that ends the session on any consumer group error. The client would otherwise rejoin

@@ -14,21 +14,22 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/versions"
 )
 
-// This file takes a savepoint of a running application. The workers commit and leave the consumer group, so that a
-// worker with SaveTo, the saver, can join. The group then excludes the workers until the saver has left or died, so they need
-// no request to resume.
+// This file takes a savepoint of a running application. The workers commit and leave the consumer group, so that the
+// savepoint worker (a worker with SaveTo) can join. The group then excludes the other workers until the savepoint worker
+// has left or died, so they need no request to resume.
 
 const (
-	// pauseTimeout is how long a paused worker waits for the saver to join. It exceeds the longest handover.
+	// pauseTimeout is how long a paused worker waits for the process that takes the savepoint to join the consumer group.
+	// It exceeds the longest key group handover.
 	pauseTimeout = 3 * handoverTimeout
-	// pausePollInterval is how often the consumer group is described meanwhile.
+	// pausePollInterval is how often the consumer group is described while workers are paused.
 	pausePollInterval = 100 * time.Millisecond
 )
 
-// A savepointWorkerAnnouncement reports that a saver has passed its checks, and is about to join.
+// A savepointWorkerAnnouncement reports that a savepoint worker has passed its checks, and is about to join.
 type savepointWorkerAnnouncement struct {
 	To string `json:"to"`
-	// Protocol is the consumer group protocol of workers with the saver's pipeline.
+	// Protocol is the consumer group protocol of workers with the savepoint worker's pipeline.
 	Protocol string `json:"protocol"`
 }
 
@@ -52,7 +53,7 @@ func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(cont
 	paused := make(chan error, 1)
 	go func() {
 		err := c.pauseWorkersForSavepoint(ctx, dir)
-		if ctx.Err() != nil { // the saver's result explains it
+		if ctx.Err() != nil { // the savepoint worker's result explains the cancellation
 			err = nil
 		} else if err != nil {
 			cancel()
@@ -70,8 +71,8 @@ func (r Runner) SaveWhileRunning(ctx context.Context, dir string, save func(cont
 	return saved
 }
 
-// pauseWorkersForSavepoint pauses the workers once the saver for dir has started. It runs until ctx is done, or the saver
-// cannot succeed.
+// pauseWorkersForSavepoint pauses the workers once the savepoint worker for dir has started. It runs until ctx is done,
+// or the savepoint worker cannot succeed.
 func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string) error {
 	var saver savepointWorkerAnnouncement
 	if err := c.receive(ctx, func(k queryRecordKey, value []byte) bool {
@@ -83,7 +84,7 @@ func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string
 	if err != nil {
 		return c.app.addRemedyToError(err)
 	}
-	var since time.Time // when the first pause was requested, or when the saver was last seen
+	var since time.Time // when the first pause was requested, or when the savepoint worker was last seen
 	for joined := false; ctx.Err() == nil; {
 		group, err := c.app.describeGroup(ctx)
 		if err != nil {
@@ -91,7 +92,7 @@ func (c *controlClient) pauseWorkersForSavepoint(ctx context.Context, dir string
 		}
 		if end, _ := c.app.versionsTopicEndOffset(ctx); since.IsZero() {
 			plansEnd = max(plansEnd, end)
-		} else if end > plansEnd { // a fast saver may join and leave between two polls
+		} else if end > plansEnd { // a fast savepoint worker may join and leave between two polls
 			joined = true
 		}
 		switch {
@@ -145,8 +146,8 @@ func (a *application) isInMaintenance(group kadm.DescribedGroup) bool {
 	return len(group.Members) > 0 && strings.HasPrefix(group.Protocol, a.namePrefix())
 }
 
-// announceSavepointWorker notifies a waiting SaveWhileRunning, which has created the queries topic. The saver does not depend on
-// that topic, so a failure is only logged.
+// announceSavepointWorker notifies a waiting SaveWhileRunning, which has created the queries topic. The savepoint worker
+// does not depend on that topic, so a failure is only logged.
 func (a *application) announceSavepointWorker(ctx context.Context) error {
 	all, _, err := a.checkVersionCompatible(ctx)
 	if err != nil {
@@ -193,8 +194,8 @@ func (a *application) versionsTopicEndOffset(ctx context.Context) (int64, error)
 	return spans[0].end, err
 }
 
-// awaitSavepointWorker keeps a paused worker out of the group until the saver has joined or finished, the worker is stopped, or
-// pauseTimeout has passed.
+// awaitSavepointWorker keeps a paused worker out of the group until the savepoint worker has joined or finished, the
+// worker is stopped, or pauseTimeout has passed.
 func (j *job) awaitSavepointWorker(ctx context.Context, a *application, paused pausedForSavepointError) {
 	j.setJoinBlockedReason("it is paused for a savepoint", "nothing; it resumes by itself")
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)

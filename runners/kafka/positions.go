@@ -18,8 +18,8 @@ import (
 // The zero position checks nothing. It stands in for offsets that have expired, were reset, or have no metadata.
 type keyGroupPosition struct {
 	next     int64  // offset of the next record in the blocks topic
-	step     uint64 // number of the last entry in the state log
-	logEnd   int64  // offset after the last record in the state log
+	step     uint64 // number of the last transaction in the changelog
+	logEnd   int64  // offset after the last record in the changelog
 	plansEnd int64  // offset after the last pipeline version that the owner has read
 }
 

@@ -25,7 +25,7 @@ import (
 
 func (r Runner) queriesTopic() string { return r.App + "-queries" }
 
-// A queryRecordKey is the record key of a query request, or of one part of a response.
+// A queryRecordKey is the record key of a query request, or of one chunk of a response.
 type queryRecordKey struct {
 	// Version is the pipeline fingerprint. Workers with a different fingerprint may have different types.
 	Version uint64 `json:"version,string"`
@@ -34,7 +34,7 @@ type queryRecordKey struct {
 	Question uint64 `json:"question"`
 	// Groups are the key groups queried, or those that a response covers.
 	Groups []int `json:"groups"`
-	// Answer is "" in a request. In a response, it is an ID that all its parts share.
+	// Answer is "" in a request. In a response, it is an ID that all chunks of the response share.
 	Answer string `json:"answer,omitempty"`
 	Part   int    `json:"part,omitempty"`
 	Of     int    `json:"of,omitempty"`
@@ -170,8 +170,8 @@ func (s *session) serveQueries() error {
 	return nil
 }
 
-// receiveResponsePart receives a part of a response. A response whose parts arrive out of order is dropped, and the request is
-// retried.
+// receiveResponsePart receives one chunk of a response. A response whose chunks arrive out of order is dropped, and the
+// request is retried.
 func (d *pendingQueries) receiveResponsePart(k queryRecordKey, value []byte) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -310,7 +310,7 @@ func (s *session) sendQueryRequest(ctx context.Context, l *query.Lookup, k query
 			if a.Failed {
 				return nil, fmt.Errorf("in another worker: %s", a.value)
 			}
-			if len(withoutElements(a.Groups, missing)) > 0 { // it overlaps an earlier response, and its rows cannot be separated
+			if len(withoutElements(a.Groups, missing)) > 0 { // the response overlaps an earlier one, and the duplicate rows cannot be separated
 				continue
 			}
 			more, err := l.DecodePartialResult(a.value)

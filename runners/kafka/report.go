@@ -16,8 +16,8 @@ import (
 // sessionStats holds the statistics that a session keeps in addition to those of its groupWorkers.
 type sessionStats struct {
 	mostResident      int64                            // the largest spillable state in any report
-	counts            map[*model.Node]engine.Counts    // of released key groups
-	last              [][]keygroup.StageStatus         // of the key groups owned at the session's end
+	counts            map[*model.Node]engine.Counts    // counts of released key groups
+	last              [][]keygroup.StageStatus         // stage statuses of the key groups owned at the session's end
 	dropped           map[int][]runners.DroppedElement // by stage
 	stages            map[int]runners.StageReport      // sums over released key groups
 	lastTransaction   time.Duration
@@ -37,7 +37,7 @@ func (f *sessionStats) addReleasedKeyGroup(u *groupWorker, last bool) {
 		busy, _, _ := u.meter.stageTimes(id, time.Time{})
 		f.stages[id] = runners.StageReport{Elements: f.stages[id].Elements + l.Elements, Busy: f.stages[id].Busy + busy}
 		for n, c := range l.Counts {
-			c.Waiting, c.Rows = 0, 0 // these move to the next owner
+			c.Waiting, c.Rows = 0, 0 // these counts move to the next owner
 			// The totals of dropped elements also move to the next owner, and must not count twice.
 			c.DroppedRestored, c.WindowlessRestored = -c.Dropped, -c.Windowless
 			c.Add(f.counts[n])

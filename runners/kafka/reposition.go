@@ -232,7 +232,7 @@ func (p *offsetResetPlan) selectSources(names []string) ([]string, error) {
 	return names, nil
 }
 
-// availableOffsets returns the offset range of a cursor's partition, after checking that its topic is in this cluster.
+// availableOffsets returns the offset range of a source position's partition, after checking that its topic is in this cluster.
 func (p *offsetResetPlan) availableOffsets(ctx context.Context, c kafkaSourcePosition) (offsetRange, error) {
 	t, known := p.topics[c.topic]
 	if !known {

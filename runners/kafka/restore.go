@@ -12,13 +12,13 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// This file restores newly assigned key groups. It applies the rest of each changelog to the local copy, or replays the
+// This file restores newly assigned key groups. It applies the rest of each changelog to the local store, or replays the
 // whole changelog in memory if the worker has none.
 
 // A restoringKeyGroup is a groupWorker whose changelog is being replayed.
 type restoringKeyGroup struct {
 	*groupWorker
-	reader *changelog.Reader // unused if it has a local copy
+	reader *changelog.Reader // unused if the key group has a local store
 }
 
 // readChangelogs restores key groups. Each opens as soon as its own changelog is replayed.
@@ -54,8 +54,8 @@ func (s *session) readChangelogs(units []*groupWorker) error {
 	return s.readRemainingChangelogs(all, spans)
 }
 
-// readRemainingChangelogs reads changelogs from the cluster. A changelog that turns out to be large moves to its own goroutine, so that it
-// does not delay the others.
+// readRemainingChangelogs reads changelogs from the cluster. A changelog that turns out to be large moves to its own
+// goroutine, so that it does not delay the others.
 func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans map[int32]offsetRange) error {
 	return s.readCommitted(s.ctx, s.stateTopic(), spans, func(r *kgo.Record) error {
 		u, record := all[r.Partition], changelog.Record{Key: r.Key, Value: r.Value}
@@ -74,7 +74,7 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 			take = u.copy.Append
 		}
 		switch err := take(r.Offset, record); {
-		case u.ctx.Err() != nil: // the next holder may have taken the copy
+		case u.ctx.Err() != nil: // the next holder may have taken the local store
 			return errStopPartition
 		case err != nil:
 			return u.corruptionError(err)
@@ -83,7 +83,7 @@ func (s *session) readRemainingChangelogs(all map[int32]restoringKeyGroup, spans
 	}, func(g int32) { all[g].log <- all[g].reader })
 }
 
-// acquireLocalCopy acquires the key group's local copy, and returns the offset range that remains to be read.
+// acquireLocalCopy acquires the key group's local store, and returns the offset range that remains to be read.
 func (u *groupWorker) acquireLocalCopy(log offsetRange) (left offsetRange, err error) {
 	s := u.s
 	if s.local == nil {
@@ -118,15 +118,15 @@ func (u *groupWorker) recoverState(log *changelog.Reader) (changelog.RecoveredSt
 	})
 }
 
-// corruptionError returns the error for an unreadable changelog. If part of it came from the local copy, it removes
-// the copy, so that the next session retries without it.
+// corruptionError returns the error for an unreadable changelog. If some of the state came from the local store, it removes
+// the local store, so that the next session retries without it.
 func (u *groupWorker) corruptionError(err error) error {
 	if !errors.Is(err, changelog.ErrCorrupt) && !errors.Is(err, changelog.ErrNewer) {
 		return err
 	}
 	if u.localBytes.Load() > 0 {
 		u.copy.Clear()
-		return fmt.Errorf("the local copy of key group %d does not match its changelog, and is removed: %v", u.index, err)
+		return fmt.Errorf("the local store of key group %d does not match its changelog, and is removed: %v", u.index, err)
 	}
 	return keygroup.MarkPermanent(fmt.Errorf("partition %d of topic %s: %w; to start from scratch, %s", u.index, u.s.stateTopic(), err, u.s.resetAdvice()))
 }

@@ -50,8 +50,9 @@ type Runner struct {
 	StartupTimeout time.Duration
 	// AllowDropped and AllowChangedIO are as in [direct.Checkpoints].
 	AllowDropped, AllowChangedIO bool
-	// LocalDir is a local directory for copies of the state. A worker with a copy fetches only the changelog's tail
-	// on restore. Several workers may share the directory. It is a cache, and may be lost at any time.
+	// LocalDir is a local directory for the key groups' local state stores. A worker with a local store fetches only the
+	// newer changelog records on restore. Several workers may share the directory. It is a cache, and may be lost at any
+	// time.
 	LocalDir string
 	// StateMemory, if not 0, is the worker's approximate memory budget for state, in bytes. The rest stays in LocalDir,
 	// which must be set. Otherwise all state is in memory.

@@ -20,7 +20,7 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// A session is one membership of a worker under one name, from joining until the first error.
+// A session is a worker's membership in the consumer group under one name, from joining until the first error.
 type session struct {
 	*application
 	job         *job
@@ -44,25 +44,25 @@ type session struct {
 	maintenance *maintenanceOp // nil in a normal session
 
 	commitNow       wakeSignal // start a transaction now
-	partReady       wakeSignal // a groupWorker has responded to the request for its part
+	partReady       wakeSignal // a groupWorker has responded to the request for its commit batch
 	fetchesChanged  wakeSignal // the partitions to fetch have changed
 	standbysChanged wakeSignal // the standbys have changed
 	membersLost     wakeSignal // members may have died
 	ended           wakeSignal // the job has finished
-	// transaction is held from collecting a transaction's parts until they are committed.
+	// transaction is held from collecting a transaction's commit batches until they are committed.
 	transaction      sync.Mutex
 	transactionCount atomic.Int64
-	// copyMu is held while acquiring a local copy, so that a standby cannot take a groupWorker's copy.
+	// copyMu is held while acquiring a local store, so that a standby cannot take a groupWorker's local store.
 	copyMu sync.Mutex
-	// snapshotSlots limits how many snapshots are read from the local copies at once.
+	// snapshotSlots limits how many snapshots are read from the local stores at once.
 	snapshotSlots chan struct{}
 
 	mu              sync.Mutex
 	plan            *keygroup.Plan // nil until the first assignment
 	workers         map[int]*groupWorker
 	standbys        map[int]*standbyReplica
-	collectingParts bool // a transaction is waiting for parts
-	closing         bool // it opens no more key groups
+	collectingParts bool // a transaction is waiting for commit batches
+	closing         bool // the session opens no more key groups
 	stats           sessionStats
 }
 
@@ -230,12 +230,12 @@ func (s *session) openKeyGroups(groups []int32) error {
 	return nil
 }
 
-// handoverTimeout limits a key group's current work during a handover, and then its last part. After a timeout, the
-// next owner repeats that work.
+// handoverTimeout limits each of two waits during a handover: for a key group's current work, and for its last commit
+// batch. After a timeout, the next owner repeats that work.
 const handoverTimeout = 10 * time.Second
 
 // awaitHandoverReady waits until none of the key groups is in a long operation, such as a snapshot. They are all released at
-// once, so the others keep working meanwhile. It returns those that can commit a last part, which excludes any still
+// once, so the others keep working meanwhile. It returns those that can commit a last batch, which excludes any still
 // being restored.
 func (s *session) awaitHandoverReady(units []*groupWorker) []*groupWorker {
 	s.mu.Lock()
@@ -286,7 +286,7 @@ func (s *session) releaseKeyGroups(units []*groupWorker, last bool) {
 	defer s.transaction.Unlock()
 	for _, u := range ready {
 		select {
-		case <-u.done: // it may have missed the last records of a snapshot
+		case <-u.done: // the local store may lack the last records of a snapshot
 			records, _, _ := u.takeCommittedRecords()
 			_ = u.updateLocalCopy(records) // otherwise the next restore fetches them
 		default:

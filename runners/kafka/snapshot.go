@@ -15,7 +15,7 @@ import (
 // This file writes the snapshots of key groups. A snapshot's first record is in the transaction whose state it captures. The
 // other records follow in later transactions, while the key group continues.
 //
-// A key group that spills does not have its state in memory. Its snapshot is read from the local copy, once the copy has
+// A key group that spills does not have its state in memory. Its snapshot is read from the local store, once the local store has
 // applied that transaction. The first record must state the number of records, so it states an upper bound, and the last ones
 // are empty.
 
@@ -25,12 +25,12 @@ const maxSnapshotRecordsPerTransaction = 16
 // A pendingSnapshot is a key group's snapshot that is being written. The session's lock guards records and hasMore.
 type pendingSnapshot struct {
 	*keygroup.Snapshot
-	stored  bool               // it goes to the object store
+	stored  bool               // the snapshot goes to the object store
 	records []changelog.Record // still to be written
 	hasMore bool               // a goroutine supplies further records
 	written wakeSignal         // records has become empty
-	first   *kgo.Record        // nil until it is in a transaction
-	started bool               // its goroutine was started
+	first   *kgo.Record        // the snapshot's first record; nil until that record is in a transaction
+	started bool               // the goroutine that supplies the records was started
 }
 
 func (s *session) newSnapshot(of *keygroup.Snapshot) *pendingSnapshot {
@@ -70,7 +70,7 @@ func (u *groupWorker) snapshotWouldShrinkLog() bool {
 	return u.group.ChangelogBytes() > u.minLogForSnapshot
 }
 
-// startSnapshotWriter starts the goroutine that supplies the records of x. The local copy must be at x's transaction.
+// startSnapshotWriter starts the goroutine that supplies the records of x. The local store must be at x's transaction.
 func (u *groupWorker) startSnapshotWriter(x *pendingSnapshot) (err error) {
 	var tables *localstate.Snapshot
 	if x.Tables != nil {

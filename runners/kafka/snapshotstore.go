@@ -116,7 +116,8 @@ func (a *application) readStoredSnapshot(ctx context.Context, stored changelog.S
 	return e.Bytes(), err
 }
 
-// snapshotOpener returns the Opener of a local copy, which adds the bytes that it reads to count.
+// snapshotOpener returns the function with which a local store opens stored snapshots. That function adds the bytes that
+// it reads to count.
 func (a *application) snapshotOpener(ctx context.Context, count *atomic.Int64) localstate.SnapshotOpener {
 	return func(stored changelog.SnapshotRef, read func(io.Reader) error) error {
 		return a.openStoredSnapshot(ctx, stored, func(r io.Reader) error { return read(countingReader{r, count}) })
@@ -134,8 +135,8 @@ func (r countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// deleteObsoleteSnapshots deletes the objects that are older than their key group's last snapshot. The collected argument has the
-// transaction numbers handled by earlier calls.
+// deleteObsoleteSnapshots deletes the objects that are older than their key group's last snapshot. The collected argument
+// has the transaction numbers handled by earlier calls.
 func (s *session) deleteObsoleteSnapshots(collected map[int]uint64) error {
 	if s.bucket == nil {
 		return nil

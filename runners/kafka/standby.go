@@ -15,17 +15,17 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/localstate"
 )
 
-// This file maintains standby replicas: local copies of the state of other workers' key groups.
+// This file maintains standby replicas: local stores that hold the state of other workers' key groups.
 
 // A standbyReplica is a key group that the worker replicates. Its first three fields are guarded by the session's lock.
 type standbyReplica struct {
-	current bool // the copy has reached the end of the changelog
-	awaited bool // the key group moves here once the copy is current
+	current bool // the replica has reached the end of the changelog
+	awaited bool // the key group moves to this worker once the replica is current
 	lag     int64
 
-	copy      *localstate.Copy // nil until it is fetched
+	copy      *localstate.Copy // nil until fetching of the changelog starts
 	next, end int64
-	err       error // the copy must be acquired again
+	err       error // the local store must be acquired again
 }
 
 // setStandbys applies the worker's standby assignment.
@@ -43,7 +43,7 @@ func (s *session) setStandbys(share assign.Assignment) {
 	s.standbysChanged.send()
 }
 
-// describeLocalCopies describes the worker's local copies for the balancer.
+// describeLocalCopies describes the worker's local stores for the balancer.
 func (s *session) describeLocalCopies() assign.Member {
 	m := assign.Member{Standbys: s.Standbys}
 	for g := range s.KeyGroups {
@@ -61,8 +61,8 @@ func (s *session) describeLocalCopies() assign.Member {
 	return m
 }
 
-// replicateStandbys keeps the standby copies current. Errors do not end the session, because the next owner fetches whatever a
-// copy lacks.
+// replicateStandbys keeps the standby replicas current. Errors do not end the session, because the next owner fetches whatever a
+// local store lacks.
 func (s *session) replicateStandbys() error {
 	if s.Standbys == 0 || s.maintenance != nil {
 		return nil
@@ -141,7 +141,7 @@ func (s *session) updateStandbyFetches(cl *consumer, followed map[int32]*standby
 	return nil
 }
 
-// acquireStandbyCopy acquires the local copy for a key group's standby. It returns nil if the key group is no longer a
+// acquireStandbyCopy acquires the local store for a key group's standby. It returns nil if the key group is no longer a
 // standby.
 func (s *session) acquireStandbyCopy(g int) (_ *standbyReplica, err error) {
 	s.copyMu.Lock()
@@ -157,8 +157,8 @@ func (s *session) acquireStandbyCopy(g int) (_ *standbyReplica, err error) {
 	return b, err
 }
 
-// catchUpStandbys marks the current copies, and stops fetching for those that have failed. It triggers a rebalance once all
-// awaited copies are current.
+// catchUpStandbys marks the standby replicas that are current, and stops fetching for those that have failed. It triggers
+// a rebalance once all awaited replicas are current.
 func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyReplica) (all error) {
 	for g, b := range followed {
 		if b.err == nil && b.next >= b.end { // before the end, a later snapshot may still fill a gap
@@ -169,7 +169,7 @@ func (s *session) catchUpStandbys(cl *consumer, followed map[int32]*standbyRepli
 		}
 		cl.remove(g)
 		delete(followed, g)
-		if !s.ownsKeyGroup(int(g)) { // otherwise its worker has taken the copy
+		if !s.ownsKeyGroup(int(g)) { // otherwise the key group's groupWorker has taken over the local store
 			all = errors.Join(all, fmt.Errorf("key group %d: %w", g, b.err))
 		}
 	}

@@ -19,13 +19,13 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// This file commits the parts of key groups. A transaction begins only when its parts are ready, so user code never
-// holds one open.
+// This file commits each key group's writes (its commit batch) in Kafka transactions. A transaction begins only when its
+// commit batches are ready, so user code never holds one open.
 
 const (
 	transactionTimeout = time.Minute
-	// partWaitTimeout is how long a transaction waits for a key group's part. A later part goes into the next
-	// transaction.
+	// partWaitTimeout is how long a transaction waits for a key group's commit batch. A batch that arrives later goes
+	// into the next transaction.
 	partWaitTimeout = 100 * time.Millisecond
 )
 
@@ -48,7 +48,7 @@ func (s *session) commitLoop() error {
 	}
 }
 
-// requestKeyGroupParts asks the key groups for their parts.
+// requestKeyGroupParts asks the key groups for their commit batches.
 func (s *session) requestKeyGroupParts() {
 	var units []*groupWorker
 	s.mu.Lock()
@@ -97,7 +97,7 @@ type changelogWrite struct {
 	worker *groupWorker
 }
 
-// commit commits the parts that are ready.
+// commit commits the commit batches that are ready.
 func (s *session) commit() error {
 	s.transaction.Lock()
 	defer s.transaction.Unlock()
@@ -166,7 +166,7 @@ func (t *transaction) run() error {
 	return err
 }
 
-// buildTransaction builds a transaction from the parts of the owned key groups.
+// buildTransaction builds a transaction from the commit batches of the owned key groups.
 func (s *session) buildTransaction() *transaction {
 	t := s.newTransaction()
 	s.mu.Lock()
@@ -175,7 +175,7 @@ func (s *session) buildTransaction() *transaction {
 	for g := range s.KeyGroups {
 		u := s.workers[g]
 		if u != nil && u.isBeingReleased() && u.snapshot != nil && (len(u.snapshot.records) > maxSnapshotRecordsPerTransaction || u.snapshot.hasMore && !u.snapshot.stored) {
-			u.snapshot = nil // it would only delay the final transactions of the handover
+			u.snapshot = nil // the snapshot would only delay the final transactions of the handover
 		}
 		if u == nil || u.part == nil && (u.snapshot == nil || u.snapshot.records == nil) {
 			continue
@@ -347,8 +347,9 @@ func (t *transaction) onProduced(r *kgo.Record, err error) {
 	}
 }
 
-// recordDeniedOutput replaces any earlier error. Without transaction.version 2, one denied topic fails the records of all
-// topics, and the runner has already written to its own at startup.
+// recordDeniedOutput records that writing to an output topic was denied, replacing any earlier error. Without
+// transaction.version 2, one denied topic fails the records of all topics, and the runner has already written to its own
+// topics at startup.
 func (t *transaction) recordDeniedOutput(topic string) {
 	t.failureMu.Lock()
 	defer t.failureMu.Unlock()

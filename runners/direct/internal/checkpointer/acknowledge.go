@@ -92,7 +92,7 @@ func (d *directorySaver) acknowledgeUploadedCheckpoint(ctx context.Context) {
 			failed = true
 		}
 	}
-	if failed { // keep its ended splits for the next attempt
+	if failed { // keep the checkpoint's ended splits, to retry the acknowledgement
 		ready--
 	}
 	d.unacknowledged = slices.Delete(d.unacknowledged, 0, ready)

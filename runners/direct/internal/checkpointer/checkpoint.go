@@ -15,8 +15,8 @@ import (
 
 // A checkpointPurpose describes a checkpoint's role beyond failure recovery.
 type checkpointPurpose struct {
-	savepoint string // the name, if it is a savepoint
-	stop      bool   // the job stops after it
+	savepoint string // the savepoint's name, or ""
+	stop      bool   // the job stops after the checkpoint
 	final     bool   // the pipeline has finished
 }
 
@@ -89,7 +89,7 @@ func (d *directorySaver) End(err error) error {
 		return err
 	}
 	begun := time.Now()
-	if d.pending != nil { // it timed out, but the workers completed it before they exited
+	if d.pending != nil { // the checkpoint timed out, but the workers completed it before they exited
 		if err := d.applyTaskSnapshots(d.pending); err != nil {
 			return err
 		}
@@ -188,7 +188,7 @@ func checkpointedStage(name string, tasks []*scheduler.TaskSnapshot) checkpoint.
 	}
 	slices.Sort(at.Waiting)
 	// Task watermarks differ if a lagging idle channel became active again, and only some tasks saw that before they
-	// advanced.
+	// advanced their watermarks.
 	if at.Watermark = slices.Min(marks); slices.Max(marks) > at.Watermark {
 		at.Tasks = marks
 	}

@@ -98,7 +98,7 @@ type Attempt struct {
 	// Context is cancelled when the attempt fails, and Caller only when the job is cancelled.
 	Context, Caller context.Context
 	Steps           *scheduler.Scheduler
-	// Between is called between two external effects of a commit. A simulation uses it to run tasks mid-commit.
+	// Between is a hook that is called between two external effects of a commit. A simulation uses it to run tasks mid-commit.
 	Between func() error
 }
 
@@ -120,15 +120,15 @@ type Saver interface {
 	scheduler.InitialStateProvider
 	// Load loads the state of the tasks. It calls open once the tasks' sinks may be opened.
 	Load(open func() error) error
-	// StartBackground starts the saver's background work. Call wait after the workers have exited; it returns the error that
+	// StartBackground starts the saver's background work. Call wait after the workers have exited; wait returns the error that
 	// ends the job. A simulation calls Driven instead.
 	StartBackground() (wait func() error)
 	Driven() SimulatedSaver
 	// End takes the final checkpoint if all tasks have finished; err is their result. End and Settle return the
 	// attempt's updated error.
 	End(err error) error
-	// Settle commits or aborts the prepared output that is in no durable checkpoint. The tasks are closed, and left
-	// is their remaining output.
+	// Settle commits or aborts the prepared output that is in no durable checkpoint. The tasks are closed, and the left
+	// argument holds their remaining prepared output.
 	Settle(err error, left []engine.PreparedOutput) error
 	// Shutdown fails pending requests, rejects new ones, and stops uploads. The why argument is the attempt's result.
 	Shutdown(why error)

@@ -33,7 +33,7 @@ type directorySaver struct {
 
 	cellIDs       map[string]uint32 // cell numbers, by cell name
 	cells         []checkpoint.Cell
-	unloadedTasks []unloadedTask // the tasks, until they are loaded
+	unloadedTasks []unloadedTask // tasks whose state is not loaded yet
 
 	pending  *scheduler.PendingCheckpoint // in progress or timed out; nil once its task snapshots are applied
 	newest   *checkpoint.Manifest         // the last checkpoint taken

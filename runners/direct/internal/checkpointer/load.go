@@ -22,7 +22,7 @@ import (
 
 // This file restores the tasks' splits, state and watermarks from a checkpoint, before any worker runs.
 
-// A unloadedTask is a task whose state is not loaded yet.
+// An unloadedTask is a task whose state is not loaded yet.
 type unloadedTask struct {
 	*engine.Task
 	index       int
@@ -169,7 +169,7 @@ func (d *directorySaver) loadTaskState(t unloadedTask) (err error) {
 		return fmt.Errorf("%v: %s: reading checkpoint %d: %w", stage.Head.Site, stage.Head.Name, d.restorePlan.From.ID, err)
 	}
 	defer func() {
-		if r := recover(); r != nil { // in a user type's own decoder
+		if r := recover(); r != nil { // a user type's own decoder has panicked
 			err = place(fmt.Errorf("panic: %v", r))
 		}
 	}()

@@ -58,7 +58,7 @@ func (d *directorySaver) hasNewTailingSource() bool {
 }
 
 // runCheckpointLoop completes the checkpoint in progress, if any. Unless stopped is set, it then takes checkpoints until done is
-// closed. After a stop, it takes a final one and returns ErrStopped.
+// closed. After a stop, it takes a final checkpoint and returns ErrStopped.
 func (d *directorySaver) runCheckpointLoop(stopped bool, done <-chan struct{}) error {
 	due := time.NewTimer(d.Every)
 	defer due.Stop()
@@ -117,8 +117,8 @@ func (d *directorySaver) takeCheckpoint(why checkpointPurpose, done <-chan struc
 // beginCheckpoint starts a checkpoint, unless the job has ended.
 func (d *directorySaver) beginCheckpoint() { d.beginCheckpointFor(checkpointPurpose{}) }
 
-// beginCheckpointFor is like beginCheckpoint. A named savepoint waits for long watermark advances to finish, so that other runners and
-// earlier versions can restore it.
+// beginCheckpointFor starts a checkpoint with the given purpose, unless the job has ended. A named savepoint waits for
+// long watermark advances to finish, so that other runners and earlier versions can restore it.
 func (d *directorySaver) beginCheckpointFor(why checkpointPurpose) {
 	d.inboxes.beginCheckpoint()
 	d.pending = d.Steps.StartCheckpoint(d.nextCheckpointID(), why.savepoint != "")
@@ -319,7 +319,7 @@ func (d *directorySaver) latestCheckpointResponse() controlResponse {
 }
 
 // drain ends the input. All windows then fire, which may take long. Tasks finish one by one, so a checkpoint taken
-// meanwhile lacks the splits of some. Its manifest is marked as draining, and a job that resumes from it reads
+// meanwhile lacks the splits of the finished tasks. Its manifest is marked as draining, and a job that resumes from it reads
 // nothing.
 func (d *directorySaver) drain() {
 	d.draining, d.backlogRead = true, nil

@@ -63,7 +63,7 @@ func (d *directorySaver) writeQuarantined(id uint64) error {
 		}
 	}
 	u.file = cmp.Or(u.file, id)
-	if err := d.makeQuarantineDir(); err != nil { // it may have been deleted
+	if err := d.makeQuarantineDir(); err != nil { // the directory may have been deleted
 		return d.quarantineError(err)
 	}
 	f, err := d.FS.Create(d.hiddenQuarantinePath(u.file), vfs.WriteCategoryUnspecified)

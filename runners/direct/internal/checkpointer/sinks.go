@@ -103,7 +103,8 @@ func (o *pendingOutputs) sinkNamed(name string) *model.Node {
 	return nil
 }
 
-// abort makes the sinks discard the output that is in no durable checkpoint, after the job has ended with err. It adds their errors to err.
+// abort makes the sinks discard the output that is in no durable checkpoint, after the job has ended with err. It adds
+// their errors to err.
 func (o *pendingOutputs) abort(err error, sinks []*model.Node) error {
 	if o.Host.Dead() {
 		return err
@@ -247,7 +248,7 @@ func (d *directorySaver) removeUncommittedOutput() error {
 	return nil
 }
 
-// Commits have timeouts, because a hung sink would block the next checkpoint and the end of the job.
+// Sink commits have timeouts, because a hung sink would block the next checkpoint and the end of the job.
 
 // commitGrace is how long sinks may keep committing after the job has failed or was cancelled.
 const commitGrace = 10 * time.Second

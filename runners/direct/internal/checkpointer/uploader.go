@@ -87,8 +87,8 @@ func openUploader(ctx context.Context, c Config) (*uploader, error) {
 	return s, nil
 }
 
-// start uploads checkpoints from store until stopUploads is called. It rejects a URL owned by another state directory. If
-// the object store is unavailable, the job continues and uploads are retried.
+// start begins to upload checkpoints from store in the background, until stopUploads is called. It rejects a URL owned by
+// another state directory. If the object store is unavailable, the job continues and uploads are retried.
 func (s *uploader) start(ctx context.Context, store *checkpoint.Store) error {
 	claiming, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
@@ -184,9 +184,9 @@ func (s *uploader) awaitCondition(ctx context.Context, timeout <-chan time.Time,
 			return context.Cause(ctx)
 		case <-timeout:
 			if inARow > 0 {
-				return fmt.Errorf("it took too long and failed %s, the last time with: %w", plural.Format(inARow, "time"), last)
+				return fmt.Errorf("the upload timed out after failing %s, the last time with: %w", plural.Format(inARow, "time"), last)
 			}
-			return errors.New("it took too long")
+			return errors.New("the upload timed out")
 		}
 	}
 }

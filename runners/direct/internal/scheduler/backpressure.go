@@ -26,15 +26,15 @@ import (
 
 // A taskLoad is a task's resource usage after its last step.
 type taskLoad struct {
-	alignmentFull   bool // its alignment buffer is full
+	alignmentFull   bool // the task's alignment buffer is full
 	saturated       bool
 	overloaded      bool
 	saturatedAt     time.Time     // when blockedTime was last updated, if saturated
-	blockedTime     time.Duration // saturated time not yet added to its stage's row cost
+	blockedTime     time.Duration // saturated time not yet added to the stage's cost per element
 	overBudget      bool
 	needsCheckpoint bool
-	paused          bool // it has paused while advancing its watermark or firing timers
-	farOverBudget   bool // it exceeds its memory budget by half
+	paused          bool // the task has paused while advancing its watermark or firing timers
+	farOverBudget   bool // the task exceeds its memory budget by half
 	// share is the memory guaranteed to the task's state, and resident is the memory that the state currently uses.
 	share, resident int64
 }
@@ -130,7 +130,7 @@ func (s *Scheduler) hasOverloadedDownstream(t *taskState) bool {
 		slices.ContainsFunc(t.stage.descendants, func(st *stage) bool { return st.overloaded > 0 })
 }
 
-// updateCallSaturation records whether t is saturated. Saturated time counts toward the cost of its rows, which keeps the
+// updateCallSaturation records whether t is saturated. Saturated time counts toward the cost of its elements, which keeps the
 // queues upstream of slow calls short.
 func (s *Scheduler) updateCallSaturation(t *taskState, saturated bool) {
 	r := &t.load

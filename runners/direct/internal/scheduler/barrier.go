@@ -29,7 +29,7 @@ type PendingCheckpoint struct {
 	Arrivals Arrivals
 
 	remainingTasks int  // tasks whose snapshots are missing
-	noInterrupt    bool // never interrupts a long watermark advance
+	noInterrupt    bool // the barrier never interrupts a long watermark advance
 }
 
 // StageSnapshot is a stage's contribution to a checkpoint.
@@ -42,9 +42,9 @@ type StageSnapshot struct {
 type barrierState struct {
 	injected   uint64 // the barrier to inject, because no message will deliver it
 	processed  bool
-	saving     bool   // it has processed the barrier, and still has state to save
-	inputEnded bool   // its input has ended, so messages deliver no more barriers
-	frozenAtID uint64 // the last barrier processed; 0 once the task is notified that the checkpoint is durable
+	saving     bool   // the task has processed the barrier, and still has state to save
+	inputEnded bool   // the task's input has ended, so messages deliver no more barriers
+	frozenAtID uint64 // the ID of the last barrier processed; 0 once the task is notified that the checkpoint is durable
 }
 
 // StartCheckpoint starts checkpoint id, or returns nil if the job has ended. If patient is set, the barrier does not interrupt

@@ -42,7 +42,7 @@ type Config struct {
 
 // An InitialStateProvider supplies the initial splits and state of tasks.
 type InitialStateProvider interface {
-	// Splits returns the splits to read for the source at the head of s.
+	// Splits returns the splits to read for the source that starts stage s.
 	Splits(s *plan.Stage) (*splits.Assigner, error)
 	// NewTask adds a state store to cfg and creates the task. The SpillConfig is nil if the state never spills.
 	NewTask(cfg engine.Config) (*engine.Task, *backend.SpillConfig, error)

@@ -14,7 +14,8 @@ import (
 // This file polls growing sources for new splits, and releases the watermarks that wait for the result (see
 // source.Partitioned).
 
-// A discoveryWatermarks is the watermark of a source's task, before and after a listing has confirmed it.
+// discoveryWatermarks holds the watermark that a source task has reached, and the highest one that a split listing has
+// confirmed.
 type discoveryWatermarks struct{ reached, confirmed model.Timestamp }
 
 // A splitDiscoverer periodically asks one source for new splits.
@@ -27,8 +28,8 @@ type splitDiscoverer struct {
 
 	mu               sync.Mutex // held during a listing
 	timer            env.Timer
-	sinceListing     time.Duration // since the last listing
-	logSuppressedFor time.Duration // until another failure is logged
+	sinceListing     time.Duration // time since the last listing
+	logSuppressedFor time.Duration // time until another listing failure may be logged
 }
 
 // startSplitDiscovery asks all growing sources for new splits, until the returned function is called.
@@ -77,7 +78,7 @@ func (x *splitDiscoverer) discoverSplits() {
 	case err != nil && x.logSuppressedFor <= 0:
 		x.logSuppressedFor = x.refresh
 		s.cfg.Log.Warn("a source could not list its new splits, so they are not read yet", "error", err,
-			"to do", "nothing if this passes: the source is asked again", "in", x.tick)
+			"to do", "nothing if this is transient: the listing is retried", "in", x.tick)
 	case len(added) > 0:
 		s.cfg.Log.Info("a source has new splits", "source", x.stage.Head.Name, "splits", added)
 		s.wakeTasksWithNewSplits(x.stage)
@@ -86,8 +87,8 @@ func (x *splitDiscoverer) discoverSplits() {
 	}
 }
 
-// unconfirmedWatermarks returns the watermarks of st's tasks if one of them waits for a listing, and otherwise nil. No watermark can be
-// confirmed while a split is unopened, because downstream tasks may still consider its task idle.
+// unconfirmedWatermarks returns the watermarks of st's tasks if one of them waits for a listing, and otherwise nil. No
+// watermark can be confirmed while a split is unopened, because downstream tasks may still consider its task idle.
 func (s *Scheduler) unconfirmedWatermarks(st *stage) (watermarks []model.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

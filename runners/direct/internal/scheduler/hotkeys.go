@@ -15,7 +15,7 @@ import (
 type HotKey struct {
 	Transform *model.Node
 	Key       string
-	Part      float64 // share of the stage's rows
+	Part      float64 // share of the stage's elements
 }
 
 // A mostFrequentKey is the most frequent key in a sample.
@@ -25,19 +25,19 @@ type mostFrequentKey struct {
 }
 
 const (
-	// minRows is the smallest number of recent rows from which skew is inferred.
+	// minRows is the smallest number of recent elements from which skew is inferred.
 	minRows = 16
 	// A task must have received hotRows, or have worked for hotBusyTime, before its keys can count as hot.
 	hotRows     = 100_000
 	hotBusyTime = 10 * time.Second
 	// hotShare is the minimum share of a sample for a hot key.
 	hotShare = 0.25
-	// hotDecay is the per-second decay factor of recent row counts.
+	// hotDecay is the per-second decay factor of recent element counts.
 	hotDecay = 0.8
 )
 
-// DetectHotKeys updates the hot keys that Stats reports, and returns each stage's first hot key when it is detected. It asks each
-// overloaded task to sample its keys for the next call. Call it every second.
+// DetectHotKeys updates the hot keys that Stats reports, and returns each stage's first hot key when it is detected. It
+// asks each overloaded task to sample its keys for the next call. Call it every second.
 func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *Scheduler) DetectHotKeys() (first []HotKey) {
 }
 
 // busiestTask returns the task that has recently received at least twice the average of the others, or nil, and its
-// excess as a share of the stage's rows.
+// excess as a share of the stage's elements.
 func (st *stage) busiestTask() (hot *taskState, part float64) {
 	var all, most float64
 	for _, t := range st.tasks {

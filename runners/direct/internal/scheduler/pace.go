@@ -10,7 +10,7 @@ import (
 // This file bounds, by time, the work of one step and the input queued for a task. A checkpoint or a stop waits for
 // all running steps and queued messages, so slow user code must not make either large.
 //
-// The scheduler measures each stage's cost per row. A batch holds at most the rows that its stage can process in a
+// The scheduler measures each stage's cost per element. A batch holds at most the elements that its stage can process in a
 // fraction of targetStepTime. A source reads about targetStepTime's worth of elements per step. A task that has processed
 // messages for that long yields.
 //
@@ -55,12 +55,12 @@ func DefaultStepLimits() env.Limits {
 	return env.Limits{Batch: BatchSize, Mailbox: MailboxLimit, Messages: StepMessages, Cells: saveEntriesPerStep, OvertakeAfter: barrierOvertakeAfter}
 }
 
-// A rowCostEstimator estimates a stage's cost per row, including the work that the row causes downstream. Except for batchLimit,
-// it is owned by the scheduler.
+// A rowCostEstimator estimates a stage's cost per element, including the work that the element causes downstream. Except
+// for batchLimit, it is owned by the scheduler.
 type rowCostEstimator struct {
 	rows, time float64 // exponentially decayed sums over past steps
-	cost       float64 // estimated nanoseconds per row
-	// batchLimit is the maximum number of rows in a batch. Upstream tasks read it during their steps.
+	cost       float64 // estimated nanoseconds per element
+	// batchLimit is the maximum number of elements in a batch. Upstream tasks read it during their steps.
 	batchLimit atomic.Int64
 }
 
@@ -69,7 +69,7 @@ func (p *rowCostEstimator) initEstimate() {
 	p.batchLimit.Store(initialBatchLimit)
 }
 
-// recordStep adds a step's row count and its duration in nanoseconds.
+// recordStep adds a step's element count and its duration in nanoseconds.
 func (p *rowCostEstimator) recordStep(rows int64, time float64) {
 	const kept = 7.0 / 8
 	p.rows = p.rows*kept + float64(rows)
@@ -86,7 +86,7 @@ func (p *rowCostEstimator) maxElementsPerStep() int {
 	return max(1, int(float64(targetStepTime)/p.cost))
 }
 
-// updateRowCost updates the row cost of t's stage with a step's measurements. The caused argument is the estimated
+// updateRowCost updates the element cost of t's stage with a step's measurements. The caused argument is the estimated
 // downstream time for the step's output.
 func (s *Scheduler) updateRowCost(t *taskState, w stepMeasurements, caused float64) {
 	if s.timeBounded && w.rows > 0 {

@@ -16,8 +16,8 @@ type sideInputPeerProgress struct {
 	bounds map[uint32][]windowExpiryBound
 }
 
-// windowExpiryBound is the window end up to which a task needs no windows. Before is its value prior to the current
-// checkpoint interval. Tasks are at most one barrier apart, so no older value is needed.
+// A windowExpiryBound is the window end up to which a task no longer needs side-input windows. The before field is the
+// bound prior to the current checkpoint interval. Tasks are at most one barrier apart, so no older value is needed.
 type windowExpiryBound struct {
 	interval    int
 	end, before model.Timestamp

@@ -41,7 +41,7 @@ type Scheduler struct {
 
 	err                       error
 	stopping                  bool
-	draining                  bool          // with stopping: treat the input as ended
+	draining                  bool          // if stopping is set, treat the input as ended
 	backlogRead               chan struct{} // see ReadBacklog
 	sourceStoppedEarly        bool          // a source was stopped before its end
 	boundedSourceStoppedEarly bool          // a bounded source was stopped before its end
@@ -60,7 +60,7 @@ type Scheduler struct {
 type stage struct {
 	*plan.Stage
 	tasks    []*taskState
-	paddings []cacheLinePadding // padding between its tasks
+	paddings []cacheLinePadding // padding between the stage's tasks
 	priority int                // scheduling priority, highest first
 	rowCost  rowCostEstimator
 	labels   context.Context // pprof labels
@@ -71,8 +71,8 @@ type stage struct {
 	// Source stages only.
 	splits             *splits.Assigner
 	bounded, lockstep  bool
-	joinedSources      []*stage // the other sources that it is joined with
-	openedSplits       int      // splits that its tasks have opened and reported downstream
+	joinedSources      []*stage // the other sources that this source is joined with
+	openedSplits       int      // splits that the source's tasks have opened and reported downstream
 	tasksBeforeBarrier int      // tasks that have not processed the pending barrier
 
 	// Three task counts: tasks with a full mailbox, tasks that have accepted elements beyond their capacity for
@@ -92,7 +92,7 @@ type stage struct {
 type taskState struct {
 	stage         *stage
 	index         int
-	task          *task // accessed only by the worker that runs it
+	task          *task // accessed only by the worker that runs the task
 	state         schedulingState
 	finished      bool
 	mailbox       mailbox
@@ -106,7 +106,7 @@ type taskState struct {
 	woken       bool            // a reader has signaled new input since the last step began
 	hasResults  bool            // an asynchronous operator has produced results since the last step began
 	progress    watermarkRateTracker
-	backlogged  bool // a drain is waiting for it to read its backlog
+	backlogged  bool // a drain is waiting for the task to read its backlog
 	discovery   discoveryWatermarks
 
 	load    taskLoad
@@ -176,8 +176,8 @@ func (s *Scheduler) runWorkers() {
 	workers.Wait()
 }
 
-// StopTimersAndGetError stops the tasks' timers and returns the job's error. It returns [runners.ErrStopped] if a source was stopped
-// before its end.
+// StopTimersAndGetError stops the tasks' timers and returns the job's error. It returns [runners.ErrStopped] if a source
+// was stopped before its end.
 func (s *Scheduler) StopTimersAndGetError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -276,7 +276,7 @@ func (s *Scheduler) runStep(t *taskState) {
 	if o.backlog && o.read {
 		t.backlogged = !r.backlogRead
 	} else if t.backlogged {
-		t.woken = true // it has not checked its backlog yet
+		t.woken = true // the task has not checked its backlog yet
 	}
 	s.applyStepResult(t, &r)
 	s.signalIfBacklogRead()

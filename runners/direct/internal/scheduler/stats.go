@@ -18,7 +18,7 @@ import (
 type stepStats struct {
 	counts       []nodeCounts
 	watermark    model.Timestamp
-	awaitsSplits bool // it has no split until its source discovers more
+	awaitsSplits bool // the task has no split until its source discovers more
 	status       engine.TaskStatus
 	read         readProgress
 	memory       spillStats
@@ -47,13 +47,13 @@ type taskStats struct {
 	began       time.Time // start of the current or last step
 	// The longest checkpoint pause in one step, and the longest barrier alignment.
 	pause, alignment time.Duration
-	overBudgetCount  int64 // times that it exceeded its memory budget
-	largeGroupCount  int64 // times that it blocked because of a large group
+	overBudgetCount  int64 // times that the task exceeded its memory budget
+	largeGroupCount  int64 // times that the task blocked until a large group could spill
 
-	// For hot-key detection: the row count at the last check, and the decayed count of recent rows.
+	// For hot-key detection: the element count at the last check, and the decayed count of recent elements.
 	checkedRows int64
 	recentRows  float64
-	sample      bool // its next step samples keys
+	sample      bool // the task's next step samples keys
 	topKey      *mostFrequentKey
 }
 
@@ -183,7 +183,7 @@ func (s *Scheduler) stageReport(st *stage) runners.StageReport {
 	return rep
 }
 
-// transformNames lists the head of st and the transforms fused with it.
+// transformNames lists the first transform of st and the transforms fused with it.
 func (st *stage) transformNames() []string {
 	names := []string{st.Head.Name}
 	for _, n := range st.Body {

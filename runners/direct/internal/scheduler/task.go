@@ -17,25 +17,26 @@ type task struct {
 	*engine.Task
 	lock            taskLock
 	index           int
-	timeBounded     bool                    // its steps are bounded by time
-	spillConfig     *backend.SpillConfig    // nil if its state never spills
-	began           time.Time               // start of the current step, if its state can spill
+	timeBounded     bool                    // the task's steps are bounded by time
+	spillConfig     *backend.SpillConfig    // nil if the task's state never spills
+	began           time.Time               // start of the current step, if the task's state can spill
 	measured        stepMeasurements        // measurements of the current step, including engine events
 	keys            engine.HotKeySampler    // the current key sample
 	alignmentStart  time.Time               // when the pending barrier arrived on the first channel
-	pendingSnapshot *TaskSnapshot           // held until its state is saved
+	pendingSnapshot *TaskSnapshot           // held until the task's state is saved
 	prepared        []engine.PreparedOutput // final sink output, held until it is added to a snapshot
 
 	// Source tasks only.
 	splits          *splits.Assigner
 	bounded         bool
 	batch           int             // maximum elements per step
-	probing         bool            // it is probing the start of a split
-	starved         bool            // it has nothing to read until it gets splits
-	stoppedEarly    bool            // it was stopped before its end
-	progress        source.Progress // as of its last read
+	probing         bool            // the task is probing the start of a split
+	starved         bool            // the task has nothing to read until it gets splits
+	stoppedEarly    bool            // the task was stopped before its end
+	progress        source.Progress // as of the task's last read
 	watermarkSentAt time.Time       // the last periodic watermark emission
-	// If padded is set, readerPadding is allocated before and after its readers. paddedAssignments counts those allocations.
+	// If padded is set, readerPadding is allocated before and after the task's readers. paddedAssignments counts those
+	// allocations.
 	padded            bool
 	readerPadding     [2]cacheLinePadding
 	paddedAssignments int
@@ -57,20 +58,20 @@ type stepInput struct {
 	barrier        uint64 // the barrier to inject, or 0
 	saveEntries    int    // state entries to save at a time
 	saveOnly       bool   // only save state, because the task is backpressured
-	resumeEviction bool   // its frozen state is durable, so it may evict again
+	resumeEviction bool   // the task's frozen state is durable, so it may evict again
 	barrierPending bool   // the task has yet to process the pending barrier
-	yieldToBarrier bool   // that barrier interrupts a long watermark advance
+	yieldToBarrier bool   // the pending barrier interrupts a long watermark advance
 	memory         int64  // memory limit for spillable state
 
 	stats  *stepStats // buffer to fill
-	sample bool       // find the most common key of the next rows
+	sample bool       // find the most common key of the next elements
 }
 
 // A stepResult is the outcome of a step. After an error, only outbox, measured and stats are valid.
 type stepResult struct {
 	err               error
 	done              bool
-	stoppedEarly      bool // it is done because its source was stopped
+	stoppedEarly      bool // the task is done because its source was stopped
 	outbox            []engine.Envelope
 	measured          stepMeasurements
 	stats             *stepStats
@@ -80,30 +81,30 @@ type stepResult struct {
 
 	// Wake-up conditions.
 	wakeAt      model.Timestamp // processing time
-	scriptAt    model.Timestamp // the time to which its script advances
-	resumeAfter time.Duration   // its readers have no input for this long
-	starved     bool            // it waits for splits
+	scriptAt    model.Timestamp // the time to which the task's scripted source advances
+	resumeAfter time.Duration   // the task's readers have no input for this long
+	starved     bool            // the task waits for splits
 	skippedRead bool            // a source task did not read, so its wait state is unchanged
-	outOfWork   bool            // it has no work until messages arrive
+	outOfWork   bool            // the task has no work until messages arrive
 
 	// Backpressure state.
-	saturated         bool // its asynchronous calls are at capacity
+	saturated         bool // the task's asynchronous calls are at capacity
 	alignmentBuffered int  // messages buffered for barrier alignment
-	overBudget        bool // its state exceeds the memory budget
-	needsCheckpoint   bool // its memory is full of changes that only a checkpoint can release
-	paused            bool // it has paused while advancing its watermark or firing timers
+	overBudget        bool // the task's state exceeds the memory budget
+	needsCheckpoint   bool // the task's memory is full of changes that only a checkpoint can release
+	paused            bool // the task has paused while advancing its watermark or firing timers
 
-	barrierProcessed bool          // it processed the barrier in this step
-	snapshot         *TaskSnapshot // set once all its state is saved
-	inputEnded       bool          // its input has ended, and only call results remain
+	barrierProcessed bool          // the task processed the barrier in this step
+	snapshot         *TaskSnapshot // set once all the task's state is saved
+	inputEnded       bool          // the task's input has ended, and only call results remain
 }
 
-// A TaskSnapshot is a task's part of a checkpoint.
+// A TaskSnapshot is a task's contribution to a checkpoint.
 type TaskSnapshot struct {
 	*engine.Snapshot
 	Changes backend.Changes
-	// Unknown is the reason why Splits is incomplete. It is set only without a state store; with one, the same error
-	// fails the job.
+	// Unknown is the error that left Splits incomplete, or nil. It is set only without a state store; with a state store,
+	// the same error fails the job.
 	Unknown error
 	// Idle reports that the task did not hold back downstream watermarks.
 	Idle bool
@@ -114,9 +115,9 @@ type initialTaskStatus struct {
 	outbox            []engine.Envelope // messages sent during the restore
 	wakeAt, watermark model.Timestamp
 	hasResults        bool         // asynchronous calls were pending at the checkpoint
-	paused            bool         // it was advancing its watermark or firing timers at the checkpoint
-	share             int64        // its memory share, if its state can spill
-	counts            []nodeCounts // such as the rows of a table
+	paused            bool         // the task was advancing its watermark or firing timers at the checkpoint
+	share             int64        // the task's memory share, if its state can spill
+	counts            []nodeCounts // restored counters, such as the row count of a table
 }
 
 func (t *task) statusAfterRestore() initialTaskStatus {
@@ -294,7 +295,7 @@ func (t *task) beginFinalSnapshot(id uint64) error {
 }
 
 // saveStateIncrement saves some of the state for the task's snapshot, and reports whether that is complete. It spends about as
-// much time as the step's rows took, so that the checkpoint progresses alongside them.
+// much time as the step's elements took, so that the checkpoint progresses alongside them.
 func (t *task) saveStateIncrement(cells int) (saved bool, err error) {
 	if t.pendingSnapshot == nil || t.Store() == nil {
 		return t.pendingSnapshot != nil, nil
@@ -320,11 +321,11 @@ func (t *task) canSpill() bool { return t.spillConfig != nil && t.Store().IsSpil
 
 // stepMeasurements holds the measurements of a step.
 type stepMeasurements struct {
-	rows        int64            // received or read
-	time        time.Duration    // spent on the rows
+	rows        int64            // elements received or read
+	time        time.Duration    // time spent on those elements
 	opened      int              // splits opened
 	unprocessed int              // unprocessed messages
-	pause       time.Duration    // spent on the checkpoint
+	pause       time.Duration    // time spent on the checkpoint
 	alignment   time.Duration    // from the barrier's first arrival to its last
 	topKey      *mostFrequentKey // set if the step sampled keys
 	dropped     []engine.DroppedSample

@@ -24,9 +24,9 @@ const (
 // A watermarkRateTracker tracks the event-time progress of a source task. It is owned by the scheduler.
 type watermarkRateTracker struct {
 	watermark    model.Timestamp
-	stride       time.Duration // decaying maximum of the watermark's advance per step
-	stalledSteps int           // steps since its watermark moved
-	throttled    bool          // it was ahead when its last step began
+	stride       time.Duration // decaying maximum of the watermark advance per step
+	stalledSteps int           // steps since the task's watermark moved
+	throttled    bool          // the task was ahead when its last step began
 }
 
 // recordStep records the watermark that a step ended with.
@@ -43,8 +43,8 @@ func (m *watermarkRateTracker) recordStep(to model.Timestamp) {
 	}
 }
 
-// isAheadOfJoinedSource reports whether the source task t is more than a stride ahead of a source that it is joined with. The splits
-// of a single source are already read in order.
+// isAheadOfJoinedSource reports whether the source task t is more than one step's watermark advance ahead of a source
+// that it is joined with. The splits of a single source are already read in order.
 func (s *Scheduler) isAheadOfJoinedSource(t *taskState) bool {
 	if !s.timeBounded || s.feedsAwaitedSideInput(t) {
 		return false

@@ -56,8 +56,8 @@ func (s *Scheduler) advanceScriptedTime() {
 	s.wakeDueTasks()
 }
 
-// advanceToNextSourceResume advances scripted time to the next instant at which a source resumes. It does so only when the scripts
-// have ended and no task has work, because nothing else advances time then. It reports whether a task is now
+// advanceToNextSourceResume advances scripted time to the next instant at which a source resumes. It does so only when
+// the scripts have ended and no task has work, because nothing else advances time then. It reports whether a task is now
 // runnable.
 func (s *Scheduler) advanceToNextSourceResume() bool {
 	if !s.scripted || s.runningSteps > 0 || s.isStopRequested() {
@@ -92,7 +92,7 @@ func (s *Scheduler) isStopRequested() bool {
 	}
 }
 
-// parkSourceTask unparks a source task after d of real time.
+// parkSourceTask sets the timer that unparks a parked source task after d of real time.
 func (s *Scheduler) parkSourceTask(t *taskState, d time.Duration) {
 	if t.timer != nil {
 		t.timer.Stop()
@@ -139,8 +139,8 @@ func (s *Scheduler) stopTimers() {
 	}
 }
 
-// setProcessingTimeTimer arranges to wake the tasks that are due at processing time at. Timers do not notice clock jumps or system
-// suspend, so the scheduler also polls the clock.
+// setProcessingTimeTimer arranges to wake the tasks that are due at processing time at. Timers do not notice clock jumps
+// or system suspend, so the scheduler also polls the clock.
 func (s *Scheduler) setProcessingTimeTimer(at model.Timestamp) {
 	s.timerAt = at
 	d := min(max(0, at.Sub(s.cfg.Clock.Now())), s.cfg.Host.PollInterval())

@@ -11,12 +11,12 @@ import (
 )
 
 // This file keeps checkpoints small when a [source.Folding] source has many splits. Tasks take unread splits from
-// the front, so a checkpoint lists the first few individually and the rest in a precomputed compact (folded) form.
+// the front, so a checkpoint lists the first few individually and the rest as precomputed split ranges, each encoded compactly.
 
-// minSplitsToCompact is the minimum number of splits that are folded. Shorter lists stay human-readable.
+// minSplitsToCompact is the minimum number of splits for which checkpoints use split ranges. Shorter lists stay human-readable.
 const minSplitsToCompact = 1000
 
-// A Fold is the compact checkpoint form of a range of unread splits.
+// A Fold is a split range: consecutive unread splits in their compact checkpoint encoding.
 type Fold struct {
 	folded []source.Split
 	// The range starts when remainingAtStart splits remain, and has n splits.
@@ -29,7 +29,8 @@ func foldingSource(n *model.Node) (source.Folding, bool) {
 	return f, ok && !engine.ReadsSplitsConcurrently(spec)
 }
 
-// CompactUnreadSplits precomputes the compact checkpoint form of the splits that [NewAssignerFromListing] has found. It must be called before any task reads.
+// CompactUnreadSplits precomputes the compact checkpoint form of the splits that [NewAssignerFromListing] has found. It
+// must be called before any task reads.
 func (d *Assigner) CompactUnreadSplits() error {
 	f, ok := foldingSource(d.source)
 	left := len(d.unstarted)
@@ -49,7 +50,8 @@ func (d *Assigner) CompactUnreadSplits() error {
 	return nil
 }
 
-// ExpandCompactSplits expands the splits of a checkpoint, and also returns their folds for [CheckpointedSplits].
+// ExpandCompactSplits expands the compactly encoded split ranges of a checkpoint into individual splits. It also returns
+// the ranges, for [CheckpointedSplits].
 func ExpandCompactSplits(ctx context.Context, n *model.Node, saved []source.Split) (all []source.Split, folds []Fold, err error) {
 	f, ok := foldingSource(n)
 	if !ok {

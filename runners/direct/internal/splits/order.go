@@ -17,10 +17,10 @@ import (
 // order does not matter.
 
 const (
-	// ProbeElements is the number of elements that a task reads to probe a split.
+	// ProbeElements is the number of elements that a task reads from the start of a split to find the split's watermark.
 	ProbeElements = 64
-	// turnBatches is the number of source batches in a turn. A turn should take much longer than opening a file.
-	// Tasks are a few turns apart in event time.
+	// turnBatches is the number of source batches in a turn: what a task reads of a split before handing on the residual.
+	// A turn should take much longer than opening a file. Tasks are a few turns apart in event time.
 	turnBatches = 16
 )
 
@@ -29,7 +29,7 @@ type startedSplit struct {
 	source.Split
 	watermark      model.Timestamp
 	seq            int  // breaks watermark ties
-	alreadyCounted bool // part of it was already read and counted
+	alreadyCounted bool // the split's first elements were already read and counted
 }
 
 // startedSplitHeap is a min-heap by watermark.
@@ -52,7 +52,7 @@ func (b *startedSplitHeap) Pop() any {
 	return last
 }
 
-// requeueSplit queues a split for the next free task. If again is set, part of it was already read.
+// requeueSplit queues a split for the next free task. If again is set, the split's first elements were already read.
 func (d *Assigner) requeueSplit(x source.Split, watermark model.Timestamp, again bool) {
 	d.seq++
 	d.size += x.Size
@@ -83,14 +83,15 @@ func (d *Assigner) minUnassignedWatermark() model.Timestamp {
 	return model.MaxTimestamp
 }
 
-// A ProbeResult is the outcome of probing a split.
+// A ProbeResult is the outcome of probing a split: reading its first elements to find its watermark.
 type ProbeResult uint8
 
 const (
-	// ProbeInconclusive means that the split has no watermark yet, and probing continues. The split is not shared meanwhile,
-	// because it limits the watermarks of other tasks ([Assignment.Floor]).
+	// ProbeInconclusive means that the split's first elements have not yet produced a watermark, so the task reads more of them.
+	// Meanwhile the task hands none of the split to other tasks, because the split holds back their watermarks
+	// ([Assignment.Floor]).
 	ProbeInconclusive ProbeResult = iota
-	// ProbeKeepReading means that no unassigned split has a lower watermark.
+	// ProbeKeepReading means that the task keeps its split, because no unassigned split has a lower watermark.
 	ProbeKeepReading
 	// ProbeSplitReturned means that the task has returned the split, and takes one with a lower watermark.
 	ProbeSplitReturned

@@ -17,10 +17,10 @@ import (
 
 // A readerState is the assigner's record of a task.
 type readerState struct {
-	reading          bool            // it has a split to read
-	mayShare         bool            // its split is splittable, or may be
-	needsWork        bool            // it waits for another task to share work
-	watermark        model.Timestamp // of its current split
+	reading          bool            // the task has a split to read
+	mayShare         bool            // the task's split is splittable, or may be
+	needsWork        bool            // the task waits for another task to share work
+	watermark        model.Timestamp // watermark of the task's current split
 	initialWatermark model.Timestamp // the split's watermark when it was assigned
 	turnEndsAt       int64           // the task's total read count at which its turn ends
 }
@@ -86,8 +86,8 @@ func (d *Assigner) RebalanceSplit(t *engine.Task, task, batch int) error {
 	return err
 }
 
-// recordProgressAndRequestResiduals records a task's progress. It returns how many pieces the task should give away, and whether its
-// turn is over.
+// recordProgressAndRequestResiduals records a task's progress. It returns how many residual splits the task should give
+// away, and whether its turn is over.
 func (d *Assigner) recordProgressAndRequestResiduals(task int, read int64, watermark model.Timestamp) (pieces int, turnOver bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -37,12 +37,12 @@ type Assigner struct {
 	mu sync.Mutex
 	// Used if tasks take one split at a time.
 	unstarted       []source.Split   // not read by any task so far
-	folds           []Fold           // the compact form of the unstarted splits, in order
+	folds           []Fold           // the unstarted splits as compact split ranges, in order
 	size            int64            // total size of unstarted and started
 	started         startedSplitHeap // other unassigned splits
 	seq             int              // sequence number of the last started split
 	readers         []readerState    // by task
-	requestedPieces int              // pieces requested from tasks
+	requestedPieces int              // residual splits requested from tasks
 	// Used if splits stay with their tasks.
 	assigned [][]source.Split // by task, until the task takes them
 	count    int              // total splits assigned
@@ -76,7 +76,7 @@ func NewAssignerFromListing(ctx context.Context, n *model.Node, tasks int, now t
 // CheckpointedSplits is the checkpointed state of a source's splits.
 type CheckpointedSplits struct {
 	Splits []source.Split
-	// Folds are the folds that [ExpandCompactSplits] returned with Splits.
+	// Folds are the split ranges that [ExpandCompactSplits] returned with Splits.
 	Folds []Fold
 	// Tasks holds the task index of each split, and Of is the number of tasks. Tasks is empty if splits do not stay
 	// with their tasks.
@@ -201,8 +201,8 @@ type Assignment struct {
 	Splits []source.Split
 	Floor  model.Timestamp // upper bound for the task's watermark
 	Wait   bool            // wait for another task to share its split, or for new splits
-	Probe  bool            // probe the start first, to learn the split's event times
-	Again  bool            // the elements read so far have been counted
+	Probe  bool            // read the split's first elements to learn its event times
+	Again  bool            // the split was probed before, and the elements read then are already counted
 }
 
 // NextAssignment returns the next assignment of a task.
@@ -246,8 +246,8 @@ func (d *Assigner) HasMoreSplits(task int) bool {
 	return d.unassignedCount()+len(d.assigned[task]) > 0
 }
 
-// MinPendingWatermark returns the lowest watermark of the splits that the task may still receive: unassigned ones, and those that
-// other tasks may share.
+// MinPendingWatermark returns the lowest watermark of the splits that the task may still receive: unassigned ones, and
+// those that other tasks may share.
 func (d *Assigner) MinPendingWatermark(task int) model.Timestamp {
 	if !d.oneAtATime {
 		return model.MaxTimestamp

@@ -2,7 +2,7 @@
 //
 // Members get equal numbers of key groups, and also equal shares of the lowest-numbered ones, which read the splits
 // of a source that has few. Assignment is sticky: a key group stays with its owner if possible, and otherwise
-// prefers a member with a local copy. With standbys, it moves only once its new owner has a current copy.
+// prefers a member with a local store. With standbys, a key group moves only once its new owner's standby replica is up to date.
 //
 // The package is pure. Invariant: each key group has exactly one owner, which is not one of its followers.
 package assign
@@ -15,29 +15,29 @@ import (
 
 // A Member is the metadata that a member sends when it joins.
 type Member struct {
-	// Owned are the key groups that it owns. They are disjoint among members.
+	// Owned are the key groups that the member owns. No two members own the same key group.
 	Owned []int `json:"-"`
-	// Copies are the key groups of which it has a local copy of any age. Current are those whose standby copy is up
+	// Copies are the key groups for which the member has a local store of any age. Current are those whose standby replica is up
 	// to date.
 	Copies  []int `json:"copies,omitempty"`
 	Current []int `json:"current,omitempty"`
-	// Standbys is the number of followers (standby replicas) that it requests for each key group. A member that requests none is never
-	// a follower.
+	// Standbys is the number of followers (standby replicas) that the member requests for each key group. A member that
+	// requests none is never a follower.
 	Standbys int `json:"standbys,omitempty"`
 }
 
-// An Assignment is a member's assignment.
+// An Assignment lists the key groups that a member owns, and those for which it keeps standby replicas.
 type Assignment struct {
 	Owns []int `json:"-"`
-	// Follows are the key groups whose changelogs it replicates. Awaits is the subset that it will own once it
-	// rejoins with current copies.
+	// Follows are the key groups whose changelogs the member replicates. Awaits is the subset that the member will own once it
+	// rejoins with up-to-date standby replicas.
 	Follows []int `json:"follows,omitempty"`
 	Awaits  []int `json:"awaits,omitempty"`
 	// Moving lists all key groups that have left their owners. [Assign] does not set it.
 	Moving []int `json:"moving,omitempty"`
 }
 
-// Levels of a member's local copy: the higher, the less a member must read to open a key group.
+// How current a member's local store is: the higher the level, the less changelog the member must read to open a key group.
 const (
 	noCopy = iota
 	staleCopy
@@ -109,7 +109,7 @@ func (t assignmentTable) keyGroupDeltas(band []int, first int, total []int) []in
 			}
 		}
 	}
-	cost := func(i int) int { // cost of one more key group: zero if it already owns one
+	cost := func(i int) int { // cost of giving member i one more key group: zero if it can keep one that it owns
 		if room[i] < 0 {
 			return 0
 		} else if room[i] < warm[i] {

@@ -1,16 +1,17 @@
 // Package changelog defines the format of a key group's changelog in a partition. It is independent of the
 // changelog's contents and of Kafka clients.
 //
-// A key group's state is a set of named values. Each step, which is one committed transaction, writes an entry that
-// sets or appends to values. Steps are numbered from 1. An occasional snapshot holds all values as of one step. It
-// is written in parts, interleaved with later entries. Once its last part is committed, the records before its first
-// part may be deleted. A snapshot may instead be stored externally ([SnapshotRef]); its first part is then empty, and its second
-// gives the location.
+// A key group's state is a set of named values. Each committed transaction writes a changelog entry that
+// sets or appends to values. Transactions are numbered from 1. An occasional snapshot holds all values as of one transaction. It
+// is written as several records, interleaved with later entries. Once its last record is committed, the records before its first
+// record may be deleted. A snapshot may instead be stored externally ([SnapshotRef]); its first record is then empty, and
+// its second gives the location.
 //
-// A record holds at most [MaxRecordBytes] of an entry or snapshot. Its key contains the format, kind, step, part number
-// and part count.
+// A record holds at most [MaxRecordBytes] of an entry or snapshot. Its key contains the format, kind, transaction number,
+// record index and record count.
 //
-// Invariant: a [Reader] yields the values as of the last step, or an error. It detects missing and duplicated steps.
+// Invariant: a [Reader] yields the values as of the last transaction, or an error. It detects missing and duplicated
+// transactions.
 package changelog
 
 import (
@@ -22,7 +23,7 @@ import (
 	"strings"
 )
 
-// The format is the first byte of each key. Format 2 is used only for stored snapshots.
+// The format version is the first byte of each record key. Format 2 is used only for snapshots in an object store.
 const (
 	Format       = 1
 	storedFormat = 2
@@ -31,7 +32,7 @@ const (
 // MaxRecordBytes is the maximum record size, well below the brokers' default limit of one megabyte.
 const MaxRecordBytes = 512 << 10
 
-// Values are a key group's saved values, by name. An empty value is equivalent to none. Each value stays in the pieces in
+// Values are a key group's saved values, by name. An empty value is equivalent to none. Each value stays in the chunks in
 // which it was appended, because concatenating a gigabyte would take seconds.
 type Values map[string][][]byte
 
@@ -43,7 +44,7 @@ const (
 	opAppend
 )
 
-// Set replaces a value, which may be given in pieces.
+// Set replaces a value, which may be given in chunks.
 func (e *Entry) Set(name string, value ...[]byte) { e.add(opSet, name, value) }
 
 // Append appends to a value.
@@ -64,7 +65,7 @@ func totalBytes(pieces [][]byte) (n int) {
 	return n
 }
 
-// AppendLengthPrefixed appends v with a length prefix. The value may be given in pieces.
+// AppendLengthPrefixed appends v with a length prefix. The value may be given in chunks.
 func AppendLengthPrefixed(b []byte, v ...[]byte) []byte {
 	n := totalBytes(v)
 	if b = binary.AppendUvarint(b, uint64(n)); n <= MaxRecordBytes {
@@ -95,10 +96,11 @@ func DecodeLengthPrefixed(b []byte) (v, rest []byte, ok bool) {
 	return slices.Clip(b[n : n+int(size)]), b[n+int(size):], true
 }
 
-// IsTaskStateLog reports whether the named value is the state log of a task, which a local copy keeps as a table.
+// IsTaskStateLog reports whether the named value is the state log of a task, which a local store keeps as a key-value table.
 func IsTaskStateLog(name string) bool { return strings.HasPrefix(name, "state ") }
 
-// VisitChanges passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which Visit returns.
+// VisitChanges passes the changes in e to visit. Unless whole is set, e may end with an incomplete change, which is
+// returned as rest.
 func (e Entry) VisitChanges(whole bool, visit func(name string, value []byte, appends bool) error) (rest Entry, err error) {
 	for len(e) > 0 {
 		name, rest, ok := DecodeLengthPrefixed(e[1:])
@@ -138,12 +140,12 @@ var (
 	ErrNewer   = errors.New("a newer version of Millrace has written the changelog")
 )
 
-// MissingTransactionError returns the error for a changelog that lacks a step.
+// MissingTransactionError returns the error for a changelog that lacks a transaction.
 func MissingTransactionError(step uint64) error {
 	return fmt.Errorf("%w: transaction %d is missing, so records were deleted", ErrCorrupt, step)
 }
 
-// DuplicateTransactionError returns the error for a changelog that repeats a step.
+// DuplicateTransactionError returns the error for a changelog that repeats a transaction.
 func DuplicateTransactionError(step uint64) error {
 	return fmt.Errorf("%w: it has transaction %d twice, so two workers have processed the key group at once", ErrCorrupt, step)
 }
@@ -158,11 +160,11 @@ const (
 	kindStored
 )
 
-// TransactionRecords returns the records of the entry of a step.
+// TransactionRecords returns the Kafka records for the changelog entry of a transaction.
 func TransactionRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindStep, step, e) }
 
 // SnapshotRecords returns the records of a snapshot, where e builds all values from empty. The first record must directly
-// follow those of its step.
+// follow those of its transaction.
 func SnapshotRecords(step uint64, e Entry) []Record { return splitIntoRecords(kindSnapshot, step, e) }
 
 // SnapshotRecord returns one record of a snapshot that is written incrementally. Any record may be short or empty.

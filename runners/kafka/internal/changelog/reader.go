@@ -13,7 +13,7 @@ type RecoveredState struct {
 
 // Progress is a position in a changelog.
 type Progress struct {
-	// Step is the number of the last step, and SnapshotStep that of the last snapshot, or 0.
+	// Step is the number of the last transaction, and SnapshotStep that of the last snapshot, or 0.
 	Step, SnapshotStep uint64
 	// SnapshotBytes is the size of the last snapshot, and Since the size of the entries after it.
 	SnapshotBytes, Since int
@@ -26,17 +26,17 @@ type Reader struct {
 	saved   RecoveredState // without values and sizes
 	stored  *SnapshotRef   // the last snapshot, unless entries begins with it
 	entries []Entry
-	// firstMissingStep is the first missing step, or 0. A later snapshot may still cover it.
+	// firstMissingStep is the first missing transaction, or 0. A later snapshot may still cover it.
 	firstMissingStep     uint64
 	step                 EntryAssembler
 	snapshot             EntryAssembler
-	snapshotOffset       int64   // first offset of that snapshot
-	entriesAfterSnapshot []Entry // entries of the steps after it
+	snapshotOffset       int64   // first offset of the snapshot being assembled
+	entriesAfterSnapshot []Entry // entries of the transactions after the snapshot being assembled
 }
 
-// A Header describes a record.
+// A Header is the decoded key of a changelog record.
 type Header struct {
-	// Snapshot is set if the record is part of a snapshot, and not of the entry of a step.
+	// Snapshot is set if the record belongs to a snapshot, and not to a transaction's changelog entry.
 	Snapshot       bool
 	Step, Part, Of uint64
 }
@@ -49,9 +49,9 @@ func (r Record) Header() (Header, error) {
 
 func (k recordKey) header() Header { return Header{k.kind != kindStep, k.step, k.part, k.of} }
 
-// An EntryAssembler reassembles an entry from its records.
+// An EntryAssembler reassembles a changelog entry that was split across Kafka records.
 type EntryAssembler struct {
-	step, next uint64 // step is 0 if none are expected
+	step, next uint64 // the entry's transaction number (0 if no records are expected), and the next record index
 	entry      Entry
 }
 
@@ -124,7 +124,7 @@ func (r *Reader) ReplayRecord(offset int64, rec Record) error {
 	}
 	e, whole := r.step.Add(k.header(), rec.Value)
 	if !whole {
-		if r.step.step != k.step && r.firstMissingStep == 0 { // its beginning was deleted
+		if r.step.step != k.step && r.firstMissingStep == 0 { // the entry's first records were deleted
 			r.firstMissingStep = r.saved.Step + 1
 		}
 		return nil

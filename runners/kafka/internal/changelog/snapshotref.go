@@ -20,7 +20,7 @@ func (s *SnapshotRef) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// SnapshotStartRecord returns the first record of a stored snapshot. It must directly follow the records of its step.
+// SnapshotStartRecord returns the first record of a stored snapshot. It must directly follow the records of its transaction.
 func SnapshotStartRecord(step uint64) Record {
 	return Record{Key: recordKey{kindStored, step, 0, 2}.encode()}
 }

@@ -4,10 +4,10 @@ import "github.com/millrace/millrace/model"
 
 // A Backlog reports how far a key group has read before a drain.
 type Backlog struct {
-	// Read reports whether its splits are read up to where they ended at the first call of [Group.BacklogProgress].
+	// Read reports whether the key group's splits are read up to where they ended at the first call of [Group.BacklogProgress].
 	Read bool
-	// Assigned and Received count the splits that it has sent to key groups and those that it has received. The sums over all key groups
-	// differ while a split is in transit.
+	// Assigned and Received count the splits that this key group has sent to key groups, and the splits that it has
+	// received. The sums over all key groups differ while a split is in transit.
 	Assigned, Received int
 }
 

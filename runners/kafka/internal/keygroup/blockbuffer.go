@@ -3,13 +3,13 @@ package keygroup
 import "encoding/binary"
 
 // A blockBuffer holds the blocks of a sinkBuffer, each prefixed with its length, version fingerprint and stage. It grows
-// in pieces, so that appending never copies. A block never spans pieces.
+// in chunks, so that appending never copies. A block never spans chunks.
 type blockBuffer struct {
 	pieces       [][]byte
 	size, logged int // total bytes, and bytes already in the changelog
 }
 
-// maxPieceBytes bounds the spare capacity of a piece.
+// maxPieceBytes bounds the spare capacity of a chunk.
 const maxPieceBytes = 256 << 10
 
 // restoreBlockBuffer returns a buffer with the blocks from a changelog.

@@ -15,14 +15,15 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A Part is a key group's work between two calls of [Group.TakeTransactionPart]. It must be committed in a single transaction, except for the
-// snapshot. [Group.NotifyCommitted] must be called before the next cut.
+// A Part is a commit batch: a key group's writes between two calls of [Group.TakeTransactionPart]. It must be committed
+// in a single transaction, except for the snapshot. [Group.NotifyCommitted] must be called before the next commit batch
+// is taken.
 type Part struct {
 	// Next is the offset of the next record to process.
 	Next int64
-	// Step is the number of its changelog entry.
+	// Step is the transaction number of the batch's changelog entry.
 	Step uint64
-	// Log holds its changelog records. Snapshot, if not nil, follows them, and may span several transactions.
+	// Log holds the batch's changelog records. Snapshot, if not nil, follows them, and may span several transactions.
 	Log      []changelog.Record
 	Snapshot *Snapshot
 	// Quarantined holds the quarantined elements.
@@ -33,31 +34,31 @@ type Part struct {
 	broadcasts []frame
 }
 
-// A Snapshot is a key group's complete state as of a step.
+// A Snapshot is a key group's complete state as of a transaction.
 type Snapshot struct {
 	Step   uint64
 	Values changelog.Entry
-	// Tables names the values that Values lacks because the key group spills. They must be read from the local copy, and
-	// take at most MaxTableBytes.
+	// Tables names the task state that is absent from Values because the key group spills. These tables must be read from
+	// the local store, and take at most MaxTableBytes.
 	Tables        []string
 	MaxTableBytes int
 }
 
-// CutOptions holds the options for cutting a part.
+// CutOptions holds the options for taking a commit batch.
 type CutOptions struct {
 	Now model.Timestamp
 	// Last makes sinks commit their buffered elements, because the worker is stopping.
 	Last bool
 	// MaySnapshot allows a new snapshot, because none is being written.
 	MaySnapshot bool
-	// DeferFor is how long the key group may keep work that no result is waiting for.
+	// DeferFor is how long the key group may postpone committing work on which no result depends yet.
 	DeferFor time.Duration
 }
 
 // minLogGrowth is the minimum growth of a changelog between snapshots.
 const minLogGrowth = 1 << 20
 
-// TakeTransactionPart returns the key group's work since the last cut, or nil if there is none or it is deferred.
+// TakeTransactionPart returns the key group's work since the last commit batch, or nil if there is none or it is deferred.
 func (g *Group) TakeTransactionPart(c CutOptions) (p *Part, err error) {
 	g.now = max(g.now, c.Now)
 	if err := g.evictOverBudgetState(); err != nil {
@@ -154,7 +155,7 @@ func (g *Group) finishTaskBundle(s *stage) error {
 	return nil
 }
 
-// snapshot returns the key group's complete state. It must directly follow a cut.
+// snapshot returns the key group's complete state. It must be called directly after a commit batch is taken.
 func (g *Group) snapshot() (*Snapshot, error) {
 	var e changelog.Entry
 	var tables []string
@@ -186,10 +187,10 @@ func (g *Group) snapshot() (*Snapshot, error) {
 	return &Snapshot{Step: g.log.step, Values: e}, nil
 }
 
-// NotifyCommitted notifies the key group that its last part is committed. It commits the sinks and acknowledges the
+// NotifyCommitted notifies the key group that its last commit batch is committed. It commits the sinks and acknowledges the
 // sources.
 func (g *Group) NotifyCommitted(last bool) error {
-	for _, s := range g.stages { // first, because a commit may fail
+	for _, s := range g.stages { // clear the flags first, because a sink's commit may fail
 		if s.sinkBuf != nil {
 			s.sinkBuf.hasUncommittedWrites = false
 		}
@@ -223,7 +224,7 @@ func (g *Group) ChangelogBytes() int64 { return int64(g.log.snapshotBytes + g.lo
 type changelogState struct {
 	saved  changelog.Values  // restored values not yet consumed
 	logged map[string][]byte // small values, as last logged
-	entry  changelog.Entry   // changes of the current step
+	entry  changelog.Entry   // changes of the current transaction
 
 	step                              uint64
 	snapshotBytes, bytesSinceSnapshot int

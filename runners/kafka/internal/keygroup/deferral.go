@@ -12,13 +12,15 @@ import (
 //
 // A watermark goes to every key group, and each then logs it, so a transaction costs kilobytes even for one element.
 // If a pipeline emits results only at the ends of windows, its key groups can accumulate their work until a watermark
-// reaches a window end, without delaying any result. Deferral never affects correctness, because a part may be cut at any time.
+// reaches a window end, without delaying any result. Deferral never affects correctness, because a commit batch may be
+// taken at any time.
 
-// A key group with this much work since its last cut is busy enough to justify a transaction. The bytes are well below
-// the smallest flow control window, so that deferred acknowledgements do not pause sources.
+// A key group that has processed this many elements or bytes since its last commit batch is busy enough to justify a
+// transaction. The bytes are well below the smallest flow control window, so that deferred acknowledgements do not pause
+// sources.
 const maxDeferredElements, maxDeferredBytes = 1000, 16 << 10
 
-// A transactionDeferral tracks a key group's work since its last cut.
+// A transactionDeferral tracks a key group's work since its last commit batch.
 type transactionDeferral struct {
 	windows         []model.WindowFn // nil if the pipeline cannot defer
 	cutAt           model.Timestamp
@@ -73,7 +75,7 @@ func (g *Group) canSkipTransaction(c CutOptions) (bool, error) {
 	d, period := &g.deferral, model.Timestamp(0).Add(c.DeferFor)
 	if d.windows == nil || period <= 0 || c.Last || g.urgent || !g.ownershipConfirmed || g.quarantined != nil ||
 		d.elements >= maxDeferredElements || d.bytes+g.bytes >= maxDeferredBytes ||
-		g.now/period != d.cutAt/period { // all key groups cut at the same times, and so share their broadcasts
+		g.now/period != d.cutAt/period { // all key groups take commit batches at the same times, and so share their broadcasts
 		return false, nil
 	}
 	for _, s := range g.stages {
@@ -111,7 +113,7 @@ func (g *Group) sinkHasWork(s *stage) bool {
 		g.sinkInputWatermark(s) == model.MaxTimestamp && !s.out.hasEnded()
 }
 
-// restartDeferral starts a new deferral.
+// restartDeferral resets the tracking of deferred work after a commit batch is taken.
 func (g *Group) restartDeferral() {
 	if g.deferral = (transactionDeferral{windows: g.deferral.windows, cutAt: g.now}); g.deferral.windows == nil {
 		return

@@ -9,16 +9,18 @@ import (
 
 // This file holds the watermark of a [source.Partitioned] source until a listing has confirmed it.
 //
-// Key group 0 lists the splits and receives the marks (watermark and idleness) of all key groups, so it applies the hold on behalf of all.
-// Its own mark is the watermark that the whole source had before the last listing without new splits. After it has
-// assigned a split, it confirms nothing until that split's key group reports that its mark covers the split.
+// Key group 0 lists the splits and receives the watermark status (watermark and idleness) of all key groups, so it
+// applies the hold on behalf of all. The watermark that key group 0 reports is the one that the whole source had before
+// the last listing without new splits. After it has assigned a split, it confirms nothing until that split's key group
+// reports that its watermark covers the split.
 
 // holdsSourceWatermark reports whether this key group holds the watermark of a source.
 func (g *Group) holdsSourceWatermark(s *stage) bool {
 	return s.reader.listEvery > 0 && g.hasRemoteConsumers(s)
 }
 
-// combinedMark returns the source's mark over all key groups, without the hold. Idle key groups count only if all are idle.
+// combinedMark returns the source's watermark status over all key groups, without the hold. Idle key groups count only if
+// all are idle.
 func (s *stage) combinedMark() blocks.Mark {
 	lowest, highest, idle := model.MaxTimestamp, model.MinTimestamp, true
 	for group, m := range s.marks {
@@ -47,7 +49,8 @@ func (g *Group) nextListingTime(s *stage) model.Timestamp {
 	return r.listedAt.Add(r.growing.RefreshEvery())
 }
 
-// confirmWatermark releases the held watermark after a listing without new splits. The key group has received no marks during the listing.
+// confirmWatermark releases the held watermark after a listing without new splits. The key group has received no
+// watermark statuses during the listing.
 func (g *Group) confirmWatermark(s *stage) {
 	r := s.reader
 	if !g.holdsSourceWatermark(s) || len(r.saved.Unopened) > 0 {
@@ -59,10 +62,11 @@ func (g *Group) confirmWatermark(s *stage) {
 	}
 }
 
-// sourceMarkWithHold returns the mark that a key group reports for a source, given the mark of the source's task.
+// sourceMarkWithHold returns the watermark status that a key group reports for a source, given the watermark status of
+// the source's task.
 func (g *Group) sourceMarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	r := s.reader
-	// A mark never decreases, so it covers a new split only after that split has caught up with it.
+	// A watermark never decreases, so it covers a new split only after that split has caught up with it.
 	if s.task.EngineTask().ReadersWatermark() >= own.Watermark {
 		r.opened = r.saved.Begun
 	}
@@ -72,15 +76,15 @@ func (g *Group) sourceMarkWithHold(s *stage, own blocks.Mark) blocks.Mark {
 	return blocks.Mark{Watermark: r.confirmed.Watermark, Idle: r.confirmed.Idle && own.Idle, Loaded: own.Loaded}
 }
 
-// appendSplitCount appends to the mark of a source how many splits the mark covers. Readers of marks that do not
+// appendSplitCount appends to a source's encoded watermark status the number of splits that it covers. Readers that do not
 // expect the number ignore it.
 func (r *sourceReader) appendSplitCount(b []byte) []byte {
 	r.announcedOpened = r.opened
 	return binary.AppendUvarint(b, uint64(r.opened))
 }
 
-// receiveSplitCount decodes the split count after a key group's mark m. Workers of earlier versions send no count, so
-// any real mark from them confirms the split.
+// receiveSplitCount decodes the split count after a key group's watermark status m. Workers of earlier versions send no
+// count, so any watermark status other than noMark from them confirms the split.
 func (s *stage) receiveSplitCount(group int, m mark, rest []byte) {
 	opened, n := binary.Uvarint(rest)
 	if want, waits := s.reader.saved.Unopened[group]; waits && (n > 0 && int(opened) >= want || n == 0 && m != noMark) {

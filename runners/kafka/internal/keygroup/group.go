@@ -28,16 +28,17 @@ type Host struct {
 	Owner string
 	// Wake signals that a split has new elements. Any goroutine may call it.
 	Wake func()
-	// Taken reports that a key group has processed its records before offset.
+	// Taken is called when a key group acknowledges that it has processed its records before offset.
 	Taken func(group int, offset int64)
-	// Enter attributes the following work to a stage.
+	// Enter attributes the following work to a stage, for busy-time metrics and profiles.
 	Enter func(stage int)
-	// Shares holds the worker's share of the limits of each stage; see [NewRateLimitShares]. If it is nil, the key group shares
-	// with no other.
+	// Shares holds the worker's share of each stage's rate and concurrency limits; see [NewRateLimitShares]. If it is
+	// nil, the key group does not pool its share with other key groups.
 	Shares []*quota.Share
-	// Table returns a table of the local copy. It is needed if the restored values come from there.
+	// Table returns the key-value table with a task's state in the local store. It is required if the key group is
+	// restored from that store.
 	Table func(name string) blocks.SpillTable
-	// Memory, if set, makes the tasks spill to their tables. The worker must apply each committed part to the local copy
+	// Memory, if set, makes the tasks spill to their tables. The worker must apply each committed batch to the local store
 	// before it calls [Group.NotifyCommitted].
 	Memory *blocks.MemoryPool
 }
@@ -59,16 +60,16 @@ type Group struct {
 	partialFrames      map[int][]byte // incomplete frames, by sender
 	versions           map[uint64]stageTranslation
 	previousOwners     []string              // earlier owners, which may have left uncommitted output
-	ownershipConfirmed bool                  // a part is committed, which proves exclusive ownership
+	ownershipConfirmed bool                  // a commit batch is committed, which proves exclusive ownership
 	failedElement      *engine.FailedElement // the element on which a sink failed
 
 	restored, copied totals.ByTransform // see totals.go
 
-	// Contents of the next part.
+	// Contents of the next commit batch.
 	sent        [][][]byte // records by key group
 	bytes       int
 	quarantined []engine.QuarantinedElement
-	needsAck    bool // it has processed a record other than a broadcast
+	needsAck    bool // the key group has processed a record other than a broadcast
 	dirty       bool
 	urgent      bool
 }
@@ -80,15 +81,15 @@ type stage struct {
 	reader  *sourceReader
 	sinkBuf *sinkBuffer
 
-	marks        []mark // the last mark received from each key group
-	out          mark   // this key group's mark at the last cut
+	marks        []mark // the last watermark status received from each key group
+	out          mark   // this key group's watermark status at the last commit batch
 	announced    mark
-	propagated   blocks.Mark // last mark passed downstream, except for sources
-	outAtCut     blocks.Mark // with inputAtCut, the progress at the last cut; see deferral.go
+	propagated   blocks.Mark // last watermark status passed downstream, except for sources
+	outAtCut     blocks.Mark // with inputAtCut, the progress at the last commit batch; see deferral.go
 	inputAtCut   model.Timestamp
-	marksChanged bool // marks has changed since the last cut
-	ranSinceCut  bool // the task has run since the last cut
-	sent         bool // the task has sent blocks since the last cut
+	marksChanged bool // a received watermark status has changed since the last commit batch
+	ranSinceCut  bool // the task has run since the last commit batch
+	sent         bool // the task has sent blocks since the last commit batch
 }
 
 // Open restores a key group from saved, and takes ownership of its values.
@@ -100,7 +101,7 @@ func Open(p *Plan, host Host, index int, saved changelog.RecoveredState) (*Group
 		plan: p, host: host, index: index, now: model.MinTimestamp, log: newChangelogState(saved), readSize: readSizeController{limit: pollElements, blocksFirstUntil: model.MinTimestamp},
 		deferral:      transactionDeferral{windows: aggregationWindows(p.Plan)},
 		partialFrames: map[int][]byte{}, versions: map[uint64]stageTranslation{}, sent: make([][][]byte, p.Groups),
-		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and marks, which this version may not have seen
+		needsAck: true, dirty: true, urgent: true, // resend acknowledgements and watermark statuses, which this version may not have seen
 	}
 	if err := engine.CallWithRecover(g.open); err != nil {
 		return nil, errors.Join(err, g.Close())
@@ -259,7 +260,7 @@ func (g *Group) processFrame(fingerprint uint64, version stageTranslation, sende
 		return nil
 	case f.stage >= len(version):
 		return errUnreadableRecord
-	case version[f.stage].stage < 0: // the stage was dropped, as allowed
+	case version[f.stage].stage < 0: // the stage was removed in an upgrade that allowed dropping its state
 		return nil
 	}
 	s := g.stages[version[f.stage].stage]
@@ -299,7 +300,7 @@ func (g *Group) processBlock(s *stage, as translatedStage, from, sender int, dat
 	return g.runTask(s, func(t *blocks.Task) error { return t.ProcessBlockWithCoders(data, as.coders) })
 }
 
-// receiveMark applies the mark of a stage in another key group.
+// receiveMark applies the watermark status of a stage in another key group.
 func (g *Group) receiveMark(from *stage, group int, m mark) error {
 	was := from.marks[group]
 	if m = was.merge(m); m == was {
@@ -313,7 +314,7 @@ func (g *Group) receiveMark(from *stage, group int, m mark) error {
 	return g.propagateMark(from, group)
 }
 
-// propagateMark notifies the downstream tasks that one of a stage's marks has changed.
+// propagateMark notifies the downstream tasks that one of a stage's watermark statuses has changed.
 //
 // Only source stages are idle per key group. The key groups of a later stage all become active for the same reason,
 // but in different transactions. They are therefore treated as one; otherwise the watermarks of the first would
@@ -414,10 +415,11 @@ func (g *Group) NextWorkTime(reads bool) model.Timestamp {
 	return due
 }
 
-// PendingBytes returns the size of the blocks sent since the last cut.
+// PendingBytes returns the size of the blocks sent since the last commit batch.
 func (g *Group) PendingBytes() int { return g.bytes }
 
-// HasUncommittedChanges reports whether anything has changed since the last cut, and whether other key groups are waiting for it.
+// HasUncommittedChanges reports whether anything has changed since the last commit batch, and whether other key groups
+// are waiting for it.
 func (g *Group) HasUncommittedChanges() (dirty, urgent bool) { return g.dirty, g.dirty && g.urgent }
 
 // HasEnded reports whether all stages have finished in all key groups, and all sinks have committed.

@@ -17,7 +17,7 @@ import (
 
 // A SourceProgress is the read progress of a source.
 type SourceProgress struct {
-	// Left are the unfinished splits. Known are the IDs of all splits that a growing source has had.
+	// Left holds the unfinished splits. Known are the IDs of all splits that a growing source has had.
 	Left      []source.Split
 	Known     []string
 	Watermark model.Timestamp
@@ -29,7 +29,7 @@ type ImportSource interface {
 	// Calls returns the state of elements with pending asynchronous calls.
 	Calls() blocks.ImportedState
 	Reading(s *plan.Stage) (SourceProgress, bool)
-	// Written returns the number of the sink's last Prepare.
+	// Written returns the checkpoint number of the sink's last Prepare call.
 	Written(sink *model.Node) (uint64, bool)
 	Totals() totals.ByTransform
 }
@@ -82,7 +82,7 @@ func importSourceProgress(e *changelog.Entry, s *stage, spec engine.SourceSpec, 
 	e.Set(s.valueName("reader"), mustEncodeJSON(saved))
 }
 
-// takeImportedCalls returns the pending calls saved by Import, or nil. The first part replaces them with their results.
+// takeImportedCalls returns the pending calls saved by Import, or nil. The first commit batch replaces them with their results.
 func (g *Group) takeImportedCalls() (calls *blocks.PendingCalls, err error) {
 	if err = g.log.readValue("calls", &calls); calls != nil {
 		delete(g.log.logged, "calls")
@@ -108,7 +108,8 @@ type ExportTarget interface {
 	AddTotals(totals.ByTransform)
 }
 
-// Export passes the key group's state to f. The key group must have no in-flight records, and be unchanged since its last cut.
+// Export passes the key group's state to f. The key group must have no in-flight records, and be unchanged since its last
+// commit batch.
 func (g *Group) Export(f ExportTarget) error {
 	f.AddTotals(g.exportTotals())
 	for _, s := range g.stages {

@@ -7,8 +7,8 @@ import (
 )
 
 // This file divides the limits of Async and LimitRate among the workers. The key groups that are active in a stage
-// have equal weights, and a worker's share is the sum over its key groups. The marks already report which key groups
-// are idle or have ended, so a source with a single split gets the whole limit.
+// have equal weights, and a worker's share is the sum over its key groups. The watermark statuses already report which
+// key groups are idle or have ended, so a source with a single split gets the whole limit.
 
 // NewRateLimitShares returns the value of [Host.Shares] for all key groups of a worker.
 func NewRateLimitShares(stages, groups int) []*quota.Share {
@@ -29,7 +29,7 @@ func (g *Group) elementsToReachLimits(s *stage) int { return g.host.Shares[s.ID]
 
 func (m mark) isActive() bool { return !m.Idle && !m.hasEnded() }
 
-// updateRateLimitWeight recomputes the key group's share of a stage's limits after the stage's marks have changed.
+// updateRateLimitWeight recomputes the key group's share of a stage's limits after the stage's watermark statuses have changed.
 func (g *Group) updateRateLimitWeight(s *stage) {
 	active, weight := 0, 0.0
 	for _, m := range s.marks {

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/internal/runner/blocks"
 )
 
-// This file opens tasks from the tables of a local copy, and coordinates the tasks that spill to them.
+// This file opens tasks from the tables of a local store, and coordinates the tasks that spill to them.
 
 // openTask opens the task of an exchange.
 func (g *Group) openTask(job *blocks.Job, s *stage) (*blocks.Task, error) {
@@ -40,7 +40,7 @@ func (g *Group) takeStateLog(name string) (log [][]byte, err error) {
 	return log, err
 }
 
-// NeedsCommit reports whether the key group should do no more work until its next part is committed, because it holds
+// NeedsCommit reports whether the key group should do no more work until its next commit batch is committed, because it holds
 // too much state that it cannot release before that.
 func (g *Group) NeedsCommit() bool {
 	return g.host.Memory != nil && slices.ContainsFunc(g.stages, func(s *stage) bool { return s.task != nil && s.task.NeedsCommit() })

@@ -33,7 +33,8 @@ type readSizeController struct {
 // startSlowly prepares for a source whose elements wait for calls or for a rate limit.
 func (p *readSizeController) startSlowly() { p.limit, p.gradual = 1, true }
 
-// elementsToRead returns the number of elements to read for a stage with the given [Group.demand].
+// elementsToRead returns the number of elements to read for a stage that needs demand elements at once; see
+// [Group.elementsToReachLimits].
 func (p *readSizeController) elementsToRead(demand int) int {
 	return max(p.limit, min(cmp.Or(demand, minElements), 8*pollElements)) // the demand of a batching stage may be unlimited
 }

@@ -1,10 +1,10 @@
 // Package keygroup implements a key group with its tasks for all stages. It processes the records of its partition,
-// reads its splits, and periodically cuts a [Part]: all its work since the previous one.
+// reads its splits, and periodically produces a commit batch ([Part]): all its writes since the previous batch.
 //
 // It has no goroutines, clock or client. Key groups communicate only through committed records, so a transaction may
-// contain the parts of any subset, and a slow key group does not keep the others from committing.
+// contain the commit batches of any subset, and a slow key group does not keep the others from committing.
 //
-// Invariant: a key group that is discarded and reopened from its committed parts continues as if it had paused after
+// Invariant: a key group that is discarded and reopened from its committed batches continues as if it had paused after
 // the last one.
 package keygroup
 
@@ -66,7 +66,7 @@ func NewJob(p *model.Pipeline, groups int, inStep func(*model.Node) bool) (*bloc
 	}
 	job.OriginalNames = numbered
 	job.AllowDropped = true // already checked by package versions
-	// A script determines the order itself.
+	// A scripted test source determines the order of its inputs itself.
 	job.Loads = !slices.ContainsFunc(p.Nodes(), func(n *model.Node) bool {
 		spec, reads := n.Spec.(engine.SourceSpec)
 		return reads && spec.Lockstep()
@@ -99,7 +99,7 @@ type stageTranslation []translatedStage
 type translatedStage struct {
 	stage  int                 // -1 if the stage was removed
 	coders []engine.BatchCoder // nil if the block encoding is unchanged
-	err    error               // set if its blocks cannot be decoded
+	err    error               // set if the stage's blocks cannot be decoded
 }
 
 // translationFrom returns the translation from the given version, which may be the current one.

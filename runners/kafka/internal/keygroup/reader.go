@@ -29,9 +29,9 @@ type sourceReader struct {
 
 	// The time of the next read; MinTimestamp means immediately.
 	resumeAt model.Timestamp
-	// When it last listed new splits, and last logged that a listing failed.
+	// When the reader last listed new splits, and last logged that a listing failed.
 	listedAt, warnedAt model.Timestamp
-	// See discovery.go.
+	// State for holding the source's watermark until a split listing confirms it; see discovery.go.
 	listEvery               time.Duration // 0 unless this key group holds the source's watermark
 	ownMark, confirmed      blocks.Mark
 	opened, announcedOpened int
@@ -52,12 +52,12 @@ type savedReaderState struct {
 	Watermark int64 `json:"watermark"`
 	// Elements makes every read change the state, even if no position changes.
 	Elements int64 `json:"elements,omitempty"`
-	// For key group 0: whether it has listed the splits, how many it has assigned, and their IDs if the source is
+	// For key group 0 only: whether the splits were listed, how many were assigned, and their IDs if the source is
 	// growing.
 	Listed bool     `json:"listed,omitempty"`
 	Count  int      `json:"count,omitempty"`
 	Known  [][]byte `json:"known,omitempty"`
-	// Unopened has the key groups that have not reported their latest split open, each with the number of its splits.
+	// Unopened maps each key group that has not yet reported opening its latest split to the number of splits assigned to it.
 	Unopened map[int]int `json:"unopened,omitempty"`
 }
 
@@ -296,7 +296,7 @@ func (g *Group) listNewSplits(s *stage, first bool) (list []source.Split, err er
 		if g.host.Context.Err() == nil && g.now >= r.warnedAt.Add(r.growing.RefreshEvery()) {
 			r.warnedAt = g.now
 			g.plan.Log.Warn("a source could not list its new splits, so they are not read yet", "source", s.Head.Name, "error", err,
-				"to do", "nothing if this passes: the source is asked again", "in", g.nextListingTime(s).Sub(g.now))
+				"to do", "nothing if this is transient: the listing is retried", "in", g.nextListingTime(s).Sub(g.now))
 		}
 		return nil, nil
 	}

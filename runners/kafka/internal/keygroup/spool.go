@@ -16,8 +16,8 @@ import (
 )
 
 // This file implements two-phase commit for sinks. Their elements are buffered in the changelog, as blocks.
-// Periodically, the key group passes them to a writer, and records the prepared output in its part. The sink commits
-// that output once the part is committed. If the worker dies in between, the next owner finds it in the changelog.
+// Periodically, the key group passes them to a writer, and records the prepared output in its commit batch. The sink commits
+// that output once the commit batch is committed. If the worker dies in between, the next owner finds it in the changelog.
 //
 // Key group 0 writes first, because only its writer checks for conflicting output from another job and replaces it.
 
@@ -27,20 +27,20 @@ type sinkBuffer struct {
 	local                bool
 	blocks               blockBuffer
 	saved                savedSinkState
-	due                  model.Timestamp // MaxTimestamp until the next cut sets it
+	due                  model.Timestamp // the time of the next flush; MaxTimestamp until the next commit batch sets it
 	lossErr              error           // fails the key group once the changelog records the loss
-	hasUncommittedWrites bool            // it has written since the last committed part
+	hasUncommittedWrites bool            // the sink has written since the last committed batch
 	counts               map[*model.Node]engine.Counts
 }
 
 // A savedSinkState is a sink's state in the changelog, apart from its blocks.
 type savedSinkState struct {
 	Written bool `json:"written,omitempty"`
-	// Number is FirstPrepare of the last writer.
+	// Number is the [sink.Shard] FirstPrepare number of the last writer.
 	Number   uint64             `json:"number,omitempty"`
 	Prepared []savedCommittable `json:"prepared,omitempty"`
-	// Lost records that some prepared output was missing at its first commit. At a later commit, readers may have
-	// consumed it.
+	// Lost records that some prepared output was missing at its first commit. Output that is missing only at a repeated
+	// commit is not lost, because readers may have consumed it.
 	Lost bool `json:"lost,omitempty"`
 }
 
@@ -119,7 +119,7 @@ func (g *Group) flushSinkBuffer(s *stage, last bool) error {
 func (g *Group) writeToSink(s *stage) (err error) {
 	sp := s.sinkBuf
 	sp.hasUncommittedWrites = true
-	if sp.saved.Written { // derive it from the clock, so that it also exceeds the numbers of uncommitted writers
+	if sp.saved.Written { // derive the number from the clock, so that it also exceeds the numbers of uncommitted writers
 		sp.saved.Number = max(sp.saved.Number+1, uint64(max(0, g.now))/1000)
 	}
 	t, err := g.plan.NewSinkTask(g.host.Context, s.ID, g.index, blocks.Attempt{Resumed: sp.saved.Written || g.index > 0, FirstPrepare: sp.saved.Number, Owner: g.host.Owner})
@@ -141,7 +141,7 @@ func (g *Group) writeToSink(s *stage) (err error) {
 	return err
 }
 
-// writeBufferPieceToSink passes the blocks in a piece to a writer.
+// writeBufferPieceToSink passes the blocks in a chunk to a writer.
 func (g *Group) writeBufferPieceToSink(sp *sinkBuffer, t *blocks.Task, piece []byte) error {
 	for len(piece) > 0 {
 		var b []byte
@@ -163,8 +163,8 @@ func (g *Group) writeBufferPieceToSink(sp *sinkBuffer, t *blocks.Task, piece []b
 	return nil
 }
 
-// commitSink commits a sink's prepared output from the changelog. Like removeUncommittedOutput, it runs only after the first committed
-// part, because until then another worker may own the key group.
+// commitSink commits a sink's prepared output from the changelog. Like removeUncommittedOutput, it runs only after the
+// first committed commit batch, because until then another worker may own the key group.
 func (g *Group) commitSink(s *stage) error {
 	sp := s.sinkBuf
 	if sp.lossErr != nil {
@@ -198,8 +198,9 @@ func (g *Group) removeUncommittedOutput(s *stage) error {
 	return nil
 }
 
-// DiscardUncommittedOutput removes the sink output written since the last committed part. The caller must ensure that no later part
-// is ever committed. The next owner also removes such output, but a worker that wakes from a pause may write after that.
+// DiscardUncommittedOutput removes the sink output written since the last committed batch. The caller must ensure that no
+// later commit batch is ever committed. The next owner also removes such output, but a worker that wakes from a pause may
+// write after that cleanup.
 func (g *Group) DiscardUncommittedOutput(ctx context.Context) error {
 	return engine.CallWithRecover(func() (all error) {
 		for _, s := range g.stages {

@@ -17,7 +17,7 @@ type StageStatus struct {
 	// Elements is the number of elements that the stage has read or received.
 	Elements   int64
 	TaskStatus engine.TaskStatus
-	// Others holds the stage's last received mark from each key group. It is nil if the marks are not broadcast.
+	// Others holds the stage's last watermark status received from each key group. It is nil if the stage broadcasts none.
 	Others []blocks.Mark
 	// Dropped samples the elements dropped since the last call of Status.
 	Dropped []engine.DroppedSample
@@ -54,7 +54,7 @@ func (g *Group) Status() []StageStatus {
 		l.Spill = s.task.SpillStats()
 		l.Elements = s.task.Taken + l.Counts[s.Head].Read
 		if r := s.reader; r != nil {
-			p, _ := s.task.Progress() // the next Read returns its error
+			p, _ := s.task.Progress() // the next Read returns the same error
 			l.Splits, l.Waiting, l.Done, l.Total = s.task.EngineTask().AppendSplits(nil), len(r.unopenedSplits()), p.Done, p.Total
 			for _, x := range r.unopenedSplits() {
 				l.Total += x.Size

@@ -55,7 +55,7 @@ func (g *Group) totals() totals.ByTransform {
 		if s.task != nil {
 			all.AddTallies(s.task.EngineTask().CheckpointedCounters())
 		}
-		if s.sinkBuf != nil { // its tasks last for one commit only
+		if s.sinkBuf != nil { // a sink's tasks exist for only one commit, so the buffer keeps their counts
 			for n, c := range s.sinkBuf.counts {
 				all.Add(n.Name, totals.Total{Windowless: c.Windowless})
 			}

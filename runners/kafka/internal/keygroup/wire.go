@@ -32,7 +32,7 @@ const (
 const (
 	blockFrame      byte = iota // a block for stage, from the stage given by number
 	splitsFrame                 // splits assigned for a source stage
-	markFrame                   // the mark of the frame's stage in the key group given by number
+	markFrame                   // the watermark status of the frame's stage in the key group given by number
 	ackFrame                    // the key group given by number has processed the records before an offset
 	ackRequestFrame             // a worker's sources are paused until its records are acknowledged
 )
@@ -51,7 +51,7 @@ func (f frame) append(b []byte) []byte {
 	return append(b, f.body...)
 }
 
-var errUnreadableRecord = MarkPermanent(errors.New("it cannot be read; something other than Millrace, or a newer version of it, has written to the topic"))
+var errUnreadableRecord = MarkPermanent(errors.New("unreadable record; something other than Millrace, or a newer version of it, has written to the topic"))
 
 // forEachFrame calls take for each complete frame in b, and returns the remaining bytes.
 func forEachFrame(b []byte, take func(frame) error) (rest []byte, err error) {
@@ -100,7 +100,8 @@ func (p *Plan) packFrame(records [][]byte, sender int, f frame) [][]byte {
 	return records
 }
 
-// Broadcasts returns the broadcast records for the parts of a transaction. If waits is set, they request a prompt acknowledgement.
+// Broadcasts returns the broadcast records for the commit batches of a transaction. If waits is set, they request a
+// prompt acknowledgement.
 //
 // Arrived lists the key groups assigned to the worker since its last transaction. They are marked active: their
 // splits may have received elements while unowned, and the watermark must not pass those elements during the restore.
@@ -121,7 +122,7 @@ func (p *Plan) Broadcasts(arrived []int, parts []*Part, waits bool) (records [][
 	return records
 }
 
-// A mark is the progress of a stage in one key group.
+// A mark is the watermark status (watermark, idleness and progress flags) of a stage in one key group.
 type mark struct {
 	blocks.Mark
 	// begun reports that a sink has committed at least once.
@@ -135,7 +136,7 @@ var (
 
 func (m mark) hasEnded() bool { return m.Watermark == model.MaxTimestamp }
 
-// merge combines m with a later mark, which may be lower if its task was reopened.
+// merge combines m with a later status, whose watermark may be lower if the task was reopened.
 func (m mark) merge(later mark) mark {
 	later.Watermark, later.Loaded, later.begun = max(m.Watermark, later.Watermark), m.Loaded || later.Loaded, m.begun || later.begun
 	later.Idle = later.Idle && !later.hasEnded()
@@ -162,7 +163,7 @@ func readMarks(b []byte, into []mark) error {
 	for i := range into {
 		by, n := binary.Varint(b[min(1, len(b)):])
 		if n <= 0 {
-			return MarkPermanent(fmt.Errorf("%w: it has %d of %d watermarks", changelog.ErrCorrupt, i, len(into)))
+			return MarkPermanent(fmt.Errorf("%w: only %d of %d watermarks are present", changelog.ErrCorrupt, i, len(into)))
 		}
 		last += model.Timestamp(by)
 		into[i], b = mark{blocks.Mark{Watermark: last, Idle: b[0]&1 != 0, Loaded: b[0]&2 != 0}, b[0]&4 != 0}, b[1+n:]

@@ -15,14 +15,14 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/changelog"
 )
 
-// A changelogPosition records how far a copy has applied its changelog. The zero value is the beginning.
+// A changelogPosition records how far a local store has applied its changelog. The zero value is the beginning.
 type changelogPosition struct {
 	// Next is the offset after the last record.
 	Next int64
 	changelog.Progress
-	// Pending is the progress that applies once the snapshot that is being written is complete.
+	// Pending replaces Progress once the snapshot that is being written is complete.
 	Pending changelog.Progress
-	// Pieces counts the appended pieces of each value that has any.
+	// Pieces counts the appended chunks of each value that has any.
 	Pieces map[string]uint64
 }
 
@@ -31,7 +31,7 @@ func (p changelogPosition) changelogBytes() int64 { return int64(p.SnapshotBytes
 // A SnapshotOpener opens a snapshot in the object store, and passes its contents to the read callback.
 type SnapshotOpener func(ref changelog.SnapshotRef, read func(io.Reader) error) error
 
-// A Copy is an exclusive lease on the local copy of a key group. The lease ends when another caller acquires it or the
+// A Copy is an exclusive lease on the local store of a key group. The lease ends when another caller acquires it or the
 // database fails; its methods then return [ErrLost]. One goroutine at a time may use it.
 type Copy struct {
 	db      *database
@@ -43,19 +43,20 @@ type Copy struct {
 	position changelogPosition
 	step     changelog.EntryAssembler
 	err      error // the error with which Append failed
-	// gap is the reason why the copy lacks values, or nil. It then has no stored position, and waits for a snapshot.
+	// gap is the error that left the local store incomplete, or nil. An incomplete store has no saved changelog position,
+	// and waits for a snapshot.
 	gap     error
-	loading *snapshotLoadProgress // nil unless the copy has a gap and is reading a snapshot
+	loading *snapshotLoadProgress // nil unless the store is incomplete and is loading a snapshot
 }
 
-// A snapshotLoadProgress is the progress in a snapshot that fills a gap.
+// A snapshotLoadProgress tracks the loading of a snapshot into a local store that has missed changelog records.
 type snapshotLoadProgress struct {
 	nextPart uint64
 	partial  changelog.Entry // an incomplete change
-	lastStep uint64          // later steps wait in the database, because they are interleaved with its records
+	lastStep uint64          // the last transaction buffered in the database until the snapshot is complete
 }
 
-// Acquire acquires the lease on a key group's copy, and revokes any previous one.
+// Acquire acquires the lease on a key group's local store, and revokes any previous one.
 func (d *Dir) Acquire(group int, open SnapshotOpener) (*Copy, error) {
 	slot := &d.groups[group]
 	slot.mu.Lock()
@@ -127,7 +128,7 @@ func (c *Copy) Clear() {
 	c.revoked.Store(true)
 }
 
-// clear removes all values. The caller holds the slot's lock.
+// clear removes all values. The caller holds the lock of the keyGroupLease.
 func (c *Copy) clear() error {
 	return c.db.failOnError(c.db.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), pebble.NoSync))
 }
@@ -137,7 +138,7 @@ func (c *Copy) deleteAll(b *pebble.Batch) error {
 	return b.DeleteRange(databaseKey(c.group, positionKind, ""), databaseKey(c.group, endKind, ""), nil)
 }
 
-// DiskBytes estimates the disk space of the copy, which is compressed and includes some overwritten values. It returns 0
+// DiskBytes estimates the disk space of the local store, which is compressed and includes some overwritten values. It returns 0
 // after an error.
 func (c *Copy) DiskBytes() int64 {
 	var n uint64
@@ -148,15 +149,15 @@ func (c *Copy) DiskBytes() int64 {
 	return int64(n)
 }
 
-// Next returns the offset of the next record that the copy needs.
+// Next returns the offset of the next record that the local store needs.
 func (c *Copy) Next() int64 { return c.position.Next }
 
-// Progress returns the copy's position in the changelog. The error is the reason why the records so far are not enough to
+// Progress returns the local store's position in the changelog. The error is the reason why the records so far are not enough to
 // build the values.
 func (c *Copy) Progress() (changelog.Progress, error) { return c.position.Progress, c.gap }
 
 // Append applies a committed record. It must follow the last one, unless the cluster has deleted those in between.
-// After an error, the copy accepts no more records.
+// After an error, the local store accepts no more records.
 func (c *Copy) Append(offset int64, r changelog.Record) error {
 	if c.err != nil || offset < c.position.Next {
 		return c.err
@@ -181,7 +182,7 @@ func (c *Copy) appendTransactionRecord(offset int64, h changelog.Header, value [
 		e, whole = c.step.Add(h, value)
 	}
 	if !whole {
-		return nil // if its beginning was deleted, the next step or the caller finds it missing
+		return nil // if the entry's first records were deleted, the next transaction or the caller detects the gap
 	}
 	p := &c.position
 	p.Next, p.Pending.Since = offset+1, p.Pending.Since+len(e)
@@ -219,7 +220,7 @@ func (c *Copy) savePosition(b *pebble.Batch) error {
 	return b.Set(databaseKey(c.group, positionKind, ""), encoded, nil)
 }
 
-// appendSnapshotRecord reads the contents of a snapshot only if the copy has a gap.
+// appendSnapshotRecord applies a snapshot record. It reads the contents only if the local store has missed changelog records.
 func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelog.Record) error {
 	p := &c.position
 	if p.Next = offset + 1; h.Part == 0 { // an earlier snapshot may have been abandoned
@@ -249,11 +250,12 @@ func (c *Copy) appendSnapshotRecord(offset int64, h changelog.Header, r changelo
 	if err := c.write(c.savePosition); err != nil || !last {
 		return err
 	}
-	// Earlier records will be deleted, so a crash must not take the copy back before this one.
+	// Earlier records will be deleted, so a crash must not roll the local store back to before this record.
 	return c.withDatabase(func() error { _, err := c.db.AsyncFlush(); return c.db.failOnError(err) })
 }
 
-// loadSnapshotPart applies a record of the snapshot that is being loaded. After the last one, it closes the gap.
+// loadSnapshotPart applies a record of the snapshot that is being loaded. After the last record, the local store is
+// complete again.
 func (c *Copy) loadSnapshotPart(h changelog.Header, value []byte, ref *changelog.SnapshotRef, last bool) error {
 	l := c.loading
 	if l == nil || h.Step != c.position.Pending.SnapshotStep || h.Part != l.nextPart {
@@ -342,7 +344,7 @@ func (c *Copy) apply(b *pebble.Batch, e changelog.Entry, whole bool) (rest chang
 	})
 }
 
-// RecoverValues returns the copy's values. The value of a table is present but empty; see [Copy.Table].
+// RecoverValues returns the local store's values. The value of a table is present but empty; see [Copy.Table].
 func (c *Copy) RecoverValues() (changelog.RecoveredState, error) {
 	s := changelog.RecoveredState{Progress: c.position.Progress, Values: changelog.Values{}}
 	if c.gap != nil {

@@ -16,16 +16,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrLost is the error of a copy whose lease has ended, or whose database has failed.
-var ErrLost = errors.New("the local copy of the state is not available")
+// ErrLost is the error of a local store whose lease has ended, or whose database has failed.
+var ErrLost = errors.New("the local state store is not available")
 
 // A key consists of the key group, one of these kinds, and a name.
 const (
 	positionKind byte = iota
-	valueKind         // the first piece of a value
-	pieceKind         // an appended piece; the hash of the name is followed by a sequence number
-	tableKind         // a key of a table; it follows the hash of the name
-	stepKind          // the entry of a step that waits for a snapshot
+	valueKind         // the first chunk of a value
+	pieceKind         // an appended chunk; the hash of the name is followed by a sequence number
+	tableKind         // a key of a task's state table, after the hash of the table's name
+	stepKind          // a transaction's changelog entry, buffered until a snapshot is loaded
 	endKind
 )
 
@@ -41,14 +41,14 @@ func keyRangeOfName(group int, kind byte, name string) (start, end []byte) {
 	return binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum), binary.BigEndian.AppendUint64(databaseKey(group, kind, ""), sum+1)
 }
 
-// A database counts its users, because a key group that is stuck in user code may outlive its worker, and Pebble must
-// not be closed while it is in use.
+// A database is a reference-counted Pebble database. Users are counted because a key group that is stuck in user code may
+// outlive its worker, and Pebble must not be closed while it is in use.
 type database struct {
 	*pebble.DB
 	path    string
 	options Options
 	failure chan struct{} // closed by the first failure
-	// writeSlots limits the number of batches. Otherwise all key groups would hold one during a write stall.
+	// writeSlots limits the number of batches. Otherwise every key group would hold a batch in memory during a write stall.
 	writeSlots chan struct{}
 
 	mu                      sync.Mutex
@@ -181,7 +181,7 @@ func (db *database) get(from reader, key, dst []byte) (value []byte, found bool,
 
 // prefixIterator implements backend.Entries for the keys that start with a prefix. It strips the prefix.
 type prefixIterator struct {
-	db       *database // nil if it holds no reference
+	db       *database // nil if the iterator holds no reference to the database
 	it       *pebble.Iterator
 	prefix   []byte
 	started  bool

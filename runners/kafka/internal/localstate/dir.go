@@ -1,12 +1,12 @@
 // Package localstate keeps the committed state of key groups in a Pebble database on the local disk. A worker with a
-// current copy opens a key group without reading its changelog, and can keep state on disk that does not fit in memory.
+// current local store opens a key group without reading its changelog, and can keep state on disk that does not fit in memory.
 //
-// A copy is a cache. It is built only from committed changelog records, and each transaction is applied atomically,
-// together with the position in the changelog. The database has no write-ahead log, so after a crash a copy is at an
+// A local store is a cache. It is built only from committed changelog records, and each transaction is applied atomically,
+// together with the position in the changelog. The database has no write-ahead log, so after a crash a local store is at an
 // earlier position. Any error discards the whole database. Its format has no compatibility guarantee; a new format uses
 // a different directory name.
 //
-// Invariant: a copy with a position holds exactly the values of its changelog at that position.
+// Invariant: a local store with a position holds exactly the values of its changelog at that position.
 package localstate
 
 import (
@@ -38,7 +38,7 @@ type Options struct {
 	FS vfs.FS
 }
 
-// A Dir holds the copies of one worker. It is safe for concurrent use. A nil Dir stores nothing.
+// A Dir holds the local stores of one worker. It is safe for concurrent use. A nil Dir stores nothing.
 type Dir struct {
 	// Path is the worker's own directory.
 	Path string
@@ -53,7 +53,7 @@ type Dir struct {
 	closed     bool
 }
 
-// A keyGroupLease holds the lease on a key group's copy. Its lock is held during each write.
+// A keyGroupLease holds the lease on a key group's local store. Its lock is held during each write.
 type keyGroupLease struct {
 	mu       sync.Mutex
 	holder   *Copy
@@ -103,7 +103,7 @@ func (d *Dir) open() (err error) {
 	}
 	if d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options); err != nil {
 		d.options.OnFailure(err)
-		d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options) // the failure has removed it
+		d.db, err = openDatabase(filepath.Join(d.Path, databaseName), d.options) // the failed attempt has removed the directory
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func (d *Dir) acquireDatabase() (*database, error) {
 	return db, nil
 }
 
-// Close revokes all leases, saves the copies, and unlocks the directory. Unlocking waits for active readers.
+// Close revokes all leases, saves the local stores, and unlocks the directory. Unlocking waits for active readers.
 func (d *Dir) Close() {
 	if d == nil {
 		return
@@ -148,7 +148,7 @@ func (d *Dir) Close() {
 	}
 }
 
-// ChangelogBytes returns the size of the changelog that a key group's copy replaces, or 0 if there is no copy.
+// ChangelogBytes returns the size of the changelog that a key group's local store replaces, or 0 if there is no local store.
 func (d *Dir) ChangelogBytes(group int) int64 {
 	if d == nil {
 		return 0
@@ -170,7 +170,7 @@ func readPosition(db *database, group int) (p changelogPosition, err error) {
 	return p, err
 }
 
-// RemoveExpiredCopies removes the copies that have not been needed for longer than the given duration.
+// RemoveExpiredCopies removes the local stores that have not been needed for longer than the given duration.
 func (d *Dir) RemoveExpiredCopies(now time.Time, after time.Duration, needed func(group int) bool) {
 	if d == nil {
 		return

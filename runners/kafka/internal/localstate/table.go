@@ -37,10 +37,10 @@ func (w *batchWriter) DeleteRange(start, end []byte) error {
 type table struct {
 	copy    *Copy
 	base    reader
-	overlay batchWriter // its batch is nil while it is empty
+	overlay batchWriter // the batch is nil while the overlay is empty
 }
 
-// Table returns the table with the given name, which is empty if the copy has none.
+// Table returns the table with the given name, which is empty if the local store has none.
 func (c *Copy) Table(name string) blocks.SpillTable { return c.tableOverReader(c.db.DB, name) }
 
 func (c *Copy) tableOverReader(base reader, name string) *table {
@@ -93,7 +93,7 @@ func (t *table) DeleteRange(start, end []byte) error { return t.writer().DeleteR
 
 func (t *table) DiscardOverlay() { t.overlay.batch = nil }
 
-// A Snapshot holds a copy's tables as of one step, while the copy keeps changing.
+// A Snapshot holds a local store's tables as of one transaction, while the local store keeps changing.
 type Snapshot struct {
 	copy     *Copy
 	snapshot *pebble.Snapshot

@@ -41,7 +41,7 @@ type LocatedCheckpoint struct {
 	committed bool
 	copyTo    func(dir string) error
 	inUse     func() error       // nil if this cannot be determined
-	bucket    objectstore.Bucket // nil if it is on a disk
+	bucket    objectstore.Bucket // nil if the checkpoint is on a local disk
 }
 
 // LocateCheckpoint locates the checkpoint at place, which is interpreted like -restore of the direct runner. It has no side
@@ -64,7 +64,7 @@ func (f *LocatedCheckpoint) locateCheckpoint(ctx context.Context, place string, 
 	if !objectstore.IsURL(place) {
 		c, err := checkpoint.Find(vfs.Default, place, backend.DefaultKeyGroups)
 		if errors.Is(err, checkpoint.ErrForeign) { // that error's advice applies only to a new state directory
-			return errors.New("it is neither a state directory of the direct runner, nor a checkpoint in one")
+			return errors.New("the path is neither a state directory of the direct runner, nor a checkpoint in one")
 		} else if err == nil {
 			f.manifest, f.committed, f.copyTo = c.Manifest, c.SinksCommitted, c.CopyTo
 			f.inUse = c.CheckNotInUse
@@ -111,7 +111,7 @@ func (f *LocatedCheckpoint) CheckNotInUse() error {
 	return nil
 }
 
-// Check returns an error if the checkpoint cannot be restored into that many key groups.
+// Check returns an error if the checkpoint cannot be restored into the given number of key groups.
 func (f *LocatedCheckpoint) Check(groups int) error {
 	const again = "start the program once more with that state directory"
 	switch m := f.manifest; {

@@ -19,7 +19,8 @@ import (
 	"github.com/millrace/millrace/runners/kafka/internal/keygroup"
 )
 
-// CheckWritable returns an error if the state of that many key groups cannot be written to dir. It has no side effects.
+// CheckWritable returns an error if the state of the given number of key groups cannot be written to dir. It has no side
+// effects.
 func CheckWritable(dir string, groups int) error {
 	if groups > backend.DefaultKeyGroups {
 		return fmt.Errorf("a checkpoint has %d key groups, and cannot hold the %d key groups of this application", backend.DefaultKeyGroups, groups)

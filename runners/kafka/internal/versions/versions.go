@@ -49,7 +49,8 @@ type Version struct {
 type Stage struct {
 	Name     string          `json:"name"`
 	Identity json.RawMessage `json:"identity"`
-	// Inputs are the schemas of its blocks. Folded reports that the blocks contain accumulators instead of elements.
+	// Inputs are the schemas of the stage's input blocks. Folded reports that the blocks contain accumulators instead of
+	// elements.
 	Inputs []*coder.Schema `json:"inputs,omitempty"`
 	Folded bool            `json:"folded,omitempty"`
 	Feeds  []string        `json:"feeds,omitempty"`
@@ -132,7 +133,8 @@ func (v *Version) StageIndex(name string) int {
 	return slices.IndexFunc(v.Stages, func(s Stage) bool { return s.Name == name })
 }
 
-// CodersForEarlierVersion returns the coders that decode blocks sent to a stage by an earlier version. The last argument is that version's stage.
+// CodersForEarlierVersion returns the coders that decode blocks sent to a stage by an earlier version. The was argument
+// describes the stage in that version.
 func CodersForEarlierVersion(job *blocks.Job, stage int, was Stage) ([]engine.BatchCoder, error) {
 	list := job.InputCoders(stage)
 	if len(list) != len(was.Inputs) {
@@ -201,7 +203,8 @@ func NewSuccessor(job *blocks.Job, last *Version, allowChangedIO bool) (*Version
 	return v, changes, nil
 }
 
-// setStateCompatibility sets the verdict for a stage's state in c. The unreadable argument is the error from decoding its blocks, if any.
+// setStateCompatibility sets the verdict for a stage's state in c. The unreadable argument is the error from decoding its
+// blocks, if any.
 func setStateCompatibility(c *runners.PlanChange, fit blocks.Compatibility, unreadable error) {
 	var refused, changed []string
 	dropped := fit.Dropped

@@ -71,7 +71,7 @@ func (t Target) manifestWithBuiltState(built *inspect.Checkpoint) (*checkpoint.M
 		*m = *t.From.c.Manifest
 	}
 	m.Created, m.Savepoint = built.Manifest.Created, savepointName
-	if t.From != nil && t.From.c.Manifest.Savepoint == savepointName { // the scratch directory has both
+	if t.From != nil && t.From.c.Manifest.Savepoint == savepointName { // the scratch directory holds both savepoints, so their names must differ
 		m.Savepoint += "-again"
 	}
 	now := states[0].Transform

@@ -75,7 +75,7 @@ func ReadKeyed[K comparable, T any](p *model.Pipeline, from *Savepoint, transfor
 
 var errReadOnly = errors.New("the state in ReadKeyed is read-only; emit the new contents and pass them to savepoint.Write")
 
-// A cellReader decodes saved cells into the slots of the user's cells.
+// A cellReader decodes saved state for the state cells that the user declared.
 type cellReader struct {
 	layout *binding.Layout
 	specs  [][]*binding.Spec // by index in the layout and schema version; nil for versions whose contents were dropped

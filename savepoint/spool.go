@@ -16,7 +16,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A spool is a temporary file of elements. Each is a varint timestamp, a uvarint size and the encoded value.
+// A spool is a temporary file of elements. Each element is a varint timestamp, a uvarint size and the encoded value.
 const spoolName = "elements"
 
 // A spoolWriter is the writer of a stateSink. Its committable is the directory of the spool.

@@ -124,7 +124,7 @@ func (b *bag[T]) merge(from *bag[T]) {
 	b.expires = append(b.expires, from.expires...)
 }
 
-// appendEncoded appends the encoding of b, or of the part that p requests, to dst.
+// appendEncoded appends the encoding of b, or of the chunk that p requests, to dst.
 func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *binding.Piece) (_ []byte, err error) {
 	from, to := 0, len(b.values)
 	if p != nil {
@@ -146,7 +146,7 @@ func (b *bag[T]) appendEncoded(d *cellDeclaration, c codec[T], dst []byte, p *bi
 	return dst, nil
 }
 
-// decode reads the encoding that append wrote, and adds its values to b.
+// decode reads the encoding that appendEncoded wrote, and adds its values to b.
 func (b *bag[T]) decode(d *cellDeclaration, c codec[T], src []byte) (rest []byte, err error) {
 	n, src, err := decodeLen(src)
 	for ; n > 0 && err == nil; n-- {

@@ -121,9 +121,8 @@ func (c *listCell[T]) RecycleSlot(s binding.Slot) bool {
 	return true
 }
 
-// AppendSlot implements [binding.SlotType]. A piece (an incrementally saved part of the list) begins with the time span
-// that it replaces, and never splits
-// the values of one timestamp.
+// AppendSlot implements [binding.SlotType]. A chunk (an incrementally saved range of the list) begins with the time span
+// that it replaces, and never splits the values of one timestamp.
 func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (_ []byte, err error) {
 	l := s.(*sortedList[T])
 	first, n := listPosition{}, 0
@@ -165,7 +164,7 @@ func (c *listCell[T]) AppendSlot(dst []byte, s binding.Slot, p *binding.Piece) (
 	return dst, nil
 }
 
-// positionAfterTimestamp returns the piece position just after the values with timestamp at.
+// positionAfterTimestamp returns the chunk position just after the values with timestamp at.
 func positionAfterTimestamp(at model.Timestamp) int64 { return int64(min(at, never-1)) + 1 }
 
 // logChangedSpan records a change to the values with timestamps in [from, at].
@@ -176,7 +175,7 @@ func logChangedSpan(log *binding.ChangeLog, from, at model.Timestamp) {
 	log.RecordSpan(int64(from), positionAfterTimestamp(at))
 }
 
-// decodeTimeSpan reads the span of time with which a piece begins.
+// decodeTimeSpan reads the span of time with which a chunk begins.
 func decodeTimeSpan(src []byte) (from, to model.Timestamp, rest []byte, err error) {
 	a, n := binary.Varint(src)
 	b, m := binary.Varint(src[max(n, 0):])

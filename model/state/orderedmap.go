@@ -8,13 +8,13 @@ import (
 )
 
 // An orderedMap is an insertion-ordered map, which keeps results independent of Go's map iteration order. It may be
-// modified during a walk, which skips removed entries and omits new ones.
+// modified during an iteration, which skips removed entries and omits new ones.
 type orderedMap[K comparable, V any] struct {
 	entries   []entry[K, V]
 	index     map[K]int // index into entries; nil for small maps
 	removed   int       // number of tombstones in entries
 	first     int       // all entries before this one were removed
-	iterators int       // walks in progress
+	iterators int       // iterations in progress
 }
 
 type entry[K comparable, V any] struct {
@@ -98,10 +98,10 @@ func (t *orderedMap[K, V]) remove(i int, log *binding.ChangeLog) {
 	}
 }
 
-// reset empties t, which also ends any walks in progress.
+// reset empties t, which also ends any iterations in progress.
 func (t *orderedMap[K, V]) reset() { t.entries, t.index, t.removed, t.first = nil, nil, 0, 0 }
 
-// compact drops the tombstones. No walk may be in progress.
+// compact drops the tombstones. No iteration may be in progress.
 func (t *orderedMap[K, V]) compact() {
 	kept := t.entries[:0]
 	for _, e := range t.entries {
@@ -125,8 +125,8 @@ func (t *orderedMap[K, V]) reindex() {
 	}
 }
 
-// forEachUnexpired visits the entries that have not expired at now, and records them in lent. The pointers are valid until the
-// next put.
+// forEachUnexpired visits the entries that have not expired at now, and records them in the change log lent, because
+// user code may modify them in place. The pointers are valid until the next put.
 func (t *orderedMap[K, V]) forEachUnexpired(now model.Timestamp, lent *binding.ChangeLog, visit func(*entry[K, V]) bool) {
 	t.iterators++
 	n := len(t.entries)
@@ -167,10 +167,11 @@ func (t *orderedMap[K, V]) removeExpired(now model.Timestamp) (next model.Timest
 	return next
 }
 
-// appendEncoded appends the encoding of t, or of the piece that p requests, to dst. The value function encodes an entry's value.
+// appendEncoded appends the encoding of t, or of the chunk that p requests, to dst. The value function encodes an
+// entry's value.
 //
-// A piece begins with its first position and has a presence flag per position. Entries therefore keep their
-// positions when decoded, so later pieces can refer to them.
+// A chunk begins with its first position and has a presence flag per position. Entries therefore keep their
+// positions when decoded, so later chunks can refer to them.
 func (t *orderedMap[K, V]) appendEncoded(d *cellDeclaration, c codec[K], dst []byte, p *binding.Piece, value func([]byte, *V) ([]byte, error)) (_ []byte, err error) {
 	from, to := 0, len(t.entries)
 	switch {
@@ -211,7 +212,7 @@ func appendPresenceFlag(dst []byte, p *binding.Piece, present bool) []byte {
 	return append(dst, 1)
 }
 
-// decode reads the encoding that append wrote. Unless it encodes only a piece of the map, t must be empty.
+// decode reads the encoding that appendEncoded wrote. Unless it encodes only a chunk of the map, t must be empty.
 func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, piece bool, value func([]byte, *V) ([]byte, error)) (rest []byte, err error) {
 	i, n, src, err := decodePieceBounds(src, piece, len(t.entries))
 	t.iterators++ // prevent put from compacting
@@ -256,7 +257,8 @@ func (t *orderedMap[K, V]) decode(d *cellDeclaration, c codec[K], src []byte, pi
 	return src, err
 }
 
-// decodePieceBounds reads the first position and the number of positions. length is the map's current size.
+// decodePieceBounds reads the index of the first encoded map entry and the number of entries. length is the map's
+// current size.
 func decodePieceBounds(src []byte, piece bool, length int) (first int, n uint64, rest []byte, err error) {
 	if piece {
 		if n, src, err = decodeLen(src); err != nil {

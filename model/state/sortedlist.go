@@ -45,7 +45,7 @@ func (p listPosition) before(q listPosition) bool {
 	return p.run < q.run || p.run == q.run && p.i < q.i
 }
 
-// runItemRangeBetween returns the items of a run between two positions.
+// runItemRangeBetween returns the index range of a run's items that lie between two list positions.
 func runItemRangeBetween(run, length int, from, to listPosition) (lo, hi int) {
 	hi = length
 	if run == from.run {
@@ -249,7 +249,8 @@ func (l *sortedList[T]) anyItem(so func(*item[T]) bool) bool {
 	return false
 }
 
-// forEachInRange visits the unexpired items with timestamps in [from, to), and records them in lent.
+// forEachInRange visits the unexpired items with timestamps in [from, to), and records them in the change log lent,
+// because user code may modify them in place.
 func (l *sortedList[T]) forEachInRange(from, to, now model.Timestamp, lent *binding.ChangeLog, yield func(model.Timestamp, T) bool) {
 	lo, hi := l.seek(from), l.seek(to)
 	runs, version := l.runs, l.version

@@ -51,7 +51,7 @@ type valueSlot[T any] struct {
 	expires model.Timestamp
 }
 
-// Empty implements [binding.Slot]. Only an expired slot is empty: Clear drops the slot.
+// Empty implements [binding.Slot]. It is true only after expiry, because Clear removes the cell state itself.
 func (v *valueSlot[T]) Empty() bool { return v.expires == dead }
 
 // EachExpiry implements [binding.Expiring].

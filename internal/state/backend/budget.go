@@ -10,16 +10,17 @@ type memoryBudget struct {
 	all []*spillableWindows
 	sharedPages
 	filters int64 // total size of all tables' Bloom filters
-	// survivingCacheBytes is the size of the cached parts that survived the current eviction.
+	// survivingCacheBytes is the size of the cached value chunks of lists that the current eviction kept in memory.
 	survivingCacheBytes int64
-	// pagesBudget is the memory limit of the compressed pages. It can only decrease until the count of compressed
-	// and evicted entries reaches noRaiseUntil.
+	// pagesBudget is the memory limit of the compressed pages. The limit is not raised until the number of
+	// compressed and evicted entries reaches noRaiseUntil.
 	pagesBudget, noRaiseUntil int64
 	walking                   bool
 	hasEvicted                bool // an eviction has occurred
 	// raisedThreshold is the eviction threshold in bytes, if it was raised above the budget.
 	raisedThreshold int64
-	// elementsSinceEviction counts input elements, and fetchedBytes the bytes read for them.
+	// elementsSinceEviction counts the input elements since the last eviction. fetchedBytes counts the bytes read from
+	// the spill store for those elements.
 	elementsSinceEviction, fetchedBytes int64
 }
 
@@ -46,8 +47,9 @@ func (d *Store) shrinkBloomFilters() {
 	}
 }
 
-// shrinkCompressedPages limits the compressed pages to the memory left by filters and active part caches, which are much more
-// expensive to reload than small entries. Resizing rehashes all records, so the limit is raised only occasionally.
+// shrinkCompressedPages limits the compressed pages to the memory left by Bloom filters and cached value chunks. The
+// chunks are much more expensive to reload than small entries. Resizing rehashes all records, so the limit is raised
+// only occasionally.
 func (d *Store) shrinkCompressedPages() {
 	r, paging := &d.budget, d.spillConfig
 	most := compressedBudget(max(0, paging.Bytes-r.filters))
@@ -64,8 +66,8 @@ func (r *memoryBudget) hasSpilledEntries() bool {
 	return slices.ContainsFunc(r.all, func(p *spillableWindows) bool { return p.spilledTables > 0 })
 }
 
-// HasOversizedValue reports whether a value must be saved in parts before it grows further. [Store.EvictExcessWindows] converts it once
-// the checkpoint in progress has been committed.
+// HasOversizedValue reports whether a value must be saved in value chunks before it grows further.
+// [Store.EvictExcessWindows] converts the value once the checkpoint in progress has been committed.
 func (d *Store) HasOversizedValue() bool {
 	return slices.ContainsFunc(d.budget.all, func(p *spillableWindows) bool { return p.hasOversizedEntry })
 }
@@ -154,7 +156,7 @@ func (d *Store) evictWindows(most int64) {
 	d.writePendingChanges(r.all[0].state.name)
 }
 
-// writePendingChanges writes the current interval's changes to the spill store.
+// writePendingChanges writes the changes buffered since the last checkpoint began to the spill store.
 func (d *Store) writePendingChanges(cell string) {
 	switch {
 	case d.err != nil:

@@ -15,8 +15,8 @@ type Changes struct {
 
 // Minimum checkpoint format versions for features that older releases would silently skip.
 const (
-	cellsFormat = 4 // segments, parts, journals, sort indexes, and side inputs in pieces
-	listsFormat = 6 // parts and chunks of lists that are read by key
+	cellsFormat = 4 // segments, value chunks, journals, sort indexes, and chunked side inputs
+	listsFormat = 6 // value chunks and inline chunks of lists that are read by key
 )
 
 // Format returns the minimum checkpoint format version that these changes require, or 0 if there is none.
@@ -48,7 +48,7 @@ func (c *Changes) Len() (n int) {
 	return n
 }
 
-// Size is the number of bytes in their keys and values.
+// Size is the total size in bytes of the changed keys and values.
 func (c *Changes) Size() (n int) {
 	for b := range c.batches() {
 		n += len(b.bytes)

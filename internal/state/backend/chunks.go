@@ -3,16 +3,17 @@ package backend
 import "bytes"
 
 // A spilled list that is reloaded only to append an element is not decoded. Its entry keeps the encoded bytes and
-// starts an empty list. A stored list or list part may therefore consist of several encodings, called chunks, oldest
-// first. They are decoded when the list is read.
+// starts an empty list. One stored value may therefore consist of several concatenated list encodings, oldest first.
+// These are called inline chunks, to distinguish them from value chunks, which have their own stored keys. Inline
+// chunks are decoded when the list is read.
 
-// chunkedListCodec is the codec for lists that may consist of several chunks.
+// chunkedListCodec is the codec for lists that may consist of several inline chunks.
 type chunkedListCodec struct {
 	ValueCodec
 	scratch AccumulatorSlab
 }
 
-// Decode decodes and merges all chunks in src.
+// Decode decodes and merges all inline chunks in src.
 func (c *chunkedListCodec) Decode(src []byte, values Values, i Entry) (rest []byte, err error) {
 	if rest, err = c.ValueCodec.Decode(src, values, i); len(rest) == 0 || err != nil {
 		return rest, err
@@ -27,11 +28,11 @@ func (c *chunkedListCodec) Decode(src []byte, values Values, i Entry) (rest []by
 	return rest, err
 }
 
-// minChunkBytes is the size from which a reloaded value stays encoded. It is lower for small budgets, so that
-// simulations exercise this path.
+// minChunkBytes is the size from which a reloaded list stays encoded, as an inline chunk. The size is lower for small
+// memory budgets, so that simulations exercise this path.
 func (d *Store) minChunkBytes() int { return min(24, d.evictedPartBytes()/2) }
 
-// chunksOf returns the encoded chunks that precede an entry's in-memory list.
+// chunksOf returns the undecoded inline chunks that precede an entry's in-memory list.
 func (t *Table) chunksOf(i Entry) []byte {
 	if int(i) < len(t.chunks) {
 		return t.chunks[i]
@@ -55,7 +56,7 @@ func (t *Table) clearChunks(i Entry) {
 	}
 }
 
-// decodeChunks merges an entry's chunks into its in-memory list. This does not make the entry dirty.
+// decodeChunks merges an entry's inline chunks into its in-memory list. This does not make the entry dirty.
 func (t *Table) decodeChunks(i Entry) error {
 	own, all := t.Values.(AccumulatorSlab), t.owner.scratchTable.Values.(AccumulatorSlab)
 	all.New(0)

@@ -14,9 +14,9 @@ import (
 // together, and compacting them at once would stall the task.
 const compactionRate = 8
 
-// compactionStart returns the index of the first segment to compact, or -1. Only a suffix of the list is compacted,
-// to preserve value order. Its total size must be compactionFanIn times that of its largest segment, which limits write
-// amplification.
+// compactionStart returns the index of the first segment to compact, or -1. Only a suffix of the list is compacted, to
+// preserve value order. The total size of the suffix must be compactionFanIn times that of its largest segment, which
+// limits write amplification.
 func (d *Store) compactionStart(list []segment) int {
 	from, best := -1, 0.0
 	var sum, largest uint64
@@ -77,7 +77,7 @@ type segmentMerger struct {
 
 type segmentCursor struct {
 	head             uint64 // first 8 bytes of the key
-	key, value, rest []byte // slices of block
+	key, value, rest []byte // the current key and value, and the unread bytes; all point into block
 	block            []byte
 	next             uint64 // the number of the next block
 	segment
@@ -194,7 +194,7 @@ func (m *segmentMerger) appendMerged(dst, key []byte) (_ []byte, err error) {
 // A segmentReader iterates over all segments of a table.
 type segmentReader struct {
 	segmentMerger
-	rest int    // the next key group
+	rest int    // the next key group to read
 	key  []byte // current key, prefixed by its key group; nil at the end
 }
 

@@ -6,10 +6,10 @@ import "github.com/millrace/millrace/model"
 // tenth of the memory or less and can be reloaded without a system call. The pages may use up to seven eighths of
 // the table's budget.
 //
-// Invariant: a key is in the table or in its pages, never both. For the spill store and its index, both count as in
-// memory.
+// Invariant: a key is in the table or in its pages, never both. A key in either place counts as in memory, not
+// as spilled, for the spill store and the due-time index.
 
-// A WakeupPostponer is a [SpillListener] whose entries may be queued earlier than necessary.
+// A WakeupPostponer is a [SpillListener] whose keys may have a wakeup (timer) scheduled earlier than necessary.
 type WakeupPostponer interface {
 	// Postpone moves an entry's wakeup to its actual due time. It is called for dirty entries that are about to be
 	// evicted.
@@ -47,7 +47,7 @@ func (p *spillableTable) tryCompress(i Entry) (taken bool) {
 	if !p.mayFitInPage(i) {
 		return false
 	}
-	if p.order != nil && p.marks[i]&savedMark == 0 { // queries can find it only through the sort index
+	if p.order != nil && p.marks[i]&savedMark == 0 { // queries can find a compressed key only through the sort index
 		p.write(i, &d.next)
 		p.marks[i] = savedMark
 	}
@@ -87,7 +87,7 @@ func (p *spillableTable) decompress(i Entry, at recordLocation, r compressedReco
 	if p.marks[i] = r.epoch(); p.marks[i]|savedMark == p.state.currentMark {
 		p.addDirty(i)
 	}
-	p.saveEntry(i) // the checkpoint in progress may have passed the entry, expecting it in its page
+	p.saveEntry(i) // the checkpoint in progress may have skipped the entry while it was still compressed
 	return true
 }
 
@@ -160,7 +160,7 @@ func (p *spillableTable) writeRecord(r compressedRecord, group int, c *Changes) 
 	r.markWritten()
 }
 
-// saveCompressed saves frozen records. The budget is the approximate number to save.
+// saveCompressed saves about budget compressed records for the checkpoint in progress.
 func (p *spillableTable) saveCompressed(budget int) (spent int) {
 	d := p.state.Store
 	return p.frozenWriter.save(d, &p.pages, budget, func(r compressedRecord, c *Changes) {

@@ -17,7 +17,7 @@ type deltaBase []byte
 // A step's kind determines what replaces the pattern's next varint. The shift is the varint-encoded offset of the
 // value's due time from the pattern's.
 const (
-	stepLiteral     = iota << 6 // the next operand
+	stepLiteral     = iota << 6 // replaced by the next operand
 	stepShifted                 // the pattern's varint plus the shift
 	stepDelta                   // like stepShifted, plus the next signed operand
 	stepRepeatDelta             // like stepShifted, plus the operand of the last stepDelta
@@ -27,8 +27,8 @@ const (
 	maxCopyLen = 1<<6 - 1
 	// stepCopy copies maxCopyLen bytes of the pattern.
 	stepCopy = stepLiteral | maxCopyLen
-	// stepRest is always the last step. Its operand is one byte, the length of the suffix shared with the pattern,
-	// followed by the value's literal bytes.
+	// stepRest is always the last step. Its operand is one byte, the length of the suffix that the value shares with
+	// the pattern, followed by the value's literal bytes.
 	stepRest = stepShifted | maxCopyLen
 	// maxWastedBytes is the overhead at which the encoder gives up and stores the rest literally. Text would
 	// otherwise cost an extra byte per character.

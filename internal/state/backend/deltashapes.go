@@ -17,7 +17,7 @@ const (
 	maxSteps = 48
 )
 
-// appendSteps appends the trailer of a delta.
+// appendSteps appends the trailer of a delta-encoded value: its list of edit steps, or that list's cache number.
 func (s *deltaShapeCache) appendSteps(dst, steps []byte) []byte {
 	if len(steps) == 0 {
 		return dst

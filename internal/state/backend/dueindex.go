@@ -7,9 +7,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A dueTimeIndex finds the spilled keys with the earliest timer or hold, for one of the [DueTimes]. It is kept in the
-// spill store as keys without values: (state, time kind, key group, time, key). It also contains keys that are in memory; those are
-// skipped, because their times may be stale.
+// A dueTimeIndex finds the spilled keys with the earliest timer or watermark hold, for one of the [DueTimes]. It is
+// kept in the spill store as keys without values: (state, time kind, key group, time, key). It also contains keys that
+// are in memory; those are skipped, because their times may be stale.
 type dueTimeIndex struct {
 	groups []dueIndexCursor // one per key group of the task
 	from   model.Timestamp  // lower bound on the times in all groups
@@ -37,7 +37,7 @@ func (p *spillableTable) rewindIndex() {
 	}
 }
 
-// markExhausted records that no keys are spilled.
+// markExhausted records that the index has nothing left to read, because no keys are spilled.
 func (x *dueTimeIndex) markExhausted() { x.readFrom(Never) }
 
 func (x *dueTimeIndex) readFrom(t model.Timestamp) {
@@ -53,8 +53,8 @@ type dueIndexEntry struct {
 	key []byte
 }
 
-// indexedTimes holds each entry's DueTimes as recorded in the index. It is columnar because most operators use at
-// most one of the three times.
+// indexedTimes holds each entry's DueTimes as recorded in the index. It has a separate slice for each kind of due
+// time, because most operators use at most one of the three kinds.
 type indexedTimes [3]timeColumn
 
 // A timeColumn holds one time per entry. Entries beyond its length have the time Never.
@@ -80,7 +80,7 @@ func (x *indexedTimes) set(i Entry, times DueTimes) {
 	}
 }
 
-// dueReadAhead is how many entries of a key group are read at once.
+// dueReadAhead is the number of due-time index entries that are read at once for a key group.
 const dueReadAhead = 64
 
 func (p *spillableTable) openIndex(id uint32) {
@@ -107,10 +107,10 @@ func (p *spillableTable) appendDueIndexPrefix(dst []byte, timeKind, group int) [
 	return binary.BigEndian.AppendUint16(dst, uint16(group))
 }
 
-// reindex updates an entry's due times in the index. c must already contain the entry itself.
+// reindex updates an entry's due times in the index. The changes c must already contain the entry's value.
 func (p *spillableTable) reindex(i Entry, c *Changes) { p.setIndexedTimes(i, p.pager.DueAt(i), c) }
 
-// unindex removes an entry from the index.
+// unindex removes an entry from the due-time index.
 func (p *spillableTable) unindex(i Entry, c *Changes) { p.setIndexedTimes(i, NotDue, c) }
 
 func (p *spillableTable) setIndexedTimes(i Entry, now DueTimes, c *Changes) {
@@ -186,8 +186,8 @@ func (g *dueIndexCursor) discardReadAhead() {
 	g.readAheadBuf, g.at = g.readAheadBuf[:0], 0
 }
 
-// earliestTime returns the time of the group's first entry, or an earlier one. It is Never if
-// there is no entry.
+// earliestTime returns a lower bound on the due time of the key group's next index entry. It returns Never if
+// there is no such entry.
 func (g *dueIndexCursor) earliestTime() model.Timestamp {
 	if g.at < len(g.readAheadBuf) {
 		return g.readAheadBuf[g.at].at
@@ -232,7 +232,7 @@ func (p *spillableTable) earliestSpilledKey(timeKind int) (d *dueIndexEntry, has
 	}
 }
 
-// readAhead reads the next entries in a group of the index.
+// readAhead reads the next due-time index entries of one key group into the read-ahead buffer.
 func (p *spillableTable) readAhead(what, group int) bool {
 	g := &p.index[what].groups[group]
 	g.readAheadBuf, g.at = g.readAheadBuf[:0], 0

@@ -19,7 +19,7 @@ const (
 	queueBytes = 80
 	// entryOverheadBytes is the per-entry overhead of the table's hash index and metadata.
 	entryOverheadBytes = 40
-	// keyTombstoneBytes is the size of a deleted key's tombstone.
+	// keyTombstoneBytes is the in-memory size of a deleted key's tombstone.
 	keyTombstoneBytes = 128
 )
 
@@ -36,7 +36,7 @@ func (p *spillableTable) recordEncodedSize(i Entry, n int) {
 	}
 }
 
-// recordWritten updates the size estimate and indexes of an entry that was added to c.
+// recordWritten updates the size estimate and indexes of an entry whose value was just written to the changes c.
 func (p *spillableTable) recordWritten(i Entry, size int, c *Changes) {
 	p.recordEncodedSize(i, size)
 	p.reindex(i, c)
@@ -145,7 +145,8 @@ func (p *spillableTable) evictColdEntries() {
 	}
 }
 
-// writePendingChanges writes the current interval's changes to the spill store and reports whether it succeeded.
+// writePendingChanges writes the changes buffered since the last checkpoint began to the spill store. It reports
+// whether the write succeeded.
 func (p *spillableTable) writePendingChanges() bool {
 	d := p.state.Store
 	if err := d.spillConfig.Store.Write(&d.next); err != nil {
@@ -157,8 +158,8 @@ func (p *spillableTable) writePendingChanges() bool {
 	return true
 }
 
-// compressColdEntries replaces evictColdEntries during a checkpoint. Nothing may be spilled then, so entries whose page
-// is full stay uncompressed.
+// compressColdEntries is called instead of evictColdEntries during a checkpoint. Nothing may be spilled during a
+// checkpoint, so entries whose page is full stay uncompressed.
 func (p *spillableTable) compressColdEntries() {
 	triesLeft := 16
 	p.evictByClockAlgorithm(func(i Entry) bool {
@@ -181,7 +182,7 @@ func (p *spillableTable) notifyEvicted() {
 	p.pager.PagedOut()
 	paging.Resident = p.bytes()
 	p.raisedThreshold = 0
-	if paging.Resident > paging.Bytes { // caused by the most recently used entry or by a checkpoint
+	if paging.Resident > paging.Bytes { // the most recently used entry, or a checkpoint in progress, prevented further eviction
 		p.raisedThreshold = paging.Resident + paging.Bytes/8
 	}
 }

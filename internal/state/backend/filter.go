@@ -9,7 +9,7 @@ import "math/bits"
 type bloomFilter struct {
 	chain    [][]uint64
 	keys     int  // number of keys added
-	capacity int  // capacity in keys
+	capacity int  // number of keys that the chain can hold
 	disabled bool // the filter is disabled and matches every key
 }
 

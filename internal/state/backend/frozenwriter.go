@@ -9,14 +9,15 @@ type frozenRecordWriter struct {
 	writeFailed bool     // the spill store rejected a write
 }
 
-// freeze schedules the dirty records for the checkpoint, which must already contain the deletions of their keys.
+// freeze schedules the dirty compressed records to be saved by the checkpoint that is starting. The checkpoint's changes
+// must already contain any earlier deletions of the same keys.
 func (e *frozenRecordWriter) freeze(d *Store, p *compressedPages) {
 	if !p.isEmpty() {
 		*e, d.saving, p.saving = frozenRecordWriter{changes: new(d.saving)}, Changes{}, recordLocation{}
 	}
 }
 
-// save calls write for frozen records. The budget is the approximate number of records.
+// save calls write for about budget compressed records that belong to the checkpoint in progress.
 func (e *frozenRecordWriter) save(d *Store, p *compressedPages, budget int, write func(r compressedRecord, c *Changes)) (spent int) {
 	c := e.changes
 	if c == nil {

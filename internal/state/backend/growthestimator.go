@@ -25,8 +25,9 @@ const (
 	sampleCost = 16
 )
 
-// ShouldSampleSize counts an element and reports whether its size must be measured. If so, the operator calls [Table.MeasureBeforeAdd]
-// after finding the entry and [Table.MeasureAfterAdd] after modifying it. The result stays true until then.
+// ShouldSampleSize counts an element and reports whether its size must be measured. If so, the operator calls
+// [Table.MeasureBeforeAdd] after finding the entry and [Table.MeasureAfterAdd] after modifying it. The result stays
+// true until MeasureAfterAdd is called.
 func (ws *Windows) ShouldSampleSize() bool {
 	ws.untilSample--
 	return ws.untilSample < 0
@@ -39,7 +40,8 @@ func (t *Table) MeasureBeforeAdd(i Entry, known bool) {
 	}
 }
 
-// MeasureAfterAdd measures an entry that an element has modified, and charges t for all elements since the last measurement.
+// MeasureAfterAdd measures an entry that an element has modified, and adds the estimated growth from all elements
+// since the last measurement to the table's memory use.
 func (t *Table) MeasureAfterAdd(i Entry) {
 	p := t.owner
 	m := &p.sizeEstimator
@@ -63,8 +65,8 @@ func (t *Table) MeasureAfterAdd(i Entry) {
 
 func (m *growthEstimator) isSampling() bool { return !m.fixedSize && m.untilSample <= m.rows }
 
-// recordSample records a measurement that represents all elements since the previous one. It returns the number of
-// bytes by which they were undercharged.
+// recordSample records a value's encoded size after an element was added. The sample represents all elements since the
+// previous sample. The result is the number of bytes by which their growth was underestimated.
 func (m *growthEstimator) recordSample(after int) (missed float64) {
 	grown := float64(after - m.sizeBeforeAdd)
 	missed = (grown - m.chargePerElement) * float64(m.sinceSample)

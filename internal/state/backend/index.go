@@ -29,7 +29,7 @@ type Keys interface {
 type Index[K comparable] struct {
 	keys []K // must be the first field; see PrefetchKeys
 	s    hashSlots
-	next *K // scratch
+	next *K // scratch key, into which stored keys are decoded for lookups
 }
 
 const maxKeysWithoutTable = 8
@@ -92,10 +92,10 @@ func (x *Index[K]) add(hash, at uint64, k *K) Entry {
 	return i
 }
 
-// At returns a pointer to the key of an entry. It is valid until the next Place.
+// At returns a pointer to the key of an entry. It is valid until the next FindOrInsert.
 func (x *Index[K]) At(i Entry) *K { return &x.keys[i] }
 
-// Hash returns the hash passed to Place for an entry's key, with 0 mapped to 1.
+// Hash returns the hash passed to FindOrInsert for an entry's key, with 0 mapped to 1.
 func (x *Index[K]) Hash(i Entry) uint64 { return x.s.hashes[i] }
 
 // Like returns an empty index for the same key type. It implements [Keys].

@@ -11,14 +11,14 @@ import (
 
 // A large entry of keyed state is saved as a journal, so that checkpoints write only its changes.
 //
-// A journal is stored in parts. A part's key is the entry's key followed by a 4-byte sequence number starting at 0.
+// A journal is stored in journal chunks. A chunk's key is the entry's key followed by a 4-byte sequence number starting at 0.
 // Its value is the byte journalPartMarker followed by codec-defined records, which rebuild the entry when replayed in
-// order. The entry's own value is the byte partsMarker, the part count as a uvarint, and the schema version of the
-// parts.
+// order. The entry's own value is the byte partsMarker, the journal chunk count as a uvarint, and the schema version of the
+// journal chunks.
 //
 // A journal is rewritten once half of it is obsolete. Only spillable state writes journals.
 
-// journalPartMarker is not a valid schema version. It distinguishes parts from entries, even if the entry itself was taken
+// journalPartMarker is not a valid schema version. It distinguishes chunks from entries, even if the entry itself was taken
 // ([TakingSpillStore]).
 const journalPartMarker = 254
 
@@ -34,7 +34,7 @@ type JournalCodec interface {
 	// it is not tracked. It returns the estimated size of the whole entry. It may fail with [ErrTrackingInconsistent].
 	WriteParts(w *PartWriter, i Entry) (size int, err error)
 	Unwatch(i Entry)
-	// PartsFrom is like [ValueCodec]'s From, but returns a decoder for journals. A nil history selects the current schema.
+	// PartsFrom is like [ValueCodec.From], but returns a decoder for journals. A nil history selects the current schema.
 	PartsFrom(history []*schema.Schema) (PartsDecoder, error)
 }
 
@@ -45,35 +45,35 @@ var ErrTrackingInconsistent = errors.New("change tracking is inconsistent with t
 // A PartsDecoder starts replaying a journal into the empty entry i.
 type PartsDecoder func(i Entry) PartReader
 
-// A PartReader reads the parts of one journal.
+// A PartReader replays the chunks of one journal, in order.
 type PartReader interface {
-	// Read replays the records of the next part. It must not retain them.
+	// Read replays the records of the next journal chunk. It must not retain the slice.
 	Read(records []byte) error
-	// Close returns the size that WriteParts would return.
+	// Close ends the replay and returns the estimated size of the whole entry, as WriteParts would.
 	Close() (size int, err error)
 }
 
-// A PartWriter splits journal records into parts.
+// A PartWriter splits journal records into chunks.
 type PartWriter struct {
-	// Records is the current part. The codec appends complete records to it and calls Cut.
+	// Records is the current journal chunk. The codec appends complete records to it and calls Cut.
 	Records []byte
-	// Bytes is the target size of a part.
+	// Bytes is the target size of a journal chunk.
 	Bytes int
 
 	key     []byte   // stored key of the entry
-	parts   [][]byte // each starts with its key, whose sequence number is filled in later
+	parts   [][]byte // completed chunks; each starts with its stored key, whose sequence number is filled in later
 	size    int
-	discard bool // only compute the size
+	discard bool // only compute the total size, without keeping the chunks
 }
 
-// headerLen is how many bytes of a part come before its records.
+// headerLen is how many bytes of a journal chunk come before its records.
 func (w *PartWriter) headerLen() int { return len(w.key) + partNumberBytes + 1 }
 
 func (w *PartWriter) begin(buf []byte) {
 	w.Records = append(append(buf[:0], w.key...), 0, 0, 0, 0, journalPartMarker)
 }
 
-// Cut ends the current part if it has reached the target size.
+// Cut ends the current journal chunk if it has reached the target size.
 func (w *PartWriter) Cut() {
 	if len(w.Records)-w.headerLen() < w.Bytes {
 		return
@@ -90,22 +90,22 @@ func (w *PartWriter) Cut() {
 	w.begin(w.Records)
 }
 
-// close ends the last part.
+// close ends the last journal chunk.
 func (w *PartWriter) close() {
 	if n := len(w.Records) - w.headerLen(); n > 0 {
 		w.parts, w.size = append(w.parts, w.Records), w.size+n
 	}
 }
 
-// A journal describes an entry's stored parts, including pending writes.
+// A journal describes an entry's stored chunks, including pending writes.
 type journal struct {
 	parts        uint32
-	stored       int     // bytes in the parts
+	stored       int     // bytes in the journal chunks
 	bytesPerItem float64 // bytes per item counted by Count, as last measured
 	outdated     bool    // the journal must be rewritten
 }
 
-// journalThresholdBytes is the size from which an entry is saved as a journal, and the target size of parts. It is
+// journalThresholdBytes is the size from which an entry is saved as a journal, and the target size of chunks. It is
 // lower for small budgets, so that simulations exercise both representations.
 func (p *spillableTable) journalThresholdBytes() int { return max(128, p.state.residentPartBytes()) }
 
@@ -152,7 +152,7 @@ func (p *spillableTable) writeEntry(i Entry, to *Changes) (err error) {
 	return err
 }
 
-// appendToJournal appends parts to an entry's journal. If the journal must be rewritten instead, done is false.
+// appendToJournal appends chunks to an entry's journal. If the journal must be rewritten instead, done is false.
 func (p *spillableTable) appendToJournal(i Entry, j *journal, to *Changes) (size int, done bool, err error) {
 	if j.outdated {
 		return 0, false, nil
@@ -161,7 +161,7 @@ func (p *spillableTable) appendToJournal(i Entry, j *journal, to *Changes) (size
 	if errors.Is(err, ErrTrackingInconsistent) {
 		return 0, false, nil
 	}
-	toRead := (int(j.parts) + len(w.parts)) * (p.journalThresholdBytes() / 256) // account for the lookup cost of each part
+	toRead := (int(j.parts) + len(w.parts)) * (p.journalThresholdBytes() / 256) // account for the lookup cost of each journal chunk
 	if err != nil || j.stored+w.size+toRead > 2*size {
 		return size, false, err
 	}
@@ -220,7 +220,7 @@ func (p *spillableTable) encodeJournalParts(i Entry, discard bool) (w *PartWrite
 	return w, size, err
 }
 
-// putParts adds parts to a journal, and writes the entry's own value.
+// putParts adds chunks to a journal, and writes the entry's own value.
 func (p *spillableTable) putParts(w *PartWriter, j *journal, to *Changes) error {
 	keyEnd := w.headerLen() - 1
 	for _, part := range w.parts {
@@ -229,7 +229,7 @@ func (p *spillableTable) putParts(w *PartWriter, j *journal, to *Changes) error 
 		}
 		binary.BigEndian.PutUint32(part[len(w.key):], j.parts)
 		j.parts++
-		to.full = append(to.full, changeBatch{puts: []putSpan{{byteSpan{0, keyEnd}, byteSpan{keyEnd, len(part)}}}, bytes: part}) // use the part as its own batch to avoid a copy
+		to.full = append(to.full, changeBatch{puts: []putSpan{{byteSpan{0, keyEnd}, byteSpan{keyEnd, len(part)}}}, bytes: part}) // use the journal chunk as its own batch to avoid a copy
 	}
 	j.stored += w.size
 	to.requireFormat(cellsFormat)
@@ -240,7 +240,7 @@ func (p *spillableTable) putParts(w *PartWriter, j *journal, to *Changes) error 
 	})
 }
 
-// dropParts deletes an entry's parts, if it has any, starting at the given part number.
+// dropParts deletes an entry's journal chunks, if it has any, starting at the given chunk number.
 func (p *spillableTable) dropParts(i Entry, from uint32, to *Changes) {
 	j := p.journals[i]
 	if j == nil {

@@ -33,10 +33,10 @@ func (t *Table) openJournal(i Entry, value []byte) (*journalReplay, error) {
 }
 
 func (r *journalReplay) missingPartError() error {
-	return fmt.Errorf("part %d of %d is missing", r.next+1, r.parts)
+	return fmt.Errorf("journal chunk %d of %d is missing", r.next+1, r.parts)
 }
 
-// read reads the next part.
+// read reads the next journal chunk.
 func (r *journalReplay) read(value []byte) error {
 	if !isJournalPart(value) {
 		return r.missingPartError()
@@ -44,12 +44,13 @@ func (r *journalReplay) read(value []byte) error {
 	r.next++
 	r.stored += len(value) - 1
 	if err := r.reader.Read(value[1:]); err != nil {
-		return fmt.Errorf("part %d of %d: %w", r.next, r.parts, err)
+		return fmt.Errorf("journal chunk %d of %d: %w", r.next, r.parts, err)
 	}
 	return nil
 }
 
-// readEntry decodes the saved value of an entry, and reads its parts if it has any. It returns the size of the entry.
+// readEntry decodes the saved value of an entry, and reads its journal chunks if it has any. It returns the size of the
+// entry.
 func (p *spillableTable) readEntry(i Entry, value []byte) (size int, err error) {
 	if !hasJournal(value) {
 		return len(value), p.decodeValue(i, value)
@@ -68,7 +69,7 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	key, err := p.entryKey(nil, i)
 	var part []byte
 	for err == nil && r.next < r.parts {
-		// Use Get, not Take, because parts are not rewritten. A missing part reads as empty.
+		// Use Get, not Take, because journal chunks are not rewritten. A missing chunk reads as empty.
 		if part, _, err = p.state.spillConfig.Store.Get(binary.BigEndian.AppendUint32(key, r.next), part[:0]); err == nil {
 			err = r.read(part)
 		}
@@ -83,7 +84,8 @@ func (p *spillableTable) readJournal(i Entry, value []byte) (size int, err error
 	return size, err
 }
 
-// beginLoad starts loading a journaled entry for the scratch key into a non-spillable table. Its parts follow.
+// beginLoad starts loading a journaled entry for the scratch key into a non-spillable table. The journal chunks follow
+// in the next stored entries.
 func (t *Table) beginLoad(hash uint64, key, value []byte) error {
 	i, err := t.addEmpty(hash)
 	if err != nil {
@@ -95,8 +97,8 @@ func (t *Table) beginLoad(hash uint64, key, value []byte) error {
 	return t.wrapReadError(i, err)
 }
 
-// loadPart replays the next part. After the last one, the entry becomes a regular entry, and the next checkpoint
-// saves it as such.
+// loadPart replays the next journal chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
+// saves it as a single value.
 func (t *Table) loadPart(key, value []byte) error {
 	r, d := t.reading, t.state.Store
 	if !isPartKey(key, r.key, r.next) {

@@ -7,19 +7,19 @@ import (
 	"slices"
 )
 
-// A long list that is read by key is saved in parts (parts.go), so that appending does not load the existing
-// elements. Reading the list loads its parts into a cached copy, which can be evicted without a write.
+// A long list that is read by key is saved in value chunks (valuechunks.go), so that appending does not load the existing
+// elements. Reading the list loads its value chunks into a cached copy, which can be evicted without a write.
 //
-// An entry with no elements outside its parts is stored as just the part count.
+// An entry with no elements outside its value chunks is stored as just the chunk count.
 
 // listState is a table's bookkeeping for list values. It is allocated separately, because there may be a million
 // tables without lists.
 type listState struct {
-	// partsCaches holds the cached parts of lists that were read. filledCaches lists those that currently hold elements.
+	// partsCaches holds the cached value chunks of lists that were read. filledCaches lists the caches that hold elements.
 	partsCaches  map[Entry]*partsCache
 	filledCaches []*partsCache
 	cacheBytes   int64    // size of the caches; included in spillableWindows.values
-	chunks       [][]byte // encoded chunks per entry, grown on demand (chunks.go)
+	chunks       [][]byte // undecoded inline chunks per entry, grown on demand (inlinechunks.go)
 }
 
 // newSpillState returns the spill state for a new table. p may be nil.
@@ -33,12 +33,12 @@ func (p *spillableWindows) newSpillState() spillState {
 	return spillState{owner: p, listState: &p.noLists}
 }
 
-// A partsCache caches the elements of an entry's leading parts.
+// A partsCache caches the elements of an entry's leading value chunks.
 type partsCache struct {
-	valueMerger        // its table has one entry, or is nil after an eviction
-	parts       uint32 // number of parts cached
-	bytes       int64  // their encoded size
-	// idle counts the evictions since the last read, and the cache is dropped after maxIdle of them. maxIdle doubles
+	valueMerger        // holds the cached elements in a one-entry table, which is nil after an eviction
+	parts       uint32 // number of value chunks cached
+	bytes       int64  // encoded size of the cached chunks
+	// idle counts the evictions since the last read, and the cache is dropped after maxIdle evictions. maxIdle doubles
 	// with each drop, so a frequently read list is reloaded only a few times while its entry stays in memory.
 	idle, maxIdle int
 }
@@ -49,13 +49,13 @@ func (p *spillableWindows) hasListValues() bool { return p.kind.Len != nil }
 // elementBytes estimates the size of an encoded element.
 func (p *spillableWindows) elementBytes() int { return max(4, int(p.sizeEstimator.chargePerElement)) }
 
-// listBytes estimates the encoded size of an entry's list, excluding its parts.
+// listBytes estimates the encoded size of an entry's list, excluding its value chunks.
 func (t *Table) listBytes(i Entry) int {
 	return len(t.chunksOf(i)) + t.owner.kind.Len(t.Values, i)*t.owner.elementBytes()
 }
 
 // LoadEarlierParts must be called before reading a list, with the results of Find or [Table.Fetch]. It returns the elements
-// stored in the key's parts as entry 0, or nil if there are none. The result must not be modified and is valid until
+// stored in the key's value chunks as entry 0, or nil if there are none. The result must not be modified and is valid until
 // the next eviction.
 func (t *Table) LoadEarlierParts(in Values, i Entry) Values {
 	if !t.hasPartsOrChunks() {
@@ -91,7 +91,7 @@ func (t *Table) loadEarlierParts(in Values, i Entry) Values {
 	return c.into.Values
 }
 
-// readParts loads the parts that are missing from a cache.
+// readParts loads the value chunks that are missing from a cache.
 func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 	p, cell := t.owner, t.state
 	if c.into == nil {
@@ -119,12 +119,12 @@ func (t *Table) readParts(i Entry, c *partsCache, parts uint32) (err error) {
 	if err != nil {
 		return fmt.Errorf("reading %s of key %s: %w", cell.name, t.keyText(i), err)
 	}
-	cell.budget.elementsSinceEviction++ // count the element here, because it may not be stored
+	cell.budget.elementsSinceEviction++ // count the element here, because it may never be added to the state
 	c.scratch = nil
 	return nil
 }
 
-// accountCacheBytes accounts for n more bytes in a cache.
+// accountCacheBytes adds n bytes to the recorded size of a list's chunk cache and to the table's memory use.
 func (t *Table) accountCacheBytes(c *partsCache, n int64) {
 	c.bytes += n
 	t.cacheBytes += n
@@ -145,8 +145,8 @@ func (t *Table) removePartsCache(i Entry) {
 	}
 }
 
-// minListPartBytes returns the size from which an evicted list becomes a part, because it is too long for a page. A
-// single element never does, since most such keys receive no more.
+// minListPartBytes returns the size from which an evicted list is saved as a value chunk, because it is too long for
+// a page. A list with a single element never is, because most such keys receive no further elements.
 func (t *Table) minListPartBytes(i Entry) int {
 	if t.parts[i] == 0 && t.chunksOf(i) == nil && t.owner.kind.Len(t.Values, i) == 1 {
 		return math.MaxInt
@@ -154,7 +154,7 @@ func (t *Table) minListPartBytes(i Entry) int {
 	return min(t.state.evictedPartBytes(), maxRecordBytes/4*3)
 }
 
-// convertLongListsToParts drops idle caches and converts long lists to parts, which frees memory far more cheaply than
+// convertLongListsToParts drops idle caches and converts long lists to value chunks, which frees memory far more cheaply than
 // evicting keys.
 func (t *Table) convertLongListsToParts() {
 	t.filledCaches = slices.DeleteFunc(t.filledCaches, func(c *partsCache) bool {
@@ -170,7 +170,7 @@ func (t *Table) convertLongListsToParts() {
 		if t.marks[i]&^savedMark == 0 || t.listBytes(i) < long || d.failed != nil {
 			continue
 		}
-		if c := t.partsCaches[i]; c == nil || c.into == nil { // otherwise the next read would reload it
+		if c := t.partsCaches[i]; c == nil || c.into == nil { // skip cached lists, because the next read would reload the new chunk
 			if t.accountBytes(-t.spillEntry(i, 1)); len(d.next.full) > 0 {
 				d.writePendingChanges(t.state.name)
 			}

@@ -76,7 +76,7 @@ func (ws *Windows) loadAll(entries Entries, checkCanceled func() error) error {
 	return err
 }
 
-// load reads the state c from the iterator, and closes the iterator.
+// load reads the declared state c from the iterator, and closes the iterator.
 func (d *Store) load(c storedState, entries Entries, checkCanceled func() error) (err error) {
 	defer func() {
 		if failed := entries.Close(); err == nil {

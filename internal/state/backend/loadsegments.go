@@ -104,8 +104,8 @@ func (l *segmentLoader) loadBlock(rest []byte) (err error) {
 	return nil
 }
 
-// finish merges a window's segment values ahead of its own values. The next checkpoint saves the results as regular
-// entries.
+// finish merges the values from a window's segments with the window's newer in-memory values. The next checkpoint saves
+// the results as regular entries.
 func (l *segmentLoader) finish() {
 	t := l.table
 	if l.table = nil; t == nil || l.err != nil {

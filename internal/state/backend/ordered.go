@@ -245,7 +245,7 @@ func (t *Table) ReadStored(key any, into Values) (found bool, err error) {
 	return found, nil
 }
 
-// A sortIndexEntry is a pointer to a key and its index entry, starting at the sort key.
+// A sortIndexEntry is a decoded key (as a pointer) and the bytes of its sort index entry, from the sort key onward.
 type sortIndexEntry struct {
 	rank []byte
 	key  any
@@ -269,7 +269,7 @@ func (t *Table) StoredKeys(from []byte, within func(key any) bool, n int) (keys 
 	return keys, nil
 }
 
-// mergeLowestKeys merges the keys of one key group into first, keeping the n lowest.
+// mergeLowestKeys merges the stored keys of one key group into the sorted list first, keeping the n lowest.
 func (p *spillableTable) mergeLowestKeys(first []sortIndexEntry, group int, from []byte, within func(key any) bool, n int) (_ []sortIndexEntry, err error) {
 	start := p.appendDueIndexPrefix(nil, rankKind, group)
 	head, end := len(start), p.appendDueIndexPrefix(nil, rankKind, group+1)

@@ -111,7 +111,7 @@ func (p slottedPage) add(tag byte, r compressedRecord) {
 	binary.LittleEndian.PutUint16(p[2:], uint16(at+copy(p.data()[at:], r)))
 }
 
-// A compressedRecord is a compressed entry: the key length, the encoded key, a byte with the entry's mark and the flags
+// A compressedRecord is a compressed entry: the key length, the encoded key, a byte with the entry's entryEpoch and the flags
 // below, the due times as varint deltas from a base, and the value as a delta from a [deltaBase].
 type compressedRecord []byte
 
@@ -135,7 +135,7 @@ func (r compressedRecord) markWritten() {
 	*r.flags() = *r.flags()&^markBits | byte(savedMark) | indexedAsDue
 }
 
-// beginRecord appends a record without its value. The key length must fit in a byte.
+// beginRecord appends the header of a compressed record: everything except its value. The key length must fit in a byte.
 func beginRecord(dst, key []byte, m entryEpoch, due, indexed DueTimes, base model.Timestamp) compressedRecord {
 	dst = append(append(dst, byte(len(key))), key...)
 	switch indexed {

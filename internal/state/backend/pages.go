@@ -21,7 +21,7 @@ type compressedPages struct {
 
 	pattern deltaBase
 	shapes  deltaShapeCache
-	// base is the due time of the pattern value, or 0.
+	// base is the due time of the delta encoding's reference value (pattern), or 0. Records store due times relative to it.
 	base model.Timestamp
 
 	due      [3]minTree // earliest due time per shard
@@ -48,7 +48,7 @@ type pageShard struct {
 	marks     []entryEpoch
 	due       [3]minTree // earliest due time per page
 	usedBytes int
-	added     int // records since the last sweep
+	added     int // records added since makeSpace last freed space in all pages of the shard
 }
 
 // A recordLocation identifies a record. It is valid until the next put or shrinkTo.
@@ -200,7 +200,7 @@ func (p *compressedPages) put(hash uint64, r compressedRecord, most int64) bool 
 	return true
 }
 
-// maxShardPages returns the pages per shard for a total size of the given number of bytes.
+// maxShardPages returns the number of pages per shard at which all shards together have the given size.
 func (p *compressedPages) maxShardPages(bytes int64) int {
 	return int(bytes / int64(len(p.shards)*p.pageSize))
 }
@@ -326,7 +326,8 @@ func (p *compressedPages) anyRecordLocation() recordLocation {
 }
 
 // save visits records that last changed in the given interval, up to about budget, and returns the budget spent. A result
-// below budget means that none remain. Until then, records may be added only by addIfFits, and none from that interval.
+// below budget means that none remain. Until none remain, records may be added only by addIfFits, and must not belong
+// to that checkpoint interval.
 func (p *compressedPages) save(interval entryEpoch, budget int, visit func(r compressedRecord)) (spent int) {
 	for at := &p.saving; at.shard < len(p.shards); *at = (recordLocation{shard: at.shard + 1}) {
 		for marks := p.shards[at.shard].marks; at.page < len(marks); at.page++ {

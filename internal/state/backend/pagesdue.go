@@ -93,8 +93,8 @@ func (p *compressedPages) clearDueTimes(shard int) {
 	}
 }
 
-// earliestDueRecord returns the earliest due record and its time. If that is after limit, it returns only some time after
-// limit.
+// earliestDueRecord returns the earliest due record and its time. If no record is due by limit, the location is
+// meaningless and the time is only a lower bound that is after limit.
 func (p *compressedPages) earliestDueRecord(timeKind int, limit model.Timestamp) (recordLocation, model.Timestamp) {
 	f := &p.first[timeKind]
 	for {

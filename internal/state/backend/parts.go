@@ -8,30 +8,30 @@ import (
 	"math"
 )
 
-// A large append-only value is saved in parts, so that appending an element neither reads nor rewrites it.
+// A large append-only value is saved in value chunks, so that appending an element neither reads nor rewrites it.
 //
-// A part is immutable. Its key is the entry's key followed by a 4-byte sequence number starting at 0. The entry's
-// own value starts with the byte partsMarker and the part count as a uvarint, followed by the data appended since the
-// last part. Key encodings are prefix-free, so a key's parts sort directly after it.
+// A value chunk is immutable. Its key is the entry's key followed by a 4-byte sequence number starting at 0. The entry's
+// own value starts with the byte partsMarker and the value chunk count as a uvarint, followed by the data appended since the
+// last value chunk. Key encodings are prefix-free, so a key's chunks sort directly after it.
 
 const (
 	partsMarker     = 255 // not a valid schema version
 	partNumberBytes = 4
 )
 
-// evictedPartBytes is the size from which an evicted value becomes a part. It is lower for small budgets, so that
+// evictedPartBytes is the size from which an evicted value is saved as a value chunk. It is lower for small budgets, so that
 // simulations exercise this path.
 func (d *Store) evictedPartBytes() int { return int(max(8, min(512, d.spillConfig.Bytes/256))) }
 
-// residentPartBytes is the size from which a value becomes a part even if it fits in memory, because every
+// residentPartBytes is the size from which a value is saved as a value chunk even if it fits in memory, because every
 // checkpoint would otherwise rewrite it.
 func (d *Store) residentPartBytes() int { return int(max(16, min(256<<10, d.spillConfig.Bytes/64))) }
 
-// immediatePartBytes is the size from which a value becomes a part without waiting for a checkpoint. Parts must stay
-// small, because the spill store copies a value several times on each write and read.
+// immediatePartBytes is the size from which a value is saved as a value chunk without waiting for a checkpoint. Value
+// chunks must stay small, because the spill store copies a value several times on each write and read.
 func (d *Store) immediatePartBytes() int { return 16 * d.residentPartBytes() }
 
-// appendPartCount appends the part count header of an entry's value, if it has parts.
+// appendPartCount appends the value chunk count header of an entry's value, if it has chunks.
 func appendPartCount(dst []byte, n uint32) []byte {
 	if n == 0 {
 		return dst
@@ -50,13 +50,13 @@ func cutPartCount(value []byte) (rest []byte, n uint32) {
 	return value, 0
 }
 
-// isPartKey reports whether key identifies part n of the entry whose key is entryKey.
+// isPartKey reports whether key identifies value chunk n of the entry whose key is entryKey.
 func isPartKey(key, entryKey []byte, n uint32) bool {
 	number, ok := bytes.CutPrefix(key, entryKey)
 	return ok && len(number) == partNumberBytes && binary.BigEndian.Uint32(number) == n
 }
 
-// appendValueWithoutParts appends the saved value of an entry, without its parts.
+// appendValueWithoutParts appends the saved value of an entry, without its value chunks.
 func (t *Table) appendValueWithoutParts(dst []byte, i Entry) ([]byte, error) {
 	if t.hasPartsOrChunks() {
 		if dst = append(appendPartCount(dst, t.parts[i]), t.chunksOf(i)...); t.owner.hasListValues() && t.owner.kind.Len(t.Values, i) == 0 {
@@ -66,7 +66,7 @@ func (t *Table) appendValueWithoutParts(dst []byte, i Entry) ([]byte, error) {
 	return t.state.codec.Append(dst, t.Values, i)
 }
 
-// hasPartsOrChunks reports whether some entries may have parts or chunks.
+// hasPartsOrChunks reports whether some entries may have value chunks or inline chunks.
 func (t *Table) hasPartsOrChunks() bool { return t.parts != nil || t.owner != nil && t.chunks != nil }
 
 func (t *Table) setParts(i Entry, n uint32) {
@@ -80,7 +80,7 @@ func (t *Table) setParts(i Entry, n uint32) {
 }
 
 // spillEntry adds an entry to the pending spill writes and returns the size of its value. An append-only value that
-// reaches the given minimum size becomes a part, and the entry is emptied.
+// reaches the given minimum size becomes a value chunk, and the entry is emptied.
 func (t *Table) spillEntry(i Entry, least int) (size int64) {
 	to := &t.state.next
 	if t.write(i, to); t.state.err != nil {
@@ -95,7 +95,7 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 		put.key, put.value.start = byteSpan{start, len(to.bytes)}, put.value.end-len(value)
 		t.setParts(i, n+1)
 		t.Values.(AccumulatorSlab).Start(i)
-		if to.requireFormat(cellsFormat); t.owner.hasListValues() { // defer writing the entry, because many more parts may follow
+		if to.requireFormat(cellsFormat); t.owner.hasListValues() { // defer writing the entry, because many more value chunks may follow
 			to.requireFormat(listsFormat)
 			t.clearChunks(i)
 			t.MarkDirty(i)
@@ -106,14 +106,14 @@ func (t *Table) spillEntry(i Entry, least int) (size int64) {
 	return int64(len(value))
 }
 
-// A largeEntry is an entry that is to be converted to a part.
+// A largeEntry is an entry that is to be converted to a value chunk.
 type largeEntry struct {
 	table *Table
 	i     Entry
 }
 
-// recordSavedEntry is called after a checkpoint has written an entry, which is the last put in c. It schedules a large
-// value for conversion to a part.
+// recordSavedEntry is called right after a checkpoint has written an entry to the changes c. If the entry's value is
+// large, it is scheduled to be stored separately, as a value chunk.
 func (p *spillableWindows) recordSavedEntry(t *Table, i Entry, c *Changes) {
 	if v := c.puts[len(c.puts)-1].value; p.kind.Appends && v.end-v.start >= min(p.state.residentPartBytes(), cmp.Or(p.state.spillConfig.MaxRewriteBytes, math.MaxInt)) {
 		p.large = append(p.large, largeEntry{t, i})
@@ -133,8 +133,8 @@ func (p *spillableWindows) recordSampledSize(t *Table, i Entry, size int) {
 	}
 }
 
-// ScheduleAppendedDataAsParts makes the next eviction save newly appended data as parts, for values that already have parts.
-// It reports whether there is such data. Called before a checkpoint, it avoids writing that data twice.
+// ScheduleAppendedDataAsParts makes the next eviction save newly appended data as value chunks, for values that already
+// have chunks. It reports whether there is such data. Calling it before a checkpoint avoids writing that data twice.
 func (d *Store) ScheduleAppendedDataAsParts() (scheduled bool) {
 	d.budget.forEachEvictableTable(func(t *Table) {
 		for k := 0; t.parts != nil && k < len(t.changed); k++ {
@@ -146,7 +146,8 @@ func (d *Store) ScheduleAppendedDataAsParts() (scheduled bool) {
 	return scheduled
 }
 
-// flushLargeEntries converts the large entries that still exist to parts, and reports whether any were scheduled.
+// flushLargeEntries saves the values of the scheduled large entries as value chunks, skipping removed entries. It
+// reports whether any entries were scheduled.
 func (p *spillableWindows) flushLargeEntries() bool {
 	if len(p.large) == 0 {
 		return false
@@ -167,7 +168,7 @@ func (p *spillableWindows) flushLargeEntries() bool {
 	return true
 }
 
-// A valueMerger assembles one value from stored and in-memory values.
+// A valueMerger assembles the value of one key by merging its stored and in-memory partial values.
 type valueMerger struct {
 	state   *declaredState
 	into    *Table
@@ -224,18 +225,18 @@ func (j *valueMerger) mergeEntry(t *Table, i Entry) {
 }
 
 func (j *valueMerger) missingPartError(part, total uint32) error {
-	return fmt.Errorf("reading %s of key %s: part %d of %d is missing", j.state.name, j.keyText(), part+1, total)
+	return fmt.Errorf("reading %s of key %s: value chunk %d of %d is missing", j.state.name, j.keyText(), part+1, total)
 }
 
-// A partsLoadState is the state of an entry with parts that is being loaded into non-spillable windows.
+// A partsLoadState is the state of an entry with value chunks that is being loaded into non-spillable windows.
 type partsLoadState struct {
 	valueMerger
 	key, value  []byte // the entry's own key and value
 	next, parts uint32
 }
 
-// loadPart merges the next part. After the last one, the entry becomes a regular entry, and the next checkpoint
-// saves it as such.
+// loadPart merges the next value chunk. After the last chunk, the entry is marked dirty, so that the next checkpoint
+// saves it as a single value.
 func (ws *Windows) loadPart(key, value []byte) error {
 	j, d := ws.partsLoad, ws.state.Store
 	if !isPartKey(key, j.key, j.next) {

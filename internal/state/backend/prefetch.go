@@ -9,9 +9,9 @@ import (
 // This file lets operators prefetch entries into the CPU caches. The returned sums are meaningless; they only keep
 // the compiler from eliminating the loads.
 
-// FindLikelyEntries sets entries[i] to the likely entry for hashes[i], or to 0. The caller must compare the keys and call Place
-// on a mismatch. The loop does not branch on keys, which avoids mispredictions and lets the CPU overlap the cache
-// misses.
+// FindLikelyEntries sets entries[i] to the likely entry for hashes[i], or to 0. The caller must compare the keys and
+// call FindOrInsert on a mismatch. The loop does not branch on keys, which avoids mispredictions and lets the CPU
+// overlap the cache misses.
 func FindLikelyEntries(keys Keys, hashes []uint64, entries []Entry) {
 	table := keys.slots().table
 	if len(table) == 0 {

@@ -18,7 +18,7 @@ const (
 	scanStartCostBytes = 512
 )
 
-// openStoredWindows opens the windows that have entries in the task's key groups, and closes entries.
+// openStoredWindows opens the windows that have entries in the task's key groups, and closes the iterator.
 func (p *spillableWindows) openStoredWindows(entries Entries, checkCanceled func() error) (err error) {
 	defer func() {
 		if failed := entries.Close(); err == nil {
@@ -75,8 +75,8 @@ func (d *Store) PreloadSpilled() {
 		for p.spilledTables > 0 && budget > 0 && r.bytes() < most && d.failed == nil {
 			budget -= p.preloadNextEntry()
 		}
-		// While a table has spilled entries, every new key needs a read, so always load a table that evicts into
-		// segments.
+		// While a table has spilled entries, every new key needs a read. A table that evicts into segments is
+		// therefore reloaded whenever the memory budget allows it.
 		for p.drainingTable != nil && budget > 0 && r.bytes() <= d.spillConfig.Bytes && d.failed == nil {
 			if p.preloader == nil || p.preloader.table != p.drainingTable {
 				p.preloader = newStoredEntryReader(p.drainingTable, preloadStepBytes)

@@ -36,7 +36,7 @@ func (d *Store) isIndexOutdated(cell string) bool {
 	if d.dueTimesChanged != nil && d.dueTimesChanged(cell) || !slices.Equal(d.stored(indexStateName(cell)), []string{indexSchema}) {
 		return true
 	}
-	upgraded := len(d.schemas[last]) > len(d.stored(cell)) // since the last checkpoint
+	upgraded := len(d.schemas[last]) > len(d.stored(cell)) // the schema has changed since the last checkpoint
 	return upgraded && len(u.Dropped) > 0
 }
 
@@ -44,7 +44,7 @@ func (d *Store) isIndexOutdated(cell string) bool {
 const reindexBytes = 8 << 20
 
 // UpdateAll calls change to modify every entry. It must be called right after Load, while no spillable entries are in
-// memory, and reads and rewrites those one at a time.
+// memory, and it reads and rewrites the spilled entries one at a time.
 func (t *Table) UpdateAll(change func(i Entry)) {
 	p := t.spill
 	if p == nil {
@@ -66,8 +66,8 @@ func (p *spillableTable) dropIndex(c *Changes, kind int) {
 	c.deleteKeyGroups(func(dst []byte, group int) []byte { return p.appendDueIndexPrefix(dst, kind, group) }, p.state.lo, p.state.hi)
 }
 
-// rebuildIndex rebuilds the task's part of the index by reading all of its entries. If change is not nil, it also
-// modifies and rewrites each entry.
+// rebuildIndex rebuilds the due-time index of the task's key groups by reading all their entries. If change is not nil,
+// it also modifies and rewrites each entry.
 func (p *spillableTable) rebuildIndex(change func(i Entry)) error {
 	d := p.state.Store
 	c := &Changes{}

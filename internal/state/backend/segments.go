@@ -13,7 +13,7 @@ import (
 // segments and starts empty accumulators for their keys, which avoids point reads and writes.
 //
 // A segment is an immutable set of entries from one window and key group, sorted by encoded key. A key's value is
-// the merge of its segment values (oldest first), its parts and its own value.
+// the merge of its segment values (oldest first), its value chunks and its own value.
 //
 // Each window and key group has a segment list, stored under the group number plus segmentsBit. The list holds three
 // uvarints per segment: its number, block count and size. A block's key is the list's key followed by the segment
@@ -26,7 +26,7 @@ type segment struct{ number, blocks, bytes uint64 }
 
 // The next three limits are lower for small budgets, so that simulations exercise them.
 
-// blockBytes is the size at which a block is full.
+// blockBytes is the size at which a segment's block is full.
 func (d *Store) blockBytes() int { return int(max(16, min(8<<10, d.spillConfig.Bytes/256))) }
 
 // minSegmentedEntries is the minimum table size for which segments are worthwhile, given that a WindowMerger reads the
@@ -110,7 +110,7 @@ type segmentWriter struct {
 	block *putSpan // the open block, or nil
 }
 
-// newSegment begins the segment that comes after those in list.
+// newSegment begins a new segment of a key group, numbered after the existing segments in list.
 func (t *Table) newSegment(group int, list []segment) segmentWriter {
 	w := segmentWriter{table: t, group: group}
 	if len(list) > 0 {
@@ -119,7 +119,7 @@ func (t *Table) newSegment(group int, list []segment) segmentWriter {
 	return w
 }
 
-// add adds a key, and returns the size of the value that the function appends.
+// add adds a key and its value to the segment. The value function appends the encoded value, whose size add returns.
 func (w *segmentWriter) add(key []byte, value func(dst []byte) ([]byte, error)) (size int, err error) {
 	to := &w.table.state.next
 	if w.block == nil {
@@ -195,7 +195,7 @@ func (t *Table) evictToSegments(from Entry) {
 		}
 	}
 	for n := Entry(t.Len()); n > from && c.failed == nil; n-- {
-		if c.spillConfig.Evicted++; t.parts != nil && t.parts[n-1] > 0 { // segment values would be merged before its parts
+		if c.spillConfig.Evicted++; t.parts != nil && t.parts[n-1] > 0 { // segment values would be merged before its value chunks
 			t.spillWithParts(n - 1)
 			continue
 		}
@@ -226,7 +226,7 @@ func (c *declaredState) dropSegments(to *Changes, w model.Window) {
 	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.appendGroupPrefix(dst, w, segmentsBit+group) }, c.lo, c.hi)
 }
 
-// writeSegment writes the keys that s has sorted, and returns the list of their group.
+// writeSegment writes the entries that s has sorted as a new segment, and returns the key group's segment list.
 func (t *Table) writeSegment(group int, s *sortedIterator) []segment {
 	c, list := t.state, t.segments(group)
 	w, evicted := t.newSegment(group, list), 0

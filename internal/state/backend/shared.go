@@ -11,19 +11,19 @@ import (
 )
 
 // Shared state is broadcast state: every task of a stage holds a copy. If the tasks have [Peers], only the first
-// task saves its copy, in pieces, so a checkpoint writes each change once. Without peers, every task saves whole
+// task saves its copy, in chunks, so a checkpoint writes each change once. Without peers, every task saves whole
 // values.
 //
 // Invariant: a checkpoint contains the first task's copy of every window that any task needs at the barrier.
 //
 // A window's stored keys have the prefix of key group 0:
 //
-//	headTag              pieceMarker, layout, piece count, row count, and the value without rows
+//	headTag              pieceMarker, layout, chunk count, row count, and the value without rows
 //	pieceTag, the key    pieceMarker, position, and the value with that key's rows
 //	pieceTag, a number   pieceMarker, position, and the value with the rows from that position (unkeyed rows)
 //
 // Numbers in values are uvarints. The layout identifies the key encoding, and positions give the order of the
-// pieces. Every value uses the schema of a whole value, so upgrades treat them alike.
+// chunks. Every value uses the schema of a whole value, so upgrades treat them alike.
 const (
 	headTag     = 0
 	pieceTag    = 1
@@ -32,9 +32,9 @@ const (
 
 // Peers represents the other tasks of a stage, if all tasks save to the same store.
 type Peers interface {
-	// Passed records that the task no longer needs windows of the given state that end at or before end. The
-	// interval is the task's barrier count. Passed returns the lowest end that the other tasks recorded up to the
-	// same interval.
+	// Passed records that the task no longer needs windows of the state with ID cells that end at or before end. The
+	// interval is the number of checkpoint barriers that the task has processed. Passed returns the lowest end that the
+	// other tasks recorded up to the same interval.
 	Passed(cells uint32, interval int, end model.Timestamp) model.Timestamp
 	// Lock and Unlock guard this task's shared state, which user code may read from several goroutines.
 	Lock()
@@ -53,12 +53,13 @@ func (d *Store) SetPeers(p Peers) {
 
 // A SharedKind describes how the values of shared state, which implement [PiecewiseValue], are divided.
 type SharedKind struct {
-	// Key is the key type of the rows. If it is nil, rows are append-only unless [ReplicaTracker.RequireFullRewrite] is called.
+	// Key is the key type of the rows (the elements of the side input). If it is nil, rows are append-only unless
+	// [ReplicaTracker.RequireFullRewrite] is called.
 	Key reflect.Type
 	// Freezes is called just before the state is frozen, as the last chance to drop windows.
 	Freezes func()
 
-	// Single is set if each key should have one row. A key with more is never evicted.
+	// Single is set if each key should have one row. A key with several rows is then never evicted.
 	Single bool
 	// RowBytes is the shallow in-memory size of a row.
 	RowBytes int
@@ -138,7 +139,7 @@ func (t *TaskCells) AdvanceExpiredUntil(end model.Timestamp) model.Timestamp {
 	return others
 }
 
-// currentEpoch returns the stamp for changes since the last Freeze.
+// currentEpoch returns the number of the current checkpoint interval, which began at the last Freeze.
 func (d *Store) currentEpoch() checkpointEpoch { return d.epoch &^ savedStamp }
 
 // A ReplicaTracker tracks how one task's value for a window differs from the saved value. A nil ReplicaTracker ignores changes.
@@ -148,7 +149,7 @@ type ReplicaTracker struct {
 	cells          *TaskCells
 	window         model.Window
 	value          PiecewiseValue
-	hasStalePieces bool // the stored state has pieces that the next save will not overwrite
+	hasStalePieces bool // the stored state has chunks that the next save will not overwrite
 	loading        bool // entries being added come from the stored state
 
 	// For keyed rows:
@@ -156,8 +157,8 @@ type ReplicaTracker struct {
 	rows       int            // total rows in entries
 	tombstones []byteSpan     // encoded saved keys that were deleted
 	bytes      []byte         // backing buffer of tombstones
-	// The first tombstonesSaved tombstones are included in checkpoints up to interval tombstonesAt. The first
-	// indexed tombstones are in the deleted set.
+	// tombstonesSaved is the number of leading tombstones that the checkpoints up to interval tombstonesAt include.
+	// indexed is the number of leading tombstones that have been added to the deleted map.
 	tombstonesSaved, indexed int
 	tombstonesAt             checkpointEpoch
 	deleted                  map[string]bool
@@ -166,11 +167,11 @@ type ReplicaTracker struct {
 	stored                   bool
 	spilledKeys, spilledRows int
 	evictCursor              int
-	fetched                  map[string]any  // packed entries by encoded key, until they are admitted
+	fetched                  map[string]any  // entries read by Fetch, by encoded key, until they are added to the value
 	savedKeys                int             // key count at the last checkpoint
 	lastResyncEpoch          checkpointEpoch // interval in which savedKeys was last compared with the stored copy
 
-	// For unkeyed rows, the number of rows and pieces saved:
+	// For unkeyed rows, the number of rows and chunks saved:
 	savedRows, pieces int
 }
 
@@ -222,7 +223,7 @@ func (c *ReplicaTracker) RecordDeletion(i int, key any) {
 		c.cells.shared.size.tombstones++
 	}
 	if c.remove(i); i < len(c.entries) && !c.stored {
-		c.markDirty(&c.entries[i]) // its position is part of its stored value
+		c.markDirty(&c.entries[i]) // the moved entry's position is stored with its value
 	}
 }
 
@@ -255,7 +256,7 @@ func (c *ReplicaTracker) appendKeyPrefix(dst []byte, tag byte) []byte {
 	return append(c.cells.state.appendGroupPrefix(dst, c.window, 0), tag)
 }
 
-// save saves the changes of the frozen interval. The value must not have changed since.
+// save saves the changes that belong to the checkpoint in progress. The value must not have changed since Freeze.
 func (c *ReplicaTracker) save() {
 	d := c.cells.state.Store
 	if c.trimTombstones(); d.savesSharedState() {
@@ -318,7 +319,7 @@ func (c *ReplicaTracker) writeKeys(to *Changes) {
 	}
 }
 
-// put adds a piece to the changes. Its key is already in to.bytes[start:].
+// put adds a chunk to the changes. Its key is already in to.bytes[start:].
 func (c *ReplicaTracker) put(to *Changes, start int, packed any, numbers ...uint64) {
 	to.requireFormat(cellsFormat)
 	err := to.put(byteSpan{start, len(to.bytes)}, func(dst []byte) ([]byte, error) {
@@ -341,7 +342,7 @@ func (t *TaskCells) appendPacked(dst []byte, packed any) ([]byte, error) {
 	return dst, err
 }
 
-// deleteStoredWindow deletes all stored data of the window, in either representation.
+// deleteStoredWindow deletes all stored data of the window, whether it was saved whole or in chunks.
 func (c *ReplicaTracker) deleteStoredWindow(to *Changes) {
 	to.deleteKeyGroups(func(dst []byte, group int) []byte { return c.cells.state.appendGroupPrefix(dst, c.window, group) }, 0, lastGroup)
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file loads shared state. Every task can read both representations: pieces and whole values.
+// This file loads shared state. Every task can read both representations: chunks and whole values.
 
 // A sharedHeader is the decoded header of a stored window.
 type sharedHeader struct{ layout, pieces, rows uint64 }
 
-// A loadingReplica buffers the pieces of a window until all have been read, so that they can be added in position
+// A loadingReplica buffers the chunks of a window until all have been read, so that they can be added in position
 // order.
 type loadingReplica struct {
 	sharedHeader
@@ -37,7 +37,7 @@ func (t *TaskCells) loadAll(entries Entries, checkCanceled func() error) error {
 	return t.wrapReadError(t.shared.loading.missingPiecesError())
 }
 
-// pieceSkippingIterator is an iterator that skips the pieces of windows too large to load.
+// pieceSkippingIterator is an iterator that skips the chunks of windows too large to load.
 type pieceSkippingIterator struct {
 	Entries
 	of *replicatedState
@@ -62,10 +62,10 @@ func (l *loadingReplica) missingPiecesError() error {
 	if l == nil {
 		return nil
 	}
-	return fmt.Errorf("window %v has only %d of its %d pieces", l.state.window, len(l.read), l.pieces)
+	return fmt.Errorf("window %v has only %d of its %d chunks", l.state.window, len(l.read), l.pieces)
 }
 
-// loadWholeValue loads a whole value that a task saved individually. The next checkpoint saves it in pieces.
+// loadWholeValue loads a whole value that a task without peers saved for itself. The next checkpoint saves it in chunks.
 func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
 	c, fresh := t.Window(w)
 	if !fresh {
@@ -75,7 +75,7 @@ func (t *TaskCells) loadWholeValue(w model.Window, value []byte) error {
 	return checkConsumed(t.state.codec.Decode(value, c, 0))
 }
 
-// loadPiece reads a head or a piece.
+// loadPiece loads the header or one chunk of a window's broadcast state.
 func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error) {
 	s := t.shared
 	switch l := s.loading; {
@@ -84,7 +84,7 @@ func (t *TaskCells) loadPiece(w model.Window, tag byte, value []byte) (err error
 	case tag == headTag:
 		err = t.loadHeader(w, value)
 	case l == nil || l.state.window != w:
-		return fmt.Errorf("window %v has more pieces than its header declares", w)
+		return fmt.Errorf("window %v has more chunks than its header declares", w)
 	default:
 		var place uint64
 		value, err = decodeUvarints(value, &place)
@@ -127,8 +127,8 @@ func (t *TaskCells) loadHeader(w model.Window, value []byte) error {
 	return checkConsumed(t.state.codec.Decode(value, l.state, 0))
 }
 
-// assemblePieces adds the loaded pieces to their value. If the key encoding has changed, the next checkpoint rewrites
-// all of them.
+// assemblePieces adds the loaded chunks to their value. If the key encoding has changed, the next checkpoint rewrites
+// all chunks.
 func (t *TaskCells) assemblePieces(l *loadingReplica) error {
 	slices.SortStableFunc(l.read, func(a, b loadedPiece) int { return cmp.Compare(a.position, b.position) })
 	c := l.state.tracker
@@ -154,7 +154,7 @@ func (t *TaskCells) assemblePieces(l *loadingReplica) error {
 	return nil
 }
 
-// decodeUvarints decodes the uvarint header of a piece's value.
+// decodeUvarints decodes the uvarint header of a chunk's value.
 func decodeUvarints(value []byte, numbers ...*uint64) (rest []byte, err error) {
 	if len(value) == 0 || value[0] != pieceMarker {
 		return nil, errInvalidPieceHeader
@@ -170,4 +170,4 @@ func decodeUvarints(value []byte, numbers ...*uint64) (rest []byte, err error) {
 	return value, nil
 }
 
-var errInvalidPieceHeader = errors.New("invalid piece header")
+var errInvalidPieceHeader = errors.New("invalid chunk header")

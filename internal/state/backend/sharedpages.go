@@ -12,18 +12,18 @@ import (
 // keyed table (compress.go). All tables of a task share one set of pages, which therefore stays full and stable in
 // size as windows open and close.
 //
-// Invariant: a key is in its table or in the pages, never both. For the spill store, both count as in memory.
+// Invariant: a key is in its table or in the pages, never both. A key in either place counts as in memory, not as spilled.
 
-// A pageTableRef represents a table with records in the shared pages. Its number prefixes their keys. It outlives the
-// table until those records are purged.
+// A pageTableRef represents a table with records in the shared pages. The keys of those records start with its
+// number. It is kept after the table is dropped, until the records are purged.
 type pageTableRef struct {
 	number    int
 	owner     *spillableWindows
 	table     *Table // nil after the table is dropped
 	window    model.Window
-	droppedIn checkpointEpoch // interval of the drop; the previous interval's checkpoint still includes its records
+	droppedIn checkpointEpoch // interval in which the table was dropped; the preceding checkpoint includes its records
 	pattern   deltaBase
-	bytes     int64 // total size of its records
+	bytes     int64 // total size of the table's compressed records
 }
 
 // pageTableRefBytes is the approximate overhead of a pageTableRef, excluding its records.
@@ -41,7 +41,7 @@ type sharedPages struct {
 	frozenWriter         frozenRecordWriter
 	record               compressedRecord // record and hashes are scratch space
 	hashes               []uint64
-	prefetchSum          int // sink for prefetch loads
+	prefetchSum          int // accumulates prefetched bytes, so that the compiler keeps the loads
 }
 
 // hasCompressedEntries reports whether some entries of a window are in the pages.
@@ -52,7 +52,7 @@ func (o *pageTableRef) hash(hash uint64) uint64 {
 	return nonzeroHash(hash) + uint64(o.number)*0xD6E8FEB86659FD93
 }
 
-// registerTable registers t as a pageTableRef. Its later values are delta-encoded against value.
+// registerTable creates the pageTableRef of t. The table's compressed values will be delta-encoded against value.
 func (r *sharedPages) registerTable(t *Table, value []byte) {
 	t.pageRef = &pageTableRef{number: len(r.tableRefs), owner: t.owner, table: t, window: t.window, pattern: slices.Clone(value)}
 	if n := len(r.freeNumbers); n > 0 {
@@ -240,7 +240,7 @@ func (r *sharedPages) spill(rec compressedRecord) {
 	}
 }
 
-// write adds a record to c.
+// write decompresses a record and adds it to the changes c.
 func (o *pageTableRef) write(rec compressedRecord, key []byte, hash uint64, c *Changes) {
 	cell, start := o.owner.state, c.beginKey()
 	c.bytes = append(cell.appendGroupPrefix(c.bytes, o.window, KeyGroup(hash, cell.groups)), key...)

@@ -14,13 +14,13 @@ import (
 
 // A sharedBudget enforces a task's memory limit for shared state.
 type sharedBudget struct {
-	durable         checkpointEpoch // as of the last EvictExcessShared
+	durable         checkpointEpoch // last committed checkpoint interval, as of the last EvictExcessShared
 	raisedThreshold int64           // raised eviction threshold, if the last eviction could not free enough
 	needsCheckpoint bool
 	hasEvicted      bool         // some key has been evicted
 	changedRows     int64        // rows added or removed since the last Freeze
 	fetched         []fetchedKey // keys fetched since the last EvictExcessShared
-	bytes           int64        // size of fetched
+	bytes           int64        // estimated memory use of the fetched keys
 }
 
 type fetchedKey struct {
@@ -28,7 +28,7 @@ type fetchedKey struct {
 	packed any
 }
 
-// A sharedSize holds the in-memory totals over the copies of all windows.
+// A sharedSize holds the counts from which the memory use of a shared state is estimated, summed over all windows.
 type sharedSize struct {
 	entries, rows, tombstones int64
 	meanRowBytes              float64 // the mean size of a row
@@ -90,8 +90,8 @@ func (c *ReplicaTracker) sampleEntrySize(i, rows int) {
 	}
 }
 
-// NeedsCheckpointToEvict reports whether dirty shared state fills the memory budget. It can be evicted only after a checkpoint, so
-// the task should receive no more work until one starts.
+// NeedsCheckpointToEvict reports whether dirty shared state fills the memory budget. Dirty state can be evicted only
+// after a checkpoint, so the task should receive no more work until a checkpoint starts.
 func (d *Store) NeedsCheckpointToEvict() bool {
 	return d.sharedBudget.needsCheckpoint && !d.commitPending
 }
@@ -227,8 +227,8 @@ func (c *ReplicaTracker) isDeleted(key []byte) bool {
 	return c.deleted[string(key)]
 }
 
-// resyncKeyCount recounts the keys if the stored copy's count differs from this copy's. They can differ because a
-// row may be late for one task but on time for another.
+// resyncKeyCount recounts the keys if the stored state has a different key count than this task's replica. The counts
+// can differ because a row may be late for one task but on time for another.
 func (c *ReplicaTracker) resyncKeyCount() {
 	d := c.cells.state.Store
 	if !c.stored || d.savesSharedState() || d.commitPending || c.lastResyncEpoch == d.currentEpoch() {
@@ -324,7 +324,7 @@ func (c *ReplicaTracker) Fetch(key any) (packed any) {
 	return packed
 }
 
-// pieceKeyBytes is the offset of the encoded key within a piece's stored key.
+// pieceKeyBytes is the offset of the encoded key within a chunk's stored key.
 const pieceKeyBytes = idBytes + windowBytes + groupBytes + 1
 
 // encodeKey builds a key's stored key in the scratch buffer and returns the suffix that encodes the key itself.
@@ -353,7 +353,7 @@ func (c *ReplicaTracker) read(encoded []byte) (packed any, size int) {
 	return c.decode(value), len(value)
 }
 
-// decode decodes a piece, returning nil on failure. It recovers from panics in the user's decoder, so that they are
+// decode decodes a chunk, returning nil on failure. It recovers from panics in the user's decoder, so that they are
 // not attributed to the current element.
 func (c *ReplicaTracker) decode(value []byte) (packed any) {
 	defer func() {

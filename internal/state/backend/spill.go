@@ -34,8 +34,8 @@ type SpillConfig struct {
 	Store SpillStore
 	// Bytes is the approximate memory budget, including garbage collector overhead.
 	Bytes int64
-	// MaxRewriteBytes, if not 0, lowers the size from which a growing value is saved in parts instead of being rewritten
-	// by each checkpoint. It suits frequent checkpoints.
+	// MaxRewriteBytes, if not 0, lowers the size from which a growing value is saved in value chunks instead of being
+	// rewritten by each checkpoint. It suits frequent checkpoints.
 	MaxRewriteBytes int
 
 	// Allocate, if set, returns n zeroed bytes for compressed entries. They must stay valid until free is called or
@@ -78,7 +78,7 @@ func (d *Store) NotifyCommitted() {
 }
 
 // OverBudget reports whether, during a checkpoint, the state exceeds its memory budget by 50% or a value is too
-// large for one part. The task should then receive no more work until NotifyCommitted.
+// large for one value chunk. The task should then receive no more work until NotifyCommitted.
 func (d *Store) OverBudget() bool {
 	return d.spillConfig != nil && d.commitPending && (d.spillConfig.Resident > d.spillConfig.Bytes+d.spillConfig.Bytes/2 || d.HasOversizedValue())
 }
@@ -122,10 +122,10 @@ type SpillListener interface {
 type spillableTable struct {
 	*Table
 	pager          SpillListener
-	heat           []uint8 // per entry: incremented on use, up to maxHeat
+	heat           []uint8 // CLOCK reference count per entry: incremented on use, up to maxHeat
 	indexed        indexedTimes
 	clockHand      int
-	prefetchSum    int  // sink for prefetch loads
+	prefetchSum    int  // accumulates prefetched bytes, so that the compiler keeps the loads
 	mayHaveSpilled bool // some entries may be spilled
 	// tombstones holds encoded deleted keys: [1] for the current interval, and [0] for earlier intervals whose
 	// checkpoints are not yet committed.
@@ -137,8 +137,8 @@ type spillableTable struct {
 	entrySize     EntrySize
 	keySize       int // shallow in-memory size of a key
 
-	// sizes holds the last encoded size of each entry's user values, and values is their sum. Entries not yet
-	// encoded count as medianSize, an estimate.
+	// sizes holds the last encoded size of each entry's user values, and values is their sum. Entries that have not
+	// been encoded yet are assumed to have medianSize, the estimated median size.
 	sizes                         []uint32
 	values, medianSize            int64
 	sampled, samples, untilSample int
@@ -257,8 +257,8 @@ func (p *spillableTable) mayBeOnlyOnDisk(hash uint64, key []byte) bool {
 	return r == nil
 }
 
-// loadValue loads a new entry's value from its page or from the spill store, if it has one. The caller must then touch
-// the entry.
+// loadValue loads a new entry's value from its page or from the spill store, if it has one. The caller must then mark
+// the entry dirty.
 func (p *spillableTable) loadValue(i Entry) (found bool) {
 	if !p.mayHaveSpilled && p.pages.isEmpty() || p.state.failed != nil {
 		return false

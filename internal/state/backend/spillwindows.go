@@ -16,7 +16,8 @@ type ValueKind struct {
 	// Merges is set if the values are [AccumulatorSlab] and a partly spilled table is read only by a [WindowMerger]. Such values are
 	// evicted into segments (segments.go).
 	Merges bool
-	// Appends is set if the values are Folds that merge by concatenation. Large ones are saved in parts (parts.go).
+	// Appends is set if the values are accumulators that merge by concatenation. Large ones are saved in value chunks
+	// (valuechunks.go).
 	Appends bool
 	// Len is set if the values are append-only lists that are read only by key (lists.go). Short lists are
 	// compressed (sharedpages.go). Len returns the approximate length of a list, and 0 only if it is empty.
@@ -29,8 +30,9 @@ type ValueKind struct {
 // A table evicts its newest entries first. This keeps hot keys, which tend to arrive early, and keeps the entry
 // numbers dense.
 //
-// Invariant: unless a table's stored flag is set, all its entries are in memory, compressed, or listed in
-// spilledWithParts. If it is set, the others are in the spill store. Segments hold additional values in either case.
+// Invariant: unless a table's stored field is set, all its entries are in memory, compressed, or listed in
+// spilledWithParts. If the field is set, the remaining entries are in the spill store. In both cases, segments may
+// hold additional values.
 type spillableWindows struct {
 	*Windows
 	kind       ValueKind
@@ -43,7 +45,7 @@ type spillableWindows struct {
 	preloader         *storedEntryReader
 	drainingTable     *Table       // table whose spilled entries are being reloaded for eviction into segments
 	compactionCredit  int64        // compaction allowance in bytes
-	large             []largeEntry // entries to convert to parts
+	large             []largeEntry // entries to convert to value chunks
 	hasOversizedEntry bool         // one of the large entries must not grow any further
 	// dropped lists dropped windows that are still in the stored state. Range deletions are expensive, so they are
 	// deferred to the next checkpoint.
@@ -72,8 +74,8 @@ type spillState struct {
 	beingMerged       bool             // a WindowMerger is reading the table, so it must not change
 	segmented         bool             // the spill store may hold segments
 	values            int64            // the table's share of spillableWindows.values
-	parts             map[Entry]uint32 // part count per entry; nil if no key is known to have parts
-	// spilledWithParts holds the hashes of entries with parts that a segmented table has evicted, so that other keys
+	parts             map[Entry]uint32 // value chunk count per entry; nil if no key is known to have chunks
+	// spilledWithParts holds the hashes of entries with value chunks that a segmented table has evicted, so that other keys
 	// need no read.
 	spilledWithParts map[uint64]bool
 	evictedFilter    bloomFilter   // evicted keys; valid while stored is set
@@ -222,7 +224,7 @@ func (t *Table) admitEntry(i Entry) (found bool) {
 // be true. The result is valid until the next use of any table in the store.
 func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 	if p := t.owner; t.hasCompressedRecord(hash, key) {
-		if _, parts := cutPartCount(p.value); parts > 0 { // the parts cache needs a real entry
+		if _, parts := cutPartCount(p.value); parts > 0 { // the cache of value chunks needs a real entry
 			return t.fetchCompressedRecord(hash, key)
 		}
 		p.scratchTable.Values.New(0)
@@ -236,7 +238,7 @@ func (t *Table) Fetch(hash uint64, key any) (in Values, i Entry, found bool) {
 		return nil, 0, false
 	}
 	t.grewSinceEviction = true
-	t.state.budget.elementsSinceEviction++ // count the element here, because it may not be stored
+	t.state.budget.elementsSinceEviction++ // count the element here, because it may never be added to the state
 	if _, err := t.state.decodeKey(t.owner.key[t.state.windowPrefixLen()+groupBytes:], t.Keys); err != nil {
 		t.state.fail(err)
 		return nil, 0, false
@@ -250,7 +252,7 @@ func (t *Table) fetchCompressedRecord(hash uint64, key any) (in Values, i Entry,
 	setScratch(t.Keys, key)
 	i = t.addEmptyEntry(hash)
 	if found = t.decompress(i, false); found {
-		t.saveEntry(i) // the checkpoint in progress may have passed the entry, expecting it in its page
+		t.saveEntry(i) // the checkpoint in progress may have skipped the entry while it was still compressed
 	}
 	t.grewSinceEviction = true
 	return t.Values, i, found
@@ -334,7 +336,7 @@ func (t *Table) shrink(bytes int64) {
 	}
 }
 
-// evictLast compresses or spills entry i, which must be the last.
+// evictLast compresses or spills entry i, which must be the table's last entry.
 func (t *Table) evictLast(i Entry) {
 	size, taken := t.tryCompress(i)
 	if !taken {
@@ -353,7 +355,8 @@ func (t *Table) evictLast(i Entry) {
 	t.releaseEntry(i, size)
 }
 
-// writeIfChanged writes entry i, which must be the last, if it is dirty. It returns the estimated size of its value.
+// writeIfChanged spills entry i if it is dirty. The entry must be the table's last. It returns the estimated size of
+// its value.
 func (t *Table) writeIfChanged(i Entry) (size int64) {
 	switch {
 	case t.marks[i]&^savedMark == 0:
@@ -364,7 +367,7 @@ func (t *Table) writeIfChanged(i Entry) (size int64) {
 	return t.spillEntry(i, t.state.evictedPartBytes())
 }
 
-// releaseEntry removes a compressed or spilled entry and uncharges its value size.
+// releaseEntry removes a compressed or spilled entry from memory, and subtracts its value size from the memory use.
 func (t *Table) releaseEntry(i Entry, size int64) {
 	if t.accountBytes(-size); t.parts[i] > 0 {
 		t.removePartsCache(i)

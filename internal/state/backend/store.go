@@ -17,10 +17,10 @@ type Store struct {
 	sourceKeyGroups int // key group count of the state being converted, or 0
 
 	epoch           checkpointEpoch // current checkpoint interval, with savedStamp set
-	currentMark     entryEpoch      // mark of the current interval, with savedMark set
+	currentMark     entryEpoch      // entryEpoch of the current interval, with savedMark set
 	frozen          checkpointEpoch // interval being saved; 0 if none
 	states          []storedState
-	ids             []uint32   // parallel to states
+	ids             []uint32   // state ID of each element of states
 	schemas         [][]string // schema history of each state, oldest first
 	stored          func(cell string) []string
 	dueTimesChanged func(cell string) bool // set by SetDueTimesChanged
@@ -50,7 +50,7 @@ type checkpointEpoch uint32
 
 const savedStamp checkpointEpoch = 1 << 31
 
-// An entryEpoch is a one-byte stamp for table entries, of which there may be millions. Intervals alternate between 1
+// An entryEpoch is a one-byte checkpointEpoch for table entries, which may number millions. Intervals alternate between 1
 // and 2, which suffices because Freeze finishes saving the previous interval.
 type entryEpoch uint8
 
@@ -102,9 +102,9 @@ func (d *Store) recordSaveError(err error) {
 // history, oldest first, as reported by Schemas.
 func (d *Store) EnableSchemaMigration(stored func(cell string) (schemas []string)) { d.stored = stored }
 
-// EnableKeyGroupConversion makes the store load another runner's state, which has the given number of key groups, and save it as new
-// state with only the current schemas. Each source key group must map to a single task. Convert must be called
-// before any state is opened.
+// EnableKeyGroupConversion makes the store load another runner's state, which has the given number of key groups, and
+// save it as new state with only the current schemas. Each source key group must map to a single task. It must be
+// called before any state is opened.
 func (d *Store) EnableKeyGroupConversion(groups int) { d.sourceKeyGroups = groups }
 
 // SetDueTimesChanged sets a predicate for the states whose due times may have changed since they were saved. Their indexes are

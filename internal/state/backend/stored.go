@@ -11,7 +11,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file reads stored state without its Go types, for tools. It assembles each key's entry, parts and segment
+// This file reads stored state without its Go types, for tools. It assembles each key's entry, chunks and segment
 // values, and leaves their decoding to the caller.
 
 // A Layout is the structure of a state's stored keys.
@@ -41,12 +41,12 @@ type StoredEntry struct {
 	// Bytes is the size of the keys and values that hold the entry, before compression.
 	Bytes int64
 	// Values holds the encodings that merge into the entry's value, oldest first. Each starts with its schema
-	// version, and may be followed by more chunks.
+	// version, and may be followed by more inline chunks.
 	Values [][]byte
-	// Journal holds the records of each part, if the entry is a journal. Values is then empty.
+	// Journal holds the records of each journal chunk, if the entry is a journal. Values is then empty.
 	Journal        [][]byte
 	JournalVersion int
-	// Position orders the pieces of a shared state. It is -1 for other entries.
+	// Position gives the order of the chunks of a broadcast state. It is -1 for other entries.
 	Position int64
 }
 
@@ -97,8 +97,8 @@ type storedReader struct {
 	StoredState
 	sizesOnly bool
 	entries   Entries
-	ok        bool    // entries is at an entry
-	blocks    Entries // for segments
+	ok        bool    // the entries iterator is positioned at an entry
+	blocks    Entries // a second iterator, which reads the blocks of segments
 	entry     StoredEntry
 	key       []byte // stored key of the entry being read
 }
@@ -108,7 +108,7 @@ func (s StoredState) newReader(sizesOnly bool) *storedReader {
 	return &storedReader{StoredState: s, sizesOnly: sizesOnly, entries: s.Open(start, end), blocks: s.Open(start, end)}
 }
 
-// close prefers the errors of the iterators, because a failed read looks like missing data.
+// close closes both iterators. It returns their errors in preference to err, because a failed read looks like missing data.
 func (r *storedReader) close(err error) error {
 	if failed := errors.Join(r.entries.Close(), r.blocks.Close()); failed != nil {
 		return failed
@@ -204,7 +204,7 @@ func (r *storedReader) collectValue(list *[][]byte, value []byte) {
 	}
 }
 
-// consumeEntry adds the entry at the iterator's position and its parts to e, and moves past them.
+// consumeEntry adds the entry at the iterator's position and its chunks to e, and moves past them.
 func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	r.key = append(r.key[:0], r.entries.Key()...)
 	e.Bytes += int64(len(r.key) + len(r.entries.Value()))
@@ -223,7 +223,7 @@ func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	r.collectValue(&last, own)
 	for n := range parts {
 		if !r.entries.Next() || !isPartKey(r.entries.Key(), r.key, n) || journal != isJournalPart(r.entries.Value()) {
-			return fmt.Errorf("part %d of %d is missing", n+1, parts)
+			return fmt.Errorf("chunk %d of %d is missing", n+1, parts)
 		}
 		value := r.entries.Value()
 		if e.Bytes += int64(len(r.key) + partNumberBytes + len(value)); journal {
@@ -236,7 +236,7 @@ func (r *storedReader) consumeEntry(e *StoredEntry) (err error) {
 	return nil
 }
 
-// consumeTaskCell reads a whole value or a piece. It skips the head of a shared state, which has no rows.
+// consumeTaskCell reads a whole value or a chunk. It skips the header of a shared state, which has no rows.
 func (r *storedReader) consumeTaskCell(e *StoredEntry) (err error) {
 	value := r.entries.Value()
 	switch {

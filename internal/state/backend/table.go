@@ -17,11 +17,11 @@ type Table struct {
 
 	window     model.Window
 	state      *declaredState  // nil if the state is not checkpointed
-	marks      []entryEpoch    // by entry
+	marks      []entryEpoch    // per entry, the checkpoint interval in which it last changed
 	saved      bool            // the stored state may contain some of the entries
 	spill      *spillableTable // for keyed state; nil if it cannot spill
 	reading    *journalReplay  // journal being loaded into a non-spillable table
-	spillState                 // for per-window state
+	spillState                 // spill bookkeeping, used only for per-window state
 
 	// changed lists the dirty entries of the current interval. frozen lists those of the interval being saved, of
 	// which frozen[:saveCursor] are done. Both may contain duplicates and removed entries.
@@ -69,8 +69,8 @@ func (t *Table) EachFrom(first Entry, visit func(i Entry) bool) {
 	}
 }
 
-// PrepareForUpdate prepares an entry for modification, given the results of Place. It reports whether the entry has a value,
-// either already in memory or loaded from the spill store.
+// PrepareForUpdate prepares an entry for modification, given the results of [Index.FindOrInsert]. It reports whether
+// the entry has a value, either already in memory or loaded from the spill store.
 func (t *Table) PrepareForUpdate(i Entry, fresh bool) (known bool) {
 	if t.state == nil && !fresh {
 		return true
@@ -123,7 +123,7 @@ func (t *Table) setEntryEpoch(i Entry, m entryEpoch) {
 }
 
 // MarkDirty marks an entry dirty. It must be called before the modification, so that a checkpoint in progress captures
-// the old value. Read-only code must not call it. After Place, call [Table.PrepareForUpdate] instead.
+// the old value. Read-only code must not call it. After [Index.FindOrInsert], call [Table.PrepareForUpdate] instead.
 func (t *Table) MarkDirty(i Entry) {
 	if t.state == nil {
 		return
@@ -196,7 +196,7 @@ func (t *Table) saveEntry(i Entry) {
 	t.saved = true
 }
 
-// write adds an entry as a put to the given Changes.
+// write encodes an entry and adds it to the given Changes.
 func (t *Table) write(i Entry, to *Changes) {
 	var err error
 	if t.spill != nil {
@@ -249,7 +249,7 @@ func (t *Table) touch() {
 	t.Each(func(i Entry) bool { t.MarkDirty(i); return true })
 }
 
-// save saves frozen entries. The budget is the approximate number to save.
+// save saves about budget entries for the checkpoint in progress.
 func (t *Table) save(budget int) (spent int) {
 	for ; t.saveCursor < len(t.frozen) && spent < budget; t.saveCursor++ {
 		if t.BeforeSave != nil && spent%beforeSaveBatch == 0 {

@@ -40,9 +40,9 @@ type taskCellID struct {
 	group  int
 }
 
-// A TaskCell is the value of a window and key group.
+// A TaskCell holds the non-keyed operator state of one window and key group.
 type TaskCell struct {
-	V any // a pointer
+	V any // pointer to the value
 
 	taskCellID
 	stamp   checkpointEpoch

@@ -147,8 +147,8 @@ func (e Value) Decode(src []byte, v any) (rest []byte, err error) { return e.val
 // Schema returns the schema of the encoding.
 func (e Value) Schema() *coder.Schema { return e.valueCoder.Schema() }
 
-// From returns a decoder for values encoded with the oldest schema that part selects from history. It records
-// migrated fields in u, prefixed with the what argument.
+// From returns a decoder for values encoded with the oldest schema in history. The function argument selects this
+// value's schema from each version. Migrated fields are recorded in u, prefixed with the what argument.
 func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.Schema, u *schema.Upgrade, what string) (ValueDecoder, error) {
 	var schemas []*coder.Schema
 	for _, h := range history {
@@ -169,10 +169,10 @@ func (e Value) From(history []*schema.Schema, part func(*schema.Schema) *coder.S
 	return m.Decode, nil
 }
 
-// ValueSchemaOf returns a schema's Value.
+// ValueSchemaOf returns the schema of a state's values, for [Value.From].
 func ValueSchemaOf(s *schema.Schema) *coder.Schema { return s.Value }
 
-// FrameSchemaOf returns a schema's Frame.
+// FrameSchemaOf returns the schema of the operator's per-value metadata, for [Value.From].
 func FrameSchemaOf(s *schema.Schema) *coder.Schema { return s.Frame }
 
 // A valueAccessor is a Values that returns a pointer to each value.

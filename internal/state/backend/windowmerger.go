@@ -142,7 +142,8 @@ func (k *WindowMerger) mergeTableValues(in *tableCursor) error {
 	return k.mergePartsAndValue(in)
 }
 
-// mergePartsAndValue merges the current key's parts and then its own value. An in-memory value supersedes the stored one.
+// mergePartsAndValue merges the current key's value chunks and then its own value. An in-memory value supersedes the
+// stored one.
 func (k *WindowMerger) mergePartsAndValue(in *tableCursor) error {
 	var parts uint32
 	t := in.disk.table
@@ -184,8 +185,8 @@ type tableCursor struct {
 	memory   *sortedIterator
 	disk     *storedEntryReader
 	segments *segmentReader
-	// key is the lowest next key of the three iterators, prefixed by its key group. own is the same for memory and
-	// disk only.
+	// key is the lowest next key of the three iterators, prefixed by its key group. own is the lowest next key of
+	// the memory and disk iterators, ignoring segments.
 	key, own []byte
 }
 

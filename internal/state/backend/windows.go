@@ -23,7 +23,7 @@ type Windows struct {
 
 	spill       *spillableWindows // nil if the state cannot spill
 	untilSample int64             // elements until ShouldSampleSize next returns true
-	partsLoad   *partsLoadState   // used during Load
+	partsLoad   *partsLoadState   // the entry whose value chunks Load is reading, or nil
 
 	// Checkpointed tables are linked in the order they were opened. nextToSave is the next one to save.
 	oldest, newest, nextToSave *Table

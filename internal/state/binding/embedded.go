@@ -72,7 +72,7 @@ func dropsAnyField(schemas []*coder.Schema) bool {
 
 func isFieldRemoval(d coder.Difference) bool { return d.Kind == coder.FieldRemoved }
 
-// checkKey returns an error if the key's encoding has changed since the given schema.
+// checkKey returns an error if the encoding of the lookup key field (t.Key) has changed since the given schema.
 func (t EmbeddedType) checkKey(last *coder.Schema) error {
 	var refused []coder.Difference
 	for _, d := range coder.Compare(last, t.Coder.Schema()) {

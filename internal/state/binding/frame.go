@@ -7,19 +7,19 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// An Access gives state cells access to their slots and timers in a host, for the key and window of the current DoFn
-// call. It is used only during calls, from one goroutine. Cells are identified by their index in [Layout.Specs] or
-// [Layout.Timers].
+// An Access gives state cells and timers access to the state that the engine or test harness stores for the key and
+// window of the current DoFn call. It is used only during calls, from one goroutine. Cells are identified by their
+// index in [Layout.Specs] or [Layout.Timers].
 type Access interface {
-	// Slot returns the slot of a cell, or nil if the cell is empty.
+	// Slot returns the state of a cell, or nil if the cell is empty.
 	Slot(i int) Slot
-	// Change returns a cell's slot for modification, creating it if the cell is empty.
+	// Change returns a cell's state for modification, creating it if the cell is empty.
 	Change(i int) Slot
 	// Drop empties a cell.
 	Drop(i int)
-	// Wake asks the host to schedule a cleanup at t, when some contents expire.
+	// Wake asks the host to schedule a cleanup at t, when some of a cell's contents expire.
 	Wake(c Clock, t model.Timestamp)
-	// Time returns the time of the call.
+	// Time returns the event time or processing time of the current DoFn call.
 	Time(c Clock) model.Timestamp
 	// Expiry returns when the state of the key and window is removed.
 	Expiry() model.Timestamp
@@ -42,13 +42,14 @@ type TimerSetting struct {
 // the same type. With two interface types, each use of a cell would pay for a conversion.
 type Scope = interface{ frame() *Frame }
 
-// A Frame is the Scope of the calls of a DoFn in one task. It serves one call at a time.
+// A Frame is the context through which a DoFn's calls in one task access state. It implements Scope. It serves one call
+// at a time.
 type Frame struct {
 	layout *Layout
 	access Access
 	inCall bool
 	err    error
-	logs   []ChangeLog // nil unless the host saves the current slots incrementally
+	logs   []ChangeLog // nil unless the host saves the current cell states incrementally
 }
 
 // NewFrame returns a Frame for a DoFn with layout l, whose cells access the host through a.
@@ -70,7 +71,7 @@ func (f *Frame) End() error {
 // Err returns the first state access error since the previous End.
 func (f *Frame) Err() error { return f.err }
 
-// frameOf returns the frame of s. If d may not be used there, it records an error and returns nil.
+// frameOf returns the Frame of scope s. If the cell d may not be used in that scope, it records an error and returns nil.
 func (d *Declaration) frameOf(s Scope) *Frame {
 	f := s.frame()
 	if f.err != nil || d == nil || d.layout != f.layout || !f.inCall {
@@ -99,7 +100,7 @@ func (f *Frame) fail(err error) {
 	}
 }
 
-// recordMisuse records why d may not be used in f.
+// recordMisuse records an error that explains why the state cell d may not be used in the current call.
 func (f *Frame) recordMisuse(d *Declaration) {
 	switch {
 	case f.err != nil:
@@ -112,7 +113,7 @@ func (f *Frame) recordMisuse(d *Declaration) {
 	}
 }
 
-// unlistedCellError returns the error for using d, which is not in l.
+// unlistedCellError returns the error for using the state cell d, which the DoFn did not list among its cells.
 func (l *Layout) unlistedCellError(d *Declaration) error {
 	for _, c := range l.cells {
 		if c.Name == d.Name {

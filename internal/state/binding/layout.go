@@ -64,7 +64,7 @@ func BindFunc[C Cell](owner reflect.Type, cells []C) (*Layout, error) {
 	return (&Layout{cells: declarations(cells), owner: owner, ownerIsFunc: true}).bind()
 }
 
-// bind completes l, or returns the existing layout of its cells.
+// bind validates the cells of l and assigns their indexes. If they are already bound, it returns their existing layout.
 func (l *Layout) bind() (*Layout, error) {
 	if i := slices.Index(l.cells, nil); i >= 0 {
 		return nil, fmt.Errorf("cell %d in %s is not initialized; create it with a function such as state.NewValue", i+1, l.describeCellList())

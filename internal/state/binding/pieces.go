@@ -8,30 +8,30 @@ import (
 	"time"
 )
 
-// This file lets a host save a large slot incrementally: first in pieces, and afterwards only the pieces that
+// This file lets the engine save a large cell state incrementally: first in chunks, and afterwards only the chunks that
 // changed.
 //
-// Each value in a slot has a position: its timestamp in an OrderedList, and its index in other slots.
+// Each value in a cell state has a position: its timestamp in an OrderedList, and its index in other kinds of cells.
 
-// A Span is the range of positions [ForStoredTypes, To).
+// A Span is the range of positions [From, To) of values in a cell state.
 type Span struct{ From, To int64 }
 
 // AllPositions is the span of all positions.
 var AllPositions = Span{math.MinInt64, math.MaxInt64}
 
-// A Piece requests the first values of a span from a slot. The slot advances From past them, or to To if none
-// remain.
+// A Piece is a request to encode one chunk of a cell state: the first values in Span. Encoding advances From past those
+// values, or sets From to To if no values remain.
 type Piece struct {
 	Span
-	// MaxValues is the approximate maximum number of values in the piece. If it is 0, the slot only reports its size
+	// MaxValues is the approximate maximum number of values in the chunk. If it is 0, only the size is requested
 	// ([Piece.ReportSizeIfRequested]).
 	MaxValues int
-	// Count is the number of values that the slot wrote to the piece.
+	// Count is the number of values that were written to the chunk.
 	Count int
 }
 
-// ReportSizeIfRequested reports whether p requests only the slot's size. If so, it stores the value count and the end position in
-// p.
+// ReportSizeIfRequested reports whether p requests only the cell state's size. If so, it stores the value count and the
+// end position in p.
 func (p *Piece) ReportSizeIfRequested(values int, end int64) bool {
 	if p.MaxValues == 0 {
 		p.Count, p.To = values, end
@@ -39,7 +39,7 @@ func (p *Piece) ReportSizeIfRequested(values int, end int64) bool {
 	return p.MaxValues == 0
 }
 
-// NextIndexRange returns the piece's index range in a slot with n positions, and advances From.
+// NextIndexRange returns the indexes of the values in the next chunk, given n positions in total, and advances From.
 func (p *Piece) NextIndexRange(n int) (from, to int) {
 	end := int(max(0, min(p.To, int64(n))))
 	from = int(max(0, min(p.From, int64(end))))
@@ -50,23 +50,24 @@ func (p *Piece) NextIndexRange(n int) (from, to int) {
 	return from, to
 }
 
-// SupportsPieces reports whether the slots of the cell can be saved in pieces.
+// SupportsPieces reports whether the cell's state can be saved in chunks.
 func (s *Spec) SupportsPieces() bool { return s.Kind != KindValue && s.Kind != KindCombining }
 
-// AppendPiece appends the encoding of a piece of a slot to dst.
+// AppendPiece appends the encoding of a chunk of a cell state to dst.
 func (s *Spec) AppendPiece(dst []byte, slot Slot, p *Piece) ([]byte, error) {
 	return s.Slots.AppendSlot(dst, slot, p)
 }
 
-// DecodePiece decodes a piece into a slot. A Bag appends it; other slots replace the values at its positions.
+// DecodePiece decodes one chunk into an existing cell state. A Bag appends the chunk's values. Other kinds of cells
+// overwrite the values in the range that the chunk covers.
 func (s *Spec) DecodePiece(src []byte, slot Slot) (rest []byte, err error) {
 	return s.decode(src, slot, true)
 }
 
-// A ChangeLog records the positions at which a slot has changed since it was saved. A nil ChangeLog records nothing.
+// A ChangeLog records the positions at which a cell state has changed since it was saved. A nil ChangeLog records nothing.
 type ChangeLog struct {
 	// Kept is set if the saved contents are still valid outside the recorded spans. The zero ChangeLog means that the
-	// whole slot must be saved.
+	// whole cell state must be saved.
 	Kept bool
 	// End is the position after the saved values. Values from End onward are new and need not be recorded.
 	End          int64
@@ -95,7 +96,7 @@ func (l *ChangeLog) RecordSpan(from, to int64) {
 	}
 }
 
-// Reset invalidates all saved contents, as when the slot is cleared or its values move.
+// Reset invalidates all saved contents, as when the cell state is cleared or its values move.
 func (l *ChangeLog) Reset() {
 	if l != nil {
 		*l = ChangeLog{}
@@ -116,7 +117,7 @@ func (l *ChangeLog) coalesce() {
 	l.spans, l.coalescedLen = kept, len(kept)
 }
 
-// DrainSpans returns the spans to save, in order, and restarts the log. The argument is the position after the slot's
+// DrainSpans returns the spans to save, in order, and restarts the log. The argument is the position after the cell state's
 // current values.
 func (l *ChangeLog) DrainSpans(end int64) []Span {
 	switch {
@@ -131,8 +132,8 @@ func (l *ChangeLog) DrainSpans(end int64) []Span {
 	return spans
 }
 
-// Watch makes the cells record their changes in logs, which is indexed like [Layout.Specs]. A nil slice disables
-// this.
+// Watch makes the state cells record their changes in logs, which is indexed like [Layout.Specs]. A nil slice disables
+// change tracking.
 func (f *Frame) Watch(logs []ChangeLog) { f.logs = logs }
 
 // CurrentChangeLog returns the change log of the cell d in the current call, or nil.
@@ -143,8 +144,8 @@ func (d *Declaration) CurrentChangeLog(f *Frame) *ChangeLog {
 	return &f.logs[d.index]
 }
 
-// ChangeLogForRead is like Log, for values exposed to user code by a read. It also returns nil if that code cannot modify them
-// in place.
+// ChangeLogForRead is like CurrentChangeLog, for a read that returns values to user code, which might modify them in
+// place. It also returns nil if the cell's types rule out such modification.
 func (d *Declaration) ChangeLogForRead(f *Frame) *ChangeLog {
 	if f.logs == nil || !d.Lends {
 		return nil

@@ -8,36 +8,36 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A Slot holds the contents of a state cell for one key and window. Each kind of cell has its own slot type.
+// A Slot holds the contents of a state cell for one key and window. Each kind of cell has its own implementation.
 type Slot interface {
-	// Empty reports whether the slot has no contents.
+	// Empty reports whether the cell state has no contents.
 	Empty() bool
 }
 
-// An Expiring slot has contents that may expire.
+// An Expiring is a cell state with contents that may expire.
 type Expiring interface {
 	Slot
 	// EachExpiry visits the times at which contents expire, and may change them. Some are [Never] or [Dead].
 	EachExpiry(visit func(*model.Timestamp))
 }
 
-// A Spec describes a state cell to its host and operates on its slots. Its methods accept only slots of the same
-// cell.
+// A Spec describes a state cell to the engine, and creates, encodes, merges and expires the cell's state. Its methods
+// accept only cell states of that same cell.
 type Spec struct {
 	Name string
 	Kind Kind
 	// TTL is how long contents last after a write, in the time domain Clock. If it is 0, they do not expire.
 	TTL   time.Duration
 	Clock Clock
-	// Types are the types of the contents. The encoding of a slot depends on them, on the
+	// Types are the types of the contents. The encoding of a cell state depends on them, on the
 	// kind, and on whether there is a TTL.
 	Types []TypeSpec
 	// Lends is set if code that reads the contents can modify them in place, for example through a pointer.
 	Lends bool
-	// Slots implements this kind of slot; it is nil for a timer.
+	// Slots implements the operations on the state of this kind of cell. It is nil for a timer.
 	Slots SlotType
 
-	embedded []EmbeddedType // embedded and recode are set by Embed
+	embedded []EmbeddedType // embedded and recode are set by DeclareEmbeddedTypes
 	recode   func(v any, by []*Recoder) error
 }
 
@@ -48,42 +48,42 @@ type TypeSpec struct {
 	Schema *coder.Schema
 }
 
-// A TimerSpec describes a timer to its hosts.
+// A TimerSpec describes a declared timer to the engine.
 type TimerSpec struct {
 	Name   string
 	Clock  Clock
 	Family bool
 }
 
-// A SlotType has the operations on slots for one kind of cell. Hosts call the methods of
-// [Spec] instead.
+// A SlotType implements the operations on cell states for one kind of cell. The engine calls them through the methods
+// of [Spec].
 type SlotType interface {
 	NewSlot() Slot
 	RecycleSlot(Slot) bool
-	// AppendSlot appends a piece of a slot, or the whole slot if p is nil. There is no separate method for pieces,
-	// because Go would instantiate it for each content type.
+	// AppendSlot appends a chunk of a cell state, or the whole cell state if p is nil. There is no separate method for
+	// chunks, because Go would instantiate it for each content type.
 	AppendSlot(dst []byte, s Slot, p *Piece) ([]byte, error)
-	// DecodeSlot reads into a slot that is new or recycled, or reads a piece into any slot.
+	// DecodeSlot decodes a whole encoding into a new or recycled cell state, or one chunk into any cell state.
 	DecodeSlot(src []byte, s Slot, piece bool) (rest []byte, err error)
 	MergeSlots(into, from Slot)
 	ExpireSlot(s Slot, now model.Timestamp) (next model.Timestamp)
-	// Migrated returns a SlotType that reads slots that were saved with other types.
+	// Migrated returns a SlotType that reads cell states that were saved with other types.
 	Migrated(h *TypeHistory) SlotType
 }
 
-// New makes an empty slot.
+// New makes an empty cell state.
 func (s *Spec) New() Slot { return s.Slots.NewSlot() }
 
-// Recycle empties a dropped slot for reuse and reports whether it could. A slot that an iterator may still read
+// Recycle empties a dropped cell state for reuse and reports whether it could. A cell state that an iterator may still read
 // cannot be reused.
 func (s *Spec) Recycle(slot Slot) bool { return s.Slots.RecycleSlot(slot) }
 
-// Append appends the encoding of a slot to dst.
+// Append appends the encoding of a cell state to dst.
 func (s *Spec) Append(dst []byte, slot Slot) ([]byte, error) {
 	return s.Slots.AppendSlot(dst, slot, nil)
 }
 
-// Decode reads a slot from the start of src, and returns the rest of src.
+// Decode reads a cell state from the start of src, and returns the rest of src.
 func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
 	slot = s.New()
 	if rest, err = s.DecodeInto(src, slot); err != nil {
@@ -92,7 +92,7 @@ func (s *Spec) Decode(src []byte) (slot Slot, rest []byte, err error) {
 	return slot, rest, nil
 }
 
-// DecodeInto is Decode for a slot that is new or recycled.
+// DecodeInto is Decode for a cell state that is new or recycled.
 func (s *Spec) DecodeInto(src []byte, slot Slot) (rest []byte, err error) {
 	return s.decode(src, slot, false)
 }
@@ -104,10 +104,10 @@ func (s *Spec) decode(src []byte, slot Slot, piece bool) (rest []byte, err error
 	return rest, nil
 }
 
-// Merge moves the contents of the slot from to the slot into. It panics if cells of this kind do not merge.
+// Merge moves the contents of one cell state (from) to another (into). It panics if cells of this kind do not merge.
 func (s *Spec) Merge(into, from Slot) { s.Slots.MergeSlots(into, from) }
 
-// Expire removes the contents of a slot that have expired at now, by the spec's clock. It
+// Expire removes the contents of a cell state that have expired at now, by the spec's clock. It
 // returns when the next ones expire, or a time after [model.MaxTimestamp] if none will.
 func (s *Spec) Expire(slot Slot, now model.Timestamp) (next model.Timestamp) {
 	return s.Slots.ExpireSlot(slot, now)
@@ -116,9 +116,9 @@ func (s *Spec) Expire(slot Slot, now model.Timestamp) (next model.Timestamp) {
 // Expires reports whether contents are saved with their expiry.
 func (s *Spec) Expires() bool { return s.TTL > 0 }
 
-// ForStoredTypes returns a copy of s whose Decode reads slots saved with the stored types. The later argument lists the types
-// of subsequent versions, oldest first ([coder.Coder.From]). The cell's kind and whether it has a TTL must be
-// unchanged. The changes result lists the differences between the types.
+// ForStoredTypes returns a copy of s whose Decode reads cell states saved with the stored types. The later argument
+// lists the types of subsequent versions, oldest first ([coder.Coder.From]). The cell's kind and whether it has a TTL
+// must be unchanged. The changes result lists the differences between the types.
 func (s *Spec) ForStoredTypes(stored []TypeSpec, later ...[]TypeSpec) (old *Spec, changes []string, err error) {
 	h := &TypeHistory{stored: stored, later: later}
 	h.prepareEmbeddedMigrations(s)
@@ -137,14 +137,14 @@ type TypeHistory struct {
 	// Recode migrates the embedded values in a decoded key or value. It is nil if no migration is needed.
 	Recode func(v any) error
 
-	stored  []TypeSpec   // types of the saved slots
+	stored  []TypeSpec   // types of the saved cell states
 	later   [][]TypeSpec // types of subsequent versions, oldest first
 	changes []string
 	err     error
 }
 
-// Migration returns a Migration that reads values of type T which the cell of h saved in the
-// given role.
+// Migration returns a decoder for the values of type T that a cell saved with the earlier types in h. The role, such
+// as "key" or "value", selects one of the cell's types.
 //
 //go:noinline
 func Migration[T any](h *TypeHistory, c *coder.Coder[T], role string) *coder.Migration[T] {

@@ -7,8 +7,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// The functions in this file are called by the methods of state cells. Each method starts with Read or Change, which
-// returns the call's frame, or nil if the cell may not be used there.
+// The functions in this file are called by the methods of state cells. Each method starts with SlotForRead or
+// SlotForUpdate, which returns the call's frame, or nil if the cell may not be used there.
 
 const (
 	// Never is the expiry of contents that do not expire. It is after the end of time.
@@ -17,8 +17,8 @@ const (
 	Dead model.Timestamp = math.MinInt64
 )
 
-// SlotForRead returns the frame of s and the slot of the cell d in that frame. The slot is nil if the cell
-// is empty.
+// SlotForRead returns the Frame of scope s, and the state of the cell d for the current key and window. The state is
+// nil if the cell is empty.
 func SlotForRead[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {
@@ -28,8 +28,8 @@ func SlotForRead[S any](d *Declaration, s Scope) (*Frame, *S) {
 	return f, slot
 }
 
-// SlotForUpdate is like Read, but for a cell that is about to change: an empty cell gets a new
-// slot. The slot is therefore nil only if the frame is.
+// SlotForUpdate is like SlotForRead, but for a cell that is about to change. It creates the state of an empty cell, so
+// the state is nil only if the Frame is nil.
 func SlotForUpdate[S any](d *Declaration, s Scope) (*Frame, *S) {
 	f := d.frameOf(s)
 	if f == nil {
@@ -38,21 +38,21 @@ func SlotForUpdate[S any](d *Declaration, s Scope) (*Frame, *S) {
 	return f, any(f.access.Change(d.index)).(*S)
 }
 
-// Clear empties the cell d in s.
+// Clear empties the cell d for the key and window of scope s.
 func (d *Declaration) Clear(s Scope) {
 	if f := d.frameOf(s); f != nil {
 		f.access.Drop(d.index)
 	}
 }
 
-// MarkModified notifies the host that the slot returned by Read is about to be modified.
+// MarkModified notifies the engine that the cell state returned by SlotForRead is about to be modified.
 func (d *Declaration) MarkModified(f *Frame) { f.access.Change(d.index) }
 
-// Drop empties the cell after a Read.
+// Drop empties the cell, given the Frame that SlotForRead returned.
 func (d *Declaration) Drop(f *Frame) { f.access.Drop(d.index) }
 
-// ExpiryForWrite returns the expiry of contents written now, or Never if the cell has no TTL. It also schedules the expiry
-// with the host.
+// ExpiryForWrite returns the expiry of contents written now, or Never if the cell has no TTL. It also schedules the removal
+// of the contents.
 func (d *Declaration) ExpiryForWrite(f *Frame) model.Timestamp {
 	if d.TTL == 0 {
 		return Never
@@ -60,7 +60,7 @@ func (d *Declaration) ExpiryForWrite(f *Frame) model.Timestamp {
 	return d.ScheduleExpiry(f, f.access.Time(d.Clock).Add(d.TTL))
 }
 
-// ScheduleExpiry notifies the host that some of the cell's contents expire at t. It returns t.
+// ScheduleExpiry notifies the engine that some of the cell's contents expire at t. It returns t.
 func (d *Declaration) ScheduleExpiry(f *Frame, t model.Timestamp) model.Timestamp {
 	f.access.Wake(d.Clock, t)
 	return t

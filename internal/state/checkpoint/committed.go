@@ -137,7 +137,7 @@ func (d directory) readCommitRecords() (list []commitRecord, err error) {
 	return list, nil
 }
 
-// commitStatus is findCommitStatus for the directory's commit records.
+// commitStatus reads the COMMITTED file, and reports whether c's sink output is committed and which sinks lost output.
 func (d directory) commitStatus(c *storedCheckpoint) (committed bool, lost []string, err error) {
 	notes, err := d.readCommitRecords()
 	committed, lost = findCommitStatus(notes, c)

@@ -20,7 +20,7 @@ type database interface {
 	iterate(start, end []byte) (iterator, error)
 	// sublevels returns the number of L0 sublevels.
 	sublevels() int
-	// reserve reduces the block cache by the given number of bytes.
+	// reserve reduces the block cache by the given number of bytes, to leave memory for the index of spilled state.
 	reserve(bytes int)
 }
 

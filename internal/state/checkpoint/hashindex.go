@@ -34,7 +34,7 @@ type prefetcher struct {
 	buckets [32]*hashBucket
 	tags    [32]byte
 	n       int
-	seen    byte // sink for the loads
+	seen    byte // accumulates prefetched bytes, so that the compiler keeps the loads
 }
 
 // add adds a key's bucket and reports whether the prefetcher is full.
@@ -62,7 +62,7 @@ func (b *hashBucket) set(i int, tag byte, offset int64) {
 	binary.LittleEndian.PutUint32(b[slotOffsetsStart+4*i:], uint32(offset))
 }
 
-// markUnindexed records that a key exists and may have no slot.
+// markUnindexed records in the bucket's filter that a key with this tag exists but may have no hash slot.
 func (b *hashBucket) markUnindexed(tag byte) { b[filterOffset+tag/8%4] |= 1 << (tag % 8) }
 
 func (b *hashBucket) mayBeUnindexed(tag byte) bool { return b[filterOffset+tag/8%4]&(1<<(tag%8)) != 0 }

@@ -36,7 +36,7 @@ func (c *KeyCache) IsNewState(key []byte) bool {
 	return c.free != nil && !slices.Contains(c.known, stateIDOf(key))
 }
 
-// Enable starts to cache the state that key belongs to, which must be new. The keys function iterates over a
+// Enable starts to cache the state that key belongs to, which must never have been cached. The keys function iterates over a
 // range of the database. If the state has few keys so far, later lookups of missing keys are definitive.
 func (c *KeyCache) Enable(key []byte, keys func(start, end []byte) backend.Entries) error {
 	state := stateIDOf(key)

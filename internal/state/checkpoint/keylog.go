@@ -28,7 +28,7 @@ type keyLog struct {
 	// flushedOffset is the offset before which all records are also in the database, unless their range is being deleted.
 	flushedOffset    int64
 	compactedSize    int64  // size after the last compaction
-	tailBytesWritten int    // bytes of tail already in the file after a partial write
+	tailBytesWritten int    // bytes of the write buffer (tail) already in the file after a partial write
 	out              []byte // copy of tail, because a vfs.File may modify the buffer
 	cache            readCache
 
@@ -38,7 +38,7 @@ type keyLog struct {
 	fullyIndexed []uint64
 	file         vfs.File // nil until something is written
 	written      int64    // size of the file
-	tail         []byte   // buffered records that follow the file
+	tail         []byte   // write buffer: records not yet appended to the file
 	// lastReadBytes is the size of the record that was read last. The next one is probably similar, and can then be read
 	// with one call.
 	lastReadBytes int
@@ -63,7 +63,7 @@ const (
 	typicalRecordBytes = 256
 	// readCacheBytes is the size of a readCache.
 	readCacheBytes = 2 << 10
-	// maxTailBytes is the size at which the tail is flushed to the file.
+	// maxTailBytes is the size at which the write buffer is flushed to the file.
 	maxTailBytes = 32 << 10
 	// maxLogBytes is the maximum size of a log, whose offsets are 32 bits.
 	maxLogBytes = 1 << 30
@@ -204,7 +204,7 @@ func (l *keyLog) markInDatabase(key []byte) {
 	b.markUnindexed(tag)
 }
 
-// markFullyIndexed records that every key of a state has a slot or is in a filter.
+// markFullyIndexed records that every key of a state is in the hash index or in a bucket's filter.
 func (l *keyLog) markFullyIndexed(cell uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -246,7 +246,7 @@ func (l *keyLog) appendChange(key, value []byte, gone bool, buf *[]byte) (taken 
 	return true, nil
 }
 
-// writeTail flushes the tail to the file. It may be retried after a failure.
+// writeTail flushes the buffered records to the file. It may be retried after a failure.
 func (l *keyLog) writeTail() (err error) {
 	if len(l.tail) == 0 {
 		return nil
@@ -318,7 +318,7 @@ func (l *keyLog) removeKeys(dropped func(key []byte) bool, buf *[]byte) error {
 	return err
 }
 
-// compact copies the live records to a new file and removes the old one. The tail must be empty. On failure, the log
+// compact copies the live records to a new file and removes the old one. The write buffer must be empty. On failure, the log
 // is unchanged. buf is scratch space.
 func (l *keyLog) compact(buf *[]byte) (err error) {
 	type move struct {

@@ -94,11 +94,12 @@ type Transform struct {
 	// package lineage. Older versions did not save them.
 	Marks  []string
 	Inputs []int
-	// Totals are optional: older versions neither save nor read them.
+	// Totals holds the transform's lifetime element counts. It is optional: older versions neither save nor read it.
 	Totals Totals
 }
 
-// Totals are the counts of a transform since the first start of the job; see package totals.
+// Totals are a transform's counts of dropped, windowless and withheld elements since the first start of the job; see
+// package totals.
 type Totals struct {
 	Dropped    int64            `json:"dropped,omitempty"`
 	Windowless int64            `json:"windowless,omitempty"`
@@ -117,18 +118,18 @@ type Cell struct {
 type Stage struct {
 	Name                string
 	Watermark, Out, Now model.Timestamp
-	// Tasks has the watermark of each task, if they differ. The lowest is Watermark.
+	// Tasks holds the watermark of each task, if the watermarks differ. Watermark is the lowest of them.
 	Tasks []model.Timestamp
-	// Waiting names the states of in-flight asynchronous elements, which held back Out. Older versions did not save
-	// it.
+	// Waiting names the states of in-flight asynchronous elements, which held back the output watermark (Out).
+	// Older versions did not save this field.
 	Waiting []string
 	// Midway lists the tasks that had not finished advancing to their watermark.
 	Midway []PartialAdvance
 }
 
-// A PartialAdvance records the progress of an unfinished watermark advance. Key groups in [First, End) had completed all
-// work due before At, and those before Fired also the work due at At. Individual keys may have completed the whole
-// advance.
+// A PartialAdvance records the progress of an unfinished watermark advance. Key groups in [First, End) had completed
+// all work due before At, and key groups before Fired also the work due exactly at At. Individual keys may have
+// completed the whole watermark advance.
 type PartialAdvance struct {
 	First, Fired, End int
 	At                model.Timestamp

@@ -51,7 +51,7 @@ type rangeDeletion struct {
 const (
 	entrySize = 64
 	chunkSize = 1 << 20
-	// maxPendingBytes is the size at which pending is flushed, which bounds its memory use.
+	// maxPendingBytes is the size at which the pending changes are written as a table, which bounds their memory use.
 	maxPendingBytes = 64 << 20
 )
 
@@ -131,7 +131,7 @@ func (p *pendingChanges) isRangeDeleted(key []byte) bool {
 	return i < len(p.drops) && bytes.Compare(p.drops[i].start, key) <= 0
 }
 
-// writeTable writes and syncs the table. Drops in a table do not affect the table's own entries.
+// writeTable writes and syncs the table. A table's range deletions do not affect its own entries.
 func (p *pendingChanges) writeTable(fs vfs.FS, path string, o sstable.WriterOptions) error {
 	p.normalize()
 	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)

@@ -20,7 +20,7 @@ type PinnedCheckpoint struct {
 	Manifest *Manifest
 	// Files lists all of the checkpoint's files, starting with the manifest.
 	Files []PinnedFile
-	// SinksWithLostOutput is the value of [Store.SinksWithLostOutput] for this checkpoint when it was pinned.
+	// SinksLost is the value of [Store.SinksWithLostOutput] for this checkpoint when it was pinned.
 	SinksLost []string
 
 	files   directory // the checkpoint's directory
@@ -161,8 +161,8 @@ func (k *PinnedCheckpoint) Release() { k.release() }
 // lastTableIdentity is the last table identity assigned in this process.
 var lastTableIdentity atomic.Uint64
 
-// assignTableIDs assigns an identity to each table of a checkpoint. Tables listed in known, which must come from the
-// same database, keep theirs.
+// assignTableIDs assigns an identity to each table of a checkpoint. Tables listed in known keep their identity;
+// known must come from the same database.
 func assignTableIDs(known map[string]uint64, m *Manifest) map[string]uint64 {
 	tables := map[string]uint64{}
 	for _, f := range m.Files {

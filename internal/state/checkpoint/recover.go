@@ -22,14 +22,14 @@ type SkippedCheckpoint struct {
 type storedCheckpoint struct {
 	id                uint64
 	savepoint         string
-	dir               string // its name in the checkpoints directory
+	dir               string // name of the checkpoint's subdirectory in the checkpoints directory
 	manifest          *Manifest
 	sum               string // checksum of the manifest
 	corruption        error
-	writtenOrRestored bool              // this Store wrote or restored it
-	committed         bool              // its sink output is recorded as committed
+	writtenOrRestored bool              // this Store wrote or restored the checkpoint
+	committed         bool              // the checkpoint's sink output is recorded as committed
 	tables            map[string]uint64 // table identities; nil if unknown
-	pins              int               // number of pins
+	pins              int               // number of unreleased Pin calls, which prevent deletion
 }
 
 // size returns the total size of the checkpoint's files, or 0 if s is nil or has no readable manifest.

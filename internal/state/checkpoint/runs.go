@@ -107,7 +107,7 @@ type runIterator struct {
 	deleted    bool
 
 	end []byte
-	// heads holds the unexhausted runs, ordered by their next keys and then newest first.
+	// heads holds a cursor for each unexhausted run, ordered by their next keys and then newest first.
 	heads []runHead
 }
 
@@ -150,7 +150,7 @@ func (c *runIterator) next() {
 	}
 }
 
-// advanceFirstRun advances the first head.
+// advanceFirstRun advances the cursor of the run with the lowest key, and restores the order of the cursors.
 func (c *runIterator) advanceFirstRun() {
 	h := &c.heads[0]
 	if h.at++; h.at == len(h.ends) {

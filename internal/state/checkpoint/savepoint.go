@@ -42,7 +42,7 @@ func (s *Store) checkSavepoint(name string) error {
 // A ListedCheckpoint is a checkpoint in a state directory.
 type ListedCheckpoint struct {
 	Manifest *Manifest // nil if the checkpoint is corrupt
-	Dir      string    // its name in the checkpoints directory
+	Dir      string    // name of the checkpoint's subdirectory in the checkpoints directory
 	Bytes    int64
 	Err      error // why the checkpoint is unusable, or nil
 }

@@ -22,8 +22,8 @@ type spillBuffer struct {
 	// loggedStates lists the state IDs whose changes go through the logs. dirty lists the prefixes of keys that exist only
 	// in the logs. Both are sorted.
 	loggedStates, dirty []uint64
-	free                func()   // frees the slots; nil until they are allocated
-	byWindow            []uint64 // state IDs; see [Store.DeclareWindowedStates]
+	free                func()   // frees the logs' hash index; nil until the index is allocated
+	byWindow            []uint64 // IDs of the states whose keys start with a window; see [Store.DeclareWindowedStates]
 
 	batch pendingChanges // batch and buf are scratch space
 	buf   []byte
@@ -34,7 +34,7 @@ type spillBuffer struct {
 }
 
 const (
-	// logCount is the number of logs. Each has a range of key groups, so a checkpoint sorts one at a time.
+	// logCount is the number of logs. Each log covers a range of key groups, so a checkpoint can sort one log at a time.
 	logCount = 16
 	// maxRunBytes and minCompactBytes are the upper bounds of the spillBuffer fields of the same names.
 	maxRunBytes     = 8 << 20
@@ -304,8 +304,8 @@ func (s *Store) flushRuns() error {
 	return err
 }
 
-// refreshSpillLogs applies newer, staged changes to the logs. It follows a flush, so the logs are only a cache and can be
-// emptied on failure.
+// refreshSpillLogs applies newer, staged changes to the logs. It is called after the logs were flushed to the
+// database, so they are only a cache and can be emptied on failure.
 func (s *Store) refreshSpillLogs(staged *pendingChanges) {
 	p := &s.spill
 	if len(p.loggedStates) == 0 {

@@ -48,8 +48,8 @@ func (w *tableStager) shouldSplitAtWindow(next []byte) bool {
 	return w.byWindow && w.n >= maxTableKeys/4 && !bytes.HasPrefix(next, w.last[:min(windowKeyEnd, len(w.last))])
 }
 
-// addSpillLogEntries adds a state's entries that exist only in l and are not about to be deleted. The last of them remain
-// buffered in sortBuffer.
+// addSpillLogEntries adds a state's entries that exist only in l and are not about to be deleted. The last batch of entries
+// remains buffered in sortBuffer.
 func (w *tableStager) addSpillLogEntries(l *keyLog, cell uint64, pendingDeletes, sortBuffer *pendingChanges) error {
 	wanted := func(key []byte) bool { return stateIDOf(key) == cell && !pendingDeletes.isRangeDeleted(key) }
 	err := l.writeTail()

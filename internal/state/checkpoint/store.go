@@ -59,25 +59,25 @@ type Store struct {
 	closed           bool
 	saved            []*storedCheckpoint // newest first
 	awaitingDeletion []string            // old checkpoint directories awaiting deletion
-	base             *storedCheckpoint   // checkpoint that live is based on; nil if it started empty
-	live             *workingDB          // nil if it must be rebuilt; assigning it also requires readMu
+	base             *storedCheckpoint   // checkpoint that the working database is based on; nil if it started empty
+	live             *workingDB          // the working database, or nil if it must be rebuilt; assigning it also requires readMu
 	pending          pendingChanges
 	spill            spillBuffer
 	flushThreshold   int      // size at which pending is flushed
-	staged           []string // tables, oldest first
+	staged           []string // paths of the tables written since the last checkpoint, oldest first
 	applied          int      // number of staged tables ingested into live
 	tables           int      // number of tables staged so far, used to name them
 	lastID           uint64   // highest checkpoint ID that may ever have been used
 	lastIDFile       string   // name of the file that records lastID, or ""
 	scans            int      // number of open iterators
-	mayCompact       bool     // the restored state has been read, so live may be compacted
+	mayCompact       bool     // the restored state has been read, so the working database may be compacted
 	format           int      // highest format version required by any changes
 
 	bytes atomic.Int64 // size of the base checkpoint
 
-	// readMu is read-locked by Get, and write-locked while live is missing written data.
+	// readMu is read-locked by Get, and write-locked while the working database is missing written data.
 	readMu sync.RWMutex
-	// rebuildErr is set if live is still missing data after a rebuild. Assigning it also requires readMu.
+	// rebuildErr is set if the working database is still missing data after a rebuild. Assigning it also requires readMu.
 	rebuildErr error
 }
 
@@ -357,7 +357,7 @@ func (s *Store) EnableCompactions() {
 	}
 }
 
-// ingestPending ingests all applied changes into live.
+// ingestPending ingests all applied changes into the working database.
 func (s *Store) ingestPending() error {
 	if err := s.stagePendingChanges(); err != nil {
 		return err
@@ -365,7 +365,7 @@ func (s *Store) ingestPending() error {
 	return s.ingest()
 }
 
-// ingest ingests the staged tables into live, rebuilding it first if necessary.
+// ingest ingests the staged tables into the working database, rebuilding it first if necessary.
 func (s *Store) ingest() error {
 	if s.live != nil && !s.live.failed.Load() && s.rebuildErr == nil {
 		return s.ingestStaged()

@@ -14,7 +14,7 @@ type Transfer struct {
 	Manifest *Manifest
 	// SinksCommitted is set if the checkpoint's sink output is recorded as committed.
 	SinksCommitted bool
-	// SinksWithLostOutput names the sinks whose prepared output was lost; see [Store.SinksWithLostOutput].
+	// SinksLost names the sinks whose prepared output was lost; see [Store.SinksWithLostOutput].
 	SinksLost []string
 	// Notes are metadata files ([Store.SetNote]) that are written to the state directory before the checkpoint.
 	Notes map[string][]byte

@@ -99,7 +99,7 @@ func (f *RestorePlan) HasTransform(n *model.Node) bool {
 	return was != nil && was.Kind == n.Kind
 }
 
-// Source returns the checkpointed splits of the source at the head of s, and whether the checkpoint includes that
+// Source returns the checkpointed splits of the source that stage s starts with, and whether the checkpoint includes that
 // source.
 func (f *RestorePlan) Source(s *plan.Stage) (left checkpoint.Source, known bool) {
 	if f == nil || f.From == nil {

@@ -13,7 +13,8 @@ import (
 // input and a sink's output is part of one result. The manifest stores a description of each, which this file
 // compares.
 
-// descriptionsDiffer reports whether two descriptions differ. It does not compare empty ones.
+// descriptionsDiffer reports whether the old and new descriptions of a source or sink differ. An empty description
+// matches any other.
 func descriptionsDiffer(was, now string) bool { return was != now && was != "" && now != "" }
 
 // addExistingConnector adds a source or sink that exists in the checkpoint, checking whether its input or output has changed.
@@ -41,8 +42,8 @@ func (m *planComparison) addExistingConnector(what string, n *model.Node, detail
 	}
 }
 
-// canResumeSource asks a source whether its saved positions remain valid although its description was different. An
-// error gives the reason why they do not. Sources need not support this.
+// canResumeSource asks a source whether its saved positions remain valid although the checkpoint has another
+// description of its input (was). An error explains why the positions are invalid. Sources need not support this.
 func canResumeSource(n *model.Node, was string) (bool, error) {
 	if spec, ok := n.Spec.(interface{ Reads() any }); ok {
 		if c, ok := source.As[interface {

@@ -14,8 +14,8 @@ import (
 // A StageProgress is the checkpointed progress from which a stage resumes.
 type StageProgress struct {
 	checkpoint.Stage
-	// ClockRewind is the lead of the stage's checkpointed processing time over the current clock. Its time is rewound by
-	// that amount, or no processing-time timer would fire until the clock caught up.
+	// ClockRewind is how far the stage's checkpointed processing time is ahead of the current clock. The stage's processing
+	// time is rewound by that amount, because otherwise no processing-time timer would fire until the clock caught up.
 	ClockRewind time.Duration
 }
 
@@ -86,7 +86,7 @@ func (p StageProgress) HighestWatermark() model.Timestamp {
 // An Async transform holds its stage's watermark. After an upgrade it may be fused into a stage that was further
 // ahead, whose output watermark is then lowered so that the in-flight elements are not late.
 func progressByStage(pl *plan.Plan, from *checkpoint.Manifest, now model.Timestamp) map[*plan.Stage]StageProgress {
-	held := map[string]model.Timestamp{} // by transform
+	held := map[string]model.Timestamp{} // lowest held output watermark, by transform name
 	for _, p := range from.Stages {
 		for _, cell := range p.Waiting {
 			name := transformOf(cell)

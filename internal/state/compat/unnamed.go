@@ -45,8 +45,8 @@ func (m *planComparison) ambiguityReason(n *model.Node) string {
 	return ""
 }
 
-// swapCandidatesInNewPlan returns the source locations of the transforms that are numbered with u and whose subtransform
-// part could have saved the state under n's name.
+// swapCandidatesInNewPlan returns the source locations of the transforms that share the automatic base name of u and
+// could have saved the state under n's name. The last argument is the name suffix of n within the composite u.
 func (m *planComparison) swapCandidatesInNewPlan(n *model.Node, u model.Numbered, part string) (sites []string) {
 	for _, other := range m.plan.Pipeline.Numbered() {
 		if other.Base != u.Base {
@@ -71,7 +71,8 @@ func (m *planComparison) swapCandidatesInCheckpoint(n *model.Node, u model.Numbe
 	return sites
 }
 
-// couldHaveSavedState reports whether the checkpointed transform t was numbered with u and could have saved n's state.
+// couldHaveSavedState reports whether the checkpointed transform t had the same automatic base name as u, and
+// could have saved n's state.
 func couldHaveSavedState(t checkpoint.Transform, n *model.Node, u model.Numbered, part string) bool {
 	name, is := strings.CutSuffix(t.Name, part)
 	rest, numbered := strings.CutPrefix(name, u.Base)
@@ -90,7 +91,7 @@ func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part s
 			same = i
 		}
 	}
-	if same < 0 || len(all[same].Marks) == 0 { // saved by an older version, without marks
+	if same < 0 || len(all[same].Marks) == 0 { // saved by an older version, without identifying features
 		return was, false
 	}
 	p := m.plan.Pipeline
@@ -103,7 +104,7 @@ func (m *planComparison) matchByUpstream(n *model.Node, u model.Numbered, part s
 	return was, false
 }
 
-// matchByDownstream is matchByUpstream for transforms with identical upstream marks, such as those fed by closures
+// matchByDownstream is matchByUpstream for transforms with identical upstream signatures, such as those fed by closures
 // of one function. It compares their downstream transforms and sinks instead.
 func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part string) (was checkpoint.Transform, ok bool) {
 	all, p := m.in.Manifest.Transforms, m.plan.Pipeline
@@ -124,7 +125,8 @@ func (m *planComparison) matchByDownstream(n *model.Node, u model.Numbered, part
 	return was, false
 }
 
-// stepsWithSinks returns the steps of a checkpoint's transforms, with the destination of each sink as an additional mark.
+// stepsWithSinks returns the lineage graph of a checkpoint's transforms, with each sink's destination as an additional
+// identifying feature.
 func stepsWithSinks(all []checkpoint.Transform) []lineage.TransformNode {
 	steps := make([]lineage.TransformNode, len(all))
 	for i, t := range all {

@@ -32,7 +32,8 @@ func (i *item) MarshalJSON() ([]byte, error) {
 	return marshal((*fields)(i))
 }
 
-// A cellDecoder accumulates the items of a cell. Removed map entries are nil, because pieces refer to positions.
+// A cellDecoder accumulates the items of a cell. Removed map entries are nil, because later chunks refer to entries by
+// position.
 type cellDecoder struct {
 	Cell
 	items []*item
@@ -105,7 +106,7 @@ func (d *cellDecoder) readBag(r *reader) (items []*item) {
 	return items
 }
 
-// readOrderedList reads a list, or a piece that replaces a span of time.
+// readOrderedList reads a list, or a chunk that replaces a span of time.
 func (d *cellDecoder) readOrderedList(r *reader, piece bool) {
 	search := func(t model.Timestamp) int {
 		return sort.Search(len(d.items), func(i int) bool { return *d.items[i].Timestamp >= t })
@@ -124,7 +125,7 @@ func (d *cellDecoder) readOrderedList(r *reader, piece bool) {
 	d.items = slices.Replace(d.items, from, to, items...)
 }
 
-// readEntries reads a map, set or multimap, or a piece that replaces a range of positions.
+// readEntries reads a map, set or multimap, or a chunk that replaces a range of positions.
 func (d *cellDecoder) readEntries(r *reader, piece bool) {
 	var at uint64
 	if piece {

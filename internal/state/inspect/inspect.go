@@ -1,7 +1,8 @@
 // Package inspect reads the state in a checkpoint without the program that wrote it. It takes the types from the
 // schemas in the manifest, and the structure of each state from its name.
 //
-// Invariant: it never modifies the checkpoint. It returns a value whole, or marks it as opaque or partial, or fails.
+// Invariant: it never modifies the checkpoint. Every value is either returned complete, labeled as opaque or partial,
+// or reported as an error.
 package inspect
 
 import (
@@ -135,7 +136,7 @@ func (c *Checkpoint) StatesOf(transform string) (states []*State, err error) {
 	return states, nil
 }
 
-// Stage returns the progress of the stage that a keyed transform starts.
+// Stage returns the checkpointed progress of the stage that begins with the named keyed transform.
 func (c *Checkpoint) Stage(transform string) (_ checkpoint.Stage, ok bool) {
 	for _, s := range c.Manifest.Stages {
 		if s.Name == transform {

@@ -22,10 +22,10 @@ const (
 
 var errCorruptJournal = errors.New("corrupt journal: a record is inconsistent with the preceding records")
 
-// A journalWindow is a window's last frame, and the pieces of its columns.
+// A journalWindow holds a window's latest metadata record, and the chunks of its state cells or accumulator lists.
 type journalWindow struct {
 	Window
-	pieces map[int][][]byte // by column; nil for a small window
+	pieces map[int][][]byte // chunks by index of the state cell or accumulator list; nil for a window saved whole
 }
 
 // A journalReplay holds the windows of a key while its journal is read.
@@ -34,7 +34,7 @@ type journalReplay struct {
 	columns  int
 	open     map[model.Window]*journalWindow
 	detached []*journalWindow
-	last     *journalWindow // the big window whose frame was read last, or nil
+	last     *journalWindow // the chunked window whose metadata was read last, or nil
 }
 
 func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, err error) {
@@ -51,7 +51,7 @@ func (s *State) replayJournal(version int, parts [][]byte) (windows []Window, er
 			j.readRecord(&r)
 		}
 		if r.err != nil {
-			return nil, fmt.Errorf("part %d of %d: %w", i+1, len(parts), r.err)
+			return nil, fmt.Errorf("journal chunk %d of %d: %w", i+1, len(parts), r.err)
 		}
 	}
 	if len(j.detached) > 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A Summary holds the totals of a state.
+// A Summary holds the entry count, window count and size of a state.
 type Summary struct {
 	// Entries counts the keys. If the state is stored by window, a key counts once in each window.
 	Entries int64

@@ -24,28 +24,28 @@ type Window struct {
 	Panes int64
 	// Emitted holds the panes that are retained for retraction.
 	Emitted []Encoded
-	// Parts holds the accumulators from which a session is rebuilt after a retraction.
+	// Parts holds the accumulators of a session's pre-merge windows, from which the session is rebuilt after a retraction.
 	Parts []SessionPart
 	// Cells and Timers belong to a DoFn. They omit those that an upgrade has dropped, and empty cells.
 	Cells  []Cell
 	Timers []Timer
 
-	slots [][]byte // by column
+	slots [][]byte // encoded state of each cell, in schema order
 }
 
-// An Encoded is a value, and the version of its schema.
+// An Encoded is a stored user value, in binary and JSON form, with the version of its schema.
 type Encoded struct {
 	Version     int
 	Bytes, JSON []byte
 }
 
-// A SessionPart is the accumulator of a part of a session.
+// A SessionPart is the accumulator of one pre-merge window of a session.
 type SessionPart struct {
 	Bounds model.Window
 	Value  Encoded
 }
 
-// A Cell holds the contents of a state cell, either whole or as pieces to apply in order.
+// A Cell holds the contents of a state cell, either whole or as chunks to apply in order.
 type Cell struct {
 	schema.StateCellSchema
 	Version int
@@ -62,7 +62,7 @@ type Timer struct {
 	Holds bool
 }
 
-// The frames have the fields of the engine's saved structs that this package needs. They are decoded by migration
+// These types hold the fields of the engine's saved window metadata that this package needs. They are decoded by migration
 // from the stored schemas, which skips the other fields.
 type (
 	cellsFrame struct {
@@ -234,7 +234,7 @@ func (s *State) decodeWindowList(values [][]byte) (windows []Window, err error) 
 	return windows, r.end()
 }
 
-// addColumns completes a window with the pieces of its columns.
+// addColumns adds the state cells or accumulator values to a window, including those saved in chunks.
 func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) error {
 	stored := s.Schemas[version]
 	if s.Name == WindowsState {
@@ -260,5 +260,5 @@ func (s *State) addColumns(w *Window, version int, pieces map[int][][]byte) erro
 	return nil
 }
 
-// maxAccumulatorColumns is the number of inputs of a CoGroup.
+// maxAccumulatorColumns is the largest number of lists in a chunked accumulator: one for each input of a CoGroup.
 const maxAccumulatorColumns = 2

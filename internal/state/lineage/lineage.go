@@ -1,11 +1,11 @@
 // Package lineage identifies unnamed transforms by their upstream graph.
 //
 // State is saved by transform name. Unnamed transforms are numbered, so reordering two of the same kind swaps their
-// names. This package records identifying marks for each transform (its kind, user-given names, types, sources and
+// names. This package records identifying features for each transform (its kind, user-given names, types, sources and
 // functions), which package compat compares after an upgrade.
 //
-// Invariant: an unchanged program is never reported as changed. A mark may vary between builds only if nothing is
-// inferred from its absence. Line numbers and the numbers of function literals are not marks, so code can be added
+// Invariant: an unchanged program is never reported as changed. A feature may vary between builds only if nothing is
+// inferred from its absence. Line numbers and the numbers of function literals are not features, so code can be added
 // anywhere.
 package lineage
 
@@ -22,13 +22,14 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A TransformNode is a transform and its own marks. Inputs holds the indexes of the steps that feed it.
+// A TransformNode is a transform in the lineage graph. Marks holds its identifying features, and Inputs the indexes
+// of the transforms that feed it.
 type TransformNode struct {
 	Marks  []string
 	Inputs []int
 }
 
-// StepsOf returns the steps of p in node order. The describe function returns the description of a source's input.
+// StepsOf returns the transforms of p in node order. The describe function returns the description of a source's input.
 func StepsOf(p *model.Pipeline, describe func(*model.Node) string) []TransformNode {
 	steps := make([]TransformNode, len(p.Nodes()))
 	index := map[*model.Node]int{}
@@ -61,10 +62,10 @@ func stripNameNumbers(name string) string { return nameNumberPattern.ReplaceAllS
 // funcLiteralPattern matches the numbers of function literals in a function name, as in main.main.func2.1.
 var funcLiteralPattern = regexp.MustCompile(`\.(func|gowrap)?[0-9]+\b`)
 
-// codeMark begins a mark that may differ from build to build.
+// codeMark is the prefix of a feature that is a machine code hash, which may differ from build to build.
 const codeMark = "code "
 
-// identifyingMarksOf returns the marks of a function, or of an object with methods.
+// identifyingMarksOf returns the identifying features of a function, or of an object with methods.
 func identifyingMarksOf(fn any) []string {
 	v := reflect.ValueOf(fn)
 	switch {
@@ -90,13 +91,13 @@ func identifyingMarksOf(fn any) []string {
 	return marks
 }
 
-// A Signature is the set of marks of a step and of all steps upstream of it.
+// A Signature is the set of identifying features of a transform and of all transforms upstream of it.
 type Signature map[string]bool
 
-// Equal reports whether two signatures have the same marks.
+// Equal reports whether two signatures have the same features.
 func (m Signature) Equal(other Signature) bool { return maps.Equal(m, other) }
 
-// UpstreamSignature returns the marks of step i and of all steps upstream of it.
+// UpstreamSignature returns the identifying features of transform i and of all transforms upstream of it.
 func UpstreamSignature(steps []TransformNode, i int) Signature {
 	all, seen := Signature{}, map[int]bool{}
 	var visit func(int)
@@ -116,7 +117,8 @@ func UpstreamSignature(steps []TransformNode, i int) Signature {
 	return all
 }
 
-// DownstreamSignature returns the marks of all steps downstream of step i. The steps are in construction order.
+// DownstreamSignature returns the identifying features of all transforms downstream of transform i. The transforms must
+// be in construction order.
 func DownstreamSignature(steps []TransformNode, i int) Signature {
 	all, reached := Signature{}, map[int]bool{i: true}
 	for next := i + 1; next < len(steps); next++ {
@@ -131,7 +133,7 @@ func DownstreamSignature(steps []TransformNode, i int) Signature {
 
 // MatchesOtherTransform reports whether a transform appears to have swapped names with another. The now argument is its
 // signature; was is the signature of the transform that previously had its name, and other that of another former
-// transform. The result is true if some marks distinguish was from other, and all of those marks favor other.
+// transform. The result is true if some features distinguish was from other, and now matches other in all of them.
 func MatchesOtherTransform(now, was, other Signature) bool {
 	found := false
 	for m := range other {

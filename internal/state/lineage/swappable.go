@@ -7,8 +7,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// SwappableTransforms returns the transforms, including n, that could exchange names with n when the pipeline changes: those of
-// the same kind that are numbered with it. It returns nil if the user named n.
+// SwappableTransforms returns the transforms, including n, that could exchange names with n when the pipeline changes:
+// those of the same kind whose automatic names differ from n's only in their number. It returns nil if the user named
+// n.
 func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node) {
 	byName := map[string]*model.Node{}
 	for _, o := range p.Nodes() {
@@ -28,8 +29,8 @@ func SwappableTransforms(p *model.Pipeline, n *model.Node) (alike []*model.Node)
 	return alike
 }
 
-// DistinguishingMarks returns, for each transform in all, the sorted marks that at least one other transform lacks. These
-// are sufficient for MatchesOtherTransform.
+// DistinguishingMarks returns, for each transform in all, the sorted identifying features that at least one other
+// transform lacks. These features are sufficient for MatchesOtherTransform.
 func DistinguishingMarks(all map[string]Signature) map[string][]string {
 	out := map[string][]string{}
 	for name, marks := range all {
@@ -46,7 +47,7 @@ func DistinguishingMarks(all map[string]Signature) map[string][]string {
 	return out
 }
 
-// SignatureOf converts a list returned by Differences to a Signature.
+// SignatureOf converts a list returned by DistinguishingMarks to a Signature.
 func SignatureOf(list []string) Signature {
 	out := Signature{}
 	for _, m := range list {

@@ -45,7 +45,7 @@ type ownershipClaim struct {
 // A fileList is the content of an object under checkpoints/: the list of a checkpoint's files.
 type fileList struct {
 	Format     int       `json:"format"`
-	ID         string    `json:"id"` // ID of the prefix
+	ID         string    `json:"id"` // ID of the checkpoint sequence under the prefix
 	Claim      uint64    `json:"claim"`
 	Checkpoint uint64    `json:"checkpoint"`
 	Savepoint  string    `json:"savepoint,omitempty"`

@@ -36,7 +36,7 @@ func ParseURL(url string) (bucket, selector string) {
 }
 
 // FindCheckpoint returns the newest intact checkpoint or, if selector is not "", the one with that ID or savepoint name. The
-// skipped map, which may be nil, lists checkpoints to skip because they proved corrupt after an earlier Find.
+// skipped map, which may be nil, lists checkpoints to skip because they proved corrupt after an earlier call.
 func FindCheckpoint(ctx context.Context, b objectstore.Bucket, url, selector string, keyGroups int, skipped map[string]error, log *slog.Logger) (*Checkpoint, error) {
 	s, err := findCheckpointWithRetries(ctx, bucketPrefix{b, url}, selector, keyGroups, skipped, log)
 	if err != nil {

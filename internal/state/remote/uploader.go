@@ -55,7 +55,7 @@ type Notes interface {
 
 // A claimRecord records the prefix that a state directory uploads to, and the claims it made.
 type claimRecord struct {
-	ID     string   `json:"id"`     // ID of the prefix
+	ID     string   `json:"id"`     // ID of the checkpoint sequence under the prefix
 	Tokens []string `json:"tokens"` // claims made from this directory; the last may have failed
 }
 
@@ -73,7 +73,7 @@ type Uploader struct {
 	o     Options
 	id    string
 	token string
-	claim uint64 // 0: not claimed yet
+	claim uint64 // number of this uploader's ownership claim (fencing token); 0 if it has none
 	// objects maps checksums to object names, for the files of the newest checkpoint and those uploaded since.
 	objects map[string]string
 	sums    map[uint64]string // checksums by table identity
@@ -240,7 +240,7 @@ func (s *Uploader) newestCheckpointObjects(ctx context.Context) (map[string]stri
 	return objects, nil
 }
 
-// Upload uploads a checkpoint. When it returns, other machines can restore it. The committed argument records that its
+// Upload uploads a checkpoint. When Upload returns, other machines can restore the checkpoint. If committed is set, its
 // sinks have committed. Files already uploaded are skipped, so a retry continues where the failed call stopped.
 //
 // Upload then deletes the checkpoints that are no longer retained. A failure there is returned as cleanupErr, and the

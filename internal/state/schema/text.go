@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// The text of a Schema has a line for each of its parts. If the part has a type, the
+// The text of a Schema has a line for each of its components. If the component has a type, the
 // type's schema follows, indented by a tab:
 //
 //	key
@@ -94,7 +94,7 @@ func Parse(text string) (*Schema, error) {
 	return s, nil
 }
 
-// parsePart parses one part.
+// parsePart parses one component of a schema's text: its header line and the indented body.
 func (s *Schema) parsePart(line, body string) error {
 	schema := func() (*coder.Schema, error) {
 		parsed := new(coder.Schema)

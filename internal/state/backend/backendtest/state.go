@@ -18,12 +18,12 @@ type fatalReporter interface{ Fatal(args ...any) }
 // A State is an in-memory [backend.SpillStore] that also keeps the last committed checkpoint.
 type State struct {
 	store       *backend.Store
-	Now         map[string][]byte // Durable plus later evictions
+	Now         map[string][]byte // the readable contents: the last committed checkpoint (Durable) plus later evictions
 	Durable     map[string][]byte
 	Frozen      bool
 	failed      []backend.Changes    // changes of failed checkpoints, not yet readable
 	uncommitted bool                 // the last checkpoint was not committed
-	saving      bool                 // Save is running
+	saving      bool                 // a call of Save is in progress
 	Full        bool                 // makes Write fail
 	Fails       error                // error returned by all calls
 	Format      int                  // highest format version required by any changes

@@ -36,7 +36,7 @@ type Options struct {
 	// FS is nil for a log in memory, which has no checkpoints and releases entries as they are read.
 	FS  vfs.FS
 	Dir string
-	// MaxBytes limits the entries that are not released.
+	// MaxBytes limits the total size of the entries that have not been released for deletion.
 	MaxBytes int64
 	// Retain is the number of checkpoints whose entries are kept, so that the job can fall back to any of them.
 	Retain int
@@ -48,7 +48,7 @@ type Log struct {
 	o  Options
 	db *pebble.DB
 
-	// appending is held for reading during an append, so that Seal can wait for appends in progress.
+	// appending is held for reading during an append, so that SetRejectAppends can wait for appends in progress.
 	appending sync.RWMutex
 	sealed    bool
 

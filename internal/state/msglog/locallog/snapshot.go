@@ -37,8 +37,8 @@ func (l *Log) BeginCheckpoint() {
 	l.awaitingPosition = true
 }
 
-// recordReportedPosition records the first position after BeginCheckpoint. Positions only grow, so the checkpoint stores this one
-// or a later one.
+// recordReportedPosition records the first position that the reader reports after BeginCheckpoint. Positions only
+// grow, so the checkpoint stores this position or a later one.
 func (l *Log) recordReportedPosition(p msglog.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

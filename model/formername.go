@@ -8,7 +8,7 @@ import (
 // FormerName declares a name that the transform had in an earlier version of the program, so that it restores the
 // state, source positions and output saved under that name. Several may be given, newest first. An unnamed transform
 // was named after its kind, such as "CombinePerKey#2"; if no transform claims some state, the job's error reports
-// its name. For a composite transform, the option also applies to its parts.
+// its name. For a composite transform, the option also applies to its subtransforms.
 //
 // The option can be left in place, because it is ignored once a checkpoint has the new name. It is a construction
 // error if another transform currently has the former name.

@@ -54,7 +54,8 @@ type Definition struct {
 	// Appends is set if the transform treats every element as an insert. An input with retractions is then a
 	// construction error without the option [WithRetractions].
 	Appends bool
-	// Instead is the remedy given in that error. If it is "", the error suggests another pane mode or WithRetractions.
+	// Instead is the remedy given in the error for an input with retractions (see Appends). If Instead is "", the error
+	// suggests another pane mode or WithRetractions.
 	Instead     string
 	late        []lateOutput // set by the option LateData.To
 	formerNames []string     // set by the option FormerName
@@ -214,7 +215,7 @@ func (p *Pipeline) AddMetric(m *usermetric.Metric) { p.metrics = append(p.metric
 // Not for users.
 func (p *Pipeline) Metrics() []*usermetric.Metric { return p.metrics }
 
-// Beside returns the options for a helper of the transform about to be added with opts. The helper's current and
+// Beside returns the naming options for an auxiliary transform of the one about to be added with opts. The helper's current and
 // former names are the transform's plus suffix, so renaming the transform also renames the helper.
 //
 // Not for users.
@@ -256,8 +257,8 @@ func PartLate(opts []Option) (late, others []Option) {
 	return late, others
 }
 
-// GiveLate binds each LateData in late, as returned by [PartLate], to the collection that dropped returns: the late
-// elements of the composite in scope. If a LateData is not for type T or is already bound, GiveLate records a
+// GiveLate binds each LateData in late, as returned by [PartLate], to the late elements of the current composite
+// transform, which the function `dropped` returns. If a LateData is not for type T or is already bound, GiveLate records a
 // construction error and returns false without calling dropped.
 //
 // Not for users.

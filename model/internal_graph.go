@@ -41,7 +41,7 @@ type Node struct {
 	Kind  string // "Map", "GroupByKey", ...
 	Name  string // unique in the pipeline; keys persisted state
 	Class Class
-	// Detail is what Explain prints beside the name.
+	// Detail is the description that Explain prints beside the name.
 	Detail  string
 	Inputs  []*Collection
 	Outputs []*Collection
@@ -120,8 +120,8 @@ func (w *Windowing) Carried() *Windowing {
 //
 // Not for users.
 type Traits struct {
-	// KeepsAll is set if every element produces output in the same window; for an aggregation, every key with
-	// elements.
+	// KeepsAll is set if every input element produces output in its window. For an aggregation, it is set if every key
+	// that has elements produces output.
 	KeepsAll bool
 	// KeepsKeys is set if each output KV has the key of its input.
 	KeepsKeys bool
@@ -162,7 +162,7 @@ type Numbered struct{ Name, Base string }
 // Not for users.
 func (p *Pipeline) Numbered() []Numbered { return p.numbered }
 
-// PartOf reports whether name belongs to the transform u, one of its parts or one of its helpers (see
+// PartOf reports whether name belongs to the transform u, one of its subtransforms or one of its helpers (see
 // [Pipeline.Beside]). It returns the remainder of name after u.Name.
 //
 // Not for users.
@@ -182,11 +182,11 @@ type Renaming struct {
 	Name string
 	// Was lists the former names, newest first.
 	Was []string
-	// Composite is set for a composite transform. The names of its parts begin with its own and a slash.
+	// Composite is set for a composite transform. The names of its subtransforms begin with its own and a slash.
 	Composite bool
 }
 
-// Renamings returns the renamings of the pipeline in construction order, in which a composite precedes its parts.
+// Renamings returns the renamings of the pipeline in construction order, in which a composite precedes its subtransforms.
 //
 // Not for users.
 func (p *Pipeline) Renamings() []Renaming { return p.renamings }

@@ -20,7 +20,7 @@ type TriggerTree struct {
 	end      []int // end[i] is the index after the last descendant of node i
 }
 
-// NewTriggerTree lays out t.
+// NewTriggerTree flattens t and its subtriggers in preorder.
 //
 // Not for users.
 func NewTriggerTree(t Trigger) *TriggerTree {
@@ -45,8 +45,8 @@ func (tree *TriggerTree) addSubtree(t Trigger) int {
 // Size returns the number of cells that each key and window needs.
 func (tree *TriggerTree) Size() int { return len(tree.nodes) }
 
-// Root returns the context of the whole tree for one window. Cells must have length Size. Triggers record in wake
-// when they must be evaluated again.
+// Root returns the context of the whole tree for one window. Cells must have length Size. The triggers write the
+// times of their next evaluation to wake.
 func (tree *TriggerTree) Root(w Window, watermark, now Timestamp, cells []TriggerCell, wake *Wakeups) *TriggerContext {
 	all := make([]TriggerContext, tree.Size())
 	for i := range all {

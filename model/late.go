@@ -75,7 +75,7 @@ func (l *LateData[T]) To() Option {
 	return l.binding.option(reflect.TypeFor[T](), reflect.TypeFor[LateElement[T]]())
 }
 
-// option is not inlined, to avoid a copy of its closures per instantiation.
+// option returns the Option that binds l to a transform. It is not inlined, to avoid a copy of its closures per instantiation.
 //
 //go:noinline
 func (l *lateDataBinding) option(typ, element reflect.Type) Option {

@@ -15,8 +15,8 @@ type Trigger interface {
 	String() string
 	// Validate returns an error if the trigger's fields are invalid.
 	Validate() error
-	// Subtriggers are the parts of a composite trigger, in order; they are
-	// reached through TriggerContext.Sub.
+	// Subtriggers returns the children of a composite trigger, in order. Their contexts are
+	// available through TriggerContext.Sub.
 	Subtriggers() []Trigger
 	// Finishes reports whether the trigger may finish before a window with the given allowed lateness expires, which
 	// would drop later elements.

@@ -169,7 +169,7 @@ type ElementAware interface {
 type MergingWindowFn interface {
 	WindowFn
 	// MergeWindows receives the open windows of one key, ordered by Start and then End. It sets into[i] to the
-	// window that windows[i] merges into, or to windows[i] itself. A merged window must contain its parts and lie
+	// window that windows[i] merges into, or to windows[i] itself. A merged window must contain its pre-merge windows and lie
 	// within MinTimestamp and MaxTimestamp; otherwise the job fails. Overlapping windows need not merge: an element
 	// belongs to the window that its own window merged into.
 	MergeWindows(windows, into []Window)

@@ -30,15 +30,15 @@ type alignedWindowOp struct {
 	maxGroupWatermark model.Timestamp  // highest value in groupWatermarks; elements must not be processed at a lower one
 	lastFiredEnd      model.Timestamp  // end of the last window that fired for all keys
 	unfiredSlices     *backend.Windows // accumulators of unfired slices
-	firedWindows      *backend.Windows // firedWindowValues of fired windows
+	firedWindows      *backend.Windows // state kept for late panes, as firedWindowValues
 	due               windowQueue      // windows to fire at their end
 	expiring          windowQueue      // fired windows to drop at their expiry
 	queued            map[model.Window]struct{}
 	slicesToDrop      map[model.Window][]model.Window // the slices to drop after a window has fired
 	total             *slidingTotal                   // nil if the combiner cannot unmerge a slice
-	accumulatorLoad   int                             // number of accumulators in the slices of the last window that shared slices
+	accumulatorLoad   int                             // total accumulators in the slices of the last sliding window fired
 
-	lastSlice model.Window // slice that lastTable belongs to
+	lastSlice model.Window // most recently used window slice; lastTable holds its accumulators
 	lastTable *backend.Table
 
 	windows, slices []model.Window // scratch
@@ -50,17 +50,18 @@ type alignedWindowOp struct {
 	prefetcher      prefetcher
 }
 
-// A slowPathRow is a record that needs special handling: it arrived after the end of its slice, or its size is being sampled.
+// A slowPathRow is an input record that needs special handling: it arrived after the end of its window slice, or its
+// memory size is being sampled.
 type slowPathRow struct {
 	row any // a *Record
-	// add folds the row's value into its key's accumulator in t and returns the key's entry.
+	// add adds the record's value to its key's accumulator in t and returns the key's index in t.
 	add func(t *backend.Table, row any, start accumulatorInit) backend.Entry
-	// drop emits the row to the dropped-elements output. It is nil if the pipeline has no such output.
+	// drop emits the record to the dropped-elements output. It is nil if the pipeline has no such output.
 	drop droppedElementEmitter
 }
 
-// An accumulatorInit prepares the accumulator of entry i for adding and returns t's accumulators. The known argument
-// is true if the entry already has state.
+// An accumulatorInit prepares the accumulator of the key at index i of t to receive a value, and returns t's
+// accumulators. The known argument is true if the key already has state.
 type accumulatorInit func(t *backend.Table, i backend.Entry, known bool) backend.AccumulatorSlab
 
 // initOpenAccumulator is the accumulatorInit for slices with unfired windows.
@@ -85,7 +86,7 @@ func initFiredAccumulator(t *backend.Table, i backend.Entry, _ bool) backend.Acc
 // firedWindowValues holds the per-key accumulators and pane counts of a fired window.
 type firedWindowValues struct {
 	accs  backend.AccumulatorSlab
-	panes []closedPanes // by entry
+	panes []closedPanes // indexed like the table's keys
 }
 
 // closedPanes is the per-key pane state of a fired window.
@@ -166,7 +167,7 @@ func (g *alignedWindowOp) NextWatermark() model.Timestamp {
 func (*alignedWindowOp) Hold() model.Timestamp { return model.MaxTimestamp }
 
 // tableForSlice returns the table that accumulates n elements of slice s. It returns nil if the watermark has reached
-// the end of s, so that some of its windows may have fired, or if the row's size is due to be sampled. The caller must
+// the end of s, so that some of its windows may have fired, or if a memory size sample is due. The caller must
 // then use addSlowPathRow.
 func (g *alignedWindowOp) tableForSlice(s model.Window, n int64) *backend.Table {
 	if s.End <= g.watermark || g.unfiredSlices.ShouldSampleSize() {
@@ -189,7 +190,7 @@ func (g *alignedWindowOp) openSlice(s model.Window) {
 	g.scheduleWindowsOf(s)
 }
 
-// scheduleWindowsOf queues the windows that contain s, and records the last of them, after which s is dropped.
+// scheduleWindowsOf queues the windows that contain slice s, and arranges for s to be dropped after the last one fires.
 func (g *alignedWindowOp) scheduleWindowsOf(s model.Window) {
 	for _, w := range g.windowsOf(s) {
 		if w.End > g.watermark || w.End == g.watermark && g.groupWatermarks != nil {
@@ -283,7 +284,7 @@ func (g *alignedWindowOp) discardFiredAccumulator(values *firedWindowValues, i b
 	}
 }
 
-// emitPane emits the pane of entry i, which indexes both keys and accs.
+// emitPane emits the pane of one key. The index i selects both the key in keys and its accumulator in accs.
 func (g *alignedWindowOp) emitPane(w model.Window, pane model.Pane, keys backend.Keys, i backend.Entry, accs backend.AccumulatorSlab) {
 	g.meta = model.Meta{Timestamp: w.MaxTimestamp(), Window: w, Pane: pane}
 	g.firing = firingKey{keys, i}
@@ -417,8 +418,8 @@ func (g *alignedWindowOp) mergeSlices(parts []model.Window) *backend.Table {
 	return g.merged
 }
 
-// fireOnTimePanes emits the on-time panes of w and retains the state needed for late panes. If t came from a running
-// total, order is that total; otherwise it is nil.
+// fireOnTimePanes emits the on-time panes of w and retains the state needed for late panes. The order argument is the
+// running total that produced t, which determines the order of the keys, or nil if no running total was used.
 func (g *alignedWindowOp) fireOnTimePanes(w model.Window, t *backend.Table, order *slidingTotal) {
 	expiry := g.strategy.Expiry(w)
 	var keep *backend.Table

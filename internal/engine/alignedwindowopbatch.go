@@ -20,7 +20,7 @@ type paneBatch struct {
 }
 
 // canFireBatched reports whether the panes of t may be emitted in batches. Every later operator in the stage must
-// accept batches, because a per-element operator may ask for an element's origin, which is known only while a single
+// accept batches, because a per-element operator may ask for an element's origin key group, which is known only while a single
 // key fires. For the same reason, the results of a join are not batched while one of its keys is traced.
 func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	if g.op.Node.Traits.Pairs && g.op.task.isTracing() {
@@ -29,8 +29,8 @@ func (g *alignedWindowOp) canFireBatched(t *backend.Table) bool {
 	return g.acc.out.fireBatch != nil && t.Len() >= minBatchedPanes && g.groupWatermarks == nil && g.op.staysBatched()
 }
 
-// fireBatched emits a pane for each entry of t. If t came from a running total, order is that total; otherwise it is
-// nil.
+// fireBatched emits a pane for each key of t. The order argument is the running total that produced t, which
+// determines the order of the keys, or nil if no running total was used.
 func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backend.Table, order *slidingTotal) {
 	if g.batch == nil {
 		g.batch = &paneBatch{Elements{Times: make([]model.Timestamp, MaxBatchLen)}, make([]backend.Entry, 0, MaxBatchLen)}
@@ -73,7 +73,7 @@ func (g *alignedWindowOp) fireBatched(w model.Window, pane model.Pane, t *backen
 // A joinResultBatch collects the results of a join into element batches. A pane may produce any number of results.
 type joinResultBatch struct {
 	op         *Op
-	collecting bool     // the typed code appends results to out.Values instead of emitting them
+	collecting bool     // multiResultEmitter appends results to out.Values instead of emitting them
 	out        Elements // the first n Values are not emitted yet
 	n          int
 }

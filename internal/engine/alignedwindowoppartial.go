@@ -45,7 +45,7 @@ func (g *alignedWindowOp) receiveYielded(port int, batch any) bool {
 	return true
 }
 
-// setGroupWatermarks records the progress of each key group.
+// setGroupWatermarks records the watermark up to which each key group has fired its windows.
 func (g *alignedWindowOp) setGroupWatermarks(groups ...PartialAdvance) {
 	g.groupWatermarks = make([]model.Timestamp, g.op.task.cfg.KeyGroups)
 	for _, m := range groups {
@@ -66,7 +66,7 @@ func (g *alignedWindowOp) hasFiredForKey(w model.Window, hash uint64) bool {
 	return g.groupWatermarks[backend.KeyGroup(hash, len(g.groupWatermarks))] >= w.End
 }
 
-// isPendingForKey reports whether w has yet to fire for the row's key although the watermark has reached its end.
+// isPendingForKey reports whether w has yet to fire for the record's key although the watermark has reached its end.
 func (g *alignedWindowOp) isPendingForKey(w model.Window, row *slowPathRow) bool {
 	return g.groupWatermarks != nil && !g.hasFiredForKey(w, reflect.ValueOf(row.row).Elem().FieldByName("Hash").Uint())
 }

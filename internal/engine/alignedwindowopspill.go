@@ -14,8 +14,8 @@ type spilledWindowIterator struct {
 	window model.Window
 }
 
-// sliceValueKind describes the accumulators of slices. Sliding windows also need memory for a running total or merged
-// slices.
+// sliceValueKind describes the accumulators of window slices to the state backend. Sliding windows also need memory for a
+// running total or merged slices.
 func sliceValueKind(acc *aggregator, slides bool) backend.ValueKind {
 	kind := backend.ValueKind{Type: acc.value, Merges: true, Appends: acc.appends}
 	if slides {
@@ -24,7 +24,7 @@ func sliceValueKind(acc *aggregator, slides bool) backend.ValueKind {
 	return kind
 }
 
-// addSlowPathRow processes a row for which tableForSlice returned nil.
+// addSlowPathRow processes a record that is late for slice s or whose size is sampled (tableForSlice returned nil).
 func (g *alignedWindowOp) addSlowPathRow(s model.Window, n int64, row *slowPathRow) {
 	if s.End <= g.watermark {
 		g.addLateElements(s, n, row)
@@ -36,7 +36,7 @@ func (g *alignedWindowOp) addSlowPathRow(s model.Window, n int64, row *slowPathR
 	g.evictExcess()
 }
 
-// addRowToTable adds a row to table t of ws, and samples its size if a sample is due.
+// addRowToTable adds a record to table t of ws, and samples the accumulator's memory size if a sample is due.
 func addRowToTable(ws *backend.Windows, t *backend.Table, row *slowPathRow, start accumulatorInit) backend.Entry {
 	if !ws.ShouldSampleSize() {
 		return row.add(t, row.row, start)

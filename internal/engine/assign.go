@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/windowing"
 )
 
-// A windowAssigner assigns windows to elements on the sending side of an aggregation. It yields the window that the
+// A windowAssigner assigns windows to elements on the sending side of an aggregation. It returns the window that the
 // element already carries, the window slice containing its timestamp, or all windows returned by the WindowFn.
 type windowAssigner struct {
 	preassigned bool
@@ -118,7 +118,7 @@ func (a *windowAssigner) sliceAt(t model.Timestamp) windowSlice {
 	return *known
 }
 
-// assignWindows returns all windows of an element for which singleWindow failed.
+// assignWindows returns all windows of an element. It is the slow path, used when singleWindow returns false.
 func (a *windowAssigner) assignWindows(op *Op, m *model.Meta) ([]model.Window, error) {
 	a.scratch = a.fn.AssignWindows(a.scratch[:0], m.Timestamp)
 	if len(a.scratch) == 0 {

@@ -10,10 +10,10 @@ import (
 )
 
 // An AsyncOperator is an asynchronous operator: it calls an external system and emits results in a later step. Like any
-// operator, it is owned by its task, which calls it before forwarding a watermark.
+// operator, it is owned by its task, which collects the available results before forwarding a watermark.
 //
 // Barriers do not wait for results. In-flight elements are checkpointed as task state and resubmitted after a
-// restore. If Config.Ready is nil, every step waits for all results, so there is no such state.
+// restore. If Config.Ready is nil, every step waits for all results, so no elements are in flight at a barrier.
 type AsyncOperator interface {
 	// Settle emits the available results. If all is set, it waits for the outstanding ones too.
 	Settle(all bool)
@@ -24,15 +24,15 @@ type AsyncOperator interface {
 	Outstanding() (oldest, newest uint64)
 	// Limits returns the timeout and attempt limits of the operator's calls.
 	Limits() CallLimits
-	// Room returns the operator's remaining capacity in elements, for backpressure. Elements beyond it are still
+	// Room returns the operator's remaining capacity in elements, for backpressure. Excess elements are still
 	// accepted.
 	Room() int
 	// Hold returns a lower bound on the timestamps of outstanding results, or MaxTimestamp if there are none.
 	Hold() model.Timestamp
-	// Save appends the in-flight elements, in order, to one slice per origin ([Op.Origin]). The into function
-	// returns a pointer to an origin's slice.
+	// Save appends the in-flight elements, in order, to one slice per origin key group ([Op.Origin]). The into
+	// function returns a pointer to the slice of a key group.
 	Save(into func(origin int) any)
-	// Resume resubmits the elements of one origin. The from argument points to a slice written by Save. It is called
+	// Resume resubmits the elements of one key group. The from argument points to a slice written by Save. Resume is called
 	// before the task begins.
 	Resume(from any)
 }
@@ -95,14 +95,15 @@ func (t *Task) Waits() bool {
 	return false
 }
 
-// IsAwaitingFinalResults reports whether the task's input has ended but it is still awaiting asynchronous results or has yielded.
+// IsAwaitingFinalResults reports whether the task's input has ended but it still awaits asynchronous results, or has
+// interrupted a watermark advance to let a barrier through.
 // Barriers no longer reach such a task, so the runner must call [Task.InjectBarrier].
 func (t *Task) IsAwaitingFinalResults() bool {
 	return t.awaitingAsync || t.yieldState.yielded && t.yieldState.ended
 }
 
-// AsyncCapacity returns the number of elements that the task can accept before the next Settle. At 0, the runner should
-// deliver elements only to let a barrier through.
+// AsyncCapacity returns the number of elements that the task can accept before the next Settle. If it returns 0, the
+// runner should deliver only those elements that are queued ahead of a barrier.
 func (t *Task) AsyncCapacity() int {
 	switch {
 	case t.awaitingAsync:
@@ -119,8 +120,8 @@ func (t *Task) AsyncCapacity() int {
 	return room
 }
 
-// InputWatermark returns the task's input watermark as of its last step. Results of late elements hold the output watermark
-// no earlier than this.
+// InputWatermark returns the task's input watermark as of its last step. The watermark hold for a late
+// element's pending result is never earlier than this value.
 func (o *Op) InputWatermark() model.Timestamp { return o.task.inputWatermark }
 
 // StepCount returns the number of steps the task has started. It is valid only if Config.Ready is set.
@@ -161,8 +162,8 @@ func (t *Task) pendingWatermarkHold() model.Timestamp {
 	return w
 }
 
-// freezeState captures the contents of the checkpoint in d and returns Snapshot.Waiting. In-flight elements are copied
-// into state only for this moment, and are encoded immediately because downstream operators may modify them.
+// freezeState fixes which state of store d belongs to the checkpoint, and returns Snapshot.Waiting. In-flight elements
+// are copied into state only for this moment, and are encoded immediately because downstream operators may modify them.
 func (t *Task) freezeState(d *backend.Store) (waiting map[string]bool) {
 	for _, o := range t.ops {
 		if o.inFlight == nil {

@@ -6,12 +6,12 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A drainBacklog is the part of a split that a drain must still read.
+// A drainBacklog tracks the data that a split held when a drain began, which must be read before the job stops.
 type drainBacklog struct {
 	marked       bool
 	reader       source.Backlogged // nil if total marks the end of the backlog
-	total        int64             // Progress().Total when the backlog was marked
-	ranOutOfData bool              // the reader has run out of data since the mark
+	total        int64             // Progress().Total when the end of the backlog was recorded
+	ranOutOfData bool              // the reader has run out of data since the end of the backlog was recorded
 }
 
 // HasReadBacklog reports whether the task has read all data that its splits held when this method first saw them.

@@ -73,8 +73,8 @@ func (t *Task) processAlignedBarrier() {
 	}
 }
 
-// InjectBarrier injects a checkpoint barrier into a task that cannot receive it in a message: a source task, or a task
-// that is [Task.IsAwaitingFinalResults]. The checkpoint covers all input processed so far.
+// InjectBarrier injects a checkpoint barrier into a task that cannot receive it in a message: a source task, or one
+// for which [Task.IsAwaitingFinalResults] is true. The checkpoint covers all input processed so far.
 func (t *Task) InjectBarrier(id uint64) error {
 	if t.err == nil {
 		t.processInjectedBarrier(id)
@@ -120,7 +120,8 @@ type Snapshot struct {
 	Barrier uint64
 	// Watermark is the task's input watermark, Out its output watermark, and Now its processing time.
 	Watermark, Out, Now model.Timestamp
-	// PartialAdvance is the progress of an unfinished advance to Watermark, or nil if the advance completed.
+	// PartialAdvance records how far the task got in firing the windows and timers due by Watermark. It is nil if all
+	// of them have fired.
 	PartialAdvance *PartialAdvance
 	// Splits are the unread parts of the splits that the task reads.
 	Splits []Split
@@ -129,7 +130,7 @@ type Snapshot struct {
 	Ended []Split
 	// Prepared is the data that sinks can commit once the checkpoint is durable.
 	Prepared []PreparedOutput
-	// Waiting maps the state name of each [AsyncOperator] to whether it holds elements that await results.
+	// Waiting maps the state name of each [AsyncOperator] to whether that operator has in-flight elements.
 	Waiting map[string]bool
 	Done    bool
 	// Quarantined lists the elements quarantined since the previous snapshot.
@@ -224,8 +225,8 @@ func (t *Task) AlignWatermark(watermark model.Timestamp, reached func(group int)
 	return t.Advance(0, watermark)
 }
 
-// SetDownstreamWatermark records that some downstream tasks had already reached watermark, so earlier elements are late there. The
-// other tasks still receive the intermediate watermarks.
+// SetDownstreamWatermark records that some downstream tasks had already reached watermark, so earlier elements
+// are late in those tasks. The other tasks still receive the intermediate watermarks.
 func (t *Task) SetDownstreamWatermark(watermark model.Timestamp) {
 	t.lateBefore = max(t.lateBefore, watermark)
 }

@@ -15,7 +15,7 @@ type BatchCoder interface {
 	// Decode decodes src, which must hold exactly one encoded batch. If spare is not nil, it is an empty batch to
 	// reuse.
 	Decode(src []byte, spare any) (batch any, rows int, err error)
-	// Schema describes the encoding of the rows.
+	// Schema describes the encoding of the batch's records.
 	Schema() *coder.Schema
 	// From returns a coder that decodes batches written with the stored schema by another pipeline version.
 	From(stored *coder.Schema) (BatchCoder, error)
@@ -39,7 +39,7 @@ func SendsAccumulators(n *model.Node) bool {
 }
 
 // NewBatchCoder returns the coder for the batches of one port of exchange n. The error identifies the part of the
-// row type that cannot be encoded.
+// record type that cannot be encoded.
 func NewBatchCoder(n *model.Node, port int) (BatchCoder, error) {
 	batch := n.Spec.(ExchangeSpec).Batch(n, port)
 	if s, ok := batch.(sideBatch); ok {
@@ -93,7 +93,8 @@ func (c *rowCoder) Decode(src []byte, spare any) (batch any, rows int, err error
 	return v.Interface(), list.Len(), nil
 }
 
-// A sideBatch is the result of [ExchangeSpec.Batch] for a side input port. The port's rows point to values of type element.
+// A sideBatch describes the batches of a side input port, whose records point to values of type element.
+// [ExchangeSpec.Batch] returns it for such ports.
 type sideBatch struct{ element reflect.Type }
 
 // A sideCoder encodes the Records of a side input.
@@ -110,9 +111,9 @@ func (c *sideCoder) From(stored *coder.Schema) (BatchCoder, error) {
 	return &sideCoder{c.head, c.value, decode}, err
 }
 
-// A sideHead is the wire format of a sideElement, excluding its value.
+// A sideHead is the header that precedes each side input value on the wire.
 type sideHead struct {
-	Has  bool // the row has an element in addition to its retractions
+	Has  bool // the record has an element in addition to its retractions
 	Back int  // number of retractions that precede the element
 	Meta model.Meta
 }

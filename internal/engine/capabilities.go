@@ -80,7 +80,8 @@ func NotReplayableReason(s SourceSpec) string {
 	return ""
 }
 
-// MovableSourceOf returns the source of n if its location may change between jobs, and nil otherwise.
+// MovableSourceOf returns the source of n if it can resume reading an input that was moved to another location, and nil
+// otherwise.
 func MovableSourceOf(n *model.Node) source.Movable {
 	spec, ok := n.Spec.(interface{ Reads() any })
 	if !ok {

@@ -8,19 +8,22 @@ import (
 )
 
 // This file lets keyedOp and triggerOp process elements during an unfinished watermark advance (partialadvance.go).
-// Keys are independent, so the operator first completes the advance for the keys in the batch. Each key then observes
-// the same event times as if the batch had waited. Processing time jumps to the present.
+// Keys are independent, so the operator first completes the watermark advance for the keys in the batch. Each key
+// then observes the same event times as if the batch had waited for the whole watermark advance. Processing time jumps to
+// the present.
 
-// A wakeupScheduler is a Receiver that schedules wakeups per key and window.
+// A wakeupScheduler is a Receiver that schedules wakeups (timer firings, trigger evaluations and expiry) per key and
+// window.
 type wakeupScheduler interface {
 	Receiver
-	// wakeupTime returns when a key's window is next due on the given clock, or never if the window no longer exists.
+	// wakeupTime returns when a key's window is next due on the given clock, or the constant never if the window no
+	// longer exists.
 	wakeupTime(k backend.Entry, w model.Window, clock int) model.Timestamp
 	// runWakeup runs the work that is due in a key's window.
 	runWakeup(due queueEntry[backend.Entry], clock int)
 }
 
-// A perKeyAdvancer completes a wakeupScheduler's watermark advance for individual keys.
+// A perKeyAdvancer completes an interrupted watermark advance for individual keys, so that they can accept elements.
 type perKeyAdvancer struct {
 	wakeupScheduler
 	op        *Op
@@ -29,8 +32,8 @@ type perKeyAdvancer struct {
 	watermark *model.Timestamp
 }
 
-// receive processes a batch at the target watermark of the advance. It returns false if the task must pause first,
-// in which case it is called again. It uses reflection because it is rarely called and generic code would be
+// receive advances the keys of a batch to the input watermark, and then processes the batch. It returns false if the
+// task must pause first; the task then repeats the call. It uses reflection because calls are rare and generic code would be
 // instantiated for each type.
 func (c perKeyAdvancer) receive(port int, batch any) (taken bool) {
 	step, target := *c.watermark, c.op.FirstInputWatermark()

@@ -23,7 +23,7 @@ type clockRewinder interface {
 	rewindClock(now model.Timestamp, by time.Duration)
 }
 
-// RewindClock sets the processing time back to now, given that the clock was ahead by the given duration when the
+// RewindClock sets the processing time back to now, given that the clock was ahead by offset when the
 // state was saved. It must be called after Restore and before AdvanceProcessingTime.
 func (t *Task) RewindClock(now model.Timestamp, offset time.Duration) {
 	if offset < minClockRewind || t.err != nil {

@@ -8,9 +8,9 @@ import (
 )
 
 // This file keeps batches flowing through operators that process one element at a time, such as TryMap, FlatMap and
-// Do. AcceptBatches unpacks the operator's input, and CollectOutput packs its first output again.
+// Do. AcceptBatches unpacks the operator's input, and CollectOutput batches the elements of its main output.
 
-// An outputBatcher is the non-generic state of [CollectOutput].
+// An outputBatcher collects an operator's output elements into batches. It is the non-generic state of [CollectOutput].
 type outputBatcher struct {
 	op     *Op
 	active bool // op is processing a batch, and its consumers accept batches
@@ -91,7 +91,7 @@ func isImmutable(t reflect.Type) bool {
 	return true
 }
 
-// begin starts collecting. In this and the following methods, c may be nil.
+// begin starts collecting output elements into a batch. In this and the following methods, c may be nil.
 func (c *outputBatcher) begin() {
 	if c != nil {
 		c.active = c.op.emitsBatches()

@@ -16,7 +16,7 @@ type WithheldDelta struct {
 	By  int64
 }
 
-// CheckpointedCounters returns the counts since the task was built. It leaves out operators that have none.
+// CheckpointedCounters returns the counts since the task was built. It omits operators whose counts are all zero.
 func (t *Task) CheckpointedCounters() (all []OperatorCounters) {
 	for _, op := range t.ops {
 		if op.Counts.Dropped > 0 || op.Counts.Windowless > 0 || len(op.withheld) > 0 {
@@ -26,7 +26,8 @@ func (t *Task) CheckpointedCounters() (all []OperatorCounters) {
 	return all
 }
 
-// CountPendingRetractions adds a change to the operator's [OperatorCounters].
+// CountPendingRetractions records that the number of quarantined elements awaiting a retraction changed by delta.
+// The change is checkpointed in the operator's [OperatorCounters].
 func (o *Op) CountPendingRetractions(key string, delta int64) {
 	o.withheld = append(o.withheld, WithheldDelta{key, delta})
 }

@@ -1,9 +1,10 @@
 // Package engine executes the stages of a plan: it processes elements, watermarks and processing time. It is driven
-// by runners/direct and, for Kafka and portable runners, by package blocks. These differ only in how they store
+// by runners/direct and, for Kafka and portable runners, by package blocks. These drivers differ only in how they store
 // state, deliver messages and supply the time.
 //
 // Invariant: the engine is a deterministic state machine. It starts no goroutines, reads no clock, performs no I/O
-// and never depends on Go map order; tables are iterated in entry order. The same calls produce the same outputs.
+// and never depends on Go map order; tables are iterated in the order of their key indexes. The same calls produce the
+// same outputs.
 //
 // # Runner contract
 //
@@ -43,7 +44,7 @@
 //   - intervalJoin (intervaljoin.go) joins elements that are close in event time.
 //   - [QueryableTable] serves interactive queries.
 //
-// The aggregations refer to keys and accumulators by entry number; their generic code is confined to typed.go.
+// The aggregations refer to keys and accumulators by table index ([backend.Entry]); their generic code is confined to typed.go.
 // triggerOp and keyedOp share windowChunks and windowLists for per-key windows. All state lives in package backend. The
 // operators form one package because they depend on task internals, such as the cursor and exchange outputs, that should not be
 // exported.

@@ -6,7 +6,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A droppedElementEmitter emits the element of row, a *Record rejected by window w, to the dropped-elements output. The
+// A droppedElementEmitter emits a dropped element to the late-data output; row is the *Record that window w rejected. The
 // output timestamp is at least the watermark, so that the element is not dropped again downstream.
 type droppedElementEmitter func(row any, w model.Window, watermark model.Timestamp, reason model.DropReason)
 

@@ -34,7 +34,7 @@ func Tee[T any](outs []any) Emit[T] {
 }
 
 // ExplodeWindows returns an Emit that passes each element to next once per window, with that window in its Meta. Elements
-// without a window are counted and discarded. If windows are already assigned, Explode returns next.
+// without a window are counted and discarded. If windows are already assigned, ExplodeWindows returns next.
 //
 //go:noinline
 func ExplodeWindows[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
@@ -56,7 +56,7 @@ func ExplodeWindows[T any](op *Op, w *model.Windowing, next Emit[T]) Emit[T] {
 	}
 }
 
-// A windowExploder is the part of Explode that does not depend on the type of the elements.
+// A windowExploder assigns elements to their windows. It is the non-generic part of ExplodeWindows.
 type windowExploder struct {
 	op          *Op
 	w           *model.Windowing
@@ -88,7 +88,7 @@ func (x *windowExploder) validateWindows(m *model.Meta, v any, windows []model.W
 	return x.scratch
 }
 
-// ExplodeWindowsByValue is like Explode for a WindowFn that depends on the element's value.
+// ExplodeWindowsByValue is like ExplodeWindows for a WindowFn that depends on the element's value.
 //
 //go:noinline
 func ExplodeWindowsByValue[T any](op *Op, fn model.ElementWindowFn[T], next Emit[T]) Emit[T] {

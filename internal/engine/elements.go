@@ -11,7 +11,7 @@ import (
 )
 
 // This file passes element batches between the operators of a stage. Every operator has an Emit and may also accept
-// batches. A batch starts at the head of the stage and completes within one step, so watermarks and barriers never
+// batches. A batch starts at the first operator of the stage and completes within one step, so watermarks and barriers never
 // split it.
 //
 // None of this code is generic; an operator that accepts batches adds one closure per type, for its loop. Functions
@@ -22,8 +22,8 @@ import (
 const MaxBatchLen = 128
 
 // Elements is a non-empty batch of elements with the same window and pane. The emitting operator owns it; a consumer
-// must not retain it and may modify only At and Meta.Timestamp. A batch never contains retractions or parts of an
-// update.
+// must not retain it and may modify only At and Meta.Timestamp. A batch never contains retractions or elements of an
+// atomic update (updates.go).
 type Elements struct {
 	// Meta holds the shared window and pane.
 	Meta model.Meta
@@ -100,7 +100,7 @@ func (o *Op) staysBatched() bool {
 }
 
 // element returns the element most recently passed to user code. The value is nil if the code received a batch and
-// did not record its position.
+// did not record which element it was processing.
 func (c *userCodeCursor) element() (*model.Meta, any) {
 	e, ok := c.v.(*Elements)
 	switch {
@@ -118,8 +118,8 @@ type pollFunc = func(ctx context.Context, max int) (source.Status, error)
 // A fillFunc is the Fill method of a [source.Filler], bound to the Values of a batch.
 type fillFunc func(ctx context.Context, times []model.Timestamp) (int, source.Status, error)
 
-// batchPollFunc returns a poll that reads batches into e using f. It falls back to read if the stage does not accept
-// batches or r cannot currently produce them.
+// batchPollFunc returns a poll function that reads batches into e using f. That function falls back to read if the stage
+// does not accept batches or r cannot currently produce them.
 //
 //go:noinline
 func (o *Op) batchPollFunc(r untypedReader, e *Elements, f fillFunc, read pollFunc) pollFunc {

@@ -30,11 +30,11 @@ func (r *Record[K, P]) timestamps() (at, end model.Timestamp) { return r.At, r.W
 // A keyedElement exposes its key and value for error messages.
 type keyedElement interface{ keyAndValue() (key, part any) }
 
-// Records is a batch of rows sent through an exchange. The sender owns it until it is sent, and the receiver until
+// Records is a batch of records sent through an exchange. The sender owns it until it is sent, and the receiver until
 // it is returned to the pool.
 type Records[R any] struct {
 	Rows    []R     // must be the first field; see prefetcher
-	Updates Updates // which rows form atomic updates
+	Updates Updates // which records form atomic updates
 }
 
 // Reset empties b for reuse.
@@ -70,7 +70,7 @@ func newExchangeOutput[R any](op *Op, port int) *exchangeOutput[R] {
 	return o
 }
 
-// appendRowForTask returns a new row in the batch for a task. The caller fills it before it calls appendRowForTask again.
+// appendRowForTask appends a record to the batch for a downstream task. The caller must fill the record before the next call.
 func appendRowForTask[R any](o *exchangeOutput[R], task int) *R {
 	b := o.batches[task]
 	if b == nil || len(b.Rows) == cap(b.Rows) {
@@ -80,7 +80,7 @@ func appendRowForTask[R any](o *exchangeOutput[R], task int) *R {
 	return &b.Rows[len(b.Rows)-1]
 }
 
-// batchWithCapacity returns a batch for task with capacity for one more row. b is the task's current batch, which is
+// batchWithCapacity returns a batch for task with capacity for one more record. b is the task's current batch, which is
 // full or nil.
 func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Records[R] {
 	if b != nil && o.writer.growOrSend(task, &b.Rows, len(b.Rows), &b.Updates) {
@@ -96,11 +96,11 @@ func batchWithCapacity[R any](o *exchangeOutput[R], task int, b *Records[R]) *Re
 }
 
 // growOrSend grows the full batch for task, or sends it and returns false. The rows argument points to the batch's
-// slice of n rows.
+// slice of n records.
 func (l *exchangeWriter) growOrSend(task int, rows any, n int, updates *Updates) bool {
 	limit := l.batchLimit()
 	if l.task.update != 0 && updates.last == l.task.update || l.traced {
-		limit = 2 * n // an update stays in one batch, and so do the rows of a traced element
+		limit = 2 * n // an atomic update stays in one batch, and so do the records of a traced element
 	}
 	if n >= limit {
 		l.send(task, model.MinTimestamp, false)
@@ -136,7 +136,7 @@ func reallocate(rows any, n int) {
 // flushes an operator that feeds the exchangeOutput, such as a liftedCombiner.
 type exchangeWriter struct {
 	task *Task
-	// takeBatch removes and returns the batch for a task and its row count. The batch is nil if it is empty.
+	// takeBatch removes and returns the batch for a task and its record count. The batch is nil if it is empty.
 	takeBatch       func(task int) (batch any, rows int)
 	stage           int
 	channel         int
@@ -146,13 +146,13 @@ type exchangeWriter struct {
 	initialCapacity int   // initial capacity of a new batch
 	limit           int
 	pool            Pool
-	traced          bool // a batch has rows of traced elements; see senderTrace
+	traced          bool // a batch has records of traced elements; see senderTrace
 	// beforeWatermark, if set, is called before a watermark is sent.
 	beforeWatermark func(watermark model.Timestamp)
 }
 
 // initialBatchCapacity is the capacity of an exchangeOutput's first batches. It is small because high parallelism creates many
-// outputs, most of which send few rows at a time.
+// outputs, most of which send few records at a time.
 const initialBatchCapacity = 16
 
 func newExchangeWriter(op *Op, port int) *exchangeWriter {
@@ -197,7 +197,7 @@ func (l *exchangeWriter) send(task int, watermark model.Timestamp, end bool) {
 	l.sendMessage(task, Message{Batch: batch, Rows: rows, Watermark: watermark, End: end})
 }
 
-// batchLimit returns the current maximum number of rows in a batch.
+// batchLimit returns the current maximum number of records in a batch.
 func (l *exchangeWriter) batchLimit() int {
 	if l.task.cfg.BatchLimit == nil {
 		return l.limit

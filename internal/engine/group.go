@@ -33,8 +33,8 @@ func EmitsSinglePane(w *model.Windowing) bool {
 	return UsesCombinerLifting(w) && w.Strategy.Lateness == 0
 }
 
-// usesCombinerLifting is UsesCombinerLifting for a node. A node with a dropped-elements output is not lifted, because that output
-// needs the individual elements.
+// usesCombinerLifting reports whether node n pre-aggregates before the exchange. A node with a dropped-elements output is
+// not lifted, because that output needs the individual elements.
 //
 //go:noinline
 func usesCombinerLifting(n *model.Node) bool {
@@ -143,17 +143,17 @@ func newRecomputingReceiver[K comparable, V, A, O any](s *CombineSpec[K, V, A, O
 // A Retractor is a [model.Combiner] with an alternative accumulator for inputs that have retractions.
 type Retractor[V, O any] interface{ Retracting() Retracting[V, O] }
 
-// A Retracting folds values into a short list that supports retraction. The list is nil when empty. Read returns the
-// result for the remaining values. The fields are functions because methods would be instantiated for every
+// A Retracting holds the operations on a retractable accumulator: a short list of values, which is nil when empty. Read
+// returns the result for the remaining values. The fields are functions because methods would be instantiated for every
 // transform.
 type Retracting[V, O any] struct {
 	Put  func(into *[]V, v *V)
-	Take func(into *[]V, v *V) // undoes Put; may precede it
+	Take func(into *[]V, v *V) // retracts a value; may be called before the matching Put
 	Join func(into, from *[]V) // must not retain from
 	Read func(acc *[]V) O
 }
 
-// retainAllFold returns the fold that retains every value.
+// retainAllFold returns the operations of an accumulator that keeps every value in a list.
 //
 //go:noinline
 func retainAllFold[V any]() *backend.AccumulatorOps[[]V] {
@@ -167,7 +167,7 @@ func retainValue[V any](into *[]V, part *V) { *into = append(*into, *part) }
 
 // valueRemover returns a function that removes one value whose encoding equals the retracted value's. It searches
 // linearly from the end, because recently changed values are the most likely to change again. If lent is set,
-// emitted panes may still alias the values, so they are copied first.
+// emitted panes may still alias the list, so the function copies the list before changing it.
 //
 //go:noinline
 func valueRemover[V any](op *Op, encode *coder.Untyped, lent bool) func(into *[]V, part *V) {
@@ -287,8 +287,8 @@ type CoGroupSpec[K comparable, A, B, O any] struct {
 	Hash    func(*K) uint64
 	EncodeA *coder.Untyped
 	EncodeB *coder.Untyped
-	// Fire emits the results for a key's pane, given the values of both sides. It may read
-	// the slices during the call only.
+	// Fire emits the results for a key's pane, given the values of both sides. The slices are
+	// valid only during the call.
 	Fire func(k K, a []A, b []B, emit func(O))
 	// Outer specifies, for each side, whether Fire emits its values when the other side is empty. Such results are
 	// delayed until the end of the window.

@@ -2,10 +2,10 @@ package engine
 
 import "reflect"
 
-// sampledRows is the approximate number of rows that a HotKeySampler samples.
+// sampledRows is the approximate number of records that a HotKeySampler samples.
 const sampledRows = 256
 
-// A HotKeySampler finds the most frequent key in a sample of rows. It formats keys, which costs as much as processing
+// A HotKeySampler finds the most frequent key in a sample of records. It formats keys, which costs as much as processing
 // thousands of elements, so use it only occasionally. The zero value is empty.
 type HotKeySampler struct {
 	counts       map[string]int
@@ -13,8 +13,8 @@ type HotKeySampler struct {
 	mostFrequent string
 }
 
-// Add samples rows from a batch. It reports whether the sample is large enough or the rows have no keys. Slow
-// operators receive batches of one or two rows, so many calls may be needed.
+// Add samples records from a batch. It reports whether the sample is large enough or the records have no keys. Slow
+// operators receive batches of one or two records, so many calls may be needed.
 func (t *HotKeySampler) Add(batch any) (enough bool) {
 	if t.counts == nil {
 		t.counts = map[string]int{}
@@ -35,7 +35,7 @@ func (t *HotKeySampler) Add(batch any) (enough bool) {
 	return t.samples >= sampledRows/4
 }
 
-// MostFrequent returns the most frequent key and its fraction of the sampled rows, which is 0 if the rows have no keys.
+// MostFrequent returns the most frequent key and its fraction of the sampled records, which is 0 if the records have no keys.
 func (t *HotKeySampler) MostFrequent() (key string, part float64) {
 	return t.mostFrequent, float64(t.counts[t.mostFrequent]) / float64(max(1, t.samples))
 }

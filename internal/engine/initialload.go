@@ -45,7 +45,8 @@ func (t *Task) hasFinishedInitialLoad() bool {
 	return t.hasEmittedInitialCalls()
 }
 
-// initialWindowsProcessed reports whether all windows that were waiting at the first call have been processed. Later
+// initialWindowsProcessed reports whether all windows that were waiting for side inputs when this method was first called
+// have been processed. Later
 // windows are ignored, because with unbounded inputs some window may always be waiting.
 func (s *sideInputOp) initialWindowsProcessed() bool {
 	if !s.loadChecked {
@@ -55,7 +56,7 @@ func (s *sideInputOp) initialWindowsProcessed() bool {
 }
 
 // hasEmittedInitialCalls reports whether the asynchronous operators have emitted the results of all calls that were
-// outstanding when it was first called.
+// outstanding when this method was first called.
 func (t *Task) hasEmittedInitialCalls() bool {
 	if !t.hasAsync {
 		return true

@@ -49,7 +49,8 @@ func (in *inputChannels) advance(channel int, t model.Timestamp) (port int, rose
 	return port, in.ports[port].advance(in.index[channel], t)
 }
 
-// watermarkAfter returns the watermark that the only port would have after m.
+// watermarkAfter returns the input watermark that the task would have after message m. The task must have a single
+// input watermark.
 func (in *inputChannels) watermarkAfter(m Message) model.Timestamp {
 	w := *in.mainWatermarks()
 	w.channel, w.idle = slices.Clone(w.channel), slices.Clone(w.idle)
@@ -60,7 +61,7 @@ func (in *inputChannels) watermarkAfter(m Message) model.Timestamp {
 	return w.min
 }
 
-// setIdle records whether a channel is idle. Its results are the same as for advance.
+// setIdle records whether a channel is idle. It returns the channel's port and whether that port's watermark advanced.
 func (in *inputChannels) setIdle(channel int, idle bool) (port int, rose bool) {
 	port = in.port[channel]
 	return port, in.ports[port].setIdle(in.index[channel], idle)
@@ -83,7 +84,7 @@ func (in *inputChannels) isExhausted(channel int) bool {
 	return in.ports[in.port[channel]].channel[in.index[channel]] == model.MaxTimestamp
 }
 
-// allLoaded reports whether all ports are loaded.
+// allLoaded reports whether all ports have finished their initial load.
 func (in *inputChannels) allLoaded() bool {
 	return !slices.ContainsFunc(in.loadingChannels, func(n int) bool { return n > 0 })
 }

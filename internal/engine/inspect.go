@@ -11,7 +11,8 @@ import (
 // This file lets a runner observe elements. A probe is an additional consumer of a collection, which a task adds while
 // it is built, and only if Config.Inspector asks for it. Operators and their data structures are unaware of probes.
 
-// An Inspector observes the elements of a job. All tasks share it, and call it and its results concurrently.
+// An Inspector observes the elements of a job. All tasks share it, so the Inspector and the Samplers and Tracers
+// that it returns are called concurrently.
 type Inspector interface {
 	// Sampler returns the Sampler for an input of n, or nil. It must return nil if [IsSampled] is false for n.
 	Sampler(n *model.Node, port int) Sampler
@@ -93,7 +94,8 @@ type sampleProbe struct {
 // transforms keep calling each other directly.
 func IsSampled(n *model.Node) bool { return n.Class == model.Exchange || len(n.Outputs) == 0 }
 
-// addSampleProbe samples the elements that the operator from sends to the downstream input given by use.
+// addSampleProbe adds a probe to emits, if the Inspector wants one. The probe samples the elements that operator
+// `from` sends to the downstream input `use`.
 func (t *Task) addSampleProbe(from *Op, port int, use model.Consumer, emits []any) []any {
 	to := t.cfg.Inspector.Sampler(use.Node, use.Port)
 	if to == nil {
@@ -141,7 +143,8 @@ func (p *sampleProbe) sampleBatch(e *Elements) {
 	}
 }
 
-// appendEmitWithProbes appends to.emit and its probes to emits, the consumers of an output of from.
+// appendEmitWithProbes appends a downstream operator's Emit, and its sampling and tracing probes, to the list of an
+// output's consumers.
 func (t *Task) appendEmitWithProbes(from *Op, port int, use model.Consumer, to fusedOp, emits []any) []any {
 	emits = t.addSampleProbe(from, port, use, emits)
 	if s := t.newSenderTrace(use, to); s != nil {

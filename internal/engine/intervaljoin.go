@@ -43,14 +43,15 @@ func intervalJoinReceiver[K comparable, A, B, O any](s *IntervalJoinSpec[K, A, B
 }
 
 // sliceLength returns the length of new time slices: half the join interval, so that few scanned elements fall
-// outside it. The lower bounds keep the slice count small for a short interval far from its element.
+// outside it. The lower bounds keep the slice count small if the interval is short but offset far from the element's
+// timestamp.
 func sliceLength(before, after time.Duration) time.Duration {
 	return max(before/2+after/2, before/64, after/64, minSliceLength)
 }
 
 // A stampedList holds a key's elements in one time slice, sorted by timestamp. Most keys have one element, which is
 // stored inline. The rest are kept in chunks (Runs), so that an out-of-order insertion moves few elements. After its
-// elements are spilled as a part, the list is empty and First.At is [backend.Never].
+// elements are spilled as a value chunk, the list is empty and First.At is [backend.Never].
 type stampedList[T any] struct {
 	First stamped[T]
 	Runs  [][]stamped[T]
@@ -255,10 +256,10 @@ type intervalJoin struct {
 const minSliceLength = time.Second
 
 type intervalJoinSide struct {
-	// maxMatchOffset is the latest offset after an element at which a match can occur. It is negative if all matches precede
-	// the element.
+	// maxMatchOffset is how far after an element's timestamp that of a matching element may lie. It is negative if all
+	// matches precede the element.
 	maxMatchOffset time.Duration
-	size           time.Duration // length of new slices, while there are few
+	size           time.Duration // length of new time slices, until there are maxSlices of them
 	slices         *backend.Windows
 	// lengths groups the slices by length. Slices longer than size exist if the watermark lags far behind the
 	// elements, as when reading a file, or if an earlier pipeline version created them.
@@ -274,7 +275,7 @@ type equalLengthSlices struct {
 }
 
 const (
-	// maxSlices is the maximum number of slices of one length. Beyond it, new slices are longer.
+	// maxSlices is the maximum number of slices of one length. Once it is reached, new slices are longer.
 	maxSlices         = 256
 	sliceGrowthFactor = 8
 	// maxSliceLength is the length at which maxSlices no longer applies.
@@ -288,7 +289,7 @@ func newIntervalJoinSide(op *Op, name string, reach, size time.Duration, kind ba
 	}
 }
 
-// slicesFrom returns the slices with elements at or after a time.
+// slicesFrom returns the time slices that may hold elements with timestamps at or after from.
 func (s *equalLengthSlices) slicesFrom(from model.Timestamp) []*backend.Table {
 	lo, hi := 0, len(s.open)
 	for lo < hi {
@@ -347,12 +348,12 @@ func (s *equalLengthSlices) add(t *backend.Table) {
 	s.open = slices.Insert(s.open, i, t)
 }
 
-// sliceExpiry returns when a slice is dropped.
+// sliceExpiry returns the watermark at which time slice w is dropped.
 func (s *intervalJoinSide) sliceExpiry(w model.Window) model.Timestamp {
 	return min(w.End.Add(s.maxMatchOffset), model.EndOfGlobalWindow)
 }
 
-// nextExpiry returns when the first slice is dropped.
+// nextExpiry returns the watermark at which the next time slice is dropped.
 func (s *intervalJoinSide) nextExpiry() model.Timestamp {
 	at := model.MaxTimestamp
 	for i := range s.lengths {
@@ -382,7 +383,7 @@ func (j *intervalJoin) Receive(port int, batch any) {
 	j.op.preloadSpilledState()
 }
 
-// dropLate drops a row that is behind the watermark.
+// dropLate drops a record that is behind the watermark.
 func (j *intervalJoin) dropLate(row any, drop droppedElementEmitter) {
 	j.op.Counts.Dropped++
 	j.op.recordDroppedRow(row, j.watermark)

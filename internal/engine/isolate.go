@@ -10,7 +10,7 @@ import (
 )
 
 // An IsolatedTransform runs one keyed transform without the rest of its pipeline, on elements and time advances from its
-// caller. It is the counterpart of a trace (trace.go).
+// caller. It replays the events that a key trace recorded (trace.go).
 type IsolatedTransform struct {
 	sender, receiver *Task
 	inputs           []isolatedInput // by port
@@ -69,7 +69,7 @@ type noPool struct{}
 func (noPool) Get() any { return nil }
 func (noPool) Put(any)  {}
 
-// Add processes the element that p points to. Within an update, that is deferred to EndUpdate.
+// Add processes the element that p points to. Within an atomic update, processing is deferred to EndUpdate.
 func (x *IsolatedTransform) Add(port int, m model.Meta, p reflect.Value) error {
 	in := x.inputs[port]
 	return x.deliver(func() {

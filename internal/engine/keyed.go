@@ -98,8 +98,8 @@ func keyedReceiver[K comparable, V any](s *KeyedSpec[K, V], op *Op, outs [][]any
 	return g
 }
 
-// setCallbacks installs the non-generic callbacks. It must be called after the user's code has registered its own
-// hooks.
+// setCallbacks installs the non-generic callbacks. It must be called after the DoFn has registered its
+// [Op.OnFlush] hook, which it wraps.
 //
 //go:noinline
 func (g *keyedOp) setCallbacks(onTimer, onExpiry func(m *model.Meta, f *KeyedFiring) error) {
@@ -116,7 +116,7 @@ func (g *keyedOp) setCallbacks(onTimer, onExpiry func(m *model.Meta, f *KeyedFir
 	})
 }
 
-// processKeyedRows processes the rows of a batch. It is the generic part of keyedOp.
+// processKeyedRows processes the records of a batch. It is the generic part of keyedOp.
 func processKeyedRows[K comparable, V any](g *keyedOp, batch any, process func(m *model.Meta, e *KeyedElement[K, V]) error, drop droppedElementEmitter) {
 	keys := g.keys.Keys.(*backend.Index[K])
 	rows := batch.(*Records[KeyedElement[K, V]]).Rows

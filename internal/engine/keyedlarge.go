@@ -6,8 +6,8 @@ import (
 	"github.com/millrace/millrace/internal/state/schema"
 )
 
-// This file lets largeKeyJournals checkpoint a DoFn's keys incrementally. Each state cell is a column. The column of a
-// Value or Combining cell is always empty, because its contents are saved in the frame.
+// This file lets largeKeyJournals checkpoint a DoFn's keys incrementally. Each state cell is one collection of
+// the window. Value and Combining cells are saved in the window header instead, so their collections are always empty.
 
 // trackCallChanges enables change tracking for a callback in window w. It is needed only while some keys are large.
 func (g *keyedOp) trackCallChanges(w *keyedWindow) {

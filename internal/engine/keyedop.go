@@ -11,7 +11,7 @@ import (
 // keyedOp is the Receiver for a stateful DoFn. Each key has a list of open windows, each holding the DoFn's state
 // cells and timers. A window stays open as long as it has state or timers.
 //
-// A window has at most one live entry in each queue, at the earliest time when a timer fires, a value expires or the
+// A window has at most one live entry in each wakeup queue, at the earliest time when a timer fires, a value expires or the
 // window expires. The clock stays at an entry's time until all work due then is done, so timers that user code sets
 // in the meantime fire in order.
 type keyedOp struct {
@@ -27,32 +27,32 @@ type keyedOp struct {
 	watermark, now    model.Timestamp
 	inputEnded        bool          // the watermark has passed the expiry of the global window
 	justRestored      bool          // no batch has arrived since the restore
-	expiryCursor      backend.Entry // entry at which expireUnboundedWindows resumes
+	expiryCursor      backend.Entry // index of the key at which expireUnboundedWindows resumes
 	keys              *backend.Table
 	windows           keyedWindows
 	unstoredWindow    backend.Entry // window not yet added to its key's list, or 0
 	openWindowCount   int           // number of open windows
-	timersPastHorizon int           // number of timers fired past a window's horizon
+	timersPastHorizon int           // number of timers fired past the effective end of an unbounded window
 	due               [2]keyQueue   // by clock
 	holds             timerHoldQueue
 
 	call              keyedCall
 	firing            KeyedFiring
-	freeSlots         [][]binding.Slot // recycled slots, per state cell
-	freeTimersAndTTLs []*timersAndTTLs // recycled keyedWindowExtras
+	freeSlots         [][]binding.Slot // free list of cell states, per state cell
+	freeTimersAndTTLs []*timersAndTTLs // free list
 
 	prefetchBuf []backend.Entry // keys to prefetch
 	prefetcher  prefetcher
 }
 
-// A keyedWindow holds the state of one key and window. It is kept small because these dominate the memory use of
+// A keyedWindow holds the state of one key and window. It is kept small because windows dominate the memory use of
 // many pipelines.
 type keyedWindow struct {
 	window model.Window
 	// latestTimestamp is the highest element timestamp seen.
 	latestTimestamp model.Timestamp
 	// eventWakeup is the window's next event-time wakeup, or never, and eventQueueSeq is the sequence number of that queue entry.
-	// Stale entries remain in the queue for a while and have other numbers. If the number wraps around after 4
+	// Stale entries remain in the queue for a while and have other sequence numbers. If the number wraps around after 4
 	// billion entries and collides, the window wakes early, finds nothing due and is requeued.
 	eventWakeup   model.Timestamp
 	eventQueueSeq uint32
@@ -68,7 +68,8 @@ func (w *keyedWindow) nextWakeup(clock int) model.Timestamp {
 	return w.readTimersAndTTLs().processingWakeup
 }
 
-// isLiveQueueEntry reports whether number identifies w's live entry in the given clock's queue.
+// isLiveQueueEntry reports whether the sequence number identifies w's current, non-stale entry in the wakeup queue of
+// the given clock.
 func (w *keyedWindow) isLiveQueueEntry(clock int, number uint32) bool {
 	if clock == backend.EventTime {
 		return w.eventWakeup < never && w.eventQueueSeq == number
@@ -77,7 +78,8 @@ func (w *keyedWindow) isLiveQueueEntry(clock int, number uint32) bool {
 	return r.processingWakeup < never && r.processingQueueSeq == number
 }
 
-// setWakeup records w's live entry in the given clock's queue. If at is never, w has no entry.
+// setWakeup records the time and sequence number of w's entry in the wakeup queue of the given clock. The time never
+// means that w is not queued.
 func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, number uint32) {
 	switch {
 	case clock == backend.EventTime:
@@ -88,13 +90,13 @@ func (g *keyedOp) setWakeup(w *keyedWindow, clock int, at model.Timestamp, numbe
 	}
 }
 
-// A timersAndTTLs holds the fields that only some windows need.
+// A timersAndTTLs holds a window's timers and TTL deadlines. It is allocated separately because many windows have neither.
 type timersAndTTLs struct {
 	timers [2]timerHeap // by clock
 	// expires is the next TTL expiry in any state cell, per clock.
 	expires [2]model.Timestamp
-	// horizon is the effective end of an unbounded window. It is never until the input ends. firingsPastHorizon counts the
-	// timers that have fired past the horizon.
+	// horizon is the effective end of an unbounded window. It has the value never until the input ends.
+	// firingsPastHorizon counts the timers that have fired past the horizon.
 	horizon            model.Timestamp
 	firingsPastHorizon int32
 	// processingQueueSeq and processingWakeup are the processing-time equivalents of eventQueueSeq and eventWakeup.
@@ -126,7 +128,7 @@ func (w *keyedWindow) readTimersAndTTLs() *timersAndTTLs {
 type keyedCall struct {
 	k              backend.Entry
 	w              *keyedWindow
-	slots          []binding.Slot // w's slots, cached to avoid a lookup on each state access
+	slots          []binding.Slot // w's cell states, cached to avoid a lookup on each state access
 	meta           model.Meta
 	at             model.Timestamp // event time
 	windowExpiring bool            // the window is expiring

@@ -40,8 +40,8 @@ func (g *keyedOp) prefetch(keys []backend.Entry) {
 	g.prefetcher.checksum = seen
 }
 
-// prefetchDueKeys prefetches the keys that are due next. Most are near the top of the heap or were unpacked most
-// recently.
+// prefetchDueKeys prefetches the keys that are due next. Most are near the top of the heap, or among the queue
+// entries that were decompressed last.
 func (g *keyedOp) prefetchDueKeys(q *keyQueue, now model.Timestamp) {
 	g.prefetchBuf = g.prefetchBuf[:0]
 	for _, next := range [][]queuedKey{q.unpacked, q.items} {

@@ -59,7 +59,7 @@ func (g *keyedOp) addTimerHold(clock int, t *timer) {
 	}
 }
 
-// isLiveHold reports whether e is the current entry of a timer that holds the watermark.
+// isLiveHold reports whether hold queue entry e is current, that is, its timer still exists and holds the watermark.
 func (g *keyedOp) isLiveHold(e *queueEntry[holdingTimer]) bool {
 	w := g.windows.find(e.payload.k, e.window)
 	if w == nil && g.call.w != nil && e.payload.k == g.call.k && g.call.w.window == e.window {

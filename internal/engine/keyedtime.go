@@ -82,7 +82,8 @@ func (g *keyedOp) processDueWindow(due *queueEntry[backend.Entry], clock binding
 	g.storeOrRemoveWindow(w)
 }
 
-// setEffectiveWindowEnd sets the horizon of an unbounded window once the input has ended.
+// setEffectiveWindowEnd gives an unbounded window a finite end (its horizon) once the input has ended: just after its
+// latest element or timer.
 func (g *keyedOp) setEffectiveWindowEnd(w *keyedWindow) {
 	if r := w.readTimersAndTTLs(); g.inputEnded && r.horizon == never && isUnboundedWindow(w.window) {
 		g.mutableTimersAndTTLs(w).horizon = max(w.latestTimestamp, r.timers[binding.EventTime].latestTime()) + 1
@@ -180,8 +181,8 @@ func (g *keyedOp) receiveYielded(port int, batch any) bool {
 	return perKeyAdvancer{g, g.op, g.keys, &g.windows.windowLists, &g.watermark}.receive(port, batch)
 }
 
-// canExtendAdvance reports whether an advance to from may be extended to to. It must not cross the end of the global
-// window, or timers would see the end of the input too early.
+// canExtendAdvance reports whether the target of an interrupted watermark advance may be raised from `from` to `to`.
+// The target must not cross the end of the global window, or timers would see the end of the input too early.
 func (g *keyedOp) canExtendAdvance(from, to model.Timestamp) bool {
 	end := g.strategy.Expiry(model.GlobalWindow)
 	return from >= end || to < end

@@ -3,12 +3,12 @@ package engine
 import "github.com/millrace/millrace/model"
 
 type timer struct {
-	cell        int // its index among the layout's timers
+	cell        int // index of the timer's declaration in Layout.Timers
 	tag         string
 	at          model.Timestamp
 	output      model.Timestamp // output timestamp; a lower bound unless fixedOutput is set
 	fixedOutput bool
-	hold        uint32 // sequence number of its watermark hold; 0 if none
+	hold        uint32 // sequence number of the timer's watermark hold; 0 if none
 }
 
 type timerID struct {

@@ -8,7 +8,7 @@ import (
 
 // This file finds, opens and removes the windows of a keyedOp's keys.
 
-// keyedWindows holds the open windows of all keys, with one slot per window and state cell.
+// keyedWindows holds the open windows of all keys, with one cell state per window and state cell.
 type keyedWindows struct {
 	windowLists
 	windowChunks[keyedWindow, binding.Slot]
@@ -28,10 +28,10 @@ func (p *keyedWindows) find(k backend.Entry, w model.Window) *keyedWindow {
 	return nil
 }
 
-// stateSlots returns the contents of w's cells. The slot of an empty cell is nil.
+// stateSlots returns the state of each of w's state cells, which is nil for an empty cell.
 func (g *keyedOp) stateSlots(w *keyedWindow) []binding.Slot { return g.windows.cellsOf(w.number) }
 
-// newWindow returns a window that is not stored yet.
+// newWindow allocates a window without adding it to its key's window list.
 func (g *keyedOp) newWindow(w model.Window) *keyedWindow {
 	n, o := g.windows.allocate()
 	o.number, o.window = n, w
@@ -137,7 +137,7 @@ func (g *keyedOp) scheduleTTLExpiry(w *keyedWindow, clock int, t model.Timestamp
 	}
 }
 
-// newSlot returns an empty slot for a cell.
+// newSlot returns an empty cell state for state cell i.
 func (g *keyedOp) newSlot(i int) (s binding.Slot) {
 	n := len(g.freeSlots[i])
 	if n == 0 {

@@ -11,42 +11,43 @@ import (
 // This file implements incremental checkpoints for large keys of triggerOp and keyedOp. It tracks changes to keys that
 // are saved as journals ([backend.JournalCodec]) and writes them as journal records.
 //
-// A window consists of a frame and zero or more columns. A column is a collection that can be saved in pieces, such
-// as a Bag or the values of a GroupByKey; the frame is everything else. A modified small window is rewritten in
-// full. For a big window, only the frame and the modified pieces of its columns are written.
+// A window consists of a header and zero or more collections. A collection is state that can be saved in chunks, such
+// as a Bag or the values of a GroupByKey; the header is everything else. A modified small window is rewritten in
+// full. A big window is chunked: only its header and the modified chunks of its collections are written.
 //
-// Invariant: the owner touches the key, then calls markWindowModified, before it modifies or removes one of the key's windows.
+// Invariant: before the operator modifies or removes a window, it marks the key dirty and then calls markWindowModified.
 
 // Journal record types. Each record starts with one of these bytes.
 const (
 	recordRemoved  = iota // bounds: the window was removed
 	recordDetached        // bounds: the window is detached until a recordMoved gives it new bounds
-	recordSmall           // a window with its columns; replaces any window with the same bounds
-	recordBig             // a frame; keeps the columns of any window with the same bounds
-	recordMoved           // a frame; takes the columns of the oldest detached window
-	recordClear           // column index: clears that column of the last frame's window
-	recordPiece           // column, number of values in four bytes, piece as a []byte
+	recordSmall           // a window with its collections; replaces any window with the same bounds
+	recordBig             // a window header; keeps the collections of any window with the same bounds
+	recordMoved           // a window header; takes the collections of the oldest detached window
+	recordClear           // collection index: clears that collection in the window of the last header
+	recordPiece           // collection index, number of values in four bytes, chunk as a []byte
 )
 
-// A columnOwner is an operator whose windows can be saved in pieces. Windows are identified by number.
+// A columnOwner is an operator whose windows have collections that can be saved in chunks. Windows are identified by number.
 type columnOwner interface {
 	windowOwner
-	// appendOpenWindow appends the encoding of window n. If columns is false, the columns are encoded as empty.
+	// appendOpenWindow appends the encoding of window n. If columns is false, its collections are encoded as empty.
 	appendOpenWindow(dst []byte, n backend.Entry, columns bool) ([]byte, error)
-	// appendPiece encodes or measures a piece of a column. It leaves p unchanged if the column is empty.
+	// appendPiece encodes or measures chunk p of a collection. It leaves p unchanged if the collection is empty.
 	appendPiece(dst []byte, n backend.Entry, column int, p *binding.Piece) ([]byte, error)
-	// moveColumns moves the columns of window from to window to, whose columns must be empty.
+	// moveColumns moves all collections from one window to another, whose collections must be empty.
 	moveColumns(to, from backend.Entry)
 	clearColumn(n backend.Entry, column int)
 	// discardWindow releases a window that belongs to no key.
 	discardWindow(n backend.Entry)
 }
 
-// largeKeyJournals implements [backend.JournalCodec] for an operator's value codec.
+// largeKeyJournals checkpoints an operator's large keys incrementally, as journals of changes to their windows. It
+// implements [backend.JournalCodec].
 type largeKeyJournals struct {
 	owner   columnOwner
 	lists   *windowLists
-	columns int // columns per window; some may always be empty
+	columns int // collections per window; some may always be empty
 	// keys holds the keys whose changes are tracked. If there are none, keys, touched and piecewise are nil.
 	keys      map[backend.Entry]*largeKey
 	touched   map[backend.Entry]*modifiedWindow  // by window number
@@ -56,10 +57,10 @@ type largeKeyJournals struct {
 
 // A largeKey is the change-tracking state of one key.
 type largeKey struct {
-	touched []*modifiedWindow // windows touched since the last write
-	windows int               // window count at the last write
+	touched []*modifiedWindow // windows modified since the last journal write
+	windows int               // window count at the last journal write
 	reading bool
-	// The key's size is estimated as the size of its big windows plus the average size for each small one.
+	// The key's size is estimated as the size of its chunked windows plus the average size for each small one.
 	bigWindows, bigBytes     int
 	smallWindows, smallBytes int // totals over all small windows ever written
 }
@@ -68,19 +69,19 @@ type modifiedWindow struct {
 	key         *largeKey
 	index       int           // index in key.touched
 	n           backend.Entry // 0 if the window was removed
-	saved       bool          // the journal contains the window, with savedBounds
+	saved       bool          // the journal contains the window, under the bounds savedBounds
 	savedBounds model.Window
 }
 
-// A piecewiseWindow is a window whose columns are saved in pieces.
+// A piecewiseWindow is a window whose collections are saved in chunks.
 type piecewiseWindow struct {
 	key          *largeKey
-	logs         []binding.ChangeLog // one per column, like pieces
+	logs         []binding.ChangeLog // one change log per collection
 	pieces       []pieceTotals
-	frame, bytes int // encoded size of the frame and of the whole window
+	frame, bytes int // encoded size of the header and of the whole window
 }
 
-// A pieceTotals counts the pieces of a column since it was last emptied.
+// A pieceTotals counts the values and bytes written in a collection's chunks since the collection was last cleared.
 type pieceTotals struct{ values, bytes int }
 
 // isTracking reports whether changes are being tracked for any key.
@@ -93,7 +94,7 @@ func (l *largeKeyJournals) markWindowModified(k, n backend.Entry) {
 	}
 }
 
-// recordWindowAdded records that window n belongs to key k. The window counts as new unless it was already touched.
+// recordWindowAdded records that window n belongs to key k. The window counts as new unless it is already marked as modified.
 func (l *largeKeyJournals) recordWindowAdded(k, n backend.Entry) {
 	if l.isTracking() {
 		l.trackWindow(k, n, false)
@@ -121,8 +122,8 @@ func (l *largeKeyJournals) markMergeableModified(k backend.Entry, i int, w model
 	}
 }
 
-// recordMerge records that window from is about to be merged into window into. If into is an element's new, empty
-// window, it inherits the tracking state of from and the result is true.
+// recordMerge records that window `from` is about to be merged into window `into`. If `into` is an element's new, empty
+// window, it inherits the tracking state of `from` and the result is true.
 func (l *largeKeyJournals) recordMerge(into, from backend.Entry) (replaces bool) {
 	if !l.isTracking() || l.touched[from] == nil || l.touched[into] != nil {
 		return false
@@ -161,7 +162,7 @@ func (l *largeKeyJournals) untrackWindow(n backend.Entry) {
 	}
 }
 
-// changeLogs returns the change logs of window n's columns, or nil if the window is not big.
+// changeLogs returns the change logs of window n's collections, or nil if the window is not saved in chunks.
 func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
 	if b := l.piecewise[n]; b != nil {
 		return b.logs
@@ -169,7 +170,8 @@ func (l *largeKeyJournals) changeLogs(n backend.Entry) []binding.ChangeLog {
 	return nil
 }
 
-// invalidateColumn records that a column of window n changed in a way that its log cannot represent, so it must be rewritten.
+// invalidateColumn records that a collection of window n must be rewritten in full, because its change log cannot
+// represent the latest change.
 func (l *largeKeyJournals) invalidateColumn(n backend.Entry, column int) {
 	if l.isTracking() && l.piecewise[n] != nil {
 		l.piecewise[n].logs[column].Reset()
@@ -198,7 +200,7 @@ func (l *largeKeyJournals) Unwatch(k backend.Entry) {
 	}
 }
 
-// Count implements [backend.JournalCodec]. It counts windows, and the values in their columns.
+// Count implements [backend.JournalCodec]. It counts windows, and the values in their collections.
 func (l *largeKeyJournals) Count(k backend.Entry) (count int) {
 	for _, n := range l.lists.openWindows(k) {
 		count += 1 + l.countValues(n)
@@ -225,7 +227,7 @@ func (key *largeKey) size() int {
 	return key.bigBytes + int(float64(key.windows-key.bigWindows)*float64(key.smallBytes)/float64(max(1, key.smallWindows)))
 }
 
-// writeModifiedWindows writes the key's touched windows. The open argument is the key's current window count.
+// writeModifiedWindows writes the key's modified windows to its journal. The open argument is the key's current window count.
 func (l *largeKeyJournals) writeModifiedWindows(w *backend.PartWriter, key *largeKey, open int) error {
 	for _, t := range key.touched { // write removals first, because another window may now have the same bounds
 		if !t.saved {
@@ -258,8 +260,8 @@ func (l *largeKeyJournals) writeModifiedWindows(w *backend.PartWriter, key *larg
 	return nil
 }
 
-// removalRecord reports whether the journal holds t under bounds that are no longer valid, and returns the record
-// type that removes them.
+// removalRecord reports whether window t was removed or got new bounds since it was written to the journal. If so, it
+// returns the type of the record that removes the old bounds.
 func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves bool) {
 	switch {
 	case !t.saved || t.n != 0 && l.owner.boundsOf(t.n) == t.savedBounds:
@@ -270,7 +272,7 @@ func (l *largeKeyJournals) removalRecord(t *modifiedWindow) (record byte, leaves
 	return recordRemoved, true
 }
 
-// writeWindow writes window n. If the window is big, record is the record type of its frame.
+// writeWindow writes window n. If the window is saved in chunks, record is the record type of its header.
 func (l *largeKeyJournals) writeWindow(w *backend.PartWriter, key *largeKey, n backend.Entry, record byte) (err error) {
 	b, start := l.piecewise[n], len(w.Records)
 	if b == nil {
@@ -301,7 +303,7 @@ func (l *largeKeyJournals) trackColumnChanges(key *largeKey, n backend.Entry) *p
 	return l.piecewise[n]
 }
 
-// writeColumn writes the changes to one column of a big window.
+// writeColumn writes the changes to one collection of a chunked window.
 func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow, n backend.Entry, c int) error {
 	log, size := &b.logs[c], &b.pieces[c]
 	values, end := l.measureColumn(n, c)
@@ -312,11 +314,11 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 	if values == 0 {
 		return nil
 	}
-	limit := values // reduced after an oversized piece
+	limit := values // reduced after an oversized chunk
 	for _, span := range log.DrainSpans(end) {
 		for span.From < span.To {
-			// Aim for pieces an eighth the size of a journal part, based on the average value size so far. Grow gradually while that
-			// estimate has few samples.
+			// Aim for an eighth of the size of a journal chunk, based on the average value size so far. Grow gradually
+			// while that estimate has few samples.
 			most := max(1, min(limit, size.values+1, w.Bytes/8*(size.values+1)/(size.bytes+1)))
 			l.piece = binding.Piece{Span: span, MaxValues: most}
 			start := len(w.Records)
@@ -339,11 +341,11 @@ func (l *largeKeyJournals) writeColumn(w *backend.PartWriter, b *piecewiseWindow
 	return nil
 }
 
-// maxPieceParts limits the size of a multi-value piece, in journal parts. Without it, large values that follow many small
-// ones could produce a piece that the spill store rejects.
+// maxPieceParts limits a collection chunk with several values to this multiple of the journal chunk size. Otherwise large
+// values that follow many small ones could produce a chunk that the spill store rejects.
 const maxPieceParts = 16
 
-// writePiece writes the record of l.piece.
+// writePiece writes the journal record for the current chunk (l.piece) of collection c of window n.
 func (l *largeKeyJournals) writePiece(w *backend.PartWriter, n backend.Entry, c int) (err error) {
 	w.Records = append(binary.AppendUvarint(append(w.Records, recordPiece), uint64(c)), 0, 0, 0, 0)
 	at := len(w.Records)
@@ -354,7 +356,7 @@ func (l *largeKeyJournals) writePiece(w *backend.PartWriter, n backend.Entry, c 
 	return err
 }
 
-// estimateSize recomputes the estimated size of a big window.
+// estimateSize recomputes the estimated size of a chunked window.
 func (l *largeKeyJournals) estimateSize(b *piecewiseWindow, n backend.Entry) {
 	size := b.frame
 	for c, p := range b.pieces {
@@ -365,14 +367,14 @@ func (l *largeKeyJournals) estimateSize(b *piecewiseWindow, n backend.Entry) {
 	b.bytes = size
 }
 
-// measureColumn returns the number of values in a column and the position after the last one.
+// measureColumn returns the number of values in a collection and the position after the last one.
 func (l *largeKeyJournals) measureColumn(n backend.Entry, column int) (values int, end int64) {
 	l.piece = binding.Piece{}
 	_, _ = l.owner.appendPiece(nil, n, column, &l.piece) // cannot fail: measuring encodes nothing
 	return l.piece.Count, l.piece.To
 }
 
-// countValues returns the number of values in all columns of a window.
+// countValues returns the number of values in all collections of a window.
 func (l *largeKeyJournals) countValues(n backend.Entry) (sum int) {
 	for c := range l.columns {
 		values, _ := l.measureColumn(n, c)

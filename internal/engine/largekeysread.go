@@ -11,24 +11,24 @@ import (
 
 // This file reads the journals written by largeKeyJournals.
 
-// A windowDecoder decodes windows and pieces saved with one particular schema.
+// A windowDecoder decodes windows and collection chunks saved with one particular schema.
 type windowDecoder struct {
 	// window decodes a window without adding it to a key.
 	window func(src []byte) (n backend.Entry, rest []byte, err error)
 	piece  func(src []byte, n backend.Entry, column int) (rest []byte, err error)
-	// columns maps each saved column to its current index, or to -1 if it was removed.
+	// columns maps each saved collection to its current index, or to -1 if an upgrade removed the collection.
 	columns []int
 }
 
 var errCorruptJournal = errors.New("corrupt journal: record is inconsistent with the preceding records")
 
-// A journalReader is the [backend.PartReader] of one key.
+// A journalReader rebuilds one key's windows from its journal. It implements [backend.PartReader].
 type journalReader struct {
 	*largeKeyJournals
 	decode   windowDecoder
 	k        backend.Entry
 	key      *largeKey
-	last     backend.Entry   // the big window whose frame was read last, or 0
+	last     backend.Entry   // the chunked window whose header was read last, or 0
 	detached []backend.Entry // detached windows awaiting a recordMoved
 }
 
@@ -105,7 +105,7 @@ func (j *journalReader) readWindow(src []byte, record byte) (rest []byte, err er
 	return rest, nil
 }
 
-// inheritColumns marks window n as big. If old is big, n takes over its columns.
+// inheritColumns marks window n as chunked. If the window that it replaces, old, is chunked, n takes over its collections.
 func (j *journalReader) inheritColumns(n, old backend.Entry) *piecewiseWindow {
 	b := j.piecewise[old]
 	if b == nil {

@@ -2,7 +2,8 @@ package engine
 
 import "github.com/millrace/millrace/model"
 
-// A windowLifetime is a windowing strategy that also accounts for windows expired by an earlier pipeline version.
+// A windowLifetime determines when windows expire. It extends the windowing strategy to account for windows that an
+// earlier pipeline version has expired.
 type windowLifetime struct {
 	model.WindowingStrategy
 	// expiredUntil is the end of the last window that had expired when the allowed lateness was increased. Windows

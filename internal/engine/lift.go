@@ -21,7 +21,7 @@ type liftedCombiner[K comparable, V, A any] struct {
 	hash  func(*K) uint64
 	adder valueAdder[V, A]
 
-	open             []*liftedWindow[K, A] // in order of opening
+	open             []*liftedWindow[K, A] // buffered windows, in order of creation
 	current          *liftedWindow[K, A]
 	accumulatorCount int
 	free             []*liftedWindow[K, A]
@@ -45,7 +45,7 @@ type Counter interface{ OnlyCounts() }
 type liftedWindow[K comparable, A any] struct {
 	window       model.Window
 	keys         backend.Index[K]
-	accumulators []liftedAccumulator[A] // by entry
+	accumulators []liftedAccumulator[A] // indexed like keys
 }
 
 type liftedAccumulator[A any] struct {
@@ -57,7 +57,8 @@ type liftedAccumulator[A any] struct {
 // maxLiftedAccumulators is the maximum number of accumulators that a liftedCombiner buffers.
 const maxLiftedAccumulators = 1 << 16
 
-// combineSender returns the sending Emit of a combine. A liftedCombiner uses functions instead of methods; see [Exchange].
+// combineSender returns the sending Emit of a combine. A liftedCombiner uses functions instead of methods, to reduce
+// generic instantiations; see [Exchange].
 func combineSender[K comparable, V, A, O any](s *CombineSpec[K, V, A, O], op *Op, port int) any {
 	if !usesCombinerLifting(op.Node) {
 		return newUnliftedSender[K, V](op, port, s.Hash)

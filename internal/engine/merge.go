@@ -8,7 +8,7 @@ import (
 )
 
 // This file merges the open windows of a key. It calls the WindowFn and notifies the windowOwner of windows that
-// grow or are joined.
+// grow or are merged.
 
 // A mergedWindow is a window that results from a merge.
 type mergedWindow struct {
@@ -16,8 +16,9 @@ type mergedWindow struct {
 	n      backend.Entry
 }
 
-// insertMerging is insert for merging windows. It returns the index of the window that now contains the new one, and
-// the merge results, which are valid until the next call. If the WindowFn returns an invalid result, nothing is merged.
+// insertMerging adds window n, with bounds w, at index i of k's open windows, and merges it as the WindowFn requires.
+// It returns the index of the window that now contains the new one, and the merge results, which are valid until the next
+// call. If the WindowFn returns an invalid result, nothing is merged.
 //
 // The new window is inserted only after merging, so a key with a single growing session never allocates a list.
 func (p *windowLists) insertMerging(k backend.Entry, i int, n backend.Entry, w model.Window) (int, []mergedWindow, error) {
@@ -107,7 +108,7 @@ func (p *windowLists) replace(k backend.Entry, lo, hi int, merged []mergedWindow
 }
 
 // mergeCandidates returns a range of k's open windows that includes w, or the window that w was merged into, if
-// either exists. The range may include other windows, so callers must check with covers.
+// either exists. The range may include other windows, so callers must check with containsWindow.
 func (p *windowLists) mergeCandidates(k backend.Entry, w model.Window) (lo, hi int) {
 	if p.merging != nil && (!p.overlapping || p.singleWindow(k) != 0) {
 		return 0, len(p.openWindows(k))

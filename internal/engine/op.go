@@ -34,7 +34,7 @@ type Op struct {
 	// every step waits for all results.
 	inFlight *backend.TaskCells
 	prepare  func() ([]byte, error)
-	shard    sink.Shard // shard that prepare applies to
+	shard    sink.Shard // the sink shard that the prepare callback pre-commits
 
 	consumers       []*Op           // consumers of the first output
 	processBatch    func(*Elements) // nil if the op accepts only single elements or forwards batches
@@ -42,8 +42,8 @@ type Op struct {
 	unpacksBatches  bool            // see AcceptBatches
 	collector       *outputBatcher  // see CollectOutput; may be nil
 
-	gate     *QuarantineGate // nil until it is requested
-	withheld []WithheldDelta // see CountPendingRetractions
+	gate     *QuarantineGate // nil until Op.QuarantineGate is called
+	withheld []WithheldDelta // changes in the number of quarantined elements that await a retraction
 }
 
 // Counts holds an operator's element counters. An element in several windows is on time if any of them has not
@@ -118,7 +118,7 @@ func (o *Op) OnBegin(f func() error) { o.begin = f }
 // OnFlush makes the task call f before it forwards a barrier and at the end of its input. f may emit elements.
 func (o *Op) OnFlush(f func()) { o.flush = f }
 
-// OnClose makes the task call f when it is closed, however it ended.
+// OnClose makes the task call f when the task is closed, even after a failure.
 func (o *Op) OnClose(f func() error) { o.close = f }
 
 // OnPrepare registers f to make the data written to a sink shard durable.
@@ -143,7 +143,7 @@ func (o *Op) Failed() bool { return o.task.err != nil }
 
 // Enter records that user code is about to process *v, so that a panic can be attributed to the element. Call it
 // before invoking user code, and again after an Emit if more user code follows; otherwise a panic is attributed to
-// another transform. It costs three stores.
+// another transform. Enter costs only three memory writes.
 func (o *Op) Enter(m *model.Meta, v any) {
 	c := &o.task.cursor
 	c.op, c.meta, c.v = o, m, v
@@ -179,8 +179,8 @@ func (t *Task) callWithRecover(op *Op, f func() error) (err error) {
 	return f()
 }
 
-// GoexitError returns the error for a step that ended in runtime.Goexit. The runner must call it, because a deferred
-// function cannot distinguish Goexit from a return. The task must not be stepped again.
+// GoexitError returns the error for a step that ended in runtime.Goexit. The runner must call this method, because the
+// task's deferred functions cannot distinguish Goexit from a return. The task must not be stepped again.
 func (t *Task) GoexitError() error {
 	t.err = t.attributeError(errors.New("the function called runtime.Goexit, as testing's FailNow, Fatal and Skip do; call those only from the test's goroutine, and return an error here"))
 	return t.err
@@ -198,7 +198,7 @@ func (t *Task) panicToError(r any) error {
 	return e
 }
 
-// attributeError wraps cause in an error attributed to the user code at the cursor.
+// attributeError wraps cause in an error attributed to the user code that ran last.
 func (t *Task) attributeError(cause error) *model.UserError {
 	if c := t.cursor; c.op != nil {
 		m, v := c.element()

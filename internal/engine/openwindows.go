@@ -22,12 +22,12 @@ const (
 	maxReusedCap = 16
 )
 
-// windowChunks allocates a W and a fixed number of C slots for each open window. Their addresses are stable while
-// the window is open. W and C are always engine types, never user types.
+// windowChunks allocates a W and a fixed number of cell states, of type C, for each open window. Their addresses are
+// stable while the window is open. W and C are always engine types, never user types.
 type windowChunks[W, C any] struct {
-	cells  int                 // slots per window
+	cells  int                 // cell states per window
 	chunks []windowChunk[W, C] // indexed by window number / windowsPerChunk
-	// nonFull lists the chunks with free numbers. The last one is filled first, so that a few windows cannot each
+	// nonFull lists the chunks with unused window numbers. The last one is filled first, so that a few windows cannot each
 	// pin a chunk.
 	nonFull []backend.Entry
 	spare   windowChunk[W, C] // memory of an empty chunk, kept for reuse
@@ -35,7 +35,7 @@ type windowChunks[W, C any] struct {
 
 type windowChunk[W, C any] struct {
 	windows *[windowsPerChunk]W // nil if no window is open
-	cells   []C                 // slots of all windows, concatenated
+	cells   []C                 // cell states of all windows, concatenated
 	open    int                 // number of open windows
 	free    [3]uint64           // bitmap of unused windows
 }
@@ -45,13 +45,13 @@ func (p *windowChunks[W, C]) at(n backend.Entry) *W {
 	return &p.chunks[n/windowsPerChunk].windows[n%windowsPerChunk]
 }
 
-// cellsOf returns the slots of window n.
+// cellsOf returns the cell states of window n.
 func (p *windowChunks[W, C]) cellsOf(n backend.Entry) []C {
 	from := int(n%windowsPerChunk) * p.cells
 	return p.chunks[n/windowsPerChunk].cells[from : from+p.cells]
 }
 
-// allocate allocates a window with empty slots. Unused numbers are allocated in ascending order, so they can index a
+// allocate allocates a window with empty cell states. Unused numbers are allocated in ascending order, so they can index a
 // slab.
 func (p *windowChunks[W, C]) allocate() (backend.Entry, *W) {
 	if len(p.nonFull) == 0 {
@@ -86,7 +86,7 @@ func (p *windowChunks[W, C]) allocate() (backend.Entry, *W) {
 	return i*windowsPerChunk + backend.Entry(at), &c.windows[at]
 }
 
-// deallocate frees a window that no longer belongs to a key, and clears its slots.
+// deallocate frees a window that no longer belongs to a key, and clears its cell states.
 func (p *windowChunks[W, C]) deallocate(n backend.Entry) {
 	i, at := n/windowsPerChunk, n%windowsPerChunk
 	c := &p.chunks[i]
@@ -159,7 +159,7 @@ func newWindowLists(owner windowOwner, w *model.Windowing, bounded bool) windowL
 // clearLists releases all memory. No keys may remain.
 func (p *windowLists) clearLists() { p.byKey, p.lists, p.freeLists = nil, nil, nil }
 
-// newKey allocates the entry for key k.
+// newKey allocates the element of byKey for key k.
 func (p *windowLists) newKey(k backend.Entry) {
 	if int(k) == len(p.byKey) {
 		p.byKey = append(p.byKey, 0)

@@ -5,9 +5,9 @@ import "github.com/millrace/millrace/internal/state/backend"
 // The origin of an element is the key group of the key that produced it. Elements with the same origin stay in one
 // task and in order.
 //
-// Elements that wait in a task for a side input or an asynchronous call are checkpointed by origin. After rescaling,
-// the task that restores them therefore also receives later elements from the same keys. Otherwise a retraction
-// could overtake its element.
+// Elements that wait in a task for a side input or an asynchronous call are checkpointed under their origin key group.
+// After rescaling, the task that restores them therefore also receives later elements from the same keys. Otherwise a
+// retraction could overtake its element.
 
 // A perKeyEmitter is a Receiver that emits output for one key at a time.
 type perKeyEmitter interface {
@@ -25,7 +25,8 @@ func (g *triggerOp) currentOutputKey() (backend.Keys, backend.Entry) {
 
 func (g *keyedOp) currentOutputKey() (backend.Keys, backend.Entry) { return g.keys.Keys, g.call.k }
 
-// origin returns the origin of the element that the task emits. If no key is known, it is the first key group of the task.
+// origin returns the origin key group of the element that the task emits. If no key is known, it is the first key group
+// of the task.
 func (t *Task) origin() int {
 	if t.originOverride != 0 {
 		return t.originOverride - 1
@@ -40,7 +41,7 @@ func (t *Task) origin() int {
 	return t.firstKeyGroup
 }
 
-// setOrigin overrides the origin of emitted elements until clearOrigin is called.
+// setOrigin overrides the origin key group of emitted elements until clearOrigin is called.
 func (t *Task) setOrigin(group int) { t.originOverride = group + 1 }
 
 func (t *Task) clearOrigin() { t.originOverride = 0 }
@@ -55,7 +56,7 @@ func (c *Config) firstKeyGroup() int {
 // Origin returns the origin of o's current input element: the key group that produced it.
 func (o *Op) Origin() int { return o.task.origin() }
 
-// SetOrigin sets the origin of the buffered elements that o emits next. The caller must pass the result to
+// SetOrigin sets the origin key group of the buffered elements that o emits next. The caller must pass the result to
 // RestoreOrigin afterwards.
 func (o *Op) SetOrigin(origin int) (before int) {
 	before = o.task.originOverride

@@ -7,8 +7,8 @@ import (
 
 // This file keeps the early panes of outer joins from emitting unmatched values whose match may still arrive.
 
-// hasUnmatchedJoinValues reports whether an early pane of o would contain unmatched values. If so, the elements are deferred
-// to the next pane. The global window is exempt, because it represents the current row of a table.
+// hasUnmatchedJoinValues reports whether an early pane of o would contain outer join values without a match. If so, they
+// are deferred to the next pane. The global window is exempt, because it represents the current row of a table.
 func (g *triggerOp) hasUnmatchedJoinValues(o *openWindow) bool {
 	return g.acc.hasUnmatched != nil && o.hasAccumulator && o.window.End > g.watermark && o.window != model.GlobalWindow && g.acc.hasUnmatched(g.accs, o.acc)
 }

@@ -1,18 +1,18 @@
 package engine
 
-// This file lets a task pause during a watermark or processing-time advance. One advance can make every key due and
-// load it into memory. Nothing can be evicted until the checkpoint in progress is durable, so a task over its memory
-// budget waits for that. A task also pauses after much work or output, so that downstream stages can drain it and it
-// can save its state.
+// This file lets a task pause during a watermark or processing-time advance. A single one can make every key due and
+// load all of them into memory. Nothing can be evicted until the checkpoint in progress is durable, so a task over its memory
+// budget waits for that checkpoint. A task also pauses after much work or output, so that downstream stages can consume
+// the output and the task can save its state.
 //
-// Invariant: a paused task sends no watermark, so downstream stages never observe a partial advance. It processes a
+// Invariant: a paused task sends no watermark, so downstream stages never observe a partial watermark advance. It processes a
 // barrier only if the runner asks it to yield (partialadvance.go).
 
 // pauseState records whether a task may pause and, if it has paused, its remaining work.
 type pauseState struct {
 	allowed             bool // the runner called AllowPauses
 	barrierPending      bool // a barrier is approaching the task
-	inResumableCall     bool // the receiver is in a resumable call
+	inResumableCall     bool // the receiver is firing due work, and may pause
 	work                int  // due keys processed in this step
 	workAtLastTimeCheck int  // value of work at the last call of Config.StepTooLong
 
@@ -27,7 +27,7 @@ const maxStepWork = 1 << 14
 // timeLimitCheckInterval is the number of keys between calls of Config.StepTooLong, which reads a clock.
 const timeLimitCheckInterval = 32
 
-// processingTimePort is the pseudo-port of a processing-time advance.
+// processingTimePort stands in for a port number when processing time advances instead of a watermark.
 const processingTimePort = -1
 
 // AllowPauses lets the task pause. The runner calls it before each step. If barrierPending is set, the task does not
@@ -100,7 +100,7 @@ func (t *Task) replayDeferred() {
 }
 
 // advanceReceiverTime advances the receiver to a port's watermark or to the processing time. The task may pause before
-// the advance completes.
+// all due windows and timers have fired.
 func (t *Task) advanceReceiverTime(port int) {
 	t.pause.paused, t.pause.port, t.pause.inResumableCall = false, port, t.pause.allowed
 	t.traceTime()
@@ -112,8 +112,8 @@ func (t *Task) advanceReceiverTime(port int) {
 	t.pause.inResumableCall = false
 }
 
-// deferIfPaused buffers m and returns true if the task is paused. Parts of m may already have been processed; except
-// for the batch, that is idempotent.
+// deferIfPaused buffers m and returns true if the task is paused. Some fields of m may already have been
+// applied; applying them again is harmless, except for the batch.
 func (p *pauseState) deferIfPaused(m Message) bool {
 	if p.paused {
 		p.messages = append(p.messages, m)
@@ -138,7 +138,7 @@ func (o *Op) shouldPause() bool {
 	return t.pause.paused
 }
 
-// countDueKeys counts n due keys in addition to those counted by shouldPause.
+// countDueKeys charges n fired keys to the step's work limit, in addition to those that shouldPause counts.
 func (o *Op) countDueKeys(n int) { o.task.pause.work += n }
 
 // workLimitReached reports whether the step has hit a work, output or time limit. It is always false once the input

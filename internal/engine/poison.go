@@ -17,15 +17,16 @@ type PoisonFilter interface {
 	// Filter wraps emit, which processes op's input. The wrapper calls [Op.Quarantine] for the elements that it
 	// withholds.
 	Filter(op *Op, emit any) any
-	// Sieve is the form of Filter for elements that are passed by reflection. It returns nil if no rule applies to op.
+	// Sieve is like Filter, but returns a predicate for elements that are passed by reflection. It returns nil if no
+	// quarantine rule applies to op.
 	Sieve(op *Op) (quarantines func(m *model.Meta, element reflect.Value) bool)
 	// Armed reports whether any of the task's filters is still waiting to match an element.
 	Armed() bool
 }
 
-// A QuarantineLedger remembers quarantined elements until their retractions arrive, and withholds those too. Otherwise downstream
-// transforms would retract a result that they never received. It applies without a [PoisonFilter] as well, because a
-// retraction may arrive long after the code was fixed.
+// A QuarantineLedger remembers quarantined elements until their retractions arrive, and withholds the retractions too.
+// Otherwise downstream transforms would retract a result that they never received. It applies without a [PoisonFilter] as
+// well, because a retraction may arrive long after the code was fixed.
 type QuarantineLedger interface {
 	// Add records that op has quarantined the element with this digest.
 	Add(op *Op, m *model.Meta, digest string)
@@ -51,7 +52,7 @@ type QuarantinedElement struct {
 	Timestamp model.Timestamp
 	Window    model.Window // zero if the element has several windows
 	// Source and Split are "" unless the element came directly from a reader. Position is the split's progress
-	// before the element, or -1 if unknown. Next is the reader's position after it.
+	// before the element, or -1 if unknown. Next is the reader's position after the element.
 	Source, Split string
 	Position      int64
 	Next          []byte
@@ -90,8 +91,8 @@ func (o *Op) hasInputRetractions() bool {
 	return len(o.Node.Inputs) > 0 && o.Node.Inputs[0].Windowing.Retractions
 }
 
-// isCoveredByLedger reports whether the ledger covers o. It does not cover shuffles and sinks, because runners buffer
-// their input, so that an element and its retraction may pass different filters.
+// isCoveredByLedger reports whether the [QuarantineLedger] withholds retractions for o. It does not for shuffles and
+// sinks, because runners buffer their input, so that an element and its retraction may pass different filters.
 func (o *Op) isCoveredByLedger() bool {
 	_, writes := o.Node.Spec.(SinkSpec)
 	return o.hasInputRetractions() && o.task.cfg.Ledger != nil && o.Node.Class == model.Fused && !writes
@@ -139,7 +140,7 @@ func (o *Op) recordFailedElement(e *model.UserError, m *model.Meta, v any) {
 }
 
 // inputElement returns a pointer to the element of o's first input that v represents, or the zero Value. If v is an
-// exchange row, it sets *at to the element's timestamp.
+// exchange record, it sets *at to the element's timestamp.
 func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 	if v == nil || len(o.Node.Inputs) == 0 || o.Node.Inputs[0].Type == nil {
 		return none
@@ -162,7 +163,7 @@ func (o *Op) inputElement(v any, at *model.Timestamp) (none reflect.Value) {
 	return none
 }
 
-// receivesAccumulators reports whether the rows that o receives are accumulators.
+// receivesAccumulators reports whether the records that o receives are accumulators.
 func (o *Op) receivesAccumulators() bool {
 	return exchangeOf(o.Node).liftedBatch != nil && usesCombinerLifting(o.Node)
 }

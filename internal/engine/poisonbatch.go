@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// FilterPoison removes and quarantines the rows of a batch that match the poison filter. Senders also filter their elements,
+// FilterPoison removes and quarantines the records of a batch that match the poison filter. Senders also filter their elements,
 // but a runner that does not re-execute the sender after a failure must call FilterPoison before delivering a batch.
 func (t *Task) FilterPoison(port int, batch any) {
 	if t.cfg.PoisonFilter == nil || port > 0 {
@@ -39,7 +39,7 @@ func (t *Task) FilterPoison(port int, batch any) {
 	rows.SetLen(kept)
 }
 
-// remove adjusts the update ranges for the removal of a row.
+// remove adjusts the ranges of atomic updates after the record at the given index is removed from the batch.
 func (u *Updates) remove(row int) {
 	for i := range u.Runs {
 		r := &u.Runs[i]

@@ -9,9 +9,9 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Prefetching. With many keys, throughput is limited by three dependent cache misses per row: the row itself
+// Prefetching. With many keys, throughput is limited by three dependent cache misses per record: the record itself
 // (written by another core), the key's hash slot and the key's state. The CPU can overlap the misses of independent
-// rows, so operators touch the data of several rows just before processing them, with one loop per level of
+// records, so operators touch the data of several records just before processing them, with one loop per level of
 // indirection.
 //
 // Invariant: prefetching has no side effects, and nothing depends on the values that it reads.
@@ -25,7 +25,7 @@ const (
 
 // A prefetcher holds an operator's scratch buffers for prefetching.
 type prefetcher struct {
-	fields      []*peek.Field // accessor for the Hash field of each row type
+	fields      []*peek.Field // accessor for the Hash field of each record type
 	hashes      [prefetchKeys]uint64
 	rows        int // number of valid hashes
 	entries     [prefetchKeys]backend.Entry
@@ -34,8 +34,8 @@ type prefetcher struct {
 	checksum int
 }
 
-// loadRowHashes loads the key hashes of a batch's rows, starting at row i. This helps even with few keys, because
-// another core wrote the rows.
+// loadRowHashes loads the key hashes of a batch's records, starting at index i. This helps even with few keys, because
+// another core wrote the records.
 func (l *prefetcher) loadRowHashes(batch any, i int) {
 	rows := reflect.ValueOf(batch).Elem().Field(0)
 	at := slices.IndexFunc(l.fields, func(f *peek.Field) bool { return f.BelongsTo(rows.Type()) })
@@ -45,8 +45,8 @@ func (l *prefetcher) loadRowHashes(batch any, i int) {
 	l.rows = len(l.fields[at].Copy(l.hashes[:], rows, i))
 }
 
-// prefetchKeys prefetches t's index for the hashes loaded by loadRowHashes and returns the likely entry of each key. It
-// returns nil if t has few uncompressed entries.
+// prefetchKeys prefetches t's index for the hashes loaded by loadRowHashes and returns the likely table index of each key.
+// It returns nil if t has few uncompressed keys.
 func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 	if l.checksum = t.PrefetchCompressed(l.hashes[:l.rows]); t.Len() <= cpuCachedKeys/8 {
 		return nil
@@ -57,7 +57,7 @@ func (l *prefetcher) prefetchKeys(t *backend.Table) []backend.Entry {
 	return entries
 }
 
-// prefetch loads the keys and accumulators of upcoming rows, assuming that they fall in the previous row's window
+// prefetch loads the keys and accumulators of upcoming records, assuming that they fall in the previous record's window
 // slice.
 func (g *alignedWindowOp) prefetch(batch any, i int) {
 	if t := g.lastTable; t != nil && t.Len() > cpuCachedKeys {
@@ -67,7 +67,7 @@ func (g *alignedWindowOp) prefetch(batch any, i int) {
 	}
 }
 
-// prefetch loads the keys, windows and accumulators of upcoming rows.
+// prefetch loads the keys, windows and accumulators of upcoming records.
 func (g *triggerOp) prefetch(batch any, i int) {
 	l := &g.prefetcher
 	if l.loadRowHashes(batch, i); g.keys.Len() <= cpuCachedKeys && !g.keys.HasCompressedKeys() {
@@ -103,7 +103,7 @@ func (l *prefetcher) collectNonResidentKeys(t *backend.Table) {
 	l.nonResident = l.nonResident[:n]
 }
 
-// prefetch loads the keys and element lists for the rows read by l, in the time slices that overlap [from, to].
+// prefetch loads the keys and element lists for the key hashes in l, in the time slices that overlap [from, to].
 func (s *intervalJoinSide) prefetch(l *prefetcher, from, to model.Timestamp) {
 	for i := range s.lengths {
 		for _, t := range s.lengths[i].slicesFrom(from) {

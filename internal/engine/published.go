@@ -111,7 +111,8 @@ func (r *publishedRow[V]) addResult(result *publishedResult[V], pane, retraction
 	}
 }
 
-// retract removes the retracted result, whose value must be set in values, and reports whether any result remains.
+// retract removes the retracted result, whose value must be the target of the comparer values, and reports whether any
+// result remains.
 func (r *publishedRow[V]) retract(m *model.Meta, values *encodingComparer) (left bool) {
 	last := len(r.Others) - 1
 	switch i := r.findRetracted(m, values); {
@@ -128,7 +129,7 @@ func (r *publishedRow[V]) retract(m *model.Meta, values *encodingComparer) (left
 }
 
 // findRetracted returns the index in Others of the result that a retraction refers to, len(Others) for Latest, or -1.
-// The timestamp takes precedence over the value, which an upgraded upstream function may compute differently.
+// It matches by timestamp before value, because an upgraded upstream function may compute the value differently.
 func (r *publishedRow[V]) findRetracted(m *model.Meta, values *encodingComparer) int {
 	best, most := -1, -1
 	for _, byTimestamp := range [2]bool{true, false} {

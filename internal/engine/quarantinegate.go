@@ -7,7 +7,7 @@ import (
 )
 
 // A QuarantineGate quarantines elements that reach user code by another path than an operator's input: elements inside a
-// source's reader, and elements that an operator has buffered in its state. No input filter sees those.
+// source's reader, and elements that an operator has buffered in its state. Such elements bypass the input's poison filter.
 type QuarantineGate struct {
 	op            *Op
 	meta          model.Meta
@@ -41,7 +41,7 @@ func (g *QuarantineGate) Enter(at model.Timestamp, v any) {
 	g.op.Enter(&g.meta, v)
 }
 
-// A readerQuarantineGate is the Gate of a source. It implements stamping.Gate.
+// A readerQuarantineGate is the QuarantineGate of a source's reader. It implements stamping.Gate.
 type readerQuarantineGate struct{ *QuarantineGate }
 
 func (g readerQuarantineGate) Admit(v any) bool {

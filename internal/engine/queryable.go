@@ -26,11 +26,11 @@ type QueryableTable struct {
 	op          *Op
 	publication *QueryableTableInfo
 	table       *backend.Table
-	order       sortedEntries  // in-memory entries in key order
+	order       sortedEntries  // table indexes of the in-memory rows, in key order
 	spilledRow  backend.Values // scratch space for a row read from the spill store
 	watermark   model.Timestamp
 	prefetcher  prefetcher
-	// expiryClock is the watermark by which rows expire. It does not follow the watermark to the end of time.
+	// expiryClock is the watermark by which rows expire. It does not jump to the end of time when the input ends.
 	expiryClock model.Timestamp
 
 	receive func(batch any)
@@ -79,8 +79,8 @@ func (s *QueryableTable) get(key any) (row Row, found bool, err error) {
 // A KeyRange starts after the keys for which Before is true and ends at the first key for which Within is false.
 type KeyRange struct {
 	Before, Within func(key any) bool
-	// From is the start of the range as an encoded sort key ([QueryableTableInfo.Rank]). It is greater than the sort key of every
-	// key for which Before is true, and not greater than that of any other key.
+	// From is the start of the range as an encoded sort key ([QueryableTableInfo.Rank]). Exactly the keys for which
+	// Before is true have a sort key less than From.
 	From []byte
 }
 

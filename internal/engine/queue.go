@@ -23,7 +23,7 @@ type windowHeap[T any] struct {
 // misses as with a binary heap.
 const heapArity = 4
 
-// queueEntry is a queue entry. It has no padding when T is a [backend.Entry].
+// A queueEntry schedules a window at a time. It has no padding when T is a [backend.Entry].
 type queueEntry[T any] struct {
 	at      model.Timestamp
 	window  model.Window
@@ -121,7 +121,7 @@ func (q *windowHeap[T]) retain(keep func(*queueEntry[T]) bool) {
 	}
 }
 
-// loadDueKeys loads spilled keys that are due by now, so that the head of q is the earliest due entry overall.
+// loadDueKeys loads spilled keys that are due by now, so that the first entry of q is the earliest due entry overall.
 func loadDueKeys(q *keyQueue, keys *backend.Table, clock int, now model.Timestamp) {
 	if !keys.IsSpillable() {
 		return

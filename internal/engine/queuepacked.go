@@ -45,7 +45,7 @@ type packedQueueEntries struct {
 
 func (q *keyQueue) len() int { return len(q.items) + q.packed }
 
-// add queues a window of key k, and returns the number of the entry.
+// add queues a window of key k, and returns the queue entry's sequence number.
 func (q *keyQueue) add(at model.Timestamp, w model.Window, k backend.Entry) uint32 {
 	if q.maxHeap > 0 && len(q.items) >= q.maxHeap {
 		q.packLaterEntries()
@@ -72,9 +72,9 @@ func (q *keyQueue) popDue(t model.Timestamp) (first queuedKey, ok bool) {
 	return first, true
 }
 
-// packLaterEntries packs the later three quarters of the heap.
+// packLaterEntries moves the three quarters of the heap that are due last into a delta-encoded pack.
 func (q *keyQueue) packLaterEntries() {
-	q.addPack(q.unpacked) // the new pack may begin before these
+	q.addPack(q.unpacked) // the new pack may begin before the unpacked entries
 	slices.SortFunc(q.items, func(a, b queuedKey) int {
 		if a.at != b.at {
 			return cmp.Compare(a.at, b.at)
@@ -91,7 +91,7 @@ func (q *keyQueue) packLaterEntries() {
 	q.unpackEarliestEntries()
 }
 
-// addPack packs the given entries, which must be sorted.
+// addPack delta-encodes the given queue entries, which must be sorted.
 func (q *keyQueue) addPack(entries []queuedKey) {
 	if len(entries) == 0 {
 		return
@@ -182,8 +182,8 @@ func (q *keyQueue) retain(keep func(*queuedKey) bool) {
 	}
 }
 
-// retainResidentKeys keeps only the entries of keys in memory. It disables packing, because it runs after every
-// eviction and would have to rebuild all packs each time.
+// retainResidentKeys keeps only the entries of keys in memory. It also disables delta encoding, because all
+// packs would otherwise be rebuilt after every eviction.
 func (q *keyQueue) retainResidentKeys(keys *backend.Table) {
 	q.maxHeap = 0
 	q.retain(func(e *queuedKey) bool { return keys.Has(e.payload) })

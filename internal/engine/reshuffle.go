@@ -10,15 +10,15 @@ import (
 // A ReshuffleSpec is the ExchangeSpec that spreads elements evenly over the tasks of the
 // next stage. Elements keep their timestamp, window and pane.
 //
-// If elements may be retracted, the elements of a window that have one origin all go to
+// If elements may be retracted, the elements of a window that have the same origin key group all go to
 // the same task, so that no retraction overtakes its element.
 type ReshuffleSpec struct {
 	// Tasks is the number of tasks that receive elements; 0 means all.
 	Tasks int
 	// Ordered is for elements that replace others across windows. If the input has retractions, all elements with
-	// the same origin then go to the same task.
+	// the same origin key group then go to the same task.
 	Ordered bool
-	// Turn is the number of consecutive rows sent to each task in round-robin order; 0 selects a small default.
+	// Turn is the number of consecutive records sent to each task in round-robin order; 0 selects a small default.
 	Turn int
 
 	batch  any // a nil *Records
@@ -88,12 +88,12 @@ type partitioner struct {
 	op        *Op
 	taskCount int // number of destination tasks
 
-	byOrigin bool // elements may be retracted
-	byWindow bool // the windows of an origin may go to different tasks
-	origin   int  // origin of the last element
+	byOrigin bool // route by origin key group, because elements may be retracted
+	byWindow bool // the windows of one origin key group may go to different tasks
+	origin   int  // origin key group of the last element
 
 	next                  int // current round-robin destination
-	rowsSent, rowsPerTask int // rows sent to the current destination, and their limit
+	rowsSent, rowsPerTask int // records sent to the current destination, and the maximum
 }
 
 // taskOf returns the destination task for an element. The sent argument is true if the current destination's batch
@@ -106,7 +106,7 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 		}
 		return backend.OwnerOfGroup(d.origin, groups, d.taskCount)
 	}
-	// Send several consecutive rows to each task, for locality. Also move on when the batch has been sent, or a slow
+	// Send several consecutive records to each task, for locality. Also move on when the batch has been sent, or a slow
 	// stream would never reach the next task.
 	if d.rowsSent++; d.rowsSent > d.rowsPerTask || sent {
 		d.rowsSent = 1
@@ -117,7 +117,8 @@ func (d *partitioner) taskOf(m *model.Meta, sent bool) int {
 	return d.next
 }
 
-// recordRow records the origin and update of the last row in a batch of the given length.
+// recordRow notes the origin key group of the last record in a batch of the given length, and the atomic update that
+// the record belongs to, if any.
 //
 //go:noinline
 func (d *partitioner) recordRow(updates *Updates, rows int) {
@@ -129,7 +130,7 @@ func (d *partitioner) recordRow(updates *Updates, rows int) {
 // defaultRowsPerTask is the default ReshuffleSpec.Turn.
 const defaultRowsPerTask = 16
 
-// windowOrigin spreads the windows of an origin over all key groups.
+// windowOrigin derives a key group from an origin key group and a window, so that windows spread over all key groups.
 func windowOrigin(origin int, w model.Window, groups int) int {
 	const odd = 0x9e3779b97f4a7c15 // Fibonacci hashing multiplier
 	return (origin + backend.KeyGroup((uint64(w.Start)*odd+uint64(w.End))*odd, groups)) % groups

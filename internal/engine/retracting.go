@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// This file implements retracting mode for triggerOp. A pane and the retractions that precede it form one update. A
+// This file implements retracting mode for triggerOp. A pane and the retractions that precede it form one atomic update. A
 // pane identical to the previous one is suppressed, which saves downstream work.
 
 // An emittedPane is a pane retained so that it can be retracted later.

@@ -11,14 +11,14 @@ import (
 
 // This file defines the types exchanged between a task and its runner.
 
-// A Message is sent from a task of one stage to a task of another. Its parts apply in the order batch, watermark,
-// end.
+// A Message is sent from a task of one stage to a task of another. The receiver applies the batch first, then the
+// watermark, then the end of input.
 type Message struct {
 	// Channel is the index of the sender among all senders to the receiving task.
 	Channel int
 	Port    int
 	Batch   any
-	Rows    int // number of rows in Batch
+	Rows    int // number of records in Batch
 	// Watermark is MinTimestamp if the message carries no watermark.
 	Watermark model.Timestamp
 	// Idle marks the channel idle until its next message. An idle channel does not hold back the watermark.
@@ -81,8 +81,8 @@ type Config struct {
 	TracksInitialLoad bool
 	// Store keeps the task's state; nil keeps it in memory only.
 	Store *backend.Store
-	// Outbox is the number of messages that a time advance may send before the task pauses ([Task.AllowPauses]). 0
-	// means no limit.
+	// Outbox is the number of messages that a watermark or processing-time advance may send before the task pauses
+	// ([Task.AllowPauses]). 0 means no limit.
 	Outbox int
 	// StepTooLong reports whether the current step has taken so long that the task should pause. It may be nil.
 	StepTooLong func() bool
@@ -100,7 +100,8 @@ type Config struct {
 	Pool func(n *model.Node, port int) Pool
 	// PoisonFilter, if set, enables quarantine of poison elements.
 	PoisonFilter PoisonFilter
-	// Ledger, if set, withholds the retractions of quarantined elements. Without one, inputs with retractions are exempt from quarantine.
+	// Ledger, if set, withholds the retractions of quarantined elements. Without a ledger, the elements of an input with
+	// retractions cannot be quarantined.
 	Ledger QuarantineLedger
 }
 

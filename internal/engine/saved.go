@@ -36,7 +36,8 @@ func (o *Op) stateName(cell string) string {
 	return name
 }
 
-// frameCodec is the part of a codec that encodes an engine struct, the frame, alongside each accumulator.
+// frameCodec is the part of a codec that encodes each accumulator together with a header: a struct of engine metadata,
+// which the schema stores as Frame.
 type frameCodec struct{ value, frame backend.Value }
 
 func newFrameCodec(acc, frame reflect.Type) (frameCodec, error) {
@@ -48,7 +49,7 @@ func newFrameCodec(acc, frame reflect.Type) (frameCodec, error) {
 // Describe implements [backend.ValueCodec].
 func (f frameCodec) Describe(s *schema.Schema) { s.Value, s.Frame = f.value.Schema(), f.frame.Schema() }
 
-// frameDecoders decodes a frame and its accumulator.
+// frameDecoders decodes a window header and its accumulator.
 type frameDecoders struct{ value, frame backend.ValueDecoder }
 
 func (f frameCodec) currentDecoders() frameDecoders {
@@ -127,7 +128,7 @@ type savedWindow struct {
 	Parts               []savedPart
 }
 
-// savedPart is the stored form of a part, excluding its accumulator.
+// savedPart is the stored form of a pre-merge window, excluding its accumulator.
 type savedPart struct {
 	Window model.Window
 	Net    int64
@@ -140,8 +141,8 @@ type savedPane struct {
 	What []byte
 }
 
-// triggerOpCodec encodes a key's windows: their count, then for each window its frame, its accumulator if not empty,
-// and the accumulators of its parts.
+// triggerOpCodec encodes a key's windows: their count, then for each window its header, its accumulator if not empty,
+// and the accumulators of its pre-merge windows.
 type triggerOpCodec struct {
 	frameCodec
 	*largeKeyJournals
@@ -184,7 +185,7 @@ func (f triggerOpCodec) Append(dst []byte, _ backend.Values, k backend.Entry) (_
 	return dst, err
 }
 
-// appendOpenWindow appends the encoding of window n, whose accumulator acc points to.
+// appendOpenWindow appends the encoding of window n. The acc argument points to the window's accumulator.
 func (f *triggerOpCodec) appendOpenWindow(dst []byte, n backend.Entry, acc any) (_ []byte, err error) {
 	o := f.g.windows.at(n)
 	var parts []windowPart
@@ -240,7 +241,7 @@ func (f triggerOpCodec) decode(src []byte, k backend.Entry, r frameDecoders, dec
 	return src, err
 }
 
-// decodeWindow decodes a window without adding it to a key. It returns the window's number, or 0 if its frame cannot
+// decodeWindow decodes a window without adding it to a key. It returns the window's number, or 0 if its header cannot
 // be decoded.
 func (f *triggerOpCodec) decodeWindow(src []byte, r frameDecoders, decodePane paneDecoder) (n backend.Entry, rest []byte, err error) {
 	w := f.window
@@ -300,7 +301,7 @@ func triggerID(t model.Trigger) uint32 {
 }
 
 // restoreTriggerState restores o's trigger state. If the trigger has changed since the checkpoint, it is reset and
-// evaluated at the next advance of either clock. A finished window stays finished.
+// evaluated when the watermark or processing time next advances. A finished window stays finished.
 func (g *triggerOp) restoreTriggerState(w *savedWindow, o *openWindow) {
 	if w.Trigger == g.triggerHash {
 		copy(g.windows.triggerState(o), w.Cells)

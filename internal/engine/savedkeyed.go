@@ -12,7 +12,7 @@ import (
 
 // This file encodes the state cells and timers of a DoFn.
 
-// savedKeyedWindow is the saved form of a keyedWindow. Its slots are encoded by their cells.
+// savedKeyedWindow is the saved form of a keyedWindow. Each cell state is encoded by its own state cell.
 // appendKey and read must encode and decode its fields in declaration order.
 type savedKeyedWindow struct {
 	Window  model.Window
@@ -84,7 +84,7 @@ func appendTimers(dst []byte, timers []timer) []byte {
 	return dst
 }
 
-// read decodes into s, reusing its slices. The decoded slots alias the input.
+// read decodes into s, reusing its slices. The encoded cell states in s alias the input.
 func (s *savedKeyedWindow) read(r *fieldReader) {
 	s.Window, s.Slots = r.readWindow(), s.Slots[:0]
 	for range r.readLen() {
@@ -155,7 +155,7 @@ func (g *keyedOp) restoreWindow(from *cellMapping, s *savedKeyedWindow) (backend
 	return w.number, nil
 }
 
-// restoreSlots decodes w's state cells, reusing recycled slots such as those of evicted keys.
+// restoreSlots decodes w's state cells, reusing recycled cell states such as those of evicted keys.
 func (g *keyedOp) restoreSlots(from *cellMapping, saved [][]byte, w *keyedWindow) error {
 	if len(saved) > 0 && len(saved) != len(from.cells) {
 		return fmt.Errorf("saved window has %d state cells, but its schema has %d", len(saved), len(from.cells))

@@ -52,7 +52,7 @@ func (s *sideInputOp) saveWatermarks() {
 	}
 }
 
-// rebuildAfterRestore rebuilds the queues and waiting groups from the loaded state.
+// rebuildAfterRestore rebuilds the queues and the windows with buffered elements from the loaded state.
 func (s *sideInputOp) rebuildAfterRestore(_, _ model.Timestamp) {
 	p := &sideProgress{Main: model.MinTimestamp}
 	if cell := s.progress.Lookup(model.GlobalWindow); cell != nil {

@@ -27,14 +27,14 @@ type sideInputOp struct {
 	cellOps            waitingCellOps
 	waiting            *backend.TaskCells // a waitingCell per main input window
 	progress           *backend.TaskCells // a sideProgress in the global window
-	groups             []*blockedWindow   // ordered by arrival of their first element
+	groups             []*blockedWindow   // windows with buffered elements, ordered by arrival of their first element
 	byWindow           map[model.Window]*blockedWindow
 	hold               model.Timestamp // earliest timestamp of a buffered element
-	groupsCreated      uint64          // number of groups created
+	groupsCreated      uint64          // number of blockedWindows created
 	loadChecked        bool            // loadChecked and newestInitialGroup are used only by initialWindowsProcessed
 	newestInitialGroup uint64
 
-	// Cached disposition for the most recent window; valid if dispositionCached is set.
+	// Whether elements of the most recent window are processed, buffered or dropped; valid if dispositionCached is set.
 	cachedWindow      model.Window
 	dispositionCached bool
 	disposition       elementDisposition
@@ -75,7 +75,7 @@ type blockedWindow struct {
 	window model.Window
 	number uint64 // increases with creation order
 	sides  []model.Window
-	cells  []*backend.TaskCell // one for each origin
+	cells  []*backend.TaskCell // buffered elements, one waitingCell per origin key group
 	// order is the run-length encoded arrival order of the elements across cells.
 	order []arrivalSpan
 }
@@ -233,7 +233,7 @@ const resumeBatchSize = 1024
 func (s *sideInputOp) processBlockedWindow(g *blockedWindow) {
 	s.loadView(g.sides)
 	back := s.op.Node.Inputs[0].Windowing.Retractions
-	if back { // emit one update, because the intermediate states were never visible downstream
+	if back { // emit one atomic update, because the intermediate states were never visible downstream
 		s.op.task.beginUpdate(model.MinTimestamp)
 	}
 	done := make([]int, len(g.cells))

@@ -24,7 +24,7 @@ type SideContents interface {
 
 // keyedSideContents is implemented by map and multimap contents.
 type keyedSideContents interface {
-	// track makes the contents report changed keys to c.
+	// track makes the map report changed keys to c.
 	track(c *backend.ReplicaTracker)
 }
 

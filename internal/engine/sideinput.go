@@ -63,7 +63,7 @@ func (in *SideInput) annotateError(w model.Window, err error) error {
 // replacement is atomic.
 type sideRow struct {
 	retractions []sideElement
-	hasElement  bool // the row has an element in addition to its retractions
+	hasElement  bool // the record has an element in addition to its retractions
 	sideElement
 }
 
@@ -112,7 +112,7 @@ func (b *sideInputBroadcaster) send(r sideRow) {
 	}
 }
 
-// A sideTable is a task's copy of a side input, by window. The contents of a window are
+// A sideTable is a task's replica of a side input, by window. The contents of a window are
 // dropped once the main input has passed all windows that read them, with their allowed
 // lateness, and no element waits for them.
 type sideTable struct {
@@ -147,8 +147,9 @@ type sideTable struct {
 	nextReadyCheck   model.Timestamp
 
 	byKey bool // the contents are saved key by key
-	// earliestAwaitedEnd is the earliest end of a window that buffered elements wait for. No other task needs windows that
-	// end at or before peerProgress. retainedForPeers queues, by window end, the windows retained only for other tasks.
+	// earliestAwaitedEnd is the earliest end of a window that buffered elements wait for. No other task needs side input
+	// windows that end at or before peerProgress. retainedForPeers queues, by window end, the windows retained only for
+	// other tasks.
 	earliestAwaitedEnd, peerProgress model.Timestamp
 	retainedForPeers                 windowQueue
 }
@@ -191,7 +192,7 @@ func (in *SideInput) newTable(op *Op, port int) *sideTable {
 	return t
 }
 
-// receive applies the rows of a batch.
+// receive applies the records of a batch.
 func (t *sideTable) receive(batch any) {
 	rows := batch.(*Records[sideRow]).Rows
 	for i := range rows {
@@ -305,7 +306,7 @@ func (t *sideTable) advance(watermark model.Timestamp) {
 // there is none.
 func (t *sideTable) sideWindowFor(main model.Window) model.Window { return t.mapping(main) }
 
-// isReady reports whether w can be read.
+// isReady reports whether side input window w can be read.
 func (t *sideTable) isReady(w model.Window) bool {
 	switch {
 	case w.IsZero(), t.windowing.Strategy.Expiry(w) <= t.watermark, t.completeAtEnd && w.End <= t.watermark:
@@ -322,8 +323,8 @@ func (t *sideTable) markLoaded() {
 	t.loaded, t.readyIfEmpty, t.readinessChanged = true, t.in.Empty && t.unbounded, true
 }
 
-// sharesSource reports whether a and b have a common upstream source. If so, waiting for one to finish its initial
-// load would buffer everything read by the other.
+// sharesSource reports whether a and b have a common upstream source. If so, waiting for the side input to finish
+// its initial load would buffer all main input read in the meantime.
 func sharesSource(a, b *model.Node) bool {
 	of := SourcesOf(a)
 	return slices.ContainsFunc(SourcesOf(b), func(n *model.Node) bool { return slices.Contains(of, n) })
@@ -345,7 +346,7 @@ func (t *sideTable) isObsolete(w model.Window) bool {
 	return !w.IsZero() && (w.End <= t.releasedUntil || w.End.Add(t.lateness) <= t.mainWatermark)
 }
 
-// pin retains w for buffered elements. Each call must be paired with unpin.
+// pin keeps side input window w from being dropped while buffered elements need it. Each call must be paired with unpin.
 func (t *sideTable) pin(w model.Window) {
 	t.pins[w]++
 	t.scheduleReadinessCheck(w)

@@ -28,7 +28,7 @@ func (t *sideTable) openState(port int) {
 	}, how)
 }
 
-// evictExcess evicts side input keys that exceed the memory budget, and reports the size of the rest.
+// evictExcess evicts side input keys that exceed the memory budget, and reports the remaining memory use to the store.
 func (s *sideInputOp) evictExcess() {
 	if d := s.op.store(); d != nil && !s.op.Failed() {
 		d.EvictExcessShared()
@@ -36,7 +36,8 @@ func (s *sideInputOp) evictExcess() {
 	}
 }
 
-// SideInputLookupFailed is [Op.Failed] for code that reads side inputs. It first fails the task if a key could not be read.
+// SideInputLookupFailed reports whether the task has failed, like [Op.Failed]. It first fails the task if a side input key
+// could not be read from the store.
 func (o *Op) SideInputLookupFailed() bool {
 	o.task.checkLookupFailure()
 	return o.Failed()
@@ -98,7 +99,7 @@ func (c *sideWindowState) Unpack(packed any) { c.table.in.saved.load(packed, c) 
 
 func (*sideWindowState) Rows(packed any) int { return reflect.ValueOf(packed).Elem().Field(0).Len() }
 
-// Key returns &packed.Rows[0].Value.Key.
+// Key returns a pointer to the key of the first element in packed, a *savedSide: &packed.Rows[0].Value.Key.
 func (*sideWindowState) Key(packed any) any {
 	return reflect.ValueOf(packed).Elem().Field(0).Index(0).Field(1).Field(0).Addr().Interface()
 }

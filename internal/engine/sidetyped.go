@@ -72,7 +72,7 @@ func CombineViews[A, B, S any](a SideView[A], b SideView[B], pair func(A, B) S) 
 // sideElementsPerAlloc is the number of side input elements allocated at a time.
 const sideElementsPerAlloc = 32
 
-// broadcastSender returns the Emit for the upstream side of a side input. Rows point to copies
+// broadcastSender returns the Emit for the upstream side of a side input. Records point to copies
 // of the elements. All tasks share these copies, and none changes them.
 func broadcastSender[P any](op *Op, port, chunk int) any {
 	b := newSideInputBroadcaster(op, port)
@@ -162,7 +162,7 @@ func sideInputReceiver[T, S any](s *SideSpec[T, S], op *Op, outs [][]any) Receiv
 	return g
 }
 
-// A waitingCell holds the elements of a blockedWindow that have the same origin. It is also their stored form.
+// A waitingCell holds the elements of a blockedWindow that have the same origin key group. It is also their stored form.
 type waitingCell[T any] struct {
 	Elements []waitingElement[T]
 	Earliest model.Timestamp
@@ -219,7 +219,7 @@ func savedSideOf[E any]() savedSideType {
 		},
 		load: func(saved any, c *sideWindowState) {
 			s := saved.(*savedSide[E])
-			c.hasPane, c.early = c.hasPane || s.Paned, c.early || s.Early // a piece may have been saved before these flags were set
+			c.hasPane, c.early = c.hasPane || s.Paned, c.early || s.Early // a chunk may have been saved before these flags were set
 			for i := range s.Rows {
 				c.contents.add(&s.Rows[i].Value, s.Rows[i].Pane)
 			}

@@ -14,8 +14,8 @@ const slidingTotalOverhead = 32
 // It holds the merged accumulators of a set of slices, and moves to the next window by merging and unmerging the slices
 // that differ.
 //
-// It contains a key exactly when one of its slices does, so the owner must report every change to those slices. It
-// is derived state: it is never checkpointed and may be reset at any time.
+// The total contains a key exactly when one of its slices does, so the operator must report every change to those
+// slices. The total is derived state: it is never checkpointed and may be reset at any time.
 type slidingTotal struct {
 	acc *aggregator
 	// copies holds the accumulator copies passed to panes. It is nil if the accumulator type contains no references.
@@ -28,7 +28,7 @@ type slidingTotal struct {
 
 	previousOrder  []*totalSlice   // scratch
 	orderedScratch []backend.Entry // scratch
-	spare          []backend.Entry // reusable entries of the last removed slice
+	spare          []backend.Entry // reusable buffer from the last removed slice
 	seen           []uint64        // scratch: a bit for each entry of table
 }
 
@@ -36,7 +36,7 @@ type slidingTotal struct {
 type totalSlice struct {
 	window       model.Window
 	table        *backend.Table  // nil after removal
-	entries      []backend.Entry // maps each entry of table to the key's entry in the total
+	entries      []backend.Entry // maps each key's index in table to its index in the total
 	inNextWindow bool            // during slideTo: the new window also contains the slice
 }
 
@@ -62,8 +62,8 @@ func (t *slidingTotal) reset() {
 	}
 }
 
-// isCheaperThanMerging reports whether the total is cheaper than merging each window's slices, given load accumulators
-// per window and the number of windows per slice. The total handles each slice twice instead of once per window.
+// isCheaperThanMerging reports whether the total is cheaper than merging each window's slices, given the number of
+// accumulators per window (load) and of windows per slice. The total handles each slice twice instead of once per window.
 func (t *slidingTotal) isCheaperThanMerging(load, windows int) bool {
 	saved := load - 2*load/windows
 	return saved >= slidingTotalOverhead || t.inUse() && saved >= slidingTotalOverhead/2 // hysteresis avoids repeated rebuilds
@@ -71,7 +71,7 @@ func (t *slidingTotal) isCheaperThanMerging(load, windows int) bool {
 
 func (t *slidingTotal) inUse() bool { return len(t.slices) > 0 }
 
-// slideTo makes t the total of the window with these slices. It returns how many accumulators they have.
+// slideTo makes t the total of the window with these slices. It returns the number of accumulators in those slices.
 func (t *slidingTotal) slideTo(parts []model.Window, pending *backend.Windows) (load int) {
 	former := t.order
 	t.order = t.previousOrder[:0]
@@ -109,7 +109,7 @@ func (t *slidingTotal) addSlice(w model.Window, from *backend.Table) *totalSlice
 	return s
 }
 
-// incrementSliceCount increments the number of slices that contain the key of entry j.
+// incrementSliceCount increments the number of slices that contain the key at index j of the total.
 func (t *slidingTotal) incrementSliceCount(j backend.Entry) {
 	if int(j) == len(t.refCounts) {
 		t.refCounts = append(t.refCounts, 0)
@@ -131,7 +131,7 @@ func (t *slidingTotal) removeSlice(s *totalSlice) {
 	s.table, s.entries = nil, nil
 }
 
-// addLateRow applies a row that was added to entry i of slice w to the total as well.
+// addLateRow updates the running total after a record was added to the key at index i of slice w.
 func (t *slidingTotal) addLateRow(w model.Window, i backend.Entry, row *slowPathRow) {
 	s := t.slices[w]
 	if s == nil {
@@ -176,7 +176,7 @@ func (t *slidingTotal) paneTable() *backend.Table {
 	return backend.OpenTable(nil, backend.Declaration{}, t.table.Keys, t.copies)
 }
 
-// orderedEntries returns the entries in order of their keys' first occurrence in the window's slices. The result is
+// orderedEntries returns the table indexes of the keys, in order of their first occurrence in the window's slices. The result is
 // valid until the next call. This matches the order of merged slices, which can be visible downstream, for example in
 // ties of Top.
 func (t *slidingTotal) orderedEntries() []backend.Entry {

@@ -7,7 +7,7 @@ import (
 	"github.com/millrace/millrace/internal/state/backend"
 )
 
-// sortedEntries keeps entries sorted by key, in chunks, so an insertion moves at most one chunk and an entry takes
+// sortedEntries keeps table indexes sorted by their keys, in chunks, so an insertion moves at most one chunk and an index takes
 // four to eight bytes. Chunks are never empty, and keys are unique.
 type sortedEntries struct {
 	compare func(a, b backend.Entry) int

@@ -127,7 +127,7 @@ func newSourceHead[T any](src source.Source[T], op *Op, outs [][]any) SourceHead
 	}
 }
 
-// contextWithQuarantineGate adds the gate of a source to ctx, if elements may be quarantined.
+// contextWithQuarantineGate adds the source's [QuarantineGate] to ctx, if elements may be quarantined.
 func (o *Op) contextWithQuarantineGate(ctx context.Context) context.Context {
 	if !o.QuarantineEnabled() {
 		return ctx
@@ -180,15 +180,15 @@ func (t *Task) addSplit(s Split, again bool) {
 func (t *Task) OpenSplitCount() int { return len(t.readers) }
 
 // SetUnassignedSplitsWatermark caps the task's watermark at the lowest watermark of the splits it may be assigned later, including residuals
-// of other tasks' splits, whose elements would otherwise be late. MaxTimestamp removes the limit. A floor below the current
-// watermark stalls it.
+// of other tasks' splits, whose elements would otherwise be late. MaxTimestamp removes the limit. A value below the
+// current watermark stalls the watermark.
 func (t *Task) SetUnassignedSplitsWatermark(floor model.Timestamp) { t.floor = floor }
 
-// SetWatermarkCap limits the watermark of a source's task until the input ends. Unlike a floor, it does not keep the task
-// from becoming idle.
+// SetWatermarkCap limits the watermark of a source's task until the input ends. Unlike
+// [Task.SetUnassignedSplitsWatermark], it does not keep the task from becoming idle.
 func (t *Task) SetWatermarkCap(ceiling model.Timestamp) { t.ceiling = ceiling }
 
-// UncappedWatermark returns the watermark that a source's task would have last emitted without its ceiling.
+// UncappedWatermark returns the watermark that a source's task would have last emitted without [Task.SetWatermarkCap].
 func (t *Task) UncappedWatermark() model.Timestamp { return t.uncappedWatermark }
 
 // ReadersWatermark returns the minimum watermark of the task's non-idle splits, as of the last watermark emission.
@@ -205,8 +205,8 @@ func (t *Task) ReadersWatermark() model.Timestamp {
 // Poll reads up to limit elements from the first split with available data, and closes exhausted splits. The status
 // is Done when no splits remain.
 //
-// The watermark is emitted after batch elements have been read from a split, or when the split has no more data
-// available. Until then, each call continues with the same split. Lateness therefore depends on batch and not on the
+// The watermark is emitted once `batch` elements have been read from a split, or when the split has no more data
+// available. Until then, each call continues with the same split. Lateness therefore depends on `batch` and not on the
 // number of calls, unless [Task.SendWatermark] is called in between.
 func (t *Task) Poll(limit, batch int) (source.Status, error) {
 	if t.err != nil {

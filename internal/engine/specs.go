@@ -39,7 +39,7 @@ type ExchangeSpec interface {
 type Exchange struct {
 	sender   func(op *Op, port int) any
 	receiver func(op *Op, outs [][]any) Receiver
-	batches  [2]any // per port; the second is nil if all ports use the first
+	batches  [2]any // batch type per port; the second is nil if all ports use the first
 
 	liftedBatch  any             // batch type for a lifted combine's accumulators
 	sides        []*SideInput    // side inputs, starting at port 1
@@ -97,10 +97,10 @@ type SourceSpec interface {
 	Head(op *Op, outs [][]any) SourceHead
 }
 
-// A Receiver is the operator at the head of a stage that an exchange feeds.
+// A Receiver is the first operator of a stage whose input comes from an exchange.
 //
 // Its durable data must live in the state store or, for a [restorableReceiver], be rebuilt from it; anything else is
-// lost on restart. It must call [backend.Table.MarkDirty] before modifying an entry's state.
+// lost on restart. It must call [backend.Table.MarkDirty] before modifying a key's state.
 type Receiver interface {
 	// Receive processes a batch that a sender of the same spec made for port. The
 	// batch may be reused afterwards.

@@ -28,7 +28,7 @@ type openSplit struct {
 	totalAtStart    int64           // Progress().Total at the start, or 0 if unknown
 	noDataAvailable bool            // the last read returned a ResumeAfter delay
 	read            int64           // number of elements read
-	doneAtOpen      int64           // Progress().Done when it was opened
+	doneAtOpen      int64           // Progress().Done when the split was opened
 	backlog         drainBacklog
 	alreadyCounted  int64 // portion of doneAtOpen already included in other tasks' progress
 }
@@ -99,14 +99,14 @@ type SplitResult struct {
 	Watermark model.Timestamp
 	// More reports whether a later call might split off more.
 	More bool
-	// Short is set if the retained part is at most about turn elements long; see [Task.SplitOffResiduals].
+	// Short is set if the retained part has at most about as many elements as the argument `turn` of [Task.SplitOffResiduals].
 	Short bool
 }
 
 // SplitOffResiduals splits off the end of the task's split as up to n residuals, each about as large as the part that the task
 // retains.
 //
-// If elements have event times and turn is not 0, each part is limited to about turn elements, and the remainder
+// If elements have event times and `turn` is not 0, each part is limited to about `turn` elements, and the remainder
 // becomes one additional residual.
 func (t *Task) SplitOffResiduals(n, turn int) (SplitResult, error) {
 	s := SplitResult{Watermark: model.MinTimestamp}
@@ -172,8 +172,8 @@ func (t *Task) EventTimesKnown(enough int64) (known bool) {
 	return r.read >= enough || r.Watermark() > model.MinTimestamp
 }
 
-// ReleaseSplitIfAhead releases the task's split if its watermark is later than ahead. It returns the unread part of the split
-// and that watermark.
+// ReleaseSplitIfAhead releases the task's split if the split's watermark exceeds the limit `ahead`. It returns the unread
+// part of the split and its watermark.
 func (t *Task) ReleaseSplitIfAhead(ahead model.Timestamp) (s Split, watermark model.Timestamp, ok bool, err error) {
 	if t.err == nil {
 		s, watermark, ok = t.releaseSplitIfAhead(ahead)

@@ -37,8 +37,8 @@ type Task struct {
 
 	in                *inputChannels  // nil for a source
 	floor             model.Timestamp // lower bound on the timestamps in unassigned splits
-	ceiling           model.Timestamp // see SetWatermarkCap
-	uncappedWatermark model.Timestamp // the watermark without the ceiling
+	ceiling           model.Timestamp // upper limit on the watermark; see SetWatermarkCap
+	uncappedWatermark model.Timestamp // the watermark before SetWatermarkCap is applied
 	sentWatermark     model.Timestamp // last output watermark
 	lateBefore        model.Timestamp // earlier timestamps are late in some downstream task; at least sentWatermark
 	idle              bool            // idleness last reported downstream
@@ -49,7 +49,7 @@ type Task struct {
 	clockSkew         time.Duration // how far now is ahead of the wall clock
 	err               error
 	cursor            userCodeCursor
-	rowMeta           model.Meta // cursor metadata while an aggregation processes a row
+	rowMeta           model.Meta // cursor metadata while an aggregation processes a record
 	done              bool
 	awaitingAsync     bool // the input has ended, but asynchronous results are outstanding
 	aligner           barrierAligner
@@ -57,12 +57,12 @@ type Task struct {
 
 	yieldState barrierYieldState
 
-	update          uint64          // number of the update being emitted; 0 if none
-	updateAt        model.Timestamp // the event time of the update
-	updates         uint64          // number of updates started
-	updateCallbacks []func()        // callbacks for the end of each update
-	emitter         perKeyEmitter   // the head, or nil if it has no keys
-	originOverride  int             // see setOrigin
+	update          uint64          // sequence number of the atomic update being emitted; 0 if none
+	updateAt        model.Timestamp // event time of that atomic update
+	updates         uint64          // number of atomic updates started
+	updateCallbacks []func()        // callbacks for the end of each atomic update
+	emitter         perKeyEmitter   // the stage's first operator, or nil if it is not keyed
+	originOverride  int             // 1 + the key group passed to setOrigin, or 0
 	firstKeyGroup   int             // the first key group that the task owns
 	hasAsync        bool            // the task has an AsyncOperator
 	steps           uint64          // calls of Settle
@@ -71,7 +71,7 @@ type Task struct {
 	snapshot       *Snapshot
 	droppedSamples []DroppedSample // samples awaiting TakeDroppedSamples
 	poison         quarantineState
-	trace          *receiverTrace // nil unless the head can be traced
+	trace          *receiverTrace // nil unless the stage's first operator can be traced
 }
 
 // A sender is the upstream side of an exchange.
@@ -113,7 +113,7 @@ func (t *Task) build() error {
 		t.cursor.op = op
 		built[n] = fusedOp{op, op.WithPoisonFilter(spec.Fuse(op, outs))}
 	}
-	t.cursor.op = nil // nil stands for the head
+	t.cursor.op = nil // nil stands for the stage's first operator
 	switch spec := s.Head.Spec.(type) {
 	case SourceSpec:
 		t.head = t.op(s.Head)
@@ -148,7 +148,8 @@ type fusedOp struct {
 	emit any
 }
 
-// outputConsumers lists the consumers of each output of from. It creates a sender for each output that feeds an exchange.
+// outputConsumers lists the consumers of each output of operator `from`. It creates a sender for each output that feeds
+// an exchange.
 func (t *Task) outputConsumers(from *Op, built map[*model.Node]fusedOp) [][]any {
 	outs := make([][]any, len(from.Node.Outputs))
 	for port, c := range from.Node.Outputs {
@@ -190,7 +191,7 @@ func (t *Task) receive(m Message) {
 	t.processAlignedBarrier()
 }
 
-// processMessage applies the parts of m in order: batch, watermark, status, barrier and end of input.
+// processMessage applies the fields of m in order: batch, watermark, status, barrier and end of input.
 func (t *Task) processMessage(m Message) {
 	if !m.Idle && !m.End && !t.pause.paused {
 		t.advancePort(t.in.setIdle(m.Channel, false))
@@ -247,7 +248,8 @@ func (t *Task) processMessage(m Message) {
 	}
 }
 
-// advancePort passes a port's watermark to the receiver if it rose. A yielding task defers this.
+// advancePort passes a port's watermark to the receiver if it rose. A task that has interrupted a watermark
+// advance for a barrier defers the call.
 func (t *Task) advancePort(port int, rose bool) {
 	if rose && !t.yieldState.yielded {
 		t.advanceReceiverTime(port)
@@ -321,7 +323,7 @@ func (t *Task) NextProcessingTime() model.Timestamp {
 }
 
 // forwardWatermark sends the watermark and the task's idleness downstream if they changed. It does nothing during an
-// unfinished time advance.
+// unfinished watermark or processing-time advance.
 func (t *Task) forwardWatermark() {
 	if t.pause.paused || t.yieldState.yielded {
 		return
@@ -450,7 +452,7 @@ func (t *Task) Done() bool { return t.done }
 // Watermark returns the task's last output watermark.
 func (t *Task) Watermark() model.Timestamp { return t.sentWatermark }
 
-// Close closes the task's readers and operators. It is called once, however the task ended.
+// Close closes the task's readers and operators. It is called once, even after a failure.
 func (t *Task) Close() error {
 	var first error
 	for _, r := range t.readers {

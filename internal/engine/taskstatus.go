@@ -144,7 +144,7 @@ func (t *Task) HoldCause() (h HoldCause) {
 
 // A DroppedSample describes an element that was dropped as late.
 type DroppedSample struct {
-	// Element is "" if the elements were pre-aggregated. At is then the end of their window.
+	// Element is "" if the elements were pre-aggregated. In that case, At is the end of their window.
 	Key, Element  string
 	At, Watermark model.Timestamp
 }
@@ -156,7 +156,7 @@ const maxDroppedSamples = 3
 // NeedsDroppedSample reports whether the task needs more samples from RecordDroppedSample.
 func (o *Op) NeedsDroppedSample() bool { return len(o.task.droppedSamples) < maxDroppedSamples }
 
-// RecordDroppedSample records a sample of an element with timestamp at that the stage's head operator dropped.
+// RecordDroppedSample records, for diagnostics, an element that the stage's first operator dropped as late.
 func (o *Op) RecordDroppedSample(key, value any, at, watermark model.Timestamp) {
 	d := DroppedSample{Key: formatTruncated(key), At: at, Watermark: watermark}
 	if value != nil {

@@ -12,9 +12,9 @@ import (
 // This file records what happens to one key in a keyed transform.
 //
 // Invariant: the events are in the order in which the key's task processed them, so that replaying its elements and
-// time advances (isolate.go) gives the same panes. Rows lack the information for that, and a lifted combine sends no
-// elements at all. A sender therefore sends each element of the traced key at once, without pre-aggregation, and
-// attaches a description to the message. All other keys keep combiner lifting.
+// time advances (isolate.go) gives the same panes. Shuffled records lack the information for a replay, and a lifted
+// combine sends no elements at all. A sender therefore sends each element of the traced key at once, without
+// pre-aggregation, and attaches a description to the message. All other keys keep combiner lifting.
 
 // A Tracer records the events of the selected key in one transform.
 type Tracer interface {
@@ -100,13 +100,14 @@ type senderTrace struct {
 	out    *exchangeWriter
 	tracer Tracer
 
-	open       *TracedElements // elements whose rows are in the batch for owner; nil if there are none
+	open       *TracedElements // traced elements that are still in the batch for the key's task; nil if there are none
 	owner      int
 	sending    bool // the sender is processing a traced element
 	lateBefore model.Timestamp
 }
 
-// newSenderTrace returns nil unless the input given by use is traced. The sender to must be the task's newest sender.
+// newSenderTrace returns the trace of a sender, or nil if the input `use` is not traced. The argument `to` must be the
+// task's newest sender.
 func (t *Task) newSenderTrace(use model.Consumer, to fusedOp) *senderTrace {
 	tracer := t.tracerOf(use.Node)
 	if tracer == nil {
@@ -183,7 +184,7 @@ func (s *senderTrace) afterElement(*model.Meta, any) {
 	}
 }
 
-// send sends the descriptions in s.open together with their rows.
+// send sends the descriptions in s.open together with their records.
 func (s *senderTrace) send() {
 	if s.open == nil {
 		return
@@ -194,7 +195,7 @@ func (s *senderTrace) send() {
 	s.open, s.out.traced = nil, false
 }
 
-// A receiverTrace records the events in a task whose head is traced.
+// A receiverTrace records the events in a task whose first operator is traced.
 type receiverTrace struct {
 	task   *Task
 	tracer Tracer
@@ -206,7 +207,7 @@ type receiverTrace struct {
 	receiving      bool // the receiver is processing a message with traced elements
 }
 
-// traceReceiver adds probes to the outputs of head, if it is traced.
+// traceReceiver adds probes to the outputs of the stage's first operator, if that operator is traced.
 func (t *Task) traceReceiver(head *Op, outs [][]any) [][]any {
 	tracer := t.tracerOf(head.Node)
 	if tracer == nil {

@@ -11,7 +11,7 @@ import (
 
 // triggerOp is the general aggregation operator. It supports what alignedWindowOp does not: merging windows,
 // non-default triggers and retractions. Each key has a sorted list of open windows, each with its own accumulator, pane
-// counters and trigger state. A window has at most one live entry per queue, at its earliest wakeup.
+// counters and trigger state. A window has at most one live entry per wakeup queue, at its earliest wakeup.
 //
 // Windows are merged before the lateness check, so an element that falls into an open window is accepted however
 // late it is.
@@ -39,12 +39,12 @@ type triggerOp struct {
 	targetWindow        *openWindow // window last returned by admitElement; targetIndex is its index
 	targetIndex         int
 	lastWindow          model.Window    // window that accepted or dropped the last element
-	updateAt            model.Timestamp // the event time of the update that the element belongs to
+	updateAt            model.Timestamp // the event time of the atomic update that the element belongs to
 
 	triggerState    []model.TriggerCell // scratch
 	meta            model.Meta          // metadata of the pane being fired
 	firing          firingKey
-	sharedUpdate    bool // output of all windows belongs to one update
+	sharedUpdate    bool // output of all windows belongs to one atomic update
 	windowsAreRows  bool // global windows are table rows; see isTableRow
 	triggerResets   bool // the trigger resets after each pane; see isReclaimable
 	sessions        bool // the windows are windowing.Sessions and never split
@@ -208,14 +208,14 @@ func (g *triggerOp) afterElement(k backend.Entry) {
 	g.evaluateTrigger(k, g.targetIndex, g.targetWindow)
 }
 
-// A partialUpdate is a window that has received part of an update. Its trigger is evaluated when the update is
-// complete.
+// A partialUpdate is a window that has received only some elements of an atomic update. Its trigger is evaluated when the
+// update is complete.
 type partialUpdate struct {
 	k      backend.Entry
 	window model.Window // the window may have been merged since
 }
 
-// afterUpdateElement is afterElement for an element of an update. It defers trigger evaluation to finishUpdate.
+// afterUpdateElement is afterElement for an element of an atomic update. It defers trigger evaluation to finishUpdate.
 func (g *triggerOp) afterUpdateElement(k backend.Entry) {
 	g.ctx.Trigger().OnElement(g.ctx)
 	g.wakeups = model.Wakeups{}
@@ -227,7 +227,7 @@ func (g *triggerOp) afterUpdateElement(k backend.Entry) {
 	}
 }
 
-// finishUpdate evaluates the triggers of the windows changed by an update.
+// finishUpdate evaluates the triggers of the windows changed by an atomic update.
 func (g *triggerOp) finishUpdate() {
 	for _, a := range g.partialUpdates {
 		lo, hi := g.windows.mergeCandidates(a.k, a.window)
@@ -332,7 +332,7 @@ func (g *triggerOp) scheduleWakeup(k backend.Entry, o *openWindow, at model.Time
 // the watermark advances, but accumulate if windows repeatedly shrink or are removed.
 func (g *triggerOp) needsCompaction() bool { return g.windows.partAccs != nil || g.triggerResets }
 
-// compactQueue removes stale entries from q each time it has doubled in size. It keeps the entry numbered last,
+// compactQueue removes stale entries from q each time it has doubled in size. It keeps the entry with sequence number `last`,
 // whose window may not yet be in its key's list. The at function returns a window's scheduled time in q.
 func (g *triggerOp) compactQueue(q *keyQueue, last uint32, at func(*openWindow) model.Timestamp) {
 	if q != &g.processingTimeQueue && !g.needsCompaction() || !isMostlyStale(q.len(), q.lenAfterCompaction) {
@@ -455,7 +455,7 @@ func (g *triggerOp) paneTimestamp(o *openWindow) model.Timestamp {
 }
 
 // heldTimestamp returns the timestamp that o's next pane has if it fires at or after the window end. The watermark
-// may be held there until then.
+// may be held at this timestamp until the pane fires.
 func (g *triggerOp) heldTimestamp(o *openWindow) model.Timestamp {
 	if g.strategy.Timestamps == model.EndOfWindow || o.paneTime == never {
 		return o.window.MaxTimestamp()

@@ -55,7 +55,7 @@ func (g *triggerOp) queuedHold() model.Timestamp {
 	}
 }
 
-// requeueHold requeues the windows whose hold entry was h, if they now hold the watermark at a later time.
+// requeueHold requeues the windows whose entry in the hold queue was h, if they now hold the watermark at a later time.
 func (g *triggerOp) requeueHold(h queueEntry[backend.Entry]) {
 	lo, hi := g.windows.mergeCandidates(h.payload, h.window)
 	for _, n := range g.windows.openWindows(h.payload)[lo:hi] {

@@ -10,10 +10,10 @@ import (
 )
 
 // This file lets largeKeyJournals checkpoint an aggregation's keys incrementally. The values of a GroupByKey form one
-// column, as does each side of a CoGroup. A piece is encoded as an accumulator with a subset of the values. Other
-// accumulators are saved in the frame.
+// collection, as does each side of a CoGroup. A chunk is encoded as an accumulator with a subset of the values. Other
+// accumulators are saved in the window header.
 //
-// Columns are accessed by reflection, once per piece, to avoid instantiating generic code for each aggregation.
+// Collections are accessed by reflection, once per chunk, to avoid instantiating generic code for each aggregation.
 
 func accumulatorColumnCount(acc *aggregator) int {
 	switch {
@@ -25,7 +25,7 @@ func accumulatorColumnCount(acc *aggregator) int {
 	return 1
 }
 
-// accumulatorColumn returns the slice that is column c of the accumulator that acc points to.
+// accumulatorColumn returns the c'th list of values in *acc. A GroupByKey has one list, and a CoGroup one per side.
 func accumulatorColumn(acc any, c int) reflect.Value {
 	v := reflect.ValueOf(acc).Elem()
 	if v.Kind() == reflect.Struct {
@@ -50,7 +50,7 @@ func (g *triggerOp) trackElementInJournal(k, n backend.Entry, retraction bool) {
 	}
 }
 
-// triggerOpColumns is the [columnOwner] of an aggregation.
+// triggerOpColumns saves an aggregation's lists of values in chunks. It implements [columnOwner].
 type triggerOpColumns struct {
 	*triggerOp
 	codec triggerOpCodec

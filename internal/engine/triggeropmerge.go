@@ -136,7 +136,7 @@ func (g *triggerOp) mergeWindowInto(n, o *openWindow) {
 	}
 }
 
-// mergeFiringState merges the windowFiringState of o into that of n.
+// mergeFiringState merges the windowFiringState of window o into window n.
 func (g *triggerOp) mergeFiringState(n, o *openWindow) {
 	if o.paneTime < never {
 		g.updatePaneTimestamp(n, o.paneTime)

@@ -9,7 +9,7 @@ import (
 
 // This file writes and reads a savedWindow field by field.
 
-// appendFrame appends o with its parts, as a savedWindow.
+// appendFrame appends the header of window o, including its pre-merge windows, as a savedWindow.
 func (f triggerOpCodec) appendFrame(dst []byte, o *openWindow, parts []windowPart) (_ []byte, err error) {
 	dst = appendBool(appendWindow(dst, o.window), o.hasAccumulator)
 	dst = appendBool(binary.AppendVarint(binary.AppendVarint(dst, o.netCount), o.newElements), o.onTime)

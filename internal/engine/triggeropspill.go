@@ -28,8 +28,8 @@ func (g *triggerOp) Clear(bool) {
 	g.eventTimeQueue, g.processingTimeQueue, g.holds = keyQueue{}, keyQueue{}, keyQueue{}
 }
 
-// Postpone implements [backend.WakeupPostponer]. Without it, a session that has grown would be reloaded only to be
-// requeued.
+// Postpone implements [backend.WakeupPostponer]. It moves each window's wakeup to its next trigger evaluation.
+// Otherwise a spilled session that has grown would be reloaded only to be requeued.
 func (g *triggerOp) Postpone(k backend.Entry) {
 	for _, n := range g.windows.openWindows(k) {
 		o := g.windows.at(n)
@@ -82,7 +82,7 @@ func (g *triggerOp) evictExcess() {
 	}
 }
 
-// evictExcess makes t evict entries that exceed the memory budget, unless the task has failed.
+// evictExcess makes t evict keys that exceed the memory budget, unless the task has failed.
 func (o *Op) evictExcess(t *backend.Table) {
 	if !o.task.checkStoreFailure() && !o.Failed() {
 		t.EvictExcess()

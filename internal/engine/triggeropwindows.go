@@ -14,8 +14,8 @@ type openWindow struct {
 	newElements int64 // elements since the last pane
 	// eventWakeup is the time of the window's event-time queue entry, or never.
 	eventWakeup model.Timestamp
-	// All windows that need no windowFiringState share one. Call ensureMutableFiringState before changing any
-	// of its fields.
+	// Windows that need no windowFiringState of their own share a default instance. Call ensureMutableFiringState before
+	// changing any of its fields.
 	*windowFiringState
 	acc            backend.Entry // window number, which also indexes its accumulator
 	hasAccumulator bool          // the accumulator is not empty
@@ -67,8 +67,8 @@ type windowFiringState struct {
 	nonEarlyPanes int64
 	// pastWakeups counts the trigger's requests for a wakeup in the past since the last element.
 	pastWakeups int
-	// paneTime is the timestamp of the next pane, if it depends on element timestamps. It is never if the watermark had
-	// passed all of the elements on arrival.
+	// paneTime is the timestamp of the next pane, if it depends on element timestamps. It has the value never if the
+	// watermark had passed all of the elements on arrival.
 	paneTime model.Timestamp
 	// processingWakeup is the window's processing-time wakeup, or never. watermarkHold is its watermark hold, or MaxTimestamp.
 	processingWakeup, watermarkHold model.Timestamp
@@ -77,14 +77,14 @@ type windowFiringState struct {
 	queuedHold      model.Timestamp
 	otherTime       model.Timestamp // next trigger evaluation, if at neither the window's end nor its expiry
 	emitted         []emittedPane   // panes to retract before the next pane
-	parts           *windowParts    // nil if the window cannot split
-	inPartialUpdate bool            // the window has received part of an update
+	parts           *windowParts    // pre-merge windows; nil if the window cannot split
+	inPartialUpdate bool            // the window has received only some elements of an atomic update
 	closed          bool            // the final pane was emitted
 }
 
 var emptyWindowExtra = windowFiringState{paneTime: never, processingWakeup: never, watermarkHold: model.MaxTimestamp, queuedHold: never}
 
-// triggerOpWindows holds the open windows of all keys. A window's slots hold its trigger state.
+// triggerOpWindows holds the open windows of all keys. A window's cell states hold its trigger state.
 type triggerOpWindows struct {
 	windowLists
 	windowChunks[openWindow, model.TriggerCell]
@@ -94,7 +94,7 @@ type triggerOpWindows struct {
 	defaultFiringState *windowFiringState   // shared default windowFiringState
 	needsFiringState   bool                 // whether each window needs a windowFiringState of its own
 	freeFiringStates   []*windowFiringState // free list
-	partAccs           *partAccumulators    // nil if windows cannot split
+	partAccs           *partAccumulators    // accumulators of pre-merge windows; nil if windows cannot split
 }
 
 // windowAt returns k's i'th open window.

@@ -8,8 +8,8 @@ import (
 )
 
 // This file contains the generic code of aggregations, which is instantiated for each key, accumulator, value and
-// result type. It looks up keys, folds values into accumulators and turns accumulators into panes. The rest is in
-// alignedWindowOp and triggerOp, which handle only entry numbers.
+// result type. It looks up keys, adds values to accumulators and turns accumulators into panes. The rest is in
+// alignedWindowOp and triggerOp, which handle only table indexes.
 
 // To limit binary size and compile time, code that does not touch a key or value per element should not be generic.
 // TestFunctions in package transforms checks the number of functions instantiated per transform; add a line to its
@@ -50,9 +50,9 @@ func newAggregator[K comparable, A any](fold *backend.AccumulatorOps[A], out pan
 
 // A paneEmitter emits panes. It may read an accumulator during the call only, unless it emits a copy.
 type paneEmitter struct {
-	// fire emits the pane for key entry k and accumulator entry a.
+	// fire emits the pane for the key at index k and the accumulator at index a.
 	fire func(m *model.Meta, keys backend.Keys, k backend.Entry, accs backend.AccumulatorSlab, a backend.Entry)
-	// fireBatch emits the panes of the given entries of f.keys and accs, all with the Meta of out. It sets f.k
+	// fireBatch emits the panes at the given indexes of f.keys and accs, all with the Meta of out. It sets f.k
 	// before calling user code. It is nil if panes must be fired one at a time.
 	fireBatch func(out *Elements, f *firingKey, accs backend.AccumulatorSlab, entries []backend.Entry)
 	// buildPane builds a pane that may later be retracted, and emitPane emits the pane or its retraction.
@@ -127,18 +127,18 @@ func multiResultEmitter[K comparable, A, O any](op *Op, next Emit[O], call func(
 // tableOps holds the bulk operations on keys and accumulators. They are generic because interface calls would be too
 // slow.
 type tableOps struct {
-	// merge merges each accumulator of from into the accumulator of the same key in into. If placed is not nil,
-	// placed[i] is set to the destination of from's entry i.
+	// merge merges each accumulator of the source table into that of the same key in the destination table. If placed
+	// is not nil, placed[i] is set to the destination index of the key at source index i.
 	merge func(into, from *backend.Table, placed []backend.Entry)
-	// unmerge subtracts accumulator i of from from accumulator j of into. It is nil if the combiner does not support
+	// unmerge subtracts accumulator from[i] from accumulator into[j]. It is nil if the combiner does not support
 	// this.
 	unmerge func(into backend.AccumulatorSlab, j backend.Entry, from backend.AccumulatorSlab, i backend.Entry)
-	// copyAccumulator copies the accumulator of from's entry i into accs and returns its index, which is the key's entry in
-	// to.
+	// copyAccumulator copies the accumulator at index i of the source table into accs. It returns the key's index in the
+	// destination table, which also indexes accs.
 	copyAccumulator func(to *backend.Table, accs backend.AccumulatorSlab, from *backend.Table, i backend.Entry) backend.Entry
 }
 
-// tableOpsFor is not inlined, for the same reason as alignedRowHandler.
+// tableOpsFor returns the tableOps for keys K and accumulators A. It is not inlined, for the same reason as alignedRowHandler.
 //
 //go:noinline
 func tableOpsFor[K comparable, A any](fold *backend.AccumulatorOps[A]) tableOps {
@@ -173,8 +173,8 @@ type portHandler struct {
 	triggered func(*triggerOp, any)
 }
 
-// alignedRowHandler returns the alignedWindowOp handler for records with values of type P. It folds values with add,
-// and passes dropped records to drop if that is not nil.
+// alignedRowHandler returns the alignedWindowOp handler for records with values of type P. The handler accumulates values
+// with add, and passes dropped records to drop if that is not nil.
 //
 // It must not be inlined, because the compiler does not inline calls within the resulting copy of the closure.
 //
@@ -279,7 +279,7 @@ func triggerRowHandler[K comparable, A, P any](add, remove func(into *A, part *P
 	}
 }
 
-// enterRow records the current row, so that a panic in the combiner can be attributed to it.
+// enterRow notes the record being processed, so that a panic in the combiner can be attributed to it.
 func (o *Op) enterRow(w model.Window, r any) {
 	m := &o.task.rowMeta
 	m.Timestamp, m.Window = w.MaxTimestamp(), w

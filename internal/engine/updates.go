@@ -13,29 +13,29 @@ import (
 // replace them. It is applied atomically: a downstream aggregation does not fire until it has the whole update, so
 // intermediate results are never visible.
 //
-// Invariant: the rows of an update that go to one task are contiguous in one batch.
+// Invariant: the records of an update that go to one task are contiguous in one batch.
 
-// Updates records which rows of a batch belong to updates.
+// Updates describes which records of a batch belong to atomic updates (retractions and their replacements).
 type Updates struct {
-	// Runs are in order, and do not overlap.
+	// Runs holds the record range of each update. The ranges are in order, and do not overlap.
 	Runs []UpdateRange
-	last uint64 // sender's number for the last update
-	// Origins records the origin of all rows, in order, including rows outside updates. It is empty unless the
+	last uint64 // sending task's sequence number of the last update
+	// Origins holds the origin key group of all records, in order, including those outside updates. It is empty unless the
 	// receiver needs it. It is not encoded, because runners that encode batches use one task per key group.
 	Origins []RowOrigin
 }
 
-// A RowOrigin gives the origin of the rows from index From up to the next RowOrigin.
+// A RowOrigin gives the origin key group of the records from index From up to the next RowOrigin.
 type RowOrigin struct{ From, Group int32 }
 
-// An UpdateRange is the range [From, To) of rows that form one update. At is the update's event time, which a retraction does
-// not carry because it has the original element's timestamp.
+// An UpdateRange is the range [From, To) of records that form one atomic update. At is the update's event time, which a
+// retraction does not carry because it has the original element's timestamp.
 type UpdateRange struct {
 	From, To int
 	At       model.Timestamp
 }
 
-// add adds the last row of a batch of the given length to the task's current update.
+// add adds the last record of a batch of the given length to the task's current atomic update.
 func (u *Updates) add(rows int, op *Op) {
 	if n := len(u.Runs); n > 0 && u.last == op.task.update {
 		u.Runs[n-1].To = rows
@@ -44,7 +44,7 @@ func (u *Updates) add(rows int, op *Op) {
 	u.Runs, u.last = append(u.Runs, UpdateRange{rows - 1, rows, op.task.updateAt}), op.task.update
 }
 
-// recordOrigin records the origin of the last row of a batch of the given length.
+// recordOrigin notes the origin key group of the last record of a batch of the given length.
 func (u *Updates) recordOrigin(rows, origin int) {
 	if n := len(u.Origins); n == 0 || u.Origins[n-1].Group != int32(origin) {
 		u.Origins = append(u.Origins, RowOrigin{int32(rows - 1), int32(origin)})
@@ -53,8 +53,8 @@ func (u *Updates) recordOrigin(rows, origin int) {
 
 func (u *Updates) reset() { u.Runs, u.last, u.Origins = u.Runs[:0], 0, u.Origins[:0] }
 
-// nextSegment returns the end of the segment that starts at row from. A segment is either one update, with event time
-// at, or a range of rows outside updates.
+// nextSegment returns the end of the segment that starts at index `from` of a batch. A segment is either one atomic
+// update, whose event time is also returned, or a range of records outside updates.
 func (u *Updates) nextSegment(from, rows int) (to int, at model.Timestamp, update bool) {
 	i := sort.Search(len(u.Runs), func(i int) bool { return u.Runs[i].To > from })
 	switch {
@@ -66,7 +66,7 @@ func (u *Updates) nextSegment(from, rows int) (to int, at model.Timestamp, updat
 	return u.Runs[i].From, model.MinTimestamp, false
 }
 
-// encode appends each update as the number of rows before it and the number of rows in it. If its time is known, a
+// encode appends each update as the number of records before it and the number of records in it. If its time is known, a
 // zero and the time are written in between; older versions omit both.
 func (u *Updates) encode(dst []byte) []byte {
 	at := 0
@@ -81,7 +81,7 @@ func (u *Updates) encode(dst []byte) []byte {
 	return dst
 }
 
-// decode decodes all of src for a batch with the given number of rows.
+// decode decodes all of src for a batch with the given number of records.
 func (u *Updates) decode(src []byte, rows int) error {
 	at := 0
 	next := func() (n int) {
@@ -117,14 +117,14 @@ func (u *Updates) decode(src []byte, rows int) error {
 
 var errCorruptUpdates = errors.New("engine: corrupt batch: invalid update ranges in its trailer")
 
-// beginUpdate starts an update that includes all output until endUpdate. Its event time is at, or MinTimestamp if
+// beginUpdate starts an atomic update that includes all output until endUpdate. Its event time is at, or MinTimestamp if
 // unknown.
 func (t *Task) beginUpdate(at model.Timestamp) {
 	t.updates++
 	t.update, t.updateAt = t.updates, at
 }
 
-// endUpdate completes the current update. It is not called if the task fails first.
+// endUpdate completes the current atomic update. It is not called if the task fails first.
 func (t *Task) endUpdate() {
 	for _, f := range slices.Backward(t.updateCallbacks) { // upstream operators registered last
 		if t.checkLookupFailure(); t.err == nil { // a row that is missing for an unreadable key would look like a deletion
@@ -134,7 +134,8 @@ func (t *Task) endUpdate() {
 	t.update = 0
 }
 
-// forEachRow calls take for each row of a batch. The output produced from an update's rows forms a new update.
+// forEachRow calls take for each record of a batch. The output produced from the records of an atomic update forms a new
+// atomic update.
 func (o *Op) forEachRow(u *Updates, rows int, take func(i int)) {
 	origins := u.Origins
 	for from, to := 0, 0; from < rows; from = to {
@@ -160,18 +161,18 @@ func (o *Op) forEachRow(u *Updates, rows int, take func(i int)) {
 	o.task.clearOrigin()
 }
 
-// OnUpdateEnd makes the task call f at the end of each update. Elements that f emits belong to the update.
+// OnUpdateEnd makes the task call f at the end of each atomic update. Elements that f emits belong to the update.
 func (o *Op) OnUpdateEnd(f func()) { o.task.updateCallbacks = append(o.task.updateCallbacks, f) }
 
-// BeginUpdate starts an update, with event time at, that includes all of o's output until EndUpdate. A head operator
-// calls it when it retracts and replaces its own output.
+// BeginUpdate starts an atomic update, with the given event time, that includes all of o's output until EndUpdate. A head
+// operator calls it when it retracts and replaces its own output.
 func (o *Op) BeginUpdate(at model.Timestamp) { o.task.beginUpdate(at) }
 
-// EndUpdate completes the current update. It must not be called after a panic, which leaves the update incomplete.
+// EndUpdate completes the current atomic update. It must not be called after a panic, which leaves the update incomplete.
 func (o *Op) EndUpdate() { o.task.endUpdate() }
 
 // SetReplacedMeta records the Meta of the element that the next changelog entry of o replaces or deletes. The entry itself has
-// the timestamp of the change. The caller resets it to nil after emitting.
+// the timestamp of the change. The caller passes nil after emitting the entry.
 func (o *Op) SetReplacedMeta(m *model.Meta) { o.replacedMeta = m }
 
 // ReplacedMeta returns the Meta that an upstream operator of the task has passed to SetReplacedMeta, or nil.
@@ -184,8 +185,9 @@ func (o *Op) ReplacedMeta() *model.Meta {
 	return nil
 }
 
-// InUpdate reports whether the op's current input element is part of an update.
+// InUpdate reports whether the op's current input element is part of an atomic update: a group of retractions and
+// their replacements.
 func (o *Op) InUpdate() bool { return o.task.update != 0 }
 
-// UpdateTime is the event time of the update, or MinTimestamp if that is not known.
+// UpdateTime returns the event time of the current atomic update, or MinTimestamp if that is not known.
 func (o *Op) UpdateTime() model.Timestamp { return o.task.updateAt }

@@ -121,7 +121,7 @@ func (e keyedCodec) mappingFrom(history []*schema.Schema, u *schema.Upgrade) (*c
 	return places, nil
 }
 
-// mapSavedCell returns the current state cell for the saved cell that part describes. A cell that any intermediate version lacked stays
+// mapSavedCell returns the current state cell for a saved cell's schema. A cell that any intermediate version lacked stays
 // dropped.
 func (e keyedCodec) mapSavedCell(part schema.StateCellSchema, history []*schema.Schema, u *schema.Upgrade) (mappedCell, error) {
 	var later [][]binding.TypeSpec

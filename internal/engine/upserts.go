@@ -2,7 +2,7 @@ package engine
 
 import "github.com/millrace/millrace/model"
 
-// convertToUpserts converts a sink's input updates into upserts by dropping each retraction whose key has a later
+// convertToUpserts converts the atomic updates in a sink's input into upserts by dropping each retraction whose key has a later
 // insertion in the same update. The remaining retractions are deletions and get the update's timestamp. The key
 // function appends an element's key.
 //
@@ -47,7 +47,7 @@ func convertToUpserts[T any](op *Op, key func([]byte, *T) []byte, next Emit[T]) 
 // maxReusedUpdate is the largest update buffer, in elements, that is kept for reuse.
 const maxReusedUpdate = 4096
 
-// updateKeys are the keys of the elements of an update, in order.
+// updateKeys are the keys of the elements of an atomic update, in order.
 type updateKeys struct {
 	bytes []byte // concatenated keys
 	ends  []int  // end offset of each key in bytes

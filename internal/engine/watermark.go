@@ -48,7 +48,7 @@ func (w *watermarkTracker) advance(i int, t model.Timestamp) bool {
 	return w.recomputeMinimum()
 }
 
-// advanceAllChannels raises all channels to t, and reports whether the minimum rose.
+// advanceAll raises all channels to t, and reports whether the minimum rose.
 func (w *watermarkTracker) advanceAll(t model.Timestamp) bool {
 	if t <= w.min {
 		return false

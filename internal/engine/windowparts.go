@@ -8,22 +8,22 @@ import (
 )
 
 // This file lets merged windows shrink and split when the elements that caused a merge are retracted. If the input
-// has retractions, a window records its parts: the pre-merge windows of its elements. When a part becomes empty, the
-// bounds are recomputed from the remaining parts. If these form several windows, each receives the elements of its
-// parts.
+// has retractions, a window records its pre-merge windows: those that its elements were originally assigned to. When one
+// of them becomes empty, the bounds are recomputed from the rest. If the rest form several windows, each receives the
+// elements of its pre-merge windows.
 //
-// Each part therefore has its own accumulator, in addition to the window's. The window's accumulator is rebuilt from
-// them only when it splits.
+// Each pre-merge window therefore has its own accumulator, in addition to the merged window's. The merged accumulator is
+// rebuilt from them only when the window splits.
 
-// partAccumulators holds the accumulators of all windows' parts. The number 0 is invalid.
+// partAccumulators holds the accumulators of all pre-merge windows. The index 0 is invalid.
 type partAccumulators struct {
 	backend.AccumulatorSlab
-	free     []backend.Entry // stack of free numbers
-	last     backend.Entry   // highest number allocated
-	selected backend.Entry   // accumulator of the part last selected by admitElement; 0 if the window has no parts
+	free     []backend.Entry // stack of free indexes
+	last     backend.Entry   // highest index allocated
+	selected backend.Entry   // accumulator of the current element's pre-merge window; 0 if there is none
 }
 
-// newPartAccumulators returns the part accumulators for w, or nil if its windows cannot split.
+// newPartAccumulators returns the accumulators for the pre-merge windows of w, or nil if its windows cannot split.
 func newPartAccumulators(w *model.Windowing, accs backend.AccumulatorSlab) *partAccumulators {
 	if _, overlapping := w.Strategy.Windows.(model.OverlapMerging); !overlapping || w.Grouped || !w.Retractions {
 		return nil
@@ -33,12 +33,13 @@ func newPartAccumulators(w *model.Windowing, accs backend.AccumulatorSlab) *part
 	return a
 }
 
-// windowParts holds the pre-merge windows of an open window. A window restored without parts never splits.
+// windowParts holds the pre-merge windows of an open window. A window restored without them never splits.
 type windowParts struct {
 	list []windowPart // sorted by start and end
-	// emptied lists the parts that became empty since the last resize. They may have received elements since.
+	// emptied lists the pre-merge windows that became empty since the last resize. They may have received elements since.
 	emptied []model.Window
-	// boundsExceedParts is set if the window's bounds exceed those of its parts. It stays set while there are no parts.
+	// boundsExceedParts is set if the window's bounds exceed those of its pre-merge windows. It stays set while there
+	// are none.
 	boundsExceedParts bool
 }
 
@@ -46,11 +47,11 @@ type windowParts struct {
 type windowPart struct {
 	window   model.Window
 	netCount int64           // elements minus retractions
-	at       model.Timestamp // the part's contribution to the pane timestamp; never if none
+	at       model.Timestamp // this window's contribution to the pane timestamp; never if none
 	acc      backend.Entry   // index in partAccumulators
 }
 
-// add inserts a part at index i, with an uninitialized accumulator.
+// add inserts a pre-merge window at index i, with an uninitialized accumulator.
 func (a *partAccumulators) add(p *windowParts, i int, w model.Window) *windowPart {
 	n := a.last + 1
 	if last := len(a.free) - 1; last >= 0 {
@@ -63,7 +64,7 @@ func (a *partAccumulators) add(p *windowParts, i int, w model.Window) *windowPar
 	return &p.list[i]
 }
 
-// release frees the accumulators of parts.
+// release frees the accumulators of the given pre-merge windows.
 func (a *partAccumulators) release(list ...windowPart) {
 	for i := range list {
 		a.Free(list[i].acc)
@@ -75,7 +76,7 @@ func (p *windowParts) search(w model.Window) (int, bool) {
 	return slices.BinarySearchFunc(p.list, w, func(p windowPart, w model.Window) int { return compareWindowStarts(p.window, w) })
 }
 
-// mergeParts moves the parts of o to n, into which o is being merged.
+// mergeParts moves the pre-merge windows of o to n, into which o is being merged.
 func (p *triggerOpWindows) mergeParts(n, o *openWindow) {
 	switch {
 	case n.parts == nil && o.parts == nil:
@@ -107,7 +108,8 @@ func (g *triggerOp) coveringWindow(k backend.Entry, w model.Window) (int, bool) 
 	return 0, false
 }
 
-// selectWindowPart selects the part of o for n elements assigned to w. It returns false for the retraction of a dropped
+// selectWindowPart finds or adds the pre-merge window w within o, counts n elements in it and selects its accumulator.
+// It returns false for the retraction of a dropped
 // element.
 func (g *triggerOp) selectWindowPart(o *openWindow, w model.Window, n int64, at model.Timestamp) bool {
 	accs, p := g.windows.partAccs, o.parts
@@ -135,13 +137,13 @@ func (g *triggerOp) selectWindowPart(o *openWindow, w model.Window, n int64, at 
 	return true
 }
 
-// needsResize reports whether o's bounds may no longer match its parts.
+// needsResize reports whether o's bounds may no longer match its pre-merge windows.
 func (o *openWindow) needsResize() bool {
 	return o.parts != nil && (o.parts.boundsExceedParts || len(o.parts.emptied) > 0)
 }
 
-// recomputeBounds recomputes the bounds of k's i'th window from its parts, splitting it if necessary, and evaluates the
-// resulting triggers. Their output forms one update, so that it is applied atomically downstream.
+// recomputeBounds recomputes the bounds of k's i'th window from its pre-merge windows, splitting it if necessary, and
+// evaluates the resulting triggers. Their output forms one atomic update.
 func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 	spans := g.mergedPartBounds(g.windows.windowAt(k, i))
 	if spans == nil {
@@ -161,7 +163,7 @@ func (g *triggerOp) recomputeBounds(k backend.Entry, i int) {
 	g.op.task.endUpdate()
 }
 
-// mergedPartBounds removes o's empty parts and returns the sorted windows that the remaining parts merge into. It
+// mergedPartBounds removes o's empty pre-merge windows and returns the sorted windows that the rest merge into. It
 // returns nil if o is unchanged, or if any resulting window would already have expired, since its output would be
 // dropped downstream.
 func (g *triggerOp) mergedPartBounds(o *openWindow) (spans []model.Window) {
@@ -249,8 +251,8 @@ func (g *triggerOp) splitWindow(k backend.Entry, i int, spans []model.Window) (t
 	return torn
 }
 
-// assignParts moves the leading parts that lie within n's bounds, and their elements, to n. It returns the remaining
-// parts.
+// assignParts moves the leading pre-merge windows that lie within n's bounds, and their elements, to n. It returns the
+// remaining pre-merge windows.
 func (g *triggerOp) assignParts(n *openWindow, from []windowPart) []windowPart {
 	to := 0
 	n.newElements, n.netCount, n.hasAccumulator = 0, 0, true
@@ -264,8 +266,8 @@ func (g *triggerOp) assignParts(n *openWindow, from []windowPart) []windowPart {
 	return from[to:]
 }
 
-// resetWindow reinitializes o after a split; was is the window that it was split from. Its pane indexes restart at 0, and its trigger
-// restarts from the given state.
+// resetWindow reinitializes o after a split; the argument `was` is the original window. The pane indexes restart at 0,
+// and the trigger restarts from the given state.
 func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCell) {
 	o.closed = false
 	o.panes, o.nonEarlyPanes, o.pastWakeups = 0, 0, 0
@@ -289,14 +291,14 @@ func (g *triggerOp) resetWindow(o, was *openWindow, remembered []model.TriggerCe
 	}
 }
 
-// restoreParts reads the parts of a saved window.
+// restoreParts reads the pre-merge windows of a saved window.
 func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read backend.ValueDecoder) (rest []byte, err error) {
 	accs := g.windows.partAccs
 	if accs == nil && len(w.Parts) == 0 {
 		return src, nil
 	}
 	if accs == nil {
-		accs = &partAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but the saved parts must still be consumed
+		accs = &partAccumulators{AccumulatorSlab: g.accs.Like()} // windows can no longer split, but the saved data must still be consumed
 		accs.New(0)
 	}
 	p := new(windowParts)
@@ -309,7 +311,7 @@ func (g *triggerOp) restoreParts(src []byte, w *savedWindow, o *openWindow, read
 	}
 	if g.windows.partAccs != nil {
 		p.boundsExceedParts = len(p.list) == 0
-		if o.parts = p; p.boundsExceedParts && w.Net != 0 { // the window was saved without parts
+		if o.parts = p; p.boundsExceedParts && w.Net != 0 { // the window was saved without pre-merge windows
 			o.parts = nil
 		}
 	}

@@ -75,7 +75,7 @@ func (s *WriteSpec) Abort(ctx context.Context, prepared []sink.Committable) erro
 	return s.sink.Abort(ctx, prepared)
 }
 
-// Sweep removes the leftovers of owner's earlier attempts, if the sink supports it, and returns the number of items
+// Sweep removes the uncommitted output of owner's earlier attempts, if the sink supports it, and returns the number of items
 // removed.
 func (s *WriteSpec) Sweep(ctx context.Context, owner string) (int, error) {
 	if sweeper, ok := s.sink.(sink.Sweeper); ok {
@@ -143,7 +143,7 @@ func acceptsUpserts(s any) bool {
 	return takes == sink.Upserts
 }
 
-// A shardWriter is the part of a writer that does not depend on the type of elements.
+// A shardWriter opens, pre-commits and closes the writer of one sink shard. It does not depend on the type of elements.
 type shardWriter struct {
 	op      *Op
 	shard   sink.Shard

@@ -42,7 +42,7 @@ type StageOutput struct {
 	To   *Stage
 }
 
-// A StageInput is an upstream stage's tail, as seen from the stage that it feeds.
+// A StageInput is an input of a stage: the upstream stage that sends elements, and the exchange port that receives them.
 type StageInput struct {
 	From *Stage
 	Port int
@@ -85,7 +85,7 @@ func (pl *Plan) countTransformCopies() {
 	}
 }
 
-// collectFusedNodes fills Body and Tails with everything that the head's elements reach.
+// collectFusedNodes fills Body and Tails with the fused transforms and exchange inputs downstream of the stage's Head.
 func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 	reached := map[*model.Node]bool{s.Head: true}
 	var tails []StageOutput
@@ -109,7 +109,7 @@ func (s *Stage) collectFusedNodes(byHead map[*model.Node]*Stage) {
 	s.addTails(tails)
 }
 
-// addTails adds each exchange input once: two fused transforms of a stage that
+// addTails adds the stage's outputs, once per exchange input: two fused transforms of a stage that
 // feed the same port share its sender.
 func (s *Stage) addTails(tails []StageOutput) {
 	seen := map[StageOutput]bool{}

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// A MissingOutputError is returned by Commit if it has committed everything except Things, which are neither where a
-// writer prepared them nor at their final location. If Commit may have been called before, readers may have consumed
-// them since, and the runner continues with a warning. Otherwise they are lost, and the job fails.
+// A MissingOutputError is returned by Commit if it has committed everything except the items in Things, which are neither
+// where a writer prepared them nor at their final location. If Commit may have been called before, readers may have
+// consumed them since, and the runner continues with a warning. Otherwise they are lost, and the job fails.
 type MissingOutputError struct {
 	// Things are human-readable names of the missing output.
 	Things []string

@@ -10,6 +10,6 @@ import "context"
 type Backlogged interface {
 	// MarkBacklog records where the split ends now. It must not change the reader's position.
 	MarkBacklog(ctx context.Context) error
-	// BacklogRead reports whether the reader has emitted all elements before the mark.
+	// BacklogRead reports whether the reader has emitted all elements that existed at the call of MarkBacklog.
 	BacklogRead() bool
 }

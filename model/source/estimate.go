@@ -9,13 +9,13 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A watermarkEstimator is the watermark estimator of one split of [WithEventTime]. It tracks the latest time of the
-// watermark's basis, initially MinTimestamp.
+// A watermarkEstimator is the watermark estimator of one split of [WithEventTime]. It tracks the latest event time,
+// reader watermark or processing time, depending on the strategy, starting from MinTimestamp.
 type watermarkEstimator struct {
 	reader   untypedReader // the wrapped reader
-	splitter Splitter      // reader, if it supports dynamic splitting
-	clocked  Clocked       // reader, if the estimate forwards processing time to it
-	isFiller bool          // reader is a Filler
+	splitter Splitter      // the wrapped reader, if it supports dynamic splitting
+	clocked  Clocked       // the wrapped reader, if the estimator forwards processing time to it
+	isFiller bool          // the wrapped reader is a Filler
 	basis    watermarkBasis
 	delay    time.Duration
 	latest   model.Timestamp
@@ -27,12 +27,12 @@ type watermarkEstimator struct {
 	// While the split has no data, the watermark trails the clock by clockLag.
 	clockLag time.Duration
 	clock    model.Timestamp
-	caughtUp CaughtUp // reader, if it can confirm that it is caught up
+	caughtUp CaughtUp // the wrapped reader, if it can confirm that it is caught up
 
 	// For a watermark based on processing time:
 	clockSet          bool            // processing time has been set
-	restoredClockLead model.Timestamp // lead of the restored position over the first processing time
-	clockSkew         time.Duration   // lead of processing time over the wall clock; also used for maxTime
+	restoredClockLead model.Timestamp // how far the restored position was ahead of the first processing time
+	clockSkew         time.Duration   // how far processing time is ahead of the wall clock; also used for maxTime
 	hasEventTimes     bool            // some element had an event time of its own
 
 	seen   timestats.Range // range of event times seen by this reader
@@ -50,7 +50,7 @@ type untypedReader interface {
 	Close() error
 }
 
-// restoreFromSplit initializes e from the position of a split of s, and sets e.begun to the wrapped source's split.
+// restoreFromSplit initializes e from the position of a split of s, and sets e.initialSplit to the wrapped source's split.
 func (e *watermarkEstimator) restoreFromSplit(s *eventTimeConfig, split *Split) error {
 	if err := s.Validate(); err != nil {
 		return err

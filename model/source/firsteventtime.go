@@ -64,8 +64,8 @@ func (e *watermarkEstimator) findFirstEventTime() bool {
 	return !e.awaitingFirstTime
 }
 
-// flushIfTimeKnown is called after each event time. A reader that can look ahead keeps searching if that time did not
-// advance the watermark.
+// flushIfTimeKnown ends the search for the split's first event time, after an element that has one. A reader that can
+// look ahead keeps searching if that element did not advance the watermark.
 func (e *watermarkEstimator) flushIfTimeKnown() {
 	if e.scanner == nil || e.latest > model.MinTimestamp {
 		e.flushBuffered()
@@ -115,7 +115,7 @@ func (s *firstTimeSearch) scanForFirstTime(maxTime model.Timestamp) (t model.Tim
 	return t
 }
 
-// firstEventTimeIn looks for an event time in one split, scanning no more elements than the budget in left.
+// firstEventTimeIn looks for an event time in one split, scanning no more elements than *left, which it decrements.
 func (s *eventTime[T]) firstEventTimeIn(ctx context.Context, split Split, maxTime model.Timestamp, left *int) (first model.Timestamp, err error) {
 	first = model.MinTimestamp
 	r, err := s.src.Open(ctx, split)

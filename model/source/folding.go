@@ -13,8 +13,8 @@ type Folding interface {
 	// Fold returns a shorter list of splits that represents the given ones, which are consecutive in the order of
 	// [Source.Splits]. It returns unrecognized splits unchanged, and does no I/O.
 	Fold(splits []Split) []Split
-	// Unfold returns, for each checkpointed split, the splits that it represents, or nil if it is not a folded
-	// split. It is called before [Movable.Moved] and [Source.Open], which never receive folded splits.
+	// Unfold returns, for each checkpointed split, the splits that it represents, or nil if it is not a split
+	// range returned by Fold. It is called before [Movable.Moved] and [Source.Open], which never receive split ranges.
 	Unfold(ctx context.Context, splits []Split) ([][]Split, error)
 }
 
@@ -29,7 +29,7 @@ func (w sourceForwarder) Fold(splits []Split) []Split {
 	return folded
 }
 
-// Unfold implements [Folding]. It has the wrapped source expand compacted splits into the original splits.
+// Unfold implements [Folding]. It has the wrapped source expand split ranges into the original splits.
 func (w sourceForwarder) Unfold(ctx context.Context, splits []Split) ([][]Split, error) {
 	f, ok := As[Folding](w.src)
 	if !ok {

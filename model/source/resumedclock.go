@@ -9,8 +9,8 @@ type resumedClock struct {
 	offset  model.Timestamp // offset added to the clock
 }
 
-// readerTime converts the clock time now to the reader's time. passed is a time that the reader has already reached,
-// and is used only in the first call.
+// readerTime converts the clock time now to the reader's time. The argument `passed` is a time that the reader has
+// already reached, and is used only in the first call.
 func (c *resumedClock) readerTime(now, passed model.Timestamp) model.Timestamp {
 	if !c.started && passed.Sub(now) > clockSkewTolerance {
 		c.offset = passed - now

@@ -50,8 +50,8 @@ type limiter struct {
 
 type conn struct {
 	net.Conn
-	requests int           // HTTP/2 allows several
-	idle     *list.Element // nil while it has requests, and after it was removed
+	requests int           // requests in progress; HTTP/2 allows several
+	idle     *list.Element // position in limiter.idle; nil while the connection has requests, and after its removal
 }
 
 type connKey struct{}

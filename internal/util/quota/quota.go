@@ -38,7 +38,8 @@ func ShareFromContext(ctx context.Context) *Share {
 	return s
 }
 
-// SetWeight sets the fraction that a task contributes. It is 0 for a task that is idle or runs in another process.
+// SetWeight sets the fraction of the job-wide limits that a task adds to this process's share. The weight is 0 for a task
+// that is idle or runs in another process.
 func (s *Share) SetWeight(task int, weight float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,7 +80,7 @@ type Pool struct {
 }
 
 // Pool returns the pool of the named transform, which may make limit concurrent calls across all processes,
-// each with batch elements.
+// each with `batch` elements.
 func (s *Share) Pool(name string, limit, batch int) *Pool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,7 +109,7 @@ func (p *Pool) AddBusyTasks(n int) {
 	p.busyTasks += n
 }
 
-// Acquire waits for a slot. Unless it returns an error, the caller must call [Pool.Release].
+// Acquire waits for a permit to make one call. Unless it returns an error, the caller must call [Pool.Release].
 func (p *Pool) Acquire(ctx context.Context) error {
 	mu, admitted := &p.share.mu, make(chan struct{})
 	mu.Lock()
@@ -131,7 +132,7 @@ func (p *Pool) Acquire(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// Release frees a slot.
+// Release returns the permit obtained by Acquire.
 func (p *Pool) Release() {
 	p.share.mu.Lock()
 	defer p.share.mu.Unlock()

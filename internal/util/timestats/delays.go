@@ -27,7 +27,7 @@ type DelayHistogram struct {
 	Elements int64
 
 	late int64
-	// buckets[i] counts the late elements for which candidates[i] is the smallest sufficient one.
+	// buckets[i] counts the late elements for which candidates[i] is the smallest out-of-orderness that covers their delay.
 	buckets [len(candidates) + 1]int64
 }
 
@@ -66,8 +66,8 @@ type LateElementCount struct {
 	Late    int64
 }
 
-// LateElementCounts returns the cost of the configured setting, of each larger one that at least halves the previous cost, and
-// of the setting under which no element is late.
+// LateElementCounts returns the number of late elements for the configured out-of-orderness, for each larger candidate
+// that at least halves the previous number, and for the out-of-orderness at which no element is late.
 func (b OutOfOrdernessBound) LateElementCounts() []LateElementCount {
 	late := b.Delays.late
 	costs := []LateElementCount{{b.Allowed, late}}

@@ -41,14 +41,14 @@ func (r Range) followedBy(next Range) Range {
 	return Range{min(r.Earliest, next.Earliest), max(r.Latest, next.Latest), disorder}
 }
 
-// An InputPart identifies a piece of an ordered input that several readers share, such as a byte range of a file. The zero
-// Part stands for an input that one reader has to itself.
+// An InputPart identifies where a split starts in an ordered input that several readers share, such as a file. The zero
+// value stands for an input that one reader has to itself.
 type InputPart struct {
 	Input  string
 	Offset int64
 }
 
-// A Source collects the ranges of all readers of a source. The zero Source is ready to use, by several goroutines.
+// A Source collects the event time ranges of all readers of a source. The zero Source is ready to use, by several goroutines.
 type Source struct {
 	UnitChecker
 
@@ -58,10 +58,11 @@ type Source struct {
 	delays   DelayHistogram
 }
 
-// maxParts bounds the memory of a Source. Further parts are treated as separate inputs.
+// maxParts bounds the memory of a Source. Further splits are treated as separate inputs.
 const maxParts = 100_000
 
-// Report records the range that a reader has seen so far, and moves the counts of the reader's Delays into the Source.
+// Report records the range of event times that a reader has seen so far, and moves the counts of the reader's Delays into
+// the Source.
 func (s *Source) Report(p InputPart, r Range, delays *DelayHistogram) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,10 +107,10 @@ type OutOfOrdernessBound struct {
 	Delays          DelayHistogram
 }
 
-// Bound returns the Bound of a source that sets the option to allowed.
+// Bound returns the source's out-of-orderness statistics, given the name and value of the option that limits it.
 func (s *Source) Bound(option string, allowed time.Duration) OutOfOrdernessBound {
 	s.mu.Lock()
-	delays := s.delays // before Disorder, so that Needed covers them
+	delays := s.delays // copied before MaxOutOfOrderness is called, so that Needed covers these delays
 	s.mu.Unlock()
 	return OutOfOrdernessBound{option, allowed, s.MaxOutOfOrderness(), delays}
 }
@@ -129,7 +130,7 @@ const (
 	year3000 model.Timestamp = 32_503_680_000_000_000
 )
 
-// IsPlausible reports whether Check certainly accepts an event time.
+// IsPlausible reports whether event time t is in a range that [UnitChecker.Check] never warns about.
 func IsPlausible(t model.Timestamp) bool { return t >= year2050/1e3 && t < year3000 }
 
 // Check logs a warning if a range is implausible. The arguments key and name form a log attribute that

@@ -26,7 +26,7 @@ type Metric struct {
 	Value atomic.Int64
 	// Updated is set while a gauge has a value that TakeDelta has not returned.
 	Updated atomic.Bool
-	// Counts has the buckets of a histogram.
+	// Counts holds the number of observations in each bucket of a histogram.
 	Counts []atomic.Int64
 
 	mu        sync.Mutex

@@ -43,7 +43,7 @@ var (
 	durationType = reflect.TypeFor[time.Duration]()
 )
 
-// codecFor returns the codec for fields of type t. layout and cal apply to time fields.
+// codecFor returns the codec for fields of type t. The layout and the time defaults apply only to time fields.
 func codecFor(t reflect.Type, layout string, cal timeDefaults) (codec, error) {
 	base, pointer := t, false
 	if t.Kind() == reflect.Pointer {

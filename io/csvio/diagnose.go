@@ -40,8 +40,8 @@ func hasAlternatingNULs(text string, first int) bool {
 	return true
 }
 
-// usesCRLineEnds reports whether head uses a bare "\r" as its line ending, that is, if one ends the header or no line ends
-// in "\n". Quoted line endings are ignored.
+// usesCRLineEnds reports whether head uses a bare "\r" as its line ending, that is, whether one ends the header or no
+// line ends in "\n". Quoted line endings are ignored.
 func (d dialect) usesCRLineEnds(head []byte) bool {
 	if i := bytes.IndexByte(head, '\r'); bytes.IndexByte(head, '\n') < 0 { // quotes may be unbalanced, for example in a comment
 		return i >= 0 && i+1 < len(head)
@@ -67,8 +67,8 @@ func (d dialect) usesCRLineEnds(head []byte) bool {
 // separators lists the common field separators.
 const separators = ",;\t|\x01\x1e\x1f:~^ "
 
-// explainHeaderMismatch refines err, a mismatch between the header of f and s. It searches the first lines for the cause and names
-// the option that fixes it.
+// explainHeaderMismatch refines err, a mismatch between the header of file f and schema s. It searches the first lines for
+// the cause and names the option that fixes it.
 func (d dialect) explainHeaderMismatch(ctx context.Context, s *schema, f filesource.File, err error) error {
 	lines := d.firstLines(ctx, f)
 	if len(lines) == 0 {
@@ -117,8 +117,8 @@ type dialectGuess struct {
 	matched     int
 }
 
-// guessDialect returns the candidate that matches the most fields. It departs from d and the given header line only for a
-// candidate that matches more fields and, if on another line, at least half of them.
+// guessDialect returns the candidate that matches the most fields. The configured dialect and header line are preferred:
+// another candidate must match more fields and, if it is on another line, at least half of the schema's fields.
 func (d dialect) guessDialect(s *schema, lines []string, header int) dialectGuess {
 	best := dialectGuess{line: header, comma: d.comma}
 	if header < len(lines) {

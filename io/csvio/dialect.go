@@ -142,7 +142,7 @@ func separatorByte(comma rune) (byte, error) {
 	return byte(comma), nil
 }
 
-// isValidSeparator reports whether c can never occur in an unquoted cell.
+// isValidSeparator reports whether c may be a separator: ASCII, but no letter, digit, quote, sign, point or line ending.
 func isValidSeparator(c rune) bool {
 	return c > 0 && c <= '~' && !strings.ContainsRune("\"+-.\r\n", c) && !isDigit(byte(c)) && !isLetter(byte(c))
 }

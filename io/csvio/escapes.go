@@ -3,7 +3,7 @@ package csvio
 import "bytes"
 
 // parseEscaped splits a record that may contain escapes or a trailing comment. It inspects every byte and copies
-// every field to unescaped, so other records use the fast paths in parser.go.
+// every field to p.unescaped, so other records use the fast paths in parser.go.
 func (p *parser) parseEscaped() error {
 	p.spans, p.starts, p.unescaped = p.spans[:0], p.starts[:0], p.unescaped[:0]
 	for at := 0; ; at++ { // past the comma
@@ -104,8 +104,8 @@ func (p *parser) parseEscapedQuotedField(open int) (int, error) {
 	}
 }
 
-// finishSpan closes s at the end of unescaped and appends it to the spans. It returns at, the field's end offset in the
-// record.
+// finishSpan ends the field span s at the end of p.unescaped and appends it to p.spans. It returns its second argument,
+// the field's end offset in the record.
 func (p *parser) finishSpan(s fieldSpan, at int) (int, error) {
 	s.to = len(p.unescaped)
 	p.spans = append(p.spans, s)

@@ -61,8 +61,8 @@ func (d dialect) headerOf(ctx context.Context, f filesource.File) (names []strin
 	return names, in.Offset(), err
 }
 
-// matchColumns matches s against the header of f; names and err are the result of reading that header. On failure it
-// diagnoses the cause.
+// matchColumns matches schema s against the header of file f; names and err are the result of reading that header. On
+// failure it diagnoses the cause.
 func (d dialect) matchColumns(ctx context.Context, s *schema, f filesource.File, names []string, err error) ([]int, error) {
 	var bad *RowError
 	if errors.As(err, &bad) {

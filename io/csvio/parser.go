@@ -37,7 +37,7 @@ type parser struct {
 	skipEmpty bool
 }
 
-// A fieldSpan locates a field of a quoted record, either in record or in unescaped.
+// A fieldSpan locates a field of a quoted record, either in parser.record or in parser.unescaped.
 type fieldSpan struct {
 	from, to          int
 	quoted, unescaped bool
@@ -219,7 +219,7 @@ func (p *parser) parseQuoted() error {
 	}
 }
 
-// buildFields converts the spans to fields.
+// buildFields fills p.fields from the byte ranges in p.spans, applying trimming and null markers.
 func (p *parser) buildFields() {
 	p.fields = p.fields[:0]
 	habits := p.trim || len(p.nulls) > 0
@@ -300,7 +300,7 @@ func (p *parser) parseQuotedField(at int) (int, error) {
 	}
 }
 
-// skipSpace returns the first non-whitespace offset at or after at.
+// skipSpace returns the offset of the first non-whitespace byte from the given offset on.
 func (p *parser) skipSpace(at int) int {
 	for at < len(p.record) && p.isSpace(p.record[at]) {
 		at++
@@ -357,7 +357,7 @@ func (p *parser) strayQuoteAdvice(blanks bool) string {
 const escapeAdvice = `if backslashes escape quotes in this file, set Escape to '\\'`
 
 // quoteAdvice returns a specific remedy for a record with unbalanced quotes if the cause is apparent. Otherwise it
-// returns the default advice, usual.
+// returns its argument, the default advice.
 func (p *parser) quoteAdvice(usual string) string {
 	if what := detectNonCSVFormat(p.record); what != "" {
 		return "; the line looks like " + what + ", not CSV"

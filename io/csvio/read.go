@@ -173,14 +173,14 @@ type readPlan struct {
 	checksYear bool
 }
 
-// allowsParallelDecoding reports whether parts of a file may be decoded out of order, and more than once. That would be visible
-// to the missing-year check, and to UnmarshalText methods with side effects.
+// allowsParallelDecoding reports whether ranges of a file may be decoded out of order, and more than once. That would
+// be visible to the missing-year check, and to UnmarshalText methods with side effects.
 func (p *readPlan) allowsParallelDecoding() bool {
 	return p.files.Err == nil && !p.checksYear && !slices.ContainsFunc(p.schema.fields, func(f field) bool { return f.codec.custom })
 }
 
-// newDecoder returns a decoder that reads from in into *row. at returns that row's event time, if any. If year is not
-// nil, it must be called after each valid row; see newYearChecker.
+// newDecoder returns a decoder that reads from in into *row. The function at returns that row's event time, if any.
+// If the result year is not nil, it must be called after each valid row; see newYearChecker.
 func (p *readPlan) newDecoder(ctx context.Context, in *filesource.Input, row any, at func() model.Timestamp) (dec *decoder, year func() error, err error) {
 	dec, err = newDecoder(ctx, p.schema, p.dialect, in, reflect.ValueOf(row).Elem())
 	if p.checksYear {

@@ -75,7 +75,7 @@ type timeLayout struct {
 	lastDay time.Time
 }
 
-// parse ignores the machine's time zone, so that results are the same on every machine.
+// parse parses a cell as a time. It ignores the machine's time zone, so that results are the same on every machine.
 func (l *timeLayout) parse(cell []byte) (time.Time, error) {
 	text, millis, whole := cell, int64(0), true
 	if l.millis {

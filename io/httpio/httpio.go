@@ -62,7 +62,7 @@ type Options struct {
 type Endpoint struct {
 	*inbox.Inbox
 	opts Options
-	// largeRequestSlots limits the requests that may need much more memory than their size.
+	// largeRequestSlots is a semaphore for the requests that may need much more memory than their size.
 	largeRequestSlots chan struct{}
 }
 

@@ -51,7 +51,7 @@ func Stripe(secret string) Signature {
 	}, secret == ""}
 }
 
-// valuesAfterPrefix returns the rest of each part that has the prefix.
+// valuesAfterPrefix returns the strings that start with prefix, with the prefix removed.
 func valuesAfterPrefix(parts []string, prefix string) (values []string) {
 	for _, part := range parts {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(part), prefix); ok {

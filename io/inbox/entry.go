@@ -9,7 +9,7 @@ import (
 	"github.com/millrace/millrace/io/message"
 )
 
-// The data of an entry is a sequence of messages. Each starts with a byte of flags that selects the fields that
+// The data of a log entry is a sequence of messages. Each starts with a byte of flags that selects the fields that
 // differ from the previous message's. Those fields follow, and then the payload. Strings are prefixed with their
 // length.
 const (
@@ -56,14 +56,14 @@ func appendString[S string | []byte](b []byte, s S) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// A messageDecoder decodes the messages of an entry.
+// A messageDecoder decodes the messages of one entry of the inbox's log.
 type messageDecoder struct {
 	rest    []byte
 	last    message.Message
 	corrupt bool
 }
 
-// next decodes the next message into u.last. Its Time is zero if it had none.
+// next decodes the next message into u.last. The message's Time is zero if none was stored.
 func (u *messageDecoder) next() error {
 	m, flags := &u.last, u.rest[0]
 	u.rest = u.rest[1:]

@@ -4,7 +4,7 @@
 // [Inbox.Append] writes messages to a durable log, and returns once they are synced. Only then does the caller
 // acknowledge them to their sender. The pipeline reads the log, skips messages whose ID it has seen, and trims the
 // log after checkpoints. On the direct runner, the log is in the state directory, and checkpoints contain its unread
-// part. On the Kafka runner, it is a topic. Portable runners such as Flink reject a pipeline with an inbox.
+// messages. On the Kafka runner, the log is a topic. Portable runners such as Flink reject a pipeline with an inbox.
 //
 // Invariant: the pipeline processes each appended message exactly once. A sender that repeats a message, because it
 // got no acknowledgement, causes a duplicate only if the message has no ID. See docs/connectors/inbox.md.
@@ -31,10 +31,10 @@ type Options struct {
 	// digits, hyphens and underscores.
 	Name string
 	// DeduplicateFor is how long a message ID is remembered. 0 means 10 minutes. A pause between two messages counts
-	// as at most a tenth of it, so that IDs outlast downtime. Each ID takes about 100 bytes of memory.
+	// as at most a tenth of this period, so that IDs outlast downtime. Each ID takes about 100 bytes of memory.
 	DeduplicateFor time.Duration
-	// MaxBytes limits the messages that no completed checkpoint has processed. At the limit, Append waits. It should
-	// exceed the input of three checkpoint intervals. 0 means 1 GiB. The Kafka runner has no limit.
+	// MaxBytes limits the messages that no completed checkpoint has processed. At the limit, Append waits. The limit
+	// should exceed the input of three checkpoint intervals. 0 means 1 GiB. The Kafka runner has no limit.
 	MaxBytes int64
 }
 
@@ -151,10 +151,10 @@ func (in *Inbox) TryAppend(ctx context.Context, batchID string, messages []messa
 	return log.Append(ctx, entries)
 }
 
-// entryBytes is the size up to which messages share an entry. It keeps a large batch within Kafka's record limit.
+// entryBytes is the size up to which messages share a log entry. It keeps a large batch within Kafka's record limit.
 const entryBytes = 1 << 20
 
-// countMessagesFittingEntry returns how many leading messages fit into one entry.
+// countMessagesFittingEntry returns how many leading messages fit into one log entry.
 func countMessagesFittingEntry(messages []message.Message, withIDs bool) (n int) {
 	for size := 0; n < len(messages) && (withIDs || messages[n].ID == ""); n++ {
 		m := &messages[n]

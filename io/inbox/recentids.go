@@ -8,8 +8,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A recentIDs is the set of recent entry IDs. It is a function of the log's entries from the oldest remembered one on, so
-// a reader rebuilds it by reading those again, and checkpoints need not store it.
+// A recentIDs holds the IDs of recent log entries, for deduplication. Checkpoints need not store the set, because a reader
+// rebuilds it by rereading the log from the oldest remembered entry.
 //
 // Its clock is the sum of the gaps between entry times, each limited to a tenth of the period. A queue redelivers its
 // unacknowledged messages after any length of downtime, so downtime must not expire their IDs.
@@ -30,7 +30,7 @@ type recentID struct {
 	clock  time.Duration
 }
 
-// add remembers e's ID, and reports whether it was remembered already. A duplicate renews the ID.
+// add remembers e's ID, and reports whether it was remembered already. A duplicate postpones the ID's expiry.
 func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 	if e.ID == "" {
 		return false
@@ -53,7 +53,7 @@ func (s *recentIDs) add(e *msglog.Entry) (duplicate bool) {
 	return s.counts[d] > 1
 }
 
-// oldestOffset returns the offset of the oldest remembered entry, or next if there is none.
+// oldestOffset returns the offset of the oldest remembered log entry, or the argument next if there is none.
 func (s *recentIDs) oldestOffset(next int64) int64 {
 	if len(s.queue) == 0 {
 		return next

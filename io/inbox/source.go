@@ -18,7 +18,7 @@ import (
 type position struct {
 	location string
 	msglog.Position
-	// emitted is the number of messages of the entry at Next that were already emitted.
+	// emitted is the number of messages of the log entry at Next that were already emitted.
 	emitted int
 }
 
@@ -209,7 +209,8 @@ func (r *reader) Read(ctx context.Context, limit int, emit func(*message.Message
 	return source.Status{}, nil
 }
 
-// beginEntry prepares to emit the messages of e. There are none if it is a duplicate, or is read only for its ID.
+// beginEntry prepares to emit the messages of log entry e. None are emitted if e is a duplicate, or is reread only to
+// restore its ID.
 func (r *reader) beginEntry(e *msglog.Entry) error {
 	// An entry that was partly emitted before a restart is completed even if DeduplicateFor has changed.
 	if duplicate := r.seen.add(e); e.Offset < r.at.Next || duplicate && r.at.emitted == 0 {

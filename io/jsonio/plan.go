@@ -75,7 +75,7 @@ func (p *readPlan) onSplitEnded(ctx context.Context, in *filesource.Input) {
 	}
 }
 
-// detectUnsplittable sets p.unsplittable.
+// detectUnsplittable sets p.unsplittable if a file that is large enough to split does not have one row per line.
 func (p *readPlan) detectUnsplittable(ctx context.Context, files []filesource.File) error {
 	least := cmp.Or(p.files.Options.MinSplitBytes, filesource.DefaultMinSplitBytes)
 	for _, f := range files {

@@ -71,7 +71,7 @@ func sourceWithBadRows[T any](pattern string, opts Options[T]) source.Source[out
 	})
 }
 
-// eventTimeFunc returns the event time function, or nil. at is Options.EventTime.
+// eventTimeFunc returns the event time function, or nil. The argument at is Options.EventTime.
 //
 //go:noinline
 func eventTimeFunc[T any](p *readPlan, at func(T) model.Timestamp) func(T) model.Timestamp {

@@ -12,8 +12,8 @@ import (
 // A fieldMemoryRange is the byte range of a field within a row's memory.
 type fieldMemoryRange struct{ from, to uintptr }
 
-// requiredFieldRanges returns the spans of the required fields of struct s, which starts at offset. ok is false if they
-// are insufficient because a list, map or optional field may contain a struct with required fields of its own.
+// requiredFieldRanges returns the memory ranges of the required fields of struct s, which starts at offset. ok is false
+// if checking them is not enough, because a list, map or optional field may contain a struct with required fields of its own.
 func requiredFieldRanges(s *jsondecode.Shape, offset uintptr) (spans []fieldMemoryRange, ok bool) {
 	for _, f := range s.Fields {
 		if (f.Optional || f.Kind != jsondecode.Struct) && mayHaveStruct(f.Shape) {
@@ -38,7 +38,8 @@ func requiredFieldRanges(s *jsondecode.Shape, offset uintptr) (spans []fieldMemo
 	return spans, true
 }
 
-// mayHaveStruct descends only one list or map level, because types may be recursive.
+// mayHaveStruct reports whether s is or may contain a struct. It descends only one list or map level, because types may be
+// recursive.
 func mayHaveStruct(s *jsondecode.Shape) bool {
 	return s.Kind == jsondecode.Struct || s.Elem != nil && (s.Elem.Kind == jsondecode.Struct || s.Elem.Elem != nil)
 }

@@ -41,7 +41,7 @@ type timeField struct {
 	optional bool
 	// zeroIsNone is set for an optional non-pointer number, where 0 is indistinguishable from a missing value.
 	zeroIsNone bool
-	// The field is at offset after dereferencing the pointers at each offset in hops.
+	// The field is at offset after dereferencing the pointers at each of pointerOffsets.
 	pointerOffsets []uintptr
 	offset         uintptr
 	kind           reflect.Kind // Struct means time.Time
@@ -76,7 +76,7 @@ func timeFieldOf(row reflect.Type, s *jsondecode.Shape, name string, unit time.D
 	return f, f.setKind(t)
 }
 
-// followPointers records a hop for each pointer level of t and returns the base type.
+// followPointers appends to pointerOffsets for each pointer level of t and returns the base type.
 func (f *timeField) followPointers(t reflect.Type) reflect.Type {
 	for ; t.Kind() == reflect.Pointer; t = t.Elem() {
 		f.pointerOffsets, f.offset = append(f.pointerOffsets, f.offset), 0
@@ -170,7 +170,7 @@ func (f *timeField) timestampOfText(s string) (model.Timestamp, bool) {
 	return t, ok && err == nil
 }
 
-// validatedTimestamp returns the time of a row that has passed check.
+// validatedTimestamp returns the event time of a row that [timeField.check] has accepted.
 func (f *timeField) validatedTimestamp(row unsafe.Pointer) model.Timestamp {
 	t, _ := f.timestampOf(row)
 	if t == 0 && f.zeroIsNone {

@@ -24,7 +24,7 @@ type valueBoundaryScanner struct {
 	malformed bool
 }
 
-// asciiAt returns the character at i, or a letter if it is not ASCII.
+// asciiAt returns the character at i, or a placeholder letter if the character is not ASCII.
 func (s *valueBoundaryScanner) asciiAt(b []byte, i int) byte {
 	if s.unit == 2 && b[i+1-s.low] != 0 {
 		return 'x'

@@ -19,7 +19,7 @@ type batchDecoder struct {
 	at      int    // index of the next record
 	left    int    // number of records not yet decoded
 
-	first, last int64 // offsets; compaction may have removed their records
+	first, last int64 // first and last offset of the batch; compaction may have removed those records
 	epoch       int32
 	// millis is the base timestamp for the records' deltas. With appendTime, it is the timestamp of every record.
 	millis     int64

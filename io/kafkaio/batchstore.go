@@ -10,13 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A batchStore holds the batches whose envelopes (see envelope.go) a client is reading.
+// A batchStore holds fetched record batches while the Kafka client processes their placeholders, or envelopes
+// (see envelope.go).
 // An envelope carries only a ticket (a [storedBatchID]), which identifies its batch in the store, so the
 // client neither copies nor checksums the batch. The ticket is replaced with the batch before the client returns the
 // record.
 //
 // The client drops some envelopes, such as those of aborted transactions, so a connection discards the unclaimed
-// batches of a response when the next response arrives. If one was still needed, the reader fetches it again.
+// batches of a response when the next response arrives. If a discarded batch was still needed, the reader fetches it again.
 type batchStore struct {
 	mu      sync.Mutex
 	batches map[storedBatchID][]byte
@@ -62,7 +63,7 @@ func (d *batchStore) OnFetchRecordBuffered(r *kgo.Record) {
 	delete(d.batches, t)
 }
 
-// discard drops the unclaimed batches among tickets.
+// discard drops the batches with the given IDs that the client has not claimed.
 func (d *batchStore) discard(tickets []storedBatchID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

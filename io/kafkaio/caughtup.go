@@ -17,7 +17,7 @@ const (
 	// endPollInterval is the minimum interval between end offset requests. They are sent only while a reader has no
 	// records.
 	endPollInterval = 2 * maxFetchWait
-	// endOffsetTTL is how long an end offset stays valid. If the broker has not responded again by then, the
+	// endOffsetTTL is how long an end offset stays valid. If the broker has not reported a newer one by then, the
 	// partition may have more records.
 	endOffsetTTL = 8 * maxFetchWait
 )
@@ -87,8 +87,8 @@ func (r *reader) isLagging() bool {
 	return r.opened.left > 0 || len(r.batch) > 0 || r.next < r.queue.end.Load()
 }
 
-// mayHaveUnreadRecords reports whether the partition has unread records or its end offset is out of date. In either case it
-// must not be treated as idle.
+// mayHaveUnreadRecords reports whether the partition has unread records or its end offset is out of date. In either case
+// the partition must not be treated as idle.
 func (r *reader) mayHaveUnreadRecords() bool {
 	if r.queue == nil {
 		return false

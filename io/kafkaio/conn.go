@@ -45,7 +45,7 @@ type envelopingConn struct {
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // API versions of in-flight fetches, by correlation ID
-	tickets []storedBatchID // from the last response, or from several after a probe
+	tickets []storedBatchID // stored batches of the last response, or of several after a fetch by tail.go
 	closed  bool
 
 	// The remaining fields are used only by Read.
@@ -58,7 +58,7 @@ type envelopingConn struct {
 type fetchResponse struct {
 	sent       []byte // as sent by the broker
 	byteSlices        // as rewritten for the client
-	read       int    // number of pieces that the client has read
+	read       int    // number of slices that the client has read
 }
 
 var responsePool = sync.Pool{New: func() any { return new(fetchResponse) }}
@@ -84,8 +84,8 @@ func (c *envelopingConn) Close() error {
 	return c.Conn.Close()
 }
 
-// recordStoredBatchIDs records the tickets of a response and discards those of earlier responses, which the client has finished
-// with because it fetched again.
+// recordStoredBatchIDs records the IDs of a response's stored batches and discards the batches of earlier responses, which
+// the client has finished with because it fetched again.
 func (c *envelopingConn) recordStoredBatchIDs(tickets []storedBatchID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,7 +172,8 @@ func (c *envelopingConn) nextResponse() error {
 	return nil
 }
 
-// wrapBatches splits the response into pieces with envelopes. It returns false if the response cannot be parsed.
+// wrapBatches rewrites the fetch response, replacing suitable record batches with envelopes.
+// It returns false if the response cannot be parsed.
 func (a *fetchResponse) wrapBatches(version int16) bool {
 	resp := kmsg.FetchResponse{Version: version}
 	body := sizeBytes + 4

@@ -46,7 +46,8 @@ const (
 	maxEnvelopedRecordBytes = 1 << 10 // bytes per record, as fetched
 )
 
-// envelopeKey is the key of an envelope's record. It is random and never leaves the process, so no producer can forge one.
+// envelopeKey is the key of an envelope's record. It is random and never leaves the process, so no producer can forge an
+// envelope.
 var envelopeKey = []byte(rand.Text())
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -66,10 +67,10 @@ func codecOf(batch []byte) kgo.CompressionCodecType {
 type byteSlices struct {
 	list  [][]byte
 	size  int    // total bytes in list
-	added []byte // backs the pieces that the broker did not send
+	added []byte // backs the slices that the broker did not send
 
 	store   *batchStore
-	tickets []storedBatchID // one per envelope
+	tickets []storedBatchID // the ID of each envelope's stored batch
 }
 
 func (p *byteSlices) add(b []byte) {

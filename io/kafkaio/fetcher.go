@@ -46,8 +46,8 @@ type fetcher struct {
 	pollingEnds bool      // an end offset request is in flight
 	lastEndPoll time.Time // start of the last end offset request
 
-	// borrowed counts other users of the client, the last of which closes it if the fetcher has ended. The source's
-	// mu guards borrowed and ended.
+	// borrowed counts other users of the client, the last of which closes the client if the fetcher has ended. The
+	// source's mu guards borrowed and ended.
 	borrowed int
 	ended    bool
 }
@@ -72,7 +72,7 @@ type partitionQueue struct {
 	endPolledAt atomic.Pointer[time.Time]
 	// tail is a trailing offset range without records that the reader has yet to skip.
 	tail        atomic.Pointer[trailingEmptyOffsets]
-	probingTail bool // a tail probe is in flight
+	probingTail bool // a fetch that looks for trailing empty offsets is in flight
 	// ready holds a token when the queue may have changed.
 	ready chan struct{}
 	// wake, if set, is called whenever ready is signaled.
@@ -161,7 +161,7 @@ func (f *fetcher) addPartition(p partitionCursor) *partitionQueue {
 	return q
 }
 
-// removeQueue removes a queue from its fetcher, and closes the client after the last one.
+// removeQueue removes a queue from its fetcher, and closes the client if no queue remains.
 func (s *topicSource) removeQueue(f *fetcher, q *partitionQueue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,7 +205,7 @@ func (s *topicSource) borrowFetcher() *fetcher {
 	return s.fetchers[0]
 }
 
-// releaseFetcher ends a borrow of f's client.
+// releaseFetcher releases a fetcher that borrowFetcher returned.
 func (s *topicSource) releaseFetcher(f *fetcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -346,7 +346,7 @@ func (q *partitionQueue) advanceEnd(end int64) {
 	}
 }
 
-// fail ends the queue with err, unless the client retries err itself.
+// fail makes err the queue's terminal error, unless the client retries err itself.
 func (q *partitionQueue) fail(err error) {
 	var ke *kerr.Error
 	if errors.As(err, &ke) && ke.Retriable && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID) {

@@ -59,7 +59,7 @@ func (s *topicSource) Acknowledge(ctx context.Context, left []source.Split) erro
 }
 
 // commitGroupOffsets commits the group's offsets. If some partitions are unknown to the group coordinator, it returns an
-// unknownPartitionError for the first one of a topic.
+// unknownPartitionError for the first such partition of a topic.
 func (s *topicSource) commitGroupOffsets(ctx context.Context, admin *kadm.Client, offsets kadm.Offsets) error {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// transactionalIDs is the pool of IDs that a process uses for one state directory. IDs are reused because the
-// cluster retains each for a week, but reuse is delayed because restoring a checkpoint commits its transactions
-// again.
+// transactionalIDs is the pool of Kafka transactional IDs that a process uses for one state directory. IDs are reused
+// because the cluster retains each for a week, but reuse is delayed because restoring a checkpoint commits its
+// transactions again.
 //
 // Invariant: the ID of a committed transaction becomes free only when a transaction that began later has committed.
 // That transaction belongs to a later checkpoint, and an earlier checkpoint is never restored without a record that
@@ -37,7 +37,8 @@ func (ids *transactionalIDs) acquire() (id string) {
 	return id
 }
 
-// recordEnded records that the transaction with an ID was committed or aborted. It ignores foreign IDs and repeated calls.
+// recordEnded records that the transaction with an ID was committed or aborted. It ignores IDs from other pools, and
+// repeated calls.
 func (ids *transactionalIDs) recordEnded(id string, committed bool) {
 	ids.mu.Lock()
 	defer ids.mu.Unlock()

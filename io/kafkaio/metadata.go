@@ -20,9 +20,10 @@ import (
 // restart, so a topic counts as deleted only if all brokers report it unknown several times in a row.
 
 const (
-	// deletionConfirmations is the number of consecutive rounds in which a topic must be unknown to all brokers.
+	// deletionConfirmations is the number of consecutive rounds of metadata requests in which a topic must be unknown to
+	// all brokers.
 	deletionConfirmations = 6
-	// metadataRetryInterval is the delay between rounds.
+	// metadataRetryInterval is the delay between rounds of metadata requests.
 	metadataRetryInterval = time.Second
 	// maxMetadataAttempts limits the rounds spent waiting for brokers to agree.
 	maxMetadataAttempts = 30
@@ -95,8 +96,8 @@ func (c Cluster) isMissingOnReachableBrokers(ctx context.Context, u *unknownPart
 	return int(u.partition) >= most, err
 }
 
-// isMissingOnAllBrokers reports whether a partition is unknown to all brokers. One round suffices for operations that are
-// repeated soon.
+// isMissingOnAllBrokers reports whether a partition is unknown to all brokers. It asks each broker only once, which
+// suffices for operations that are repeated soon.
 func (c Cluster) isMissingOnAllBrokers(ctx context.Context, u *unknownPartitionError) (bool, error) {
 	most, err := c.maxPartitions(ctx, u, 1)
 	return int(u.partition) >= most, err
@@ -133,8 +134,8 @@ type partitionCount struct {
 }
 
 // maxPartitions returns the largest partition count that any broker reports for a topic. It polls all brokers until
-// one has u's partition or the given number of complete rounds has passed. If times is 0, one incomplete round
-// suffices.
+// one has u's partition or all have responded the given number of times. If times is 0, it polls once, even if some
+// brokers do not respond.
 func (c Cluster) maxPartitions(ctx context.Context, u *unknownPartitionError, times int) (most int, err error) {
 	cl, err := c.newCheckedClient(ctx)
 	if err != nil {
@@ -191,7 +192,7 @@ func (s *topicSource) checkAllPartitionsListed(ctx context.Context, splits []sou
 }
 
 // queryAllBrokers requests metadata for topics, or for all topics if none is given, from every broker and returns
-// the successful entries. The result all is false if some broker did not respond.
+// the topics reported without an error. The result all is false if some broker did not respond.
 func queryAllBrokers(ctx context.Context, cl *kgo.Client, topics ...string) (said []kmsg.MetadataResponseTopic, all bool) {
 	ctx, cancel := context.WithTimeout(ctx, kafkautil.RequestTimeout)
 	defer cancel()

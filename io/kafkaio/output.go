@@ -13,7 +13,7 @@ type recordOutput struct {
 	times   []model.Timestamp
 }
 
-// nextSlot returns the slot for the next record.
+// nextSlot returns the Record into which the next record is decoded.
 func (t *recordOutput) nextSlot() *Record {
 	if t.emit != nil {
 		return t.one
@@ -21,7 +21,7 @@ func (t *recordOutput) nextSlot() *Record {
 	return &t.records[t.n]
 }
 
-// emitSlot emits the record in the slot returned by nextSlot.
+// emitSlot emits the Record that nextSlot returned, with the given event time.
 func (t *recordOutput) emitSlot(at model.Timestamp) {
 	if t.emit != nil {
 		t.emit(t.one, at)

@@ -24,7 +24,7 @@ type reader struct {
 	queue     *partitionQueue // nil if there is nothing to fetch
 	deletedAt time.Time       // when the topic was last seen to be deleted
 	batch     []*kgo.Record   // remainder of the current batch
-	opened    batchDecoder    // the open enveloped batch, which is read before batch
+	opened    batchDecoder    // the open enveloped batch, which is read before r.batch
 	record    Record          // reused, because emit takes its address
 	// emptyWaits counts consecutive waits that timed out although records were expected.
 	emptyWaits int
@@ -37,7 +37,8 @@ type reader struct {
 const (
 	// recordWait is how long Read waits for expected records.
 	recordWait = 5 * time.Millisecond
-	// maxEmptyWaits is the number of such waits after which the reader probes for trailing offsets without records.
+	// maxEmptyWaits is the number of consecutive recordWait timeouts after which the reader probes for trailing
+	// offsets without records.
 	maxEmptyWaits = 400
 	// pollInterval is the polling interval of a reader without records. With a wake callback, pollIntervalWithWake applies instead.
 	pollInterval         = 2 * time.Millisecond
@@ -106,8 +107,9 @@ func (r *reader) checkOffsetsAvailable(ctx context.Context) (end int64, asked ti
 	return to, b.requestedAt, nil
 }
 
-// awaitEndOffset retries for a while if b ends before the reader's position. A former leader reports a stale end offset,
-// and treating that as log truncation would fail the job or, with OnGap, duplicate records.
+// awaitEndOffset requests the offsets again for a while if the end offset in b is before the reader's position. A former
+// leader reports a stale end offset, and treating that as log truncation would fail the job or, with OnGap,
+// duplicate records.
 func (r *reader) awaitEndOffset(ctx context.Context, b topicOffsetRanges) (_ topicOffsetRanges, err error) {
 	for range staleRetries {
 		end, ok := b.to.Lookup(r.topic, r.partition)
@@ -125,8 +127,8 @@ func (r *reader) awaitEndOffset(ctx context.Context, b topicOffsetRanges) (_ top
 	return b, err
 }
 
-// staleRetries times metadataRetryInterval exceeds the 9 seconds after which a cluster replaces an unreachable
-// leader.
+// staleRetries is how often a possibly stale end offset is requested again. The retries, metadataRetryInterval apart,
+// outlast the 9 seconds after which a cluster replaces an unreachable leader.
 const staleRetries = 12
 
 // resolveOffsetRange returns the partition's offset range in b. If the topic was recreated, it moves the position to the first
@@ -303,7 +305,7 @@ func (r *reader) readFirstRecord(to *recordOutput) error {
 // advancePast moves the position past offset and reports whether that record should be emitted.
 func (r *reader) advancePast(offset int64, epoch int32) bool {
 	switch {
-	case offset < r.next: // early in a batch, or before a skipped gap
+	case offset < r.next: // the batch starts before the position, or a gap was skipped
 		return false
 	case r.end >= 0 && offset >= r.end:
 		r.next = r.end

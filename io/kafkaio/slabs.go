@@ -13,7 +13,7 @@ import (
 // Invariant: only the record structs are reused. Keys, values and headers are not, so users may retain them.
 var slabs slabPool
 
-// A slabPool has one pool per size class.
+// A slabPool recycles slices of kgo.Record, with one sync.Pool per size class.
 type slabPool [numSizeClasses]sync.Pool
 
 var _ kgo.PoolRecords = (*slabPool)(nil)

@@ -125,7 +125,8 @@ func (s *topicSource) listNewSplits(ctx context.Context, start Start, known func
 	return splits, nil
 }
 
-// listPartitions lists the partitions to be read, in order. A topic may be missing if it was deleted.
+// listPartitions lists the partitions to be read, in order. A missing topic is an error unless the deleted
+// callback returns true for it.
 func (s *topicSource) listPartitions(ctx context.Context, admin *kadm.Client, deleted func(topic string) bool) (places []partitionCursor, err error) {
 	names := slices.Clone(s.Topics)
 	for t := range s.Partitions {

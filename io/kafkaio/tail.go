@@ -9,13 +9,13 @@ import (
 	"github.com/millrace/millrace/internal/kafkautil"
 )
 
-// A trailingEmptyOffsets is an offset range [from, to) at the end of a partition that has no visible records, for example because
-// their transaction was aborted.
+// A trailingEmptyOffsets is an offset range [from, to) at the end of a partition that has no visible records, for
+// example because their transaction was aborted.
 type trailingEmptyOffsets struct{ from, to int64 }
 
-// skipTrailingEmptyOffsets advances the position past an trailingEmptyOffsets. The client skips tails too, but reveals that only with the next
-// record, which may be blocked by another producer's open transaction. The reader therefore fetches the tail again,
-// in the background because a broker may throttle the request for a long time.
+// skipTrailingEmptyOffsets advances the position past trailing offsets that have no visible records. The client skips
+// them too, but reveals that only with the next record, which may be blocked by another producer's open transaction. The
+// reader therefore fetches those offsets again, in the background because a broker may throttle the request for a long time.
 func (r *reader) skipTrailingEmptyOffsets() {
 	if t := r.queue.tail.Swap(nil); t != nil && t.from == r.next {
 		r.next = t.to
@@ -45,7 +45,7 @@ func (r *reader) skipTrailingEmptyOffsets() {
 	})
 }
 
-// offsetAfterEmptyRange returns the offset after the tail that begins at p.next, at most end.
+// offsetAfterEmptyRange returns the offset after the range without visible records that begins at p.next, at most end.
 func (f *fetcher) offsetAfterEmptyRange(p partitionCursor, end int64) int64 {
 	ctx, cancel := context.WithTimeout(f.ctx, kafkautil.RequestTimeout)
 	defer cancel()

@@ -20,7 +20,7 @@ import (
 type writer struct {
 	to               *topicSink
 	owner            string
-	nonTransactional bool // without transactions
+	nonTransactional bool // records are written without transactions
 
 	client *kgo.Client           // nil until there is a record to write
 	open   transaction           // the transaction in progress

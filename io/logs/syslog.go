@@ -41,7 +41,7 @@ type Message struct {
 	Text string
 }
 
-// An Element is a part of structured data.
+// An Element is one element of the structured data of an RFC 5424 message: an ID and its key-value pairs.
 type Element struct {
 	ID    string
 	Pairs []Pair

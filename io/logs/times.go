@@ -55,7 +55,7 @@ func parseFraction(s string) (nanos int, rest string) {
 	return nanos, s[i:]
 }
 
-// applyOffset returns the instant of the wall time t at the UTC offset s: Z, +01, +0100 or +01:00.
+// applyOffset returns the instant of the local time t at the UTC offset s: Z, +01, +0100 or +01:00.
 func applyOffset(t time.Time, s string) (time.Time, bool) {
 	if s == "Z" || s == "z" {
 		return t, true

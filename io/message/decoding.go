@@ -97,7 +97,7 @@ type reader[M, T any] struct {
 	// The arguments of the Read in progress.
 	ctx  context.Context
 	emit func(*T, model.Timestamp)
-	// err is permanent, because the wrapped reader has moved past the message.
+	// err is the first decoding error. It is permanent, because the wrapped reader has moved past the invalid message.
 	err error
 }
 

@@ -21,7 +21,8 @@ const (
 	stallLimit = 10          // checks without an expected delivery before the consumer is replaced
 )
 
-// A delivery is a message. If msg is nil, it reports that no unread message up to the sequence number exists.
+// A delivery is a message that the fetcher passes to the reader. If msg is nil, the delivery reports that no unread message
+// exists up to its sequence number.
 type delivery struct {
 	msg      jetstream.Msg
 	sequence uint64
@@ -39,16 +40,16 @@ type fetcher struct {
 	err        error
 
 	last      atomic.Uint64             // the stream's last sequence number
-	checked   atomic.Pointer[time.Time] // when last was requested
+	checked   atomic.Pointer[time.Time] // when the last sequence number was requested
 	connected atomic.Bool
 	needsWake atomic.Bool // the reader needs a notification
 	wake      atomic.Pointer[func()]
 
 	mu sync.Mutex // held while sending
-	at position   // after the last delivery
+	at position   // the position after the last delivery
 }
 
-// startFetcher returns once the first consumer exists.
+// startFetcher starts receiving messages after the given position. It returns once the first JetStream consumer exists.
 func startFetcher(ctx context.Context, s *stream, at position) (*fetcher, error) {
 	f := &fetcher{stream: s, at: at, deliveries: make(chan delivery, prefetch)}
 	f.ctx, f.cancel = context.WithCancel(context.WithoutCancel(ctx))

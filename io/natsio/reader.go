@@ -21,7 +21,7 @@ type reader struct {
 	at      position
 	backlog uint64
 	message message.Message
-	err     error // permanent, because the delivery that caused it is consumed
+	err     error // permanent, because the delivery that caused the error was consumed
 
 	skipped uint64 // removed messages that are not logged yet
 	warned  time.Time

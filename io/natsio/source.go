@@ -78,8 +78,8 @@ type position struct {
 	created int64  // the stream's creation time, in nanoseconds
 	read    uint64 // the last sequence number that was processed; 0 starts at the oldest message
 	stored  int64  // the timestamp of that message, or 0 if unknown
-	// A stream may have gaps before the job starts, which are not losses. Initial is the last sequence number at that
-	// time, and gaps is how many more numbers up to it may be missing.
+	// A stream may have gaps before the job starts, which are not losses. The field initial is the last sequence number
+	// at the job's start, and gaps is how many more numbers up to initial may be missing.
 	initial, gaps uint64
 }
 

@@ -59,8 +59,8 @@ type outbox[T any] struct {
 	lanes   int
 
 	mu sync.Mutex
-	// delivered marks the delivered elements of each batch of a failed Commit. Without it, a large Commit might
-	// never succeed. A new process redelivers whole batches.
+	// delivered marks the delivered elements of each batch of a failed Commit. A retry skips them; otherwise a large
+	// Commit might never succeed. A new process redelivers whole batches.
 	delivered map[string][]atomic.Bool
 }
 
@@ -150,7 +150,7 @@ type elementRef struct {
 	delivered *atomic.Bool
 }
 
-// deliveryLaneOf returns the lane of an element: its shard, or the hash of its key.
+// deliveryLaneOf returns the lane, or ordered delivery queue, of an element: its shard, or the hash of its key.
 func (o *outbox[T]) deliveryLaneOf(shard sink.Shard, encoded []byte) (lane int, err error) {
 	if o.key == nil {
 		return shard.Index, nil

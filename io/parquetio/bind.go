@@ -52,8 +52,8 @@ func (b *columnBinder) addRowBytes(n *schemaNode, size int) error {
 	return nil
 }
 
-// bind returns the fieldReader that reads s from n. If n is repeated, element selects a single element instead of the
-// list.
+// bind returns the fieldReader that reads a value of shape s from schema node n. If n is repeated, the argument element
+// selects a single element instead of the list.
 func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldReader, error) {
 	first := len(b.columns)
 	fill, err := b.bindNonNull(s, n, element)
@@ -76,7 +76,7 @@ func (b *columnBinder) bind(s *typeShape, n *schemaNode, element bool) (fieldRea
 	}, nil
 }
 
-// skipNullOrEmpty consumes the one value with which each column marks a null or empty entry.
+// skipNullOrEmpty consumes the one value with which each column marks a null, or an empty list or map.
 func skipNullOrEmpty(columns []*columnReader) error {
 	for _, c := range columns {
 		if _, err := c.peek(); err != nil {
@@ -164,7 +164,7 @@ func (b *columnBinder) bindPointer(s *typeShape, n *schemaNode, element bool) (f
 	return pointerFieldReader(s, fill), err
 }
 
-// pointerFieldReader returns the fieldReader of the pointer s, given the fieldReader of its pointee.
+// pointerFieldReader returns the fieldReader of the pointer type s, given the fieldReader of its pointee.
 func pointerFieldReader(s *typeShape, fill fieldReader) fieldReader {
 	allocate := func() unsafe.Pointer { return reflect.New(s.elem.typ).UnsafePointer() }
 	switch form := s.elem.kind; {

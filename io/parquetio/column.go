@@ -10,8 +10,8 @@ import (
 
 const batchValues = 512
 
-// A columnReader iterates over the values of one leaf in one row group. A value's bytes are owned by the library and valid
-// until the next value is read.
+// A columnReader iterates over the values of one leaf column in one row group. A value's bytes are owned by the library
+// and valid until the next value is read.
 type columnReader struct {
 	*schemaNode
 	stored *cachedReader
@@ -26,7 +26,7 @@ type columnReader struct {
 	first bool
 	// strings is set if the column is read into a string.
 	strings *dictionaryStringCache
-	// dense is the unread part of page, if a rowReader reads it directly. In that case, from is nil.
+	// dense holds the unread values of the page, if a rowReader reads them in bulk. In that case, the field from is nil.
 	dense nullFreePage
 }
 
@@ -58,7 +58,7 @@ func (c *columnReader) refillAndPeek() (*parquet.Value, error) {
 	return &c.values[0], nil
 }
 
-// decodeMoreValues decodes more values, or none at the end.
+// decodeMoreValues refills c.values, which stays empty at the end of the row group.
 func (c *columnReader) decodeMoreValues() (err error) {
 	defer c.stored.recoverCorruption(&err)
 	for c.values, c.at = c.values[:0], 0; len(c.values) == 0 && c.pages != nil; {

@@ -16,12 +16,12 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// Rows may be spilled to disk when there are many keys, so they are passed to the file as bytes: one cell per value. A cell is
-// a column index, a repetition level and a definition level, followed, unless the value is null, by either eight
-// bytes or a length-prefixed byte string. Cells never outlive the process.
+// Rows may be spilled to disk when there are many keys, so they are passed to the file as bytes: one cell per value.
+// A cell is a column index, a repetition level and a definition level, followed, unless the value is null, by either
+// eight bytes or a length-prefixed byte string. Cells never outlive the process.
 
-// A fieldEncoder appends the cells of the value at p. rep is the repetition level of each column's first cell. Encoders
-// are stateless.
+// A fieldEncoder appends the encoded column values of the Go value at p. The argument rep is the repetition level of each
+// column's first value. Encoders are stateless.
 type fieldEncoder func(dst []byte, p unsafe.Pointer, rep byte) ([]byte, error)
 
 // An outputLayout describes the columns of a sink's files. It is immutable after construction.
@@ -134,7 +134,7 @@ func (l *outputLayout) addStruct(s *typeShape, group *orderedGroup, at nestingLe
 	}, nil
 }
 
-// addColumns adds the columns of s.
+// addColumns adds the leaf columns of shape s to the layout, and returns their schema node and encoder.
 func (l *outputLayout) addColumns(s *typeShape, at nestingLevels) (parquet.Node, fieldEncoder, error) {
 	if !s.isNilable() {
 		return l.addNonNull(s, at)

@@ -45,8 +45,8 @@ func (b *fileWriter) SetDirectory(directory string) {
 	}
 }
 
-// redundantColumns returns, in descending order, the leaves whose values the directories hold. It warns once about other
-// partition columns.
+// redundantColumns returns, in descending order, the leaf columns whose values the partition directories hold. It warns
+// once about other partition columns.
 func (b *fileWriter) redundantColumns() (leaves []int) {
 	for leaf, c := range slices.Backward(b.partitions) {
 		switch {
@@ -63,7 +63,7 @@ func (b *fileWriter) redundantColumns() (leaves []int) {
 	return leaves
 }
 
-// closeWithoutColumns ends the file with a footer that lacks the given top-level leaves, which are in descending order.
+// closeWithoutColumns ends the file with a footer that lacks the given top-level leaf columns, in descending order.
 func (b *fileWriter) closeWithoutColumns(leaves []int) error {
 	if err := b.to.Flush(); err != nil {
 		return err

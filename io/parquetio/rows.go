@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A stridedRows locates one field in consecutive rows, or the rows themselves.
+// A stridedRows is a sequence of equally spaced memory addresses: consecutive row structs, or one field of each.
 type stridedRows struct {
 	first  unsafe.Pointer
 	stride uintptr
@@ -40,7 +40,7 @@ type vectorizedField struct {
 	store func(numbers []int64, to stridedRows) int
 }
 
-// A nullFreePage is the unread part of a page without nulls.
+// A nullFreePage holds the unread values of a Parquet page without nulls.
 type nullFreePage struct {
 	len int
 	// indexes is set if the page is dictionary-encoded. The other slices then hold the dictionary.
@@ -67,7 +67,8 @@ func newRowReader(b *columnBinder, fields []boundField) *rowReader {
 	return r
 }
 
-// numberStoreOf returns the batch form of fieldSetterOf(s, n), or nil if there is none.
+// numberStoreOf returns a function that stores many numbers of column n in fields of shape s, or nil if the types have no
+// such function. It is the vectorized version of fieldSetterOf.
 func numberStoreOf(s *typeShape, n *schemaNode) func([]int64, stridedRows) int {
 	integers := (n.physical == format.Int32 || n.physical == format.Int64) && !n.unsigned
 	switch {
@@ -119,7 +120,7 @@ func storeTimes(numbers []int64, unit time.Duration, asTime bool, to stridedRows
 	return len(numbers)
 }
 
-// read reads up to to.len rows into zero structs. An error belongs to the row after the n complete ones.
+// read reads up to to.len rows into zero structs. It returns the number of complete rows; an error concerns the next row.
 func (r *rowReader) read(to stridedRows) (n int, err error) {
 	n = to.len
 	for _, f := range r.byColumn {
@@ -181,8 +182,8 @@ func (r *rowReader) readColumn(f *vectorizedField, to stridedRows) (n int, err e
 	return n, err
 }
 
-// readableRowsInPage returns how many rows can be read from the current page, which bounds the memory of a batch. If there are
-// none, it opens the next page.
+// readableRowsInPage returns how many rows can be read from the current page, which bounds the memory of a batch.
+// If the page is exhausted, it opens the next page.
 func (c *columnReader) readableRowsInPage() (int, error) {
 	if c.dense.len == 0 && c.at == len(c.values) && c.from == nil && c.pages != nil {
 		if err := c.nextNullFreePage(); err != nil {
@@ -206,7 +207,8 @@ func (c *columnReader) readableRowsInPage() (int, error) {
 	return n, nil
 }
 
-// skipRowsByPage is skipRows for a column that is read by readableRowsInPage. It skips dense pages without converting their values.
+// skipRowsByPage is skipRows for a column that is read by readableRowsInPage. It skips null-free pages without
+// converting their values.
 func (c *columnReader) skipRowsByPage(rows int64) error {
 	for rows > 0 {
 		ready, err := c.readableRowsInPage()

@@ -12,7 +12,7 @@ import (
 // A thriftScanner walks over Thrift's compact protocol without allocating.
 type thriftScanner struct {
 	rest []byte
-	// entries counts the elements of the outer two levels of lists.
+	// entries counts the list elements skipped so far, in the outer two levels of lists.
 	entries int
 }
 

@@ -46,7 +46,7 @@ func (b *batch[T]) positionAfter(i int) position {
 	return p
 }
 
-// A session reads ahead from a position in the background, until the first error.
+// A session reads snapshot rows and changes from PostgreSQL in the background, ahead of its reader, until the first error.
 type session[T any] struct {
 	*capture
 	table   *table
@@ -88,8 +88,8 @@ func (s *session[T]) run(ctx context.Context, p position) error {
 	return g.Wait()
 }
 
-// pollSlotStatus polls the slot for the lag and the idle watermark. It also checks the publication, because the stream of a
-// dropped table only looks idle.
+// pollSlotStatus polls the replication slot for the lag and the idle watermark. It also checks the publication, because the
+// stream of a dropped table only looks idle.
 func (s *session[T]) pollSlotStatus(ctx context.Context, db conn) error {
 	var warned time.Time
 	for poll := 0; ; poll++ {
@@ -241,7 +241,8 @@ func (r *reader[T]) MarkBacklog(ctx context.Context) error {
 	return r.wrapError(err)
 }
 
-// BacklogRead is false within a transaction, so that a drain does not end with a partial transaction.
+// BacklogRead reports whether the reader has reached the LSN recorded by MarkBacklog. It is false within a transaction, so
+// that a drain does not end with a partial transaction.
 func (r *reader[T]) BacklogRead() bool {
 	return r.pos.Streaming && r.pos.LSN >= r.backlogEnd && r.pos.Skip == 0
 }

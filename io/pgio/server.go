@@ -23,8 +23,8 @@ const resnapshotAdvice = "start the job with an empty state directory to take a 
 // timeout limits connection attempts and status queries.
 const timeout = 30 * time.Second
 
-// settings make the text of a value the same on every connection, and keep a role's defaults from ending or
-// filtering a snapshot.
+// settings are the session parameters. They make the text of a value the same on every connection, and keep a role's
+// defaults from ending or filtering a snapshot.
 var settings = map[string]string{
 	"client_encoding": "UTF8", "DateStyle": "ISO", "IntervalStyle": "postgres", "TimeZone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "row_security": "off", "synchronous_commit": "local",
@@ -222,7 +222,7 @@ func (c *capture) checkPublication(ctx context.Context, db conn, t *table) error
 	return err
 }
 
-// A slotStatus describes the slot and the WAL at one time of the server's clock.
+// A slotStatus is the state of the replication slot and the WAL at one instant of the server's clock.
 type slotStatus struct {
 	at                          time.Time
 	flushed, confirmed, restart pglogrepl.LSN
@@ -247,7 +247,8 @@ func (c *capture) querySlotStatus(ctx context.Context, db conn) (s slotStatus, e
 	return slotStatus{time.UnixMicro(micros), parseLSN(r[1]), parseLSN(r[2]), parseLSN(r[3])}, err
 }
 
-// checkSlot verifies that the slot still has all changes after p. The server would silently skip missing changes.
+// checkSlot verifies that the replication slot still has all changes after position p. The server would silently skip
+// missing changes.
 func (c *capture) checkSlot(ctx context.Context, db conn, p position) (slotStatus, error) {
 	s, err := c.querySlotStatus(ctx, db)
 	switch {

@@ -15,7 +15,7 @@ import (
 // chunkRows is the number of rows per query of the snapshot.
 const chunkRows = 32 * batchRows
 
-// A keyRange is the part of the table that was read in one MVCC snapshot. It ends where the next range begins.
+// A keyRange is a range of primary keys that was read in one MVCC snapshot. It ends where the next range begins.
 type keyRange struct {
 	After string `json:"after,omitempty"` // exclusive lower bound; empty for the first range
 	// The snapshot sees the committed transactions before Xmax, except those in Running. These are the low 32 bits
@@ -44,7 +44,7 @@ func (r keyRange) seesTransaction(xid uint32) bool {
 	return int32(xid-r.Xmax) < 0 && !slices.Contains(r.Running, xid) // transaction IDs wrap around
 }
 
-// A chunk covers the keys in (after, last]. An empty bound means no limit.
+// A chunk is one snapshot query, for the primary keys in (after, last]. An empty bound means no limit.
 type chunk[T any] struct {
 	after, last string
 	batches     chan *batch[T]
@@ -54,7 +54,7 @@ type chunk[T any] struct {
 // connection divides the keys into chunks, and others read the chunks in the same MVCC snapshot.
 func (s *session[T]) readSnapshot(ctx context.Context, p position) (position, error) {
 	// The lock precedes the snapshot because TRUNCATE is not MVCC-safe. The timeout resolves the deadlock in which a
-	// worker queues behind a TRUNCATE that waits for the planner.
+	// worker queues behind a TRUNCATE that waits for the connection that plans the chunks.
 	const begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '10s'; SET LOCAL jit = off; LOCK TABLE ONLY %s IN ACCESS SHARE MODE"
 	conns := make([]conn, 1+s.SnapshotConnections)
 	for i := range conns {

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A capture is the part of a source that does not depend on the row type.
+// A capture holds the options and state of a change data capture source that do not depend on the row type.
 type capture struct {
 	Options
 	fields    []field

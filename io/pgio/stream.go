@@ -30,7 +30,7 @@ type stream[T any] struct {
 	repl, db conn
 	flush    atomic.Uint64 // the acknowledged LSN; never 0, which pglogrepl would replace with the write position
 	reportAt time.Time
-	probe    *slotStatus // the watermark advances to its time when the stream has reached its LSN
+	probe    *slotStatus // the watermark advances to the time of this status once the stream reaches its LSN
 
 	pos     position // position after the pending changes
 	sent    position // position after the last batch sent
@@ -38,7 +38,7 @@ type stream[T any] struct {
 	size    int
 
 	relation      *pglogrepl.RelationMessage
-	decoder       *decoder[T] // nil until a change of relation is decoded
+	decoder       *decoder[T] // nil until a row change of the current relation is decoded
 	before, after tuple
 
 	inTransaction bool
@@ -202,7 +202,7 @@ func (s *stream[T]) handleMessage(ctx context.Context, data []byte) error {
 	return nil
 }
 
-// countAndCheckUnread counts a change of the current transaction, and reports whether it is after the position.
+// countAndCheckUnread counts a change of the current transaction, and reports whether the change has yet to be emitted.
 func (s *stream[T]) countAndCheckUnread() bool {
 	s.index++
 	return s.index > s.pos.Skip
@@ -218,8 +218,8 @@ func (s *stream[T]) inAllSnapshotRanges() bool {
 	return len(s.pos.Ranges) > 0 && s.pos.Ranges[0].seesTransaction(s.xid)
 }
 
-// inSnapshot reports whether the range of key reflects the current transaction. Later ranges have later snapshots,
-// so only the first range that sees the transaction matters.
+// inSnapshot reports whether the snapshot in which key was read includes the current transaction. Later key ranges have
+// later snapshots, so only the first range that sees the transaction matters.
 func (s *stream[T]) inSnapshot(ctx context.Context, key []byte) (bool, error) {
 	for _, r := range s.pos.Ranges {
 		if r.seesTransaction(s.xid) {
@@ -258,7 +258,8 @@ func (s *stream[T]) useRelation(ctx context.Context) (err error) {
 	return nil
 }
 
-// handleRowMessage handles an insert, update or delete. Before is nil unless the key changed or the replica identity is full.
+// handleRowMessage handles an insert, update or delete. The argument before is nil for an insert, and for an update
+// unless the key changed or the replica identity is full.
 func (s *stream[T]) handleRowMessage(ctx context.Context, op Op, relation uint32, before, after *pglogrepl.TupleData, full bool) error {
 	if relation != s.pos.Table || s.inAllSnapshotRanges() {
 		return nil

@@ -23,7 +23,8 @@ type executor interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// detectDialect is safe in a transaction: only SQLite rejects the first query, and that does not abort it.
+// detectDialect queries the database's version to determine its dialect. It is safe in a transaction: only SQLite rejects
+// the first query, and SQLite does not abort the transaction for that.
 func detectDialect(ctx context.Context, q executor) (dialect, error) {
 	var version string
 	err := q.QueryRowContext(ctx, "SELECT VERSION()").Scan(&version)

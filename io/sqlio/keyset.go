@@ -60,7 +60,7 @@ func newKeysetPaginator(db *sql.DB, r *relation, names []string) (*keysetPaginat
 	return k, nil
 }
 
-// cursorCondition returns the condition that a row's cursor is ">", "<=" or "=" to c.
+// cursorCondition returns the SQL condition that compares a row's ordering columns with c; op is ">", "<=" or "=".
 func (k *keysetPaginator) cursorCondition(p *statementArgs, op string, c cursor) string {
 	bind := func(i int) string { return fmt.Sprintf(k.casts[i], p.bind(c[i])) }
 	if k.dialect != mysql || op == "=" {
@@ -99,7 +99,7 @@ func (k *keysetPaginator) countRows(ctx context.Context, after, through cursor) 
 	return n, err
 }
 
-// lastCursor returns the highest cursor above after, or nil.
+// lastCursor returns the highest cursor that is greater than the given one, or nil.
 func (k *keysetPaginator) lastCursor(ctx context.Context, after cursor) (cursor, error) {
 	query, args := k.rangeQuery(k.cursors, after, nil)
 	return k.queryCursor(ctx, query+" ORDER BY "+strings.Join(k.order, " DESC, ")+" DESC LIMIT 1", args)
@@ -123,7 +123,7 @@ func (k *keysetPaginator) queryCursor(ctx context.Context, query string, args []
 	return c, k.checkCursorStorable(c)
 }
 
-// checkCursorStorable returns an error if a position cannot hold c.
+// checkCursorStorable returns an error if the cursor c cannot be stored in a checkpointed position.
 func (k *keysetPaginator) checkCursorStorable(c cursor) error {
 	for i, v := range c {
 		switch v.(type) {

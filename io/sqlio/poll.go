@@ -97,7 +97,8 @@ func (s *pollSource[T]) Open(ctx context.Context, split source.Split) (source.Re
 	}, nil
 }
 
-// A polledUpperBound is the highest cursor that a poll has seen. All rows up to it are assumed to be committed one delay later.
+// A polledUpperBound is the highest cursor that a poll has seen. All rows up to that cursor are assumed to be
+// committed once PollOptions.Delay has passed.
 // Because the delay is measured on the reader's clock alone, it works for columns of any type.
 type polledUpperBound struct {
 	poll    int // sequence number, from 1
@@ -128,7 +129,7 @@ func (r *pollReader[T]) AdvanceProcessingTime(now model.Timestamp) {
 	r.now = now
 }
 
-// poll adds a polledUpperBound, and adds the new rows to the lag.
+// poll queries the highest cursor, queues it as a polledUpperBound, and adds the number of new rows to the lag.
 func (r *pollReader[T]) poll(ctx context.Context) error {
 	highest, err := r.keys.lastCursor(ctx, r.highest)
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 const maxAttempts = 3
 
 // maxTransactionRows limits the rows per transaction, so that a large batch is eventually committed despite Commit's
-// deadline: the next Commit resumes at the next part. Part tokens depend on this value, so it must not change.
+// deadline: the next Commit resumes at the next batchPart. The chunks' tokens depend on this value, so it must not change.
 const maxTransactionRows = 100_000
 
-// A batchPart is the portion of a batch that one transaction writes. It has its own token.
+// A batchPart is the portion of a batch that one transaction writes. It has its own commit token.
 type batchPart struct {
 	token     string
 	first     int // index of its first row in the batch
@@ -70,8 +70,8 @@ func (d *database[T]) writeBatches(ctx context.Context, batches []commitbuffer.B
 	return nil
 }
 
-// tryTransaction writes the parts in one transaction. On error it has no effect, except that the outcome of a COMMIT may be
-// unknown. It clears *tidies if a token exists already, and otherwise may remove old tokens.
+// tryTransaction writes the chunks in one transaction. On error it has no effect, except that the outcome of a COMMIT may
+// be unknown. It clears *tidies if a token exists already, and otherwise may remove old tokens.
 func (d *database[T]) tryTransaction(ctx context.Context, parts []batchPart, tidies *bool) error {
 	tx, end, err := d.server.Load().beginTransaction(ctx, d.db)
 	if err != nil {
@@ -121,7 +121,7 @@ func (d *database[T]) isCleanupDue(now time.Time) bool {
 	return now.Sub(d.lastCleanup) >= cleanupInterval
 }
 
-// writePart inserts the token of a part as begun, passes the rows to the user's function, and marks the token as
+// writePart inserts the commit token of a chunk as begun, passes the rows to the user's function, and marks the token as
 // committed.
 func (d *database[T]) writePart(ctx context.Context, tx *sql.Tx, p batchPart) error {
 	if err := insertCommitToken(ctx, tx, d.name, p.token, commitInProgress); err != nil {

@@ -71,7 +71,7 @@ type upserter struct {
 	plan  atomic.Pointer[upsertPlan] // cleared after an error, because the table may have changed
 }
 
-// An upsertPlan holds the parts of the statements for one table.
+// An upsertPlan holds the SQL fragments of the upsert statements for one table.
 type upsertPlan struct {
 	*relation
 	key        []int // indexes in fields
@@ -182,8 +182,8 @@ func checkUniqueIndexes(ctx context.Context, tx *sql.Tx, table string, key, writ
 	return nil
 }
 
-// maxParameters is the size at which a statement is executed. It is far below the limits of all three databases,
-// because binding takes quadratic time in some SQLite drivers.
+// maxParameters is the number of parameters at which a buffered statement is executed. It is far below the limits of all
+// three databases, because binding takes quadratic time in some SQLite drivers.
 const maxParameters = 1000
 
 // An upsertBatch combines consecutive upserts into multi-row statements. Rows are passed as pointers to structs.

@@ -18,8 +18,8 @@ import (
 // outageLimit is how long a source reconnects before it leaves recovery to the job's restart strategy.
 const outageLimit = time.Minute
 
-// Reconnect calls session until ctx is done. A session calls connected once it has connected, from the goroutine that runs
-// it. Reconnect returns an error if the first session does not connect, which suggests a wrong configuration, if none
+// Reconnect calls session until ctx is done. A session calls connected once it has connected, from the session's own
+// goroutine. Reconnect returns an error if the first session does not connect, which suggests a wrong configuration, if none
 // connects for a minute, or if the error is [source.ErrChanged].
 func Reconnect(ctx context.Context, name string, session func(ctx context.Context, connected func()) error) error {
 	var lost time.Time
@@ -92,7 +92,7 @@ func StoreInBatches[M any](ctx context.Context, messages <-chan M, store func([]
 	}
 }
 
-// WarnNoID logs that a user's ID function returned no ID, which weakens the reported guarantee.
+// WarnNoID logs that a user's ID function returned no ID, so redelivered messages cannot be deduplicated.
 func WarnNoID(ctx context.Context, name string) {
 	ctxlog.FromContext(ctx).Warn("the ID function returned an empty ID; such messages are duplicated if the broker redelivers them", "source", name)
 }

@@ -34,7 +34,7 @@ type Publisher interface {
 	Close()
 }
 
-// A Sink stores messages in the checkpoint and publishes them when it is durable, as package outbox does. Unlike an
+// A Sink stores messages in the checkpoint and publishes them once the checkpoint is durable, like package outbox. Unlike an
 // outbox, it encodes on write, so that an invalid element never enters a checkpoint, and it publishes many messages
 // per round trip. It connects for each commit, because a sink has no Close.
 type Sink[T any] struct {
@@ -46,8 +46,8 @@ type Sink[T any] struct {
 	Marshal     func(T) ([]byte, error)
 	Connect     func(context.Context) (Publisher, error)
 
-	// published counts the acknowledged messages of each batch of a failed commit, by token. Without it, a large
-	// commit might never succeed.
+	// published counts the acknowledged messages of each batch of a failed commit, by token. A retry skips those
+	// messages; otherwise a large commit might never succeed.
 	published sync.Map
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/millrace/millrace/objectstore"
 )
 
-// A Bucket is opened lazily and never closed, because connectors have no Close. Object names are relative to the
-// bucket root. It is safe for concurrent use.
+// A Bucket is a client for one object store bucket. It is opened lazily and never closed, because connectors have no
+// Close. Object names are relative to the bucket root. A Bucket is safe for concurrent use.
 type Bucket struct {
 	url   URL
 	mu    sync.Mutex
@@ -46,7 +46,8 @@ func (b *Bucket) open(ctx context.Context) (objectstore.FileBucket, error) {
 	return store, nil
 }
 
-// A storeError never matches [fs.ErrNotExist], even if a credentials file is missing. Nor does it match [io.EOF]
+// A storeError wraps an object store error.
+// It never matches [fs.ErrNotExist], even if a credentials file is missing. Nor does it match [io.EOF]
 // after a dropped connection, which readers would mistake for the end of the file.
 type storeError struct {
 	cause error

@@ -15,10 +15,10 @@ import (
 	"github.com/millrace/millrace/model/coder"
 )
 
-// A Batch is the result of one Prepare.
+// A Batch holds the encoded elements that a writer received between two calls of Prepare.
 type Batch struct {
 	Version int `json:"v"`
-	// Token consists of upper-case letters and digits.
+	// Token is the batch's unique random ID. It consists of upper-case letters and digits.
 	Token    string   `json:"token"`
 	Schema   string   `json:"schema"`
 	Elements [][]byte `json:"elements"`

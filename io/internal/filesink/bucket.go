@@ -35,7 +35,7 @@ func newBucketDestination(u buckets.URL) (b *bucketDestination, base string) {
 	return &bucketDestination{store: buckets.ForURL(u), url: u, dir: dir}, base
 }
 
-// maxObjectBytes reserves part of the 1024-byte object name limit for generated name components.
+// maxObjectBytes limits the configured path, leaving room in the 1024-byte object name limit for generated components.
 const maxObjectBytes = 1024 - 80
 
 // checkURL validates an output path in a bucket.
@@ -101,7 +101,8 @@ func (b *bucketDestination) create(name string) (pendingFile, error) {
 	return &stagedUpload{scratchFile: file, to: b, name: name}, err
 }
 
-// A stagedUpload is staged locally and sent when complete. A connection per open file would take megabytes and time out.
+// A stagedUpload is a bucket file that is written to the local disk and uploaded when complete.
+// A connection per open file would take megabytes and time out.
 type stagedUpload struct {
 	*scratchFile
 	to   *bucketDestination

@@ -52,7 +52,7 @@ func (w *keyPartitionedWriter[T]) Close() error { return w.partitioner.close() }
 //
 // The first keys to fill a buffer get an open file. Rows for other keys are buffered in memory and then spilled,
 // until Prepare writes them key by key. Files are never closed early, because one that is compressed, has a footer
-// or is in a bucket cannot be appended to. Each key thus has one file per part, whatever the row order.
+// or is in a bucket cannot be appended to. Each key thus has one file per checkpoint, whatever the row order.
 type keyPartitioner struct {
 	shardSet
 	template        *shardWriter // template for the writer's shard; writes nothing itself

@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A commitBatch holds the committables of one call, with their file lists loaded.
+// A commitBatch holds the committables of one Commit or Abort call, with their file lists loaded.
 type commitBatch struct {
 	names *fileNaming
 	// all holds the committables. The contents of a list file precede the committable that refers to it.
@@ -91,7 +91,8 @@ func (b *commitBatch) removeReplacedFiles(ctx context.Context, files []preparedF
 	return forEachParallel(len(old), ioConcurrency, func(i int) error { return old[i].remove(ctx, b.names) })
 }
 
-// publish renames the files and returns those found under neither name. other is set if some of those were written
+// publish renames the prepared files and returns those that exist under neither their temporary nor their final name.
+// The result other is set if some of the missing files were written
 // to a different directory.
 func (b *commitBatch) publish(ctx context.Context, overwrite bool) (gone *sink.MissingOutputError, other bool, err error) {
 	gone = &sink.MissingOutputError{Lost: len(b.unlisted) > 0}
@@ -231,7 +232,7 @@ func (r replacedFile) remove(ctx context.Context, n *fileNaming) error {
 	return n.dest.remove(ctx, string(r.Name))
 }
 
-// rename idempotently gives the file its final name. It returns false if the file exists under neither name.
+// rename idempotently gives the file its final name. It returns false if neither the temporary nor the final file exists.
 func (f preparedFile) rename(ctx context.Context, n *fileNaming, overwrite bool) (there bool, err error) {
 	size, _, err := n.dest.stat(ctx, string(f.Temporary))
 	switch {

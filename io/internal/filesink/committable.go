@@ -16,7 +16,7 @@ import (
 // programs can read all others.
 const committableVersion, listVersion = 2, 3
 
-// A committable is the result of one Prepare. Names are relative to the sink's directory.
+// A committable lists the files that one Prepare call made ready for commit. Names are relative to the sink's directory.
 type committable struct {
 	Version int            `json:"v"`
 	Files   []preparedFile `json:"files,omitempty"`
@@ -24,7 +24,7 @@ type committable struct {
 	Replaced []replacedFile `json:"replaced,omitempty"`
 	// Folder is the dirID of the directory that the files were written to.
 	Folder uint64 `json:"folder,omitempty"`
-	// List, if not nil, refers to a file with further Files and Replaced.
+	// List, if not nil, refers to a file that lists the remaining entries of Files and Replaced.
 	List *listFileRef `json:"list,omitempty"`
 }
 
@@ -37,7 +37,7 @@ type preparedFile struct {
 	Checksum uint32 `json:"crc32c"`
 }
 
-// A replacedFile file is earlier output to delete, but only if it is unchanged since it was listed.
+// A replacedFile is an earlier job's output file. Commit deletes it, but only if it is unchanged since it was listed.
 type replacedFile struct {
 	Name     stored.Path `json:"name"`
 	Size     int64       `json:"size"`

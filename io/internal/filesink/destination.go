@@ -27,7 +27,7 @@ type destination interface {
 	remove(ctx context.Context, name string) error
 	// publish renames a file from its temporary to its final name.
 	publish(ctx context.Context, f preparedFile, overwrite bool) error
-	// sync makes the destination's own entries and the given files' final names durable.
+	// sync makes the destination's top-level directory entries and the given files' final names durable.
 	sync(files []preparedFile) error
 	// id distinguishes the destination from others with the same path, or is 0 if unknown.
 	id() uint64
@@ -44,7 +44,7 @@ type pendingFile interface {
 	discard()
 }
 
-// A scratchFile is a temporary file that is unlinked on creation, if possible, so that it dies with its process.
+// A scratchFile is a temporary file that is unlinked on creation, if possible, so that it disappears when the process exits.
 type scratchFile struct {
 	*os.File
 	named bool

@@ -1,8 +1,8 @@
 // Package filesink writes elements to files with a two-phase commit. File connectors supply the encoder.
 //
 // It implements [sink.Sink] for those connectors and is independent of the element type. A writer collects elements
-// in a part, a hidden temporary file in the output directory. Prepare makes the part durable and returns its name;
-// Commit renames it to its final name. Each further Prepare produces another part.
+// in a part file, a hidden temporary file in the output directory. Prepare makes the file durable and returns its name;
+// Commit renames it to its final name. Each further Prepare produces another part file.
 //
 // A connector configures a [Sink]. [Sink.By] adds a directory per key. A format with a footer sets Files.Begin and
 // receives each file's encoded rows in a [Body].

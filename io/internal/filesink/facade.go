@@ -8,7 +8,7 @@ import (
 	"github.com/millrace/millrace/model/sink"
 )
 
-// A facade is the value through which a [Sink] exposes the methods that runners need. If the sink embedded Files, Go
+// A facade is embedded in a [Sink] and forwards the methods that runners need to [Files]. If the sink embedded Files, Go
 // would compile each of its methods four times per element type.
 type facade struct{ Files *Files }
 

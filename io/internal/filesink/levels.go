@@ -94,7 +94,7 @@ func (l directoryLevel) namePrefix() string {
 	return l.name + "="
 }
 
-// String is part of the stored Describe text, so its output must not change.
+// String describes the directory level. The text is stored in checkpoints through Describe, so it must not change.
 func (l directoryLevel) String() string {
 	what := "key"
 	switch {
@@ -111,11 +111,11 @@ func (l directoryLevel) String() string {
 	return l.namePrefix() + "<" + what + ">"
 }
 
-// A dirNamer generates one level's directory names for one writer.
+// A dirNamer generates one writer's directory names at one level of the partitioned output path.
 type dirNamer struct {
 	directoryLevel
 	label    string
-	maxBytes int // maximum bytes of a value
+	maxBytes int // maximum length of the key or time in a directory name
 	// Cache of the last time and its name, because a window's elements arrive together.
 	at         model.Timestamp
 	text, last []byte

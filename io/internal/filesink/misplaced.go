@@ -22,8 +22,8 @@ func (filesElsewhereError) Misplaced() {}
 
 const allowLossAdvice = "allow the output to be lost (-allow-dropped-state, or millrace.Options.AllowDroppedState)"
 
-// wrongDirectoryMessage reports that dir is not the directory that the files were written to, perhaps because its disk is
-// not mounted.
+// wrongDirectoryMessage reports that dir is not the directory that the files were written to, perhaps because the output
+// disk is not mounted.
 func wrongDirectoryMessage(gone *sink.MissingOutputError, dir string) string {
 	return fmt.Sprintf("%v; and %s is not the directory that they were written to: is its disk mounted? On some file systems, a directory's inode changes with each mount. If that is the case and consumers removed the files, or if the directory was permanently replaced, %s", gone, dir, allowLossAdvice)
 }

@@ -18,12 +18,13 @@ import (
 //	<base>-<shard>-of-<shards>[-part-<part>]<suffix>
 //	<base>[-part-<part>]<suffix>                      if Shards is 1
 //
-// A shard's first part has no part number, so that single-checkpoint output has conventional names. If a part has
+// The part number increases with each checkpoint in which the shard has output. Part 0 is omitted from the name, so that
+// single-checkpoint output has conventional names. If a part has
 // several files, those after the first have -part-<part>_<file>. Key directories prefix final names only, never
 // temporary ones.
 type fileNaming struct {
 	dest         destination
-	labels       []string // one per level
+	labels       []string // the name prefix of each directory level, such as "day="
 	base, suffix string
 	single       bool
 	pattern      *regexp.Regexp
@@ -90,7 +91,7 @@ func (n *fileNaming) parse(name string) (o parsedFileName, ok bool) {
 	return parsedFileName{name, m[1] != "", m[5], m[2] + "-of-" + m[3], part}, true
 }
 
-// isKeyDir reports whether the path in consists of exactly one directory per level.
+// isKeyDir reports whether the argument, a relative path, has exactly one directory for each partition level.
 func (n *fileNaming) isKeyDir(in string) bool {
 	for _, label := range n.labels {
 		name, rest, _ := strings.Cut(in, "/")
@@ -121,15 +122,15 @@ func (n *fileNaming) list(ctx context.Context, hidden bool, found func(parsedFil
 	})
 }
 
-// A partTracker tracks the highest part number per shard. It lists the directory, which may hold millions of files,
-// only once, when the process opens its first restored writer, and then records the parts that the process writes.
+// A partTracker tracks the highest part file number per shard. It lists the directory, which may hold millions of files,
+// only once, when the process opens its first restored writer, and then records the part files that the process writes.
 // It is safe for concurrent use.
 type partTracker struct {
 	mu   sync.Mutex
 	next map[string]int // by shard; nil before the first call
 }
 
-// nextPartNumber returns the shard's next unused part number.
+// nextPartNumber returns the shard's next unused part file number.
 func (p *partTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, of int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,7 +146,7 @@ func (p *partTracker) nextPartNumber(ctx context.Context, n *fileNaming, shard, 
 	return p.next[n.shardComponent(shard, of)], nil
 }
 
-// recordPart records that the shard has written the given part.
+// recordPart records that the shard has written the part file with the given number.
 func (p *partTracker) recordPart(n *fileNaming, shard, of, part int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

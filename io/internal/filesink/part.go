@@ -71,7 +71,7 @@ type PartitionedBody interface {
 	SetDirectory(directory string)
 }
 
-// begin prepares the part to receive rows.
+// begin prepares the part file to receive rows.
 func (p *partFile) begin(s *Files, directory string) (err error) {
 	var to io.Writer = &p.stored
 	if p.pool = compressors[s.compression()]; p.pool != nil {
@@ -90,7 +90,7 @@ func (p *partFile) begin(s *Files, directory string) (err error) {
 	return nil
 }
 
-// finish makes the part durable under its hidden name.
+// finish makes the part file durable under its temporary name.
 func (p *partFile) finish(ctx context.Context) error {
 	if err := p.body.End(); err != nil {
 		return err

@@ -38,7 +38,7 @@ type Encoder[T any] func(dst []byte, v *T) ([]byte, error)
 type Sink[T any] struct {
 	facade
 	encoder func() Encoder[T]
-	keys    []func(T) string // per level; nil for time levels
+	keys    []func(T) string // the key function of each directory level; nil for time levels
 }
 
 // New returns a file sink that calls encoder once per shard.
@@ -66,7 +66,7 @@ type Files struct {
 
 	levels []directoryLevel // see [Sink.By]
 	// windowZone is the default zone of the directory levels; nil means UTC. It is not part of Describe, so that checkpoints
-	// taken before it existed still resume.
+	// taken before this field existed still resume.
 	windowZone *time.Location
 	parts      partTracker
 	// The destination is created once, so that a bucket reuses its connections.
@@ -153,7 +153,7 @@ func (s *Files) Target() string {
 	return path + s.Options.Suffix + where
 }
 
-// absolutePath returns the process-independent path. where identifies the bucket's endpoint, or is "".
+// absolutePath returns the process-independent path. The result where identifies the bucket's endpoint, or is "".
 func (s *Files) absolutePath() (path, where string) {
 	if u, ok := buckets.Parse(s.Path); ok {
 		return u.String(), u.EndpointOptions()

@@ -41,7 +41,7 @@ func (s *spillFile) flush() error {
 	return nil
 }
 
-// replay passes the rows of every chunk up to last to the callback each, oldest first.
+// replay passes the rows of every chunk up to last to the callback, oldest first.
 func (s *spillFile) replay(last spillChunk, each func(rows []byte) error) error {
 	var chunks []spillChunk
 	var head [chunkHeaderBytes]byte

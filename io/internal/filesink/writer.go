@@ -90,7 +90,7 @@ func (w *shardSet) Prepare(ctx context.Context) ([]byte, error) {
 	return w.makeCommittable(ctx, w.list)
 }
 
-// makeCommittable returns the committable for the finished files and advances them to the next part.
+// makeCommittable returns the committable for the finished files and increments the part file number of their shards.
 func (w *shardSet) makeCommittable(ctx context.Context, files []*shardWriter) (data []byte, err error) {
 	c := committable{Replaced: w.replaced, Folder: w.names.dest.id()}
 	for _, f := range files {
@@ -140,7 +140,8 @@ func (w *shardSet) close(files []*shardWriter) error {
 	return nil
 }
 
-// A shardWriter writes the parts of one shard in one directory. A part spans several files if it exceeds MaxFileBytes.
+// A shardWriter writes the part files of one shard in one directory. The rows between two checkpoints share one part
+// number, and span several files if they exceed MaxFileBytes.
 type shardWriter struct {
 	sink              *Files
 	names             *fileNaming
@@ -151,7 +152,7 @@ type shardWriter struct {
 	flushAt           int            // length at which buf is flushed
 	out               *partFile      // nil between the end of a file and the next write
 	part              int            // current part number
-	finishedFiles     []preparedFile // finished files of the current part
+	finishedFiles     []preparedFile // finished files with the current part number
 }
 
 func (f *shardWriter) fileName() string {
@@ -160,7 +161,8 @@ func (f *shardWriter) fileName() string {
 
 func (f *shardWriter) finalPath() string { return f.dir + f.fileName() }
 
-// newTemporaryName returns a new temporary name. Temporary files of all keys share one directory, so a sweep lists only that.
+// newTemporaryName returns a new temporary name. Temporary files of all keys share one directory, the only one
+// that a sweep must list.
 func (f *shardWriter) newTemporaryName() string { return temporaryName(f.fileName(), f.owner) }
 
 func (f *shardWriter) beginFile() error {
@@ -223,7 +225,7 @@ func (f *shardWriter) finishFile(ctx context.Context) error {
 	return nil
 }
 
-// prepare finishes the current part.
+// prepare finishes the shard's current file for a checkpoint.
 func (f *shardWriter) prepare(ctx context.Context) error {
 	// If Shards is set, every shard produces a file, even one with only a header.
 	if f.out == nil && f.part == 0 && len(f.finishedFiles) == 0 && f.sink.Options.Shards > 0 {

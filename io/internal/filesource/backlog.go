@@ -13,7 +13,7 @@ import (
 // A backlogState records when MarkBacklog was called and whether the backlog's size is known.
 type backlogState struct {
 	markedAt  model.Timestamp // wall-clock time
-	sizeKnown bool            // every entry's backlogEnd is set
+	sizeKnown bool            // every tracked file's backlogEnd is set
 }
 
 func (f *fileFollower) markBacklog() {

@@ -67,7 +67,7 @@ func (*bucketStore) listDir(context.Context, string, func(string) bool) ([]Info,
 	return nil, nil
 }
 
-// findFirst returns the path of one wanted object below dir, or "". It stops listing at that object.
+// findFirst returns the path of the first object in dir that wanted accepts, or "". It stops listing at that object.
 func (b *bucketStore) findFirst(ctx context.Context, dir string, wanted func(path string) bool) (string, error) {
 	for f, err := range b.bucket.List(ctx, strings.TrimPrefix(dir, b.root)) {
 		if err != nil {
@@ -221,8 +221,8 @@ func (o *objectHandle) fetchBlock(at, size int64) (cachedBlock, error) {
 	return b, nil
 }
 
-// download fills b. It fails if the store sends more bytes than it listed or than were requested, because the
-// content would otherwise be silently truncated.
+// download reads the bytes of block b from the object store. It fails if the store sends more bytes than it listed or
+// than were requested, because the content would otherwise be silently truncated.
 func (o *objectHandle) download(ctx context.Context, b cachedBlock) error {
 	length := int64(len(b.bytes))
 	if b.end() == o.file.Size {

@@ -22,7 +22,7 @@ type gzipMemberReader struct {
 	stored *rawFileReader
 	in     *bufio.Reader
 	z      *gzip.Reader
-	err    error // error from next
+	err    error // the error from moving to the next gzip member
 }
 
 func newGzipMemberReader(stored *rawFileReader) (*gzipMemberReader, error) {
@@ -49,7 +49,7 @@ func (m *gzipMemberReader) Read(p []byte) (int, error) {
 	return 0, m.err
 }
 
-// next moves to the next member. The error is io.EOF if there is none.
+// next moves to the next gzip member. The error is io.EOF if there is none.
 func (m *gzipMemberReader) next() error {
 	at := m.stored.at - int64(m.in.Buffered())
 	magic := []byte{0x1f, 0x8b, 0x08}
@@ -124,7 +124,7 @@ func startsZstdFrame(head []byte) bool {
 	return bytes.Equal(head[:n], magic[:n]) || head[0]&0xf0 == 0x50 && bytes.Equal(head[1:n], skippable[:n-1])
 }
 
-// zstdBlocksEnd returns the end of the block sequence at offset at; whole is false if it is truncated.
+// zstdBlocksEnd returns the end of the Zstandard blocks that start at the given offset; whole is false if they are truncated.
 func zstdBlocksEnd(stored io.ReaderAt, at int64) (end int64, whole bool) {
 	for {
 		var header [4]byte

@@ -10,10 +10,10 @@ import (
 )
 
 // Rotation writes a copy or an archive before it deletes or truncates the original. While both exist, the copy must
-// not be read as a new file: it inherits the original's offset afterwards (rotation.go).
+// not be read as a new file: the copy inherits the original's offset afterwards (rotation.go).
 
 const (
-	// maxOriginals bounds the files that one index contributes to the comparisons for a new file.
+	// maxOriginals limits the candidate originals that a new file is compared with, per map of a copySourceIndex.
 	maxOriginals = 32
 	// maxComparedBytes bounds how much of an archive each scan decompresses to compare it.
 	maxComparedBytes = 1 << 20
@@ -21,12 +21,12 @@ const (
 
 // A copySourceIndex indexes the files that a new file may be a copy of, oldest first.
 type copySourceIndex struct {
-	byHead        map[uint32][]*scannedFile // by head checksum
+	byHead        map[uint32][]*scannedFile // by the checksum of the first bytes
 	byName        map[string][]*scannedFile // by base name
 	byStem        map[string][]*scannedFile
 	newByHead     map[uint32][]*scannedFile // new uncompressed files, by head checksum
-	missingByHead map[uint32][]*entry       // entries without a file, by head checksum
-	stale         []*entry                  // entries whose files moved or vanished between the listing and the opening
+	missingByHead map[uint32][]*entry       // tracked files that the scan did not find, by head checksum
+	stale         []*entry                  // tracked files that moved or vanished between the listing and the opening
 }
 
 func (l *directoryScan) indexCopySources() {
@@ -131,7 +131,7 @@ func (l *directoryScan) findCopySource(s *scannedFile) (original *scannedFile, s
 	return nil, true
 }
 
-// comparedLength returns the offset up to which the content of s is compared with that of o.
+// comparedLength returns the offset up to which a possible copy, s, is compared with its possible original, o.
 func comparedLength(o, s *scannedFile) int64 {
 	n := o.written
 	if o.format != compression.None {

@@ -30,7 +30,7 @@ type Cursor struct {
 	eof   bool
 
 	format lineFormat
-	// customFormat is set if the lineFormat is not the zero value. The next four fields are used only then.
+	// customFormat is set if the lineFormat is not the zero value. The next four fields are used only in that case.
 	customFormat bool
 	// text holds the UTF-8 conversion of the current record's first c.converted bytes.
 	text      []byte
@@ -91,12 +91,12 @@ func (c *Cursor) NextLine() ([]byte, error) {
 	return c.Raw(), nil
 }
 
-// ExtendRecord extends the current record, which Raw returns, by one line. It invalidates earlier results of Line and Raw,
+// ExtendRecord extends the current record, which Raw returns, by one line. It invalidates earlier results of NextLine and Raw,
 // even on error. It returns io.EOF at the end of the content and a *TooLongError beyond the limit; after either, call
 // Rewind to continue.
 func (c *Cursor) ExtendRecord() error { return c.advanceLine() }
 
-// Rewind goes back to the end of the first line of the current record, so that Line returns
+// Rewind goes back to the end of the first line of the current record, so that NextLine returns
 // the line after it.
 func (c *Cursor) Rewind() {
 	if c.customFormat {
@@ -108,7 +108,7 @@ func (c *Cursor) Rewind() {
 }
 
 // Raw returns the current record without its last line end. It is valid until the next call
-// of Line, More or Discard.
+// of NextLine, ExtendRecord or Discard.
 func (c *Cursor) Raw() []byte {
 	raw := c.buf[c.start:c.pos]
 	if c.format.encoding != charset.Auto {
@@ -177,7 +177,7 @@ func (c *Cursor) advanceLine() error {
 	}
 }
 
-// fill reads more, keeping the current record.
+// fill reads more input into the buffer, keeping the current record.
 func (c *Cursor) fill() error {
 	if c.end == len(c.buf) {
 		c.compactBuffer(0)
@@ -201,7 +201,8 @@ func (c *Cursor) fill() error {
 }
 
 // compactBuffer moves the current record to the front of the buffer. The buffer at least doubles, up to the limit, if
-// that would free less than half of it or if it is smaller than least. A shared buffer is replaced, not modified.
+// the move would free less than half of it or if it is smaller than the argument least.
+// A shared buffer is replaced, not modified.
 func (c *Cursor) compactBuffer(least int) {
 	to, size := c.buf, len(c.buf)
 	if c.shared {

@@ -11,8 +11,8 @@ import (
 // It returns io.EOF at the end of the split. Between calls, the cursor must be at the start of the next element.
 type Decoder[T any] func(max int, emit func(*T, model.Timestamp)) error
 
-// A BatchDecoder is like a [Decoder], but stores n elements at the start of vs, which holds stale data. They count as
-// read even if it returns an error.
+// A BatchDecoder is like a [Decoder], but stores n elements at the start of vs, which holds stale data. The n elements
+// count as read even if the decoder returns an error.
 type BatchDecoder[T any] func(vs []T) (n int, err error)
 
 const (
@@ -22,7 +22,7 @@ const (
 	MaxBatchBytes = 256 << 10
 )
 
-// openDecoders returns both decoders of a split.
+// openDecoders returns the Decoder and the BatchDecoder of a split.
 func openDecoders[T any](ctx context.Context, s *Source[T], in *Input) (Decoder[T], BatchDecoder[T], error) {
 	decode, fill, err := s.decoders(ctx, in)
 	switch {

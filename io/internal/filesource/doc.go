@@ -21,5 +21,5 @@
 // All followed files form one split (follow.go), whose position is a ledger: a list of the files and their
 // offsets. A scan (scan.go)
 // reconciles the ledger with the file system, and the files are read in turns (turn.go). A store (store.go) lists
-// and opens files. A fold (fold.go) represents many unstarted splits compactly in a checkpoint.
+// and opens files. A split range (fold.go) represents many unstarted splits compactly in a checkpoint.
 package filesource

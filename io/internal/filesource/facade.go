@@ -13,7 +13,7 @@ import (
 // four times for an embedded pointer and twice for a value. The generic types here therefore embed, by value, a
 // facade with only the methods that runners need. In this package, go:noinline prevents inlining into generic code.
 
-// A facade is the value through which a [Source] exposes its Files.
+// A facade is embedded in a [Source] and forwards the methods that runners need to [Files].
 type facade struct{ Files *Files }
 
 func (f *facade) Validate() error                    { return f.Files.Validate() }
@@ -42,7 +42,7 @@ func (f *facade) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 	return f.Files.Splits(ctx, hint)
 }
 
-// A followerFacade is the value through which a followReader exposes its follower.
+// A followerFacade is embedded in a followReader and forwards the methods that runners need to the fileFollower.
 type followerFacade struct{ f *fileFollower }
 
 func (r *followerFacade) AdvanceProcessingTime(now model.Timestamp) { r.f.AdvanceProcessingTime(now) }

@@ -17,7 +17,7 @@ import (
 	"github.com/millrace/millrace/model/source"
 )
 
-// A File is a snapshot of a file's identity at split planning. It is part of each position, so that a resuming
+// A File is a snapshot of a file's identity at split planning. It is stored in each split position, so that a resuming
 // reader can detect changes.
 type File struct {
 	Path string
@@ -25,12 +25,12 @@ type File struct {
 	Size int64
 	// Head and Tail are the CRC-32C of the first and last sampleBytes bytes.
 	Head, Tail uint32
-	// Modified is the modification time in Unix nanoseconds, or 0 if unknown. It detects changes between Head and
-	// Tail without reading them. A copied file has a different time; the error explains how to restore the time.
+	// Modified is the modification time in Unix nanoseconds, or 0 if unknown. It detects changes in the bytes that
+	// Head and Tail do not cover. A copied file has a different time; the error explains how to restore the time.
 	Modified int64
 	// Format is the compression format; never Auto.
 	Format compression.Format
-	// live is the open file, if it is followed. Size is then the readable length.
+	// live is the open file if the source follows the file as it grows, and nil otherwise. Size is then the readable length.
 	live *liveFile
 	// from is the file's store; nil means the local disk.
 	from store
@@ -117,7 +117,8 @@ func examineHandleWithInfo(f Handle, info Info, as compression.Format) (_ File, 
 	return file, nil
 }
 
-// detectCompression returns the compression of the file at path, which starts with head. A format other than Auto in the argument as overrides detection.
+// detectCompression returns the compression of the file at path, which starts with head. A configured format other
+// than Auto overrides detection.
 func detectCompression(path string, head []byte, as compression.Format) (compression.Format, error) {
 	if as == compression.None {
 		return as, nil
@@ -212,8 +213,8 @@ func (f File) reopen() (Handle, int64, error) {
 	return file, info.Modified, nil
 }
 
-// checkUnchanged verifies, after reading, that the open file still matches f. written is its modification time when
-// opened. The path may refer to another file by now.
+// checkUnchanged verifies, after reading, that the open file still matches f. The argument written is the file's
+// modification time when it was opened. The path may refer to another file by now.
 func (f File) checkUnchanged(file Handle, written int64) error {
 	if f.live != nil {
 		return nil

@@ -57,7 +57,8 @@ type fileContent struct {
 	format compression.Format
 }
 
-// bytesBefore returns the last n of the first end bytes, and the offset actually reached.
+// bytesBefore returns the n bytes of content that precede the offset end. If the content is shorter, it returns the last
+// n bytes. The result reached is the offset after the returned bytes.
 func (c fileContent) bytesBefore(end int64, n int) (last []byte, reached int64, err error) {
 	if c.format == compression.None {
 		end = min(end, c.size)
@@ -118,8 +119,8 @@ func (c fileContent) matchesFingerprint(m fingerprint) (bool, error) {
 	return now == m, err
 }
 
-// lastLineEnd returns the offset after the last line ending of an uncompressed file, or from if there is none after
-// from.
+// lastLineEnd returns the offset after the last line ending of an uncompressed file, or the offset from if no line
+// ends after that offset.
 func (c fileContent) lastLineEnd(from int64, text Text) (int64, error) {
 	head, err := c.readHead()
 	if err != nil {

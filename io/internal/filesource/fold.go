@@ -16,7 +16,7 @@ import (
 
 const (
 	foldVersion = 1
-	// minFoldedFiles is the smallest number of files that are worth replacing with a fold.
+	// minFoldedFiles is the smallest number of files that are worth replacing with a split range.
 	minFoldedFiles = 8
 )
 
@@ -33,8 +33,8 @@ type foldedFileRange struct {
 	Last  stored.Path `json:"last"`
 	// Sum is the sum of the files' digests.
 	Sum uint64 `json:"sum"`
-	// Modified is the latest modification time of the folded files, and Placed the latest Info.Placed of all
-	// matching files. They identify files that arrived later.
+	// Modified is the latest modification time of the files in the range, and Placed the latest Info.Placed of all
+	// matching files. The two times identify files that arrived later.
 	Modified int64 `json:"modified"`
 	Placed   int64 `json:"placed"`
 }
@@ -80,8 +80,8 @@ func splitPattern(pattern string) (folder, rest, prefix string) {
 	return folder, strings.Join(segments, separator), prefix
 }
 
-// Fold implements [source.Folding]. It replaces the splits of many unstarted files with one fold, to keep checkpoints
-// small. Partial-file splits are not folded. A fold covers only consecutive files, even
+// Fold implements [source.Folding]. It replaces the splits of many unstarted files with one split range, to keep checkpoints
+// small. Partial-file splits stay as they are. A split range covers only consecutive files, even
 // if a wrapper has omitted splits.
 func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	listed := s.listed.Load()
@@ -117,7 +117,7 @@ func (s *Files) Fold(splits []source.Split) (folded []source.Split) {
 	return folded
 }
 
-// Unfold implements [source.Folding]. It expands each checkpointed fold back into the splits of its files.
+// Unfold implements [source.Folding]. It expands each checkpointed split range back into the splits of its files.
 func (s *Files) Unfold(ctx context.Context, splits []source.Split) ([][]source.Split, error) {
 	unfolded, listings := make([][]source.Split, len(splits)), map[string][]Info{}
 	for i, split := range splits {

@@ -44,8 +44,8 @@ func validateFollow(f *files.Follow) error {
 	return nil
 }
 
-// WithEventTimes returns src with event times extracted by at. slack is the allowed out-of-orderness within each file. If
-// slack is 0 and the files are not followed, elements may be in any order.
+// WithEventTimes returns src with event times extracted by the function at. The argument slack is the allowed
+// out-of-orderness within each file. If slack is 0 and the files are not followed, elements may be in any order.
 func WithEventTimes[T any](src *Source[T], at func(T) model.Timestamp, slack time.Duration) source.Source[T] {
 	if w := src.Files.enableEventTime(slack); src.Bounded() {
 		return source.WithEventTime(src, at, w)
@@ -169,7 +169,7 @@ func (f *fileFollower) openWithID(path, id string) (Handle, error) {
 	return h, nil
 }
 
-// A unchangedPeriod records since when a file has been observed unchanged.
+// An unchangedPeriod records how long a file has been observed unchanged.
 type unchangedPeriod struct {
 	started   bool
 	sawChange bool // a change was observed, so the modification time is not relied on
@@ -221,8 +221,8 @@ func (f *fileFollower) holdWatermark(e *entry) {
 	f.watermarkHold, f.waiting = min(f.watermarkHold, at), true
 }
 
-// advanceWatermark advances the watermark, but not past any file with unread or pending data, nor past a time for which lines
-// may still arrive.
+// advanceWatermark advances the watermark, but not past the event time of any file with unread or pending data, nor past a
+// time for which lines may still arrive.
 func (f *fileFollower) advanceWatermark() {
 	if !f.hasEventTimes || f.lastProgress.wall == model.MinTimestamp {
 		return

@@ -190,13 +190,13 @@ type globber struct {
 	// literalPrefixLen is the length of the directory before the first wildcard. Longer paths were reached through a wildcard.
 	literalPrefixLen int
 
-	// With toleratesRemovals, targets has the targets of the files that are symbolic links, and skipped has
+	// If toleratesRemovals is set, targets has the targets of the files that are symbolic links, and skipped has
 	// the errors of the paths that could not be accessed.
 	targets map[string]string
 	skipped []error
 }
 
-// handleAccessError handles an error at path. A followed source skips a path that a wildcard led to,
+// handleAccessError handles an error at path. A source that follows its files skips a path matched by a wildcard,
 // because it retries at each scan. A bounded source fails, because its result would be incomplete.
 func (g *globber) handleAccessError(path string, err error) error {
 	if len(path) <= g.literalPrefixLen || !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ELOOP) {

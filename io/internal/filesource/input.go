@@ -18,7 +18,7 @@ type Input struct {
 	// AtFileStart is set if the cursor is at the first line of the file.
 	AtFileStart bool
 	stream      *contentStream
-	position    position // at the time of opening
+	position    position // the position at which the split was opened
 	counts      *lineCounts
 	onClose     func() // may be nil
 }
@@ -132,8 +132,8 @@ func (in *Input) currentPosition() position {
 	return p
 }
 
-// splitOff splits off the end of the split and returns the residual's position. It keeps about the given fraction of
-// the remainder, provided that both parts have the minimum size, least, in bytes.
+// splitOff performs a dynamic split and returns the residual's position. The primary keeps about the given fraction of
+// the unread bytes. The argument least is the minimum size, in bytes, of both the primary and the residual.
 func (in *Input) splitOff(fraction float64, least int64) (position, bool) {
 	p := &in.position
 	left := p.End - in.Offset()
@@ -150,7 +150,7 @@ func (in *Input) splitOff(fraction float64, least int64) (position, bool) {
 	return residual, true
 }
 
-// progress returns the stored bytes read from the split, and its total.
+// progress returns the number of bytes read from the split and the split's size, both before decompression.
 func (in *Input) progress() (done, total int64) {
 	p := in.position
 	if in.File.Format == compression.None {

@@ -15,11 +15,11 @@ const ledgerVersion = 1
 // A ledger is the position of a source that follows its files: the existing files and their read offsets.
 type ledger struct {
 	Version int `json:"v"`
-	// Files are in discovery order. It is never nil, because its JSON key distinguishes a ledger from other
-	// positions.
+	// Files lists the tracked files in discovery order. The slice is never nil, because its JSON key distinguishes a ledger
+	// from other positions.
 	Files []*entry `json:"followed"`
-	// Current is the 1-based index of the file being read, or 0. Turn is the number of elements emitted in the
-	// current turn.
+	// Current is the 1-based index of the file being read, or 0. Turn is the number of elements emitted since the
+	// reader switched to that file.
 	Current int `json:"current,omitempty"`
 	Turn    int `json:"turn,omitempty"`
 	// Began, Looked and Came are the times of the first scan, the last scan, and the last scan that found new data.
@@ -67,7 +67,7 @@ type entry struct {
 	// The remaining fields are not checkpointed; they are recomputed after a restart.
 	order          int
 	hole           int64         // the number of leading NULs, once the file was opened
-	before         *scanProgress // scan progress before the file appeared; nil if an earlier reader discovered it
+	before         *scanProgress // scan progress before the file appeared; nil if an earlier reader found the file
 	backlogEnd     int64         // file size at the time of MarkBacklog
 	quiet          unchangedPeriod
 	waiting        bool // awaiting the rest of a line, a record or compressed data
@@ -89,7 +89,7 @@ func (e *entry) originalPath() string {
 
 func (e *entry) isCompressed() bool { return e.Format != compression.None }
 
-// isUnchanged reports whether file is the entry's file and is unmodified.
+// isUnchanged reports whether file is the tracked file e and is unmodified.
 func (e *entry) isUnchanged(file Info) bool {
 	return file.ID == string(e.ID) && file.Size == e.Size && file.Modified == e.Modified
 }

@@ -36,7 +36,7 @@ func (c *lineCounts) linesBefore(f File, form lineFormat, offset int64) (int64, 
 	return at.lines, nil
 }
 
-// nearestCached returns the last cached entry at or before offset, or the start of the file.
+// nearestCached returns the last cached line count at or before offset, or the start of the file.
 func (c *lineCounts) nearestCached(f File, offset int64) lineOffset {
 	c.mu.Lock()
 	defer c.mu.Unlock()

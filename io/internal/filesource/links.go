@@ -57,7 +57,7 @@ func (l *directoryScan) resolveLinks(found []Info, targets map[string]string) []
 	return resolved
 }
 
-// followRetargetedLinks resumes reading in a symbolic link's new target, if it starts with the old content.
+// followRetargetedLinks resumes reading in a symbolic link's new target, if that target starts with the old content.
 func (l *directoryScan) followRetargetedLinks() {
 	if len(l.links) == 0 {
 		return

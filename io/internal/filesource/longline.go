@@ -19,8 +19,8 @@ func (c *Cursor) growForLine() {
 	}
 }
 
-// remainingLineLength counts the bytes up to the next "\n", stopping at about most bytes, without advancing. An error just ends the
-// count; the following read reports it.
+// remainingLineLength counts the bytes up to the next "\n", without advancing. The argument most is an approximate
+// limit. An error just ends the count; the following read reports it.
 func (b *rawFileReader) remainingLineLength(most int) (n int) {
 	ahead, buf := rawFileReader{file: b.file, at: b.at, size: b.size}, make([]byte, bufferBytes)
 	for n < most {
@@ -35,7 +35,7 @@ func (b *rawFileReader) remainingLineLength(most int) (n int) {
 	return n
 }
 
-// LineString returns the result of the last call of Line as a string. The caller must not change line afterwards.
+// LineString returns the result of the last call of NextLine as a string. The caller must not change line afterwards.
 func (c *Cursor) LineString(line []byte) string {
 	if len(line) <= DefaultMaxLineBytes {
 		return string(line)

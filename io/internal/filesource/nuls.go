@@ -13,8 +13,8 @@ import (
 // A file may contain NULs that were never written: at the end if a copy preallocated its size, or at the start if it
 // was truncated under a writer not in append mode.
 
-// trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because they
-// may span gigabytes and every scan calls it.
+// trailingNULsOffset returns the offset of the trailing NULs of an uncompressed file. It uses binary search, because the
+// NULs may span gigabytes and every scan needs the offset.
 func (c fileContent) trailingNULsOffset() (int64, error) {
 	written, blank := int64(0), c.size // the result lies in [written, blank]
 	for end := blank; written < blank; end = min(blank, written+(blank-written)/2+sampleBytes) {
@@ -71,8 +71,8 @@ func (f *fileFollower) hideTrailingNULs(e *entry, head []byte) (fileContent, err
 // hasLeadingNULs reports whether head starts with more NULs than any character contains.
 func hasLeadingNULs(head []byte) bool { return bytes.HasPrefix(head, []byte{0, 0, 0, 0}) }
 
-// skipLeadingNULs skips the leading NULs of the content, unless nothing follows them. known is their count from an earlier
-// stream, or 0. It must be called before s is read.
+// skipLeadingNULs skips the leading NULs of the content, unless nothing follows them. The argument known is their
+// count from an earlier stream, or 0. The method must be called before s is read.
 func (s *contentStream) skipLeadingNULs(ctx context.Context, text Text, known int64) (err error) {
 	if text.Encoding == charset.Bytes || !hasLeadingNULs(s.peekHead(4)) {
 		return nil

@@ -17,14 +17,16 @@ import (
 //
 // Goroutines decode the chunks ahead of the reader, each assuming that its first line starts a record, and note the
 // offset after each record. The reader uses a chunk's records only from an offset that it has reached itself, which is
-// therefore a true record boundary. It decodes everything else sequentially: the part of a chunk that began inside a
+// therefore a true record boundary. It decodes everything else sequentially: the start of a chunk that began inside a
 // record, and any record that causes an error. Elements, errors and positions are thus those of a sequential read.
 
-// The sizes are variables so that the tests of connectors can reduce them.
+// These sizes are variables so that the tests of connectors can reduce them.
 var (
-	// ChunkBytes is large enough to amortize starting a goroutine, and small enough to stay in the CPU's cache.
+	// ChunkBytes is the size of the range that one goroutine decodes. It is large enough to amortize starting the goroutine,
+	// and small enough to stay in the CPU's cache.
 	ChunkBytes int64 = 256 << 10
-	// SequentialBytes are read before speculation starts. Many readers are opened only for their first records.
+	// SequentialBytes is the number of bytes read before parallel decoding starts.
+	// Many readers are opened only for their first records.
 	SequentialBytes int64 = 1 << 20
 )
 
@@ -95,7 +97,7 @@ type speculativeDecoder struct {
 	next    int64    // the start of the next range to assign
 }
 
-// A chunk decodes one range of the file at a time. Its goroutine owns it until the running wait group is done.
+// A chunk decodes one range of the file at a time. Only its goroutine may access the chunk until running.Wait returns.
 type chunk struct {
 	in      *Input
 	decode  func()
@@ -120,8 +122,8 @@ func newSpeculativeDecoder(ctx context.Context, files *Files, in *Input, readers
 	return s
 }
 
-// start starts the chunks, unless other readers already keep all cores busy. Without chunks the reader is sequential,
-// so a failure to open one is not an error.
+// start starts the chunk goroutines, unless other readers already keep all cores busy. Without chunks the reader is sequential,
+// so a failure to open a chunk is not an error.
 func (s *speculativeDecoder) start() {
 	s.startAt, s.next = s.in.Offset()+SequentialBytes, s.in.Offset()
 	cores := runtime.GOMAXPROCS(0)
@@ -173,8 +175,8 @@ func (c *chunk) markBoundary() {
 	c.boundaries = append(c.boundaries, lineOffset{c.in.Offset(), c.in.lines})
 }
 
-// takeDecodedRecords consumes up to most records of the head chunk, starting at index first. If count is 0, the reader must decode
-// sequentially, up to offset limit.
+// takeDecodedRecords consumes decoded records of the earliest chunk, no more than the argument most, and returns their
+// index range. If count is 0, the reader must decode sequentially, up to offset limit.
 func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, limit int64) {
 	in := s.in
 	if len(s.chunks) == 0 && in.Offset() >= s.startAt {
@@ -200,7 +202,8 @@ func (s *speculativeDecoder) takeDecodedRecords(most int) (first, count int, lim
 	return 0, 0, s.end
 }
 
-// endSequentialRead lifts the limit of a sequential read that returned err, and returns the reader's error.
+// endSequentialRead restores the split's end offset after a sequential read up to a temporary limit. It returns err, the
+// error of that read, unless err is an io.EOF caused only by the limit.
 func (s *speculativeDecoder) endSequentialRead(err error) error {
 	limit := s.in.stop
 	if s.in.stop = s.end; err == io.EOF && limit < s.end && s.in.Offset() >= limit {

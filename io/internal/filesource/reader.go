@@ -50,8 +50,8 @@ type splitReaderCore struct {
 	done  bool
 }
 
-// readStatus converts a decoder's error to the result of Read. As a method, it would be compiled for each reader
-// type.
+// readStatus converts a decoder's error to the result of Read. It is not a method, because a method would
+// be compiled for each reader type.
 func readStatus(r *splitReaderCore, err error) (source.Status, error) {
 	if err == nil {
 		return source.Status{}, nil
@@ -97,7 +97,7 @@ func (r *splitReaderCore) Progress() source.Progress {
 }
 
 // TrySplit implements [source.Splitter]. Like Splits, it does not split compressed or unsplittable files, or produce
-// parts below the minimum split size.
+// splits below the minimum split size.
 func (r *splitReaderCore) TrySplit(fraction float64) (source.Split, bool, error) {
 	if !(fraction >= 0 && fraction < 1) {
 		return source.Split{}, false, fmt.Errorf("%s: invalid split fraction %v; it must be at least 0 and less than 1", r.files.Name, fraction)

@@ -11,11 +11,11 @@ import (
 	"github.com/millrace/millrace/io/compression"
 )
 
-// An entry is lost if a scan does not find its file. A successor, or rotated copy, is another file
-// with the same content: a compressed
-// archive, or the copy made before truncation. Reading resumes in the successor at the same offset.
+// A tracked file is lost if a scan does not find it. Its rotated copy is another file with the same content: a compressed
+// archive, or the copy made before truncation. Reading resumes in the rotated copy at the same offset.
 
-// findRotatedCopies finds the files that now hold the lost entries' content. It returns the other entries, by stem.
+// findRotatedCopies finds the files that now hold the content of the lost files. It returns the lost files that have no
+// copy, by path stem.
 func (l *directoryScan) findRotatedCopies(lost []*entry) map[string][]*entry {
 	byHead := map[int]map[uint32][]*entry{} // by head length, then checksum
 	stems := map[string][]*entry{}
@@ -52,7 +52,7 @@ func (l *directoryScan) findRotatedCopies(lost []*entry) map[string][]*entry {
 	return stems
 }
 
-// entriesWithHead returns the entries whose content starts like head, longest head first.
+// entriesWithHead returns the tracked files whose content starts like head, longest matching prefix first.
 func entriesWithHead(head []byte, lengths []int, byHead map[int]map[uint32][]*entry) (entries []*entry) {
 	sum, from := uint32(0), 0
 	for _, n := range lengths {
@@ -89,7 +89,7 @@ func (l *directoryScan) wasRotated(e *entry, s *scannedFile) bool {
 }
 
 // appearedAfterFileWentMissing reports whether s appeared after e was confirmed missing. Rotation creates the copy first, but the scan
-// that first misses a file may have listed the directory just before that.
+// that first misses a file may have listed the directory just before the copy was created.
 func (l *directoryScan) appearedAfterFileWentMissing(e *entry, s *scannedFile) bool {
 	was, known := l.untracked[s.ID]
 	return e.missedScans >= 2 && (!known || was.firstSeen > e.secondMissedAt)
@@ -139,7 +139,7 @@ func (l *directoryScan) resumeInRotatedCopy(e *entry, s *scannedFile) bool {
 	return true
 }
 
-// truncatedCopyOf returns the entry in lost whose content appears to start with all of s, or nil.
+// truncatedCopyOf returns the lost file whose content appears to start with all of s, or nil.
 func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*entry) *entry {
 	for _, e := range lost {
 		switch {
@@ -157,8 +157,8 @@ func (l *directoryScan) truncatedCopyOf(s *scannedFile, lost []*entry) *entry {
 	return nil
 }
 
-// entryBeingRewritten returns the entry in lost whose file may be being rewritten in place as s, or nil. It applies only while
-// s is too short to compare with the entry's fingerprint.
+// entryBeingRewritten returns the lost file of which s may be an unfinished in-place rewrite, or nil. It applies only
+// while s is too short to compare with the lost file's fingerprint.
 func (l *directoryScan) entryBeingRewritten(s *scannedFile, lost []*entry) *entry {
 	for _, e := range lost {
 		if !l.hasFile(e) && s.Path == string(e.Path) && len(s.writtenHead()) < e.Mark.headLength() && e.Start.mayMatch(s.writtenHead()) {
@@ -168,7 +168,8 @@ func (l *directoryScan) entryBeingRewritten(s *scannedFile, lost []*entry) *entr
 	return nil
 }
 
-// deferClassification postpones classifying s until a later scan. If s is at e's path, e is kept until the copy ends.
+// deferClassification postpones classifying s until a later scan. If s has the path of the tracked file e, then e
+// stays in the ledger until s is completely written.
 func (l *directoryScan) deferClassification(e *entry, s *scannedFile) {
 	if l.markUnclassified(s.ID); s.Path == string(e.Path) {
 		e.awaited = l.now

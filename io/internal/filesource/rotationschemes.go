@@ -9,7 +9,7 @@ import (
 // A rotationScheme is a way in which rotation names the archives of one log.
 type rotationScheme struct {
 	log string // the path of the active file
-	// shape is the archive's name after the part that it shares with the log's, with "#" for each
+	// shape is the archive's name after the prefix that it shares with the log's name, with "#" for each
 	// number: ".#" for app.log.7.gz, and "-#-#-#.log" for app-2024-01-31.log.
 	shape string
 	// unambiguous is true if the name alone identifies an archive, unlike app-2.log, which may be another log.

@@ -28,7 +28,8 @@ func (in *Input) RawFile() Handle { return in.stream.stored.file }
 // CheckUnchanged returns an error if the file has changed since splits were planned.
 func (in *Input) CheckUnchanged() error { return in.stream.stored.check() }
 
-// NextRowIndex returns the 0-based index of the next row. It is unknown in a partial-file split that has not been started.
+// NextRowIndex returns the 0-based index of the next row. The index is unknown in a partial-file split that has not been
+// started.
 func (in *Input) NextRowIndex() (row int64, known bool) {
 	return in.position.Line, in.position.Line != unknownLine
 }
@@ -36,7 +37,7 @@ func (in *Input) NextRowIndex() (row int64, known bool) {
 // Stop returns the split's end offset. It may decrease between decoder calls, but never below Offset.
 func (in *Input) Stop() int64 { return in.stop }
 
-// ClaimUpTo records that the split has claimed all offsets before the offset place.
+// ClaimUpTo records that the split has claimed all offsets before the given one.
 func (in *Input) ClaimUpTo(place int64) { in.base = max(in.base, place) }
 
 // SetNextRowIndex sets the index of the next row. A decoder calls it before emitting the preceding row.

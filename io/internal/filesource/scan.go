@@ -16,7 +16,8 @@ import (
 	"github.com/millrace/millrace/model"
 )
 
-// A directoryScan reconciles the ledger with the file system. It matches each entry to a file by trying, in order:
+// A directoryScan reconciles the ledger with the file system. It matches each tracked file to a listed file by trying,
+// in order:
 //
 //  1. Same path, ID, size and time. The file is not opened.
 //  2. Same ID and fingerprint: the file has grown or was renamed.
@@ -33,7 +34,7 @@ type directoryScan struct {
 	byPath       map[string]*scannedFile
 	all          []*scannedFile
 	links        map[string]string       // the symbolic links that match the pattern, by their targets
-	denied       map[*entry]bool         // entries whose files cannot be accessed, and so are not known to be missing
+	denied       map[*entry]bool         // tracked files that cannot be accessed, and so may not be missing
 	schemes      map[rotationScheme]bool // rotation naming schemes observed so far
 	originals    copySourceIndex
 	newUndecided map[string]scanProgress // files left undecided by this scan
@@ -44,14 +45,14 @@ type directoryScan struct {
 type scannedFile struct {
 	Info
 	matches bool   // matches the pattern
-	link    string // the symbolic link through which it matches, if any
-	entry   *entry // its ledger entry, if any
+	link    string // the symbolic link through which the file matches, if any
+	entry   *entry // the file's state in the ledger, if any
 	// Set once the file has been opened.
 	opened, failed bool
 	format         compression.Format
 	head           []byte // prefix of the decompressed content
 	written        int64  // size without trailing NULs, if uncompressed
-	partial        bool   // the compressed data ends within the head
+	partial        bool   // the compressed data is truncated within the first sampleBytes of content
 	formatErr      error  // why the format is unreadable
 }
 
@@ -59,7 +60,7 @@ type scannedFile struct {
 type untrackedFile struct {
 	Info
 	quiet     unchangedPeriod
-	firstSeen model.Timestamp // time of the scan that first saw it
+	firstSeen model.Timestamp // time of the scan that first saw the file
 }
 
 func (f *fileFollower) scanFiles(ctx context.Context) error {
@@ -70,7 +71,7 @@ func (f *fileFollower) scanFiles(ctx context.Context) error {
 		return err
 	}
 	var lost []*entry
-	// Match entries that had a file first, so that one whose file was missing cannot claim another's file.
+	// Match the files that the previous scan found first, so that a missing file cannot be matched to one of them.
 	for _, e := range slices.SortedStableFunc(slices.Values(f.Files), func(a, b *entry) int { return min(a.missedScans, 1) - min(b.missedScans, 1) }) {
 		if l.denied[e] {
 			e.missedScans = 0
@@ -133,7 +134,7 @@ func (l *directoryScan) listFiles() error {
 	return nil
 }
 
-// upgradePathID updates an entry from an older Windows checkpoint, which has the path as the ID and may have forward
+// upgradePathID updates a tracked file from an older Windows checkpoint, which has the path as the ID and may have forward
 // slashes. An unchanged file is identified here; any other is matched by content, like a rotated copy.
 func (l *directoryScan) upgradePathID(e *entry) {
 	if e.ID != e.Path || l.store.isRemote() || l.byID[string(e.ID)] != nil {
@@ -163,7 +164,7 @@ func (l *directoryScan) listMatchingFiles() ([]Info, error) {
 	return l.resolveLinks(found, g.targets), err
 }
 
-// markAccessDenied finds the entries whose files are hidden by permissions. Dropping such an entry would
+// markAccessDenied finds the tracked files that are hidden by permissions. Dropping such a file from the ledger would
 // duplicate its lines when access returns.
 func (l *directoryScan) markAccessDenied(unlisted map[string]bool) {
 	for _, e := range l.Files {
@@ -213,7 +214,7 @@ func (l *directoryScan) withContent(s *scannedFile, use func(fileContent) error)
 	return !s.failed
 }
 
-// readFormatAndHead determines the format and head of s.
+// readFormatAndHead determines the compression format of s and reads its first bytes.
 func (s *scannedFile) readFormatAndHead(h Handle, as compression.Format, complete bool) (err error) {
 	if s.opened {
 		return nil
@@ -241,7 +242,7 @@ func (s *scannedFile) readFormatAndHead(h Handle, as compression.Format, complet
 	return err
 }
 
-// writtenHead returns the part of the head that has been written.
+// writtenHead returns the file's first bytes, without trailing NULs that may not have been written yet.
 func (s *scannedFile) writtenHead() []byte {
 	if s.format != compression.None {
 		return s.head
@@ -253,7 +254,7 @@ func (l *directoryScan) ensureExamined(s *scannedFile) bool {
 	return s.opened && !s.failed || l.withContent(s, func(fileContent) error { return nil })
 }
 
-// assignIfSameContent assigns s to e if s has e's content.
+// assignIfSameContent matches the scanned file s to the tracked file e if s has e's content.
 func (l *directoryScan) assignIfSameContent(e *entry, s *scannedFile) bool {
 	if e.isUnchanged(s.Info) && s.Path == string(e.Path) {
 		s.entry, e.missedScans = e, 0
@@ -272,7 +273,7 @@ func (l *directoryScan) assignIfSameContent(e *entry, s *scannedFile) bool {
 	return s.entry == e
 }
 
-// assignFile makes s the file of e.
+// assignFile records that the scanned file s is the tracked file e, and updates e's path, size and fingerprint.
 func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) error {
 	if !e.isUnchanged(s.Info) {
 		// The new fingerprint is valid only if the old one still matches afterwards, because the file may be
@@ -312,7 +313,7 @@ func (l *directoryScan) assignFile(e *entry, s *scannedFile, c fileContent) erro
 	return nil
 }
 
-// addNewFiles creates entries for new files. lost holds the entries without a file, by path stem.
+// addNewFiles adds new files to the ledger. The argument lost holds the tracked files that were not found, by path stem.
 func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 	before := l.untracked
 	l.untracked = map[string]untrackedFile{}
@@ -355,7 +356,7 @@ func (l *directoryScan) addNewFiles(lost map[string][]*entry) {
 	}
 }
 
-// shouldRead reports whether a file without an entry should be read.
+// shouldRead reports whether a file that is not in the ledger should be read.
 func (l *directoryScan) shouldRead(s *scannedFile) bool {
 	if l.Forgotten != 0 && s.Modified < l.Forgotten {
 		if s.matches && s.Placed >= l.Looked {
@@ -369,7 +370,8 @@ func (l *directoryScan) shouldRead(s *scannedFile) bool {
 // isNewFile reports whether s should now be read from the beginning.
 func (l *directoryScan) isNewFile(s *scannedFile, lostByStem map[string][]*entry, still unchangedPeriod) bool {
 	settled, lost := l.hasSettled(&still, s.Modified), lostByStem[pathStem(s.Path)]
-	// Fast rotation deletes archives within Settle, so read one with a known naming scheme after one unchanged scan.
+	// Fast rotation deletes archives within Settle, so an archive with a known naming scheme is read once
+	// a scan finds it unchanged.
 	expected := s.matches || still.since < l.now && l.matchesKnownRotationScheme(s.Path)
 	if !settled && (len(s.writtenHead()) == 0 || !expected || l.mayBeUnfinishedArchive(s)) {
 		// A changing file outside the pattern may be an unrelated log, which must not hold the watermark.
@@ -412,7 +414,7 @@ func (l *directoryScan) hasFile(e *entry) bool {
 	return s != nil && s.entry == e
 }
 
-// dropMissingEntries removes the entries of missing and expired files. A missing file's entry is kept for a while, because a
+// dropMissingEntries removes missing and expired files from the ledger. A missing file is kept for a while, because a
 // listing may miss a file that is being renamed.
 func (l *directoryScan) dropMissingEntries(lost []*entry) {
 	for _, e := range lost {

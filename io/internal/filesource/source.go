@@ -84,8 +84,8 @@ type Files struct {
 	// AnyUnsplittable, if set, is called after Check and reports whether any file is unsplittable (see
 	// Input.Unsplittable). If so, Splits splits no file, and the splittable ones are split dynamically.
 	AnyUnsplittable func() bool
-	// DatesByFile takes the year of event times without one from the followed file's modification time. Check is not
-	// called for followed files.
+	// DatesByFile, if set, infers the missing year of an event time from the followed file's modification time. Check is
+	// not called for followed files.
 	DatesByFile bool
 	// Err is the connector's own option validation error, or nil.
 	Err error
@@ -96,7 +96,7 @@ type Files struct {
 	storeOnce      sync.Once
 	cachedStore    store
 	counts         lineCounts
-	warned         sync.Map                       // a split may be opened several times
+	warned         sync.Map                       // warnings already logged, because a split may be reopened
 	listed         atomic.Pointer[listingSummary] // nil before Splits
 }
 
@@ -139,9 +139,9 @@ func (s *Files) Describe() string {
 // followedSuffix ends the description of a source that follows its files.
 const followedSuffix = ", followed"
 
-// Continues reports whether the source follows the same files as the previous source, whose description
-// is the argument was, differing only in read
-// options. An error explains why it cannot resume. It is used by the upgrade compatibility check.
+// Continues reports whether the source follows the same files as the checkpointed source, differing only in read options.
+// The argument is the checkpointed source's description. An error explains why the source cannot resume. The upgrade
+// compatibility check calls this method.
 func (s *Files) Continues(was string) (bool, error) {
 	switch {
 	case strings.HasSuffix(was, followedSuffix) == s.Bounded():
@@ -223,7 +223,7 @@ func (s *Files) Splits(ctx context.Context, hint int) ([]source.Split, error) {
 }
 
 // Windows stay open from the earliest split that is being read to the latest, so large splits of ordered files would make
-// memory grow with the input. The count is limited because each split has a fixed cost.
+// memory grow with the input. The number of splits is limited too, because each split has a fixed cost.
 const maxOrderedSplitBytes, maxOrderedSplits = 32 << 20, 1024
 
 // targetSplitBytes returns the split size for files of the given total size.
@@ -334,7 +334,7 @@ func (s *Source[T]) Open(ctx context.Context, split source.Split) (source.Reader
 	return r, nil
 }
 
-// open opens a split into o.
+// open opens a split and initializes the reader o for it.
 func (s *Files) open(ctx context.Context, split *source.Split, o *splitReaderCore) error {
 	if err := s.Validate(); err != nil {
 		return err

@@ -128,12 +128,12 @@ func (s *contentStream) close() error {
 	return s.stored.file.Close()
 }
 
-// rawFileReader reads a file's raw bytes from offset at up to size, advancing at.
+// rawFileReader reads a file's raw bytes sequentially, without decompressing them, up to a fixed size.
 type rawFileReader struct {
 	file     Handle
 	at, size int64
 	err      error
-	// check, if set, is called at the end, and its error replaces io.EOF, because an unterminated line may still be
+	// check, if set, is called at the end of the file, and its error replaces io.EOF, because an unterminated line may still be
 	// being written.
 	check func() error
 }

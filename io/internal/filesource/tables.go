@@ -14,7 +14,7 @@ import (
 	"github.com/millrace/millrace/internal/util/ctxlog"
 )
 
-// A tableFormat keeps a log that specifies which data files and rows are current. Its data files alone also
+// A tableFormat describes a lakehouse format, whose log specifies which data files and rows are current. The data files also
 // contain deleted, superseded and uncommitted rows.
 type tableFormat struct {
 	name string

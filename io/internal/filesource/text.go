@@ -21,7 +21,7 @@ type Text struct {
 	LineEnd  charset.LineEnd
 	// Sniff, if set, inspects the start of each file, converted to UTF-8 and without a byte order mark. It reports
 	// whether lines end in CR, which applies if LineEnd is AutoEnd. An error rejects the file and is appended to its
-	// name, as in "is a picture". It is called for each split and must be deterministic.
+	// name, as in "is a picture". Sniff is called for each split and must be deterministic.
 	Sniff func(head []byte) (cr bool, err error)
 	// DetectCR, with AutoEnd, treats "\r" as a line ending if the file's first lines end only in "\r".
 	DetectCR bool
@@ -186,7 +186,7 @@ func (s *contentStream) peekHead(n int) []byte {
 	return s.peeked
 }
 
-// convertedLine is Line for a non-default lineFormat.
+// convertedLine is NextLine for a non-default lineFormat.
 func (c *Cursor) convertedLine() ([]byte, error) {
 	c.text, c.converted, c.linesBefore = c.text[:0], 0, c.lines
 	if err := c.advanceLine(); err != nil {
@@ -205,8 +205,8 @@ func (c *Cursor) convertToUTF8(raw []byte) []byte {
 	return c.text
 }
 
-// MaybeInvalidUTF8 reports whether the current record may be invalid UTF-8. If not, it needs no validation. Validating whole
-// buffers is much faster than validating each record.
+// MaybeInvalidUTF8 reports whether the current record may be invalid UTF-8. If not, the record needs no validation.
+// Validating whole buffers is much faster than validating each record.
 func (c *Cursor) MaybeInvalidUTF8() bool { return c.maybeInvalid }
 
 // validateUTF8 validates the bytes read since the last check as UTF-8.

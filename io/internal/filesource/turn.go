@@ -131,8 +131,8 @@ func (f *fileFollower) read(ctx context.Context, limit int) (source.Status, erro
 	return source.Status{}, nil
 }
 
-// nextFile returns the file to read, or nil, and the number of elements already emitted in its turn. It scans first if a
-// scan is due.
+// nextFile returns the file to read, or nil, and the number of elements already emitted in that file's readTurn. It
+// scans the files first if a scan is due.
 func (f *fileFollower) nextFile(ctx context.Context) (*entry, int, error) {
 	var current *entry // restored from the position
 	if f.Current > 0 {
@@ -157,7 +157,7 @@ func (f *fileFollower) nextFile(ctx context.Context) (*entry, int, error) {
 	return heap.Pop(&f.queue).(*entry), 0, nil
 }
 
-// startReadTurn begins a turn for e. If e's first event time is unknown, the turn only samples it.
+// startReadTurn opens the file e for reading. If the file's first event time is unknown, the turn only samples that time.
 func (f *fileFollower) startReadTurn(ctx context.Context, e *entry, elements int) error {
 	f.currentTurn = readTurn{entry: e, elements: elements}
 	err := f.openFileToRead(ctx)
@@ -220,7 +220,7 @@ func (f *fileFollower) outputTimestamp(t model.Timestamp) model.Timestamp {
 	return t
 }
 
-// openFileToRead opens the file to be read next. If it is uncompressed and may grow, only complete lines are visible.
+// openFileToRead opens the file to be read next. If the file is uncompressed and may grow, only complete lines are visible.
 func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	t, e := &f.currentTurn, f.currentTurn.entry
 	h, err := f.openWithID(string(e.Path), string(e.ID))
@@ -249,7 +249,8 @@ func (f *fileFollower) openFileToRead(ctx context.Context) error {
 	return nil
 }
 
-// readableEndOffset verifies that the open file matches the entry and returns the offset up to which it may be read.
+// readableEndOffset verifies that the open file matches its state in the ledger and returns the offset up to which the
+// file may be read.
 func (f *fileFollower) readableEndOffset() (end int64, err error) {
 	t, e := &f.currentTurn, f.currentTurn.entry
 	c := t.file.fileContent
@@ -306,8 +307,8 @@ func (f *fileFollower) shouldSwitchFile() bool {
 	return err == nil && now.ID == string(e.ID)
 }
 
-// endReadTurn ends the turn. cause is why reading stopped, or nil if the file has more data. A returned error fails the job;
-// problems confined to one file are not returned.
+// endReadTurn closes the current file. The argument cause is why reading stopped, or nil if the file has more data. A returned
+// error fails the job; problems confined to one file are not returned.
 func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error) {
 	t, e := &f.currentTurn, f.currentTurn.entry
 	defer t.close()
@@ -340,7 +341,7 @@ func (f *fileFollower) endReadTurn(ctx context.Context, cause error) (err error)
 	default:
 		f.quarantine(e, cause)
 	}
-	// Fingerprint only the part that was read, so that a repaired file still matches. This does not work for row
+	// Fingerprint only the bytes that were read, so that a repaired file still matches. This does not work for row
 	// formats, whose offsets are nominal.
 	if e.Aside && e.Done && (e.Offset == 0 || !f.files.Options.Rows) || e.isCompressed() && e.Offset > e.Mark.Bytes {
 		m, err := t.file.fingerprintPrefix(e.Offset)

@@ -3,8 +3,8 @@ package filesource
 import "github.com/millrace/millrace/model"
 
 // A file is undecided, or unclassified, if a scan cannot yet classify it as new, renamed or copied.
-// In a busy directory every scan
-// leaves such files, so each file holds the watermark only at the value that it had before the file became undecided.
+// In a busy directory every scan leaves such files, so each one holds the watermark only at the watermark's value from
+// before the file became undecided.
 
 // A scanProgress is the wall-clock time and watermark of a scan. Files that the scan did not find arrived later.
 type scanProgress struct {

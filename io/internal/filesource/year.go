@@ -16,7 +16,7 @@ var (
 // InYearZero reports whether t was read without a year.
 func InYearZero(t model.Timestamp) bool { return t >= yearZero && t < yearOne }
 
-// inferYear assigns t the latest year that puts it no more than a day after its file's modification time.
+// inferYear assigns t the latest year in which t is no more than a day after the modification time of the file e.
 func (f *fileFollower) inferYear(e *entry, t model.Timestamp) model.Timestamp {
 	const day = 24 * time.Hour
 	read, limit := t.Time().UTC(), time.Unix(0, e.Modified).UTC().Add(day)
@@ -59,7 +59,7 @@ func (f File) CheckYear(t model.Timestamp) error {
 	return fmt.Errorf("the times in %s have no year: EventTime returns %v; set LastDay to their latest possible date; judging by the file's modification time, that is time.Date(%d, %d, %d, 0, 0, 0, 0, time.UTC)", f.Path, t, year, month, day)
 }
 
-// LastDay returns the latest date, in any time zone, at the modification time of f, or zero if that is unknown.
+// LastDay returns the date on which f was modified, in the time zone furthest ahead of UTC, or zero if that is unknown.
 func (f File) LastDay() time.Time {
 	if f.Modified == 0 {
 		return time.Time{}

@@ -7,8 +7,9 @@
 //   - Timestamps may have any spelling that package timetext accepts.
 //   - A record whose decoded size exceeds a limit is rejected before it is decoded.
 //
-// Structs of scalars are decoded directly (flat.go), and everything else by a library. Records that may be affected by an exception are first inspected and, if
-// necessary, rewritten (inspect.go). Types with their own UnmarshalJSON receive their input unchanged.
+// Structs of scalars are decoded directly (flat.go), and everything else by a library. Records that may be
+// affected by an exception are first inspected and, if necessary, rewritten (inspect.go). Types with their own
+// UnmarshalJSON receive their input unchanged.
 package jsondecode
 
 import (
@@ -69,7 +70,8 @@ type Decoder struct {
 	// inspectAll is set if the type or the options rule out the fast path, and after a timestamp needed rewriting,
 	// because later records would otherwise be decoded twice. It affects only speed.
 	inspectAll atomic.Bool
-	// earlyReports counts the immediate and timed reports of monitors that are pending or were logged.
+	// earlyReports counts the absent-field warnings, logged or scheduled, that FieldMonitors issue before
+	// their record threshold.
 	earlyReports atomic.Int32
 }
 

@@ -27,7 +27,8 @@ type recordInspector struct {
 	*Decoder
 	b     []byte
 	edits []recordEdit
-	// folded and exact are stacks with a segment for each open object.
+	// folded holds the keys that match a field only when case is ignored, and exact marks the fields that have an exact match.
+	// Both are stacks with a segment for each open object.
 	folded []caseFoldedKey
 	exact  []bool // by field
 	text   []byte // the replacement text of the edits
@@ -227,7 +228,7 @@ func (in *recordInspector) inspectObject(s *Shape, i, depth int) int {
 	return i + 1
 }
 
-// ignoredKey matches no field.
+// ignoredKey replaces a key that must be ignored. It matches no field.
 var ignoredKey = []byte(`""`)
 
 // matchKey returns the field for the key at i or -1, the end of the key, and whether the match is exact.
@@ -262,7 +263,7 @@ func (in *recordInspector) matchKey(s *Shape, i, guess int) (field, end int, exa
 	return field, end + 1, false
 }
 
-// prefixErrorPath prepends name to the path of the first error among the edits from first on.
+// prefixErrorPath prepends name to the path of the first error in in.edits[first:].
 func (in *recordInspector) prefixErrorPath(name string, first int) {
 	for _, e := range in.edits[first:] {
 		if e.err != nil && !e.ignored {

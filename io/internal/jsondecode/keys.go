@@ -97,7 +97,8 @@ func keysAreDistinct(b []byte) bool {
 	return true
 }
 
-// compareKeys compares the keys whose closing quotes are at i < j. The folded result may also be true for different punctuation.
+// compareKeys compares the keys whose closing quotes are at i < j. The result folded reports a
+// case-insensitive match, and may also be true for keys that differ in punctuation.
 func compareKeys(b []byte, i, j int) (folded, exact bool) {
 	var differ byte
 	for i, j = i-1, j-1; i >= 0 && (b[i]^b[j])&^0x20 == 0; i, j = i-1, j-1 {

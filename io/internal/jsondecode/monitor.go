@@ -189,7 +189,7 @@ func (m *FieldMonitor) warnAbsentFields(ctx context.Context) {
 	}
 }
 
-// warnAboutLikelyTypos warns at the first occurrence of structs if an unused key resembles an absent field, or
+// warnAboutLikelyTypos warns, when struct types first occur, if an unused key resembles an absent field, or
 // if no key is used at all. A short job could end before any later report.
 func (m *FieldMonitor) warnAboutLikelyTypos(ctx context.Context, structs []*structStats) {
 	for _, s := range structs {

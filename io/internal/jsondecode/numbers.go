@@ -38,7 +38,7 @@ func significantDigits(number string) string {
 	return strings.Trim(strings.Replace(number, ".", "", 1), "-0")
 }
 
-// convertExactNumbersToFloat replaces each json.Number in an interface value within v by a float64, if that preserves it.
+// convertExactNumbersToFloat replaces each json.Number in an interface value within v by a float64, if no precision is lost.
 func convertExactNumbersToFloat(s *Shape, v reflect.Value) {
 	for v.Kind() == reflect.Pointer {
 		v = v.Elem()

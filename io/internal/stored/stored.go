@@ -26,7 +26,8 @@ func Encode(v any) []byte {
 	return b
 }
 
-// Decode decodes b, of the given version or earlier, into v. what names the value in errors, for example "position".
+// Decode decodes b, of the given version or earlier, into v. The argument what names the value in errors,
+// for example "position".
 func Decode(what string, b []byte, version int, v any) error {
 	var head struct {
 		V int `json:"v"`

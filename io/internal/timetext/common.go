@@ -46,7 +46,7 @@ type scanner struct {
 	failed bool
 }
 
-// scanNumber consumes a number; least and most bound its count of digits.
+// scanNumber consumes a number; the arguments are its minimum and maximum number of digits.
 func (s *scanner) scanNumber(least, most int) (n int) {
 	i := 0
 	for ; i < most && i < len(s.rest) && s.rest[i]-'0' <= 9; i++ {

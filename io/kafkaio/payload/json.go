@@ -62,7 +62,7 @@ func decoderFor(t reflect.Type, opts JSONOptions) *jsondecode.Decoder {
 	return jsondecode.NewMessageDecoder(t, opts.TimeLayout, opts.Zone, opts.MaxDecodedBytes)
 }
 
-// isNull reports whether the value of a record is the JSON value null. With a registry, that follows the schema ID.
+// isNull reports whether the value of a record is the JSON value null. With a registry, it skips the schema ID first.
 func (f Format[T]) isNull(b []byte) bool {
 	if f.registry != nil && len(b) > headerBytes && b[0] == 0 {
 		b = b[headerBytes:]

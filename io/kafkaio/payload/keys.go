@@ -150,7 +150,7 @@ func (k *keyCanonicalizer) keySubjectVersions(ctx context.Context, topic string,
 	return "", nil, nil
 }
 
-// buildConverters returns the converters from the schema id to the versions that precede it.
+// buildConverters returns the converters from the schema with the given ID to the earlier versions of the key subject.
 func (k *keyCanonicalizer) buildConverters(ctx context.Context, versions []sr.SubjectSchema, id int) (converters []keyConverter, err error) {
 	if pinned := k.options.SchemaID; pinned != 0 {
 		i := slices.IndexFunc(versions, func(v sr.SubjectSchema) bool { return v.ID == pinned })
@@ -236,7 +236,7 @@ func sameEncoding(a, b *avro.SchemaNode) bool {
 
 // A keySchemaMonitor warns once per topic when Debezium's keys change their schema in a way that keyCanonicalizer did not undo.
 type keySchemaMonitor struct {
-	first  sync.Map // topic -> the schema part of its first key
+	first  sync.Map // topic -> the schema prefix of its first key
 	warned sync.Map
 }
 

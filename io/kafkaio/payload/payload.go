@@ -197,8 +197,8 @@ func (f Format[T]) decodeKeyOrValue(ctx context.Context, r *kafkaio.Record, name
 	return v, err
 }
 
-// recordError adds the record's position and part (key or value) to err. If inlined, it would be compiled once per
-// value type.
+// recordError adds the record's position to err, and whether the key or the value is at fault. If inlined, it would be
+// compiled once per value type.
 //
 //go:noinline
 func recordError(r *kafkaio.Record, part string, err error) error {

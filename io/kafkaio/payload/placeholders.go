@@ -60,7 +60,7 @@ func (c placeholderColumns) fillFromStored(row, stored reflect.Value) string {
 	return c.replacePlaceholders(row, stored, true)
 }
 
-// fillFromBefore is like fill for the row before a change. That row may have only the key columns,
+// fillFromBefore is like fillFromStored for the row before a change. That row may have only the key columns,
 // and an empty value is never TOASTed, so an empty column counts as unknown.
 func (c placeholderColumns) fillFromBefore(row, before reflect.Value) string {
 	return c.replacePlaceholders(row, before, false)

@@ -26,7 +26,7 @@ func projectSchema(schema *avro.Schema, t reflect.Type) (*avro.Schema, error) {
 
 type schemaProjection struct {
 	dropped   bool
-	unmatched error // a Go field that its record lacks
+	unmatched error // reports a Go field that the Avro record lacks
 }
 
 func (p *schemaProjection) projectNode(n avro.SchemaNode, t reflect.Type) avro.SchemaNode {

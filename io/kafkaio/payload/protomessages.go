@@ -86,8 +86,8 @@ func messageNameAt(all []protoMessage, b []byte) string {
 	return "an unknown message type"
 }
 
-// In a .proto file, ignored matches comments and string literals, and scopes matches the start and end of messages
-// and other blocks.
+// In a .proto file, protoCommentsAndStrings matches comments and string literals, and protoScopeTokens matches the
+// package clause and the start and end of messages and other blocks.
 var (
 	protoCommentsAndStrings = regexp.MustCompile(`//[^\n]*|(?s:/\*.*?\*/)|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'`)
 	protoScopeTokens        = regexp.MustCompile(`\bpackage\s+([\w.]+)\s*;|\bmessage\s+(\w+)\s*\{|[{}]`)

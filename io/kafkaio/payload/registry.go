@@ -151,7 +151,7 @@ func (r *registry[T]) fetchSchemaCodec(ctx context.Context, id int) (layout[T], 
 	return l, nil
 }
 
-// bindLatestSchema binds the latest schema of a subject, and returns its ID.
+// bindLatestSchema passes the latest schema of a subject to bind, which builds its codec, and returns the schema's ID.
 func (r *registryClient) bindLatestSchema(ctx context.Context, subject string, bind codecBinder) (id int, err error) {
 	latest, err := r.client.SchemaByVersion(ctx, subject, -1)
 	if code := registryErrorCode(err); code == sr.ErrSubjectNotFound.Code || code == sr.ErrVersionNotFound.Code {
@@ -166,8 +166,8 @@ func (r *registryClient) bindLatestSchema(ctx context.Context, subject string, b
 	return latest.ID, nil
 }
 
-// bindSchemaByID binds the schema with the given ID. The first result is set if the schema is incompatible with the Go type, which
-// is permanent.
+// bindSchemaByID passes the schema with the given ID to bind, which builds its codec. The first result is set if the
+// schema is incompatible with the Go type, which is permanent.
 func (r *registryClient) bindSchemaByID(ctx context.Context, id int, bind codecBinder) (misfit, err error) {
 	schema, err := r.schemaByID(ctx, id)
 	if registryErrorCode(err) == sr.ErrSchemaNotFound.Code {
